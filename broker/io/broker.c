@@ -499,7 +499,6 @@ static void make_shards(struct broker *b)
             .news_fd = b->news_fd,
             .total = &b->total,
             .quotas = b->quotas,
-            .may_spin = b->count <= processors_usable() / 2,
         };
         CHECK(s->wake_fd >= 0);
         CHECK(getrandom(&s->seed, sizeof s->seed, 0) == sizeof s->seed);

@@ -3,15 +3,14 @@
 
 enum { US = 1000, OLD_MS = 3000, ALL = 100 };
 
-void effort_note(struct effort *e, int64_t used_us, int64_t spun_us, int64_t now_ms)
+void effort_note(struct effort *e, int64_t used_us, int64_t now_ms)
 {
     const int64_t passed_us = (now_ms - atomic_load(&e->looked_ms)) * US;
-    const int64_t worked_us = used_us - e->used_us - (spun_us - e->spun_us);
+    const int64_t worked_us = used_us - e->used_us;
 
     if (passed_us <= 0)
         return;
     e->used_us = used_us;
-    e->spun_us = spun_us;
     atomic_store(&e->percent, worked_us <= 0 ? 0
                               : worked_us > passed_us
                                   ? ALL

@@ -2,7 +2,7 @@
  *
  * How busy a shard is, so that connections go only where there is time for them
  * (moves.h), and leave a shard that has none left. Looked at once a second; processor
- * time counts, without what was spent looking out for the disk. */
+ * time counts. */
 #pragma once
 
 #include <stdatomic.h>
@@ -17,12 +17,11 @@ enum {
 struct effort {
     _Atomic int64_t looked_ms; /* when it was measured, */
     _Atomic unsigned percent;  /* and what it was */
-    int64_t used_us, spun_us;  /* the shard's own: until then */
+    int64_t used_us;           /* the shard's own: until then */
 };
 
-/* On the shard's own thread: it has used so much processor time so far, ever, and spun
- * for so much of it. */
-void effort_note(struct effort *e, int64_t used_us, int64_t spun_us, int64_t now_ms);
+/* On the shard's own thread: it has used so much processor time so far, ever. */
+void effort_note(struct effort *e, int64_t used_us, int64_t now_ms);
 
 /* From anywhere. Who has not looked for seconds sleeps. */
 unsigned effort_of(const struct effort *e, int64_t now_ms);

@@ -30,9 +30,6 @@ enum {
     BROKERS_RESERVE = 256, /* connections */
     STARVED_OVER_MS = 60000,
     LAST_PASSES = 8,
-    SPIN_LEAST_US = 20,
-    SPIN_GAP_US = 200, /* a disk that takes longer is slept over */
-    GAP_STEP_US = 8,
     LARGE_KEPT = 16 * 1024 * 1024, /* bytes */
 };
 
@@ -228,7 +225,7 @@ static void look_for_relief(struct shard *s)
     unsigned least = EFFORT_LITTLE;
     struct shard *to = NULL;
 
-    effort_note(&s->effort, clock_thread_us(), s->spun_us, s->now.mono_ms);
+    effort_note(&s->effort, clock_thread_us(), s->now.mono_ms);
     if (effort_of(&s->effort, s->now.mono_ms) < EFFORT_FULL)
         return;
     for (unsigned i = 0; i < s->count; i++) {
@@ -592,25 +589,6 @@ static void turn(struct shard *s)
     connections_flush(&s->connections);
 }
 
-/* As long as it usually takes, and half as long again. */
-static int64_t spin_us(const struct shard *s)
-{
-    return s->gap_us * 3 / 2 + SPIN_LEAST_US;
-}
-
-/* Look again and again. */
-static bool spin(struct shard *s, int64_t from_us)
-{
-    int64_t until_us = from_us + spin_us(s);
-
-    do {
-        loop_look(&s->loop);
-        if (has_work(s))
-            return true;
-    } while (clock_mono_us() < until_us);
-    return false;
-}
-
 static void sleep_until(struct shard *s, int64_t deadline_ms)
 {
     atomic_store(&s->loop.asleep, true);
@@ -619,26 +597,6 @@ static void sleep_until(struct shard *s, int64_t deadline_ms)
     else
         loop_sleep(&s->loop, s->now.mono_ms, deadline_ms);
     atomic_store(&s->loop.asleep, false);
-}
-
-/* A producer waits for the disk. On a quick disk, falling asleep and being woken would
- * take as long as the write, so it is not worth it; on a slow or busy one it is. */
-static void wait_for_disk(struct shard *s, int64_t deadline_ms)
-{
-    const bool spins = s->may_spin && s->gap_us <= SPIN_GAP_US;
-    const int64_t from_us = clock_mono_us();
-    int64_t gap_us;
-
-    if (!spins || !spin(s, from_us))
-        sleep_until(s, deadline_ms);
-    gap_us = clock_mono_us() - from_us;
-    if (spins)
-        s->spun_us += gap_us < spin_us(s) ? gap_us : spin_us(s);
-    /* Up and down by equal steps finds the median, whatever the rare long ones are. */
-    if (gap_us < s->gap_us)
-        s->gap_us -= GAP_STEP_US;
-    else if (s->gap_us < 2 * SPIN_GAP_US)
-        s->gap_us += GAP_STEP_US;
 }
 
 /* The commit is held back for those who may come. */
@@ -663,8 +621,6 @@ static void wait_for_work(struct shard *s)
         loop_look(&s->loop);
     else if (s->hold.until_us > 0)
         wait_for_more(s, deadline_ms);
-    else if (metric_get(&s->metrics, METRIC_PRODUCES_WAITING) > 0)
-        wait_for_disk(s, deadline_ms);
     else
         sleep_until(s, deadline_ms);
 }

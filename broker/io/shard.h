@@ -70,9 +70,6 @@ struct shard {
     int news_fd; /* eventfd of the main thread: `state` has changed */
     atomic_uint *total;
     struct quotas *quotas;
-    /* Each shard has a second processor, for clients and others: without one, looking out
-     * for the disk would take their time. */
-    bool may_spin;
 
     _Atomic int order;
     _Atomic int state;
@@ -111,8 +108,6 @@ struct shard {
     bool spared;        /* shard 0: nothing is to be done for spare.h */
     int64_t starved_ms; /* when descriptors last ran short; 0: they do not */
     struct hold hold;
-    int64_t gap_us;  /* how long the disk lately made us wait: about the median */
-    int64_t spun_us; /* processor time that was spent looking out for it, ever */
     struct effort effort;
 };
 

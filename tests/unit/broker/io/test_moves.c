@@ -67,17 +67,16 @@ END_TEST
 /* ---- who has time --------------------------------------------------------------------
  */
 
-/* Of a second, 0.6 s of work and 0.3 s of looking out for the disk. */
-START_TEST(effort_is_work_alone)
+START_TEST(effort_is_the_share_of_time_that_was_used)
 {
     struct effort e = {0};
 
-    effort_note(&e, 900000, 300000, 1000);
+    effort_note(&e, 600000, 1000);
     ck_assert_uint_eq(effort_of(&e, 1000), 60);
-    effort_note(&e, 1900000, 300000, 2000);
+    effort_note(&e, 1600000, 2000);
     ck_assert_uint_eq(effort_of(&e, 2500), 100);
     ck_assert_uint_eq(effort_of(&e, 20000), 0); /* it sleeps */
-    effort_note(&e, 1950000, 300000, 3000);
+    effort_note(&e, 1650000, 3000);
     ck_assert_uint_eq(effort_of(&e, 3000), 5);
 }
 END_TEST
@@ -344,7 +343,7 @@ void add_tests(TCase *tc)
     tcase_add_test(pure, connection_belongs_to_its_partition);
     tcase_add_test(pure, connection_of_everybody_stays);
     tcase_add_test(pure, connection_of_two_shards_stays_with_one);
-    tcase_add_test(pure, effort_is_work_alone);
+    tcase_add_test(pure, effort_is_the_share_of_time_that_was_used);
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, idle_connection_moves_with_an_answer);
     tcase_add_test(tc, busy_connection_is_held_until_it_can_move);
