@@ -180,6 +180,7 @@ static leat_stats add_up(leat_client *client)
         .delivered = client->records.delivered,
         .failed = client->records.failed,
         .read = client->records.read,
+        .heartbeats = client->cluster.heartbeats,
     };
     const struct connection *c;
 

@@ -71,6 +71,7 @@ struct cluster {
     const struct connection *asked; /* for metadata, the last time */
     int32_t controller_id;
     int32_t coordinator_id; /* of all groups; 0: unknown */
+    uint64_t heartbeats;    /* and joins, that it has accepted */
     struct uuid cluster_id;
     enum status last;
     char last_text[256]; /* why the last refresh failed */

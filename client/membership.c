@@ -50,6 +50,7 @@ static enum status target_set(struct membership *m, Leat__TopicPartitions **in,
 static void was_told(struct membership *m, int32_t epoch, int32_t interval_ms,
                      Leat__TopicPartitions **assigned, size_t count)
 {
+    m->cluster->heartbeats++;
     m->epoch = epoch;
     m->interval_ms = interval_ms < 10 ? 10 : interval_ms;
     m->state = MEMBER_IN;

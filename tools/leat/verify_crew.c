@@ -38,6 +38,7 @@ static size_t word_size(const struct crew_word *w)
     case SAYS_LETS_GO:
     case SAYS_LOSES:
     case SAYS_COMMITTED:
+    case SAYS_HEARD:
     case SAYS_LONG_WORK: break;
     }
     return head;

@@ -59,6 +59,7 @@ enum says {
     SAYS_LOSES,    /* member: it hears that `partition` was taken away */
     SAYS_FINISHED, /* member: `finds`, and all of `partition` before `number` */
     SAYS_COMMITTED, /* member: `number`, asked for at `asked_ms` */
+    SAYS_HEARD,     /* member: a heartbeat was accepted since `asked_ms` */
     SAYS_LONG_WORK, /* member: a batch takes it long */
     SAYS_TEXT,      /* anybody: a sentence for people */
 };

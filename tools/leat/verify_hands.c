@@ -12,6 +12,7 @@ struct hold {
 struct person {
     struct hold holds[PARTITIONS_MAX];
     int64_t stopped_ms; /* -1: it runs */
+    int64_t heard_ms;   /* by the coordinator; -1: not yet */
     /* Until then it may not know yet that it is out. */
     int64_t unaware_until_ms;
 };
@@ -48,7 +49,7 @@ struct hands *hands_new(const struct hands_plan *plan, struct tally *tally)
         return NULL;
     }
     for (unsigned m = 0; m < plan->member_count; m++) {
-        h->people[m].stopped_ms = -1;
+        h->people[m].stopped_ms = h->people[m].heard_ms = -1;
         h->people[m].unaware_until_ms = -1;
     }
     for (unsigned g = 0; g < plan->group_count; g++) {
@@ -87,7 +88,13 @@ static bool is_long(const struct hands *h, int64_t ms)
 static bool is_unaware(const struct hands *h, const struct person *p, int64_t ms)
 {
     return (p->stopped_ms >= 0 && is_long(h, ms - p->stopped_ms)) ||
+           (p->heard_ms >= 0 && is_long(h, ms - p->heard_ms)) ||
            ms <= p->unaware_until_ms;
+}
+
+void hands_heard(struct hands *h, unsigned member, int64_t ms)
+{
+    h->people[member].heard_ms = ms;
 }
 
 void hands_stop(struct hands *h, unsigned member, int64_t ms)
@@ -172,7 +179,7 @@ void hands_kill(struct hands *h, unsigned member)
 {
     for (int32_t p = 0; p < h->plan.partitions; p++)
         end_hold(h, member, p, TALLY_AFTER_KILL);
-    h->people[member].stopped_ms = -1;
+    h->people[member].stopped_ms = h->people[member].heard_ms = -1;
     h->people[member].unaware_until_ms = -1;
 }
 

@@ -3,9 +3,9 @@
  * In whose hands the partitions are, as the members of groups are told themselves, and
  * what they commit. Two members of a group may not have one partition at the same time,
  * with one exception: who was not heard of for a session is out, and hears of it only
- * when it is back. So whoever stops a member says so here. What such a member commits
- * must be refused from the moment on at which another one has its partition, and what a
- * group has committed never goes back.
+ * when it is back. So members say here when they were heard, and whoever stops one says
+ * that. What such a member commits must be refused from the moment on at which another
+ * one has its partition, and what a group has committed never goes back.
  *
  * Times are milliseconds of one clock, that of the machine on which all members run. */
 #pragma once
@@ -36,6 +36,9 @@ void hands_free(struct hands *h);
  * that the group has taken it away already. */
 void hands_take(struct hands *h, unsigned member, int32_t partition, int64_t ms);
 void hands_let_go(struct hands *h, unsigned member, int32_t partition, bool lost);
+
+/* The coordinator has accepted a heartbeat of it, then or later. */
+void hands_heard(struct hands *h, unsigned member, int64_t ms);
 
 /* What was done to it: it stands still; it goes on; it is dead, and has nothing any more.
  */

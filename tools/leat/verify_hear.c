@@ -111,6 +111,7 @@ static void hear(struct verify *v, const struct crew_word *w)
     case SAYS_COMMITTED:
         hands_committed(v->hands, member, w->partition, w->number, w->asked_ms, w->ms);
         break;
+    case SAYS_HEARD: hands_heard(v->hands, member, w->asked_ms); break;
     case SAYS_LONG_WORK: tally_add(&v->tally, TALLY_LONG_WORK, 1); break;
     case SAYS_TEXT:
         snprintf(v->said, sizeof v->said, "%s: %s", cast_name(w->who, name), w->text);

@@ -21,6 +21,8 @@ struct reading {
     struct crew_word *word;            /* of finished records */
     int64_t positions[PARTITIONS_MAX]; /* that were told last */
     int64_t rested_ms;                 /* when it last worked long */
+    uint64_t heartbeats;               /* that had been accepted */
+    int64_t counted_ms;                /* at this time */
 };
 
 /* Somebody may have given the topic more than it had. */
@@ -50,6 +52,20 @@ static void rebalanced(leat_consumer *consumer, enum leat_rebalance what,
         r->positions[word.partition] = -1;
         crew_say(r->c, &word);
     }
+}
+
+/* Its way to the coordinator may hang while that of all others is free. */
+static void tell_heard(struct reading *r)
+{
+    struct crew_word word = {.says = SAYS_HEARD, .asked_ms = r->counted_ms};
+    leat_stats stats = {.size = sizeof stats};
+
+    r->counted_ms = monotonic_ms();
+    if (leat_client_stats(r->client, &stats) != LEAT_OK ||
+        stats.heartbeats == r->heartbeats)
+        return;
+    r->heartbeats = stats.heartbeats;
+    crew_say(r->c, &word);
 }
 
 /* ---- work ----------------------------------------------------------------------------
@@ -85,8 +101,10 @@ static void work_long(struct reading *r)
     int64_t end = monotonic_ms() + r->c->plan->slow_ms;
 
     crew_say(r->c, &word);
-    while (monotonic_ms() < end && crew_phase(r->c) == PHASE_WRITE)
+    while (monotonic_ms() < end && crew_phase(r->c) == PHASE_WRITE) {
         nanosleep(&(struct timespec){.tv_nsec = TURN_MS * 1000000L}, NULL);
+        tell_heard(r);
+    }
     r->rested_ms = monotonic_ms();
 }
 
@@ -204,6 +222,7 @@ static int read_on(struct reading *r)
     while (crew_phase(r->c) < PHASE_LEAVE && !crew_is_dismissed(r->c)) {
         int n = leat_consumer_poll(r->consumer, &batch, POLL_MS, &error);
 
+        tell_heard(r);
         if (n > 0) {
             work(r, batch);
             leat_batch_free(batch);
@@ -224,7 +243,7 @@ int verify_read(const struct crew_child *c)
     leat_conf *conf;
     int code = EXIT_REFUSED;
 
-    r.rested_ms = monotonic_ms();
+    r.rested_ms = r.counted_ms = monotonic_ms();
     r.word = calloc(1, sizeof *r.word);
     for (int32_t p = 0; p < PARTITIONS_MAX; p++)
         r.positions[p] = -1;

@@ -224,6 +224,9 @@ typedef struct leat_stats {
     uint64_t delivered;
     uint64_t failed;
     uint64_t read; /* that consumers gave out */
+    /* Of group members, that the coordinator accepted. A member for which this stands
+     * still may have lost its partitions, and does not know yet. */
+    uint64_t heartbeats;
 } leat_stats;
 
 /* `out->size` is the caller's. */

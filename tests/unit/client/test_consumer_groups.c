@@ -56,6 +56,26 @@ START_TEST(the_clock_commits_what_is_done)
 }
 END_TEST
 
+static bool has_three_heartbeats(void *arg)
+{
+    leat_stats stats = {.size = sizeof stats};
+
+    ck_assert_int_eq(leat_client_stats(client, &stats), LEAT_OK);
+    return stats.heartbeats >= 3;
+}
+
+START_TEST(accepted_heartbeats_are_counted)
+{
+    leat_consumer *c = open_with(NULL);
+
+    topic_of("orders", 1);
+    ck_assert(!has_three_heartbeats(NULL));
+    subscribe(c, "orders");
+    dispatch_until(has_three_heartbeats, NULL);
+    ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
+}
+END_TEST
+
 static void note_code(const leat_offset *offsets, size_t count, int code, void *arg)
 {
     int *left = arg;
@@ -671,6 +691,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, scene_setup, scene_teardown);
     tcase_add_test(tc, what_was_polled_but_not_done_comes_again);
     tcase_add_test(tc, the_clock_commits_what_is_done);
+    tcase_add_test(tc, accepted_heartbeats_are_counted);
     tcase_add_test(tc, the_program_commits_by_its_own_hand);
     tcase_add_test(tc, commits_do_not_overtake_each_other);
     tcase_add_test(tc, close_waits_for_commits);

@@ -97,6 +97,20 @@ START_TEST(so_may_be_who_could_not_be_heard)
 }
 END_TEST
 
+/* Or for one alone, whose connection hangs; not for one who is heard. */
+START_TEST(so_may_be_one_who_is_cut_off)
+{
+    hands_take(h, SLOW, 0, 0);
+    hands_heard(h, SLOW, 3000);
+    hands_take(h, STOPPED, 1, 0);
+    hands_heard(h, STOPPED, SESSION + 1000);
+    hands_take(h, KILLED, 0, SESSION + 3000);
+    ck_assert(tally_is_clean(&tally));
+    hands_take(h, KILLED, 1, SESSION + 3000);
+    ck_assert_uint_eq(tally.counts[TALLY_TWO_HANDS], 1);
+}
+END_TEST
+
 START_TEST(and_all_when_the_machine_was_asleep)
 {
     hands_take(h, SLOW, 0, 0);
@@ -250,6 +264,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, two_members_do_not_have_one_partition);
     tcase_add_loop_test(tc, who_stands_still_for_a_session_is_out, 0, 5);
     tcase_add_test(tc, so_may_be_who_could_not_be_heard);
+    tcase_add_test(tc, so_may_be_one_who_is_cut_off);
     tcase_add_test(tc, and_all_when_the_machine_was_asleep);
     tcase_add_test(tc, former_owners_commit_nothing);
     tcase_add_test(tc, committed_offsets_do_not_go_back);
