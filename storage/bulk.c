@@ -10,7 +10,6 @@
 #include <string.h>
 
 enum {
-    PAYLOAD_ALIGN = 8,
     BULK_BYTES = 128 * 1024,
     UNNOTED_MAX = 8 * 1024 * 1024, /* to be read by a recovery */
     FORGETS = 4,                   /* a large piece is half forgotten after so many */
@@ -70,11 +69,11 @@ static bool has_place(const struct log *log, const struct segment *s)
     return false;
 }
 
-/* Much waits for the disk, or did so lately. */
-static bool comes_in_bulk(const struct log *log)
+/* With the next batch much waits for the disk, or it did so lately. */
+static bool comes_in_bulk(const struct log *log, size_t len)
 {
     const uint64_t much = log->store->options.bulk_bytes;
-    const uint64_t waits = log->bytes_appended - log->bytes_durable;
+    const uint64_t waits = log->bytes_appended - log->bytes_durable + len;
 
     if (waits >= 4 * much)
         return true;
@@ -82,31 +81,33 @@ static bool comes_in_bulk(const struct log *log)
            (waits >= much || log->usual_piece > much / 2);
 }
 
-bool bulk_takes(const struct log *log, const struct segment *s)
+bool bulk_takes(const struct log *log, const struct segment *s, size_t len)
 {
     const struct store_options *o = &log->store->options;
 
     if (log->loose_bytes > 0)
         return true;
-    return o->format >= 2 && comes_in_bulk(log) && has_place(log, s) && !is_barred(log);
+    return o->format >= 2 && comes_in_bulk(log, len) && has_place(log, s) &&
+           !is_barred(log);
 }
 
-struct slice bulk_keep(struct log *log, const uint8_t *data, size_t len)
+struct slice bulk_keep(struct log *log, uint64_t position, struct bytes batch)
 {
     struct store *s = log->store;
     struct hot_buffer *b = s->loose_filling;
+    const size_t len = batch.len;
     uint8_t *at;
 
-    if (b == NULL || b->buf.capacity - b->used < len) {
-        if (b != NULL)
-            buf_unref(&b->buf);
-        b = s->loose_filling = hot_buffer_new(s->loose_memory, len);
+    if (b == NULL ||
+        b->buf.capacity - b->used < piece_gap(b->used, position, len) + len) {
+        drop_filling(s);
+        b = s->loose_filling =
+            hot_buffer_new(s->loose_memory, piece_gap(0, position, len) + len);
     }
+    b->used += piece_gap(b->used, position, len);
     at = b->buf.data + b->used;
-    memcpy(at, data, len);
-    b->used += (len + PAYLOAD_ALIGN - 1) & ~(size_t)(PAYLOAD_ALIGN - 1);
-    if (b->used > b->buf.capacity)
-        b->used = b->buf.capacity;
+    memcpy(at, batch.data, len);
+    b->used += len;
     log->loose_bytes += len;
     s->loose_bytes += len;
     s->kept_bytes += len;
@@ -200,10 +201,12 @@ static journal_seq note(struct log *log, uint64_t upto)
     return log->noted;
 }
 
-/* Another disk, or the same one at another hour, is better served by the journal. */
+/* Another disk, or the same one at another hour, is better served by the journal, which
+ * would have begun with what had to wait behind the piece. */
 static void judge(struct log *log, int64_t took_us)
 {
-    if (journal_once_pays(took_us, journal_small_us(log->store->journal))) {
+    if (log->loose_bytes == 0 ||
+        journal_once_pays(took_us, journal_small_us(log->store->journal))) {
         log->vain_pieces -= log->vain_pieces > 0;
     } else if (++log->vain_pieces == VAIN_MAX) {
         log->vain_pieces = 0;
@@ -215,12 +218,12 @@ void bulk_arrived(struct log *log, uint64_t upto, uint64_t bytes, int64_t took_u
 {
     const int64_t end = hot_next(log_hot(log, upto - 1));
 
-    judge(log, took_us);
     log->usual_piece =
         log->usual_piece == 0
             ? bytes
             : log->usual_piece - log->usual_piece / FORGETS + bytes / FORGETS;
     note(log, upto);
+    judge(log, took_us);
     store_keep(log, end, log->bytes_flushed + log->placed_bytes);
 }
 

@@ -35,11 +35,12 @@ void bulk_arrived(struct log *log, uint64_t upto, uint64_t bytes, int64_t took_u
  * behind; 0: none. */
 journal_seq bulk_lags(const struct log *log);
 
-/* Whether the next batch, which goes into segment `s`, is to be loose. */
-bool bulk_takes(const struct log *log, const struct segment *s);
+/* Whether the next batch, whose `len` bytes go into segment `s`, is to be loose. */
+bool bulk_takes(const struct log *log, const struct segment *s, size_t len);
 
-/* Its copy, which it has a reference to. */
-struct slice bulk_keep(struct log *log, const uint8_t *data, size_t len);
+/* Its copy, which it has a reference to, laid out for `position` of the file (piece.h).
+ */
+struct slice bulk_keep(struct log *log, uint64_t position, struct bytes batch);
 
 /* The journal takes the log's loose batches: there are none afterwards. */
 void bulk_settle(struct log *log);

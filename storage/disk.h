@@ -60,6 +60,12 @@ enum disk_flag {
 
 enum { DISK_ALIGN = 4096, DISK_IOV_MAX = 64 };
 
+/* Rounded up to whole blocks. */
+static inline uint64_t disk_padded(uint64_t bytes)
+{
+    return (bytes + DISK_ALIGN - 1) & ~(uint64_t)(DISK_ALIGN - 1);
+}
+
 /* An open file. Negative: none. */
 typedef int32_t disk_file;
 enum { DISK_NO_FILE = -1 };

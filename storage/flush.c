@@ -187,6 +187,7 @@ void flush_finish(struct flush *f)
 
 void flush_let_go(struct flush *f)
 {
+    piece_release(&f->piece);
     segment_leave(f->segment);
     segment_unref(f->segment);
     f->segment = NULL;
@@ -376,23 +377,28 @@ static void seal(struct flush *f)
 /* ---- a piece of data ----------------------------------------------------------------
  */
 
-/* Loose batches go as whole ones: the note speaks of such. */
+/* Loose batches go as whole ones: the note speaks of such. Most lie side by side. */
 static void gather_loose(struct flush *f)
 {
     const struct log *log = f->log;
+    struct slice row = {0};
 
     for (f->hot_flush = log_to_write(log); f->hot_flush < log->hot_end; f->hot_flush++) {
         const struct hot *h = log_hot(log, f->hot_flush);
 
-        if (h->len > f->staging->capacity - f->used)
+        if (row.len + h->len > piece_room(&f->piece))
             break;
-        memcpy(f->staging->data + f->used, h->data, h->len);
-        f->used += h->len;
+        if (h->buf != row.buf || h->data != row.data + row.len) {
+            piece_add(&f->piece, row);
+            row = (struct slice){h->buf, h->data, 0};
+        }
+        row.len += h->len;
     }
+    piece_add(&f->piece, row);
 }
 
-/* Fill the staging buffer behind the partial block that it begins with. Batches may be
- * larger than it: `hot_part` remembers how much of one is written. */
+/* Fill the piece behind the partial block that it begins with. Batches may be larger than
+ * it: `hot_part` remembers how much of one is written. */
 static void gather(struct flush *f)
 {
     const struct log *log = f->log;
@@ -400,16 +406,15 @@ static void gather(struct flush *f)
 
     f->hot_flush = log->hot_flush;
     f->hot_part = log->hot_part;
-    while (f->used < f->staging->capacity && left > 0) {
+    while (piece_room(&f->piece) > 0 && left > 0) {
         const struct hot *h = log_hot(log, f->hot_flush);
         size_t take = h->len - f->hot_part;
 
         if (f->hot_flush == log->hot_end || h->seq > f->store->durable)
             break;
-        if (take > f->staging->capacity - f->used)
-            take = f->staging->capacity - f->used;
-        memcpy(f->staging->data + f->used, h->data + f->hot_part, take);
-        f->used += take;
+        if (take > piece_room(&f->piece))
+            take = piece_room(&f->piece);
+        piece_add(&f->piece, (struct slice){h->buf, h->data + f->hot_part, take});
         f->hot_part += take;
         left -= take;
         if (f->hot_part == h->len) {
@@ -436,15 +441,14 @@ static void advance(struct log *log, struct segment *s, uint64_t upto)
 /* The segment's file has the piece. */
 static void count_piece(struct flush *f)
 {
-    f->store->stats.segment_bytes_written += f->iov.iov_len;
+    f->store->stats.segment_bytes_written += piece_padded(&f->piece);
     store_mark_unsynced(f->store, f->segment);
 }
 
 /* The next piece begins with the block that this one has not filled. */
 static void keep_tail(const struct flush *f)
 {
-    segment_keep_tail(f->segment, f->at + f->used,
-                      f->staging->data + (f->used & ~(size_t)(DISK_ALIGN - 1)));
+    segment_keep_tail(f->segment, f->at + f->piece.len, piece_tail(&f->piece));
 }
 
 /* On, or out of the way of others: a cycle waits until no log has loose batches on their
@@ -468,13 +472,13 @@ static void on_loose_written(struct disk_op *op)
     store_done(f->store);
     if (status == STATUS_OK) {
         count_piece(f);
-        f->store->bulk_bytes += f->iov.iov_len;
+        f->store->bulk_bytes += piece_padded(&f->piece);
     }
     if (counts)
         keep_tail(f);
     flush_let_go(f);
     if (counts && !f->store->failed)
-        bulk_arrived(f->log, f->hot_flush, f->used, (int64_t)op->took_us);
+        bulk_arrived(f->log, f->hot_flush, f->piece.len, (int64_t)op->took_us);
     if (status != STATUS_OK)
         give_up(f, status, "write a segment");
     else
@@ -558,18 +562,15 @@ static void on_written(struct disk_op *op)
 
 static void write_piece(struct flush *f)
 {
-    size_t len = (f->used + DISK_ALIGN - 1) & ~(size_t)(DISK_ALIGN - 1);
-
-    memset(f->staging->data + f->used, 0, len - f->used);
-    f->iov = (struct iovec){f->staging->data, len};
-    if (f->segment->written < f->at + f->used)
-        f->segment->written = f->at + f->used;
+    piece_end(&f->piece);
+    if (f->segment->written < f->at + f->piece.len)
+        f->segment->written = f->at + f->piece.len;
     flush_submit(f,
                  (struct disk_op){.kind = DISK_WRITE,
                                   .file = f->segment->file,
                                   .offset = f->at,
-                                  .iov = &f->iov,
-                                  .iov_count = 1,
+                                  .iov = f->piece.iov,
+                                  .iov_count = f->piece.iov_count,
                                   .sync = f->is_loose,
                                   .done = f->is_loose ? on_loose_written : on_written});
 }
@@ -607,7 +608,7 @@ static void reserve(struct flush *f, uint64_t end)
         step = RESERVE_MIN;
     if (step > RESERVE_MAX)
         step = RESERVE_MAX;
-    step = (step + DISK_ALIGN - 1) & ~(uint64_t)(DISK_ALIGN - 1);
+    step = disk_padded(step);
     if (from + step < end)
         step = end - from;
     flush_submit(f, (struct disk_op){.kind = DISK_ALLOCATE,
@@ -619,7 +620,7 @@ static void reserve(struct flush *f, uint64_t end)
 
 static void fill(struct flush *f)
 {
-    const size_t before = f->used;
+    const size_t before = f->piece.len;
     uint64_t end;
 
     f->is_loose = next_is_loose(f->log);
@@ -628,12 +629,12 @@ static void fill(struct flush *f)
         gather_loose(f);
     else
         gather(f);
-    if (f->used == before) { /* the journal has taken it, and is still at it */
+    if (f->piece.len == before) { /* the journal has taken it, and is still at it */
         flush_let_go(f);
         flush_next_step(f);
         return;
     }
-    end = (f->at + f->used + DISK_ALIGN - 1) & ~(uint64_t)(DISK_ALIGN - 1);
+    end = f->at + piece_padded(&f->piece);
     if (end > f->segment->reserved)
         reserve(f, end);
     else
@@ -646,7 +647,7 @@ static void on_tail_read(struct disk_op *op)
     enum status status = op->status;
 
     store_done(f->store);
-    if (status == STATUS_OK && op->bytes < f->used)
+    if (status == STATUS_OK && op->bytes < f->piece.len)
         status = STATUS_IO;
     if (status == STATUS_OK && f->cuts == f->log->cuts) {
         fill(f);
@@ -681,11 +682,11 @@ static void on_piece_opened(struct segment_wait *w, enum status status)
         return;
     }
     position = s->flushed + f->log->hot_part + f->log->placed_bytes;
-    f->used = position % DISK_ALIGN;
-    f->at = position - f->used;
+    piece_begin(&f->piece, f->staging, position % DISK_ALIGN);
+    f->at = position - f->piece.len;
     if (segment_has_tail(s, position)) {
-        if (f->used > 0)
-            memcpy(f->staging->data, s->tail, f->used);
+        if (f->piece.len > 0)
+            memcpy(f->staging->data, s->tail, f->piece.len);
         fill(f);
         return;
     }
@@ -718,8 +719,7 @@ static void take_staging(struct flush *f)
     if (f->staging != NULL && f->staging->capacity >= need)
         return;
     drop_staging(f);
-    f->staging =
-        &hot_buffer_new(pool, (need + DISK_ALIGN - 1) & ~(size_t)(DISK_ALIGN - 1))->buf;
+    f->staging = &hot_buffer_new(pool, disk_padded(need))->buf;
 }
 
 static void begin_piece(struct flush *f)

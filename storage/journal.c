@@ -62,7 +62,7 @@ struct journal {
     uint64_t expected;    /* as many as the newest write carried; once it has arrived,
                            * also those that waited for the next */
     int64_t usual_us;     /* how long a write lately took: about the median */
-    int64_t small_us;     /* the same of small ones */
+    int64_t small_us;     /* the quickest small ones */
     uint64_t write_bytes; /* of a large write of late */
     bool failed;
     struct journal_stats stats;
@@ -150,7 +150,7 @@ static void begin_group(struct journal *j, size_t size)
     size_t need = JOURNAL_GROUP_HEADER + size;
 
     if (b == NULL || b->buf.capacity - b->used < need)
-        b = add_buffer(j, need > JOURNAL_BUFFER ? journal_padded(need) : JOURNAL_BUFFER);
+        b = add_buffer(j, need > JOURNAL_BUFFER ? disk_padded(need) : JOURNAL_BUFFER);
     if (g != NULL)
         STAILQ_REMOVE_HEAD(&j->spare, link);
     else
@@ -167,7 +167,7 @@ static void begin_group(struct journal *j, size_t size)
 static void end_group(struct journal *j)
 {
     struct group *g = j->gathering;
-    size_t padded = journal_padded(g->length);
+    size_t padded = disk_padded(g->length);
 
     memset(g->buffer->buf.data + g->at + g->length, 0, padded - g->length);
     g->buffer->used = g->at + padded;
@@ -249,8 +249,7 @@ static void write_done(struct disk_op *op)
     j->stats.write_us += op->took_us;
     j->usual_us = journal_usual(j->usual_us, (int64_t)op->took_us);
     if (w->bytes <= SMALL_BYTES)
-        j->small_us = j->small_us == 0 ? (int64_t)op->took_us
-                                       : journal_usual(j->small_us, (int64_t)op->took_us);
+        j->small_us = journal_quickest(j->small_us, (int64_t)op->took_us);
     w->arrived = true;
     j->failed |= fails;
     while (j->write_count > 0 && write_at(j, 0)->arrived)
@@ -286,7 +285,7 @@ static uint64_t take_groups(struct journal *j, struct journal_write *w,
     struct group *g;
 
     while ((g = STAILQ_FIRST(&j->waiting)) != NULL && n < DISK_IOV_MAX) {
-        uint64_t padded = journal_padded(g->length);
+        uint64_t padded = disk_padded(g->length);
 
         if ((n > 0 && bytes + padded > WRITE_BYTES_MAX) ||
             file->position + bytes + padded > file->length)
@@ -311,7 +310,7 @@ static uint64_t take_groups(struct journal *j, struct journal_write *w,
 static void start_write(struct journal *j)
 {
     struct group *first = STAILQ_FIRST(&j->waiting);
-    uint64_t least = journal_padded(first->length), bytes;
+    uint64_t least = disk_padded(first->length), bytes;
     uint64_t most = least > WRITE_BYTES_MAX ? least : WRITE_BYTES_MAX;
     struct journal_file *file = journal_files_for(&j->files, least);
     struct journal_write *w = write_at(j, j->write_count);
@@ -373,7 +372,7 @@ bool journal_is_stuck(const struct journal *j)
     const struct group *first = STAILQ_FIRST(&j->waiting);
 
     return !j->failed && j->write_count == 0 && first != NULL &&
-           journal_files_are_full(&j->files, journal_padded(first->length));
+           journal_files_are_full(&j->files, disk_padded(first->length));
 }
 
 void journal_insist(struct journal *j, journal_seq upto)

@@ -110,7 +110,8 @@ bool journal_expects_more(const struct journal *j);
 /* If so, for how many microseconds at most it pays to wait for that; else 0. */
 int64_t journal_patience_us(const struct journal *j);
 
-/* How long a write usually takes that carries little; 0: there was none yet. */
+/* How long a write takes that carries little and waits for no other; 0: there was none
+ * yet. */
 int64_t journal_small_us(const struct journal *j);
 
 /* Whether groups wait because no file has room for them: a release must come first. */

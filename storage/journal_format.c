@@ -66,7 +66,7 @@ bool journal_group_header_read(const uint8_t *at, uint64_t room,
     };
 
     if (load_u32(at) != GROUP_MAGIC || h.length < JOURNAL_GROUP_HEADER ||
-        journal_padded(h.length) > room || h.durable >= h.sequence)
+        disk_padded(h.length) > room || h.durable >= h.sequence)
         return false;
     *out = h;
     return true;

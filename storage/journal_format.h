@@ -59,8 +59,3 @@ STATUS_MUST_CHECK enum status journal_frame_read(struct bytes *frames,
 /* The number in a journal file's name; false if it is no such name. */
 bool journal_name_parse(const char *name, uint32_t *number);
 void journal_name_write(uint32_t number, char name[static JOURNAL_NAME]);
-
-static inline uint64_t journal_padded(uint64_t bytes)
-{
-    return (bytes + DISK_ALIGN - 1) & ~(uint64_t)(DISK_ALIGN - 1);
-}

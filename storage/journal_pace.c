@@ -3,7 +3,7 @@
 
 /* For how much another write begins beside those under way. */
 enum { BESIDE_BYTES = 128 * 1024 };
-enum { USUAL_STEP_US = 8, USUAL_PART = 32 };
+enum { USUAL_STEP_US = 8, USUAL_PART = 32, QUICKEST_PART = 128 };
 
 bool journal_write_pays(unsigned under_way, uint64_t waiting)
 {
@@ -33,6 +33,13 @@ int64_t journal_usual(int64_t usual_us, int64_t took_us)
     if (took_us < usual_us)
         return usual_us - step;
     return took_us < usual_us + step ? usual_us : usual_us + step;
+}
+
+int64_t journal_quickest(int64_t small_us, int64_t took_us)
+{
+    const int64_t most_us = small_us + small_us / QUICKEST_PART + 1;
+
+    return small_us == 0 || took_us < most_us ? took_us : most_us;
 }
 
 bool journal_once_pays(int64_t took_us, int64_t small_us)

@@ -28,6 +28,11 @@ int64_t journal_patience(uint64_t gathered, uint64_t waited, int64_t write_us);
  * Up and down by equal steps finds about the median, whatever the rare long ones are. */
 int64_t journal_usual(int64_t usual_us, int64_t took_us);
 
+/* How long a small write takes that has the disk to itself, when it was `small_us` (0:
+ * unknown) and another has taken `took_us`. Most may have waited behind large ones, so it
+ * falls at once and rises slowly. */
+int64_t journal_quickest(int64_t small_us, int64_t took_us);
+
 /* Whether it pays to write much at once and only once, when that took `took_us` and a
  * small write takes `small_us`. A disk that needs hardly longer for much than for little
  * is waited for, not worked to its limit: then several writes at a time are sooner done,

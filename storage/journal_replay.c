@@ -70,7 +70,7 @@ static enum status load(struct replay *r, const struct replay_file *f, uint64_t 
         return STATUS_OK;
     }
     want = want < left ? want : (size_t)left;
-    want = (size_t)journal_padded(len > want ? len : want);
+    want = (size_t)disk_padded(len > want ? len : want);
     if (want > r->window_capacity) {
         void *memory = NULL;
 
@@ -292,7 +292,7 @@ static enum status replay_files(struct replay *r,
             return st;
         r->expected = h.sequence + 1;
         r->chain = h.crc;
-        at += journal_padded(h.length);
+        at += disk_padded(h.length);
     }
     if (st == STATUS_OK)
         st = look_for_evidence(r, f, at, &evidence);

@@ -296,14 +296,14 @@ static void append(struct log *log, const struct batch *b, const uint8_t *data,
         .position = s->size,
         .payload = {data, b->size},
     };
-    const bool is_loose = bulk_takes(log, s);
+    const bool is_loose = bulk_takes(log, s, b->size);
     journal_seq seq = BULK_LOOSE;
     struct slice copy;
 
     CHECK(b->size >= BATCH_HEADER);
     CHECK(b->last_offset_delta >= 0);
     if (is_loose)
-        copy = bulk_keep(log, data, b->size);
+        copy = bulk_keep(log, frame.position, frame.payload);
     else
         seq = store_journal(log->store, &frame, &copy);
     CHECK(copy.len == b->size);

@@ -624,7 +624,7 @@ static void read_piece(struct cold *c, size_t wish)
     end = c->position + wish;
     if (end > c->limit)
         end = c->limit;
-    end = (end + DISK_ALIGN - 1) & ~(uint64_t)(DISK_ALIGN - 1);
+    end = disk_padded(end);
     buf_unref(c->piece);
     c->iov.iov_len = (size_t)(end - c->at);
     c->piece = &hot_buffer_new(c->iov.iov_len <= COLD_SMALL + BLOCKS ? s->small_pieces

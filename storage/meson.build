@@ -38,6 +38,7 @@ storage_lib = static_library(
   'machine.c',
   'marks.c',
   'paths.c',
+  'piece.c',
   'producers.c',
   'reaper.c',
   'recover.c',

@@ -33,7 +33,7 @@ static enum status load(struct scan *scan, struct window *w, size_t need)
 
     rest = rest < WINDOW ? rest : WINDOW;
     want = want < rest ? (size_t)rest : want;
-    want = (want + DISK_ALIGN - 1) & ~(size_t)(DISK_ALIGN - 1);
+    want = disk_padded(want);
     if (want > w->capacity) {
         free(w->data);
         w->capacity = want;

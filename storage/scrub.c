@@ -334,7 +334,7 @@ static void read_piece(struct scrub *u)
     if (u->careful && index_after(&u->segment->index, u->position, &e) &&
         e.position < end)
         end = e.position;
-    end = (end + DISK_ALIGN - 1) & ~(uint64_t)(DISK_ALIGN - 1);
+    end = disk_padded(end);
     u->at = u->position & ~(uint64_t)(DISK_ALIGN - 1);
     u->iov.iov_len = (size_t)(end - u->at);
     u->piece = &hot_buffer_new(store_of(u)->small_pieces, u->iov.iov_len)->buf;

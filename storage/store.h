@@ -35,8 +35,8 @@ struct store_options {
     uint64_t reserve_bytes; /* produce is refused when the disk has less free than this */
     size_t compact_bytes;   /* memory for the keys of a log that is being compacted */
     unsigned format;        /* of what is written; see store_raise_format */
-    /* A log of which so much waits to be durable has more written straight into its
-     * segment (bulk.h), from format 2 on; 0: 1 MiB. */
+    /* A batch with which so much of its log waits to be durable is written straight into
+     * its segment (bulk.h), from format 2 on; 0: 128 KiB. */
     uint64_t bulk_bytes;
     /* `log`'s durable end moved to log_durable(log). Runs inside disk_poll, once per log
      * and group, in the order of first append. It may open, delete and append to logs. */

@@ -8,6 +8,7 @@
 #include "storage/checkpoint_copy.h"
 #include "storage/compactor.h"
 #include "storage/log_inner.h"
+#include "storage/piece.h"
 #include "storage/scrub.h"
 #include "storage/store.h"
 
@@ -99,9 +100,8 @@ struct flush {
     journal_seq awaits; /* at rest until this group is durable; 0: not so */
     unsigned cuts;
     unsigned pieces;
-    /* The piece under way: from `at` (aligned) the staging's first `used` bytes. */
-    uint64_t at;
-    size_t used;
+    struct piece piece; /* the one under way, */
+    uint64_t at;        /* and where it belongs: aligned */
     uint64_t hot_flush;
     uint64_t hot_part;
     struct log_read find;

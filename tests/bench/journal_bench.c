@@ -90,7 +90,7 @@ static bool journal_once(struct bench *b, size_t payload)
 
 static bool probe_once(struct bench *b, size_t payload)
 {
-    size_t bytes = (size_t)journal_padded(payload + OVERHEAD);
+    size_t bytes = (size_t)disk_padded(payload + OVERHEAD);
     struct iovec iov = {b->memory, bytes};
 
     if (b->probe_at + bytes > PROBE_BYTES)

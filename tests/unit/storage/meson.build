@@ -9,7 +9,7 @@ storage_scenes = static_library(
 foreach name : [
   'bulk', 'compact', 'compactor', 'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
   'journal', 'journal_crash',
-  'log', 'log_replica', 'machine', 'marks', 'producers', 'retention', 'store', 'store_crash',
+  'log', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
 ]
   program = executable(
     'test_' + name,

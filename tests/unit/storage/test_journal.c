@@ -123,6 +123,23 @@ START_TEST(patience_ends_before_it_costs_more_than_it_saves)
 }
 END_TEST
 
+/* Small writes that wait behind large ones do not make a quick disk look like one that
+ * is only waited for. One that really has become so is found out. */
+START_TEST(writing_once_is_judged_by_the_quickest_writes)
+{
+    int64_t small_us = journal_quickest(0, 130);
+
+    for (int i = 1; i <= 1000; i++) {
+        small_us = journal_quickest(small_us, i % 50 == 0 ? 130 : 900);
+        ck_assert(journal_once_pays(600, small_us));
+    }
+    for (int i = 0; i < 300; i++)
+        small_us = journal_quickest(small_us, 900);
+    ck_assert_int_eq(small_us, 900);
+    ck_assert(!journal_once_pays(1200, small_us));
+}
+END_TEST
+
 /* What a write usually takes is learnt soon, and a stall changes nothing. */
 START_TEST(usual_time_of_a_write_is_about_the_median)
 {
@@ -230,7 +247,7 @@ static uint64_t place_of_group(const struct journal_scene *s, const char *path,
     struct journal_group_header h;
 
     while (journal_group_header_read(data + at, length - at, &h) && h.sequence < group)
-        at += journal_padded(h.length);
+        at += disk_padded(h.length);
     ck_assert_uint_eq(h.sequence, group);
     return at;
 }
@@ -601,6 +618,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, another_write_begins_for_much_only);
     tcase_add_test(tc, a_few_wait_for_the_many_that_come_again);
     tcase_add_test(tc, patience_ends_before_it_costs_more_than_it_saves);
+    tcase_add_test(tc, writing_once_is_judged_by_the_quickest_writes);
     tcase_add_test(tc, usual_time_of_a_write_is_about_the_median);
     tcase_add_test(tc, large_writes_need_no_zeros);
     tcase_add_test(tc, journal_wants_relief_before_it_is_full);
