@@ -188,13 +188,15 @@ static void evict_kept(struct store *s, journal_seq oldest)
 
 void store_flushed(struct store *s)
 {
-    journal_seq oldest;
+    journal_seq oldest = s->durable + 1;
 
     while (s->promise_flushed < s->promise_due &&
            is_flushed(promise_at(s, s->promise_flushed)))
         s->promise_flushed++;
-    oldest = s->promise_flushed < s->promise_due ? promise_at(s, s->promise_flushed)->seq
-                                                 : s->durable + 1;
+    /* While promises are being kept, some that are durable are not due yet. */
+    if (s->promise_flushed < s->promise_end &&
+        promise_at(s, s->promise_flushed)->seq < oldest)
+        oldest = promise_at(s, s->promise_flushed)->seq;
     s->flushed = oldest - 1;
     journal_flushed(s->journal, oldest);
     evict_kept(s, oldest);

@@ -118,7 +118,7 @@ void scene_begin(struct scene *s, uint64_t seed)
         .hot_bytes = 2 * JOURNAL_BUFFER,
         .compact_bytes = 1024 * 1024,
         .format = 1 + (unsigned)(seed % 2),
-        .bulk_bytes = 1,
+        .bulk_bytes = 2500, /* some batches alone, and most in company */
         .on_durable = on_durable,
         .on_failed = on_failed,
         .ctx = s,

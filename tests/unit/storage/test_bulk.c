@@ -65,6 +65,29 @@ START_TEST(a_burst_is_written_once)
 }
 END_TEST
 
+/* Many producers have one large batch of a partition under way, and never a second. */
+START_TEST(so_is_one_large_batch_at_a_time)
+{
+    struct scene s;
+    uint64_t before;
+
+    begin(&s, 1);
+    scene_restart(&s);
+    scene_append(&s, 0, 1, RECORD);
+    pass_time(&s, 12);
+    before = journalled(&s);
+    for (int i = 0; i < 5; i++) {
+        scene_append(&s, 0, BURST, RECORD);
+        scene_settle(&s);
+    }
+    ck_assert_uint_lt(journalled(&s) - before, RECORD);
+    scene_crash(&s, SIMDISK_POWER);
+    ck_assert_int_eq(scene_open(&s), STATUS_OK);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
 /* Soon after a burst there may be more. But who sends one record at a time shares the
  * journal's writes with all others again. */
 START_TEST(single_records_go_through_the_journal)
@@ -115,6 +138,31 @@ START_TEST(an_acknowledged_burst_needs_no_note)
     ck_assert_int_eq(scene_open(&s), STATUS_OK);
     scene_verify_survivors(&s, 0);
     ck_assert_int_eq(log_end(s.logs[0].log), 1 + 3 * BURST);
+    scene_end(&s);
+}
+END_TEST
+
+/* A note lets go of memory, but not of what another log has behind it in the group. */
+START_TEST(a_note_speaks_for_its_own_log_only)
+{
+    struct scene s;
+
+    begin(&s, 1);
+    s.options.hot_bytes = JOURNAL_BUFFER;
+    s.options.bulk_bytes = BURST * RECORD / 2;
+    scene_restart(&s);
+    scene_append(&s, 0, 1, RECORD);
+    scene_append(&s, 1, 1, 100);
+    pass_time(&s, 12);
+    burst(&s);
+    pass_time(&s, 12);
+    burst(&s);
+    while (s.logs[0].durable < log_end(s.logs[0].log))
+        scene_turn(&s);
+    scene_append(&s, 1, 1, 100);
+    scene_append(&s, 2, 1, JOURNAL_BUFFER); /* more than memory is to hold */
+    scene_settle(&s);
+    scene_verify(&s, 1);
     scene_end(&s);
 }
 END_TEST
@@ -198,8 +246,10 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_burst_is_written_once);
+    tcase_add_test(tc, so_is_one_large_batch_at_a_time);
     tcase_add_test(tc, single_records_go_through_the_journal);
     tcase_add_test(tc, an_acknowledged_burst_needs_no_note);
+    tcase_add_test(tc, a_note_speaks_for_its_own_log_only);
     tcase_add_test(tc, a_log_that_was_cut_goes_through_the_journal);
     tcase_add_test(tc, a_full_disk_takes_a_burst_all_the_same);
     tcase_add_test(tc, a_crash_settles_where_the_log_ends);
