@@ -12,7 +12,7 @@ class Goal(NamedTuple):
     least: bool  # else it is the most that is allowed
     value: float
     measured: Callable[[Results], float | None]
-    # What the machine does without a broker: no more is asked for.
+    # The same figure of a program that does nothing but what no broker can avoid.
     bare: Callable[[Results], float | None] = lambda results: None
 
 
@@ -21,6 +21,7 @@ class Verdict(NamedTuple):
     measured: float
     goal: str
     met: bool
+    bare: float | None
 
 
 def to_kafka(load: str) -> Callable[[Results], float | None]:
@@ -47,12 +48,17 @@ def disk_tail(load: str) -> Callable[[Results], float | None]:
     return measured
 
 
-def to_probe(r: Results) -> float | None:
+def appends_to_disk(disk: str) -> Callable[[Results], float | None]:
+    """A log writes onto fresh blocks, which the file system must take note of."""
+    return lambda r: r.ratio((f"{disk}, fresh", "fio", "mb_per_second"),
+                             (disk, "fio", "mb_per_second"))
+
+
+def to_probe(r: Results, acks: dict[int, float]) -> float | None:
     """One durable write and one round trip are the least that an acknowledgement takes."""
-    acks = r.values("produce 1", "Leat", "ack_p50_us")
     writes = r.limits("produce 1", "write_p50_us")
     trips = r.limits("produce 1", "trip_p50_us")
-    return middle([acks[n] / (writes[n] + trips[n]) for n in acks if n in writes])
+    return middle([acks[n] / (writes[n] + trips[n]) for n in acks if n in writes and acks[n]])
 
 
 def to_writev(load: str) -> Callable[[Results], float | None]:
@@ -88,10 +94,12 @@ GOALS = [
          to_kafka("produce bulk 1024")),
     Goal("2 GB of 1 KiB, durable, to Kafka as it comes", AT_LEAST, 1.3, to_kafka("write 2 GB")),
     Goal("durable bytes per second to what fio writes durably", AT_LEAST, 0.7,
-         to_disk("produce bulk 1024", "disk writes")),
+         to_disk("produce bulk 1024", "disk writes"), appends_to_disk("disk writes")),
     Goal(f"the same, {DEEP} requests under way on each connection instead of 5", AT_LEAST, 0.7,
-         to_disk("produce deep", "disk writes deep")),
-    Goal("one record in flight: p50 to a disk write and a round trip", AT_MOST, 1.3, to_probe),
+         to_disk("produce deep", "disk writes deep"), appends_to_disk("disk writes deep")),
+    Goal("one record in flight: p50 to a disk write and a round trip", AT_MOST, 1.3,
+         lambda r: to_probe(r, r.values("produce 1", "Leat", "ack_p50_us")),
+         lambda r: to_probe(r, r.limits("produce 1", "ack_p50_us"))),
     Goal("one record in flight: processors used", AT_MOST, 0.375,
          lambda r: r.median("produce 1", "Leat", "processors")),
     Goal("16 connections: p99 to p50", AT_MOST, 3, tail_to_middle("produce 16"),
@@ -117,12 +125,9 @@ GOALS = [
 def verdicts(results: Results) -> Iterator[Verdict]:
     """Of those that this run has figures for."""
     for goal in GOALS:
-        measured, bare = goal.measured(results), goal.bare(results)
+        measured = goal.measured(results)
         if measured is None:
             continue
-        aim = f"{'≥' if goal.least else '≤'} {goal.value:g}"
-        if bare is not None:
-            aim += f", or what bare writes have: {bare:.3g}"
-        wanted = [goal.value] if bare is None else [goal.value, bare]
-        met = measured >= min(wanted) if goal.least else measured <= max(wanted)
-        yield Verdict(goal.name, measured, aim, met)
+        met = measured >= goal.value if goal.least else measured <= goal.value
+        yield Verdict(goal.name, measured, f"{'≥' if goal.least else '≤'} {goal.value:g}", met,
+                      goal.bare(results))

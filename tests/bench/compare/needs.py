@@ -12,6 +12,7 @@ from leat_build import ROOT, program
 
 RELEASE = ROOT / "build/release"
 TARGETS = ["broker/io/leatd", "tools/leat/leat", "tests/bench/load/load", "tests/bench/load/limits"]
+NATS = "github.com/nats-io/nats-server/v2@v2.15.3"  # newer ones need Go 1.27
 THROUGH_LIBRDKAFKA = "tests/bench/kafka/librdkafka_load"
 
 
@@ -58,7 +59,7 @@ def install() -> None:
     if not (shutil.which("redis-server") and shutil.which("fio")):
         fetch("Redis and fio", [str(ROOT / "deploy/packages"), "bench"])
     if not (PEERS / "nats-server").exists():
-        fetch("NATS", ["go", "install", "github.com/nats-io/nats-server/v2@latest"],
+        fetch("NATS", ["go", "install", NATS],
               env=clean_environment(GOBIN=str(PEERS)))
     fetch_kafka()
 

@@ -192,9 +192,9 @@ def machine(results: Results) -> str:
 
 
 def goals(results: Results) -> str:
-    rows = [[v.name, rounded(v.measured), v.goal, "yes" if v.met else "no"]
-            for v in verdicts(results)]
-    return table(["", "measured", "goal", "met"], rows) if rows else ""
+    rows = [[v.name, rounded(v.measured), v.goal, "yes" if v.met else "no",
+             "" if v.bare is None else rounded(v.bare)] for v in verdicts(results)]
+    return table(["", "measured", "goal", "met", "without a broker"], rows) if rows else ""
 
 
 def page(results: Results) -> str:

@@ -43,7 +43,7 @@ def produce(session: Session) -> None:
     for broker in session.brokers:
         broker.create("load")
     file = session.home / "written-by-fio"
-    for _ in session.rounds():
+    for number in session.rounds():
         session.limits()
         for connections in (1, 16, 128):
             for broker in session.turns(session.brokers):
@@ -60,8 +60,10 @@ def produce(session: Session) -> None:
         for load, requests in (("disk writes", BULK["kafka"]["in_flight"]),
                                ("disk writes deep", DEEP)):
             size = BULK["kafka"]["connections"] * requests * BULK_BYTES
-            session.fio(load, file, "--rw=write", f"--bs={size}", "--size=256M",
-                        "--overwrite=1", "--sync=dsync", "--iodepth=1")
+            durably = ("--rw=write", f"--bs={size}", "--size=256M", "--sync=dsync", "--iodepth=1")
+            session.fio(load, file, *durably, "--overwrite=1")
+            session.fio(f"{load}, fresh", session.home / f"fresh-{requests}-{number}", *durably,
+                        "--fallocate=native", "--time_based=0")
 
 
 # Records per second, 0 for as many as possible, and consumers.

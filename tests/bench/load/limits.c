@@ -2,10 +2,13 @@
  *
  * What this machine can do at best, to be measured beside the brokers: limits DIR MS
  *
- * Durable writes and a round trip over loopback, as `leat bench` measures them; how many
- * bytes one thread gives to ten readers; and for how long threads that do nothing but
- * look at the clock are held up, which no broker can help. One line of JSON. */
+ * Durable writes and a round trip over loopback, as `leat bench` measures them, and both
+ * in one; how many bytes one thread gives to ten readers; and for how long threads that
+ * do nothing but look at the clock are held up, which no broker can help. One line of
+ * JSON. */
 #include "proto/base/memory.h"
+#include "storage/disk_uring.h"
+#include "tools/leat/histogram.h"
 #include "tools/leat/probe.h"
 
 #include <netinet/in.h>
@@ -32,8 +35,8 @@ static void *swallow(void *fd)
     return NULL;
 }
 
-/* Both ends of `READERS` connections over loopback. */
-static bool connect_all(struct pollfd *ours, int *theirs)
+/* Both ends of so many connections over loopback. */
+static bool connect_all(struct pollfd *ours, int *theirs, int count)
 {
     struct sockaddr_in a = {.sin_family = AF_INET,
                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -43,7 +46,7 @@ static bool connect_all(struct pollfd *ours, int *theirs)
               listen(listener, READERS) == 0 &&
               getsockname(listener, (struct sockaddr *)&a, &len) == 0;
 
-    for (int n = 0; ok && n < READERS; n++) {
+    for (int n = 0; ok && n < count; n++) {
         ours[n] =
             (struct pollfd){socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), POLLOUT, 0};
         ok = connect(ours[n].fd, (struct sockaddr *)&a, len) == 0 &&
@@ -62,7 +65,7 @@ static double fan_out(int64_t ms)
     const struct msghdr message = {.msg_iov = &piece, .msg_iovlen = 1};
     uint64_t began, took, bytes = 0;
 
-    if (!connect_all(ours, theirs))
+    if (!connect_all(ours, theirs, READERS))
         return 0;
     for (int n = 0; n < READERS; n++)
         if (pthread_create(&threads[n], NULL, swallow, (void *)(intptr_t)theirs[n]) != 0)
@@ -86,6 +89,81 @@ static double fan_out(int64_t ms)
     }
     free(piece.iov_base);
     return (double)bytes * 1e6 / (double)took;
+}
+
+/* ---- a bare server -------------------------------------------------------------------
+ *
+ * It waits for a byte, writes a block through io_uring as the broker does, and answers.
+ */
+
+enum { BLOCKS = 1024 };
+
+struct server {
+    struct disk *disk;
+    struct disk_op write;
+    struct iovec blocks;
+    int fd;
+};
+
+static void *serve(void *arg)
+{
+    struct server *s = arg;
+    char byte;
+
+    s->blocks.iov_len = DISK_ALIGN;
+    for (uint64_t n = 0; read(s->fd, &byte, 1) == 1; n++) {
+        s->write.offset = n % BLOCKS * DISK_ALIGN;
+        if (disk_call(s->disk, &s->write) != STATUS_OK || write(s->fd, &byte, 1) != 1)
+            break;
+    }
+    close(s->fd);
+    return NULL;
+}
+
+static uint64_t ask_server(struct server *s, int64_t ms)
+{
+    static struct histogram times;
+    const uint64_t end = now_us() + (uint64_t)ms * 1000;
+    struct pollfd ours;
+    pthread_t thread;
+    char byte = 0;
+    uint64_t at;
+
+    if (!connect_all(&ours, &s->fd, 1) || pthread_create(&thread, NULL, serve, s) != 0)
+        return 0;
+    while ((at = now_us()) < end && write(ours.fd, &byte, 1) == 1 &&
+           read(ours.fd, &byte, 1) == 1)
+        histogram_add(&times, now_us() - at);
+    close(ours.fd);
+    pthread_join(thread, NULL);
+    return histogram_at(&times, 50);
+}
+
+/* The usual time of an answer; 0 without io_uring. */
+static uint64_t bare_ack_us(const char *dir, int64_t ms)
+{
+    static _Alignas(DISK_ALIGN) char zeros[BLOCKS * DISK_ALIGN];
+    struct server s = {
+        .write = {.kind = DISK_OPEN, .path = "bare", .flags = DISK_CREATE | DISK_DIRECT},
+        .blocks = {zeros, sizeof zeros}};
+    uint64_t us = 0;
+
+    if (disk_uring_open(dir, &s.disk) != STATUS_OK)
+        return 0;
+    if (disk_call(s.disk, &s.write) == STATUS_OK) {
+        s.write = (struct disk_op){.kind = DISK_WRITE,
+                                   .file = s.write.file,
+                                   .iov = &s.blocks,
+                                   .iov_count = 1,
+                                   .sync = true};
+        if (disk_call(s.disk, &s.write) == STATUS_OK)
+            us = ask_server(&s, ms);
+        close(s.write.file);
+    }
+    if (disk_remove(s.disk, "bare") != STATUS_OK)
+        us = 0;
+    disk_close(s.disk);
+    return us;
 }
 
 /* ---- pauses --------------------------------------------------------------------------
@@ -143,7 +221,7 @@ int main(int argc, char **argv)
 {
     int64_t ms = argc == 3 ? strtol(argv[2], NULL, 10) : 0;
     struct probe p;
-    uint64_t longest;
+    uint64_t ack, longest;
     double fan, held;
 
     if (ms <= 0) {
@@ -155,14 +233,16 @@ int main(int argc, char **argv)
         fprintf(stderr, "limits: %s\n", p.why);
         return 1;
     }
+    ack = bare_ack_us(argv[1], ms / 2);
     fan = fan_out(ms / 2);
     held = pauses(ms / 2, &longest);
     printf(
         "{\"write_p50_us\": %llu, \"write_p99_us\": %llu, \"trip_p50_us\": %llu, "
         "\"trip_p99_us\": %llu, \"disk_bytes_per_s\": %.0f, \"fan_bytes_per_s\": %.0f, "
-        "\"held_up\": %.5f, \"held_up_max_us\": %llu}\n",
+        "\"held_up\": %.5f, \"held_up_max_us\": %llu, \"ack_p50_us\": %llu}\n",
         (unsigned long long)p.write_p50_us, (unsigned long long)p.write_p99_us,
         (unsigned long long)p.round_trip_p50_us, (unsigned long long)p.round_trip_p99_us,
-        p.disk_bytes_per_s, fan, held, (unsigned long long)longest);
+        p.disk_bytes_per_s, fan, held, (unsigned long long)longest,
+        (unsigned long long)ack);
     return 0;
 }

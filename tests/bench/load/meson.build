@@ -17,5 +17,5 @@ executable(
   'limits.c',
   measuring,
   include_directories: root,
-  dependencies: [proto_dep, threads],
+  dependencies: [disk_dep, threads],
 )
