@@ -21,6 +21,7 @@ broker_core_sources = files(
   'api/topic_change.c',
   'api/trim.c',
   'api/users.c',
+  'api/wishes.c',
   'cluster/alter_partitions.c',
   'cluster/controller.c',
   'cluster/doubts.c',

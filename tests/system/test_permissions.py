@@ -72,6 +72,21 @@ class Permissions(SystemTest):
         self.cluster.ask("config", "set", "--all", "acl=enforce")
         self.alice("produce", "orders", input="a\n", code=FORBIDDEN)
 
+    def test_the_log_tells_who_changed_what(self):
+        self.cluster.ask("acl", "add", "alice", "read", "orders")
+        self.cluster.ask("acl", "remove", "alice", "-y")
+        self.cluster.ask("quota", "set", "--user", "alice", "producer_byte_rate=10000000")
+        self.cluster.ask("user", "remove", "alice", "-y")
+        wanted = {f"User:admin from 127.0.0.1 {what}" for what in (
+            "may create topic orders (create_topic): super user",
+            "asks to set a password of user alice",
+            "asks to add the rule: allow User:alice read on topic orders",
+            "asks to remove the rule: allow User:alice read on topic orders",
+            "asks to set the quota producer_byte_rate of user alice to 10000000",
+            "asks to remove user alice")}
+        until(lambda: wanted <= {event["message"] for name in ("allowed", "change_requested")
+                                 for event in self.events(name)}, what="a line for each change")
+
     def test_quotas_hold(self):
         self.cluster.ask("acl", "add", "alice", "--producer", "orders")
         self.cluster.ask("quota", "set", "--user", "alice", "producer_byte_rate=10000")

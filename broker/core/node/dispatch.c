@@ -3,6 +3,7 @@
  * Which request is whose, and where it is handled: where it arrived, on shard 0, which
  * keeps the metadata and the groups, or on the broker that is the active controller. */
 #include "broker/core/api/api.h"
+#include "broker/core/api/wishes.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/shard/metrics.h"
 
@@ -124,6 +125,15 @@ static bool is_for_operators(uint16_t api)
            api == RPC_DESCRIBE_QUORUM || api == RPC_DESCRIBE_CONFIG;
 }
 
+static void send_on(struct node *n, struct request *r, const struct route *route)
+{
+    wishes_tell(r);
+    if (route->where == HERE)
+        route->run(n, r);
+    else
+        request_travel(n, r, route->where == FIRST ? route->run : run_on_controller);
+}
+
 void node_request(struct node *n, struct request *r, struct instant now)
 {
     const struct route *route = &routes[r->row->api];
@@ -147,9 +157,7 @@ void node_request(struct node *n, struct request *r, struct instant now)
             request_refuse(r, STATUS_NOT_READY, NULL);
     } else if ((refusal = permit_request(r, &why)) != STATUS_OK)
         request_refuse(r, refusal, why != NULL ? "%s" : NULL, why);
-    else if (route->where == HERE)
-        route->run(n, r);
     else
-        request_travel(n, r, route->where == FIRST ? route->run : run_on_controller);
+        send_on(n, r, route);
     request_at_work = outer;
 }

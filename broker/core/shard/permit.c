@@ -56,23 +56,37 @@ static uint64_t hash_of(const struct request *r, const struct permit_question *q
     return mix(mix(hash, q->name), bytes_of(q->request)) | 1;
 }
 
+static int part_of(struct bytes name)
+{
+    return (int)(name.len < PART ? name.len : PART);
+}
+
+/* It names what was asked about, also where a rule about the cluster has decided. */
 static void write_line(struct request *r, const struct permit_question *q,
                        const struct needs_answer *a, const char *event, const char *verb,
                        const char *more)
 {
-    const enum acl_resource type = a->need->resource;
+    const bool has_name = q->type != ACL_CLUSTER;
     const struct bytes address = address_of(r);
     char why[PART];
 
     acl_answer_format(&a->answer, why, sizeof why);
     node_log(r->node, a->error ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, event,
-             "%.*s from %.*s %s %s %s%s%.*s (%s): %s%s",
-             (int)(r->who->principal.len < PART ? r->who->principal.len : PART),
+             "%.*s from %.*s %s %s %s%s%.*s (%s): %s%s", part_of(r->who->principal),
              (const char *)r->who->principal.data, (int)address.len,
              (const char *)address.data, verb, acl_operation_name(a->need->operation),
-             acl_resource_name(type), type != ACL_CLUSTER ? " " : "",
-             type == ACL_CLUSTER ? 0 : (int)(q->name.len < PART ? q->name.len : PART),
-             (const char *)q->name.data, q->request, why, more);
+             acl_resource_name(q->type), has_name ? " " : "",
+             has_name ? part_of(q->name) : 0, (const char *)q->name.data, q->request, why,
+             more);
+}
+
+void permit_tell_wish(struct request *r, const char *what)
+{
+    const struct bytes address = address_of(r);
+
+    node_log(r->node, LOG_LEVEL_INFO, "change_requested", "%.*s from %.*s asks to %s",
+             part_of(r->who->principal), (const char *)r->who->principal.data,
+             (int)address.len, (const char *)address.data, what);
 }
 
 static void write_denial(struct request *r, const struct permit_question *q,

@@ -52,6 +52,9 @@ struct permit_question {
 
 enum status permit_ask(struct request *r, const struct permit_question *q);
 
+/* A line for the log: the client asks to do `what`, as in "remove user alice". */
+void permit_tell_wish(struct request *r, const char *what);
+
 /* The rules that this shard knows, with the setting about what none is about. */
 struct acl_table *permit_rules(struct node *n);
 
