@@ -77,7 +77,7 @@ foreach name, how : {
 endforeach
 
 if get_option('b_sanitize') == 'none'
-  foreach name : ['debian', 'hour']
+  foreach name : ['archive', 'debian', 'hour']
     test(
       'tests/system/test_' + name + '.py',
       python,

@@ -68,6 +68,13 @@ class Readme(SystemTest):
         self.assertEqual(shell.returncode, 0, said)
         return said
 
+    def test_the_page_in_the_archive_leads_to_a_record(self):
+        page = (ROOT / "deploy/archive/README.md").read_text()
+        script = re.findall(r"```sh\n(.*?)```", page, re.S)[0]
+        said = self.paste(f"ln -s build/broker/io/leatd build/tools/leat/leat .\n"
+                          f"trap 'kill $!; wait' EXIT\n{script}")
+        self.assertIn("\nhello\n", said)
+
     def test_a_stranger_reads_the_first_record(self):
         start = BUILD.splitlines()[1].split("#")[0]
         said = self.paste(f"{start} 2>log & broker=$!\n{USE}\nkill $broker; wait $broker\n")
