@@ -20,3 +20,18 @@ foreach one : client_tests
     priority: one[0].startswith('java/') ? 50 : 25, # the longest first
   )
 endforeach
+
+# Each way in and each refusal once more, on three brokers of which one is killed.
+foreach one : sanitized ? [] : client_tests
+  if one[0].startswith('access/')
+    test(
+      'tests/clients/' + one[0],
+      python,
+      args: one[1],
+      env: system_env + {'LEAT_TEST_BROKERS': '3'},
+      depends: [leatd, leat_tool],
+      suite: 'long',
+      timeout: 900,
+    )
+  endif
+endforeach

@@ -4,8 +4,9 @@
 
 A client comes in by each way that there is: it writes, reads in a group, makes a topic. Then it is
 refused for each reason, and must say what its people would look for. access/README.md has the
-programs.
+programs. With LEAT_TEST_BROKERS=3 it meets a cluster of three, of which one is killed.
 """
+import os
 import pathlib
 import subprocess
 import sys
@@ -15,9 +16,10 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "system"))
 from leat_login import MECHANISMS, Issuer
 from leat_secure import Authority, Secured
-from leat_system import SystemTest, clean_environment
+from leat_system import SystemTest, clean_environment, until
 from programs import ACCESS, Missing
 
+BROKERS = int(os.environ.get("LEAT_TEST_BROKERS", "1"))
 LONG = 20  # seconds that a program may take to end
 
 # What is asked for otherwise than usual, and a part of what the client says then. `brokers` is the
@@ -114,8 +116,19 @@ class Access(SystemTest):
         except Missing as reason:
             self.skipTest(f"NOT RUN: {reason}")
 
-    def secured(self, name, *args):
-        return Secured(self, name=name, args=("--group.initial.rebalance.delay.ms", "0", *args))
+    def secured(self, name, *args, size=BROKERS):
+        return Secured(self, size, ("--group.initial.rebalance.delay.ms", "0", *args), name)
+
+    def lose_one(self, cluster, *how):
+        """The controller, which is the first of the addresses that clients begin with."""
+        if BROKERS == 1:
+            return
+        cluster.ask("cluster", "wait", "--count", str(BROKERS), "--healthy", *how)
+        victim = next(node for node in cluster.nodes if node.metrics()["leat_controller_active"])
+        victim.kill()
+        others = [node for node in cluster.nodes if node is not victim]
+        cluster.addresses = ",".join(f"localhost:{node.port}" for node in (victim, *others))
+        until(lambda: any(node.events("broker_fenced") for node in others), LONG)
 
     def allow(self, cluster, *how):
         """What alice may. There is more that she may not."""
@@ -124,6 +137,7 @@ class Access(SystemTest):
         cluster.ask("acl", "add", "alice", "--producer", "orders", "--consumer", "orders",
                     "--group", "readers", *how)
         cluster.ask("acl", "add", "alice", "create,describe", "made-*", *how)
+        self.lose_one(cluster, *how)
 
     def comes_in(self, words):
         """Each of the three is another client, and comes in anew."""
@@ -159,7 +173,7 @@ class Access(SystemTest):
         brokers = self.secured("brokers").start()
         brokers.user("alice", "pencil")
         self.allow(brokers)
-        misnamed = self.secured("misnamed")
+        misnamed = self.secured("misnamed", size=1)
         misnamed.certificate("node-1", "/CN=elsewhere", host="elsewhere")
         misnamed.start()
         another = Authority(pathlib.Path(self.directory) / "another")

@@ -31,11 +31,12 @@ async function consume(kafka, topic, groupId) {
 
 async function answer(asked) {
   const read = name => asked[name] && fs.readFileSync(asked[name])
+  const brokers = asked.brokers.split(',')
   const kafka = new Kafka({
-    brokers: [asked.brokers],
+    brokers,
     ssl: { ca: [read('ca')], cert: read('certificate'), key: read('key') },
     sasl: login(asked),
-    retry: { retries: 0 },
+    retry: { retries: brokers.length - 1 },
     logLevel: logLevel.NOTHING
   })
   if (asked.do === 'consume') return consume(kafka, asked.topic, asked.group)

@@ -62,7 +62,7 @@ func answer(asked map[string]string) error {
 	if err != nil {
 		return err
 	}
-	options := []kgo.Opt{kgo.SeedBrokers(asked["brokers"]), kgo.DialTLSConfig(config)}
+	options := []kgo.Opt{kgo.SeedBrokers(strings.Split(asked["brokers"], ",")...), kgo.DialTLSConfig(config)}
 	if mechanism := login(asked); mechanism != nil {
 		options = append(options, kgo.SASL(mechanism))
 	}

@@ -90,7 +90,7 @@ func (f first) ConsumeClaim(_ sarama.ConsumerGroupSession, claim sarama.Consumer
 }
 
 func consume(asked map[string]string, config *sarama.Config) error {
-	group, err := sarama.NewConsumerGroup([]string{asked["brokers"]}, asked["group"], config)
+	group, err := sarama.NewConsumerGroup(strings.Split(asked["brokers"], ","), asked["group"], config)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func answer(asked map[string]string) error {
 	if err != nil {
 		return err
 	}
-	brokers := []string{asked["brokers"]}
+	brokers := strings.Split(asked["brokers"], ",")
 	switch asked["do"] {
 	case "produce":
 		producer, err := sarama.NewSyncProducer(brokers, config)
