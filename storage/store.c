@@ -562,17 +562,25 @@ void store_hold(struct store *s, bool holds)
     s->holds = holds;
 }
 
+static void commit(struct store *s)
+{
+    if (!s->failed && (!s->holds || s->closing))
+        journal_commit(s->journal);
+}
+
+/* What producers wait for goes to the disk first. But a flush job may begin with a note
+ * (bulk.h), and the next turn may be far. */
 void store_turn_end(struct store *s)
 {
     if (s->failed)
         return;
-    if (!s->holds || s->closing)
-        journal_commit(s->journal);
+    commit(s);
     if (cycle_is_due(s))
         cycle_begin(s);
     if (journal_is_stuck(s->journal))
         journal_insist(s->journal, cycle_awaits(s));
     flush_run(s);
+    commit(s);
 }
 
 static void on_space(struct disk_op *op)

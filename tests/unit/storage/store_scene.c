@@ -27,24 +27,33 @@ static void forget_from(struct model_log *m, int64_t offset)
         free(m->batches[--m->count].bytes);
 }
 
+/* This past, and all before it. */
+static void forget_past(struct model_log *m, struct model_past **from)
+{
+    for (struct model_past *past; (past = *from) != NULL; free(past)) {
+        *from = past->earlier;
+        free_batches(past->batches, past->count);
+    }
+    m->begun_anew &= m->old != NULL;
+}
+
 static void forget_old(struct model_log *m)
 {
-    free_batches(m->old, m->old_count);
-    m->old = NULL;
-    m->old_count = 0;
-    m->begun_anew = false;
+    forget_past(m, &m->old);
 }
 
 static void on_durable(void *ctx, struct log *log)
 {
     struct scene *s = ctx;
     struct model_log *m = model_of(s, log);
+    struct model_past **past = &m->old;
 
     ck_assert_ptr_eq(m->log, log);
     m->durable = log_durable(log);
     m->reports++;
-    if (m->old != NULL && m->durable > m->old_cut)
-        forget_old(m);
+    while (*past != NULL && m->durable <= (*past)->cut)
+        past = &(*past)->earlier;
+    forget_past(m, past);
     ck_assert_int_le(m->durable, log_end(log));
 }
 
@@ -325,23 +334,22 @@ void scene_append(struct scene *s, unsigned n, int count, size_t size)
     scene_append_at(s, n, count, size, 1, s->now.wall_ms);
 }
 
-/* What it was before; of several truncations in a row the first knows most. */
 static void keep_old(struct model_log *m, int64_t offset)
 {
-    if (m->old != NULL) {
-        if (offset < m->old_cut)
-            m->old_cut = offset;
-        return;
-    }
-    m->old = must_alloc((m->count + 1) * sizeof *m->old);
-    m->old_count = m->count;
-    m->old_cut = offset;
-    memcpy(m->old_known, m->known, sizeof m->known);
+    struct model_past *past = must_alloc(sizeof *past);
+
+    *past =
+        (struct model_past){.batches = must_alloc((m->count + 1) * sizeof *m->batches),
+                            .count = m->count,
+                            .cut = offset,
+                            .earlier = m->old};
+    memcpy(past->known, m->known, sizeof m->known);
     for (size_t i = 0; i < m->count; i++) {
-        m->old[i] = m->batches[i];
-        m->old[i].bytes = must_alloc(m->batches[i].size);
-        memcpy(m->old[i].bytes, m->batches[i].bytes, m->batches[i].size);
+        past->batches[i] = m->batches[i];
+        past->batches[i].bytes = must_alloc(m->batches[i].size);
+        memcpy(past->batches[i].bytes, m->batches[i].bytes, m->batches[i].size);
     }
+    m->old = past;
 }
 
 void scene_truncate(struct scene *s, unsigned n, int64_t offset)
@@ -397,12 +405,6 @@ void scene_begin_anew(struct scene *s, unsigned n, int64_t offset)
     ck_assert_int_eq(log_end(m->log), offset);
 }
 
-void scene_turn(struct scene *s)
-{
-    store_turn_end(s->store);
-    disk_poll(s->disk, false);
-}
-
 static bool all_durable(const struct scene *s)
 {
     for (unsigned n = 0; n < SCENE_LOGS; n++)
@@ -410,6 +412,17 @@ static bool all_durable(const struct scene *s)
             log_durable(s->logs[n].log) != log_end(s->logs[n].log))
             return false;
     return true;
+}
+
+/* A broker sleeps after a turn until the disk has something to say: who waits for an
+ * acknowledgement must not wait for the next tick. */
+void scene_turn(struct scene *s)
+{
+    store_turn_end(s->store);
+    ck_assert_msg(simdisk_pending(s->sim) > 0 || all_durable(s) || s->failures > 0 ||
+                      store_admit(s->store) != STATUS_OK,
+                  "records wait for a disk that has nothing to do");
+    disk_poll(s->disk, false);
 }
 
 void scene_settle(struct scene *s)
@@ -618,16 +631,18 @@ void scene_verify(struct scene *s, unsigned n)
     scene_verify_producers(s, n);
 }
 
-/* The truncation was lost: the model goes back to what was before. */
+/* The newest truncation was lost: the model goes back to what was before. */
 static void take_back(struct model_log *m)
 {
+    struct model_past *past = m->old;
+
     free_batches(m->batches, m->count);
-    m->batches = m->old;
-    m->count = m->old_count;
+    m->batches = past->batches;
+    m->count = past->count;
     m->capacity = m->count + 1;
-    memcpy(m->known, m->old_known, sizeof m->known);
-    m->old = NULL;
-    m->old_count = 0;
+    memcpy(m->known, past->known, sizeof m->known);
+    m->old = past->earlier;
+    free(past);
 }
 
 /* It was begun anew, and the crash came first: it is as it was, or empty. */
@@ -661,9 +676,8 @@ void scene_verify_survivors(struct scene *s, unsigned n)
     ck_assert_int_le(log_start(m->log), m->start);
     ck_assert_msg(log_end(m->log) >= m->durable, "log %u ends at %ld, %ld was durable", n,
                   (long)log_end(m->log), (long)m->durable);
-    if (!log_is(s, n, m->batches, m->count)) {
-        ck_assert_msg(m->old != NULL && log_is(s, n, m->old, m->old_count),
-                      "log %u is not what it may be", n);
+    while (!log_is(s, n, m->batches, m->count)) {
+        ck_assert_msg(m->old != NULL, "log %u is not what it may be", n);
         take_back(m);
     }
     forget_old(m);

@@ -18,6 +18,14 @@ struct model_batch {
     uint8_t *bytes;
 };
 
+struct model_past {
+    struct model_batch *batches;
+    size_t count;
+    int64_t cut;
+    unsigned known[SCENE_PRODUCERS];
+    struct model_past *earlier;
+};
+
 struct model_log {
     struct log *log; /* NULL: not open */
     bool keyed;      /* records have keys, and the log is compacted */
@@ -27,12 +35,9 @@ struct model_log {
     size_t count, capacity;
     int64_t start;
     int64_t durable; /* was reported */
-    /* What a truncation took away, until it is known to be durable: after a crash before
-     * that, the log may be either. */
-    struct model_batch *old;
-    size_t old_count;
-    int64_t old_cut;
-    unsigned old_known[SCENE_PRODUCERS];
+    /* Before each truncation that is not known to be durable, the newest first: after a
+     * crash the log may be any of them. */
+    struct model_past *old;
     /* The same for a log that was begun anew: after a crash it may be its former self,
      * all that was durable of it. */
     bool begun_anew;

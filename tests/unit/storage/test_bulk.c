@@ -88,6 +88,20 @@ START_TEST(so_is_one_large_batch_at_a_time)
 }
 END_TEST
 
+/* After a pause the journal has no note of the log any more. The new one is written in
+ * the same turn: no other may come for a second. */
+START_TEST(a_burst_after_a_pause_waits_for_the_disk_alone)
+{
+    struct scene s;
+
+    begin(&s, 1);
+    scene_append(&s, 0, BURST, RECORD);
+    scene_settle(&s);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
 /* Soon after a burst there may be more. But who sends one record at a time shares the
  * journal's writes with all others again. */
 START_TEST(single_records_go_through_the_journal)
@@ -247,6 +261,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_burst_is_written_once);
     tcase_add_test(tc, so_is_one_large_batch_at_a_time);
+    tcase_add_test(tc, a_burst_after_a_pause_waits_for_the_disk_alone);
     tcase_add_test(tc, single_records_go_through_the_journal);
     tcase_add_test(tc, an_acknowledged_burst_needs_no_note);
     tcase_add_test(tc, a_note_speaks_for_its_own_log_only);
