@@ -39,14 +39,14 @@ void temporary_remove(const char *path)
 
 /* Nobody who waits for the broker's output, its port or its terminal shall wait for us.
  */
-static void let_go_of_all_but(int fd)
+static void let_go_of_all_but(int input)
 {
     const int nothing = open("/dev/null", O_RDWR);
 
-    for (int i = STDIN_FILENO; i <= STDERR_FILENO; i++)
-        dup2(nothing, i);
-    close_range(STDERR_FILENO + 1, (unsigned)fd - 1, 0);
-    close_range((unsigned)fd + 1, ~0U, 0);
+    dup2(input, STDIN_FILENO);
+    dup2(nothing, STDOUT_FILENO);
+    dup2(nothing, STDERR_FILENO);
+    closefrom(STDERR_FILENO + 1);
     setsid();
     if (chdir("/") != 0)
         _exit(1);
@@ -58,7 +58,7 @@ static void outlive(int fd, const char *path)
 
     let_go_of_all_but(fd);
     prctl(PR_SET_NAME, "leatd-cleanup");
-    while (read(fd, &byte, 1) < 0 && errno == EINTR)
+    while (read(STDIN_FILENO, &byte, 1) < 0 && errno == EINTR)
         continue;
     temporary_remove(path);
     _exit(0);

@@ -5,9 +5,10 @@ there survives a crash. Operations that an io_uring refuses one by one are in
 tests/unit/storage/test_disk.c."""
 import os
 import shutil
+import subprocess
 import unittest
 
-from leat_system import Broker, SystemTest, main
+from leat_system import Broker, SystemTest, clean_environment, main, program
 
 RING = "io_uring_setup,io_uring_enter,io_uring_register"
 # What came to Linux after 4.4 and has an older way to do the same.
@@ -15,17 +16,19 @@ NEW = ("preadv2,pwritev2,statx,clone3,close_range,faccessat2,openat2,copy_file_r
        "renameat2,rseq,membarrier")
 
 
-class Refused(Broker):
-    """leatd, for which strace refuses `calls` with `error`."""
+def refusing(calls, error):
+    """What begins a command for which `calls` fail with `error`."""
+    # The search for leaks traces the process itself, which only one can do.
+    leaks = f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:detect_leaks=0"
+    return ["env", leaks, "strace", "-D", "-f", "--seccomp-bpf", "-o", "/dev/null",
+            "-e", f"trace={calls}", "-e", f"inject={calls}:error={error}"]
 
+
+class Refused(Broker):
     calls, error = RING, "EPERM"
 
     def command(self, *more):
-        # The search for leaks traces the process itself, which only one can do.
-        leaks = f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:detect_leaks=0"
-        return ["env", leaks, "strace", "-D", "-f", "--seccomp-bpf", "-o", "/dev/null",
-                "-e", f"trace={self.calls}", "-e", f"inject={self.calls}:error={self.error}",
-                *super().command(*more)]
+        return [*refusing(self.calls, self.error), *super().command(*more)]
 
 
 @unittest.skipUnless(shutil.which("strace"), "NOT RUN: strace is missing")
@@ -52,6 +55,13 @@ class RefusedCalls(SystemTest):
 
     def test_an_old_kernel(self):
         self.survives(f"{RING},{NEW}", "ENOSYS", "posix")
+
+    def test_leat_dev_on_an_old_kernel(self):
+        """It reads the broker's address to the end, which nobody else may keep open."""
+        done = subprocess.run(
+            [*refusing(f"{RING},{NEW}", "ENOSYS"), program("leat"), "dev", "--", "echo", "ran"],
+            capture_output=True, text=True, timeout=30, check=False, env=clean_environment())
+        self.assertEqual(done.stdout, "ran\n", done.stderr)
 
 
 if __name__ == "__main__":
