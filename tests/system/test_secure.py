@@ -182,7 +182,11 @@ class Users(Secure):
         self.leat("user", "add", "app", input="x\n", code=REFUSED, says="leat user password")
         self.leat("topic", "list", profile="app")
         file = pathlib.Path(self.directory) / "new"
-        file.write_text("second\n")
+        for encoding in ("utf-16", "utf-16-le"):  # PowerShell's: it would end at the first NUL
+            file.write_text("second\r\n", encoding=encoding)
+            self.leat("user", "password", "app", "--password-file", str(file), code=USAGE,
+                      says="UTF-8")
+        file.write_text("second\r\n", encoding="utf-8-sig")  # Notepad's
         self.leat("user", "password", "app", "--password-file", str(file))
         self.leat("topic", "list", profile="app", code=FORBIDDEN, says="password is wrong")
         self.leat("topic", "list", "-X", "sasl.password=second", profile="app")

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/password.h"
 
+#include "tools/leat/lines.h"
 #include "tools/leat/screen.h"
 
 #include <errno.h>
@@ -10,20 +11,22 @@
 #include <termios.h>
 #include <unistd.h>
 
-/* The first line, without its end; false if there is none, or it is too long. */
+/* The first line, as editors save it; false if there is none, or it cannot be a password.
+ */
 static bool read_line(FILE *from, char out[static PASSWORD_MAX + 1])
 {
-    char line[PASSWORD_MAX + 3];
+    struct lines lines = {.from = from};
+    const char *line = "";
     size_t len = 0;
 
-    if (fgets(line, sizeof line, from) != NULL)
-        len = strcspn(line, "\r\n");
-    line[len] = '\0';
-    if (len > PASSWORD_MAX)
+    if (lines_next(&lines, &line, &len) != LINES_NEXT || len > PASSWORD_MAX ||
+        memchr(line, '\0', len) != NULL)
         len = 0;
     memcpy(out, line, len);
     out[len] = '\0';
-    explicit_bzero(line, sizeof line);
+    if (lines.buffer != NULL)
+        explicit_bzero(lines.buffer, lines.size);
+    lines_release(&lines);
     return len > 0;
 }
 
@@ -104,9 +107,10 @@ int password_new(struct invocation *i, const char *user,
     if (terminal != NULL)
         code = ask_twice(i, terminal, user, out);
     else if (!read_line(from, out))
-        code = fail(i->output, EXIT_USAGE,
-                    "%s does not begin with a password, of %d bytes at most",
-                    path != NULL ? path : "stdin", PASSWORD_MAX);
+        code =
+            fail(i->output, EXIT_USAGE,
+                 "%s does not begin with a password: a line of UTF-8, %d bytes at most",
+                 path != NULL ? path : "stdin", PASSWORD_MAX);
     if (terminal != NULL)
         fclose(terminal);
     if (path != NULL)
