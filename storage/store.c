@@ -69,9 +69,10 @@ void store_mark_clean(struct store *s, struct log *log)
     TAILQ_REMOVE(&s->dirty, log, dirty_link);
 }
 
+/* To sync one without a file would make it, and nobody would see to its name. */
 void store_mark_unsynced(struct store *s, struct segment *segment)
 {
-    if (segment->unsynced || segment->dropped)
+    if (segment->unsynced || segment->dropped || !segment->exists)
         return;
     segment->unsynced = true;
     segment_ref(segment);

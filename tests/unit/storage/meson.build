@@ -37,5 +37,12 @@ foreach name : [
         },
       )
     endforeach
+    test(
+      'tests/unit/storage/test_store_crash.c',
+      program,
+      suite: 'long',
+      timeout: 0,
+      env: {'SWEEP_SEED': '13', 'SWEEP_SEEDS': sanitized ? '40' : '300'},
+    )
   endif
 endforeach

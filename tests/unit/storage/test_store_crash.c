@@ -350,8 +350,38 @@ START_TEST(nothing_is_trusted_that_another_process_left)
 }
 END_TEST
 
+/* A log is cut to the beginning of a segment that has no file yet. Whoever makes that
+ * file must bring its name to the disk, before the journal lets go of its records. */
+START_TEST(a_segment_that_was_cut_before_it_had_a_file_keeps_its_name)
+{
+    struct scene s;
+
+    begin(&s, (uint64_t)_i);
+    for (int i = 0; i < 40; i++)
+        scene_append(&s, 3, 3, 10000);
+    scene_settle(&s);
+    scene_turn(&s);
+    scene_truncate(&s, 3, 90);
+    let_pass(&s, 60);
+    scene_append(&s, 3, 1, 100);
+    let_pass(&s, 12);
+    for (int i = 0; i < 80; i++) { /* the journal goes on in other files */
+        scene_append(&s, 2, 3, 10000);
+        scene_settle(&s);
+    }
+    scene_crash(&s, SIMDISK_POWER);
+    s.failures = 0;
+    ck_assert_int_eq(scene_open(&s), STATUS_OK);
+    scene_verify_survivors(&s, 3);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(another_case("names"),
+                        a_segment_that_was_cut_before_it_had_a_file_keeps_its_name, 1,
+                        201);
     tcase_add_test(tc, nothing_promised_is_lost_wherever_it_crashes);
     tcase_add_test(tc, what_only_a_segment_has_is_lost_nowhere_either);
     tcase_add_test(tc, a_compaction_may_be_cut_short_anywhere);
