@@ -367,6 +367,11 @@ void journal_commit(struct journal *j)
     journal_files_work(&j->files, journal_zeros_pay(j->write_bytes));
 }
 
+enum status journal_broken(const struct journal *j)
+{
+    return j->files.broken;
+}
+
 bool journal_is_stuck(const struct journal *j)
 {
     const struct group *first = STAILQ_FIRST(&j->waiting);

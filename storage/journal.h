@@ -114,6 +114,9 @@ int64_t journal_patience_us(const struct journal *j);
  * yet. */
 int64_t journal_small_us(const struct journal *j);
 
+/* Not OK: the disk failed while the next file was made ready. The process must stop. */
+STATUS_MUST_CHECK enum status journal_broken(const struct journal *j);
+
 /* Whether groups wait because no file has room for them: a release must come first. */
 bool journal_is_stuck(const struct journal *j);
 

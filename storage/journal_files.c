@@ -378,6 +378,8 @@ static void prepare_next(struct disk_op *op)
     enum journal_step next = f->step + 1;
 
     if (!may_go_on(f, op->status)) {
+        if (f->step >= STEP_HEADER && op->status != STATUS_NO_SPACE)
+            f->broken = op->status;
         prepare_done(f, false);
         return;
     }

@@ -66,6 +66,7 @@ struct journal_files {
     struct journal_file *zeroing;   /* the file of the stride in flight, or NULL */
     uint64_t zero_from;
     uint32_t next_number;
+    enum status broken;  /* why a header could not be made durable, if not for space */
     bool failed_to_grow; /* no space for another file: tried again after a release, and
                           * when journal_files_retry says so */
     uint8_t *block;      /* the header that is being written */

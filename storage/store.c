@@ -573,6 +573,8 @@ static void commit(struct store *s)
  * (bulk.h), and the next turn may be far. */
 void store_turn_end(struct store *s)
 {
+    if (journal_broken(s->journal))
+        store_fail(s, journal_broken(s->journal), "begin a file of the journal");
     if (s->failed)
         return;
     commit(s);
@@ -685,6 +687,9 @@ static void settle(struct store *s)
     compactor_forget(s, NULL);
     while (!s->failed && !s->no_space && !is_settled(s)) {
         store_turn_end(s);
+        /* No file can be had for what waits, and nothing would change that. */
+        s->no_space |=
+            journal_is_stuck(s->journal) && s->under_way + s->files.under_way == 0;
         if (!s->failed && !s->no_space && !is_settled(s))
             disk_poll(s->disk, true);
     }

@@ -377,11 +377,39 @@ START_TEST(a_segment_that_was_cut_before_it_had_a_file_keeps_its_name)
 }
 END_TEST
 
+/* The disk dies, and the first to meet it is the journal's next file: a new one, or one
+ * from before a restart. A stop ends all the same. */
+START_TEST(a_stop_does_not_wait_for_a_file_that_cannot_be_had)
+{
+    struct scene s;
+
+    begin(&s, 2);
+    for (int i = 0; i < 1 + 40 * _i; i++) {
+        scene_append(&s, 3, 3, 10000);
+        scene_settle(&s);
+    }
+    scene_restart(&s);
+    scene_append(&s, 3, 1, JOURNAL_BUFFER * 2 / 5); /* nobody thinks of the next yet */
+    let_pass(&s, 30);
+    simdisk_die_at(s.sim, simdisk_ops(s.sim), SIMDISK_BEFORE);
+    scene_append(&s, 3, 1, JOURNAL_BUFFER * 3 / 4);
+    scene_truncate(&s, 3, 0); /* which a checkpoint waits for */
+    ck_assert_int_ne(scene_close(&s), STATUS_OK);
+    simdisk_crash(s.sim, SIMDISK_PROCESS);
+    s.failures = 0;
+    ck_assert_int_eq(scene_open(&s), STATUS_OK);
+    go_on(&s);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(another_case("names"),
                         a_segment_that_was_cut_before_it_had_a_file_keeps_its_name, 1,
                         201);
+    tcase_add_loop_test(another_case("stops"),
+                        a_stop_does_not_wait_for_a_file_that_cannot_be_had, 0, 2);
     tcase_add_test(tc, nothing_promised_is_lost_wherever_it_crashes);
     tcase_add_test(tc, what_only_a_segment_has_is_lost_nowhere_either);
     tcase_add_test(tc, a_compaction_may_be_cut_short_anywhere);
