@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-enum { TEXT = 200 };
+enum { TEXT = 200, REMOVALS_TOLD = 1000 /* of one request */ };
 
 static void tell_user(struct request *r, const Leat__UserChange *c)
 {
@@ -33,17 +33,18 @@ static void tell_rule(struct request *r, const Leat__Acl *from)
 }
 
 /* Those that it matches here; the controller may know newer ones. */
-static void tell_filter(struct request *r, const Leat__Acl *from)
+static void tell_filter(struct request *r, const Leat__Acl *from, size_t *told)
 {
     const struct acl filter = acl_filter_from(from), *acl = NULL;
     char rule[160], text[TEXT];
 
     if (acl_judge_filter(&filter, rule))
         return;
-    while ((acl = acl_table_next(permit_rules(r->node), &filter, acl)) != NULL) {
+    while (*told <= REMOVALS_TOLD &&
+           (acl = acl_table_next(permit_rules(r->node), &filter, acl)) != NULL) {
         acl_format(acl, rule, sizeof rule);
         snprintf(text, sizeof text, "remove the rule: %s", rule);
-        permit_tell_wish(r, text);
+        permit_tell_wish(r, ++*told <= REMOVALS_TOLD ? text : "remove still more rules");
     }
 }
 
@@ -76,10 +77,12 @@ static void tell_users(struct request *r, const Leat__AlterUsersRequest *q)
 
 static void tell_rules(struct request *r, const Leat__AlterAclsRequest *q)
 {
+    size_t told = 0;
+
     for (size_t i = 0; i < q->n_add && !q->validate_only; i++)
         tell_rule(r, q->add[i]);
     for (size_t i = 0; i < q->n_remove && !q->validate_only; i++)
-        tell_filter(r, q->remove[i]);
+        tell_filter(r, q->remove[i], &told);
 }
 
 static void tell_quotas(struct request *r, const Leat__AlterQuotasRequest *q)
