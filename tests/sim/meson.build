@@ -70,10 +70,8 @@ test(
   timeout: 0,
 )
 
-# How long partitions cannot be written to, at most: milliseconds of virtual time. Who loses power
-# may be the controller, too: then two voters notice it (up to 1600), may have to vote twice (800),
-# and the next controller waits for a session (2000) before it gives partitions other leaders.
-foreach kind, limit : {'stop': '50', 'kill': '3000', 'power': '4400'}
+# How long partitions cannot be written to, at most: milliseconds of virtual time.
+foreach kind, limit : {'stop': '50', 'kill': '3000', 'power': '3600'}
   test(
     'tests/sim/outages.c',
     outages,
