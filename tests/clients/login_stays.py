@@ -10,7 +10,7 @@ import time
 
 from confluent_kafka import Producer
 
-RECORDS = 120
+RECORDS = 180
 
 
 def main() -> None:

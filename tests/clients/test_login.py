@@ -80,10 +80,10 @@ class Login(SystemTest):
         run = [*program("confluent-kafka"), str(HERE / "login_stays.py")]
         broker = self.start("--connections.max.reauth.ms", "2500")
         told = librdkafka(broker.address, MECHANISMS[0], "alice", "pencil")
-        self.assertEqual("120\n", self.stays(broker, *run, json.dumps(told), "[]"))
+        self.assertEqual("180\n", self.stays(broker, *run, json.dumps(told), "[]"))
         told = librdkafka(broker.address, "OAUTHBEARER", "", "")
         tokens = [self.issuer.token("carol", 5 + 2 * n) for n in range(20)]
-        self.assertEqual("120\n", self.stays(broker, *run, json.dumps(told), json.dumps(tokens)))
+        self.assertEqual("180\n", self.stays(broker, *run, json.dumps(told), json.dumps(tokens)))
 
     def test_users_by_kafkas_tool(self) -> None:
         """As Kafka's documentation makes one, for both hashes at once."""
@@ -110,6 +110,7 @@ class Login(SystemTest):
         self.assertIn(WRONG, tool("--describe"))
 
     def test_java_logs_in_again(self) -> None:
+        """Its 15 seconds include its start, which takes several on a busy machine."""
         run = program("java-4")
         broker = self.start("--connections.max.reauth.ms", "2500")
         settings = pathlib.Path(self.directory) / "client.properties"
@@ -117,8 +118,8 @@ class Login(SystemTest):
         settings.write_text("".join(f"{key}={value}\n" for key, value in told.items()))
         said = self.stays(broker, *run, "org.apache.kafka.tools.VerifiableProducer", "--topic", "t",
                           "--bootstrap-server", broker.address, "--command-config", str(settings),
-                          "--max-messages", "120", "--throughput", "20")
-        self.assertIn('"acked":120', said.replace(" ", ""))
+                          "--max-messages", "300", "--throughput", "20")
+        self.assertIn('"acked":300', said.replace(" ", ""))
 
     def test_kafka_python(self) -> None:
         """It sends the messages of a login bare, so no answer says why it was refused."""

@@ -194,7 +194,8 @@ class Trouble(Operator):
         self.c.node(2).start()
         told = self.leat("cluster", "status", "--watch", "--exit-when", "healthy", "--no-header")
         lines = told.splitlines()
-        self.assertIn("healthy: ", lines[-1])
+        verdicts = [line for line in lines if not line.startswith(" ")]  # advice is indented
+        self.assertIn("healthy: ", verdicts[-1])
         self.assertEqual(len(lines), len(set(lines)), "only what has changed is told again")
         for flag in ("--leaderless", "--under-replicated", "--under-min-isr"):
             self.assertEqual(self.names(flag), [])
