@@ -248,6 +248,16 @@ def node_metric(node, name):
     return None
 
 
+def spread(leat):
+    """Wait until all brokers have the metadata of now: a change is answered when most have.
+    `leat(*words)` returns what the tool prints."""
+    def is_everywhere():
+        rows = json.loads(leat("cluster", "quorum", "-o", "json"))["items"]
+        return all(row["lag"] == 0 for row in rows)
+
+    until(is_everywhere, 30, "the metadata on all brokers")
+
+
 class ClusterTest(SystemTest):
     NAMESPACES = None
 

@@ -6,7 +6,7 @@ import pathlib
 import subprocess
 import time
 
-from leat_cluster import ClusterTest, Node, free_port
+from leat_cluster import ClusterTest, Node, free_port, spread
 from leat_login import login, secured
 from leat_system import Broker, clean_environment, main, program, until
 from leat_verify import Verifier
@@ -33,10 +33,12 @@ class Login(ClusterTest):
         self.leat("topic", "create", "t", "-r", "3")
         self.leat("produce", "t", input="one\n")
         self.leat("user", "add", "bob", input="first\n")
+        spread(self.leat)
         for node in self.c.nodes:
             self.assertIn("bob", self.leat("user", "list", "-b", node.public, user="bob",
                                            password="first"))
         self.leat("user", "password", "bob", input="second\n")
+        spread(self.leat)
         said = self.leat("topic", "list", user="bob", password="first", code=DENIED)
         self.assertIn("the user name or the password is wrong", said)
         self.leat("topic", "list", user="bob", password="second")

@@ -6,6 +6,7 @@ import pathlib
 import random
 import subprocess
 
+from leat_cluster import spread
 from leat_secure import Secured
 from leat_system import SystemTest, main, program, until
 
@@ -21,7 +22,8 @@ class Permissions(SystemTest):
         self.cluster.ask("topic", "create", "orders", "--replication", "3")
 
     def command(self, *args, brokers=None):
-        """As alice."""
+        """As alice, of whom all brokers know the same."""
+        spread(self.cluster.ask)
         ca = pathlib.Path(self.cluster.folder) / "ca.crt"
         return [program("leat"), "-b", brokers or self.cluster.addresses, *args,
                 *(word for setting in ("security.protocol=sasl_ssl", f"ssl.ca.location={ca}",

@@ -8,7 +8,7 @@ import re
 import subprocess
 
 import leat_system
-from leat_cluster import Cluster, ClusterTest, free_port
+from leat_cluster import Cluster, ClusterTest, free_port, spread
 from leat_system import ROOT, clean_environment, program
 from leat_verify import Verifier
 from test_upgrade import first_release
@@ -72,6 +72,7 @@ class Rolling(ClusterTest):
                              re.M)[1]
         self.leat("user", "add", "admin", "-P", "secure", input=password + "\n")
         load.verdict()
+        spread(lambda *words: self.leat(*words, *openly))
         warned = [event["message"] for node in self.all.nodes for event in
                   node.events("would_deny")]
         self.assertTrue(any("User:ANONYMOUS" in message for message in warned), warned)
@@ -80,6 +81,7 @@ class Rolling(ClusterTest):
         self.leat("user", "add", "app", *by_login, input="pencil\n")
         self.leat("acl", "add", "app", "--producer", "load", "--consumer", "load", "--consumer",
                   "orders", "--group", "*", *by_login)
+        spread(lambda *words: self.leat(*words, *by_login))
         secured = ["-X", "security.protocol=sasl_ssl", "-X", "sasl.username=app", "-X",
                    "sasl.password=pencil", "-X", f"ssl.ca.location={self.files / 'ca.crt'}"]
         load = Verifier(self, ",".join(self.doors.values()), "load", 15, 1000,

@@ -112,7 +112,8 @@ class Clients(SystemTest):
         second = serial(broker)
         pair.key.write_text("nonsense")
         broker.signal(signal.SIGHUP)
-        self.assertIn("ssl.keystore.key", broker.event("tls.not_renewed")["message"])
+        until(lambda: any("ssl.keystore.key" in event["message"]
+                          for event in broker.events("tls.not_renewed")), what="a refused key")
         self.assertEqual(serial(broker), second)
         out, err = client.communicate(timeout=120)
         self.assertEqual((client.returncode, json.loads(out or "{}").get("failed")), (0, 0), err)
