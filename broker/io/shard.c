@@ -3,7 +3,6 @@
 
 #include "broker/core/metadata/change.h"
 #include "broker/core/settings/config.h"
-#include "broker/core/shard/metrics.h"
 #include "broker/core/shard/problems.h"
 #include "broker/io/certificates.h"
 #include "broker/io/clock.h"
