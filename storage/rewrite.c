@@ -107,6 +107,16 @@ static bool is_over(struct rewrite *w, enum status status, const char *what)
 
 static void on_written(struct disk_op *op);
 
+/* All gathered batches are in the file or in the staging buffer. */
+static void rewrite_drained(struct rewrite *w)
+{
+    w->out.len = w->staged = 0;
+    if (w->commits)
+        take_step(w);
+    else
+        end(w, STATUS_OK);
+}
+
 /* Fill the staging buffer and write its whole blocks; at the end, the rest as well. */
 static void write_on(struct rewrite *w)
 {
@@ -122,8 +132,10 @@ static void write_on(struct rewrite *w)
         memset(w->staging + w->used, 0, len + DISK_ALIGN - w->used);
         len += DISK_ALIGN;
     }
-    if (len == 0) { /* the last block was full */
-        take_step(w);
+    if (len == 0) {
+        /* Less than a block is staged: it waits for more batches, or nothing is left. */
+        CHECK(w->staged == w->out.len);
+        rewrite_drained(w);
         return;
     }
     w->iov = (struct iovec){w->staging, len};
@@ -154,11 +166,7 @@ static void on_written(struct disk_op *op)
         write_on(w);
         return;
     }
-    w->out.len = w->staged = 0;
-    if (w->commits)
-        take_step(w);
-    else
-        end(w, STATUS_OK);
+    rewrite_drained(w);
 }
 
 static void on_opened(struct disk_op *op)
@@ -329,6 +337,7 @@ static struct disk_op step_op(struct rewrite *w)
 
 static void take_step(struct rewrite *w)
 {
+    CHECK(w->commits && w->used == 0 && w->at == w->fresh->size);
     if (w->step == REWRITE_REMOVE && w->removed == 2 * w->old_count)
         w->step++;
     if (w->step == REWRITE_OVER) {

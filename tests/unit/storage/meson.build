@@ -7,7 +7,8 @@ storage_scenes = static_library(
   include_directories: root,
 )
 foreach name : [
-  'bulk', 'compact', 'compactor', 'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
+  'bulk', 'compact', 'compaction_sizes', 'compactor',
+  'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
   'journal', 'journal_crash',
   'log', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
 ]
