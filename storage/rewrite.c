@@ -3,12 +3,13 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/store_inner.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-enum { STAGING = 256 * 1024 };
+THRESHOLD(STAGING, 256 * 1024, 2 * DISK_ALIGN);
 
 static void take_step(struct rewrite *w);
 static void wind_up(struct rewrite *w);

@@ -37,6 +37,7 @@ simdisk_dep = declare_dependency(
     'simdisk',
     'simdisk.c',
     'simdisk_names.c',
+    'thresholds.c',
     dependencies: storage_dep,
     include_directories: root,
   ),
