@@ -126,7 +126,7 @@ static void simplify(struct run_options *o, const struct run_result *same)
     static const char *const words[] = {
         "shards=1",  "loss_ppm=0", "drift_ppm=0", "chaotic=0",    "admins=0",
         "members=0", "readers=0",  "careless=0",  "producers=1",  "topics=1",
-        "window=1",  "seconds=10", "seconds=15",  "partitions=1",
+        "window=1",  "seconds=10", "seconds=15",  "partitions=1", "thresholds=0",
     };
 
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {

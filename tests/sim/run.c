@@ -13,6 +13,7 @@
 #include "tests/sim/producer.h"
 #include "tests/sim/rest.h"
 #include "tests/sim/consumer.h"
+#include "tests/support/thresholds.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -93,6 +94,7 @@ static void report(const struct run *r)
     printf("\nVIOLATION %s: %s\n  seed %" PRIu64 ", event %" PRIu64 ", %.3f s\n  %s\n",
            v->id, v->text, r->o->seed, r->world.event_count, (double)r->world.now / 1e9,
            words);
+    thresholds_print(stdout);
     oracle_print(r->oracle);
     for (int64_t i = 0; i < r->o->swarm.brokers; i++) {
         printf("  broker %d:\n", (int)i + 1);
@@ -451,6 +453,7 @@ bool run_once(const struct run_options *o, struct run_result *result)
         current = NULL;
         return false;
     }
+    thresholds_draw((uint64_t)o->swarm.thresholds);
     build_cluster(r);
     current = r;
     signal(SIGABRT, on_signal);

@@ -99,6 +99,7 @@ void swarm_draw(struct swarm *s, uint64_t seed)
     s->old = chance_one_in(&p, 2);
     s->hasty = chance_one_in(&p, 3);
     s->brief = chance_one_in(&p, 3);
+    s->thresholds = chance_one_in(&p, 8) ? 0 : chance_range(&p, 1, 1000000);
     if (s->calm) {
         s->loss_ppm = 0;
         s->admins = 0;

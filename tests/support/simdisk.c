@@ -5,6 +5,7 @@
 #include "proto/base/memory.h"
 #include "tests/support/simdisk_names.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,6 +48,10 @@ struct simdisk {
     struct names names;
     TAILQ_HEAD(pending_list, disk_op) pending;
     unsigned pending_count;
+    struct pending_list held;
+    unsigned held_count, hold_count; /* held now, and still to be held */
+    enum disk_kind hold_kind;
+    char hold_prefix[128];
     struct handle handles[HANDLES_MAX];
     uint64_t ops, write_id;
     int64_t clock_ms;
@@ -494,11 +499,30 @@ static void take_effect(struct simdisk *s, struct disk_op *op)
 /* ---- the port ------------------------------------------------------------------------
  */
 
+static bool simdisk_hold_matches(struct simdisk *s, const struct disk_op *op)
+{
+    const bool has_file = op->kind == DISK_CLOSE || op->kind == DISK_READ ||
+                          op->kind == DISK_WRITE || op->kind == DISK_SYNC ||
+                          op->kind == DISK_ALLOCATE || op->kind == DISK_TRUNCATE;
+    const char *path;
+
+    if (s->hold_count == 0 || op->kind != s->hold_kind)
+        return false;
+    path = has_file ? handle_of(s, op)->path : op->path != NULL ? op->path : "";
+    return strncmp(path, s->hold_prefix, strlen(s->hold_prefix)) == 0;
+}
+
 static void sim_submit(struct disk *d, struct disk_op *op)
 {
     struct simdisk *s = from(d);
 
     op->progress = s->write_id; /* what a sync covers */
+    if (simdisk_hold_matches(s, op)) {
+        TAILQ_INSERT_TAIL(&s->held, op, link);
+        s->held_count++;
+        s->hold_count--;
+        return;
+    }
     TAILQ_INSERT_TAIL(&s->pending, op, link);
     s->pending_count++;
 }
@@ -593,6 +617,7 @@ struct simdisk *simdisk_new(const struct simdisk_options *o)
     TAILQ_INIT(&s->inodes);
     names_init(&s->names);
     TAILQ_INIT(&s->pending);
+    TAILQ_INIT(&s->held);
     new_inode(s, true); /* the root */
     return s;
 }
@@ -660,6 +685,27 @@ void simdisk_fail_at(struct simdisk *s, uint64_t op, enum status status)
     s->fail_at_status = status;
 }
 
+void simdisk_hold(struct simdisk *s, enum disk_kind kind, const char *prefix,
+                  unsigned count)
+{
+    CHECK(strlen(prefix) < sizeof s->hold_prefix);
+    snprintf(s->hold_prefix, sizeof s->hold_prefix, "%s", prefix);
+    s->hold_kind = kind;
+    s->hold_count = count;
+}
+
+unsigned simdisk_held(const struct simdisk *s)
+{
+    return s->held_count;
+}
+
+void simdisk_release(struct simdisk *s)
+{
+    TAILQ_CONCAT(&s->pending, &s->held, link);
+    s->pending_count += s->held_count;
+    s->held_count = s->hold_count = 0;
+}
+
 void simdisk_clock(struct simdisk *s, int64_t wall_ms)
 {
     s->clock_ms = wall_ms;
@@ -676,7 +722,8 @@ static void settle_pending(struct simdisk *s)
     if (!s->dead)
         settle_writes(s);
     TAILQ_INIT(&s->pending);
-    s->pending_count = 0;
+    TAILQ_INIT(&s->held);
+    s->pending_count = s->held_count = s->hold_count = 0;
 }
 
 /* A length that was not synced is the old one or the new one. */

@@ -59,6 +59,16 @@ void simdisk_set_capacity(struct simdisk *s, uint64_t bytes);
  * knows when they were. */
 void simdisk_clock(struct simdisk *s, int64_t wall_ms);
 
+/* Holds back the next `count` submitted operations of that kind whose path starts with
+ * `prefix` (for an open file: the path it was opened by). They have no effect and do not
+ * count as pending, while all others go on. A crash discards them and ends the hold. */
+void simdisk_hold(struct simdisk *s, enum disk_kind kind, const char *prefix,
+                  unsigned count);
+/* The number of operations that are held back now. */
+unsigned simdisk_held(const struct simdisk *s);
+/* Ends the hold: the held operations become pending and complete in later polls. */
+void simdisk_release(struct simdisk *s);
+
 enum simdisk_crash_kind { SIMDISK_POWER, SIMDISK_PROCESS };
 
 /* The machine or the process went down: keep what survives, forget what was under way

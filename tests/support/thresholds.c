@@ -8,6 +8,10 @@
 
 #include <string.h>
 
+/* A test program may link no file that has a threshold. */
+#pragma weak __start_leat_thresholds
+#pragma weak __stop_leat_thresholds
+
 typedef const struct threshold *const *threshold_row;
 
 /* The path from the root of the tree, wherever the build directory is. */

@@ -10,6 +10,7 @@
 #include "proto/base/prng.h"
 #include "tests/unit/storage/store_scene.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -170,6 +171,7 @@ typedef void script(struct scene *s, uint64_t seed);
 
 static void begin(struct scene *s, uint64_t seed)
 {
+    thresholds_draw(seed % 4 == 0 ? 0 : seed);
     scene_begin(s, seed);
     s->config.segment_bytes = 24 * 1024;
     s->config.index_interval_bytes = 512;

@@ -7,6 +7,7 @@
 #include "tests/support/sim_media.h"
 #include "tests/unit/broker/core/asks.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -109,10 +110,12 @@ static void go_on(struct fake_wire *w, const struct promises *p)
 
 START_TEST(what_was_acknowledged_survives)
 {
-    struct fake_wire *w = fake_wire_new(1);
+    struct fake_wire *w;
     struct promises all;
     uint64_t first, ops;
 
+    thresholds_draw((uint64_t)_i);
+    w = fake_wire_new(1);
     first = simdisk_ops(sim_media_disk(fake_wire_media(w)));
     all = day(w);
     ck_assert(all.topic && all.setting && all.records == TOPIC_RECORDS);
@@ -146,11 +149,14 @@ END_TEST
 /* A broker that cannot begin says why, whatever it is that fails. */
 START_TEST(a_disk_that_fails_at_the_start_is_named)
 {
-    struct fake_wire *w = fake_wire_new(1);
-    struct simdisk *disk = sim_media_disk(fake_wire_media(w));
+    struct fake_wire *w;
+    struct simdisk *disk;
     unsigned refused = 0, ops = 1000;
     char why[256];
 
+    thresholds_draw((uint64_t)_i);
+    w = fake_wire_new(1);
+    disk = sim_media_disk(fake_wire_media(w));
     day(w);
     fake_wire_close(w);
     for (unsigned op = 0; op < ops; op++) {
@@ -173,6 +179,6 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
-    tcase_add_test(tc, what_was_acknowledged_survives);
-    tcase_add_test(tc, a_disk_that_fails_at_the_start_is_named);
+    tcase_add_loop_test(tc, what_was_acknowledged_survives, 0, 3);
+    tcase_add_loop_test(tc, a_disk_that_fails_at_the_start_is_named, 0, 3);
 }
