@@ -270,10 +270,10 @@ int run_cluster_format(struct invocation *i)
 
     if (!list_members(i, &p) || !choose_id(i, p.id))
         return EXIT_USAGE;
-    if (flag_given(i, "secure") && flag_given(i, "level"))
+    if (flag_given(i, "secure") && strncmp(p.id, "00000001", 8) == 0)
         return fail(i->output, EXIT_USAGE,
-                    "users and rules need the newest feature level: either --secure or "
-                    "--level");
+                    "users and rules need feature level 2 or later: either --secure or "
+                    "--level 1");
     if (choose_places(i, &p) && write_files(i, &p, &how)) {
         explain(i, &p, &how);
         code = EXIT_DONE;

@@ -64,12 +64,15 @@ static bool is_new(const struct quorum *q)
 }
 
 /* Where there are topics that were not made under this leader, somebody may have worked
- * with the release before: an operator shall say when there is no way back to it. */
+ * with the release before: an operator shall say when there is no way back to it. A log
+ * that names a level has begun, with or without topics: only an operator raises that. */
 void level_begin(struct quorum *q)
 {
     int level = q->o.first_level;
     struct writer record;
 
+    if (q->level > LEVEL_OLDEST)
+        return;
     while (level > q->level && quorum_who_lacks(q, level) > 0)
         level--;
     if (level <= q->level || (!q->began && image_topic_count(q->o.image) > 0))

@@ -20,6 +20,10 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                "of every broker for the listener that they came by",
            .format = 2,
            .deletes_overdue = true},
+    [3] = {.brings = "data directories get format 3, which 0.8.0 and older releases "
+                     "cannot open; journal files get a random salt, so that recovery "
+                     "cannot mistake the content of a record for journal structure",
+           .format = 3},
 };
 
 const struct level_row *level_row(int level)

@@ -17,7 +17,7 @@
 
 #include <stdbool.h>
 
-enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = 2 /* that this build knows */ };
+enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = 3 /* that this build knows */ };
 enum { LEVEL_SECURITY = 2 }; /* users, rules and quotas are metadata */
 
 /* From which level on the metadata have addresses for each listener. */

@@ -66,13 +66,13 @@ START_TEST(feature_level_is_one_of_kafkas_features)
     a = kafka_client_answer(k);
     ck_assert_uint_eq(a->n_finalized_features, 1);
     ck_assert_str_eq(a->finalized_features[0].name, "leat.level");
-    ck_assert_int_eq(a->finalized_features[0].max, 2);
-    ck_assert_int_eq(a->supported_features[0].max, 2);
+    ck_assert_int_eq(a->finalized_features[0].max, 3);
+    ck_assert_int_eq(a->supported_features[0].max, 3);
     hear();
-    ck_assert_str_eq(upgrade("leat.level", 2),
+    ck_assert_str_eq(upgrade("leat.level", 3),
                      "UpdateFeatures#2: results={name='leat.level'}\n");
     ck_assert_ptr_nonnull(strstr(upgrade("leat.level", 1), "there is no way back"));
-    ck_assert_ptr_nonnull(strstr(upgrade("leat.level", 3), "levels up to 2"));
+    ck_assert_ptr_nonnull(strstr(upgrade("leat.level", 4), "levels up to 3"));
     ck_assert_ptr_nonnull(strstr(upgrade("metadata.version", 7), "only leat.level"));
 }
 END_TEST

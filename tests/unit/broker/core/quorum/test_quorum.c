@@ -312,6 +312,27 @@ START_TEST(one_old_controller_keeps_the_level_down)
 }
 END_TEST
 
+/* A cluster without topics has a way back as well, until an operator ends it. */
+START_TEST(rolling_upgrade_does_not_raise_the_level)
+{
+    struct quorums *s = quorums_new(3, 3, 74);
+
+    for (unsigned node = 1; node <= 3; node++)
+        reinstall(s, node, 2);
+    settle(s);
+    for (unsigned node = 1; node <= 3; node++) {
+        quorums_crash(s, node);
+        quorums_level = 3;
+        quorums_start(s, node);
+        quorums_level = 1;
+        quorums_run_ms(s, 5000);
+    }
+    for (unsigned node = 1; node <= 3; node++)
+        check_level(s, node, 2);
+    quorums_free(s);
+}
+END_TEST
+
 /* With one of three gone, a second one may not be taken out: the two that were left
  * could not even elect. */
 START_TEST(a_majority_must_be_left)
@@ -525,6 +546,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, new_cluster_begins_with_the_newest_level);
     tcase_add_test(tc, late_controller_does_not_keep_the_level_down);
     tcase_add_test(tc, one_old_controller_keeps_the_level_down);
+    tcase_add_test(tc, rolling_upgrade_does_not_raise_the_level);
     tcase_add_test(tc, a_majority_must_be_left);
     tcase_add_test(tc, a_voter_whose_disk_was_replaced_is_gone_at_once);
     tcase_add_test(tc, a_new_disk_is_a_new_voter);
