@@ -7,6 +7,7 @@
 #include "proto/base/prng.h"
 #include "tests/unit/storage/journal_scene.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 
 #include <stdio.h>
 
@@ -35,6 +36,7 @@ static bool is_kept(const struct journal_found *f, const struct promise *p)
 
 static void begin(struct journal_scene *s, uint64_t seed)
 {
+    thresholds_draw(seed);
     journal_scene_begin(s, &(struct simdisk_options){.seed = seed});
     s->options.files_max = 3;
 }

@@ -10,6 +10,7 @@ fake_node = static_library(
   'asks.c',
   '../../../support/fake_files.c',
   '../../../support/fake_store.c',
+  '../../../support/thresholds.c',
   '../../../support/fake_wire.c',
   '../../../support/message_text.c',
   dependencies: [broker_core_dep, proto_dep],

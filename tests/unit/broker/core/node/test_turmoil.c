@@ -9,6 +9,7 @@
 #include "broker/core/shard/metrics.h"
 #include "proto/base/prng.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -102,9 +103,11 @@ static void step(struct fake_wire *w)
 
 static void day(uint64_t seed)
 {
-    struct fake_wire *w = fake_wire_new((unsigned)(seed % SHARDS_MAX) + 1);
     const unsigned shards = (unsigned)(seed % SHARDS_MAX) + 1;
+    struct fake_wire *w;
 
+    thresholds_draw(seed);
+    w = fake_wire_new(shards);
     prng_init(&chance, seed);
     for (int i = 0; i < STEPS; i++) {
         ask_from((unsigned)pick(shards));
