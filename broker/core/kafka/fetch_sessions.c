@@ -4,6 +4,7 @@
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -12,12 +13,13 @@ enum {
     UNKNOWN_SESSION = 70,
     INVALID_EPOCH = 71,
     OTHER_NAMES = 106,         /* ids where names were used, or the other way */
-    SESSIONS_MAX = 1000,       /* of a shard */
-    BYTES_MAX = 32 << 20,      /* of all of them */
     ENTRY_BYTES = 64,          /* of the map, for each partition */
     RESTED_MS = 2 * 60 * 1000, /* then it may make room for others */
     KEY_HEAD = sizeof(int32_t) + UUID_BYTES,
 };
+
+THRESHOLD(SESSIONS_MAX, 1000, 1);     /* of a shard */
+THRESHOLD(BYTES_MAX, 32 << 20, 1024); /* of all of them */
 
 struct fetch_sessions {
     TAILQ_HEAD(, fetch_session) list; /* the longest rested first */

@@ -6,10 +6,11 @@
 #include "broker/core/kafka/kafka.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/node_state.h"
+#include "proto/base/threshold.h"
 
 #include <string.h>
 
-enum { CREATED_AT_A_TIME = 16 };
+THRESHOLD(CREATED_AT_A_TIME, 16, 1);
 
 struct lookup {
     Leat__MetadataRequest query;

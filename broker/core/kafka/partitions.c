@@ -4,10 +4,12 @@
  * of the one before stands, topics in the order of their names. */
 #include "broker/core/kafka/kafka.h"
 
+#include "proto/base/threshold.h"
+
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAGE = 2000 }; /* partitions at a time, whatever the client would take */
+THRESHOLD(PAGE, 2000, 1); /* partitions at a time, whatever the client would take */
 
 static void tell_partition(struct kafka_call *c, const Leat__MetadataResponse *in,
                            const Leat__PartitionInfo *p,
@@ -74,9 +76,8 @@ static void tell_page(struct kafka_call *c, const Leat__MetadataResponse *in,
     const struct kafka_describe_topic_partitions_request *q =
         KAFKA_BODY(describe_topic_partitions_request, c);
     const struct kafka_topic_cursor *from = q->cursor;
-    size_t room = q->partition_limit < 1      ? 1
-                  : q->partition_limit < PAGE ? (size_t)q->partition_limit
-                                              : PAGE;
+    const size_t wanted = q->partition_limit < 1 ? 1 : (size_t)q->partition_limit;
+    size_t room = wanted < PAGE ? wanted : PAGE;
 
     out->topics = KAFKA_ANSWER(describe_partitions_topic_result, c, in->n_topics);
     for (size_t i = 0; i < in->n_topics && out->next_cursor == NULL; i++) {

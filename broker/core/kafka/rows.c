@@ -5,10 +5,11 @@
 
 #include "proto/base/check.h"
 #include "proto/base/map.h"
+#include "proto/base/threshold.h"
 
 /* A request may have very many rows, and each question takes memory and a place in the
  * queues behind it. */
-enum { AT_A_TIME = 64 };
+THRESHOLD(AT_A_TIME, 64, 1);
 
 void kafka_rows_go_on(struct kafka_call *c, struct kafka_rows *rows)
 {

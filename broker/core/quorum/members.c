@@ -8,13 +8,17 @@
 #include "broker/core/quorum/records.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { CAUGHT_UP = 1000 /* records */ };
+/* Records that a new voter may lag. */
+THRESHOLD(CAUGHT_UP, 1000, 15);
+/* Must hold every broker of the cluster: one that is not in it cannot become a voter. */
+THRESHOLD(HEARD_MAX, 1024, 16);
 
 /* ---- what the leader hears -----------------------------------------------------------
  */

@@ -14,7 +14,7 @@
 
 #define ANSWER_AS(type, message) ((const type *)(const void *)(message))
 
-enum { HEARD_MAX = 1024, RECORDS_BYTES_MAX = 64 * 1024 * 1024 };
+enum { RECORDS_BYTES_MAX = 64 * 1024 * 1024 };
 
 /* A question to another node. */
 struct call {

@@ -7,15 +7,15 @@
 #include "broker/core/quorum/records.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
+#include "proto/base/threshold.h"
 
 #include <string.h>
 
-enum {
-    FETCH_BYTES =
-        128 * 1024, /* over a thin link, too, before anybody calls an election */
-    PIECE_BYTES = 1024 * 1024,
-    PARKED_MAX = 1024,
-};
+/* Small enough to cross a thin link before the follower calls an election. */
+THRESHOLD(FETCH_BYTES, 128 * 1024, 128);
+THRESHOLD(PIECE_BYTES, 1024 * 1024, 1024);
+/* Further fetches are answered at once, so their senders poll without a pause. */
+THRESHOLD(PARKED_MAX, 1024, 8);
 
 static bool leads_in(const struct quorum *q, int32_t epoch)
 {

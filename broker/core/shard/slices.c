@@ -2,9 +2,11 @@
 #include "broker/core/shard/slices.h"
 
 #include "broker/core/shard/node_state.h"
+#include "proto/base/threshold.h"
 
 /* A turn's share takes a few milliseconds at most, whatever the codec. */
-enum { SLICE_BYTES = 256 * 1024, TURN_BYTES = 2 * 1024 * 1024 };
+THRESHOLD(SLICE_BYTES, 256 * 1024, 1024);
+THRESHOLD(TURN_BYTES, 2 * 1024 * 1024, 1024);
 
 void work_start(struct node *n, struct work *w)
 {
