@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/hot_buffer.h"
 #include "storage/journal_files.h"
 #include "storage/journal_pace.h"
@@ -12,8 +13,9 @@
 #include <string.h>
 
 /* What one write may carry: beyond this the disk gives no more for a longer wait. */
-enum { WRITE_BYTES_MAX = 4 * JOURNAL_BUFFER };
-enum { SMALL_BYTES = 64 * 1024 };
+THRESHOLD(WRITE_BYTES_MAX, 4 * JOURNAL_BUFFER, DISK_ALIGN);
+THRESHOLD(SMALL_BYTES, 64 * 1024, DISK_ALIGN);
+THRESHOLD(WRITE_GROUPS_MAX, DISK_IOV_MAX, 1);
 /* A large write is half forgotten after about so many small ones. */
 enum { FORGETS = 8 };
 
@@ -78,8 +80,7 @@ enum status journal_open(struct journal **out, struct disk *d,
     j->options = *options;
     j->options.file_bytes =
         (options->file_bytes + JOURNAL_BUFFER - 1) & ~(uint64_t)(JOURNAL_BUFFER - 1);
-    st = journal_files_open(&j->files, d, options->dir, j->options.file_bytes,
-                            options->files_max, true);
+    st = journal_files_open(&j->files, d, &j->options, true);
     if (st) {
         free(j);
         return st;
@@ -97,6 +98,11 @@ enum status journal_open(struct journal **out, struct disk *d,
     j->released = 1;
     *out = j;
     return STATUS_OK;
+}
+
+void journal_use_salts(struct journal *j)
+{
+    j->files.is_salted = true;
 }
 
 static void free_groups(struct group_queue *queue)
@@ -192,6 +198,7 @@ journal_seq journal_append(struct journal *j, const struct journal_frame *frame,
     struct group *g = j->gathering;
     uint8_t *at;
 
+    CHECK(frame->payload.len <= JOURNAL_PAYLOAD_MAX);
     if (g != NULL && !group_takes(j, g, size)) {
         end_group(j);
         g = NULL;
@@ -260,10 +267,11 @@ static void write_done(struct disk_op *op)
         j->options.on_durable(j->options.ctx, j->durable, op->status);
 }
 
-static void seal(struct journal *j, struct group *g, uint64_t generation)
+static void seal(struct journal *j, struct group *g, const struct journal_file *file)
 {
     struct journal_group_header h = {
-        .generation = generation,
+        .generation = file->generation,
+        .salt = file->salt,
         .sequence = g->sequence,
         .durable = j->durable,
         .previous = j->chain,
@@ -284,7 +292,7 @@ static uint64_t take_groups(struct journal *j, struct journal_write *w,
     unsigned n = 0;
     struct group *g;
 
-    while ((g = STAILQ_FIRST(&j->waiting)) != NULL && n < DISK_IOV_MAX) {
+    while ((g = STAILQ_FIRST(&j->waiting)) != NULL && n < WRITE_GROUPS_MAX) {
         uint64_t padded = disk_padded(g->length);
 
         if ((n > 0 && bytes + padded > WRITE_BYTES_MAX) ||
@@ -293,7 +301,7 @@ static uint64_t take_groups(struct journal *j, struct journal_write *w,
         STAILQ_REMOVE_HEAD(&j->waiting, link);
         STAILQ_INSERT_TAIL(&w->groups, g, link);
         file->last = g->sequence;
-        seal(j, g, file->generation);
+        seal(j, g, file);
         w->iov[n++] = (struct iovec){g->buffer->buf.data + g->at, padded};
         bytes += padded;
     }
@@ -505,13 +513,15 @@ void journal_stats(const struct journal *j, struct journal_stats *out)
 enum status journal_retire(struct disk *d, const char *dir)
 {
     struct disk_op list = {.kind = DISK_LIST, .path = dir};
+    const struct journal_options options = {
+        .dir = dir, .file_bytes = JOURNAL_BUFFER, .files_max = 3};
     struct journal_files files;
     enum status st = disk_call(d, &list);
 
     if (st)
         return st == STATUS_NOT_FOUND ? STATUS_OK : st;
     free(list.names);
-    st = journal_files_open(&files, d, dir, JOURNAL_BUFFER, 3, false);
+    st = journal_files_open(&files, d, &options, false);
     if (st == STATUS_OK)
         journal_files_close(&files);
     return st;

@@ -14,11 +14,11 @@
  * used again once all frames in it were *released*: written to segments and synced there,
  * which journal_release learns from the store.
  *
- * Every group carries the file's generation (old bytes in a recycled file can never be
- * taken for new), a sequence number, the checksum of the group before it (the chain) and
- * its own. So recovery can tell a torn tail (nothing valid of this journal after it,
- * which is cut) from damage to what was durable (a later valid group: reported, never
- * cut).
+ * Every group carries the file's generation and salt (neither old groups nor old records
+ * in a recycled file can be taken for new), a sequence number, the checksum of the group
+ * before it (the chain) and its own. So recovery can tell a torn tail (nothing valid of
+ * this journal after it, which is cut) from damage to what was durable (a later valid
+ * group: reported, never cut).
  *
  * FORMAT.md gives every byte. */
 #pragma once
@@ -68,6 +68,8 @@ struct journal_options {
     uint64_t file_bytes;
     unsigned files_max; /* more than this many are made for journal_insist only; >= 3 */
     uint64_t hot_bytes; /* budget of retained buffers, the hot tail's size */
+    uint64_t seed;  /* of generations and salts; clients must not be able to guess it */
+    bool is_salted; /* format 3; see journal_use_salts */
     /* Groups up to and including `durable` are on disk: the acknowledgement. Runs inside
      * disk_poll. `status` other than OK means the disk failed: nothing of the group may
      * be acknowledged, now or later, and the process must stop. */
@@ -84,12 +86,17 @@ struct journal_options {
 STATUS_MUST_CHECK enum status journal_open(struct journal **out, struct disk *d,
                                            const struct journal_options *options);
 
+/* Every file header that is written from now on has a salt. Releases before format 3
+ * cannot read such a file. */
+void journal_use_salts(struct journal *j);
+
 /* Wait for writes in flight and close. What was not committed is lost. */
 void journal_close(struct journal *j);
 
 /* Add a frame to the group that is gathering. The payload is copied; `hot` (may be NULL)
  * becomes a slice of the copy, with its own reference. Returns the group's sequence
- * number: the frame is durable once on_durable reports it. Never fails: who appends
+ * number: the frame is durable once on_durable reports it. The payload must
+ * not exceed JOURNAL_PAYLOAD_MAX. Never fails: who appends
  * checks journal_has_room first, once per turn; the room left is enough for what one turn
  * may bring. */
 journal_seq journal_append(struct journal *j, const struct journal_frame *frame,

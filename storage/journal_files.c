@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,11 +11,12 @@
 
 enum {
     STRIDE = 128 * 1024, /* little, as a commit may have to wait for it */
-    FIRST_BYTES =
-        2 * 1024 * 1024, /* a quiet shard needs no more; groups of many frames fit */
     GROWTH = 8,
     PATH_ROOM = JOURNAL_NAME + 2,
 };
+
+/* Length of a journal's first file: a quiet shard needs no more. */
+THRESHOLD(FIRST_BYTES, 2 * 1024 * 1024, STRIDE);
 
 /* What all journals are pre-written with. Nobody writes here, so it takes no memory. */
 static _Alignas(DISK_ALIGN) uint8_t zeros[STRIDE];
@@ -85,6 +87,8 @@ static enum status read_header(struct journal_files *f, struct journal_file *fil
 
     if (st)
         return st;
+    if (op.bytes < JOURNAL_HEADER && file->length >= JOURNAL_HEADER)
+        return STATUS_IO;
     /* A file without a header was being made when the power went: all of it is to be done
      * again, its name's sync as well. */
     if (op.bytes != JOURNAL_HEADER || !journal_file_header_read(f->block, &h))
@@ -204,6 +208,7 @@ static void start_preparing(struct journal_files *f)
         file->written = JOURNAL_HEADER;
         f->count++;
     } else {
+        CHECK(file->last == 0 || file->last < f->released);
         TAILQ_REMOVE(&f->list, file, link);
     }
     file->generation = ++f->generation;
@@ -224,21 +229,38 @@ static struct journal_file *wait_until_ready(struct journal_files *f)
     return f->failed_to_grow ? NULL : file;
 }
 
-enum status journal_files_open(struct journal_files *f, struct disk *d, const char *dir,
-                               uint64_t file_bytes, unsigned count_max, bool activate)
+/* Clients cannot guess a generation that begins at a random number, so their records
+ * cannot imitate a group even in a file without a salt. The smaller step at each opening
+ * separates the copies of a data directory. Older releases accept any number. */
+static void journal_files_randomize_generation(struct journal_files *f)
+{
+    if (f->generation < JOURNAL_GENERATION_RANDOM)
+        f->generation = JOURNAL_GENERATION_RANDOM + (prng_next(&f->random) >> 2);
+    else
+        f->generation += prng_next(&f->random) >> 32;
+}
+
+enum status journal_files_open(struct journal_files *f, struct disk *d,
+                               const struct journal_options *o, bool activate)
 {
     enum status st;
 
-    CHECK(file_bytes % STRIDE == 0);
+    CHECK(o->file_bytes % STRIDE == 0);
     /* With less, all could be released and there would still be no room for a turn. */
-    CHECK(count_max >= 3);
-    *f = (struct journal_files){
-        .disk = d, .file_bytes = file_bytes, .resizes = activate, .count_max = count_max};
+    CHECK(o->files_max >= 3);
+    *f = (struct journal_files){.disk = d,
+                                .file_bytes = o->file_bytes,
+                                .resizes = activate,
+                                .count_max = o->files_max,
+                                .is_salted = o->is_salted};
+    prng_init(&f->random, o->seed);
     TAILQ_INIT(&f->list);
-    f->dir = must_text(dir);
+    f->dir = must_text(o->dir);
     f->block = aligned(JOURNAL_HEADER);
-    f->path = must_alloc(strlen(dir) + PATH_ROOM);
+    f->path = must_alloc(strlen(o->dir) + PATH_ROOM);
     st = open_all(f);
+    if (activate)
+        journal_files_randomize_generation(f);
     if (st == STATUS_OK && (activate || f->count > 0)) {
         /* One durable header of a new epoch makes all that was before it void. */
         f->epoch++;
@@ -298,9 +320,14 @@ static void prepare_done(struct journal_files *f, bool ready)
 
 static void fill_header_block(struct journal_files *f)
 {
-    journal_file_header_write(
-        f->block,
-        &(struct journal_file_header){f->epoch, f->preparing->generation, f->released});
+    struct journal_file *file = f->preparing;
+
+    /* The header voids every group in the file. */
+    CHECK(file->state == JOURNAL_FILE_PREPARING && file->position == JOURNAL_HEADER);
+    file->salt = f->is_salted ? prng_next(&f->random) | 1 : 0;
+    journal_file_header_write(f->block,
+                              &(struct journal_file_header){f->epoch, file->generation,
+                                                            f->released, file->salt});
     f->telling = f->released;
     f->block_iov = (struct iovec){f->block, JOURNAL_HEADER};
 }

@@ -11,6 +11,7 @@
  * gets one of its own size, which is cut when it is used again. */
 #pragma once
 
+#include "proto/base/prng.h"
 #include "storage/journal_format.h"
 
 enum journal_file_state {
@@ -39,6 +40,7 @@ struct journal_file {
     disk_file file;
     uint32_t number;
     uint64_t generation; /* of its header */
+    uint64_t salt;       /* of its header; 0: none */
     uint64_t length;
     uint64_t position; /* where the next group goes */
     uint64_t written;  /* blocks before this were written once */
@@ -54,6 +56,8 @@ struct journal_files {
     bool resizes; /* false: only a header is to be written */
     unsigned count, count_max;
     uint64_t epoch, generation;
+    struct prng random;
+    bool is_salted;
     journal_seq released;
     journal_seq telling, told; /* what the header that is being written says of it, and
                                 * the newest one on disk */
@@ -76,11 +80,11 @@ struct journal_files {
     enum journal_step step;
 };
 
-/* Open what is in `dir`, make one file active under a new epoch. Synchronous. Without
+/* Open what is in `o->dir`, make one file active under a new epoch. Synchronous. Without
  * `activate` only that epoch's header is written, if there is any file. */
 STATUS_MUST_CHECK enum status journal_files_open(struct journal_files *f, struct disk *d,
-                                                 const char *dir, uint64_t file_bytes,
-                                                 unsigned count_max, bool activate);
+                                                 const struct journal_options *o,
+                                                 bool activate);
 /* Waits for what is in flight. */
 void journal_files_close(struct journal_files *f);
 

@@ -10,27 +10,51 @@
 #define FILE_MAGIC  UINT64_C(0x4c4541544a524e4c) /* "LEATJRNL" */
 #define GROUP_MAGIC 0x4c475250u                  /* "LGRP" */
 
-enum { FILE_HEADER_USED = 40, GROUP_CRC_FROM = 8 };
+enum { VERSION_UNSALTED = 1, FILE_CRC_FROM = 16, GROUP_CRC_FROM = 8 };
+
+static uint32_t journal_file_header_crc(const uint8_t *at, uint32_t version)
+{
+    const size_t used = version == VERSION_UNSALTED ? 40 : 48;
+
+    return crc32c(0, at + FILE_CRC_FROM, used - FILE_CRC_FROM);
+}
 
 void journal_file_header_write(uint8_t *block, const struct journal_file_header *h)
 {
+    const uint32_t version = h->salt != 0 ? JOURNAL_VERSION : VERSION_UNSALTED;
+
     memset(block, 0, JOURNAL_HEADER);
     store_u64(block, FILE_MAGIC);
-    store_u32(block + 8, JOURNAL_VERSION);
+    store_u32(block + 8, version);
     store_u64(block + 16, h->epoch);
     store_u64(block + 24, h->generation);
     store_u64(block + 32, h->released);
-    store_u32(block + 12, crc32c(0, block + 16, FILE_HEADER_USED - 16));
+    store_u64(block + 40, h->salt);
+    store_u32(block + 12, journal_file_header_crc(block, version));
+    memcpy(block + JOURNAL_HEADER_COPY, block, JOURNAL_HEADER - JOURNAL_HEADER_COPY);
+}
+
+static bool journal_file_header_read_copy(const uint8_t *at,
+                                          struct journal_file_header *out)
+{
+    const uint32_t version = journal_file_header_version(at);
+
+    if ((version != VERSION_UNSALTED && version != JOURNAL_VERSION) ||
+        load_u32(at + 12) != journal_file_header_crc(at, version))
+        return false;
+    *out = (struct journal_file_header){
+        .epoch = load_u64(at + 16),
+        .generation = load_u64(at + 24),
+        .released = load_u64(at + 32),
+        .salt = version == VERSION_UNSALTED ? 0 : load_u64(at + 40),
+    };
+    return true;
 }
 
 bool journal_file_header_read(const uint8_t *block, struct journal_file_header *out)
 {
-    if (load_u64(block) != FILE_MAGIC || load_u32(block + 8) != JOURNAL_VERSION ||
-        load_u32(block + 12) != crc32c(0, block + 16, FILE_HEADER_USED - 16))
-        return false;
-    *out = (struct journal_file_header){load_u64(block + 16), load_u64(block + 24),
-                                        load_u64(block + 32)};
-    return true;
+    return journal_file_header_read_copy(block, out) ||
+           journal_file_header_read_copy(block + JOURNAL_HEADER_COPY, out);
 }
 
 uint32_t journal_file_header_version(const uint8_t *block)
@@ -47,7 +71,8 @@ void journal_group_seal(uint8_t *group, struct journal_group_header *h)
     store_u32(group + 32, h->previous);
     store_u32(group + 36, h->length);
     store_u32(group + 40, h->frames);
-    memset(group + 44, 0, JOURNAL_GROUP_HEADER - 44);
+    store_u64(group + 44, h->salt);
+    memset(group + 52, 0, JOURNAL_GROUP_HEADER - 52);
     h->crc = crc32c(0, group + GROUP_CRC_FROM, h->length - GROUP_CRC_FROM);
     store_u32(group + 4, h->crc);
 }
@@ -63,6 +88,7 @@ bool journal_group_header_read(const uint8_t *at, uint64_t room,
         .previous = load_u32(at + 32),
         .length = load_u32(at + 36),
         .frames = load_u32(at + 40),
+        .salt = load_u64(at + 44),
     };
 
     if (load_u32(at) != GROUP_MAGIC || h.length < JOURNAL_GROUP_HEADER ||

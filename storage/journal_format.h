@@ -10,14 +10,22 @@ enum {
     JOURNAL_HEADER = DISK_ALIGN, /* the first block of a file */
     JOURNAL_GROUP_HEADER = 64,
     JOURNAL_FRAME_HEADER = 56,
-    JOURNAL_VERSION = 1,
+    JOURNAL_VERSION = 2,                    /* the newest: a file with a salt */
+    JOURNAL_HEADER_COPY = DISK_ALIGN - 512, /* position of the header's second copy */
+    /* No frame's payload is larger, so that a group's length fits into 32 bits. */
+    JOURNAL_PAYLOAD_MAX = 1024 * 1024 * 1024,
     JOURNAL_NAME = 24, /* "00000007.journal" and its NUL */
 };
+
+/* Generations from this one on begin at a random number. Smaller ones were counted from 1
+ * by releases up to 0.8.0, so a record's value can hold a group header with them. */
+#define JOURNAL_GENERATION_RANDOM (UINT64_C(1) << 56)
 
 struct journal_file_header {
     uint64_t epoch;       /* grows with every journal_open: only the newest counts */
     uint64_t generation;  /* grows with every use of a file: binds groups to it */
     journal_seq released; /* groups before this one need not be repeated */
+    uint64_t salt;        /* random for each use of the file; 0: none, before format 3 */
 };
 
 struct journal_group_header {
@@ -28,11 +36,12 @@ struct journal_group_header {
     uint32_t previous;   /* the crc of the group before: the chain */
     uint32_t length;     /* header and frames, without the padding */
     uint32_t frames;
+    uint64_t salt; /* of the file */
 };
 
 /* Fill one block. */
 void journal_file_header_write(uint8_t *block, const struct journal_file_header *h);
-/* False if the block is not a whole header of this version. */
+/* False if neither copy in the block is a whole header of a known version. */
 bool journal_file_header_read(const uint8_t *block, struct journal_file_header *out);
 /* The version that the header names; 0 if it is none. */
 uint32_t journal_file_header_version(const uint8_t *block);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/journal_pace.h"
 
+#include "proto/base/threshold.h"
+
 /* For how much another write begins beside those under way. */
-enum { BESIDE_BYTES = 128 * 1024 };
+THRESHOLD(BESIDE_BYTES, 128 * 1024, 1024);
 enum { USUAL_STEP_US = 8, USUAL_PART = 32, QUICKEST_PART = 128 };
 
 bool journal_write_pays(unsigned under_way, uint64_t waiting)

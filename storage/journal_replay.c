@@ -3,19 +3,22 @@
  * Reading a journal back: from its oldest group to the first place at which no valid
  * group stands. Whether that place is the end, a torn write, or damage to what was
  * durable, the groups behind it tell: one that was written when the bad place was known
- * to be durable proves damage. A file header is smaller than a sector, so writing it is
- * never torn: groups in a file without one prove damage, too, unless all of them had been
- * released. */
+ * to be durable proves damage. A file header has a copy in another sector, so a power cut
+ * leaves one of them: groups in a file without one prove damage, too, unless all of them
+ * had been released. */
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/journal_format.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { GLANCE = 64 * 1024, WINDOW = 4 * 1024 * 1024, FILES_MAX = 4096 };
+/* Bytes of the first read of a file, and of each further one. */
+THRESHOLD(GLANCE, 64 * 1024, DISK_ALIGN);
+THRESHOLD(WINDOW, 4 * 1024 * 1024, DISK_ALIGN);
 
 struct replay_file {
     disk_file file;
@@ -86,6 +89,8 @@ static enum status load(struct replay *r, const struct replay_file *f, uint64_t 
     st = disk_call(r->disk, &op);
     if (st)
         return st;
+    if (op.bytes < want && op.bytes < left)
+        return STATUS_IO;
     memset(r->window + op.bytes, 0, want - op.bytes);
     r->window_of = f;
     r->window_at = at;
@@ -94,12 +99,11 @@ static enum status load(struct replay *r, const struct replay_file *f, uint64_t 
     return STATUS_OK;
 }
 
-/* The group at a place, if a whole and valid one of this generation (0: any) stands
- * there:
- * `*group` is NULL otherwise. */
+/* The group at a place, if a whole and valid one of this use of the file (NULL: any)
+ * stands there: `*group` is NULL otherwise. */
 static enum status any_group_at(struct replay *r, const struct replay_file *f,
-                                uint64_t generation, uint64_t at, const uint8_t **group,
-                                struct journal_group_header *h)
+                                const struct journal_file_header *use, uint64_t at,
+                                const uint8_t **group, struct journal_group_header *h)
 {
     const uint8_t *p;
     enum status st;
@@ -109,7 +113,7 @@ static enum status any_group_at(struct replay *r, const struct replay_file *f,
         return STATUS_OK;
     st = load(r, f, at, DISK_ALIGN, &p);
     if (st || !journal_group_header_read(p, f->length - at, h) ||
-        (generation != 0 && h->generation != generation))
+        (use != NULL && (h->generation != use->generation || h->salt != use->salt)))
         return st;
     st = load(r, f, at, h->length, &p);
     if (st == STATUS_OK && journal_group_checks(p, h))
@@ -120,37 +124,99 @@ static enum status any_group_at(struct replay *r, const struct replay_file *f,
 static enum status group_at(struct replay *r, const struct replay_file *f, uint64_t at,
                             const uint8_t **group, struct journal_group_header *h)
 {
-    return any_group_at(r, f, f->header.generation, at, group, h);
+    return any_group_at(r, f, &f->header, at, group, h);
 }
 
 /* What the groups behind the last good one say of the next. */
 struct evidence {
     bool overtaken;   /* there are some: they were on their way together with it */
     bool was_durable; /* one was written when it had been known to be durable */
+    uint64_t blocks;  /* searched so far; each missing group takes at least one */
 };
+
+/* A record's value can hold a valid group header for such a file. */
+static bool replay_file_is_guessable(const struct replay_file *f)
+{
+    return f->header.salt == 0 && f->header.generation < JOURNAL_GENERATION_RANDOM;
+}
+
+/* The length of the whole group of an earlier use at `at`; 0 if there is none. `budget`
+ * bounds the bytes that are checksummed in vain, as records may imitate such groups too.
+ */
+static enum status replay_stale_group_length(struct replay *r,
+                                             const struct replay_file *f, uint64_t at,
+                                             uint64_t *budget, uint64_t *length)
+{
+    struct journal_group_header h;
+    const uint8_t *p;
+    enum status st = load(r, f, at, DISK_ALIGN, &p);
+
+    *length = 0;
+    if (st || !journal_group_header_read(p, f->length - at, &h) ||
+        h.generation >= f->header.generation || h.length > *budget)
+        return st;
+    st = any_group_at(r, f, NULL, at, &p, &h);
+    if (p != NULL)
+        *length = disk_padded(h.length);
+    else
+        *budget -= h.length;
+    return st;
+}
+
+/* Whether a group that seems to stand at `at` can have been written there. The first
+ * block behind the file's header never holds payload. */
+static bool replay_group_is_plausible(const struct replay *r, const struct replay_file *f,
+                                      uint64_t at, const struct journal_group_header *h,
+                                      const struct evidence *e)
+{
+    return !replay_file_is_guessable(f) || at == JOURNAL_HEADER ||
+           h->sequence - r->expected <= e->blocks;
+}
+
+/* Searches `f` from `from` on. The inside of a whole group is payload and is skipped. If
+ * a whole group of an earlier use stands at `from`, no durable write reached that place,
+ * and what lies behind it proves no damage. */
+static enum status replay_search_file(struct replay *r, const struct replay_file *f,
+                                      uint64_t from, struct evidence *e)
+{
+    uint64_t budget = 2 * f->length, step;
+    bool is_unwritten = false;
+
+    for (uint64_t at = from; at < f->length && !e->was_durable; at += step) {
+        struct journal_group_header h;
+        const uint8_t *group;
+        uint64_t stale = 0;
+        enum status st = STATUS_OK;
+
+        if (replay_file_is_guessable(f))
+            st = replay_stale_group_length(r, f, at, &budget, &stale);
+        if (st == STATUS_OK)
+            st = group_at(r, f, at, &group, &h);
+        if (st)
+            return st;
+        if (at == from)
+            is_unwritten = stale > 0;
+        step = stale > 0 ? stale : DISK_ALIGN;
+        if (group != NULL && h.sequence > r->expected &&
+            replay_group_is_plausible(r, f, at, &h, e)) {
+            e->overtaken = true;
+            e->was_durable = h.durable >= r->expected && !is_unwritten;
+            step = disk_padded(h.length);
+        }
+        e->blocks += step / DISK_ALIGN;
+    }
+    return STATUS_OK;
+}
 
 static enum status look_for_evidence(struct replay *r, const struct replay_file *f,
                                      uint64_t at, struct evidence *out)
 {
-    struct journal_group_header h;
-    const uint8_t *group;
+    enum status st = STATUS_OK;
 
     *out = (struct evidence){0};
-    for (; f < r->files + r->count; f++, at = JOURNAL_HEADER)
-        for (; at < f->length; at += DISK_ALIGN) {
-            enum status st = group_at(r, f, at, &group, &h);
-
-            if (st)
-                return st;
-            if (group == NULL || h.sequence <= r->expected)
-                continue;
-            out->overtaken = true;
-            if (h.durable >= r->expected) {
-                out->was_durable = true;
-                return STATUS_OK;
-            }
-        }
-    return STATUS_OK;
+    for (; f < r->files + r->count && st == STATUS_OK; f++, at = JOURNAL_HEADER)
+        st = replay_search_file(r, f, at, out);
+    return st;
 }
 
 static enum status hand_over(struct replay *r, const uint8_t *group,
@@ -215,7 +281,8 @@ static enum status judge_headless(struct replay *r)
 
     if (r->headless == 0)
         return STATUS_OK;
-    for (const struct replay_file *f = r->files; f < r->files + r->count; f++) {
+    for (size_t i = 0; i < r->count; i++) {
+        const struct replay_file *f = &r->files[i];
         enum status st = group_at(r, f, JOURNAL_HEADER, &group, &h);
 
         if (st || (group != NULL && f->header.generation > r->headless &&
@@ -279,7 +346,7 @@ static enum status replay_files(struct replay *r,
     struct journal_group_header h;
     const uint8_t *group;
     enum status st = begin(r, &f);
-    struct evidence evidence;
+    struct evidence evidence = {0};
 
     if (st)
         return st;
@@ -331,7 +398,7 @@ static enum status look_for_groups(struct replay *r, const struct replay_file *f
 
     for (uint64_t at = JOURNAL_HEADER; at < f->length && st == STATUS_OK && group == NULL;
          at += DISK_ALIGN)
-        st = any_group_at(r, f, 0, at, &group, &h);
+        st = any_group_at(r, f, NULL, at, &group, &h);
     if (st == STATUS_OK && group != NULL && h.generation > r->headless)
         r->headless = h.generation;
     return st;
@@ -407,8 +474,6 @@ static enum status open_files(struct replay *r, const char *names)
 
         if (!journal_name_parse(names, &number))
             continue;
-        if (r->count == FILES_MAX)
-            return STATUS_TOO_MANY;
         st = open_file(r, names, &file, &whole);
         if (st)
             break;
@@ -420,13 +485,15 @@ static enum status open_files(struct replay *r, const char *names)
             while (r->count > 0)
                 close_file(r, r->files[--r->count].file);
         epoch = file.header.epoch;
+        r->files = must_realloc(r->files, (r->count + 1) * sizeof *r->files);
         r->files[r->count++] = file;
         if (file.header.released > r->released || r->count == 1)
             r->released = file.header.released;
         if (r->released == 0)
             r->released = 1;
     }
-    qsort(r->files, r->count, sizeof *r->files, by_generation);
+    if (r->count > 1)
+        qsort(r->files, r->count, sizeof *r->files, by_generation);
     return st;
 }
 
@@ -444,7 +511,6 @@ enum status journal_replay(struct disk *d, const char *dir,
     why[0] = '\0';
     if (st)
         return st == STATUS_NOT_FOUND ? STATUS_OK : st;
-    r.files = must_alloc(FILES_MAX * sizeof *r.files);
     st = open_files(&r, list.names);
     if (st == STATUS_OK)
         st = judge_headless(&r);

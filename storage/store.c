@@ -37,6 +37,8 @@ void store_raise_format(struct store *s, unsigned format)
 {
     CHECK(format >= s->options.format && format <= STORE_FORMAT_NEWEST);
     s->options.format = format;
+    if (format >= 3)
+        journal_use_salts(s->journal);
 }
 
 void store_submit(struct store *s, struct disk_op *op)
@@ -294,6 +296,8 @@ static enum status open_journal(struct store *s)
         .file_bytes = s->options.journal_file_bytes,
         .files_max = s->options.journal_files_max,
         .hot_bytes = s->options.hot_bytes,
+        .seed = s->options.journal_seed,
+        .is_salted = s->options.format >= 3,
         .on_durable = on_durable,
         .on_evict = on_evict,
         .ctx = s,

@@ -35,6 +35,7 @@ struct store_options {
     uint64_t reserve_bytes; /* produce is refused when the disk has less free than this */
     size_t compact_bytes;   /* memory for the keys of a log that is being compacted */
     unsigned format;        /* of what is written; see store_raise_format */
+    uint64_t journal_seed;  /* random; see journal_options.seed */
     /* A batch with which so much of its log waits to be durable is written straight into
      * its segment (bulk.h), from format 2 on; 0: 128 KiB. */
     uint64_t bulk_bytes;

@@ -502,6 +502,8 @@ static void make_shards(struct broker *b)
         };
         CHECK(s->wake_fd >= 0);
         CHECK(getrandom(&s->seed, sizeof s->seed, 0) == sizeof s->seed);
+        CHECK(getrandom(&s->journal_seed, sizeof s->journal_seed, 0) ==
+              sizeof s->journal_seed);
         shard_init(s);
     }
 }

@@ -339,6 +339,7 @@ static enum status open_node(struct shard *s)
         .rack = config_text(s->config, CONFIG_RACK),
         .format = s->format,
         .seed = s->seed,
+        .journal_seed = s->journal_seed,
         .disk = s->loop.disk,
         .wire = &s->wire,
         .metrics = &s->metrics,

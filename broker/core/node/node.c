@@ -89,6 +89,7 @@ static enum status open_store(struct node *n)
         .hot_bytes = (uint64_t)config_number(c, CONFIG_HOT_BYTES),
         .reserve_bytes = (uint64_t)config_number(c, CONFIG_DISK_RESERVE),
         .format = n->o.format > 0 ? n->o.format : STORE_FORMAT_OLDEST,
+        .journal_seed = n->o.journal_seed,
         .bulk_bytes = n->o.bulk_bytes,
         .compact_bytes = (size_t)config_number(c, CONFIG_COMPACT_BYTES),
         .on_durable = on_durable,

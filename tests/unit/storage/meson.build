@@ -9,7 +9,7 @@ storage_scenes = static_library(
 foreach name : [
   'bulk', 'compact', 'compaction_sizes', 'compactor',
   'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
-  'journal', 'journal_crash',
+  'journal', 'journal_crash', 'journal_forged',
   'log', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
 ]
   program = executable(

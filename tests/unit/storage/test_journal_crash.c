@@ -5,6 +5,7 @@
  * back, in order and unaltered, or the replay says that it cannot. */
 #include "proto/base/check.h"
 #include "proto/base/prng.h"
+#include "storage/journal_format.h"
 #include "tests/unit/storage/journal_scene.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
@@ -159,6 +160,7 @@ START_TEST(many_lives_never_mix)
     journal_scene_begin(&s, &(struct simdisk_options){.seed = (uint64_t)_i,
                                                       .chaotic_names = _i % 2 == 1});
     for (int life = 0; life < 8; life++) {
+        s.options.is_salted = life >= _i % 8;
         s.burst = 1 + (int)prng_below(&random, 100);
         s.options.files_max = 3 + (unsigned)prng_below(&random, 3);
         s.options.file_bytes = JOURNAL_BUFFER * (1 + prng_below(&random, 2));
@@ -314,7 +316,8 @@ START_TEST(a_turned_bit_is_harmless_or_reported)
 }
 END_TEST
 
-/* Every bit of the header of the file that holds everything. */
+/* Every bit of the header of the file that holds everything: either copy serves,
+ * and the loss of both is reported. */
 START_TEST(a_damaged_file_header_is_never_an_empty_journal)
 {
     struct journal_scene s;
@@ -330,10 +333,18 @@ START_TEST(a_damaged_file_header_is_never_an_empty_journal)
         uint8_t mask = (uint8_t)(1u << bit % 8);
         enum status st;
 
+        simdisk_flip(s.sim, "journal/00000000.journal", JOURNAL_HEADER_COPY + bit / 8,
+                     mask);
+        ck_assert_int_eq(journal_scene_replay(&s).next, 30);
         simdisk_flip(s.sim, "journal/00000000.journal", bit / 8, mask);
         st = journal_scene_replay(&s).status;
         ck_assert_msg(st == STATUS_CORRUPT || st == STATUS_UNSUPPORTED_VERSION,
                       "bit %llu: %s", (unsigned long long)bit, status_name(st));
+        simdisk_flip(s.sim, "journal/00000000.journal", JOURNAL_HEADER_COPY + bit / 8,
+                     mask);
+        /* Bytes 8 to 11 are the version. */
+        if (bit / 32 != 2)
+            ck_assert_int_eq(journal_scene_replay(&s).next, 30);
         simdisk_flip(s.sim, "journal/00000000.journal", bit / 8, mask);
     }
     journal_scene_end(&s);
