@@ -74,6 +74,11 @@ void damage_note_whole(struct damage *d, uint64_t from, uint64_t upto)
     d->whole[shortest] = s;
 }
 
+void damage_forget_checked(struct damage *d)
+{
+    d->whole_count = 0;
+}
+
 void damage_note_read(struct damage *d, uint64_t from, uint64_t upto)
 {
     if (from <= d->refused.from && d->refused.upto <= upto)

@@ -50,6 +50,7 @@ bool damage_is_checked(const struct damage *d, uint64_t from, uint64_t upto);
 /* Up to where they were, from there on; `from` if it is not known. */
 uint64_t damage_checked_end(const struct damage *d, uint64_t from);
 void damage_note_whole(struct damage *d, uint64_t from, uint64_t upto);
+void damage_forget_checked(struct damage *d);
 
 /* The disk gave these bytes. */
 void damage_note_read(struct damage *d, uint64_t from, uint64_t upto);

@@ -188,6 +188,11 @@ void log_read_release(struct log_read *read);
  * consumers and followers pass (damage.h). */
 void log_pass_gaps(struct log *log, bool pass);
 
+/* A reader reports that the batch at `offset` arrived damaged. Its segment is checked
+ * again before more of it is sent, and the scrub reads that place at once. Any offset is
+ * accepted; one that is in no segment file is ignored. */
+void log_suspect(struct log *log, int64_t offset);
+
 /* The first records from the log's start on that are missing; false if none are. */
 bool log_first_gap(const struct log *log, int64_t *from, int64_t *next);
 

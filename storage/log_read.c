@@ -703,6 +703,17 @@ void log_pass_gaps(struct log *log, bool pass)
     log->passes_gaps = pass;
 }
 
+void log_suspect(struct log *log, int64_t offset)
+{
+    struct segment *s;
+
+    if (log->closed || offset < log->start || offset >= log->flushed)
+        return;
+    s = log->segments[log_find_segment(log, offset)];
+    damage_forget_checked(&s->damage);
+    scrub_suspect(log, s, offset);
+}
+
 bool log_first_gap(const struct log *log, int64_t *from, int64_t *next)
 {
     for (uint32_t i = 0; i < log->segment_count; i++) {

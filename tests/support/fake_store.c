@@ -693,6 +693,11 @@ bool log_read_hot(struct log *log, struct log_read *read)
     return true;
 }
 
+/* There are no files, so there is nothing to check again. */
+void log_suspect(struct log *log, int64_t offset)
+{
+}
+
 /* There are no files, so there is no cache. */
 bool log_read_cached(struct log *log, struct log_read *read)
 {
