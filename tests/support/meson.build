@@ -36,7 +36,11 @@ simdisk_dep = declare_dependency(
   link_with: static_library(
     'simdisk',
     'simdisk.c',
+    'simdisk_cache.c',
+    'simdisk_content.c',
+    'simdisk_medium.c',
     'simdisk_names.c',
+    'simdisk_ops.c',
     'thresholds.c',
     dependencies: storage_dep,
     include_directories: root,
