@@ -19,12 +19,13 @@ bool disk_is_short(const struct disk *d)
 }
 
 /* What had no effect may be done again. A sync is not among that: what it failed to bring
- * to the disk the next one may pass over. */
+ * to the disk the next one may pass over. Nor is a close: it releases the descriptor
+ * even if it fails, and the number may be another file's by then. */
 static bool may_try_again(const struct disk *d, const struct disk_op *op)
 {
     return (op->status == STATUS_NO_FILES || op->status == STATUS_NO_MEMORY) &&
-           op->kind != DISK_SYNC && op->bytes == 0 && !op->at_once &&
-           d->tries < TRIES_MAX;
+           op->kind != DISK_SYNC && op->kind != DISK_CLOSE && op->bytes == 0 &&
+           !op->at_once && d->tries < TRIES_MAX;
 }
 
 static void hold(struct disk *d, struct disk_op *op)

@@ -35,7 +35,7 @@ struct disk_op;
 enum disk_kind {
     DISK_OPEN,     /* path, flags, -> file */
     DISK_CLOSE,    /* file */
-    DISK_READ,     /* file, offset, iov -> bytes read (short at the end of the file) */
+    DISK_READ,     /* file, offset, iov -> bytes read (short only at the file's end) */
     DISK_WRITE,    /* file, offset, iov, sync; all of it or an error */
     DISK_SYNC,     /* file: its data, its size and, of a directory, its names */
     DISK_ALLOCATE, /* file, offset, length: reserve blocks, growing the file */
@@ -44,7 +44,7 @@ enum disk_kind {
     DISK_MAKE_DIR, /* path; EXISTS */
     DISK_RENAME,   /* path -> path2, replacing it */
     DISK_REMOVE,   /* path: a file or an empty directory */
-    DISK_LIST,     /* path -> names */
+    DISK_LIST,     /* path -> names: all of them or an error */
     DISK_SPACE,    /* -> free bytes of the file system in `length`, all in `offset` */
 };
 
@@ -100,6 +100,7 @@ struct disk_op {
     /* The disk's own. */
     TAILQ_ENTRY(disk_op) link;
     uint64_t progress;
+    struct iovec rest;
     int error;
     struct disk *disk;
     disk_done *then; /* the caller's `done` */

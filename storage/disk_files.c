@@ -32,6 +32,18 @@ enum status disk_status_of(int error_number)
     }
 }
 
+/* NOT_FOUND and EXISTS describe a path, and callers act on them. From an operation on an
+ * open file they are failures like any other. */
+void disk_set_status(struct disk_op *op)
+{
+    if (op->kind == DISK_ALLOCATE && (op->error == EOPNOTSUPP || op->error == ENOSYS))
+        op->error = 0; /* the file grows as it is written */
+    op->status = disk_status_of(op->error);
+    if (op->path == NULL &&
+        (op->status == STATUS_NOT_FOUND || op->status == STATUS_EXISTS))
+        op->status = STATUS_IO;
+}
+
 uint64_t disk_clock_us(void)
 {
     struct timespec now;
@@ -121,7 +133,8 @@ static int open_file(int root, struct disk_op *op)
     op->direct = (op->flags & DISK_DIRECT) != 0;
     if (fd < 0 && errno == EINVAL && op->direct) {
         op->direct = false;
-        fd = openat(root, op->path, flags & ~O_DIRECT, 0640);
+        /* O_DIRECT is refused only after O_EXCL has passed and the file was created. */
+        fd = openat(root, op->path, flags & ~(O_DIRECT | O_EXCL), 0640);
     }
     op->file = fd;
     return fd < 0 ? errno : 0;
@@ -143,6 +156,23 @@ static ssize_t write_some(const struct disk_op *op, const struct iovec *rest, un
     return pwritev(op->file, rest, (int)n, at);
 }
 
+/* A short read alone does not mean the end of the file. The length is asked instead of
+ * reading on, because O_DIRECT may refuse a read at the file's unaligned end. */
+bool disk_read_is_at_end(const struct disk_op *op)
+{
+    struct stat st;
+
+    return fstat(op->file, &st) == 0 && op->offset + op->bytes >= (uint64_t)st.st_size;
+}
+
+static int disk_sync_file(int fd, int (*sync)(int))
+{
+    while (sync(fd) != 0)
+        if (errno != EINTR)
+            return errno;
+    return 0;
+}
+
 /* All of the operation's bytes; reading ends early at the end of the file. */
 static int move_bytes(struct disk_op *op)
 {
@@ -153,9 +183,12 @@ static int move_bytes(struct disk_op *op)
     op->bytes = 0;
     while ((n = disk_rest(op, op->bytes, rest)) > 0) {
         off_t at = (off_t)(op->offset + op->bytes);
-        ssize_t moved = op->kind == DISK_READ ? preadv(op->file, rest, (int)n, at)
-                                              : write_some(op, rest, n, at, &sync_after);
+        ssize_t moved;
 
+        if (op->kind == DISK_READ && op->bytes > 0 && disk_read_is_at_end(op))
+            return 0;
+        moved = op->kind == DISK_READ ? preadv(op->file, rest, (int)n, at)
+                                      : write_some(op, rest, n, at, &sync_after);
         if (moved < 0 && errno == EINTR)
             continue;
         if (moved < 0)
@@ -163,11 +196,8 @@ static int move_bytes(struct disk_op *op)
         if (moved == 0)
             return op->kind == DISK_READ ? 0 : EIO;
         op->bytes += (size_t)moved;
-        /* Off a page's boundary only the end of the file cuts a read. */
-        if (op->kind == DISK_READ && (op->offset + op->bytes) % DISK_ALIGN != 0)
-            return 0;
     }
-    return sync_after && fdatasync(op->file) != 0 ? errno : 0;
+    return sync_after ? disk_sync_file(op->file, fdatasync) : 0;
 }
 
 static int remove_path(int root, const char *path)
@@ -179,17 +209,14 @@ static int remove_path(int root, const char *path)
     return unlinkat(root, path, AT_REMOVEDIR) == 0 ? 0 : errno;
 }
 
-static int list_names(int root, struct disk_op *op)
+/* readdir returns NULL both at the end and on failure; only errno tells them apart. */
+static int disk_read_names(DIR *dir, struct disk_op *op)
 {
-    int fd = openat(root, op->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
     size_t len = 0, capacity = 0;
     char *names = NULL;
     const struct dirent *entry;
 
-    if (dir == NULL)
-        return errno;
-    while ((entry = readdir(dir)) != NULL) {
+    for (errno = 0; (entry = readdir(dir)) != NULL; errno = 0) {
         size_t size = strlen(entry->d_name) + 1;
 
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
@@ -201,11 +228,37 @@ static int list_names(int root, struct disk_op *op)
         memcpy(names + len, entry->d_name, size);
         len += size;
     }
-    closedir(dir);
+    if (errno != 0) {
+        /* The directory was opened, so callers must not take it for absent. */
+        const int error = errno == ENOENT ? EIO : errno;
+
+        free(names);
+        return error;
+    }
     names = must_realloc(names, len + 1);
     names[len] = '\0';
     op->names = names;
     return 0;
+}
+
+static int list_names(int root, struct disk_op *op)
+{
+    const int fd = openat(root, op->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir;
+    int error;
+
+    op->names = NULL;
+    if (fd < 0)
+        return errno;
+    dir = fdopendir(fd);
+    if (dir == NULL) {
+        error = errno;
+        close(fd);
+        return error;
+    }
+    error = disk_read_names(dir, op);
+    closedir(dir);
+    return error;
 }
 
 /* Not every system tells when a file was made, or lets one ask. */
@@ -245,10 +298,11 @@ static int carry_out(int root, struct disk_op *op)
 {
     switch (op->kind) {
     case DISK_OPEN: return open_file(root, op);
-    case DISK_CLOSE: return close(op->file) == 0 ? 0 : errno;
+    /* Linux releases the descriptor even if close is interrupted. */
+    case DISK_CLOSE: return close(op->file) == 0 || errno == EINTR ? 0 : errno;
     case DISK_READ:
     case DISK_WRITE: return move_bytes(op);
-    case DISK_SYNC: return fsync(op->file) == 0 ? 0 : errno;
+    case DISK_SYNC: return disk_sync_file(op->file, fsync);
     case DISK_ALLOCATE:
         return fallocate(op->file, 0, (off_t)op->offset, (off_t)op->length) == 0 ? 0
                                                                                  : errno;
@@ -265,11 +319,10 @@ static int carry_out(int root, struct disk_op *op)
 
 void disk_carry_out(int root, struct disk_op *op)
 {
-    op->error = carry_out(root, op);
-    /* A file system that cannot preallocate grows the file as it is written. */
-    if (op->kind == DISK_ALLOCATE && op->error == EOPNOTSUPP)
-        op->error = 0;
-    op->status = disk_status_of(op->error);
+    do {
+        op->error = carry_out(root, op);
+    } while (op->error == EINTR);
+    disk_set_status(op);
 }
 
 /* ---- the cache -----------------------------------------------------------------------

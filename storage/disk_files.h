@@ -11,6 +11,10 @@
 void disk_carry_out(int root, struct disk_op *op);
 
 enum status disk_status_of(int error_number);
+/* Sets op->status from op->error. */
+void disk_set_status(struct disk_op *op);
+/* Whether the op->bytes that were read so far reach the end of the file. */
+bool disk_read_is_at_end(const struct disk_op *op);
 uint64_t disk_clock_us(void);
 /* An operation has failed, and its owner is about to hear of it: keep for disk_why what
  * was refused. Nothing that is missing or there already counts. */

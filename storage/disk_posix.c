@@ -148,7 +148,7 @@ enum status disk_posix_open(const char *root, struct disk **out)
     }
     p->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (p->wake < 0) {
-        st = STATUS_IO;
+        st = disk_status_of(errno);
         goto fail_root;
     }
     pthread_mutex_init(&p->lock, NULL);

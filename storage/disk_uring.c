@@ -8,10 +8,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <liburing.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { ENTRIES = 256, COMPLETIONS = 2048 };
+enum { ENTRIES = 256, COMPLETIONS = 2048, RING_FAILED = INT_MIN };
 
 struct uring_disk {
     struct disk disk;
@@ -53,24 +54,27 @@ static bool goes_through_ring(const struct uring_disk *u, const struct disk_op *
     return u->knows[op->kind];
 }
 
-/* The rest of an operation's vector, kept while the kernel may look at it: a short
- * transfer is rare, so the first attempt uses the caller's own. */
+/* The caller's offset and vector are never changed. After a short transfer, which is
+ * rare, the remainder is submitted one element at a time. */
 static void prepare_transfer(struct disk_op *op, struct io_uring_sqe *sqe)
 {
-    uint64_t at = op->offset + op->progress;
+    const uint64_t at = op->offset + op->bytes;
+    const struct iovec *iov = op->iov;
+    unsigned count = op->iov_count;
 
-    if (op->progress > 0) {
-        unsigned n = disk_rest(op, op->progress, op->iov);
+    if (op->bytes > 0) {
+        struct iovec rest[DISK_IOV_MAX];
 
-        op->iov_count = n;
-        op->offset = at;
-        op->bytes += op->progress;
-        op->progress = 0;
+        count = disk_rest(op, op->bytes, rest);
+        CHECK(count > 0);
+        op->rest = rest[0];
+        iov = &op->rest;
+        count = 1;
     }
     if (op->kind == DISK_READ) {
-        io_uring_prep_readv(sqe, op->file, op->iov, op->iov_count, at);
+        io_uring_prep_readv(sqe, op->file, iov, count, at);
     } else {
-        io_uring_prep_writev(sqe, op->file, op->iov, op->iov_count, at);
+        io_uring_prep_writev(sqe, op->file, iov, count, at);
         sqe->rw_flags = op->sync ? RWF_DSYNC : 0;
     }
 }
@@ -143,25 +147,18 @@ static bool goes_on(const struct uring_disk *u, struct disk_op *op, int result)
         op->progress = 1;
         return true;
     }
-    if (op->kind == DISK_ALLOCATE && result == -EOPNOTSUPP)
-        result = 0;
     if (result < 0) {
         op->error = -result;
     } else if (op->kind == DISK_READ || op->kind == DISK_WRITE) {
-        size_t wanted = wanted_bytes(op);
-
-        /* Off a page's boundary only the end of the file cuts a read. */
-        if ((size_t)result < wanted && result > 0 &&
-            (op->kind == DISK_WRITE ||
-             (op->offset + (uint64_t)result) % DISK_ALIGN == 0)) {
-            op->progress = (uint64_t)result;
-            return true;
-        }
-        if ((size_t)result < wanted && op->kind == DISK_WRITE)
-            op->error = EIO;
         op->bytes += (size_t)result;
+        if (op->bytes < wanted_bytes(op)) {
+            if (result > 0 && (op->kind == DISK_WRITE || !disk_read_is_at_end(op)))
+                return true;
+            if (op->kind == DISK_WRITE)
+                op->error = EIO;
+        }
     }
-    op->status = disk_status_of(op->error);
+    disk_set_status(op);
     return false;
 }
 
@@ -252,7 +249,8 @@ static bool ring_open(struct io_uring *ring)
     return io_uring_queue_init_params(ENTRIES, ring, &params) == 0;
 }
 
-/* What becomes of an operation on a file that does not exist. */
+/* What becomes of an operation on a file that does not exist. After RING_FAILED the ring
+ * may still hold the operation, and must not be used. */
 static int try_out(struct uring_disk *u, enum disk_kind kind)
 {
     struct iovec iov = {0};
@@ -263,8 +261,13 @@ static int try_out(struct uring_disk *u, enum disk_kind kind)
 
     CHECK(sqe != NULL);
     prepare(u, &op, sqe);
-    if (io_uring_submit(&u->ring) != 1 || io_uring_wait_cqe(&u->ring, &cqe) != 0)
-        return -EIO;
+    if (io_uring_submit(&u->ring) != 1)
+        return RING_FAILED;
+    do {
+        result = io_uring_wait_cqe(&u->ring, &cqe);
+    } while (result == -EINTR);
+    if (result != 0)
+        return RING_FAILED;
     result = cqe->res;
     io_uring_cqe_seen(&u->ring, cqe);
     return result;
@@ -277,17 +280,21 @@ static int try_out(struct uring_disk *u, enum disk_kind kind)
 static bool find_out(struct uring_disk *u)
 {
     const int root = u->root;
+    int result = 0;
 
     if (try_out(u, DISK_STAT) != 0)
         return false;
     u->root = -1;
-    for (enum disk_kind kind = DISK_OPEN; kind <= DISK_SPACE; kind++) {
+    for (enum disk_kind kind = DISK_OPEN; kind <= DISK_SPACE && result != RING_FAILED;
+         kind++) {
         u->knows[kind] = is_for_ring(kind);
-        if (u->knows[kind])
-            u->knows[kind] = try_out(u, kind) == -EBADF;
+        if (u->knows[kind]) {
+            result = try_out(u, kind);
+            u->knows[kind] = result == -EBADF;
+        }
     }
     u->root = root;
-    return true;
+    return result != RING_FAILED;
 }
 
 enum status disk_uring_open(const char *root, struct disk **out)
