@@ -5,12 +5,15 @@ what it says when things are wrong, and the programs that ship with the client l
 import json
 import os
 import pathlib
+import re
+import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 
-from leat_system import SystemTest, built, clean_environment, main, program
+from leat_system import SystemTest, built, clean_environment, main, program, until
 
 
 class Cli(SystemTest):
@@ -384,6 +387,109 @@ class Programs(Cli):
         self.assertEqual(done.returncode, 0, done.stderr)
         got = self.leat("consume", "t", "-e", "-f", "%k=%v\\n").split()
         self.assertEqual(sorted(got), sorted(f"key{n % 7}=value{n}" for n in range(500)))
+
+
+class LogFiles(Cli):
+    """`leat log` on a stopped broker's files, with one record of 5,000 bytes a batch."""
+
+    def write(self, *settings, keys=100):
+        self.leat("topic", "create", "t", "-p", "1", "-c", "segment.bytes=64K", *settings)
+        self.leat("produce", "t", "-K", ":", "-q", "-H", "h:1", "-X", "batch.bytes=128",
+                  input="".join(f"k{n % keys if n % 2 else n}:{'x' * 5000}\n" for n in range(60)))
+
+    def stopped_segments(self):
+        self.assertEqual(self.b.stop(), 0)
+        return sorted(p for p in self.b.data.glob("logs/*/*.log")
+                      if not p.parent.name.startswith("0" * 16))
+
+    def verify(self, code):
+        return self.leat("log", "verify", str(self.b.data), code=code)
+
+    @staticmethod
+    def batch_ends(data):
+        ends = [0]
+        while ends[-1] < len(data):
+            ends.append(ends[-1] + 12 + struct.unpack_from(">i", data, ends[-1] + 8)[0])
+        return ends[1:]
+
+    def test_a_half_written_segment_is_reported_with_its_missing_offsets(self):
+        self.write()
+        first, second, *_ = self.stopped_segments()
+        data = first.read_bytes()
+        size = self.batch_ends(data)[2]
+        first.write_bytes(data[:size - size % 4096].ljust(size, b"\0"))
+        self.assertRegex(self.verify(1), f"offsets 2 to {int(second.stem) - 1} are missing: "
+                                         ".*first-compaction fault")
+        told = json.loads(self.leat("log", "verify", str(self.b.data), "-o", "json", code=1))
+        self.assertEqual((told["damaged"], told["missing_offsets"]), (1, int(second.stem) - 2))
+
+    def test_a_loss_is_still_reported_after_the_broker_has_compacted_over_it(self):
+        self.write(keys=1)
+        first, second, *_ = self.stopped_segments()
+        first.write_bytes(first.read_bytes()[:self.batch_ends(first.read_bytes())[2]])
+        self.b.start()
+        self.leat("consume", "t", "-e")
+        self.leat("topic", "set", "t", "cleanup.policy=compact", "segment.bytes=64K")
+        until(lambda: self.b.events("log_compacted"), 60, "a compaction")
+        self.stopped_segments()
+        self.assertIn(f"offsets 3 to {int(second.stem) - 1} are missing: a broker", self.verify(1))
+
+    def test_compaction_is_no_damage_even_if_merged_segments_were_left(self):
+        self.write(keys=1)
+        before = {p: p.read_bytes() for p in self.stopped_segments()}
+        self.b.start()
+        self.leat("topic", "set", "t", "cleanup.policy=compact", "segment.bytes=1M")
+        until(lambda: self.b.events("log_compacted"), 60, "a compaction")
+        merged = sorted(set(before) - set(self.stopped_segments()))
+        self.assertIn(", compacted", self.verify(0))
+        self.assertGreater(len(merged), 1)
+        for path in merged:
+            path.write_bytes(before[path])
+        self.assertEqual(self.verify(0).count("merged it into"), len(merged))
+
+    def test_all_that_is_readable_in_the_quarantine_is_dumped(self):
+        self.write()
+        files = self.stopped_segments()
+        quarantine = self.b.data / "quarantine"
+        quarantine.mkdir(exist_ok=True)
+        self.assertNotIn("quarantine", self.verify(0))
+        folder = quarantine / f"1798000000000-0-1-damaged-{files[0].parent.name}"
+        folder.mkdir()
+        for path in files[1], files[3]:
+            shutil.copy(path, folder)
+        with open(folder / files[3].name, "ab") as f:
+            f.write(bytes(10000))
+        held = [n for at in (1, 3) for n in range(int(files[at].stem), int(files[at + 1].stem))]
+
+        def dumped(path, code):
+            text = self.leat("log", "dump", "--records", str(path), code=code)
+            records = [json.loads(line) for line in text.splitlines() if line.startswith("    {")]
+            self.assertEqual(records[0]["header_list"], [{"index": 0, "name": "h", "value": "1"}])
+            return [record["offset"] for record in records], re.findall(r"offsets .* missing", text)
+
+        self.assertEqual(dumped(folder, 0), (held, []))
+        with open(folder / files[1].name, "r+b") as f:
+            f.seek(self.batch_ends(files[1].read_bytes())[0])
+            f.write(b"\xff" * 100)
+        lost = held.pop(1)
+        self.assertEqual(dumped(quarantine, 1), (held, [f"offsets {lost} to {lost} are missing"]))
+        self.assertIn("quarantine: 1 folder", self.verify(0))
+
+    def test_a_snapshot_in_the_quarantine_is_dumped(self):
+        body = struct.pack(">qiI", 42, 3, 5) + b"state"
+        crc = 0xFFFFFFFF
+        for byte in body:
+            crc ^= byte
+            for _ in range(8):
+                crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+        folder = pathlib.Path(self.directory, "1798000000000-0-1-replaced-" + "0" * 32 + "-0")
+        folder.mkdir()
+        for checksum, code, said in (crc ^ 0xFFFFFFFF, 0, "before offset 42"), (0, 1, "damaged"):
+            (folder / f"groups-{42:020}.snapshot").write_bytes(
+                b"Lsn2" + struct.pack(">I", checksum) + body)
+            text = self.leat("log", "dump", "--records", str(folder), code=code)
+            self.assertIn(said, text)
+            self.assertIn('"value":"state"', text)
 
 
 if __name__ == "__main__":

@@ -394,15 +394,21 @@ const struct command commands[] = {
      run_dev, true},
 
     {"log", "dump", "PATH...", 1, ARGUMENTS_ANY,
-     "print what a segment or log directory holds",
-     "Reads files, not a broker; changes nothing.", NULL,
+     "print what a segment, a log directory or the quarantine holds",
+     "Reads files, not a broker; changes nothing. A damaged batch is reported, the "
+     "whole\n"
+     "batches behind it are printed, and the exit code is 1. The quarantine of a data\n"
+     "directory is read when it, or a folder in it, is named.",
+     "  leat log dump --records /var/lib/leat/quarantine",
      FLAGS({0, "records", NULL, "every record, not only the batches", false},
            {'c', "count", "N", "end after N batches", false}),
      run_log_dump, true},
     {"log", "verify", "PATH...", 1, ARGUMENTS_ANY,
      "check every batch of segments or a data directory",
-     "Exit code 1 when something is damaged. Changes nothing.", NULL, NULL,
-     run_log_verify, true},
+     "Stop the broker first. Names the offsets whose records are missing; those that\n"
+     "compaction removed do not count, nor does the quarantine. Exit code 1 when\n"
+     "something is damaged or missing. Changes nothing.",
+     "  leat log verify -q /var/lib/leat", NULL, run_log_verify, true},
 
     {"profile", "list", "", 0, 0, "list profiles", NULL, NULL, NULL, run_profile_list,
      true},

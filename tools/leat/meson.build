@@ -28,6 +28,7 @@ leat_tool = executable(
   'layout.c',
   'lines.c',
   'log.c',
+  'log_walk.c',
   'main.c',
   'new_file.c',
   'output.c',

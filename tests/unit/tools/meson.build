@@ -5,6 +5,7 @@ foreach name, parts : {
   'format': ['format', 'json_bytes', 'layout', 'output', 'screen', 'table'],
   'histogram': ['histogram'],
   'layout': ['layout', 'screen'],
+  'log_walk': ['log_walk'],
   'pace': ['layout', 'output', 'pace', 'screen', 'table'],
   'screen': ['screen'],
   'units': ['units'],
@@ -21,7 +22,7 @@ foreach name, parts : {
       'test_' + name,
       sources,
       include_directories: root,
-      dependencies: [leat_dep, check],
+      dependencies: [leat_dep, check] + (name == 'log_walk' ? [proto_dep] : []),
     ),
   }
 endforeach
