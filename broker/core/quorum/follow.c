@@ -110,12 +110,20 @@ static enum status append(struct quorum *q, struct bytes data)
 /* ---- cutting -------------------------------------------------------------------------
  */
 
+/* No record before this offset may be removed. */
+static int64_t follow_committed_end(const struct quorum *q)
+{
+    const int64_t applied = machine_applied(q->machine);
+
+    return q->raft.high_watermark > applied ? q->raft.high_watermark : applied;
+}
+
 /* KIP-595: the leader names its largest epoch that is not above our last one, and where
  * it ends there. */
 static void cut(struct quorum *q, int32_t epoch, int64_t end)
 {
     struct log *log = quorum_log(q);
-    int64_t committed = machine_applied(q->machine), local;
+    int64_t local;
     int32_t found;
 
     log_end_for_epoch(log, epoch, &found, &local);
@@ -123,9 +131,7 @@ static void cut(struct quorum *q, int32_t epoch, int64_t end)
         local = log_start(log);
     else if (found == epoch && end < local)
         local = end;
-    if (q->raft.high_watermark > committed)
-        committed = q->raft.high_watermark;
-    if (local < committed) {
+    if (local < follow_committed_end(q)) {
         fail(q, "the leader of the metadata quorum lacks committed records");
         return;
     }
@@ -180,6 +186,13 @@ static void on_installed(struct machine_install *i, enum status status)
 
 static void install(struct quorum *q, struct download *d)
 {
+    CHECK(d->received == d->size);
+    tell(q, LOG_LEVEL_INFO,
+         "replacing the metadata log (offsets %lld to %lld, committed up to %lld) with "
+         "the "
+         "snapshot at offset %lld, to follow broker %d",
+         (long long)log_start(quorum_log(q)), (long long)log_end(quorum_log(q)),
+         (long long)follow_committed_end(q), (long long)d->offset, q->raft.leader);
     d->installing = true;
     log_moved(q);
     d->install.data = (struct bytes){d->data, (size_t)d->size};
@@ -293,7 +306,8 @@ static void take(struct quorum *q, const Leat__QuorumFetchResponse *a,
     raft_fetched(&q->raft, a->answered_at, q->now);
     q->failures = 0;
     if (a->snapshot_offset > 0) {
-        if (a->snapshot_offset > log_end(quorum_log(q)))
+        /* The log may reach beyond it, with records that the leader does not have. */
+        if (a->snapshot_offset > follow_committed_end(q))
             download_begin(q, a->snapshot_offset);
         else
             wait_a_little(q);

@@ -32,6 +32,23 @@ static int64_t known_watermark(const struct quorum *q)
 /* ---- where a follower's log parts from ours ------------------------------------------
  */
 
+/* The follower's last epoch is older than all that the log still has. The log's start is
+ * no point to truncate to: it may lie within a batch of the follower's, and the records
+ * before it were never compared. */
+static void serve_trimmed_epoch(const struct quorum *q, const Leat__QuorumFetchRequest *f,
+                                Leat__QuorumFetchResponse *a)
+{
+    const int32_t snapshot_epoch = machine_snapshot_epoch(q->machine);
+
+    if (f->last_epoch < snapshot_epoch) {
+        a->snapshot_offset = machine_snapshot_offset(q->machine);
+        return;
+    }
+    /* The log has no record of the snapshot's epoch, so that ends with the snapshot. */
+    a->diverging_epoch = snapshot_epoch;
+    a->diverging_end = machine_snapshot_offset(q->machine);
+}
+
 /* True: everything before `offset` is the same there. Else the answer says what to do. */
 static bool is_same(struct quorum *q, const Leat__QuorumFetchRequest *f,
                     Leat__QuorumFetchResponse *a)
@@ -52,8 +69,12 @@ static bool is_same(struct quorum *q, const Leat__QuorumFetchRequest *f,
     log_end_for_epoch(log, f->last_epoch, &epoch, &end);
     if (epoch == f->last_epoch && f->offset <= end)
         return true;
+    if (epoch < 0 && log_start(log) > 0) {
+        serve_trimmed_epoch(q, f, a);
+        return false;
+    }
     a->diverging_epoch = epoch < 0 ? f->last_epoch : epoch;
-    a->diverging_end = epoch < 0 ? log_start(log) : end;
+    a->diverging_end = epoch < 0 ? 0 : end;
     return false;
 }
 

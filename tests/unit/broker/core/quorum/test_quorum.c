@@ -201,6 +201,49 @@ START_TEST(who_is_far_behind_gets_a_snapshot)
 }
 END_TEST
 
+/* Takes a snapshot at the leader and trims its log before `offset`. */
+static void trim_leader_log(struct quorums *s, int64_t offset)
+{
+    struct quorum *leader = quorums_at(s, quorums_leader(s));
+
+    quorum_renew_log(leader, offset);
+    quorums_run_ms(s, 1500);
+    ck_assert_int_eq(log_start(quorum_log(leader)), offset);
+}
+
+/* The former leader's log ends with epoch 1, and the new leader has trimmed all of that
+ * epoch. Loop index 0: the logs meet exactly. Otherwise the former leader has a batch of
+ * three uncommitted records, and the new leader's log starts in it or at its end. */
+START_TEST(a_follower_with_no_epoch_in_common_gets_a_snapshot)
+{
+    struct quorums *s = quorums_new(3, 3, 15);
+    unsigned former;
+    int64_t committed;
+
+    settle(s);
+    former = quorums_leader(s);
+    committed = log_end(quorum_log(quorums_at(s, former)));
+    quorums_cut_off(s, former, true);
+    if (_i > 0)
+        quorums_propose_bulk(s, former, 3);
+    quorums_run_ms(s, 4000);
+    for (int i = 1; i < _i; i++)
+        quorums_propose(s, quorums_leader(s));
+    quorums_run_ms(s, 500);
+    trim_leader_log(s, committed + _i);
+    quorums_cut_off(s, former, false);
+    quorums_propose(s, quorums_leader(s));
+    quorums_run_ms(s, 3000);
+    ck_assert_uint_eq(quorums_replaced(s, former), 1);
+    quorums_check(s);
+    quorums_crash(s, former);
+    quorums_start(s, former);
+    quorums_run_ms(s, 3000);
+    quorums_check(s);
+    quorums_free(s);
+}
+END_TEST
+
 /* ---- voters ---------------------------------------------------------------------------
  */
 
@@ -542,6 +585,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, last_to_leave_knows_that_nobody_is_left);
     tcase_add_test(tc, cut_off_while_leaving_is_alone);
     tcase_add_test(tc, who_is_far_behind_gets_a_snapshot);
+    tcase_add_loop_test(tc, a_follower_with_no_epoch_in_common_gets_a_snapshot, 0, 4);
     tcase_add_test(tc, voters_come_and_go);
     tcase_add_test(tc, new_cluster_begins_with_the_newest_level);
     tcase_add_test(tc, late_controller_does_not_keep_the_level_down);
