@@ -24,9 +24,7 @@ static void on_written(struct vote_file *f, enum status status)
 static enum status open_file(struct vote_file *f, struct disk *d,
                              struct raft_state *state)
 {
-    bool fresh;
-
-    return vote_file_open(f, d, state, &fresh);
+    return vote_file_open(f, d, state, true);
 }
 
 /* The input is the beginnings of both slots. */

@@ -251,11 +251,30 @@ static enum status open_machine(struct quorum *q, char why[static 256])
     return st;
 }
 
-static enum status open_file(struct quorum *q, struct raft_state *state, bool *fresh,
+/* A lost file is not made anew, or the next start would take it for the real one. Only a
+ * sole voter goes on: nobody else can have had its vote. */
+static enum status open_file(struct quorum *q, struct raft_state *state,
                              char why[static 256])
 {
-    enum status st = vote_file_open(&q->file, q->o.disk, state, fresh);
+    const struct voter_set *voters = voters_newest(&q->voters);
+    enum status st =
+        vote_file_open(&q->file, q->o.disk, state, log_end(quorum_log(q)) == 0);
 
+    if (st == STATUS_NOT_FOUND && voters->count == 1 &&
+        voter_find(voters, (struct raft_key){q->o.node_id, q->o.directory}) != NULL) {
+        tell(q, LOG_LEVEL_WARN,
+             "quorum-state is missing; creating it, as broker %d is the only voter",
+             q->o.node_id);
+        st = vote_file_open(&q->file, q->o.disk, state, true);
+    }
+    if (st == STATUS_NOT_FOUND) {
+        snprintf(why, 256,
+                 "quorum-state is missing although there is metadata, so this broker "
+                 "might vote twice; remove broker %d from the voters, and add it again "
+                 "with an empty data directory",
+                 q->o.node_id);
+        return STATUS_CORRUPT;
+    }
     if (st == STATUS_CORRUPT)
         snprintf(
             why, 256,
@@ -288,35 +307,26 @@ enum status quorum_open(struct quorum **out, const struct quorum_options *o,
 {
     struct quorum *q = quorum_new(o, now);
     struct raft_state state;
-    bool fresh;
-    enum status st = open_file(q, &state, &fresh, why);
+    enum status st;
 
     CHECK(o->bootstrap_count <= RAFT_VOTERS_MAX);
-    if (st)
-        goto fail_quorum;
     st = open_machine(q, why);
     if (st)
-        goto fail_file;
-    if (fresh && log_end(quorum_log(q)) > 0) {
-        snprintf(why, 256,
-                 "quorum-state is missing although there is metadata, so this broker "
-                 "might vote twice; remove broker %d from the voters, and add it again "
-                 "with an empty data directory",
-                 o->node_id);
-        st = STATUS_CORRUPT;
-        goto fail_machine;
-    }
+        goto fail_quorum;
     q->o.image->applied = machine_applied(q->machine);
     open_voters(q);
+    st = open_file(q, &state, why);
+    if (st)
+        goto fail_machine;
     open_raft(q, state);
     q->open = true;
     *out = q;
     return STATUS_OK;
 
 fail_machine:
+    voters_release(&q->voters);
+    free(q->configured);
     machine_close(q->machine);
-fail_file:
-    vote_file_close(&q->file);
 fail_quorum:
     free(q);
     return st;

@@ -67,15 +67,14 @@ static enum status make(struct disk *d, const struct raft_state *state)
     return disk_replace(d, ".", path, slots, sizeof slots);
 }
 
-static enum status read_state(struct vote_file *f, struct raft_state *state, bool *fresh)
+static enum status read_state(struct vote_file *f, struct raft_state *state, bool create)
 {
     uint8_t *data;
     size_t len;
     enum status st = disk_read_all(f->disk, path, sizeof f->slot * 2, &data, &len);
 
-    *fresh = st == STATUS_NOT_FOUND;
     f->sequence = 1;
-    if (*fresh)
+    if (st == STATUS_NOT_FOUND && create)
         return make(f->disk, state);
     if (st)
         return st == STATUS_TOO_MANY ? STATUS_CORRUPT : st;
@@ -86,14 +85,14 @@ static enum status read_state(struct vote_file *f, struct raft_state *state, boo
 }
 
 enum status vote_file_open(struct vote_file *f, struct disk *d, struct raft_state *state,
-                           bool *fresh)
+                           bool create)
 {
     struct disk_op op = {.kind = DISK_OPEN, .path = path};
     enum status st;
 
     *f = (struct vote_file){.disk = d};
     *state = (struct raft_state){0};
-    st = read_state(f, state, fresh);
+    st = read_state(f, state, create);
     if (st)
         return st;
     st = disk_call(d, &op);

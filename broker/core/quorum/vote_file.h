@@ -24,10 +24,11 @@ struct vote_file {
     uint8_t slot[VOTE_SLOT];
 };
 
-/* Read the file, or make one that says nothing (`*fresh`). CORRUPT: no slot is whole, so
- * nobody knows whom this node voted for. Synchronous, at start. */
+/* Read the file. If there is none: with `create` make one that says nothing, else
+ * NOT_FOUND. CORRUPT: no slot is whole, so nobody knows whom this node voted for.
+ * Synchronous, at start. */
 STATUS_MUST_CHECK enum status vote_file_open(struct vote_file *f, struct disk *d,
-                                             struct raft_state *state, bool *fresh);
+                                             struct raft_state *state, bool create);
 /* Make it durable; one at a time. `done` runs once, later. */
 void vote_file_write(struct vote_file *f, const struct raft_state *state,
                      void (*done)(struct vote_file *f, enum status status));
