@@ -26,8 +26,6 @@ void tell(struct quorum *q, enum log_level level, const char *format, ...)
     char text[512];
     va_list args;
 
-    if (q->o.on_log == NULL)
-        return;
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
@@ -122,7 +120,8 @@ static enum status apply(void *ctx, int64_t offset, struct bytes record)
     struct quorum *q = ctx;
     enum status st;
 
-    if (q->failed)
+    if (q->failed &&
+        offset >= 0) /* a snapshot that is being installed is applied whole */
         return STATUS_STORAGE_FAILED;
     st = image_apply(q->o.image, offset, record, offset >= 0 ? q->o.watcher : NULL);
     if (st && q->open) {
