@@ -23,10 +23,18 @@ void level_appended(struct quorum *q, int64_t offset, struct bytes record)
     q->level_at = offset;
 }
 
+static void level_note_pending(void *q, int64_t offset, int32_t epoch,
+                               struct bytes record)
+{
+    level_appended(q, offset, record);
+}
+
 void level_cut(struct quorum *q, int64_t end)
 {
-    if (q->level_at >= end)
-        level_open(q);
+    if (q->level_at < end)
+        return;
+    level_open(q);
+    machine_each_pending(q->machine, level_note_pending, q);
 }
 
 bool level_is_old(const struct quorum *q, int level)
