@@ -126,7 +126,7 @@ def main() -> int:
     failed_tests = 0
     if not options.no_run:
         commands = select_commands(options, whole=whole)
-        build_step("ninja", "-C", str(BUILD), f"-j{options.jobs}",
+        build_step("ninja", "-C", str(BUILD), "--quiet", f"-j{options.jobs}",
                    *sorted({command[0] for command in commands}))
         gcov_data.reset_counters(BUILD, only_outdated=options.add)
         with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:

@@ -13,3 +13,15 @@ foreach name, how : {
     ),
   }
 endforeach
+
+# One member, whose peers the test plays.
+foreach name : ['follow', 'members', 'serve']
+  unit_tests += {
+    'broker/core/quorum/test_' + name + '.c': executable(
+      'test_' + name,
+      'test_' + name + '.c',
+      'scripted.c',
+      kwargs: sim_storage,
+    ),
+  }
+endforeach
