@@ -158,7 +158,7 @@ static enum status must_be_empty(const char *path, char why[static 256])
 
     if (dir == NULL)
         return trouble("the data directory cannot be read", why);
-    while (!st && (e = readdir(dir)) != NULL) {
+    for (errno = 0; !st && (e = readdir(dir)) != NULL; errno = 0) {
         if (is_of_no_concern(e->d_name))
             continue;
         snprintf(why, 256,
@@ -167,6 +167,8 @@ static enum status must_be_empty(const char *path, char why[static 256])
                  e->d_name);
         st = STATUS_EXISTS;
     }
+    if (!st && errno != 0)
+        st = trouble("the data directory cannot be read", why);
     closedir(dir);
     return st;
 }
@@ -174,11 +176,17 @@ static enum status must_be_empty(const char *path, char why[static 256])
 static bool write_whole(const char *path, const char *text, size_t len)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
-    bool good;
+    bool good = true;
 
     if (fd < 0)
         return false;
-    good = write(fd, text, len) == (ssize_t)len && fsync(fd) == 0;
+    for (size_t done = 0; good && done < len;) {
+        const ssize_t n = write(fd, text + done, len - done);
+
+        good = n > 0 || (n < 0 && errno == EINTR);
+        done += n > 0 ? (size_t)n : 0;
+    }
+    good = good && fsync(fd) == 0;
     return close(fd) == 0 && good;
 }
 
@@ -213,14 +221,18 @@ static enum status write_identity(struct data_dir *d, char why[static 256])
 static enum status read_identity(struct data_dir *d, int fd, char why[static 256])
 {
     char text[IDENTITY_MAX];
-    ssize_t n = read(fd, text, sizeof text);
+    size_t len = 0;
     int32_t node_id;
     enum status st;
 
-    if (n < 0)
-        return trouble("the data directory's identity file cannot be read", why);
-    st = identity_parse(text, (size_t)n, &d->version, &d->cluster_id, &d->directory,
-                        &node_id, why);
+    for (ssize_t n = -1; n != 0 && len < sizeof text;) {
+        n = read(fd, text + len, sizeof text - len);
+        if (n < 0 && errno != EINTR)
+            return trouble("the data directory's identity file cannot be read", why);
+        len += n > 0 ? (size_t)n : 0;
+    }
+    st = identity_parse(text, len, &d->version, &d->cluster_id, &d->directory, &node_id,
+                        why);
     if (st)
         return st;
     if (node_id != d->node_id) {
