@@ -4,8 +4,11 @@
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
+
+SHARED_THRESHOLD(INDEX_ENTRIES_MAX, 4096, 4);
 
 void index_init(struct index *x)
 {
@@ -30,10 +33,8 @@ static void thin(struct index *x)
 
 void index_add(struct index *x, uint64_t interval, struct index_entry e)
 {
-    if (x->spacing < interval)
-        x->spacing = interval;
-    if (x->spacing == 0)
-        x->spacing = 1;
+    if (x->spacing < interval || x->spacing == 0)
+        x->spacing = interval > 0 ? interval : 1;
     if (x->count > 0) {
         if (e.position == index_last(x).position)
             return; /* known as the end of what came before it */
@@ -134,23 +135,25 @@ void index_entry_encode(uint8_t out[static INDEX_ENTRY_BYTES], int64_t base,
     store_u32(out + 16, entry_checksum(out, base));
 }
 
-void index_decode(struct index *x, struct bytes file, int64_t base, uint64_t interval,
-                  uint64_t position_max)
+struct index_prefix index_decode(struct index *x, struct bytes file, int64_t base,
+                                 uint64_t interval, uint64_t position_max)
 {
     struct index_entry before = {.time_before = -1};
+    size_t at = 0;
 
-    for (size_t at = 0; at + INDEX_ENTRY_BYTES <= file.len; at += INDEX_ENTRY_BYTES) {
+    for (; at + INDEX_ENTRY_BYTES <= file.len; at += INDEX_ENTRY_BYTES) {
         const uint8_t *p = file.data + at;
         struct index_entry e = {load_u32(p), load_u32(p + 4), (int64_t)load_u64(p + 8)};
 
         if (load_u32(p + 16) != entry_checksum(p, base) || e.position > position_max)
-            return;
-        if (e.position == before.position && e.offset == before.offset)
+            break;
+        if (e.position == before.position && e.offset >= before.offset)
             continue; /* the end of an earlier piece, and the batch that came there */
         if (e.position <= before.position || e.offset <= before.offset ||
             e.time_before < before.time_before)
-            return;
+            break;
         before = e;
         index_add(x, interval, e);
     }
+    return (struct index_prefix){at, before.position};
 }

@@ -16,7 +16,8 @@
 
 #include <stdbool.h>
 
-enum { INDEX_ENTRIES_MAX = 4096, INDEX_ENTRY_BYTES = 20 };
+enum { INDEX_ENTRY_BYTES = 20 };
+extern uint32_t INDEX_ENTRIES_MAX;
 
 struct index_entry {
     uint32_t offset; /* of the batch, from the segment's base */
@@ -52,7 +53,13 @@ void index_cut(struct index *x, uint64_t offset);
 void index_entry_encode(uint8_t out[static INDEX_ENTRY_BYTES], int64_t base,
                         struct index_entry e);
 
+/* The good entries of an index file. The index in memory may keep fewer of them. */
+struct index_prefix {
+    size_t bytes;
+    uint32_t position; /* of the last one; 0: there is none */
+};
+
 /* Take the good entries of an index file: those before the first that is damaged, out of
  * order or beyond `position_max`. */
-void index_decode(struct index *x, struct bytes file, int64_t base, uint64_t interval,
-                  uint64_t position_max);
+struct index_prefix index_decode(struct index *x, struct bytes file, int64_t base,
+                                 uint64_t interval, uint64_t position_max);

@@ -7,22 +7,27 @@
  * told. */
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/scan.h"
 #include "storage/store_inner.h"
+#include "storage/superseded.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-enum { INDEX_FILE_MAX = 64 * 1024 * 1024 };
+/* A larger index file is replaced. */
+THRESHOLD(INDEX_FILE_MAX, 64 * 1024 * 1024, 4096);
+/* So is one that leaves more bytes of its segment uncovered. */
+THRESHOLD(UNINDEXED_MAX, 4 * 1024 * 1024, 1);
 
 struct load {
     struct log *log;
     struct disk *disk;
+    struct cleanup_observer observer;
     int64_t *bases; /* of the files that were found, in order */
     size_t count;
     struct segment *segment;
     bool reads_all; /* and checks it */
-    bool learns;    /* epochs and producers, on the way */
     bool is_sparse; /* something is missing */
     int64_t end;    /* of the log; 0: nobody knows */
     struct epochs_heard heard;
@@ -35,7 +40,8 @@ static int by_base(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
-static enum status remove_segment(struct load *l, int64_t base)
+static enum status remove_segment(struct load *l, int64_t base,
+                                  enum cleanup_reason reason)
 {
     char path[PATH_BYTES];
     enum status st;
@@ -45,7 +51,7 @@ static enum status remove_segment(struct load *l, int64_t base)
     if (st)
         return st;
     path_segment(path, &l->log->id, base);
-    return disk_remove(l->disk, path);
+    return cleanup_remove(l->disk, &l->observer, reason, path);
 }
 
 /* The bases of the segment files, in order. What compaction had not finished goes. */
@@ -65,7 +71,7 @@ static enum status list_segments(struct load *l)
     for (const char *name = op.names; *name != '\0'; name += strlen(name) + 1) {
         if (path_parse_rewrite(name, &base) && st == STATUS_OK) {
             path_rewrite(path, &l->log->id, base);
-            st = disk_remove(l->disk, path);
+            st = cleanup_remove(l->disk, &l->observer, CLEANUP_UNFINISHED_REWRITE, path);
         }
         if (!path_parse_segment(name, &base, &is_index) || is_index)
             continue;
@@ -95,14 +101,16 @@ static bool visit(void *ctx, uint64_t position, const struct batch *b)
     /* Its epoch may have turned; its offset was looked at (scan.h). */
     if (!l->reads_all && !log_batch_follows(l->log, b->base_offset, b))
         return false;
-    index_add(&s->index, (uint64_t)l->log->config.index_interval_bytes,
-              (struct index_entry){(uint32_t)(b->base_offset - s->base),
-                                   (uint32_t)position, s->max_timestamp});
+    /* Compaction in 0.8.0 could grow a segment beyond what an entry can hold. */
+    if (position <= UINT32_MAX && b->base_offset - s->base <= UINT32_MAX)
+        index_add(&s->index, (uint64_t)l->log->config.index_interval_bytes,
+                  (struct index_entry){(uint32_t)(b->base_offset - s->base),
+                                       (uint32_t)position, s->max_timestamp});
     if (s->max_timestamp < b->max_timestamp)
         s->max_timestamp = b->max_timestamp;
     /* One batch stands right behind the other: what is missing was left out. */
     l->is_sparse |= b->base_offset > s->next || b->count <= b->last_offset_delta;
-    if (l->learns) {
+    if (l->reads_all) {
         epochs_hear(&l->log->epochs, &l->heard, b->leader_epoch, b->base_offset);
         producers_record(&l->log->producers, b, -1);
     }
@@ -137,14 +145,18 @@ static enum status scan_segment(struct load *l, uint64_t limit, uint64_t *stoppe
     s->next = s->base + from.offset;
     st = scan_run(&scan, end);
     *stopped = scan.position;
-    if (scan.passed) /* join_segments has it looked at */
+    if (scan.passed) { /* join_segments has it looked at */
         s->next = scan.gap;
+        *end = SCAN_BAD;
+    }
     return st;
 }
 
-static enum status load_index(struct load *l, uint64_t position_max)
+/* `*is_good`: all of the file was taken, so that entries may be appended to it. */
+static enum status load_index(struct load *l, uint64_t position_max, bool *is_good)
 {
     struct segment *s = l->segment;
+    struct index_prefix good;
     char path[PATH_BYTES];
     uint8_t *data;
     size_t len;
@@ -152,15 +164,56 @@ static enum status load_index(struct load *l, uint64_t position_max)
 
     path_index(path, &s->id, s->base);
     st = disk_read_all(l->disk, path, INDEX_FILE_MAX, &data, &len);
+    *is_good = st == STATUS_NOT_FOUND;
     if (st)
         return st == STATUS_NOT_FOUND || st == STATUS_TOO_MANY ? STATUS_OK : st;
-    index_decode(&s->index, (struct bytes){data, len}, s->base,
-                 (uint64_t)l->log->config.index_interval_bytes, position_max);
+    good = index_decode(&s->index, (struct bytes){data, len}, s->base,
+                        (uint64_t)l->log->config.index_interval_bytes, position_max);
     free(data);
-    /* Continue behind what is there only if all of it was good. */
-    s->index_length = len - len % INDEX_ENTRY_BYTES;
-    s->index_saved = index_last(&s->index).position;
+    *is_good = good.bytes == len;
+    s->index_length = good.bytes;
+    s->index_saved = good.position;
     return STATUS_OK;
+}
+
+/* Writes a new index file. The index is a hint, so a failure costs only the next start.
+ */
+static void load_write_index(struct load *l, const char *path)
+{
+    struct segment *s = l->segment;
+    struct writer entries = writer_growing();
+    const struct bytes news = segment_index_news(s, &entries);
+    struct iovec iov = {entries.data, news.len};
+    struct disk_op open = {.kind = DISK_OPEN, .path = path, .flags = DISK_CREATE};
+    struct disk_op write = {.kind = DISK_WRITE, .iov = &iov, .iov_count = 1};
+    struct disk_op close = {.kind = DISK_CLOSE};
+
+    CHECK(s->index_length == 0 && s->index_saved == 0);
+    if (news.len > 0 && writer_status(&entries) == STATUS_OK &&
+        disk_call(l->disk, &open) == STATUS_OK) {
+        write.file = close.file = open.file;
+        if (disk_call(l->disk, &write) == STATUS_OK) {
+            s->index_length = news.len;
+            s->index_saved = s->size;
+        }
+        (void)!disk_call(l->disk, &close);
+    }
+    writer_release(&entries);
+}
+
+/* Without this, every start would read what this one had to read. */
+static enum status load_replace_index(struct load *l)
+{
+    struct segment *s = l->segment;
+    char path[PATH_BYTES];
+    enum status st;
+
+    path_index(path, &s->id, s->base);
+    st = disk_remove(l->disk, path);
+    s->index_length = s->index_saved = 0;
+    if (st == STATUS_OK)
+        load_write_index(l, path);
+    return st;
 }
 
 /* Fill in a segment of which `size` bytes count. */
@@ -170,6 +223,7 @@ static enum status load_segment(struct load *l, uint64_t size)
     char path[PATH_BYTES];
     struct disk_op stat = {.kind = DISK_STAT, .path = path};
     uint64_t stopped;
+    bool is_index_good = !l->reads_all;
     enum scan_end end;
     enum status st;
 
@@ -186,7 +240,7 @@ static enum status load_segment(struct load *l, uint64_t size)
     if (size == LOG_UNKNOWN)
         size = stat.length;
     if (!l->reads_all)
-        st = load_index(l, size);
+        st = load_index(l, size, &is_index_good);
     if (st == STATUS_OK)
         st = scan_segment(l, size, &stopped, &end);
     if (st)
@@ -197,7 +251,10 @@ static enum status load_segment(struct load *l, uint64_t size)
     if (l->reads_all && end == SCAN_BAD)
         return STATUS_CORRUPT;
     s->size = s->flushed = s->written = size;
-    return STATUS_OK;
+    if (is_index_good && size - s->index_saved <= UNINDEXED_MAX)
+        return STATUS_OK;
+    /* An index that passes over damage would hide it from the next start. */
+    return stopped == size && end != SCAN_BAD ? load_replace_index(l) : STATUS_OK;
 }
 
 static bool has_file(const struct load *l, int64_t base)
@@ -205,15 +262,41 @@ static bool has_file(const struct load *l, int64_t base)
     return l->count > 0 && bsearch(&base, l->bases, l->count, sizeof base, by_base);
 }
 
-/* Compaction has made one file of several, and the crash came before the others were
- * removed: the one before has all of its offsets, and ends where a file begins. If it
- * does not, the offset of its newest batch has turned. */
-static bool is_superseded(const struct load *l, int64_t base, int64_t last)
+/* The segment just loaded ends behind the base of file number `*at`. If a compaction has
+ * provably merged that file and those after it into the segment, they are removed and
+ * `*at` moves behind them. Otherwise the offset of the segment's newest batch is damaged.
+ */
+static enum status load_remove_superseded(struct load *l, size_t *at)
 {
-    const struct segment *before = l->segment;
+    const struct segment *merged = l->segment;
+    char dir[PATH_BYTES];
+    size_t end = *at;
+    bool is_proven;
+    enum status st;
 
-    return before != NULL && base < before->next && base < l->log->compacted.sparse_end &&
-           (before->next == last || has_file(l, before->next));
+    while (end < l->count && l->bases[end] < merged->next)
+        end++;
+    CHECK(end > *at);
+    st = superseded_prove(l->disk, &merged->id, merged->base, l->bases[end - 1],
+                          merged->next, &is_proven);
+    if (st || !is_proven)
+        return st;
+    /* The process may have been killed before the merged file's name was durable. */
+    path_log(dir, &merged->id);
+    st = disk_sync_dir(l->disk, dir);
+    for (; *at < end && st == STATUS_OK; (*at)++)
+        st = remove_segment(l, l->bases[*at], CLEANUP_SUPERSEDED);
+    return st;
+}
+
+/* A merged segment ends where a file begins, within the compacted part of the log. */
+static bool load_may_be_merged(const struct load *l, size_t at, int64_t last)
+{
+    const int64_t next = l->segment->next;
+
+    return at < l->count && l->bases[at] < next &&
+           l->bases[at] < l->log->compacted.sparse_end && next <= last &&
+           (next == last || has_file(l, next));
 }
 
 /* Each file ends where the next one begins, and the last where the log does. Where it
@@ -261,13 +344,20 @@ static enum status load_known(struct load *l, const struct log_state *state)
     l->end = state->next;
     if (state->first < state->last && !has_file(l, state->first))
         l->segment = log_add_segment(log, state->first);
-    for (size_t i = 0; i < l->count; i++) {
-        if (bases[i] >= state->first && bases[i] < state->last &&
-            !is_superseded(l, bases[i], state->last)) {
-            l->segment = log_add_segment(log, bases[i]);
-            st = load_segment(l, LOG_UNKNOWN);
+    for (size_t i = 0; i < l->count;) {
+        const int64_t base = bases[i++];
+
+        if (base == state->last)
+            continue;
+        if (base < state->first) {
+            st = remove_segment(l, base, CLEANUP_TRIMMED);
+        } else if (base > state->last) {
+            st = remove_segment(l, base, CLEANUP_BEYOND_END);
         } else {
-            st = bases[i] == state->last ? STATUS_OK : remove_segment(l, bases[i]);
+            l->segment = log_add_segment(log, base);
+            st = load_segment(l, LOG_UNKNOWN);
+            if (st == STATUS_OK && load_may_be_merged(l, i, state->last))
+                st = load_remove_superseded(l, &i);
         }
         if (st)
             return st;
@@ -282,27 +372,6 @@ static enum status load_known(struct load *l, const struct log_state *state)
     return STATUS_OK;
 }
 
-/* Nobody knows what was compacted, so the file must show that the one before has all that
- * it has. */
-static enum status load_superseded(struct load *l, int64_t base)
-{
-    struct segment *before = l->segment;
-    enum status st;
-
-    l->segment = segment_new(before->files, &before->id, base);
-    l->learns = false;
-    st = load_segment(l, LOG_UNKNOWN);
-    if (st == STATUS_OK && l->segment->next > before->next)
-        st = STATUS_CORRUPT;
-    if (st == STATUS_OK)
-        st = remove_segment(l, base);
-    l->segment->dropped = true;
-    segment_unref(l->segment);
-    l->segment = before;
-    l->learns = true;
-    return st;
-}
-
 static enum status load_unknown(struct load *l)
 {
     const int64_t *bases = l->bases;
@@ -310,20 +379,18 @@ static enum status load_unknown(struct load *l)
     struct log *log = l->log;
     enum status st = STATUS_OK;
 
-    l->reads_all = l->learns = true;
+    l->reads_all = true;
     l->heard.first = count > 0 ? bases[0] : 0;
-    for (size_t i = 0; i < count && st == STATUS_OK; i++) {
-        if (i > 0 && l->segment->next < bases[count - 1] &&
-            !has_file(l, l->segment->next))
-            return STATUS_CORRUPT;
-        if (i > 0 && l->segment->next > bases[i]) {
-            st = load_superseded(l, bases[i]);
-            continue;
-        }
+    for (size_t i = 0; i < count && st == STATUS_OK;) {
         if (i > 0 && l->segment->next != bases[i])
             return STATUS_CORRUPT;
-        l->segment = log_add_segment(log, bases[i]);
+        l->segment = log_add_segment(log, bases[i++]);
         st = load_segment(l, LOG_UNKNOWN);
+        if (st || i == count || l->segment->next <= bases[i])
+            continue;
+        if (l->segment->next < bases[count - 1] && !has_file(l, l->segment->next))
+            return STATUS_CORRUPT;
+        st = load_remove_superseded(l, &i);
     }
     if (st)
         return st;
@@ -339,7 +406,8 @@ static enum status load_unknown(struct load *l)
 
 enum status log_load(struct log *log, struct disk *d, struct checkpoint_log *known)
 {
-    struct load l = {.log = log, .disk = d};
+    const struct store_options *o = &log->store->options;
+    struct load l = {.log = log, .disk = d, .observer = {o->on_cleanup, o->ctx}};
     enum status st = list_segments(&l);
 
     if (st)

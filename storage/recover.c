@@ -159,12 +159,12 @@ static enum status read_checkpoints(struct recover *r, const struct inventory *v
 
 static enum status look_only(void *ctx, const struct journal_frame *f)
 {
-    return STATUS_OK;
+    return recover_frame_is_valid(f) ? STATUS_OK : STATUS_CORRUPT;
 }
 
 /* All journals are read once before the first of them is repeated: damage must be known
  * before anything is changed. */
-static enum status look_at_journals(struct disk *d, const struct inventory *v,
+static enum status look_at_journals(const struct recover *r, const struct inventory *v,
                                     struct store_recovery *out, char why[static 256])
 {
     enum status st = STATUS_OK;
@@ -174,7 +174,13 @@ static enum status look_at_journals(struct disk *d, const struct inventory *v,
         struct journal_replay_result result;
 
         journal_dir(dir, v->journals.list[i]);
-        st = journal_replay(d, dir, look_only, NULL, &result, why);
+        st = journal_replay(r->disk, dir, look_only, NULL, &result, why);
+        if (st == STATUS_CORRUPT && why[0] == '\0')
+            snprintf(why, 256, "%s: group %llu of the replay holds an invalid frame", dir,
+                     (unsigned long long)result.groups);
+        if (st == STATUS_OK && result.torn)
+            cleanup_report(&r->observer, &(struct cleanup){.reason = CLEANUP_TORN_JOURNAL,
+                                                           .path = dir});
         out->journals++;
         out->groups += result.groups;
         out->frames += result.frames;
@@ -281,6 +287,12 @@ static enum status note_doubt(struct disk *d, struct store_recovery *out)
 enum status store_recover(struct disk *d, struct store_recovery *out,
                           char why[static 256])
 {
+    return store_recover_observed(d, (struct cleanup_observer){0}, out, why);
+}
+
+enum status store_recover_observed(struct disk *d, struct cleanup_observer observer,
+                                   struct store_recovery *out, char why[static 256])
+{
     struct disk_op logs = {.kind = DISK_MAKE_DIR, .path = PATH_LOGS};
     struct inventory v;
     struct recover r;
@@ -289,6 +301,7 @@ enum status store_recover(struct disk *d, struct store_recovery *out,
     *out = (struct store_recovery){0};
     why[0] = '\0';
     recover_init(&r, d);
+    r.observer = observer;
     st = take_inventory(d, &v);
     if (st == STATUS_OK)
         st = find_journals(d, &v, why);
@@ -298,7 +311,7 @@ enum status store_recover(struct disk *d, struct store_recovery *out,
     if (st == STATUS_UNSUPPORTED_VERSION)
         snprintf(why, 256, "a newer broker wrote this directory's checkpoint");
     if (st == STATUS_OK)
-        st = look_at_journals(d, &v, out, why);
+        st = look_at_journals(&r, &v, out, why);
     if (st == STATUS_OK)
         st = note_doubt(d, out);
     if (st == STATUS_OK &&

@@ -16,6 +16,7 @@ struct recover_log;
 
 struct recover {
     struct disk *disk;
+    struct cleanup_observer observer;
     struct map states; /* struct checkpoint_log */
     struct map logs;   /* struct recover_log: those that a frame spoke of */
     uint64_t staged;   /* bytes gathered in all logs */
@@ -31,6 +32,8 @@ void recover_release(struct recover *r);
  * wrong. */
 STATUS_MUST_CHECK enum status recover_doubt(struct disk *d);
 
+/* Whether recover_frame may be given this frame. */
+bool recover_frame_is_valid(const struct journal_frame *f);
 /* Repeat one frame. */
 STATUS_MUST_CHECK enum status recover_frame(struct recover *r,
                                             const struct journal_frame *f);

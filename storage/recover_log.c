@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "proto/record/batch.h"
 #include "storage/paths.h"
 #include "storage/scan.h"
@@ -13,7 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { STAGE_BYTES = 256 * 1024, STAGED_MAX = 64 * 1024 * 1024 };
+/* Bytes that are gathered before they are written: of one log, and of all. */
+THRESHOLD(STAGE_BYTES, 256 * 1024, 64);
+THRESHOLD(STAGED_MAX, 64 * 1024 * 1024, 256);
 
 /* One log that the journals speak of. The gathered bytes belong at `at` of `segment`. */
 struct recover_log {
@@ -29,6 +32,8 @@ struct recover_log {
     int64_t *touched; /* segments to be synced */
     size_t touched_count;
     bool dir_unsynced;
+    int64_t trimmed;    /* segments before this one are removed at the end */
+    int64_t newest;     /* no segment file has a larger base; INT64_MAX: not known */
     int64_t from;       /* batches from here on were seen */
     struct batch *sent; /* those of them that have a producer */
     size_t sent_count;
@@ -50,7 +55,7 @@ static struct recover_log *log_find(struct recover *r, const struct log_id *id)
         return l;
     l = must_zalloc(sizeof *l);
     l->id = *id;
-    l->from = INT64_MAX;
+    l->from = l->newest = INT64_MAX;
     CHECK(map_put(&r->logs, log_id_key(&l->id), l));
     return l;
 }
@@ -108,6 +113,8 @@ static enum status write_stage(struct recover *r, struct recover_log *l)
         return STATUS_OK;
     path_segment(path, &l->id, l->segment);
     touch(l, l->segment);
+    if (l->newest < l->segment)
+        l->newest = l->segment;
     r->staged -= l->staged;
     l->staged = 0;
     st = disk_call(r->disk, &open);
@@ -148,6 +155,25 @@ static enum status cut_file(struct recover *r, struct recover_log *l, int64_t se
     return close_file(r->disk, open.file, disk_call(r->disk, &op));
 }
 
+/* As cut_file, where more than zeros may be lost. */
+static enum status recover_cut_and_report(struct recover *r, struct recover_log *l,
+                                          int64_t segment, uint64_t length,
+                                          enum cleanup_reason reason)
+{
+    char path[PATH_BYTES];
+    struct disk_op stat = {.kind = DISK_STAT, .path = path};
+    enum status st;
+
+    path_segment(path, &l->id, segment);
+    st = disk_call(r->disk, &stat);
+    if (st)
+        return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+    if (stat.length > length)
+        cleanup_report(&r->observer,
+                       &(struct cleanup){reason, path, length, stat.length - length});
+    return cut_file(r, l, segment, length);
+}
+
 /* Remove files of segments for which `low <= base < high` does not hold. */
 static enum status remove_outside(struct recover *r, struct recover_log *l, int64_t low,
                                   int64_t high)
@@ -156,10 +182,12 @@ static enum status remove_outside(struct recover *r, struct recover_log *l, int6
     struct disk_op list = {.kind = DISK_LIST, .path = path};
     enum status st;
 
+    CHECK(low < high);
+    CHECK(low <= l->state->state.first);
     path_log(path, &l->id);
     st = disk_call(r->disk, &list);
     if (st)
-        return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+        return st;
     for (const char *name = list.names; *name != '\0' && st == STATUS_OK;
          name += strlen(name) + 1) {
         int64_t base;
@@ -167,11 +195,14 @@ static enum status remove_outside(struct recover *r, struct recover_log *l, int6
 
         if (!path_parse_segment(name, &base, &is_index) || (base >= low && base < high))
             continue;
-        if (is_index)
+        if (is_index) {
             path_index(path, &l->id, base);
-        else
+            st = disk_remove(r->disk, path);
+        } else {
             path_segment(path, &l->id, base);
-        st = disk_remove(r->disk, path);
+            st = cleanup_remove(r->disk, &r->observer,
+                                base < low ? CLEANUP_TRIMMED : CLEANUP_TRUNCATED, path);
+        }
         l->dir_unsynced = true;
     }
     free(list.names);
@@ -245,13 +276,14 @@ static enum status log_begin(struct recover *r, struct recover_log *l,
     return STATUS_OK;
 }
 
-/* The log goes on in a later segment: the one before it has its final length. */
+/* The log goes on in a later segment: the one before it has its final length,
+ * if its known batches reach up to that segment. */
 static enum status move_on(struct recover *r, struct recover_log *l, int64_t segment)
 {
     const struct log_state *s = &l->state->state;
     enum status st = write_stage(r, l);
 
-    if (st == STATUS_OK && segment > s->last && l->placed)
+    if (st == STATUS_OK && segment > s->last && l->placed && s->next >= segment)
         st = cut_file(r, l, s->last, s->position);
     return st;
 }
@@ -293,9 +325,7 @@ static enum status on_append(struct recover *r, struct recover_log *l,
     enum status st = STATUS_OK;
     struct batch b;
 
-    if (batch_parse(f->payload, &b) != STATUS_OK || b.base_offset != f->offset ||
-        b.size != f->payload.len)
-        return STATUS_CORRUPT;
+    CHECK(batch_parse(f->payload, &b) == STATUS_OK);
     if (f->segment != s->last)
         st = move_on(r, l, f->segment);
     else if (l->staged > 0 && f->position != l->at + l->staged)
@@ -342,8 +372,7 @@ static enum status on_placed(struct recover *r, struct recover_log *l,
     struct batch b;
 
     for (; st == STATUS_OK && headers.len > 0; headers.len -= BATCH_HEADER) {
-        if (batch_parse_header(headers, &b) != STATUS_OK)
-            return STATUS_CORRUPT;
+        CHECK(batch_parse_header(headers, &b) == STATUS_OK);
         follow(l, &b);
         headers.data += BATCH_HEADER;
     }
@@ -374,6 +403,8 @@ static enum status find_position(struct recover *r, struct recover_log *l,
 
     path_segment(path, &l->id, f->segment);
     *position = 0;
+    if (f->offset == f->segment)
+        return STATUS_OK;
     st = disk_call(r->disk, &stat);
     if (st)
         return st == STATUS_NOT_FOUND ? STATUS_OK : st;
@@ -392,12 +423,13 @@ static enum status on_truncate(struct recover *r, struct recover_log *l,
 
     if (st == STATUS_OK && position == UINT64_MAX)
         st = find_position(r, l, f, &position);
-    if (st == STATUS_OK)
+    if (st == STATUS_OK && l->newest > f->segment)
         st = remove_outside(r, l, 0, f->segment + 1);
+    l->newest = f->segment;
     if (st == STATUS_OK)
         st = remove_index(r, l, f->segment);
     if (st == STATUS_OK)
-        st = cut_file(r, l, f->segment, position);
+        st = recover_cut_and_report(r, l, f->segment, position, CLEANUP_TRUNCATED);
     l->placed = true;
     s->last = f->segment;
     s->position = position;
@@ -433,7 +465,9 @@ static enum status on_start(struct recover *r, struct recover_log *l,
         s->start = f->offset;
     if (f->segment > s->first)
         s->first = f->segment;
-    return st ? st : remove_outside(r, l, f->segment, INT64_MAX);
+    if (f->segment > l->trimmed)
+        l->trimmed = f->segment;
+    return st;
 }
 
 /* What the compaction does to the files is explained by them alone. */
@@ -465,19 +499,53 @@ static enum status on_delete(struct recover *r, struct recover_log *l)
         if (st)
             return st;
     }
+    cleanup_report(&r->observer,
+                   &(struct cleanup){.reason = CLEANUP_DELETED, .path = from});
     st = disk_call(r->disk, &op);
     r->logs_unsynced = true;
     checkpoint_forget(&r->states, &l->id);
     log_release(l);
-    *l = (struct recover_log){.id = l->id, .from = INT64_MAX, .deleted = true};
+    *l = (struct recover_log){
+        .id = l->id, .from = INT64_MAX, .newest = INT64_MAX, .deleted = true};
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+}
+
+static bool recover_headers_are_valid(struct bytes headers)
+{
+    struct batch b;
+
+    for (; headers.len > 0; headers.len -= BATCH_HEADER, headers.data += BATCH_HEADER)
+        if (batch_parse_header(headers, &b) != STATUS_OK)
+            return false;
+    return true;
+}
+
+bool recover_frame_is_valid(const struct journal_frame *f)
+{
+    const bool is_in_segment =
+        f->segment >= 0 && f->segment <= f->offset && f->offset < INT64_MAX;
+    struct batch b;
+
+    switch (f->kind) {
+    case JOURNAL_APPEND:
+        return is_in_segment && batch_parse(f->payload, &b) == STATUS_OK &&
+               b.base_offset == f->offset && b.size == f->payload.len;
+    case JOURNAL_PLACED: return is_in_segment && recover_headers_are_valid(f->payload);
+    case JOURNAL_TRUNCATE:
+    case JOURNAL_START: return is_in_segment;
+    case JOURNAL_DELETE:
+    case JOURNAL_COMPACT: break;
+    }
+    return true;
 }
 
 enum status recover_frame(struct recover *r, const struct journal_frame *f)
 {
     struct recover_log *l = log_find(r, &f->log);
-    enum status st = l->state == NULL ? log_begin(r, l, f) : STATUS_OK;
+    enum status st;
 
+    CHECK(recover_frame_is_valid(f));
+    st = l->state == NULL ? log_begin(r, l, f) : STATUS_OK;
     if (st)
         return st;
     switch (f->kind) {
@@ -531,9 +599,14 @@ static enum status read_on(struct recover *r, struct recover_log *l)
     st = scan_run(&scan, &end);
     if (s->next > noted)
         MARK("records behind a segment's last note");
-    if (st || end == SCAN_LIMIT || end == SCAN_ZEROS || r->doubtful)
+    if (st || end == SCAN_LIMIT || end == SCAN_ZEROS)
         return st;
     MARK("torn end of a segment");
+    cleanup_report(&r->observer,
+                   &(struct cleanup){CLEANUP_TORN_SEGMENT, path, s->position,
+                                     stat.length - s->position});
+    if (r->doubtful)
+        return STATUS_OK;
     r->doubtful = true;
     return recover_doubt(r->disk);
 }
@@ -557,11 +630,13 @@ static enum status settle(struct recover *r, struct recover_log *l)
     settle_producers(l);
     /* Nothing but zeros may follow in a file whose end will be looked for, now or ever.
      */
-    if (l->placed && (l->state->unread || l->has_more))
+    if (l->placed && l->has_more)
         st = cut_file(r, l, s->last, s->position);
-    if (st != STATUS_OK || l->state->unread)
-        return st;
-    return remove_outside(r, l, s->first, INT64_MAX);
+    else if (l->placed && l->state->unread)
+        st = recover_cut_and_report(r, l, s->last, s->position, CLEANUP_UNCONFIRMED_TAIL);
+    /* Without a checkpoint, `first` is only the segment of the oldest frame. */
+    return st ? st
+              : remove_outside(r, l, l->state->unread ? l->trimmed : s->first, INT64_MAX);
 }
 
 static void sync_log(struct sync_many *m, const struct recover_log *l)

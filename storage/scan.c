@@ -2,11 +2,13 @@
 #include "storage/scan.h"
 
 #include "proto/base/check.h"
+#include "proto/base/crc32c.h"
+#include "proto/base/threshold.h"
 #include "storage/damage.h"
 
 #include <stdlib.h>
 
-enum { WINDOW = 1024 * 1024 };
+THRESHOLD(WINDOW, 1024 * 1024, DISK_ALIGN);
 
 /* Bytes in whose checksum a search is disappointed before it gives up: records may be
  * made to look like batches. */
@@ -38,10 +40,7 @@ static enum status load(struct scan *scan, struct window *w, size_t need)
         free(w->data);
         w->capacity = want;
         w->data = aligned_alloc(DISK_ALIGN, want);
-        if (w->data == NULL) {
-            w->capacity = 0;
-            return STATUS_NO_MEMORY;
-        }
+        CHECK(w->data != NULL);
     }
     iov = (struct iovec){w->data, want};
     op.iov = &iov;
@@ -121,12 +120,15 @@ static enum status load_batch(struct scan *scan, struct window *w, struct bytes 
     return st;
 }
 
-/* Behind what is no batch: on to the next whole one, or back if there is none. */
-static enum status search(struct scan *scan, struct window *w, enum scan_end *end)
+/* Behind what is no batch: on to the next whole one, or back if there is none. A record's
+ * value may hold a whole batch, so the search begins `known_bytes` further on. */
+static enum status search(struct scan *scan, struct window *w, size_t known_bytes,
+                          enum scan_end *end)
 {
-    const uint64_t from = scan->position++;
+    const uint64_t from = scan->position;
     uint64_t checked = 0;
 
+    scan->position += known_bytes;
     while (scan->position + BATCH_HEADER <= scan->limit && checked < SEARCH_MAX) {
         struct bytes data = view(scan, w);
         enum status st = STATUS_OK;
@@ -165,6 +167,22 @@ static enum status search(struct scan *scan, struct window *w, enum scan_end *en
     return STATUS_OK;
 }
 
+/* The size of a rejected batch if its checksum confirms its length: the damage is in the
+ * offset or the magic, which the checksum does not cover. Otherwise 1. */
+static size_t scan_rejected_bytes(struct bytes data)
+{
+    int64_t size;
+
+    if (data.len < BATCH_HEADER)
+        return 1;
+    size = (int64_t)load_u32(data.data + BATCH_AT_LENGTH) + BATCH_LENGTH_OVERHEAD;
+    if (size < BATCH_HEADER || (size_t)size > data.len ||
+        crc32c(0, data.data + BATCH_AT_ATTRIBUTES, (size_t)size - BATCH_AT_ATTRIBUTES) !=
+            load_u32(data.data + BATCH_AT_CRC))
+        return 1;
+    return (size_t)size;
+}
+
 /* One step: SCAN_LIMIT means "go on" here. */
 static enum status step(struct scan *scan, struct window *w, enum scan_end *end)
 {
@@ -183,7 +201,8 @@ static enum status step(struct scan *scan, struct window *w, enum scan_end *end)
         return st;
     if (!is_good(scan, data, &b)) {
         *end = all_zeros(data) ? SCAN_ZEROS : SCAN_BAD;
-        return scan->upto > 0 ? search(scan, w, end) : STATUS_OK;
+        return scan->upto > 0 ? search(scan, w, scan_rejected_bytes(data), end)
+                              : STATUS_OK;
     }
     if (scan->visit != NULL && !scan->visit(scan->ctx, scan->position, &b)) {
         *end = SCAN_STOP;

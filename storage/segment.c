@@ -231,7 +231,8 @@ struct bytes segment_index_news(struct segment *s, struct writer *w)
         index_entry_encode(entry, s->base, *e);
         write_bytes(w, entry, sizeof entry);
     }
-    if (s->flushed == s->size && s->flushed > s->index_saved && s->next > s->base) {
+    if (s->flushed == s->size && s->flushed > s->index_saved && s->next > s->base &&
+        s->size <= UINT32_MAX && s->next - s->base <= UINT32_MAX) {
         index_entry_encode(entry, s->base,
                            (struct index_entry){(uint32_t)(s->next - s->base),
                                                 (uint32_t)s->size, s->max_timestamp});

@@ -15,6 +15,7 @@
  * re-reads. (Rebello et al., "Can applications recover from fsync failures?", 2020.) */
 #pragma once
 
+#include "storage/cleanup.h"
 #include "storage/log.h"
 
 struct store;
@@ -48,6 +49,8 @@ struct store_options {
      * each such place; inside disk_poll. The log must stay open meanwhile. May be NULL.
      */
     void (*on_damaged)(void *ctx, struct log *log, int64_t from, int64_t next);
+    /* Opening a log removes a file. Runs inside store_log_open. May be NULL. */
+    void (*on_cleanup)(void *ctx, const struct cleanup *c);
     /* The disk failed in a way that allows no further promise. */
     void (*on_failed)(void *ctx, enum status status, const char *what);
     void *ctx;
@@ -80,6 +83,11 @@ struct store_recovery {
  * something that was durable is damaged: then nothing was changed. */
 STATUS_MUST_CHECK enum status store_recover(struct disk *d, struct store_recovery *out,
                                             char why[static 256]);
+/* The same, and `observer` is told of everything that is removed or cut. */
+STATUS_MUST_CHECK enum status store_recover_observed(struct disk *d,
+                                                     struct cleanup_observer observer,
+                                                     struct store_recovery *out,
+                                                     char why[static 256]);
 
 /* ---- one shard -----------------------------------------------------------------------
  */

@@ -3,12 +3,13 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/paths.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { IN_FLIGHT = 64 };
+THRESHOLD(IN_FLIGHT, 64, 1);
 
 struct sync_one {
     struct sync_many *many;

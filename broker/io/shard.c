@@ -369,11 +369,25 @@ static void open_peers(struct shard *s)
     s->peers = peers_new(&options);
 }
 
+static void shard_on_cleanup(void *ctx, const struct cleanup *c)
+{
+    char text[CLEANUP_TEXT];
+
+    cleanup_format(c, text);
+    if (cleanup_warns(c))
+        SAY(WARN, "recovery.cut", text, TEXT("path", c->path), NUM("bytes", c->bytes));
+    else
+        SAY(INFO, "recovery.cleanup", text, TEXT("path", c->path),
+            NUM("bytes", c->bytes));
+}
+
 /* Even a disk that others have filled to its last byte lets a broker start. */
 static enum status recover(struct shard *s)
 {
     bool spared = spare_use(s->data);
-    enum status st = store_recover(s->loop.disk, &s->recovery, s->why);
+    enum status st = store_recover_observed(
+        s->loop.disk, (struct cleanup_observer){shard_on_cleanup, NULL}, &s->recovery,
+        s->why);
     size_t len = strlen(s->why);
 
     if (spared)

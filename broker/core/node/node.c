@@ -60,6 +60,15 @@ static const char *topic_name(const struct node *n, const struct partition *p)
     return topic != NULL ? topic->name : "?";
 }
 
+static void node_on_cleanup(void *ctx, const struct cleanup *c)
+{
+    char text[CLEANUP_TEXT];
+
+    cleanup_format(c, text);
+    node_log(ctx, cleanup_warns(c) ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "log_cleanup", "%s",
+             text);
+}
+
 static void on_compacted(void *ctx, struct log *log, const struct store_compaction *c)
 {
     struct node *n = ctx;
@@ -94,6 +103,7 @@ static enum status open_store(struct node *n)
         .compact_bytes = (size_t)config_number(c, CONFIG_COMPACT_BYTES),
         .on_durable = on_durable,
         .on_compacted = on_compacted,
+        .on_cleanup = node_on_cleanup,
         .on_damaged = node_on_damaged,
         .on_failed = on_failed,
         .ctx = n,

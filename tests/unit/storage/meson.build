@@ -2,6 +2,7 @@
 storage_scenes = static_library(
   'storagescenes',
   'journal_scene.c',
+  'start_scene.c',
   'store_scene.c',
   dependencies: [simdisk_dep, proto_dep, check],
   include_directories: root,
@@ -10,6 +11,7 @@ foreach name : [
   'bulk', 'compact', 'compaction_sizes', 'compactor',
   'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
   'journal', 'journal_crash', 'journal_forged',
+  'log_load', 'recover',
   'log', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
 ]
   program = executable(
