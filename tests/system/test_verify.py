@@ -62,6 +62,29 @@ class Verify(SystemTest):
         self.assertGreater(counts["lost"] + counts["skipped"], 0)
         self.assertEqual(self.names(broker, "topic"), ["t"])
 
+    def test_groups_read_records_of_megabytes_until_enough_bytes_are_written(self):
+        broker = self.broker()
+        counts = self.end(self.run_it(broker, "--bytes", "30M", "--largest", "3M", "--calm"), 0)
+        self.assertGreaterEqual(counts["bytes_acknowledged"], 30 << 20)
+        self.assertEqual(counts["acknowledged"], counts["written"])
+        self.nothing_is_left(broker)
+
+    def test_a_compacted_topic_whose_tombstones_expire_is_right(self):
+        broker = self.broker()
+        process = self.run_it(broker, "--compact", "-d", "14s", "-p", "2", "--keys", "2000",
+                              "--every", "500ms", "--largest", "1K", "-c", "segment.bytes=64K",
+                              "-c", "delete.retention.ms=1")
+        self.assertGreater(self.end(process, 0)["scans"], 1)
+        self.nothing_is_left(broker)
+
+    def test_keys_that_a_compacted_topic_has_lost_are_missed(self):
+        broker = self.broker()
+        broker.leat("topic", "create", "t", "-p", "1", "-c", "cleanup.policy=compact,delete")
+        process = self.run_it(broker, "--compact", "-d", "3s", "--topic", "t", "--largest", "1K")
+        until(lambda: broker.leat("topic", "trim", "t", "--before", "latest", "-y")
+              and process.poll() is not None, 120, "its end")
+        self.assertGreater(self.end(process, 1)["lost"], 0)
+
     def test_ctrl_c_ends_it_and_all_that_it_has_started(self):
         broker = self.broker()
         process = self.run_it(broker, "-d", "1h")

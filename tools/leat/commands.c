@@ -363,10 +363,23 @@ const struct command commands[] = {
      "were lost, skipped, stored twice or out of order, and partitions that two\n"
      "members had at the same time. Exit code 0 only if there are none. Creates a\n"
      "topic and two groups named leat-verify-*, and deletes them at the end. Meanwhile\n"
-     "you may kill brokers, cut them off or fill their disks.",
+     "you may kill brokers, cut them off or fill their disks.\n"
+     "\n"
+     "With --compact one producer writes keyed records and tombstones to a compacted\n"
+     "topic, which is scanned from its beginning again and again. Reports keys whose\n"
+     "newest value is missing, deleted keys that have a value again, and offsets that\n"
+     "hold something other than what was written there.",
      "  leat verify -d 1h\n"
-     "  leat verify -r 3 -c min.insync.replicas=2 --rate 20000 -o json",
+     "  leat verify -r 3 -c min.insync.replicas=2 --rate 20000 -o json\n"
+     "  leat verify --compact -p 1 --bytes 5G --rate 5000",
      FLAGS({'d', "duration", "DURATION", "how long to write records, default 1m", false},
+           {0, "bytes", "BYTES",
+            "write until values of this size in all are acknowledged", false},
+           {0, "largest", "BYTES", "write values from 30 bytes to this size, at most 16M",
+            false},
+           {0, "compact", NULL,
+            "check a compacted topic; --largest is then 4M by default", false},
+           {0, "keys", "N", "with --compact: number of keys, default 100000", false},
            {0, "rate", "N", "records per second, default 2000; 0: as many as it can",
             false},
            {'p', "partitions", "N", "partitions of the topic, default 6", false},
@@ -376,8 +389,7 @@ const struct command commands[] = {
            {0, "topic", "TOPIC",
             "use this topic and keep it; nobody else may write to it", false},
            {0, "every", "DURATION",
-            "about how often a member is killed, paused or slowed down, default 15s",
-            false},
+            "about how often a member is disturbed or a scan begins, default 15s", false},
            {0, "slow", "DURATION",
             "how long a slowed-down member works on a batch, default 20s", false},
            {0, "calm", NULL, "do not disturb any member", false},

@@ -8,6 +8,7 @@
 #include "tools/leat/run.h"
 #include "tools/leat/session.h"
 #include "tools/leat/units.h"
+#include "tools/leat/verify_value.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -19,6 +20,9 @@ enum {
     PATIENCE_MS = 60000, /* without anything new being read */
     LEAVE_MS = 15000,
     SESSION_MIN_MS = 1000,
+    STALL_MS = 300000,    /* without an acknowledgement, where only bytes end the run */
+    CLOCK_STEP_MS = 5000, /* a longer step means that the process was stopped */
+    KEYS_MAX = 100000000,
 };
 
 /* ---- the command line ----------------------------------------------------------------
@@ -34,6 +38,42 @@ static bool read_duration(const struct verify *v, const char *flag, int64_t fall
         return true;
     fail(v->i->output, EXIT_USAGE, "--%s '%s': " DURATION_FORM, flag, text);
     return false;
+}
+
+static bool verify_read_bytes(const struct verify *v, const char *flag, int64_t min,
+                              int64_t max, int64_t *out)
+{
+    const char *text = flag_text(v->i, flag, NULL);
+
+    if (text == NULL || (parse_bytes(text, out) && *out >= min && *out <= max))
+        return true;
+    if (max == INT64_MAX)
+        fail(v->i->output, EXIT_USAGE, "--%s '%s': write a size such as 5G", flag, text);
+    else
+        fail(v->i->output, EXIT_USAGE, "--%s '%s': write a size from %lld to %lldM", flag,
+             text, (long long)min, (long long)max >> 20);
+    return false;
+}
+
+/* The flags that say what is written, and how much of it. */
+static int verify_read_load(struct verify *v)
+{
+    const bool compacts = flag_given(v->i, "compact");
+    int64_t largest = compacts ? 4 << 20 : 0;
+
+    if (!verify_read_bytes(v, "bytes", 1, INT64_MAX, &v->bytes) ||
+        !verify_read_bytes(v, "largest", VALUE_BYTES_MIN, VALUE_BYTES_MAX, &largest) ||
+        !read_duration(v, "duration", v->bytes > 0 ? 0 : 60000, &v->duration_ms) ||
+        !flag_number(v->i, "keys", 100000, 1, KEYS_MAX, &v->keys))
+        return EXIT_USAGE;
+    if (!compacts && flag_given(v->i, "keys"))
+        return fail(v->i->output, EXIT_USAGE, "--keys needs --compact");
+    if (compacts && (flag_given(v->i, "slow") || flag_given(v->i, "calm")))
+        return fail(v->i->output, EXIT_USAGE,
+                    "--slow and --calm are about group members; --compact has none");
+    v->plan.compacts = compacts;
+    v->plan.largest = (size_t)largest;
+    return EXIT_DONE;
 }
 
 static void find_session(void *to, const char *key, const char *value, const char *origin)
@@ -78,7 +118,7 @@ static int read_flags(struct verify *v)
         return fail(v->i->output, EXIT_USAGE, "-X session.timeout.ms: at least 1s");
     if (!flag_number(v->i, "partitions", 6, 1, PARTITIONS_MAX, &partitions) ||
         !flag_number(v->i, "rate", 2000, 0, 100000000, &v->rate) ||
-        !read_duration(v, "duration", 60000, &v->duration_ms) ||
+        verify_read_load(v) != EXIT_DONE ||
         !read_duration(v, "every", 15000, &plan->every_ms) ||
         !read_duration(v, "slow", 2 * plan->session_ms, &plan->slow_ms))
         return EXIT_USAGE;
@@ -91,6 +131,36 @@ static int read_flags(struct verify *v)
 
 /* ---- the phases ----------------------------------------------------------------------
  */
+
+int64_t verify_clock(struct verify *v)
+{
+    const int64_t now_ms = monotonic_ms(), step_ms = now_ms - v->clock_read_ms;
+
+    if (v->clock_read_ms > 0)
+        v->clock_ms += step_ms < CLOCK_STEP_MS ? step_ms : CLOCK_STEP_MS;
+    v->clock_read_ms = now_ms;
+    return v->clock_ms;
+}
+
+bool verify_writes_on(struct verify *v)
+{
+    const uint64_t *counts = v->tally.counts;
+    const int64_t clock_ms = verify_clock(v);
+
+    if (v->write_began_ms == 0)
+        v->write_began_ms = monotonic_ms();
+    if (session_interrupted() ||
+        (v->bytes > 0 && counts[TALLY_BYTES] >= (uint64_t)v->bytes))
+        return false;
+    if (v->duration_ms > 0)
+        return monotonic_ms() - v->write_began_ms < v->duration_ms;
+    if (counts[TALLY_ACKNOWLEDGED] > v->acknowledged) {
+        v->acknowledged = counts[TALLY_ACKNOWLEDGED];
+        v->acknowledged_ms = clock_ms;
+    }
+    v->stalled = clock_ms - v->acknowledged_ms >= STALL_MS;
+    return !v->stalled;
+}
 
 static void turn(struct verify *v, enum phase phase)
 {
@@ -151,7 +221,7 @@ static void write_and_read(struct verify *v)
         if (!crew_start(&v->crew, who))
             tally_note(&v->tally, TALLY_ENDED, 1, "a producer could not be started");
     verify_start_members(v);
-    for (; now < start + v->duration_ms && !session_interrupted(); now = monotonic_ms()) {
+    for (; verify_writes_on(v); now = monotonic_ms()) {
         allow(v, now - start);
         verify_trouble(v);
         turn(v, PHASE_WRITE);
@@ -232,7 +302,8 @@ static void print(const struct verify *v)
         const struct tally_text *text = &tally_texts[row];
         uint64_t count = v->tally.counts[row];
 
-        if (!examples && !text->promised && count == 0)
+        if ((text->runs & (v->plan.compacts ? TALLY_IN_COMPACT : TALLY_IN_GROUPS)) == 0 ||
+            (!examples && !text->promised && count == 0))
             continue;
         table_text(t, text->word);
         table_number(t, (int64_t)count);
@@ -263,6 +334,13 @@ static int conclude(struct verify *v)
         say(o, "no record was acknowledged, so nothing is proved; %s", v->said);
         return EXIT_UNREACHABLE;
     }
+    if (v->stalled) {
+        say(o, "writing got no further; up to then all promises held; %s", v->said);
+        return EXIT_UNREACHABLE;
+    }
+    if (v->plan.compacts && v->tally.counts[TALLY_COMPACTED] == 0)
+        say(o, "compaction removed nothing, so it was not tested; write more than "
+               "segment.bytes to each partition");
     say(o, "all promises held");
     return EXIT_DONE;
 }
@@ -294,6 +372,11 @@ int run_verify(struct invocation *i)
     code = read_flags(&v);
     if (code != EXIT_DONE)
         return code;
+    if (flag_given(i, "dry-run") && v.plan.compacts) {
+        say(i->output, "would: %s topic %s, write to it, and scan it",
+            v.plan.made ? "make" : "use", v.plan.topic);
+        return EXIT_DONE;
+    }
     if (flag_given(i, "dry-run")) {
         say(i->output, "would: %s topic %s, write to it, and read it as groups %s and %s",
             v.plan.made ? "make" : "use", v.plan.topic, v.plan.groups[0],
@@ -302,6 +385,12 @@ int run_verify(struct invocation *i)
     }
     session_on_interrupt(NULL);
     progress_start(&v.progress, i->output, "verified");
+    v.tally.broken = verify_tell_broken;
+    v.tally.arg = &v;
+    if (v.plan.compacts) {
+        code = verify_compact(&v);
+        return code == EXIT_DONE ? conclude(&v) : code;
+    }
     code = crew_open(&v.crew, &v.plan);
     if (code == EXIT_DONE)
         code = run(&v);

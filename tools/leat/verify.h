@@ -13,7 +13,14 @@ struct verify {
     struct crew_plan plan;
     struct crew crew;
     struct progress progress;
-    int64_t duration_ms, rate;
+    int64_t duration_ms, bytes; /* writing ends with either; 0: no limit */
+    int64_t rate, keys;
+
+    int64_t clock_ms, clock_read_ms; /* verify_clock, and monotonic when it was read */
+    int64_t write_began_ms;          /* monotonic; 0: not yet */
+    uint64_t acknowledged;           /* the count, */
+    int64_t acknowledged_ms;         /* and by verify_clock when it last grew */
+    bool stalled;                    /* writing ended before `bytes` were reached */
 
     struct tally tally;
     struct ledger_writer writers[WRITERS];
@@ -34,7 +41,22 @@ struct verify {
     unsigned stops;
 };
 
+/* ---- verify.c ---- */
+
+/* Milliseconds since the first call, without those in which this process was stopped. */
+int64_t verify_clock(struct verify *v);
+/* Whether to go on writing. The time counts from the first call. */
+bool verify_writes_on(struct verify *v);
+
+/* ---- verify_compact.c ---- */
+
+/* A whole run with --compact. EXIT_DONE: the tally has the result. */
+int verify_compact(struct verify *v);
+
 /* ---- verify_hear.c ---- */
+
+/* The tally's `broken`; `arg` is the run. */
+void verify_tell_broken(enum tally_row row, const char *example, void *arg);
 
 /* Hear all that was said up to now; if that is nothing, wait so long. */
 void verify_hear(struct verify *v, int timeout_ms);

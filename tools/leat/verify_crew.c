@@ -74,7 +74,7 @@ bool crew_is_dismissed(const struct crew_child *c)
     return atomic_load(&c->board->leave[c->who]);
 }
 
-static void say_nothing(int level, const char *message, void *arg)
+void crew_log_nothing(int level, const char *message, void *arg)
 {
     (void)level;
     (void)message;
@@ -93,7 +93,7 @@ leat_client *crew_client(const struct crew_child *c, leat_conf **conf)
     *conf = session_conf(c->plan->i->session);
     if (*conf == NULL)
         return NULL;
-    leat_conf_log(*conf, say_nothing, NULL);
+    leat_conf_log(*conf, crew_log_nothing, NULL);
     client = leat_client_open(*conf, &error);
     if (client == NULL) {
         crew_say_text(c, "%s: %s", error.where, error.text);

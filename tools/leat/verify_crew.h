@@ -42,6 +42,8 @@ struct crew_plan {
     int32_t partitions;
     int64_t session_ms, every_ms, slow_ms;
     bool calm; /* nobody is troubled */
+    bool compacts;
+    size_t largest; /* bytes of a value (verify_value.h); 0: values are stamps */
 };
 
 /* ---- what is said --------------------------------------------------------------------
@@ -111,6 +113,18 @@ bool crew_is_dismissed(const struct crew_child *c);
  * Members and the keeper give a broker that does not answer a third of a session, so that
  * none of them is out because of that. NULL, having said why. */
 leat_client *crew_client(const struct crew_child *c, leat_conf **conf);
+
+/* A log callback for clients that must not write to stderr. */
+void crew_log_nothing(int level, const char *message, void *arg);
+
+/* The keeper's requests, which a run with --compact makes too. Those with an exit code
+ * have printed their error. */
+int keeper_create_topic(const struct crew_plan *plan, leat_client *client);
+int keeper_count_partitions(const struct crew_plan *plan, leat_client *client,
+                            int32_t *out);
+/* Where the partitions end; false while a leader is missing. */
+bool keeper_list_ends(const struct crew_plan *plan, leat_client *client,
+                      int32_t partitions, int64_t *out, leat_error *error);
 
 /* What the children do, until they return an exit code. */
 int verify_keep(const struct crew_child *c);

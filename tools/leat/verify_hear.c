@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/screen.h"
 #include "tools/leat/verify.h"
+#include "tools/leat/verify_stamp.h"
+#include "tools/leat/verify_value.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +13,7 @@ enum {
     EXAMPLES_MAX = 5, /* of one broken promise that are printed */
 };
 
-static void tell_broken(enum tally_row row, const char *example, void *arg)
+void verify_tell_broken(enum tally_row row, const char *example, void *arg)
 {
     struct verify *v = arg;
 
@@ -37,8 +39,6 @@ static void open_books(struct verify *v, const struct crew_word *w)
                                .partitions = (int32_t)w->count,
                                .session_ms = v->plan.session_ms};
 
-    v->tally.broken = tell_broken;
-    v->tally.arg = v;
     v->plan.partitions = (int32_t)w->count;
     for (unsigned n = 0; n < WRITERS; n++)
         v->writers[n] = cast_ledger_writer(n, v->plan.partitions);
@@ -66,11 +66,16 @@ static void hear_answers(struct verify *v, const struct crew_word *w)
 
     for (uint32_t n = 0; n < w->count; n++) {
         const struct crew_answer *a = &w->answers[n];
+        const struct value_id id = {v->plan.run, a->number, writer};
 
-        if (a->fate == FATE_STORED)
-            ledger_acknowledged(v->ledger, writer, a->number, a->partition, a->offset);
-        else
+        if (a->fate != FATE_STORED) {
             ledger_failed(v->ledger, writer, a->number, a->fate == FATE_REFUSED);
+            continue;
+        }
+        ledger_acknowledged(v->ledger, writer, a->number, a->partition, a->offset);
+        tally_add(&v->tally, TALLY_BYTES,
+                  v->plan.largest > 0 ? value_length(id, v->plan.largest)
+                                      : stamp_length(a->number));
     }
 }
 

@@ -31,48 +31,67 @@ static void nap(long ms)
 /* ---- the beginning -------------------------------------------------------------------
  */
 
-static int make_topic(struct keeper *k)
+/* The default of max.message.bytes, less what a batch may hold beside a large record. */
+enum { VALUE_BYTES_ACCEPTED = 500 * 1000, BATCH_BYTES_SPARE = 1 << 20 };
+
+/* A later setting replaces an earlier one with its key. Returns the new count. */
+static size_t keeper_put_setting(leat_setting *settings, size_t count, leat_setting s)
 {
-    const struct crew_plan *plan = k->c->plan;
+    size_t at = 0;
+
+    while (at < count && strcmp(settings[at].key, s.key) != 0)
+        at++;
+    settings[at] = s;
+    return at < count ? count : count + 1;
+}
+
+int keeper_create_topic(const struct crew_plan *plan, leat_client *client)
+{
     struct invocation *i = plan->i;
     /* So that a long run does not fill the disks. */
-    leat_setting settings[FLAGS_MAX + 1] = {{"retention.ms", "1h"}};
+    leat_setting settings[FLAGS_MAX + 2] = {{"retention.ms", "1h"}};
+    char batch_bytes[32];
     char keys[FLAGS_MAX][128];
     const char *pair;
     size_t count = 1;
     int64_t replicas;
     leat_error error;
 
+    if (plan->compacts)
+        settings[0] = (leat_setting){"cleanup.policy", "compact"};
+    snprintf(batch_bytes, sizeof batch_bytes, "%zu", plan->largest + BATCH_BYTES_SPARE);
+    if (plan->largest > VALUE_BYTES_ACCEPTED)
+        settings[count++] = (leat_setting){"max.message.bytes", batch_bytes};
     for (unsigned n = 0; (pair = flag_nth(i, "config", n)) != NULL; n++) {
         const char *equals = strchr(pair, '=');
 
         if (equals == NULL || equals - pair >= (ptrdiff_t)sizeof keys[0])
             return fail(i->output, EXIT_USAGE, "-c %s: write key=value", pair);
         snprintf(keys[n], sizeof keys[n], "%.*s", (int)(equals - pair), pair);
-        settings[strcmp(keys[n], settings[0].key) == 0 ? 0 : count++] =
-            (leat_setting){keys[n], equals + 1};
+        count = keeper_put_setting(settings, count, (leat_setting){keys[n], equals + 1});
     }
     if (!flag_number(i, "replication", 0, 1, INT16_MAX, &replicas))
         return EXIT_USAGE;
     /* Nobody else uses the name: if it is there, an answer was lost. */
-    if (leat_topic_create(k->client, plan->topic, plan->partitions, (int32_t)replicas,
-                          settings, count, false, k->timeout_ms, &error) != LEAT_OK &&
+    if (leat_topic_create(client, plan->topic, plan->partitions, (int32_t)replicas,
+                          settings, count, false, session_timeout_ms(plan->i->session),
+                          &error) != LEAT_OK &&
         error.code != LEAT_E_TOPIC_EXISTS)
         return fail_error(i->output, &error);
     return EXIT_DONE;
 }
 
-/* Where the partitions end; false while a leader is missing. */
-static bool list_ends(struct keeper *k, int64_t *out, leat_error *error)
+bool keeper_list_ends(const struct crew_plan *plan, leat_client *client,
+                      int32_t partitions, int64_t *out, leat_error *error)
 {
     leat_offset rows[PARTITIONS_MAX];
 
-    for (int32_t p = 0; p < k->partitions; p++)
-        rows[p] = (leat_offset){.topic = k->c->plan->topic, .partition = p};
-    if (leat_offsets_list(k->client, LEAT_OFFSET_LATEST, rows, (size_t)k->partitions,
+    for (int32_t p = 0; p < partitions; p++)
+        rows[p] = (leat_offset){.topic = plan->topic, .partition = p};
+    if (leat_offsets_list(client, LEAT_OFFSET_LATEST, rows, (size_t)partitions,
                           PATIENCE_MS, error) != LEAT_OK)
         return false;
-    for (int32_t p = 0; p < k->partitions; p++) {
+    for (int32_t p = 0; p < partitions; p++) {
         if (rows[p].code != LEAT_OK) {
             *error = (leat_error){.code = rows[p].code};
             snprintf(error->where, sizeof error->where, "%s/%d", rows[p].topic, (int)p);
@@ -84,26 +103,27 @@ static bool list_ends(struct keeper *k, int64_t *out, leat_error *error)
     return true;
 }
 
-static int count_partitions(struct keeper *k)
+int keeper_count_partitions(const struct crew_plan *plan, leat_client *client,
+                            int32_t *out)
 {
-    const char *topics[] = {k->c->plan->topic};
+    const char *topics[] = {plan->topic};
     const leat_partition_row *row;
     leat_reply *reply;
     leat_error error;
     int code = EXIT_DONE;
 
-    if (leat_topics_describe(k->client, topics, 1, false, false, &reply, k->timeout_ms,
-                             &error) != LEAT_OK)
-        return fail_error(k->c->plan->i->output, &error);
+    if (leat_topics_describe(client, topics, 1, false, false, &reply,
+                             session_timeout_ms(plan->i->session), &error) != LEAT_OK)
+        return fail_error(plan->i->output, &error);
     row = leat_reply_partition(reply, 0);
-    k->partitions = (int32_t)leat_reply_len(reply);
+    *out = (int32_t)leat_reply_len(reply);
     if (row == NULL || row->code != LEAT_OK)
-        code = fail(k->c->plan->i->output, EXIT_NOT_FOUND, "topic %s: %s", topics[0],
+        code = fail(plan->i->output, EXIT_NOT_FOUND, "topic %s: %s", topics[0],
                     leat_code_text(row ? row->code : LEAT_E_UNKNOWN_TOPIC_OR_PARTITION));
-    else if (k->partitions > PARTITIONS_MAX)
-        code = fail(k->c->plan->i->output, EXIT_USAGE,
+    else if (*out > PARTITIONS_MAX)
+        code = fail(plan->i->output, EXIT_USAGE,
                     "topic %s has %d partitions: at most %d can be followed", topics[0],
-                    (int)k->partitions, PARTITIONS_MAX);
+                    (int)*out, PARTITIONS_MAX);
     leat_reply_free(reply);
     return code;
 }
@@ -134,12 +154,13 @@ static int settle(struct keeper *k)
 {
     struct crew_word word = {.says = SAYS_READY};
     int64_t deadline = monotonic_ms() + k->timeout_ms;
-    int code = count_partitions(k);
+    int code = keeper_count_partitions(k->c->plan, k->client, &k->partitions);
     leat_error error;
 
     if (code != EXIT_DONE)
         return code;
-    while (!list_ends(k, word.offsets, &error)) {
+    while (
+        !keeper_list_ends(k->c->plan, k->client, k->partitions, word.offsets, &error)) {
         if (monotonic_ms() > deadline)
             return fail_error(k->c->plan->i->output, &error);
         nap(TURN_MS);
@@ -210,7 +231,8 @@ static void look(struct keeper *k)
     for (unsigned g = 0; g < GROUPS; g++)
         look_at_group(k, g);
     look_at_leaders(k);
-    if (crew_phase(k->c) == PHASE_READ && list_ends(k, word.offsets, &error))
+    if (crew_phase(k->c) == PHASE_READ &&
+        keeper_list_ends(k->c->plan, k->client, k->partitions, word.offsets, &error))
         crew_say(k->c, &word);
 }
 
@@ -264,7 +286,7 @@ int verify_keep(const struct crew_child *c)
     k.client = crew_client(c, &k.conf);
     if (k.client == NULL)
         return EXIT_USAGE;
-    code = c->plan->made ? make_topic(&k) : EXIT_DONE;
+    code = c->plan->made ? keeper_create_topic(c->plan, k.client) : EXIT_DONE;
     if (code == EXIT_DONE) {
         code = settle(&k);
         while (code == EXIT_DONE && crew_phase(c) < PHASE_CLEAN) {

@@ -6,6 +6,7 @@
 #include "tools/leat/session.h"
 #include "tools/leat/verify_crew.h"
 #include "tools/leat/verify_stamp.h"
+#include "tools/leat/verify_value.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,14 +84,20 @@ static void finish(struct reading *r, int32_t partition, int64_t next)
 
 static struct ledger_find look_at(const struct reading *r, const leat_record *record)
 {
-    struct ledger_find f = {.offset = record->offset};
+    const struct crew_plan *plan = r->c->plan;
+    const leat_bytes value = record->value;
+    struct ledger_find f = {.offset = record->offset, .writer = LEDGER_NOBODY};
+    struct value_id id;
     unsigned writer;
 
-    if (stamp_read(r->c->plan->run, record->value.data, record->value.len, &writer,
-                   &f.number))
-        f.writer = writer;
-    else
-        f.writer = LEDGER_NOBODY;
+    if (plan->largest == 0) {
+        if (stamp_read(plan->run, value.data, value.len, &writer, &f.number))
+            f.writer = writer;
+    } else if (value_read(plan->run, value.data, value.len, &id) &&
+               value.len == value_length(id, plan->largest)) {
+        f.writer = id.writer;
+        f.number = id.number;
+    }
     return f;
 }
 

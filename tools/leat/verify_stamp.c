@@ -9,7 +9,7 @@
 enum { RUN = 16, WRITER = 3, NUMBER = 15, HEAD = RUN + 1 + WRITER + 1 + NUMBER + 1 };
 
 /* About a hundred bytes, in no order that repeats soon; now and then ten times that. */
-static size_t length_of(uint64_t number)
+size_t stamp_length(uint64_t number)
 {
     return number % 1000 == 999 ? STAMP_MAX : HEAD + number * 7919 % 128;
 }
@@ -17,7 +17,7 @@ static size_t length_of(uint64_t number)
 size_t stamp_write(char out[static STAMP_MAX], uint64_t run, unsigned writer,
                    uint64_t number)
 {
-    size_t len = length_of(number);
+    size_t len = stamp_length(number);
     char head[HEAD + 1];
 
     snprintf(head, sizeof head, "%016" PRIx64 " %03u %015" PRIu64 " ", run, writer % 1000,

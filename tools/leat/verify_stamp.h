@@ -11,6 +11,7 @@
 
 enum { STAMP_MAX = 1024 };
 
+size_t stamp_length(uint64_t number);
 /* Writes the value, returns its length: some are short, some long. */
 size_t stamp_write(char out[static STAMP_MAX], uint64_t run, unsigned writer,
                    uint64_t number);

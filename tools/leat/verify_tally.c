@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 const struct tally_text tally_texts[TALLY_ROWS] = {
-#define TALLY(name, word, promised, text) {word, promised, text},
+#define TALLY(name, word, promised, runs, text) {word, promised, TALLY_IN_##runs, text},
 #include "tools/leat/verify_tally.def"
 #undef TALLY
 };

@@ -9,11 +9,14 @@
 #include <stdint.h>
 
 enum tally_row {
-#define TALLY(name, word, promised, text) TALLY_##name,
+#define TALLY(name, word, promised, runs, text) TALLY_##name,
 #include "tools/leat/verify_tally.def"
 #undef TALLY
     TALLY_ROWS,
 };
+
+/* Without and with --compact. */
+enum tally_runs { TALLY_IN_GROUPS = 1, TALLY_IN_COMPACT = 2, TALLY_IN_BOTH = 3 };
 
 struct tally {
     uint64_t counts[TALLY_ROWS];
@@ -26,6 +29,7 @@ struct tally {
 extern const struct tally_text {
     const char *word; /* "lost" */
     bool promised;    /* that it stays 0 */
+    enum tally_runs runs;
     const char *text;
 } tally_texts[TALLY_ROWS];
 

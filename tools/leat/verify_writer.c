@@ -5,6 +5,7 @@
 #include "tools/leat/session.h"
 #include "tools/leat/verify_crew.h"
 #include "tools/leat/verify_stamp.h"
+#include "tools/leat/verify_value.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +21,7 @@ struct writing {
     uint64_t next;             /* the number to be sent */
     uint64_t told;             /* the numbers below were announced */
     struct crew_word *answers; /* not passed on yet */
+    char *value;               /* room for the largest */
 };
 
 static void pass_on(struct writing *w)
@@ -57,18 +59,31 @@ static void delivered(const leat_delivery *d, void *arg)
     note(arg, (uint64_t)(uintptr_t)d->arg, d->code, d->partition, d->offset);
 }
 
+static leat_bytes writer_next_value(const struct writing *w)
+{
+    const struct crew_plan *plan = w->c->plan;
+    const struct value_id id = {plan->run, w->next, w->writer};
+    size_t len;
+
+    if (plan->largest == 0)
+        return (leat_bytes){w->value,
+                            stamp_write(w->value, plan->run, w->writer, w->next)};
+    len = value_length(id, plan->largest);
+    value_write(w->value, len, id);
+    return (leat_bytes){w->value, len};
+}
+
 static int send_one(struct writing *w)
 {
     int32_t partitions = w->c->plan->partitions, partition = 0;
-    char value[STAMP_MAX], key[16];
+    char key[16];
     leat_record record = {.size = sizeof record, .topic = w->c->plan->topic};
     int64_t offset = -1;
     leat_error error;
     int code;
 
     record.partition = cast_place(w->writer, w->next, partitions, key);
-    record.value =
-        (leat_bytes){value, stamp_write(value, w->c->plan->run, w->writer, w->next)};
+    record.value = writer_next_value(w);
     if (key[0] != '\0')
         record.key = (leat_bytes){key, strlen(key)};
     if (!w->kind->singly)
@@ -156,7 +171,8 @@ int verify_write(const struct crew_child *c)
 
     w.kind = &cast_writers[w.writer];
     w.answers = calloc(1, sizeof *w.answers);
-    w.client = w.answers != NULL ? crew_client(c, &conf) : NULL;
+    w.value = malloc(c->plan->largest > 0 ? c->plan->largest : STAMP_MAX);
+    w.client = w.answers != NULL && w.value != NULL ? crew_client(c, &conf) : NULL;
     if (w.client != NULL) {
         code = open_producer(&w, conf);
         if (code == EXIT_DONE)
@@ -164,6 +180,7 @@ int verify_write(const struct crew_child *c)
         leat_conf_free(conf);
         leat_client_close(w.client, CLOSE_MS);
     }
+    free(w.value);
     free(w.answers);
     return code;
 }

@@ -11,6 +11,7 @@ foreach name, parts : {
   'units': ['units'],
   'verify_hands': ['verify_hands', 'verify_tally'],
   'verify_ledger': ['verify_ledger', 'verify_tally'],
+  'verify_model': ['verify_model', 'verify_tally', 'verify_value'],
   'verify_stamp': ['verify_stamp'],
 }
   sources = ['test_' + name + '.c']
