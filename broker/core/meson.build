@@ -178,6 +178,7 @@ broker_core_sources = files(
   'settings/levels.c',
   'settings/listener_config.c',
   'settings/listeners.c',
+  'settings/replace_file.c',
   'settings/topic_config.c',
   'settings/units.c',
   'shard/addresses.c',

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/settings/dynamic.h"
 
+#include "broker/core/settings/replace_file.h"
 #include "proto/base/check.h"
 #include "proto/base/conf.h"
 #include "proto/base/memory.h"
@@ -13,90 +14,27 @@ enum { FILE_MAX = 1024 * 1024 };
 static const char path[] = "dynamic.conf";
 static const char path_new[] = "dynamic.conf.tmp";
 
-/* What is under way, in this order; a crash between any two leaves the old file or the
- * new one. */
-enum step {
-    STEP_REMOVE, /* what an earlier crash may have left */
-    STEP_OPEN,
-    STEP_WRITE,
-    STEP_SYNC,
-    STEP_CLOSE,
-    STEP_RENAME,
-    STEP_OPEN_DIR,
-    STEP_SYNC_DIR,
-    STEP_CLOSE_DIR,
-    STEP_COUNT
-};
-
 struct dynamic {
     struct disk *disk;
     struct config *config;
     TAILQ_HEAD(dynamic_changes, dynamic_change)
     waiting; /* the first one is being written */
     bool writing;
-    enum step step;
-    enum status status; /* the first failure of this write */
-    disk_file file;
-    struct disk_op op;
-    struct iovec iov;
+    struct replace_file replace;
     struct writer text;
 };
 
-static void on_done(struct disk_op *op);
-
-static void begin(struct dynamic *d, enum step step)
+static void dynamic_on_written(struct replace_file *r, enum status status)
 {
-    static const struct disk_op ops[STEP_COUNT] = {
-        [STEP_REMOVE] = {.kind = DISK_REMOVE, .path = path_new},
-        [STEP_OPEN] = {.kind = DISK_OPEN, .path = path_new, .flags = DISK_CREATE},
-        [STEP_WRITE] = {.kind = DISK_WRITE, .iov_count = 1},
-        [STEP_SYNC] = {.kind = DISK_SYNC},
-        [STEP_CLOSE] = {.kind = DISK_CLOSE},
-        [STEP_RENAME] = {.kind = DISK_RENAME, .path = path_new, .path2 = path},
-        [STEP_OPEN_DIR] = {.kind = DISK_OPEN, .path = ".", .flags = DISK_DIRECTORY},
-        [STEP_SYNC_DIR] = {.kind = DISK_SYNC},
-        [STEP_CLOSE_DIR] = {.kind = DISK_CLOSE},
-    };
-
-    d->step = step;
-    d->iov = (struct iovec){d->text.data, d->text.len};
-    d->op = ops[step];
-    d->op.file = d->file;
-    d->op.iov = &d->iov;
-    d->op.done = on_done;
-    disk_submit(d->disk, &d->op);
-}
-
-static void finish(struct dynamic *d)
-{
+    struct dynamic *d = container_of(r, struct dynamic, replace);
     struct dynamic_change *c = TAILQ_FIRST(&d->waiting);
 
     TAILQ_REMOVE(&d->waiting, c, link);
     d->writing = false;
     writer_release(&d->text);
-    if (!d->status)
+    if (!status)
         CHECK(!c->apply(c, d->config)); /* its copy took the same change */
-    c->done(c, d->status);
-}
-
-static void on_done(struct disk_op *op)
-{
-    struct dynamic *d = container_of(op, struct dynamic, op);
-    bool absent = d->step == STEP_REMOVE && op->status == STATUS_NOT_FOUND;
-
-    if (op->status && !absent && !d->status)
-        d->status = op->status;
-    if (d->step == STEP_OPEN || d->step == STEP_OPEN_DIR)
-        d->file = op->status ? DISK_NO_FILE : op->file;
-    if (d->step == STEP_CLOSE || d->step == STEP_CLOSE_DIR)
-        d->file = DISK_NO_FILE;
-
-    if (d->status && d->file != DISK_NO_FILE)
-        begin(d, STEP_CLOSE_DIR);
-    else if (d->status || d->step == STEP_CLOSE_DIR)
-        finish(d);
-    else
-        begin(d, d->step + 1);
+    c->done(c, status);
 }
 
 static void add(struct writer *out, const char *name, const char *value)
@@ -155,10 +93,10 @@ void dynamic_turn(struct dynamic *d)
             c->done(c, st);
         } else {
             d->writing = true;
-            d->status = STATUS_OK;
             d->text = writer_growing();
             describe(&copy, &d->text);
-            begin(d, STEP_REMOVE);
+            d->replace.content = (struct bytes){d->text.data, d->text.len};
+            replace_file_start(&d->replace);
         }
         config_release(&copy);
     }
@@ -192,7 +130,10 @@ enum status dynamic_open(struct dynamic **out, struct disk *disk, struct config 
     d = must_zalloc(sizeof *d);
     d->disk = disk;
     d->config = config;
-    d->file = DISK_NO_FILE;
+    d->replace = (struct replace_file){.disk = disk,
+                                       .path = path,
+                                       .temporary_path = path_new,
+                                       .done = dynamic_on_written};
     TAILQ_INIT(&d->waiting);
     *out = d;
     return STATUS_OK;
