@@ -72,7 +72,7 @@ static int64_t buries_of(const struct store *s, struct log *log)
 
     if (c->graves_ms > wall_ms)
         c->graves_ms = wall_ms;
-    if (wall_ms - s->clock_set_ms < log->config.delete_retention_ms)
+    if (!log_clock_is_steady(log, wall_ms, log->config.delete_retention_ms))
         return 0;
     return compact_buries(&log->config, c, log->shared_end, wall_ms);
 }

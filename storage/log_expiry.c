@@ -7,25 +7,42 @@
 
 #include <stdlib.h>
 
+void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps *steps)
+{
+    s->is_clock_suspect = is_suspect;
+    s->clock_steps = *steps;
+}
+
+bool log_clock_is_steady(const struct log *log, int64_t wall_ms, int64_t ms)
+{
+    const struct store *s = log->store;
+
+    return !s->is_clock_suspect && wall_ms - s->clock_set_ms >= ms &&
+           wall_ms - clock_steps_end(&s->clock_steps) >= ms;
+}
+
 /* What retention and compaction may know of a segment. Before the clock was set nobody
  * knew how late it was. */
 static struct retention_segment summary_of(const struct log *log, const struct segment *s,
                                            bool is_lenient)
 {
     const int64_t set_ms = log->store->clock_set_ms;
-    int64_t written_ms = s->written_ms;
+    const struct clock_steps *steps = &log->store->clock_steps;
+    struct retention_segment r = {s->size, clock_steps_apply(steps, s->max_timestamp),
+                                  clock_steps_apply(steps, s->written_ms)};
 
-    if (written_ms >= 0 && written_ms < set_ms)
-        written_ms = set_ms;
-    return (struct retention_segment){s->size, s->max_timestamp,
-                                      is_lenient ? -1 : written_ms};
+    if (r.written_ms >= 0 && r.written_ms < set_ms)
+        r.written_ms = set_ms;
+    if (is_lenient)
+        r.written_ms = -1;
+    return r;
 }
 
 int64_t log_segment_time(const struct log *log, const struct segment *s)
 {
     const struct retention_segment r = summary_of(log, s, log->config.is_lenient);
 
-    return retention_time(&r);
+    return log->store->is_clock_suspect ? INT64_MAX : retention_time(&r);
 }
 
 static int64_t end_of(const struct log *log, uint32_t segments)
@@ -34,10 +51,10 @@ static int64_t end_of(const struct log *log, uint32_t segments)
 }
 
 /* How many of the oldest segments may go; what is not committed stays. */
-static uint32_t expired(const struct log *log, int64_t wall_ms, bool is_lenient)
+static uint32_t expired(const struct log *log, int64_t retention_ms, int64_t wall_ms,
+                        bool is_lenient)
 {
-    const struct retention r = {log->config.retention_bytes, log->config.retention_ms,
-                                is_lenient};
+    const struct retention r = {log->config.retention_bytes, retention_ms, is_lenient};
     const int64_t held_from =
         log->durable < log->held_from ? log->durable : log->held_from;
     struct retention_segment *list;
@@ -57,15 +74,18 @@ static uint32_t expired(const struct log *log, int64_t wall_ms, bool is_lenient)
 
 int64_t log_expired_end(const struct log *log, int64_t wall_ms)
 {
-    return end_of(log, expired(log, wall_ms, log->config.is_lenient));
+    const int64_t ms = log->store->is_clock_suspect ? -1 : log->config.retention_ms;
+
+    return end_of(log, expired(log, ms, wall_ms, log->config.is_lenient));
 }
 
 uint64_t log_overdue_bytes(const struct log *log, int64_t wall_ms)
 {
-    const uint32_t end = expired(log, wall_ms, false);
+    const int64_t ms = log->config.retention_ms;
+    const uint32_t end = expired(log, ms, wall_ms, false);
     uint64_t bytes = 0;
 
-    for (uint32_t n = expired(log, wall_ms, true); n < end; n++)
+    for (uint32_t n = expired(log, ms, wall_ms, true); n < end; n++)
         if (end_of(log, n + 1) > log->start) /* else it is given up already */
             bytes += log->segments[n]->size;
     return bytes;

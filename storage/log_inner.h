@@ -194,6 +194,8 @@ int64_t log_expired_end(const struct log *log, int64_t wall_ms);
 /* The wall time that a segment's age counts from, for retention and compaction; -1: not
  * known. */
 int64_t log_segment_time(const struct log *log, const struct segment *s);
+/* The wall clock is trusted, and was not set during the last `ms`. */
+bool log_clock_is_steady(const struct log *log, int64_t wall_ms, int64_t ms);
 
 /* Where it stands in its files, for a checkpoint. No cut may be pending. */
 struct log_state log_file_state(const struct log *log);

@@ -15,6 +15,7 @@ storage_lib = static_library(
   'checkpoint.c',
   'checkpoint_copy.c',
   'cleanup.c',
+  'clock_steps.c',
   'compact.c',
   'compactor.c',
   'cycle.c',

@@ -16,6 +16,7 @@
 #pragma once
 
 #include "storage/cleanup.h"
+#include "storage/clock_steps.h"
 #include "storage/log.h"
 
 struct store;
@@ -175,6 +176,11 @@ void store_turn_end(struct store *s);
  * commit nothing. */
 int64_t store_patience_us(const struct store *s);
 void store_hold(struct store *s, bool holds);
+
+/* Before store_tick. While `is_suspect`, nothing is deleted by time: no segments,
+ * tombstones or producer state, and nothing within min.compaction.lag.ms. Time that
+ * `steps` skipped does not count as age. Until the first call the clock is trusted. */
+void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps *steps);
 
 /* Now and then (every second or so): roll by age, retention, write-behind of the idle,
  * free space. */

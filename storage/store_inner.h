@@ -167,8 +167,10 @@ struct store {
     size_t under_way; /* operations besides those of `files` */
     size_t house_at;  /* the log that the next tick's house-keeping begins with */
     struct instant now;
-    int64_t clock_set_ms; /* then the wall clock was last found to have been set */
-    disk_file root;       /* the data directory, for syncing names in it */
+    int64_t clock_set_ms;  /* then the wall clock was last found to have been set */
+    bool is_clock_suspect; /* store_set_clock */
+    struct clock_steps clock_steps;
+    disk_file root; /* the data directory, for syncing names in it */
     struct disk_op space_op;
     bool space_asked;
     uint64_t free_bytes;     /* when the disk was last asked */

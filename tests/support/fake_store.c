@@ -408,6 +408,10 @@ void store_tick(struct store *s, struct instant now)
 {
 }
 
+void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps *steps)
+{
+}
+
 void store_scrub(struct store *s, int64_t bytes_per_second)
 {
 }

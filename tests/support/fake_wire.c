@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { QUIET_TURNS = 64, ROOMS_MAX = 8 };
+enum { QUIET_TURNS = 64, ROOMS_MAX = 8, LOGGED_MAX = 1024 * 1024 };
 
 struct shard {
     struct wire wire;
@@ -51,7 +51,7 @@ struct fake_wire {
     size_t room;
     struct allowance *waiting[ROOMS_MAX]; /* for it */
     size_t waiting_count;
-    struct writer said;
+    struct writer said, logged;
     char failure[128];
 };
 
@@ -153,6 +153,21 @@ static void on_failed(void *ctx, enum status status, const char *what)
     snprintf(w->failure, sizeof w->failure, "%s: %s", what, status_name(status));
 }
 
+static void fake_wire_on_log(void *ctx, int level, const char *event, const char *text)
+{
+    struct fake_wire *w = ctx;
+
+    if (w->logged.len < LOGGED_MAX)
+        write_format(&w->logged, "%s: %s\n", event, text);
+}
+
+const char *fake_wire_logged(struct fake_wire *w)
+{
+    write_u8(&w->logged, 0);
+    w->logged.len = 0;
+    return (const char *)w->logged.data;
+}
+
 struct fake_wire *fake_wire_new(unsigned shards)
 {
     return fake_wire_new_at(shards, &(struct fake_wire_place){.node_id = 1, .rack = ""});
@@ -170,6 +185,7 @@ struct fake_wire *fake_wire_new_at(unsigned shards, const struct fake_wire_place
     w->mail_per_turn = UINT_MAX;
     w->now = (struct instant){1000, 1700000000000};
     w->said = writer_growing();
+    w->logged = writer_growing();
     w->room = SIZE_MAX;
     for (unsigned i = 0; i < shards; i++) {
         w->shards[i].wire =
@@ -190,6 +206,7 @@ void fake_wire_free(struct fake_wire *w)
     if (w->newest != NULL)
         free_request(w->newest);
     writer_release(&w->said);
+    writer_release(&w->logged);
     fake_media_free(w->media);
     free(w);
 }
@@ -284,6 +301,7 @@ static enum status open_shard(struct fake_wire *w, unsigned i, char why[static 2
         .wire = &s->wire,
         .metrics = &s->metrics,
         .on_failed = on_failed,
+        .on_log = fake_wire_on_log,
         .ctx = w,
     };
 

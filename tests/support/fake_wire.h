@@ -75,6 +75,8 @@ struct instant fake_wire_now(const struct fake_wire *w);
 
 /* What was answered since the last call. */
 const char *fake_wire_said(struct fake_wire *w);
+/* Lines "event: text" logged since the last call; valid until the broker runs again. */
+const char *fake_wire_logged(struct fake_wire *w);
 /* How many requests have no answer yet. */
 unsigned fake_wire_open_requests(const struct fake_wire *w);
 

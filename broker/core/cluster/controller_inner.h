@@ -21,6 +21,8 @@ struct session {
     bool told;          /* there was such a heartbeat; else it may be in doubt, too */
     uint8_t *problems;  /* by its newest heartbeat, a packed leat.Problems */
     size_t problems_bytes;
+    bool reports_time;       /* its newest heartbeat had a wall time, */
+    int64_t clock_offset_ms; /* which was this much more than our monotonic time */
     /* Processes: whose place the registered one has taken, who runs beside it on a copy
      * of its directory, and who was last told why it is not let in. */
     struct uuid former, second, refused;
@@ -96,6 +98,12 @@ void controller_add_faults(const struct controller *c, const struct topic *topic
 /* Nothing better has come for long enough: elect. False if nobody waits. */
 bool controller_end_doubts(struct controller *c);
 int64_t controller_next_doubt(const struct controller *c);
+
+/* clocks.c */
+void session_hear_clock(struct session *s, int64_t wall_ms, struct instant now);
+/* `own` is the session of a registered broker. False if it reports no time. */
+bool controller_compare_clocks(const struct controller *c, const struct session *own,
+                               Leat__ClockComparison *out);
 
 /* alter_partitions.c */
 void handle_alter_partitions(struct controller *c, struct request *r);

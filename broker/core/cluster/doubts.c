@@ -45,6 +45,7 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
     s->doubts = doubts;
     s->doubted_ms = doubts.count > 0 ? since_ms : INT64_MAX;
     s->told = true;
+    session_hear_clock(s, q->wall_ms, now);
     session_hear_problems(s, q->problems);
     return STATUS_OK;
 }

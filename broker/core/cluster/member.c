@@ -29,12 +29,12 @@ struct member_link {
     struct member_options o;
     struct prng random;
     struct instant now;
-    int64_t epoch;     /* -1: not registered */
-    int64_t heard_ms;  /* when the newest answered call was sent; INT64_MIN: never */
-    int64_t must_know; /* metadata: up to there it may have been fenced unheard */
-    int64_t due_ms;    /* of the next call */
-    int64_t retry_ms;  /* the next pause after a failure */
-    int64_t sent_ms;   /* of the call under way */
+    int64_t epoch;       /* -1: not registered */
+    int64_t heard_ms;    /* when the newest answered call was sent; INT64_MIN: never */
+    int64_t must_know;   /* metadata: up to there it may have been fenced unheard */
+    int64_t due_ms;      /* of the next call */
+    int64_t retry_ms;    /* the next pause after a failure */
+    struct instant sent; /* of the call under way */
     bool calling;
     bool alone;     /* by the image when it was last looked at */
     bool misplaced; /* the metadata do not say yet where it is */
@@ -98,7 +98,7 @@ static void try_later(struct member_link *m)
 static void heard(struct member_link *m, int64_t applied, int64_t doubt_ms)
 {
     /* A controller that was deposed and does not know it would answer, too. */
-    int64_t at_ms = m->sent_ms - doubt_ms;
+    int64_t at_ms = m->sent.mono_ms - doubt_ms;
 
     if (m->heard_ms != INT64_MIN &&
         at_ms - m->heard_ms >= m->o.session_ms * UNBROKEN_PERCENT / 100)
@@ -189,6 +189,22 @@ static int64_t next_heartbeat(const struct member_link *m)
     return m->leaving && !m->may_stop ? LEAVE_EVERY_MS : m->o.heartbeat_ms;
 }
 
+/* A controller of an older release compares nothing: this clock is then the only one. */
+static void member_link_pass_comparison(struct member_link *m,
+                                        const Leat__ClockComparison *a)
+{
+    struct clock_comparison c = {.brokers = 1, .agreeing = 1};
+
+    if (a != NULL) {
+        if (a->agreeing == 0 || (uint64_t)a->agreeing + a->differing > a->brokers ||
+            a->ahead_ms <= -CLOCK_RANGE_MS || a->ahead_ms >= CLOCK_RANGE_MS)
+            return;
+        c = (struct clock_comparison){a->brokers, a->agreeing, a->differing,
+                                      a->has_majority, a->ahead_ms};
+    }
+    m->o.on_clock_comparison(m->o.ctx, &c, m->sent);
+}
+
 static void on_heard(struct peer_call *call)
 {
     struct member_link *m = container_of(call, struct member_link, call);
@@ -205,6 +221,7 @@ static void on_heard(struct peer_call *call)
         m->retry_ms = RETRY_LEAST_MS;
         if (!m->stalled)
             heard(m, a->applied_offset, a->doubt_ms);
+        member_link_pass_comparison(m, a->clocks);
         m->may_stop = a->may_stop;
         m->due_ms = m->now.mono_ms + next_heartbeat(m);
         m->o.changed(m->o.ctx);
@@ -228,7 +245,7 @@ static void send(struct member_link *m, enum rpc_api api, const ProtobufCMessage
         .api = api, .header = header, .timeout_ms = m->o.session_ms / 2, .done = done};
     m->call.to = m->o.controller(m->o.ctx, &m->call.at);
     m->calling = true;
-    m->sent_ms = m->now.mono_ms;
+    m->sent = m->now;
     m->o.call(m->o.ctx, &m->call);
 }
 
@@ -306,6 +323,8 @@ static void send_heartbeat(struct member_link *m)
     q.node_id = m->o.node_id;
     q.broker_epoch = m->epoch;
     q.applied_offset = m->o.image->applied;
+    /* 0 would mean a release that reports no time. */
+    q.wall_ms = m->now.wall_ms > 0 ? m->now.wall_ms : 1;
     q.want_stop = m->leaving;
     q.want_fence = m->stalled = m->o.is_stalled(m->o.ctx);
     if (m->stalled) /* others will lead: it is as if nobody had heard it for long */
@@ -448,6 +467,11 @@ bool member_link_is_active(const struct member_link *m)
     const struct image_broker *b = myself(m);
 
     return b != NULL && b->state == BROKER_ACTIVE;
+}
+
+bool member_link_is_alone(const struct member_link *m)
+{
+    return m->alone;
 }
 
 int64_t member_link_heard_until(const struct member_link *m)

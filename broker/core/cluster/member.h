@@ -9,6 +9,7 @@
  */
 #pragma once
 
+#include "broker/core/cluster/clock_check.h"
 #include "broker/core/cluster/log_faults.h"
 #include "broker/core/shard/request.h"
 #include "proto/base/prng.h"
@@ -42,6 +43,9 @@ struct member_options {
     void (*call)(void *ctx, struct peer_call *c);
     /* This broker was registered, fenced, unfenced, or may stop now. */
     void (*changed)(void *ctx);
+    /* The controller has compared the wall clock as it was at `sent`. */
+    void (*on_clock_comparison)(void *ctx, const struct clock_comparison *c,
+                                struct instant sent);
     void (*on_log)(void *ctx, int level, const char *event, const char *text);
     void *ctx;
 };
@@ -72,6 +76,8 @@ void member_link_stop(struct member_link *m);
 int64_t member_link_epoch(const struct member_link *m);
 /* Registered, and active by our own image. */
 bool member_link_is_active(const struct member_link *m);
+/* The only broker and the only voter: it sends no heartbeats. */
+bool member_link_is_alone(const struct member_link *m);
 /* Expiry of this broker's leadership lease (mono_ms). Before it no other broker can be
  * elected for our partitions. INT64_MIN: expired. Compare with the current time at each
  * use: the process may have been suspended. */

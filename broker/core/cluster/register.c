@@ -197,6 +197,7 @@ struct heartbeat {
     struct listeners addresses;
     bool faults_changed;
     Leat__BrokerHeartbeatResponse answer;
+    Leat__ClockComparison clocks;
 };
 
 static const struct image_broker *known(const struct controller *c,
@@ -365,6 +366,8 @@ static void finish_heartbeat(struct task *t)
     h->answer.doubt_ms = quorum_doubt_ms(c->o.quorum, c->now);
     h->answer.may_stop = h->q->want_stop && b->state != BROKER_ACTIVE &&
                          may_stop(c, b->node_id) && others_know(c, b->node_id);
+    if (controller_compare_clocks(c, controller_session(c, b->node_id), &h->clocks))
+        h->answer.clocks = &h->clocks;
     request_answer(t->request, &h->answer.base);
 }
 

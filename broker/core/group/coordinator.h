@@ -42,6 +42,8 @@ struct coordinator_options {
     /* So many members in a row have left a group without a commit, though there is much
      * to read; 0: it gets on again. */
     void (*unstable)(void *ctx, const char *group, unsigned departures);
+    /* True while nothing may expire by the wall clock. May be NULL. */
+    bool (*is_clock_suspect)(void *ctx);
     void *ctx;
 };
 

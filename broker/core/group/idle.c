@@ -86,10 +86,15 @@ void idle_begin(struct coordinator *c)
 /* ---- time that does ------------------------------------------------------------------
  */
 
+bool idle_clock_is_trusted(const struct coordinator *c)
+{
+    return c->o.is_clock_suspect == NULL || !c->o.is_clock_suspect(c->o.ctx);
+}
+
 bool group_is_idle(const struct coordinator *c, const struct group *g)
 {
-    return c->idle_waits == 0 && !lobby_is_attended(c, g->name) &&
-           c->now.wall_ms - g->active_ms > kept_ms(c);
+    return c->idle_waits == 0 && idle_clock_is_trusted(c) &&
+           !lobby_is_attended(c, g->name) && c->now.wall_ms - g->active_ms > kept_ms(c);
 }
 
 void idle_sweep(struct coordinator *c)

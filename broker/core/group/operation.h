@@ -180,6 +180,7 @@ void request_classic_leave(struct coordinator *c, struct request *r);
 void idle_begin(struct coordinator *c);
 void idle_sweep(struct coordinator *c); /* now and then */
 /* Nobody is there or on the way in, and nothing has happened for offsets.retention.ms. */
+bool idle_clock_is_trusted(const struct coordinator *c);
 bool group_is_idle(const struct coordinator *c, const struct group *g);
 
 /* ---- what members read (wanted.c) ---------------------------------------------------

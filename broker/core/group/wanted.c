@@ -120,7 +120,7 @@ static bool is_old(const struct coordinator *c, const struct committed *o)
 
 static bool is_over(const struct coordinator *c, const struct committed *o)
 {
-    return is_old(c, o) && o->left_ms > 0 &&
+    return idle_clock_is_trusted(c) && is_old(c, o) && o->left_ms > 0 &&
            c->now.mono_ms - o->left_ms > kept_ms(c) / AWAY_PART;
 }
 

@@ -116,6 +116,12 @@ static void on_member_changed(void *ctx)
     (void)ctx; /* every turn looks */
 }
 
+static void node_on_clock_comparison(void *ctx, const struct clock_comparison *c,
+                                     struct instant sent)
+{
+    clock_monitor_on_comparison(inner(ctx)->clock_monitor, c, sent);
+}
+
 static int32_t ask_controller(void *ctx, struct endpoint *at)
 {
     const struct node *n = ctx;
@@ -225,6 +231,7 @@ static void open_member(struct node *n)
         .problems = node_tell_problems,
         .call = call,
         .changed = on_member_changed,
+        .on_clock_comparison = node_on_clock_comparison,
         .on_log = on_log,
         .ctx = n,
     };
@@ -238,6 +245,7 @@ enum status node_cluster_open(struct node *n, char why[static 256])
 
     if (st)
         return st;
+    inner(n)->clock_monitor = clock_monitor_open(n);
     open_controller(n);
     open_member(n);
     n->producer_ids = producer_ids_new(n);
@@ -254,6 +262,7 @@ void node_cluster_stop(struct node *n)
 
 void node_cluster_close(struct node *n)
 {
+    clock_monitor_close(inner(n)->clock_monitor);
     inner(n)->metadata_log = NULL;
     quorum_close(n->quorum); /* ends what the others have proposed */
     producer_ids_free(n->producer_ids);
@@ -303,6 +312,7 @@ void node_cluster_turn(struct node *n)
         member_link_look(inner(n)->member, n->now);
     }
     forwards_turn(n);
+    clock_monitor_turn(inner(n)->clock_monitor, member_link_is_alone(inner(n)->member));
     look(n);
 }
 

@@ -22,7 +22,7 @@ static void handle_group(struct node *n, struct request *r)
     if (!node_is_heard(n))
         request_refuse(r, STATUS_NOT_COORDINATOR, NULL);
     else
-        coordinator_request(n->coordinator, r, n->now);
+        coordinator_request(n->coordinator, r, node_stamp_time(n));
 }
 
 static void handle_controller(struct node *n, struct request *r)

@@ -18,9 +18,9 @@ void node_follow_groups(struct node *n)
     const struct partition *p = node_partition(n, groups_topic_id, 0);
 
     if (!leads(p))
-        coordinator_resign(n->coordinator, n->now);
+        coordinator_resign(n->coordinator, node_stamp_time(n));
     else if (p->leader_epoch != coordinator_epoch(n->coordinator))
-        coordinator_lead(n->coordinator, p->leader_epoch, n->now);
+        coordinator_lead(n->coordinator, p->leader_epoch, node_stamp_time(n));
 }
 
 void node_groups_turn(struct node *n)
@@ -33,7 +33,7 @@ void node_groups_turn(struct node *n)
                                                     n->coordinator)) < p->epoch_start)))
         return;
     MARK("coordinator is ready");
-    coordinator_ready(n->coordinator, n->now);
+    coordinator_ready(n->coordinator, node_stamp_time(n));
 }
 
 /* The coordinator appended to its log. */

@@ -114,6 +114,7 @@ static void tell_recovery(struct node *n)
 static void fire(struct node *n, struct timer *t)
 {
     store_scrub(n->store, scrub_rate(n));
+    store_set_clock(n->store, node_clock_is_suspect(n), &n->clock.steps);
     store_tick(n->store, n->now);
     if (inner(n)->offline > 0)
         node_retry_partitions(n);

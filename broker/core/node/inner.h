@@ -6,6 +6,7 @@
 
 #include "broker/core/cluster/log_faults.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/node/clock.h"
 #include "broker/core/node/housekeeping.h"
 #include "broker/core/node/node.h"
 #include "broker/core/records/records.h"
@@ -56,6 +57,7 @@ struct inner {
     /* Shard 0 only. */
     struct writer news; /* committed records that the other shards have not been sent */
     struct member_link *member;
+    struct clock_monitor *clock_monitor;
     struct problem_list *shard_problems; /* as the shards have told them */
     struct timer pulse;
     unsigned *missed_beats;          /* per shard; NULL: there is one only */

@@ -40,7 +40,7 @@ static void on_durable(void *ctx, struct log *log)
         return;
     }
     if (is_groups_log(n, log))
-        coordinator_clock(n->coordinator, n->now);
+        coordinator_clock(n->coordinator, node_stamp_time(n));
     if (log_owner(log) != NULL)
         partition_durable(log_owner(log), n->now);
 }
@@ -117,6 +117,11 @@ static void query(void *ctx, struct offset_query *q)
     offset_query_start(ctx, q);
 }
 
+static bool node_on_clock_question(void *ctx)
+{
+    return node_clock_is_suspect(ctx);
+}
+
 static enum status open_coordinator(struct node *n)
 {
     const struct coordinator_options options = {
@@ -128,6 +133,7 @@ static enum status open_coordinator(struct node *n)
         .random = prng_split(&n->random, 1),
         .node_id = n->o.node_id,
         .query = query,
+        .is_clock_suspect = node_on_clock_question,
         .appended = node_groups_appended,
         .unstable = node_groups_unstable,
         .ctx = n,
@@ -390,7 +396,7 @@ void node_tick(struct node *n, struct instant now)
         return;
     node_cluster_tick(n);
     if (coordinator_deadline(n->coordinator) <= now.mono_ms)
-        coordinator_tick(n->coordinator, now);
+        coordinator_tick(n->coordinator, node_stamp_time(n));
 }
 
 int64_t node_deadline(const struct node *n)

@@ -234,7 +234,7 @@ void node_tell_groups(struct node *n)
     inner(n)->topic_changed_pending = false;
     topic = image_topic_by_id(n->image, inner(n)->topic_changed);
     if (topic != NULL)
-        coordinator_topic_changed(n->coordinator, topic, false, n->now);
+        coordinator_topic_changed(n->coordinator, topic, false, node_stamp_time(n));
 }
 
 void node_follow_settings(struct node *n)
@@ -287,7 +287,7 @@ void node_watch_image(void *ctx, enum image_change change, struct topic *topic,
     case IMAGE_TOPIC_REMOVED:
         remove_topic(n, topic);
         if (n->coordinator != NULL)
-            coordinator_topic_changed(n->coordinator, topic, true, n->now);
+            coordinator_topic_changed(n->coordinator, topic, true, node_stamp_time(n));
         break;
     }
 }
@@ -315,7 +315,7 @@ static void hand_over(struct node *n, struct topic *before)
         return;
     remove_topic(n, before);
     if (n->coordinator != NULL)
-        coordinator_topic_changed(n->coordinator, before, true, n->now);
+        coordinator_topic_changed(n->coordinator, before, true, node_stamp_time(n));
 }
 
 void node_adopt_image(struct node *n, struct image *before)

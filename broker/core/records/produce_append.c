@@ -60,7 +60,7 @@ static enum status admit(const struct node *n, struct produce_part *part,
         return STATUS_RECORD_LIST_TOO_LARGE;
     st = produce_verify(part);
     if (!st)
-        st = produce_apply_rules(part, topic, defaults, n->now.wall_ms);
+        st = produce_apply_rules(part, topic, defaults, node_stamp_time(n).wall_ms);
     return st ? st : is_too_large_to_copy(n, part) ? STATUS_MESSAGE_TOO_LARGE : STATUS_OK;
 }
 
@@ -79,7 +79,7 @@ static void store(struct node *n, struct partition *p, struct produce_part *part
     struct batch *b = &part->head;
 
     if (stamps_append_time(topic, &n->o.config->topic_defaults))
-        stamp_append_time(part, b, n->now.wall_ms);
+        stamp_append_time(part, b, node_stamp_time(n).wall_ms);
     else if (b->max_timestamp != part->records.latest)
         batch_stamp_latest(part->batch, b, part->records.latest);
     log_append(p->log, b, part->batch, p->leader_epoch, n->now.wall_ms);

@@ -61,7 +61,8 @@ static bool build_part(struct node *n, struct arena *arena,
     build_begin(&n->records->build);
     for (size_t i = 0; i < in->n_records && !part->status; i++)
         if (chosen == NULL || chosen[i] == part->partition)
-            part->status = add_record(&n->records->build, in->records[i], n->now.wall_ms);
+            part->status = add_record(&n->records->build, in->records[i],
+                                      node_stamp_time(n).wall_ms);
     if (part->status)
         return true;
     part->status = build_finish(&n->records->build, CODEC_NONE, nobody, &batch);

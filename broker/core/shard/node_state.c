@@ -38,6 +38,15 @@ int node_level(const struct node *n)
     return n->image->level;
 }
 
+struct instant node_stamp_time(const struct node *n)
+{
+    const int64_t reference_ms = n->now.mono_ms + n->clock.reference_ms;
+
+    if (n->clock.has_reference && reference_ms - n->now.wall_ms > CLOCK_TOLERANCE_MS)
+        return (struct instant){n->now.mono_ms, reference_ms};
+    return n->now;
+}
+
 void node_log(struct node *n, enum log_level level, const char *event, const char *format,
               ...)
 {

@@ -13,6 +13,7 @@
 #include "broker/core/shard/slices.h"
 #include "proto/base/heap.h"
 #include "proto/base/prng.h"
+#include "storage/clock_steps.h"
 
 struct controller;
 struct coordinator;
@@ -57,6 +58,13 @@ struct node {
         int64_t heard_until_ms; /* mono; see member_link_heard_until */
         bool knows; /* the metadata was complete at least once since the start */
     } view;
+    /* What shard 0 told about the wall clock (node/clock.h). */
+    struct clock_view {
+        bool has_reference;
+        bool is_confirmed;    /* a clock that is close to the reference may delete */
+        int64_t reference_ms; /* the best known wall time, minus monotonic time */
+        struct clock_steps steps;
+    } clock;
 
     struct listeners told; /* where clients find this broker (addresses.h) */
     struct records *records;
@@ -88,6 +96,10 @@ int64_t node_broker_epoch(const struct node *n);
 bool node_is_heard(const struct node *n);
 /* The feature level in force, by what this shard knows of the metadata. */
 int node_level(const struct node *n);
+
+/* `now` for timestamps that are replicated. While this broker's clock is known to be
+ * behind, it has the cluster's wall time: other brokers would expire the data early. */
+struct instant node_stamp_time(const struct node *n);
 
 /* Ask a broker, this one perhaps, as wire->call does. */
 void node_call(struct node *n, struct peer_call *c);

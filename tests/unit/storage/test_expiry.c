@@ -176,6 +176,124 @@ START_TEST(a_clock_that_is_set_buries_nothing)
 }
 END_TEST
 
+static void suspect_clock(bool is_suspect)
+{
+    store_set_clock(s.store, is_suspect, &(struct clock_steps){0});
+}
+
+START_TEST(a_suspect_clock_expires_no_segment_and_no_producer)
+{
+    s.anonymous = false;
+    for (int i = 0; i < 8; i++)
+        write_ahead(0);
+    suspect_clock(true);
+    pass(2 * DAY);
+    expect_gone(0);
+    scene_verify_producers(&s, 0);
+    ck_assert_uint_gt(log_producer_count(s.logs[0].log), 0);
+    suspect_clock(false);
+    pass(1000);
+    ck_assert_int_eq(log_start(s.logs[0].log), 24);
+    ck_assert_uint_eq(log_producer_count(s.logs[0].log), 0);
+}
+END_TEST
+
+START_TEST(a_suspect_clock_does_not_stop_retention_by_size)
+{
+    s.config.retention_bytes = 0;
+    suspect_clock(true);
+    write_ahead(0);
+    pass(1000);
+    expect_gone(3);
+}
+END_TEST
+
+/* _i: the clock is trusted, but it made a step before this process began. */
+START_TEST(tombstones_wait_for_a_steady_clock)
+{
+    struct clock_steps steps = {0};
+
+    s.config.segment_bytes = 16 * 1024;
+    s.config.dirty_ppm_min = 0;
+    s.config.delete_retention_ms = DAY;
+    s.config.retention_ms = -1;
+    s.logs[0].keyed = true;
+    for (int i = 0; i < 100; i++)
+        scene_append(&s, 0, 3, 300);
+    scene_flush(&s);
+    suspect_clock(!_i);
+    scene_compact(&s);
+    ck_assert_int_gt(log_sparse_end(s.logs[0].log), 0);
+    clock_steps_note(&steps, s.now.wall_ms + 2 * DAY, 2 * DAY);
+    if (_i)
+        store_set_clock(s.store, false, &steps);
+    pass(2 * DAY);
+    scene_compact(&s);
+    ck_assert_int_eq(log_buried_end(s.logs[0].log), 0);
+    if (_i)
+        pass(DAY);
+    else
+        suspect_clock(false);
+    scene_compact(&s);
+    ck_assert_int_gt(log_buried_end(s.logs[0].log), 0);
+}
+END_TEST
+
+START_TEST(a_suspect_clock_ends_no_compaction_lag)
+{
+    s.config.retention_ms = -1;
+    s.config.segment_bytes = 16 * 1024;
+    s.config.dirty_ppm_min = 0;
+    s.config.compaction_lag_ms_min = DAY;
+    s.logs[0].keyed = true;
+    for (int i = 0; i < 100; i++)
+        scene_append_at(&s, 0, 3, 300, 1, s.now.wall_ms);
+    scene_flush(&s);
+    suspect_clock(true);
+    pass(2 * DAY);
+    scene_compact(&s);
+    ck_assert_int_eq(log_sparse_end(s.logs[0].log), 0);
+    suspect_clock(false);
+    scene_compact(&s);
+    ck_assert_int_gt(log_sparse_end(s.logs[0].log), 200);
+}
+END_TEST
+
+START_TEST(a_time_gets_the_steps_that_followed_it)
+{
+    struct clock_steps steps = {0};
+
+    clock_steps_note(&steps, 2 * DAY, DAY);
+    clock_steps_note(&steps, 3 * DAY + HOUR, HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, 0), DAY + HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, DAY), 2 * DAY + HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, DAY + 1), DAY + 1 + HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, 3 * DAY + 1), 3 * DAY + 1);
+    ck_assert_int_eq(clock_steps_apply(&steps, -1), -1);
+    ck_assert_int_eq(clock_steps_apply(&steps, INT64_MAX), INT64_MAX);
+}
+END_TEST
+
+START_TEST(the_latest_steps_are_kept_and_cancelled_first)
+{
+    struct clock_steps steps = {0};
+
+    for (int64_t i = 0; i <= CLOCK_STEPS_MAX; i++)
+        clock_steps_note(&steps, i * DAY + HOUR, HOUR);
+    ck_assert_uint_eq(steps.count, CLOCK_STEPS_MAX);
+    ck_assert_int_eq(steps.list[0].from_ms, DAY);
+    ck_assert_int_eq(clock_steps_end(&steps), CLOCK_STEPS_MAX * DAY + HOUR);
+    clock_steps_note(&steps, 0, -HOUR - HOUR / 4);
+    ck_assert_int_eq(clock_steps_end(&steps), (CLOCK_STEPS_MAX - 1) * DAY + HOUR * 3 / 4);
+    ck_assert(!clock_steps_limit(&steps, clock_steps_end(&steps) - CLOCK_TOLERANCE_MS));
+    ck_assert(clock_steps_limit(&steps, DAY + HOUR / 2));
+    ck_assert_uint_eq(steps.count, 1);
+    ck_assert_int_eq(clock_steps_end(&steps), DAY + HOUR / 2);
+    clock_steps_note(&steps, 0, -DAY);
+    ck_assert_int_eq(clock_steps_end(&steps), 0);
+}
+END_TEST
+
 /* Until the upgrade is done a log keeps what the release before kept; how much that is
  * can be asked. */
 START_TEST(a_lenient_log_tells_what_is_overdue)
@@ -228,6 +346,12 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_clock_that_is_set_makes_nothing_old);
     tcase_add_test(tc, a_clock_that_is_set_forgets_nobody);
     tcase_add_test(tc, a_clock_that_is_set_buries_nothing);
+    tcase_add_test(tc, a_suspect_clock_expires_no_segment_and_no_producer);
+    tcase_add_test(tc, a_suspect_clock_does_not_stop_retention_by_size);
+    tcase_add_loop_test(tc, tombstones_wait_for_a_steady_clock, 0, 2);
+    tcase_add_test(tc, a_suspect_clock_ends_no_compaction_lag);
+    tcase_add_test(tc, a_time_gets_the_steps_that_followed_it);
+    tcase_add_test(tc, the_latest_steps_are_kept_and_cancelled_first);
     tcase_add_test(tc, a_lenient_log_tells_what_is_overdue);
     tcase_add_test(tc, a_stamp_far_ahead_does_not_stop_compaction);
 }

@@ -1,4 +1,5 @@
 foreach name, how : {
+  'clock_check': fake_storage,
   'member': pure,
 }
   unit_tests += {

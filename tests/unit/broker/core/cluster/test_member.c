@@ -73,6 +73,11 @@ static void on_log(void *ctx, int level, const char *event, const char *text)
 {
 }
 
+static void on_clock_comparison(void *ctx, const struct clock_comparison *c,
+                                struct instant sent)
+{
+}
+
 static struct listeners told;
 
 static void begin(void)
@@ -91,6 +96,7 @@ static void begin(void)
         .problems = no_problems,
         .call = on_call,
         .changed = on_changed,
+        .on_clock_comparison = on_clock_comparison,
         .on_log = on_log,
     };
 

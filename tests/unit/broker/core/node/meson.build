@@ -24,3 +24,11 @@ test(
   suite: 'unit',
   timeout: 400,
 )
+unit_tests += {
+  'broker/core/node/test_clock.c': executable(
+    'test_clock',
+    'test_clock.c',
+    '../replication/fleet.c',
+    kwargs: sim_storage,
+  ),
+}

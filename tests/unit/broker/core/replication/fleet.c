@@ -34,6 +34,7 @@ struct broker {
     struct fake_wire *wire;
     char rack[8];
     bool up, frozen;
+    int64_t ahead_ms; /* of its wall clock */
 };
 
 struct fleet {
@@ -44,6 +45,7 @@ struct fleet {
     TAILQ_HEAD(, carried) carried;
     fleet_forge *forge;
     int32_t forger;
+    fleet_filter *filter;
     struct voter controller;
     unsigned turn; /* which shard gets the next request */
     unsigned shards;
@@ -53,6 +55,12 @@ struct fleet {
 
 /* ---- the network ---------------------------------------------------------------------
  */
+
+static struct instant fleet_time_of(const struct fleet *f, int32_t node_id)
+{
+    return (struct instant){f->now.mono_ms,
+                            f->now.wall_ms + f->brokers[node_id].ahead_ms};
+}
 
 static void carried_free(struct carried *c)
 {
@@ -77,6 +85,9 @@ static void finished(struct request *r)
     if (c->fleet->forge != NULL && c->to == c->fleet->forger &&
         r->row->api == RPC_REPLICA_FETCH)
         c->fleet->forge((Leat__ReplicaFetchResponse *)(void *)r->answer, &c->payload);
+    if (c->fleet->filter != NULL)
+        r->status =
+            c->fleet->filter(c->from, c->to, (ProtobufCMessage *)(uintptr_t)r->answer);
     rpc_pack(r->answer, &c->answer);
 }
 
@@ -134,7 +145,8 @@ static void end_call(struct carried *c, enum status status)
         payload = slice_of(buf, buf->data, c->payload.len);
         buf_unref(buf);
     }
-    node_clock(fake_wire_node(c->fleet->brokers[c->from].wire, 0), c->fleet->now);
+    node_clock(fake_wire_node(c->fleet->brokers[c->from].wire, 0),
+               fleet_time_of(c->fleet, c->from));
     call->payload = payload;
     call->done(call); /* and perhaps free it */
     slice_release(&payload);
@@ -166,9 +178,16 @@ static void deliver(struct fleet *f, struct carried *c)
         c->request.status = STATUS_UNREACHABLE;
         return;
     }
+    if (f->filter != NULL)
+        c->request.status =
+            f->filter(c->from, c->to, (ProtobufCMessage *)(uintptr_t)c->request.header);
+    if (c->request.status) {
+        c->state = ANSWERED;
+        return;
+    }
     c->state = HANDLED;
-    c->request.arrived = f->now;
-    node_request(fake_wire_node(to->wire, shard), &c->request, f->now);
+    c->request.arrived = fleet_time_of(f, c->to);
+    node_request(fake_wire_node(to->wire, shard), &c->request, c->request.arrived);
 }
 
 static bool carry_on(struct fleet *f, struct carried *c)
@@ -216,23 +235,39 @@ static void run(struct fleet *f)
     }
 }
 
-void fleet_pass_ms(struct fleet *f, int64_t ms)
+void fleet_pass_in_steps(struct fleet *f, int64_t ms, int64_t step_ms)
 {
-    while (ms-- > 0) {
-        f->now.mono_ms++;
-        f->now.wall_ms++;
+    for (; ms > 0; ms -= step_ms) {
+        f->now.mono_ms += step_ms;
+        f->now.wall_ms += step_ms;
         for (int32_t id = 1; id <= f->count; id++)
             if (!f->brokers[id].frozen)
-                fake_wire_clock(f->brokers[id].wire, f->now);
+                fake_wire_clock(f->brokers[id].wire, fleet_time_of(f, id));
         run(f);
     }
+}
+
+void fleet_pass_ms(struct fleet *f, int64_t ms)
+{
+    fleet_pass_in_steps(f, ms, 1);
+}
+
+void fleet_set_clock(struct fleet *f, int32_t node_id, int64_t ahead_ms)
+{
+    f->brokers[node_id].ahead_ms = ahead_ms;
+    fake_wire_clock(f->brokers[node_id].wire, fleet_time_of(f, node_id));
+}
+
+void fleet_filter_calls(struct fleet *f, fleet_filter *filter)
+{
+    f->filter = filter;
 }
 
 void fleet_freeze(struct fleet *f, int32_t node_id, bool frozen)
 {
     f->brokers[node_id].frozen = frozen;
     if (!frozen)
-        fake_wire_clock(f->brokers[node_id].wire, f->now);
+        fake_wire_clock(f->brokers[node_id].wire, fleet_time_of(f, node_id));
 }
 
 void fleet_cut(struct fleet *f, int32_t a, int32_t b)

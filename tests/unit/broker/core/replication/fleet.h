@@ -21,6 +21,10 @@ void fleet_free(struct fleet *f);
 
 struct fake_wire *fleet_wire(struct fleet *f, int32_t node_id);
 void fleet_pass_ms(struct fleet *f, int64_t ms);
+/* For long times: in coarser steps, which must be well below a session. */
+void fleet_pass_in_steps(struct fleet *f, int64_t ms, int64_t step_ms);
+/* From now on its wall clock is so far ahead of the true time; negative: behind. */
+void fleet_set_clock(struct fleet *f, int32_t node_id, int64_t ahead_ms);
 
 /* The line between two brokers: nothing passes, in both directions. */
 void fleet_cut(struct fleet *f, int32_t a, int32_t b);
@@ -30,6 +34,11 @@ void fleet_heal(struct fleet *f);
  * errs, or a network that does not keep what it is given. NULL: nothing is changed. */
 typedef void fleet_forge(Leat__ReplicaFetchResponse *answer, struct writer *payload);
 void fleet_forge_answers(struct fleet *f, int32_t from, fleet_forge *forge);
+
+/* Sees each request of `caller` before `callee` does, and each successful answer. It may
+ * change the message, or end the call with another status than OK. NULL: no filter. */
+typedef enum status fleet_filter(int32_t caller, int32_t callee, ProtobufCMessage *m);
+void fleet_filter_calls(struct fleet *f, fleet_filter *filter);
 
 /* Its process stands still, and nothing reaches it; or it goes on, at the time that it is
  * by then, without having looked at anything yet. */
