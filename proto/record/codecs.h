@@ -19,6 +19,7 @@ typedef enum status unfold_step(void *stream, struct bytes *in, uint8_t *at, siz
 typedef void *unfold_open(size_t limit);
 
 enum status gzip_compress(struct bytes in, struct writer *out);
+enum status gzip_compress_tight(struct bytes in, struct writer *out);
 unfold_open gzip_open;
 unfold_step gzip_step;
 /* `in` is the stream from its beginning. */
@@ -32,11 +33,13 @@ void snappy_frame_close(void *stream, struct bytes in);
 enum status snappy_frame_decompress(struct bytes in, size_t limit, struct writer *out);
 
 enum status lz4_compress(struct bytes in, struct writer *out);
+enum status lz4_compress_tight(struct bytes in, struct writer *out);
 unfold_open lz4_open;
 unfold_step lz4_step;
 void lz4_close(void *stream, struct bytes in);
 
 enum status zstd_compress(struct bytes in, struct writer *out);
+enum status zstd_compress_tight(struct bytes in, struct writer *out);
 unfold_open zstd_open;
 unfold_step zstd_step;
 void zstd_close(void *stream, struct bytes in);

@@ -14,16 +14,20 @@ static enum status copy(struct bytes in, struct writer *out)
 static const struct row {
     const char *name;
     enum status (*compress)(struct bytes in, struct writer *out);
+    enum status (*compress_tight)(struct bytes in, struct writer *out);
     unfold_open *open;
     unfold_step *step;
     void (*close)(void *stream, struct bytes in);
 } rows[CODEC_COUNT] = {
-    [CODEC_NONE] = {"none", copy, NULL, NULL, NULL},
-    [CODEC_GZIP] = {"gzip", gzip_compress, gzip_open, gzip_step, gzip_close},
-    [CODEC_SNAPPY] = {"snappy", snappy_frame_compress, snappy_frame_open,
-                      snappy_frame_step, snappy_frame_close},
-    [CODEC_LZ4] = {"lz4", lz4_compress, lz4_open, lz4_step, lz4_close},
-    [CODEC_ZSTD] = {"zstd", zstd_compress, zstd_open, zstd_step, zstd_close},
+    [CODEC_NONE] = {"none", copy, copy, NULL, NULL, NULL},
+    [CODEC_GZIP] = {"gzip", gzip_compress, gzip_compress_tight, gzip_open, gzip_step,
+                    gzip_close},
+    [CODEC_SNAPPY] = {"snappy", snappy_frame_compress, snappy_frame_compress,
+                      snappy_frame_open, snappy_frame_step, snappy_frame_close},
+    [CODEC_LZ4] = {"lz4", lz4_compress, lz4_compress_tight, lz4_open, lz4_step,
+                   lz4_close},
+    [CODEC_ZSTD] = {"zstd", zstd_compress, zstd_compress_tight, zstd_open, zstd_step,
+                    zstd_close},
 };
 
 const char *codec_name(enum codec codec)
@@ -31,7 +35,8 @@ const char *codec_name(enum codec codec)
     return (unsigned)codec < CODEC_COUNT ? rows[codec].name : "unknown";
 }
 
-enum status compress(enum codec codec, struct bytes in, struct writer *out)
+static enum status compress_with(enum codec codec, bool is_tight, struct bytes in,
+                                 struct writer *out)
 {
     size_t before = out->len;
     enum status st;
@@ -40,10 +45,20 @@ enum status compress(enum codec codec, struct bytes in, struct writer *out)
         return STATUS_UNSUPPORTED_COMPRESSION;
     if (in.len > INT32_MAX) /* no batch holds that much */
         return STATUS_NO_MEMORY;
-    st = rows[codec].compress(in, out);
+    st = is_tight ? rows[codec].compress_tight(in, out) : rows[codec].compress(in, out);
     if (st)
         out->len = before;
     return st;
+}
+
+enum status compress(enum codec codec, struct bytes in, struct writer *out)
+{
+    return compress_with(codec, false, in, out);
+}
+
+enum status compress_tight(enum codec codec, struct bytes in, struct writer *out)
+{
+    return compress_with(codec, true, in, out);
 }
 
 /* ---- unfolding -----------------------------------------------------------------------

@@ -24,6 +24,11 @@ const char *codec_name(enum codec codec);
 STATUS_MUST_CHECK enum status compress(enum codec codec, struct bytes in,
                                        struct writer *out);
 
+/* The same with settings that take several times as long and give less output. The zstd
+ * window then covers all of `in`, up to the 128 MiB that decoders accept by default. */
+STATUS_MUST_CHECK enum status compress_tight(enum codec codec, struct bytes in,
+                                             struct writer *out);
+
 /* Append what `in` decompresses to, at most `limit` bytes of it: MESSAGE_TOO_LARGE
  * beyond, CORRUPT_MESSAGE if `in` is not a whole stream of the codec. (Snappy has no end
  * mark: a stream cut between two of its blocks counts as whole, and lacks records.) */

@@ -7,14 +7,14 @@
 /* The largest window, and 16 for gzip's header and checksum (RFC 1952) around it. */
 enum { WINDOW = MAX_WBITS + 16, MEMORY_LEVEL = 8 };
 
-enum status gzip_compress(struct bytes in, struct writer *out)
+static enum status gzip_compress_at(int level, struct bytes in, struct writer *out)
 {
     z_stream z = {.next_in = (Bytef *)(uintptr_t)in.data, .avail_in = (uInt)in.len};
     enum status st = STATUS_NO_MEMORY;
     size_t bound;
 
-    if (deflateInit2(&z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, WINDOW, MEMORY_LEVEL,
-                     Z_DEFAULT_STRATEGY) != Z_OK)
+    if (deflateInit2(&z, level, Z_DEFLATED, WINDOW, MEMORY_LEVEL, Z_DEFAULT_STRATEGY) !=
+        Z_OK)
         return STATUS_NO_MEMORY;
     bound = deflateBound(&z, in.len);
     z.avail_out = (uInt)bound;
@@ -25,6 +25,20 @@ enum status gzip_compress(struct bytes in, struct writer *out)
     }
     deflateEnd(&z);
     return st;
+}
+
+enum status gzip_compress(struct bytes in, struct writer *out)
+{
+    return gzip_compress_at(Z_DEFAULT_COMPRESSION, in, out);
+}
+
+/* The best level can take a second per megabyte, so large inputs do without it. */
+enum status gzip_compress_tight(struct bytes in, struct writer *out)
+{
+    enum { BEST_BYTES_MAX = 1 << 20, LARGE_LEVEL = 7 };
+
+    return gzip_compress_at(in.len <= BEST_BYTES_MAX ? Z_BEST_COMPRESSION : LARGE_LEVEL,
+                            in, out);
 }
 
 enum status gzip_step(void *stream, struct bytes *in, uint8_t *at, size_t *len)

@@ -10,18 +10,33 @@ static const LZ4F_preferences_t preferences = {
     .frameInfo = {.blockSizeID = LZ4F_max64KB, .blockMode = LZ4F_blockIndependent},
 };
 
-enum status lz4_compress(struct bytes in, struct writer *out)
+static enum status lz4_compress_with(const LZ4F_preferences_t *p, struct bytes in,
+                                     struct writer *out)
 {
-    size_t bound = LZ4F_compressFrameBound(in.len, &preferences), len;
+    size_t bound = LZ4F_compressFrameBound(in.len, p), len;
     uint8_t *at = write_reserve(out, bound);
 
     if (at == NULL)
         return STATUS_NO_MEMORY;
-    len = LZ4F_compressFrame(at, bound, in.data, in.len, &preferences);
+    len = LZ4F_compressFrame(at, bound, in.data, in.len, p);
     if (LZ4F_isError(len))
         return STATUS_NO_MEMORY;
     out->len -= bound - len;
     return STATUS_OK;
+}
+
+enum status lz4_compress(struct bytes in, struct writer *out)
+{
+    return lz4_compress_with(&preferences, in, out);
+}
+
+enum status lz4_compress_tight(struct bytes in, struct writer *out)
+{
+    enum { HIGH_COMPRESSION_LEVEL = 9 };
+    LZ4F_preferences_t tight = preferences;
+
+    tight.compressionLevel = HIGH_COMPRESSION_LEVEL;
+    return lz4_compress_with(&tight, in, out);
 }
 
 enum status lz4_step(void *stream, struct bytes *in, uint8_t *at, size_t *len)

@@ -31,6 +31,31 @@ enum status zstd_compress(struct bytes in, struct writer *out)
     return st;
 }
 
+/* The context is not kept: its tables are large. The library shrinks the window to the
+ * input. Large inputs get the window only, as the higher level would take seconds. */
+enum status zstd_compress_tight(struct bytes in, struct writer *out)
+{
+    enum { LEVEL = 9, LEVEL_BYTES_MAX = 4 << 20, WINDOW_LOG = 27 };
+    ZSTD_CCtx *context = ZSTD_createCCtx();
+    size_t bound = ZSTD_compressBound(in.len), len;
+    uint8_t *at = write_reserve(out, bound);
+    enum status st = STATUS_NO_MEMORY;
+
+    if (at != NULL && context != NULL) {
+        ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel,
+                               in.len <= LEVEL_BYTES_MAX ? LEVEL : ZSTD_CLEVEL_DEFAULT);
+        ZSTD_CCtx_setParameter(context, ZSTD_c_windowLog, WINDOW_LOG);
+        ZSTD_CCtx_setParameter(context, ZSTD_c_enableLongDistanceMatching, 1);
+        len = ZSTD_compress2(context, at, bound, in.data, in.len);
+        if (!ZSTD_isError(len)) {
+            out->len -= bound - len;
+            st = STATUS_OK;
+        }
+    }
+    ZSTD_freeCCtx(context);
+    return st;
+}
+
 enum status zstd_step(void *stream, struct bytes *in, uint8_t *at, size_t *len)
 {
     ZSTD_inBuffer from = {in->data, in->len, 0};

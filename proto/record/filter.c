@@ -49,16 +49,37 @@ static void write_header(uint8_t *batch, size_t size, const uint8_t *before,
               crc32c(0, batch + BATCH_AT_ATTRIBUTES, size - BATCH_AT_ATTRIBUTES));
 }
 
+/* Appends the records in `*codec`. If they then take more than `before_bytes`, they are
+ * compressed again with tighter settings, and failing that never take more than without
+ * compression: `*codec` may become CODEC_NONE. */
+static enum status filter_pack(struct bytes records, size_t before_bytes,
+                               enum codec *codec, struct writer *out)
+{
+    const size_t begin = out->len;
+    enum status st = compress(*codec, records, out);
+
+    if (st || out->len - begin <= before_bytes)
+        return st;
+    out->len = begin;
+    st = compress_tight(*codec, records, out);
+    if (st || out->len - begin <= before_bytes || out->len - begin <= records.len)
+        return st;
+    out->len = begin;
+    *codec = CODEC_NONE;
+    return compress(CODEC_NONE, records, out);
+}
+
 static enum status write_rest(const struct batch *b, const uint8_t *before,
                               const struct rest *rest, struct writer *out)
 {
-    const enum codec codec =
+    enum codec codec =
         rest->count > 0 ? (enum codec)(b->attributes & BATCH_CODEC_MASK) : CODEC_NONE;
     const size_t begin = out->len;
     enum status st = STATUS_NO_MEMORY;
 
     if (write_reserve(out, BATCH_HEADER) != NULL)
-        st = compress(codec, (struct bytes){rest->records.data, rest->records.len}, out);
+        st = filter_pack((struct bytes){rest->records.data, rest->records.len},
+                         b->size - BATCH_HEADER, &codec, out);
     if (st == STATUS_OK && out->len - begin > INT32_MAX)
         st = STATUS_NO_MEMORY;
     if (st == STATUS_OK)

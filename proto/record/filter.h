@@ -17,6 +17,10 @@ struct filter {
 
 /* Append what is left of `data`, one whole batch whose checksum was checked, to `out`, in
  * its codec; as it is when nothing goes. `*left` is how many records that are. What
- * iterate_begin and iterate_next say, or NO_MEMORY; then `out` is as it was. */
+ * iterate_begin and iterate_next say, or NO_MEMORY; then `out` is as it was.
+ *
+ * The result is larger than `data` only if its producer compressed it better than
+ * compress_tight does. Even then it has at most BATCH_HEADER + `limit` bytes: records
+ * that compression would enlarge are stored without it. */
 STATUS_MUST_CHECK enum status filter_batch(const struct filter *f, struct bytes data,
                                            struct writer *out, int32_t *left);

@@ -89,7 +89,7 @@ static void expect(struct bytes before, struct bytes after, unsigned bits, int32
     ck_assert_int_eq(new.batch.count, left);
     ck_assert_int_eq(left, __builtin_popcount(bits));
     expect_same_header(&old.batch, &new.batch);
-    for (unsigned i = 0; i < RECORDS; i++) {
+    for (int i = 0; i < old.batch.count; i++) {
         ck_assert_int_eq(iterate_next(&old, &a), STATUS_OK);
         if (!(bits >> i & 1))
             continue;
@@ -180,8 +180,72 @@ START_TEST(what_cannot_be_read_changes_nothing)
 }
 END_TEST
 
+/* The batch has Snappy's bare format, and the broker's framing makes it longer. */
+START_TEST(records_that_compression_enlarges_are_stored_plain)
+{
+    const struct filter f = {by_bit, &(unsigned){1}, LIMIT};
+    struct writer in = writer_growing(), out = writer_growing();
+    struct bytes plain;
+    struct build b;
+    struct batch after;
+    int32_t left;
+
+    build_init(&b);
+    build_begin(&b);
+    build_add(&b, 1000, bytes_of("a"), bytes_of("1"), NULL, 0);
+    build_add(&b, 1000, bytes_of("b"), bytes_of("2"), NULL, 0);
+    ck_assert_int_eq(
+        build_finish(&b, CODEC_NONE, (struct build_producer){-1, -1, -1}, &plain),
+        STATUS_OK);
+    write_bytes(&in, plain.data, BATCH_HEADER);
+    write_u8(&in, (uint8_t)(plain.len - BATCH_HEADER));
+    write_u8(&in, (uint8_t)((plain.len - BATCH_HEADER - 1) << 2)); /* one literal */
+    write_bytes(&in, plain.data + BATCH_HEADER, plain.len - BATCH_HEADER);
+    store_u32(in.data + BATCH_AT_LENGTH, (uint32_t)(in.len - BATCH_LENGTH_OVERHEAD));
+    store_u16(in.data + BATCH_AT_ATTRIBUTES, CODEC_SNAPPY);
+    batch_stamp(in.data, 700, 9);
+    ck_assert_int_eq(filter_batch(&f, (struct bytes){in.data, in.len}, &out, &left),
+                     STATUS_OK);
+    ck_assert_int_eq(batch_parse((struct bytes){out.data, out.len}, &after), STATUS_OK);
+    ck_assert_int_eq(after.attributes, CODEC_NONE);
+    ck_assert_uint_lt(after.size, in.len);
+    expect((struct bytes){in.data, in.len}, (struct bytes){out.data, out.len}, 1, left);
+    build_release(&b);
+    writer_release(&in);
+    writer_release(&out);
+}
+END_TEST
+
+START_TEST(tight_compression_is_smaller_and_reads_back)
+{
+    static const char *const words[] = {"leader ", "replica ", "offset ", "epoch "};
+    struct writer text = writer_growing(), usual = writer_growing();
+    struct writer tight = writer_growing(), back = writer_growing();
+    const enum codec codec = (enum codec)_i;
+    struct bytes in;
+
+    for (uint32_t n = 0; text.len < 100000; n++)
+        write_text(&text, words[crc32c(0, text.data, text.len % 997) * (n | 1) >> 30]);
+    in = (struct bytes){text.data, text.len};
+    ck_assert_int_eq(compress(codec, in, &usual), STATUS_OK);
+    ck_assert_int_eq(compress_tight(codec, in, &tight), STATUS_OK);
+    ck_assert_uint_le(tight.len + (codec != CODEC_NONE && codec != CODEC_SNAPPY),
+                      usual.len);
+    ck_assert_int_eq(
+        decompress(codec, (struct bytes){tight.data, tight.len}, LIMIT, &back),
+        STATUS_OK);
+    ck_assert(bytes_equal(in, (struct bytes){back.data, back.len}));
+    writer_release(&text);
+    writer_release(&usual);
+    writer_release(&tight);
+    writer_release(&back);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, records_that_compression_enlarges_are_stored_plain);
+    tcase_add_loop_test(tc, tight_compression_is_smaller_and_reads_back, 0, CODEC_COUNT);
     tcase_add_test(tc, what_stays_is_as_it_was);
     tcase_add_test(tc, a_whole_batch_keeps_its_bytes);
     tcase_add_test(tc, the_rest_can_be_filtered_again);
