@@ -23,11 +23,12 @@ bool compact_is_due(const struct log_config *config, const struct compact_bytes 
            (double)(b->clean + b->dirty) * (double)config->dirty_ppm_min;
 }
 
-bool compact_keeps(const struct compact_rule *rule, const struct record *r)
+bool compact_keeps(const struct compact_rule *rule, const struct record *r,
+                   int64_t newest)
 {
     if (r->offset >= rule->upto)
         return true;
-    if (r->key.data == NULL || key_map_newest(rule->newest, r->key) > r->offset)
+    if (r->key.data == NULL || newest > r->offset)
         return false;
     return r->value.data != NULL || r->offset >= rule->buries;
 }

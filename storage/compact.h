@@ -24,12 +24,16 @@
  * true: the log was cleaned past it; delete.retention.ms have passed since; and every
  * replica has what was there then. For that, one place of the log at a time is remembered
  * with the time at which it was clean up to there. So a deletion may stay for twice as
- * long, never shorter. */
+ * long, never shorter.
+ *
+ * A batch that its producer compressed better than the broker can would grow by losing
+ * records. It stays whole instead, unless that would keep a tombstone or a record that a
+ * tombstone deletes: such a record would be its key's newest once the tombstone is gone.
+ */
 #pragma once
 
 #include "proto/record/iterate.h"
 #include "storage/epochs.h"
-#include "storage/key_map.h"
 #include "storage/log.h"
 #include "storage/producers.h"
 
@@ -72,14 +76,15 @@ bool compact_is_due(const struct log_config *config, const struct compact_bytes 
  */
 
 struct compact_rule {
-    const struct key_map *newest; /* of the dirty part */
-    int64_t upto;                 /* records from here on stay as they are */
-    int64_t buries;               /* deletions before it go */
+    int64_t upto;   /* records from here on stay as they are */
+    int64_t buries; /* deletions before it go */
 };
 
 /* Whether a record stays. One without a key has no place in such a log: it was written
- * before the log became one, and goes, as it does in Kafka. */
-bool compact_keeps(const struct compact_rule *rule, const struct record *r);
+ * before the log became one, and goes, as it does in Kafka. `newest` is the offset of
+ * the newest record with its key in the dirty part, or -1. */
+bool compact_keeps(const struct compact_rule *rule, const struct record *r,
+                   int64_t newest);
 
 /* Whether a batch must stay even if none of its records does. `file_end` is where the
  * segment file that it will be in ends. */

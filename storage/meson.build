@@ -17,6 +17,7 @@ storage_lib = static_library(
   'cleanup.c',
   'clock_steps.c',
   'compact.c',
+  'compact_audit.c',
   'compactor.c',
   'cycle.c',
   'damage.c',

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A segment file that takes the place of one or several neighbours, with less in it. It
- * is written aside, under another name; nobody reads it before it is whole and synced.
- * Then it replaces the first of the old ones by one rename, and the others, all of whose
- * offsets it has, are removed. Wherever a crash comes, the next start finds the old
+ * is written aside, under another name; synced, read back and verified (compact_audit.h).
+ * Only then it replaces the first of the old ones by one rename, and the others, all of
+ * whose offsets it has, are removed. Wherever a crash comes, the next start finds the old
  * files, or the new one with some of the old ones behind it that are superfluous
  * (log_load.c).
  *
@@ -16,46 +16,64 @@
 #pragma once
 
 #include "proto/record/batch.h"
+#include "storage/compact_audit.h"
 #include "storage/segment.h"
 
 struct log;
 
-/* How the new file takes the place, in this order. */
-enum rewrite_step {
-    REWRITE_SIZE, /* nothing stands behind its last batch */
-    REWRITE_SYNC,
-    REWRITE_CLOSE,
-    REWRITE_HOLD,   /* the old file stays open: its name will be the new one's */
-    REWRITE_FORGET, /* the old index, which would lead astray in the new file */
-    REWRITE_DIR,
-    REWRITE_DIR_SYNC,   /* the new file's name is on disk, the old index is not */
-    REWRITE_RENAME,     /* the moment */
-    REWRITE_DIR_RESYNC, /* now the others may go */
-    REWRITE_DIR_CLOSE,
-    REWRITE_REMOVE, /* one name after the other */
-    REWRITE_INDEX,
-    REWRITE_INDEX_WRITE,
-    REWRITE_INDEX_CLOSE,
-    REWRITE_OVER,
+/* The index holds positions of 32 bits. */
+#define REWRITE_BYTES_MAX UINT32_MAX
+
+/* In the order in which they are passed. From OPENING on, each but the last two has one
+ * operation under way. */
+enum rewrite_state {
+    REWRITE_UNUSED,
+    REWRITE_FILLING, /* the caller adds batches */
+    REWRITE_OPENING,
+    REWRITE_WRITING,    /* then FILLING again, unless it commits */
+    REWRITE_TRUNCATING, /* cuts the padding, and the rest of a longer stale file */
+    REWRITE_SYNCING,
+    REWRITE_VERIFYING,
+    REWRITE_CLOSING,
+    REWRITE_HOLDING,        /* the old file stays open: its name will be the new one's */
+    REWRITE_REMOVING_INDEX, /* the old index does not fit the new file */
+    REWRITE_OPENING_DIR,
+    REWRITE_SYNCING_DIR, /* the new file's name is on disk, the old index is not */
+    REWRITE_RENAMING,
+    REWRITE_SYNCING_RENAME, /* only then may the other old files go */
+    REWRITE_CLOSING_DIR,
+    REWRITE_REMOVING_OLD, /* one name after the other */
+    REWRITE_OPENING_INDEX,
+    REWRITE_WRITING_INDEX,
+    REWRITE_CLOSING_INDEX,
+    REWRITE_ABANDONING, /* from any state: closes what is open, removes the new file */
+    REWRITE_ABANDONED,
+    REWRITE_COMPLETE,
 };
 
 struct rewrite {
+    /* NOT_FOUND: it was abandoned or is not needed any more. UNKNOWN: `audit.fault` says
+     * why the verification failed. After any status but OK the state is ABANDONED. */
     void (*done)(struct rewrite *w, enum status status);
 
-    struct log *log; /* NULL: not in use */
+    enum rewrite_state state;
+    struct log *log;
     struct segment **old;
     uint32_t old_count;
     struct segment *fresh;
-    struct writer out; /* batches that are not in the file yet, */
-    size_t staged;     /* but so many of their bytes are in `staging`, */
-    uint8_t *staging;  /* whose first `used` bytes belong at `at` */
-    size_t used;
-    uint64_t at;
-    bool commits; /* the last bytes are written now, and then */
-    enum rewrite_step step;
-    uint32_t removed; /* names of old files */
-    bool holds;
-    enum status status; /* why it ends early */
+    struct compact_audit audit; /* the caller feeds its source side */
+    struct writer out;          /* batches that are not in the file yet */
+    size_t staged;              /* bytes of `out` that were copied to `buffer` */
+    uint8_t *buffer;            /* aligned; for writing, then for reading back */
+    size_t buffer_bytes;
+    size_t used; /* bytes of `buffer` that belong at position `written` */
+    uint64_t written, verified;
+    bool commits;     /* no more batches are added */
+    bool is_verified; /* the whole file has passed */
+    bool is_renamed;
+    bool holds;         /* old[0] is kept open */
+    uint32_t removed;   /* names of old files, two for each */
+    enum status status; /* why it is abandoned */
     disk_file file, dir;
     struct segment_wait wait;
     struct disk_op op;
@@ -64,22 +82,30 @@ struct rewrite {
 };
 
 /* Take the place of `count` segments of `log` from number `first` on. Nothing is done
- * yet. */
-void rewrite_begin(struct rewrite *w, struct log *log, uint32_t first, uint32_t count);
+ * yet. `w` is zeroed or released, apart from `done`. */
+void rewrite_begin(struct rewrite *w, struct log *log, uint32_t first, uint32_t count,
+                   struct compact_audit_range range);
 
-/* Where the next batch is to be appended, as it is stored; then say that it is there. */
+/* Bytes of the old segments. */
+uint64_t rewrite_old_bytes(const struct rewrite *w);
+/* Retention or a trim has dropped one of the old segments: the new file is useless. */
+bool rewrite_is_obsolete(const struct rewrite *w);
+
+/* Where the next batch is to be appended, as it is stored; then say that it is there.
+ * False if the file would exceed REWRITE_BYTES_MAX: it must be abandoned. */
 struct writer *rewrite_out(struct rewrite *w);
-void rewrite_added(struct rewrite *w, const struct batch *b);
+bool rewrite_added(struct rewrite *w, const struct batch *b);
 
 /* So much has gathered that it should be written before more is added. */
 bool rewrite_is_full(const struct rewrite *w);
 void rewrite_write(struct rewrite *w);
 
-/* Write the rest and take the place. The log's segments change in the middle of it. */
+/* Write the rest, verify the file and take the place. The log's segments change in the
+ * middle of it. */
 void rewrite_commit(struct rewrite *w);
 
-/* It is not wanted any more: close what is open, remove the file. */
-void rewrite_abandon(struct rewrite *w);
+/* It is not wanted any more: close what is open, remove the file, end with `status`. */
+void rewrite_abandon(struct rewrite *w, enum status status);
 
-/* Memory, when nothing is under way: also after `done`. */
+/* Frees the memory. No operation may be under way and no file open. */
 void rewrite_release(struct rewrite *w);

@@ -27,6 +27,11 @@ struct store_compaction {
     uint64_t bytes_before, bytes_after; /* of the segments that it went through */
     int64_t clean_end;                  /* the log is clean up to here */
     int64_t took_ms;
+    uint64_t records_removed;
+    /* Not NULL: a new file failed its verification for this reason, noticed at that
+     * offset, and replaced nothing. `status` is UNKNOWN then. */
+    const char *unverified;
+    int64_t unverified_offset;
 };
 
 struct store_options {
@@ -38,6 +43,8 @@ struct store_options {
     size_t compact_bytes;   /* memory for the keys of a log that is being compacted */
     unsigned format;        /* of what is written; see store_raise_format */
     uint64_t journal_seed;  /* random; see journal_options.seed */
+    /* Random and never shown: the key of the hash in compaction's key map. */
+    uint64_t compact_secret[2];
     /* A batch with which so much of its log waits to be durable is written straight into
      * its segment (bulk.h), from format 2 on; 0: 128 KiB. */
     uint64_t bulk_bytes;

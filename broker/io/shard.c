@@ -20,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 enum {
@@ -319,7 +320,7 @@ static void follow_format(struct shard *s)
 
 static enum status open_node(struct shard *s)
 {
-    const struct node_options options = {
+    struct node_options options = {
         .config = s->config,
         .cluster_id = s->cluster_id,
         .node_id = (int32_t)config_number(s->config, CONFIG_NODE_ID),
@@ -350,6 +351,8 @@ static enum status open_node(struct shard *s)
     };
     const struct image *source = s->index == 0 ? NULL : node_image(s->all[0].node);
 
+    CHECK(getrandom(options.hash_secret, sizeof options.hash_secret, 0) ==
+          sizeof options.hash_secret);
     return node_open(&s->node, &options, source, clock_now(), s->why);
 }
 

@@ -76,16 +76,23 @@ static void on_compacted(void *ctx, struct log *log, const struct store_compacti
 
     if (p == NULL)
         return;
-    if (c->status)
+    if (c->unverified != NULL)
+        node_log(n, LOG_LEVEL_ERROR, "log_not_compacted",
+                 "%s/%d could not be compacted: the new file failed verification near "
+                 "offset %" PRId64 " (%s). The old files are kept; trying again in ten "
+                 "minutes. Please report this",
+                 topic_name(n, p), (int)p->number, c->unverified_offset, c->unverified);
+    else if (c->status)
         node_log(n, LOG_LEVEL_WARN, "log_not_compacted",
                  "%s/%d could not be compacted (%s): trying again in ten minutes",
                  topic_name(n, p), (int)p->number, status_text(c->status));
     else
         node_log(n, LOG_LEVEL_INFO, "log_compacted",
                  "%s/%d is compacted up to offset %" PRId64 ": %" PRIu64
-                 " bytes became %" PRIu64 " in %" PRId64 " ms",
+                 " bytes became %" PRIu64 " in %" PRId64 " ms; %" PRIu64
+                 " superseded, deleted or keyless records were removed",
                  topic_name(n, p), (int)p->number, c->clean_end, c->bytes_before,
-                 c->bytes_after, c->took_ms);
+                 c->bytes_after, c->took_ms, c->records_removed);
 }
 
 static enum status open_store(struct node *n)
@@ -101,6 +108,7 @@ static enum status open_store(struct node *n)
         .journal_seed = n->o.journal_seed,
         .bulk_bytes = n->o.bulk_bytes,
         .compact_bytes = (size_t)config_number(c, CONFIG_COMPACT_BYTES),
+        .compact_secret = {n->o.hash_secret[0], n->o.hash_secret[1]},
         .on_durable = on_durable,
         .on_compacted = on_compacted,
         .on_cleanup = node_on_cleanup,

@@ -38,8 +38,9 @@ struct node_options {
     uint64_t bulk_bytes; /* as in store_options */
     bool checkpoint_damaged, checkpoint_lost; /* recovery, too (store_recovery) */
     uint64_t seed;
-    uint64_t journal_seed; /* independent of `seed`, whose draws clients can see */
-    struct disk *disk;     /* this shard's own; the node does not close it */
+    uint64_t journal_seed;   /* independent of `seed`, whose draws clients can see */
+    uint64_t hash_secret[2]; /* likewise; keys hashes of what clients choose */
+    struct disk *disk;       /* this shard's own; the node does not close it */
     struct wire *wire;
     struct metrics *metrics; /* this shard's counters */
     /* The disk allows no further promise: stop the process. */

@@ -4,11 +4,19 @@ storage_scenes = static_library(
   'journal_scene.c',
   'start_scene.c',
   'store_scene.c',
+  'table_scene.c',
   dependencies: [simdisk_dep, proto_dep, check],
   include_directories: root,
 )
+# Calls that a test intercepts.
+wrapped = {
+  'compaction_faults': [
+    '-Wl,--wrap=compact_keeps,--wrap=key_map_put,--wrap=key_map_get',
+    '-Wl,--wrap=filter_batch,--wrap=log_read_cold,--wrap=store_submit',
+  ],
+}
 foreach name : [
-  'bulk', 'compact', 'compaction_sizes', 'compactor',
+  'bulk', 'compact', 'compaction_faults', 'compaction_sizes', 'compaction_turns', 'compactor',
   'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
   'journal', 'journal_crash', 'journal_forged',
   'log_load', 'recover',
@@ -20,6 +28,7 @@ foreach name : [
     include_directories: root,
     link_with: storage_scenes,
     link_whole: storage_lib,
+    link_args: wrapped.get(name, []),
     dependencies: [simdisk_dep, disk_dep, proto_dep, check],
   )
   if name != 'store_crash'

@@ -3,12 +3,20 @@
  * Which records stay when a log is compacted, and when that is worth the work: tables for
  * what one would draw at the whiteboard. */
 #include "storage/compact.h"
+#include "storage/key_map.h"
 #include "tests/support/suite.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { KEYS_BYTES = 1 << 20, NEVER = -1 };
+
+static const struct key_map_secret secret = {1, 2};
+
+static bool put(struct key_map *m, const char *key, int64_t offset)
+{
+    return key_map_put(m, bytes_of(key), (struct key_entry){.offset = offset});
+}
 
 static struct record record_at(int64_t offset, const char *key, const char *value)
 {
@@ -39,16 +47,17 @@ START_TEST(the_newest_of_each_key_stays)
         {"no key, too young to be judged", NULL, "1", 100, true},
     };
     struct key_map newest;
-    const struct compact_rule rule = {&newest, .upto = 100, .buries = 40};
+    const struct compact_rule rule = {.upto = 100, .buries = 40};
 
-    key_map_init(&newest, 10, KEYS_BYTES);
-    ck_assert(key_map_put(&newest, bytes_of("a"), 50));
-    ck_assert(key_map_put(&newest, bytes_of("a"), 60));
-    ck_assert(key_map_put(&newest, bytes_of("b"), 10));
+    key_map_init(&newest, 10, KEYS_BYTES, secret);
+    ck_assert(put(&newest, "b", 10));
+    ck_assert(put(&newest, "a", 50));
+    ck_assert(put(&newest, "a", 60));
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct record r = record_at(rows[i].offset, rows[i].key, rows[i].value);
+        const int64_t at = r.key.data != NULL ? key_map_get(&newest, r.key).offset : -1;
 
-        ck_assert_msg(compact_keeps(&rule, &r) == rows[i].stays, "%s", rows[i].story);
+        ck_assert_msg(compact_keeps(&rule, &r, at) == rows[i].stays, "%s", rows[i].story);
     }
     key_map_release(&newest);
 }
@@ -168,21 +177,70 @@ START_TEST(a_map_takes_what_it_has_room_for)
     char key[16];
     size_t n = 0;
 
-    key_map_init(&m, UINT64_MAX, 100000);
-    while (snprintf(key, sizeof key, "key %zu", n) > 0 &&
-           key_map_put(&m, bytes_of(key), (int64_t)n))
+    key_map_init(&m, UINT64_MAX, 100000, secret);
+    while (snprintf(key, sizeof key, "key %zu", n) > 0 && put(&m, key, (int64_t)n))
         n++;
-    ck_assert_uint_eq(n, 3072);                           /* 4096 places of 24 bytes */
-    ck_assert(key_map_put(&m, bytes_of("key 7"), 10000)); /* it is there already */
-    ck_assert_int_eq(key_map_newest(&m, bytes_of("key 7")), 10000);
-    ck_assert_int_eq(key_map_newest(&m, bytes_of("key 8")), 8);
-    ck_assert_int_eq(key_map_newest(&m, bytes_of(key)), -1);
+    ck_assert_uint_eq(n, 100000 / 24);
+    ck_assert(put(&m, "key 7", 10000)); /* it is there already */
+    ck_assert_int_eq(key_map_get(&m, bytes_of("key 7")).offset, 10000);
+    ck_assert_int_eq(key_map_get(&m, bytes_of("key 8")).offset, 8);
+    ck_assert_int_eq(key_map_get(&m, bytes_of(key)).offset, -1);
     key_map_release(&m);
 
-    key_map_init(&m, 0, 0); /* one key always goes in: no run is for nothing */
-    ck_assert(key_map_put(&m, bytes_of("a"), 1));
-    ck_assert(!key_map_put(&m, bytes_of("b"), 2));
-    ck_assert_int_eq(key_map_newest(&m, bytes_of("b")), -1);
+    key_map_init(&m, 0, 0, secret); /* one key always goes in: no run is for nothing */
+    ck_assert(put(&m, "a", 1));
+    ck_assert(!put(&m, "b", 2));
+    ck_assert_int_eq(key_map_get(&m, bytes_of("b")).offset, -1);
+    key_map_release(&m);
+}
+END_TEST
+
+START_TEST(the_default_memory_holds_a_key_per_24_bytes)
+{
+    enum { BYTES = 64 * 1024 * 1024 };
+    struct key_map m;
+    uint32_t n = 0, found = 0;
+    const struct bytes key = {(const uint8_t *)&n, sizeof n};
+
+    key_map_init(&m, UINT64_MAX, BYTES, secret);
+    while (key_map_put(&m, key, (struct key_entry){.offset = n}))
+        n++;
+    ck_assert_uint_eq(n, BYTES / 24);
+    ck_assert_uint_le(m.capacity * 20, BYTES);
+    for (n = 0; n < 100000; n++)
+        found += key_map_get(&m, key).offset == n;
+    ck_assert_uint_eq(found, 100000);
+    key_map_release(&m);
+}
+END_TEST
+
+START_TEST(a_map_spans_31_bits_of_offsets)
+{
+    const int64_t base = INT64_C(5) << 32, last = base + INT32_MAX - 1;
+    struct key_map m;
+    struct key_entry e;
+
+    key_map_init(&m, 10, KEYS_BYTES, secret);
+    ck_assert(put(&m, "a", base));
+    ck_assert(key_map_put(&m, bytes_of("b"), (struct key_entry){last, true, 77}));
+    ck_assert(!put(&m, "a", last + 1));
+    ck_assert_int_eq(key_map_get(&m, bytes_of("a")).offset, base);
+    e = key_map_get(&m, bytes_of("b"));
+    ck_assert(e.offset == last && e.is_tombstone && e.witness == 77);
+    key_map_release(&m);
+}
+END_TEST
+
+START_TEST(the_hash_depends_on_both_halves_of_the_secret)
+{
+    struct key_map m;
+
+    key_map_init(&m, 10, KEYS_BYTES, secret);
+    ck_assert(put(&m, "a", 5));
+    m.secret = (struct key_map_secret){secret.k0 + 1, secret.k1};
+    ck_assert_int_eq(key_map_get(&m, bytes_of("a")).offset, -1);
+    m.secret = (struct key_map_secret){secret.k0, secret.k1 + 1};
+    ck_assert_int_eq(key_map_get(&m, bytes_of("a")).offset, -1);
     key_map_release(&m);
 }
 END_TEST
@@ -195,4 +253,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, work_is_done_when_it_is_worth_it);
     tcase_add_test(tc, deletions_outlive_what_they_delete);
     tcase_add_test(tc, a_map_takes_what_it_has_room_for);
+    tcase_add_test(tc, the_default_memory_holds_a_key_per_24_bytes);
+    tcase_add_test(tc, a_map_spans_31_bits_of_offsets);
+    tcase_add_test(tc, the_hash_depends_on_both_halves_of_the_secret);
 }
