@@ -50,6 +50,7 @@ foreach name, how : {
   'permissions': [['cluster'], 1],
   'promises': [['system', 'threads'], 1],
   'readme': [['cluster'], 1],
+  'real_size_small': [['cluster'], 2],
   'refused_calls': [['system'], 1],
   'secure': [['system'], 1],
   'secure_rolling': [['cluster'], 1],
@@ -77,7 +78,7 @@ foreach name, how : {
 endforeach
 
 if get_option('b_sanitize') == 'none'
-  foreach name : ['archive', 'debian', 'hour']
+  foreach name : ['archive', 'debian', 'hour', 'real_size']
     test(
       'tests/system/test_' + name + '.py',
       python,
