@@ -71,10 +71,13 @@ class Verify(SystemTest):
 
     def test_a_compacted_topic_whose_tombstones_expire_is_right(self):
         broker = self.broker()
-        process = self.run_it(broker, "--compact", "-d", "14s", "-p", "2", "--keys", "2000",
+        process = self.run_it(broker, "--compact", "-d", "1h", "-p", "1", "--keys", "2000",
                               "--every", "500ms", "--largest", "1K", "-c", "segment.bytes=64K",
                               "-c", "delete.retention.ms=1")
-        self.assertGreater(self.end(process, 0)["scans"], 1)
+        # The second compaction removes tombstones, and scans go on until the third.
+        until(lambda: len(broker.events("log_compacted")) >= 3, 120, "three compactions")
+        process.send_signal(signal.SIGINT)
+        self.assertGreater(self.end(process, 130)["compacted_away"], 0)
         self.nothing_is_left(broker)
 
     def test_keys_that_a_compacted_topic_has_lost_are_missed(self):
