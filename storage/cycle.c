@@ -44,6 +44,8 @@ bool cycle_is_due(const struct store *s)
 
     if (s->cycle.step != CYCLE_IDLE || s->failed || s->no_space)
         return false;
+    if (s->wants_cycle)
+        return true;
     if (s->durable <= s->released)
         return s->closing && !TAILQ_EMPTY(&s->dirty);
     return s->closing || s->wants_names || bulk_went_by(s) ||
@@ -70,7 +72,7 @@ void cycle_begin(struct store *s)
     c->step = CYCLE_FLUSH;
     c->target = s->durable;
     s->bulk_bytes = 0;
-    s->wants_names = false;
+    s->wants_names = s->wants_cycle = false;
     c->begun_ms = s->now.mono_ms;
     TAILQ_FOREACH (log, &s->dirty, dirty_link)
         include(c, log);
@@ -78,7 +80,7 @@ void cycle_begin(struct store *s)
     cycle_advance(s);
 }
 
-static bool is_being_cut(const struct log *log)
+bool log_is_being_cut(const struct log *log)
 {
     return log->cut != NULL || (log->flush != NULL && log->flush->cut != NULL);
 }
@@ -90,7 +92,7 @@ void cycle_log_flushed(struct log *log)
     if (!log->in_cycle)
         return;
     if (!log->closed) {
-        if (is_being_cut(log) || !log->has_dir)
+        if (log_is_being_cut(log) || !log->has_dir)
             return;
         if (log->hot_flush < log->hot_end &&
             log_hot(log, log->hot_flush)->seq <= s->cycle.target)
@@ -278,6 +280,9 @@ static void begin_syncs(struct store *s)
         if (log->dir_unsynced)
             plan_directory(s, log);
         log->dir_unsynced = false;
+        log->synced_by = s->syncs_begun;
+        if (log->placed > 0 && log->noted > s->cycle.notes)
+            s->cycle.notes = log->noted;
         if (log->has_dir && log->hot_flush == log->hot_end)
             store_mark_clean(s, log);
     }
@@ -459,7 +464,7 @@ static bool flushed(struct store *s)
     if (s->cycle.logs_left > 0 || !TAILQ_EMPTY(&s->reaper.renames))
         return false;
     TAILQ_FOREACH (log, &s->dirty, dirty_link)
-        if (is_being_cut(log))
+        if (log_is_being_cut(log))
             include(&s->cycle, log);
     return s->cycle.logs_left == 0;
 }
@@ -471,7 +476,7 @@ journal_seq cycle_awaits(const struct store *s)
     const struct log *log;
 
     if (s->cycle.step != CYCLE_FLUSH)
-        return 0;
+        return s->cycle.step == CYCLE_SYNC ? s->cycle.notes : 0;
     TAILQ_FOREACH (log, &s->dirty, dirty_link)
         if (log->cut != NULL && log->cut->seq > seq)
             seq = log->cut->seq;
@@ -510,6 +515,9 @@ void cycle_advance(struct store *s)
     }
     while (c->syncs < SYNCS_IN_FLIGHT && (y = next_sync(s)) != NULL)
         start_sync(s, y);
-    if (c->step == CYCLE_SYNC && c->syncs == 0)
+    /* Acknowledged direct writes are not in this checkpoint until their notes are
+     * durable. Until then recovery finds them only through an older note, which it
+     * releases. */
+    if (c->step == CYCLE_SYNC && c->syncs == 0 && (c->notes <= s->durable || PLANT(27)))
         begin_write(s, true);
 }

@@ -76,7 +76,7 @@ bool flush_is_wanted(const struct log *log)
     if (log->closed)
         return false;
     if (log->cut != NULL)
-        return log->cut->seq <= log->store->durable;
+        return log->cut->seq <= log->store->durable && !log->is_repairing;
     return bytes_are_wanted(log) || seal_is_due(log) || index_is_due(log) ||
            (log->in_cycle && !log->has_dir);
 }

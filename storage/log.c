@@ -574,7 +574,7 @@ static void move_start(struct log *log, uint32_t n)
                       NULL);
 
     for (uint32_t i = 0; i < n; i++) {
-        reaper_add_segment(log->store, log->segments[i], seq);
+        reaper_add_segment(log, log->segments[i], seq);
         drop_segment(log->segments[i]);
     }
     log->segment_count -= n;
@@ -694,6 +694,7 @@ void log_keep_house(struct log *log, int64_t wall_ms)
     expired = log_expired_end(log, wall_ms);
     if (expired > log->start && expired == log->end)
         MARK("all that a log has is too old");
+    log_report_deletion(log, DELETION_RETENTION, log->start, expired);
     if (expired > log->start)
         log_trim(log, expired);
     else if ((n = superfluous(log, log->start)) > 0)

@@ -18,6 +18,7 @@
 #pragma once
 
 #include "storage/checkpoint.h"
+#include "storage/deletion.h"
 #include "storage/log.h"
 #include "storage/segment.h"
 
@@ -45,6 +46,13 @@ struct cut {
 };
 
 #define LOG_UNKNOWN UINT64_MAX
+
+/* The tail that was last copied to the quarantine (quarantine_tail). */
+struct log_quarantined {
+    int64_t from, end;
+    unsigned cuts; /* of the log at that time */
+    bool is_copying;
+};
 
 struct log {
     struct store *store;
@@ -104,6 +112,9 @@ struct log {
     unsigned cuts;      /* how often it was truncated: reads in flight compare */
     struct cut *cut;
     struct flush *flush; /* the job that works on it */
+    uint64_t synced_by;  /* if not dirty: all of it is synced once `syncs_done` is this */
+    struct log_quarantined quarantined;
+    enum deletion_reason quarantine_reason; /* set: its deletion goes to the quarantine */
     bool has_dir;
     bool dir_unsynced; /* names in its directory came or went */
     bool dirty;        /* in the store's list */
@@ -111,7 +122,9 @@ struct log {
     bool in_cycle;     /* the checkpoint under way waits for it */
     bool compacting;   /* the store's compactor is at it: its directory keeps its name, */
     bool swapping;     /* and now its segment files keep theirs */
-    bool passes_gaps;  /* log_pass_gaps */
+    bool is_repairing; /* a damaged range is being written: no file may be cut */
+    int64_t repaired_from, repaired_next; /* the offsets that were repaired last */
+    bool passes_gaps;                     /* log_pass_gaps */
     int64_t compact_after_ms; /* it failed: not again before this moment (mono) */
     TAILQ_ENTRY(log) dirty_link;
     TAILQ_ENTRY(log) queue_link;
@@ -196,6 +209,9 @@ int64_t log_expired_end(const struct log *log, int64_t wall_ms);
 int64_t log_segment_time(const struct log *log, const struct segment *s);
 /* The wall clock is trusted, and was not set during the last `ms`. */
 bool log_clock_is_steady(const struct log *log, int64_t wall_ms, int64_t ms);
+
+/* A truncation has not reached the files yet. */
+bool log_is_being_cut(const struct log *log);
 
 /* Where it stands in its files, for a checkpoint. No cut may be pending. */
 struct log_state log_file_state(const struct log *log);

@@ -38,6 +38,20 @@ void path_deleted(char out[static PATH_BYTES], const struct log_id *id, uint64_t
     snprintf(out, PATH_BYTES, PATH_LOGS "/%s.%" PRIu64 "%s", name, serial, deleted);
 }
 
+void path_quarantined(char out[static PATH_BYTES], const struct log_id *id,
+                      uint64_t serial, int64_t reason)
+{
+    char name[48];
+
+    if (reason <= DELETION_NONE || reason >= DELETION_REASONS) {
+        path_deleted(out, id, serial);
+        return;
+    }
+    format_id(name, id);
+    snprintf(out, PATH_BYTES, PATH_LOGS "/%s.%" PRIu64 ".%s%s", name, serial,
+             deletion_row((enum deletion_reason)reason)->name, deleted);
+}
+
 static void segment_path(char out[static PATH_BYTES], const struct log_id *id,
                          int64_t base, const char *suffix)
 {
@@ -103,6 +117,42 @@ bool path_is_deleted(const char *name)
 
     return len >= sizeof deleted &&
            strcmp(name + len - (sizeof deleted - 1), deleted) == 0;
+}
+
+bool path_parse_deleted(const char *name, struct log_id *id, uint64_t *serial,
+                        enum deletion_reason *reason)
+{
+    const char *dot = strchr(name, '.');
+    char log[48], path[PATH_BYTES];
+
+    if (dot == NULL)
+        return false;
+    snprintf(log, sizeof log, "%.*s", (int)(dot - name), name);
+    if (!path_parse_log(log, id) ||
+        !parse_decimal(dot + 1, strspn(dot + 1, "0123456789"), INT64_MAX, serial))
+        return false;
+    for (*reason = DELETION_NONE; *reason < DELETION_REASONS; (*reason)++) {
+        path_quarantined(path, id, *serial, *reason);
+        if (strcmp(path + sizeof PATH_LOGS, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* It begins with the time and ends with a log's id. */
+bool path_parse_quarantine(const char *name, int64_t *wall_ms)
+{
+    const char *partition = strrchr(name, '-');
+    const size_t digits = strcspn(name, "-");
+    struct log_id id;
+    uint64_t ms;
+
+    if (partition == NULL || (size_t)(partition - name) < digits + UUID_TEXT ||
+        strlen(name) > PATH_BYTES || !path_parse_log(partition - (UUID_TEXT - 1), &id) ||
+        !parse_decimal(name, digits, INT64_MAX, &ms))
+        return false;
+    *wall_ms = (int64_t)ms;
+    return true;
 }
 
 /* The 20 digits that such names begin with. */

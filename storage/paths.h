@@ -6,11 +6,13 @@
  *     logs/<32 hex topic id>-<partition>/<20-digit base offset>.log and .index
  *     logs/.../<base offset>.log.tmp a segment that compaction writes
  *     logs/...-deleted               a deleted log on its way out
+ *     quarantine/                    see quarantine.h
  *     journal-<shard>/               see journal.h
  *     checkpoint, checkpoint-<shard> see checkpoint.h
  *     machines/<name>-<offset>.snapshot */
 #pragma once
 
+#include "storage/deletion.h"
 #include "storage/journal.h"
 
 enum { PATH_BYTES = 112 };
@@ -21,6 +23,10 @@ enum { PATH_BYTES = 112 };
 void path_log(char out[static PATH_BYTES], const struct log_id *id);
 /* "logs/<id>.<serial>-deleted": the serial keeps a second deletion of one id apart. */
 void path_deleted(char out[static PATH_BYTES], const struct log_id *id, uint64_t serial);
+/* "logs/<id>.<serial>.<reason>-deleted": the same for a log that goes to the quarantine.
+ * With DELETION_NONE, or a reason that this build does not know, as path_deleted. */
+void path_quarantined(char out[static PATH_BYTES], const struct log_id *id,
+                      uint64_t serial, int64_t reason);
 /* "logs/<id>/<base>.log" */
 void path_segment(char out[static PATH_BYTES], const struct log_id *id, int64_t base);
 /* "logs/<id>/<base>.index" */
@@ -32,6 +38,11 @@ void path_rewrite(char out[static PATH_BYTES], const struct log_id *id, int64_t 
 /* The directory name of a log taken apart; false for any other name. */
 bool path_parse_log(const char *name, struct log_id *out);
 bool path_is_deleted(const char *name);
+/* The parts of such a name; false if it has none. */
+bool path_parse_deleted(const char *name, struct log_id *id, uint64_t *serial,
+                        enum deletion_reason *reason);
+/* The time in the name of a quarantine folder; false for any other name. */
+bool path_parse_quarantine(const char *name, int64_t *wall_ms);
 /* "<base>.log" or "<base>.index" taken apart; false for any other name. */
 bool path_parse_segment(const char *name, int64_t *base, bool *is_index);
 /* "<base>.log.tmp" taken apart; false for any other name. */

@@ -12,8 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void remove_next(struct store *s);
-
 void reaper_init(struct reaper *r)
 {
     TAILQ_INIT(&r->renames);
@@ -50,11 +48,15 @@ static struct removal *removal_new(journal_seq after)
     return v;
 }
 
-void reaper_add_segment(struct store *s, struct segment *segment, journal_seq after)
+void reaper_add_segment(struct log *log, struct segment *segment, journal_seq after)
 {
+    struct store *s = log->store;
     struct removal *index = removal_new(after);
     struct removal *data = removal_new(after);
 
+    CHECK(segment->next <= log->start && segment != log->flushing);
+    index->log = log_ref(log);
+    data->log = log_ref(log);
     path_index(index->path, &segment->id, segment->base);
     path_segment(data->path, &segment->id, segment->base);
     TAILQ_INSERT_TAIL(&s->reaper.queue, index, link);
@@ -78,6 +80,20 @@ void reaper_add_directory(struct store *s, const char *path)
     v->directory = true;
     snprintf(v->path, sizeof v->path, "%s", path);
     TAILQ_INSERT_TAIL(&s->reaper.queue, v, link);
+}
+
+void reaper_add_deleted(struct store *s, const char *path)
+{
+    enum deletion_reason reason;
+    struct log_id id;
+    uint64_t serial;
+
+    CHECK(path_is_deleted(path));
+    if (path_parse_deleted(path + sizeof PATH_LOGS, &id, &serial, &reason) &&
+        reason != DELETION_NONE)
+        quarantine_directory(s, path, id, reason);
+    else
+        reaper_add_directory(s, path);
 }
 
 bool reaper_holds(const struct store *s, const struct log_id *id)
@@ -105,7 +121,7 @@ static void on_renamed(struct disk_op *op)
     TAILQ_REMOVE(&r->renames, v, link);
     if (op->status == STATUS_OK) {
         s->logs_dir_unsynced = true;
-        reaper_add_directory(s, r->rename_path2);
+        reaper_add_deleted(s, r->rename_path2);
     } else if (op->status != STATUS_NOT_FOUND) { /* it never had a file */
         store_fail(s, op->status, "delete a log");
     }
@@ -127,9 +143,13 @@ static void rename_next(struct store *s)
     if (v == NULL || r->renaming || v->after > s->durable || v->log->flush != NULL ||
         v->log->compacting)
         return;
+    /* The removal of one of its segments must not reach the next log of this name. */
+    if (r->removing && TAILQ_FIRST(&r->queue)->log == v->log)
+        return;
+    CHECK(v->log->closed);
     r->renaming = true;
     path_log(r->rename_path, &v->id);
-    path_deleted(r->rename_path2, &v->id, ++r->serial);
+    path_quarantined(r->rename_path2, &v->id, ++r->serial, v->log->quarantine_reason);
     r->rename_op = (struct disk_op){.kind = DISK_RENAME,
                                     .path = r->rename_path,
                                     .path2 = r->rename_path2,
@@ -150,7 +170,7 @@ static void removal_over(struct store *s)
     removal_free(v);
     free(r->names);
     r->names = NULL;
-    remove_next(s);
+    reaper_run(s);
 }
 
 /* What cannot be removed stays until the next start. */
@@ -202,9 +222,16 @@ static void on_listed(struct disk_op *op)
 static void remove_next(struct store *s)
 {
     struct reaper *r = &s->reaper;
-    const struct removal *v = TAILQ_FIRST(&r->queue);
+    struct removal *v;
 
-    if (v == NULL || r->removing || v->after > s->durable || s->failed)
+    if (r->removing)
+        return;
+    /* Segments of a deleted log go with its directory: their paths may be a new log's. */
+    while ((v = TAILQ_FIRST(&r->queue)) != NULL && v->log != NULL && v->log->closed) {
+        TAILQ_REMOVE(&r->queue, v, link);
+        removal_free(v);
+    }
+    if (v == NULL || v->after > s->durable)
         return;
     r->removing = true;
     if (!v->directory) {

@@ -18,6 +18,7 @@ const struct store_options store_options_default = {
     .hot_bytes = 16 * 1024 * 1024,
     .reserve_bytes = 256 * 1024 * 1024,
     .compact_bytes = 64 * 1024 * 1024,
+    .quarantine_ms = INT64_C(3) * 24 * 3600 * 1000,
     .format = STORE_FORMAT_OLDEST,
 };
 
@@ -31,6 +32,24 @@ void store_fail(struct store *s, enum status status, const char *what)
     s->failed = true;
     if (s->options.on_failed != NULL)
         s->options.on_failed(s->options.ctx, status, what);
+}
+
+void store_report_deletion(const struct store *s, const struct deletion_report *d)
+{
+    if (s->options.on_deletion != NULL)
+        s->options.on_deletion(s->options.ctx, d);
+}
+
+void log_report_deletion(const struct log *log, enum deletion_reason reason, int64_t from,
+                         int64_t next)
+{
+    if (from < next)
+        store_report_deletion(log->store,
+                              &(struct deletion_report){.event = DELETION_RECORDS,
+                                                        .id = log->id,
+                                                        .reason = reason,
+                                                        .from = from,
+                                                        .next = next});
 }
 
 void store_raise_format(struct store *s, unsigned format)
@@ -275,11 +294,16 @@ static enum status read_directories(struct store *s)
         return st;
     for (const char *name = op.names; *name != '\0'; name += strlen(name) + 1) {
         char path[PATH_BYTES];
+        enum deletion_reason reason;
         struct log_id id;
+        uint64_t serial;
 
+        /* A rename fails if a directory from an earlier run has the new name. */
+        if (path_parse_deleted(name, &id, &serial, &reason) && serial > s->reaper.serial)
+            s->reaper.serial = serial;
         if (path_is_deleted(name) && s->options.shard == 0) {
             if (snprintf(path, sizeof path, PATH_LOGS "/%s", name) < PATH_BYTES)
-                reaper_add_directory(s, path);
+                reaper_add_deleted(s, path);
         } else if (path_parse_log(name, &id) &&
                    map_get(&s->known, log_id_key(&id)) == NULL) {
             checkpoint_get(&s->known, &id)->unread = true;
@@ -324,6 +348,7 @@ static void store_init(struct store *s, struct disk *d, const struct store_optio
     TAILQ_INIT(&s->cycle.unsynced);
     TAILQ_INIT(&s->cycle.syncs_left);
     reaper_init(&s->reaper);
+    TAILQ_INIT(&s->quarantine.jobs);
     pieces_open(s);
     flush_open(s);
     bulk_open(s);
@@ -333,6 +358,7 @@ static void store_init(struct store *s, struct disk *d, const struct store_optio
 static void store_free(struct store *s)
 {
     reaper_release(&s->reaper);
+    quarantine_release(s);
     pieces_close(s);
     flush_close(s);
     bulk_close(s);
@@ -381,138 +407,6 @@ fail_root:
 fail_memory:
     store_free(s);
     return st;
-}
-
-/* ---- logs ---------------------------------------------------------------------------
- */
-
-/* The log never got into use. */
-static void discard(struct log *log)
-{
-    log_shut(log);
-    log_unref(log);
-}
-
-/* An id that was deleted in this run is in use again. */
-static void undelete(struct store *s, struct log *log)
-{
-    for (size_t i = 0; i < s->deleted_count; i++)
-        if (log_id_equal(&s->deleted[i], &log->id)) {
-            s->deleted[i] = s->deleted[--s->deleted_count];
-            log->recovered = true;
-            return;
-        }
-}
-
-enum status store_log_open(struct store *s, struct log_id id,
-                           const struct log_config *config, bool create, struct log **out)
-{
-    struct checkpoint_log *known = map_get(&s->known, log_id_key(&id));
-    struct log *log = map_get(&s->logs, log_id_key(&id));
-    enum status st;
-
-    if (log != NULL) {
-        *out = log;
-        return STATUS_OK;
-    }
-    if (known == NULL && !create)
-        return STATUS_NOT_FOUND;
-    log = log_new(s, &id, config);
-    if (known != NULL) {
-        st = log_load(log, s->disk, known);
-        if (st) {
-            discard(log);
-            return st;
-        }
-        checkpoint_forget(&s->known, &id);
-        log->recovered = true;
-    } else {
-        log->flushing = log_add_segment(log, 0);
-        log->barred = s->last_deletion;
-        undelete(s, log);
-        store_mark_dirty(s, log);
-    }
-    CHECK(map_put(&s->logs, log_id_key(&log->id), log));
-    *out = log;
-    return STATUS_OK;
-}
-
-/* Out of all lists, its memory let go as soon as nobody uses it. */
-static void forget(struct store *s, struct log *log)
-{
-    map_remove(&s->logs, log_id_key(&log->id));
-    store_mark_clean(s, log);
-    flush_unqueue(log);
-    log_shut(log);
-    compactor_forget(s, log);
-    cycle_log_flushed(log);
-    log_unref(log);
-}
-
-void store_log_delete(struct store *s, struct log *log)
-{
-    journal_seq seq = store_journal(
-        s, &(struct journal_frame){.kind = JOURNAL_DELETE, .log = log->id}, NULL);
-
-    if (log->recovered) {
-        s->deleted =
-            must_realloc(s->deleted, (s->deleted_count + 1) * sizeof *s->deleted);
-        s->deleted[s->deleted_count++] = log->id;
-    }
-    s->last_deletion = seq;
-    reaper_add_log(s, log, seq);
-    forget(s, log);
-}
-
-void store_log_discard(struct store *s, struct log_id id)
-{
-    struct log *log = log_new(s, &id, &log_config_default);
-
-    CHECK(map_get(&s->logs, log_id_key(&id)) == NULL);
-    log->recovered = true;
-    checkpoint_forget(&s->known, &id);
-    CHECK(map_put(&s->logs, log_id_key(&log->id), log));
-    store_log_delete(s, log);
-}
-
-struct log *store_log_restart(struct store *s, struct log *log, int64_t offset,
-                              int32_t epoch, struct producers *producers)
-{
-    struct log_id id = log->id;
-    struct log_config config = log->config;
-    struct log *fresh;
-
-    store_log_delete(s, log);
-    fresh = log_new(s, &id, &config);
-    fresh->flushing = log_add_segment(fresh, offset);
-    undelete(s, fresh);
-    CHECK(map_put(&s->logs, log_id_key(&fresh->id), fresh));
-    fresh->barred = s->last_deletion;
-    log_begin_at(fresh, offset, epoch, producers);
-    return fresh;
-}
-
-enum status store_list(struct disk *d, struct log_id **ids, size_t *count)
-{
-    struct disk_op op = {.kind = DISK_LIST, .path = PATH_LOGS};
-    enum status st = disk_call(d, &op);
-    size_t n = 0;
-
-    *ids = NULL;
-    *count = 0;
-    if (st)
-        return st == STATUS_NOT_FOUND ? STATUS_OK : st;
-    for (const char *name = op.names; *name != '\0'; name += strlen(name) + 1) {
-        struct log_id id;
-
-        if (!path_parse_log(name, &id))
-            continue;
-        *ids = must_realloc(*ids, (n + 1) * sizeof **ids);
-        (*ids)[n++] = id;
-    }
-    free(op.names);
-    *count = n;
-    return STATUS_OK;
 }
 
 /* ---- the loop -----------------------------------------------------------------------
@@ -655,6 +549,7 @@ void store_tick(struct store *s, struct instant now)
     keep_house(s);
     compactor_tick(s);
     scrub_tick(s);
+    quarantine_tick(s);
     store_turn_end(s);
     flush_trim(s);
 }
@@ -715,7 +610,7 @@ static void drop_logs(struct store *s)
     struct log *log;
 
     for (size_t i = 0; (log = map_next(&s->logs, &i));)
-        forget(s, log);
+        store_forget_log(s, log);
     while (s->promise_first < s->promise_end)
         log_unref(promise_at(s, s->promise_first++)->log);
 }

@@ -17,6 +17,7 @@
 
 #include "storage/cleanup.h"
 #include "storage/clock_steps.h"
+#include "storage/deletion.h"
 #include "storage/log.h"
 
 struct store;
@@ -41,6 +42,7 @@ struct store_options {
     uint64_t hot_bytes;
     uint64_t reserve_bytes; /* produce is refused when the disk has less free than this */
     size_t compact_bytes;   /* memory for the keys of a log that is being compacted */
+    int64_t quarantine_ms;  /* how long quarantine folders are kept (quarantine.h) */
     unsigned format;        /* of what is written; see store_raise_format */
     uint64_t journal_seed;  /* random; see journal_options.seed */
     /* Random and never shown: the key of the hash in compaction's key map. */
@@ -59,6 +61,9 @@ struct store_options {
     void (*on_damaged)(void *ctx, struct log *log, int64_t from, int64_t next);
     /* Opening a log removes a file. Runs inside store_log_open. May be NULL. */
     void (*on_cleanup)(void *ctx, const struct cleanup *c);
+    /* Stored records are deleted (deletion.h). May be NULL. */
+    void (*on_deletion)(void *ctx, const struct deletion_report *d);
+
     /* The disk failed in a way that allows no further promise. */
     void (*on_failed)(void *ctx, enum status status, const char *what);
     void *ctx;

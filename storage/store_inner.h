@@ -9,6 +9,7 @@
 #include "storage/compactor.h"
 #include "storage/log_inner.h"
 #include "storage/piece.h"
+#include "storage/quarantine_inner.h"
 #include "storage/scrub.h"
 #include "storage/store.h"
 
@@ -32,10 +33,10 @@ struct promise {
 struct removal {
     TAILQ_ENTRY(removal) link;
     journal_seq after;
-    struct log *log; /* a deleted log whose directory must be renamed first, or NULL */
+    struct log *log; /* whose directory is renamed, or whose segment goes; or NULL */
     struct log_id id;
     bool directory;
-    char path[PATH_BYTES];
+    char path[QUARANTINE_PATH];
 };
 TAILQ_HEAD(removal_list, removal);
 
@@ -51,7 +52,7 @@ struct reaper {
     struct disk_op op;
     char *names; /* of the directory that is being emptied */
     const char *name;
-    char path[PATH_BYTES * 2 + 256];
+    char path[QUARANTINE_PATH + 256 + 1];
 };
 
 struct sync;
@@ -66,6 +67,7 @@ enum cycle_step {
 struct cycle {
     enum cycle_step step;
     journal_seq target; /* groups up to it are released at the end */
+    journal_seq notes;  /* must be durable before the checkpoint is written (bulk.h) */
     unsigned logs_left; /* that must be flushed */
     unsigned syncs;     /* in flight */
     struct segment_list unsynced;
@@ -148,6 +150,7 @@ struct store {
     struct segment_list unsynced;
     struct cycle cycle;
     struct reaper reaper;
+    struct quarantine quarantine;
     struct compactor compactor;
     struct scrub scrub;
     struct hot_pool *small_pieces; /* that files are read into */
@@ -158,6 +161,7 @@ struct store {
     journal_seq last_records;  /* and that records were */
     journal_seq last_deletion; /* the newest that says that a log is gone */
     bool wants_names; /* the next cycle is to bring names of files to the disk, soon */
+    bool wants_cycle; /* the same for a log that waits for quarantine_log */
     bool logs_dir_made;
     bool logs_dir_unsynced;
     bool failed;
@@ -183,6 +187,8 @@ struct store {
 
 /* Stop for good; the owner hears of it once. */
 void store_fail(struct store *s, enum status status, const char *what);
+void store_report_deletion(const struct store *s, const struct deletion_report *d);
+
 void store_submit(struct store *s, struct disk_op *op);
 /* At the head of each `done`. */
 void store_done(struct store *s);
@@ -209,6 +215,9 @@ void store_flushed(struct store *s);
 void store_mark_dirty(struct store *s, struct log *log);
 void store_mark_clean(struct store *s, struct log *log);
 void store_mark_unsynced(struct store *s, struct segment *segment);
+
+/* store_logs.c: takes a log out of all lists; it is freed with its last reference. */
+void store_forget_log(struct store *s, struct log *log);
 
 /* log_read.c */
 void pieces_open(struct store *s);
@@ -247,9 +256,12 @@ void cycle_advance(struct store *s);
 /* reaper.c: files and directories on their way out. */
 void reaper_init(struct reaper *r);
 void reaper_release(struct reaper *r);
-void reaper_add_segment(struct store *s, struct segment *segment, journal_seq after);
+void reaper_add_segment(struct log *log, struct segment *segment, journal_seq after);
 void reaper_add_log(struct store *s, struct log *log, journal_seq after);
 void reaper_add_directory(struct store *s, const char *path);
+/* A directory that a deleted log was renamed to: it is removed, or goes to the
+ * quarantine if its name says so. */
+void reaper_add_deleted(struct store *s, const char *path);
 void reaper_run(struct store *s);
 /* Whether a deleted log of this id still holds the directory's name. */
 bool reaper_holds(const struct store *s, const struct log_id *id);

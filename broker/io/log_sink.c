@@ -184,6 +184,20 @@ size_t sink_format_json(const struct sink_line *line, char *out, size_t size)
     return finish(&w, "}\n");
 }
 
+/* Each of these lines accounts for stored data, and the disk limits how many there are.
+ */
+static bool sink_is_unlimited(const char *event)
+{
+    static const char *const events[] = {"records_deleted",   "records_quarantined",
+                                         "quarantine_failed", "quarantine_removed",
+                                         "replica_repaired",  "log_compacted"};
+
+    for (size_t i = 0; i < sizeof events / sizeof events[0]; i++)
+        if (strcmp(events[i], event) == 0)
+            return true;
+    return false;
+}
+
 /* Whether the event may be written now; event names are few and constant. */
 static bool within_rate(const char *event, int64_t second, uint64_t *suppressed)
 {
@@ -223,7 +237,8 @@ void sink_write(enum log_level level, const char *event, const char *sentence,
     if (!sink_wants(level))
         return;
     pthread_mutex_lock(&sink.lock);
-    if (within_rate(event, line.wall_ms / 1000, &line.suppressed)) {
+    if (sink_is_unlimited(event) ||
+        within_rate(event, line.wall_ms / 1000, &line.suppressed)) {
         len = sink.json ? sink_format_json(&line, text, sizeof text)
                         : sink_format_text(&line, text, sizeof text);
         /* Nobody can be told when telling fails. */

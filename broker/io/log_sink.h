@@ -5,7 +5,8 @@
  * terminal gets text, everything else JSON, unless log.format says otherwise.
  *
  * An event that repeats is written a few times per second at most; the next line of that
- * event tells how many were left out. The process has one sink, any thread may write. */
+ * event tells how many were left out. Deletions of stored data are never left out. The
+ * process has one sink, any thread may write. */
 #pragma once
 
 #include "broker/core/settings/choices.h"

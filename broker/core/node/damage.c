@@ -3,9 +3,12 @@
  * Replicas whose logs are open, but lack records: their files were damaged
  * (storage/damage.h). What becomes of one depends on the others:
  *
- * - another replica is in sync: it has everything. The controller is told, as of logs
- *   that do not open, and lets it lead. This log follows nobody any more, so it stays out
- *   of the in-sync replicas; once it is out, it is given up and copied anew.
+ * - another replica is in sync: the damaged range is fetched from it and written in place
+ *   (replication/repair_link.h). That replica may be damaged elsewhere, so nothing is
+ *   given up for it while this makes progress. If it does not, the controller is told, as
+ *   of logs that do not open, and lets the other lead. This log then follows nobody, so
+ *   it stays out of the in-sync replicas; once it is out, it goes to the quarantine and
+ * is copied anew.
  * - others exist, but none is in sync: one may come back with the records, so readers
  *   wait for a while.
  * - there is none, or none came: the records are gone. Readers pass the gap, and the
@@ -13,6 +16,7 @@
 #include "broker/core/node/inner.h"
 
 #include "broker/core/quorum/quorum.h"
+#include "broker/core/replication/repair_link.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/mark.h"
 #include "storage/machine.h"
@@ -20,7 +24,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { PATIENCE_MS = 60000 };
+enum {
+    PATIENCE_MS = 60000,
+    REPAIR_PATIENCE_MS = 5000, /* without progress */
+    REPAIR_RETRY_MS = 500,
+};
 
 static bool others_in_sync(const struct node *n, const struct image_partition *ip)
 {
@@ -34,7 +42,7 @@ bool node_tells_damage(const struct node *n, const struct image_partition *ip)
 {
     const struct partition *p = ip->local;
 
-    return p->damaged_ms > 0 && others_in_sync(n, ip) &&
+    return p->damaged_ms > 0 && p->repair_until_ms == 0 && others_in_sync(n, ip) &&
            n->now.mono_ms - p->damaged_ms >=
                config_number(n->o.config, CONFIG_BROKER_SESSION);
 }
@@ -90,12 +98,31 @@ static void forget(struct node *n, struct topic *topic, int32_t number)
     char place[PROBLEM_PLACE];
 
     node_name_partition(place, topic, number);
-    p->damaged_ms = p->unneeded_ms = 0;
+    p->damaged_ms = p->unneeded_ms = p->repair_until_ms = 0;
+    log_pass_gaps(p->log, false);
     p->host->follows(p->host->ctx, p);
     inner(n)->damaged--;
     inner(n)->faults_changed = true;
     problem_end(n, PROBLEM_LOG_DAMAGED, place);
     problem_end(n, PROBLEM_RECORDS_MISSING, place);
+}
+
+/* The time for a repair runs only while there is a replica to ask. Attempts go on after
+ * it, until the log is given up. */
+static void damage_try_repair(struct node *n, const struct image_partition *ip)
+{
+    struct partition *p = ip->local;
+    const bool was_following = p->repair_until_ms > 0;
+
+    if (!others_in_sync(n, ip))
+        p->repair_until_ms = was_following ? n->now.mono_ms + REPAIR_PATIENCE_MS : 0;
+    else if (n->now.mono_ms >= p->repair_after_ms &&
+             !repair_link_try(inner(n)->repair_link, p))
+        p->repair_until_ms = 0;
+    if (n->now.mono_ms >= p->repair_until_ms)
+        p->repair_until_ms = 0;
+    if (was_following && p->repair_until_ms == 0)
+        p->host->follows(p->host->ctx, p);
 }
 
 void node_see_damage(struct node *n, struct topic *topic, int32_t number)
@@ -112,10 +139,11 @@ void node_see_damage(struct node *n, struct topic *topic, int32_t number)
     }
     if (p->damaged_ms == 0) {
         p->damaged_ms = n->now.mono_ms > 0 ? n->now.mono_ms : 1;
+        p->repair_until_ms = n->now.mono_ms + REPAIR_PATIENCE_MS;
         inner(n)->damaged++;
-        p->host->follows(p->host->ctx, p);
     }
-    if (is_counted_on(n, &topic->partitions[number]))
+    damage_try_repair(n, &topic->partitions[number]);
+    if (p->repair_until_ms > 0 || is_counted_on(n, &topic->partitions[number]))
         p->unneeded_ms = 0;
     else if (p->unneeded_ms == 0)
         p->unneeded_ms = n->now.mono_ms;
@@ -140,6 +168,24 @@ void node_damage_tick(struct node *n)
 
             if (p != NULL && p->damaged_ms > 0)
                 node_follow_partition(n, topic, number);
+        }
+}
+
+/* Replicas that wait for their turn lose no time while another one makes progress. */
+void node_on_repair_ended(struct node *n, struct partition *ended, bool has_progressed)
+{
+    struct topic *topic;
+
+    ended->repair_after_ms = has_progressed ? 0 : n->now.mono_ms + REPAIR_RETRY_MS;
+    for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)
+        for (int32_t number = 0; number < topic->partition_count; number++) {
+            struct partition *p = topic->partitions[number].local;
+
+            if (p == NULL || p->damaged_ms == 0)
+                continue;
+            if (has_progressed && p->repair_until_ms > 0)
+                p->repair_until_ms = n->now.mono_ms + REPAIR_PATIENCE_MS;
+            node_see_damage(n, topic, number);
         }
 }
 

@@ -18,6 +18,7 @@
 struct fetchers;
 struct isr_link;
 struct member_link;
+struct repair_link;
 
 /* Something that comes and goes, second by second. */
 struct spell {
@@ -34,6 +35,7 @@ struct inner {
     struct partition_host host;   /* what partitions ask of this node */
     struct fetchers *fetchers;
     struct isr_link *isr_link;
+    struct repair_link *repair_link;
     struct timer housekeeping;
     struct replica_look replica_look;
 
@@ -155,6 +157,12 @@ void node_forget_damage(struct node *n, struct topic *topic, int32_t number);
 bool node_is_superfluous(const struct node *n, const struct image_partition *ip);
 bool node_tells_damage(const struct node *n, const struct image_partition *ip);
 void node_damage_tick(struct node *n);
+void node_on_repair_ended(struct node *n, struct partition *p, bool has_progressed);
+
+/* deletions.c */
+void node_log_deletion(struct node *n, const struct topic *topic,
+                       const struct deletion_report *d);
+void node_on_deletion(void *node, const struct deletion_report *d);
 
 /* doubts.c, shard 0: replicas that may lack what was acknowledged last. */
 void node_open_doubts(struct node *n);

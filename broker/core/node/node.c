@@ -10,6 +10,7 @@
 #include "broker/core/records/offsets.h"
 #include "broker/core/replication/fetcher.h"
 #include "broker/core/replication/isr_link.h"
+#include "broker/core/replication/repair_link.h"
 #include "broker/core/replication/snapshot_link.h"
 #include "broker/core/settings/dynamic.h"
 #include "broker/core/shard/addresses.h"
@@ -109,7 +110,9 @@ static enum status open_store(struct node *n)
         .bulk_bytes = n->o.bulk_bytes,
         .compact_bytes = (size_t)config_number(c, CONFIG_COMPACT_BYTES),
         .compact_secret = {n->o.hash_secret[0], n->o.hash_secret[1]},
+        .quarantine_ms = config_number(c, CONFIG_QUARANTINE_MS),
         .on_durable = on_durable,
+        .on_deletion = node_on_deletion,
         .on_compacted = on_compacted,
         .on_cleanup = node_on_cleanup,
         .on_damaged = node_on_damaged,
@@ -240,6 +243,7 @@ static struct node *node_new(const struct node_options *o, struct instant now)
     inner(n)->news = writer_growing();
     inner(n)->fetchers = fetchers_new(n);
     inner(n)->isr_link = isr_link_new(n);
+    inner(n)->repair_link = repair_link_new(n, node_on_repair_ended);
     if (o->shard == 0) {
         n->snapshot_link = snapshot_link_new(n);
         inner(n)->shard_faults = must_zalloc(o->shards * sizeof *inner(n)->shard_faults);
@@ -252,6 +256,7 @@ static struct node *node_new(const struct node_options *o, struct instant now)
 static void node_free(struct node *n)
 {
     isr_link_free(inner(n)->isr_link);
+    repair_link_free(inner(n)->repair_link);
     fetchers_free(inner(n)->fetchers);
     if (n->snapshot_link != NULL)
         snapshot_link_free(n->snapshot_link);

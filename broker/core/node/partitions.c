@@ -11,6 +11,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "storage/quarantine.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -89,8 +90,11 @@ static struct partition *open_groups(struct node *n, struct topic *topic, int32_
 
 /* The replica is gone from here, and so is its log, unless it is a machine's. */
 static void drop_partition(struct node *n, struct topic *topic, int32_t number,
-                           enum status why)
+                           enum deletion_reason reason)
 {
+    const enum status why = reason == DELETION_TOPIC_DELETED
+                                ? STATUS_UNKNOWN_TOPIC_OR_PARTITION
+                                : STATUS_NOT_LEADER;
     struct image_partition *ip = &topic->partitions[number];
     struct partition *p = ip->local;
     const struct log_id id = node_log_id(&p->topic_id, p->number);
@@ -102,23 +106,44 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
     partition_free(p, why);
     if (log == NULL) {
         node_forget_fault(n, topic, number);
-        store_log_discard(n->store, id);
+        node_log(n, LOG_LEVEL_WARN, "records_deleted",
+                 "%s/%d: the log, which does not open, is deleted: %s", topic->name,
+                 number, deletion_row(reason)->sentence);
+        if (reason == DELETION_DAMAGED)
+            quarantine_unopened_log(n->store, id, reason);
+        else
+            store_log_discard(n->store, id);
         return;
     }
     log_set_owner(log, NULL);
-    if (!is_machine)
-        store_log_delete(n->store, log);
+    if (is_machine)
+        return;
+    if (log_start(log) < log_end(log))
+        node_log_deletion(n, topic,
+                          &(struct deletion_report){.event = DELETION_RECORDS,
+                                                    .id = id,
+                                                    .reason = reason,
+                                                    .from = log_start(log),
+                                                    .next = log_end(log)});
+    store_log_delete(n->store, log);
 }
 
 /* What is here is damaged, and others have it whole: an empty log takes its place, and is
  * filled by the leader. */
 static void give_up(struct node *n, struct topic *topic, int32_t number)
 {
+    const struct image_partition *ip = &topic->partitions[number];
+
+    CHECK(ip->leader >= 0 && ip->leader != n->o.node_id);
+    CHECK(!image_has(ip->in_sync, ip->in_sync_count, n->o.node_id));
+    if (ip->local->log != NULL && !quarantine_log(ip->local->log, DELETION_DAMAGED))
+        return;
     MARK("damaged replica copied anew");
     node_log(n, LOG_LEVEL_WARN, "replica_copied_anew",
-             "the damaged log of %s/%d is deleted and copied anew from broker %d",
-             topic->name, number, topic->partitions[number].leader);
-    drop_partition(n, topic, number, STATUS_NOT_LEADER);
+             "the damaged log of %s/%d goes to the quarantine and is copied anew from "
+             "broker %d",
+             topic->name, number, ip->leader);
+    drop_partition(n, topic, number, DELETION_DAMAGED);
 }
 
 /* Before this process has registered, what the metadata says of this broker is about the
@@ -153,7 +178,7 @@ void node_follow_partition(struct node *n, struct topic *topic, int32_t number)
         node_trim(ip);
         node_see_damage(n, topic, number);
     } else if (ip->local != NULL && news.known) {
-        drop_partition(n, topic, number, STATUS_NOT_LEADER);
+        drop_partition(n, topic, number, DELETION_REPLICA_MOVED);
     }
     if (is_groups(n, topic))
         node_follow_groups(n);
@@ -173,7 +198,7 @@ static void remove_topic(struct node *n, struct topic *topic)
 {
     for (int32_t i = 0; i < topic->partition_count; i++) {
         if (topic->partitions[i].local != NULL)
-            drop_partition(n, topic, i, STATUS_UNKNOWN_TOPIC_OR_PARTITION);
+            drop_partition(n, topic, i, DELETION_TOPIC_DELETED);
     }
 }
 
@@ -212,6 +237,7 @@ void node_trim(const struct image_partition *ip)
     if (p->start_due > ip->start) /* it was forgotten again: see image_apply.c */
         p->start_due = ip->start;
     upto = p->start_due < p->high_watermark ? p->start_due : p->high_watermark;
+    log_report_deletion(p->log, DELETION_TRIM, log_start(p->log), upto);
     if (upto > log_start(p->log))
         log_trim(p->log, upto);
     if (log_start(p->log) >= p->start_due)

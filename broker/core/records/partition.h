@@ -78,10 +78,12 @@ struct partition {
     int32_t number;
     struct log *log; /* NULL: could not be opened, because of `fault` */
     enum status fault;
-    int64_t retry_ms;    /* without a log: when it is tried again */
-    int64_t start_due;   /* records before it were given up and must go; 0: none */
-    int64_t damaged_ms;  /* since then the log lacks records; 0: it does not */
-    int32_t asked_epoch; /* the last leader epoch under which it asked its leader */
+    int64_t retry_ms;        /* without a log: when it is tried again */
+    int64_t start_due;       /* records before it were given up and must go; 0: none */
+    int64_t damaged_ms;      /* since then the log lacks records; 0: it does not */
+    int64_t repair_until_ms; /* it is being repaired until then, and follows; or 0 */
+    int64_t repair_after_ms; /* the next attempt is not before */
+    int32_t asked_epoch;     /* the last leader epoch under which it asked its leader */
     int64_t unneeded_ms; /* since then nobody counts on such a log; 0: somebody does */
     struct machine *machine; /* a state machine over the log that hears of it, or NULL */
     const struct partition_host *host;

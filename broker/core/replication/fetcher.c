@@ -131,7 +131,8 @@ static void take_in(struct fetchers *f, struct partition *p)
 void fetchers_follow(struct fetchers *f, struct partition *p)
 {
     struct following *g = p->following;
-    bool follows = p->role == ROLE_FOLLOWER && p->damaged_ms == 0 && p->leader_id >= 0 &&
+    bool follows = p->role == ROLE_FOLLOWER &&
+                   (p->damaged_ms == 0 || p->repair_until_ms > 0) && p->leader_id >= 0 &&
                    p->leader_id != f->node->o.node_id;
 
     if (g != NULL && follows && g->leader_epoch == p->leader_epoch &&
@@ -286,6 +287,8 @@ static void name_part(struct following *g, const struct config *c,
     out->durable = PLANT(2) ? log_end(p->log) : log_durable(p->log);
     out->log_start = log_start(p->log);
     out->max_bytes = (uint32_t)config_number(c, CONFIG_REPLICA_FETCH_BYTES);
+    out->got_bad_batch = g->got_bad_batch;
+    g->got_bad_batch = false;
     g->in_fetch = true;
     g->fetcher->away++;
     TAILQ_REMOVE(&g->fetcher->parts, g, link);

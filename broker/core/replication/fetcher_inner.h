@@ -29,10 +29,11 @@ struct following {
     int64_t patience_ms; /* of the next pause after one */
     int64_t busy_ms;     /* records came lately: it is busy until then */
     bool ack_due;
-    bool validated; /* the leader has found our log to be the beginning of its own */
-    bool stuck;     /* it contradicts its leader: wait for another epoch */
-    bool in_fetch;  /* named in a fetch under way, */
-    int64_t asked;  /* at this offset */
+    bool got_bad_batch; /* the next fetch says so, and the leader checks its files */
+    bool validated;     /* the leader has found our log to be the beginning of its own */
+    bool stuck;         /* it contradicts its leader: wait for another epoch */
+    bool in_fetch;      /* named in a fetch under way, */
+    int64_t asked;      /* at this offset */
     TAILQ_ENTRY(following) link;     /* while it is in no fetch */
     TAILQ_ENTRY(following) due_link; /* while ack_due */
 };

@@ -11,6 +11,7 @@
 #include "proto/base/mark.h"
 #include "storage/machine.h"
 #include "storage/producers.h"
+#include "storage/quarantine.h"
 
 enum { ASK_AGAIN_LEAST_MS = 2, ASK_AGAIN_MOST_MS = 128 };
 
@@ -71,7 +72,8 @@ static bool is_counted_on(const struct node *n, const struct partition *p)
 
 /* From its leader's first record, with what is known of the producers there. Until that
  * is told, from the beginning: the leader will say that it has less. */
-static void begin_anew(struct following *g, int64_t log_start, struct bytes known)
+static void begin_anew(struct following *g, int64_t start, struct bytes known,
+                       enum deletion_reason reason)
 {
     struct reader r = reader_of(known.data, known.len);
     struct partition *p = g->partition;
@@ -86,12 +88,15 @@ static void begin_anew(struct following *g, int64_t log_start, struct bytes know
     if (p->machine != NULL) {
         MARK("group state is fetched as a snapshot");
         snapshot_link_start(n, p, g->fetcher->leader);
-    } else if (log_start < 0 ||
-               (known.len > 0 && !producers_read(&r, log_start, &producers))) {
+    } else if (start < 0 || (known.len > 0 && !producers_read(&r, start, &producers))) {
         get_stuck(g, "got no valid start offset from");
+    } else if (!quarantine_log(p->log, reason)) {
+        producers_free(producers);
+        ask_again(g);
     } else {
+        log_report_deletion(p->log, reason, log_start(p->log), log_end(p->log));
         MARK("follower begins anew at its leader's start");
-        partition_reset(p, n->store, known.len > 0 ? log_start : 0, producers);
+        partition_reset(p, n->store, known.len > 0 ? start : 0, producers);
         g->retry_ms = 0;
         g->acked = -1;
     }
@@ -113,6 +118,27 @@ static void forget(struct following *g)
     g->acked = -1;
 }
 
+/* A replica that has been in sync since it learnt the high watermark can tell that what
+ * lies above it was never committed, and producers wait for it. Any other has only its
+ * leader's word, and keeps a copy. */
+static void follow_truncate(struct following *g, int64_t offset)
+{
+    struct partition *p = g->partition;
+    const enum deletion_reason reason =
+        p->recovering ? DELETION_UNCLEAN_ELECTION : DELETION_DIVERGED;
+    const bool is_uncommitted = !p->recovering && p->high_watermark > log_start(p->log) &&
+                                is_counted_on(g->fetcher->all->node, p);
+
+    if (!is_uncommitted && !quarantine_tail(p->log, offset, reason)) {
+        ask_again(g);
+        return;
+    }
+    MARK("follower cuts its log");
+    log_report_deletion(p->log, reason, offset, log_end(p->log));
+    partition_truncate(p, offset);
+    g->acked = -1;
+}
+
 /* The end of an epoch is a batch's end, here as there: what both have under one epoch and
  * offset is the same. */
 static void cut(struct following *g, const Leat__ReplicaFetchResult *r)
@@ -131,7 +157,7 @@ static void cut(struct following *g, const Leat__ReplicaFetchResult *r)
         if (p->machine != NULL)
             forget(g);
         else
-            begin_anew(g, r->log_start, (struct bytes){0});
+            begin_anew(g, r->log_start, (struct bytes){0}, DELETION_UNCLEAN_ELECTION);
     } else if (offset >= log_end(p->log)) {
         get_stuck(g, "cannot find where its log differs from that of");
     } else if (offset < p->high_watermark && !p->recovering) {
@@ -140,13 +166,11 @@ static void cut(struct following *g, const Leat__ReplicaFetchResult *r)
         /* Records are missing here because of newer ones that the leader does not have.
          */
         MARK("follower would cut what its compaction relied on");
-        begin_anew(g, r->log_start, (struct bytes){0});
+        begin_anew(g, r->log_start, (struct bytes){0}, DELETION_UNCLEAN_ELECTION);
     } else if (p->machine != NULL && offset < machine_applied(p->machine)) {
         forget(g); /* what was applied cannot be taken back one by one */
     } else {
-        MARK("follower cuts its log");
-        partition_truncate(p, offset);
-        g->acked = -1;
+        follow_truncate(g, offset);
     }
 }
 
@@ -218,8 +242,10 @@ static void follow_start(struct partition *p, int64_t start)
 {
     int64_t upto = start < p->high_watermark ? start : p->high_watermark;
 
-    if (p->machine == NULL && upto > log_start(p->log))
-        log_trim(p->log, upto);
+    if (p->machine != NULL || upto <= log_start(p->log))
+        return;
+    log_report_deletion(p->log, DELETION_LEADER_START, log_start(p->log), upto);
+    log_trim(p->log, upto);
 }
 
 /* What a move brings here may be copied slowly. Once it has all that is committed it may
@@ -249,7 +275,7 @@ void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
     struct partition *p = g->partition;
 
     if (r->error == STATUS_OFFSET_OUT_OF_RANGE && (data.len > 0 || p->machine != NULL)) {
-        begin_anew(g, r->log_start, data);
+        begin_anew(g, r->log_start, data, DELETION_OUT_OF_RANGE);
     } else if (r->error) {
         ask_again(g);
     } else if (r->diverging_end >= 0) {
@@ -258,8 +284,9 @@ void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
         cut(g, r);
     } else if (has_missed_deletions(g, r)) {
         MARK("follower has missed deletions");
-        begin_anew(g, r->log_start, (struct bytes){0});
+        begin_anew(g, r->log_start, (struct bytes){0}, DELETION_MISSED_TOMBSTONES);
     } else if (!append_all(g, r, data)) {
+        g->got_bad_batch = true;
         node_log(g->fetcher->all->node, LOG_LEVEL_ERROR, "replica_bad_batch",
                  "broker %d sent a batch that does not continue the log; fetching again",
                  g->fetcher->leader);

@@ -12,7 +12,7 @@ foreach name : ['catch_up', 'coordinators', 'faults', 'idle', 'replication', 'rh
       'test_' + name,
       'test_' + name + '.c',
       link_with: [fleet, fake_node],
-      dependencies: [broker_core_dep, storage_dep, proto_dep, check],
+      dependencies: [broker_core_dep, storage_dep, proto_dep, check, fake_quarantine],
       include_directories: root,
     ),
   }

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The fake store has no quarantine and repairs nothing in place. Tests of both use the
+ * real store on the simulated disk. */
+#include "storage/quarantine.h"
+#include "storage/repair.h"
+
+void log_report_deletion(const struct log *log, enum deletion_reason reason, int64_t from,
+                         int64_t next)
+{
+}
+
+bool quarantine_tail(struct log *log, int64_t from, enum deletion_reason reason)
+{
+    return true;
+}
+
+bool quarantine_log(struct log *log, enum deletion_reason reason)
+{
+    return true;
+}
+
+void quarantine_unopened_log(struct store *s, struct log_id id,
+                             enum deletion_reason reason)
+{
+    store_log_discard(s, id);
+}
+
+enum status repair_prepare(struct log *log, int64_t *from, uint64_t *bytes)
+{
+    return STATUS_CORRUPT;
+}
+
+enum status repair_start(struct repair *r, struct log *log, struct bytes data)
+{
+    return STATUS_CORRUPT;
+}
