@@ -15,10 +15,15 @@ static size_t parts_bound(struct node *n, const Leat__ProduceRequest *q)
     size_t count = 0;
 
     for (size_t t = 0; t < q->n_topics; t++) {
-        struct topic *topic = image_topic(n->image, bytes_of(q->topics[t]->name));
+        const Leat__ProduceTopic *in = q->topics[t];
+        struct topic *topic;
 
-        for (size_t i = 0; i < q->topics[t]->n_partitions; i++)
-            count += produce_plain_parts(topic, q->topics[t]->partitions[i]) + 1;
+        /* By name or by id, as plan_parts finds it. */
+        if (image_find(n->image, bytes_of(in->name),
+                       (struct bytes){in->topic_id.data, in->topic_id.len}, &topic))
+            topic = NULL;
+        for (size_t i = 0; i < in->n_partitions; i++)
+            count += produce_plain_parts(topic, in->partitions[i]) + 1;
     }
     return count;
 }
