@@ -40,7 +40,8 @@ struct lookup {
 
 static void answer(struct lookup *l, enum status status)
 {
-    l->question->status = status;
+    /* Statuses below UNKNOWN are internal to storage. */
+    l->question->status = status < STATUS_UNKNOWN ? STATUS_STORAGE_FAILED : status;
     errand_return(l->node, &l->errand);
 }
 
@@ -110,7 +111,7 @@ static enum search enter_batch(struct lookup *l, struct bytes data, const struct
     return SEARCH_HIT;
 }
 
-/* The next batch of what was read; false if there is none, or none that makes sense. */
+/* The next batch of what was read; false if there is none. */
 static bool next_batch(struct lookup *l, struct bytes *data, struct batch *b)
 {
     while (l->rest.len == 0) {
@@ -120,8 +121,7 @@ static bool next_batch(struct lookup *l, struct bytes *data, struct batch *b)
             (struct bytes){l->read.slices[l->slice].data, l->read.slices[l->slice].len};
         l->slice++;
     }
-    if (batch_parse(l->rest, b))
-        return false;
+    CHECK(!batch_parse(l->rest, b)); /* a read gives whole batches */
     *data = (struct bytes){l->rest.data, b->size};
     l->rest = (struct bytes){l->rest.data + b->size, l->rest.len - b->size};
     l->read.from = batch_next_offset(b);
