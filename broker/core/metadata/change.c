@@ -296,7 +296,9 @@ static enum status grow(struct change *c, const struct image *image,
                         const struct change_rules *rules, const struct topic *topic,
                         const Leat__AlterTopicRequest *wish)
 {
-    struct plan plan = {0, (int32_t)topic->partitions[0].replica_count,
+    /* During a move the replicas are the target's and those that are being removed. */
+    const struct image_partition *first = &topic->partitions[0];
+    struct plan plan = {0, (int32_t)(first->replica_count - first->removing_count),
                         wish->n_assignments > 0 ? wish->assignments : NULL};
     enum status st;
 
