@@ -29,8 +29,7 @@ static void set_remove(int32_t *set, size_t *count, int32_t id)
 
 static void set_add(int32_t *set, size_t *count, int32_t id)
 {
-    if (image_has(set, *count, id))
-        return;
+    CHECK(!image_has(set, *count, id));
     CHECK(*count < PARTITION_REPLICAS_MAX);
     set[(*count)++] = id;
 }

@@ -93,7 +93,7 @@ void fetch_read_release(struct fetch_group *g);
 
 /* fetch_wait.c */
 void fetch_park(struct fetch *f);
-void fetch_unpark(struct fetch *f); /* no harm if it is not parked */
+void fetch_unpark(struct fetch *f);
 void fetch_wake(struct fetch *f);
 
 /* fetch_look.c: what a part may be given now, before anything is read. `p` is its

@@ -203,8 +203,7 @@ void fetch_unpark(struct fetch *f)
 {
     const bool hears_all = is_of_leaders(f);
 
-    if (!f->parked)
-        return;
+    CHECK(f->parked);
     f->parked = false;
     TAILQ_REMOVE(&f->node->records->parked, f, parked_link);
     metric_set(f->node->o.metrics, METRIC_FETCHES_PARKED,

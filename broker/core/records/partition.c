@@ -290,8 +290,7 @@ void partition_appended(struct partition *p)
 
 void partition_evidence(struct partition *p)
 {
-    if (p->role != ROLE_LEADER)
-        return;
+    CHECK(p->role == ROLE_LEADER);
     see_watermark(p);
     if (leader_has_outsiders(p->leader))
         p->host->wants_change(p->host->ctx, p);
