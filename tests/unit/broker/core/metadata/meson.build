@@ -1,5 +1,6 @@
 foreach name, how : {
   'change': pure,
+  'contradictions': pure,
   'elect': pure,
   'image': pure,
   'image_security': pure,

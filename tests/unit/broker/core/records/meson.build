@@ -2,6 +2,7 @@ foreach name, how : {
   'fetch': fake_storage,
   'leader': pure,
   'produce': fake_storage,
+  'requests': fake_storage + {'dependencies': fake_storage['dependencies'] + [fail_alloc_dep]},
   'strangers': pure,
 }
   unit_tests += {
@@ -12,3 +13,11 @@ foreach name, how : {
     ),
   }
 endforeach
+unit_tests += {
+  'broker/core/records/test_partition.c': executable(
+    'test_partition',
+    'test_partition.c',
+    '../replication/fleet.c',
+    kwargs: fake_storage,
+  ),
+}
