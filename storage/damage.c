@@ -4,9 +4,12 @@
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+THRESHOLD(SPANS_USED, DAMAGE_SPANS, 1);
 
 int64_t damage_batch_size(struct bytes data)
 {
@@ -63,11 +66,11 @@ void damage_note_whole(struct damage *d, uint64_t from, uint64_t upto)
     const struct span s = join(d, (struct span){from, upto});
     unsigned shortest = 0;
 
-    if (d->whole_count < DAMAGE_SPANS) {
+    if (d->whole_count < SPANS_USED) {
         d->whole[d->whole_count++] = s;
         return;
     }
-    for (unsigned i = 1; i < DAMAGE_SPANS; i++)
+    for (unsigned i = 1; i < SPANS_USED; i++)
         if (d->whole[i].upto - d->whole[i].from <
             d->whole[shortest].upto - d->whole[shortest].from)
             shortest = i;

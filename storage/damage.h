@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What is known of the bytes in a segment's file since the store was opened. Disks lose
- * and turn bytes without a word, so every batch is checked when it is first read, and
- * not again: the places that were found whole are remembered as a few spans. Where
+ * and turn bytes without a word, so every batch that comes from the disk is checked. The
+ * places that were found whole in the page cache are remembered as a few spans, for as
+ * long as that copy can be trusted (log_cached.c). Where
  * batches are not what was written, or are not there at all, there is a gap: bytes to be
  * passed over, and offsets whose records are gone from this replica.
  *
@@ -37,7 +38,9 @@ struct span {
 struct damage {
     struct span whole[DAMAGE_SPANS];
     unsigned whole_count;
-    struct gap *gaps; /* by position */
+    int64_t whole_ms;       /* when the oldest of them was noted (mono) */
+    unsigned whole_refills; /* the disk's `refills` then */
+    struct gap *gaps;       /* by position */
     uint32_t gap_count;
     struct span refused; /* the disk does not give these bytes, */
     int64_t refused_ms;  /* since then (mono); 0: it gives all */

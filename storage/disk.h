@@ -132,6 +132,11 @@ struct disk_loan {
     int fd;
     uint64_t position;
     unsigned tries; /* to send what is not in memory any more */
+
+    /* Set by the lender, for checking the batches again (disk_loan.h). */
+    int64_t next_offset; /* after the last batch */
+    int64_t sparse_end;  /* offsets before it may be missing */
+    int32_t last_epoch;  /* of the last batch; -1: unknown */
 };
 
 enum { DISK_TROUBLE = 160 };
@@ -139,8 +144,11 @@ enum { DISK_TROUBLE = 160 };
 struct disk {
     const struct disk_verbs *verbs;
     const struct disk_cache *cache; /* NULL: there is none */
-    const char *kind;               /* "io_uring", "posix", "simulated" */
-    char trouble[DISK_TROUBLE];     /* see disk_why */
+    /* Changes when the sender of a loan has read evicted pages of some file back into the
+     * cache. NULL: senders never do. */
+    const atomic_uint *refills;
+    const char *kind;           /* "io_uring", "posix", "simulated" */
+    char trouble[DISK_TROUBLE]; /* see disk_why */
     /* Private: operations that found no memory or no free descriptor. */
     struct disk_op **held;
     size_t held_count;
@@ -171,12 +179,15 @@ disk_file disk_open_cached(struct disk *d, disk_file file);
 /* Whether the cache may take in more than is read: what follows, in larger pieces, which
  * makes it cheaper. At first it may. */
 void disk_read_ahead(struct disk *d, disk_file file, bool on);
-/* Of a file from disk_open_cached: so many bytes from `offset` on are in the cache. */
+/* Of a file from disk_open_cached: at least so many bytes from `offset` on are in the
+ * cache. `length` is not 0. Reads nothing into the cache. */
 uint64_t disk_cache_holds(struct disk *d, disk_file file, uint64_t offset,
                           uint64_t length);
 /* A slice for those who do nothing but send it: it may lie in the file (disk_loan). The
- * file may be closed, renamed and removed meanwhile, but these bytes must not be written
- * to. Without a `buf` if that is impossible just now. */
+ * bytes are whole record batches. The file may be closed, renamed and removed meanwhile.
+ * DISK_TRUNCATE revokes the loans that end behind the new length, whose sender must break
+ * its answer off; only after that may these bytes be written to, and only with
+ * DISK_DIRECT. Without a `buf` if no descriptor is available. */
 struct slice disk_lend(struct disk *d, disk_file file, uint64_t offset, size_t length);
 static inline bool disk_is_lent(const struct slice *s)
 {

@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "storage/disk_loan.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,7 +13,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -306,7 +306,7 @@ static int carry_out(int root, struct disk_op *op)
     case DISK_ALLOCATE:
         return fallocate(op->file, 0, (off_t)op->offset, (off_t)op->length) == 0 ? 0
                                                                                  : errno;
-    case DISK_TRUNCATE: return ftruncate(op->file, (off_t)op->offset) == 0 ? 0 : errno;
+    case DISK_TRUNCATE: return disk_loans_truncate(op->file, op->offset);
     case DISK_STAT: return stat_path(root, op);
     case DISK_MAKE_DIR: return mkdirat(root, op->path, 0750) == 0 ? 0 : errno;
     case DISK_RENAME: return renameat(root, op->path, root, op->path2) == 0 ? 0 : errno;
@@ -328,13 +328,6 @@ void disk_carry_out(int root, struct disk_op *op)
 /* ---- the cache -----------------------------------------------------------------------
  */
 
-enum {
-    PAGE = 4096,
-    /* One read of the disk brings at least so much, so a byte of it tells whether that
-     * has come. */
-    PROBE_EVERY = 128 * 1024,
-};
-
 /* By its number: its name may be another file's by now. */
 static disk_file open_cached(struct disk *d, disk_file file)
 {
@@ -351,69 +344,30 @@ static void read_ahead(struct disk *d, disk_file file, bool on)
     posix_fadvise(file, 0, 0, on ? POSIX_FADV_NORMAL : POSIX_FADV_RANDOM);
 }
 
-/* Whether all pages are there, also those that are still being read. Kernels before 6.5
- * do not tell. */
-static bool has_pages(int fd, uint64_t offset, uint64_t length)
-{
-#ifdef SYS_cachestat
-    enum { CACHESTAT = SYS_cachestat };
-#else
-    enum { CACHESTAT = 451 };
-#endif
-    struct {
-        uint64_t offset, length;
-    } range = {offset & ~(uint64_t)(PAGE - 1), length + offset % PAGE};
-    struct {
-        uint64_t cached, dirty, writeback, evicted, recently_evicted;
-    } found = {0};
-
-    return syscall(CACHESTAT, fd, &range, &found, 0) == 0 &&
-           found.cached >= (range.length + PAGE - 1) / PAGE;
-}
-
+/* Pages count as present while they are being read, and reads go in order: the last byte
+ * tells whether they have arrived. Not every file system knows RWF_NOWAIT. */
 static bool can_read_at_once(int fd, uint64_t offset)
 {
     char byte;
     struct iovec iov = {&byte, 1};
+    const ssize_t n = preadv2(fd, &iov, 1, (off_t)offset, RWF_NOWAIT);
 
-    return preadv2(fd, &iov, 1, (off_t)offset, RWF_NOWAIT) == 1;
+    return n == 1 || (n < 0 && (errno == EOPNOTSUPP || errno == ENOSYS));
 }
 
+/* All or nothing. */
 static uint64_t cache_holds(struct disk *d, disk_file file, uint64_t offset,
                             uint64_t length)
 {
-    const uint64_t end = offset + length;
-    uint64_t at = offset, next;
-
-    for (; at < end; at = next) {
-        next = (at / PROBE_EVERY + 1) * PROBE_EVERY;
-        next = next < end ? next : end;
-        if (!can_read_at_once(file, next - 1) || !has_pages(file, at, next - at))
-            break;
-    }
-    return at - offset;
-}
-
-static void end_loan(struct buf *buf)
-{
-    struct disk_loan *loan = container_of(buf, struct disk_loan, buf);
-
-    close(loan->fd);
-    free(loan);
+    if (disk_pages_present(file, offset, length))
+        return can_read_at_once(file, offset + length - 1) ? length : 0;
+    disk_loans_note_eviction(file);
+    return 0;
 }
 
 static struct slice lend(struct disk *d, disk_file file, uint64_t offset, size_t length)
 {
-    int fd = fcntl(file, F_DUPFD_CLOEXEC, 0);
-    struct disk_loan *loan;
-
-    if (fd < 0)
-        return (struct slice){0};
-    loan = must_zalloc(sizeof *loan);
-    buf_init(&loan->buf, NULL, 0, end_loan);
-    loan->fd = fd;
-    loan->position = offset;
-    return (struct slice){.buf = &loan->buf, .len = length};
+    return disk_loan_new(file, offset, length);
 }
 
 const struct disk_cache disk_files_cache = {open_cached, read_ahead, cache_holds, lend};

@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "storage/disk_files.h"
+#include "storage/disk_loan.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -138,7 +139,10 @@ enum status disk_posix_open(const char *root, struct disk **out)
     struct posix_disk *p = must_zalloc(sizeof *p);
     enum status st;
 
-    p->disk = (struct disk){.verbs = &verbs, .cache = &disk_files_cache, .kind = "posix"};
+    p->disk = (struct disk){.verbs = &verbs,
+                            .cache = &disk_files_cache,
+                            .refills = &disk_loan_refills,
+                            .kind = "posix"};
     TAILQ_INIT(&p->todo);
     TAILQ_INIT(&p->completed);
     p->root = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

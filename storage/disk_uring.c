@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "storage/disk_files.h"
+#include "storage/disk_loan.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -312,8 +313,10 @@ enum status disk_uring_open_on(struct io_uring *ring, const char *root, struct d
     struct uring_disk *u = must_zalloc(sizeof *u);
     enum status st = STATUS_UNSUPPORTED_VERSION;
 
-    u->disk =
-        (struct disk){.verbs = &verbs, .cache = &disk_files_cache, .kind = "io_uring"};
+    u->disk = (struct disk){.verbs = &verbs,
+                            .cache = &disk_files_cache,
+                            .refills = &disk_loan_refills,
+                            .kind = "io_uring"};
     u->ring = *ring;
     TAILQ_INIT(&u->held);
     u->root = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -180,9 +180,9 @@ void log_read_release(struct log_read *read);
 
 /* ---- damage ---------------------------------------------------------------------------
  *
- * Files are checked when they are first read, and slowly in the background; what is not
- * as it was written is told once (store_options.on_damaged). A read that meets it ends
- * with CORRUPT, as another replica may have the records. */
+ * Files are checked whenever they are read from the disk, and slowly in the background;
+ * what is not as it was written is told once (store_options.on_damaged). A read that
+ * meets it ends with CORRUPT, as another replica may have the records. */
 
 /* No other replica has them: from now on reads give an empty batch in their place, which
  * consumers and followers pass (damage.h). */

@@ -3,18 +3,28 @@
  * Reading through the system's cache. What one consumer has read from the disk the next
  * one is sent from there, without a copy and without a look at it: where batches begin
  * was noted when they were first read (marks.h), and that they are whole (damage.h). The
- * cache is told in time what a reader needs next. */
+ * cache is told in time what a reader needs next.
+ *
+ * A check holds for the copy in the cache, not for the disk. So a segment's checked spans
+ * are forgotten when any of their pages is found evicted, which is tested before each
+ * read that could bring them back. Another process can bring them back unnoticed;
+ * therefore they also expire. */
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/hot_buffer.h"
 #include "storage/store_inner.h"
 
 #include <stdlib.h>
 
+THRESHOLD(LEND_LEAST, 64 * 1024, 64); /* less is quicker copied than sent from a file */
+THRESHOLD(AHEAD_MOST, 8 * 1024 * 1024, 8 * DISK_ALIGN);
+THRESHOLD(CHECKED_MS, 60000, 100); /* how long checked spans are trusted */
+
 enum {
-    LEND_LEAST = 64 * 1024, /* less is quicker copied than sent from a file */
-    AHEAD_PIECE = 1024 * 1024,
-    AHEAD_MOST = 8 * 1024 * 1024,
+    AHEAD_PIECES = 8,
+    /* How far behind a read the kernel's own read-ahead is assumed to reach. */
+    KERNEL_AHEAD_MAX = 32 * 1024 * 1024,
 };
 
 /* Up to where nobody writes to the file's blocks any more: the last one is written again
@@ -24,6 +34,61 @@ static uint64_t settled_end(const struct log *log, const struct segment *s)
     const bool is_complete = log->flushing != NULL && s->base < log->flushing->base;
 
     return is_complete ? s->flushed : s->flushed & ~(uint64_t)(DISK_ALIGN - 1);
+}
+
+/* ---- checked spans -------------------------------------------------------------------
+ */
+
+static unsigned cache_refills(const struct disk *d)
+{
+    return d->refills != NULL ? atomic_load(d->refills) : 0;
+}
+
+void log_cache_note_checked(struct log *log, struct segment *s, uint64_t from,
+                            uint64_t upto)
+{
+    if (s->damage.whole_count == 0) {
+        s->damage.whole_ms = log->store->now.mono_ms;
+        s->damage.whole_refills = cache_refills(log->store->disk);
+    }
+    damage_note_whole(&s->damage, from, upto);
+}
+
+static void cache_expire_checked(const struct log *log, struct segment *s)
+{
+    if (log->store->now.mono_ms - s->damage.whole_ms >= CHECKED_MS ||
+        s->damage.whole_refills != cache_refills(log->store->disk))
+        damage_forget_checked(&s->damage);
+}
+
+/* Whether these checked bytes are still in the cache. If not, no span stays. */
+static bool cache_confirm_checked(const struct log *log, struct segment *s, uint64_t from,
+                                  uint64_t upto)
+{
+    if (disk_cache_holds(log->store->disk, s->cached, from, upto - from) == upto - from)
+        return true;
+    damage_forget_checked(&s->damage);
+    return false;
+}
+
+/* Call before reading these bytes through the cache. True: they are checked and present,
+ * so the read takes nothing from the disk. */
+static bool cache_prepare_read(const struct log *log, struct segment *s, uint64_t from,
+                               uint64_t upto)
+{
+    const uint64_t reach = upto + KERNEL_AHEAD_MAX;
+
+    cache_expire_checked(log, s);
+    if (damage_is_checked(&s->damage, from, upto))
+        return cache_confirm_checked(log, s, from, upto);
+    for (unsigned i = 0; i < s->damage.whole_count; i++) {
+        const struct span span = s->damage.whole[i];
+
+        if (span.from < reach && span.upto > from)
+            cache_confirm_checked(log, s, span.from > from ? span.from : from,
+                                  span.upto < reach ? span.upto : reach);
+    }
+    return false;
 }
 
 /* ---- ahead ---------------------------------------------------------------------------
@@ -37,7 +102,7 @@ struct ahead {
     struct segment_wait wait;
     struct disk_op op;
     struct buf *waste;
-    struct iovec iov[AHEAD_MOST / AHEAD_PIECE];
+    struct iovec iov[AHEAD_PIECES];
 };
 
 /* What the disk does not give is told to who reads it. */
@@ -63,14 +128,16 @@ static void on_open(struct segment_wait *w, enum status status)
 static void fill_cache(struct log *log, struct segment *s, uint64_t from, uint64_t upto)
 {
     struct ahead *a = must_zalloc(sizeof *a);
+    const size_t piece = AHEAD_MOST / AHEAD_PIECES;
     unsigned n = 0;
 
+    CHECK(from < upto && upto - from <= AHEAD_MOST);
     a->store = log->store;
     a->segment = segment_ref(s);
-    a->waste = &hot_buffer_new(log->store->large_pieces, AHEAD_PIECE)->buf;
-    for (uint64_t at = from; at < upto; at += AHEAD_PIECE)
-        a->iov[n++] = (struct iovec){
-            a->waste->data, upto - at < AHEAD_PIECE ? (size_t)(upto - at) : AHEAD_PIECE};
+    a->waste = &hot_buffer_new(log->store->large_pieces, piece)->buf;
+    for (uint64_t at = from; at < upto; at += piece)
+        a->iov[n++] = (struct iovec){a->waste->data,
+                                     upto - at < piece ? (size_t)(upto - at) : piece};
     a->wait.ready = on_open;
     a->op = (struct disk_op){.kind = DISK_READ,
                              .file = s->cached,
@@ -98,7 +165,8 @@ void log_read_ahead(struct log *log, struct segment *s, uint64_t position,
         s->ahead = position; /* another reader */
     if (upto <= s->ahead || (upto < end && upto - s->ahead < way / 2))
         return;
-    if (disk_cache_holds(log->store->disk, s->cached, upto - 1, 1) == 0)
+    if (!cache_prepare_read(log, s, s->ahead, upto) &&
+        disk_cache_holds(log->store->disk, s->cached, upto - 1, 1) == 0)
         fill_cache(log, s, s->ahead, upto);
     s->ahead = upto;
 }
@@ -107,19 +175,33 @@ void log_read_ahead(struct log *log, struct segment *s, uint64_t position,
  */
 
 disk_file log_cached_file(struct log *log, struct segment *s, const struct log_read *r,
-                          uint64_t end)
+                          uint64_t from, uint64_t end)
 {
     if (!r->lends || end > settled_end(log, s) || segment_cached(s) == DISK_NO_FILE)
         return DISK_NO_FILE;
+    cache_prepare_read(log, s, from, end);
     return s->cached;
 }
 
 struct slice log_lend(struct log *log, struct segment *s, uint64_t from, uint64_t upto,
                       int64_t next)
 {
-    if (upto - from < LEND_LEAST || next > log->held_from || s->cached == DISK_NO_FILE)
+    struct slice lent;
+    int64_t until;
+
+    /* Writes through the cache would change pages that a socket still references. */
+    if (upto - from < LEND_LEAST || next > log->held_from || s->cached == DISK_NO_FILE ||
+        !s->direct)
         return (struct slice){0};
-    return disk_lend(log->store->disk, s->cached, from, (size_t)(upto - from));
+    lent = disk_lend(log->store->disk, s->cached, from, (size_t)(upto - from));
+    if (disk_is_lent(&lent)) {
+        struct disk_loan *loan = container_of(lent.buf, struct disk_loan, buf);
+
+        loan->next_offset = next;
+        loan->sparse_end = log->compacted.sparse_end;
+        loan->last_epoch = epochs_at(&log->epochs, next - 1, &until);
+    }
+    return lent;
 }
 
 /* The first place behind `from` at which somebody must look at the bytes again. */
@@ -148,8 +230,6 @@ static struct marked end_of_answer(struct log *log, struct segment *s,
 
     if (end > from + r->max_bytes)
         end = from + r->max_bytes;
-    if (end > from)
-        end = from + disk_cache_holds(log->store->disk, s->cached, from, end - from);
     return marks_before(&s->marks, end, (uint64_t)(committed(log, r->upto) - s->base));
 }
 
@@ -167,8 +247,10 @@ bool log_read_cached(struct log *log, struct log_read *r)
     if (s->cached == DISK_NO_FILE ||
         !marks_find(&s->marks, (uint64_t)(r->from - s->base), &from))
         return false;
+    cache_expire_checked(log, s);
     end = end_of_answer(log, s, r, from);
-    if (end.position < from + LEND_LEAST || end.position - from < r->enough_bytes)
+    if (end.position < from + LEND_LEAST || end.position - from < r->enough_bytes ||
+        !cache_confirm_checked(log, s, from, end.position))
         return false;
     lent = log_lend(log, s, from, end.position, s->base + (int64_t)end.offset);
     if (lent.buf == NULL)

@@ -220,11 +220,14 @@ struct log_state log_file_state(const struct log *log);
  * comes: its checksum covers neither its offset nor its leader epoch. */
 bool log_batch_follows(const struct log *log, int64_t next, const struct batch *b);
 
-/* log_cached.c: the file through which the bytes before `end` are to be read, so that
+/* log_cached.c: the file through which these bytes are to be read now, so that
  * others find them in the system's cache; DISK_NO_FILE if they are still to be written
  * to, or there is no cache. */
 disk_file log_cached_file(struct log *log, struct segment *s, const struct log_read *r,
-                          uint64_t end);
+                          uint64_t from, uint64_t end);
+/* These batches were read through that file and found whole. */
+void log_cache_note_checked(struct log *log, struct segment *s, uint64_t from,
+                            uint64_t upto);
 /* Somebody will soon read on from there: fill the cache. */
 void log_read_ahead(struct log *log, struct segment *s, uint64_t position,
                     size_t max_bytes);

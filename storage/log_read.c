@@ -2,11 +2,12 @@
  *
  * Reading. Hot: slices of the journal's buffers, nothing is copied and nothing waits.
  * Cold: aligned pieces of a segment file, from which whole batches are cut. Each must be
- * the one that follows, and its checksum is looked at when it is first given; where that
+ * the one that follows, and its checksum must match; where that
  * fails the scrub finds out how far the damage goes (scrub.h, damage.h). */
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/hot_buffer.h"
 #include "storage/scrub.h"
 #include "storage/store_inner.h"
@@ -16,15 +17,13 @@
 
 /* What is read at a time, and the buffers for it: they begin and end with whole blocks.
  */
-enum {
-    COLD_MIN = 64 * 1024,
-    COLD_SMALL = LOG_READ_SMALL,
-    COLD_MAX = 1024 * 1024,
-    BLOCKS = 2 * DISK_ALIGN,
-    /* Pieces that one read may take in search of a batch with records, each of COLD_MIN
-     * at most. Compaction may leave many files in a row without any. */
-    PASSES_MAX = 1024
-};
+THRESHOLD(COLD_MIN, 64 * 1024, 64);
+THRESHOLD(COLD_SMALL, LOG_READ_SMALL, DISK_ALIGN);
+THRESHOLD(COLD_MAX, 1024 * 1024, DISK_ALIGN);
+enum { BLOCKS = 2 * DISK_ALIGN };
+/* Pieces that one read may take in search of a batch with records, each of COLD_MIN at
+ * most. Compaction may leave many files in a row without any. */
+THRESHOLD(PASSES_MAX, 1024, 2);
 
 void pieces_open(struct store *s)
 {
@@ -162,7 +161,8 @@ struct cold {
     uint64_t limit;    /* good bytes in the file, or a gap, when the piece was read */
     uint64_t at;       /* of the piece, aligned */
     struct buf *piece;
-    bool cached; /* the system's cache has it now, too */
+    bool cached;       /* the system's cache has it now, too */
+    bool avoids_cache; /* a read through the cache has met damage */
     struct segment_wait wait;
     struct disk_op op;
     struct iovec iov;
@@ -265,10 +265,14 @@ bool log_batch_follows(const struct log *log, int64_t next, const struct batch *
            (b->base_offset > next && b->base_offset <= log->compacted.sparse_end);
 }
 
-static bool is_whole(const struct cold *c, const struct batch *b, struct bytes data)
+/* An answer's first batch is always checked: a client that received a damaged batch asks
+ * for that one again. */
+static bool is_whole(const struct cold *c, const struct batch *b, struct bytes data,
+                     size_t given)
 {
     return c->read->place_only ||
-           damage_is_checked(&c->segment->damage, c->position, c->position + b->size) ||
+           (c->cached && given > 0 &&
+            damage_is_checked(&c->segment->damage, c->position, c->position + b->size)) ||
            batch_checksum_ok(b, data);
 }
 
@@ -297,7 +301,7 @@ static enum verdict judge(const struct cold *c, struct bytes data, size_t given,
         return VERDICT_MORE;
     if ((given > 0 || !r->first_whole) && given + b->size > r->max_bytes)
         return VERDICT_DONE;
-    return is_whole(c, b, data) ? VERDICT_MORE : VERDICT_DAMAGED;
+    return is_whole(c, b, data, given) ? VERDICT_MORE : VERDICT_DAMAGED;
 }
 
 static void pass_mark(struct cold *c, bool ends)
@@ -318,10 +322,11 @@ static void give(struct cold *c, const uint8_t *first, size_t run)
         log_read_add(c->read, slice_of(c->piece, first, run));
         return;
     }
-    damage_note_whole(&c->segment->damage, c->position - run, c->position);
     pass_mark(c, true);
-    if (c->cached)
+    if (c->cached && c->segment->cached != DISK_NO_FILE) {
+        log_cache_note_checked(c->log, c->segment, c->position - run, c->position);
         lent = log_lend(c->log, c->segment, c->position - run, c->position, c->next);
+    }
     log_read_add(c->read, lent.buf != NULL ? lent : slice_of(c->piece, first, run));
 }
 
@@ -384,6 +389,7 @@ static void begin_again(struct cold *c)
  * the same. */
 static void give_up(struct cold *c, enum status status)
 {
+    damage_forget_checked(&c->segment->damage);
     scrub_suspect(c->log, c->segment, c->next);
     finish(c, status);
 }
@@ -490,6 +496,19 @@ static bool has_enough(const struct cold *c)
            c->read->bytes >= c->read->enough_bytes;
 }
 
+/* The scrub reads past the cache. If only the cached copy is damaged it finds nothing, so
+ * the reader must get the disk's copy. */
+static void cold_on_bad_batch(struct cold *c)
+{
+    if (!c->cached) {
+        give_up(c, STATUS_CORRUPT);
+        return;
+    }
+    damage_forget_checked(&c->segment->damage);
+    c->avoids_cache = true;
+    read_piece(c, wish_of(c));
+}
+
 static void look(struct cold *c)
 {
     size_t skip = (size_t)(c->position - c->at), left, need = 0;
@@ -528,9 +547,9 @@ static void look(struct cold *c)
             read_piece(c, wish_of(c));
             return;
         }
-        give_up(c, STATUS_CORRUPT);
+        cold_on_bad_batch(c);
         return;
-    case VERDICT_DAMAGED: give_up(c, STATUS_CORRUPT); return;
+    case VERDICT_DAMAGED: cold_on_bad_batch(c); return;
     }
 }
 
@@ -569,7 +588,8 @@ static void on_ready(struct segment_wait *w, enum status status)
         finish(c, STATUS_STORAGE_FAILED);
         return;
     }
-    file = log_cached_file(c->log, c->segment, c->read, end);
+    file = c->avoids_cache ? (disk_file)DISK_NO_FILE
+                           : log_cached_file(c->log, c->segment, c->read, c->at, end);
     c->cached = file != DISK_NO_FILE;
     c->iov.iov_base = c->piece->data;
     c->op = (struct disk_op){.kind = DISK_READ,

@@ -2,9 +2,13 @@
 #include "storage/marks.h"
 
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+SHARED_THRESHOLD(MARKS_MAX, 16384, 2);
+SHARED_THRESHOLD(MARKS_APART, 128 * 1024, 64);
 
 void marks_release(struct marks *m)
 {

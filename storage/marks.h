@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { MARKS_MAX = 16384, MARKS_APART = 128 * 1024 };
+extern uint32_t MARKS_MAX, MARKS_APART; /* thresholds */
 
 struct marked {
     uint64_t offset; /* of the batch, from the segment's base */

@@ -3,6 +3,7 @@
 disk_lib = static_library(
   'leatdisk',
   'disk_files.c',
+  'disk_loan.c',
   'disk_posix.c',
   'disk_uring.c',
   include_directories: root,

@@ -3,13 +3,21 @@
 
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
+#include "proto/base/threshold.h"
 #include "storage/hot_buffer.h"
 #include "storage/store_inner.h"
 
+THRESHOLD(PIECE, LOG_READ_SMALL, 64);
+THRESHOLD(LOGS_PER_TICK, 1024, 2);
+THRESHOLD(SUSPECTS_USED, SUSPECTS_MAX, 1);
+/* A shorter read counts as this much against the rate: it may have to open a file. */
+THRESHOLD(READ_COST_MIN, 16 * 1024, 64);
+
 enum {
-    PIECE = LOG_READ_SMALL,
-    LOGS_PER_TICK = 1024,
     REFUSED_MS = 10000, /* a disk may stumble */
+    /* Active segments are part of a pass at most this often, so that an idle broker with
+     * little data does not read it every second. */
+    ACTIVE_EVERY_MS = 10000,
 };
 
 static struct store *store_of(struct scrub *u)
@@ -35,7 +43,7 @@ void scrub_suspect(struct log *log, struct segment *segment, int64_t offset)
     struct scrub *u = &log->store->scrub;
 
     if (log->closed || segment->dropped || segment->base > log->flushing->base ||
-        u->suspect_count == SUSPECTS_MAX)
+        u->suspect_count == SUSPECTS_USED)
         return;
     for (unsigned i = 0; i < u->suspect_count; i++)
         if (u->suspects[i].segment == segment)
@@ -69,9 +77,11 @@ static void stop(struct scrub *u)
     u->segment = NULL;
 }
 
+/* A truncation may learn its position, and shorten the segment, after it was counted. */
 static bool is_void(const struct scrub *u)
 {
-    return u->log->closed || u->segment->dropped || u->cuts != u->log->cuts;
+    return u->log->closed || u->segment->dropped || u->cuts != u->log->cuts ||
+           u->limit > u->segment->flushed;
 }
 
 /* The entry before the one that led there: it may be the index that is wrong. */
@@ -87,8 +97,9 @@ static void begin_suspect(struct scrub *u)
     begin(u, p->log, p->segment, from);
 }
 
-/* The next sealed segment of the log that is being walked. */
-static struct segment *next_sealed(const struct scrub *u)
+/* The next segment of the log that is being walked. Until a truncation is carried out,
+ * the last file holds batches that are no longer the log's. */
+static struct segment *scrub_next_segment(const struct scrub *u)
 {
     const struct log *log = u->walked;
 
@@ -99,7 +110,10 @@ static struct segment *next_sealed(const struct scrub *u)
         struct segment *s = log->segments[i];
 
         if (s == log->flushing)
-            return NULL;
+            return u->includes_active && log->cut == NULL && s->flushed > 0 &&
+                           s->base >= u->walked_upto
+                       ? s
+                       : NULL;
         if (s->base >= u->walked_upto && s->next > s->base)
             return s;
     }
@@ -108,8 +122,15 @@ static struct segment *next_sealed(const struct scrub *u)
 
 static void walk_next_log(struct scrub *u)
 {
-    if (u->walked != NULL)
+    const int64_t now_ms = store_of(u)->now.mono_ms;
+
+    if (u->walked != NULL) {
         log_unref(u->walked);
+    } else { /* a pass begins */
+        u->includes_active = now_ms >= u->active_due_ms;
+        if (u->includes_active)
+            u->active_due_ms = now_ms + ACTIVE_EVERY_MS;
+    }
     u->walked = map_next(&store_of(u)->logs, &u->log_at);
     u->walked_upto = 0;
     if (u->walked != NULL)
@@ -120,11 +141,11 @@ static void walk_next_log(struct scrub *u)
 
 static void begin_next(struct scrub *u)
 {
-    for (int i = 0; i < LOGS_PER_TICK; i++) {
-        struct segment *segment = next_sealed(u);
+    for (uint32_t i = 0; i < LOGS_PER_TICK; i++) {
+        struct segment *segment = scrub_next_segment(u);
 
         if (segment != NULL) {
-            u->walked_upto = segment->next;
+            u->walked_upto = segment->base + 1;
             u->urgent = false;
             begin(u, u->walked, segment, (struct index_entry){0});
             return;
@@ -159,6 +180,7 @@ static void close_gap(struct scrub *u, int64_t next)
         return;
     MARK("damaged records are found");
     u->segment->hint_offset = -1;
+    damage_forget_checked(&u->segment->damage);
     if (o->on_damaged != NULL)
         o->on_damaged(o->ctx, u->log, u->gap.from, next);
 }
@@ -204,7 +226,6 @@ static bool look_at_batch(struct scrub *u, struct bytes data, bool file_ends)
     }
     if (u->in_gap)
         close_gap(u, b.base_offset);
-    damage_note_whole(&u->segment->damage, u->position, u->position + b.size);
     u->position += b.size;
     u->next = batch_next_offset(&b);
     return true;
@@ -286,7 +307,7 @@ static void on_read(struct disk_op *op)
     u->reading = false;
     s->stats.scrubbed_bytes += op->bytes;
     if (!u->urgent)
-        u->left -= (int64_t)op->bytes;
+        u->left -= (int64_t)(op->bytes > READ_COST_MIN ? op->bytes : READ_COST_MIN);
     if (s->failed || is_void(u))
         finish(u);
     else if (op->status != STATUS_OK)
@@ -332,7 +353,7 @@ static void read_piece(struct scrub *u)
 
     end = end < u->limit ? end : u->limit;
     if (u->careful && index_after(&u->segment->index, u->position, &e) &&
-        e.position < end)
+        e.position < end && e.position >= u->position + u->need)
         end = e.position;
     end = disk_padded(end);
     u->at = u->position & ~(uint64_t)(DISK_ALIGN - 1);

@@ -2,7 +2,7 @@
  *
  * A store's scrub reads segment files to find out what of them is damaged (damage.h). It
  * has two reasons. Somebody met damage while reading: then it looks at once how far that
- * goes. Or nobody did: then it goes through all sealed segments, slowly, again and again,
+ * goes. Or nobody did: then it goes through all segment files, slowly, again and again,
  * so that damage is found while another replica is whole and not on the day when it is
  * needed. It rests while others use the disk.
  *
@@ -49,8 +49,10 @@ struct scrub {
     int64_t left; /* until the next tick */
     uint64_t used_by_others;
     size_t log_at;
-    struct log *walked; /* with a reference */
-    int64_t walked_upto;
+    struct log *walked;   /* with a reference */
+    int64_t walked_upto;  /* segments with a lower base offset are done */
+    bool includes_active; /* this pass reads the segments that still grow */
+    int64_t active_due_ms;
 };
 
 /* Somebody read `segment` and did not find the batch that must stand at `offset`. */

@@ -3,9 +3,12 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+THRESHOLD(FILES_OPEN_MAX, 256, 1);
 
 struct segment_opening {
     struct segment *segment;
@@ -83,6 +86,7 @@ static void close_file(struct segment *s)
         let_go(s->files, s->cached);
     s->file = s->cached = DISK_NO_FILE;
     marks_release(&s->marks);
+    damage_forget_checked(&s->damage);
     forget_tail(s);
 }
 

@@ -15,8 +15,6 @@
 #include "storage/marks.h"
 #include "storage/paths.h"
 
-enum { FILES_OPEN_MAX = 256 };
-
 struct segment;
 TAILQ_HEAD(segment_list, segment);
 

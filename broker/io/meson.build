@@ -57,7 +57,7 @@ broker_io_lib = static_library(
   dependencies: [auth_broker_dep, report_dep, proto_dep, tls_dep, event, event_extra, event_openssl, threads, crypto],
 )
 broker_io_dep = declare_dependency(
-  link_with: broker_io_lib,
+  link_with: [broker_io_lib, disk_lib],
   include_directories: root,
   dependencies: [broker_core_dep, auth_broker_dep, report_dep, proto_dep, tls_dep, event, event_extra, event_openssl, threads, crypto],
 )

@@ -4,18 +4,15 @@
 #include "broker/io/secure.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "storage/disk.h"
+#include "storage/disk_loan.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
-#include <unistd.h>
 
-enum { FILE_PIECE = 1024 * 1024, FILE_TRIES = 5000 };
+enum { FILE_PIECE = 1024 * 1024 };
 enum { TAIL_FIRST = 2048, TAIL_MAX = 64 * 1024, IOV = 64, SLICES_FIRST = 8 };
 
 void output_init(struct output *o)
@@ -136,44 +133,12 @@ static bool would_block(void)
     return errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS;
 }
 
-/* Not every file system can say so: then it is hoped. */
-static bool is_in_memory(int fd, uint64_t at)
-{
-    char byte;
-    struct iovec iov = {&byte, 1};
-
-    return preadv2(fd, &iov, 1, (off_t)at, RWF_NOWAIT) >= 0 || errno != EAGAIN;
-}
-
-/* What a slow reader left may have gone from memory. Then it is brought there again, and
- * the loop comes back until it is; only a disk that is very slow is waited for. */
-static bool is_ready(struct disk_loan *loan, size_t len)
-{
-    if (is_in_memory(loan->fd, loan->position) &&
-        is_in_memory(loan->fd, loan->position + len - 1))
-        return true;
-    if (loan->tries++ == 0)
-        posix_fadvise(loan->fd, (off_t)loan->position, (off_t)len, POSIX_FADV_WILLNEED);
-    return loan->tries > FILE_TRIES;
-}
-
-/* One sendfile: -1 also when the file does not have these bytes any more. The answer has
- * begun, so its reader can only ask again, and is then told what is wrong. */
+/* -1 also when the loan has failed. The answer has begun, so its reader can only ask
+ * again, and is then told what is wrong. */
 static ssize_t send_file(const struct slice *s, int fd, size_t *offered)
 {
-    struct disk_loan *loan = container_of(s->buf, struct disk_loan, buf);
-    off_t at = (off_t)loan->position;
-    ssize_t n;
-
     *offered = s->len < FILE_PIECE ? s->len : FILE_PIECE;
-    if (!is_ready(loan, *offered))
-        return 0;
-    do {
-        n = sendfile(fd, loan->fd, &at, *offered);
-    } while (n < 0 && errno == EINTR);
-    if (n < 0 && would_block())
-        return 0;
-    return n > 0 ? n : -1;
+    return disk_loan_send(container_of(s->buf, struct disk_loan, buf), fd, *offered);
 }
 
 /* One system call: -1 when the peer is gone, else what it took. */
@@ -209,25 +174,6 @@ static ssize_t write_some(struct output *o, int fd, size_t *offered)
 /* Plaintext on its way: nobody needs any between two calls. */
 static _Thread_local uint8_t gathered[TLS_OUTPUT];
 
-/* Some of a slice, read from the file that it lies in; 0: not for now, -1: the file does
- * not have it any more. */
-static ssize_t read_file(const struct slice *s, uint8_t *to, size_t room)
-{
-    struct disk_loan *loan = container_of(s->buf, struct disk_loan, buf);
-    const size_t len = s->len < room ? s->len : room;
-    struct iovec iov = {to, len};
-    ssize_t n = preadv2(loan->fd, &iov, 1, (off_t)loan->position, RWF_NOWAIT);
-
-    if (n > 0)
-        return n;
-    if (!is_ready(loan, len))
-        return 0;
-    do {
-        n = pread(loan->fd, to, len, (off_t)loan->position);
-    } while (n < 0 && errno == EINTR);
-    return n > 0 ? n : -1;
-}
-
 /* Up to `gathered` bytes from the front, so that small slices share a record. False when
  * a file has lost some. */
 static bool gather(const struct output *o, size_t *len)
@@ -239,7 +185,8 @@ static bool gather(const struct output *o, size_t *len)
         ssize_t n = (ssize_t)(s->len < room ? s->len : room);
 
         if (disk_is_lent(s))
-            n = read_file(s, gathered + *len, room);
+            n = disk_loan_read(container_of(s->buf, struct disk_loan, buf),
+                               gathered + *len, (size_t)n);
         else
             memcpy(gathered + *len, s->data, (size_t)n);
         if (n < 0)

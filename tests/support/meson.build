@@ -55,6 +55,22 @@ fail_alloc_dep = declare_dependency(
               '-Wl,--wrap=strdup'],
 )
 
+# The system calls of the real disk back ends go through syscall_faults.c.
+syscall_wraps = []
+foreach name : [
+  '__pread64_chk', 'close', 'eventfd', 'fallocate64', 'fdatasync', 'fdopendir', 'fstat64',
+  'fstatvfs64', 'fsync', 'ftruncate64', 'io_uring_queue_init_params', 'io_uring_submit',
+  'io_uring_submit_and_wait', 'mmap64', 'openat64', 'pread64', 'preadv64', 'preadv64v2',
+  'pthread_create', 'pwrite64', 'pwritev64', 'pwritev64v2', 'readdir64', 'statx', 'syscall',
+]
+  syscall_wraps += '-Wl,--wrap=' + name
+endforeach
+syscall_faults_dep = declare_dependency(
+  sources: files('syscall_faults.c'),
+  link_args: syscall_wraps,
+  dependencies: uring,
+)
+
 # Certificates made on the spot.
 identity_dep = declare_dependency(
   link_with: static_library(

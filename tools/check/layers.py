@@ -49,7 +49,7 @@ PURE = ("proto", "storage", "broker/core")
 SECURITY = re.compile(r"proto/(auth|tls)/")
 SECURE = re.compile(r"openssl/\w+\.h$|jansson\.h$")
 # What drives a disk, and what a process says when it dies, cannot do without others.
-BACK_ENDS = re.compile(r"storage/disk_(uring|posix|files)\.[ch]$|proto/base/(report|symbols)\.c$")
+BACK_ENDS = re.compile(r"storage/disk_(uring|posix|files|loan)\.[ch]$|proto/base/(report|symbols)\.c$")
 
 
 def folder_of(path):

@@ -20,7 +20,7 @@ foreach name : [
   'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
   'journal', 'journal_crash', 'journal_forged',
   'log_load', 'recover',
-  'log', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
+  'log', 'log_cached', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
 ]
   program = executable(
     'test_' + name,
@@ -57,4 +57,15 @@ foreach name : [
       env: {'SWEEP_SEED': '13', 'SWEEP_SEEDS': sanitized ? '40' : '300'},
     )
   endif
+endforeach
+
+foreach name : ['disk_faults', 'disk_loan']
+  unit_tests += {
+    'storage/test_' + name + '.c': executable(
+      'test_' + name,
+      'test_' + name + '.c',
+      include_directories: root,
+      dependencies: [syscall_faults_dep, simdisk_dep, disk_dep, proto_dep, check],
+    ),
+  }
 endforeach

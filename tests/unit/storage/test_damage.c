@@ -279,7 +279,7 @@ START_TEST(the_scrub_finds_what_nobody_reads)
     ck_assert_uint_eq(stats.scrubbed_bytes, 0);
     store_scrub(s.store, 10000);
     for (int i = 0; i < 10 && told_count == 0; i++) {
-        scene_append(&s, LOG, 1, 12000);
+        scene_append_at(&s, LOG, 1, 12000, 4, s.now.wall_ms);
         scene_flush(&s);
     }
     store_scrub(s.store, 100000);

@@ -85,6 +85,7 @@ START_TEST(the_next_reader_waits_for_no_disk)
     unsigned at_once = 0;
 
     scene_begin(&s, 12);
+    simdisk_behaviour(s.sim)->page_cache = true;
     s.config.segment_bytes = 4 * 1024 * 1024;
     for (int i = 0; i < 60; i++) {
         scene_append(&s, 0, 1, 20000);

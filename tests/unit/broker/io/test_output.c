@@ -4,7 +4,8 @@
  * time: small pieces, memory, and bytes that lie in files. */
 #include "broker/io/output.h"
 #include "proto/base/check.h"
-#include "storage/disk.h"
+#include "storage/disk_loan.h"
+#include "tests/support/opaque_batch.h"
 #include "tests/support/suite.h"
 
 #include <fcntl.h>
@@ -16,39 +17,19 @@
 
 enum { FILE_BYTES = 3 * 1024 * 1024 };
 
-static void close_loan(struct buf *buf)
-{
-    struct disk_loan *loan = container_of(buf, struct disk_loan, buf);
-
-    close(loan->fd);
-    free(loan);
-}
-
-/* What storage gives for bytes of a file. */
-static struct slice lend(int file, uint64_t position, size_t len)
-{
-    struct disk_loan *loan = calloc(1, sizeof *loan);
-
-    buf_init(&loan->buf, NULL, 0, close_loan);
-    loan->fd = dup(file);
-    loan->position = position;
-    return (struct slice){.buf = &loan->buf, .len = len};
-}
-
-static uint8_t byte_at(size_t i)
-{
-    return (uint8_t)(i * 7 + i / 251);
-}
+/* The file's content. The parts that tests lend are batches. */
+static uint8_t content[FILE_BYTES];
 
 static int file_of(size_t len)
 {
     int file = memfd_create("records", MFD_CLOEXEC);
-    uint8_t *all = malloc(len);
 
     for (size_t i = 0; i < len; i++)
-        all[i] = byte_at(i);
-    ck_assert_int_eq(write(file, all, len), (ssize_t)len);
-    free(all);
+        content[i] = (uint8_t)(i * 7 + i / 251);
+    opaque_batch_write(content + 10, 500, 0);
+    opaque_batch_write(content + 200510, 1000000, 0);
+    opaque_batch_write(content + 1200510, FILE_BYTES - 1200510 - 7, 0);
+    ck_assert_int_eq(write(file, content, len), (ssize_t)len);
     return file;
 }
 
@@ -57,16 +38,18 @@ static void put_memory(struct output *o, size_t from, size_t len)
     struct buf *buf = buf_new(len);
     struct slice slice = slice_of(buf, buf->data, len);
 
-    for (size_t i = 0; i < len; i++)
-        buf->data[i] = byte_at(from + i);
+    memcpy(buf->data, content + from, len);
     output_slice(o, &slice);
     buf_unref(buf);
 }
 
 static void put_file(struct output *o, int file, size_t from, size_t len)
 {
-    struct slice slice = lend(file, from, len);
+    struct slice slice = disk_loan_new(file, from, len);
+    struct disk_loan *loan = container_of(slice.buf, struct disk_loan, buf);
 
+    loan->next_offset = 1;
+    loan->last_epoch = 1;
     output_slice(o, &slice);
     ck_assert_ptr_null(slice.buf);
 }
@@ -96,8 +79,7 @@ START_TEST(all_leaves_in_order)
         ck_assert_uint_eq(o.bytes, FILE_BYTES - sent);
         n = read(ends[1], piece, sizeof piece);
         ck_assert_int_gt(n, 0);
-        for (size_t i = 0; i < (size_t)n; i++)
-            ck_assert_uint_eq(piece[i], byte_at(taken + i));
+        ck_assert(memcmp(piece, content + taken, (size_t)n) == 0);
         taken += (size_t)n;
     }
     ck_assert_uint_eq(o.bytes, 0);
