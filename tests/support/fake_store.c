@@ -123,7 +123,7 @@ static size_t complete_reads(struct store *s)
 
         TAILQ_REMOVE(&s->cold, c, link);
         free(c);
-        if (read->log == NULL)
+        if (read->log == NULL || read->from < read->log->start)
             read->status = STATUS_NOT_FOUND;
         else
             gather(read);

@@ -3,12 +3,12 @@
 
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
+#include "proto/base/threshold.h"
 
-enum {
-    PARKED_MAX = 20000,
-    WAIT_MAX_MS = 3600000,
-    ROOM_LEAST = 1088 * 1024, /* a batch of the default max.message.bytes */
-};
+THRESHOLD(PARKED_MAX, 20000, 8);
+THRESHOLD(ROOM_LEAST, 1088 * 1024, 256); /* a batch of the default max.message.bytes */
+
+enum { WAIT_MAX_MS = 3600000 };
 
 static void round_over(struct fetch *f);
 

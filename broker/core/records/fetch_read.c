@@ -2,17 +2,29 @@
 #include "broker/core/records/fetch.h"
 
 #include "proto/base/check.h"
+#include "proto/base/threshold.h"
 
-enum {
-    SHARE_MIN = 1088 * 1024, /* a batch of the default max.message.bytes */
-    LENT_ENOUGH = 1024 * 1024,
-};
+THRESHOLD(SHARE_MIN, 1088 * 1024, 256); /* a batch of the default max.message.bytes */
+THRESHOLD(LENT_ENOUGH, 1024 * 1024, 64);
+
+/* The log was trimmed, truncated or closed during the read. The answer is what a fetch
+ * that arrived now would be told, without records. */
+static void fetch_on_log_changed(struct fetch_group *g, struct fetch_part *part)
+{
+    struct node *n = g->node;
+
+    if (n->stopping)
+        part->status = STATUS_NOT_LEADER;
+    else
+        fetch_look(n, g, part, node_partition(n, part->topic_id, part->partition));
+    g->failed |= part->diverges || part->preferred_replica != 0;
+}
 
 static void count_result(struct fetch_group *g, struct fetch_part *part)
 {
     g->found += part->read.bytes;
-    if (part->read.status == STATUS_NOT_FOUND) /* removed while it was read */
-        part->status = STATUS_UNKNOWN_TOPIC_OR_PARTITION;
+    if (part->read.status == STATUS_NOT_FOUND)
+        fetch_on_log_changed(g, part);
     else if (part->read.status < STATUS_UNKNOWN) /* the disk's own words stay inside */
         part->status = STATUS_STORAGE_FAILED;
     else if (part->read.status)

@@ -10,14 +10,17 @@
 #include "broker/core/records/records_inner.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "proto/record/skim.h"
 
 #include <stdlib.h>
 
+THRESHOLD(READ_BYTES, 64 * 1024, 64);
+THRESHOLD(UNDER_WAY_MAX, 16, 1); /* questions of one query, so many reads */
+
 enum {
-    READ_BYTES = 64 * 1024,
     UNFOLDED_MAX = 64 * 1024 * 1024, /* for one question */
-    UNDER_WAY_MAX = 16               /* questions of one query, so many reads */
+    READS_REPEATED_MAX = 8,          /* because the log changed during them */
 };
 
 struct lookup {
@@ -31,6 +34,7 @@ struct lookup {
 
     struct work work;
     struct log_read read;
+    unsigned reads_repeated;
     size_t slice;      /* which one of what was read is being looked at */
     struct bytes rest; /* of it */
     bool skims;        /* is within a batch */
@@ -179,8 +183,14 @@ static bool read_on(struct lookup *l)
 {
     struct offset_question *q = l->question;
     struct partition *p = node_partition(l->node, q->topic_id, q->partition);
-    enum status st = p ? partition_ready(p) : STATUS_UNKNOWN_TOPIC_OR_PARTITION;
+    enum status st =
+        p ? partition_ready(p) : node_absent(l->node, q->topic_id, q->partition);
 
+    /* The log may have been trimmed since the last read. */
+    if (!st && q->log_start < log_start(p->log))
+        q->log_start = log_start(p->log);
+    if (l->read.from < q->log_start)
+        l->read.from = q->log_start;
     if (!st && l->newest && l->read.from >= q->high_watermark)
         turn_back(l, p->log);
     if (st || l->read.from >= q->high_watermark) {
@@ -205,7 +215,7 @@ static void end(struct lookup *l, enum status status)
     if (l->skims)
         skim_end(&l->skim);
     log_read_release(&l->read);
-    answer(l, status == STATUS_NOT_FOUND ? STATUS_UNKNOWN_TOPIC_OR_PARTITION : status);
+    answer(l, status == STATUS_NOT_FOUND ? STATUS_NOT_LEADER : status);
 }
 
 static bool go_on(struct node *n, struct work *w, int64_t *bytes)
@@ -215,6 +225,10 @@ static bool go_on(struct node *n, struct work *w, int64_t *bytes)
     bool is_end;
 
     while (result != SEARCH_PAUSES) {
+        /* The log was trimmed, truncated or closed during the read. */
+        if (!n->stopping && l->read.status == STATUS_NOT_FOUND &&
+            l->reads_repeated++ < READS_REPEATED_MAX && !read_on(l))
+            return false;
         if (n->stopping || l->read.status) {
             end(l, n->stopping ? STATUS_SHUTTING_DOWN : l->read.status);
             return false;

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 static struct fake_wire *w;
 
@@ -327,6 +328,41 @@ START_TEST(time_may_end_during_a_cold_read)
 }
 END_TEST
 
+START_TEST(a_trim_during_a_cold_read_puts_the_offset_out_of_range)
+{
+    fill(0, 2);
+    mood()->cold = true;
+    mood()->held = true;
+    ask_fetch_from(w, "t", 0, 0);
+    ask_trim(w, "t", 0, 2);
+    fake_wire_run(w);
+    mood()->held = false;
+    fake_wire_run(w);
+    ck_assert_ptr_nonnull(
+        strstr(fake_wire_said(w),
+               "fetch#4: topics={name='t' partitions={error=OFFSET_OUT_OF_RANGE "
+               "high_watermark=4 log_start=2}}"));
+}
+END_TEST
+
+START_TEST(a_search_by_time_goes_on_behind_a_trim)
+{
+    const char *said;
+
+    fill(0, 2);
+    mood()->cold = true;
+    mood()->held = true;
+    ask_list(w, "t", 0, 0);
+    ask_trim(w, "t", 0, 2);
+    fake_wire_run(w);
+    mood()->held = false;
+    fake_wire_run(w);
+    said = strstr(fake_wire_said(w), "list_offsets#4: ");
+    ck_assert_ptr_nonnull(said);
+    ck_assert_msg(strstr(said, "partitions={offset=2 ") != NULL, "%s", said);
+}
+END_TEST
+
 START_TEST(deleted_topic_ends_the_wait)
 {
     fill(1, 1);
@@ -371,6 +407,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, stop_ends_who_waits_for_room);
     tcase_add_test(tc, cold_partitions_take_turns);
     tcase_add_test(tc, time_may_end_during_a_cold_read);
+    tcase_add_test(tc, a_trim_during_a_cold_read_puts_the_offset_out_of_range);
+    tcase_add_test(tc, a_search_by_time_goes_on_behind_a_trim);
     tcase_add_test(tc, deleted_topic_ends_the_wait);
     tcase_add_test(tc, stopping_broker_answers_who_waits);
 }
