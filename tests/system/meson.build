@@ -78,7 +78,7 @@ foreach name, how : {
 endforeach
 
 if get_option('b_sanitize') == 'none'
-  foreach name : ['archive', 'debian', 'hour', 'real_size']
+  foreach name : ['archive', 'debian', 'hour', 'real_size', 'releases']
     test(
       'tests/system/test_' + name + '.py',
       python,

@@ -2,50 +2,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """The first release and this one: its data directory is opened by this one, both run in one
 cluster, brokers go there and back under load, and after the upgrade the old one is kept out.
-
-The old programs are built from history, once, into build/first; LEAT_TEST_FIRST names a build
-that is there already. Where the history does not reach back the tests that need them are skipped,
-loudly."""
-import fcntl
+test_releases.py does the same with 0.8.0."""
 import json
-import os
 import pathlib
 import subprocess
 import sys
-import unittest
 
 import leat_system
 from leat_cluster import ClusterTest
-from leat_system import ROOT, SystemTest, until
+from leat_system import SystemTest, until
+from releases import FIRST
 
-FIRST = "e85954f"  # feature level 1
-FIRST_SOURCE = ROOT / "build/first"
 sys.path.insert(0, str(pathlib.Path(__file__).parent / "data"))
 import make_level1  # noqa: E402
 
 
 def first_release():
-    """Its leatd, built if need be, by whichever part of this test wants it first."""
-    given = os.environ.get("LEAT_TEST_FIRST")
-    leatd = pathlib.Path(given or FIRST_SOURCE / "build") / "broker/io/leatd"
-    FIRST_SOURCE.mkdir(parents=True, exist_ok=True)
-    with open(FIRST_SOURCE / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not leatd.is_file():
-            build_first(given)
-    return str(leatd)
-
-
-def build_first(given):
-    history = subprocess.run(["git", "archive", FIRST], cwd=ROOT, capture_output=True)
-    if given or history.returncode != 0:
-        raise unittest.SkipTest(f"NOT RUN: release {FIRST} cannot be had: "
-                                + (given or history.stderr.decode().strip()))
-    subprocess.run(["tar", "x"], cwd=FIRST_SOURCE, input=history.stdout, check=True)
-    for command in (["meson", "setup", "build", "-Dtests=disabled", "-Dbuildtype=plain"],
-                    ["ninja", "-C", "build", "broker/io/leatd"]):
-        done = subprocess.run(command, cwd=FIRST_SOURCE, capture_output=True, text=True)
-        assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
+    return FIRST.program("leatd")
 
 
 def identity(broker):
@@ -70,8 +43,10 @@ class Directory(SystemTest):
         self.assertIn("version = 1\n", identity(broker))
         self.assertIn("all brokers support level 3", self.leat(broker, "cluster", "status"))
 
-        self.assertIn("no records are deleted",
-                      self.leat(broker, "cluster", "upgrade", "--dry-run"))
+        plan = self.leat(broker, "cluster", "upgrade", "--dry-run")
+        for words in ("level 2: data directories", "level 3: data directories",
+                      "no records are deleted"):
+            self.assertIn(words, plan)
         self.leat(broker, "cluster", "upgrade", code=2)  # nobody is here to ask
         self.assertIn("version = 1\n", identity(broker))
         self.leat(broker, "cluster", "upgrade", "-y")
@@ -169,6 +144,8 @@ ODD_VALUES = ("", "0", "1", "-1", "max", " 1 ")
 
 
 class Mixed(ClusterTest):
+    release = FIRST
+
     def change(self, node, leatd):
         """Another release's program on the same directory; the next may follow then."""
         self.assertEqual(node.stop(), 0, node.log())
@@ -201,7 +178,7 @@ class Mixed(ClusterTest):
         return done.stderr
 
     def test_there_and_back_under_load_and_on(self):
-        first = first_release()
+        first = self.release.program("leatd")
         self.all = self.cluster(leatd=first)
         one, two, three = self.all.nodes
         self.all.create("load", partitions=6)
@@ -209,6 +186,8 @@ class Mixed(ClusterTest):
         self.change(one, None)
         self.change(two, None)
         self.write_all(three)
+        for node in self.all.nodes:
+            self.assertIn(f"version = {self.release.level}\n", identity(node))
         self.assertIn("broker 3 (version", self.refusal("cluster", "upgrade", "-y"))
         self.change(two, first)
         self.change(one, first)

@@ -56,6 +56,8 @@ def facts(told):
 
 
 def fill(broker):
+    from leat_system import until
+
     def leat(*args, **options):
         done = broker.leat(*args, **options)
         assert done.returncode == 0, f"{args}: {done.stdout}{done.stderr}"
@@ -104,5 +106,5 @@ if __name__ == "__main__":
     os.environ["LEAT_TEST_LEATD"] = str(build / "broker/io/leatd")
     os.environ["LEAT_TEST_LEAT"] = str(build / "tools/leat/leat")
     sys.path.insert(0, str(HERE.parent))
-    from leat_system import Broker, until  # noqa: E402
+    from leat_system import Broker  # noqa: E402
     main(build)
