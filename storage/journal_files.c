@@ -10,16 +10,18 @@
 #include <string.h>
 
 enum {
-    STRIDE = 128 * 1024, /* little, as a commit may have to wait for it */
+    ZEROS_BYTES = 128 * 1024,
     GROWTH = 8,
     PATH_ROOM = JOURNAL_NAME + 2,
 };
 
 /* Length of a journal's first file: a quiet shard needs no more. */
-THRESHOLD(FIRST_BYTES, 2 * 1024 * 1024, STRIDE);
+THRESHOLD(FIRST_BYTES, 2 * 1024 * 1024, ZEROS_BYTES);
+/* Zeros of one write: little, as a commit may have to wait for it. */
+THRESHOLD(STRIDE, ZEROS_BYTES, DISK_ALIGN);
 
 /* What all journals are pre-written with. Nobody writes here, so it takes no memory. */
-static _Alignas(DISK_ALIGN) uint8_t zeros[STRIDE];
+static _Alignas(DISK_ALIGN) uint8_t zeros[ZEROS_BYTES];
 
 static void take_step(struct journal_files *f, enum journal_step step, disk_file dir);
 
@@ -615,6 +617,7 @@ journal_seq journal_files_oldest_full(const struct journal_files *f)
 
     TAILQ_FOREACH (file, &f->list, link)
         if (file->state == JOURNAL_FILE_FULL)
-            return file->last;
-    return 0;
+            break;
+    CHECK(file != NULL);
+    return file->last;
 }

@@ -119,5 +119,5 @@ void journal_files_tell(struct journal_files *f);
 /* Bytes that can still be written without any release. */
 uint64_t journal_files_room(const struct journal_files *f);
 unsigned journal_files_used(const struct journal_files *f); /* full or active */
-/* The newest group of the oldest full file; 0 if there is none. */
+/* The newest group of the oldest full file. There must be one. */
 journal_seq journal_files_oldest_full(const struct journal_files *f);

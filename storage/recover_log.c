@@ -556,6 +556,7 @@ enum status recover_frame(struct recover *r, const struct journal_frame *f)
     case JOURNAL_COMPACT: on_compact(l, f); return STATUS_OK;
     case JOURNAL_PLACED: return on_placed(r, l, f);
     }
+    CHECK(false);
     return STATUS_CORRUPT;
 }
 

@@ -10,9 +10,9 @@
 
 THRESHOLD(WINDOW, 1024 * 1024, DISK_ALIGN);
 
-/* Bytes in whose checksum a search is disappointed before it gives up: records may be
+/* KiB in whose checksum a search is disappointed before it gives up: records may be
  * made to look like batches. */
-#define SEARCH_MAX (UINT64_C(4) << 30)
+THRESHOLD(SEARCH_KIB_MAX, 4 * 1024 * 1024, 64);
 
 struct window {
     disk_file file;
@@ -129,7 +129,8 @@ static enum status search(struct scan *scan, struct window *w, size_t known_byte
     uint64_t checked = 0;
 
     scan->position += known_bytes;
-    while (scan->position + BATCH_HEADER <= scan->limit && checked < SEARCH_MAX) {
+    while (scan->position + BATCH_HEADER <= scan->limit &&
+           checked / 1024 < SEARCH_KIB_MAX) {
         struct bytes data = view(scan, w);
         enum status st = STATUS_OK;
         struct batch b;

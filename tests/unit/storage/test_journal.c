@@ -103,9 +103,11 @@ START_TEST(a_few_wait_for_the_many_that_come_again)
         disk_poll(s.disk, true);
     for (int n = 1; n < 8; n++) {
         ck_assert(journal_expects_more(s.journal));
+        ck_assert_int_le(journal_patience_us(s.journal), 8); /* the disk takes no time */
         journal_scene_append(&s, NULL);
     }
     ck_assert(!journal_expects_more(s.journal));
+    ck_assert_int_eq(journal_patience_us(s.journal), 0);
     journal_scene_settle(&s);
     journal_close(s.journal);
     journal_scene_end(&s);

@@ -5,6 +5,7 @@
 #include "storage/journal_format.h"
 #include "tests/support/suite.h"
 #include "tests/unit/storage/journal_scene.h"
+#include "tests/unit/storage/store_scene.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -167,6 +168,15 @@ START_TEST(more_files_than_any_setting_allows_are_read)
 }
 END_TEST
 
+START_TEST(missing_first_file_is_reported)
+{
+    forged_begin();
+    image_group(1, 1, group_of(GENERATION, 7));
+    image_save(1, GENERATION, 0);
+    expect_replay(STATUS_CORRUPT, 0, false);
+}
+END_TEST
+
 static struct journal_file_header header_of(const char *path, uint32_t version)
 {
     struct journal_file_header h;
@@ -203,6 +213,47 @@ START_TEST(generations_depend_on_the_seed_in_every_format)
 }
 END_TEST
 
+START_TEST(generation_of_a_file_without_a_header_is_not_used_again)
+{
+    const uint64_t generation = 100 * JOURNAL_GENERATION_RANDOM;
+
+    forged_begin();
+    image_group(1, 1, group_of(generation, 1));
+    ck_assert_int_eq(disk_replace(scene.disk, "journal", first_file, image, sizeof image),
+                     STATUS_OK);
+    ck_assert_uint_gt(header_after_boot(1, 1).generation, generation);
+    journal_scene_end(&scene);
+}
+END_TEST
+
+static const struct disk_verbs *whole_verbs;
+
+static void submit_empty_read(struct disk *d, struct disk_op *op)
+{
+    if (op->kind == DISK_READ)
+        op->offset = FILE_BYTES;
+    whole_verbs->submit(d, op);
+}
+
+/* The disk returns fewer bytes than the file has. */
+START_TEST(short_read_is_not_an_empty_journal)
+{
+    struct disk_verbs verbs;
+
+    forged_begin();
+    image_group(1, 1, group_of(GENERATION, 1));
+    image_save(0, GENERATION, 0);
+    whole_verbs = scene.disk->verbs;
+    verbs = *whole_verbs;
+    verbs.submit = submit_empty_read;
+    scene.disk->verbs = &verbs;
+    ck_assert_int_eq(journal_scene_replay(&scene).status, STATUS_IO);
+    ck_assert_int_eq(journal_scene_boot(&scene), STATUS_IO);
+    scene.disk->verbs = whole_verbs;
+    expect_replay(STATUS_OK, 1, false);
+}
+END_TEST
+
 /* A journal that is half salted is read as one. */
 START_TEST(salts_begin_with_the_next_file_and_differ)
 {
@@ -224,6 +275,37 @@ START_TEST(salts_begin_with_the_next_file_and_differ)
     ck_assert_int_eq(found.first, 0);
     ck_assert_int_eq(found.next, scene.appended);
     journal_scene_end(&scene);
+}
+END_TEST
+
+/* Of the store's first journal file, after enough appends to use every file. */
+static uint32_t version_after_appends(struct scene *s)
+{
+    uint64_t length;
+
+    for (int n = 0; n < 3000; n++) {
+        scene_append(s, 0, 1, 10);
+        scene_settle(s);
+    }
+    return journal_file_header_version(
+        simdisk_peek(s->sim, "journal-0/00000000.journal", &length));
+}
+
+START_TEST(store_writes_salts_from_format_3_on)
+{
+    struct scene s;
+
+    scene_begin(&s, 1);
+    store_raise_format(s.store, 2);
+    ck_assert_uint_eq(version_after_appends(&s), 1);
+    store_raise_format(s.store, 3);
+    ck_assert_uint_eq(version_after_appends(&s), 2);
+    s.options.format = 3;
+    scene_crash(&s, SIMDISK_POWER);
+    ck_assert_int_eq(scene_open(&s), STATUS_OK);
+    scene_verify(&s, 0);
+    ck_assert_uint_eq(version_after_appends(&s), 2);
+    scene_end(&s);
 }
 END_TEST
 
@@ -251,6 +333,10 @@ void add_tests(TCase *tc)
                         2);
     tcase_add_test(tc, more_files_than_any_setting_allows_are_read);
     tcase_add_test(tc, generations_depend_on_the_seed_in_every_format);
+    tcase_add_test(tc, missing_first_file_is_reported);
+    tcase_add_test(tc, generation_of_a_file_without_a_header_is_not_used_again);
+    tcase_add_test(tc, short_read_is_not_an_empty_journal);
+    tcase_add_test(tc, store_writes_salts_from_format_3_on);
     tcase_add_test(tc, salts_begin_with_the_next_file_and_differ);
     tcase_add_loop_test(tc, ruined_header_sector_does_not_prevent_the_start, 0, 8);
 }

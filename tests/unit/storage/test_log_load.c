@@ -183,6 +183,41 @@ START_TEST(search_crosses_read_windows)
     ck_assert_uint_eq(count, (unsigned)_i);
     ck_assert_uint_eq(scan.position, _i == 1 ? 20000 : 0);
     ck_assert_int_eq(end, _i == 1 ? SCAN_LIMIT : SCAN_BAD);
+    /* No failed read passes for the end of the file. */
+    for (uint64_t op = 0; op < 5; op++) {
+        scan = (struct scan){
+            .disk = start.disk, .path = scan.path, .limit = 20000, .upto = 4};
+        simdisk_fail_at(start.sim, simdisk_ops(start.sim) + op, STATUS_IO);
+        ck_assert_int_eq(scan_run(&scan, &end), STATUS_IO);
+    }
+    start_end();
+    thresholds_draw(0);
+}
+END_TEST
+
+/* A damaged batch is full of headers of large batches. The whole one behind it is found
+ * only if the search may check enough. */
+START_TEST(search_gives_up_after_too_many_false_batches)
+{
+    struct writer w = writer_growing(), inner = writer_growing();
+    unsigned count = 0;
+    struct scan scan = {.limit = 55000, .upto = 2, .visit = count_batch, .ctx = &count};
+    enum scan_end end;
+
+    thresholds_set("storage/scan.c", "SEARCH_KIB_MAX", _i ? 512 : 64);
+    start_begin(1, NULL);
+    start_batch(&w, 0, 1, 1, 50000, 1);
+    start_batch(&w, 1, 1, 1, 5000, 1);
+    start_batch(&inner, 0, 1, 1, 40000, 9);
+    for (size_t at = 0; at < 1000; at += 100)
+        memcpy(w.data + at, inner.data, BATCH_HEADER);
+    writer_release(&inner);
+    start_segment(0, &w);
+    scan.disk = start.disk;
+    scan.path = start_segment_path(0);
+    scan.checksums = true;
+    ck_assert_int_eq(scan_run(&scan, &end), STATUS_OK);
+    ck_assert_uint_eq(count, (unsigned)_i);
     start_end();
     thresholds_draw(0);
 }
@@ -438,6 +473,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, index_is_not_written_across_damage);
     tcase_add_loop_test(tc, batch_in_a_value_is_not_taken_for_the_damaged_one, 0, 2);
     tcase_add_loop_test(tc, search_crosses_read_windows, 0, 2);
+    tcase_add_loop_test(tc, search_gives_up_after_too_many_false_batches, 0, 2);
     tcase_add_loop_test(tc, merged_segments_are_removed, 0, 8);
     tcase_add_loop_test(tc, damaged_offset_removes_no_segment, 0, 2);
     tcase_add_test(tc, damaged_merged_segment_replaces_nothing);

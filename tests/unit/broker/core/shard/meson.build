@@ -5,6 +5,7 @@ foreach name, how : {
   'problems': pure,
   'room': pure,
   'slices': fake_storage,
+  'upgrade': fake_storage,
 }
   unit_tests += {
     'broker/core/shard/test_' + name + '.c': executable(
