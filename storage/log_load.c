@@ -12,6 +12,7 @@
 #include "storage/store_inner.h"
 #include "storage/superseded.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -52,6 +53,38 @@ static enum status remove_segment(struct load *l, int64_t base,
         return st;
     path_segment(path, &l->log->id, base);
     return cleanup_remove(l->disk, &l->observer, reason, path);
+}
+
+/* A segment behind the log's end may hold records that were committed, so it goes to the
+ * quarantine. It is removed only if the disk has no room for a directory. */
+static enum status load_quarantine_segment(struct load *l, int64_t base)
+{
+    struct store *s = l->log->store;
+    char dir[PATH_BYTES], from[PATH_BYTES], to[2 * PATH_BYTES];
+    struct disk_op make = {.kind = DISK_MAKE_DIR, .path = dir};
+    struct disk_op rename = {.kind = DISK_RENAME, .path = from, .path2 = to};
+    enum status st;
+
+    path_quarantined(dir, &l->log->id, ++s->reaper.serial, DELETION_BEYOND_END);
+    st = disk_call(l->disk, &make);
+    if (st)
+        return st == STATUS_NO_SPACE ? remove_segment(l, base, CLEANUP_BEYOND_END) : st;
+    path_index(from, &l->log->id, base);
+    st = disk_remove(l->disk, from);
+    if (st == STATUS_OK)
+        st = disk_sync_dir(l->disk, PATH_LOGS);
+    path_segment(from, &l->log->id, base);
+    snprintf(to, sizeof to, "%s%s", dir, strrchr(from, '/'));
+    if (st == STATUS_OK) {
+        cleanup_report(&l->observer,
+                       &(struct cleanup){.reason = CLEANUP_BEYOND_END, .path = from});
+        st = disk_call(l->disk, &rename);
+    }
+    if (st == STATUS_OK)
+        st = disk_sync_dir(l->disk, dir);
+    if (st == STATUS_OK)
+        reaper_add_deleted(s, dir);
+    return st;
 }
 
 /* The bases of the segment files, in order. What compaction had not finished goes. */
@@ -352,7 +385,7 @@ static enum status load_known(struct load *l, const struct log_state *state)
         if (base < state->first) {
             st = remove_segment(l, base, CLEANUP_TRIMMED);
         } else if (base > state->last) {
-            st = remove_segment(l, base, CLEANUP_BEYOND_END);
+            st = load_quarantine_segment(l, base);
         } else {
             l->segment = log_add_segment(log, base);
             st = load_segment(l, LOG_UNKNOWN);

@@ -481,18 +481,21 @@ static void on_compact(struct recover_log *l, const struct journal_frame *f)
         c->buried_end = f->segment;
 }
 
-/* First out of sight under another name, so that a crash leaves no half of it. */
-static enum status on_delete(struct recover *r, struct recover_log *l)
+/* First out of sight under another name, so that a crash leaves no half of it. With a
+ * `reason` (deletion.h) the name sends the directory to the quarantine. */
+static enum status on_delete(struct recover *r, struct recover_log *l, int64_t reason)
 {
     char from[PATH_BYTES], to[PATH_BYTES];
     struct disk_op stat = {.kind = DISK_STAT, .path = to};
     struct disk_op op = {.kind = DISK_RENAME, .path = from, .path2 = to};
-    enum status st;
+    enum status st = reason != DELETION_NONE ? write_stage(r, l) : STATUS_OK;
 
+    if (st)
+        return st;
     r->staged -= l->staged;
     path_log(from, &l->id);
     for (uint64_t serial = 0;; serial++) {
-        path_deleted(to, &l->id, serial);
+        path_quarantined(to, &l->id, serial, reason);
         st = disk_call(r->disk, &stat);
         if (st == STATUS_NOT_FOUND)
             break;
@@ -552,7 +555,7 @@ enum status recover_frame(struct recover *r, const struct journal_frame *f)
     case JOURNAL_APPEND: return on_append(r, l, f);
     case JOURNAL_TRUNCATE: return on_truncate(r, l, f);
     case JOURNAL_START: return on_start(r, l, f);
-    case JOURNAL_DELETE: return on_delete(r, l);
+    case JOURNAL_DELETE: return on_delete(r, l, f->offset);
     case JOURNAL_COMPACT: on_compact(l, f); return STATUS_OK;
     case JOURNAL_PLACED: return on_placed(r, l, f);
     }
@@ -592,6 +595,9 @@ static enum status read_on(struct recover *r, struct recover_log *l)
     enum scan_end end;
     enum status st;
 
+    /* A checkpoint that is newer than the note may know later epochs. They are found
+     * again in the batches, and must not make the batches before them look invalid. */
+    epochs_truncate(&l->state->epochs, s->next);
     path_segment(path, &l->id, s->last);
     st = disk_call(r->disk, &stat);
     if (st)

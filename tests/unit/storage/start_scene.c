@@ -2,8 +2,11 @@
 #include "tests/unit/storage/start_scene.h"
 
 #include "proto/base/crc32c.h"
+#include "storage/quarantine.h"
 
 #include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct start_scene start;
@@ -49,6 +52,7 @@ void start_end(void)
 {
     if (start.store != NULL)
         start_close();
+    epochs_release(&start.epochs);
     start.disk->verbs = inner_verbs;
     if (start.sim != NULL)
         simdisk_free(start.sim);
@@ -128,7 +132,7 @@ void start_checkpoint(struct log_state state)
     struct writer w = writer_growing();
 
     checkpoint_begin(&w, 2);
-    checkpoint_add(&w, &start.id, &state, &(struct epochs){0}, NULL);
+    checkpoint_add(&w, &start.id, &state, &start.epochs, NULL);
     checkpoint_finish(&w);
     ck_assert_int_eq(disk_replace(start.disk, ".", CHECKPOINT_COMMON, w.data, w.len),
                      STATUS_OK);
@@ -215,6 +219,28 @@ void start_close(void)
 {
     ck_assert_int_eq(store_close(start.store), STATUS_OK);
     start.store = NULL;
+}
+
+uint64_t start_quarantined_bytes(const char *reason, int64_t base)
+{
+    struct disk_op list = {.kind = DISK_LIST, .path = QUARANTINE_DIR};
+    char path[256];
+    struct disk_op stat = {.kind = DISK_STAT, .path = path};
+
+    if (start.store == NULL)
+        ck_assert_int_eq(store_open(&start.store, start.disk, &store_options_default),
+                         STATUS_OK);
+    store_tick(start.store, (struct instant){1000, 1700000000000});
+    while (simdisk_pending(start.sim) > 0)
+        disk_poll(start.disk, true);
+    ck_assert_int_eq(disk_call(start.disk, &list), STATUS_OK);
+    ck_assert_ptr_nonnull(strstr(list.names, reason));
+    ck_assert_int_eq(list.names[strlen(list.names) + 1], '\0');
+    snprintf(path, sizeof path, QUARANTINE_DIR "/%s%s", list.names,
+             strrchr(start_segment_path(base), '/'));
+    free(list.names);
+    ck_assert_int_eq(disk_call(start.disk, &stat), STATUS_OK);
+    return stat.length;
 }
 
 static void start_on_read(struct log_read *r)

@@ -14,6 +14,7 @@ struct start_scene {
     struct simdisk *sim; /* NULL on a real disk */
     struct disk *disk;
     struct log_id id;
+    struct epochs epochs; /* for start_checkpoint */
     struct store *store;
     struct log *log;
     struct store_recovery recovery;
@@ -56,5 +57,8 @@ void start_journal(const struct journal_frame *frames, size_t count);
  * open. */
 enum status start_open(void);
 void start_close(void);
+/* The length of a segment file in the only quarantine folder, whose name must contain
+ * `reason`. Lets a store move it there first. */
+uint64_t start_quarantined_bytes(const char *reason, int64_t base);
 /* Reads one batch from the files; `*b` is set if the status is OK. */
 enum status start_read(int64_t offset, struct batch *b);

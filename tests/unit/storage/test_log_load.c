@@ -352,9 +352,26 @@ START_TEST(every_removed_file_is_reported)
     ck_assert_uint_eq(start.cleanups[CLEANUP_BEYOND_END], 1);
     ck_assert(!start_has_segment(0) && !start_has_segment(40) && !start_has_segment(80));
     ck_assert_str_eq(start.last_cleanup,
-                     "removing 200 bytes of "
-                     "logs/07000000000000000000000000000000-0/00000000000000000080.log "
-                     "from position 0: the segment lies behind the log's end");
+                     "discarding data in "
+                     "logs/07000000000000000000000000000000-0/00000000000000000080.log: "
+                     "the segment lies behind the log's end");
+    ck_assert_uint_eq(start_quarantined_bytes("beyond-end", 80), 200);
+    start_end();
+}
+END_TEST
+
+START_TEST(full_disk_does_not_keep_a_segment_behind_the_end)
+{
+    start_begin(1, NULL);
+    write_files_of_every_kind();
+    ck_assert_int_eq(store_open(&start.store, start.disk, &store_options_default),
+                     STATUS_OK);
+    simdisk_fail(start.sim, DISK_MAKE_DIR, 1, STATUS_NO_SPACE);
+    ck_assert_int_eq(
+        store_log_open(start.store, start.id, &log_config_default, false, &start.log),
+        STATUS_OK);
+    ck_assert(!start_has_segment(80));
+    ck_assert_int_eq(log_end(start.log), 80);
     start_end();
 }
 END_TEST
@@ -450,6 +467,7 @@ START_TEST(segment_beyond_4_gib_opens)
         if (n > 0 && n <= INDEXED)
             write_entry(n - 1, n, n * SIZE);
     }
+    write_entry(INDEXED, COUNT, (uint32_t)((uint64_t)COUNT * SIZE)); /* wrapped */
     start_write(start_segment_path(0), (uint64_t)COUNT * SIZE - 1, "", 1);
     writer_release(&w);
     start_checkpoint((struct log_state){.last = COUNT, .next = COUNT});
@@ -479,6 +497,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, damaged_merged_segment_replaces_nothing);
     tcase_add_loop_test(tc, rename_is_durable_before_old_segments_go, 0, 16);
     tcase_add_test(tc, every_removed_file_is_reported);
+    tcase_add_test(tc, full_disk_does_not_keep_a_segment_behind_the_end);
     tcase_add_test(tc, failed_operation_loses_nothing);
     tcase_add_test(tc, shortened_active_segment_is_closed);
     tcase_add_test(tc, start_behind_the_end_is_the_end);

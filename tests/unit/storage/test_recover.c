@@ -167,6 +167,49 @@ START_TEST(deletion_is_reported)
 }
 END_TEST
 
+/* The last batch is only in the journal. */
+START_TEST(quarantined_log_keeps_its_replayed_records)
+{
+    struct writer w = writer_growing();
+
+    start_begin(1, NULL);
+    start_plain_segment(0, 30);
+    start_batch(&w, 30, 10, 10, 100, 1);
+    start_journal(
+        (struct journal_frame[]){{.kind = JOURNAL_APPEND,
+                                  .offset = 30,
+                                  .position = 300,
+                                  .payload = {w.data, w.len}},
+                                 {.kind = JOURNAL_DELETE, .offset = DELETION_DAMAGED}},
+        2);
+    writer_release(&w);
+    ck_assert_int_eq(start_open(), STATUS_NOT_FOUND);
+    ck_assert_uint_eq(start_quarantined_bytes("damaged", 0), 400);
+    start_end();
+}
+END_TEST
+
+/* The checkpoint knows that epoch 2 begins at offset 20, and the last note names
+ * offset 10. */
+START_TEST(epoch_of_a_newer_checkpoint_does_not_end_the_tail)
+{
+    start_begin(1, NULL);
+    start_plain_segment(0, 30);
+    ck_assert(simdisk_flip(start.sim, start_segment_path(0),
+                           200 + BATCH_AT_LEADER_EPOCH + 3, 2));
+    epochs_note(&start.epochs, 0, 0);
+    epochs_note(&start.epochs, 2, 20);
+    start_checkpoint((struct log_state){.position = 300, .next = 30});
+    start_journal(
+        &(struct journal_frame){.kind = JOURNAL_PLACED, .offset = 10, .position = 100},
+        1);
+    ck_assert_int_eq(start_open(), STATUS_OK);
+    ck_assert(!start.recovery.doubtful);
+    expect_log(0, 30);
+    start_end();
+}
+END_TEST
+
 /* The frame before it would delete the log. */
 START_TEST(invalid_frame_changes_nothing)
 {
@@ -289,6 +332,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, torn_segment_end_is_reported, 0, 2);
     tcase_add_test(tc, torn_journal_is_reported);
     tcase_add_test(tc, deletion_is_reported);
+    tcase_add_test(tc, quarantined_log_keeps_its_replayed_records);
+    tcase_add_test(tc, epoch_of_a_newer_checkpoint_does_not_end_the_tail);
     tcase_add_loop_test(tc, invalid_frame_changes_nothing, 0, 5);
     tcase_add_test(tc, invalid_producers_are_refused);
     tcase_add_test(tc, frame_must_fit_into_its_group);
