@@ -382,7 +382,7 @@ enum status checkpoint_read(struct disk *d, const char *path, struct map *logs)
 {
     uint8_t *data;
     size_t len;
-    enum status st = disk_read_all(d, path, CHECKPOINT_MAX, &data, &len);
+    enum status st = disk_read_all(d, path, SIZE_MAX, &data, &len);
 
     if (st)
         return st == STATUS_NOT_FOUND ? STATUS_OK : st;

@@ -17,8 +17,6 @@
 
 #define CHECKPOINT_COMMON "checkpoint"
 
-enum { CHECKPOINT_MAX = 1024 * 1024 * 1024 }; /* bytes; a larger file is none */
-
 /* Where a log stands in its files. */
 struct log_state {
     int64_t first;     /* base of its oldest segment */

@@ -130,8 +130,9 @@ static enum status read_copy(struct disk *d, const char *path, uint64_t epoch,
 
     read_head(d, path, head);
     snprintf(name, sizeof name, "%s" CHECKPOINT_COPY, path);
-    if (disk_read_all(d, name, CHECKPOINT_MAX, &data, &len) != STATUS_OK)
-        return STATUS_CORRUPT;
+    st = disk_read_all(d, name, SIZE_MAX, &data, &len);
+    if (st)
+        return st == STATUS_NOT_FOUND ? STATUS_CORRUPT : st;
     st = counts((struct bytes){data, len}, head, epoch, age)
              ? decode((struct bytes){data, len - CHECKPOINT_COPY_END}, logs, notes)
              : STATUS_CORRUPT;
@@ -145,7 +146,7 @@ enum status checkpoint_read_either(struct disk *d, const char *path, uint64_t ep
 {
     uint8_t *data;
     size_t len;
-    enum status st = disk_read_all(d, path, CHECKPOINT_MAX, &data, &len);
+    enum status of_copy, st = disk_read_all(d, path, SIZE_MAX, &data, &len);
 
     if (st == STATUS_NOT_FOUND)
         return STATUS_OK;
@@ -157,6 +158,7 @@ enum status checkpoint_read_either(struct disk *d, const char *path, uint64_t ep
         return st;
     notes->damaged = true;
     MARK("a checkpoint is damaged");
-    /* What cannot be read now may be read later. */
-    return read_copy(d, path, epoch, age, logs, notes) == STATUS_OK ? STATUS_OK : st;
+    /* What cannot be read now may be read later: CORRUPT only if both are damaged. */
+    of_copy = read_copy(d, path, epoch, age, logs, notes);
+    return of_copy == STATUS_CORRUPT ? st : of_copy;
 }
