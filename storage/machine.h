@@ -13,7 +13,11 @@
  * opened: what of them was committed is told it later.
  *
  * Every replica keeps its machine up to date and writes its own snapshots; the log before
- * the newest one goes, but for a tail that spares a follower the snapshot. */
+ * the newest one goes, but for a tail that spares a follower the snapshot. Nothing goes
+ * before the new snapshot was read back and applied to a scratch state.
+ *
+ * A committed record that cannot be applied stops the machine: it applies nothing more
+ * and writes no snapshot, so the log keeps the record for a release that can apply it. */
 #pragma once
 
 #include "storage/snapshot.h"
@@ -22,8 +26,13 @@
 struct machine;
 struct machine_entry;
 
+/* The values are those of the broker's log levels. */
+enum machine_severity { MACHINE_INFO = 1, MACHINE_WARN, MACHINE_ERROR };
+
 struct machine_verbs {
-    /* A committed record (or one of a snapshot, then `offset` is -1). */
+    /* A committed record (or one of a snapshot, then `offset` is -1).
+     * UNSUPPORTED_VERSION: a newer release wrote it. CORRUPT: it contradicts the state.
+     */
     enum status (*apply)(void *ctx, int64_t offset, struct bytes record);
     /* That was the last record of its batch; NULL if nobody needs to know. */
     void (*applied)(void *ctx);
@@ -31,6 +40,18 @@ struct machine_verbs {
     void (*reset)(void *ctx);
     /* Hand the whole state over as records, each through `emit`. */
     void (*snapshot)(void *ctx, void (*emit)(void *to, struct bytes record), void *to);
+    /* A snapshot's records are applied to a scratch state before it replaces anything.
+     * `is_own`: `snapshot` has just made it, of the present state. `trial_check` follows
+     * the last record and says whether anything is missing. */
+    void *(*trial_new)(void *ctx, bool is_own);
+    enum status (*trial_apply)(void *trial, struct bytes record);
+    enum status (*trial_check)(const void *trial);
+    void (*trial_free)(void *trial);
+    /* The machine has stopped, for the reason in `why`. Once, never in machine_open. */
+    void (*failed)(void *ctx, enum status status, const char *why);
+    /* A line for the broker's log: what was removed and why, or what went wrong. */
+    void (*report)(void *ctx, enum machine_severity severity, const char *event,
+                   const char *text);
 };
 
 struct machine_options {
@@ -39,14 +60,18 @@ struct machine_options {
     const struct machine_verbs *verbs;
     void *ctx;
     uint64_t snapshot_bytes; /* write a snapshot after this many bytes of log */
+    /* A record of the log that contradicts the state does not stop the machine: it and
+     * the rest of its batch are skipped and reported, and the proposal hears CORRUPT. */
+    bool skips_contradictions;
 };
 
 /* Open the log, apply the newest whole snapshot, and read the batches after it, to be
- * applied once they are committed. Synchronous, at start. CORRUPT if neither makes sense.
- */
+ * applied once they are committed. Synchronous, at start. CORRUPT if neither makes sense,
+ * UNSUPPORTED_VERSION if a newer release wrote the snapshot; `why` has the cause. */
 STATUS_MUST_CHECK enum status machine_open(struct machine **out, struct store *s,
                                            struct disk *d,
-                                           const struct machine_options *options);
+                                           const struct machine_options *options,
+                                           char why[static 256]);
 /* Entries that still wait are forgotten: their owners close, too, and whether the records
  * will be there at the next start nobody knows. */
 void machine_close(struct machine *m);
@@ -64,6 +89,24 @@ struct machine_entry {
     TAILQ_ENTRY(machine_entry) link;
     int64_t last_offset;
 };
+
+/* Upper bound of the size of the batch that machine_propose makes of these records. */
+static inline uint64_t machine_batch_bytes(const struct bytes *records, size_t count)
+{
+    enum { RECORD_OVERHEAD = 19 }; /* three varints and four single bytes */
+    uint64_t bytes = BATCH_HEADER;
+
+    for (size_t i = 0; i < count; i++)
+        bytes += records[i].len + RECORD_OVERHEAD;
+    return bytes;
+}
+
+/* Whether a snapshot would stay `reserve` bytes below `limit` if the state grew by
+ * `bytes`. The size is estimated as that of the newest snapshot and all log behind it. OK
+ * also if that snapshot is above `limit` already. TOO_MANY if it would not. AGAIN if only
+ * the estimate is too large. Both make a snapshot due, which renews the estimate. */
+STATUS_MUST_CHECK enum status machine_admit_growth(struct machine *m, uint64_t bytes,
+                                                   uint64_t limit, uint64_t reserve);
 
 /* As the leader, append `count` records as one batch: all of them will be applied, or
  * none; if the log is cut before, `done` hears NOT_LEADER. */
@@ -130,16 +173,15 @@ void machine_read_snapshot(struct machine *m, struct machine_read *r);
 
 /* Replace everything by another replica's snapshot, whose file content is `data`: verify
  * it, write it, let the log begin anew at its offset, forget the state (`reset` of the
- * verbs), apply it. `done` runs once, later: OK, CORRUPT (nothing was changed), IO. A
- * crash in between leaves the old state or the new one. Nothing else may be asked of the
- * machine meanwhile. */
+ * verbs), apply it. `done` runs once, perhaps inside the call; unless it hears OK,
+ * nothing was changed. UNSUPPORTED_VERSION also stops the machine. A crash in between
+ * leaves the old state or the new one. Nothing else may be asked of the machine
+ * meanwhile. */
 struct machine_install {
     void (*done)(struct machine_install *i, enum status status);
     struct bytes data; /* stays the owner's */
     int64_t offset;
     int32_t epoch;
-    struct machine *machine;
-    struct snapshot_write write;
 };
 
 void machine_install(struct machine *m, struct machine_install *i);

@@ -41,6 +41,7 @@ storage_lib = static_library(
   'log_load.c',
   'log_read.c',
   'machine.c',
+  'machine_snapshot.c',
   'marks.c',
   'paths.c',
   'piece.c',

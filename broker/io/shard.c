@@ -285,6 +285,14 @@ static void on_failed(void *ctx, enum status status, const char *what)
 {
     const struct shard *s = ctx;
 
+    if (status != STATUS_IO && status != STATUS_NO_SPACE &&
+        status != STATUS_STORAGE_FAILED) {
+        SAY(ERROR, "broker.failed",
+            "the broker cannot go on; it stops at once and acknowledges nothing more",
+            TEXT("what", what), TEXT("error", status_name(status)),
+            NUM("shard", s->index));
+        _exit(1);
+    }
     SAY(ERROR, "disk.failed",
         "the disk failed; the broker stops at once and acknowledges nothing more",
         TEXT("what", what), TEXT("error", disk_why(s->loop.disk, status)),

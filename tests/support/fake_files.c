@@ -80,6 +80,20 @@ static enum status open_file(struct fake_files *all, struct disk_op *op)
     return STATUS_OK;
 }
 
+static char *fake_files_list(struct fake_files *all, const char *dir)
+{
+    const size_t len = strlen(dir);
+    struct writer names = writer_growing();
+    const struct file *f;
+
+    TAILQ_FOREACH (f, &all->list, link)
+        if (strncmp(f->path, dir, len) == 0 && f->path[len] == '/')
+            write_bytes(&names, f->path + len + 1, strlen(f->path + len));
+    write_u8(&names, 0);
+    CHECK(writer_status(&names) == STATUS_OK);
+    return (char *)names.data;
+}
+
 enum status fake_files_do(struct fake_files *all, struct disk_op *op, bool full)
 {
     struct file *f;
@@ -124,9 +138,7 @@ enum status fake_files_do(struct fake_files *all, struct disk_op *op, bool full)
         if (op->offset < f->data.len)
             f->data.len = (size_t)op->offset;
         return STATUS_OK;
-    case DISK_LIST: /* the machines' snapshots, which never become due here */
-        op->names = must_zalloc(1);
-        return STATUS_OK;
+    case DISK_LIST: op->names = fake_files_list(all, op->path); return STATUS_OK;
     case DISK_ALLOCATE:
     case DISK_SPACE: break;
     }

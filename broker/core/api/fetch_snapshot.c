@@ -6,8 +6,9 @@
 #include "broker/core/group/coordinator.h"
 #include "broker/core/quorum/quorum.h"
 #include "proto/base/check.h"
+#include "proto/base/threshold.h"
 
-enum { PIECE_MAX = 4 * 1024 * 1024 };
+THRESHOLD(PIECE_MAX, 4 * 1024 * 1024, 64);
 
 struct piece {
     struct machine_read read;
@@ -22,10 +23,14 @@ static void on_read(struct machine_read *read)
 
     if (read->status) {
         slice_release(&read->data);
-        request_refuse(r,
-                       read->status == STATUS_NOT_FOUND ? STATUS_OFFSET_OUT_OF_RANGE
-                                                        : STATUS_STORAGE_FAILED,
-                       "there is no such snapshot here any more");
+        if (read->status == STATUS_NOT_FOUND)
+            request_refuse(r, STATUS_OFFSET_OUT_OF_RANGE,
+                           "there is no such snapshot here any more");
+        else if (read->status == STATUS_NO_MEMORY)
+            request_refuse_memory(r);
+        else
+            request_refuse(r, STATUS_STORAGE_FAILED, "the snapshot cannot be read: %s",
+                           status_text(read->status));
         return;
     }
     p->answer.offset = read->offset;

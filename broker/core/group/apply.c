@@ -301,7 +301,8 @@ static enum status apply(struct groups *gs, const Leat__Group__Record *r)
     case LEAT__GROUP__RECORD__KIND__NOT_SET:
     case _LEAT__GROUP__RECORD__KIND__CASE_IS_INT_SIZE: break;
     }
-    return STATUS_CORRUPT;
+    return r->base.n_unknown_fields > 0 ? STATUS_UNSUPPORTED_VERSION
+                                        : STATUS_INVALID_RECORD;
 }
 
 enum status groups_apply(struct groups *gs, struct bytes record)
@@ -310,7 +311,7 @@ enum status groups_apply(struct groups *gs, struct bytes record)
     enum status st;
 
     if (r == NULL)
-        return STATUS_CORRUPT;
+        return STATUS_INVALID_RECORD;
     st = apply(gs, r);
     leat__group__record__free_unpacked(r, NULL);
     return st;

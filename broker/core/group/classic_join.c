@@ -142,6 +142,8 @@ static void come(struct operation *op, const struct group *g, struct lobby *l)
                          "there are groups.max consumer groups already");
         return;
     }
+    if (!operation_admit(op, 0, GROWTH_MEMBERS))
+        return;
     if (is_full(op, g, l)) {
         operation_refuse(op, STATUS_GROUP_FULL, NULL);
         return;

@@ -105,10 +105,21 @@ static bool is_overtaken(const struct operation *op, const struct member *m,
            strcmp(o->committer, m->id) == 0;
 }
 
+/* A commit that replaces an offset, with no more metadata, is never refused for the size
+ * of the state. */
+static bool commit_row_grows(const struct group *g, const struct topic_partition *at,
+                             const Leat__OffsetPartition *row)
+{
+    const struct committed *o = g != NULL ? group_offset(g, at) : NULL;
+
+    return o == NULL || metadata_of(row).len > o->metadata.len;
+}
+
 static void judge_topic(struct operation *op, const struct member *m,
                         const Leat__OffsetTopic *q, Leat__OffsetCommitTopicResult *a,
-                        struct records *records)
+                        struct records *records, enum machine_growth *growth)
 {
+    const struct group *g = operation_group(op);
     const struct bytes id = {q->topic_id.data, q->topic_id.len};
     enum claim claim =
         m != NULL ? member_claim(m, rows(op)->member_epoch) : CLAIM_CURRENT;
@@ -126,10 +137,14 @@ static void judge_topic(struct operation *op, const struct member *m,
         if (st != STATUS_OK ||
             is_overtaken(op, m, &(struct topic_partition){t->id, partition}))
             continue;
-        if (q->partitions[i]->offset < 0)
+        if (q->partitions[i]->offset < 0) {
             records_remove_offset(records, op->line->group, t->id, partition);
-        else
-            add_row(op, t, q->partitions[i], records);
+            continue;
+        }
+        add_row(op, t, q->partitions[i], records);
+        if (commit_row_grows(g, &(struct topic_partition){t->id, partition},
+                             q->partitions[i]))
+            *growth = GROWTH_STORED;
     }
 }
 
@@ -144,6 +159,7 @@ static void accept_rows(struct operation *op, const struct member *m)
     Leat__OffsetCommitResponse *a = blank(op->request, q);
     bool is_new = operation_group(op) == NULL;
     struct records records;
+    enum machine_growth growth = GROWTH_NONE;
     size_t accepted;
 
     if (a == NULL) {
@@ -154,9 +170,13 @@ static void accept_rows(struct operation *op, const struct member *m)
     if (is_new)
         decide_group(op->line->group, "", op->c->now.wall_ms, &records);
     for (size_t i = 0; i < q->n_topics; i++)
-        judge_topic(op, m, q->topics[i], a->topics[i], &records);
+        judge_topic(op, m, q->topics[i], a->topics[i], &records, &growth);
     op->request->work = a;
     accepted = records.count - is_new;
+    if (!operation_admit(op, machine_batch_bytes(records.items, records.count), growth)) {
+        records_release(&records);
+        return;
+    }
     metric_add(op->c->o.metrics, METRIC_COMMITS, accepted);
     if (accepted > 0) {
         operation_propose(op, &records, committed);

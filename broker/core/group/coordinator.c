@@ -6,12 +6,13 @@
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/log.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-enum { SNAPSHOT_BYTES = 8 * 1024 * 1024 };
+THRESHOLD(SNAPSHOT_BYTES, 8 * 1024 * 1024, 256);
 
 /* ---- topics ----------------------------------------------------------------------- */
 
@@ -103,6 +104,43 @@ static void on_snapshot(void *ctx, void (*emit)(void *to, struct bytes record), 
     groups_snapshot(&c->groups, emit, to);
 }
 
+static void *coordinator_trial_new(void *ctx, bool is_own)
+{
+    const struct coordinator *c = ctx;
+
+    return groups_trial_new(is_own ? &c->groups : NULL);
+}
+
+static enum status coordinator_trial_apply(void *trial, struct bytes record)
+{
+    return groups_trial_apply(trial, record);
+}
+
+static enum status coordinator_trial_check(const void *trial)
+{
+    return groups_trial_check(trial);
+}
+
+static void coordinator_trial_free(void *trial)
+{
+    groups_trial_free(trial);
+}
+
+static void coordinator_on_failed(void *ctx, enum status status, const char *why)
+{
+    const struct coordinator *c = ctx;
+
+    c->o.fatal(c->o.ctx, status, why);
+}
+
+static void coordinator_on_report(void *ctx, enum machine_severity severity,
+                                  const char *event, const char *text)
+{
+    const struct coordinator *c = ctx;
+
+    c->o.on_log(c->o.ctx, (int)severity, event, text);
+}
+
 /* Topics that groups know and the metadata does not: these went just before a crash. */
 struct lost_topics {
     const struct image *image;
@@ -179,14 +217,29 @@ static void start_sessions(struct coordinator *c)
 }
 
 static const struct machine_verbs verbs = {
-    .apply = on_apply, .reset = on_reset, .snapshot = on_snapshot};
+    .apply = on_apply,
+    .reset = on_reset,
+    .snapshot = on_snapshot,
+    .trial_new = coordinator_trial_new,
+    .trial_apply = coordinator_trial_apply,
+    .trial_check = coordinator_trial_check,
+    .trial_free = coordinator_trial_free,
+    .failed = coordinator_on_failed,
+    .report = coordinator_on_report,
+};
 
 enum status coordinator_open(struct coordinator **out,
-                             const struct coordinator_options *o, struct instant now)
+                             const struct coordinator_options *o, struct instant now,
+                             char why[static 256])
 {
     struct coordinator *c = must_zalloc(sizeof *c);
-    struct machine_options options = {
-        .name = "groups", .verbs = &verbs, .ctx = c, .snapshot_bytes = SNAPSHOT_BYTES};
+    /* The releases skip a contradiction, each replica alike, so their logs may hold some.
+     */
+    struct machine_options options = {.name = "groups",
+                                      .verbs = &verbs,
+                                      .ctx = c,
+                                      .snapshot_bytes = SNAPSHOT_BYTES,
+                                      .skips_contradictions = true};
     enum status st;
 
     memcpy(options.id.topic, groups_topic_id.id, sizeof options.id.topic);
@@ -199,7 +252,7 @@ enum status coordinator_open(struct coordinator **out,
     map_init(&c->lobbies);
     heap_init(&c->alarms);
     TAILQ_INIT(&c->operations);
-    st = machine_open(&c->machine, o->store, o->disk, &options);
+    st = machine_open(&c->machine, o->store, o->disk, &options, why);
     if (st)
         goto fail;
     show_metrics(c);

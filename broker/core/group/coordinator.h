@@ -44,12 +44,15 @@ struct coordinator_options {
     void (*unstable)(void *ctx, const char *group, unsigned departures);
     /* True while nothing may expire by the wall clock. May be NULL. */
     bool (*is_clock_suspect)(void *ctx);
+    /* A committed record cannot be applied: stop the broker. */
+    void (*fatal)(void *ctx, enum status status, const char *why);
+    void (*on_log)(void *ctx, int level, const char *event, const char *text);
     void *ctx;
 };
 
 STATUS_MUST_CHECK enum status coordinator_open(struct coordinator **out,
                                                const struct coordinator_options *o,
-                                               struct instant now);
+                                               struct instant now, char why[static 256]);
 void coordinator_close(struct coordinator *c);
 
 /* A request whose api is one of GROUP_* or OFFSET_*. NOT_COORDINATOR while this broker

@@ -103,11 +103,22 @@ void groups_init(struct groups *gs);
 void groups_release(struct groups *gs);
 
 /* Apply one record of the log. CORRUPT if it cannot follow what was before: somebody who
- * is not there, or a partition that another member has. */
+ * is not there, or a partition that another member has. UNSUPPORTED_VERSION if its kind
+ * is unknown; INVALID_RECORD if it cannot be decoded. */
 STATUS_MUST_CHECK enum status groups_apply(struct groups *gs, struct bytes record);
 /* The records from which empty groups become these. */
 void groups_snapshot(const struct groups *gs, void (*emit)(void *to, struct bytes record),
                      void *to);
+
+/* Applies a snapshot's records to scratch groups, one group at a time, and counts what
+ * they make. `source` is the state that the snapshot was just made of, or NULL; it is not
+ * kept. groups_trial_check says CORRUPT if the counts differ from its. */
+struct groups_trial;
+struct groups_trial *groups_trial_new(const struct groups *source);
+STATUS_MUST_CHECK enum status groups_trial_apply(struct groups_trial *t,
+                                                 struct bytes record);
+STATUS_MUST_CHECK enum status groups_trial_check(const struct groups_trial *t);
+void groups_trial_free(struct groups_trial *t);
 
 struct group *groups_find(const struct groups *gs, const char *name);
 struct member *group_member(const struct group *g, const char *id);

@@ -8,11 +8,12 @@
 
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
+#include "proto/base/threshold.h"
 
-enum {
-    BATCH_BYTES = 1024 * 1024,
-    SHORT = 100, /* such a part of the retention is let go */
-};
+enum { SHORT = 100 }; /* such a part of the retention is let go */
+
+/* Half of the smallest journal file: the last record may exceed it. */
+THRESHOLD(BATCH_BYTES, 512 * 1024, 1);
 
 static int64_t kept_ms(const struct coordinator *c)
 {

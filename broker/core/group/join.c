@@ -175,7 +175,7 @@ static void start(struct operation *op)
     j.rebalance_ms = w->rebalance_timeout_ms;
     records_init(&records);
     decide_join(g, &j, c->now.wall_ms, &records);
-    operation_propose(op, &records, joined);
+    operation_propose_checked(op, &records, GROWTH_MEMBERS, joined);
 }
 
 static bool member_id_is_valid(const char *id)

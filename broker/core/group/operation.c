@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/group/operation.h"
 
+#include "broker/core/metadata/image.h"
+#include "broker/core/settings/config.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -159,6 +161,34 @@ void operation_propose(struct operation *op, struct records *records,
                     &op->entry);
     records_release(records);
     c->o.appended(c->o.ctx);
+}
+
+bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth growth)
+{
+    const struct coordinator *c = op->c;
+    const struct machine_proposal proposal = {
+        .what = "consumer groups",
+        .bytes = bytes,
+        .growth = growth,
+        .level = c->o.image->level,
+        .journal_file_bytes = config_number(c->o.config, CONFIG_JOURNAL_FILE_BYTES),
+    };
+    char why[256];
+    const enum status st = machine_limits_admit(c->machine, &proposal, why);
+
+    if (st)
+        operation_refuse(op, st == STATUS_AGAIN ? STATUS_COORDINATOR_LOADING : st, "%s",
+                         why);
+    return !st;
+}
+
+void operation_propose_checked(struct operation *op, struct records *records,
+                               enum machine_growth growth, operation_step *then)
+{
+    if (operation_admit(op, machine_batch_bytes(records->items, records->count), growth))
+        operation_propose(op, records, then);
+    else
+        records_release(records);
 }
 
 bool operation_is_over(const struct operation *op)

@@ -15,6 +15,7 @@
 #include "broker/core/group/coordinator.h"
 #include "broker/core/group/decide.h"
 #include "broker/core/records/offsets.h"
+#include "broker/core/settings/machine_limits.h"
 
 struct metrics;
 struct operation;
@@ -103,6 +104,12 @@ void operation_propose_only(struct coordinator *c, struct records *records);
 /* Append the records, which are released, and go on with `then` once they are applied. */
 void operation_propose(struct operation *op, struct records *records,
                        operation_step *then);
+/* Whether records of so many bytes may be proposed (machine_limits.h). If not, the
+ * operation has been refused and is gone. */
+bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth growth);
+/* operation_propose if operation_admit agrees. The records are released either way. */
+void operation_propose_checked(struct operation *op, struct records *records,
+                               enum machine_growth growth, operation_step *then);
 /* The end of an operation. An answer of NULL means that its memory ran out. */
 void operation_answer(struct operation *op, ProtobufCMessage *answer);
 void operation_refuse(struct operation *op, enum status status, const char *format, ...)

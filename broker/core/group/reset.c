@@ -291,7 +291,7 @@ static void carry_out(struct reset *reset)
             record_row(op, row, &records);
     }
     if (records.count > is_new && !reset->validate_only) {
-        operation_propose(op, &records, finish);
+        operation_propose_checked(op, &records, GROWTH_STORED, finish);
         return;
     }
     records_release(&records);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/group/decide.h"
 
+#include "broker/core/group/group_inner.h"
 #include "proto/base/memory.h"
 
 #include <stdlib.h>
@@ -127,4 +128,59 @@ void groups_snapshot(const struct groups *gs, void (*emit)(void *to, struct byte
             emit(to, r.items[j]);
         records_release(&r);
     }
+}
+
+/* ---- verifying -------------------------------------------------------------------- */
+
+struct groups_trial {
+    struct groups scratch; /* the group whose records are being applied */
+    bool has_source;
+    size_t groups, members, offsets; /* of the source, less the groups that are done */
+};
+
+struct groups_trial *groups_trial_new(const struct groups *source)
+{
+    struct groups_trial *t = must_zalloc(sizeof *t);
+
+    groups_init(&t->scratch);
+    if (source != NULL) {
+        t->has_source = true;
+        t->groups = source->by_name.count;
+        t->members = source->member_count;
+        t->offsets = source->offset_count;
+    }
+    return t;
+}
+
+enum status groups_trial_apply(struct groups_trial *t, struct bytes record)
+{
+    const enum status st = groups_apply(&t->scratch, record);
+
+    if (t->scratch.by_name.count > 1) {
+        struct group *done = map_next(&t->scratch.by_name, &(size_t){0});
+
+        t->groups--;
+        t->members -= done->members.count;
+        t->offsets -= done->offsets.count;
+        map_remove(&t->scratch.by_name, bytes_of(done->name));
+        group_free(&t->scratch, done);
+    }
+    return st;
+}
+
+enum status groups_trial_check(const struct groups_trial *t)
+{
+    const struct groups *last = &t->scratch;
+
+    return !t->has_source ||
+                   (last->by_name.count == t->groups &&
+                    last->member_count == t->members && last->offset_count == t->offsets)
+               ? STATUS_OK
+               : STATUS_CORRUPT;
+}
+
+void groups_trial_free(struct groups_trial *t)
+{
+    groups_release(&t->scratch);
+    free(t);
 }

@@ -11,13 +11,13 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
+#include "proto/base/threshold.h"
 
 #include <string.h>
 
-enum {
-    AWAY_PART = 7,           /* a day of the usual week */
-    LOOK_AT_OFFSETS = 20000, /* at a time, and then to the end of the group */
-};
+enum { AWAY_PART = 7 }; /* a day of the usual week */
+
+THRESHOLD(LOOK_AT_OFFSETS, 20000, 1); /* at a time, and then to the end of the group */
 
 /* ---- what is wanted ------------------------------------------------------------------
  */

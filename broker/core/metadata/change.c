@@ -131,6 +131,7 @@ static enum status add_partitions(struct change *c, const struct image *image,
         c->failed = true;
         return STATUS_OK; /* `finished` says it */
     }
+    c->is_optional = c->grows = true;
     st = choose(c, image, rules, plan, replicas);
     for (size_t i = 0; i < count && !c->failed && !st; i++)
         add_partition(c, image, id, from + (int32_t)i, replicas + i * each, each);

@@ -32,9 +32,11 @@ struct change {
     size_t count;
     size_t capacity;
     uint64_t elections, unclean_elections; /* of leaders, for the metrics */
-    bool failed;                           /* the arena is at its limit */
-    char why[256];                         /* the sentence that belongs to a refusal */
-    struct round *round;                   /* NULL: it is decided alone */
+    bool is_optional;    /* it has records that a client asked for: they may be refused */
+    bool grows;          /* some of those make the metadata larger */
+    bool failed;         /* the arena is at its limit */
+    char why[256];       /* the sentence that belongs to a refusal */
+    struct round *round; /* NULL: it is decided alone */
 };
 
 struct change change_of(struct arena *arena);

@@ -38,6 +38,14 @@ static void add(struct change *c, const Leat__Metadata__Record *r)
     c->records[c->count++] = (struct bytes){data, size};
 }
 
+static void change_add_optional(struct change *c, const Leat__Metadata__Record *r,
+                                bool grows)
+{
+    c->is_optional = true;
+    c->grows |= grows;
+    add(c, r);
+}
+
 static ProtobufCBinaryData id_bytes(const struct uuid *id)
 {
     return (ProtobufCBinaryData){UUID_BYTES, (uint8_t *)id->id};
@@ -82,7 +90,7 @@ void change_topic_setting(struct change *c, struct uuid topic, const char *key,
     config.unset = value == NULL;
     r.kind_case = LEAT__METADATA__RECORD__KIND_TOPIC_CONFIG;
     r.topic_config = &config;
-    add(c, &r);
+    change_add_optional(c, &r, value != NULL);
 }
 
 void change_partition(struct change *c, struct uuid topic, int32_t number,
@@ -203,7 +211,7 @@ void change_cluster_setting(struct change *c, const char *key, const char *value
     setting.unset = value == NULL;
     r.kind_case = LEAT__METADATA__RECORD__KIND_CLUSTER_SETTING;
     r.cluster_setting = &setting;
-    add(c, &r);
+    change_add_optional(c, &r, value != NULL);
 }
 
 void change_producer_ids(struct change *c, int64_t next)
@@ -239,7 +247,7 @@ void change_user_keys(struct change *c, const char *user, enum scram_hash hash,
     }
     r.kind_case = LEAT__METADATA__RECORD__KIND_USER_KEYS;
     r.user_keys = &k;
-    add(c, &r);
+    change_add_optional(c, &r, keys != NULL);
 }
 
 void change_level(struct change *c, int level)
@@ -271,7 +279,7 @@ void change_acl(struct change *c, const struct acl *acl, bool removed)
     rule.removed = removed;
     r.kind_case = LEAT__METADATA__RECORD__KIND_ACL;
     r.acl = &rule;
-    add(c, &r);
+    change_add_optional(c, &r, !removed);
 }
 
 static char *text_of(const char *text)
@@ -296,5 +304,5 @@ void change_quota(struct change *c, const struct quota_who *who, enum quota_key 
     quota.removed = removed;
     r.kind_case = LEAT__METADATA__RECORD__KIND_QUOTA;
     r.quota = &quota;
-    add(c, &r);
+    change_add_optional(c, &r, !removed);
 }

@@ -221,3 +221,18 @@ void image_snapshot(const struct image *image,
     }
     writer_release(&s.packed);
 }
+
+struct image_counts image_count(const struct image *image)
+{
+    return (struct image_counts){
+        .topics = image->by_name.count,
+        .partitions = (uint64_t)image->partition_count,
+        .brokers = image->broker_count,
+        .voters = image->voter_count,
+        .settings = image->setting_count,
+        .users = image->security.users.count,
+        .rules = image->security.acls.count,
+        .next_producer_id = image->next_producer_id,
+        .level = image->level,
+    };
+}

@@ -112,13 +112,22 @@ struct image_watcher {
 void image_init(struct image *image);
 void image_release(struct image *image);
 
-/* Apply one record of the metadata log. CORRUPT if it cannot follow what was before. */
+/* Apply one record of the metadata log. CORRUPT if it cannot follow what was before;
+ * UNSUPPORTED_VERSION if its kind, feature level, setting or state is unknown. */
 STATUS_MUST_CHECK enum status image_apply(struct image *image, int64_t offset,
                                           struct bytes record,
                                           const struct image_watcher *watcher);
 /* The records from which an empty image becomes this one. */
 void image_snapshot(const struct image *image,
                     void (*emit)(void *to, struct bytes record), void *to);
+
+/* How much an image holds, for comparing it with one that its snapshot makes. */
+struct image_counts {
+    uint64_t topics, partitions, brokers, voters, settings, users, rules;
+    int64_t next_producer_id, level;
+};
+
+struct image_counts image_count(const struct image *image);
 
 struct image_broker *image_broker(const struct image *image,
                                   int32_t node_id); /* or NULL */

@@ -173,8 +173,8 @@ static enum status apply_config(struct image *image, const Leat__Metadata__Topic
     tally_topic(&image->tally, topic, tally_take);
     st = topic_config_set(&topic->config, bytes_of(r->key), value, why);
     tally_topic(&image->tally, topic, tally_put);
-    if (st)
-        return STATUS_CORRUPT;
+    if (st) /* the controller knew the setting and took the value */
+        return STATUS_UNSUPPORTED_VERSION;
     if (topic_key_find(bytes_of(r->key), &key) && key >= TOPIC_TEXT_FIRST)
         keep_text(topic, key, value);
     tell(watcher, IMAGE_CONFIG, topic, -1, 0);
@@ -243,7 +243,9 @@ static enum status apply_leader(struct image *image,
 static enum status apply_level(struct image *image, const Leat__Metadata__Level *r,
                                const struct image_watcher *watcher)
 {
-    if (r->level < image->level || r->level > LEVEL_NEWEST)
+    if (r->level > LEVEL_NEWEST)
+        return STATUS_UNSUPPORTED_VERSION;
+    if (r->level < image->level)
         return STATUS_CORRUPT;
     image->level = r->level;
     tell(watcher, IMAGE_SETTINGS, NULL, -1, 0);
@@ -302,7 +304,7 @@ static enum status apply(struct image *image, int64_t offset,
     case LEAT__METADATA__RECORD__KIND__NOT_SET:
     case _LEAT__METADATA__RECORD__KIND__CASE_IS_INT_SIZE: break;
     }
-    return STATUS_CORRUPT;
+    return r->base.n_unknown_fields > 0 ? STATUS_UNSUPPORTED_VERSION : STATUS_CORRUPT;
 }
 
 enum status image_apply(struct image *image, int64_t offset, struct bytes record,

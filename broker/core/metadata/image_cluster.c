@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { BROKERS_MAX = 10000, VOTERS_MAX = 100, TEXT_BYTES = 256, ADDRESSES_MAX = 32 };
+enum { VOTERS_MAX = 100, TEXT_BYTES = 256, ADDRESSES_MAX = 32 };
 
 /* ---- looking -------------------------------------------------------------------------
  */
@@ -116,8 +116,7 @@ enum status image_apply_broker(struct image *image, int64_t offset,
     if (r->node_id <= 0 || !uuid_of(&r->incarnation, &incarnation) ||
         !uuid_of(&r->directory_id, &directory) || !endpoint_from(r->host, r->port, &at) ||
         strlen(r->rack) >= TEXT_BYTES || strlen(r->software_version) >= TEXT_BYTES ||
-        (b != NULL && epoch <= b->epoch) ||
-        (b == NULL && image->broker_count >= BROKERS_MAX))
+        (b != NULL && epoch <= b->epoch))
         return STATUS_CORRUPT;
     if (b == NULL)
         b = add_broker(image, r->node_id);
@@ -143,7 +142,7 @@ enum status image_apply_state(struct image *image, const Leat__Metadata__BrokerS
     case LEAT__METADATA__BROKER_STATE__STATE__ACTIVE: b->state = BROKER_ACTIVE; break;
     case LEAT__METADATA__BROKER_STATE__STATE__STOPPING: b->state = BROKER_STOPPING; break;
     case _LEAT__METADATA__BROKER_STATE__STATE_IS_INT_SIZE:
-    default: return STATUS_CORRUPT;
+    default: return STATUS_UNSUPPORTED_VERSION;
     }
     b->draining = r->draining;
     return STATUS_OK;

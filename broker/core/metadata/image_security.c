@@ -199,7 +199,9 @@ enum status image_apply_quota(struct image_security *s, const Leat__Metadata__Qu
     enum quota_key key;
     char why[160];
 
-    if (!quota_key_of(r->key, &key) || quota_judge(&who, key, r->rate, why))
+    if (!quota_key_of(r->key, &key))
+        return STATUS_UNSUPPORTED_VERSION;
+    if (quota_judge(&who, key, r->rate, why))
         return STATUS_CORRUPT;
     if (r->removed)
         (void)quota_unset(&s->quotas, &who, key);

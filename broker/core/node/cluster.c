@@ -86,12 +86,12 @@ static void on_log(void *ctx, int level, const char *event, const char *text)
     node_log(ctx, (enum log_level)level, event, "%s", text);
 }
 
-static void on_fatal(void *ctx, const char *what)
+static void on_fatal(void *ctx, enum status status, const char *what)
 {
     struct node *n = ctx;
 
     n->failed = true;
-    n->o.on_failed(n->o.ctx, STATUS_CORRUPT, what);
+    n->o.on_failed(n->o.ctx, status, what);
 }
 
 static void on_replaced(void *ctx, struct image *before)
@@ -175,6 +175,7 @@ static enum status open_quorum(struct node *n, char why[static 256])
                   .election_timeout = config_number(c, CONFIG_QUORUM_ELECTION_TIMEOUT),
                   .fetch_wait = fetch_wait_ms(c),
                   .request_timeout = fetch_ms},
+        .journal_file_bytes = config_number(c, CONFIG_JOURNAL_FILE_BYTES),
         .random = prng_split(&n->random, 2),
         .committed = node_note_record,
         .batch_committed = node_broadcast,

@@ -133,7 +133,12 @@ static bool node_on_clock_question(void *ctx)
     return node_clock_is_suspect(ctx);
 }
 
-static enum status open_coordinator(struct node *n)
+static void node_on_groups_log(void *ctx, int level, const char *event, const char *text)
+{
+    node_log(ctx, (enum log_level)level, event, "%s", text);
+}
+
+static enum status open_coordinator(struct node *n, char why[static 256])
 {
     const struct coordinator_options options = {
         .image = n->image,
@@ -147,10 +152,12 @@ static enum status open_coordinator(struct node *n)
         .is_clock_suspect = node_on_clock_question,
         .appended = node_groups_appended,
         .unstable = node_groups_unstable,
+        .fatal = on_failed,
+        .on_log = node_on_groups_log,
         .ctx = n,
     };
 
-    return coordinator_open(&n->coordinator, &options, n->now);
+    return coordinator_open(&n->coordinator, &options, n->now, why);
 }
 
 static enum status failed(const struct node *n, enum status st, const char *what,
@@ -172,11 +179,9 @@ static enum status open_first(struct node *n, char why[static 256])
     st = node_cluster_open(n, why);
     if (st)
         goto fail_dynamic;
-    st = open_coordinator(n);
-    if (st) {
-        failed(n, st, "group log", why);
+    st = open_coordinator(n, why);
+    if (st)
         goto fail_cluster;
-    }
     return STATUS_OK;
 
 fail_cluster:

@@ -8,6 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "proto/record/iterate.h"
 
 #include <stdlib.h>
@@ -16,18 +17,17 @@
 enum {
     RETRY_MS = 20,
     RETRY_DOUBLINGS = 4,
-    PIECE_BYTES = 256 * 1024, /* a thin link carries votes beside it */
-    SNAPSHOT_BYTES_MAX = 1024 * 1024 * 1024,
 };
+
+THRESHOLD(PIECE_BYTES, 256 * 1024, 64); /* a thin link carries votes beside it */
 
 /* A snapshot on its way here. */
 struct download {
     struct machine_install install;
     struct quorum *quorum;
     int64_t offset;
-    uint64_t size; /* 0: not known yet */
-    uint64_t received;
-    uint8_t *data;
+    uint64_t size;         /* 0: not known yet */
+    struct writer content; /* grows with what arrives, not with what is announced */
     bool asking;
     bool installing;
     bool over;
@@ -132,7 +132,8 @@ static void cut(struct quorum *q, int32_t epoch, int64_t end)
     else if (found == epoch && end < local)
         local = end;
     if (local < follow_committed_end(q)) {
-        fail(q, "the leader of the metadata quorum lacks committed records");
+        fail(q, STATUS_CORRUPT,
+             "the leader of the metadata quorum lacks committed records");
         return;
     }
     if (local >= log_end(log)) {
@@ -169,7 +170,7 @@ void download_free(struct quorum *q)
 {
     if (q->download == NULL)
         return;
-    free(q->download->data);
+    writer_release(&q->download->content);
     free(q->download);
     q->download = NULL;
 }
@@ -186,7 +187,7 @@ static void on_installed(struct machine_install *i, enum status status)
 
 static void install(struct quorum *q, struct download *d)
 {
-    CHECK(d->received == d->size);
+    CHECK(d->content.len == d->size);
     tell(q, LOG_LEVEL_INFO,
          "replacing the metadata log (offsets %lld to %lld, committed up to %lld) with "
          "the "
@@ -195,7 +196,7 @@ static void install(struct quorum *q, struct download *d)
          (long long)follow_committed_end(q), (long long)d->offset, q->raft.leader);
     d->installing = true;
     log_moved(q);
-    d->install.data = (struct bytes){d->data, (size_t)d->size};
+    d->install.data = (struct bytes){d->content.data, d->content.len};
     d->install.done = on_installed;
     machine_install(q->machine, &d->install);
 }
@@ -203,16 +204,13 @@ static void install(struct quorum *q, struct download *d)
 static bool take_piece(struct download *d, const Leat__FetchSnapshotResponse *a,
                        const struct slice *piece)
 {
-    if (d->size == 0 && a->size > 0 && a->size <= SNAPSHOT_BYTES_MAX) {
+    if (d->size == 0)
         d->size = a->size;
-        d->data = must_alloc((size_t)d->size);
-    }
-    if (d->size == 0 || a->size != d->size || a->offset != d->offset || piece->len == 0 ||
-        piece->len > d->size - d->received)
+    if (a->size != d->size || a->offset != d->offset || piece->len == 0 ||
+        piece->len > d->size - d->content.len)
         return false;
-    memcpy(d->data + d->received, piece->data, piece->len);
-    d->received += piece->len;
-    return true;
+    write_bytes(&d->content, piece->data, piece->len);
+    return writer_status(&d->content) == STATUS_OK;
 }
 
 static void on_piece(struct quorum *q, struct call *c, const ProtobufCMessage *message)
@@ -229,7 +227,7 @@ static void on_piece(struct quorum *q, struct call *c, const ProtobufCMessage *m
         return;
     }
     raft_fetched(&q->raft, q->raft.echo, q->now);
-    if (d->received == d->size)
+    if (d->content.len == d->size)
         install(q, d);
 }
 
@@ -240,7 +238,7 @@ static void ask_piece(struct quorum *q, struct download *d)
 
     f.topic_id = (ProtobufCBinaryData){sizeof id.topic, id.topic};
     f.offset = d->offset;
-    f.position = d->received;
+    f.position = d->content.len;
     f.max_bytes = PIECE_BYTES;
     f.level = q->o.level;
     d->asking = true;
@@ -256,6 +254,7 @@ static void download_begin(struct quorum *q, int64_t offset)
     CHECK(q->download == NULL);
     d->quorum = q;
     d->offset = offset;
+    d->content = writer_growing();
     q->download = d;
     tell(q, LOG_LEVEL_INFO,
          "fetching the metadata snapshot at offset %lld from broker %d",
@@ -270,7 +269,7 @@ static void download_end(struct quorum *q)
     log_moved(q);
     if (st) {
         tell(q, LOG_LEVEL_ERROR, "a metadata snapshot could not be installed: %s",
-             status_text(st));
+             disk_why(q->o.disk, st));
         wait_a_little(q);
         return;
     }

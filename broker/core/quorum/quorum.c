@@ -7,13 +7,17 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { SNAPSHOT_BYTES = 4 * 1024 * 1024, SNAPSHOT_EVERY_MS = 1000 };
+enum { SNAPSHOT_EVERY_MS = 1000 };
+
+THRESHOLD(SNAPSHOT_BYTES, 4 * 1024 * 1024, 256);
+THRESHOLD(TOGETHER_MAX, 256, 1); /* proposals of one round */
 
 /* No topic has this id: random ones are of version 4. */
 const struct log_id metadata_log_id = {
@@ -32,13 +36,13 @@ void tell(struct quorum *q, enum log_level level, const char *format, ...)
     q->o.on_log(q->o.ctx, (int)level, "quorum", text);
 }
 
-void fail(struct quorum *q, const char *what)
+void fail(struct quorum *q, enum status status, const char *what)
 {
     if (q->failed)
         return;
     q->failed = true;
     tell(q, LOG_LEVEL_ERROR, "%s", what);
-    q->o.fatal(q->o.ctx, what);
+    q->o.fatal(q->o.ctx, status, what);
 }
 
 /* ---- the log -------------------------------------------------------------------------
@@ -114,52 +118,6 @@ void append_all(struct quorum *q, const struct bytes *records, size_t count)
 
 /* ---- the machine ---------------------------------------------------------------------
  */
-
-static enum status apply(void *ctx, int64_t offset, struct bytes record)
-{
-    struct quorum *q = ctx;
-    enum status st;
-
-    if (q->failed &&
-        offset >= 0) /* a snapshot that is being installed is applied whole */
-        return STATUS_STORAGE_FAILED;
-    st = image_apply(q->o.image, offset, record, offset >= 0 ? q->o.watcher : NULL);
-    if (st && q->open) {
-        fail(q, "a committed metadata record contradicts this broker's metadata");
-        return STATUS_STORAGE_FAILED;
-    }
-    if (!st && offset >= 0)
-        q->o.committed(q->o.ctx, offset, record);
-    return st;
-}
-
-static void applied(void *ctx)
-{
-    struct quorum *q = ctx;
-
-    if (q->o.batch_committed != NULL)
-        q->o.batch_committed(q->o.ctx);
-}
-
-static void snapshot(void *ctx, void (*emit)(void *to, struct bytes record), void *to)
-{
-    struct quorum *q = ctx;
-
-    image_snapshot(q->o.image, emit, to);
-}
-
-static void reset(void *ctx)
-{
-    struct quorum *q = ctx;
-
-    CHECK(q->replaced == NULL);
-    q->replaced = must_alloc(sizeof *q->replaced);
-    *q->replaced = *q->o.image;
-    image_init(q->o.image);
-}
-
-static const struct machine_verbs verbs = {
-    .apply = apply, .applied = applied, .reset = reset, .snapshot = snapshot};
 
 /* A snapshot from elsewhere has taken the place of log and image. */
 void quorum_replaced(struct quorum *q)
@@ -239,15 +197,12 @@ static enum status open_machine(struct quorum *q, char why[static 256])
     const struct machine_options options = {
         .id = metadata_log_id,
         .name = "metadata",
-        .verbs = &verbs,
+        .verbs = &quorum_machine_verbs,
         .ctx = q,
         .snapshot_bytes = SNAPSHOT_BYTES,
     };
-    enum status st = machine_open(&q->machine, q->o.store, q->o.disk, &options);
 
-    if (st)
-        snprintf(why, 256, "the metadata log cannot be opened: %s", status_text(st));
-    return st;
+    return machine_open(&q->machine, q->o.store, q->o.disk, &options, why);
 }
 
 /* A lost file is not made anew, or the next start would take it for the real one. Only a
@@ -361,6 +316,8 @@ static void take_turn(struct quorum *q, struct proposal *p)
 
     p->change.round = &q->round;
     st = p->decide(p, &p->change);
+    if (!st)
+        st = quorum_admit_change(q, p);
     if (st || p->change.count == 0) { /* it takes no room from the others */
         q->round.topics = topics;
         q->round.partitions = partitions;
@@ -418,7 +375,6 @@ static bool goes_together(const struct quorum *q, const struct proposal *p)
  * image and, by what they add up to, those beside it. */
 static void decide_round(struct quorum *q)
 {
-    enum { TOGETHER_MAX = 256 };
     struct proposal *p;
 
     tally_release(&q->round.loads);
@@ -451,7 +407,7 @@ static void on_saved(struct vote_file *file, enum status status)
     struct quorum *q = container_of(file, struct quorum, file);
 
     if (status)
-        fail(q, "quorum-state cannot be written");
+        fail(q, status, "quorum-state cannot be written");
     else
         raft_saved(&q->raft, q->writing, q->now);
 }

@@ -56,6 +56,8 @@ struct quorum_options {
     const struct bytes *first_records;
     size_t first_record_count;
     struct quorum_times times;
+    int64_t
+        journal_file_bytes; /* limits a change at level 1 (machine_limits.h); 0: not */
     struct prng random;
     /* A record was committed and applied: for the images of the other shards. */
     void (*committed)(void *ctx, int64_t offset, struct bytes record);
@@ -68,7 +70,7 @@ struct quorum_options {
      * any more, or another leader is known. */
     void (*leader_changed)(void *ctx);
     /* The log contradicts what was committed, or a vote cannot be kept: stop. */
-    void (*fatal)(void *ctx, const char *what);
+    void (*fatal)(void *ctx, enum status status, const char *what);
     void (*on_log)(void *ctx, int level, const char *event, const char *text);
     void *ctx;
 };

@@ -142,7 +142,11 @@ void records_appended(struct quorum *q, int64_t offset, struct bytes record);
 void append_own(struct quorum *q, struct writer *record);
 void use_voters(struct quorum *q);
 void quorum_replaced(struct quorum *q); /* a snapshot was installed */
-void fail(struct quorum *q, const char *what);
+void fail(struct quorum *q, enum status status, const char *what);
+/* state.c: the verbs of the metadata's machine, and the limits of what is proposed to it.
+ * A refusal leaves its sentence in the proposal's change. */
+extern const struct machine_verbs quorum_machine_verbs;
+STATUS_MUST_CHECK enum status quorum_admit_change(struct quorum *q, struct proposal *p);
 void tell(struct quorum *q, enum log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

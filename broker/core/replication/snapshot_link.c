@@ -7,11 +7,14 @@
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/machine.h"
 
 #include <stdlib.h>
 
-enum { PIECE = 256 * 1024, ASK_MS = 5000, ANSWER_BYTES = 4096, SIZE_MAX_ = 1 << 30 };
+enum { ASK_MS = 5000, ANSWER_BYTES = 4096 };
+
+THRESHOLD(PIECE, 256 * 1024, 64);
 
 struct snapshot_link {
     struct node *node;
@@ -118,7 +121,7 @@ static enum status take(struct snapshot_link *s, const struct peer_call *c, bool
     arena_init(&arena, ANSWER_BYTES);
     st = rpc_unpack(&leat__fetch_snapshot_response__descriptor, c->answer, &arena, &m);
     a = (const void *)m;
-    if (!st && (a->offset <= 0 || a->size > SIZE_MAX_ || c->payload.len == 0 ||
+    if (!st && (a->offset <= 0 || c->payload.len == 0 ||
                 s->content.len + c->payload.len > a->size ||
                 (s->offset != 0 && s->offset != a->offset)))
         st = STATUS_CORRUPT;

@@ -43,7 +43,8 @@ struct node_options {
     struct disk *disk;       /* this shard's own; the node does not close it */
     struct wire *wire;
     struct metrics *metrics; /* this shard's counters */
-    /* The disk allows no further promise: stop the process. */
+    /* No further promise can be given: stop the process. The disk is the cause only if
+     * the status is IO, NO_SPACE or STORAGE_FAILED. */
     void (*on_failed)(void *ctx, enum status status, const char *what);
     /* One line about something that an operator should know; NULL: silent. */
     void (*on_log)(void *ctx, int level, const char *event, const char *text);

@@ -2,6 +2,7 @@
 storage_scenes = static_library(
   'storagescenes',
   'journal_scene.c',
+  'machine_scene.c',
   'start_scene.c',
   'store_scene.c',
   'table_scene.c',
@@ -19,6 +20,7 @@ foreach name : [
   'bulk', 'compact', 'compaction_faults', 'compaction_sizes', 'compaction_turns', 'compactor',
   'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
   'journal', 'journal_crash', 'journal_forged',
+  'machine_snapshot',
   'log_load', 'recover',
   'log', 'log_cached', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
 ]

@@ -2,171 +2,13 @@
  *
  * A machine that counts: its records are numbers, its state their sum. Whatever happens
  * to it, the sum and the number of records stay what was committed. */
-#include "proto/record/build.h"
-#include "storage/machine.h"
-#include "tests/support/simdisk.h"
+#include "tests/unit/storage/machine_scene.h"
+
 #include "tests/support/suite.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-struct counter {
-    struct simdisk *sim;
-    struct disk *disk;
-    struct store *store;
-    struct machine *machine;
-    uint64_t sum;
-    int64_t next; /* the offset that must come next */
-    unsigned done;
-    unsigned applied;
-    uint64_t snapshot_bytes;
-    bool follows; /* what is committed is told it by its leader */
-    struct instant now;
-};
-
-static enum status apply(void *ctx, int64_t offset, struct bytes record)
-{
-    struct counter *c = ctx;
-
-    if (record.len != 8)
-        return STATUS_CORRUPT;
-    c->sum += load_u64(record.data);
-    c->applied++;
-    if (offset >= 0) {
-        ck_assert(c->next < 0 || offset == c->next);
-        c->next = offset + 1;
-    }
-    return STATUS_OK;
-}
-
-static void snapshot(void *ctx, void (*emit)(void *to, struct bytes record), void *to)
-{
-    const struct counter *c = ctx;
-    uint8_t sum[8];
-
-    store_u64(sum, c->sum);
-    emit(to, (struct bytes){sum, sizeof sum});
-}
-
-static void reset(void *ctx)
-{
-    struct counter *c = ctx;
-
-    c->sum = 0;
-    c->next = -1;
-}
-
-static const struct machine_verbs verbs = {
-    .apply = apply, .reset = reset, .snapshot = snapshot};
-
-static void on_durable(void *ctx, struct log *log)
-{
-    struct counter *c = ctx;
-
-    if (!c->follows)
-        machine_commit(c->machine, log_durable(log));
-}
-
-static enum status counter_open(struct counter *c)
-{
-    struct store_options so = store_options_default;
-    struct machine_options mo = {
-        .name = "sum", .verbs = &verbs, .ctx = c, .snapshot_bytes = c->snapshot_bytes};
-    struct store_recovery recovery;
-    char why[256];
-    enum status st;
-
-    c->sum = 0;
-    c->next = -1;
-    c->applied = 0;
-    so.journal_file_bytes = JOURNAL_BUFFER;
-    so.reserve_bytes = 0;
-    so.on_durable = on_durable;
-    so.ctx = c;
-    st = store_recover(c->disk, &recovery, why);
-    if (st == STATUS_OK)
-        st = store_open(&c->store, c->disk, &so);
-    if (st == STATUS_OK)
-        st = machine_open(&c->machine, c->store, c->disk, &mo);
-    /* Alone, what is on disk is committed. */
-    if (st == STATUS_OK && !c->follows)
-        machine_commit(c->machine, log_durable(machine_log(c->machine)));
-    return st;
-}
-
-static void counter_begin(struct counter *c, uint64_t seed, uint64_t snapshot_bytes)
-{
-    *c = (struct counter){.sim = simdisk_new(&(struct simdisk_options){.seed = seed}),
-                          .snapshot_bytes = snapshot_bytes,
-                          .now = {1000, 1700000000000}};
-    c->disk = simdisk_disk(c->sim);
-    ck_assert_int_eq(counter_open(c), STATUS_OK);
-}
-
-static void counter_close(struct counter *c)
-{
-    machine_close(c->machine);
-    ck_assert_int_eq(store_close(c->store), STATUS_OK);
-}
-
-static void counter_end(struct counter *c)
-{
-    counter_close(c);
-    simdisk_free(c->sim);
-}
-
-static void turn(struct counter *c)
-{
-    c->now.mono_ms += 100;
-    store_turn_end(c->store);
-    disk_poll(c->disk, false);
-    machine_tick(c->machine, c->now);
-}
-
-struct addition {
-    struct machine_entry entry;
-    struct counter *counter;
-    enum status status;
-    bool done;
-};
-
-static void on_added(struct machine_entry *entry, enum status status)
-{
-    struct addition *a = (struct addition *)(void *)entry;
-
-    ck_assert(!a->done);
-    a->done = true;
-    a->status = status;
-    /* Its own record was applied before. */
-    if (status == STATUS_OK)
-        ck_assert_int_ge(machine_applied(a->counter->machine), entry->last_offset + 1);
-    a->counter->done++;
-}
-
-/* Add `count` numbers as one proposal. */
-static void propose(struct counter *c, struct addition *a, uint64_t first, size_t count)
-{
-    uint8_t numbers[16][8];
-    struct bytes records[16];
-
-    for (size_t i = 0; i < count; i++) {
-        store_u64(numbers[i], first + i);
-        records[i] = (struct bytes){numbers[i], 8};
-    }
-    *a = (struct addition){.entry.done = on_added, .counter = c};
-    machine_propose(c->machine, records, count, 1, c->now, &a->entry);
-}
-
-static void add(struct counter *c, uint64_t first, size_t count)
-{
-    struct addition a;
-
-    propose(c, &a, first, count);
-    while (!a.done)
-        turn(c);
-    ck_assert_int_eq(a.status, STATUS_OK);
-}
 
 /* A proposal is answered after its records were applied, all of them at once. */
 START_TEST(proposals_are_applied_in_order_once_committed)
@@ -251,12 +93,6 @@ static void until_durable(struct counter *c)
         turn(c);
     }
     ck_abort_msg("nothing becomes durable");
-}
-
-static void turns(struct counter *c, int n)
-{
-    while (n-- > 0)
-        turn(c);
 }
 
 static void on_read(struct log_read *read)
@@ -361,11 +197,6 @@ START_TEST(what_is_cut_off_is_told_so)
 END_TEST
 
 /* The content of the newest snapshot, in pieces of `piece` bytes. */
-static void on_piece(struct machine_read *r)
-{
-    r->max_bytes = 0;
-}
-
 static struct writer read_snapshot(struct counter *c, size_t piece, int64_t *offset)
 {
     struct writer out = writer_growing();
@@ -418,30 +249,6 @@ START_TEST(replicas_write_the_same_snapshots)
     counter_end(&follower);
 }
 END_TEST
-
-struct installation {
-    struct machine_install install;
-    enum status status;
-    bool done;
-};
-
-static void on_installed(struct machine_install *i, enum status status)
-{
-    struct installation *installation = (struct installation *)(void *)i;
-
-    installation->status = status;
-    installation->done = true;
-}
-
-static enum status install(struct counter *c, struct bytes data)
-{
-    struct installation i = {.install = {.done = on_installed, .data = data}};
-
-    machine_install(c->machine, &i.install);
-    for (int n = 0; n < 1000 && !i.done; n++)
-        turn(c);
-    return i.done ? i.status : STATUS_IO;
-}
 
 /* A leader that has let go of its log's beginning. */
 static void lead(struct counter *leader, struct writer *snapshot, int64_t *offset)
@@ -538,17 +345,6 @@ START_TEST(forgotten_machine_begins_anew)
 }
 END_TEST
 
-static void forget(struct counter *c)
-{
-    bool begun;
-
-    for (int i = 0; i < 1000 && !simdisk_is_dead(c->sim); i++) {
-        if (machine_forget(c->machine, &begun))
-            return;
-        turn(c);
-    }
-}
-
 /* A start would begin with the snapshot, so that goes as well. */
 START_TEST(snapshots_are_forgotten_too)
 {
@@ -558,6 +354,7 @@ START_TEST(snapshots_are_forgotten_too)
     counter_begin(&c, 18, 500);
     while (machine_snapshot_offset(c.machine) == 0)
         add(&c, 3, 4);
+    turns(&c, 50);
     ck_assert(!machine_forget(c.machine, &begun));
     ck_assert(begun);
     forget(&c);
@@ -634,7 +431,7 @@ START_TEST(crashes_leave_the_old_state_or_the_installed_one)
     int64_t offset;
 
     lead(&leader, &data, &offset);
-    for (uint64_t at = 0; at < 24; at++)
+    for (uint64_t at = 0; at < 36; at++)
         for (int how = 0; how < 6; how++)
             crash_while_installing(&leader, (struct bytes){data.data, data.len}, offset,
                                    at, how);
@@ -673,7 +470,7 @@ static void crash_while_forgetting(uint64_t at, int how)
 /* Never a state that was put together of both. */
 START_TEST(crashes_leave_the_old_state_or_what_came_after_it_was_forgotten)
 {
-    for (uint64_t at = 0; at < 24; at++)
+    for (uint64_t at = 0; at < 36; at++)
         for (int how = 0; how < 6; how++)
             crash_while_forgetting(at, how);
 }

@@ -192,7 +192,7 @@ static void open_coordinator(struct scene *s)
                                     .ctx = s};
 
     prng_init(&o.random, 5);
-    CHECK(coordinator_open(&s->c, &o, s->now) == STATUS_OK);
+    CHECK(coordinator_open(&s->c, &o, s->now, (char[256]){0}) == STATUS_OK);
     coordinator_lead(s->c, s->log.epochs, s->now);
     coordinator_ready(s->c, s->now);
 }

@@ -36,11 +36,12 @@ static enum status apply(struct machine *m, size_t at)
 
 /* The scene passes its log where a store is expected. */
 enum status machine_open(struct machine **out, struct store *s, struct disk *d,
-                         const struct machine_options *options)
+                         const struct machine_options *options, char why[static 256])
 {
     struct machine *m = must_zalloc(sizeof *m);
 
     (void)d;
+    why[0] = '\0';
     m->options = *options;
     m->log.kept = (struct scene_log *)(void *)s;
     TAILQ_INIT(&m->entries);
@@ -62,6 +63,18 @@ static void emit(void *to, struct bytes record)
     write_bytes(to, record.data, record.len);
 }
 
+static void scene_log_verify(const struct machine *m, const struct writer *snapshot)
+{
+    const struct machine_verbs *v = m->options.verbs;
+    struct reader r = reader_of(snapshot->data, snapshot->len);
+    void *trial = v->trial_new(m->options.ctx, true);
+
+    while (reader_left(&r) > 0)
+        CHECK(v->trial_apply(trial, read_bytes(&r, read_u32(&r))) == STATUS_OK);
+    CHECK(v->trial_check(trial) == STATUS_OK);
+    v->trial_free(trial);
+}
+
 void scene_log_fold(struct machine *m)
 {
     struct scene_log *log = m->log.kept;
@@ -69,6 +82,7 @@ void scene_log_fold(struct machine *m)
 
     CHECK(m->applied == log->count && log->count > 0);
     m->options.verbs->snapshot(m->options.ctx, emit, &snapshot);
+    scene_log_verify(m, &snapshot);
     while (log->count > 0)
         writer_release(&log->entries[--log->count]);
     log->entries[0] = snapshot;
@@ -88,6 +102,15 @@ int64_t log_durable(const struct log *log)
 int32_t log_last_epoch(const struct log *log)
 {
     return log->kept->epochs - 1;
+}
+
+/* The log is its own snapshot. */
+enum status machine_admit_growth(struct machine *m, uint64_t bytes, uint64_t limit,
+                                 uint64_t reserve)
+{
+    for (size_t i = 0; i < m->log.kept->count; i++)
+        bytes += m->log.kept->entries[i].len;
+    return bytes + reserve <= limit ? STATUS_OK : STATUS_TOO_MANY;
 }
 
 void machine_propose(struct machine *m, const struct bytes *records, size_t count,

@@ -515,8 +515,8 @@ START_TEST(records_that_cannot_follow_are_corrupt)
     a.member_id = (char *)"m2";
     records_assignment(&r, &a, &none, &one);
     records_remove_group(&r, "nobody");
-    ck_assert_int_eq(groups_apply(&w.groups, garbage), STATUS_CORRUPT);
-    ck_assert_int_eq(groups_apply(&w.groups, (struct bytes){0}), STATUS_CORRUPT);
+    ck_assert_int_eq(groups_apply(&w.groups, garbage), STATUS_INVALID_RECORD);
+    ck_assert_int_eq(groups_apply(&w.groups, (struct bytes){0}), STATUS_INVALID_RECORD);
     ck_assert_int_eq(groups_apply(&w.groups, r.items[0]), STATUS_OK);
     ck_assert_int_eq(groups_apply(&w.groups, r.items[1]), STATUS_CORRUPT);
     ck_assert_int_eq(groups_apply(&w.groups, r.items[2]), STATUS_CORRUPT);

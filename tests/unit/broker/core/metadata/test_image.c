@@ -194,7 +194,7 @@ START_TEST(record_that_cannot_follow_is_damage)
     ck_assert(add_partition(id_a, 2, 0) == STATUS_CORRUPT);
     ck_assert(add_partition(id_a, -1, 0) == STATUS_CORRUPT);
     ck_assert(add_partition(id_a, 0, 2) == STATUS_CORRUPT);
-    ck_assert(set_key(id_a, "no.such.key", "1") == STATUS_CORRUPT);
+    ck_assert(set_key(id_a, "no.such.key", "1") == STATUS_UNSUPPORTED_VERSION);
     ck_assert(remove_topic(id_b) == STATUS_CORRUPT);
     ck_assert(trim(id_a, 1, 0) == STATUS_CORRUPT);
     ck_assert(image_apply(&image, 9, bytes_of("\xff\xff\xff"), NULL) == STATUS_CORRUPT);
@@ -277,7 +277,7 @@ START_TEST(level_only_rises)
     ck_assert(!set_level(2));
     ck_assert(!set_level(2));
     ck_assert(set_level(1) == STATUS_CORRUPT);
-    ck_assert(set_level(LEVEL_NEWEST + 1) == STATUS_CORRUPT);
+    ck_assert(set_level(LEVEL_NEWEST + 1) == STATUS_UNSUPPORTED_VERSION);
     ck_assert_int_eq(image.level, 2);
     image_init(&copy);
     image_snapshot(&image, copy_record, &copy);

@@ -138,7 +138,7 @@ START_TEST(what_makes_no_sense_is_damage)
     ck_assert(put_keys("alice", 3, 32, false) == STATUS_CORRUPT);
     ck_assert(put_keys("alice", SCRAM_SHA_512, 32, false) == STATUS_CORRUPT);
     ck_assert(put_acl("alice", "orders", false) == STATUS_CORRUPT);
-    ck_assert(put_quota("alice", "no_such_rate", 1, false) == STATUS_CORRUPT);
+    ck_assert(put_quota("alice", "no_such_rate", 1, false) == STATUS_UNSUPPORTED_VERSION);
     ck_assert(put_quota("alice", "producer_byte_rate", -1, false) == STATUS_CORRUPT);
     ck_assert(put_addresses(9, "OUTSIDE", "example.org") == STATUS_CORRUPT);
 }

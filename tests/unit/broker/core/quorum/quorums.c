@@ -262,7 +262,7 @@ static void on_leader_changed(void *ctx)
     (void)ctx;
 }
 
-static void on_fatal(void *ctx, const char *what)
+static void on_fatal(void *ctx, enum status status, const char *what)
 {
     struct member *m = ctx;
 
