@@ -418,8 +418,9 @@ static void watch(struct oracle *o, struct sim_partition *p, struct sim_broker *
         oracle_violation(
             o, "S6", "%s: broker %d's watermark goes from %" PRId64 " back to %" PRId64,
             oracle_name(p), b->number + 1, r->watermark, watermark);
+    /* A broker that starts from a metadata snapshot opens a removed topic's log anew. */
     if (r->life != 0 && r->life != b->lives && log_end(log) < r->durable && !r->torn &&
-        must_hold(p, b->number + 1))
+        !p->removed && must_hold(p, b->number + 1))
         oracle_violation(o, "S1",
                          "%s: broker %d comes back with %" PRId64
                          " records, but had %" PRId64 " on disk",
