@@ -180,7 +180,7 @@ disk_file disk_open_cached(struct disk *d, disk_file file);
  * makes it cheaper. At first it may. */
 void disk_read_ahead(struct disk *d, disk_file file, bool on);
 /* Of a file from disk_open_cached: at least so many bytes from `offset` on are in the
- * cache. `length` is not 0. Reads nothing into the cache. */
+ * cache, or on their way there. `length` is not 0. Reads nothing into the cache. */
 uint64_t disk_cache_holds(struct disk *d, disk_file file, uint64_t offset,
                           uint64_t length);
 /* A slice for those who do nothing but send it: it may lie in the file (disk_loan). The

@@ -344,23 +344,12 @@ static void read_ahead(struct disk *d, disk_file file, bool on)
     posix_fadvise(file, 0, 0, on ? POSIX_FADV_NORMAL : POSIX_FADV_RANDOM);
 }
 
-/* Pages count as present while they are being read, and reads go in order: the last byte
- * tells whether they have arrived. Not every file system knows RWF_NOWAIT. */
-static bool can_read_at_once(int fd, uint64_t offset)
-{
-    char byte;
-    struct iovec iov = {&byte, 1};
-    const ssize_t n = preadv2(fd, &iov, 1, (off_t)offset, RWF_NOWAIT);
-
-    return n == 1 || (n < 0 && (errno == EOPNOTSUPP || errno == ENOSYS));
-}
-
 /* All or nothing. */
 static uint64_t cache_holds(struct disk *d, disk_file file, uint64_t offset,
                             uint64_t length)
 {
     if (disk_pages_present(file, offset, length))
-        return can_read_at_once(file, offset + length - 1) ? length : 0;
+        return length;
     disk_loans_note_eviction(file);
     return 0;
 }

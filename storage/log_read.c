@@ -265,13 +265,13 @@ bool log_batch_follows(const struct log *log, int64_t next, const struct batch *
            (b->base_offset > next && b->base_offset <= log->compacted.sparse_end);
 }
 
-/* An answer's first batch is always checked: a client that received a damaged batch asks
- * for that one again. */
+/* A read that does not continue the previous one always checks its first batch: a client
+ * that received a damaged batch asks for that one again. */
 static bool is_whole(const struct cold *c, const struct batch *b, struct bytes data,
                      size_t given)
 {
     return c->read->place_only ||
-           (c->cached && given > 0 &&
+           (c->cached && (given > 0 || c->segment->hint_offset == b->base_offset) &&
             damage_is_checked(&c->segment->damage, c->position, c->position + b->size)) ||
            batch_checksum_ok(b, data);
 }
