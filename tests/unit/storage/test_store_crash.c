@@ -169,10 +169,24 @@ static void run_bulk(struct scene *s, uint64_t seed)
 
 typedef void script(struct scene *s, uint64_t seed);
 
+static void sweep_draw_disk(struct simdisk *sim, uint64_t seed)
+{
+    struct simdisk_behaviour *b = simdisk_behaviour(sim);
+    struct prng p;
+
+    prng_init(&p, ~seed);
+    b->straggle_one_in = prng_below(&p, 3) == 0 ? 0 : 8U << prng_below(&p, 3);
+    b->short_one_in = prng_below(&p, 2) == 0 ? 0 : 4;
+    b->page_cache = prng_below(&p, 4) > 0;
+    b->evict_one_in = 4U << prng_below(&p, 6);
+    b->ruin = prng_below(&p, 2) == 0 ? SIMDISK_RUIN_NONE : SIMDISK_RUIN_BLANK;
+}
+
 static void begin(struct scene *s, uint64_t seed)
 {
     thresholds_draw(seed % 4 == 0 ? 0 : seed);
     scene_begin(s, seed);
+    sweep_draw_disk(s->sim, seed);
     s->config.segment_bytes = 24 * 1024;
     s->config.index_interval_bytes = 512;
     s->config.dirty_ppm_min = 0;
@@ -237,6 +251,12 @@ static void go_on(struct scene *s)
             scene_verify(s, n);
 }
 
+static void sweep_trace_ruined(const struct scene *s)
+{
+    if (getenv("SWEEP_TRACE") != NULL && simdisk_ruined(s->sim)[0] != '\0')
+        fprintf(stderr, "ruined: %s\n", simdisk_ruined(s->sim));
+}
+
 static void crash_once(script *run, uint64_t seed, uint64_t op, int how)
 {
     enum simdisk_moment moment = (enum simdisk_moment)(how % 3);
@@ -253,6 +273,7 @@ static void crash_once(script *run, uint64_t seed, uint64_t op, int how)
         ck_assert_int_eq(scene_open(&s), STATUS_OK);
     } else {
         scene_crash(&s, kind);
+        sweep_trace_ruined(&s);
         come_back(&s, &p, kind);
     }
     go_on(&s);
