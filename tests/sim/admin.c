@@ -59,18 +59,19 @@ static void ask(struct admin *a, enum rpc_api api, const ProtobufCMessage *m)
     net_ask(c->town->net, c->party, client_any(c), 0, &a->ask, m, (struct bytes){0});
 }
 
-enum { SETTINGS_MAX = 9 };
+enum { SETTINGS_MAX = 10 };
 
 /* The topic's settings, into `e`; how many they are. */
 static size_t settings(const struct swarm *s, int topic, Leat__ConfigEntry *e)
 {
-    static char min[8], segment[16];
+    static char min[8], segment[16], interval[16];
     const struct {
         bool wanted;
         char *key, *value;
     } rows[] = {
         {true, "min.insync.replicas", min},
         {true, "segment.bytes", segment},
+        {s->index_bytes > 0, "index.interval.bytes", interval},
         {topic == swarm_unclean_topic(s), "unclean.leader.election.enable", "true"},
         {s->hasty != 0, "flush.messages", "9223372036854775807"},
         {swarm_expires(s, topic), "retention.ms", "1000"},
@@ -83,6 +84,7 @@ static size_t settings(const struct swarm *s, int topic, Leat__ConfigEntry *e)
 
     snprintf(min, sizeof min, "%d", (int)s->min_in_sync);
     snprintf(segment, sizeof segment, "%d", (int)s->segment_kb * 1024);
+    snprintf(interval, sizeof interval, "%d", (int)s->index_bytes);
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if (!rows[i].wanted)
             continue;

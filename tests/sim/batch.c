@@ -64,7 +64,7 @@ static void add_words(struct run_options *o, const char *format, ...)
 static void say_again(const struct batch_options *b, struct run_options *o)
 {
     o->again[0] = '\0';
-    add_words(o, "--seed %" PRIu64, o->seed);
+    add_words(o, "--seed %" PRIu64 "%s", o->seed, b->basic ? " --basic" : "");
     for (size_t i = 0; i < b->settings; i++)
         add_words(o, " --config %s", b->setting[i]);
     if (b->sweep > 0)
@@ -80,6 +80,8 @@ bool batch_prepare(const struct batch_options *b, uint64_t number, struct run_op
 {
     o->seed = b->sweep > 0 ? b->first : number;
     swarm_draw(&o->swarm, o->seed);
+    if (!b->basic)
+        swarm_vary(&o->swarm, o->seed);
     for (size_t i = 0; i < b->settings; i++)
         if (!swarm_set(&o->swarm, b->setting[i]))
             return false;
@@ -141,7 +143,8 @@ static _Noreturn void child(const struct batch_options *b, uint64_t first, uint6
         run_once(&o, &t.result);
         tell_marks(&t);
         tell(out, &t);
-        if (t.result.violated && !b->keep_going && b->wanted == NULL)
+        if (t.result.violated &&
+            (b->wanted != NULL ? is_wanted(b, t.result.id) : !b->keep_going))
             break;
     }
     _exit(0);

@@ -15,6 +15,7 @@ enum { SETTINGS_MAX = 64 };
 
 struct batch_options {
     bool on, keep_going;
+    bool basic;           /* without swarm_vary */
     uint64_t first, last; /* seeds */
     uint64_t sweep;       /* instead: each so manieth disk operation of seed `first` */
     unsigned jobs;

@@ -46,7 +46,7 @@ static void judge_shard(struct oracle *o, const struct sim_broker *b,
     const uint64_t files = (uint64_t)config_number(c, CONFIG_JOURNAL_FILES);
     const uint64_t file_bytes = (uint64_t)config_number(c, CONFIG_JOURNAL_FILE_BYTES);
     const uint64_t bytes = (uint64_t)config_number(c, CONFIG_HOT_BYTES) +
-                           (files + 2 * WAITING_BUFFERS) * file_bytes;
+                           files * file_bytes + 2 * WAITING_BUFFERS * JOURNAL_BUFFER;
     struct store_stats stats;
 
     store_stats(node_store(n), &stats);
@@ -58,9 +58,9 @@ void bounds_judge(struct oracle *o, const struct sim_broker *b)
 {
     const struct swarm *s = b->swarm;
     const int64_t parties = s->brokers + s->producers + s->careless + s->readers +
-                            s->keepers + s->members + 1;
+                            s->keepers + s->members + s->laggard + 1;
     const int64_t batches =
-        (s->producers + s->careless) * TOPICS_MAX * PARTITIONS_MAX * s->window;
+        (s->producers + s->careless) * TOPICS_MAX * swarm_lanes(s) * s->window;
 
     if (b->world->event_count % 16 != 0)
         return;

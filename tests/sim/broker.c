@@ -168,6 +168,8 @@ static void on_log(void *ctx, int level, const char *event, const char *text)
     note(b->world, b->number + 1, event, level, 0, 0);
     if (b->world->loud)
         printf("%*s%s\n", 33, "", text);
+    if (b->hooks->logged != NULL)
+        b->hooks->logged(b->hooks->ctx, b, level, event, text);
 }
 
 /* The identity is written at once, and the process may die before it uses the format. */
@@ -206,6 +208,8 @@ static void sleep_well(struct sim_broker *b)
         world_set(b->world, &b->disk_ready,
                   b->world->now + in * (b->disk_slow > 0 ? b->disk_slow : 1));
     }
+    if (disk_is_short(simdisk_disk(b->disk)) && !world_is_set(&b->disk_ready))
+        world_set(b->world, &b->disk_ready, b->world->now + 10 * MILLISECOND);
 }
 
 static bool run_errands(struct sim_broker *b)
@@ -343,13 +347,17 @@ static void set_number(struct config *c, enum config_key key, int64_t v)
 
 static void configure(struct sim_broker *b)
 {
+    const struct swarm *s = b->swarm;
     struct config *c = must_zalloc(sizeof *c);
 
     config_init(c);
     set_number(c, CONFIG_NODE_ID, b->number + 1);
-    set_number(c, CONFIG_JOURNAL_FILE_BYTES, 1 << 20);
-    set_number(c, CONFIG_JOURNAL_FILES, 4);
-    set_number(c, CONFIG_HOT_BYTES, 4 << 20);
+    set_number(c, CONFIG_JOURNAL_FILE_BYTES,
+               (s->journal_kb > 0 ? s->journal_kb : 1024) << 10);
+    set_number(c, CONFIG_JOURNAL_FILES, s->journal_files > 0 ? s->journal_files : 4);
+    set_number(c, CONFIG_HOT_BYTES, (s->hot_kb > 0 ? s->hot_kb : 4096) << 10);
+    if (s->map_bytes > 0)
+        set_number(c, CONFIG_COMPACT_BYTES, s->map_bytes);
     set_number(c, CONFIG_MEMORY_REQUESTS, 2 << 20);
     set_number(c, CONFIG_FRAME_BYTES_MAX, 1 << 20);
     set_number(c, CONFIG_DISK_RESERVE, 1 << 20);
@@ -377,6 +385,7 @@ static enum status open_nodes(struct sim_broker *b, bool doubtful, char why[stat
     const size_t voter_count = first_voters(b, voters);
     const struct uuid incarnation = uuid_random(&b->random);
     const uint64_t seed = prng_next(&b->random);
+    const uint64_t bulk_bytes = seed % 4 == 0 ? 0 : 1 + seed % 8192;
     const struct uuid old = {{0, 0, 0, LEVEL_OLDEST}}, young = {{1, 2, 3}};
 
     for (int64_t i = 0; i < b->swarm->shards; i++) {
@@ -394,7 +403,8 @@ static enum status open_nodes(struct sim_broker *b, bool doubtful, char why[stat
             .bootstrap = voters,
             .bootstrap_count = voter_count,
             .format = b->format,
-            .bulk_bytes = seed % 4 == 0 ? 0 : 1 + seed % 8192,
+            .bulk_bytes =
+                b->swarm->bulk_bytes > 0 ? (uint64_t)b->swarm->bulk_bytes : bulk_bytes,
             .seed = seed,
             .disk = simdisk_disk(b->disk),
             .wire = &s->wire,
@@ -438,6 +448,7 @@ static bool refuses_damage(enum status st, const char *why)
 
 void sim_broker_start(struct sim_broker *b)
 {
+    const uint64_t errors = simdisk_counts(b->disk)->errors;
     struct store_recovery recovery;
     char why[256] = "";
     enum status st;
@@ -451,17 +462,23 @@ void sim_broker_start(struct sim_broker *b)
     configure(b);
     b->lives++;
     plan_crash(b);
+    b->was_full = b->capacity != 0;
+    b->is_starting = true;
+    if (b->hooks->starting != NULL)
+        b->hooks->starting(b->hooks->ctx, b);
     st = store_recover(simdisk_disk(b->disk), &recovery, why);
     if (!st)
         st = open_nodes(b, recovery.doubtful, why);
+    b->is_starting = false;
     note(b->world, b->number + 1, "started", b->lives, (int64_t)st, 0);
     if (st) {
-        bool excused =
-            simdisk_is_dead(b->disk) || b->failed || b->capacity != 0 || b->ambushed;
+        bool excused = simdisk_is_dead(b->disk) || b->failed || b->capacity != 0 ||
+                       b->ambushed || simdisk_counts(b->disk)->errors != errors;
         bool refused = b->rotten && refuses_damage(st, why);
 
         simdisk_crash(b->disk, crash_kind(b));
         b->ambushed = false;
+        b->orderly_stops = 0;
         if (refused)
             sim_broker_wipe(b);
         else if (!excused)
@@ -487,6 +504,7 @@ static void forget_world(struct sim_broker *b)
 void sim_broker_kill(struct sim_broker *b, enum simdisk_crash_kind kind, moment back_in)
 {
     b->dark = kind == SIMDISK_POWER;
+    b->orderly_stops = 0;
     if (b->life == BROKER_DOWN) {
         if (kind == SIMDISK_POWER)
             simdisk_crash(b->disk, kind);
@@ -540,6 +558,8 @@ static void stop_shards(struct sim_broker *b)
     const struct instant now = sim_broker_now(b);
 
     b->stopping = true;
+    simdisk_release(b->disk);
+    simdisk_behaviour(b->disk)->descriptors_max = 0;
     for (int64_t i = 0; i < b->swarm->shards; i++) {
         node_stop(b->shards[i].node, now);
         door_close(&b->shards[i].door);
@@ -547,7 +567,7 @@ static void stop_shards(struct sim_broker *b)
     for (int quiet = 0, n = 0; quiet < QUIET_TURNS && n < TURNS_MAX && !b->failed;
          quiet++, n++) {
         net_hang_up(b->net, b->number);
-        if (disk_poll(simdisk_disk(b->disk), false) > 0)
+        if (disk_poll(simdisk_disk(b->disk), false) > 0 || simdisk_pending(b->disk) > 0)
             quiet = 0;
         if (run_errands(b))
             quiet = 0;
@@ -577,6 +597,7 @@ static void close_down(struct sim_broker *b)
                      rpc_api_row((uint16_t)api)->name);
             b->hooks->broken(b->hooks->ctx, b, why);
         }
+    b->orderly_stops = clean ? b->orderly_stops + 1 : 0;
     note(b->world, b->number + 1, "stopped", b->lives, clean, 0);
     b->life = BROKER_DOWN;
     b->ambushed = false;
@@ -609,6 +630,26 @@ void sim_broker_leave(struct sim_broker *b, moment patience, moment back_in)
     wake_soon(b);
 }
 
+static void sim_broker_set_behaviour(struct sim_broker *b)
+{
+    const struct swarm *s = b->swarm;
+
+    *simdisk_behaviour(b->disk) = (struct simdisk_behaviour){
+        .straggle_one_in = b->is_healed ? 0 : (unsigned)s->straggle,
+        .short_one_in = (unsigned)s->short_io,
+        .list_error_one_in = b->is_healed ? 0 : (unsigned)s->list_errors,
+        .page_cache = s->page_cache > 0,
+        .evict_one_in = (unsigned)s->page_cache,
+        .late_loans = s->page_cache > 0,
+        .ruin = s->ruin ? SIMDISK_RUIN_BLANK : SIMDISK_RUIN_NONE};
+}
+
+void sim_broker_heal(struct sim_broker *b)
+{
+    b->is_healed = true;
+    sim_broker_set_behaviour(b);
+}
+
 static void new_disk(struct sim_broker *b)
 {
     const struct simdisk_options o = {.seed = prng_next(&b->random),
@@ -616,6 +657,7 @@ static void new_disk(struct sim_broker *b)
                                       .patience = (unsigned)b->swarm->patience};
 
     b->disk = simdisk_new(&o);
+    sim_broker_set_behaviour(b);
     b->disks++;
     b->directory = uuid_random(&b->random);
 }
@@ -635,6 +677,7 @@ void sim_broker_wipe(struct sim_broker *b)
 void sim_broker_fill(struct sim_broker *b, uint64_t room)
 {
     b->capacity = room == 0 ? 0 : simdisk_used(b->disk) + room;
+    b->was_full |= room > 0;
     simdisk_set_capacity(b->disk, b->capacity);
 }
 

@@ -39,6 +39,10 @@ struct broker_hooks {
     void (*started)(void *ctx, struct sim_broker *b);
     void (*wiped)(void *ctx, struct sim_broker *b);
     void (*broken)(void *ctx, struct sim_broker *b, const char *why); /* a violation */
+    /* These two may be NULL. */
+    void (*starting)(void *ctx, struct sim_broker *b);
+    void (*logged)(void *ctx, struct sim_broker *b, int level, const char *event,
+                   const char *text);
     void *ctx;
 };
 
@@ -60,10 +64,15 @@ struct sim_broker {
     struct sim_shard shards[SIM_SHARDS];
     struct event turn, disk_ready, comeback, leave_over;
     bool failed, leaving, stopping, ambushed;
-    bool dark;          /* it is down for want of power */
-    bool absent;        /* for good, as far as the others can know */
-    bool rotten;        /* bits turned on its disk, and it was not opened since */
-    unsigned in_server; /* requests that the node has, and by api */
+    bool dark;              /* it is down for want of power */
+    bool absent;            /* for good, as far as the others can know */
+    bool rotten;            /* bits turned on its disk, and it was not opened since */
+    bool was_damaged;       /* one of its disks, ever */
+    bool was_full;          /* its disk had a limit during this life */
+    bool is_starting;       /* inside sim_broker_start */
+    bool is_healed;         /* its disks have no more stragglers and listing errors */
+    unsigned orderly_stops; /* in a row */
+    unsigned in_server;     /* requests that the node has, and by api */
     unsigned asked[METRIC_API_MAX];
     moment back_in; /* of the one who leaves */
     int64_t drift_ppm;
@@ -91,6 +100,9 @@ void sim_broker_resume(struct sim_broker *b);
 void sim_broker_wipe(struct sim_broker *b);
 /* The disk is full up to `room` bytes; or has as much as ever. */
 void sim_broker_fill(struct sim_broker *b, uint64_t room);
+
+/* The phase with faults is over. */
+void sim_broker_heal(struct sim_broker *b);
 
 /* What the network asks of it. */
 void sim_broker_deliver(struct sim_broker *b, unsigned way, struct request *r);

@@ -124,9 +124,13 @@ static void drop_faults(struct run_options *o, const struct run_result *same)
 static void simplify(struct run_options *o, const struct run_result *same)
 {
     static const char *const words[] = {
-        "shards=1",  "loss_ppm=0", "drift_ppm=0", "chaotic=0",    "admins=0",
-        "members=0", "readers=0",  "careless=0",  "producers=1",  "topics=1",
-        "window=1",  "seconds=10", "seconds=15",  "partitions=1", "thresholds=0",
+        "shards=1",        "loss_ppm=0",   "drift_ppm=0",   "chaotic=0",
+        "admins=0",        "members=0",    "readers=0",     "careless=0",
+        "producers=1",     "topics=1",     "window=1",      "seconds=10",
+        "seconds=15",      "partitions=1", "thresholds=0",  "journal_kb=0",
+        "journal_files=0", "hot_kb=0",     "map_bytes=0",   "index_bytes=0",
+        "straggle=0",      "short_io=0",   "list_errors=0", "page_cache=0",
+        "ruin=0",          "laggard=0",    "restarts=0",
     };
 
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {

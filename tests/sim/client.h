@@ -10,8 +10,6 @@
 #include "tests/sim/oracle.h"
 #include "tests/sim/swarm.h"
 
-enum { TOPICS_MAX = 3, PARTITIONS_MAX = 8 };
-
 /* What clients share. */
 struct town {
     struct world *world;

@@ -18,7 +18,7 @@ struct consumer *consumer_new(struct town *town, int number, uint64_t seed)
 
     client_init(&r->client, town, number, seed);
     for (int t = 0; t < town->swarm->topics; t++)
-        for (int32_t i = 0; i < PARTITIONS_MAX; i++) {
+        for (int32_t i = 0; i < swarm_lanes(town->swarm); i++) {
             page_init(&r->pages[t][i], &r->client, t, i);
             page_begin(&r->pages[t][i]);
         }

@@ -38,7 +38,7 @@ struct trouble {
     struct lasting *lasting;
     struct planned *plan;
     size_t planned;
-    bool over;
+    bool over, has_leapt;
     bool spent; /* a disk was lost, or may have been: no other one may be */
     uint64_t counts[SWARM_COUNT - SWARM_kill];
 };
@@ -198,6 +198,29 @@ static void make_odd(struct lasting *l, bool on)
 /* ---- what lasts ----------------------------------------------------------------------
  */
 
+static void fault_stall(struct sim_broker *b, int64_t what)
+{
+    static const struct {
+        enum disk_kind kind;
+        const char *prefix;
+    } targets[] = {{DISK_WRITE, "journal-"}, {DISK_WRITE, "journal-"},
+                   {DISK_WRITE, "logs/"},    {DISK_WRITE, "checkpoint"},
+                   {DISK_SYNC, ""},          {DISK_READ, "logs/"},
+                   {DISK_RENAME, ""}};
+    const size_t which = (size_t)what % (sizeof targets / sizeof *targets);
+
+    if (b->life != BROKER_DOWN)
+        simdisk_hold(b->disk, targets[which].kind, targets[which].prefix, 1);
+}
+
+static void fault_end_stall(struct lasting *l, struct sim_broker *b)
+{
+    if (simdisk_held(b->disk) > 0 && !l->trouble->over && l->fault.b / 8 % 2 == 1)
+        sim_broker_kill(b, l->fault.b / 16 % 2 ? SIMDISK_POWER : SIMDISK_PROCESS, SECOND);
+    simdisk_release(b->disk);
+    sim_broker_wake(b);
+}
+
 static void begin(struct lasting *l)
 {
     struct trouble *t = l->trouble;
@@ -216,6 +239,11 @@ static void begin(struct lasting *l)
     case SWARM_slow_disk: b->disk_slow = 1 + f->b % 100; break;
     case SWARM_odd: make_odd(l, true); break;
     case SWARM_full: sim_broker_fill(b, (uint64_t)(f->b % (1 << 20)) + 1); break;
+    case SWARM_stall: fault_stall(b, f->b); break;
+    case SWARM_files:
+        simdisk_behaviour(b->disk)->descriptors_max =
+            simdisk_descriptors(b->disk) + 1 + (unsigned)(f->b % 3);
+        break;
     default: break;
     }
 }
@@ -229,6 +257,8 @@ static void end(struct lasting *l)
     case SWARM_slow_disk: b->disk_slow = 0; break;
     case SWARM_full: sim_broker_fill(b, 0); break;
     case SWARM_odd: make_odd(l, false); break;
+    case SWARM_stall: fault_end_stall(l, b); break;
+    case SWARM_files: simdisk_behaviour(b->disk)->descriptors_max = 0; break;
     default: heal(l); break;
     }
 }
@@ -338,6 +368,47 @@ static bool rot(struct trouble *t, const struct fault *f)
     return t->spent;
 }
 
+static bool fault_decay(struct trouble *t, const struct fault *f)
+{
+    struct sim_broker *b = &t->brokers[f->a];
+
+    if (!can_lose(t, b))
+        return false;
+    t->spent = rot_segment(b, f->b);
+    return t->spent;
+}
+
+/* The older data in a ruined sector is damaged like any other. */
+static bool fault_scorch(struct trouble *t, const struct fault *f)
+{
+    struct sim_broker *b = &t->brokers[f->a];
+    struct simdisk_behaviour *behaviour = simdisk_behaviour(b->disk);
+    const enum simdisk_ruin usual = behaviour->ruin;
+    const uint64_t before = simdisk_counts(b->disk)->ruined_sectors;
+
+    if (!can_lose(t, b))
+        return false;
+    behaviour->ruin = SIMDISK_RUIN_ANY;
+    sim_broker_kill(b, SIMDISK_POWER, f->length);
+    behaviour->ruin = usual;
+    if (simdisk_counts(b->disk)->ruined_sectors == before)
+        return false;
+    if (t->world->faults)
+        printf("%*s%s\n", 33, "", simdisk_ruined(b->disk));
+    t->spent = b->rotten = b->was_damaged = true;
+    return true;
+}
+
+/* Only a majority of right clocks can tell that one is wrong. */
+static bool fault_leap(struct trouble *t, const struct fault *f)
+{
+    if (t->swarm->brokers < 3 || t->has_leapt)
+        return false;
+    t->has_leapt = true;
+    t->brokers[f->a].wall_offset += (8 + f->b % 30) * 24 * 3600 * SECOND;
+    return true;
+}
+
 static void blackout(struct trouble *t, const struct fault *f)
 {
     for (int64_t i = 0; i < t->swarm->brokers; i++)
@@ -383,6 +454,9 @@ static bool strike(struct trouble *t, const struct fault *f)
     case SWARM_stop: sim_broker_leave(b, f->b % 3000 * MILLISECOND, f->length); break;
     case SWARM_wipe: return wipe(t, f);
     case SWARM_rot: return rot(t, f);
+    case SWARM_decay: return fault_decay(t, f);
+    case SWARM_scorch: return fault_scorch(t, f);
+    case SWARM_leap: return fault_leap(t, f);
     case SWARM_reset: net_break(t->net, (int)f->a, false); break;
     case SWARM_deaf: net_break(t->net, (int)f->a, true); break;
     case SWARM_sync_error:
@@ -445,6 +519,7 @@ void trouble_end(struct trouble *t)
             sim_broker_ambush(b, UINT64_MAX / 2, SIMDISK_BEFORE);
         b->ambushed = false;
         simdisk_fail(b->disk, DISK_SYNC, 0, STATUS_OK);
+        sim_broker_heal(b);
         if (b->life == BROKER_DOWN)
             world_set(t->world, &b->comeback, t->world->now + 100 * MILLISECOND);
     }

@@ -28,6 +28,8 @@ static int usage(void)
          "  --halt EVENT       stop in the debugger before this event\n"
          "  --log full|faults  print everything that happens, or what goes wrong\n"
          "  --config K=V       set one of the words below instead of drawing it\n"
+         "  --basic            draw none of the words from thresholds to restarts,\n"
+         "                     and none of the faults from stall on\n"
          "  --jobs N           processes at a time with --seeds (2)\n"
          "  --seconds S        stop --seeds after so long\n"
          "  --sweep N          --seeds A..A with a crash at every Nth disk operation\n"
@@ -69,6 +71,8 @@ int main(int argc, char **argv)
 
         if (strcmp(argv[i], "--shrink") == 0)
             shrink = true;
+        else if (strcmp(argv[i], "--basic") == 0)
+            many.basic = true;
         else if (strcmp(argv[i], "--keep-going") == 0)
             many.keep_going = true;
         else if (strcmp(argv[i], "--seed") == 0 && ++i)

@@ -5,6 +5,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/pace.h"
 #include "tests/support/message_text.h"
+#include "tests/support/simdisk.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,6 +29,12 @@ struct conn {
     TAILQ_HEAD(, call) calls;
 };
 
+/* A part of an answer's payload that is still in its file. */
+struct lent_part {
+    struct slice slice;
+    size_t at;
+};
+
 struct call {
     struct net *net;
     struct conn *conn;
@@ -41,6 +48,8 @@ struct call {
     enum status status;
     struct writer header;
     struct slice payload;
+    struct lent_part *lent;
+    size_t lent_count;
     struct request request;
     char host[16];
     TAILQ_ENTRY(call) link, held_link, all_link;
@@ -99,6 +108,9 @@ static void call_settle(struct call *c)
     conn_unref(c->conn);
     writer_release(&c->header);
     slice_release(&c->payload);
+    for (size_t i = 0; i < c->lent_count; i++)
+        slice_release(&c->lent[i].slice);
+    free(c->lent);
     free(c);
 }
 
@@ -284,6 +296,21 @@ static bool put_off(struct call *c, struct event *e)
     return true;
 }
 
+/* False if the answer is broken off. */
+static bool net_read_lent(const struct call *c)
+{
+    for (size_t i = 0; i < c->lent_count; i++) {
+        const enum simdisk_sent sent =
+            simdisk_loan_read(&c->lent[i].slice, c->payload.buf->data + c->lent[i].at);
+
+        if (sent == SIMDISK_OVERWRITTEN)
+            c->net->o.overwritten(c->net->o.ctx);
+        if (sent != SIMDISK_SENT)
+            return false;
+    }
+    return true;
+}
+
 static void on_moving(struct event *e)
 {
     struct call *c = container_of(e, struct call, moving);
@@ -295,7 +322,12 @@ static void on_moving(struct event *e)
     }
     pace_moved(&c->conn->pace, 0, true, c->began / MILLISECOND);
     pace_moved(&c->conn->pace, message_bytes(c), false, c->net->world->now / MILLISECOND);
-    if (c->answered) {
+    if (c->answered && !net_read_lent(c)) {
+        c->busy = true;
+        conn_break(c->net, c->conn, false);
+        call_done(c, STATUS_CLOSED);
+        c->busy = false;
+    } else if (c->answered) {
         call_done(c, c->status);
     } else {
         c->busy = true; /* it may be answered, and its asker may go, before we return */
@@ -419,6 +451,14 @@ void net_forget(struct net *n, struct ask *a)
     call_settle(c);
 }
 
+static void net_keep_lent(struct call *c, const struct slice *lent, size_t at)
+{
+    c->lent = must_realloc(c->lent, (c->lent_count + 1) * sizeof *c->lent);
+    c->lent[c->lent_count++] =
+        (struct lent_part){{.buf = buf_ref(lent->buf), .len = lent->len}, at};
+    c->net->o.lent(c->net->o.ctx, lent);
+}
+
 static void pack_answer(struct call *c)
 {
     struct request *r = &c->request;
@@ -435,7 +475,10 @@ static void pack_answer(struct call *c)
     b = buf_new(bytes);
     CHECK(b != NULL);
     for (size_t i = 0; i < r->slice_count; at += r->slices[i++].len)
-        memcpy(b->data + at, r->slices[i].data, r->slices[i].len);
+        if (disk_is_lent(&r->slices[i]))
+            net_keep_lent(c, &r->slices[i], at);
+        else
+            memcpy(b->data + at, r->slices[i].data, r->slices[i].len);
     c->payload = slice_of(b, b->data, bytes);
     buf_unref(b);
 }

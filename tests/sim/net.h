@@ -49,6 +49,10 @@ struct net_options {
     bool (*has_power)(void *ctx, int broker);
     /* It stands still: nothing reaches it until net_release. */
     bool (*is_paused)(void *ctx, int party);
+    /* An answer has this lent slice. It is read when the answer arrives; `overwritten`
+     * runs if the bytes have changed by then. Both may be NULL if no disk lends late. */
+    void (*lent)(void *ctx, const struct slice *slice);
+    void (*overwritten)(void *ctx);
     void *ctx;
 };
 

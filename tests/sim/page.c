@@ -119,7 +119,7 @@ static void fetch(struct page *g, int from)
     topic_name(g->topic, name);
     q.max_wait_ms = (int32_t)chance_range(&c->random, 0, 500);
     q.min_bytes = 1;
-    q.max_bytes = 65536;
+    q.max_bytes = g->is_greedy ? 524288 : 65536;
     q.topics = topics;
     q.n_topics = 1;
     t.name = name;
@@ -128,7 +128,7 @@ static void fetch(struct page *g, int from)
     t.n_partitions = 1;
     p.partition = g->partition;
     p.offset = g->offset;
-    p.max_bytes = (uint32_t)chance_log(&c->random, 64, 65536);
+    p.max_bytes = (uint32_t)chance_log(&c->random, q.max_bytes / 1024, q.max_bytes);
     p.last_epoch = g->epoch;
     p.leader_epoch = c->topics[g->topic].epoch[g->partition];
     g->ask.api = RPC_FETCH;

@@ -15,6 +15,7 @@ struct page {
     int64_t offset;
     int32_t epoch; /* of the record before `offset`, 0: unknown */
     bool is_told; /* nothing was read since a group told the offset, for a topic's name */
+    bool is_greedy; /* asks for up to 512 KiB at a time */
     struct ask ask;
     struct event step;
     enum status last;

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { RECORDS_MAX = 4, TOPICS_LEFT_MAX = 64, ASTRAY_MAX = 30 };
+enum { VALUE_MAX = 262144, TOPICS_LEFT_MAX = 64, ASTRAY_MAX = 30 };
 
 struct shipment {
     struct ask ask;
@@ -88,9 +88,9 @@ static struct shipment *pack(struct lane *l)
     struct producer *p = l->producer;
     struct client *c = &p->client;
     struct shipment *s = must_zalloc(sizeof *s);
-    const int64_t records = chance_range(&c->random, 1, RECORDS_MAX);
+    const int64_t records = chance_range(&c->random, 1, swarm_records(c->town->swarm));
     const int64_t time = 1700000000000 + c->town->world->now / MILLISECOND;
-    uint8_t value[4096];
+    static uint8_t value[VALUE_MAX];
     struct bytes out;
 
     build_begin(&p->build);
@@ -371,7 +371,7 @@ struct producer *producer_new(struct town *town, int number, uint64_t seed, bool
             l->partition = i;
             l->step.run = on_step;
             TAILQ_INIT(&l->shipments);
-            if (t < town->swarm->topics)
+            if (t < town->swarm->topics && i < swarm_lanes(town->swarm))
                 step_later(l, client_think(&p->client));
         }
     return p;

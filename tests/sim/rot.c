@@ -37,6 +37,8 @@ static char *names_in(struct sim_broker *b, const char *path)
 {
     struct disk_op list = {.kind = DISK_LIST, .path = path};
 
+    if (b->life != BROKER_DOWN) /* a poll would run the broker's completions */
+        return simdisk_peek_names(b->disk, path);
     return disk_call(simdisk_disk(b->disk), &list) ? NULL : list.names;
 }
 
@@ -204,12 +206,17 @@ bool rot_disk(struct sim_broker *b, int64_t what)
     spot = &spots.all[prng_below(&b->random, spots.count)];
     at = place_in(b, spot);
     simdisk_flip(b->disk, spot->path, at, (uint8_t)(1u << (what / 16 % 8)));
-    b->rotten = true;
+    b->rotten = b->was_damaged = true;
     note(b->world, b->number + 1, "rots", what % 8, (int64_t)spot->sequence, (int64_t)at);
     if (b->world->loud)
         printf("%*s%s, byte %llu\n", 33, "", spot->path, (unsigned long long)at);
     free(spots.all);
     return true;
+}
+
+bool rot_segment(struct sim_broker *b, int64_t what)
+{
+    return rot_disk(b, what | 7);
 }
 
 /* ---- the newest group ---------------------------------------------------------------
@@ -258,6 +265,7 @@ bool rot_newest(struct sim_broker *b, unsigned shard,
                    newest->at + JOURNAL_GROUP_HEADER +
                        prng_below(&b->random, newest->length - JOURNAL_GROUP_HEADER),
                    1);
+        b->was_damaged |= torn;
         note(b->world, b->number + 1, "tears", torn, (int64_t)newest->sequence, 0);
     }
     free(g.spots.all);

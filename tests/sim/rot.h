@@ -17,6 +17,8 @@
 
 /* `what` chooses the place. False if nothing there could rot. */
 bool rot_disk(struct sim_broker *b, int64_t what);
+/* The same in a segment only. Its broker may be running. */
+bool rot_segment(struct sim_broker *b, int64_t what);
 
 /* Damage the very newest group of a shard's journal, for which there is no witness: it
  * will look torn, and be cut. `lost` hears of each log that had records in it. False if

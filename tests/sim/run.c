@@ -9,8 +9,10 @@
 #include "tests/sim/bounds.h"
 #include "tests/sim/hogs.h"
 #include "tests/sim/keeper.h"
+#include "tests/sim/laggard.h"
 #include "tests/sim/member.h"
 #include "tests/sim/producer.h"
+#include "tests/sim/progress.h"
 #include "tests/sim/rest.h"
 #include "tests/sim/consumer.h"
 #include "tests/support/thresholds.h"
@@ -33,6 +35,8 @@ struct run {
     struct net *net;
     struct oracle *oracle;
     struct trouble *trouble;
+    struct progress *progress;
+    struct prng slow_readers;
     struct town town;
     struct sim_broker brokers[BROKERS_MAX];
     struct broker_hooks hooks;
@@ -237,6 +241,31 @@ static void broken(void *ctx, struct sim_broker *b, const char *why)
                      why);
 }
 
+static void run_on_starting(void *ctx, struct sim_broker *b)
+{
+    progress_starting(((struct run *)ctx)->progress, b);
+}
+
+static void run_on_logged(void *ctx, struct sim_broker *b, int level, const char *event,
+                          const char *text)
+{
+    progress_logged(((struct run *)ctx)->progress, b, level, event, text);
+}
+
+static void run_on_lent(void *ctx, const struct slice *lent)
+{
+    struct run *r = ctx;
+
+    if (r->o->swarm.laggard)
+        laggard_read_slowly(&r->town, &r->slow_readers, lent);
+}
+
+static void run_on_overwritten(void *ctx)
+{
+    oracle_violation(((struct run *)ctx)->oracle, "S23",
+                     "an answer has other bytes than were lent");
+}
+
 /* ---- building ------------------------------------------------------------------------
  */
 
@@ -250,6 +279,8 @@ static void build_cluster(struct run *r)
                                     .is_up = is_up,
                                     .has_power = has_power,
                                     .is_paused = is_paused,
+                                    .lent = run_on_lent,
+                                    .overwritten = run_on_overwritten,
                                     .ctx = r};
 
     world_init(&r->world, r->o->seed);
@@ -261,7 +292,10 @@ static void build_cluster(struct run *r)
     r->oracle = oracle_new(&r->world, s, r->brokers, violated, r);
     r->trouble = trouble_new(&r->world, r->net, s, r->brokers, r->oracle, r->o->seed);
     r->hooks =
-        (struct broker_hooks){turned, promises, voted, died, started, wiped, broken, r};
+        (struct broker_hooks){turned, promises, voted,           died,          started,
+                              wiped,  broken,   run_on_starting, run_on_logged, r};
+    r->progress = progress_new(&r->world, r->oracle, r->brokers, s);
+    r->slow_readers = world_stream(r->o->seed, "slow readers", 0);
     for (int i = 0; i < (int)s->brokers; i++) {
         struct sim_broker *b = &r->brokers[i];
 
@@ -295,6 +329,8 @@ static void build_clients(struct run *r)
     for (int64_t i = 0; i < s->members; i++)
         r->members[r->member_count++] =
             member_new(&r->town, r->crew, r->clients++, r->o->seed);
+    if (s->laggard)
+        laggard_new(&r->town, r->clients++, r->o->seed);
     for (int i = 0; i < (int)s->hogs; i++)
         hog_new(&r->town, r->brokers, i, r->o->seed);
 }
@@ -421,11 +457,39 @@ static bool stay_at_rest(struct run *r)
     return true;
 }
 
+/* Records arrive between the restarts. The oracle judges what the third start reads. */
+static bool run_restart_twice(struct run *r)
+{
+    struct sim_broker *b = &r->brokers[r->o->seed / 8 % (uint64_t)r->o->swarm.brokers];
+
+    if (!r->o->swarm.restarts)
+        return true;
+    note(&r->world, 0, "restarts", b->number + 1, 0, 0);
+    r->town.settled = true;
+    r->town.resting = false;
+    for (int i = 0; i < 2; i++) {
+        sim_broker_leave(b, 200 * MILLISECOND, 10 * MILLISECOND);
+        if (!run_until(r, r->world.now + (i == 0 ? 2 : 1) * SECOND))
+            return false;
+    }
+    return become_well(r);
+}
+
+/* The wait ends, because a log that stays due violates L6. */
+static bool run_await_compaction(struct run *r)
+{
+    while (progress_awaits_compaction(r->progress))
+        if (!run_until(r, r->world.now + SECOND))
+            return false;
+    return true;
+}
+
 static bool recover(struct run *r)
 {
     trouble_end(r->trouble);
     return run_until(r, r->world.now + 2 * SECOND) && become_well(r) &&
-           go_on_without_one(r) && end_in_the_dark(r) && stay_at_rest(r);
+           run_restart_twice(r) && go_on_without_one(r) && end_in_the_dark(r) &&
+           stay_at_rest(r) && run_await_compaction(r);
 }
 
 /* Where nothing goes wrong and nobody asks for it, no leader has a reason to change. */

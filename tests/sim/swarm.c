@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { BATCH_BYTES_MAX = 256 * 1024 };
+
 static const struct row {
     const char *name;
     int64_t min, max;
@@ -99,12 +101,95 @@ void swarm_draw(struct swarm *s, uint64_t seed)
     s->old = chance_one_in(&p, 2);
     s->hasty = chance_one_in(&p, 3);
     s->brief = chance_one_in(&p, 3);
-    s->thresholds = chance_one_in(&p, 8) ? 0 : chance_range(&p, 1, 1000000);
     if (s->calm) {
         s->loss_ppm = 0;
         s->admins = 0;
         s->drift_ppm = 0;
     }
+}
+
+static int64_t swarm_maybe(struct prng *p, uint64_t one_in, int64_t low, int64_t high)
+{
+    return chance_one_in(p, one_in) ? chance_log(p, low, high) : 0;
+}
+
+/* Larger batches come less often, so that a life costs about the same. */
+static void swarm_draw_batches(struct swarm *s, struct prng *p)
+{
+    if (!chance_one_in(p, 5))
+        return;
+    s->records = chance_log(p, 1, 256);
+    s->value_bytes = chance_log(p, 16, BATCH_BYTES_MAX / s->records);
+    if (s->think_us < s->records * s->value_bytes * 8)
+        s->think_us = min_of(s->records * s->value_bytes * 8, 1000000);
+    if (s->records * s->value_bytes > 32768) {
+        s->link_kb = s->hogs = 0;
+        s->producers = 1;
+        s->partitions = min_of(s->partitions, 2);
+    }
+}
+
+static void swarm_draw_sizes(struct swarm *s, struct prng *p)
+{
+    if (chance_one_in(p, 16)) { /* all as in production */
+        s->journal_kb = 32768;
+        s->journal_files = 8;
+        s->hot_kb = 16384;
+        s->bulk_bytes = 131072;
+        s->segment_kb = 1048576;
+        return;
+    }
+    s->thresholds = chance_one_in(p, 16) ? 0 : chance_range(p, 1, 1000000);
+    s->journal_kb = swarm_maybe(p, 3, 1, 32) * 1024;
+    s->journal_files = chance_range(p, 3, 8);
+    s->hot_kb = swarm_maybe(p, 2, 1, 16) * 1024;
+    s->bulk_bytes = swarm_maybe(p, 2, 1, 131072);
+    s->map_bytes = swarm_maybe(p, 2, 256, 8192);
+    s->index_bytes = swarm_maybe(p, 2, s->old ? 4096 : 1, 65536);
+    if (chance_one_in(p, 8))
+        s->segment_kb = chance_log(p, 1024, 1048576);
+}
+
+static void swarm_draw_disks(struct swarm *s, struct prng *p)
+{
+    s->straggle = s->calm ? 0 : swarm_maybe(p, 2, 300, 5000);
+    s->short_io = swarm_maybe(p, 2, 2, 32);
+    s->list_errors = s->calm ? 0 : swarm_maybe(p, 4, 8, 100);
+    s->page_cache = chance_one_in(p, 4) ? 0 : chance_log(p, 10, 10000);
+    s->ruin = chance_one_in(p, 2);
+    s->stall = swarm_maybe(p, 2, 1, 8);
+    s->files = swarm_maybe(p, 3, 1, 8);
+    s->scorch = swarm_maybe(p, 3, 1, 8);
+    s->decay = swarm_maybe(p, 3, 1, 8) * 0;
+    s->leap = swarm_maybe(p, 4, 1, 8) * 0;
+}
+
+void swarm_vary(struct swarm *s, uint64_t seed)
+{
+    struct prng p = world_stream(seed, "variation", 0);
+
+    swarm_draw_sizes(s, &p);
+    swarm_draw_batches(s, &p);
+    swarm_draw_disks(s, &p);
+    s->laggard = chance_one_in(&p, 2);
+    s->restarts = chance_one_in(&p, 4);
+    s->progress = 0;
+    if (s->compacted && s->records == 0 && chance_one_in(&p, 6)) {
+        s->partitions = chance_range(&p, 12, PARTITIONS_MAX);
+        s->topics = s->producers = 1;
+        s->readers = s->members = 0;
+        s->think_us = chance_range(&p, 200000, 600000);
+    }
+}
+
+int64_t swarm_records(const struct swarm *s)
+{
+    return s->records > 0 ? s->records : 4;
+}
+
+int32_t swarm_lanes(const struct swarm *s)
+{
+    return s->partitions > 8 ? (int32_t)s->partitions : 8;
 }
 
 int swarm_unclean_topic(const struct swarm *s)

@@ -16,6 +16,7 @@ struct swarm {
 #undef SWARM
 };
 
+enum { TOPICS_MAX = 3, PARTITIONS_MAX = 24 };
 enum { SIM_KEYS = 40 }; /* of a compacted topic's partition */
 
 enum {
@@ -26,6 +27,11 @@ enum {
 };
 
 void swarm_draw(struct swarm *s, uint64_t seed);
+/* Draws thresholds, sizes and the disks' behaviour on top of swarm_draw's basic world. */
+void swarm_vary(struct swarm *s, uint64_t seed);
+int64_t swarm_records(const struct swarm *s);
+/* Partitions of a topic that clients use; an operator may add some to the first ones. */
+int32_t swarm_lanes(const struct swarm *s);
 /* The topic t<n> that may be led uncleanly, -1: none. */
 int swarm_unclean_topic(const struct swarm *s);
 bool swarm_compacts(const struct swarm *s, int topic);

@@ -142,7 +142,7 @@ static void simdisk_complete(struct simdisk *s, struct disk_op *op)
     if (s->observer != NULL && op->status == STATUS_OK && op->kind == DISK_READ) {
         const struct handle *h = simdisk_handle(s, op->file);
 
-        s->observer(s->observer_ctx, h->path, h->flags, op->bytes);
+        s->observer(s->observer_ctx, h->path, h->flags, op);
     }
     op->error = 0;
     op->done(op);

@@ -71,7 +71,7 @@ unsigned simdisk_descriptors(const struct simdisk *s);
 
 /* Runs for each completed read, with the path and flags that its file was opened by. */
 typedef void simdisk_observer(void *ctx, const char *path, unsigned flags,
-                              uint64_t bytes);
+                              const struct disk_op *op);
 void simdisk_observe(struct simdisk *s, simdisk_observer *observer, void *ctx);
 
 enum simdisk_sent {
@@ -135,3 +135,5 @@ void simdisk_crash(struct simdisk *s, enum simdisk_crash_kind kind);
 bool simdisk_flip(struct simdisk *s, const char *path, uint64_t offset, uint8_t mask);
 /* Look at a file as it is in view; NULL if there is none. */
 const uint8_t *simdisk_peek(const struct simdisk *s, const char *path, uint64_t *length);
+/* The names in a directory, as DISK_LIST gives them. The caller frees them. */
+char *simdisk_peek_names(const struct simdisk *s, const char *dir);

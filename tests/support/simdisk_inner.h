@@ -5,6 +5,7 @@
  * simdisk_cache.c is the page cache. */
 #pragma once
 
+#include "proto/base/check.h"
 #include "tests/support/simdisk.h"
 #include "tests/support/simdisk_content.h"
 #include "tests/support/simdisk_names.h"

@@ -202,11 +202,28 @@ static enum status simdisk_remove(struct simdisk *s, const char *path)
     return STATUS_OK;
 }
 
-static enum status simdisk_list(struct simdisk *s, struct disk_op *op)
+char *simdisk_peek_names(const struct simdisk *s, const char *dir)
 {
+    char *names = must_zalloc(1);
     const struct name *n;
     size_t len = 0;
 
+    TAILQ_FOREACH (n, &s->names.view, link) {
+        const char *slash = strrchr(n->path, '/');
+        const char *base = slash != NULL ? slash + 1 : n->path;
+
+        if (!names_lies_in(n->path, dir))
+            continue;
+        names = must_realloc(names, len + strlen(base) + 2);
+        memcpy(names + len, base, strlen(base) + 1);
+        len += strlen(base) + 1;
+        names[len] = '\0';
+    }
+    return names;
+}
+
+static enum status simdisk_list(struct simdisk *s, struct disk_op *op)
+{
     if (!simdisk_has_descriptor(s))
         return STATUS_NO_FILES;
     if (strcmp(op->path, ".") != 0 && names_find(&s->names, op->path) == NULL)
@@ -215,18 +232,7 @@ static enum status simdisk_list(struct simdisk *s, struct disk_op *op)
         s->counts.errors++;
         return STATUS_IO;
     }
-    op->names = must_zalloc(1);
-    TAILQ_FOREACH (n, &s->names.view, link) {
-        const char *slash = strrchr(n->path, '/');
-        const char *base = slash != NULL ? slash + 1 : n->path;
-
-        if (!names_lies_in(n->path, op->path))
-            continue;
-        op->names = must_realloc(op->names, len + strlen(base) + 2);
-        memcpy(op->names + len, base, strlen(base) + 1);
-        len += strlen(base) + 1;
-        op->names[len] = '\0';
-    }
+    op->names = simdisk_peek_names(s, op->path);
     return STATUS_OK;
 }
 

@@ -53,14 +53,27 @@ void thresholds_draw(uint64_t seed)
         *(*row)->current = threshold_draw(*row, seed);
 }
 
-void thresholds_set(const char *file, const char *name, uint32_t value)
+static const struct threshold *threshold_find(const char *file, const char *name)
 {
     const struct threshold *found = NULL;
 
     for (threshold_row row = __start_leat_thresholds; row < __stop_leat_thresholds; row++)
-        if (strcmp(threshold_file(*row), file) == 0 && strcmp((*row)->name, name) == 0)
+        if (strcmp((*row)->name, name) == 0 && strcmp(threshold_file(*row), file) == 0)
             found = *row;
-    CHECK(found != NULL && value >= found->least && value <= found->value);
+    CHECK(found != NULL);
+    return found;
+}
+
+uint32_t thresholds_get(const char *file, const char *name)
+{
+    return *threshold_find(file, name)->current;
+}
+
+void thresholds_set(const char *file, const char *name, uint32_t value)
+{
+    const struct threshold *found = threshold_find(file, name);
+
+    CHECK(value >= found->least && value <= found->value);
     *found->current = value;
 }
 

@@ -15,5 +15,8 @@ void thresholds_draw(uint64_t seed);
  * there is no such threshold or the value is outside its range. */
 void thresholds_set(const char *file, const char *name, uint32_t value);
 
+/* The current value. Aborts if there is no such threshold. */
+uint32_t thresholds_get(const char *file, const char *name);
+
 /* One line for each threshold that differs from its production value. */
 void thresholds_print(FILE *to);

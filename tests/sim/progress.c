@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/sim/progress.h"
+
+#include "broker/core/metadata/image.h"
+#include "broker/core/records/partition.h"
+#include "broker/core/settings/choices.h"
+#include "proto/base/check.h"
+#include "proto/base/memory.h"
+#include "storage/log_inner.h"
+#include "tests/sim/client.h"
+#include "tests/support/thresholds.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+enum {
+    /* A run waits for the next checkpoint and for the next journal file. */
+    COMPACTION_SECONDS = 30,
+    BATCH_OVERHEAD = 128,
+};
+
+/* A log that is due for compaction. */
+struct due_log {
+    bool is_due;
+    moment since;
+    int64_t clean_end;
+    struct store_stats stats; /* of its store, at `since` */
+};
+
+struct broker_progress {
+    struct progress *progress;
+    struct sim_broker *broker;
+    uint64_t errors; /* of its disk, before this life */
+    struct due_log logs[PARTITIONS_MAX];
+    char scanned[2 * PATH_BYTES]; /* the segment file that is being read */
+    uint64_t scanned_from;
+};
+
+struct progress {
+    struct event look;
+    struct world *world;
+    struct oracle *oracle;
+    const struct swarm *swarm;
+    struct broker_progress brokers[BROKERS_MAX];
+    bool awaits_compaction;
+};
+
+/* Damage can spread: a follower reports the bad batch that its leader sent. */
+static bool progress_has_damage(const struct progress *p)
+{
+    for (int64_t i = 0; i < p->swarm->brokers; i++)
+        if (p->brokers[i].broker->was_damaged)
+            return true;
+    return false;
+}
+
+static bool progress_had_errors(const struct broker_progress *bp)
+{
+    return simdisk_counts(bp->broker->disk)->errors != bp->errors ||
+           simdisk_is_dead(bp->broker->disk) || bp->broker->was_full;
+}
+
+/* ---- compaction ---- */
+
+/* Whether enough of its sealed, committed segments is dirty. */
+static bool progress_is_due(const struct log *log)
+{
+    uint64_t all = 0, dirty = 0;
+
+    for (uint32_t i = 0; i + 1 < log->segment_count; i++) {
+        const struct segment *s = log->segments[i];
+
+        if (s->next > log->held_from)
+            break;
+        all += s->size;
+        dirty += s->next > log->compacted.clean_end ? s->size : 0;
+    }
+    return (double)dirty * 1e6 > (double)all * (double)log->config.dirty_ppm_min;
+}
+
+/* The wait may grow by the time that the shard's work in between takes, at its rate limit
+ * and on its disk. That work is bounded by the number of runs. */
+static void progress_judge_wait(const struct broker_progress *bp, const struct due_log *d,
+                                const struct store_stats *now, int32_t partition)
+{
+    const struct progress *p = bp->progress;
+    const uint64_t runs = now->compactions - d->stats.compactions;
+    const uint64_t read = now->compaction_bytes_read - d->stats.compaction_bytes_read;
+    const uint64_t reads = read / thresholds_get("storage/compactor.c", "PIECE");
+    const uint64_t rate = thresholds_get("storage/compactor.c", "BYTES_PER_TICK");
+    const moment op = p->swarm->disk_us * p->swarm->patience * MICROSECOND;
+    const moment waited = p->world->now - d->since;
+    const moment most = (COMPACTION_SECONDS + (moment)(3 * read / rate + runs)) * SECOND +
+                        (moment)(8 * reads + 100 * runs) * op;
+
+    if (waited > most || runs > 2 * now->logs)
+        oracle_violation(
+            p->oracle, "L6",
+            "t0/%d on broker %d has been due for compaction for %" PRId64
+            " s, while its shard made %" PRIu64 " runs and read %" PRIu64 " bytes",
+            (int)partition, bp->broker->number + 1, waited / SECOND, runs, read);
+}
+
+static void progress_look_at_log(struct broker_progress *bp, const struct node *n,
+                                 const struct log *log, int32_t partition)
+{
+    struct due_log *d = &bp->logs[partition];
+    struct store_stats stats;
+
+    store_stats(node_store(n), &stats);
+    if (!d->is_due || d->clean_end != log->compacted.clean_end)
+        *d = (struct due_log){.is_due = true,
+                              .since = bp->progress->world->now,
+                              .clean_end = log->compacted.clean_end,
+                              .stats = stats};
+    bp->progress->awaits_compaction = true;
+    progress_judge_wait(bp, d, &stats, partition);
+}
+
+/* After a disk error or damage, compaction rightly waits for minutes. */
+static bool progress_can_compact(const struct broker_progress *bp)
+{
+    const struct sim_broker *b = bp->broker;
+
+    return b->life == BROKER_UP && b->disk_slow == 0 && simdisk_held(b->disk) == 0 &&
+           !b->was_damaged && !progress_had_errors(bp);
+}
+
+static void progress_look_at_broker(struct broker_progress *bp)
+{
+    const int64_t shards = progress_can_compact(bp) ? bp->progress->swarm->shards : 0;
+    bool is_due[PARTITIONS_MAX] = {false};
+
+    for (int64_t shard = 0; shard < shards; shard++) {
+        const struct node *n = bp->broker->shards[shard].node;
+        const struct topic *t =
+            image_topic(node_image(n), (struct bytes){(const uint8_t *)"t0", 2});
+
+        for (int32_t i = 0; t != NULL && i < t->partition_count; i++) {
+            const struct partition *local = t->partitions[i].local;
+
+            if (local == NULL || local->log == NULL || !progress_is_due(local->log))
+                continue;
+            is_due[i] = true;
+            progress_look_at_log(bp, n, local->log, i);
+        }
+    }
+    for (int i = 0; i < PARTITIONS_MAX; i++)
+        bp->logs[i].is_due &= is_due[i];
+}
+
+static void progress_on_look(struct event *e)
+{
+    struct progress *p = container_of(e, struct progress, look);
+
+    p->awaits_compaction = false;
+    for (int64_t i = 0; i < p->swarm->brokers; i++)
+        progress_look_at_broker(&p->brokers[i]);
+    world_set(p->world, e, p->world->now + SECOND);
+}
+
+bool progress_awaits_compaction(const struct progress *p)
+{
+    return p->awaits_compaction;
+}
+
+/* ---- starts ---- */
+
+/* A log is opened by reading each segment from its last index entry on. Segments are
+ * opened read-only for nothing else after an orderly stop. */
+static void progress_on_read(void *ctx, const char *path, unsigned flags,
+                             const struct disk_op *op)
+{
+    struct broker_progress *bp = ctx;
+    const struct swarm *s = bp->progress->swarm;
+    const uint64_t end = op->offset + op->bytes;
+    const uint64_t batch =
+        (uint64_t)(swarm_records(s) * (s->value_bytes + BATCH_OVERHEAD));
+    const size_t len = strlen(path);
+    uint64_t most;
+
+    if (flags != (DISK_READ_ONLY | DISK_DIRECT) || len < 4 ||
+        strcmp(path + len - 4, ".log") != 0 || bp->broker->orderly_stops < 2 ||
+        !bp->broker->is_starting || bp->broker->was_damaged || bp->broker->was_full)
+        return;
+    if (strcmp(bp->scanned, path) != 0 || op->offset < bp->scanned_from) {
+        snprintf(bp->scanned, sizeof bp->scanned, "%s", path);
+        bp->scanned_from = op->offset;
+    }
+    most = thresholds_get("storage/log_load.c", "UNINDEXED_MAX") + 2 * batch +
+           2 * (uint64_t)DISK_ALIGN;
+    if (end - bp->scanned_from > most)
+        oracle_violation(bp->progress->oracle, "S25",
+                         "broker %d reads bytes %" PRIu64 " to %" PRIu64
+                         " of %s after two orderly stops; %" PRIu64 " are the most",
+                         bp->broker->number + 1, bp->scanned_from, end, path, most);
+}
+
+void progress_starting(struct progress *p, struct sim_broker *b)
+{
+    struct broker_progress *bp = &p->brokers[b->number];
+
+    *bp = (struct broker_progress){
+        .progress = p, .broker = b, .errors = simdisk_counts(b->disk)->errors};
+    simdisk_observe(b->disk, progress_on_read, bp);
+}
+
+/* ---- warnings ---- */
+
+void progress_logged(struct progress *p, const struct sim_broker *b, int level,
+                     const char *event, const char *text)
+{
+    static const char *const words[] = {"damage", "corrupt", "quarantine", "bad_batch",
+                                        "records_missing"};
+    bool is_false =
+        strcmp(event, "log_not_compacted") == 0 &&
+        (level == LOG_LEVEL_ERROR || !progress_had_errors(&p->brokers[b->number]));
+
+    if ((level != LOG_LEVEL_WARN && level != LOG_LEVEL_ERROR) || progress_has_damage(p))
+        return;
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        is_false |= strstr(event, words[i]) != NULL;
+    if (is_false)
+        oracle_violation(p->oracle, "S24",
+                         "broker %d warns, and no disk is damaged: %s: %s", b->number + 1,
+                         event, text);
+}
+
+struct progress *progress_new(struct world *w, struct oracle *o,
+                              struct sim_broker *brokers, const struct swarm *s)
+{
+    struct progress *p = must_zalloc(sizeof *p);
+
+    *p = (struct progress){
+        .look.run = progress_on_look, .world = w, .oracle = o, .swarm = s};
+    for (int i = 0; i < BROKERS_MAX; i++)
+        p->brokers[i] = (struct broker_progress){.progress = p, .broker = &brokers[i]};
+    if (s->compacted && s->progress)
+        world_set(w, &p->look, w->now + SECOND);
+    return p;
+}
