@@ -6,6 +6,7 @@
 #include "broker/core/group/coordinator.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/partition.h"
+#include "tests/sim/rot.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -81,6 +82,33 @@ bool oracle_is_settled(struct oracle *o, char why[static 200])
             if (!settled(o, topic, j, why))
                 return false;
     return true;
+}
+
+/* A batch whose offset has turned is noticed at its successor, so the damaged batches lie
+ * some apart. */
+static void oracle_scatter_in(struct oracle *o, const struct sim_partition *p)
+{
+    enum { APART = 4 };
+    const struct history *h = &p->committed;
+    size_t at = 0;
+
+    while (at < h->count && h->entries[at].base < p->replicas[p->leader - 1].start)
+        at++;
+    for (size_t i = 0; i < p->in_sync_count; i++) {
+        at += APART + o->world->event_count % 16;
+        if (at < h->count)
+            rot_batch(&o->brokers[p->in_sync[i] - 1], &p->id, h->entries[at].base);
+    }
+}
+
+void oracle_scatter_damage(struct oracle *o)
+{
+    const struct sim_partition *p;
+
+    for (size_t i = 0; (p = map_next(&o->partitions, &i)) != NULL;)
+        if (p->topic >= 0 && !p->removed && !p->compacted && p->leader > 0 &&
+            p->in_sync_count > 1)
+            oracle_scatter_in(o, p);
 }
 
 void oracle_forget_logs(struct oracle *o)

@@ -18,6 +18,7 @@ enum {
     /* A run waits for the next checkpoint and for the next journal file. */
     COMPACTION_SECONDS = 30,
     BATCH_OVERHEAD = 128,
+    INDEX_ENTRIES_UNSAVED = 16,
 };
 
 /* A log that is due for compaction. */
@@ -167,34 +168,53 @@ bool progress_awaits_compaction(const struct progress *p)
 
 /* ---- starts ---- */
 
-/* A log is opened by reading each segment from its last index entry on. Segments are
- * opened read-only for nothing else after an orderly stop. */
+/* How much of a segment with `bytes` its index file may leave uncovered: entries are
+ * saved some at a time, and lie further apart once the index has been thinned. */
+static uint64_t progress_unindexed_max(const struct swarm *s, uint64_t bytes)
+{
+    const uint64_t batch =
+        (uint64_t)(swarm_records(s) * (s->value_bytes + BATCH_OVERHEAD));
+    const uint64_t thinned =
+        4 * bytes / thresholds_get("storage/index.c", "INDEX_ENTRIES_MAX");
+    const uint64_t interval = s->index_bytes > 0 ? (uint64_t)s->index_bytes : 65536;
+
+    return thresholds_get("storage/log_load.c", "UNINDEXED_MAX") + 2 * batch +
+           INDEX_ENTRIES_UNSAVED * (thinned > interval ? thinned : interval);
+}
+
+static bool progress_is_topic_segment(const char *path)
+{
+    static const char internal[] = PATH_LOGS "/0000000000000000";
+    const size_t len = strlen(path);
+
+    return len > 4 && strcmp(path + len - 4, ".log") == 0 &&
+           strncmp(path, PATH_LOGS, strlen(PATH_LOGS)) == 0 &&
+           strncmp(path, internal, strlen(internal)) != 0;
+}
+
+/* A log is opened by reading each segment from its last index entry on. After an orderly
+ * stop, nothing else opens a segment read-only. */
 static void progress_on_read(void *ctx, const char *path, unsigned flags,
                              const struct disk_op *op)
 {
     struct broker_progress *bp = ctx;
-    const struct swarm *s = bp->progress->swarm;
+    const struct sim_broker *b = bp->broker;
     const uint64_t end = op->offset + op->bytes;
-    const uint64_t batch =
-        (uint64_t)(swarm_records(s) * (s->value_bytes + BATCH_OVERHEAD));
-    const size_t len = strlen(path);
     uint64_t most;
 
-    if (flags != (DISK_READ_ONLY | DISK_DIRECT) || len < 4 ||
-        strcmp(path + len - 4, ".log") != 0 || bp->broker->orderly_stops < 2 ||
-        !bp->broker->is_starting || bp->broker->was_damaged || bp->broker->was_full)
+    if (flags != (DISK_READ_ONLY | DISK_DIRECT) || b->orderly_stops < 2 ||
+        b->was_damaged || b->was_full || !progress_is_topic_segment(path))
         return;
     if (strcmp(bp->scanned, path) != 0 || op->offset < bp->scanned_from) {
         snprintf(bp->scanned, sizeof bp->scanned, "%s", path);
         bp->scanned_from = op->offset;
     }
-    most = thresholds_get("storage/log_load.c", "UNINDEXED_MAX") + 2 * batch +
-           2 * (uint64_t)DISK_ALIGN;
-    if (end - bp->scanned_from > most)
+    most = progress_unindexed_max(bp->progress->swarm, end) + 2 * (uint64_t)DISK_ALIGN;
+    if (end - bp->scanned_from > most && b->is_starting)
         oracle_violation(bp->progress->oracle, "S25",
                          "broker %d reads bytes %" PRIu64 " to %" PRIu64
                          " of %s after two orderly stops; %" PRIu64 " are the most",
-                         bp->broker->number + 1, bp->scanned_from, end, path, most);
+                         b->number + 1, bp->scanned_from, end, path, most);
 }
 
 void progress_starting(struct progress *p, struct sim_broker *b)
@@ -211,7 +231,7 @@ void progress_starting(struct progress *p, struct sim_broker *b)
 void progress_logged(struct progress *p, const struct sim_broker *b, int level,
                      const char *event, const char *text)
 {
-    static const char *const words[] = {"damage", "corrupt", "quarantine", "bad_batch",
+    static const char *const words[] = {"damage", "corrupt", "bad_batch",
                                         "records_missing"};
     bool is_false =
         strcmp(event, "log_not_compacted") == 0 &&

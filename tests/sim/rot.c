@@ -219,6 +219,45 @@ bool rot_segment(struct sim_broker *b, int64_t what)
     return rot_disk(b, what | 7);
 }
 
+/* Narrows the spot of a whole segment file to the batch that begins at `offset`. */
+static bool rot_find_batch(struct sim_broker *b, struct spot *spot, int64_t offset)
+{
+    uint64_t length;
+    const uint8_t *data = simdisk_peek(b->disk, spot->path, &length);
+    struct batch batch;
+
+    for (spot->at = 0; spot->at < length; spot->at += batch.size) {
+        if (batch_parse((struct bytes){data + spot->at, length - spot->at}, &batch))
+            return false;
+        spot->length = batch.size;
+        if (batch.base_offset == offset)
+            return true;
+    }
+    return false;
+}
+
+bool rot_batch(struct sim_broker *b, const struct log_id *id, int64_t offset)
+{
+    struct spots files = {0};
+    bool found = false;
+
+    find_files_of(b, id, false, &files);
+    for (size_t i = 0; i < files.count && !found; i++) {
+        struct spot *spot = &files.all[i];
+
+        found = rot_find_batch(b, spot, offset);
+        if (!found)
+            continue;
+        spot->at += prng_below(&b->random, spot->length);
+        simdisk_flip(b->disk, spot->path, spot->at, 1);
+        b->was_damaged = true;
+        note(b->world, b->number + 1, "batch rots", id->partition, offset,
+             (int64_t)spot->at);
+    }
+    free(files.all);
+    return found;
+}
+
 /* ---- the newest group ---------------------------------------------------------------
  */
 

@@ -19,6 +19,8 @@
 bool rot_disk(struct sim_broker *b, int64_t what);
 /* The same in a segment only. Its broker may be running. */
 bool rot_segment(struct sim_broker *b, int64_t what);
+/* Turns a bit of the batch that begins at `offset`, if a segment file has it. */
+bool rot_batch(struct sim_broker *b, const struct log_id *id, int64_t offset);
 
 /* Damage the very newest group of a shard's journal, for which there is no witness: it
  * will look torn, and be cut. `lost` hears of each log that had records in it. False if

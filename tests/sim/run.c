@@ -435,6 +435,8 @@ static bool end_in_the_dark(struct run *r)
     if (!r->o->swarm.dark_end)
         return true;
     note(&r->world, 0, "dark end", 0, 0, 0);
+    if (r->o->swarm.scatter)
+        oracle_scatter_damage(r->oracle);
     for (int64_t i = 0; i < r->o->swarm.brokers; i++)
         sim_broker_kill(&r->brokers[i], SIMDISK_POWER, 100 * MILLISECOND);
     oracle_forget_logs(r->oracle);

@@ -160,8 +160,8 @@ static void swarm_draw_disks(struct swarm *s, struct prng *p)
     s->stall = swarm_maybe(p, 2, 1, 8);
     s->files = swarm_maybe(p, 3, 1, 8);
     s->scorch = swarm_maybe(p, 3, 1, 8);
-    s->decay = swarm_maybe(p, 3, 1, 8) * 0;
-    s->leap = swarm_maybe(p, 4, 1, 8) * 0;
+    s->decay = swarm_maybe(p, 3, 1, 8);
+    s->leap = swarm_maybe(p, 4, 1, 8);
 }
 
 void swarm_vary(struct swarm *s, uint64_t seed)
@@ -173,7 +173,9 @@ void swarm_vary(struct swarm *s, uint64_t seed)
     swarm_draw_disks(s, &p);
     s->laggard = chance_one_in(&p, 2);
     s->restarts = chance_one_in(&p, 4);
-    s->progress = 0;
+    s->progress = 1;
+    s->scatter = s->replication > 1 && chance_one_in(&p, 6);
+    s->dark_end |= s->scatter; /* its logs are read again, after that */
     if (s->compacted && s->records == 0 && chance_one_in(&p, 6)) {
         s->partitions = chance_range(&p, 12, PARTITIONS_MAX);
         s->topics = s->producers = 1;

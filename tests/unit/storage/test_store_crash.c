@@ -184,9 +184,7 @@ static void sweep_draw_disk(struct simdisk *sim, uint64_t seed)
 
 static void begin(struct scene *s, uint64_t seed)
 {
-    thresholds_draw(seed % 4 == 0 ? 0 : seed);
     scene_begin(s, seed);
-    sweep_draw_disk(s->sim, seed);
     s->config.segment_bytes = 24 * 1024;
     s->config.index_interval_bytes = 512;
     s->config.dirty_ppm_min = 0;
@@ -195,12 +193,45 @@ static void begin(struct scene *s, uint64_t seed)
     s->logs[0].keyed = s->logs[1].keyed = true;
 }
 
+/* No sweep damages a file, so none may be reported. */
+static void sweep_on_compacted(void *ctx, struct log *log,
+                               const struct store_compaction *c)
+{
+    ck_assert_ptr_null(c->unverified);
+    ck_assert_int_ne(c->status, STATUS_CORRUPT);
+}
+
+static void sweep_on_damaged(void *ctx, struct log *log, int64_t from, int64_t next)
+{
+    ck_abort_msg("offsets %lld to %lld are reported as damaged", (long long)from,
+                 (long long)next);
+}
+
+/* Every fourth seed has the production thresholds. */
+static void sweep_begin(struct scene *s, uint64_t seed)
+{
+    struct prng p;
+
+    prng_init(&p, seed + UINT32_MAX);
+    thresholds_draw(seed % 4 == 0 ? 0 : seed);
+    begin(s, seed);
+    sweep_draw_disk(s->sim, seed);
+    s->options.journal_files_max = 3 + (unsigned)prng_below(&p, 3);
+    s->options.hot_bytes = JOURNAL_BUFFER << prng_below(&p, 2);
+    s->options.compact_bytes = (size_t)256 << prng_below(&p, 8);
+    s->options.format =
+        STORE_FORMAT_OLDEST + (unsigned)prng_below(&p, STORE_FORMAT_NEWEST);
+    s->options.on_compacted = sweep_on_compacted;
+    s->options.on_damaged = sweep_on_damaged;
+    scene_restart(s);
+}
+
 static uint64_t script_ops(script *run, uint64_t seed, uint64_t *close_ops)
 {
     struct scene s;
     uint64_t ops;
 
-    begin(&s, seed);
+    sweep_begin(&s, seed);
     *close_ops = simdisk_ops(s.sim);
     run(&s, seed);
     ck_assert_uint_eq(s.failures, 0);
@@ -265,7 +296,7 @@ static void crash_once(script *run, uint64_t seed, uint64_t op, int how)
     struct scene s;
 
     prng_init(&p, seed * 1000003 + op * 7 + (uint64_t)moment);
-    begin(&s, seed);
+    sweep_begin(&s, seed);
     simdisk_die_at(s.sim, op, moment);
     run(&s, seed);
     if (!simdisk_is_dead(s.sim) && scene_close(&s) == STATUS_OK &&
@@ -288,7 +319,7 @@ static void go_after_process(script *run, uint64_t seed, uint64_t op, int how)
     bool fails = how % 2, works = how / 2;
     struct scene s;
 
-    begin(&s, seed);
+    sweep_begin(&s, seed);
     if (fails)
         simdisk_fail_at(s.sim, op, STATUS_IO);
     else
@@ -379,6 +410,7 @@ START_TEST(a_segment_that_was_cut_before_it_had_a_file_keeps_its_name)
 {
     struct scene s;
 
+    thresholds_draw(0);
     begin(&s, (uint64_t)_i);
     for (int i = 0; i < 40; i++)
         scene_append(&s, 3, 3, 10000);
@@ -406,6 +438,7 @@ START_TEST(a_stop_does_not_wait_for_a_file_that_cannot_be_had)
 {
     struct scene s;
 
+    thresholds_draw(0);
     begin(&s, 2);
     for (int i = 0; i < 1 + 40 * _i; i++) {
         scene_append(&s, 3, 3, 10000);
