@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/uuid.h"
+#include "storage/clock_steps.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -149,7 +150,7 @@ bool path_parse_quarantine(const char *name, int64_t *wall_ms)
 
     if (partition == NULL || (size_t)(partition - name) < digits + UUID_TEXT ||
         strlen(name) > PATH_BYTES || !path_parse_log(partition - (UUID_TEXT - 1), &id) ||
-        !parse_decimal(name, digits, INT64_MAX, &ms))
+        !parse_decimal(name, digits, CLOCK_RANGE_MS, &ms))
         return false;
     *wall_ms = (int64_t)ms;
     return true;

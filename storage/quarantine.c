@@ -109,7 +109,7 @@ static void job_finish(struct quarantine_job *job)
     }
     if (job->log != NULL)
         job->log->quarantined.is_copying = false;
-    s->quarantine.is_running = s->quarantine.is_empty = false;
+    s->quarantine.is_running = false;
     if (job->done != NULL)
         job->done(job->ctx, job->status);
     job_free(job);

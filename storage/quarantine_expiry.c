@@ -1,17 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Removes quarantine folders whose time is over, and the oldest one each second while the
+ * Removes quarantine folders whose time is over, and the oldest ones while the
  * disk is nearly full. Names that the broker has not made are left alone. */
 #include "storage/quarantine_inner.h"
 
 #include "proto/base/check.h"
+#include "proto/base/memory.h"
 #include "storage/store_inner.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { LIST_EVERY_MS = 60 * 1000, LIST_EMPTY_WHEN_FULL_MS = 5 * 1000 };
+enum {
+    LIST_EVERY_MS = 60 * 1000,
+    LIST_WHEN_FULL_MS = 1500, /* the free space is asked for once in between */
+};
 
 /* Producers are refused below the reserve, so folders go well before that. */
 static bool quarantine_needs_space(const struct store *s)
@@ -29,32 +33,62 @@ static void quarantine_remove(struct store *s, const char *name,
     reaper_add_directory(s, path);
 }
 
-/* After a jump of the wall clock the time counts from that jump. */
+/* As for retention, the time that a step of the wall clock skipped does not count. */
 static bool quarantine_has_expired(const struct store *s, int64_t made_ms)
 {
-    const int64_t since_ms = made_ms > s->clock_set_ms ? made_ms : s->clock_set_ms;
+    const int64_t since_ms = clock_steps_apply(&s->clock_steps, made_ms);
 
-    return s->now.wall_ms - since_ms >= s->options.quarantine_ms;
+    return !s->is_clock_suspect && s->now.wall_ms - since_ms >= s->options.quarantine_ms;
+}
+
+struct quarantine_folder {
+    const char *name;
+    int64_t made_ms;
+};
+
+static int quarantine_compare_folders(const void *left, const void *right)
+{
+    const struct quarantine_folder *a = left, *b = right;
+
+    if (a->made_ms != b->made_ms)
+        return a->made_ms < b->made_ms ? -1 : 1;
+    return strcmp(a->name, b->name);
+}
+
+/* Sizes are not known, so each round that did not free enough evicts twice as many. */
+static void quarantine_evict(struct store *s, struct quarantine_folder *folders,
+                             size_t count)
+{
+    struct quarantine *q = &s->quarantine;
+
+    q->evicted = q->evicted == 0 ? 1 : 2 * q->evicted;
+    if (q->evicted > count)
+        q->evicted = count;
+    qsort(folders, count, sizeof *folders, quarantine_compare_folders);
+    for (size_t i = 0; i < q->evicted; i++)
+        quarantine_remove(s, folders[i].name, DELETION_QUARANTINE_EVICTED);
 }
 
 static void quarantine_sweep(struct store *s, const char *names)
 {
-    const char *oldest = NULL;
-    int64_t oldest_ms = INT64_MAX, made_ms;
+    struct quarantine_folder *folders;
+    size_t count = 0;
 
+    for (const char *name = names; *name != '\0'; name += strlen(name) + 1)
+        count++;
+    folders = must_alloc((count + 1) * sizeof *folders);
+    count = 0;
     for (const char *name = names; *name != '\0'; name += strlen(name) + 1) {
-        if (!path_parse_quarantine(name, &made_ms))
+        if (!path_parse_quarantine(name, &folders[count].made_ms))
             continue;
-        if (quarantine_has_expired(s, made_ms)) {
+        if (quarantine_has_expired(s, folders[count].made_ms))
             quarantine_remove(s, name, DELETION_QUARANTINE_EXPIRED);
-        } else if (made_ms < oldest_ms) {
-            oldest = name;
-            oldest_ms = made_ms;
-        }
+        else
+            folders[count++].name = name;
     }
-    s->quarantine.is_empty = oldest == NULL;
-    if (oldest != NULL && quarantine_needs_space(s) && TAILQ_EMPTY(&s->reaper.queue))
-        quarantine_remove(s, oldest, DELETION_QUARANTINE_EVICTED);
+    if (quarantine_needs_space(s) && TAILQ_EMPTY(&s->reaper.queue))
+        quarantine_evict(s, folders, count);
+    free(folders);
     reaper_run(s);
 }
 
@@ -64,7 +98,6 @@ static void quarantine_on_listed(struct disk_op *op)
 
     store_done(s);
     s->quarantine.is_listing = false;
-    s->quarantine.is_empty = op->status == STATUS_NOT_FOUND;
     if (op->status != STATUS_OK)
         return;
     quarantine_sweep(s, op->names);
@@ -75,10 +108,13 @@ static void quarantine_on_listed(struct disk_op *op)
 void quarantine_expire(struct store *s)
 {
     struct quarantine *q = &s->quarantine;
-    int64_t pause_ms = LIST_EVERY_MS;
+    const bool needs_space = quarantine_needs_space(s);
+    const int64_t pause_ms = needs_space ? LIST_WHEN_FULL_MS : LIST_EVERY_MS;
 
-    if (quarantine_needs_space(s))
-        pause_ms = q->is_empty ? LIST_EMPTY_WHEN_FULL_MS : 0;
+    if (!needs_space)
+        q->evicted = 0;
+    else if (!TAILQ_EMPTY(&s->reaper.queue))
+        q->listed_ms = s->now.mono_ms;
     if (q->is_listing || !TAILQ_EMPTY(&s->reaper.queue) ||
         (q->listed_ms > 0 && s->now.mono_ms - q->listed_ms < pause_ms))
         return;

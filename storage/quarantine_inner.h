@@ -16,7 +16,7 @@ struct quarantine {
     uint64_t serial;
 
     bool is_listing;
-    bool is_empty;     /* at the last listing */
+    size_t evicted;    /* in the last round; 0 once there is room */
     int64_t listed_ms; /* monotonic */
     struct disk_op list_op;
 };

@@ -17,6 +17,7 @@ wrapped = {
   ],
 }
 foreach name : [
+  'quarantine', 'reaper', 'repair',
   'bulk', 'compact', 'compaction_faults', 'compaction_sizes', 'compaction_turns', 'compactor',
   'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
   'journal', 'journal_crash', 'journal_forged',

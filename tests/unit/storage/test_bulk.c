@@ -2,6 +2,7 @@
  *
  * Much for one log at a time: written once, into its segment, and noted in the journal.
  * The crash sweep has the same in all its ways (test_store_crash.c). */
+#include "storage/store_inner.h"
 #include "tests/support/suite.h"
 #include "tests/unit/storage/store_scene.h"
 
@@ -257,6 +258,41 @@ START_TEST(a_crash_settles_where_the_log_ends)
 }
 END_TEST
 
+/* The journal write with the notes of five acknowledged bursts is slow. Meanwhile a cycle
+ * is due, and another log makes the journal go on in its next file. */
+START_TEST(a_checkpoint_waits_for_the_notes_of_acknowledged_writes)
+{
+    struct scene s;
+    int64_t acknowledged;
+
+    begin(&s, (uint64_t)_i);
+    s.anonymous = true;
+    burst(&s);
+    scene_settle(&s);
+    pass_time(&s, 1);
+    simdisk_hold(s.sim, DISK_WRITE, "journal-0/", 1);
+    for (int i = 0; i < 5; i++) {
+        burst(&s);
+        scene_settle(&s);
+    }
+    acknowledged = log_durable(s.logs[0].log);
+    ck_assert_int_eq(acknowledged, log_end(s.logs[0].log));
+    pass_time(&s, 6);
+    scene_append(&s, 1, 1, 600 * 1000);
+    for (int i = 0; i < 100; i++) {
+        store_turn_end(s.store);
+        disk_poll(s.disk, false);
+        journal_forget(s.store->journal);
+    }
+    ck_assert_uint_eq(simdisk_held(s.sim), 1);
+    scene_crash(&s, SIMDISK_PROCESS);
+    ck_assert_int_eq(scene_open(&s), STATUS_OK);
+    ck_assert_int_eq(log_end(s.logs[0].log), acknowledged);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_burst_is_written_once);
@@ -267,5 +303,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_note_speaks_for_its_own_log_only);
     tcase_add_test(tc, a_log_that_was_cut_goes_through_the_journal);
     tcase_add_test(tc, a_full_disk_takes_a_burst_all_the_same);
+    tcase_add_loop_test(tc, a_checkpoint_waits_for_the_notes_of_acknowledged_writes, 1,
+                        4);
     tcase_add_test(tc, a_crash_settles_where_the_log_ends);
 }

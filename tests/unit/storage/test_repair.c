@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A damaged range takes the batches that were there, and nothing else. The model plays
+ * the other replica. */
+#include "proto/base/crc32c.h"
+#include "storage/repair.h"
+#include "tests/support/suite.h"
+#include "tests/unit/storage/store_scene.h"
+
+#include <string.h>
+
+/* Batches have one size; the first segment holds PER_SEGMENT of them. */
+enum { BATCHES = 60, PER_SEGMENT = 40, RECORDS = 2, DATA_MAX = 128 * 1024 };
+
+static struct scene scene;
+static struct scene *const s = &scene;
+static struct repair repair;
+static enum status outcome;
+static uint8_t data[DATA_MAX];
+static size_t size; /* of each batch */
+
+static void on_repaired(struct repair *r, enum status status)
+{
+    outcome = status;
+}
+
+static void begin(void)
+{
+    scene_begin(s, 1);
+    s->anonymous = true;
+    scene_append(s, 0, RECORDS, 700);
+    size = s->logs[0].batches[0].size;
+    s->config.segment_bytes = (int64_t)size * PER_SEGMENT;
+    log_configure(s->logs[0].log, &s->config);
+    for (int i = 1; i < BATCHES; i++)
+        scene_append(s, 0, RECORDS, 700);
+    scene_restart(s);
+    repair.done = on_repaired;
+}
+
+/* Damages `count` batches from number `first` on, and lets the store find them. */
+static void damage_batches(size_t first, size_t count)
+{
+    const struct log_id id = scene_id(0);
+    char path[PATH_BYTES];
+    int64_t from, next;
+
+    path_segment(path, &id, (int64_t)(first / PER_SEGMENT * PER_SEGMENT * RECORDS));
+    for (size_t i = first; i < first + count; i++)
+        ck_assert(simdisk_flip(s->sim, path, i % PER_SEGMENT * size + 100, 1));
+    log_suspect(s->logs[0].log, (int64_t)first * RECORDS);
+    scene_flush(s);
+    ck_assert(log_first_gap(s->logs[0].log, &from, &next));
+}
+
+static struct bytes replica_batches(size_t first, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        memcpy(data + i * size, s->logs[0].batches[first + i].bytes, size);
+    return (struct bytes){data, count * size};
+}
+
+static void start_repair(struct bytes batches)
+{
+    outcome = STATUS_UNKNOWN;
+    ck_assert_int_eq(repair_start(&repair, s->logs[0].log, batches), STATUS_OK);
+    memset(data, 0, sizeof data);
+}
+
+static enum status await_repair(void)
+{
+    while (outcome == STATUS_UNKNOWN)
+        scene_turn(s);
+    return outcome;
+}
+
+static void expect_range(size_t first, size_t count)
+{
+    uint64_t bytes;
+    int64_t from;
+
+    ck_assert_int_eq(repair_prepare(s->logs[0].log, &from, &bytes), STATUS_OK);
+    ck_assert_int_eq(from, (int64_t)first * RECORDS);
+    ck_assert_uint_eq(bytes, count * size);
+}
+
+static void expect_no_range(enum status why)
+{
+    uint64_t bytes;
+    int64_t from;
+
+    ck_assert_int_eq(repair_prepare(s->logs[0].log, &from, &bytes), why);
+    ck_assert_int_eq(repair_start(&repair, s->logs[0].log, replica_batches(0, 1)), why);
+}
+
+static void expect_refusal(struct bytes batches)
+{
+    ck_assert_int_eq(repair_start(&repair, s->logs[0].log, batches), STATUS_CORRUPT);
+}
+
+static void expect_whole_after_a_power_cut(void)
+{
+    scene_crash(s, SIMDISK_POWER);
+    ck_assert_int_eq(scene_open(s), STATUS_OK);
+    scene_verify(s, 0);
+    scene_end(s);
+}
+
+START_TEST(ranges_are_repaired_one_after_the_other_and_in_parts)
+{
+    begin();
+    expect_no_range(STATUS_NOT_FOUND);
+    damage_batches(30, 1);
+    damage_batches(5, 3);
+    expect_range(5, 3);
+    start_repair(replica_batches(5, 1));
+    expect_no_range(STATUS_AGAIN);
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    expect_range(6, 2);
+    start_repair(replica_batches(6, 10));
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    ck_assert_int_eq(repair.from, 6 * RECORDS);
+    ck_assert_int_eq(repair.next, 8 * RECORDS);
+    expect_range(30, 1);
+    start_repair(replica_batches(30, 1));
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    expect_no_range(STATUS_NOT_FOUND);
+    scene_verify(s, 0);
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
+START_TEST(the_active_segment_is_closed_first)
+{
+    begin();
+    damage_batches(BATCHES - 1, 1);
+    expect_no_range(STATUS_AGAIN);
+    for (int i = 0; i < 200; i++)
+        scene_turn(s);
+    expect_range(BATCHES - 1, 1);
+    start_repair(replica_batches(BATCHES - 1, 1));
+    scene_append(s, 0, RECORDS, 700);
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    scene_settle(s);
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
+static void reseal_batch(uint8_t *batch, size_t len)
+{
+    store_u32(batch + BATCH_AT_LENGTH, (uint32_t)(len - BATCH_LENGTH_OVERHEAD));
+    store_u32(batch + BATCH_AT_CRC,
+              crc32c(0, batch + BATCH_AT_ATTRIBUTES, len - BATCH_AT_ATTRIBUTES));
+}
+
+START_TEST(other_batches_than_were_there_are_refused)
+{
+    begin();
+    damage_batches(5, 2);
+    expect_refusal((struct bytes){0});
+    expect_refusal(replica_batches(4, 3));
+    expect_refusal(replica_batches(6, 1));
+    expect_refusal((struct bytes){replica_batches(5, 1).data, size - 1});
+    replica_batches(5, 2);
+    data[size + 100] ^= 1;
+    expect_refusal((struct bytes){data, 2 * size});
+    replica_batches(5, 2);
+    batch_stamp(data, 5 * RECORDS, 2); /* another leader's history */
+    expect_refusal((struct bytes){data, 2 * size});
+    replica_batches(5, 2);
+    reseal_batch(data + size, size - 10); /* compacted there: it would leave a hole */
+    expect_refusal((struct bytes){data, 2 * size - 10});
+    replica_batches(5, 1);
+    store_u32(data + BATCH_AT_COUNT, 1); /* a part, compacted there */
+    reseal_batch(data, size);
+    expect_refusal((struct bytes){data, size});
+    replica_batches(5, 1);
+    reseal_batch(data, 2 * size); /* a part that leaves no room for the rest */
+    expect_refusal((struct bytes){data, 2 * size});
+    log_accept_gaps(s->logs[0].log, 20, 0); /* a part, compacted here */
+    expect_refusal(replica_batches(5, 1));
+    start_repair(replica_batches(5, 2));
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
+START_TEST(a_range_that_is_damaged_again_is_not_repaired_again)
+{
+    begin();
+    damage_batches(5, 2);
+    for (size_t i = 5; i < 7; i++) {
+        start_repair(replica_batches(i, 1));
+        ck_assert_int_eq(await_repair(), STATUS_OK);
+    }
+    scene_flush(s);
+    damage_batches(5, 1);
+    expect_no_range(STATUS_CORRUPT);
+    scene_end(s);
+}
+END_TEST
+
+START_TEST(a_failed_step_leaves_the_range_damaged)
+{
+    static const enum disk_kind steps[] = {DISK_OPEN, DISK_WRITE, DISK_SYNC};
+
+    begin();
+    damage_batches(5, 1);
+    simdisk_fail(s->sim, steps[_i], 1, STATUS_IO);
+    start_repair(replica_batches(5, 1));
+    ck_assert_int_eq(await_repair(), STATUS_IO);
+    expect_range(5, 1);
+    ck_assert_uint_eq(s->failures, 0);
+    scene_end(s);
+}
+END_TEST
+
+/* The open or the write is slow, and meanwhile other records take the range's place. */
+START_TEST(a_late_repair_does_not_overwrite_newer_records)
+{
+    begin();
+    damage_batches(5, 1);
+    simdisk_hold(s->sim, _i == 0 ? DISK_OPEN : DISK_WRITE, PATH_LOGS, 1);
+    start_repair(replica_batches(5, 1));
+    scene_flush(s);
+    scene_truncate(s, 0, 0);
+    for (int i = 0; i < 20; i++)
+        scene_append(s, 0, RECORDS, 600);
+    scene_flush(s);
+    ck_assert_uint_eq(simdisk_held(s->sim), 1);
+    simdisk_release(s->sim);
+    ck_assert_int_eq(await_repair(), STATUS_AGAIN);
+    scene_flush(s);
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_test(tc, ranges_are_repaired_one_after_the_other_and_in_parts);
+    tcase_add_test(tc, the_active_segment_is_closed_first);
+    tcase_add_test(tc, other_batches_than_were_there_are_refused);
+    tcase_add_test(tc, a_range_that_is_damaged_again_is_not_repaired_again);
+    tcase_add_loop_test(tc, a_failed_step_leaves_the_range_damaged, 0, 3);
+    tcase_add_loop_test(tc, a_late_repair_does_not_overwrite_newer_records, 0, 2);
+}
