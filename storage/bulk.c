@@ -3,19 +3,18 @@
 
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
+#include "proto/base/threshold.h"
 #include "proto/record/batch.h"
 #include "storage/hot_buffer.h"
 #include "storage/journal_pace.h"
 
 #include <string.h>
 
-enum {
-    BULK_BYTES = 128 * 1024,
-    UNNOTED_MAX = 8 * 1024 * 1024, /* to be read by a recovery */
-    FORGETS = 4,                   /* a large piece is half forgotten after so many */
-    VAIN_MAX = 3,
-    REST_BYTES = 512 * 1024 * 1024,
-};
+enum { FORGETS = 4 }; /* a large piece is half forgotten after so many */
+THRESHOLD(BULK_BYTES, 128 * 1024, 512);
+THRESHOLD(UNNOTED_MAX, 8 * 1024 * 1024, 1024); /* to be read by a recovery */
+THRESHOLD(VAIN_MAX, 3, 1);
+THRESHOLD(REST_BYTES, 512 * 1024 * 1024, 4096);
 
 void bulk_open(struct store *s)
 {

@@ -8,10 +8,17 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/store_inner.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+enum { IDLE_FLUSH_MS = 5000 }; /* more often than that only under pressure */
+THRESHOLD(SYNCS_IN_FLIGHT, 32, 1);
+THRESHOLD(CYCLE_LOGS, 1000,
+          7); /* for each further so many logs the same time once more */
+THRESHOLD(CYCLE_LOG_BYTES, 16 * 1024, 256);
 
 /* One file or directory that is being synced. */
 struct sync {

@@ -7,6 +7,7 @@
  * journal, or explained there (bulk.h): files know no more than recovery can tell. */
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/bulk.h"
 #include "storage/flush_job.h"
 #include "storage/hot_buffer.h"
@@ -14,13 +15,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    SMALL_BYTES = 64 * 1024,
-    BULK_PIECE = 2 * 1024 * 1024,
-    PIECES_MAX = 8,
-    RESERVE_MIN = 64 * 1024,
-    RESERVE_MAX = 64 * 1024 * 1024
-};
+THRESHOLD(JOBS_USED, FLUSH_JOBS, 1);
+/* One write, and what a log gathers before it is queued. */
+THRESHOLD(FLUSH_BYTES, 1024 * 1024, 2 * DISK_ALIGN);
+THRESHOLD(SMALL_BYTES, 64 * 1024, 2 * DISK_ALIGN);
+THRESHOLD(BULK_PIECE, 2 * 1024 * 1024, 2 * DISK_ALIGN);
+THRESHOLD(PIECES_MAX, 8, 1);
+THRESHOLD(RESERVE_MIN, 64 * 1024, DISK_ALIGN);
+THRESHOLD(RESERVE_MAX, 64 * 1024 * 1024, DISK_ALIGN);
 
 static void begin_piece(struct flush *f);
 
@@ -59,7 +61,7 @@ static bool seal_is_due(const struct log *log)
 
 /* The index file follows in pieces of this many entries; a segment that is sealed and a
  * store that closes leave it complete. */
-enum { INDEX_PIECE = 16 };
+THRESHOLD(INDEX_PIECE, 16, 1);
 
 static bool index_is_due(const struct log *log)
 {
@@ -99,7 +101,7 @@ void flush_unqueue(struct log *log)
 
 static struct flush *free_job(struct store *s)
 {
-    for (unsigned i = 0; i < FLUSH_JOBS; i++)
+    for (unsigned i = 0; i < JOBS_USED; i++)
         if (s->jobs[i].log == NULL)
             return &s->jobs[i];
     return NULL;

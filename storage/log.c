@@ -4,14 +4,15 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/bulk.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 /* Index entries count positions and offsets from the segment's base in 32 bits. */
-static const uint64_t segment_bytes_max = INT32_MAX;
-static const int64_t segment_offsets_max = INT32_MAX;
+THRESHOLD(SEGMENT_BYTES_MAX, INT32_MAX, 32767);
+THRESHOLD(SEGMENT_OFFSETS_MAX, INT32_MAX, 127);
 
 const struct log_config log_config_default = {
     .segment_bytes = INT64_C(1) << 30,
@@ -243,7 +244,7 @@ uint64_t log_segment_limit(const struct log *log)
 {
     uint64_t wanted = (uint64_t)log->config.segment_bytes;
 
-    return wanted < segment_bytes_max ? wanted : segment_bytes_max;
+    return wanted < SEGMENT_BYTES_MAX ? wanted : SEGMENT_BYTES_MAX;
 }
 
 /* What is to be compacted in time must be in a segment that is closed by then. */
@@ -263,7 +264,7 @@ static struct segment *active_for(struct log *log, const struct batch *b, int64_
 
     if (s->size > 0 &&
         (s->size + b->size > log_segment_limit(log) || is_old(log, s, wall_ms) ||
-         b->base_offset + b->last_offset_delta - s->base > segment_offsets_max)) {
+         b->base_offset + b->last_offset_delta - s->base > SEGMENT_OFFSETS_MAX)) {
         s = log_add_segment(log, log->end);
         store_mark_dirty(log->store, log);
     }

@@ -2,6 +2,7 @@
 #include "storage/piece.h"
 
 #include "proto/base/check.h"
+#include "proto/base/threshold.h"
 
 #include <string.h>
 
@@ -9,6 +10,7 @@ enum {
     WASTE_PART = 4,              /* of a batch, at most, is left out before it */
     LEND_BYTES = 2 * DISK_ALIGN, /* less is sooner copied than listed */
 };
+THRESHOLD(HELD_USED, PIECE_HELD_MAX, 1);
 
 size_t piece_gap(size_t used, uint64_t position, size_t len)
 {
@@ -52,7 +54,7 @@ static bool can_lend(const struct piece *p, struct slice bytes)
 {
     return bytes.len >= LEND_BYTES &&
            ((uintptr_t)bytes.data - p->len) % DISK_ALIGN == 0 &&
-           p->iov_count + 3 <= DISK_IOV_MAX && p->held_count < PIECE_HELD_MAX;
+           p->iov_count + 3 <= DISK_IOV_MAX && p->held_count < HELD_USED;
 }
 
 void piece_add(struct piece *p, struct slice bytes)

@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "storage/bulk.h"
 
 #include <inttypes.h>
@@ -10,7 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { HOUSE_MIN = 64, HOUSE_TICKS = 60, CLOCK_SET_MS = 60 * 1000 };
+enum { HOUSE_TICKS = 60, CLOCK_SET_MS = 60 * 1000 };
+THRESHOLD(HOUSE_MIN, 64, 4);
 
 const struct store_options store_options_default = {
     .journal_file_bytes = 32 * 1024 * 1024,

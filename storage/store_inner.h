@@ -13,14 +13,7 @@
 #include "storage/scrub.h"
 #include "storage/store.h"
 
-enum {
-    FLUSH_JOBS = 16, /* many small logs wait for the disk together, not in turn */
-    FLUSH_BYTES = 1024 * 1024, /* one write, and what a log gathers before it is queued */
-    SYNCS_IN_FLIGHT = 32,
-    IDLE_FLUSH_MS = 5000, /* more often than that only under pressure */
-    CYCLE_LOGS = 1000,    /* for each further so many logs the same time once more */
-    CYCLE_LOG_BYTES = 16 * 1024,
-};
+enum { FLUSH_JOBS = 16 }; /* many small logs wait for the disk together, not in turn */
 
 struct promise {
     struct log *log; /* with a reference */

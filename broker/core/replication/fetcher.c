@@ -8,6 +8,7 @@
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/pace.h"
+#include "proto/base/threshold.h"
 #include "storage/machine.h"
 
 #include <stdlib.h>
@@ -18,8 +19,9 @@ enum {
     TIMEOUT_SLACK_MS = 2000, /* of silence */
     ARENA_BYTES = 64 * 1024,
     ARENA_FACTOR = 64,
-    PARTS_MAX = 10000, /* in one fetch */
 };
+THRESHOLD(PARTS_MAX, 10000, 156); /* in one fetch */
+THRESHOLD(FEW, 64, 1);            /* partitions that cost little to name */
 
 static void wake(struct node *n, struct timer *t)
 {

@@ -14,7 +14,6 @@ enum {
     BACKOFF_MOST_MS = 1000,
     FLIGHTS = 16,
     FLIGHTS_SPARE = 4,
-    FEW = 64,       /* partitions that cost little to name */
     BUSY_MS = 2000, /* since its last records */
 };
 
