@@ -40,6 +40,7 @@ foreach name, how : {
   'health': [['cluster'], 1],
   'image': [['system'], 1],
   'kill': [['system', 'threads'], 4],
+  'last_copy': [['cluster'], 1],
   'leaders': [['cluster'], 1],
   'listeners': [['cluster'], 1],
   'load': [['system', 'threads'], 1],

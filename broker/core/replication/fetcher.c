@@ -21,7 +21,7 @@ enum {
     ARENA_FACTOR = 64,
 };
 THRESHOLD(PARTS_MAX, 10000, 156); /* in one fetch */
-THRESHOLD(FEW, 64, 1);            /* partitions that cost little to name */
+THRESHOLD(FEW, 64, 8);            /* partitions that cost little to name */
 
 static void wake(struct node *n, struct timer *t)
 {
