@@ -39,6 +39,7 @@ struct log {
 
 struct fake_media {
     struct fake_media_mood mood;
+    struct fake_media_reads reads;
     TAILQ_HEAD(, log) logs;
     struct fake_files files;
     bool torn;
@@ -690,6 +691,7 @@ static void gather(struct log_read *read)
 
 bool log_read_hot(struct log *log, struct log_read *read)
 {
+    log->store->disk->media->reads.wants_records = read->wants_records;
     if (log->store->disk->media->mood.cold && read->from < read->upto)
         return false;
     read->log = log;
@@ -697,9 +699,15 @@ bool log_read_hot(struct log *log, struct log_read *read)
     return true;
 }
 
-/* There are no files, so there is nothing to check again. */
 void log_suspect(struct log *log, int64_t offset)
 {
+    log->store->disk->media->reads.suspects++;
+    log->store->disk->media->reads.suspect_offset = offset;
+}
+
+const struct fake_media_reads *fake_media_reads(const struct fake_media *m)
+{
+    return &m->reads;
 }
 
 /* There are no files, so there is no cache. */

@@ -31,6 +31,14 @@ struct fake_media_mood {
     bool no_new_logs; /* logs cannot be made */
 };
 
+/* What the broker has asked of its logs. */
+struct fake_media_reads {
+    unsigned suspects; /* calls of log_suspect */
+    int64_t suspect_offset;
+    bool wants_records; /* of the last read */
+};
+
+const struct fake_media_reads *fake_media_reads(const struct fake_media *m);
 struct fake_media_mood *fake_media_mood(struct fake_media *m);
 /* The topic's logs do not open (CORRUPT), or do again. */
 void fake_media_damage(struct fake_media *m, const uint8_t topic[static 16],

@@ -108,6 +108,9 @@ static void look_for_replica(struct node *n, struct fetch_group *g,
     if (part->status || part->diverges)
         return;
     CHECK(part->offset <= log_end(p->log)); /* else it would diverge */
+    if (part->got_bad_batch)
+        log_suspect(p->log, part->offset);
+    part->got_bad_batch = false;
     take_note(n, g->fetch, part, p);
     part->high_watermark = p->high_watermark;
     part->upto = log_end(p->log);

@@ -113,11 +113,13 @@ static void read_part(struct fetch_group *g, struct fetch_part *part, size_t beh
         g->cut = true;
         return;
     }
+    /* A broker that repairs its copy needs the batches without records, too. */
     part->read = (struct log_read){.from = part->offset,
                                    .upto = part->upto,
                                    .max_bytes = limit,
                                    .first_whole = first,
-                                   .wants_records = !g->fetch->replica,
+                                   .wants_records =
+                                       !g->fetch->replica && g->fetch->request->peer < 0,
                                    .done = on_cold};
     if (log_read_hot(p->log, &part->read)) {
         count_result(g, part);

@@ -363,6 +363,17 @@ START_TEST(a_search_by_time_goes_on_behind_a_trim)
 }
 END_TEST
 
+START_TEST(only_clients_skip_batches_without_records)
+{
+    fill(0, 1);
+    ask_fetch_from(w, "t", 0, 0);
+    ck_assert(fake_media_reads(fake_wire_media(w))->wants_records);
+    fake_wire_pose_as(w, 2);
+    ask_fetch_from(w, "t", 0, 0);
+    ck_assert(!fake_media_reads(fake_wire_media(w))->wants_records);
+}
+END_TEST
+
 START_TEST(deleted_topic_ends_the_wait)
 {
     fill(1, 1);
@@ -409,6 +420,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, time_may_end_during_a_cold_read);
     tcase_add_test(tc, a_trim_during_a_cold_read_puts_the_offset_out_of_range);
     tcase_add_test(tc, a_search_by_time_goes_on_behind_a_trim);
+    tcase_add_test(tc, only_clients_skip_batches_without_records);
     tcase_add_test(tc, deleted_topic_ends_the_wait);
     tcase_add_test(tc, stopping_broker_answers_who_waits);
 }

@@ -89,9 +89,37 @@ START_TEST(a_replica_behind_the_groups_log_is_told_the_snapshot)
 }
 END_TEST
 
+START_TEST(a_report_of_a_bad_batch_reaches_the_log_once)
+{
+    Leat__ReplicaFetchRequest q = LEAT__REPLICA_FETCH_REQUEST__INIT;
+    Leat__ReplicaFetchPartition p = LEAT__REPLICA_FETCH_PARTITION__INIT, *list[] = {&p};
+    const int32_t leader = fleet_tell(f, "__groups")[strlen("leader ")] - '0';
+    struct partition *groups = fleet_partition(f, leader, "__groups");
+    struct fake_wire *wire = fleet_wire(f, leader);
+
+    commit_offset(leader);
+    p.topic_id = (ProtobufCBinaryData){UUID_BYTES, groups->topic_id.id};
+    p.leader_epoch = p.last_epoch = groups->leader_epoch;
+    p.offset = p.durable = log_end(groups->log);
+    p.max_bytes = q.max_bytes = 1 << 20;
+    p.got_bad_batch = true;
+    q.node_id = leader % 3 + 1;
+    q.max_wait_ms = 50; /* it is looked at again after the next append */
+    q.partitions = list;
+    q.n_partitions = 1;
+    fake_wire_pose_as(wire, q.node_id);
+    fake_wire_ask(wire, 0, RPC_REPLICA_FETCH, &q.base, (struct bytes){0});
+    fake_wire_pose_as(wire, -1);
+    commit_offset(leader);
+    ck_assert_uint_eq(fake_media_reads(fake_wire_media(wire))->suspects, 1);
+    ck_assert_int_eq(fake_media_reads(fake_wire_media(wire))->suspect_offset, p.offset);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, a_truncation_cancels_the_part_of_a_pending_trim_behind_it);
+    tcase_add_test(tc, a_report_of_a_bad_batch_reaches_the_log_once);
     tcase_add_test(tc, a_replica_behind_the_groups_log_is_told_the_snapshot);
 }
