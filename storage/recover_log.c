@@ -612,10 +612,9 @@ static enum status read_on(struct recover *r, struct recover_log *l)
     cleanup_report(&r->observer,
                    &(struct cleanup){CLEANUP_TORN_SEGMENT, path, s->position,
                                      stat.length - s->position});
-    if (r->doubtful)
-        return STATUS_OK;
+    st = r->doubtful ? STATUS_OK : recover_doubt(r->disk);
     r->doubtful = true;
-    return recover_doubt(r->disk);
+    return st;
 }
 
 /* The log's history is at its end: bring its files into the state that it came to. */

@@ -168,6 +168,20 @@ START_TEST(more_files_than_any_setting_allows_are_read)
 }
 END_TEST
 
+/* Both copies of the older file's header are lost. Its group counts unless the newer file
+ * begins with the oldest group that was not released. */
+START_TEST(file_without_a_header_matters_only_if_its_groups_do)
+{
+    forged_begin();
+    image_group(1, 1, group_of(GENERATION, 1));
+    ck_assert_int_eq(disk_replace(scene.disk, "journal", first_file, image, sizeof image),
+                     STATUS_OK);
+    image_group(1, 1, group_of(GENERATION + 1, 1 + (journal_seq)_i));
+    image_save(1, GENERATION + 1, 0);
+    expect_replay(_i ? STATUS_CORRUPT : STATUS_OK, _i ? 0 : 1, false);
+}
+END_TEST
+
 START_TEST(missing_first_file_is_reported)
 {
     forged_begin();
@@ -333,6 +347,7 @@ void add_tests(TCase *tc)
                         2);
     tcase_add_test(tc, more_files_than_any_setting_allows_are_read);
     tcase_add_test(tc, generations_depend_on_the_seed_in_every_format);
+    tcase_add_loop_test(tc, file_without_a_header_matters_only_if_its_groups_do, 0, 2);
     tcase_add_test(tc, missing_first_file_is_reported);
     tcase_add_test(tc, generation_of_a_file_without_a_header_is_not_used_again);
     tcase_add_test(tc, short_read_is_not_an_empty_journal);

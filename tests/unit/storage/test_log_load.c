@@ -184,7 +184,7 @@ START_TEST(search_crosses_read_windows)
     ck_assert_uint_eq(scan.position, _i == 1 ? 20000 : 0);
     ck_assert_int_eq(end, _i == 1 ? SCAN_LIMIT : SCAN_BAD);
     /* No failed read passes for the end of the file. */
-    for (uint64_t op = 0; op < 5; op++) {
+    for (uint64_t op = 0; op < (_i == 1 ? 7 : 5); op++) {
         scan = (struct scan){
             .disk = start.disk, .path = scan.path, .limit = 20000, .upto = 4};
         simdisk_fail_at(start.sim, simdisk_ops(start.sim) + op, STATUS_IO);
@@ -261,6 +261,22 @@ START_TEST(merged_segments_are_removed)
     expect_batch(0, 20);
     expect_batch(30, 50);
     expect_batch(70, 70);
+    start_end();
+}
+END_TEST
+
+START_TEST(merged_segment_may_end_at_a_sealed_one)
+{
+    struct writer w = writer_growing();
+
+    start_begin(1, NULL);
+    write_four_segments(true);
+    start_batch(&w, 30, 10, 10, 100, 4);
+    start_segment(0, &w);
+    ck_assert_int_eq(start_open(), STATUS_OK);
+    ck_assert(!start_has_segment(20) && start_has_segment(40));
+    expect_batch(0, 30);
+    expect_batch(40, 40);
     start_end();
 }
 END_TEST
@@ -493,6 +509,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, search_crosses_read_windows, 0, 2);
     tcase_add_loop_test(tc, search_gives_up_after_too_many_false_batches, 0, 2);
     tcase_add_loop_test(tc, merged_segments_are_removed, 0, 8);
+    tcase_add_test(tc, merged_segment_may_end_at_a_sealed_one);
     tcase_add_loop_test(tc, damaged_offset_removes_no_segment, 0, 2);
     tcase_add_test(tc, damaged_merged_segment_replaces_nothing);
     tcase_add_loop_test(tc, rename_is_durable_before_old_segments_go, 0, 16);

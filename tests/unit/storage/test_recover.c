@@ -4,6 +4,7 @@
  * refuses. */
 #include "storage/journal_format.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 #include "tests/unit/storage/start_scene.h"
 
 #include <stdlib.h>
@@ -302,6 +303,69 @@ START_TEST(failed_operation_is_not_an_empty_result)
 }
 END_TEST
 
+/* The same while batches are replayed, a log is deleted, and a segment's tail is read. */
+START_TEST(failed_operation_loses_no_replayed_batch)
+{
+    struct writer w = writer_growing();
+    struct journal_frame frames[6] = {
+        [1] = {.kind = JOURNAL_DELETE, .offset = DELETION_DAMAGED},
+        [5] = {.kind = JOURNAL_PLACED, .offset = 30, .segment = 20, .position = 100}};
+    bool is_reached = true;
+
+    thresholds_set("storage/recover_log.c", "STAGE_BYTES", 128);
+    thresholds_set("storage/sync_many.c", "IN_FLIGHT", 1);
+    for (int64_t n = 0; n < 3; n++)
+        start_batch(&w, n * 10, 10, 10, 100, 1);
+    for (int64_t n = 0; n < 3; n++)
+        frames[2 + n] = (struct journal_frame){.kind = JOURNAL_APPEND,
+                                               .offset = n * 10,
+                                               .segment = n / 2 * 20,
+                                               .position = (uint64_t)n % 2 * 100,
+                                               .payload = {w.data + n * 100, 100}};
+    frames[0] = frames[2];
+    for (uint64_t op = 0; is_reached; op++) {
+        uint64_t at;
+
+        start_begin(op, NULL);
+        start_journal(frames, 6);
+        at = simdisk_ops(start.sim) + op;
+        simdisk_fail_at(start.sim, at, STATUS_IO);
+        if (start_open() != STATUS_OK)
+            ck_assert_int_eq(start_open(), STATUS_OK);
+        is_reached = simdisk_ops(start.sim) > at;
+        simdisk_fail_at(start.sim, UINT64_MAX, STATUS_IO);
+        expect_log(0, 30);
+        start_end();
+    }
+    writer_release(&w);
+    thresholds_draw(0);
+}
+END_TEST
+
+/* Offset 0 must not be taken for a scan without a limit. */
+START_TEST(truncation_to_the_first_offset_needs_no_position)
+{
+    start_begin(1, NULL);
+    start_plain_segment(0, 30);
+    start_journal(
+        &(struct journal_frame){.kind = JOURNAL_TRUNCATE, .position = UINT64_MAX}, 1);
+    ck_assert_int_eq(start_open(), STATUS_OK);
+    ck_assert_uint_eq(log_bytes(start.log), 0);
+    expect_log(0, 0);
+    start_end();
+}
+END_TEST
+
+START_TEST(missing_journal_directory_is_refused)
+{
+    start_begin(1, NULL);
+    start_write("checkpoint-0", 0, "x", 1);
+    ck_assert_int_eq(start_open(), STATUS_CORRUPT);
+    ck_assert_ptr_nonnull(strstr(start.why, "journal-0 holds no journal"));
+    start_end();
+}
+END_TEST
+
 /* No checkpoint knows the log, so its directory is listed. */
 START_TEST(failed_operation_does_not_hide_a_tail)
 {
@@ -339,5 +403,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, frame_must_fit_into_its_group);
     tcase_add_test(tc, other_files_in_the_journal_are_ignored);
     tcase_add_test(tc, failed_operation_is_not_an_empty_result);
+    tcase_add_test(tc, failed_operation_loses_no_replayed_batch);
+    tcase_add_test(tc, truncation_to_the_first_offset_needs_no_position);
+    tcase_add_test(tc, missing_journal_directory_is_refused);
     tcase_add_test(tc, failed_operation_does_not_hide_a_tail);
 }
