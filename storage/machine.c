@@ -5,6 +5,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "proto/record/iterate.h"
+#include "storage/deletion.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -260,11 +261,7 @@ static enum status machine_load_snapshot(struct machine *m, char why[static 256]
 static void machine_restart_at_snapshot(struct machine *m)
 {
     CHECK(m->snapshot.offset > 0 && m->applied == m->snapshot.offset);
-    machine_report(m, MACHINE_INFO, "log_replaced",
-                   "deleting the %s log (offsets %" PRId64 " to before %" PRId64
-                   "): it does not lead to the snapshot at offset %" PRId64,
-                   m->options.name, log_start(m->log), log_end(m->log),
-                   m->snapshot.offset);
+    log_report_deletion(m->log, DELETION_SNAPSHOT, log_start(m->log), log_end(m->log));
     m->log =
         store_log_restart(m->store, m->log, m->snapshot.offset, m->snapshot.epoch, NULL);
 }

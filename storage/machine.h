@@ -186,8 +186,9 @@ struct machine_install {
 
 void machine_install(struct machine *m, struct machine_install *i);
 
-/* Forget everything, the snapshots too: log and state begin anew at offset 0. Entries
- * hear NOT_LEADER. False until that is so on disk: call again. `*begun`: this call has
- * taken the log, machine_log is another one; nothing may be appended to it before true. A
- * crash in between leaves the old state, perhaps without the log behind its snapshot. */
+/* After an unclean election: log and snapshots go to the quarantine, and log and state
+ * begin anew at offset 0. Entries hear NOT_LEADER. False until that is so on disk: call
+ * again. `*begun`: this call has taken the log, machine_log is another one; nothing may
+ * be appended to it before true. A crash in between leaves the old state, perhaps without
+ * the log behind its snapshot. */
 bool machine_forget(struct machine *m, bool *begun);

@@ -6,6 +6,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "storage/quarantine.h"
 
 #include <inttypes.h>
 
@@ -24,9 +25,11 @@ static void machine_on_file_removed(struct snapshot_sweep *s,
     if (file->is_temporary)
         machine_report(m, MACHINE_INFO, "snapshot_removed",
                        "removed %s: it was never completed", path);
-    else if (s->into != NULL)
+    else if (m->forgetting)
         machine_report(m, MACHINE_WARN, "snapshot_removed",
-                       "moved %s to %s: the state is fetched anew", path, s->into);
+                       "removed %s: the state is discarded, and the quarantine could not "
+                       "take the file",
+                       path);
     else
         machine_report(m, MACHINE_INFO, "snapshot_removed",
                        "removed %s: the snapshot at offset %" PRId64 " replaces it", path,
@@ -51,43 +54,54 @@ static void machine_on_swept(struct snapshot_sweep *s, enum status status)
         machine_begin_install(m);
 }
 
-static void machine_begin_sweep(struct machine *m, int64_t before, const char *into)
+/* The quarantine has reported the outcome. */
+static void machine_on_quarantined(void *sweep, enum status status)
+{
+    snapshot_sweep_resume(sweep);
+}
+
+static void machine_quarantine_snapshot(struct snapshot_sweep *s, const char *path)
+{
+    const struct machine *m = container_of(s, struct machine, sweep);
+
+    quarantine_file(m->store, path, m->options.id, DELETION_UNCLEAN_ELECTION,
+                    machine_on_quarantined, s);
+}
+
+static void machine_begin_sweep(struct machine *m, int64_t before)
 {
     CHECK(m->job == MACHINE_JOB_NONE);
     CHECK(before == m->snapshot.offset || m->forgetting);
     m->job = MACHINE_JOB_SWEEP;
-    m->sweep = (struct snapshot_sweep){.name = m->options.name,
-                                       .before = before,
-                                       .into = into,
-                                       .removed = machine_on_file_removed,
-                                       .done = machine_on_swept};
+    m->sweep = (struct snapshot_sweep){
+        .name = m->options.name,
+        .before = before,
+        .offer = m->forgetting ? machine_quarantine_snapshot : NULL,
+        .removed = machine_on_file_removed,
+        .done = machine_on_swept};
     snapshot_sweep(&m->sweep, m->disk);
 }
 
 void machine_sweep(struct machine *m)
 {
     CHECK(!m->forgetting);
-    machine_begin_sweep(m, m->snapshot.offset, NULL);
+    machine_begin_sweep(m, m->snapshot.offset);
 }
 
-static void machine_trim_log(struct machine *m, int64_t offset, const char *reason)
+static void machine_trim_log(struct machine *m, int64_t offset)
 {
     if (offset <= log_start(m->log))
         return;
     CHECK(!m->forgetting);
     CHECK(offset <= m->snapshot.offset && m->snapshot.offset <= m->applied);
-    machine_report(m, MACHINE_INFO, "log_trimmed",
-                   "deleting offsets %" PRId64 " to before %" PRId64 " of the %s log: "
-                   "%sthe snapshot at offset %" PRId64 " replaces them",
-                   log_start(m->log), offset, m->options.name, reason,
-                   m->snapshot.offset);
+    log_report_deletion(m->log, DELETION_SNAPSHOT, log_start(m->log), offset);
     log_trim(m->log, offset);
 }
 
 static void trim_damaged(struct machine *m)
 {
     if (m->damaged_end <= m->snapshot.offset)
-        machine_trim_log(m, m->damaged_end, "some are damaged, and ");
+        machine_trim_log(m, m->damaged_end);
 }
 
 void machine_renew_log(struct machine *m, int64_t offset)
@@ -168,7 +182,7 @@ static void machine_on_written(struct snapshot_write *w, enum status status)
         m->snapshot = m->writing;
         m->bytes_since -= m->bytes_written;
         m->wants_snapshot = false;
-        machine_trim_log(m, before, "");
+        machine_trim_log(m, before);
         trim_damaged(m);
     }
     machine_sweep(m);
@@ -249,10 +263,7 @@ static void machine_reset_state(struct machine *m, int64_t offset, int32_t epoch
 static void machine_adopt_snapshot(struct machine *m, const struct machine_install *i)
 {
     CHECK(m->writing.offset == i->offset && i->offset > m->snapshot.offset);
-    machine_report(m, MACHINE_INFO, "log_replaced",
-                   "deleting the %s log (offsets %" PRId64 " to before %" PRId64
-                   "): another replica's snapshot at offset %" PRId64 " replaces it",
-                   m->options.name, log_start(m->log), log_end(m->log), i->offset);
+    log_report_deletion(m->log, DELETION_SNAPSHOT, log_start(m->log), log_end(m->log));
     m->log = store_log_restart(m->store, m->log, i->offset, i->epoch, NULL);
     machine_reset_state(m, i->offset, i->epoch);
     /* The trial has applied the same records. */
@@ -309,11 +320,8 @@ void machine_install(struct machine *m, struct machine_install *i)
 static void begin_forgetting(struct machine *m)
 {
     CHECK(m->job == MACHINE_JOB_NONE && m->install == NULL);
-    machine_report(m, MACHINE_WARN, "state_discarded",
-                   "discarding the %s state and its log (offsets %" PRId64
-                   " to before %" PRId64
-                   "): the leader lacks records that were applied here",
-                   m->options.name, log_start(m->log), log_end(m->log));
+    log_report_deletion(m->log, DELETION_UNCLEAN_ELECTION, log_start(m->log),
+                        log_end(m->log));
     m->forgetting = true;
     m->log = store_log_restart(m->store, m->log, 0, -1, NULL);
     machine_reset_state(m, 0, -1);
@@ -326,14 +334,15 @@ static void begin_forgetting(struct machine *m)
 bool machine_forget(struct machine *m, bool *begun)
 {
     *begun = false;
-    if (m->job != MACHINE_JOB_NONE)
+    if (m->job != MACHINE_JOB_NONE ||
+        (!m->forgetting && !quarantine_log(m->log, DELETION_UNCLEAN_ELECTION)))
         return false;
     *begun = !m->forgetting;
     if (*begun)
         begin_forgetting(m);
     if (m->has_files) {
         if (log_has_begun(m->log))
-            machine_begin_sweep(m, INT64_MAX, NULL);
+            machine_begin_sweep(m, INT64_MAX);
         return false;
     }
     m->forgetting = false;

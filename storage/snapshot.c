@@ -416,20 +416,29 @@ static void snapshot_sweep_on_removed(struct disk_op *op)
 {
     struct snapshot_sweep *s = container_of(op, struct snapshot_sweep, op);
 
-    if (op->status) {
+    if (op->status && op->status != STATUS_NOT_FOUND) {
         snapshot_sweep_end(s, op->status);
         return;
     }
-    s->removed(s, &s->files[s->next++], s->path);
+    if (!op->status)
+        s->removed(s, &s->files[s->next], s->path);
+    s->next++;
     snapshot_sweep_next(s);
+}
+
+void snapshot_sweep_resume(struct snapshot_sweep *s)
+{
+    CHECK(s->next < s->count);
+    CHECK(s->files[s->next].is_temporary || s->files[s->next].offset < s->before);
+    snapshot_sweep_submit(s, (struct disk_op){.kind = DISK_REMOVE,
+                                              .path = s->path,
+                                              .done = snapshot_sweep_on_removed});
 }
 
 /* The directory is synced even if nothing was left to remove: an earlier sweep may have
  * failed at that step. */
 static void snapshot_sweep_next(struct snapshot_sweep *s)
 {
-    struct disk_op op = {
-        .kind = DISK_REMOVE, .path = s->path, .done = snapshot_sweep_on_removed};
     const struct snapshot_file *file;
 
     while (s->next < s->count && !s->files[s->next].is_temporary &&
@@ -445,13 +454,10 @@ static void snapshot_sweep_next(struct snapshot_sweep *s)
     file = &s->files[s->next];
     snprintf(s->path, sizeof s->path, SNAPSHOT_DIR "/%s-%020" PRId64 "%s", s->name,
              file->offset, file->is_temporary ? tmp_suffix : suffix);
-    if (s->into != NULL && !file->is_temporary) {
-        snprintf(s->target, sizeof s->target, "%s%s", s->into,
-                 s->path + strlen(SNAPSHOT_DIR));
-        op.kind = DISK_RENAME;
-        op.path2 = s->target;
-    }
-    snapshot_sweep_submit(s, op);
+    if (s->offer != NULL && !file->is_temporary)
+        s->offer(s, s->path);
+    else
+        snapshot_sweep_resume(s);
 }
 
 static void snapshot_sweep_on_listed(struct disk_op *op)

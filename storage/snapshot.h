@@ -108,8 +108,10 @@ struct snapshot_file {
 struct snapshot_sweep {
     const char *name;
     int64_t before;
-    const char *into; /* a directory that takes the snapshots instead; NULL: none */
-    /* Runs for each file that is gone. */
+    /* If not NULL, each snapshot is offered first: the owner may move the file away, and
+     * calls snapshot_sweep_resume later. What is still there then is removed. */
+    void (*offer)(struct snapshot_sweep *s, const char *path);
+    /* Runs for each file that the sweep has removed. */
     void (*removed)(struct snapshot_sweep *s, const struct snapshot_file *file,
                     const char *path);
     void (*done)(struct snapshot_sweep *s, enum status status); /* once, later */
@@ -120,9 +122,9 @@ struct snapshot_sweep {
     size_t count, next;
     enum status status;
     char path[SNAPSHOT_PATH + 8];
-    char target[2 * SNAPSHOT_PATH];
     disk_file dir;
     struct disk_op op;
 };
 
 void snapshot_sweep(struct snapshot_sweep *s, struct disk *d);
+void snapshot_sweep_resume(struct snapshot_sweep *s);

@@ -20,6 +20,12 @@ bool quarantine_log(struct log *log, enum deletion_reason reason)
     return true;
 }
 
+void quarantine_file(struct store *s, const char *path, struct log_id id,
+                     enum deletion_reason reason, quarantine_done *done, void *ctx)
+{
+    done(ctx, STATUS_NO_SPACE);
+}
+
 void quarantine_unopened_log(struct store *s, struct log_id id,
                              enum deletion_reason reason)
 {

@@ -20,6 +20,7 @@ struct snapshot_link {
     struct node *node;
     bool busy;
     bool forgetting;
+    bool has_begun; /* to forget: the log is gone */
     struct machine *forgets;
     struct uuid topic_id;
     int32_t number;
@@ -65,9 +66,14 @@ void snapshot_link_turn(struct node *n)
 
     if (!s->forgetting || n->stopping)
         return;
-    over = machine_forget(s->forgets, &begun);
     p = node_partition(n, s->topic_id, s->number);
-    if (begun && p != NULL)
+    if (!s->has_begun && (p == NULL || p->role != ROLE_FOLLOWER)) {
+        s->busy = s->forgetting = false; /* it may lead by now, with what it has */
+        return;
+    }
+    over = machine_forget(s->forgets, &begun);
+    s->has_begun |= begun;
+    if (begun)
         partition_renewed(p, machine_log(s->forgets), 0);
     if (over)
         s->busy = s->forgetting = false;
@@ -80,6 +86,7 @@ void snapshot_link_forget(struct node *n, struct partition *p)
     if (s->busy)
         return;
     s->busy = s->forgetting = true;
+    s->has_begun = false;
     s->forgets = p->machine;
     s->topic_id = p->topic_id;
     s->number = p->number;

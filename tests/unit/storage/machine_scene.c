@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/storage/machine_scene.h"
 
+#include "storage/deletion.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -109,6 +111,17 @@ static void on_durable(void *ctx, struct log *log)
         machine_commit(c->machine, log_durable(log));
 }
 
+static void on_deletion(void *ctx, const struct deletion_report *d)
+{
+    char text[256];
+
+    if (d->event == DELETION_RECORDS)
+        snprintf(text, sizeof text, "%d to %d", (int)d->from, (int)d->next);
+    else
+        snprintf(text, sizeof text, "quarantine %s", status_name(d->status));
+    on_report(ctx, MACHINE_INFO, deletion_row(d->reason)->name, text);
+}
+
 enum status counter_open(struct counter *c)
 {
     struct store_options so = store_options_default;
@@ -127,6 +140,8 @@ enum status counter_open(struct counter *c)
     so.journal_file_bytes = JOURNAL_BUFFER;
     so.reserve_bytes = 0;
     so.on_durable = on_durable;
+    so.on_deletion = on_deletion;
+    so.quarantine_ms = 3600 * 1000;
     so.ctx = c;
     st = store_recover(c->disk, &recovery, why);
     if (st == STATUS_OK)

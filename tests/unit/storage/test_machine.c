@@ -329,11 +329,10 @@ END_TEST
 START_TEST(forgotten_machine_begins_anew)
 {
     struct counter c;
-    bool begun;
 
     counter_begin(&c, 17, UINT64_MAX);
     add(&c, 3, 4);
-    ck_assert(machine_forget(c.machine, &begun));
+    forget(&c);
     ck_assert_uint_eq(c.sum, 0);
     ck_assert_int_eq(machine_applied(c.machine), 0);
     add(&c, 7, 1);
@@ -354,9 +353,10 @@ START_TEST(snapshots_are_forgotten_too)
     counter_begin(&c, 18, 500);
     while (machine_snapshot_offset(c.machine) == 0)
         add(&c, 3, 4);
-    turns(&c, 50);
-    ck_assert(!machine_forget(c.machine, &begun));
-    ck_assert(begun);
+    do {
+        turn(&c);
+        ck_assert(!machine_forget(c.machine, &begun));
+    } while (!begun);
     forget(&c);
     ck_assert_int_eq(machine_snapshot_offset(c.machine), 0);
     ck_assert_uint_eq(c.sum, 0);
@@ -470,8 +470,8 @@ static void crash_while_forgetting(uint64_t at, int how)
 /* Never a state that was put together of both. */
 START_TEST(crashes_leave_the_old_state_or_what_came_after_it_was_forgotten)
 {
-    for (uint64_t at = 0; at < 36; at++)
-        for (int how = 0; how < 6; how++)
+    for (uint64_t at = 0; at < 90; at++)
+        for (int how = (int)at % 2; how < 6; how += 2)
             crash_while_forgetting(at, how);
 }
 END_TEST

@@ -3,6 +3,7 @@
  * What stops a machine, and what a snapshot must prove before anything is removed. */
 #include "tests/unit/storage/machine_scene.h"
 
+#include "storage/quarantine.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 
@@ -173,8 +174,7 @@ static void begin_with_two_snapshots(struct counter *c, uint64_t seed)
     add_and_snapshot(c, 2);
     ck_assert_str_eq(listing(c, SNAPSHOT_DIR), SNAPSHOT_AT(2) " ");
     ck_assert_int_eq(log_start(machine_log(c->machine)), 1);
-    assert_contains(c->reports,
-                    "1 log_trimmed: deleting offsets 0 to before 1 of the sum log");
+    assert_contains(c->reports, "1 snapshot: 0 to 1\n");
     assert_contains(c->reports, "1 snapshot_removed: removed machines/" SNAPSHOT_AT(
                                     1) ": the snapshot at offset 2");
     c->reports[0] = '\0';
@@ -334,13 +334,58 @@ START_TEST(older_snapshots_are_forgotten_too)
     machine_renew_log(c.machine, 9); /* says nothing about the log that comes */
     forget(&c);
     ck_assert_str_eq(listing(&c, SNAPSHOT_DIR), "");
-    assert_contains(c.reports, "2 state_discarded: discarding the sum state and its log "
-                               "(offsets 1 to before 2)");
+    assert_contains(c.reports, "1 unclean: 1 to 2\n");
     add(&c, 1, 8);
     add_and_snapshot(&c, 9);
     ck_assert_int_eq(machine_snapshot_offset(c.machine), 9);
     ck_assert_int_eq(log_start(machine_log(c.machine)), 0);
     assert_restart_and_end(&c, 45);
+}
+END_TEST
+
+/* The names of all files in the quarantine. */
+static const char *quarantined(struct counter *c)
+{
+    static char text[1024];
+    char folders[1024], path[256];
+    size_t len = 0;
+
+    snprintf(folders, sizeof folders, "%s", listing(c, QUARANTINE_DIR));
+    for (char *at = strtok(folders, " "); at != NULL; at = strtok(NULL, " ")) {
+        snprintf(path, sizeof path, QUARANTINE_DIR "/%s", at);
+        len += (size_t)snprintf(text + len, sizeof text - len, "%s", listing(c, path));
+    }
+    return text;
+}
+
+START_TEST(what_is_forgotten_goes_to_the_quarantine)
+{
+    struct counter c;
+
+    begin_with_two_snapshots(&c, 34);
+    store_tick(c.store, c.now);
+    forget(&c);
+    turns(&c, 300);
+    assert_contains(quarantined(&c), SNAPSHOT_AT(2));
+    assert_contains(quarantined(&c), "00000000000000000000.log");
+    ck_assert_ptr_null(strstr(c.reports, "snapshot_removed"));
+    assert_restart_and_end(&c, 0);
+}
+END_TEST
+
+START_TEST(a_failing_quarantine_does_not_keep_a_snapshot)
+{
+    struct counter c;
+    bool begun = false;
+
+    begin_with_two_snapshots(&c, 35);
+    while (!machine_forget(c.machine, &begun) && !begun)
+        turn(&c);
+    turns(&c, 300);
+    simdisk_fail(c.sim, DISK_MAKE_DIR, 1, STATUS_NO_SPACE);
+    forget(&c);
+    assert_contains(c.reports, "the quarantine could not take the file");
+    assert_restart_and_end(&c, 0);
 }
 END_TEST
 
@@ -356,7 +401,7 @@ START_TEST(a_snapshot_replaces_the_damaged_part_of_the_log)
     turns(&c, 98);
     ck_assert_int_eq(machine_snapshot_offset(c.machine), 4);
     ck_assert_int_eq(log_start(machine_log(c.machine)), 2);
-    assert_contains(c.reports, "to before 2 of the sum log: some are damaged");
+    assert_contains(c.reports, "1 snapshot: 0 to 2\n");
     machine_renew_log(c.machine, 4);
     ck_assert_int_eq(log_start(machine_log(c.machine)), 4);
     assert_restart_and_end(&c, 10);
@@ -402,7 +447,7 @@ START_TEST(an_installation_waits_for_the_snapshot_being_written)
     turns(&c, 50);
     ck_assert_str_eq(listing(&c, SNAPSHOT_DIR),
                      _i == 0 ? SNAPSHOT_AT(9) " " : SNAPSHOT_AT(2) " ");
-    ck_assert_int_eq(strstr(c.reports, "1 log_replaced") != NULL, _i == 0);
+    ck_assert_int_eq(strstr(c.reports, "1 snapshot: 0 to 2\n") != NULL, _i == 0);
     writer_release(&data);
     assert_restart_and_end(&c, _i == 0 ? 50 : 3);
 }
@@ -449,6 +494,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_failed_snapshot_is_reported_and_repeated);
     tcase_add_test(tc, a_start_removes_what_a_crash_left);
     tcase_add_test(tc, a_damaged_snapshot_is_reported_at_the_start);
+    tcase_add_test(tc, what_is_forgotten_goes_to_the_quarantine);
+    tcase_add_test(tc, a_failing_quarantine_does_not_keep_a_snapshot);
     tcase_add_test(tc, older_snapshots_are_forgotten_too);
     tcase_add_test(tc, a_snapshot_replaces_the_damaged_part_of_the_log);
     tcase_add_test(tc, growth_is_admitted_by_snapshot_and_log);
