@@ -19,6 +19,8 @@ THRESHOLD(SYNCS_IN_FLIGHT, 32, 1);
 THRESHOLD(CYCLE_LOGS, 1000,
           7); /* for each further so many logs the same time once more */
 THRESHOLD(CYCLE_LOG_BYTES, 16 * 1024, 256);
+/* For each further so many bytes of checkpoint, an idle store waits once more. */
+THRESHOLD(CYCLE_CHECKPOINT_BYTES, 2 * 1024 * 1024, 16 * 1024);
 
 /* One file or directory that is being synced. */
 struct sync {
@@ -37,17 +39,21 @@ struct sync {
 static bool bulk_went_by(const struct store *s)
 {
     return s->released < s->last_records && s->last_records <= s->durable &&
-           s->bulk_bytes > 2 * s->options.journal_file_bytes;
+           s->bulk_bytes > 2 * s->options.journal_file_bytes + 4 * s->cycle.content_bytes;
 }
 
 /* A cycle costs each log that has something a write and a sync, however little it is.
  * Where they are many, they gather more first: for longer, and in memory beyond the hot
- * budget, though never in more than half of the journal. */
+ * budget, though never in more than half of the journal. The same goes for a large
+ * checkpoint, which each cycle writes whole, twice. */
 bool cycle_is_due(const struct store *s)
 {
     const int64_t patience_ms =
-        (int64_t)(1 + s->dirty_count / CYCLE_LOGS) * IDLE_FLUSH_MS;
-    const uint64_t hot_least = s->dirty_count * CYCLE_LOG_BYTES;
+        (int64_t)(1 + s->dirty_count / CYCLE_LOGS +
+                  s->cycle.content_bytes / CYCLE_CHECKPOINT_BYTES) *
+        IDLE_FLUSH_MS;
+    const uint64_t hot_least =
+        s->dirty_count * CYCLE_LOG_BYTES + 4 * s->cycle.content_bytes;
 
     if (s->cycle.step != CYCLE_IDLE || s->failed || s->no_space)
         return false;

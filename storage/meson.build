@@ -45,6 +45,7 @@ storage_lib = static_library(
   'marks.c',
   'paths.c',
   'piece.c',
+  'producer_budget.c',
   'producers.c',
   'quarantine.c',
   'quarantine_expiry.c',

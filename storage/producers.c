@@ -4,10 +4,13 @@
 #include "proto/base/check.h"
 #include "proto/base/map.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
+
+THRESHOLD(PRODUCERS_KEPT, PRODUCERS_MAX, 64);
 
 /* Sequences count records and wrap to 0 after INT32_MAX (KAFKA-7692). */
 struct sent {
@@ -28,7 +31,8 @@ struct producer {
 };
 
 struct producers {
-    bool late; /* it does not know the log from its beginning */
+    bool late;         /* it does not know the log from its beginning */
+    bool is_unordered; /* `heard_ms` may be unknown, or fall along `by_age` */
     struct map by_id;
     TAILQ_HEAD(by_age, producer) by_age; /* silent for longest first */
 };
@@ -171,6 +175,38 @@ static void remember(struct producer *p, struct sent s)
     p->last_sequence = last_of(&s);
 }
 
+int64_t producers_oldest_ms(const struct producers *t)
+{
+    return TAILQ_FIRST(&t->by_age)->heard_ms;
+}
+
+void producers_evict_oldest(struct producers *t)
+{
+    CHECK(!TAILQ_EMPTY(&t->by_age));
+    forget(t, TAILQ_FIRST(&t->by_age));
+}
+
+/* Without a time, batches are being replayed at a start, and any number may come. */
+static void producers_drop_surplus(struct producers *t, int64_t wall_ms)
+{
+    while (t->by_id.count > PRODUCERS_KEPT) {
+        const int64_t heard_ms = producers_oldest_ms(t);
+
+        if (wall_ms >= 0 && (heard_ms < 0 || wall_ms - heard_ms < PRODUCER_RETRY_MS))
+            break;
+        producers_evict_oldest(t);
+    }
+}
+
+/* `p` is the newest entry. */
+static void producers_set_heard(struct producers *t, struct producer *p, int64_t wall_ms)
+{
+    const struct producer *before = TAILQ_PREV(p, by_age, link);
+
+    p->heard_ms = wall_ms;
+    t->is_unordered |= wall_ms < 0 || (before != NULL && before->heard_ms > wall_ms);
+}
+
 void producers_record(struct producers **table, const struct batch *b, int64_t wall_ms)
 {
     struct producers *t = *table;
@@ -193,10 +229,9 @@ void producers_record(struct producers **table, const struct batch *b, int64_t w
         TAILQ_INSERT_TAIL(&t->by_age, p, link);
     }
     p->epoch = b->producer_epoch;
-    p->heard_ms = wall_ms;
+    producers_set_heard(t, p, wall_ms);
     remember(p, (struct sent){b->base_sequence, b->base_offset, batch_next_offset(b)});
-    if (t->by_id.count > PRODUCERS_MAX)
-        forget(t, TAILQ_FIRST(&t->by_age));
+    producers_drop_surplus(t, wall_ms);
 }
 
 bool producers_remember(const struct producers *t, const struct batch *b)
@@ -237,19 +272,37 @@ void producers_cut(struct producers *t, int64_t offset)
     }
 }
 
-void producers_expire(struct producers *t, int64_t silent_ms, int64_t wall_ms)
+/* Unknown times and times ahead of the clock become now. An entry is then taken for as
+ * recent as the one before it, so it may be kept a little longer, never shorter. */
+static void producers_order_times(struct producers *t, int64_t silent_ms, int64_t wall_ms)
 {
     struct producer *p, *next;
+    int64_t latest_ms = 0;
 
-    if (t == NULL)
-        return;
     for (p = TAILQ_FIRST(&t->by_age); p != NULL; p = next) {
         next = TAILQ_NEXT(p, link);
         if (p->heard_ms < 0 || p->heard_ms > wall_ms)
             p->heard_ms = wall_ms;
-        else if (wall_ms - p->heard_ms >= silent_ms)
+        if (wall_ms - p->heard_ms >= silent_ms) {
             forget(t, p);
+            continue;
+        }
+        if (p->heard_ms < latest_ms)
+            p->heard_ms = latest_ms;
+        latest_ms = p->heard_ms;
     }
+    t->is_unordered = false;
+}
+
+void producers_expire(struct producers *t, int64_t silent_ms, int64_t wall_ms)
+{
+    if (producers_count(t) == 0)
+        return;
+    if (t->is_unordered || TAILQ_LAST(&t->by_age, by_age)->heard_ms > wall_ms)
+        producers_order_times(t, silent_ms, wall_ms);
+    while (t->by_id.count > 0 && wall_ms - producers_oldest_ms(t) >= silent_ms)
+        producers_evict_oldest(t);
+    producers_drop_surplus(t, wall_ms);
 }
 
 /* ---- as bytes -----------------------------------------------------------------------
@@ -275,6 +328,17 @@ static void write_producer(struct writer *w, const struct producer *p)
     }
 }
 
+static const struct producer *producers_first_stored(const struct producers *t)
+{
+    const struct producer *p = TAILQ_LAST(&t->by_age, by_age);
+
+    if (t->by_id.count <= PRODUCERS_KEPT)
+        return TAILQ_FIRST(&t->by_age);
+    for (uint32_t i = 1; i < PRODUCERS_KEPT; i++)
+        p = TAILQ_PREV(p, by_age, link);
+    return p;
+}
+
 void producers_write(struct writer *w, const struct producers *t, int64_t upto)
 {
     size_t at = w->len + 1;
@@ -285,7 +349,7 @@ void producers_write(struct writer *w, const struct producers *t, int64_t upto)
     write_u32(w, 0);
     if (t == NULL)
         return;
-    TAILQ_FOREACH (p, &t->by_age, link) {
+    for (p = producers_first_stored(t); p != NULL; p = TAILQ_NEXT(p, link)) {
         struct producer then = *p;
 
         if (!cut_producer(&then, upto))
@@ -324,7 +388,7 @@ static bool read_producer(struct reader *r, int64_t upto, struct producers *t)
     p = add(t, id);
     p->epoch = read_i16(r);
     p->older = read_u8(r) != 0;
-    p->heard_ms = read_i64(r);
+    producers_set_heard(t, p, read_i64(r));
     p->last_sequence = read_i32(r);
     p->count = read_u8(r);
     if (p->count > PRODUCER_BATCHES || p->last_sequence < 0)

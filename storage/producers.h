@@ -5,9 +5,10 @@
  * known again. A pure table, fed with every batch of the log in order, on the leader and
  * on followers alike; the checkpoint carries it from one start to the next.
  *
- * A producer of whom nothing was heard for long is forgotten, and so is the one that was
- * silent for longest when there are too many. A table that is not there (NULL) is an
- * empty one. */
+ * A producer of whom nothing was heard for long is forgotten. Beyond PRODUCERS_MAX so is
+ * the one that was silent for longest, but only once it will not retry any more; such a
+ * surplus is kept in memory only, and the store bounds it (producer_budget.h). A table
+ * that is not there (NULL) is an empty one. */
 #pragma once
 
 #include "proto/base/buf.h"
@@ -23,7 +24,11 @@ struct producer_seen {
     int64_t heard_ms; /* wall time of its newest batch; -1: not known */
 };
 
-enum { PRODUCER_BATCHES = 5, PRODUCERS_MAX = 32768 };
+enum {
+    PRODUCER_BATCHES = 5,
+    PRODUCERS_MAX = 32768,             /* in a stored table: the releases read no more */
+    PRODUCER_RETRY_MS = 5 * 60 * 1000, /* as long as clients retry by default */
+};
 
 void producers_free(struct producers *t);
 size_t producers_count(const struct producers *t);
@@ -54,10 +59,16 @@ bool producers_remember(const struct producers *t, const struct batch *b);
  * stays known which sequence comes next. */
 void producers_cut(struct producers *t, int64_t offset);
 
-/* Forget who was silent for `silent_ms`; time begins to run at the first call. */
+/* Forget who was silent for `silent_ms`; time begins to run at the first call. Costs as
+ * much as it forgets, unless times are unknown or the clock went back. */
 void producers_expire(struct producers *t, int64_t silent_ms, int64_t wall_ms);
 
-/* The table as it was at `upto`. */
+/* When the producer that was silent for longest was last heard, -1 if that is not known;
+ * and forget it. The table must not be empty. */
+int64_t producers_oldest_ms(const struct producers *t);
+void producers_evict_oldest(struct producers *t);
+
+/* The table as it was at `upto`: its PRODUCERS_MAX newest entries. */
 void producers_write(struct writer *w, const struct producers *t, int64_t upto);
 /* The same in a buffer of its own, for a copy of the log that begins there; without
  * memory there is no buffer in it. */

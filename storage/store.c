@@ -5,6 +5,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "storage/bulk.h"
+#include "storage/producer_budget.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -549,6 +550,7 @@ void store_tick(struct store *s, struct instant now)
     journal_trim(s->journal);
     pieces_trim(s);
     keep_house(s);
+    producer_budget_tick(s);
     compactor_tick(s);
     scrub_tick(s);
     quarantine_tick(s);

@@ -36,7 +36,8 @@ struct store_compaction {
 };
 
 struct store_options {
-    unsigned shard; /* journals lie in journal-<shard>/ */
+    unsigned shard;  /* journals lie in journal-<shard>/ */
+    unsigned shards; /* of the broker, for producer_budget.h; 0: one */
     uint64_t journal_file_bytes;
     unsigned journal_files_max;
     uint64_t hot_bytes;
@@ -64,6 +65,9 @@ struct store_options {
     /* Stored records are deleted (deletion.h). May be NULL. */
     void (*on_deletion)(void *ctx, const struct deletion_report *d);
 
+    /* `count` entries of producer tables were evicted to keep the store at `max`; each
+     * had been silent for at least `silent_ms`. Inside store_tick. May be NULL. */
+    void (*on_producers_evicted)(void *ctx, size_t count, size_t max, int64_t silent_ms);
     /* The disk failed in a way that allows no further promise. */
     void (*on_failed)(void *ctx, enum status status, const char *what);
     void *ctx;

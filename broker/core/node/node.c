@@ -17,6 +17,7 @@
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "storage/producers.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -96,11 +97,27 @@ static void on_compacted(void *ctx, struct log *log, const struct store_compacti
                  c->bytes_after, c->took_ms, c->records_removed);
 }
 
+static void node_on_producers_evicted(void *ctx, size_t count, size_t max,
+                                      int64_t silent_ms)
+{
+    const bool may_retry = silent_ms < PRODUCER_RETRY_MS;
+
+    node_log(ctx, may_retry ? LOG_LEVEL_WARN : LOG_LEVEL_DEBUG, "producers_evicted",
+             "a shard remembers %zu pairs of idempotent producer and partition at most, "
+             "and has forgotten %zu that "
+             "were silent for %" PRId64 " s or more%s",
+             max, count, silent_ms / 1000,
+             may_retry ? ": a retry of theirs would be stored twice; use fewer, "
+                         "longer-lived producers"
+                       : "");
+}
+
 static enum status open_store(struct node *n)
 {
     const struct config *c = n->o.config;
     const struct store_options options = {
         .shard = n->o.shard,
+        .shards = n->o.shards,
         .journal_file_bytes = (uint64_t)config_number(c, CONFIG_JOURNAL_FILE_BYTES),
         .journal_files_max = (unsigned)config_number(c, CONFIG_JOURNAL_FILES),
         .hot_bytes = (uint64_t)config_number(c, CONFIG_HOT_BYTES),
@@ -116,6 +133,7 @@ static enum status open_store(struct node *n)
         .on_compacted = on_compacted,
         .on_cleanup = node_on_cleanup,
         .on_damaged = node_on_damaged,
+        .on_producers_evicted = node_on_producers_evicted,
         .on_failed = on_failed,
         .ctx = n,
     };

@@ -205,10 +205,64 @@ START_TEST(too_many_producers_push_out_the_most_silent)
     sends(1, 0, 0, 1);
     sends(0, 0, 1, 1);
     for (int64_t id = 2; id <= PRODUCERS_MAX; id++)
-        sends(id, 0, 0, 1);
+        sends_at(id, 0, 0, 1, 1000 + PRODUCER_RETRY_MS);
     ck_assert_uint_eq(producers_count(t), PRODUCERS_MAX);
     ck_assert_int_eq(ask(1, 0, 1, 1), STATUS_UNKNOWN_PRODUCER);
     ck_assert_int_eq(ask(0, 0, 2, 1), STATUS_OK);
+}
+END_TEST
+
+/* Only PRODUCERS_MAX are stored, as the releases refuse a larger table. */
+START_TEST(a_producer_that_may_retry_is_not_pushed_out)
+{
+    struct writer w = writer_growing();
+    struct producers *stored;
+    struct reader r;
+
+    for (int64_t id = 0; id < PRODUCERS_MAX + 2; id++)
+        sends_at(id, 0, 0, 1, id == 0 ? 1000 : 1001);
+    producers_expire(t, INT64_MAX, 999 + PRODUCER_RETRY_MS);
+    ck_assert_int_eq(ask(0, 0, 0, 1), STATUS_DUPLICATE_SEQUENCE);
+    producers_write(&w, t, end);
+    producers_expire(t, INT64_MAX, 1000 + PRODUCER_RETRY_MS);
+    ck_assert_uint_eq(producers_count(t), PRODUCERS_MAX + 1);
+    producers_expire(t, INT64_MAX, 1001 + PRODUCER_RETRY_MS);
+    ck_assert_uint_eq(producers_count(t), PRODUCERS_MAX);
+    r = reader_of(w.data, w.len);
+    ck_assert(producers_read(&r, end, &stored));
+    producers_free(t);
+    t = stored;
+    ck_assert_uint_eq(producers_count(t), PRODUCERS_MAX);
+    ck_assert_int_eq(ask(1, 0, 1, 1), STATUS_UNKNOWN_PRODUCER);
+    ck_assert_int_eq(ask(2, 0, 0, 1), STATUS_DUPLICATE_SEQUENCE);
+    store_u32(w.data + 1, PRODUCERS_MAX + 1);
+    r = reader_of(w.data, w.len);
+    ck_assert(!producers_read(&r, end, &stored));
+    writer_release(&w);
+}
+END_TEST
+
+START_TEST(a_replay_keeps_no_surplus)
+{
+    for (int64_t id = 0; id <= PRODUCERS_MAX; id++)
+        sends_at(id, 0, 0, 1, -1);
+    ck_assert_uint_eq(producers_count(t), PRODUCERS_MAX);
+    sends_at(0, 0, 0, 1, 2 * PRODUCER_RETRY_MS); /* the others may be recent */
+    ck_assert_uint_eq(producers_count(t), PRODUCERS_MAX + 1);
+}
+END_TEST
+
+/* The clock went back between two producers. */
+START_TEST(expiry_finds_producers_out_of_order)
+{
+    sends_at(1, 0, 0, 1, 5000);
+    sends_at(2, 0, 0, 1, 1000);
+    sends_at(3, 0, 0, 1, 4900);
+    producers_expire(t, 500, 5100);
+    ck_assert_int_eq(ask(2, 0, 1, 1), STATUS_UNKNOWN_PRODUCER);
+    ck_assert_uint_eq(producers_count(t), 2);
+    producers_expire(t, 500, 5500);
+    ck_assert_uint_eq(producers_count(t), 0);
 }
 END_TEST
 
@@ -293,6 +347,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_producer_whose_batches_are_all_cut_off_goes_on);
     tcase_add_test(tc, silent_producers_are_forgotten);
     tcase_add_test(tc, too_many_producers_push_out_the_most_silent);
+    tcase_add_test(tc, a_producer_that_may_retry_is_not_pushed_out);
+    tcase_add_test(tc, a_replay_keeps_no_surplus);
+    tcase_add_test(tc, expiry_finds_producers_out_of_order);
     tcase_add_test(tc, who_was_heard_last_is_told_first);
     tcase_add_test(tc, the_table_is_written_as_it_was);
     tcase_add_test(tc, damaged_tables_are_refused_or_harmless);
