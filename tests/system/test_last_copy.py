@@ -86,8 +86,8 @@ class LastCopy(ClusterTest):
         cluster.ask("produce", "t", input=lines(range(10, 20)))
         leader.stop()
         follower.start()
-        until(lambda: cluster.leat("partition", "elect", "t", "--unclean", "-y").returncode == 0
-              and cluster.leaders("t")[0] == follower.id, 60, "the unclean election")
+        until(lambda: cluster.leaders("t")[0] == -1, 60, "the old leader's fencing")
+        cluster.ask("partition", "elect", "t/0", "--unclean", "-y")
         cluster.ask("produce", "t", input=lines([99]))
         leader.start()
         until(lambda: cluster.in_sync("t", 2), 60, "both replicas")

@@ -158,7 +158,7 @@ START_TEST(a_tail_is_durable_before_it_may_be_truncated)
     ck_assert(quarantine_tail(log, batches[20].base, DELETION_UNCLEAN_ELECTION));
     ck_assert_uint_eq(events[DELETION_QUARANTINED], 1);
     ck_assert_int_eq(last.status, STATUS_OK);
-    snprintf(expected, sizeof expected, "quarantine/%lld-0-1-unclean-%s-0",
+    snprintf(expected, sizeof expected, "quarantine/%lld-0-1-election-%s-0",
              (long long)s->now.wall_ms, "40404040404040404040404040404040");
     ck_assert_str_eq(last_path, expected);
     scene_crash(s, SIMDISK_POWER);
