@@ -4,7 +4,7 @@
  * wrong, which build it is, the functions that led there, and the request at work.
  *
  *     leat: broker/core/records/leader.c:88: leader_ack: broken invariant: end <= log_end
- *       leat 0.8.0, build id b8bb1318ddc5030084b8c192fc26018bbc4beca6, thread shard-1
+ *       leat 0.9.0, build id b8bb1318ddc5030084b8c192fc26018bbc4beca6, thread shard-1
  *         leader_ack+0x52
  *         handle_replica_ack+0x1f8
  *         ...
