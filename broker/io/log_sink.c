@@ -188,9 +188,11 @@ size_t sink_format_json(const struct sink_line *line, char *out, size_t size)
  */
 static bool sink_is_unlimited(const char *event)
 {
-    static const char *const events[] = {"records_deleted",   "records_quarantined",
-                                         "quarantine_failed", "quarantine_removed",
-                                         "replica_repaired",  "log_compacted"};
+    static const char *const events[] = {
+        "records_deleted",    "records_quarantined", "quarantine_failed",
+        "quarantine_removed", "replica_repaired",    "log_compacted",
+        "offsets_expired",    "snapshot_removed",    "log_cleanup",
+        "recovery.cleanup",   "recovery.cut"};
 
     for (size_t i = 0; i < sizeof events / sizeof events[0]; i++)
         if (strcmp(events[i], event) == 0)
