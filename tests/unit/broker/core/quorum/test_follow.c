@@ -158,8 +158,8 @@ START_TEST(a_failed_member_commits_nothing)
     scripted_await(s, RPC_QUORUM_FETCH);
     simdisk_hold(s->sim, DISK_WRITE, "", 100);
     reply_batches(scripted_batch(s, 0, 2, scripted_level_record(s, 2)), 1);
-    fail(s->quorum, "first");
-    fail(s->quorum, "second");
+    fail(s->quorum, STATUS_IO, "first");
+    fail(s->quorum, STATUS_IO, "second");
     simdisk_release(s->sim);
     scripted_run_ms(s, 50);
     ck_assert_int_eq(log_durable(quorum_log(s->quorum)), 1);
@@ -377,7 +377,7 @@ START_TEST(a_failure_during_the_installation_leaves_a_whole_image)
 {
     download_whole();
     ck_assert(is_installing(s->quorum));
-    fail(s->quorum, "quorum-state cannot be written");
+    fail(s->quorum, STATUS_IO, "quorum-state cannot be written");
     expect_installed();
     ck_assert_uint_eq(s->failures, 1);
 }
