@@ -46,10 +46,12 @@ static enum status read_epoch(struct disk *d, const char *path, uint64_t *epoch)
 
     if (st == STATUS_OK) {
         read.file = close.file = open.file;
-        if (disk_call(d, &read) == STATUS_OK && read.bytes == JOURNAL_HEADER &&
+        st = disk_call(d, &read);
+        if (st == STATUS_OK && read.bytes == JOURNAL_HEADER &&
             journal_file_header_read(iov.iov_base, &h) && h.epoch > *epoch)
             *epoch = h.epoch;
-        st = disk_call(d, &close);
+        if (disk_call(d, &close) != STATUS_OK && st == STATUS_OK)
+            st = STATUS_IO;
     }
     free(iov.iov_base);
     return st;

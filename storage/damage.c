@@ -5,6 +5,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "storage/paths.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,16 @@ int64_t damage_batch_size(struct bytes data)
     int64_t size = batch_size(data);
 
     return size > DAMAGE_BATCH_MAX ? -1 : size;
+}
+
+int64_t damage_batch_size_in_log(const struct log_id *id, struct bytes data)
+{
+    return log_id_is_internal(id) ? batch_size(data) : damage_batch_size(data);
+}
+
+int64_t damage_batch_size_in_file(const char *path, struct bytes data)
+{
+    return path_is_internal(path) ? batch_size(data) : damage_batch_size(data);
 }
 
 void damage_release(struct damage *d)

@@ -27,9 +27,15 @@ enum {
     DAMAGE_BATCH_MAX = 65 * 1024 * 1024,
 };
 
+struct log_id;
+
 /* As batch_size; -1 also for a length that must have turned, so that nobody reads on for
  * so long. */
 int64_t damage_batch_size(struct bytes data);
+/* The same for a batch of this log, or in this file. The batches of the metadata log and
+ * the group log have no limit: one election may change every partition. */
+int64_t damage_batch_size_in_log(const struct log_id *id, struct bytes data);
+int64_t damage_batch_size_in_file(const char *path, struct bytes data);
 
 struct span {
     uint64_t from, upto;

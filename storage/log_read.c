@@ -282,7 +282,7 @@ static enum verdict judge(const struct cold *c, struct bytes data, size_t given,
                           struct batch *b, size_t *need)
 {
     const struct log_read *r = c->read;
-    int64_t size = damage_batch_size(data);
+    int64_t size = damage_batch_size_in_log(&r->log->id, data);
 
     *need = size > 0 ? (size_t)size : DISK_ALIGN;
     if (c->next >= r->upto || c->next >= c->segment->next)

@@ -200,3 +200,18 @@ struct bytes log_id_key(const struct log_id *id)
 {
     return (struct bytes){(const uint8_t *)id, sizeof *id};
 }
+
+bool log_id_is_internal(const struct log_id *id)
+{
+    const uint64_t low = load_u64(id->topic + 8);
+
+    return load_u64(id->topic) == 0 && (low == 1 || low == 2);
+}
+
+bool path_is_internal(const char *path)
+{
+    static const char zeros[] = PATH_LOGS "/0000000000000000000000000000000";
+    const size_t len = sizeof zeros - 1;
+
+    return strncmp(path, zeros, len) == 0 && (path[len] == '1' || path[len] == '2');
+}

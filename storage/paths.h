@@ -53,3 +53,8 @@ bool path_parse_number(const char *name, const char *prefix, unsigned *number);
 bool log_id_equal(const struct log_id *a, const struct log_id *b);
 /* The id's 20 bytes as the key of a map; they stay the id's. */
 struct bytes log_id_key(const struct log_id *id);
+
+/* Whether the log is the metadata log or the group log, whose topic ids are 1 and 2; and
+ * whether the file lies in the directory of one of them. */
+bool log_id_is_internal(const struct log_id *id);
+bool path_is_internal(const char *path);

@@ -109,7 +109,7 @@ static size_t pass(const struct scan *scan, struct bytes data)
 /* Have the whole batch in memory that seems to begin here. */
 static enum status load_batch(struct scan *scan, struct window *w, struct bytes *data)
 {
-    int64_t size = damage_batch_size(*data);
+    int64_t size = damage_batch_size_in_file(scan->path, *data);
     enum status st = STATUS_OK;
 
     if (size > 0 && (uint64_t)size <= scan->limit - scan->position &&

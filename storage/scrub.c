@@ -212,7 +212,7 @@ static void step_over(struct scrub *u, int64_t size)
 /* One batch of what was read; false if more of it must be read first. */
 static bool look_at_batch(struct scrub *u, struct bytes data, bool file_ends)
 {
-    int64_t size = damage_batch_size(data);
+    int64_t size = damage_batch_size_in_log(&u->log->id, data);
     bool fits = size <= 0 || (uint64_t)size <= u->limit - u->position;
     struct batch b;
 
