@@ -126,6 +126,11 @@ static void on_done(struct dynamic_change *c, enum status status)
 
     if (status == STATUS_INVALID_CONFIG)
         request_refuse(s->request, status, "%s", s->why);
+    else if (status == STATUS_TOO_MANY)
+        request_refuse(s->request, STATUS_INVALID_CONFIG,
+                       "the changed settings would take more than 1 MiB in dynamic.conf");
+    else if (status == STATUS_NO_MEMORY)
+        request_refuse_memory(s->request);
     else if (status)
         request_refuse(
             s->request, status == STATUS_SHUTTING_DOWN ? status : STATUS_STORAGE_FAILED,

@@ -78,6 +78,11 @@ static void move_one(const struct controller *c, struct change *change,
     draft_init(&d, &topic->partitions[m->partition]);
     rules = controller_elect_rules(c, topic, &topic->partitions[m->partition]);
     d.p.move_rate = m->rate;
+    if (!m->cancel && !draft_move_fits(&d, m->replicas, m->n_replicas)) {
+        say(out, STATUS_INVALID_REPLICA_ASSIGNMENT,
+            "old and new replicas together must be at most 32: move in several steps");
+        return;
+    }
     if (!m->cancel) {
         if (!draft_move(&d, m->replicas, m->n_replicas, &rules)) {
             say(out, STATUS_INVALID_REPLICA_ASSIGNMENT,

@@ -8,6 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +16,8 @@
 
 /* ---- registration --------------------------------------------------------------------
  */
+
+THRESHOLD(BROKERS_MAX, 10000, 16); /* the releases read no more from the metadata */
 
 struct registration {
     struct task task;
@@ -127,6 +130,13 @@ static enum status decide_registration(struct task *t, struct change *change)
     if (b != NULL && uuid_equal(b->incarnation, reg->incarnation)) {
         MARK("registration repeated");
         return STATUS_OK; /* the answer was lost */
+    }
+    if (b == NULL && c->o.image->broker_count >= BROKERS_MAX) {
+        snprintf(change->why, sizeof change->why,
+                 "broker %d cannot join: a cluster has at most %u brokers; remove those "
+                 "that are gone",
+                 reg->wish->node_id, BROKERS_MAX);
+        return keep_out(c, reg, change, STATUS_TOO_MANY);
     }
     if (b != NULL && is_second(c, b, reg))
         return refuse_second(c, b, reg, change);

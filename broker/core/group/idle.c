@@ -12,8 +12,7 @@
 
 enum { SHORT = 100 }; /* such a part of the retention is let go */
 
-/* Half of the smallest journal file: the last record may exceed it. */
-THRESHOLD(BATCH_BYTES, 512 * 1024, 1);
+THRESHOLD(BATCH_BYTES, 1024 * 1024, 1);
 
 static int64_t kept_ms(const struct coordinator *c)
 {

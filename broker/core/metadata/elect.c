@@ -336,6 +336,17 @@ static bool somebody_stays(const struct draft *d, const int32_t *target, size_t 
     return n == 0;
 }
 
+bool draft_move_fits(const struct draft *d, const int32_t *target, size_t count)
+{
+    int32_t before[PARTITION_REPLICAS_MAX];
+    size_t before_count, all = count;
+
+    original(d, before, &before_count);
+    for (size_t i = 0; i < before_count; i++)
+        all += !image_has(target, count, before[i]);
+    return all <= PARTITION_REPLICAS_MAX;
+}
+
 bool draft_move(struct draft *d, const int32_t *target, size_t count,
                 const struct elect_rules *r)
 {

@@ -10,7 +10,7 @@
 
 #include "broker/core/metadata/image.h"
 
-enum { PARTITION_REPLICAS_MAX = 32 };
+enum { PARTITION_REPLICAS_MAX = 32 }; /* during a move: old and new ones together */
 
 /* A partition as it may become; starts as a copy of what is. */
 struct draft {
@@ -83,3 +83,6 @@ bool draft_settle(struct draft *d, const struct elect_rules *r);
 /* Count epochs up for what has changed: the partition epoch for anything, the leader
  * epoch for a new leader or a removed replica. False if nothing has. */
 bool draft_finish(struct draft *d, const struct image_partition *before);
+
+/* Whether old and new replicas are few enough; draft_move requires it. */
+bool draft_move_fits(const struct draft *d, const int32_t *target, size_t count);

@@ -30,6 +30,7 @@ enum { BEHIND_NAME = 40 };
 
 struct inner {
     struct node node;
+    bool has_warned_of_segment_bytes;
 
     struct image_watcher watcher; /* node_watch_image on this node */
     struct partition_host host;   /* what partitions ask of this node */

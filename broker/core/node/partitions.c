@@ -27,6 +27,22 @@ struct log_id node_log_id(const struct uuid *topic, int32_t partition)
 /* A file for every few milliseconds of records would wear the disk out. */
 enum { SEGMENT_MS_MIN = 1000 };
 
+/* Positions in a segment have 31 bits. Logged once per process. */
+static void node_warn_of_segment_bytes(struct node *n, const struct topic *topic)
+{
+    const int64_t bytes = topic_config_get(&topic->config, &n->o.config->topic_defaults,
+                                           TOPIC_KEY_SEGMENT_BYTES);
+
+    if (bytes <= INT64_C(2) << 30 || n->o.shard > 0 ||
+        inner(n)->has_warned_of_segment_bytes)
+        return;
+    inner(n)->has_warned_of_segment_bytes = true;
+    node_log(n, LOG_LEVEL_WARN, "setting_capped",
+             "segment.bytes of topic %s is %lld; segments are closed at 2 GiB, in this "
+             "and every other topic",
+             topic->name, (long long)bytes);
+}
+
 struct log_config node_log_config(const struct node *n, const struct topic *topic)
 {
     const struct topic_config *c = &topic->config;
@@ -206,6 +222,7 @@ static void configure(struct node *n, struct topic *topic)
 {
     const struct log_config config = node_log_config(n, topic);
 
+    node_warn_of_segment_bytes(n, topic);
     for (int32_t i = 0; i < topic->partition_count; i++) {
         struct partition *p = topic->partitions[i].local;
 
@@ -247,6 +264,7 @@ void node_trim(const struct image_partition *ip)
 /* A setting may have changed how many must be in sync. */
 static void follow_topic(struct node *n, struct topic *topic)
 {
+    node_warn_of_segment_bytes(n, topic);
     for (int32_t number = 0; number < topic->partition_count; number++)
         node_follow_partition(n, topic, number);
 }
@@ -291,7 +309,7 @@ void node_watch_image(void *ctx, enum image_change change, struct topic *topic,
     struct node *n = ctx;
 
     switch (change) {
-    case IMAGE_TOPIC_ADDED:
+    case IMAGE_TOPIC_ADDED: node_warn_of_segment_bytes(n, topic); break;
     case IMAGE_SECURITY: break; /* is looked up when it is needed */
     case IMAGE_BROKER:
         if (partition == n->o.node_id && node_is_known(n))

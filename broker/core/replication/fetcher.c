@@ -10,6 +10,7 @@
 #include "proto/base/pace.h"
 #include "proto/base/threshold.h"
 #include "storage/machine.h"
+#include "proto/rpc/frame.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -342,6 +343,18 @@ static size_t count_crew(const struct fetcher *x, const struct crew *crew)
     return count < crew->most ? count : crew->most;
 }
 
+/* The leader refuses a request above its frame.bytes.max, which is taken to be ours, or
+ * with a header above FRAME_HEADER_MAX. */
+static size_t fetcher_limit_parts(const struct fetcher *x, size_t count)
+{
+    enum { PART_BYTES = 128 }; /* at least what a partition takes in a request */
+    const size_t frame =
+        (size_t)config_number(x->all->node->o.config, CONFIG_FRAME_BYTES_MAX);
+    const size_t max = (frame < FRAME_HEADER_MAX ? frame : FRAME_HEADER_MAX) / PART_BYTES;
+
+    return count < max ? count : max;
+}
+
 /* All that wait, if they are few or if fetches are: somebody may come yet. Else first the
  * busy ones, then the others in several parts. Returns how many there are. */
 static size_t choose_crew(const struct fetcher *x, struct crew *out)
@@ -423,7 +436,7 @@ static bool send_fetch(struct flight *t)
     Leat__ReplicaFetchRequest q = LEAT__REPLICA_FETCH_REQUEST__INIT;
     Leat__ReplicaFetchPartition *parts, **list;
     struct crew crew;
-    size_t room = choose_crew(x, &crew);
+    size_t room = fetcher_limit_parts(x, choose_crew(x, &crew));
 
     t->call = (struct peer_call){.api = RPC_REPLICA_FETCH, .done = on_fetched};
     if (room == 0 || !set_leader(x, &t->call))
@@ -457,9 +470,10 @@ static void send_ack(struct fetcher *x)
 
     TAILQ_FOREACH (g, &x->due, due_link)
         room++;
+    room = fetcher_limit_parts(x, room);
     parts = must_alloc(room * sizeof *parts);
     list = must_alloc(room * sizeof *list);
-    while ((g = TAILQ_FIRST(&x->due)) != NULL) {
+    while (q.n_partitions < room && (g = TAILQ_FIRST(&x->due)) != NULL) {
         struct partition *p = g->partition;
         Leat__ReplicaAckPartition *a = &parts[q.n_partitions];
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { FILE_MAX = 1024 * 1024 };
+enum { FILE_MAX = 1024 * 1024 }; /* the releases read no more */
 
 static const char path[] = "dynamic.conf";
 static const char path_new[] = "dynamic.conf.tmp";
@@ -87,14 +87,18 @@ void dynamic_turn(struct dynamic *d)
 
         config_init(&copy);
         config_copy(&copy, d->config);
+        d->text = writer_growing();
         st = c->apply(c, &copy);
+        if (!st) {
+            describe(&copy, &d->text);
+            st = d->text.len > FILE_MAX ? STATUS_TOO_MANY : writer_status(&d->text);
+        }
         if (st) {
+            writer_release(&d->text);
             TAILQ_REMOVE(&d->waiting, c, link);
             c->done(c, st);
         } else {
             d->writing = true;
-            d->text = writer_growing();
-            describe(&copy, &d->text);
             d->replace.content = (struct bytes){d->text.data, d->text.len};
             replace_file_start(&d->replace);
         }
@@ -114,7 +118,7 @@ enum status dynamic_open(struct dynamic **out, struct disk *disk, struct config 
     uint8_t *data;
     size_t len;
     char reason[160];
-    enum status st = disk_read_all(disk, path, FILE_MAX, &data, &len);
+    enum status st = disk_read_all(disk, path, SIZE_MAX, &data, &len);
 
     if (!st) {
         st = config_parse(config, (struct bytes){data, len}, CONFIG_FROM_DYNAMIC, reason);

@@ -14,7 +14,7 @@ struct dynamic_change {
     /* Make the change; called on a copy first, so it may be refused, and on the
      * settings themselves once that copy is on disk. */
     enum status (*apply)(struct dynamic_change *c, struct config *config);
-    /* Once, later. */
+    /* Once, later. TOO_MANY: the file would be larger than 1 MiB. */
     void (*done)(struct dynamic_change *c, enum status status);
     TAILQ_ENTRY(dynamic_change) link;
 };

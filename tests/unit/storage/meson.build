@@ -34,7 +34,9 @@ foreach name : [
     link_args: wrapped.get(name, []),
     dependencies: [simdisk_dep, disk_dep, proto_dep, check],
   )
-  if name != 'store_crash'
+  if name == 'large_files' # 1 GiB of memory
+    test('tests/unit/storage/test_large_files.c', program, suite: 'long', timeout: 600)
+  elif name != 'store_crash'
     unit_tests += {'storage/test_' + name + '.c': program}
   else
     # Half of the seeds each: SWEEP_SEED is the first.

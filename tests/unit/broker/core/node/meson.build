@@ -1,5 +1,6 @@
 foreach name, how : {
   'groups': fake_storage,
+  'limits': fake_storage,
   'node': fake_storage,
   'shards': fake_storage,
   'survival': sim_storage,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/broker/core/replication/fleet.h"
 
+#include "broker/core/settings/config.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/partition.h"
 #include "broker/core/records/records.h"
@@ -121,6 +122,10 @@ static void carry(void *ctx, struct peer_call *call)
     c->request.header = m;
     if (call->api == RPC_REPLICA_FETCH)
         f->named += ((const Leat__ReplicaFetchRequest *)(const void *)m)->n_partitions;
+    if (call->api == RPC_REPLICA_FETCH || call->api == RPC_REPLICA_ACK)
+        CHECK((int64_t)packed.len <=
+              config_number(fake_wire_config(f->brokers[c->from].wire),
+                            CONFIG_FRAME_BYTES_MAX));
     c->request.client_id = "broker";
     c->request.host = "broker";
     c->request.peer = c->from;

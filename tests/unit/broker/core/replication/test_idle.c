@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Many partitions, of which few have records. */
+#include "broker/core/settings/config.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 
@@ -38,7 +39,26 @@ START_TEST(idle_partitions_cost_nothing)
 }
 END_TEST
 
+/* The fleet refuses larger requests. The value is below the setting's range, so that few
+ * partitions cross it. */
+START_TEST(fetches_fit_into_the_largest_frame)
+{
+    struct fleet *f = fleet_new(4, 1);
+
+    for (int32_t id = 1; id <= 4; id++)
+        fake_wire_config(fleet_wire(f, id))->values[CONFIG_FRAME_BYTES_MAX].number = 1024;
+    fleet_create_many(f, "many", 400);
+    fleet_create(f, "t", (const int32_t[]){2, 3, 4}, 3, "3");
+    fleet_pass_ms(f, 1000);
+    fleet_produce(f, 2, "t", 1);
+    fleet_pass_ms(f, 2000);
+    ck_assert_int_eq(fleet_partition(f, 2, "t")->high_watermark, 1);
+    fleet_free(f);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, fetches_fit_into_the_largest_frame);
     tcase_add_test(tc, idle_partitions_cost_nothing);
 }

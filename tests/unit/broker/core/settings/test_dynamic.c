@@ -11,6 +11,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct wish {
     struct dynamic_change change;
@@ -161,8 +162,47 @@ START_TEST(damaged_file_is_told_with_its_line)
 }
 END_TEST
 
+static enum status apply_long_text(struct dynamic_change *c, struct config *config)
+{
+    const size_t len = (size_t)container_of(c, struct wish, change)->value;
+    char *text = calloc(1, len + 1), why[160];
+    enum status st;
+
+    memset(text, 'a', len);
+    st = config_set(config, bytes_of("advertise"), text, CONFIG_FROM_DYNAMIC, why);
+    free(text);
+    return st;
+}
+
+/* The releases read 1 MiB, and write any size. */
+START_TEST(a_file_above_1_mib_is_read_but_not_written)
+{
+    struct simdisk *sim = simdisk_new(&(struct simdisk_options){.seed = 1});
+    struct wish w = {{.apply = apply_long_text, .done = on_done}, .value = 1024 * 1024};
+    struct writer text = writer_growing();
+    struct config config;
+    struct dynamic *d;
+    char why[256];
+
+    config_init(&config);
+    ck_assert(!dynamic_open(&d, simdisk_disk(sim), &config, why));
+    dynamic_submit(d, &w.change);
+    dynamic_turn(d);
+    ck_assert_int_eq(w.status, STATUS_TOO_MANY);
+    dynamic_close(d);
+    config_release(&config);
+    memset(write_reserve(&text, 1024 * 1024), '\n', 1024 * 1024);
+    write_text(&text, "topics.max = 7\n");
+    ck_assert(!disk_replace(simdisk_disk(sim), ".", "dynamic.conf", text.data, text.len));
+    ck_assert_int_eq(in_force(sim), 7);
+    writer_release(&text);
+    simdisk_free(sim);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_file_above_1_mib_is_read_but_not_written);
     tcase_add_test(tc, acknowledged_change_survives_any_crash);
     tcase_add_test(tc, change_that_was_not_kept_is_not_made);
     tcase_add_test(tc, damaged_file_is_told_with_its_line);
