@@ -5,11 +5,13 @@
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-enum { LOOK_MS = 1000, PRODUCER_BLOCK = 1000 };
+enum { LOOK_MS = 1000 };
+THRESHOLD(PRODUCER_BLOCK, 1000, 1); /* producer ids that a broker gets at a time */
 
 /* ---- tasks ---------------------------------------------------------------------------
  */
@@ -185,7 +187,7 @@ static enum status decide_ids(struct task *t, struct change *change)
     struct allocation *a = container_of(t, struct allocation, task);
 
     a->answer.first = t->controller->o.image->next_producer_id;
-    a->answer.count = PRODUCER_BLOCK;
+    a->answer.count = (int32_t)PRODUCER_BLOCK;
     change_producer_ids(change, a->answer.first + PRODUCER_BLOCK);
     return STATUS_OK;
 }

@@ -38,11 +38,14 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
         }
         log_faults_add(f->doubtful ? &doubts : &faults, fault);
     }
-    *changed = !s->told || !log_faults_equal(&faults, &s->faults);
+    *changed = !s->told || !log_faults_equal(&faults, &s->faults) ||
+               (s->has_more_doubts &&
+                !(q->has_more_doubts && log_faults_equal(&doubts, &s->doubts)));
     since_ms = s->doubts.count > 0 ? s->doubted_ms : now.mono_ms;
     session_forget(s);
     s->faults = faults;
     s->doubts = doubts;
+    s->has_more_doubts = q->has_more_doubts;
     s->doubted_ms = doubts.count > 0 ? since_ms : INT64_MAX;
     s->told = true;
     session_hear_clock(s, q->wall_ms, now);
@@ -55,7 +58,7 @@ void session_forget(struct session *s)
     log_faults_release(&s->faults);
     log_faults_release(&s->doubts);
     s->doubted_ms = INT64_MAX;
-    s->told = false;
+    s->told = s->has_more_doubts = false;
     free(s->problems);
     s->problems = NULL;
     s->problems_bytes = 0;
@@ -90,6 +93,8 @@ void controller_add_faults(const struct controller *c, const struct topic *topic
         doubt = log_faults_find(&s->doubts, topic->id, number);
         if (log_faults_find(&s->faults, topic->id, number) != NULL)
             r->faulty[r->faulty_count++] = s->node_id;
+        if (s->has_more_doubts && log_faults_end_before(&s->doubts, topic->id, number))
+            r->unheard[r->unheard_count++] = s->node_id;
         if (doubt == NULL)
             continue;
         r->doubts[r->doubt_count++] =

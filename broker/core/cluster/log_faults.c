@@ -47,6 +47,12 @@ const struct log_fault *log_faults_find(const struct log_faults *f, struct uuid 
                : NULL;
 }
 
+bool log_faults_end_before(const struct log_faults *f, struct uuid topic_id,
+                           int32_t partition)
+{
+    return place(f, &topic_id, partition) == f->count;
+}
+
 void log_faults_add(struct log_faults *f, struct log_fault fault)
 {
     size_t at = place(f, &fault.topic_id, fault.partition);

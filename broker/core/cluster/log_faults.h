@@ -28,6 +28,9 @@ struct log_faults {
 void log_faults_release(struct log_faults *f);
 /* In any order; a partition that is there already stays as it is. */
 void log_faults_add(struct log_faults *f, struct log_fault fault);
+/* All of them sort before this partition. */
+bool log_faults_end_before(const struct log_faults *f, struct uuid topic_id,
+                           int32_t partition);
 bool log_faults_equal(const struct log_faults *a, const struct log_faults *b);
 const struct log_fault *log_faults_find(const struct log_faults *f, struct uuid topic_id,
                                         int32_t partition);

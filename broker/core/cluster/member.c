@@ -6,6 +6,7 @@
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,8 +17,8 @@ enum {
     RETRY_LEAST_MS = 50,
     RETRY_MOST_MS = 1000,
     ANSWER_BYTES = 4096,
-    FAULTS_TOLD = 4096
 };
+THRESHOLD(FAULTS_TOLD, 4096, 1); /* per heartbeat: so many faults and so many doubts */
 
 /* How much of a session may pass unheard before a broker stops believing in itself. */
 enum { LEASE_PERCENT = 90 };
@@ -265,21 +266,23 @@ static void send_registration(struct member_link *m)
     send(m, RPC_REGISTER_BROKER, &q.base, on_registered);
 }
 
-/* Those behind the first so many are told when some of these open again. */
+/* Those behind the first so many are reported when some of these are resolved. */
 static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
                        struct arena *arena)
 {
     struct log_faults faults = {0};
-    size_t count;
+    size_t fault_count = 0, doubt_count = 0;
 
     m->o.faults(m->o.ctx, &faults);
-    count = faults.count < FAULTS_TOLD ? faults.count : FAULTS_TOLD;
-    q->faults = arena_alloc(arena, count * sizeof(void *));
+    q->faults = arena_alloc(arena, faults.count * sizeof(void *));
     CHECK(q->faults != NULL);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < faults.count; i++) {
         const struct log_fault *f = &faults.list[i];
-        Leat__ReplicaFault *told = arena_alloc(arena, sizeof *told);
+        Leat__ReplicaFault *told;
 
+        if ((f->doubtful ? ++doubt_count : ++fault_count) > FAULTS_TOLD)
+            continue;
+        told = arena_alloc(arena, sizeof *told);
         CHECK(told != NULL);
         leat__replica_fault__init(told);
         told->topic_id.data = arena_alloc(arena, UUID_BYTES);
@@ -293,6 +296,7 @@ static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
         told->end = f->end;
         q->faults[q->n_faults++] = told;
     }
+    q->has_more_doubts = doubt_count > FAULTS_TOLD;
     log_faults_release(&faults);
 }
 

@@ -9,10 +9,12 @@
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 
-enum { AT_A_TIME = 16, MOVES_AT_A_TIME = 32 };
+THRESHOLD(AT_A_TIME, 16, 1);       /* partitions in one change */
+THRESHOLD(MOVES_AT_A_TIME, 32, 1); /* a drain starts no move while so many run */
 
 /* Records that depend on nothing but the image. */
 struct upkeep {

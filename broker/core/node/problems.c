@@ -7,6 +7,7 @@
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -14,7 +15,7 @@
 #include <stdlib.h>
 
 /* So many go into one heartbeat. */
-enum { TOLD_MAX = 64 };
+THRESHOLD(TOLD_MAX, 64, 1);
 
 static const char *where(const struct problem *p)
 {

@@ -10,6 +10,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 
@@ -17,10 +18,11 @@ enum {
     SWEEP_MS = 500, /* how often leaders are asked whether somebody has fallen behind */
     RETRY_MS = 100, /* after an answer that says nothing */
     ASK_MS = 2000,
-    AT_A_TIME = 1000,
     ARENA_BYTES = 64 * 1024,
     ARENA_FACTOR = 64,
 };
+
+THRESHOLD(AT_A_TIME, 1000, 1); /* partitions in one request */
 
 /* A partition that was named in the request under way. It may be gone by the answer. */
 struct named {
@@ -207,6 +209,12 @@ static void gather(struct gathering *g)
         if (p->role != ROLE_LEADER ||
             (!add(g, p) && !leader_is_unsettled(p->leader, log_end(p->log))))
             isr_link_forget(l, p);
+    }
+    /* The next request begins where this one ended, or proposals that are refused again
+     * and again would keep all others from being sent. */
+    while (p != NULL && (next = TAILQ_FIRST(&l->list)) != p) {
+        TAILQ_REMOVE(&l->list, next, isr_entry);
+        TAILQ_INSERT_TAIL(&l->list, next, isr_entry);
     }
 }
 

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/replication/rhythm.h"
 
-enum {
-    CROWD_LASTS = 16, /* answers */
-    WAIT_MOST_MS = 10,
-};
+#include "proto/base/threshold.h"
+
+enum { WAIT_MOST_MS = 10 };
+THRESHOLD(CROWD_LASTS, 16, 1); /* answers */
+SHARED_THRESHOLD(RHYTHM_SMALL, 16 * 1024, 64);
 
 void rhythm_came(struct rhythm *r, int batches, size_t bytes, int64_t now_ms)
 {
     if (batches > 1)
-        r->crowded = CROWD_LASTS;
+        r->crowded = (int)CROWD_LASTS;
     else if (batches == 1 && r->crowded > 0)
         r->crowded--;
     else if (batches == 1 && bytes <= RHYTHM_SMALL)

@@ -19,7 +19,7 @@ struct rhythm {
         until_ms; /* the next fetch waits for the disk, but not longer; 0: it does not */
 };
 
-enum { RHYTHM_SMALL = 16 * 1024 };
+extern uint32_t RHYTHM_SMALL; /* bytes */
 
 /* An answer brought so many batches (or more), of so many bytes together. */
 void rhythm_came(struct rhythm *r, int batches, size_t bytes, int64_t now_ms);
