@@ -26,6 +26,7 @@ struct shard {
     struct metrics metrics;
     struct errand *inbox;
     struct errand **inbox_last;
+    bool is_stalled;
 };
 
 struct numbered {
@@ -219,6 +220,8 @@ static bool turn(struct fake_wire *w, bool with_disk)
     for (unsigned i = 0; i < w->count; i++) {
         struct shard *s = &w->shards[i];
 
+        if (s->is_stalled)
+            continue;
         if (with_disk)
             moved |= disk_poll(s->disk, false) > 0;
         for (unsigned n = 0; s->inbox != NULL && n < w->mail_per_turn; n++) {
@@ -240,6 +243,11 @@ static bool turn(struct fake_wire *w, bool with_disk)
 void fake_wire_slow_mail(struct fake_wire *w)
 {
     w->mail_per_turn = 1;
+}
+
+void fake_wire_stall(struct fake_wire *w, unsigned shard, bool is_stalled)
+{
+    w->shards[shard].is_stalled = is_stalled;
 }
 
 bool fake_wire_step(struct fake_wire *w)
@@ -281,7 +289,7 @@ void fake_wire_pass_ms(struct fake_wire *w, int64_t ms)
 static enum status open_shard(struct fake_wire *w, unsigned i, char why[static 256])
 {
     struct shard *s = &w->shards[i];
-    const struct node_options o = {
+    struct node_options o = {
         .config = &w->config,
         .cluster_id = {{1, 2, 3}},
         .node_id = w->place.node_id,
@@ -305,6 +313,8 @@ static enum status open_shard(struct fake_wire *w, unsigned i, char why[static 2
         .ctx = w,
     };
 
+    if (w->place.adjust != NULL)
+        w->place.adjust(&o);
     return node_open(&s->node, &o, i == 0 ? NULL : node_image(w->shards[0].node), w->now,
                      why);
 }

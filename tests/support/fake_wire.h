@@ -28,6 +28,7 @@ struct fake_wire_place {
     /* The broker ends: end its calls; false if there are none. */
     bool (*hang_up)(void *ctx);
     void *ctx;
+    void (*adjust)(struct node_options *o); /* before each start; may be NULL */
 };
 
 /* Begin with an empty disk. */
@@ -70,6 +71,8 @@ void fake_wire_pass_ms(struct fake_wire *w, int64_t ms);
 bool fake_wire_step(struct fake_wire *w);
 /* From now on a shard takes one errand a turn, so that others may ask in between. */
 void fake_wire_slow_mail(struct fake_wire *w);
+/* The shard takes no turns until it is released. */
+void fake_wire_stall(struct fake_wire *w, unsigned shard, bool is_stalled);
 void fake_wire_clock(struct fake_wire *w, struct instant now);
 struct instant fake_wire_now(const struct fake_wire *w);
 
