@@ -85,9 +85,10 @@ static enum status check(const struct controller *c, const Leat__AlterPartition 
     return STATUS_OK;
 }
 
-static enum status decide_one(const struct controller *c, struct change *change,
+static enum status decide_one(struct task *t, struct change *change,
                               const Leat__AlterPartition *a, int32_t sender)
 {
+    const struct controller *c = t->controller;
     struct topic *topic = find(c, a);
     const struct image_partition *p;
     struct elect_rules rules;
@@ -97,7 +98,8 @@ static enum status decide_one(const struct controller *c, struct change *change,
     if (topic == NULL)
         return STATUS_UNKNOWN_TOPIC_OR_PARTITION;
     p = &topic->partitions[a->partition];
-    st = check(c, a, p, sender);
+    st = task_claim_partition(t, change, p) ? check(c, a, p, sender)
+                                            : STATUS_INVALID_REQUEST;
     if (st || a->partition_epoch < p->partition_epoch)
         return st;
     rules = controller_elect_rules(c, topic, p);
@@ -122,7 +124,7 @@ static enum status decide(struct task *t, struct change *change)
         return STATUS_STALE_BROKER_EPOCH;
     for (size_t i = 0; i < alter->q->n_partitions; i++)
         alter->answer.partitions[i]->error =
-            decide_one(c, change, alter->q->partitions[i], alter->q->node_id);
+            decide_one(t, change, alter->q->partitions[i], alter->q->node_id);
     return STATUS_OK;
 }
 
@@ -131,16 +133,14 @@ static void describe(const struct alteration *alter, size_t i, struct request *r
     const Leat__AlterPartition *a = alter->q->partitions[i];
     Leat__AlterPartitionResult *out = alter->answer.partitions[i];
     const struct topic *topic = find(alter->task.controller, a);
-    const struct image_partition *p = topic ? &topic->partitions[a->partition] : NULL;
+    const struct image_partition *p;
 
     if (out->error)
         return;
-    out->in_sync =
-        p ? request_alloc(r, p->in_sync_count * sizeof *out->in_sync + 1) : NULL;
-    if (out->in_sync == NULL) {
-        out->error = STATUS_UNKNOWN_TOPIC_OR_PARTITION;
-        return;
-    }
+    CHECK(topic != NULL); /* nothing else is decided before this task has finished */
+    p = &topic->partitions[a->partition];
+    out->in_sync = request_alloc(r, p->in_sync_count * sizeof *out->in_sync + 1);
+    CHECK(out->in_sync != NULL); /* as must_alloc: task_start has lifted the limit */
     if (p->leader_epoch != a->leader_epoch)
         out->error = STATUS_NEW_LEADER_ELECTED;
     out->leader = p->leader;

@@ -22,10 +22,28 @@ static enum status decide(struct proposal *p, struct change *change)
     enum status st;
 
     change->elections = change->unclean_elections = 0;
+    map_init(&t->claimed);
     st = t->decide(t, change);
+    map_release(&t->claimed);
     if (!st && change->failed)
         return STATUS_THROTTLED;
     return st;
+}
+
+bool task_claim_partition(struct task *t, struct change *change,
+                          const struct image_partition *p)
+{
+    uintptr_t *key = request_alloc(t->request, sizeof *key);
+    const struct bytes key_bytes = {(const uint8_t *)key, sizeof *key};
+
+    change->failed |= key == NULL;
+    if (key == NULL)
+        return false;
+    *key = (uintptr_t)p;
+    if (map_get(&t->claimed, key_bytes) != NULL)
+        return false;
+    change->failed |= !map_put(&t->claimed, key_bytes, key);
+    return !change->failed;
 }
 
 static void end_own(struct controller *c, struct task *t)
@@ -187,7 +205,7 @@ static enum status decide_ids(struct task *t, struct change *change)
     struct allocation *a = container_of(t, struct allocation, task);
 
     a->answer.first = t->controller->o.image->next_producer_id;
-    a->answer.count = (int32_t)PRODUCER_BLOCK;
+    a->answer.count = PRODUCER_BLOCK;
     change_producer_ids(change, a->answer.first + PRODUCER_BLOCK);
     return STATUS_OK;
 }
@@ -278,7 +296,7 @@ void controller_request(struct controller *c, struct request *r, struct instant 
     case RPC_ELECT_LEADERS: handle_elect_leaders(c, r); return;
     case RPC_UPGRADE_CLUSTER: handle_upgrade_cluster(c, r); return;
     }
-    request_refuse(r, STATUS_UNKNOWN_API, NULL);
+    CHECK(false); /* dispatch.c routes no other request here */
 }
 
 /* ---- time ----------------------------------------------------------------------------
@@ -286,9 +304,8 @@ void controller_request(struct controller *c, struct request *r, struct instant 
 
 void controller_tick(struct controller *c, struct instant now)
 {
+    CHECK(c->active && !c->stopped); /* otherwise it has no deadline */
     c->now = now;
-    if (!c->active || c->stopped)
-        return;
     if (c->gauged != c->o.image->applied && now.mono_ms >= c->look_ms) {
         c->gauged = c->o.image->applied;
         c->look_ms = now.mono_ms + LOOK_MS;

@@ -45,7 +45,7 @@ void controller_leader_changed(struct controller *c, struct instant now);
 void controller_request(struct controller *c, struct request *r, struct instant now);
 
 /* Sessions that are over, elections, moves that are complete, drains, leaders that should
- * go home, internal topics. */
+ * go home, internal topics. Only once the deadline has come. */
 void controller_tick(struct controller *c, struct instant now);
 int64_t controller_deadline(const struct controller *c);
 

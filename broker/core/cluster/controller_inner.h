@@ -53,6 +53,7 @@ struct task {
     struct controller *controller;
     struct request *request; /* NULL: our own wish */
     struct arena arena;      /* without a request */
+    struct map claimed;      /* during `decide`: see task_claim_partition */
     /* Write records; the status refuses the request. */
     enum status (*decide)(struct task *t, struct change *c);
     /* Committed: answer. Not called when it was refused. */
@@ -64,6 +65,11 @@ struct task {
 void task_start(struct controller *c, struct request *r, struct task *t);
 /* Our own: `t` is ours to release. */
 void task_start_own(struct controller *c, struct task *t);
+/* In `decide` of a request. False if it has named the partition before, or without memory
+ * (the change fails then). Each record is derived from the same image, so a second one
+ * for a partition could lower its leader epoch, and no broker could apply that. */
+bool task_claim_partition(struct task *t, struct change *change,
+                          const struct image_partition *p);
 /* How many replicas the brokers' own topics shall have now. */
 int32_t controller_internal_replication(const struct controller *c);
 

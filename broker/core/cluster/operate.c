@@ -37,12 +37,30 @@ struct moving {
     Leat__MovePartitionsResponse answer;
 };
 
+static const char too_many_replicas[] =
+    "a partition has at most 32 replicas, counting both old and new ones during a move";
+_Static_assert(PARTITION_REPLICAS_MAX == 32, "the message names the limit");
+
+/* The new replicas, and the original ones until they are dropped. */
+static size_t move_count_replicas(const struct image_partition *p,
+                                  const Leat__PartitionMove *m)
+{
+    size_t count = m->n_replicas;
+
+    for (size_t i = 0; i < p->replica_count; i++)
+        count += !image_has(p->adding, p->adding_count, p->replicas[i]) &&
+                 !image_has(m->replicas, m->n_replicas, p->replicas[i]);
+    return count;
+}
+
 static const char *bad_target(const struct controller *c, const Leat__PartitionMove *m)
 {
     if (m->rate < 0)
         return "the rate must not be negative";
-    if (m->n_replicas == 0 || m->n_replicas > PARTITION_REPLICAS_MAX)
+    if (m->n_replicas == 0)
         return "name at least one broker";
+    if (m->n_replicas > PARTITION_REPLICAS_MAX)
+        return too_many_replicas;
     for (size_t i = 0; i < m->n_replicas; i++) {
         if (image_broker(c->o.image, m->replicas[i]) == NULL)
             return "one of the brokers is not registered";
@@ -52,9 +70,10 @@ static const char *bad_target(const struct controller *c, const Leat__PartitionM
     return NULL;
 }
 
-static void move_one(const struct controller *c, struct change *change,
-                     const Leat__PartitionMove *m, Leat__PartitionOutcome *out)
+static void move_one(struct task *t, struct change *change, const Leat__PartitionMove *m,
+                     Leat__PartitionOutcome *out)
 {
+    const struct controller *c = t->controller;
     struct topic *topic = find(c, m->topic, m->partition);
     const char *bad = m->cancel ? NULL : bad_target(c, m);
     struct elect_rules rules;
@@ -64,6 +83,14 @@ static void move_one(const struct controller *c, struct change *change,
         say(out, STATUS_UNKNOWN_TOPIC_OR_PARTITION, "there is no such partition");
         return;
     }
+    if (!task_claim_partition(t, change, &topic->partitions[m->partition])) {
+        say(out, STATUS_INVALID_REQUEST,
+            "the request names the partition more than once");
+        return;
+    }
+    if (bad == NULL && !m->cancel &&
+        move_count_replicas(&topic->partitions[m->partition], m) > PARTITION_REPLICAS_MAX)
+        bad = too_many_replicas;
     if (bad != NULL) {
         say(out, STATUS_INVALID_REPLICA_ASSIGNMENT, bad);
         return;
@@ -102,7 +129,7 @@ static enum status decide_moves(struct task *t, struct change *change)
     struct moving *m = container_of(t, struct moving, task);
 
     for (size_t i = 0; i < m->q->n_moves; i++)
-        move_one(t->controller, change, m->q->moves[i], m->answer.outcomes[i]);
+        move_one(t, change, m->q->moves[i], m->answer.outcomes[i]);
     if (m->q->validate_only)
         change->count = 0;
     return STATUS_OK;

@@ -156,10 +156,7 @@ static void finish_registration(struct task *t)
     struct controller *c = t->controller;
     const struct image_broker *b = image_broker(c->o.image, reg->wish->node_id);
 
-    if (b == NULL) {
-        request_refuse(t->request, STATUS_NOT_CONTROLLER, NULL);
-        return;
-    }
+    CHECK(b != NULL); /* nothing else is decided before this task has finished */
     controller_session(c, b->node_id)->heard_ms = c->now.mono_ms;
     controller_session(c, b->node_id)->left = -1;
     session_forget(controller_session(c, b->node_id));
@@ -301,6 +298,28 @@ static bool has_moved(const struct heartbeat *h, const struct image_broker *b)
            h->addresses.count > 0 && !image_has_addresses(b, &h->addresses);
 }
 
+/* It leads nothing that anybody else could. */
+static bool may_stop(const struct controller *c, int32_t id)
+{
+    struct topic *topic;
+
+    for (size_t i = 0; (topic = map_next(&c->o.image->by_name, &i));)
+        for (int32_t n = 0; n < topic->partition_count; n++)
+            if (topic->partitions[n].leader == id &&
+                others_are_active(c, &topic->partitions[n], id))
+                return false;
+    return true;
+}
+
+/* A follower may catch up after its leader began to stop. */
+static bool heartbeat_needs_handover(const struct heartbeat *h,
+                                     const struct image_broker *b)
+{
+    return h->q->want_stop &&
+           (b->state == BROKER_ACTIVE ||
+            (b->state == BROKER_STOPPING && !may_stop(h->task.controller, b->node_id)));
+}
+
 static enum status decide_heartbeat(struct task *t, struct change *change)
 {
     struct heartbeat *h = container_of(t, struct heartbeat, task);
@@ -318,9 +337,11 @@ static enum status decide_heartbeat(struct task *t, struct change *change)
     if (w.comes) {
         change_broker_state(change, id, BROKER_ACTIVE, b->draining);
         controller_each(c, change, welcome, &w);
-    } else if (h->q->want_stop && b->state == BROKER_ACTIVE) {
-        change_broker_state(change, id, BROKER_STOPPING, b->draining);
+    } else if (heartbeat_needs_handover(h, b)) {
+        if (b->state == BROKER_ACTIVE)
+            change_broker_state(change, id, BROKER_STOPPING, b->draining);
         controller_each(c, change, relieve, &id);
+        controller_session(c, id)->left = -1;
     } else if (h->q->want_fence && b->state != BROKER_FENCED) {
         controller_each(c, change, silence, &id);
         change_broker_state(change, id, BROKER_FENCED, b->draining);
@@ -328,19 +349,6 @@ static enum status decide_heartbeat(struct task *t, struct change *change)
         controller_each(c, change, welcome, &w);
     }
     return STATUS_OK;
-}
-
-/* It leads nothing that anybody else could. */
-static bool may_stop(const struct controller *c, int32_t id)
-{
-    struct topic *topic;
-
-    for (size_t i = 0; (topic = map_next(&c->o.image->by_name, &i));)
-        for (int32_t n = 0; n < topic->partition_count; n++)
-            if (topic->partitions[n].leader == id &&
-                others_are_active(c, &topic->partitions[n], id))
-                return false;
-    return true;
 }
 
 /* Else nobody would write to what it led until they heard: with the next controller, if
@@ -367,10 +375,7 @@ static void finish_heartbeat(struct task *t)
     struct controller *c = t->controller;
     const struct image_broker *b = known(c, h->q);
 
-    if (b == NULL) {
-        request_refuse(t->request, STATUS_STALE_BROKER_EPOCH, NULL);
-        return;
-    }
+    CHECK(b != NULL); /* nothing else is decided before this task has finished */
     h->answer.fenced = b->state == BROKER_FENCED;
     h->answer.applied_offset = c->o.image->applied;
     h->answer.doubt_ms = quorum_doubt_ms(c->o.quorum, c->now);
@@ -414,8 +419,7 @@ void handle_heartbeat(struct controller *c, struct request *r)
     h->task.decide = decide_heartbeat;
     h->task.finish = finish_heartbeat;
     if (wants_to_serve(h, b) || h->faults_changed || has_moved(h, b) ||
-        (q->want_stop && b->state == BROKER_ACTIVE) ||
-        (q->want_fence && b->state != BROKER_FENCED))
+        heartbeat_needs_handover(h, b) || (q->want_fence && b->state != BROKER_FENCED))
         task_start(c, r, &h->task);
     else
         finish_heartbeat(&h->task);

@@ -72,21 +72,19 @@ static const struct session *session_of(const struct controller *c, int32_t node
     return NULL;
 }
 
-/* Replicas that a drain cannot move, because each other broker that is free has the
- * partition already. With more brokers free than a partition has replicas there are none.
- */
+/* Replicas that a drain cannot move: each other broker that is free has the partition
+ * already, or the partition has no room for the replica that a move adds first. */
 static void count_homeless(const struct image *image, Leat__DescribeClusterResponse *a)
 {
     const struct topic *topic;
 
-    if (placement_free(image) > PARTITION_REPLICAS_MAX)
-        return;
     for (size_t i = 0; (topic = map_next(&image->by_name, &i));)
         for (int32_t n = 0; n < topic->partition_count; n++) {
             const struct image_partition *p = &topic->partitions[n];
 
             if (p->adding_count > 0 || p->removing_count > 0 ||
-                placement_has_home(image, p->replicas, p->replica_count))
+                (p->replica_count < PARTITION_REPLICAS_MAX &&
+                 placement_has_home(image, p->replicas, p->replica_count)))
                 continue;
             for (size_t b = 0; b < a->n_brokers; b++)
                 a->brokers[b]->homeless +=
@@ -103,19 +101,23 @@ void session_hear_problems(struct session *s, const Leat__Problems *problems)
     protobuf_c_message_pack(&problems->base, s->problems);
 }
 
-/* This broker's own are known without a heartbeat. */
-static Leat__Problems *problems_of(const struct controller *c, int32_t node_id,
-                                   const struct session *s, struct arena *arena)
+/* This broker's own are known without a heartbeat. False: the arena is at its limit. */
+static bool status_add_problems(const struct controller *c, const struct session *s,
+                                struct arena *arena, Leat__BrokerStatus *out)
 {
     ProtobufCMessage *m;
 
-    if (node_id == c->o.node_id)
-        return c->o.problems(c->o.ctx, arena);
-    if (s == NULL || s->problems == NULL ||
-        rpc_unpack(&leat__problems__descriptor,
+    if (out->node_id == c->o.node_id) {
+        out->problems = c->o.problems(c->o.ctx, arena);
+        return out->problems != NULL;
+    }
+    if (s == NULL || s->problems == NULL)
+        return true;
+    if (rpc_unpack(&leat__problems__descriptor,
                    (struct bytes){s->problems, s->problems_bytes}, arena, &m))
-        return NULL;
-    return (Leat__Problems *)(void *)m;
+        return false;
+    out->problems = (Leat__Problems *)(void *)m;
+    return true;
 }
 
 static bool describe(const struct controller *c, struct request *r,
@@ -141,13 +143,13 @@ static bool describe(const struct controller *c, struct request *r,
                                                   : c->now.mono_ms - s->heard_ms;
     out->applied_offset = s ? s->applied : -1;
     out->faulty = s ? s->faults.count : 0;
-    out->problems = problems_of(c, b->node_id, s, &r->arena);
     out->software_version = answer_text(r, b->version);
     out->voter = quorum_is_voter(c->o.quorum, b->node_id);
     out->replicas = (uint64_t)load.replicas;
     out->leaders = (uint64_t)load.leaders;
     out->out_of_sync = (uint64_t)load.out_of_sync;
-    return out->host != NULL && out->rack != NULL && out->software_version != NULL;
+    return out->host != NULL && out->rack != NULL && out->software_version != NULL &&
+           status_add_problems(c, s, &r->arena, out);
 }
 
 void handle_describe_cluster(struct controller *c, struct request *r)

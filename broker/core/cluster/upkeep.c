@@ -19,8 +19,7 @@ THRESHOLD(MOVES_AT_A_TIME, 32, 1); /* a drain starts no move while so many run *
 /* Records that depend on nothing but the image. */
 struct upkeep {
     struct task task;
-    unsigned left;   /* how many partitions may still be touched */
-    unsigned moving; /* how many are on their way */
+    unsigned left; /* how many partitions may still be touched */
 };
 
 static void release(struct task *t)
@@ -61,11 +60,8 @@ static enum status decide_groups(struct task *t, struct change *change)
     p.replica_count = p.in_sync_count = (size_t)controller_internal_replication(c);
     if (image_topic_by_id(c->o.image, groups_topic_id) != NULL || p.replica_count == 0)
         return STATUS_OK;
-    if (placement_choose(c->o.image, NULL, 1, (int32_t)p.replica_count, replicas))
-        return STATUS_OK;
-    for (size_t i = 0; i < p.replica_count; i++)
-        if (!image_is_active(c->o.image, replicas[i]))
-            return STATUS_OK;
+    /* There are that many active brokers, and placement prefers them. */
+    CHECK(!placement_choose(c->o.image, NULL, 1, (int32_t)p.replica_count, replicas));
     p.leader = replicas[0];
     change_new_topic(change, groups_topic_id, GROUPS_TOPIC, c->now.wall_ms);
     change_topic_setting(change, groups_topic_id, "min.insync.replicas", "2");
@@ -101,8 +97,7 @@ static enum status decide_growth(struct task *t, struct change *change)
         target[count] = d.p.replicas[count];
     while ((int32_t)count < controller_internal_replication(c)) {
         target[count] = placement_replace(c->o.image, target, count, -1);
-        if (target[count] < 0)
-            break;
+        CHECK(target[count] > 0); /* more brokers are free than there are replicas */
         count++;
     }
     CHECK(draft_move(&d, target, count, &rules));
@@ -125,10 +120,11 @@ static bool is_moving(const struct image_partition *p)
     return p->adding_count > 0 || p->removing_count > 0;
 }
 
-/* The first replica that should go; -1 if none should, or has nowhere to go to. */
+/* The first replica that should go; -1 if none should, it has nowhere to go, or the
+ * partition has no room for the replica that a move adds first. */
 static int32_t leaving(const struct controller *c, const struct image_partition *p)
 {
-    if (is_moving(p) || p->leader < 0)
+    if (is_moving(p) || p->leader < 0 || p->replica_count == PARTITION_REPLICAS_MAX)
         return -1;
     for (size_t i = 0; i < p->replica_count; i++)
         if (is_draining(c, p->replicas[i]))

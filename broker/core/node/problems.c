@@ -220,13 +220,10 @@ Leat__Problems *node_tell_problems(void *node, struct arena *arena)
 
         out->unlisted += p->unlisted;
         for (size_t i = 0; i < p->count; i++) {
-            Leat__Problem *told =
-                out->n_list < TOLD_MAX ? tell(&p->rows[i], arena) : NULL;
-
-            if (told != NULL)
-                out->list[out->n_list++] = told;
-            else
+            if (out->n_list == TOLD_MAX)
                 out->unlisted++;
+            else if ((out->list[out->n_list++] = tell(&p->rows[i], arena)) == NULL)
+                return NULL;
         }
     }
     return out->list != NULL ? out : NULL;

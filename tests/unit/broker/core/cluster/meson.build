@@ -10,3 +10,14 @@ foreach name, how : {
     ),
   }
 endforeach
+foreach name : ['controller_brokers', 'controller_operators']
+  unit_tests += {
+    'broker/core/cluster/test_' + name + '.c': executable(
+      'test_' + name,
+      'test_' + name + '.c',
+      'calls.c',
+      'controller_scene.c',
+      kwargs: fake_storage,
+    ),
+  }
+endforeach
