@@ -349,11 +349,12 @@ static void hand_over(struct node *n, struct topic *before)
 {
     struct topic *now = image_topic_by_id(n->image, before->id);
 
-    for (int32_t i = 0; now != NULL && i < before->partition_count; i++) {
-        if (i >= now->partition_count)
-            break;
+    for (int32_t i = 0;
+         now != NULL && i < before->partition_count && i < now->partition_count; i++) {
         now->partitions[i].local = before->partitions[i].local;
         before->partitions[i].local = NULL;
+        if (now->partitions[i].start > before->partitions[i].start)
+            node_note_start(&now->partitions[i]); /* the snapshot covers a trim */
     }
     if (now != NULL)
         return;

@@ -25,11 +25,22 @@ test(
   suite: 'unit',
   timeout: 400,
 )
-unit_tests += {
-  'broker/core/node/test_clock.c': executable(
-    'test_clock',
-    'test_clock.c',
-    '../replication/fleet.c',
-    kwargs: sim_storage,
-  ),
+
+# Several brokers.
+foreach name, how : {
+  'clock': sim_storage,
+  'forward': fake_storage,
+  'health': sim_storage,
+  'bad_answers': fake_storage,
+  'snapshot_transfer': sim_storage,
 }
+  unit_tests += {
+    'broker/core/node/test_' + name + '.c': executable(
+      'test_' + name,
+      'test_' + name + '.c',
+      '../cluster/calls.c',
+      '../replication/fleet.c',
+      kwargs: how,
+    ),
+  }
+endforeach

@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What a broker reports about itself: whether it serves, and its problems. */
+#include "broker/core/node/inner.h"
+#include "broker/core/shard/metrics.h"
+#include "tests/support/sim_media.h"
+#include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
+#include "tests/unit/broker/core/cluster/calls.h"
+#include "tests/unit/broker/core/replication/fleet.h"
+
+#include <string.h>
+
+static struct fleet *f;     /* several brokers, */
+static struct fake_wire *w; /* or one */
+
+static void end(void)
+{
+    if (f != NULL)
+        fleet_free(f);
+    else
+        fake_wire_free(w);
+    f = NULL;
+    thresholds_draw(0);
+}
+
+static void begin_alone(void (*adjust)(struct node_options *o))
+{
+    w = fake_wire_new_at(
+        1, &(struct fake_wire_place){.node_id = 1, .rack = "", .adjust = adjust});
+}
+
+static void pass_seconds(int seconds)
+{
+    while (seconds-- > 0)
+        fake_wire_pass_ms(w, 1000);
+}
+
+static struct simdisk *disk(void)
+{
+    return sim_media_disk(fake_wire_media(w));
+}
+
+static uint64_t problems(enum problem_kind kind)
+{
+    return fake_wire_metrics(w, 0)->problems[kind];
+}
+
+/* ---- in a cluster --------------------------------------------------------------------
+ */
+
+static const ProtobufCMessageDescriptor *lost; /* messages of this type do not arrive */
+
+static enum status lose(int32_t caller, int32_t callee, ProtobufCMessage *m)
+{
+    return caller == 2 && m->descriptor == lost ? STATUS_TIMED_OUT : STATUS_OK;
+}
+
+static const char *why_not_ready(const ProtobufCMessageDescriptor *type, int64_t ms)
+{
+    static char why[160];
+
+    lost = type;
+    fleet_pass_ms(f, ms);
+    ck_assert_int_eq(node_is_ready(fake_wire_node(w, 0), why), why[0] == '\0');
+    return why;
+}
+
+START_TEST(a_broker_says_which_step_of_joining_it_waits_for)
+{
+    f = fleet_new(2, 2);
+    w = fleet_wire(f, 2);
+    fleet_filter_calls(f, lose);
+    fleet_stop(f, 2);
+    fleet_stop(f, 1);
+    fleet_start(f, 2);
+    ASSERT_CONTAINS(why_not_ready(&leat__register_broker_request__descriptor, 4000),
+                    "no controller");
+    fleet_start(f, 1);
+    ASSERT_CONTAINS(why_not_ready(&leat__register_broker_request__descriptor, 3000),
+                    "not registered with the controller, broker 1");
+    ASSERT_CONTAINS(why_not_ready(&leat__broker_heartbeat_request__descriptor, 1500),
+                    "fenced until");
+    ck_assert(!node_knows(fake_wire_node(w, 1)));
+    ck_assert_str_eq(why_not_ready(NULL, 2000), "");
+    ck_assert(node_knows(fake_wire_node(w, 1)));
+    ASSERT_CONTAINS(why_not_ready(&leat__broker_heartbeat_response__descriptor, 2500),
+                    "the controller, broker 1, does not answer");
+    lost = NULL;
+}
+END_TEST
+
+START_TEST(a_broker_with_a_stalled_shard_gives_up_its_leaderships)
+{
+    f = fleet_new(3, 2);
+    w = fleet_wire(f, 2);
+    fleet_create(f, "t", (const int32_t[]){2, 3}, 2, "1");
+    fake_wire_stall(w, 1, true);
+    fleet_pass_ms(f, 4000);
+    ck_assert_uint_eq(problems(PROBLEM_SHARD_STALLED), 1);
+    ASSERT_CONTAINS(fleet_tell(f, "t"), "leader 3");
+    fake_wire_stall(w, 1, false);
+    fleet_pass_ms(f, 3000);
+    ck_assert_uint_eq(problems(PROBLEM_SHARD_STALLED), 0);
+    ck_assert(image_is_active(node_image(fake_wire_node(w, 0)), 2));
+}
+END_TEST
+
+/* ---- alone ---------------------------------------------------------------------------
+ */
+
+START_TEST(a_journal_write_that_does_not_end_is_a_slow_disk)
+{
+    begin_alone(NULL);
+    ask_create(w, "t", 1);
+    pass_seconds(1);
+    simdisk_hold(disk(), DISK_WRITE, "journal", 1);
+    ask_produce_to(w, "t", 0, 1);
+    pass_seconds(9);
+    ck_assert_uint_eq(problems(PROBLEM_DISK_SLOW), 0);
+    pass_seconds(4);
+    ck_assert_uint_eq(problems(PROBLEM_DISK_SLOW), 1);
+    simdisk_release(disk());
+    pass_seconds(32);
+    ck_assert_uint_eq(problems(PROBLEM_DISK_SLOW), 0);
+}
+END_TEST
+
+static void ignore_result(struct disk_op *op)
+{
+}
+
+/* Several operations wait, because the one that is being retried does not count. */
+START_TEST(a_lasting_lack_of_descriptors_is_a_problem)
+{
+    struct disk_op opens[20];
+
+    begin_alone(NULL);
+    pass_seconds(1);
+    simdisk_fail(disk(), DISK_OPEN, 1000000, STATUS_NO_FILES);
+    for (size_t i = 0; i < 20; i++) {
+        opens[i] =
+            (struct disk_op){.kind = DISK_OPEN, .path = "absent", .done = ignore_result};
+        disk_submit(simdisk_disk(disk()), &opens[i]);
+    }
+    pass_seconds(5);
+    ck_assert_uint_eq(problems(PROBLEM_FILES_SHORT), 1);
+    simdisk_fail(disk(), DISK_OPEN, 0, STATUS_OK);
+    pass_seconds(32);
+    ck_assert_uint_eq(problems(PROBLEM_FILES_SHORT), 0);
+}
+END_TEST
+
+static void with_damaged_checkpoint(struct node_options *o)
+{
+    o->checkpoint_damaged = true;
+}
+
+static void with_lost_checkpoint(struct node_options *o)
+{
+    o->checkpoint_damaged = o->checkpoint_lost = true;
+}
+
+START_TEST(a_damaged_checkpoint_is_a_problem_for_an_hour)
+{
+    begin_alone(_i ? with_lost_checkpoint : with_damaged_checkpoint);
+    ASSERT_CONTAINS(fake_wire_logged(w), (_i ? "the log files were read instead"
+                                             : "the second copy was used"));
+    fake_wire_pass_ms(w, 3599 * 1000);
+    ck_assert_uint_eq(problems(PROBLEM_CHECKPOINT_DAMAGED), 1);
+    pass_seconds(2);
+    ck_assert_uint_eq(problems(PROBLEM_CHECKPOINT_DAMAGED), 0);
+}
+END_TEST
+
+START_TEST(an_unstable_group_is_a_problem_until_it_commits)
+{
+    begin_alone(NULL);
+    node_groups_unstable(fake_wire_node(w, 0), "billing", 3);
+    ASSERT_CONTAINS(fake_wire_logged(w),
+                    "group billing: members of the consumer group "
+                    "leave before they have committed anything (3 in a row)");
+    ck_assert_uint_eq(problems(PROBLEM_GROUP_UNSTABLE), 1);
+    node_groups_unstable(fake_wire_node(w, 0), "billing", 0);
+    ck_assert_uint_eq(problems(PROBLEM_GROUP_UNSTABLE), 0);
+}
+END_TEST
+
+static void with_named_listener_at_level_1(struct node_options *o)
+{
+    store_u32(o->cluster_id.id, 1);
+    o->listeners.list[o->listeners.count++] =
+        (struct listener_at){.name = "outside", .at = {"example", 9000}};
+}
+
+START_TEST(named_listeners_before_an_upgrade_cause_a_warning)
+{
+    begin_alone(with_named_listener_at_level_1);
+    ASSERT_CONTAINS(fake_wire_logged(w), "listeners: clients that come by a listener");
+}
+END_TEST
+
+START_TEST(a_count_of_replicas_that_takes_several_seconds_counts_each_once)
+{
+    struct instant now;
+
+    thresholds_set("broker/core/shard/slices.c", "SLICE_BYTES", 1024);
+    thresholds_set("broker/core/shard/slices.c", "TURN_BYTES", 1024);
+    begin_alone(NULL);
+    ask_create(w, "a", 8);
+    ask_create(w, "b", 8);
+    ask_create(w, "c", 8);
+    fake_wire_run(w);
+    now = fake_wire_now(w);
+    for (int second = 0; second < 5; second++) { /* one turn in each */
+        now = (struct instant){now.mono_ms + 1000, now.wall_ms + 1000};
+        fake_wire_clock(w, now);
+        fake_wire_step(w);
+    }
+    ck_assert_uint_eq(fake_wire_metrics(w, 0)->value[METRIC_LEADERS], 3 * 8 + 1);
+}
+END_TEST
+
+START_TEST(a_commit_that_is_held_back_acknowledges_nothing)
+{
+    begin_alone(NULL);
+    ask_create(w, "t", 1);
+    pass_seconds(1);
+    fake_wire_said(w);
+    ck_assert_int_eq(node_patience_us(fake_wire_node(w, 0)), 0);
+    node_hold(fake_wire_node(w, 0), true);
+    ask_produce_to(w, "t", 0, 1);
+    fake_wire_run(w);
+    ck_assert_str_eq(fake_wire_said(w), "");
+    node_hold(fake_wire_node(w, 0), false);
+    fake_wire_run(w);
+    ASSERT_CONTAINS(fake_wire_said(w), "produce#2");
+}
+END_TEST
+
+/* The shell would otherwise sleep while the membership has news. */
+START_TEST(metadata_that_was_applied_between_turns_is_due_at_once)
+{
+    struct node *n;
+    int64_t applied;
+
+    begin_alone(NULL);
+    pass_seconds(1);
+    n = fake_wire_node(w, 0);
+    ck_assert_int_gt(node_deadline(n), n->now.mono_ms);
+    applied = n->image->applied;
+    ask_create(w, "t", 1);
+    fake_wire_turn(w);
+    while (n->image->applied == applied)
+        ck_assert_uint_gt(disk_poll(n->o.disk, true), 0);
+    ck_assert_int_eq(node_cluster_deadline(n), n->now.mono_ms);
+}
+END_TEST
+
+START_TEST(releasing_the_doubts_waits_for_the_removal_of_their_file)
+{
+    struct log_faults none = {0};
+    struct node *n;
+    uint64_t bytes;
+
+    begin_alone(NULL);
+    n = fake_wire_node(w, 0);
+    ck_assert(!disk_replace(n->o.disk, ".", STORE_DOUBT, "x", 1));
+    inner(n)->doubtful = true;
+    node_add_doubts(n, &none); /* all replicas are in sync: the removal begins */
+    ck_assert_ptr_nonnull(simdisk_peek(disk(), STORE_DOUBT, &bytes));
+    node_release_doubts(n);
+    ck_assert_ptr_null(simdisk_peek(disk(), STORE_DOUBT, &bytes));
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_checked_fixture(tc, NULL, end);
+    tcase_add_test(tc, a_broker_says_which_step_of_joining_it_waits_for);
+    tcase_add_test(tc, a_broker_with_a_stalled_shard_gives_up_its_leaderships);
+    tcase_add_test(tc, a_journal_write_that_does_not_end_is_a_slow_disk);
+    tcase_add_test(tc, a_lasting_lack_of_descriptors_is_a_problem);
+    tcase_add_loop_test(tc, a_damaged_checkpoint_is_a_problem_for_an_hour, 0, 2);
+    tcase_add_test(tc, an_unstable_group_is_a_problem_until_it_commits);
+    tcase_add_test(tc, named_listeners_before_an_upgrade_cause_a_warning);
+    tcase_add_test(tc, a_count_of_replicas_that_takes_several_seconds_counts_each_once);
+    tcase_add_test(tc, a_commit_that_is_held_back_acknowledges_nothing);
+    tcase_add_test(tc, metadata_that_was_applied_between_turns_is_due_at_once);
+    tcase_add_test(tc, releasing_the_doubts_waits_for_the_removal_of_their_file);
+}
