@@ -50,22 +50,31 @@ int32_t controller_internal_replication(const struct controller *c)
     return (int32_t)(wanted < active ? wanted : active);
 }
 
-static enum status decide_groups(struct task *t, struct change *change)
+static bool groups_should_be_created(const struct controller *c)
 {
-    const struct controller *c = t->controller;
-    int32_t replicas[32];
+    return image_topic_by_id(c->o.image, groups_topic_id) == NULL &&
+           controller_internal_replication(c) > 0;
+}
+
+static void groups_create(const struct controller *c, struct change *change)
+{
+    int32_t replicas[PARTITION_REPLICAS_MAX];
     struct image_partition p = {
         .replicas = replicas, .in_sync = replicas, .leader_epoch = 1};
 
     p.replica_count = p.in_sync_count = (size_t)controller_internal_replication(c);
-    if (image_topic_by_id(c->o.image, groups_topic_id) != NULL || p.replica_count == 0)
-        return STATUS_OK;
     /* There are that many active brokers, and placement prefers them. */
     CHECK(!placement_choose(c->o.image, NULL, 1, (int32_t)p.replica_count, replicas));
     p.leader = replicas[0];
     change_new_topic(change, groups_topic_id, GROUPS_TOPIC, c->now.wall_ms);
     change_topic_setting(change, groups_topic_id, "min.insync.replicas", "2");
     change_partition(change, groups_topic_id, 0, &p);
+}
+
+static enum status decide_groups(struct task *t, struct change *change)
+{
+    if (groups_should_be_created(t->controller))
+        groups_create(t->controller, change);
     return STATUS_OK;
 }
 
@@ -236,8 +245,7 @@ static bool settlement_is_due(const struct controller *c)
 
 bool controller_upkeep(struct controller *c)
 {
-    if (image_topic_by_id(c->o.image, groups_topic_id) == NULL &&
-        controller_internal_replication(c) > 0)
+    if (groups_should_be_created(c))
         return start(c, decide_groups);
     if (groups_should_grow(c))
         return start(c, decide_growth);

@@ -6,6 +6,7 @@
 #include "broker/core/metadata/image.h"
 #include "tests/support/suite.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,6 +21,11 @@ static int changes;
 static bool only_voter, stalled, told_stalled;
 static int32_t faults;                   /* logs that do not open */
 static size_t told_faults, told_damaged; /* by the call under way */
+
+static bool told_more_doubts;
+static int32_t doubts;                     /* doubtful replicas, after the faults */
+static struct clock_comparison comparison; /* the newest */
+static char logged[1024];
 
 static int32_t on_controller(void *ctx, struct endpoint *at)
 {
@@ -44,6 +50,7 @@ static void on_call(void *ctx, struct peer_call *c)
     q = (const void *)c->header;
     told_faults = q->n_faults;
     told_stalled = q->want_fence;
+    told_more_doubts = q->has_more_doubts;
     for (size_t i = 0; i < q->n_faults; i++)
         told_damaged += q->faults[i]->damaged ? 1 : 0;
 }
@@ -62,6 +69,9 @@ static void on_faults(void *ctx, struct log_faults *out)
 {
     for (int32_t i = 0; i < faults; i++)
         log_faults_add(out, (struct log_fault){.partition = i, .damaged = i % 2 == 1});
+    for (int32_t i = 0; i < doubts; i++)
+        log_faults_add(out,
+                       (struct log_fault){.partition = faults + i, .doubtful = true});
 }
 
 static void on_changed(void *ctx)
@@ -71,11 +81,13 @@ static void on_changed(void *ctx)
 
 static void on_log(void *ctx, int level, const char *event, const char *text)
 {
+    snprintf(logged + strlen(logged), sizeof logged - strlen(logged), "%s\n", event);
 }
 
 static void on_clock_comparison(void *ctx, const struct clock_comparison *c,
                                 struct instant sent)
 {
+    comparison = *c;
 }
 
 static struct listeners told;
@@ -108,7 +120,8 @@ static void begin(void)
     asked = NULL;
     changes = 0;
     only_voter = stalled = false;
-    faults = 0;
+    faults = doubts = 0;
+    logged[0] = '\0';
     member = member_link_new(&o, now);
 }
 
@@ -434,6 +447,52 @@ START_TEST(first_of_many_is_not_alone)
 }
 END_TEST
 
+START_TEST(a_rival_on_a_copy_of_the_directory_is_logged)
+{
+    Leat__RegisterBrokerResponse a = LEAT__REGISTER_BROKER_RESPONSE__INIT;
+
+    wait_for_call();
+    a.broker_epoch = EPOCH;
+    a.rival = true;
+    answer(STATUS_OK, &a.base);
+    ck_assert_str_eq(logged, "broker_duplicate\nbroker_registered\n");
+}
+END_TEST
+
+/* Faults must not displace doubts: they may last for ever. */
+START_TEST(a_heartbeat_says_when_it_omits_doubts)
+{
+    register_now();
+    faults = 4096 + 1;
+    doubts = 4096 + _i;
+    wait_for_call();
+    ck_assert_uint_eq(told_faults, 4096 + 4096);
+    ck_assert_int_eq(told_more_doubts, _i);
+    answer_heartbeat(false);
+}
+END_TEST
+
+START_TEST(an_impossible_comparison_of_clocks_is_ignored)
+{
+    Leat__BrokerHeartbeatResponse a = LEAT__BROKER_HEARTBEAT_RESPONSE__INIT;
+    Leat__ClockComparison clocks = LEAT__CLOCK_COMPARISON__INIT;
+
+    register_now();
+    ck_assert_uint_eq(comparison.brokers, 1); /* as from an older controller */
+    a.clocks = &clocks;
+    clocks.brokers = clocks.differing = 3;
+    clocks.agreeing = (uint32_t)_i;
+    wait_for_call();
+    answer(STATUS_OK, &a.base);
+    ck_assert_uint_eq(comparison.brokers, 1);
+    clocks.agreeing = 1;
+    clocks.differing = 2;
+    wait_for_call();
+    answer(STATUS_OK, &a.base);
+    ck_assert_uint_eq(comparison.differing, 2);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -451,4 +510,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, stopped_it_asks_nothing_more);
     tcase_add_test(tc, alone_it_needs_no_heartbeats);
     tcase_add_test(tc, first_of_many_is_not_alone);
+    tcase_add_test(tc, a_rival_on_a_copy_of_the_directory_is_logged);
+    tcase_add_loop_test(tc, a_heartbeat_says_when_it_omits_doubts, 0, 2);
+    tcase_add_loop_test(tc, an_impossible_comparison_of_clocks_is_ignored, 0, 2);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Answers of the controller or a leader that cannot be used. Broker 2 leads "t". */
+ * Replicas whose controller or leader gives unusable answers, or none. Broker 2 leads
+ * "t". */
 #include "broker/core/node/inner.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
@@ -92,9 +93,152 @@ START_TEST(proposals_that_keep_failing_do_not_hold_up_the_others)
 }
 END_TEST
 
+static int32_t forged_epoch;
+static int64_t forged_end;
+
+static void forge_divergence(Leat__ReplicaFetchResponse *a, struct writer *payload)
+{
+    for (size_t i = 0; i < a->n_partitions; i++) {
+        a->partitions[i]->diverging_epoch = forged_epoch;
+        a->partitions[i]->diverging_end = forged_end;
+    }
+}
+
+START_TEST(a_divergence_beyond_the_followers_end_cuts_nothing)
+{
+    begin();
+    forged_epoch = log_tail_epoch(fleet_partition(f, 3, "t")->log);
+    forged_end = 100;
+    fleet_forge_answers(f, 2, forge_divergence);
+    pass(1000);
+    ASSERT_CONTAINS(fake_wire_logged(fleet_wire(f, 3)),
+                    "t/0 cannot find where its log differs");
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");
+}
+END_TEST
+
+static void forge_start(Leat__ReplicaFetchResponse *a, struct writer *payload)
+{
+    a->partitions[0]->error = STATUS_OFFSET_OUT_OF_RANGE;
+    a->partitions[0]->log_start = forged_end;
+    a->partitions[0]->batch_bytes = 1;
+    payload->len = 0;
+    write_u8(payload, 0xff);
+}
+
+/* _i: the offset is valid, but the producers' state is not. */
+START_TEST(a_follower_keeps_its_log_if_the_leaders_start_is_invalid)
+{
+    begin();
+    forged_end = _i ? 10 : -1;
+    fleet_stop(f, 3);
+    pass(3000);
+    fleet_forge_answers(f, 2, forge_start);
+    fleet_start(f, 3);
+    pass(2000);
+    ASSERT_CONTAINS(fake_wire_logged(fleet_wire(f, 3)), "t/0 got no valid start offset");
+    ck_assert_int_eq(log_start(fleet_partition(f, 3, "t")->log), 0);
+    ck_assert_int_eq(log_end(fleet_partition(f, 3, "t")->log), 3);
+}
+END_TEST
+
+static void commit_offset(void)
+{
+    Leat__OffsetCommitRequest q = LEAT__OFFSET_COMMIT_REQUEST__INIT;
+    Leat__OffsetTopic topic = LEAT__OFFSET_TOPIC__INIT, *topics = &topic;
+    Leat__OffsetPartition row = LEAT__OFFSET_PARTITION__INIT, *rows = &row;
+
+    q.group = (char *)"g";
+    q.member_epoch = -1;
+    q.topics = &topics;
+    q.n_topics = topic.n_partitions = 1;
+    topic.name = (char *)"t";
+    topic.partitions = &rows;
+    fake_wire_ask(fleet_wire(f, 1), 0, RPC_OFFSET_COMMIT, &q.base, (struct bytes){0});
+    pass(1000);
+    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..2/2");
+}
+
+START_TEST(a_replica_of_the_groups_forgets_nothing_while_it_is_in_sync)
+{
+    begin();
+    commit_offset();
+    fleet_partition(f, 3, "__groups")->recovering = true; /* as after a start */
+    forged_epoch = -1;
+    forged_end = 0;
+    fleet_partition(f, 2, "__groups")->recovering = true;
+    fleet_forge_answers(f, 1, forge_divergence);
+    pass(1000);
+    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..2/2");
+    ck_assert_ptr_null(strstr(fake_wire_logged(fleet_wire(f, 3)), "replica_stuck"));
+}
+END_TEST
+
+static enum status lose_fetches(int32_t caller, int32_t callee, ProtobufCMessage *m)
+{
+    return caller == 3 && m->descriptor == &leat__replica_fetch_request__descriptor
+               ? STATUS_TIMED_OUT
+               : STATUS_OK;
+}
+
+/* It must not truncate what it has applied, whatever its leader answers first. */
+START_TEST(a_replica_of_the_groups_that_returns_knows_what_was_committed)
+{
+    f = fleet_new(4, 1);
+    fleet_create(f, "t", (const int32_t[]){2}, 1, "1");
+    fleet_move(f, "__groups", (const int32_t[]){1, 2, 3}, 3);
+    pass(2000);
+    commit_offset();
+    fleet_move(f, "__groups", (const int32_t[]){1, 2, 4}, 3);
+    pass(2000);
+    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "none");
+    fleet_filter_calls(f, lose_fetches);
+    fleet_move(f, "__groups", (const int32_t[]){1, 2, 3}, 3);
+    pass(500);
+    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..2/2");
+}
+END_TEST
+
+static void forge_no_progress(Leat__ReplicaFetchResponse *a, struct writer *payload)
+{
+    for (size_t i = 0; i < a->n_partitions; i++)
+        a->partitions[i]->high_watermark = a->partitions[i]->log_start = 0;
+}
+
+/* The new leader may give the trimmed offsets to other records. */
+START_TEST(an_unclean_election_cancels_a_trim_that_waits_for_the_high_watermark)
+{
+    f = fleet_new(3, 1);
+    fleet_create(f, "t", (const int32_t[]){2, 3}, 2, "1");
+    fleet_forge_answers(f, 2, forge_no_progress);
+    fleet_produce(f, 2, "t", 3);
+    pass(600);
+    ask_trim(fleet_wire(f, 1), "t", 0, 2);
+    pass(600);
+    ck_assert_str_eq(fleet_log(f, 2, "t"), "2..3/3");
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..0/3");
+    fleet_cut(f, 3, 1);
+    pass(3000);
+    fleet_stop(f, 2);
+    pass(3000);
+    fleet_heal(f);
+    pass(3000);
+    fleet_elect(f, "t", true);
+    pass(2000);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, end);
     tcase_add_test(tc, a_leader_recovers_from_an_answer_without_its_partitions);
     tcase_add_test(tc, proposals_that_keep_failing_do_not_hold_up_the_others);
+    tcase_add_test(tc, a_divergence_beyond_the_followers_end_cuts_nothing);
+    tcase_add_loop_test(tc, a_follower_keeps_its_log_if_the_leaders_start_is_invalid, 0,
+                        2);
+    tcase_add_test(tc, a_replica_of_the_groups_forgets_nothing_while_it_is_in_sync);
+    tcase_add_test(tc, a_replica_of_the_groups_that_returns_knows_what_was_committed);
+    tcase_add_test(tc,
+                   an_unclean_election_cancels_a_trim_that_waits_for_the_high_watermark);
 }

@@ -372,6 +372,31 @@ START_TEST(committed_offsets_do_not_expire_by_a_wrong_clock)
 }
 END_TEST
 
+static bool is_jump_due;
+
+static enum status jump_before_the_answer(int32_t caller, int32_t callee,
+                                          ProtobufCMessage *m)
+{
+    if (caller != 2 || m->descriptor != &leat__broker_heartbeat_response__descriptor)
+        return STATUS_OK;
+    if (!is_jump_due)
+        return STATUS_TIMED_OUT;
+    is_jump_due = false;
+    fleet_set_clock(f, 2, NINE_DAYS);
+    return STATUS_OK;
+}
+
+START_TEST(a_comparison_from_before_a_jump_does_not_confirm_it)
+{
+    begin(3);
+    is_jump_due = true;
+    fleet_filter_calls(f, jump_before_the_answer);
+    pass(SECOND);
+    ck_assert(!is_jump_due);
+    ck_assert(node_clock_is_suspect(fake_wire_node(fleet_wire(f, 2), 0)));
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, end);
@@ -391,4 +416,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_failed_write_of_the_history_is_repeated, 0, 2);
     tcase_add_test(tc, a_damaged_history_is_reported_and_ignored);
     tcase_add_test(tc, committed_offsets_do_not_expire_by_a_wrong_clock);
+    tcase_add_test(tc, a_comparison_from_before_a_jump_does_not_confirm_it);
 }

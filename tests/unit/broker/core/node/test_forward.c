@@ -160,6 +160,21 @@ START_TEST(a_request_that_lacks_memory_is_refused_at_each_stage)
 }
 END_TEST
 
+START_TEST(without_a_controller_the_status_comes_from_the_asked_broker)
+{
+    const Leat__DescribeClusterRequest q = LEAT__DESCRIBE_CLUSTER_REQUEST__INIT;
+    const char *status;
+
+    fleet_stop(f, 1);
+    fleet_pass_in_steps(f, 5000, 10);
+    ask(RPC_DESCRIBE_CLUSTER, &q.base);
+    run();
+    status = said();
+    ASSERT_CONTAINS(status, "controller_id=-1");
+    ASSERT_CONTAINS(status, "silent_ms=-1");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -169,4 +184,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_controller_that_does_not_answer_leaves_the_outcome_open);
     tcase_add_test(tc, a_deletion_does_not_hit_a_new_topic_of_the_same_name);
     tcase_add_test(tc, a_request_that_lacks_memory_is_refused_at_each_stage);
+    tcase_add_test(tc, without_a_controller_the_status_comes_from_the_asked_broker);
 }

@@ -36,6 +36,17 @@ static void pass_seconds(int seconds)
         fake_wire_pass_ms(w, 1000);
 }
 
+/* One turn in each, for a broker that never comes to rest. */
+static void step_seconds(int seconds)
+{
+    while (seconds-- > 0) {
+        const struct instant now = fake_wire_now(w);
+
+        fake_wire_clock(w, (struct instant){now.mono_ms + 1000, now.wall_ms + 1000});
+        fake_wire_step(w);
+    }
+}
+
 static struct simdisk *disk(void)
 {
     return sim_media_disk(fake_wire_media(w));
@@ -143,7 +154,9 @@ START_TEST(a_lasting_lack_of_descriptors_is_a_problem)
             (struct disk_op){.kind = DISK_OPEN, .path = "absent", .done = ignore_result};
         disk_submit(simdisk_disk(disk()), &opens[i]);
     }
-    pass_seconds(5);
+    for (int turn = 0; turn < 10; turn++)
+        fake_wire_step(w);
+    step_seconds(5);
     ck_assert_uint_eq(problems(PROBLEM_FILES_SHORT), 1);
     simdisk_fail(disk(), DISK_OPEN, 0, STATUS_OK);
     pass_seconds(32);
@@ -202,8 +215,6 @@ END_TEST
 
 START_TEST(a_count_of_replicas_that_takes_several_seconds_counts_each_once)
 {
-    struct instant now;
-
     thresholds_set("broker/core/shard/slices.c", "SLICE_BYTES", 1024);
     thresholds_set("broker/core/shard/slices.c", "TURN_BYTES", 1024);
     begin_alone(NULL);
@@ -211,12 +222,7 @@ START_TEST(a_count_of_replicas_that_takes_several_seconds_counts_each_once)
     ask_create(w, "b", 8);
     ask_create(w, "c", 8);
     fake_wire_run(w);
-    now = fake_wire_now(w);
-    for (int second = 0; second < 5; second++) { /* one turn in each */
-        now = (struct instant){now.mono_ms + 1000, now.wall_ms + 1000};
-        fake_wire_clock(w, now);
-        fake_wire_step(w);
-    }
+    step_seconds(5);
     ck_assert_uint_eq(fake_wire_metrics(w, 0)->value[METRIC_LEADERS], 3 * 8 + 1);
 }
 END_TEST
@@ -274,6 +280,42 @@ START_TEST(releasing_the_doubts_waits_for_the_removal_of_their_file)
 }
 END_TEST
 
+START_TEST(a_failed_broker_acknowledges_nothing_that_becomes_durable)
+{
+    begin_alone(NULL);
+    ask_create(w, "t", 1);
+    pass_seconds(1);
+    fake_wire_said(w);
+    ask_produce_to(w, "t", 0, 1);
+    fake_wire_turn(w);
+    fake_wire_node(w, 0)->failed = true; /* as after a fatal error of the quorum */
+    fake_wire_run(w);
+    ck_assert_str_eq(fake_wire_said(w), "");
+}
+END_TEST
+
+/* The disk dies at each operation of a start in turn. */
+START_TEST(a_start_that_fails_reports_a_store_that_did_not_close)
+{
+    unsigned reports = 0;
+    bool has_started = false;
+    char why[256];
+
+    begin_alone(NULL);
+    for (uint64_t op = 0; !has_started; op++) {
+        fake_wire_close(w);
+        ck_assert(!fake_media_recover(fake_wire_media(w)));
+        simdisk_die_at(disk(), simdisk_ops(disk()) + op, SIMDISK_BEFORE);
+        has_started = fake_wire_try(w, why);
+        reports +=
+            !has_started && strstr(fake_wire_logged(w), "not closed cleanly") != NULL;
+        simdisk_crash(disk(), SIMDISK_PROCESS);
+        fake_wire_open(w);
+    }
+    ck_assert_uint_gt(reports, 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, end);
@@ -288,4 +330,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_commit_that_is_held_back_acknowledges_nothing);
     tcase_add_test(tc, metadata_that_was_applied_between_turns_is_due_at_once);
     tcase_add_test(tc, releasing_the_doubts_waits_for_the_removal_of_their_file);
+    tcase_add_test(tc, a_failed_broker_acknowledges_nothing_that_becomes_durable);
+    tcase_add_test(tc, a_start_that_fails_reports_a_store_that_did_not_close);
 }

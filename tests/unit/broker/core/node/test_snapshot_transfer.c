@@ -153,7 +153,7 @@ static void commit_offset(int32_t coordinator, int group)
                   (struct bytes){0});
 }
 
-static enum fault { NONE, PIECE_LOST, OTHER_SNAPSHOT, CUT_SHORT } fault;
+static enum fault { NONE, PIECE_LOST, OTHER_SNAPSHOT, CUT_SHORT, DIVERGED } fault;
 static int pieces;
 
 static enum status spoil_first_transfer(int32_t caller, int32_t callee,
@@ -161,6 +161,14 @@ static enum status spoil_first_transfer(int32_t caller, int32_t callee,
 {
     Leat__FetchSnapshotResponse *a = (void *)m;
 
+    /* The snapshot is installed, and the leader finds that its own log ends earlier. */
+    if (fault == DIVERGED && caller == 3 && pieces == 3 &&
+        m->descriptor == &leat__replica_fetch_request__descriptor) {
+        Leat__ReplicaFetchPartition *p =
+            ((Leat__ReplicaFetchRequest *)(void *)m)->partitions[0];
+
+        p->offset += p->offset > 0;
+    }
     if (m->descriptor != &leat__fetch_snapshot_response__descriptor || ++pieces != 2)
         return STATUS_OK;
     if (fault == OTHER_SNAPSHOT)
@@ -186,7 +194,7 @@ START_TEST(a_follower_of_the_groups_catches_up_by_a_snapshot)
     fleet_filter_calls(f, spoil_first_transfer);
     fleet_start(f, 3);
     pass(6000);
-    ck_assert_int_eq(pieces, fault == NONE ? 3 : 2 + 3);
+    ck_assert_int_eq(pieces, fault == NONE ? 3 : fault == DIVERGED ? 3 + 3 : 2 + 3);
     ck_assert_int_eq(strstr(fake_wire_logged(fleet_wire(f, 3)), "snapshot_refused") !=
                          NULL,
                      fault == CUT_SHORT);
@@ -207,5 +215,5 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, partitions_follow_a_snapshot_of_the_metadata);
     tcase_add_test(tc, a_trim_within_a_snapshot_of_the_metadata_takes_effect);
-    tcase_add_loop_test(tc, a_follower_of_the_groups_catches_up_by_a_snapshot, 0, 4);
+    tcase_add_loop_test(tc, a_follower_of_the_groups_catches_up_by_a_snapshot, 0, 5);
 }
