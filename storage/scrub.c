@@ -105,15 +105,13 @@ static struct segment *scrub_next_segment(const struct scrub *u)
 
     if (log == NULL || log->closed)
         return NULL;
-    for (uint32_t i = log_find_segment(log, u->walked_upto); i < log->segment_count;
-         i++) {
+    for (uint32_t i = log_find_segment(log, u->walked_upto);
+         i < log->segment_count && log->segments[i]->base <= log->flushing->base; i++) {
         struct segment *s = log->segments[i];
 
-        if (s == log->flushing)
-            return u->includes_active && log->cut == NULL && s->flushed > 0 &&
-                           s->base >= u->walked_upto
-                       ? s
-                       : NULL;
+        if (s == log->flushing &&
+            (!u->includes_active || log->cut != NULL || s->flushed == 0))
+            break;
         if (s->base >= u->walked_upto && s->next > s->base)
             return s;
     }

@@ -23,7 +23,7 @@ foreach name : [
   'journal', 'journal_crash', 'journal_forged',
   'large_files', 'machine_snapshot', 'producer_budget',
   'log_load', 'recover',
-  'log', 'log_cached', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
+  'log', 'log_cached', 'log_read', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
 ]
   program = executable(
     'test_' + name,

@@ -2,6 +2,7 @@
  *
  * A batch that was checked once is damaged afterwards. No reader gets it, whichever way
  * it comes from the disk again, and the damage is reported. */
+#include "proto/base/check.h"
 #include "storage/paths.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
@@ -140,6 +141,36 @@ START_TEST(evicted_batches_are_checked_again)
     /* From the middle of an earlier answer, read-ahead brings the damage back first. */
     ck_assert_int_eq(read_from(_i, true), BAD);
     expect_report_and_end();
+}
+END_TEST
+
+/* While a truncation is carried out, the block in which the file ends may be written. */
+START_TEST(loans_describe_their_batches_and_end_before_a_truncation)
+{
+    unsigned loans = 0;
+
+    begin();
+    simdisk_behaviour(scene.sim)->late_loans = true;
+    scene_truncate(&scene, LOG, BAD);
+    for (int turn = 0; turn < 40; turn++, scene_turn(&scene)) {
+        struct log_read r = {.upto = BAD, .max_bytes = 1 << 22, .lends = true};
+        const struct disk_loan *loan;
+        size_t bytes = 0;
+
+        if (!log_read_cached(stored, &r))
+            continue;
+        loan = container_of(r.slices[0].buf, struct disk_loan, buf);
+        ck_assert_int_le(loan->next_offset, BAD);
+        for (int64_t i = 0; i < loan->next_offset; i++)
+            bytes += scene.logs[LOG].batches[i].size;
+        ck_assert_uint_eq(r.bytes, bytes);
+        ck_assert_int_eq(loan->last_epoch, 1);
+        ck_assert_int_eq(loan->sparse_end, 0);
+        log_read_release(&r);
+        loans++;
+    }
+    ck_assert_uint_gt(loans, 0);
+    scene_end(&scene);
 }
 END_TEST
 
@@ -287,6 +318,7 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, evicted_batches_are_checked_again, 0, 2);
+    tcase_add_test(tc, loans_describe_their_batches_and_end_before_a_truncation);
     tcase_add_test(tc, reads_past_the_cache_are_always_checked);
     tcase_add_test(tc, a_check_expires);
     tcase_add_test(tc, a_refill_by_a_sender_ends_all_checks);
