@@ -116,15 +116,18 @@ static bool start(struct uring_disk *u, struct disk_op *op)
     return true;
 }
 
+static void uring_start_or_hold(struct uring_disk *u, struct disk_op *op)
+{
+    if (!TAILQ_EMPTY(&u->held) || !start(u, op))
+        TAILQ_INSERT_TAIL(&u->held, op, link);
+}
+
 static void uring_submit(struct disk *d, struct disk_op *op)
 {
-    struct uring_disk *u = from(d);
-
     op->progress = 0;
     op->bytes = 0;
     op->error = 0;
-    if (!TAILQ_EMPTY(&u->held) || !start(u, op))
-        TAILQ_INSERT_TAIL(&u->held, op, link);
+    uring_start_or_hold(from(d), op);
 }
 
 static size_t wanted_bytes(const struct disk_op *op)
@@ -184,8 +187,7 @@ static size_t reap(struct uring_disk *u)
         io_uring_cqe_seen(&u->ring, cqe);
         u->under_way--;
         if (goes_on(u, op, result)) {
-            if (!start(u, op))
-                TAILQ_INSERT_HEAD(&u->held, op, link);
+            uring_start_or_hold(u, op);
             continue;
         }
         disk_note_trouble(&u->disk, op);
@@ -213,7 +215,8 @@ static size_t uring_poll(struct disk *d, bool wait)
               submitted == -EBUSY);
         ran = reap(u);
     } while (wait && ran == 0);
-    /* What the completions started must not wait for the next turn. */
+    /* What the completions started or made room for must not wait for the next turn. */
+    start_held(u);
     if (io_uring_sq_ready(&u->ring) > 0)
         io_uring_submit(&u->ring);
     return ran;
@@ -262,11 +265,9 @@ static int try_out(struct uring_disk *u, enum disk_kind kind)
 
     CHECK(sqe != NULL);
     prepare(u, &op, sqe);
-    if (io_uring_submit(&u->ring) != 1)
-        return RING_FAILED;
-    do {
+    result = io_uring_submit(&u->ring) == 1 ? -EINTR : -EIO;
+    while (result == -EINTR)
         result = io_uring_wait_cqe(&u->ring, &cqe);
-    } while (result == -EINTR);
     if (result != 0)
         return RING_FAILED;
     result = cqe->res;

@@ -176,12 +176,18 @@ static void syscall_shorten_ring(struct io_uring *ring)
 WRAP(int, io_uring_submit, (struct io_uring * ring))
 {
     syscall_shorten_ring(ring);
-    return __real_io_uring_submit(ring);
+    return syscall_fails_now(CALL_RING_SUBMIT) ? -errno : __real_io_uring_submit(ring);
 }
 
 WRAP(int, io_uring_submit_and_wait, (struct io_uring * ring, unsigned count))
 {
+    struct io_uring_cqe *cqe;
+    int result;
+
     syscall_shorten_ring(ring);
-    return __real_io_uring_submit_and_wait(ring, count);
+    result = __real_io_uring_submit_and_wait(ring, count);
+    if (io_uring_peek_cqe(ring, &cqe) == 0 && syscall_fails_now(CALL_RING_RESULT))
+        cqe->res = -errno;
+    return result;
 }
 /* NOLINTEND(bugprone-reserved-identifier, bugprone-macro-parentheses) */

@@ -30,6 +30,8 @@ enum faulty_call {
     CALL_CACHESTAT,
     CALL_DIRECT_OPEN, /* fails after the file was created, as Linux does */
     CALL_RING_SETUP,
+    CALL_RING_SUBMIT,
+    CALL_RING_RESULT, /* replaces the result of the completion that was waited for */
     CALL_KINDS,
 };
 

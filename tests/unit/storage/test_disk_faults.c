@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -281,6 +282,46 @@ START_TEST(a_close_is_never_repeated)
 }
 END_TEST
 
+START_TEST(a_ring_repeats_interrupted_operations)
+{
+    size_t bytes;
+
+    begin(URING, 0);
+    if (strcmp(disk->kind, "io_uring") == 0) {
+        syscall_fail(CALL_RING_RESULT, 0, 2, _i == 0 ? EINTR : EAGAIN);
+        write_and_read_back(false);
+        ck_assert_uint_eq(syscall_count(CALL_RING_RESULT), 4);
+        syscall_fail(CALL_RING_RESULT, 0, 1, EIO);
+        ck_assert_int_eq(transfer(DISK_READ, false, &bytes), STATUS_IO);
+    }
+    end();
+}
+END_TEST
+
+/* An event loop polls only when the descriptor is readable. More operations than a ring
+ * holds, and a submission that is refused, must not leave any waiting unseen. */
+START_TEST(the_descriptor_announces_every_completion)
+{
+    enum { COUNT = 3000 };
+    static struct disk_op ops[COUNT];
+    struct pollfd p = {.events = POLLIN};
+
+    begin(_i % KINDS, 0);
+    p.fd = strcmp(disk->kind, "posix") == 0 ? disk_posix_fd(disk) : disk_uring_fd(disk);
+    syscall_fail(CALL_RING_SUBMIT, 0, (unsigned)_i / KINDS, EAGAIN);
+    for (size_t i = 0; i < COUNT; i++) {
+        ops[i] = (struct disk_op){.kind = DISK_SPACE, .done = mark_done};
+        disk_submit(disk, &ops[i]);
+    }
+    for (size_t done = disk_poll(disk, false); done < COUNT;
+         done += disk_poll(disk, false))
+        ck_assert_int_eq(poll(&p, 1, 3000), 1);
+    for (size_t i = 0; i < COUNT; i++)
+        ck_assert_int_eq(ops[i].file, DISK_NO_FILE);
+    end();
+}
+END_TEST
+
 START_TEST(helpers_report_a_failed_close_or_read)
 {
     uint8_t *content = NULL;
@@ -288,6 +329,8 @@ START_TEST(helpers_report_a_failed_close_or_read)
 
     begin(POSIX, 0);
     write_and_read_back(false);
+    ck_assert_int_eq(disk_replace(disk, "none", "none/f", "new", 3), STATUS_NOT_FOUND);
+    ck_assert_int_eq(disk_sync_dir(disk, "none"), STATUS_NOT_FOUND);
     syscall_fail(CALL_CLOSE, 0, 3, EIO);
     ck_assert_int_eq(disk_read_all(disk, "f", BYTES, &content, &len), STATUS_IO);
     ck_assert_int_eq(disk_sync_dir(disk, "."), STATUS_IO);
@@ -320,6 +363,8 @@ START_TEST(a_disk_that_cannot_be_opened_leaks_nothing)
     ck_assert_int_eq(disk_posix_open(".", &disk), STATUS_NO_MEMORY);
     syscall_fail(CALL_RING_SETUP, 0, 2, EPERM);
     ck_assert_int_eq(disk_uring_open(".", &disk), STATUS_UNSUPPORTED_VERSION);
+    syscall_fail(CALL_RING_SUBMIT, 2, 1, EAGAIN);
+    ck_assert_int_eq(disk_uring_open(".", &disk), STATUS_UNSUPPORTED_VERSION);
     ck_assert_int_eq(lowest_free_descriptor(), free_before);
 }
 END_TEST
@@ -350,6 +395,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_durable_write_syncs_where_the_flag_is_unknown);
     tcase_add_test(tc, optional_features_may_be_missing);
     tcase_add_loop_test(tc, a_close_is_never_repeated, 0, KINDS);
+    tcase_add_loop_test(tc, a_ring_repeats_interrupted_operations, 0, 2);
+    tcase_add_loop_test(tc, the_descriptor_announces_every_completion, 0, 2 * KINDS);
     tcase_add_test(tc, helpers_report_a_failed_close_or_read);
     tcase_add_test(tc, a_disk_that_cannot_be_opened_leaks_nothing);
     tcase_add_test(tc, a_kernel_without_the_newer_ring_flags_gets_a_ring);

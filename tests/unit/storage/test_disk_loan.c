@@ -242,6 +242,7 @@ START_TEST(damage_in_pages_that_came_back_is_not_sent)
     s = lend_batches(BATCHES);
     data[500] ^= 1;
     write_file();
+    disk_loans_note_eviction(-1); /* no file, no effect */
     if (_i == 0)
         ck_assert_uint_eq(disk_files_cache.holds(NULL, cached, BYTES - 1, 1), 0);
     else
