@@ -37,7 +37,7 @@ static void scripted_on_replaced(void *ctx, struct image *before)
     ((struct scripted *)ctx)->snapshots_installed++;
 }
 
-static void scripted_on_fatal(void *ctx, const char *what)
+static void scripted_on_fatal(void *ctx, enum status status, const char *what)
 {
     ((struct scripted *)ctx)->failures++;
 }
