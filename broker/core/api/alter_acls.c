@@ -7,8 +7,9 @@
 #include "broker/core/metadata/change_inner.h"
 
 #include "proto/base/check.h"
+#include "proto/base/threshold.h"
 
-enum { RULES_MAX = 100000 }; /* in a cluster */
+THRESHOLD(RULES_MAX, 100000, 1000); /* in a cluster */
 
 struct acl_change {
     struct security_change security;
@@ -22,7 +23,7 @@ static enum status add(struct change *c, const struct acl_table *t, const struct
     if (acl_judge(acl, why))
         return change_refuse(c, STATUS_INVALID_REQUEST, "%s", why);
     if (t->count + c->count >= RULES_MAX)
-        return change_refuse(c, STATUS_TOO_MANY, "a cluster has at most %d rules",
+        return change_refuse(c, STATUS_TOO_MANY, "a cluster has at most %u rules",
                              RULES_MAX);
     change_acl(c, acl, false);
     return STATUS_OK;

@@ -14,10 +14,11 @@
 #include "proto/base/memory.h"
 #include "proto/base/name.h"
 #include "storage/producers.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 
-enum { ANSWER_PRODUCERS = PRODUCERS_MAX };
+THRESHOLD(ANSWER_PRODUCERS, PRODUCERS_MAX, 64);
 
 /* About one partition. Its shard writes here, and the answer is made at home. */
 struct census_row {

@@ -4,10 +4,13 @@
 #include "broker/core/api/api.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 
-enum { ASK_MS = 5000, WAITING_MAX = 10000, ANSWER_BYTES = 4096 };
+enum { ASK_MS = 5000, ANSWER_BYTES = 4096 };
+
+THRESHOLD(WAITING_MAX, 10000, 1);
 
 struct producer_ids {
     struct node *node;

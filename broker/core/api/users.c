@@ -7,10 +7,13 @@
 #include "broker/core/metadata/change_inner.h"
 
 #include "proto/auth/scram.h"
+#include "proto/base/threshold.h"
 
 #include <string.h>
 
-enum { USERS_MAX = 100000, ALL_HASHES = -1 };
+enum { ALL_HASHES = -1 };
+
+THRESHOLD(USERS_MAX, 100000, 1000);
 
 /* ---- which there are -----------------------------------------------------------------
  */
@@ -117,7 +120,7 @@ static enum status put(struct change *c, const struct image_security *s,
         return change_refuse(c, STATUS_UNACCEPTABLE_CREDENTIAL,
                              "a user's name has 1 to %d bytes", USER_NAME_MAX);
     if (s->users.count + c->count >= USERS_MAX)
-        return change_refuse(c, STATUS_TOO_MANY, "a cluster has at most %d users",
+        return change_refuse(c, STATUS_TOO_MANY, "a cluster has at most %u users",
                              USERS_MAX);
     st = read_keys(c, wish->keys, &keys);
     if (!st)

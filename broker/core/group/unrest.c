@@ -6,9 +6,12 @@
 #include "broker/core/metadata/image.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+THRESHOLD(PARTITIONS_ASKED, UNREST_PARTITIONS_MAX, 1);
 
 /* ---- counting ------------------------------------------------------------------------
  */
@@ -55,7 +58,7 @@ struct inquiry {
 
 static void add(struct inquiry *q, struct uuid topic, int32_t partition)
 {
-    if (q->query.count < UNREST_PARTITIONS_MAX)
+    if (q->query.count < PARTITIONS_ASKED)
         q->questions[q->query.count++] =
             (struct offset_question){.topic_id = topic,
                                      .partition = partition,

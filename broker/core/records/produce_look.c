@@ -11,15 +11,17 @@
 #include "broker/core/settings/topic_config.h"
 #include "proto/base/check.h"
 #include "storage/compact.h"
+#include "proto/base/threshold.h"
 
 #include <string.h>
 
 enum {
     /* What a batch may unfold to where nobody has to unfold it again. */
-    RECORDS_MAX = 1024 * 1024 * 1024,
-    /* So many clients' batches go on at a time: each may need a window of 128 MiB. */
-    LOOKS_MAX = 16
+    RECORDS_MAX = 1024 * 1024 * 1024
 };
+
+/* So many clients' batches go on at a time: each may need a window of 128 MiB. */
+THRESHOLD(LOOKS_MAX, 16, 1);
 
 static bool is_compressed(const struct produce_part *part)
 {

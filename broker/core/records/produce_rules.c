@@ -9,10 +9,12 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/topic_config.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 /* So many are named, and so much is looked at once more to find them, in one go: in all
  * parts of a group together, of which there may be thousands. */
-enum { BLAMES_MAX = 10000, BLAME_BYTES = 8 * 1024 * 1024 };
+THRESHOLD(BLAMES_MAX, 10000, 1);
+THRESHOLD(BLAME_BYTES, 8 * 1024 * 1024, 256);
 
 struct rules {
     bool wants_keys;
