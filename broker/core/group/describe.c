@@ -3,6 +3,7 @@
  * What operators ask: which groups there are, who is in them; and to remove one. */
 #include "broker/core/group/lobby.h"
 #include "broker/core/shard/permit.h"
+#include "proto/base/check.h"
 
 #include <string.h>
 
@@ -235,8 +236,13 @@ void operation_expire_group(struct operation *op)
 {
     const struct group *g = operation_group(op);
 
-    if (g != NULL && group_is_idle(op->c, g))
-        remove_group(op);
-    else
+    if (g == NULL || !group_is_idle(op->c, g)) {
         operation_finish(op);
+        return;
+    }
+    CHECK(g->members.count == 0);
+    idle_log_expiry(op->c, g->name, g->offsets.count,
+                    "the group has had no member and no commit for offsets.retention.ms, "
+                    "and is removed too");
+    remove_group(op);
 }

@@ -6,9 +6,13 @@
  * written down as idle for so much less. */
 #include "broker/core/group/lobby.h"
 
+#include "broker/core/settings/choices.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
 #include "proto/base/threshold.h"
+
+#include <stdio.h>
+#include <string.h>
 
 enum { SHORT = 100 }; /* such a part of the retention is let go */
 
@@ -95,6 +99,19 @@ bool group_is_idle(const struct coordinator *c, const struct group *g)
 {
     return c->idle_waits == 0 && idle_clock_is_trusted(c) &&
            !lobby_is_attended(c, g->name) && c->now.wall_ms - g->active_ms > kept_ms(c);
+}
+
+void idle_log_expiry(const struct coordinator *c, const char *group, size_t offsets,
+                     const char *why)
+{
+    const size_t len = strlen(group);
+    const struct bytes shown = {(const uint8_t *)group, len < 100 ? len : 100};
+    char text[256];
+
+    snprintf(text, sizeof text, "removing %zu committed offsets of group '%.*s%s': %s",
+             offsets, (int)bytes_text_len(shown), group, shown.len < len ? "..." : "",
+             why);
+    c->o.on_log(c->o.ctx, LOG_LEVEL_INFO, "offsets_expired", text);
 }
 
 void idle_sweep(struct coordinator *c)

@@ -185,6 +185,9 @@ void request_classic_leave(struct coordinator *c, struct request *r);
 
 /* When it begins to lead: time in which nobody served counts for no group. */
 void idle_begin(struct coordinator *c);
+/* Log that offsets of the group are about to be removed. */
+void idle_log_expiry(const struct coordinator *c, const char *group, size_t offsets,
+                     const char *why);
 void idle_sweep(struct coordinator *c); /* now and then */
 /* Nobody is there or on the way in, and nothing has happened for offsets.retention.ms. */
 bool idle_clock_is_trusted(const struct coordinator *c);

@@ -179,6 +179,13 @@ static void unstable(void *ctx, const char *group, unsigned departures)
     snprintf(s->unstable, sizeof s->unstable, "%s %u", group, departures);
 }
 
+static void on_log(void *ctx, int level, const char *event, const char *text)
+{
+    struct scene *s = ctx;
+
+    snprintf(s->logged, sizeof s->logged, "%s: %s", event, text);
+}
+
 static void open_coordinator(struct scene *s)
 {
     struct coordinator_options o = {.image = &s->image,
@@ -189,6 +196,7 @@ static void open_coordinator(struct scene *s)
                                     .query = query,
                                     .appended = appended,
                                     .unstable = unstable,
+                                    .on_log = on_log,
                                     .ctx = s};
 
     prng_init(&o.random, 5);

@@ -42,6 +42,7 @@ struct scene {
     size_t call_count;
     struct offset_query *asked; /* waits for scene_answer_query */
     int64_t log_start, high_watermark, by_time;
+    char logged[300];  /* the newest line, as "event: text" */
     char unstable[64]; /* what was last said: a group, and how many have left it */
 };
 

@@ -287,6 +287,9 @@ START_TEST(idle_group_expires)
     scene_pass_ms(&s, 20000);
     ck_assert_str_eq(scene_describe(&s, "idle"), "GROUP_NOT_FOUND");
     ck_assert_str_eq(scene_committed(&s, "busy"), "orders/0=5");
+    ck_assert_ptr_nonnull(strstr(
+        s.logged,
+        "offsets_expired: removing 1 committed offsets of group 'idle': the group has"));
 }
 END_TEST
 
