@@ -63,6 +63,9 @@ struct machine_options {
     /* A record of the log that contradicts the state does not stop the machine: it and
      * the rest of its batch are skipped and reported, and the proposal hears CORRUPT. */
     bool skips_contradictions;
+    /* After an unclean election another replica's snapshot may lack what was committed
+     * here: what it replaces goes to the quarantine, the log if it is in its files. */
+    bool may_diverge;
 };
 
 /* Open the log, apply the newest whole snapshot, and read the batches after it, to be

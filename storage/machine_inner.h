@@ -5,6 +5,7 @@
 #pragma once
 
 #include "proto/record/build.h"
+#include "storage/deletion.h"
 #include "storage/machine.h"
 
 /* A batch that is in the log but not committed yet, as far as the machine was told. */
@@ -52,8 +53,9 @@ struct machine {
     int64_t retry_ms;
     struct snapshot_write write;
     struct snapshot_sweep sweep;
-    struct machine_install *install; /* waits, or is under way */
-    unsigned reading;                /* pieces of snapshots */
+    enum deletion_reason sweep_reason; /* not NONE: it uses the quarantine */
+    struct machine_install *install;   /* waits, or is under way */
+    unsigned reading;                  /* pieces of snapshots */
     int64_t damaged_end; /* of what is damaged in the log; a snapshot must cover it */
     bool forgetting;     /* log and state are gone, snapshots are still there */
 };

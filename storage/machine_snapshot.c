@@ -64,19 +64,21 @@ static void machine_quarantine_snapshot(struct snapshot_sweep *s, const char *pa
 {
     const struct machine *m = container_of(s, struct machine, sweep);
 
-    quarantine_file(m->store, path, m->options.id, DELETION_UNCLEAN_ELECTION,
+    quarantine_file(m->store, path, m->options.id, m->sweep_reason,
                     machine_on_quarantined, s);
 }
 
-static void machine_begin_sweep(struct machine *m, int64_t before)
+static void machine_begin_sweep(struct machine *m, int64_t before,
+                                enum deletion_reason reason)
 {
     CHECK(m->job == MACHINE_JOB_NONE);
     CHECK(before == m->snapshot.offset || m->forgetting);
     m->job = MACHINE_JOB_SWEEP;
+    m->sweep_reason = reason;
     m->sweep = (struct snapshot_sweep){
         .name = m->options.name,
         .before = before,
-        .offer = m->forgetting ? machine_quarantine_snapshot : NULL,
+        .offer = reason != DELETION_NONE ? machine_quarantine_snapshot : NULL,
         .removed = machine_on_file_removed,
         .done = machine_on_swept};
     snapshot_sweep(&m->sweep, m->disk);
@@ -85,7 +87,7 @@ static void machine_begin_sweep(struct machine *m, int64_t before)
 void machine_sweep(struct machine *m)
 {
     CHECK(!m->forgetting);
-    machine_begin_sweep(m, m->snapshot.offset);
+    machine_begin_sweep(m, m->snapshot.offset, DELETION_NONE);
 }
 
 static void machine_trim_log(struct machine *m, int64_t offset)
@@ -263,6 +265,8 @@ static void machine_reset_state(struct machine *m, int64_t offset, int32_t epoch
 static void machine_adopt_snapshot(struct machine *m, const struct machine_install *i)
 {
     CHECK(m->writing.offset == i->offset && i->offset > m->snapshot.offset);
+    if (m->options.may_diverge)
+        (void)quarantine_log(m->log, DELETION_SNAPSHOT);
     log_report_deletion(m->log, DELETION_SNAPSHOT, log_start(m->log), log_end(m->log));
     m->log = store_log_restart(m->store, m->log, i->offset, i->epoch, NULL);
     machine_reset_state(m, i->offset, i->epoch);
@@ -282,7 +286,9 @@ static void machine_on_installed(struct snapshot_write *w, enum status status)
     else if (status == STATUS_UNSUPPORTED_VERSION && !m->failed)
         machine_fail(m, status, "another replica's %s snapshot at offset %" PRId64 " %s",
                      m->options.name, m->writing.offset, machine_refusal_text(status));
-    machine_sweep(m);
+    machine_begin_sweep(m, m->snapshot.offset,
+                        !status && m->options.may_diverge ? DELETION_SNAPSHOT
+                                                          : DELETION_NONE);
     install_end(m, status);
 }
 
@@ -342,7 +348,7 @@ bool machine_forget(struct machine *m, bool *begun)
         begin_forgetting(m);
     if (m->has_files) {
         if (log_has_begun(m->log))
-            machine_begin_sweep(m, INT64_MAX);
+            machine_begin_sweep(m, INT64_MAX, DELETION_UNCLEAN_ELECTION);
         return false;
     }
     m->forgetting = false;

@@ -239,7 +239,8 @@ enum status coordinator_open(struct coordinator **out,
                                       .verbs = &verbs,
                                       .ctx = c,
                                       .snapshot_bytes = SNAPSHOT_BYTES,
-                                      .skips_contradictions = true};
+                                      .skips_contradictions = true,
+                                      .may_diverge = true};
     enum status st;
 
     memcpy(options.id.topic, groups_topic_id.id, sizeof options.id.topic);

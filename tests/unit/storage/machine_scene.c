@@ -129,7 +129,8 @@ enum status counter_open(struct counter *c)
                                  .verbs = &verbs,
                                  .ctx = c,
                                  .snapshot_bytes = c->snapshot_bytes,
-                                 .skips_contradictions = c->skips_contradictions};
+                                 .skips_contradictions = c->skips_contradictions,
+                                 .may_diverge = c->may_diverge};
     struct store_recovery recovery;
     char why[256];
     enum status st;

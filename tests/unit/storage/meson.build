@@ -21,7 +21,7 @@ foreach name : [
   'bulk', 'compact', 'compaction_faults', 'compaction_sizes', 'compaction_turns', 'compactor',
   'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
   'journal', 'journal_crash', 'journal_forged',
-  'large_files', 'machine_snapshot', 'producer_budget',
+  'checkpoint', 'large_files', 'machine_snapshot', 'producer_budget',
   'log_load', 'recover',
   'log', 'log_cached', 'log_read', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
 ]

@@ -127,8 +127,25 @@ START_TEST(an_epoch_without_records_is_replaced)
 }
 END_TEST
 
+START_TEST(a_denied_epoch_goes_unless_it_is_the_only_one)
+{
+    struct epochs list = {0};
+
+    epochs_deny_last(&list, 1);
+    ck_assert_int_eq(epochs_last(&list), -1);
+    epochs_note(&list, 5, 0);
+    epochs_note(&list, 9, 10);
+    epochs_deny_last(&list, 6);
+    ck_assert_int_eq(epochs_last(&list), 5);
+    epochs_deny_last(&list, 3);
+    ck_assert_int_eq(epochs_last(&list), 3);
+    epochs_release(&list);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_denied_epoch_goes_unless_it_is_the_only_one);
     tcase_add_test(tc, an_epoch_ends_where_the_next_begins);
     tcase_add_test(tc, an_epoch_that_turned_is_not_believed);
     tcase_add_test(tc, truncation_takes_epochs_back);

@@ -3,6 +3,9 @@
  * What stops a machine, and what a snapshot must prove before anything is removed. */
 #include "tests/unit/storage/machine_scene.h"
 
+#include "proto/base/crc32c.h"
+#include "proto/record/compress.h"
+#include "storage/paths.h"
 #include "storage/quarantine.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
@@ -334,7 +337,7 @@ START_TEST(older_snapshots_are_forgotten_too)
     machine_renew_log(c.machine, 9); /* says nothing about the log that comes */
     forget(&c);
     ck_assert_str_eq(listing(&c, SNAPSHOT_DIR), "");
-    assert_contains(c.reports, "1 unclean: 1 to 2\n");
+    assert_contains(c.reports, "1 election: 1 to 2\n");
     add(&c, 1, 8);
     add_and_snapshot(&c, 9);
     ck_assert_int_eq(machine_snapshot_offset(c.machine), 9);
@@ -370,6 +373,82 @@ START_TEST(what_is_forgotten_goes_to_the_quarantine)
     assert_contains(quarantined(&c), "00000000000000000000.log");
     ck_assert_ptr_null(strstr(c.reports, "snapshot_removed"));
     assert_restart_and_end(&c, 0);
+}
+END_TEST
+
+START_TEST(what_a_diverging_snapshot_replaces_goes_to_the_quarantine)
+{
+    struct writer data = snapshot_of(9, 50);
+    struct counter c;
+
+    begin_with_two_snapshots(&c, 36);
+    counter_close(&c);
+    c.may_diverge = true;
+    ck_assert_int_eq(counter_open(&c), STATUS_OK);
+    store_tick(c.store, c.now);
+    ck_assert_int_eq(install(&c, (struct bytes){data.data, data.len}), STATUS_OK);
+    turns(&c, 300);
+    assert_contains(quarantined(&c), SNAPSHOT_AT(2));
+    assert_contains(quarantined(&c), "00000000000000000000.log");
+    writer_release(&data);
+    assert_restart_and_end(&c, 50);
+}
+END_TEST
+
+/* Batches with a right checksum, as only a faulty writer makes them. */
+START_TEST(a_malformed_batch_stops_the_machine)
+{
+    uint8_t data[BATCH_HEADER] = {[BATCH_AT_MAGIC] = BATCH_MAGIC};
+    struct counter c;
+    struct batch b;
+
+    store_u32(data + 8, BATCH_HEADER - 12);
+    store_u16(data + BATCH_AT_ATTRIBUTES, CODEC_GZIP);
+    store_u32(data + BATCH_HEADER - 4, 1); /* a record, but no bytes */
+    store_u32(data + BATCH_AT_CRC,
+              crc32c(0, data + BATCH_AT_ATTRIBUTES, BATCH_HEADER - BATCH_AT_ATTRIBUTES));
+    ck_assert_int_eq(batch_parse((struct bytes){data, sizeof data}, &b), STATUS_OK);
+    counter_begin(&c, 37, UINT64_MAX);
+    machine_append_replica(c.machine, &b, data, c.now);
+    machine_each_pending(c.machine, NULL, NULL);
+    turns(&c, 50);
+    assert_contains(c.why, "offset 0 of the sum log cannot be decoded");
+    counter_end(&c);
+}
+END_TEST
+
+/* The state cannot be rebuilt without the batch. */
+START_TEST(a_damaged_log_behind_the_snapshot_is_named_at_the_start)
+{
+    char path[PATH_BYTES];
+    struct counter c;
+
+    counter_begin(&c, 38, UINT64_MAX);
+    for (uint64_t n = 0; n < 3; n++)
+        add(&c, n, 1);
+    counter_close(&c);
+    path_segment(path, &(struct log_id){0}, 0);
+    ck_assert(simdisk_flip(c.sim, path, 76 + 70, 1));
+    ck_assert_int_eq(counter_open(&c), STATUS_CORRUPT);
+    assert_contains(c.why, "the sum log cannot be opened");
+    ck_assert_int_eq(store_close(c.store), STATUS_OK);
+    simdisk_free(c.sim);
+}
+END_TEST
+
+START_TEST(a_disk_error_at_the_start_is_not_taken_for_damage)
+{
+    const enum disk_kind kinds[] = {DISK_MAKE_DIR, DISK_LIST, DISK_READ};
+    struct snapshot_found found;
+    struct counter c;
+
+    begin_with_two_snapshots(&c, 39);
+    counter_close(&c);
+    simdisk_fail(c.sim, kinds[_i], 1, STATUS_IO);
+    ck_assert_int_eq(snapshot_load(c.disk, "sum", NULL, NULL, &found), STATUS_IO);
+    ck_assert_uint_eq(found.damaged, 0);
+    ck_assert_int_eq(counter_open(&c), STATUS_OK);
+    assert_restart_and_end(&c, 3);
 }
 END_TEST
 
@@ -496,6 +575,10 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_damaged_snapshot_is_reported_at_the_start);
     tcase_add_test(tc, what_is_forgotten_goes_to_the_quarantine);
     tcase_add_test(tc, a_failing_quarantine_does_not_keep_a_snapshot);
+    tcase_add_test(tc, what_a_diverging_snapshot_replaces_goes_to_the_quarantine);
+    tcase_add_test(tc, a_malformed_batch_stops_the_machine);
+    tcase_add_test(tc, a_damaged_log_behind_the_snapshot_is_named_at_the_start);
+    tcase_add_loop_test(tc, a_disk_error_at_the_start_is_not_taken_for_damage, 0, 3);
     tcase_add_test(tc, older_snapshots_are_forgotten_too);
     tcase_add_test(tc, a_snapshot_replaces_the_damaged_part_of_the_log);
     tcase_add_test(tc, growth_is_admitted_by_snapshot_and_log);

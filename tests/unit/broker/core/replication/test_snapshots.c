@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A broker that was away for longer than the logs reach back gets snapshots of the groups
+ * and of the metadata, in many pieces. */
+#include "broker/core/group/operation.h"
+#include "broker/core/metadata/image.h"
+#include "broker/core/node/inner.h"
+#include "broker/core/replication/snapshot_link.h"
+#include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
+#include "tests/unit/broker/core/replication/fleet.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static struct fleet *f;
+static int32_t leader, away;
+
+static void commit_group(int number)
+{
+    Leat__OffsetCommitRequest q = LEAT__OFFSET_COMMIT_REQUEST__INIT;
+    Leat__OffsetTopic t = LEAT__OFFSET_TOPIC__INIT, *topics[] = {&t};
+    Leat__OffsetPartition p = LEAT__OFFSET_PARTITION__INIT, *list[] = {&p};
+    char name[16];
+
+    snprintf(name, sizeof name, "g%d", number);
+    q.group = name;
+    q.member_epoch = -1;
+    q.topics = topics;
+    q.n_topics = 1;
+    t.name = "t";
+    t.partitions = list;
+    t.n_partitions = 1;
+    fake_wire_ask(fleet_wire(f, leader), 0, RPC_OFFSET_COMMIT, &q.base,
+                  (struct bytes){0});
+    fleet_pass_ms(f, 20);
+}
+
+static void begin(void)
+{
+    thresholds_set("broker/core/group/coordinator.c", "SNAPSHOT_BYTES", 256);
+    thresholds_set("broker/core/quorum/quorum.c", "SNAPSHOT_BYTES", 256);
+    thresholds_set("broker/core/quorum/follow.c", "PIECE_BYTES", 64);
+    thresholds_set("broker/core/replication/snapshot_link.c", "PIECE", 64);
+    f = fleet_new(4, 2);
+    fleet_create(f, "t", (const int32_t[]){2, 3, 4}, 3, "2");
+    fleet_move(f, "__groups", (const int32_t[]){2, 3, 4}, 3);
+    fleet_pass_ms(f, 3000);
+    fleet_elect(f, "__groups", false);
+    fleet_pass_ms(f, 1000);
+    leader = 2;
+    away = 4;
+    fleet_stop(f, away);
+    fleet_pass_ms(f, 4000);
+    for (int i = 0; i < 12; i++) {
+        char name[16];
+
+        snprintf(name, sizeof name, "t%d", i);
+        commit_group(i);
+        fleet_create(f, name, (const int32_t[]){2, 3}, 2, "1");
+        if (i % 4 == 3)
+            fleet_pass_ms(f, 21000);
+    }
+    fleet_calls(f, RPC_FETCH_SNAPSHOT);
+}
+
+static void end(void)
+{
+    fleet_free(f);
+    thresholds_draw(0);
+}
+
+static void assert_caught_up(void)
+{
+    const struct node *n = fake_wire_node(fleet_wire(f, away), 0);
+
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "__groups"), "in-sync 2,3,4"));
+    ck_assert_uint_eq(n->coordinator->groups.offset_count, 12);
+    ck_assert_int_gt(log_start(machine_log(n->coordinator->machine)), 0);
+    for (unsigned shard = 0; shard < 2; shard++)
+        ck_assert_ptr_nonnull(image_topic(
+            fake_wire_node(fleet_wire(f, away), shard)->image, bytes_of("t11")));
+}
+
+START_TEST(a_broker_catches_up_from_snapshots)
+{
+    fleet_start(f, away);
+    fleet_pass_ms(f, 6000);
+    ck_assert_uint_gt(fleet_calls(f, RPC_FETCH_SNAPSHOT), 30);
+    assert_caught_up();
+}
+END_TEST
+
+/* Until the first piece of the groups' snapshot is asked for. The leader's disk holds the
+ * answer back. */
+static void start_until_transfer(void)
+{
+    const struct partition *p = NULL;
+
+    fleet_hold_disk(f, leader, true);
+    fleet_start(f, away);
+    for (int ms = 0;
+         p == NULL || !snapshot_link_is_busy(fake_wire_node(fleet_wire(f, away), 0), p);
+         ms++) {
+        ck_assert_int_lt(ms, 6000);
+        fleet_pass_ms(f, 1);
+        p = fleet_partition(f, away, "__groups");
+    }
+}
+
+START_TEST(an_interrupted_transfer_begins_again)
+{
+    start_until_transfer();
+    fleet_cut(f, away, leader);
+    fleet_hold_disk(f, leader, false);
+    fleet_pass_ms(f, 6000);
+    fleet_heal(f);
+    fleet_pass_ms(f, 6000);
+    assert_caught_up();
+}
+END_TEST
+
+START_TEST(a_snapshot_that_cannot_be_written_is_fetched_again)
+{
+    struct fake_media_mood *mood = fake_media_mood(fake_wire_media(fleet_wire(f, away)));
+
+    start_until_transfer();
+    mood->full = true;
+    fleet_hold_disk(f, leader, false);
+    fleet_pass_ms(f, 1000);
+    ck_assert_ptr_nonnull(
+        strstr(fake_wire_logged(fleet_wire(f, away)), "snapshot_refused"));
+    mood->full = false;
+    fleet_pass_ms(f, 6000);
+    assert_caught_up();
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_checked_fixture(tc, begin, end);
+    tcase_add_test(tc, a_broker_catches_up_from_snapshots);
+    tcase_add_test(tc, an_interrupted_transfer_begins_again);
+    tcase_add_test(tc, a_snapshot_that_cannot_be_written_is_fetched_again);
+}
