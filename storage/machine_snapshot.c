@@ -161,7 +161,7 @@ static void machine_report_unwritten(const struct machine *m, enum status status
 
     if (is_wrong)
         cause = m->trial_failed
-                    ? "its records do not rebuild the state; please report this"
+                    ? "the records do not rebuild the state; please report this"
                     : "the file does not read back as it was written";
     machine_report(m, is_wrong ? MACHINE_ERROR : MACHINE_WARN, "snapshot_not_written",
                    "the %s snapshot at offset %" PRId64 " was not written (%s); the log "

@@ -156,7 +156,7 @@ static void expire(struct operation *op)
     map_release(&wants);
     if (records.count > 0) {
         idle_log_expiry(op->c, g->name, records.count,
-                        "they are older than offsets.retention.ms, and no member "
+                        "the offsets are older than offsets.retention.ms, and no member "
                         "subscribes to their topics");
         operation_propose(op, &records, operation_finish);
         return;

@@ -207,7 +207,7 @@ START_TEST(a_snapshot_that_misses_state_replaces_nothing)
     c.slip = 1;
     add_and_snapshot(&c, 3);
     assert_contains(c.reports, "3 snapshot_not_written: the sum snapshot at offset 3 was "
-                               "not written (its records do not rebuild");
+                               "not written (the records do not rebuild");
     assert_nothing_was_replaced(&c);
     assert_restart_and_end(&c, 6);
 }
@@ -350,11 +350,12 @@ END_TEST
 static const char *quarantined(struct counter *c)
 {
     static char text[1024];
-    char folders[1024], path[256];
+    char folders[1024], path[1100];
     size_t len = 0;
 
     snprintf(folders, sizeof folders, "%s", listing(c, QUARANTINE_DIR));
-    for (char *at = strtok(folders, " "); at != NULL; at = strtok(NULL, " ")) {
+    for (char *at = folders, *end; (end = strchr(at, ' ')) != NULL; at = end + 1) {
+        *end = '\0';
         snprintf(path, sizeof path, QUARANTINE_DIR "/%s", at);
         len += (size_t)snprintf(text + len, sizeof text - len, "%s", listing(c, path));
     }

@@ -293,8 +293,8 @@ START_TEST(offsets_expire_where_a_living_group_has_left)
     live_ms(&a, 30000);
     ck_assert_str_eq(scene_committed(&s, "g"), "orders/0=5");
     ck_assert_uint_eq(coordinator_overdue_bytes(s.c), 0);
-    ck_assert_ptr_nonnull(
-        strstr(s.logged, "removing 1 committed offsets of group 'g': they are older"));
+    ck_assert_ptr_nonnull(strstr(
+        s.logged, "removing 1 committed offsets of group 'g': the offsets are older"));
 }
 END_TEST
 

@@ -5,7 +5,9 @@
 #include "broker/core/group/operation.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/node/inner.h"
+#include "broker/core/quorum/quorum_inner.h"
 #include "broker/core/replication/snapshot_link.h"
+#include "storage/machine_inner.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/replication/fleet.h"
@@ -136,10 +138,39 @@ START_TEST(a_snapshot_that_cannot_be_written_is_fetched_again)
 }
 END_TEST
 
+/* Only the announced size is that large: each transfer goes on to the file's end, and
+ * does not stop at its first piece. */
+START_TEST(a_snapshot_above_1_gib_is_fetched)
+{
+    const struct node *n = fake_wire_node(fleet_wire(f, _i == 0 ? 1 : leader), 0);
+    struct machine *m = _i == 0 ? n->quorum->machine : n->coordinator->machine;
+    const uint64_t size = m->snapshot.size;
+    unsigned calls = 0;
+
+    m->snapshot.size = UINT64_C(5) << 30;
+    if (_i == 0) {
+        fleet_start(f, away);
+    } else {
+        start_until_transfer();
+        fleet_calls(f, RPC_FETCH_SNAPSHOT);
+        fleet_hold_disk(f, leader, false);
+    }
+    for (int ms = 0; ms < 6000 && calls == 0; ms += 5) {
+        fleet_pass_ms(f, 5);
+        calls = fleet_calls(f, RPC_FETCH_SNAPSHOT);
+    }
+    ck_assert_uint_ge(calls, 4);
+    m->snapshot.size = size;
+    fleet_pass_ms(f, 6000);
+    assert_caught_up();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, a_broker_catches_up_from_snapshots);
+    tcase_add_loop_test(tc, a_snapshot_above_1_gib_is_fetched, 0, 2);
     tcase_add_test(tc, an_interrupted_transfer_begins_again);
     tcase_add_test(tc, a_snapshot_that_cannot_be_written_is_fetched_again);
 }
