@@ -50,8 +50,7 @@ static enum status read_epoch(struct disk *d, const char *path, uint64_t *epoch)
         if (st == STATUS_OK && read.bytes == JOURNAL_HEADER &&
             journal_file_header_read(iov.iov_base, &h) && h.epoch > *epoch)
             *epoch = h.epoch;
-        if (disk_call(d, &close) != STATUS_OK && st == STATUS_OK)
-            st = STATUS_IO;
+        (void)!disk_call(d, &close); /* nothing was written */
     }
     free(iov.iov_base);
     return st;

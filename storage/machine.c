@@ -153,15 +153,11 @@ static enum status keep_slice(struct machine *m, struct bytes data, int64_t *nex
         struct batch b;
         enum status st = batch_parse(data, &b);
 
-        if (st != STATUS_OK || !batch_checksum_ok(&b, data))
+        if (st != STATUS_OK || !batch_checksum_ok(&b, data) || b.base_offset != *next)
             return STATUS_CORRUPT;
+        keep(m, &b, data.data);
         data.data += b.size;
         data.len -= b.size;
-        if (batch_next_offset(&b) <= *next) /* a tail that was kept behind the snapshot */
-            continue;
-        if (b.base_offset != *next)
-            return STATUS_CORRUPT;
-        keep(m, &b, data.data - b.size);
         *next = batch_next_offset(&b);
     }
     return STATUS_OK;
@@ -176,16 +172,14 @@ static enum status keep_log(struct machine *m)
         struct waited_read w;
         enum status st = read_log(m, next, &w);
 
-        if (st == STATUS_OK && w.read.slice_count == 0)
-            st = STATUS_CORRUPT;
         for (size_t i = 0; st == STATUS_OK && i < w.read.slice_count; i++) {
             const struct slice *slice = &w.read.slices[i];
 
             st = keep_slice(m, (struct bytes){slice->data, slice->len}, &next);
         }
         log_read_release(&w.read);
-        if (st)
-            return st;
+        if (st || next == w.read.from)
+            return st ? st : STATUS_CORRUPT;
     }
     return STATUS_OK;
 }

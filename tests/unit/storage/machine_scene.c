@@ -32,6 +32,8 @@ static void snapshot(void *ctx, void (*emit)(void *to, struct bytes record), voi
 
     store_u64(sum, c->sum + c->slip);
     emit(to, (struct bytes){sum, sizeof sum});
+    if (c->is_huge)
+        emit(to, (struct bytes){sum, SIZE_MAX - 1});
     store_u64(sum, 0);
     for (unsigned i = 0; i < c->padding; i++)
         emit(to, (struct bytes){sum, sizeof sum});

@@ -23,6 +23,7 @@ struct counter {
     bool follows; /* what is committed is told it by its leader */
     struct instant now;
     bool ticks_by_hand;
+    bool is_huge; /* no memory holds its snapshot */
     bool skips_contradictions, may_diverge;
     uint64_t refused;    /* a number that `apply` refuses, */
     enum status refusal; /* unless this is OK */

@@ -59,6 +59,27 @@ START_TEST(an_entry_that_is_cut_short_is_damage)
 }
 END_TEST
 
+START_TEST(a_deletion_removes_what_was_known)
+{
+    encode((unsigned)_i, (struct epoch_start){5, 2});
+    checkpoint_add_deleted(&w, &id);
+    ck_assert_int_eq(decode(), STATUS_OK);
+    ck_assert_uint_eq(logs.count, 0);
+}
+END_TEST
+
+START_TEST(encoding_without_memory_leaves_a_failed_writer)
+{
+    uint8_t small[4];
+    struct writer full = writer_fixed(small, sizeof small);
+
+    checkpoint_begin(&full, 2);
+    checkpoint_finish(&full);
+    checkpoint_end_copy(&full, 1);
+    ck_assert_int_ne(writer_status(&full), STATUS_OK);
+}
+END_TEST
+
 static enum status read_either(struct simdisk *sim)
 {
     struct checkpoint_notes notes = {0};
@@ -104,5 +125,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_loop_test(tc, epochs_must_rise, 0, 6);
     tcase_add_loop_test(tc, an_entry_that_is_cut_short_is_damage, 1, 3);
+    tcase_add_loop_test(tc, a_deletion_removes_what_was_known, 1, 3);
+    tcase_add_test(tc, encoding_without_memory_leaves_a_failed_writer);
     tcase_add_test(tc, a_copy_that_cannot_be_read_is_not_taken_for_damaged);
 }

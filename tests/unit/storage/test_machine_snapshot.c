@@ -453,6 +453,60 @@ START_TEST(a_disk_error_at_the_start_is_not_taken_for_damage)
 }
 END_TEST
 
+START_TEST(a_snapshot_without_memory_replaces_nothing)
+{
+    struct counter c;
+
+    begin_with_two_snapshots(&c, 40);
+    c.is_huge = true;
+    add_and_snapshot(&c, 3);
+    assert_contains(c.reports, "2 snapshot_not_written: the sum snapshot at offset 3 was "
+                               "not written (there is no memory");
+    assert_nothing_was_replaced(&c);
+    assert_restart_and_end(&c, 6);
+}
+END_TEST
+
+/* Its checksum is right, but it ends within a batch of the log, or within a record. */
+START_TEST(a_snapshot_that_does_not_fit_is_refused_at_the_start)
+{
+    struct writer data = snapshot_of(1, 1);
+    struct counter c;
+
+    counter_begin(&c, 41, UINT64_MAX);
+    add(&c, 1, 2);
+    counter_close(&c);
+    data.len -= (size_t)_i;
+    snapshot_finish(&data);
+    put_file(&c, SNAPSHOT_AT(1), data);
+    ck_assert_int_eq(counter_open(&c), STATUS_CORRUPT);
+    assert_contains(c.why, _i == 0 ? "log cannot be opened" : "cannot be read");
+    ck_assert_int_eq(store_close(c.store), STATUS_OK);
+    simdisk_free(c.sim);
+}
+END_TEST
+
+/* Without an index the start reads the whole log. */
+START_TEST(damage_before_the_snapshot_is_trimmed_at_the_start)
+{
+    char path[PATH_BYTES];
+    struct counter c;
+
+    counter_begin(&c, 42, UINT64_MAX);
+    for (uint64_t n = 1; n <= 4; n++)
+        add(&c, n, 1);
+    counter_close(&c);
+    put_file(&c, SNAPSHOT_AT(3), snapshot_of(3, 6));
+    path_segment(path, &(struct log_id){0}, 0);
+    ck_assert(simdisk_flip(c.sim, path, 76 + BATCH_AT_MAGIC, 1));
+    path_index(path, &(struct log_id){0}, 0);
+    ck_assert_int_eq(disk_remove(c.disk, path), STATUS_OK);
+    ck_assert_int_eq(counter_open(&c), STATUS_OK);
+    ck_assert_int_eq(log_start(machine_log(c.machine)), 2);
+    assert_restart_and_end(&c, 10);
+}
+END_TEST
+
 START_TEST(a_failing_quarantine_does_not_keep_a_snapshot)
 {
     struct counter c;
@@ -461,6 +515,7 @@ START_TEST(a_failing_quarantine_does_not_keep_a_snapshot)
     begin_with_two_snapshots(&c, 35);
     while (!machine_forget(c.machine, &begun) && !begun)
         turn(&c);
+    machine_renew_log(c.machine, 1); /* late news of the log that is gone */
     turns(&c, 300);
     simdisk_fail(c.sim, DISK_MAKE_DIR, 1, STATUS_NO_SPACE);
     forget(&c);
@@ -580,6 +635,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_malformed_batch_stops_the_machine);
     tcase_add_test(tc, a_damaged_log_behind_the_snapshot_is_named_at_the_start);
     tcase_add_loop_test(tc, a_disk_error_at_the_start_is_not_taken_for_damage, 0, 3);
+    tcase_add_test(tc, a_snapshot_without_memory_replaces_nothing);
+    tcase_add_loop_test(tc, a_snapshot_that_does_not_fit_is_refused_at_the_start, 0, 2);
+    tcase_add_test(tc, damage_before_the_snapshot_is_trimmed_at_the_start);
     tcase_add_test(tc, older_snapshots_are_forgotten_too);
     tcase_add_test(tc, a_snapshot_replaces_the_damaged_part_of_the_log);
     tcase_add_test(tc, growth_is_admitted_by_snapshot_and_log);

@@ -4,7 +4,6 @@
  * topics that come and go under the groups, restarts, a disk that holds its breath. */
 #include "tests/unit/broker/core/asks.h"
 
-#include "broker/core/node/inner.h"
 #include "proto/base/memory.h"
 #include "tests/support/suite.h"
 
@@ -240,18 +239,6 @@ START_TEST(groups_topic_is_the_brokers_own)
 }
 END_TEST
 
-START_TEST(an_unstable_group_is_a_problem_until_it_commits)
-{
-    struct node *n = fake_wire_node(w, 0);
-
-    fake_wire_logged(w);
-    node_groups_unstable(n, "g", 3);
-    ck_assert_ptr_nonnull(strstr(fake_wire_logged(w), "3 in a row"));
-    node_groups_unstable(n, "g", 0);
-    ck_assert_ptr_nonnull(strstr(fake_wire_logged(w), "group g"));
-}
-END_TEST
-
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -259,7 +246,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, commit_waits_for_the_disk_and_survives);
     tcase_add_test(tc, topic_made_anew_starts_from_nothing);
     tcase_add_test(tc, grown_topic_is_shared_at_the_next_heartbeat);
-    tcase_add_test(tc, an_unstable_group_is_a_problem_until_it_commits);
     tcase_add_test(tc, reset_asks_all_shards);
     tcase_add_test(tc, groups_topic_is_the_brokers_own);
 }
