@@ -52,7 +52,8 @@ enum status repair_prepare(struct log *log, int64_t *from, uint64_t *bytes)
     if (st)
         return st;
     *from = gap->from;
-    *bytes = gap->end - gap->position;
+    *bytes =
+        gap->from < log->compacted.sparse_end ? UINT64_MAX : gap->end - gap->position;
     return STATUS_OK;
 }
 
@@ -73,6 +74,10 @@ static size_t repair_fit(const struct log *log, const struct gap *gap, struct by
         if (batch_parse(rest, &b) || !batch_checksum_ok(&b, rest) ||
             !log_batch_follows(log, *next, &b))
             return 0;
+        if (b.base_offset >= gap->next) { /* the gap's last offsets were compacted away */
+            *next = gap->next;
+            break;
+        }
         is_dense &= b.count == b.last_offset_delta + 1;
         *next = batch_next_offset(&b);
     }

@@ -13,9 +13,11 @@
 #include "storage/log.h"
 #include "storage/paths.h"
 
-/* The log's first damaged range: its first offset and its size. AGAIN: its segment is
- * still being written to, and is closed now; ask again. NOT_FOUND: nothing is damaged.
- * CORRUPT: it cannot be repaired in place. */
+/* The log's first damaged range: its first offset, and how much to fetch from there. In a
+ * compacted range that is as much as possible: only the batch behind the range shows that
+ * no other belongs into it. AGAIN: its segment is still being written to, and is closed
+ * now; ask again. NOT_FOUND: nothing is damaged. CORRUPT: it cannot be repaired in place.
+ */
 STATUS_MUST_CHECK enum status repair_prepare(struct log *log, int64_t *from,
                                              uint64_t *bytes);
 

@@ -185,6 +185,46 @@ START_TEST(other_batches_than_were_there_are_refused)
 }
 END_TEST
 
+/* Offsets 4 to 7 were compacted away here, and the batch before them is damaged. */
+START_TEST(a_compacted_range_is_repaired_if_no_other_batch_belongs_into_it)
+{
+    const struct log_id id = scene_id(1);
+    char path[PATH_BYTES];
+    struct log *log;
+    uint64_t bytes;
+    int64_t from;
+
+    begin();
+    log = scene_log(s, 1);
+    log_accept_gaps(log, 20, 0);
+    for (size_t i = 0; i < BATCHES; i += i == 1 ? 3 : 1) {
+        struct batch b;
+
+        ck_assert_int_eq(batch_parse(replica_batches(i, 1), &b), STATUS_OK);
+        log_append_replica(log, &b, data, s->now.wall_ms);
+    }
+    scene_flush(s);
+    path_segment(path, &id, 0);
+    ck_assert(simdisk_flip(s->sim, path, size + 100, 1));
+    log_suspect(log, RECORDS);
+    scene_flush(s);
+    ck_assert_int_eq(repair_prepare(log, &from, &bytes), STATUS_OK);
+    ck_assert_int_eq(from, RECORDS);
+    ck_assert_uint_gt(bytes, 2 * size);
+    ck_assert_int_eq(repair_start(&repair, log, replica_batches(1, 1)), STATUS_CORRUPT);
+    ck_assert_int_eq(repair_start(&repair, log, replica_batches(1, 4)), STATUS_CORRUPT);
+    replica_batches(1, 1);
+    memcpy(data + size, s->logs[0].batches[4].bytes, size);
+    outcome = STATUS_UNKNOWN;
+    ck_assert_int_eq(repair_start(&repair, log, (struct bytes){data, 2 * size}),
+                     STATUS_OK);
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    scene_flush(s);
+    ck_assert_int_eq(repair_prepare(log, &from, &bytes), STATUS_NOT_FOUND);
+    scene_end(s);
+}
+END_TEST
+
 START_TEST(a_range_that_is_damaged_again_is_not_repaired_again)
 {
     begin();
@@ -240,6 +280,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, ranges_are_repaired_one_after_the_other_and_in_parts);
     tcase_add_test(tc, the_active_segment_is_closed_first);
     tcase_add_test(tc, other_batches_than_were_there_are_refused);
+    tcase_add_test(tc, a_compacted_range_is_repaired_if_no_other_batch_belongs_into_it);
     tcase_add_test(tc, a_range_that_is_damaged_again_is_not_repaired_again);
     tcase_add_loop_test(tc, a_failed_step_leaves_the_range_damaged, 0, 3);
     tcase_add_loop_test(tc, a_late_repair_does_not_overwrite_newer_records, 0, 2);
