@@ -692,6 +692,9 @@ void log_keep_house(struct log *log, int64_t wall_ms)
         log_add_segment(log, log->end);
         store_mark_dirty(log->store, log);
     }
+    /* Compaction and retention wait for the seal, and an idle shard runs no cycle. */
+    if (log->flushing != log_active(log) && flush_is_wanted(log))
+        flush_queue(log);
     expired = log_expired_end(log, wall_ms);
     if (expired > log->start && expired == log->end)
         MARK("all that a log has is too old");

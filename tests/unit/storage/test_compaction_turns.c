@@ -85,6 +85,27 @@ START_TEST(logs_that_are_always_due_take_turns)
 }
 END_TEST
 
+/* The segment is rolled by age long after the last checkpoint, and nothing else happens.
+ */
+START_TEST(the_last_segment_of_an_idle_shard_is_compacted)
+{
+    struct table *t = table_open(1, MIB);
+
+    t->scene.config.compacts = true;
+    t->scene.config.compaction_lag_ms_max = 30000;
+    log_configure(t->log, &t->scene.config);
+    t->keys = 2;
+    table_append_batch(t);
+    for (int second = 0; second < 45; second++)
+        table_tick(t);
+    ck_assert_uint_eq(t->runs, 1);
+    ck_assert_int_eq(t->report.clean_end, log_end(t->log));
+    table_restart(t);
+    ck_assert_int_eq(table_check(t, log_end(t->log)), 0);
+    table_close(t);
+}
+END_TEST
+
 START_TEST(a_queued_log_may_be_deleted_or_stop_being_compacted)
 {
     struct table *t = table_open(1, MIB);
@@ -214,6 +235,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_thousand_small_logs_are_compacted_within_a_minute);
     tcase_add_test(tc, logs_that_are_always_due_take_turns);
+    tcase_add_test(tc, the_last_segment_of_an_idle_shard_is_compacted);
     tcase_add_test(tc, a_queued_log_may_be_deleted_or_stop_being_compacted);
     tcase_add_loop_test(tc, a_tick_reads_a_bounded_amount_and_a_paused_run_can_be_stopped,
                         0, 3);
