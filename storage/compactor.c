@@ -127,6 +127,8 @@ void compactor_consider(struct store *s, struct log *log)
     struct compact_bytes b;
     int64_t limit, buries;
 
+    if (PLANT(42) && (s->compactor.first != NULL || s->compactor.log != NULL))
+        return;
     if (log->compacting || s->closing || s->no_space || !log->config.compacts ||
         log->cut != NULL || s->now.mono_ms < log->compact_after_ms)
         return;

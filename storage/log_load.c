@@ -6,6 +6,7 @@
  * checked. Damage inside of a segment does not keep the log closed; who reads there is
  * told. */
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "storage/scan.h"
@@ -205,7 +206,7 @@ static enum status load_index(struct load *l, uint64_t position_max, bool *is_go
     free(data);
     *is_good = good.bytes == len;
     s->index_length = good.bytes;
-    s->index_saved = good.position;
+    s->index_saved = PLANT(43) ? index_last(&s->index).position : good.position;
     return STATUS_OK;
 }
 

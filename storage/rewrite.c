@@ -2,6 +2,7 @@
 #include "storage/rewrite.h"
 
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "storage/store_inner.h"
@@ -222,7 +223,7 @@ static void rewrite_write_next(struct rewrite *w)
     }
     CHECK(w->staged == w->out.len);
     w->out.len = w->staged = 0;
-    if (w->commits)
+    if (w->commits || PLANT(40))
         rewrite_truncate(w);
     else
         rewrite_end(w, REWRITE_FILLING, STATUS_OK);

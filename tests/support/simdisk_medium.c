@@ -2,6 +2,7 @@
  *
  * What a simulated file holds now, and what it holds after a power cut. */
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "tests/support/simdisk_inner.h"
 
@@ -167,7 +168,8 @@ void medium_truncate(struct simdisk *s, struct inode *n, uint64_t len)
             w->len = len - w->position;
     }
     n->cut = medium_min(n->cut, len);
-    cache_revoke_loans(s, n, len);
+    if (!PLANT(41))
+        cache_revoke_loans(s, n, len);
     if (len < n->view.len) {
         cache_evict(n, len, n->view.len - len);
         content_resize(&n->view, len);
