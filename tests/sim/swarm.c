@@ -217,6 +217,11 @@ bool swarm_set(struct swarm *s, const char *text)
 
     if (equals == NULL)
         return false;
+    if (strcmp(text, "faults=0") == 0) {
+        for (size_t i = SWARM_kill; i < SWARM_COUNT; i++)
+            *value_of(s, i) = 0;
+        return true;
+    }
     v = strtoll(equals + 1, &end, 10);
     for (size_t i = 0; i < SWARM_COUNT; i++)
         if (strlen(rows[i].name) == (size_t)(equals - text) &&

@@ -36,7 +36,8 @@ int32_t swarm_lanes(const struct swarm *s);
 int swarm_unclean_topic(const struct swarm *s);
 bool swarm_compacts(const struct swarm *s, int topic);
 bool swarm_expires(const struct swarm *s, int topic);
-/* "name=value"; false if it is not a setting or not in its range. */
+/* "name=value"; false if it is not a setting or not in its range. "faults=0" sets the
+ * weights of all faults to 0. */
 bool swarm_set(struct swarm *s, const char *text);
 /* All settings as name=value words. */
 void swarm_format(const struct swarm *s, char *out, size_t size);

@@ -7,6 +7,8 @@
  * what was promised: what was durable is there byte for byte, offsets have no holes, and
  * nothing comes back that was cut; where a log is compacted, what is missing has a newer
  * record with its key. Then life goes on, to show that the directory is sound. */
+#include "proto/base/mark.h"
+#include "proto/base/memory.h"
 #include "proto/base/prng.h"
 #include "tests/unit/storage/store_scene.h"
 #include "tests/support/suite.h"
@@ -459,15 +461,88 @@ START_TEST(a_stop_does_not_wait_for_a_file_that_cannot_be_had)
 }
 END_TEST
 
+static void sweep_on_read(struct log_read *read)
+{
+    read->done = NULL;
+}
+
+/* Reads from the files, as a consumer that is behind does. */
+static void sweep_borrow(struct scene *s, unsigned n, struct prng *p,
+                         struct log_read *read)
+{
+    struct model_log *m = &s->logs[n];
+
+    *read = (struct log_read){.from = some_boundary(m, p, log_durable(m->log) - 1),
+                              .upto = log_durable(m->log),
+                              .max_bytes = 100000,
+                              .first_whole = true,
+                              .lends = true,
+                              .done = sweep_on_read};
+    log_read_cold(m->log, read);
+    while (read->done != NULL)
+        disk_poll(s->disk, true);
+}
+
+/* Counts the lent slices of a read by their outcome, and releases it. */
+static void sweep_send(struct log_read *read, unsigned outcomes[static 3])
+{
+    for (size_t i = 0; i < read->slice_count; i++) {
+        uint8_t *bytes = must_alloc(read->slices[i].len);
+
+        if (disk_is_lent(&read->slices[i]))
+            outcomes[simdisk_loan_read(&read->slices[i], bytes)]++;
+        free(bytes);
+    }
+    log_read_release(read);
+}
+
+/* The log is truncated and written again between a read and its sending. */
+START_TEST(a_slow_reader_gets_the_bytes_that_were_lent_or_none)
+{
+    unsigned outcomes[3] = {0};
+
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        struct log_read read;
+        struct scene s;
+        struct prng p;
+
+        prng_init(&p, seed);
+        sweep_begin(&s, seed);
+        simdisk_behaviour(s.sim)->late_loans = true;
+        s.config.segment_bytes = 256 * 1024;
+        for (int round = 0; round < 6; round++) {
+            for (int i = 0; i < 30; i++)
+                scene_append(&s, 3, 1, prng_below(&p, 8000));
+            scene_flush(&s);
+            if (round > 0)
+                sweep_send(&read, outcomes);
+            sweep_borrow(&s, 3, &p, &read);
+            if (prng_below(&p, 3) > 0)
+                scene_truncate(&s, 3, some_boundary(&s.logs[3], &p, INT64_MAX));
+        }
+        sweep_send(&read, outcomes);
+        scene_end(&s);
+    }
+    ck_assert_uint_eq(outcomes[SIMDISK_OVERWRITTEN], 0);
+    ck_assert_uint_gt(outcomes[SIMDISK_SENT], 0);
+    ck_assert_uint_gt(outcomes[SIMDISK_BROKEN_OFF], 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+#ifdef LEAT_PLANTS
+    plant_chosen = (int)from_environment("SWEEP_PLANT", 0);
+#endif
+    tcase_add_test(another_case("loans"),
+                   a_slow_reader_gets_the_bytes_that_were_lent_or_none);
     tcase_add_loop_test(another_case("names"),
                         a_segment_that_was_cut_before_it_had_a_file_keeps_its_name, 1,
                         201);
     tcase_add_loop_test(another_case("stops"),
                         a_stop_does_not_wait_for_a_file_that_cannot_be_had, 0, 2);
     tcase_add_test(tc, nothing_promised_is_lost_wherever_it_crashes);
-    tcase_add_test(tc, what_only_a_segment_has_is_lost_nowhere_either);
+    tcase_add_test(another_case("bulk"), what_only_a_segment_has_is_lost_nowhere_either);
     tcase_add_test(tc, a_compaction_may_be_cut_short_anywhere);
     tcase_add_test(tc, nothing_is_trusted_that_another_process_left);
 }
