@@ -176,12 +176,14 @@ static void configure(struct admin *a, int topic)
     const bool retention =
         chance_one_in(&c->random, 3) && topic != swarm_unclean_topic(c->town->swarm);
     const bool by_age = retention && chance_one_in(&c->random, 2);
+    const int64_t batch = swarm_batch_bytes(c->town->swarm);
     char name[8], value[24];
 
     topic_name(topic, name);
     snprintf(value, sizeof value, "%d",
-             (int)(by_age ? chance_log(&c->random, 1000, 20000)
-                          : chance_log(&c->random, 65536, 1 << 20)));
+             (int)(by_age
+                       ? chance_log(&c->random, 1000, 20000)
+                       : chance_log(&c->random, batch > 65536 ? batch : 65536, 1 << 20)));
     q.name = name;
     e.key = by_age ? "retention.ms" : retention ? "retention.bytes" : "segment.bytes";
     e.value = value;

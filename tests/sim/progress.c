@@ -17,7 +17,6 @@
 enum {
     /* A run waits for the next checkpoint and for the next journal file. */
     COMPACTION_SECONDS = 30,
-    BATCH_OVERHEAD = 128,
     INDEX_ENTRIES_UNSAVED = 16,
 };
 
@@ -172,8 +171,7 @@ bool progress_awaits_compaction(const struct progress *p)
  * saved some at a time, and lie further apart once the index has been thinned. */
 static uint64_t progress_unindexed_max(const struct swarm *s, uint64_t bytes)
 {
-    const uint64_t batch =
-        (uint64_t)(swarm_records(s) * (s->value_bytes + BATCH_OVERHEAD));
+    const uint64_t batch = (uint64_t)swarm_batch_bytes(s);
     const uint64_t thinned =
         4 * bytes / thresholds_get("storage/index.c", "INDEX_ENTRIES_MAX");
     const uint64_t interval = s->index_bytes > 0 ? (uint64_t)s->index_bytes : 65536;

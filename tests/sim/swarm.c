@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { BATCH_BYTES_MAX = 256 * 1024 };
+enum { BATCH_BYTES_MAX = 256 * 1024, RECORD_OVERHEAD = 128 };
 
 static const struct row {
     const char *name;
@@ -122,6 +122,8 @@ static void swarm_draw_batches(struct swarm *s, struct prng *p)
     s->value_bytes = chance_log(p, 16, BATCH_BYTES_MAX / s->records);
     if (s->think_us < s->records * s->value_bytes * 8)
         s->think_us = min_of(s->records * s->value_bytes * 8, 1000000);
+    if (s->segment_kb * 1024 < swarm_batch_bytes(s))
+        s->segment_kb = swarm_batch_bytes(s) / 1024 + 1;
     if (s->records * s->value_bytes > 32768) {
         s->link_kb = s->hogs = 0;
         s->producers = 1;
@@ -187,6 +189,11 @@ void swarm_vary(struct swarm *s, uint64_t seed)
 int64_t swarm_records(const struct swarm *s)
 {
     return s->records > 0 ? s->records : 4;
+}
+
+int64_t swarm_batch_bytes(const struct swarm *s)
+{
+    return swarm_records(s) * (s->value_bytes + RECORD_OVERHEAD);
 }
 
 int32_t swarm_lanes(const struct swarm *s)

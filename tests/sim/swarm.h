@@ -30,6 +30,8 @@ void swarm_draw(struct swarm *s, uint64_t seed);
 /* Draws thresholds, sizes and the disks' behaviour on top of swarm_draw's basic world. */
 void swarm_vary(struct swarm *s, uint64_t seed);
 int64_t swarm_records(const struct swarm *s);
+/* No batch of a producer is larger. */
+int64_t swarm_batch_bytes(const struct swarm *s);
 /* Partitions of a topic that clients use; an operator may add some to the first ones. */
 int32_t swarm_lanes(const struct swarm *s);
 /* The topic t<n> that may be led uncleanly, -1: none. */
