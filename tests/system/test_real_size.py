@@ -22,6 +22,7 @@ BYTES = int(os.environ.get("LEAT_REAL_SIZE_BYTES", FULL_BYTES))
 SEGMENT = DEFAULT_SEGMENT if BYTES >= FULL_BYTES else BYTES // 9
 LAST_PAUSE = 5 if BYTES >= FULL_BYTES else 6
 LARGEST = 4 << 20
+FULL_SEGMENT = SEGMENT - LARGEST * 5 // 4  # the next batch did not fit
 KEYS = SEGMENT // 4000
 # A record has about 2,600 bytes. A segment takes at least two seconds, so that the test can act
 # between two of them.
@@ -120,7 +121,9 @@ class RealSize(ClusterTest):
 
         load.run_until(all_have_compacted, "a compaction on each broker", pause_at)
         for broker in load.brokers:
-            self.assertGreaterEqual(compacted_bytes(broker.events())[0], SEGMENT - LARGEST * 5 // 4)
+            # A small segment may have been rewritten just before the kill, and is smaller then.
+            if SEGMENT == DEFAULT_SEGMENT:
+                self.assertGreaterEqual(compacted_bytes(broker.events())[0], FULL_SEGMENT)
 
     def disturb(self, load, is_in_sync):
         def start_again(broker, pause_at):
@@ -171,6 +174,7 @@ class RealSize(ClusterTest):
             self.assertEqual(broker.stop(), 0, broker.log())
         for broker in load.brokers:
             self.assert_no_damage(broker)
+            self.assertGreaterEqual(max(compacted_bytes(logged(broker))), FULL_SEGMENT)
             done = broker.leat("log", "verify", "-q", str(broker.data), timeout=PATIENCE_S)
             print(broker.data.name, "compacted", compacted_bytes(logged(broker)), done.stdout)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
