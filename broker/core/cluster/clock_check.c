@@ -6,6 +6,8 @@
 /* The reference and `behind_ms` follow in steps of this size, so that the jitter of
  * readings causes no messages between shards and no writes. */
 enum { JITTER_MS = 5000 };
+/* A change of the controller does not break a series of comparisons. */
+enum { SERIES_GAP_MS = 30 * 1000 };
 
 static uint32_t clock_count_close(int64_t offset_ms, const int64_t *offsets,
                                   uint32_t count)
@@ -38,6 +40,7 @@ void clock_check_init(struct clock_check *k, const struct clock_history *history
                               .offset_ms = clock_offset(now),
                               .inherited_ms = history->behind_ms,
                               .trusted_ms = now.mono_ms,
+                              .compared_ms = INT64_MIN,
                               .dissent_ms = INT64_MIN};
 }
 
@@ -97,6 +100,7 @@ int64_t clock_check_observe(struct clock_check *k, struct instant now)
         step_ms = 0;
     } else {
         clock_steps_note(&k->history.steps, now.wall_ms, step_ms);
+        k->compared_ms = INT64_MIN;
         k->version++;
     }
     if (step_ms > 0)
@@ -145,18 +149,23 @@ static bool clock_check_needs_no_majority(const struct clock_check *k,
         return true;
     if (k->dissent_ms != INT64_MIN && now.mono_ms - k->dissent_ms < CLOCK_DISPUTE_MS)
         return false;
-    return c->brokers == 1 || now.mono_ms - k->trusted_ms >= CLOCK_MAJORITY_WAIT_MS;
+    return c->brokers == 1 || now.mono_ms - k->waiting_ms >= CLOCK_MAJORITY_WAIT_MS;
 }
 
 void clock_check_compare(struct clock_check *k, const struct clock_comparison *c,
                          struct instant now, int64_t settle_ms)
 {
     CHECK(c->agreeing > 0 && k->offset_ms == clock_offset(now));
+    /* Time without a controller says nothing about which brokers were down. */
+    if (clock_check_is_trusted(k) || k->compared_ms == INT64_MIN ||
+        now.mono_ms - k->compared_ms > settle_ms + SERIES_GAP_MS)
+        k->waiting_ms = now.mono_ms;
+    k->compared_ms = now.mono_ms;
     if (c->brokers > 1 && c->agreeing > c->brokers / 2) {
         clock_check_accept(k, true, now);
     } else if (c->differing >= c->agreeing) {
         k->dissent_ms = now.mono_ms;
-        if (c->differing >= c->brokers - c->brokers / 2)
+        if (!k->is_witnessed || c->differing >= c->brokers - c->brokers / 2)
             clock_check_dispute(k, c, now, settle_ms);
     } else if (clock_check_needs_no_majority(k, c, now)) {
         clock_check_accept(k, c->agreeing > 1, now);

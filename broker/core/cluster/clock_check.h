@@ -12,7 +12,8 @@
 #include "storage/clock_steps.h"
 
 enum {
-    /* With too few brokers up for a majority, those that are up decide after this. */
+    /* With too few brokers up for a majority, those that are up decide once comparisons
+     * have shown that for so long. */
     CLOCK_MAJORITY_WAIT_MS = 3600 * 1000,
     /* A dispute expires this long after the last broker that disagreed was heard. */
     CLOCK_DISPUTE_MS = 24 * 3600 * 1000,
@@ -43,10 +44,12 @@ struct clock_check {
     int64_t reference_ms; /* offset of the best known time, if `has_reference` */
     bool has_reference;
     bool is_witnessed;    /* another broker's clock agreed with the reference */
-    bool is_disputed;     /* half of the brokers or more disagreed */
+    bool is_disputed;     /* half of the brokers disagreed, or any while unwitnessed */
     int64_t inherited_ms; /* `behind_ms` of the previous process, until it is a step */
     /* Monotonic times. */
     int64_t trusted_ms;  /* when the clock was last trusted, or the start */
+    int64_t waiting_ms;  /* when the unbroken series of comparisons began */
+    int64_t compared_ms; /* its latest; INT64_MIN: none since the start or a step */
     int64_t disputed_ms; /* when the dispute began */
     int64_t dissent_ms;  /* when other clocks last contradicted it; INT64_MIN: never */
     unsigned version;    /* counts changes of the history, reference and dispute */

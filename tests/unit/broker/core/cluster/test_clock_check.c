@@ -42,6 +42,16 @@ static bool compare(uint32_t right, uint32_t brokers)
     return clock_check_is_trusted(&k);
 }
 
+/* No other broker is heard for `ms`; the clock is not trusted before the end. */
+static bool wait_unheard(int64_t ms, uint32_t brokers)
+{
+    for (; ms > 0; ms -= 30 * 1000) {
+        ck_assert(!compare(0, brokers));
+        pass(30 * 1000);
+    }
+    return compare(0, brokers);
+}
+
 START_TEST(a_clock_is_not_trusted_before_a_majority_agrees)
 {
     start(0, (struct clock_history){0});
@@ -65,10 +75,29 @@ END_TEST
 START_TEST(the_brokers_that_are_up_decide_after_an_hour)
 {
     start(0, (struct clock_history){0});
-    pass(CLOCK_MAJORITY_WAIT_MS - 1);
-    ck_assert(!compare(0, 2));
-    pass(1);
-    ck_assert(compare(0, 2));
+    ck_assert(wait_unheard(CLOCK_MAJORITY_WAIT_MS, 2));
+    jump(DAY);
+    ck_assert(wait_unheard(CLOCK_MAJORITY_WAIT_MS, 2));
+}
+END_TEST
+
+/* A new controller has heard nobody at first. _i: there was one comparison before. */
+START_TEST(time_without_a_controller_does_not_count_as_waiting)
+{
+    start(DAY, (struct clock_history){0});
+    if (_i)
+        ck_assert(!compare(0, 3));
+    pass(2 * CLOCK_MAJORITY_WAIT_MS);
+    ck_assert(wait_unheard(CLOCK_MAJORITY_WAIT_MS, 3));
+}
+END_TEST
+
+START_TEST(one_dissent_revokes_the_trust_in_an_unconfirmed_clock)
+{
+    start(DAY, (struct clock_history){0});
+    ck_assert(wait_unheard(CLOCK_MAJORITY_WAIT_MS, 3));
+    ck_assert(!compare(1, 3));
+    ck_assert(!compare(0, 3));
 }
 END_TEST
 
@@ -101,10 +130,7 @@ START_TEST(a_dispute_outlasts_the_broker_that_disagreed_by_a_day)
     clock_check_accept_alone(&k, now);
     ck_assert(clock_check_is_trusted(&k));
     ck_assert(!compare(1, 2));
-    pass(CLOCK_DISPUTE_MS - 1);
-    ck_assert(!compare(0, _i ? 1 : 2));
-    pass(1);
-    ck_assert(compare(0, _i ? 1 : 2));
+    ck_assert(wait_unheard(CLOCK_DISPUTE_MS, _i ? 1 : 2));
 }
 END_TEST
 
@@ -170,6 +196,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_clock_is_not_trusted_before_a_majority_agrees);
     tcase_add_loop_test(tc, a_minute_of_difference_is_tolerated, 0, 2);
     tcase_add_test(tc, the_brokers_that_are_up_decide_after_an_hour);
+    tcase_add_loop_test(tc, time_without_a_controller_does_not_count_as_waiting, 0, 2);
+    tcase_add_test(tc, one_dissent_revokes_the_trust_in_an_unconfirmed_clock);
     tcase_add_test(tc, a_clock_that_one_other_contradicts_waits_without_end);
     tcase_add_test(tc, one_wrong_clock_of_three_does_not_stop_a_confirmed_one);
     tcase_add_loop_test(tc, a_dispute_outlasts_the_broker_that_disagreed_by_a_day, 0, 2);
