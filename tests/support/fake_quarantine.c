@@ -15,9 +15,11 @@ bool quarantine_tail(struct log *log, int64_t from, enum deletion_reason reason)
     return true;
 }
 
+bool fake_quarantine_is_busy;
+
 bool quarantine_log(struct log *log, enum deletion_reason reason)
 {
-    return true;
+    return !fake_quarantine_is_busy;
 }
 
 void quarantine_file(struct store *s, const char *path, struct log_id id,

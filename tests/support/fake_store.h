@@ -52,6 +52,8 @@ void fake_media_lose(struct fake_media *m, const uint8_t topic[static 16], int64
 void fake_media_tear(struct fake_media *m, const uint8_t topic[static 16]);
 /* While no broker runs: the checkpoint is lost, and trimmed records come back. */
 void fake_media_untrim(struct fake_media *m);
+/* While set, quarantine_log asks every broker to try again later. */
+extern bool fake_quarantine_is_busy;
 /* Logs that exist. */
 size_t fake_media_logs(const struct fake_media *m);
 /* A log of some topic, as a crash in the middle of a deletion may leave it. */

@@ -37,22 +37,6 @@ struct moving {
     Leat__MovePartitionsResponse answer;
 };
 
-static const char too_many_replicas[] =
-    "a partition has at most 32 replicas, counting both old and new ones during a move";
-_Static_assert(PARTITION_REPLICAS_MAX == 32, "the message names the limit");
-
-/* The new replicas, and the original ones until they are dropped. */
-static size_t move_count_replicas(const struct image_partition *p,
-                                  const Leat__PartitionMove *m)
-{
-    size_t count = m->n_replicas;
-
-    for (size_t i = 0; i < p->replica_count; i++)
-        count += !image_has(p->adding, p->adding_count, p->replicas[i]) &&
-                 !image_has(m->replicas, m->n_replicas, p->replicas[i]);
-    return count;
-}
-
 static const char *bad_target(const struct controller *c, const Leat__PartitionMove *m)
 {
     if (m->rate < 0)
@@ -60,7 +44,7 @@ static const char *bad_target(const struct controller *c, const Leat__PartitionM
     if (m->n_replicas == 0)
         return "name at least one broker";
     if (m->n_replicas > PARTITION_REPLICAS_MAX)
-        return too_many_replicas;
+        return "a partition has at most 32 replicas";
     for (size_t i = 0; i < m->n_replicas; i++) {
         if (image_broker(c->o.image, m->replicas[i]) == NULL)
             return "one of the brokers is not registered";
@@ -88,9 +72,6 @@ static void move_one(struct task *t, struct change *change, const Leat__Partitio
             "the request names the partition more than once");
         return;
     }
-    if (bad == NULL && !m->cancel &&
-        move_count_replicas(&topic->partitions[m->partition], m) > PARTITION_REPLICAS_MAX)
-        bad = too_many_replicas;
     if (bad != NULL) {
         say(out, STATUS_INVALID_REPLICA_ASSIGNMENT, bad);
         return;

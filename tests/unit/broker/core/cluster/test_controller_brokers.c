@@ -293,6 +293,16 @@ START_TEST(a_request_that_the_node_does_not_serve_is_unknown)
 }
 END_TEST
 
+START_TEST(a_fenced_broker_is_not_taken_in_sync)
+{
+    Leat__AlterPartitionsRequest q;
+
+    scene_fence(3);
+    q = scene_proposal("t", IDS(2, 3));
+    expect_error(&q, STATUS_INELIGIBLE_REPLICA);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
@@ -313,4 +323,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, only_the_first_proposal_for_a_partition_counts);
     tcase_add_loop_test(tc, brokers_are_refused_while_their_requests_lack_memory, 0, 4);
     tcase_add_test(tc, a_request_that_the_node_does_not_serve_is_unknown);
+    tcase_add_test(tc, a_fenced_broker_is_not_taken_in_sync);
 }

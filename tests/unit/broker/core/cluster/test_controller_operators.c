@@ -82,6 +82,8 @@ START_TEST(a_move_that_is_invalid_or_only_validated_changes_nothing)
     ASSERT_CONTAINS(scene_move("t", IDS(4, 4)), "a broker is named twice");
     ASSERT_CONTAINS(scene_move("t", NULL, 0), "name at least one broker");
     ASSERT_CONTAINS(scene_move("__groups", IDS(1)), "internal.replication.factor");
+    ASSERT_CONTAINS(scene_move("t", IDS(9)), "is not registered");
+    ASSERT_CONTAINS(scene_move("absent", IDS(4)), "there is no such partition");
     move.rate = -1;
     ASSERT_CONTAINS(scene_ask(0, RPC_MOVE_PARTITIONS, &q), "must not be negative");
     move.rate = 0;
@@ -142,7 +144,7 @@ START_TEST(no_move_or_drain_exceeds_the_most_replicas)
         ids[i] = 2 + i;
     scene_create("t", 1, ids, 17);
     ASSERT_CONTAINS(scene_move("t", ids, 33), "at most 32 replicas");
-    ASSERT_CONTAINS(scene_move("t", ids + 17, 16), "at most 32 replicas");
+    ASSERT_CONTAINS(scene_move("t", ids + 17, 16), "together must be at most 32");
     ck_assert_ptr_null(strstr(scene_move("t", ids + 17, 15), "error"));
     ck_assert_ptr_null(strstr(scene_move("t", ids + 18, 15), "error"));
     scene_create("wide", 1, ids, 32);
@@ -366,6 +368,20 @@ START_TEST(a_status_that_lacks_memory_omits_no_problem)
 }
 END_TEST
 
+START_TEST(a_feature_level_is_neither_lowered_nor_raised_beyond_the_release)
+{
+    Leat__UpgradeClusterRequest q = LEAT__UPGRADE_CLUSTER_REQUEST__INIT;
+
+    scene_begin(1, NULL);
+    q.level = LEVEL_NEWEST - 1;
+    ASSERT_CONTAINS(scene_ask(0, RPC_UPGRADE_CLUSTER, &q), "there is no way back");
+    q.level = LEVEL_NEWEST + 1;
+    ASSERT_CONTAINS(scene_ask(0, RPC_UPGRADE_CLUSTER, &q),
+                    "supports feature levels up to");
+    ck_assert_int_eq(scene_image()->level, LEVEL_NEWEST);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, end);
@@ -385,4 +401,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_change_that_lacks_memory_is_refused_whole);
     tcase_add_test(tc, an_election_that_lacks_memory_omits_no_outcome);
     tcase_add_loop_test(tc, a_status_that_lacks_memory_omits_no_problem, 0, 2);
+    tcase_add_test(tc, a_feature_level_is_neither_lowered_nor_raised_beyond_the_release);
 }

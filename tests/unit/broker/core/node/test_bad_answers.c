@@ -3,6 +3,8 @@
  * Replicas whose controller or leader gives unusable answers, or none. Broker 2 leads
  * "t". */
 #include "broker/core/node/inner.h"
+#include "broker/core/replication/snapshot_link.h"
+#include "broker/core/settings/config.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/cluster/calls.h"
@@ -22,6 +24,7 @@ static void begin(void)
 
 static void end(void)
 {
+    fake_quarantine_is_busy = false;
     fleet_free(f);
     thresholds_draw(0);
 }
@@ -229,6 +232,101 @@ START_TEST(an_unclean_election_cancels_a_trim_that_waits_for_the_high_watermark)
 }
 END_TEST
 
+START_TEST(a_divergence_below_the_high_watermark_cuts_nothing)
+{
+    begin();
+    forged_epoch = log_tail_epoch(fleet_partition(f, 3, "t")->log);
+    forged_end = 0;
+    fleet_forge_answers(f, 2, forge_divergence);
+    pass(1000);
+    ASSERT_CONTAINS(fake_wire_logged(fleet_wire(f, 3)),
+                    "t/0 would have to delete committed");
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");
+}
+END_TEST
+
+/* The leader's start moves as by retention, into its second batch. */
+START_TEST(a_follower_begins_anew_only_once_its_log_can_go_to_the_quarantine)
+{
+    begin();
+    fleet_stop(f, 3);
+    pass(3000);
+    fleet_produce(f, 2, "t", 5);
+    pass(100);
+    log_trim(fleet_partition(f, 2, "t")->log, 5);
+    fake_quarantine_is_busy = true;
+    fleet_start(f, 3);
+    pass(3000);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..0/3");
+    fake_quarantine_is_busy = false;
+    pass(3000);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "5..8/8");
+}
+END_TEST
+
+/* It is out of sync already, so no new leader epoch tells that the leader gave it up. */
+START_TEST(a_damaged_follower_keeps_its_log_for_the_lag_time_and_for_the_quarantine)
+{
+    int64_t lag_ms;
+
+    begin();
+    lag_ms = config_number(fake_wire_config(fleet_wire(f, 3)), CONFIG_REPLICA_LAG_MAX);
+    fleet_filter_calls(f, lose_fetches);
+    restart_follower();
+    fake_media_lose(fake_wire_media(fleet_wire(f, 3)),
+                    fleet_partition(f, 3, "t")->topic_id.id, 1, 2);
+    pass(lag_ms - 1000);
+    ck_assert_int_eq(log_end(fleet_partition(f, 3, "t")->log), 3);
+    fake_quarantine_is_busy = true;
+    pass(10000);
+    ck_assert_int_eq(log_end(fleet_partition(f, 3, "t")->log), 3);
+    fake_quarantine_is_busy = false;
+    pass(2000);
+    ck_assert_int_eq(log_end(fleet_partition(f, 3, "t")->log), 0);
+}
+END_TEST
+
+START_TEST(a_replica_of_the_groups_that_is_elected_meanwhile_forgets_nothing)
+{
+    struct node *n;
+
+    begin();
+    commit_offset();
+    n = fake_wire_node(fleet_wire(f, 3), 0);
+    fake_quarantine_is_busy = true;
+    snapshot_link_forget(n, fleet_partition(f, 3, "__groups"));
+    fleet_move(f, "__groups", (const int32_t[]){3, 1, 2}, 3);
+    pass(100);
+    fleet_elect(f, "__groups", false);
+    pass(100);
+    fake_quarantine_is_busy = false;
+    pass(1000);
+    ck_assert(!snapshot_link_is_busy(n, fleet_partition(f, 3, "__groups")));
+    ck_assert_int_eq(fleet_partition(f, 3, "__groups")->role, ROLE_LEADER);
+    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..2/2");
+}
+END_TEST
+
+START_TEST(logs_that_cannot_be_made_are_retried_and_go_with_their_topic)
+{
+    struct node *n;
+
+    f = fleet_new(3, 1);
+    n = fake_wire_node(fleet_wire(f, 3), 0);
+    fake_media_mood(fake_wire_media(fleet_wire(f, 3)))->no_new_logs = true;
+    fleet_create_many(f, "t", 2);
+    fleet_create_many(f, "gone", 2);
+    pass(2000);
+    ck_assert_uint_eq(inner(n)->offline, 4);
+    ask_delete(fleet_wire(f, 1), "gone");
+    pass(500);
+    ck_assert_uint_eq(inner(n)->offline, 2);
+    fake_media_mood(fake_wire_media(fleet_wire(f, 3)))->no_new_logs = false;
+    pass(3000);
+    ck_assert_uint_eq(inner(n)->offline, 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, end);
@@ -241,4 +339,10 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_replica_of_the_groups_that_returns_knows_what_was_committed);
     tcase_add_test(tc,
                    an_unclean_election_cancels_a_trim_that_waits_for_the_high_watermark);
+    tcase_add_test(tc, a_divergence_below_the_high_watermark_cuts_nothing);
+    tcase_add_test(tc, a_follower_begins_anew_only_once_its_log_can_go_to_the_quarantine);
+    tcase_add_test(
+        tc, a_damaged_follower_keeps_its_log_for_the_lag_time_and_for_the_quarantine);
+    tcase_add_test(tc, a_replica_of_the_groups_that_is_elected_meanwhile_forgets_nothing);
+    tcase_add_test(tc, logs_that_cannot_be_made_are_retried_and_go_with_their_topic);
 }

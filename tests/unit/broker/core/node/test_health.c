@@ -2,7 +2,9 @@
  *
  * What a broker reports about itself: whether it serves, and its problems. */
 #include "broker/core/node/inner.h"
+#include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
+#include "storage/store_inner.h"
 #include "tests/support/sim_media.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
@@ -316,6 +318,98 @@ START_TEST(a_start_that_fails_reports_a_store_that_did_not_close)
 }
 END_TEST
 
+START_TEST(a_new_advertised_address_reaches_the_metadata)
+{
+    begin_alone(NULL);
+    ask_set(w, "advertise", "elsewhere:9000");
+    pass_seconds(1);
+    ck_assert_str_eq(image_broker(node_image(fake_wire_node(w, 0)), 1)->at.host,
+                     "elsewhere");
+}
+END_TEST
+
+START_TEST(a_setting_that_is_being_written_at_a_stop_holds_after_the_start)
+{
+    w = fake_wire_new(2);
+    ask_set(w, "topics.max", "77");
+    fake_wire_turn(w);
+    fake_wire_close(w);
+    fake_wire_open(w);
+    ck_assert_int_eq(config_number(fake_wire_config(w), CONFIG_TOPICS_MAX), 77);
+}
+END_TEST
+
+/* ---- log lines for what the store reports --------------------------------------------
+ */
+
+static const struct store_options *store_callbacks(void)
+{
+    return &node_store(fake_wire_node(w, 0))->options;
+}
+
+START_TEST(a_failed_compaction_is_logged_with_its_cause)
+{
+    const struct store_compaction damaged = {.status = STATUS_CORRUPT};
+    const struct store_compaction unverified = {.status = STATUS_UNKNOWN,
+                                                .unverified = "a key is missing",
+                                                .unverified_offset = 7};
+    const struct partition *p;
+    struct node *n;
+
+    begin_alone(NULL);
+    ask_create(w, "t", 1);
+    pass_seconds(1);
+    n = fake_wire_node(w, 0);
+    p = image_topic(n->image, bytes_of("t"))->partitions[0].local;
+    store_callbacks()->on_compacted(n, p->log, &damaged);
+    ASSERT_CONTAINS(fake_wire_logged(w),
+                    "log_not_compacted: t/0 could not be compacted (");
+    store_callbacks()->on_compacted(n, p->log, &unverified);
+    ASSERT_CONTAINS(fake_wire_logged(w),
+                    "near offset 7 (a key is missing). The old files are kept");
+    /* A log without a partition, as while the node closes. */
+    store_callbacks()->on_compacted(n, inner(n)->metadata_log, &damaged);
+    ck_assert_str_eq(fake_wire_logged(w), "");
+}
+END_TEST
+
+START_TEST(forgetting_producers_warns_of_duplicates_only_if_they_may_still_retry)
+{
+    begin_alone(NULL);
+    store_callbacks()->on_producers_evicted(fake_wire_node(w, 0), 3, 100, 2000);
+    ASSERT_CONTAINS(fake_wire_logged(w),
+                    "forgotten 3 that were silent for 2 s or more: a retry");
+    store_callbacks()->on_producers_evicted(fake_wire_node(w, 0), 3, 100, 86400000);
+    ASSERT_CONTAINS(fake_wire_logged(w), "silent for 86400 s or more\n");
+}
+END_TEST
+
+START_TEST(removals_from_the_data_directory_are_logged_with_their_paths)
+{
+    struct deletion_report report = {.event = DELETION_QUARANTINE_EXPIRED,
+                                     .path = "quarantine/a"};
+    struct node *n;
+
+    begin_alone(NULL);
+    n = fake_wire_node(w, 0);
+    node_on_deletion(n, &report);
+    ASSERT_CONTAINS(
+        fake_wire_logged(w),
+        "quarantine_removed: quarantine/a is removed: quarantine.retention.ms");
+    report.event = DELETION_QUARANTINE_EVICTED;
+    node_on_deletion(n, &report);
+    ASSERT_CONTAINS(fake_wire_logged(w), "quarantine/a is removed early");
+    report.event = DELETION_QUARANTINED;
+    report.status = STATUS_NO_SPACE;
+    node_on_deletion(n, &report);
+    ASSERT_CONTAINS(fake_wire_logged(w), "quarantine_failed: logs/");
+    ck_assert_uint_eq(fake_wire_metrics(w, 0)->value[METRIC_QUARANTINED], 0);
+    store_callbacks()->on_cleanup(
+        n, &(struct cleanup){.reason = 1, .path = "logs/b", .bytes = 5});
+    ASSERT_CONTAINS(fake_wire_logged(w), "logs/b");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, end);
@@ -332,4 +426,10 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, releasing_the_doubts_waits_for_the_removal_of_their_file);
     tcase_add_test(tc, a_failed_broker_acknowledges_nothing_that_becomes_durable);
     tcase_add_test(tc, a_start_that_fails_reports_a_store_that_did_not_close);
+    tcase_add_test(tc, a_new_advertised_address_reaches_the_metadata);
+    tcase_add_test(tc, a_setting_that_is_being_written_at_a_stop_holds_after_the_start);
+    tcase_add_test(tc, a_failed_compaction_is_logged_with_its_cause);
+    tcase_add_test(tc,
+                   forgetting_producers_warns_of_duplicates_only_if_they_may_still_retry);
+    tcase_add_test(tc, removals_from_the_data_directory_are_logged_with_their_paths);
 }
