@@ -39,10 +39,20 @@ static void note_change(struct node *n, enum problem_kind kind, int change)
     inner(n)->problems_changed = true;
 }
 
+/* The cluster's time while this broker's clock is wrong: others compute durations from
+ * it. */
+static int64_t problem_wall_ms(const struct node *n)
+{
+    const bool is_wrong = n->clock.has_reference &&
+                          !clock_is_close(clock_offset(n->now), n->clock.reference_ms);
+
+    return is_wrong ? n->now.mono_ms + n->clock.reference_ms : n->now.wall_ms;
+}
+
 static bool begin(struct node *n, struct problem *p, const char *place)
 {
     snprintf(p->place, sizeof p->place, "%s", place);
-    p->since_ms = n->now.wall_ms;
+    p->since_ms = problem_wall_ms(n);
     if (!problems_add(&inner(n)->problems, p))
         return false;
     note_change(n, p->kind, 1);
@@ -58,7 +68,7 @@ static void end(struct node *n, enum problem_kind kind, const char *place)
     note_change(n, kind, -1);
     if (!was.has_own_words)
         node_log(n, LOG_LEVEL_INFO, "problem_over", "%s: over after %" PRId64 " s: %s",
-                 where(&was), (n->now.wall_ms - was.since_ms) / 1000,
+                 where(&was), (problem_wall_ms(n) - was.since_ms) / 1000,
                  problem_rows[kind].sentence);
 }
 

@@ -307,6 +307,19 @@ START_TEST(a_replica_of_the_groups_that_is_elected_meanwhile_forgets_nothing)
 }
 END_TEST
 
+/* The leader's answer that asks for it may arrive after node_stop. */
+START_TEST(a_broker_that_stops_fetches_no_snapshot)
+{
+    struct node *n;
+
+    begin();
+    n = fake_wire_node(fleet_wire(f, 3), 0);
+    n->stopping = true;
+    snapshot_link_start(n, fleet_partition(f, 3, "__groups"), 1);
+    ck_assert_uint_eq(fleet_calls(f, RPC_FETCH_SNAPSHOT), 0);
+}
+END_TEST
+
 START_TEST(logs_that_cannot_be_made_are_retried_and_go_with_their_topic)
 {
     struct node *n;
@@ -344,5 +357,6 @@ void add_tests(TCase *tc)
     tcase_add_test(
         tc, a_damaged_follower_keeps_its_log_for_the_lag_time_and_for_the_quarantine);
     tcase_add_test(tc, a_replica_of_the_groups_that_is_elected_meanwhile_forgets_nothing);
+    tcase_add_test(tc, a_broker_that_stops_fetches_no_snapshot);
     tcase_add_test(tc, logs_that_cannot_be_made_are_retried_and_go_with_their_topic);
 }

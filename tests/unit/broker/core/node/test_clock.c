@@ -140,6 +140,7 @@ START_TEST(a_clock_that_jumps_ahead_deletes_nothing)
     fleet_set_clock(f, _i, 0);
     pass(SECOND);
     ck_assert_uint_eq(problems(), 0);
+    expect_logged(_i, "over after 30"); /* seconds, by the cluster's time */
 }
 END_TEST
 
