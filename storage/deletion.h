@@ -39,6 +39,7 @@ struct deletion_report {
     int64_t from, next;
     const char *path;
     enum status status;
+    bool is_partial; /* some records could not be read, and are not in `path` */
 };
 
 /* Reports nothing if the range is empty. */

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { READ_TRIES = 3 };
 THRESHOLD(COPY_BYTES, 1024 * 1024, 256);
 
 enum job_step {
@@ -55,8 +56,10 @@ struct quarantine_job {
     quarantine_done *done; /* a file */
     void *ctx;
 
-    struct log *log; /* a tail; with a reference */
-    int64_t at;      /* the next offset to copy */
+    struct log *log;       /* a tail; with a reference */
+    int64_t at;            /* the next offset to copy */
+    unsigned failed_reads; /* at that offset */
+    bool is_partial;
     uint64_t position;
     struct log_read read;
     size_t slice; /* the next one of `read` to write */
@@ -98,11 +101,13 @@ static void job_finish(struct quarantine_job *job)
     struct store *s = job->store;
 
     if (job->status != STATUS_SHUTTING_DOWN)
-        store_report_deletion(s, &(struct deletion_report){.event = DELETION_QUARANTINED,
-                                                           .id = job->id,
-                                                           .reason = job->reason,
-                                                           .path = job->folder,
-                                                           .status = job->status});
+        store_report_deletion(s,
+                              &(struct deletion_report){.event = DELETION_QUARANTINED,
+                                                        .id = job->id,
+                                                        .reason = job->reason,
+                                                        .path = job->folder,
+                                                        .status = job->status,
+                                                        .is_partial = job->is_partial});
     if (job->steps == directory_steps && job->status == STATUS_NO_SPACE) {
         reaper_add_directory(s, job->source);
         reaper_run(s);
@@ -213,12 +218,17 @@ static void tail_take_read(struct quarantine_job *job)
 {
     job->slice = 0;
     if (job->read.bytes > 0) {
+        job->failed_reads = 0;
         tail_write(job);
         return;
     }
     log_read_release(&job->read);
-    if (!tail_is_gone(job) && job->at >= job->log->start)
+    if (!tail_is_gone(job) && job->at >= job->log->start &&
+        ++job->failed_reads == READ_TRIES) {
         job->at = tail_skip(job->log, job->at);
+        job->failed_reads = 0;
+        job->is_partial = true;
+    }
     tail_read(job);
 }
 

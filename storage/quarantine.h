@@ -20,7 +20,7 @@
 
 /* Before log_truncate(log, from): copies the records from `from` to the log's end. False
  * until the copy is durable or has failed; call again. Records that cannot be read are
- * left out. */
+ * left out, and that is reported. */
 bool quarantine_tail(struct log *log, int64_t from, enum deletion_reason reason);
 
 /* Before store_log_delete or store_log_restart: false until all of the log is durable in

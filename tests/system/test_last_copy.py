@@ -19,7 +19,7 @@ def lines(numbers):
 
 
 def segments(node):
-    return [p for p in node.data.glob("logs/*-0/*.log") if value(1)[:900].encode() in p.read_bytes()]
+    return [p for p in node.data.glob("logs/*-0/*.log") if b"0" * 900 in p.read_bytes()]
 
 
 def has_record(node, number):
@@ -94,12 +94,14 @@ class LastCopy(ClusterTest):
         self.assertEqual(cluster.ask("consume", "t", "-e"), lines([*range(10), 99]))
         dump = self.quarantined(cluster, leader)
         self.assertEqual([n for n in range(20) if value(n) in dump], list(range(10, 20)))
-        self.assertIn("t/0: offsets 10 to 19 are deleted", leader.event("records_deleted")["message"])
+        self.assertIn("t/0: offsets 10 to 19 are deleted",
+                      leader.event("records_deleted")["message"])
 
     def test_every_deletion_is_logged_however_many_there_are(self):
         broker = self.broker()
         broker.leat("topic", "create", "t", "-p", "40", check=True)
-        broker.leat("produce", "t", "-K", ":", input="".join(f"{n}:v\n" for n in range(2000)), check=True)
+        broker.leat("produce", "t", "-K", ":", input="".join(f"{n}:v\n" for n in range(2000)),
+                    check=True)
         broker.leat("topic", "delete", "t", "-y", check=True)
         until(lambda: len(broker.events("records_deleted")) == 40, 30, "a line for each partition")
         self.assertFalse((broker.data / "quarantine").exists())

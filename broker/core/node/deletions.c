@@ -53,9 +53,10 @@ void node_log_deletion(struct node *n, const struct topic *topic,
         event = "records_quarantined";
         metric_add(n->o.metrics, METRIC_QUARANTINED, 1);
         snprintf(line, sizeof line,
-                 "%s: the deleted records are kept in %s for quarantine.retention.ms; "
+                 "%s: the deleted records%s are kept in %s for quarantine.retention.ms; "
                  "'leat log dump' reads them",
-                 place, d->path);
+                 place, d->is_partial ? ", except some that could not be read," : "",
+                 d->path);
         break;
     case DELETION_QUARANTINE_EXPIRED:
         snprintf(line, sizeof line, "%s is removed: quarantine.retention.ms has passed",

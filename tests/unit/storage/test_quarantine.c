@@ -205,6 +205,20 @@ START_TEST(damage_in_a_tail_costs_only_the_batches_near_it)
     kept = count_kept(s->logs[0].batches, 0);
     ck_assert_uint_lt(kept, BATCHES);
     ck_assert_uint_ge(kept, BATCHES - 4);
+    ck_assert(last.is_partial);
+    scene_end(s);
+}
+END_TEST
+
+START_TEST(a_read_that_fails_once_is_repeated)
+{
+    struct log *log = begin(1);
+
+    simdisk_fail(s->sim, DISK_READ, 1, STATUS_IO);
+    copy_tail(log, 0);
+    ck_assert_uint_eq(simdisk_counts(s->sim)->errors, 1);
+    ck_assert_uint_eq(count_kept(s->logs[0].batches, 0), BATCHES);
+    ck_assert(!last.is_partial);
     scene_end(s);
 }
 END_TEST
@@ -456,6 +470,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_tail_is_durable_before_it_may_be_truncated, 1, 9);
     tcase_add_test(tc, a_tail_that_has_changed_is_copied_again);
     tcase_add_test(tc, damage_in_a_tail_costs_only_the_batches_near_it);
+    tcase_add_test(tc, a_read_that_fails_once_is_repeated);
     tcase_add_test(tc, a_copy_follows_a_trim_and_ends_with_its_log);
     tcase_add_test(tc, a_failure_at_any_step_of_a_copy_is_reported);
     tcase_add_test(tc, a_tail_is_not_copied_into_the_reserve);
