@@ -214,6 +214,7 @@ START_TEST(a_read_that_fails_once_is_repeated)
 {
     struct log *log = begin(1);
 
+    scene_flush(s);
     simdisk_fail(s->sim, DISK_READ, 1, STATUS_IO);
     copy_tail(log, 0);
     ck_assert_uint_eq(simdisk_counts(s->sim)->errors, 1);
