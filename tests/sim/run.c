@@ -477,10 +477,11 @@ static bool run_restart_twice(struct run *r)
     return become_well(r);
 }
 
-/* The wait ends, because a log that stays due violates L6. */
+/* Long enough for L6 to report a log that does not get its turn. With a tiny key map a
+ * log stays due for thousands of runs. */
 static bool run_await_compaction(struct run *r)
 {
-    while (progress_awaits_compaction(r->progress))
+    for (int i = 0; i < CALM_DOWN_SECONDS && progress_awaits_compaction(r->progress); i++)
         if (!run_until(r, r->world.now + SECOND))
             return false;
     return true;

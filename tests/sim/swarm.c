@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { BATCH_BYTES_MAX = 256 * 1024, RECORD_OVERHEAD = 128 };
+enum { BATCH_BYTES_MAX = 256 * 1024, RECORD_OVERHEAD = 128, LIFE_BATCHES = 4000 };
 
 static const struct row {
     const char *name;
@@ -157,13 +157,24 @@ static void swarm_draw_disks(struct swarm *s, struct prng *p)
     s->straggle = s->calm ? 0 : swarm_maybe(p, 2, 300, 5000);
     s->short_io = swarm_maybe(p, 2, 2, 32);
     s->list_errors = s->calm ? 0 : swarm_maybe(p, 4, 8, 100);
-    s->page_cache = chance_one_in(p, 4) ? 0 : chance_log(p, 10, 10000);
+    s->page_cache = chance_one_in(p, 4) ? 0 : chance_log(p, 40, 10000);
     s->ruin = chance_one_in(p, 2);
     s->stall = swarm_maybe(p, 2, 1, 8);
     s->files = swarm_maybe(p, 3, 1, 8);
     s->scorch = swarm_maybe(p, 3, 1, 8);
     s->decay = swarm_maybe(p, 3, 1, 8);
     s->leap = swarm_maybe(p, 4, 1, 8);
+}
+
+/* The busiest worlds cost ten times the mean, and lowered thresholds make light loads
+ * reach the same paths. One world in 32 keeps its load. */
+static void swarm_limit_load(struct swarm *s, struct prng *p)
+{
+    const int64_t lanes = (s->producers + s->careless) * s->topics * s->partitions;
+    const int64_t think_us = lanes * s->seconds * 1000000 / LIFE_BATCHES;
+
+    if (s->think_us < think_us && !chance_one_in(p, 32))
+        s->think_us = min_of(think_us, 1000000);
 }
 
 void swarm_vary(struct swarm *s, uint64_t seed)
@@ -184,6 +195,7 @@ void swarm_vary(struct swarm *s, uint64_t seed)
         s->readers = s->members = 0;
         s->think_us = chance_range(&p, 200000, 600000);
     }
+    swarm_limit_load(s, &p);
 }
 
 int64_t swarm_records(const struct swarm *s)
