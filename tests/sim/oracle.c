@@ -542,6 +542,14 @@ static void look_at_brokers(struct oracle *o, const struct image *image)
     }
 }
 
+/* A broker starts from an old image, and drops no replica by it. */
+static bool oracle_image_is_current(const struct node *n)
+{
+    const struct image_broker *self = image_broker(node_image(n), n->o.node_id);
+
+    return self != NULL && uuid_equal(self->incarnation, n->o.incarnation);
+}
+
 static void look_at(struct oracle *o, struct sim_broker *b, struct node *n, bool learned)
 {
     const struct image *image = node_image(n);
@@ -570,7 +578,7 @@ static void look_at(struct oracle *o, struct sim_broker *b, struct node *n, bool
                                        TOPIC_KEY_MIN_INSYNC_REPLICAS),
                       topic_config_get(&topic->config, &n->o.config->topic_defaults,
                                        TOPIC_KEY_UNCLEAN_ELECTION) != 0);
-            if (local == NULL && learned &&
+            if (local == NULL && learned && oracle_image_is_current(n) &&
                 !image_has(ip->replicas, ip->replica_count, b->number + 1))
                 forget_replica(&p->replicas[b->number]);
             if (local != NULL && local->log != NULL)
