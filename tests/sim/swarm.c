@@ -147,7 +147,9 @@ static void swarm_draw_sizes(struct swarm *s, struct prng *p)
     s->hot_kb = swarm_maybe(p, 2, 1, 16) * 1024;
     s->bulk_bytes = swarm_maybe(p, 2, 1, 131072);
     s->map_bytes = swarm_maybe(p, 2, 256, 8192);
-    s->index_bytes = swarm_maybe(p, 2, s->old ? 4096 : 1, 65536);
+    /* Level 1 refuses less, and a new cluster stays there if it loses its first leader.
+     */
+    s->index_bytes = swarm_maybe(p, 2, s->old || s->brokers > 1 ? 4096 : 1, 65536);
     if (chance_one_in(p, 8))
         s->segment_kb = chance_log(p, 1024, 1048576);
 }
