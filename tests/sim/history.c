@@ -15,6 +15,7 @@ struct entry entry_of(const struct batch *b)
                           .epoch = b->leader_epoch,
                           .sequence = b->base_sequence,
                           .producer_epoch = b->producer_epoch,
+                          .is_empty = b->count == 0,
                           .rest = b->count <= b->last_offset_delta};
 }
 

@@ -10,6 +10,7 @@ struct entry {
     uint32_t crc;
     int32_t epoch, sequence;
     int16_t producer_epoch;
+    bool is_empty;
     bool rest;                     /* compaction has taken some of it */
     const struct content *content; /* of a compacted topic's batch that was seen whole */
 };

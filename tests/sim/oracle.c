@@ -376,7 +376,8 @@ static void compare(struct oracle *o, struct sim_partition *p, struct sim_broker
         if (e->base < end) {
             const struct entry *canon = history_at(&p->committed, e->base);
 
-            if (canon != NULL && (!entry_same(canon, e) || canon->epoch != e->epoch))
+            if (canon != NULL &&
+                (!oracle_entry_matches(p, canon, e) || canon->epoch != e->epoch))
                 oracle_violation(o, law(p, "S3"),
                                  "%s: broker %d has committed another batch at %" PRId64
                                  " (epoch %d, there epoch %d)",

@@ -98,8 +98,9 @@ void oracle_consumed(struct oracle *o, struct uuid topic, int32_t partition, int
         }
         got = entry_of(&b);
         e = history_at(&p->committed, got.base);
-        if ((e == NULL || !entry_same(e, &got)) && !is_reading(p) && !p->removed &&
-            !(e == NULL && is_safe(p, &got)) && !may_be_lost(p, got.base, got.epoch))
+        if ((e == NULL || !oracle_entry_matches(p, e, &got)) && !is_reading(p) &&
+            !p->removed && !(e == NULL && is_safe(p, &got)) &&
+            !may_be_lost(p, got.base, got.epoch))
             oracle_violation(o, "S9",
                              "%s: a consumer got a batch at %" PRId64
                              " that is not committed",

@@ -116,6 +116,11 @@ struct sim_partition *oracle_partition(struct oracle *o, struct uuid topic,
                                        int32_t number);
 /* ---- compacted topics, oracle_keys.c ---- */
 
+/* Whether `read` may stand where `committed` does. A read that passes many removed
+ * batches returns one empty batch for them all; keys_judge checks that they may be
+ * missing. */
+bool oracle_entry_matches(const struct sim_partition *p, const struct entry *committed,
+                          const struct entry *read);
 /* Remember what is in a whole batch. */
 void keys_note(struct entry *e, struct bytes batch);
 void keys_committed(struct sim_partition *p, const struct entry *e);

@@ -30,6 +30,13 @@ static struct short_record in_short(const struct record *r)
         r->key.len == 1 ? r->key.data[0] % SIM_KEYS : 0};
 }
 
+bool oracle_entry_matches(const struct sim_partition *p, const struct entry *committed,
+                          const struct entry *read)
+{
+    return entry_same(committed, read) ||
+           (p->compacted && read->is_empty && read->next <= history_end(&p->committed));
+}
+
 void keys_note(struct entry *e, struct bytes batch)
 {
     struct iterate it;
