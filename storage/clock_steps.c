@@ -48,10 +48,18 @@ int64_t clock_steps_end(const struct clock_steps *steps)
     return steps->list[steps->count - 1].from_ms + steps->list[steps->count - 1].by_ms;
 }
 
-int64_t clock_steps_apply(const struct clock_steps *steps, int64_t time_ms)
+int64_t clock_steps_apply(const struct clock_steps *steps, int64_t time_ms,
+                          int64_t written_ms)
 {
-    for (uint32_t i = 0; i < steps->count && time_ms >= 0; i++)
-        if (time_ms <= steps->list[i].from_ms)
-            time_ms += steps->list[i].by_ms;
+    for (uint32_t i = 0; i < steps->count && time_ms >= 0; i++) {
+        const int64_t end_ms = steps->list[i].from_ms + steps->list[i].by_ms;
+        const int64_t limit_ms = end_ms > written_ms ? end_ms : written_ms;
+
+        if (time_ms >= end_ms)
+            continue;
+        time_ms += steps->list[i].by_ms;
+        if (time_ms > limit_ms)
+            time_ms = limit_ms;
+    }
     return time_ms;
 }

@@ -35,5 +35,9 @@ bool clock_steps_limit(struct clock_steps *steps, int64_t wall_ms);
 /* The wall time just after the latest step; 0 if there is none. */
 int64_t clock_steps_end(const struct clock_steps *steps);
 
-/* A wall time plus each step that followed it. A negative time (unknown) stays. */
-int64_t clock_steps_apply(const struct clock_steps *steps, int64_t time_ms);
+/* A wall time plus each step that ended after it. A time that a step skipped comes from
+ * another clock (a producer's, a file server's), which may be the right one: it moves as
+ * well, but not beyond both the step's end and `written_ms`, when it is known to have
+ * been written (0: unknown). A negative time (unknown) stays. */
+int64_t clock_steps_apply(const struct clock_steps *steps, int64_t time_ms,
+                          int64_t written_ms);

@@ -28,8 +28,9 @@ static struct retention_segment summary_of(const struct log *log, const struct s
 {
     const int64_t set_ms = log->store->clock_set_ms;
     const struct clock_steps *steps = &log->store->clock_steps;
-    struct retention_segment r = {s->size, clock_steps_apply(steps, s->max_timestamp),
-                                  clock_steps_apply(steps, s->written_ms)};
+    const int64_t written_ms = clock_steps_apply(steps, s->written_ms, 0);
+    struct retention_segment r = {
+        s->size, clock_steps_apply(steps, s->max_timestamp, written_ms), written_ms};
 
     if (r.written_ms >= 0 && r.written_ms < set_ms)
         r.written_ms = set_ms;

@@ -36,7 +36,7 @@ static void quarantine_remove(struct store *s, const char *name,
 /* As for retention, the time that a step of the wall clock skipped does not count. */
 static bool quarantine_has_expired(const struct store *s, int64_t made_ms)
 {
-    const int64_t since_ms = clock_steps_apply(&s->clock_steps, made_ms);
+    const int64_t since_ms = clock_steps_apply(&s->clock_steps, made_ms, 0);
 
     return !s->is_clock_suspect && s->now.wall_ms - since_ms >= s->options.quarantine_ms;
 }

@@ -265,12 +265,15 @@ START_TEST(a_time_gets_the_steps_that_followed_it)
 
     clock_steps_note(&steps, 2 * DAY, DAY);
     clock_steps_note(&steps, 3 * DAY + HOUR, HOUR);
-    ck_assert_int_eq(clock_steps_apply(&steps, 0), DAY + HOUR);
-    ck_assert_int_eq(clock_steps_apply(&steps, DAY), 2 * DAY + HOUR);
-    ck_assert_int_eq(clock_steps_apply(&steps, DAY + 1), DAY + 1 + HOUR);
-    ck_assert_int_eq(clock_steps_apply(&steps, 3 * DAY + 1), 3 * DAY + 1);
-    ck_assert_int_eq(clock_steps_apply(&steps, -1), -1);
-    ck_assert_int_eq(clock_steps_apply(&steps, INT64_MAX), INT64_MAX);
+    ck_assert_int_eq(clock_steps_apply(&steps, 0, 0), DAY + HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, DAY, 0), 2 * DAY + HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, DAY + 7, 0), 2 * DAY + HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, DAY + 7, 2 * DAY + 5), 2 * DAY + 5 + HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, DAY + 7, 3 * DAY), 2 * DAY + 7 + HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, 2 * DAY, 3 * DAY), 2 * DAY + HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, 3 * DAY + HOUR, 4 * DAY), 3 * DAY + HOUR);
+    ck_assert_int_eq(clock_steps_apply(&steps, -1, 0), -1);
+    ck_assert_int_eq(clock_steps_apply(&steps, INT64_MAX, 0), INT64_MAX);
 }
 END_TEST
 

@@ -293,6 +293,25 @@ START_TEST(a_single_broker_does_not_count_the_time_that_a_jump_skipped)
 }
 END_TEST
 
+/* The producer's clock is right. _i: so is the one that dates the files. */
+START_TEST(records_stamped_within_the_time_that_a_jump_skipped_are_not_old)
+{
+    struct simdisk *disk;
+
+    begin(1);
+    disk = sim_media_disk(fake_wire_media(fleet_wire(f, 1)));
+    fleet_set_clock(f, 1, NINE_DAYS);
+    pass(10 * SECOND);
+    produce(1, "t");
+    if (_i) {
+        simdisk_clock(disk, true_time());
+        restart_with_clock(1, NINE_DAYS);
+    }
+    pass(ARRIVAL);
+    expect_everywhere("0..3/3");
+}
+END_TEST
+
 START_TEST(a_failed_write_of_the_history_is_repeated)
 {
     struct simdisk *disk;
@@ -414,6 +433,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, retention_goes_on_beside_an_older_release, 1, 3);
     tcase_add_loop_test(tc, a_single_broker_does_not_count_the_time_that_a_jump_skipped,
                         0, 2);
+    tcase_add_loop_test(
+        tc, records_stamped_within_the_time_that_a_jump_skipped_are_not_old, 0, 2);
     tcase_add_loop_test(tc, a_failed_write_of_the_history_is_repeated, 0, 2);
     tcase_add_test(tc, a_damaged_history_is_reported_and_ignored);
     tcase_add_test(tc, committed_offsets_do_not_expire_by_a_wrong_clock);

@@ -584,6 +584,32 @@ START_TEST(what_several_shards_see_is_one_problem)
 }
 END_TEST
 
+START_TEST(producers_that_wait_for_the_journal_for_seconds_are_a_problem)
+{
+    struct fake_wire *broker = fake_wire_new(1);
+    const struct ask_batch batch = {.records = 1, .bytes = 10};
+    const struct metrics *metrics = fake_wire_metrics(broker, 0);
+
+    ask_from(0);
+    ask_create(broker, "t", 1);
+    fake_wire_run(broker);
+    fake_media_mood(fake_wire_media(broker))->crowded = true;
+    ask_produce(broker, &(struct ask_produce){.topic = "t",
+                                              .acks = -1,
+                                              .timeout_ms = 30000,
+                                              .batches = &batch,
+                                              .count = 1});
+    for (int second = 0; second < 5; second++)
+        fake_wire_pass_ms(broker, 1000);
+    ck_assert_uint_eq(metrics->problems[PROBLEM_JOURNAL_FULL], 1);
+    fake_media_mood(fake_wire_media(broker))->crowded = false;
+    for (int second = 0; second < 33; second++)
+        fake_wire_pass_ms(broker, 1000);
+    ck_assert_uint_eq(metrics->problems[PROBLEM_JOURNAL_FULL], 0);
+    fake_wire_free(broker);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -606,4 +632,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, watches_come_home);
     tcase_add_test(tc, problem_is_told_until_it_is_over);
     tcase_add_test(tc, what_several_shards_see_is_one_problem);
+    tcase_add_test(tc, producers_that_wait_for_the_journal_for_seconds_are_a_problem);
 }
