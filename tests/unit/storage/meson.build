@@ -11,12 +11,14 @@ storage_scenes = static_library(
 )
 # Calls that a test intercepts.
 wrapped = {
+  'store_edges': ['-Wl,--wrap=hot_pool_trim'],
   'compaction_faults': [
     '-Wl,--wrap=compact_keeps,--wrap=key_map_put,--wrap=key_map_get',
     '-Wl,--wrap=filter_batch,--wrap=log_read_cold,--wrap=store_submit',
   ],
 }
 foreach name : [
+  'compaction_edges', 'journal_edges', 'start_edges', 'store_edges',
   'quarantine', 'reaper', 'repair',
   'bulk', 'compact', 'compaction_faults', 'compaction_sizes', 'compaction_turns', 'compactor',
   'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
@@ -64,7 +66,7 @@ foreach name : [
   endif
 endforeach
 
-foreach name : ['disk_faults', 'disk_loan']
+foreach name : ['disk_edges', 'disk_faults', 'disk_loan']
   unit_tests += {
     'storage/test_' + name + '.c': executable(
       'test_' + name,

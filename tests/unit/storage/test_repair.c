@@ -275,6 +275,33 @@ START_TEST(a_late_repair_does_not_overwrite_newer_records)
 }
 END_TEST
 
+START_TEST(an_earlier_range_is_repaired_after_a_later_one)
+{
+    begin();
+    for (size_t first = 30; first > 0; first -= 15) {
+        damage_batches(first, 1);
+        start_repair(replica_batches(first, 1));
+        ck_assert_int_eq(await_repair(), STATUS_OK);
+        scene_flush(s);
+    }
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
+START_TEST(a_repair_that_a_truncation_crosses_is_begun_again)
+{
+    begin();
+    damage_batches(5, 1);
+    start_repair(replica_batches(5, 1));
+    scene_truncate(s, 0, (BATCHES - 1) * RECORDS);
+    ck_assert_int_eq(await_repair(), STATUS_AGAIN);
+    scene_flush(s);
+    start_repair(replica_batches(5, 1));
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, ranges_are_repaired_one_after_the_other_and_in_parts);
@@ -284,4 +311,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_range_that_is_damaged_again_is_not_repaired_again);
     tcase_add_loop_test(tc, a_failed_step_leaves_the_range_damaged, 0, 3);
     tcase_add_loop_test(tc, a_late_repair_does_not_overwrite_newer_records, 0, 2);
+    tcase_add_test(tc, an_earlier_range_is_repaired_after_a_later_one);
+    tcase_add_test(tc, a_repair_that_a_truncation_crosses_is_begun_again);
 }

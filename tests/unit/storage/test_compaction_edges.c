@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * When a compaction run begins, what it leaves alone, and what it reports. */
+#include "proto/base/crc32c.h"
+#include "storage/store_inner.h"
+#include "tests/support/suite.h"
+#include "tests/unit/storage/table_scene.h"
+
+enum { KIB = 1024, MIB = 1024 * 1024, SEGMENT_BYTES = 64 * KIB, HOUR_MS = 3600 * 1000 };
+
+static void reconfigure(struct table *t)
+{
+    t->scene.config.compacts = true;
+    log_configure(t->log, &t->scene.config);
+}
+
+/* One sealed segment with few keys. */
+static struct table *open_dirty_table(void)
+{
+    struct table *t = table_open(1, SEGMENT_BYTES);
+
+    t->keys = 10;
+    table_fill(t, 2);
+    return t;
+}
+
+/* The run begins, and its first read does not complete. */
+static void hold_first_read(struct table *t)
+{
+    simdisk_hold(t->scene.sim, DISK_READ, "logs/", 1);
+    while (simdisk_held(t->scene.sim) == 0) {
+        t->scene.now.mono_ms += 1000;
+        store_tick(t->scene.store, t->scene.now);
+        while (simdisk_pending(t->scene.sim) > 0)
+            scene_turn(&t->scene);
+    }
+    ck_assert_int_eq(t->scene.store->compactor.step, COMPACTOR_MAPS);
+}
+
+static void release_reads(struct table *t)
+{
+    simdisk_release(t->scene.sim);
+    while (simdisk_pending(t->scene.sim) > 0)
+        disk_poll(t->scene.disk, true);
+}
+
+START_TEST(a_segment_is_due_exactly_at_the_minimum_lag)
+{
+    struct table *t = open_dirty_table();
+    struct scene *s = &t->scene;
+
+    s->config.compaction_lag_ms_min = 30000;
+    reconfigure(t);
+    s->now.wall_ms = log_segment_time(t->log, t->log->segments[0]) + 30000 - 1;
+    store_tick(s->store, s->now);
+    ck_assert(!t->log->compacting);
+    s->now.wall_ms++;
+    store_tick(s->store, s->now);
+    ck_assert(t->log->compacting);
+    table_close(t);
+}
+END_TEST
+
+START_TEST(tombstones_stay_while_a_run_cannot_reach_them_all)
+{
+    struct table *t = table_open(1, SEGMENT_BYTES);
+
+    t->scene.config.delete_retention_ms = HOUR_MS;
+    reconfigure(t);
+    t->tombstone_one_in = 10;
+    table_fill(t, 4);
+    table_compact(t);
+    log_share(t->log, INT64_MAX);
+    log_hold(t->log, t->log->segments[1]->base);
+    t->scene.now.wall_ms += HOUR_MS;
+    t->scene.now.mono_ms += HOUR_MS;
+    table_tick(t);
+    ck_assert_int_eq(log_buried_end(t->log), 0);
+    log_hold(t->log, INT64_MAX);
+    table_compact(t);
+    ck_assert_int_eq(log_buried_end(t->log), t->report.clean_end);
+    table_close(t);
+}
+END_TEST
+
+START_TEST(a_run_reports_its_work_and_is_remembered)
+{
+    struct table *t = open_dirty_table();
+    const int64_t records = t->log->segments[0]->next;
+    const uint64_t bytes = t->log->segments[0]->size;
+    struct store_stats stats;
+
+    hold_first_read(t);
+    for (int i = 0; i < 3; i++)
+        table_tick(t);
+    release_reads(t);
+    ck_assert_uint_eq(t->runs, 1);
+    ck_assert_int_eq(t->report.took_ms, 3000);
+    ck_assert_int_eq(t->report.clean_end, records);
+    ck_assert_uint_eq(t->report.records_removed, (uint64_t)records - t->keys);
+    ck_assert_uint_eq(t->report.bytes_before, bytes);
+    ck_assert_uint_eq(t->report.bytes_after, t->log->segments[0]->size);
+    store_stats(t->scene.store, &stats);
+    ck_assert_uint_eq(stats.compaction_bytes_freed, bytes - t->report.bytes_after);
+    /* Mapped, found changed, copied, and read back. */
+    ck_assert_uint_eq(stats.compaction_bytes_read, 3 * bytes + t->report.bytes_after);
+    table_restart(t);
+    ck_assert_int_eq(t->log->compacted.clean_end, records);
+    table_close(t);
+}
+END_TEST
+
+START_TEST(a_log_that_is_deleted_during_its_run_goes_when_the_run_ends)
+{
+    struct table *t = open_dirty_table();
+    const struct log_id id = log_identity(t->log);
+
+    hold_first_read(t);
+    scene_delete(&t->scene, 0);
+    table_tick(t);
+    ck_assert(reaper_holds(t->scene.store, &id));
+    release_reads(t);
+    ck_assert(!reaper_holds(t->scene.store, &id));
+    table_close(t);
+}
+END_TEST
+
+START_TEST(a_segment_in_which_nothing_changes_is_not_rewritten)
+{
+    struct table *t = table_open(1, SEGMENT_BYTES);
+    struct segment *first, *second;
+
+    t->batch_records = 1;
+    t->value_min = t->value_max = 40 * KIB; /* a segment each */
+    t->keys = 1;
+    table_fill(t, 3);
+    first = segment_ref(t->log->segments[0]);
+    second = segment_ref(t->log->segments[1]);
+    table_compact(t);
+    ck_assert(first->dropped && !second->dropped);
+    segment_unref(first);
+    segment_unref(second);
+    table_close(t);
+}
+END_TEST
+
+START_TEST(a_run_leaves_half_of_the_reserve_free)
+{
+    struct table *t = open_dirty_table();
+
+    simdisk_set_capacity(t->scene.sim,
+                         simdisk_used(t->scene.sim) + t->scene.options.reserve_bytes / 2);
+    table_compact(t);
+    ck_assert_int_eq(t->report.status, STATUS_NO_SPACE);
+    table_check(t, 0);
+    table_close(t);
+}
+END_TEST
+
+static struct batch make_empty_batch(uint8_t data[static BATCH_HEADER], unsigned codec)
+{
+    struct batch b;
+
+    damage_fill(data, 0, 1, 1);
+    store_u16(data + BATCH_AT_ATTRIBUTES, (uint16_t)codec);
+    store_u32(data + BATCH_AT_CRC,
+              crc32c(0, data + BATCH_AT_ATTRIBUTES, BATCH_HEADER - BATCH_AT_ATTRIBUTES));
+    ck_assert_int_eq(batch_parse((struct bytes){data, BATCH_HEADER}, &b), STATUS_OK);
+    return b;
+}
+
+START_TEST(a_batch_of_an_unknown_codec_ends_the_run)
+{
+    struct table *t = table_open(1, SEGMENT_BYTES);
+    uint8_t data[BATCH_HEADER];
+    struct batch b = make_empty_batch(data, CODEC_COUNT);
+
+    log_append(t->log, &b, data, 1, t->scene.now.wall_ms);
+    table_fill(t, 2);
+    table_compact(t);
+    ck_assert_int_eq(t->report.status, STATUS_UNSUPPORTED_COMPRESSION);
+    table_close(t);
+}
+END_TEST
+
+START_TEST(the_audit_refuses_a_batch_that_cannot_be_decompressed)
+{
+    uint8_t data[BATCH_HEADER];
+    struct compact_audit audit;
+
+    make_empty_batch(data, _i == 0 ? CODEC_NONE : CODEC_ZSTD);
+    compact_audit_init(&audit, (struct compact_audit_range){0}, 0);
+    compact_audit_read_batch(&audit, (struct bytes){data, sizeof data});
+    ck_assert_int_eq(audit.fault != NULL, _i);
+}
+END_TEST
+
+START_TEST(a_stop_in_any_state_leaves_no_temporary_file)
+{
+    for (int state = REWRITE_OPENING; state < REWRITE_ABANDONING; state++) {
+        struct table *t = table_open(1, SEGMENT_BYTES);
+        const struct rewrite *w = &t->scene.store->compactor.rewrite;
+        const struct log_id id = log_identity(t->log);
+        char path[PATH_BYTES];
+        uint64_t length;
+
+        if (state == REWRITE_HOLDING) /* over at once, as the old file is open */
+            state++;
+        t->keys = 10;
+        table_fill(t, 3);
+        t->scene.config.segment_bytes = MIB;
+        reconfigure(t);
+        hold_first_read(t);
+        simdisk_release(t->scene.sim);
+        while ((int)w->state < state && t->runs == 0)
+            disk_poll(t->scene.disk, true);
+        ck_assert_int_eq((int)w->state, state);
+        ck_assert_int_eq(scene_close(&t->scene), STATUS_OK);
+        path_rewrite(path, &id, 0);
+        ck_assert_ptr_null(simdisk_peek(t->scene.sim, path, &length));
+        ck_assert_int_eq(scene_open(&t->scene), STATUS_OK);
+        t->log = scene_log(&t->scene, 0);
+        table_check(t, 0);
+        table_close(t);
+    }
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_test(tc, a_segment_is_due_exactly_at_the_minimum_lag);
+    tcase_add_test(tc, tombstones_stay_while_a_run_cannot_reach_them_all);
+    tcase_add_test(tc, a_run_reports_its_work_and_is_remembered);
+    tcase_add_test(tc, a_log_that_is_deleted_during_its_run_goes_when_the_run_ends);
+    tcase_add_test(tc, a_segment_in_which_nothing_changes_is_not_rewritten);
+    tcase_add_test(tc, a_run_leaves_half_of_the_reserve_free);
+    tcase_add_test(tc, a_batch_of_an_unknown_codec_ends_the_run);
+    tcase_add_loop_test(tc, the_audit_refuses_a_batch_that_cannot_be_decompressed, 0, 2);
+    tcase_add_test(tc, a_stop_in_any_state_leaves_no_temporary_file);
+}

@@ -1,0 +1,431 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The store's accounting, and its order of writes when operations are slow or fail. */
+#include "proto/base/check.h"
+#include "storage/bulk.h"
+#include "storage/hot_buffer.h"
+#include "storage/store_inner.h"
+#include "tests/support/suite.h"
+#include "tests/unit/storage/store_scene.h"
+
+enum { KIB = 1024, BULK_RECORD = 20000, POOLS_MAX = 32 };
+
+static const struct hot_pool *trimmed[POOLS_MAX];
+static unsigned trimmed_count;
+
+void __real_hot_pool_trim(struct hot_pool *p);
+void __wrap_hot_pool_trim(struct hot_pool *p);
+
+void __wrap_hot_pool_trim(struct hot_pool *p)
+{
+    trimmed[trimmed_count++ % POOLS_MAX] = p;
+    __real_hot_pool_trim(p);
+}
+
+static bool was_trimmed(const struct hot_pool *p)
+{
+    for (unsigned i = 0; i < trimmed_count; i++)
+        if (trimmed[i] == p)
+            return true;
+    return false;
+}
+
+static void drain(struct scene *s)
+{
+    store_turn_end(s->store);
+    while (simdisk_pending(s->sim) > 0)
+        scene_turn(s);
+}
+
+static void pass_seconds(struct scene *s, int seconds)
+{
+    for (; seconds > 0; seconds--) {
+        s->now.mono_ms += 1000;
+        s->now.wall_ms += 1000;
+        store_tick(s->store, s->now);
+        drain(s);
+    }
+}
+
+/* A log whose next large batch goes straight into its segment. */
+static struct log *begin_bulk_log(struct scene *s)
+{
+    struct log *log;
+
+    scene_begin(s, 1);
+    s->config.segment_bytes = 1024 * KIB;
+    log = scene_log(s, 0);
+    while (!bulk_takes(log, log_active(log), BULK_RECORD)) {
+        scene_append(s, 0, 1, 100);
+        pass_seconds(s, 12);
+    }
+    return log;
+}
+
+/* A log of several sealed segments, with nothing of them in memory. */
+static struct log *begin_cold_log(struct scene *s)
+{
+    scene_begin(s, 2);
+    s->config.index_interval_bytes = 8 * KIB;
+    for (int i = 0; i < 150; i++)
+        scene_append(s, 0, 1, 1000);
+    scene_settle(s);
+    scene_restart(s);
+    return scene_log(s, 0);
+}
+
+static void end_failed(struct scene *s)
+{
+    ck_assert_uint_eq(s->failures, 1);
+    ck_assert_int_ne(scene_close(s), STATUS_OK);
+    scene_end(s);
+}
+
+START_TEST(a_tick_gives_back_the_idle_memory_of_every_pool)
+{
+    const struct hot_pool *journal_pool;
+    struct scene s;
+
+    scene_begin(&s, 1);
+    scene_append(&s, 0, 1, 100);
+    journal_pool =
+        container_of(log_hot(s.logs[0].log, 0)->buf, struct hot_buffer, buf)->pool;
+    trimmed_count = 0;
+    pass_seconds(&s, 1);
+    ck_assert(was_trimmed(journal_pool));
+    ck_assert(was_trimmed(s.store->loose_memory));
+    ck_assert(was_trimmed(s.store->small_pieces) && was_trimmed(s.store->large_pieces));
+    ck_assert(was_trimmed(s.store->small_stagings) &&
+              was_trimmed(s.store->large_stagings));
+    ck_assert(was_trimmed(s.store->bulk_stagings));
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(after_vain_direct_writes_only_very_large_batches_go_direct)
+{
+    struct scene s;
+    struct log *log = begin_bulk_log(&s);
+    const size_t much = s.options.bulk_bytes;
+
+    log->bulk_after = log->bytes_appended;
+    ck_assert(bulk_takes(log, log_active(log), much));
+    ck_assert(!bulk_takes(log, log_active(log), much - 1));
+    log->bulk_after++;
+    ck_assert(!bulk_takes(log, log_active(log), 4 * much - 1));
+    ck_assert(bulk_takes(log, log_active(log), 4 * much));
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(a_deleted_log_leaves_no_loose_bytes)
+{
+    struct scene s;
+
+    begin_bulk_log(&s);
+    scene_append(&s, 0, 1, BULK_RECORD);
+    ck_assert_uint_gt(s.store->loose_bytes, BULK_RECORD);
+    scene_delete(&s, 0);
+    ck_assert_uint_eq(s.store->loose_bytes, 0);
+    ck_assert_uint_eq(s.store->kept_bytes, 0);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(a_direct_write_waits_for_the_note_that_explains_it)
+{
+    struct scene s;
+    struct log *log = begin_bulk_log(&s);
+    const int64_t end = log_end(log);
+
+    simdisk_hold(s.sim, DISK_WRITE, "journal", 1000);
+    scene_append(&s, 0, 1, BULK_RECORD);
+    drain(&s);
+    ck_assert_int_eq(log_durable(log), end);
+    simdisk_release(s.sim);
+    drain(&s);
+    ck_assert_int_eq(log_durable(log), end + 1);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(a_truncation_takes_direct_writes_off_the_count)
+{
+    struct scene s;
+    struct log *log = begin_bulk_log(&s);
+    uint64_t first;
+
+    scene_append(&s, 0, 1, BULK_RECORD);
+    drain(&s);
+    simdisk_hold(s.sim, DISK_WRITE, "journal", 1000);
+    scene_append(&s, 0, 1, BULK_RECORD);
+    drain(&s);
+    first = log->placed_bytes;
+    scene_append(&s, 0, 1, BULK_RECORD);
+    drain(&s);
+    ck_assert(first > 0 && log->placed_bytes > first);
+    scene_truncate(&s, 0, log_end(log) - 1);
+    ck_assert_uint_eq(log->placed_bytes, first);
+    simdisk_release(s.sim);
+    scene_flush(&s);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(a_segment_that_cannot_be_opened_for_its_sync_stops_the_store)
+{
+    struct scene s;
+    struct log *log = begin_cold_log(&s);
+
+    store_mark_unsynced(s.store, log->segments[0]);
+    s.store->wants_cycle = true;
+    simdisk_fail(s.sim, DISK_OPEN, 1, STATUS_IO);
+    drain(&s);
+    end_failed(&s);
+}
+END_TEST
+
+START_TEST(a_cut_behind_a_damaged_batch_falls_back_to_the_index)
+{
+    struct scene s;
+    struct log *log = begin_cold_log(&s);
+    const struct segment *first = log->segments[0];
+    const struct index_entry known = index_find(&first->index, 30);
+    char path[PATH_BYTES];
+
+    ck_assert(known.offset > 0 && known.offset < 29);
+    path_segment(path, &first->id, 0);
+    ck_assert(
+        simdisk_flip(s.sim, path, 29 * s.logs[0].batches[0].size + BATCH_AT_MAGIC, 1));
+    log_truncate(log, 30);
+    drain(&s);
+    ck_assert_ptr_null(log->cut);
+    ck_assert_uint_eq(first->size, known.position);
+    ck_assert_uint_eq(first->flushed, known.position);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(a_cut_keeps_only_the_gaps_that_lie_wholly_before_it)
+{
+    struct damage d = {0};
+
+    ck_assert(damage_note_gap(&d, &(struct gap){100, 200, 10, 20}));
+    ck_assert(damage_note_gap(&d, &(struct gap){300, 400, 30, 40}));
+    damage_cut(&d, 400, 35);
+    ck_assert_uint_eq(d.gap_count, 2);
+    ck_assert_int_eq(d.gaps[1].next, 35);
+    damage_cut(&d, 399, 35);
+    ck_assert_uint_eq(d.gap_count, 1);
+    ck_assert_int_eq(d.gaps[0].next, 20);
+    damage_cut(&d, 200, 10);
+    ck_assert_uint_eq(d.gap_count, 0);
+    damage_release(&d);
+}
+END_TEST
+
+START_TEST(a_checkpoint_with_an_impossible_log_is_refused)
+{
+    const struct log_id id = scene_id(0);
+    const struct log_state state = {.first = 10, .start = 5, .last = 10, .next = 20};
+    struct writer w = writer_growing();
+    struct epochs epochs = {0};
+    struct map logs = {0};
+
+    epochs_note(&epochs, 1, 10);
+    checkpoint_begin(&w, (unsigned)_i);
+    checkpoint_add(&w, &id, &state, &epochs, NULL);
+    checkpoint_finish(&w);
+    ck_assert_int_eq(checkpoint_decode((struct bytes){w.data, w.len}, &logs),
+                     STATUS_CORRUPT);
+    ck_assert_uint_eq(logs.count, 0);
+    checkpoint_free(&logs);
+    epochs_release(&epochs);
+    writer_release(&w);
+}
+END_TEST
+
+START_TEST(a_held_commit_waits_until_it_is_let_go)
+{
+    struct scene s;
+
+    scene_begin(&s, 1);
+    store_hold(s.store, true);
+    scene_append(&s, 0, 1, 100);
+    drain(&s);
+    ck_assert_int_eq(log_durable(s.logs[0].log), 0);
+    store_hold(s.store, false);
+    drain(&s);
+    ck_assert_int_eq(log_durable(s.logs[0].log), 1);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(announced_gaps_never_shrink)
+{
+    struct scene s;
+    struct log *log = begin_cold_log(&s);
+
+    log_accept_gaps(log, 100, 0);
+    log_accept_gaps(log, 50, 10);
+    ck_assert_int_eq(log_sparse_end(log), 100);
+    log_accept_gaps(log, 110, 5);
+    ck_assert_int_eq(log_buried_end(log), 10);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(a_read_may_be_used_again_and_released_twice)
+{
+    struct log_read r = {.from = 2, .upto = INT64_MAX, .max_bytes = KIB};
+    struct store_stats stats;
+    struct scene s;
+
+    scene_begin(&s, 1);
+    scene_append(&s, 0, 1, 100);
+    ck_assert(log_read_hot(s.logs[0].log, &r));
+    ck_assert_int_eq(r.status, STATUS_OFFSET_OUT_OF_RANGE);
+    r.from = 0;
+    ck_assert(log_read_hot(s.logs[0].log, &r));
+    ck_assert(r.status == STATUS_OK && r.slice_count == 1);
+    log_read_release(&r);
+    ck_assert(r.slice_count == 0 && r.bytes == 0);
+    log_read_release(&r);
+    store_stats(s.store, &stats);
+    ck_assert(stats.hot_reads == 2 && stats.cold_reads == 0);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(an_offset_is_found_by_the_index_or_where_the_last_read_ended)
+{
+    struct scene s;
+    struct log *log = begin_cold_log(&s);
+    const struct index_entry known = index_find(&log->segments[0]->index, 30);
+    struct log_read r;
+
+    ck_assert(known.offset > 0 && known.offset < 30);
+    ck_assert_uint_eq(log_bytes_from(log, 30, SIZE_MAX), log_bytes(log) - known.position);
+    scene_read(&s, 0, 29, INT64_MAX, 1, &r);
+    ck_assert_uint_eq(log_bytes_from(log, 30, SIZE_MAX), log_bytes(log) - 30 * r.bytes);
+    log_read_release(&r);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(bytes_that_can_be_read_again_no_longer_count_as_refused)
+{
+    struct scene s;
+    struct damage *damage = &begin_cold_log(&s)->segments[0]->damage;
+    struct log_read r;
+
+    damage->refused = (struct span){0, DISK_ALIGN};
+    damage->refused_ms = 1;
+    scene_read(&s, 0, 0, INT64_MAX, 1, &r);
+    ck_assert_int_eq(damage->refused_ms, 0);
+    log_read_release(&r);
+    scene_end(&s);
+}
+END_TEST
+
+/* Cached pages would hold up the next write. */
+START_TEST(the_system_reads_ahead_in_sealed_segments_only)
+{
+    struct scene s;
+    struct log *log = begin_cold_log(&s);
+    struct log_read r;
+
+    simdisk_behaviour(s.sim)->page_cache = true;
+    for (uint32_t n = 0; n < log->segment_count; n++) {
+        scene_read(&s, 0, log->segments[n]->base, INT64_MAX, 1, &r);
+        log_read_release(&r);
+        ck_assert_int_ne(segment_cached(log->segments[n]), DISK_NO_FILE);
+        log_read_ahead(log, log->segments[n], 0, KIB);
+        ck_assert_int_eq(log->segments[n]->exact, log->segments[n] == log_active(log));
+    }
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(an_index_file_gives_back_every_entry)
+{
+    struct scene s;
+    struct segment *first = begin_cold_log(&s)->segments[0];
+    struct writer w = writer_growing();
+    struct index decoded = {0};
+
+    first->index_saved = 0;
+    index_decode(&decoded, segment_index_news(first, &w), 0, 1, first->size);
+    ck_assert_uint_gt(first->index.count, 5);
+    ck_assert_uint_ge(decoded.count, first->index.count);
+    ck_assert_mem_eq(decoded.entries, first->index.entries,
+                     first->index.count * sizeof *decoded.entries);
+    index_release(&decoded);
+    writer_release(&w);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(a_failed_store_removes_nothing)
+{
+    struct scene s;
+    struct log *log = begin_cold_log(&s);
+    char path[PATH_BYTES];
+
+    log_trim(log, log->segments[1]->base);
+    simdisk_hold(s.sim, DISK_REMOVE, "logs/", 1);
+    drain(&s);
+    ck_assert_uint_eq(simdisk_held(s.sim), 1);
+    store_fail(s.store, STATUS_IO, "write");
+    simdisk_release(s.sim);
+    drain(&s);
+    reaper_run(s.store);
+    drain(&s);
+    path_segment(path, &log->id, 0);
+    ck_assert_ptr_nonnull(simdisk_peek(s.sim, path, &(uint64_t){0}));
+    end_failed(&s);
+}
+END_TEST
+
+START_TEST(the_quarantine_is_not_listed_while_the_reaper_works)
+{
+    struct scene s;
+    struct log *log = begin_cold_log(&s);
+    int64_t listed_ms;
+
+    simdisk_hold(s.sim, DISK_REMOVE, "logs/", 1);
+    log_trim(log, log->segments[1]->base);
+    pass_seconds(&s, 2);
+    ck_assert_uint_eq(simdisk_held(s.sim), 1);
+    listed_ms = s.store->quarantine.listed_ms;
+    pass_seconds(&s, 70);
+    ck_assert_int_eq(s.store->quarantine.listed_ms, listed_ms);
+    simdisk_release(s.sim);
+    pass_seconds(&s, 2);
+    ck_assert_int_gt(s.store->quarantine.listed_ms, listed_ms);
+    scene_end(&s);
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_test(tc, a_tick_gives_back_the_idle_memory_of_every_pool);
+    tcase_add_test(tc, after_vain_direct_writes_only_very_large_batches_go_direct);
+    tcase_add_test(tc, a_deleted_log_leaves_no_loose_bytes);
+    tcase_add_test(tc, a_direct_write_waits_for_the_note_that_explains_it);
+    tcase_add_test(tc, a_truncation_takes_direct_writes_off_the_count);
+    tcase_add_test(tc, a_segment_that_cannot_be_opened_for_its_sync_stops_the_store);
+    tcase_add_test(tc, a_cut_behind_a_damaged_batch_falls_back_to_the_index);
+    tcase_add_test(tc, a_cut_keeps_only_the_gaps_that_lie_wholly_before_it);
+    tcase_add_loop_test(tc, a_checkpoint_with_an_impossible_log_is_refused, 1, 3);
+    tcase_add_test(tc, a_held_commit_waits_until_it_is_let_go);
+    tcase_add_test(tc, announced_gaps_never_shrink);
+    tcase_add_test(tc, a_read_may_be_used_again_and_released_twice);
+    tcase_add_test(tc, an_offset_is_found_by_the_index_or_where_the_last_read_ended);
+    tcase_add_test(tc, bytes_that_can_be_read_again_no_longer_count_as_refused);
+    tcase_add_test(tc, the_system_reads_ahead_in_sealed_segments_only);
+    tcase_add_test(tc, an_index_file_gives_back_every_entry);
+    tcase_add_test(tc, a_failed_store_removes_nothing);
+    tcase_add_test(tc, the_quarantine_is_not_listed_while_the_reaper_works);
+}
