@@ -88,7 +88,7 @@ def build(sources: dict[str, str], chosen: list[Mutant], jobs: int) -> list[str]
         for file, text in sources.items()})
     if not (BUILD / "build.ninja").exists():
         build_step("meson", "setup", str(BUILD), "-Dwerror=true", "-Dtests=enabled")
-    build_step("cc", "-O1", "-fPIC", "-c", str(HERE / "runtime.c"), "-o",
+    build_step("cc", "-O1", "-fPIC", f"-I{ROOT}", "-c", str(HERE / "runtime.c"), "-o",
                str(BUILD / "mutant_runtime.o"))
     build_step("ninja", "-C", str(BUILD), "build.ninja")
     programs = sorted({

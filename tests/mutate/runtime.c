@@ -7,7 +7,7 @@
  *     MUTANT_TEST    the only test function to run; "?" lists them instead
  *     MUTANT_REPORT  a file that receives, at exit, the mutants that would have mattered
  */
-#include "runtime.h"
+#include "tests/mutate/runtime.h"
 
 #include <check.h>
 #include <stdio.h>

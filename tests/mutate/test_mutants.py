@@ -54,8 +54,8 @@ class Mutants(unittest.TestCase):
         every = [m for site in self.sites for m in site]
         numbers = {(m.original, m.operator): n for n, m in enumerate(every)}
         program, report = str(self.folder / "a"), self.folder / "report"
-        subprocess.run(["cc", "-w", "-include", str(HERE / "runtime.h"), str(HERE / "runtime.c"),
-                        "-xc", "-", "-o", program], check=True, text=True,
+        subprocess.run(["cc", "-w", f"-I{HERE.parent.parent}", "-include", str(HERE / "runtime.h"),
+                        str(HERE / "runtime.c"), "-xc", "-", "-o", program], check=True, text=True,
                        input=mutants.instrument(SOURCE, dict(enumerate(every))))
 
         def run(original: str, operator: str) -> runner.Outcome:
