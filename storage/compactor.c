@@ -182,9 +182,14 @@ static void succeed(struct compactor *c)
     struct store *s = store_of(c);
     struct store_compaction *r = &c->report;
     const int64_t before = c->log->compacted.clean_end;
+    int64_t clean_end = c->rule.upto > before ? c->rule.upto : before;
 
-    compact_finished(&c->log->compacted, c->rule.upto > before ? c->rule.upto : before,
-                     c->rule.buries, c->graves, s->now.wall_ms);
+    if (c->damaged_from < clean_end) {
+        clean_end = c->damaged_from;
+        c->log->compact_after_ms = s->now.mono_ms + RETRY_MS; /* it is still due */
+    }
+    compact_finished(&c->log->compacted, clean_end, c->rule.buries, c->graves,
+                     s->now.wall_ms);
     store_mark_dirty(s, c->log);
     r->clean_end = c->log->compacted.clean_end;
     r->took_ms = s->now.mono_ms - c->began_ms;
@@ -215,6 +220,18 @@ static void stop(struct compactor *c, enum status status)
 
 /* ---- reading ------------------------------------------------------------------------
  */
+
+/* True if the segment has damaged records. The run then removes no more tombstones. */
+static bool compactor_note_damage(struct compactor *c, const struct segment *s)
+{
+    if (!rewrite_must_spare(s))
+        return false;
+    if (c->damaged_from > s->base)
+        c->damaged_from = s->base;
+    c->rule.buries = 0;
+    c->graves = true;
+    return true;
+}
 
 static void on_read(struct log_read *read);
 static void compactor_begin_copying(struct compactor *c);
@@ -396,6 +413,8 @@ static uint32_t choose_group(const struct compactor *c, uint32_t first)
          i++) {
         const struct segment *s = log->segments[i];
 
+        if (rewrite_must_spare(s))
+            break;
         list[n++] = (struct compact_segment){s->base, s->next, s->size};
     }
     return n == 0 ? 0 : (uint32_t)compact_group(list, n, log_segment_limit(log));
@@ -415,17 +434,24 @@ static bool has_room(struct compactor *c)
 static void begin_group(struct compactor *c, bool writes)
 {
     struct log *log = c->log;
-    const struct compact_audit_range range = {.mapped_from = log->compacted.clean_end,
-                                              .mapped_end = c->rule.upto,
-                                              .expired_end = c->rule.buries};
-    const uint32_t first = log_find_segment(log, c->at);
-    const uint32_t count = choose_group(c, first);
+    uint32_t first = log_find_segment(log, c->at), count;
+    struct compact_audit_range range;
 
+    while (log->segments[first]->base < c->rule.upto &&
+           compactor_note_damage(c, log->segments[first]))
+        first++;
+    count = choose_group(c, first);
     rewrite_release(&c->rewrite);
     if (count == 0) {
         succeed(c);
         return;
     }
+    /* The key map lacks what was damaged, and may be repaired by now. */
+    range = (struct compact_audit_range){.mapped_from = c->damaged_from == INT64_MAX
+                                                            ? log->compacted.clean_end
+                                                            : INT64_MAX,
+                                         .mapped_end = c->rule.upto,
+                                         .expired_end = c->rule.buries};
     rewrite_begin(&c->rewrite, log, first, count, range);
     c->group_base = c->at = c->batch_end = log->segments[first]->base;
     c->group_end = log->segments[first + count - 1]->next;
@@ -472,7 +498,7 @@ static void on_rewritten(struct rewrite *w, enum status status)
         c->report.unverified_offset = w->audit.fault_offset;
         fail(c, STATUS_UNKNOWN);
     } else if (rewrite_is_obsolete(w) && w->state == REWRITE_ABANDONED) {
-        c->at = c->group_base; /* what is left of the group is now the log's beginning */
+        c->at = c->group_base; /* go on with what is left of the group */
         begin_group(c, false);
     } else if (status) {
         fail(c, status);
@@ -545,7 +571,9 @@ static enum status compactor_take_read(struct compactor *c, const struct log_rea
     for (size_t i = 0; i < read->slice_count && st == STATUS_OK; i++)
         st = take_slice(c, (struct bytes){read->slices[i].data, read->slices[i].len},
                         take);
-    if (st == STATUS_OK && c->step == COMPACTOR_COPIES)
+    if (c->step == COMPACTOR_MAPS)
+        compactor_note_damage(c, c->log->segments[log_find_segment(c->log, read->from)]);
+    else if (st == STATUS_OK)
         compactor_count_trailing_bytes(c);
     c->moved += read->bytes > c->unfolded / UNFOLDED_PER_BYTE
                     ? read->bytes
@@ -584,6 +612,7 @@ static void compactor_begin_run(struct compactor *c)
     c->limit = job.limit;
     c->at = job.log->compacted.clean_end;
     c->batch_end = 0;
+    c->damaged_from = INT64_MAX;
     c->began_ms = s->now.mono_ms;
     c->rule = (struct compact_rule){.upto = job.limit, .buries = job.buries};
     c->graves = false;

@@ -13,6 +13,9 @@
  * - copy: read the segments, oldest first, and write them anew without what has a newer
  *   record (rewrite.h); those in which nothing changes are left alone.
  *
+ * A segment with damaged records is left as it is. The log then counts as dirty from
+ * there on and keeps its later tombstones, as a repair may bring back what they delete.
+ *
  * A run skips what retention removes meanwhile. Whatever ends it early (a log that goes,
  * a full disk, a batch that cannot be read, a failed verification) leaves a log in which
  * every file is old or new, and either is right. */
@@ -45,7 +48,8 @@ struct compactor {
     int64_t began_ms;
     struct key_map newest;
     struct compact_rule rule;
-    bool graves; /* some deletions stay */
+    bool graves;          /* some deletions stay */
+    int64_t damaged_from; /* base of the first damaged segment met; INT64_MAX: none */
     struct log_read read;
     unsigned cuts;     /* the log's, when the read began */
     int64_t at;        /* the next offset to be read */

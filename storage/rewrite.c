@@ -64,10 +64,18 @@ uint64_t rewrite_old_bytes(const struct rewrite *w)
     return bytes;
 }
 
+bool rewrite_must_spare(const struct segment *s)
+{
+    for (uint32_t i = 0; i < s->damage.gap_count; i++)
+        if (s->damage.gaps[i].from < s->damage.gaps[i].next)
+            return true;
+    return false;
+}
+
 bool rewrite_is_obsolete(const struct rewrite *w)
 {
     for (uint32_t i = 0; i < w->old_count && !w->is_renamed; i++)
-        if (w->old[i]->dropped)
+        if (w->old[i]->dropped || rewrite_must_spare(w->old[i]))
             return true;
     return false;
 }
@@ -139,12 +147,15 @@ void rewrite_abandon(struct rewrite *w, enum status status)
 }
 
 /* Abandons the rewrite and returns true if the disk refused, or nobody needs the file any
- * more. Neither a full disk nor a failed read of the new file stops the store. */
+ * more. A full disk, a failed read of the new file and an old file that is gone do not
+ * stop the store. */
 static bool rewrite_stop_on_failure(struct rewrite *w, enum status status)
 {
     struct store *s = w->log->store;
+    const bool is_harmless = status == STATUS_NO_SPACE || w->state == REWRITE_VERIFYING ||
+                             (w->state == REWRITE_HOLDING && status == STATUS_NOT_FOUND);
 
-    if (status != STATUS_OK && status != STATUS_NO_SPACE && w->state != REWRITE_VERIFYING)
+    if (status != STATUS_OK && !is_harmless)
         store_fail(s, status,
                    w->state < REWRITE_HOLDING ? "write a compacted segment"
                                               : "put a compacted segment in place");
@@ -256,8 +267,9 @@ void rewrite_write(struct rewrite *w)
                                     .flags = DISK_CREATE | DISK_DIRECT});
 }
 
-/* Readers pass over known damage, so their bytes do not add up to the files'. */
-static bool rewrite_old_has_damage(const struct rewrite *w)
+/* Readers pass over known junk between batches, so their bytes do not add up to the
+ * files'. */
+static bool rewrite_old_has_junk(const struct rewrite *w)
 {
     for (uint32_t i = 0; i < w->old_count; i++)
         if (w->old[i]->damage.gap_count > 0)
@@ -268,7 +280,7 @@ static bool rewrite_old_has_damage(const struct rewrite *w)
 void rewrite_commit(struct rewrite *w)
 {
     CHECK(w->state == REWRITE_FILLING && !w->commits);
-    if (w->audit.source_bytes != rewrite_old_bytes(w) && !rewrite_old_has_damage(w))
+    if (w->audit.source_bytes != rewrite_old_bytes(w) && !rewrite_old_has_junk(w))
         compact_audit_fail(&w->audit, "the batches read do not add up to the old files",
                            w->fresh->base);
     w->commits = true;

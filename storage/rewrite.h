@@ -88,7 +88,10 @@ void rewrite_begin(struct rewrite *w, struct log *log, uint32_t first, uint32_t 
 
 /* Bytes of the old segments. */
 uint64_t rewrite_old_bytes(const struct rewrite *w);
-/* Retention or a trim has dropped one of the old segments: the new file is useless. */
+/* Records of this segment are known to be damaged. Its file is never replaced: another
+ * replica may repair it, or somebody rescue its bytes. */
+bool rewrite_must_spare(const struct segment *s);
+/* One of the old segments was dropped or must be spared: the new file is useless. */
 bool rewrite_is_obsolete(const struct rewrite *w);
 
 /* Where the next batch is to be appended, as it is stored; then say that it is there.

@@ -226,6 +226,81 @@ START_TEST(a_stop_in_any_state_leaves_no_temporary_file)
 }
 END_TEST
 
+static void pass_hours(struct table *t, int hours)
+{
+    for (; hours > 0; hours--) {
+        t->scene.now.wall_ms += HOUR_MS;
+        t->scene.now.mono_ms += HOUR_MS;
+        for (int second = 0; second < 15; second++)
+            table_tick(t);
+    }
+}
+
+/* The second of five segments has a damaged batch that readers pass. The damage is found
+ * before the run (0), while it maps (1) or when it begins to write (2). */
+START_TEST(a_damaged_segment_is_left_alone_until_it_is_repaired)
+{
+    struct table *t = table_open(1, SEGMENT_BYTES);
+    struct segment *first, *damaged, *third;
+    char path[PATH_BYTES];
+
+    t->keys = 40;
+    t->tombstone_one_in = 4;
+    table_fill(t, 5);
+    t->scene.config.segment_bytes = MIB;
+    t->scene.config.delete_retention_ms = HOUR_MS;
+    reconfigure(t);
+    log_share(t->log, INT64_MAX);
+    log_pass_gaps(t->log, true);
+    first = segment_ref(t->log->segments[0]);
+    damaged = segment_ref(t->log->segments[1]);
+    third = segment_ref(t->log->segments[2]);
+    if (_i > 0)
+        hold_first_read(t);
+    simdisk_release(t->scene.sim);
+    while (_i == 2 && t->scene.store->compactor.rewrite.state < REWRITE_OPENING)
+        disk_poll(t->scene.disk, true);
+    path_segment(path, &damaged->id, damaged->base);
+    ck_assert(simdisk_flip(t->scene.sim, path, 100, 1));
+    log_suspect(t->log, damaged->base);
+    pass_hours(t, 4);
+    ck_assert(first->dropped && !damaged->dropped && third->dropped);
+    ck_assert_uint_le(t->runs, 5);
+    ck_assert_int_eq(t->report.status, STATUS_OK);
+    ck_assert_int_eq(t->report.clean_end, damaged->base);
+
+    /* No deleted key comes back with the repaired batch. */
+    ck_assert(simdisk_flip(t->scene.sim, path, 100, 1));
+    damaged->damage.gap_count = 0;
+    pass_hours(t, 4);
+    ck_assert(damaged->dropped);
+    ck_assert_int_eq(log_buried_end(t->log), log_active(t->log)->base);
+    ck_assert_int_eq(table_check(t, log_active(t->log)->base), 0);
+    segment_unref(first);
+    segment_unref(damaged);
+    segment_unref(third);
+    table_close(t);
+}
+END_TEST
+
+START_TEST(an_old_file_that_vanishes_before_the_rename_does_not_stop_the_store)
+{
+    struct table *t = open_dirty_table();
+    struct store *store = t->scene.store;
+
+    hold_first_read(t);
+    simdisk_release(t->scene.sim);
+    while (store->compactor.rewrite.state < REWRITE_VERIFYING)
+        disk_poll(t->scene.disk, true);
+    files_close(&store->files);
+    simdisk_fail(t->scene.sim, DISK_OPEN, 1, STATUS_NOT_FOUND);
+    release_reads(t);
+    ck_assert(t->runs == 0 && !t->log->compacting);
+    table_check(t, 0);
+    table_close(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_segment_is_due_exactly_at_the_minimum_lag);
@@ -237,4 +312,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_batch_of_an_unknown_codec_ends_the_run);
     tcase_add_loop_test(tc, the_audit_refuses_a_batch_that_cannot_be_decompressed, 0, 2);
     tcase_add_test(tc, a_stop_in_any_state_leaves_no_temporary_file);
+    tcase_add_loop_test(tc, a_damaged_segment_is_left_alone_until_it_is_repaired, 0, 3);
+    tcase_add_test(tc,
+                   an_old_file_that_vanishes_before_the_rename_does_not_stop_the_store);
 }
