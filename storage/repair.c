@@ -107,6 +107,7 @@ static void repair_shrink_gap(struct repair *r, struct gap *gap)
     if (r->log->repaired_next != r->from)
         r->log->repaired_from = r->from;
     r->log->repaired_next = r->next;
+    r->log->compact_after_ms = 0; /* compaction may have waited for this */
     log_suspect(r->log, r->from); /* the scrub reads it back */
 }
 

@@ -4,6 +4,7 @@
  * the other replica. */
 #include "proto/base/crc32c.h"
 #include "storage/repair.h"
+#include "storage/log_inner.h"
 #include "tests/support/suite.h"
 #include "tests/unit/storage/store_scene.h"
 
@@ -302,6 +303,18 @@ START_TEST(a_repair_that_a_truncation_crosses_is_begun_again)
 }
 END_TEST
 
+START_TEST(a_repair_lets_compaction_try_again_at_once)
+{
+    begin();
+    damage_batches(5, 1);
+    s->logs[0].log->compact_after_ms = INT64_MAX;
+    start_repair(replica_batches(5, 1));
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    ck_assert_int_eq(s->logs[0].log->compact_after_ms, 0);
+    scene_end(s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, ranges_are_repaired_one_after_the_other_and_in_parts);
@@ -313,4 +326,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_late_repair_does_not_overwrite_newer_records, 0, 2);
     tcase_add_test(tc, an_earlier_range_is_repaired_after_a_later_one);
     tcase_add_test(tc, a_repair_that_a_truncation_crosses_is_begun_again);
+    tcase_add_test(tc, a_repair_lets_compaction_try_again_at_once);
 }
