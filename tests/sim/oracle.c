@@ -263,6 +263,8 @@ static void add_batch(struct oracle *o, struct sim_partition *p, struct sim_brok
                          "%s: on broker %d a batch at %" PRId64 " follows %" PRId64,
                          oracle_name(p), b->number + 1, e.base, history_end(&r->log));
     history_add(&r->log, &e);
+    if (p->compacted && e.is_empty) /* it may stand for several */
+        return;
     before = seen_put(&p->seen, &e);
     if (before != NULL && !entry_same(before, &e))
         oracle_violation(o, law(p, "S4"),
@@ -377,7 +379,8 @@ static void compare(struct oracle *o, struct sim_partition *p, struct sim_broker
             const struct entry *canon = history_at(&p->committed, e->base);
 
             if (canon != NULL &&
-                (!oracle_entry_matches(p, canon, e) || canon->epoch != e->epoch))
+                (!oracle_entry_matches(p, canon, e) ||
+                 (canon->epoch != e->epoch && !(p->compacted && e->is_empty))))
                 oracle_violation(o, law(p, "S3"),
                                  "%s: broker %d has committed another batch at %" PRId64
                                  " (epoch %d, there epoch %d)",
