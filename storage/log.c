@@ -443,7 +443,8 @@ static bool files_must_be_cut(const struct log *log, uint32_t keep, uint64_t pos
 {
     const struct segment *s = log->segments[keep];
 
-    if (log->flush != NULL || position == LOG_UNKNOWN || s->written > position)
+    if (log->flush != NULL || log->is_repairing || position == LOG_UNKNOWN ||
+        s->written > position)
         return true;
     for (uint32_t i = keep + 1; i < log->segment_count; i++)
         if (may_have_file(log->segments[i]))
@@ -556,7 +557,7 @@ static uint32_t superfluous(const struct log *log, int64_t start)
 {
     uint32_t n = 0;
 
-    if (log->cut != NULL || log->swapping)
+    if (log->cut != NULL || log->swapping || log->is_repairing)
         return 0;
     while (log->segments[n] != log->flushing && log->segments[n + 1]->base <= start)
         n++;

@@ -139,6 +139,8 @@ struct log_read {
      * with the first one that has records. One without is given only if nothing else
      * follows, or nothing that is found with little work. */
     bool wants_records;
+    /* Damage ends the read with CORRUPT even after log_pass_gaps. */
+    bool stops_at_damage;
     /* For who does nothing with the answer but send it: its slices may lie in files
      * (disk_lend), and what is read stays in the system's cache for others. */
     bool lends;

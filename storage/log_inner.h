@@ -122,8 +122,9 @@ struct log {
     bool in_cycle;     /* the checkpoint under way waits for it */
     bool compacting;   /* the store's compactor is at it: its directory keeps its name, */
     bool swapping;     /* and now its segment files keep theirs */
-    bool is_repairing; /* a damaged range is being written: no file may be cut */
+    bool is_repairing; /* a damaged range is being written: no file may be cut or go */
     int64_t repaired_from, repaired_next; /* the offsets that were repaired last */
+    int64_t examined_from;                /* repair_examine_again */
     bool passes_gaps;                     /* log_pass_gaps */
     int64_t compact_after_ms; /* it failed: not again before this moment (mono) */
     TAILQ_ENTRY(log) dirty_link;

@@ -274,7 +274,7 @@ static enum status load_segment(struct load *l, uint64_t size)
     if (size == LOG_UNKNOWN)
         size = stat.length;
     if (!l->reads_all)
-        st = load_index(l, size, &is_index_good);
+        st = load_index(l, size < stat.length ? size : stat.length, &is_index_good);
     if (st == STATUS_OK)
         st = scan_segment(l, size, &stopped, &end);
     if (st)

@@ -426,7 +426,7 @@ static void pass_gap(struct cold *c, const struct gap *gap)
         return;
     }
     while (gap->next > c->after) {
-        if (!c->log->passes_gaps) {
+        if (!c->log->passes_gaps || c->read->stops_at_damage) {
             finish(c, STATUS_CORRUPT);
             return;
         }

@@ -17,10 +17,14 @@ enum {
     LIST_WHEN_FULL_MS = 1500, /* the free space is asked for once in between */
 };
 
-/* Producers are refused below the reserve, so folders go well before that. */
+/* Producers are refused below the reserve, so folders go well before that; on a small
+ * disk, a sixteenth of it before. */
 static bool quarantine_needs_space(const struct store *s)
 {
-    return store_space_left(s) / 4 < s->options.reserve_bytes || s->no_space;
+    const uint64_t left = store_space_left(s), reserve = s->options.reserve_bytes;
+
+    return s->no_space || left < reserve ||
+           (left / 4 < reserve && left - reserve < s->disk_bytes / 16);
 }
 
 static void quarantine_remove(struct store *s, const char *name,

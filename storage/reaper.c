@@ -141,7 +141,7 @@ static void rename_next(struct store *s)
 
     /* A job may still be writing into the directory. */
     if (v == NULL || r->renaming || v->after > s->durable || v->log->flush != NULL ||
-        v->log->compacting)
+        v->log->compacting || v->log->is_repairing)
         return;
     /* The removal of one of its segments must not reach the next log of this name. */
     if (r->removing && TAILQ_FIRST(&r->queue)->log == v->log)

@@ -18,19 +18,40 @@ static struct gap *repair_find_gap(const struct segment *s, int64_t from, int64_
     return NULL;
 }
 
+static struct gap *repair_next_gap(const struct log *log, int64_t after,
+                                   struct segment **s)
+{
+    if (after < log->start)
+        after = log->start;
+    for (uint32_t n = log_find_segment(log, after); n < log->segment_count; n++) {
+        const struct damage *d = &log->segments[n]->damage;
+
+        *s = log->segments[n];
+        for (uint32_t i = 0; i < d->gap_count; i++)
+            if (d->gaps[i].from < d->gaps[i].next && d->gaps[i].next > after)
+                return &d->gaps[i];
+    }
+    return NULL;
+}
+
+/* Nothing follows it in its file, and this replica has not compacted it. */
+static bool repair_may_extend(const struct log *log, const struct segment *s,
+                              const struct gap *gap)
+{
+    return gap->end == s->size && gap->next == s->next &&
+           gap->from >= log->compacted.sparse_end;
+}
+
 /* The write-behind rewrites the last block of its segment, so only sealed ones are
  * repaired. A range that is damaged again lies where the disk does not keep what it is
  * given. */
-static enum status repair_choose(struct log *log, struct segment **s, struct gap **gap)
+static enum status repair_choose(struct log *log, int64_t after, struct segment **s,
+                                 struct gap **gap)
 {
-    int64_t from, next;
-
-    if (!log_first_gap(log, &from, &next))
+    *gap = repair_next_gap(log, after, s);
+    if (*gap == NULL)
         return STATUS_NOT_FOUND;
-    *s = log->segments[log_find_segment(log, from)];
-    *gap = repair_find_gap(*s, from, next);
-    if (*gap == NULL || (*gap)->position == (*gap)->end ||
-        (from < log->repaired_next && next > log->repaired_from))
+    if ((*gap)->from < log->repaired_next && (*gap)->next > log->repaired_from)
         return STATUS_CORRUPT;
     if (*s == log_active(log)) {
         log_add_segment(log, log->end);
@@ -43,25 +64,27 @@ static enum status repair_choose(struct log *log, struct segment **s, struct gap
                : STATUS_OK;
 }
 
-enum status repair_prepare(struct log *log, int64_t *from, uint64_t *bytes)
+/* In a compacted range only the batch behind it shows that no other belongs into it. */
+enum status repair_prepare(struct log *log, int64_t after, struct repair_range *range)
 {
     struct segment *s;
     struct gap *gap;
-    const enum status st = repair_choose(log, &s, &gap);
+    const enum status st = repair_choose(log, after, &s, &gap);
 
-    if (st)
+    if (st == STATUS_NOT_FOUND)
         return st;
-    *from = gap->from;
-    *bytes =
-        gap->from < log->compacted.sparse_end ? UINT64_MAX : gap->end - gap->position;
-    return STATUS_OK;
+    *range = (struct repair_range){gap->from, gap->next, gap->end - gap->position};
+    if (gap->from < log->compacted.sparse_end || repair_may_extend(log, s, gap))
+        range->bytes = UINT64_MAX;
+    return st;
 }
 
 /* How many bytes at the head of `data` belong into the gap, and the offset after them.
- * The same offset and leader epoch name the same batch on every replica. A part of the
- * gap is taken only if no side has compacted it: otherwise the rest might not fit. */
-static size_t repair_fit(const struct log *log, const struct gap *gap, struct bytes data,
-                         int64_t *next)
+ * The same offset and leader epoch name the same batch on every replica. Anything but an
+ * exact fit needs batches that neither side has compacted: otherwise the rest might not
+ * fit, or bring back what a tombstone has deleted. */
+static size_t repair_fit(const struct log *log, const struct segment *s,
+                         const struct gap *gap, struct bytes data, int64_t *next)
 {
     const uint64_t room = gap->end - gap->position;
     bool is_dense = gap->from >= log->compacted.sparse_end;
@@ -81,9 +104,16 @@ static size_t repair_fit(const struct log *log, const struct gap *gap, struct by
         is_dense &= b.count == b.last_offset_delta + 1;
         *next = batch_next_offset(&b);
     }
-    if (*next == gap->next)
-        return len == room ? len : 0;
-    return *next < gap->next && len < room && is_dense ? len : 0;
+    if (*next > gap->next)
+        return 0;
+    if (*next == gap->next && len == room)
+        return len;
+    if (repair_may_extend(log, s, gap)) /* an index entry has 32 bits for each of these */
+        return is_dense && gap->position + len <= UINT32_MAX &&
+                       *next - s->base <= UINT32_MAX
+                   ? len
+                   : 0;
+    return is_dense && *next < gap->next && len < room ? len : 0;
 }
 
 /* The path may name another file by now, or the range may be gone. */
@@ -93,17 +123,60 @@ static bool repair_is_void(const struct repair *r)
            r->log->swapping;
 }
 
+/* The file has grown by batches that the segment did not know of. */
+static void repair_extend_segment(struct repair *r)
+{
+    struct segment *s = r->segment;
+    const uint8_t *data = r->iov.iov_base;
+    struct batch b;
+
+    for (size_t at = 0; at < r->iov.iov_len; at += b.size) {
+        CHECK(batch_parse((struct bytes){data + at, r->iov.iov_len - at}, &b) ==
+              STATUS_OK);
+        if (r->position + at > index_last(&s->index).position)
+            index_add(&s->index, (uint64_t)r->log->config.index_interval_bytes,
+                      (struct index_entry){(uint32_t)(b.base_offset - s->base),
+                                           (uint32_t)(r->position + at),
+                                           s->max_timestamp});
+        if (s->max_timestamp < b.max_timestamp)
+            s->max_timestamp = b.max_timestamp;
+    }
+    s->size = s->flushed = s->written = s->reserved = r->position + r->iov.iov_len;
+    s->exists = r->log->dir_unsynced = true;
+    store_mark_dirty(r->log->store, r->log);
+    r->log->store->wants_cycle = true;
+}
+
+static void repair_forget_gap(struct damage *d, struct gap *gap)
+{
+    d->gap_count--;
+    memmove(gap, gap + 1, (size_t)(d->gaps + d->gap_count - gap) * sizeof *gap);
+}
+
+void repair_examine_again(struct log *log, int64_t from)
+{
+    struct segment *s;
+    struct gap *gap = repair_next_gap(log, from, &s);
+
+    if (gap == NULL || gap->position == gap->end || from != log->repaired_next ||
+        from == log->examined_from)
+        return;
+    log->examined_from = from;
+    repair_forget_gap(&s->damage, gap);
+    log_suspect(log, from);
+}
+
 static void repair_shrink_gap(struct repair *r, struct gap *gap)
 {
-    struct damage *d = &r->segment->damage;
-
     MARK("a damaged range is repaired");
     gap->position += r->iov.iov_len;
     gap->from = r->next;
-    if (gap->position == gap->end && gap->from == gap->next) {
-        d->gap_count--;
-        memmove(gap, gap + 1, (size_t)(d->gaps + d->gap_count - gap) * sizeof *gap);
+    if (gap->position > gap->end) {
+        gap->end = gap->position;
+        repair_extend_segment(r);
     }
+    if (gap->position == gap->end && gap->from == gap->next)
+        repair_forget_gap(&r->segment->damage, gap);
     if (r->log->repaired_next != r->from)
         r->log->repaired_from = r->from;
     r->log->repaired_next = r->next;
@@ -124,6 +197,7 @@ static void repair_finish(struct repair *r)
     log->is_repairing = false;
     if (flush_is_wanted(log))
         flush_queue(log);
+    reaper_run(log->store);
     free(r->iov.iov_base);
     segment_unref(r->segment);
     log_unref(log);
@@ -161,19 +235,20 @@ static void repair_on_step(struct disk_op *op)
     store_submit(r->log->store, &r->op);
 }
 
-enum status repair_start(struct repair *r, struct log *log, struct bytes data)
+enum status repair_start(struct repair *r, struct log *log, int64_t after,
+                         struct bytes data)
 {
     struct segment *s;
     struct gap *gap;
-    const enum status st = repair_choose(log, &s, &gap);
+    const enum status st = repair_choose(log, after, &s, &gap);
     size_t len;
 
     if (st)
         return st;
-    len = repair_fit(log, gap, data, &r->next);
+    len = repair_fit(log, s, gap, data, &r->next);
     if (len == 0)
         return STATUS_CORRUPT;
-    CHECK(gap->position + len <= gap->end && gap->end <= s->flushed);
+    CHECK(gap->position + len <= gap->end || gap->end == s->size);
     log->is_repairing = true;
     r->log = log_ref(log);
     r->segment = segment_ref(s);
@@ -183,7 +258,10 @@ enum status repair_start(struct repair *r, struct log *log, struct bytes data)
     r->status = STATUS_OK;
     r->iov = (struct iovec){memcpy(must_alloc(len), data.data, len), len};
     path_segment(r->path, &log->id, s->base);
-    r->op = (struct disk_op){.kind = DISK_OPEN, .path = r->path, .done = repair_on_step};
+    r->op = (struct disk_op){.kind = DISK_OPEN,
+                             .flags = s->exists ? 0 : DISK_CREATE,
+                             .path = r->path,
+                             .done = repair_on_step};
     store_submit(log->store, &r->op);
     return STATUS_OK;
 }

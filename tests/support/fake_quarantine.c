@@ -34,12 +34,20 @@ void quarantine_unopened_log(struct store *s, struct log_id id,
     store_log_discard(s, id);
 }
 
-enum status repair_prepare(struct log *log, int64_t *from, uint64_t *bytes)
+enum status repair_prepare(struct log *log, int64_t after, struct repair_range *range)
+{
+    range->bytes = UINT64_MAX;
+    return log_first_gap(log, &range->from, &range->next) && range->next > after
+               ? STATUS_CORRUPT
+               : STATUS_NOT_FOUND;
+}
+
+enum status repair_start(struct repair *r, struct log *log, int64_t after,
+                         struct bytes data)
 {
     return STATUS_CORRUPT;
 }
 
-enum status repair_start(struct repair *r, struct log *log, struct bytes data)
+void repair_examine_again(struct log *log, int64_t from)
 {
-    return STATUS_CORRUPT;
 }

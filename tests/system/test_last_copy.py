@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The last copy of a record survives: damage is repaired range by range, what a broker deletes
 on its own judgement can be read from the quarantine, and every deletion is logged."""
+import os
 import signal
 
 from leat_cluster import ClusterTest
@@ -69,15 +70,30 @@ class LastCopy(ClusterTest):
             self.assertEqual(node.events("replica_copied_anew"), [])
         until(lambda: cluster.json("cluster", "problems")["items"] == [], 30, "no problem")
 
+    def test_replicas_that_have_lost_different_files_repair_each_other(self):
+        cluster, replicas = self.two_replicas(**{"segment.bytes": "1M"})
+        cluster.ask("produce", "t", "-X", "batch.bytes=16384", input=lines(range(RECORDS)))
+        stop_together(cluster.nodes)
+        sorted(segments(replicas[0]))[1].unlink()
+        os.truncate(sorted(segments(replicas[1]))[2], 100_000)
+        cluster.start()
+        until(lambda: all(n.events("replica_repaired") for n in replicas), 90, "both repairs")
+        self.assertEqual(cluster.ask("consume", "t", "-e"), lines(range(RECORDS)))
+        until(lambda: cluster.json("cluster", "problems")["items"] == [], 30, "no problem")
+        for node in replicas:
+            self.assertEqual(node.events("replica_copied_anew"), [])
+
     def test_a_replica_that_cannot_be_repaired_is_kept_in_the_quarantine(self):
         cluster, (_, follower) = self.two_replicas(**{"segment.bytes": "1M"})
         cluster.ask("produce", "t", "-X", "batch.bytes=16384", input=lines(range(RECORDS)))
         follower.stop()
-        min(segments(follower)).unlink()
-        follower.start()
+        follower.start("--scrub.bytes.per.second", "0")
+        until(lambda: cluster.in_sync("t", 2), 60, "both replicas")
+        sorted(segments(follower))[3].unlink()  # it is not open: no repair can write to it
+        cluster.ask("config", "set", "scrub.bytes.per.second=4MiB", "-b", follower.public)
         until(lambda: follower.events("records_quarantined"), 90, "the quarantine")
         self.assertIn(value(RECORDS - 1), self.quarantined(cluster, follower))
-        until(lambda: cluster.in_sync("t", 2) and has_record(follower, 1), 60, "the new copy")
+        until(lambda: cluster.in_sync("t", 2) and has_record(follower, 3500), 60, "the new copy")
 
     def test_records_that_an_unclean_election_takes_are_kept_in_the_quarantine(self):
         cluster, (leader, follower) = self.two_replicas()

@@ -3,16 +3,16 @@
  * Replicas whose logs are open, but lack records: their files were damaged
  * (storage/damage.h). What becomes of one depends on the others:
  *
- * - another replica is in sync: the damaged range is fetched from it and written in place
- *   (replication/repair_link.h). That replica may be damaged elsewhere, so nothing is
- *   given up for it while this makes progress. If it does not, the controller is told, as
- *   of logs that do not open, and lets the other lead. This log then follows nobody, so
- *   it stays out of the in-sync replicas; once it is out, it goes to the quarantine and
- * is copied anew.
- * - others exist, but none is in sync: one may come back with the records, so readers
- *   wait for a while.
- * - there is none, or none came: the records are gone. Readers pass the gap, and the
- *   operator is told which ones they were. */
+ * - another replica has the damaged range: it is fetched and written in place
+ *   (replication/repair_link.h). This replica goes on leading or following.
+ * - a replica in sync has it, but it cannot be written in place. The controller is told,
+ * as of logs that do not open, and lets the other lead. This log follows nobody any more,
+ * so it stays out of the in-sync replicas. It reads the leader's log, which may be
+ * damaged elsewhere and is then repaired from this one. Then it goes to the quarantine
+ * and is copied anew.
+ * - no replica has it: nothing is given up. One may come back with the records, so
+ * readers wait for a while; then they pass the gap, and the operator is told which
+ * records they were. */
 #include "broker/core/node/inner.h"
 
 #include "broker/core/quorum/quorum.h"
@@ -26,8 +26,9 @@
 
 enum {
     PATIENCE_MS = 60000,
-    REPAIR_PATIENCE_MS = 5000, /* without progress */
     REPAIR_RETRY_MS = 500,
+    REPAIR_RETRY_LATE_MS = 5000,         /* once readers wait no more */
+    LEADER_PATIENCE_MS = 10 * 60 * 1000, /* for a leader that stays damaged */
 };
 
 static bool others_in_sync(const struct node *n, const struct image_partition *ip)
@@ -42,7 +43,7 @@ bool node_tells_damage(const struct node *n, const struct image_partition *ip)
 {
     const struct partition *p = ip->local;
 
-    return p->damaged_ms > 0 && p->repair_until_ms == 0 && others_in_sync(n, ip) &&
+    return p->damaged_ms > 0 && p->healing.needs_copy && others_in_sync(n, ip) &&
            n->now.mono_ms - p->damaged_ms >=
                config_number(n->o.config, CONFIG_BROKER_SESSION);
 }
@@ -59,11 +60,22 @@ static bool is_counted_on(const struct node *n, const struct image_partition *ip
            image_has(ip->eligible, ip->eligible_count, id);
 }
 
+static bool damage_leader_is_checked(const struct node *n,
+                                     const struct image_partition *ip)
+{
+    const struct healing *h = &ip->local->healing;
+
+    return h->checked_leader == ip->leader &&
+           (h->checked_upto == INT64_MAX ||
+            n->now.mono_ms - h->checked_ms >= LEADER_PATIENCE_MS);
+}
+
 bool node_is_superfluous(const struct node *n, const struct image_partition *ip)
 {
     const struct partition *p = ip->local;
 
     return p->unneeded_ms > 0 && !is_counted_on(n, ip) &&
+           damage_leader_is_checked(n, ip) &&
            (ip->leader_epoch > p->asked_epoch ||
             n->now.mono_ms - p->unneeded_ms >=
                 config_number(n->o.config, CONFIG_REPLICA_LAG_MAX));
@@ -71,7 +83,8 @@ bool node_is_superfluous(const struct node *n, const struct image_partition *ip)
 
 static bool is_lost(const struct node *n, const struct image_partition *ip)
 {
-    return ip->leader == n->o.node_id && !others_in_sync(n, ip) &&
+    return ip->leader == n->o.node_id &&
+           !(ip->local->healing.needs_copy && others_in_sync(n, ip)) &&
            (ip->replica_count == 1 ||
             n->now.mono_ms - ip->local->damaged_ms >= PATIENCE_MS);
 }
@@ -98,7 +111,8 @@ static void forget(struct node *n, struct topic *topic, int32_t number)
     char place[PROBLEM_PLACE];
 
     node_name_partition(place, topic, number);
-    p->damaged_ms = p->unneeded_ms = p->repair_until_ms = 0;
+    p->damaged_ms = p->unneeded_ms = 0;
+    p->healing = (struct healing){0};
     log_pass_gaps(p->log, false);
     p->host->follows(p->host->ctx, p);
     inner(n)->damaged--;
@@ -107,22 +121,22 @@ static void forget(struct node *n, struct topic *topic, int32_t number)
     problem_end(n, PROBLEM_RECORDS_MISSING, place);
 }
 
-/* The time for a repair runs only while there is a replica to ask. Attempts go on after
- * it, until the log is given up. */
-static void damage_try_repair(struct node *n, const struct image_partition *ip)
+static void damage_ask_others(struct node *n, const struct image_partition *ip)
 {
     struct partition *p = ip->local;
-    const bool was_following = p->repair_until_ms > 0;
+    struct healing *h = &p->healing;
 
-    if (!others_in_sync(n, ip))
-        p->repair_until_ms = was_following ? n->now.mono_ms + REPAIR_PATIENCE_MS : 0;
-    else if (n->now.mono_ms >= p->repair_after_ms &&
-             !repair_link_try(inner(n)->repair_link, p))
-        p->repair_until_ms = 0;
-    if (n->now.mono_ms >= p->repair_until_ms)
-        p->repair_until_ms = 0;
-    if (was_following && p->repair_until_ms == 0)
-        p->host->follows(p->host->ctx, p);
+    if (p->unneeded_ms > 0 && (h->checked_ms == 0 || h->checked_leader != ip->leader)) {
+        h->checked_leader = ip->leader;
+        h->checked_upto = 0;
+        h->checked_ms = n->now.mono_ms;
+    }
+    if (n->now.mono_ms < h->retry_ms || ip->replica_count == 1)
+        return;
+    if (p->unneeded_ms > 0)
+        repair_link_check_leader(inner(n)->repair_link, p);
+    else
+        repair_link_repair(inner(n)->repair_link, p);
 }
 
 void node_see_damage(struct node *n, struct topic *topic, int32_t number)
@@ -139,14 +153,14 @@ void node_see_damage(struct node *n, struct topic *topic, int32_t number)
     }
     if (p->damaged_ms == 0) {
         p->damaged_ms = n->now.mono_ms > 0 ? n->now.mono_ms : 1;
-        p->repair_until_ms = n->now.mono_ms + REPAIR_PATIENCE_MS;
         inner(n)->damaged++;
     }
-    damage_try_repair(n, &topic->partitions[number]);
-    if (p->repair_until_ms > 0 || is_counted_on(n, &topic->partitions[number]))
+    if (!p->healing.needs_copy || is_counted_on(n, &topic->partitions[number]))
         p->unneeded_ms = 0;
     else if (p->unneeded_ms == 0)
         p->unneeded_ms = n->now.mono_ms;
+    damage_ask_others(n, &topic->partitions[number]);
+    p->host->follows(p->host->ctx, p);
     inner(n)->faults_changed = true;
     tell(n, topic, number, from, next);
 }
@@ -171,21 +185,26 @@ void node_damage_tick(struct node *n)
         }
 }
 
-/* Replicas that wait for their turn lose no time while another one makes progress. */
+/* Readers go on waiting while a repair makes progress. The link is free for the next
+ * replica. */
 void node_on_repair_ended(struct node *n, struct partition *ended, bool has_progressed)
 {
+    const bool is_late = n->now.mono_ms - ended->damaged_ms >= PATIENCE_MS;
     struct topic *topic;
 
-    ended->repair_after_ms = has_progressed ? 0 : n->now.mono_ms + REPAIR_RETRY_MS;
+    if (!has_progressed)
+        ended->healing.retry_ms =
+            n->now.mono_ms + (is_late ? REPAIR_RETRY_LATE_MS : REPAIR_RETRY_MS);
+    else if (ended->unneeded_ms > 0)
+        ended->healing.checked_ms = n->now.mono_ms;
+    else
+        ended->damaged_ms = n->now.mono_ms;
     for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)
         for (int32_t number = 0; number < topic->partition_count; number++) {
-            struct partition *p = topic->partitions[number].local;
+            const struct partition *p = topic->partitions[number].local;
 
-            if (p == NULL || p->damaged_ms == 0)
-                continue;
-            if (has_progressed && p->repair_until_ms > 0)
-                p->repair_until_ms = n->now.mono_ms + REPAIR_PATIENCE_MS;
-            node_see_damage(n, topic, number);
+            if (p != NULL && p->damaged_ms > 0)
+                node_see_damage(n, topic, number);
         }
 }
 
@@ -194,7 +213,7 @@ void node_on_repair_ended(struct node *n, struct partition *ended, bool has_prog
 void node_on_damaged(void *ctx, struct log *log, int64_t from, int64_t next)
 {
     struct node *n = ctx;
-    const struct partition *p = log_owner(log);
+    struct partition *p = log_owner(log);
     struct topic *topic;
 
     if (log == inner(n)->metadata_log) {
@@ -202,6 +221,10 @@ void node_on_damaged(void *ctx, struct log *log, int64_t from, int64_t next)
     } else if (p != NULL && p->machine != NULL) {
         machine_renew_log(p->machine, next);
     } else if (p != NULL) {
+        if (p->damaged_ms > 0) { /* others may have this range: readers wait again */
+            p->damaged_ms = n->now.mono_ms;
+            p->healing.retry_ms = 0;
+        }
         topic = image_topic_by_id(n->image, p->topic_id);
         if (topic != NULL)
             node_see_damage(n, topic, p->number);

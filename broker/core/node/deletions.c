@@ -64,8 +64,8 @@ void node_log_deletion(struct node *n, const struct topic *topic,
         break;
     case DELETION_QUARANTINE_EVICTED:
         level = LOG_LEVEL_WARN;
-        snprintf(line, sizeof line, "%s is removed early: the disk is nearly full",
-                 d->path);
+        snprintf(line, sizeof line,
+                 "%s is removed early: free space is close to disk.reserve", d->path);
         break;
     }
     if (n->o.on_log != NULL)

@@ -123,3 +123,10 @@ void fetch_answer_replica(struct fetch *f);
 struct fetch *fetch_new(struct node *n, struct request *r, uint32_t bytes_max);
 void fetch_start(struct fetch *f, int64_t wait_ms);
 void fetch_round(struct fetch *f);
+
+/* A consumer's fetch that another broker sends, for a damaged replica
+ * (replication/repair_link.h). */
+static inline bool fetch_is_for_repair(const struct fetch *f)
+{
+    return !f->replica && f->request->peer >= 0;
+}

@@ -128,6 +128,8 @@ static enum status may_serve(const struct node *n, const struct fetch *f,
     const struct topic *topic;
     const struct image_partition *ip;
 
+    if (p->log != NULL && fetch_is_for_repair(f))
+        return STATUS_OK;
     if (p->log == NULL || p->role != ROLE_FOLLOWER || f->rack == NULL ||
         f->rack[0] == '\0')
         return partition_ready(p);
@@ -167,7 +169,9 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
         part->status = partition_check_epoch(p, part->leader_epoch);
     if (part->status)
         return;
-    part->high_watermark = part->upto = p->high_watermark;
+    /* A damaged replica knows by its own epochs which batches it had. */
+    part->high_watermark = part->upto =
+        fetch_is_for_repair(f) ? log_durable(p->log) : p->high_watermark;
     if (part->offset < part->log_start || part->offset > log_end(p->log)) {
         /* A new leader, or a follower, may not know yet how much is committed. */
         part->status = part->offset > part->log_start && p->role == ROLE_FOLLOWER

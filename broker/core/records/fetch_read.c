@@ -118,8 +118,9 @@ static void read_part(struct fetch_group *g, struct fetch_part *part, size_t beh
                                    .upto = part->upto,
                                    .max_bytes = limit,
                                    .first_whole = first,
-                                   .wants_records =
-                                       !g->fetch->replica && g->fetch->request->peer < 0,
+                                   .wants_records = !g->fetch->replica &&
+                                                    !fetch_is_for_repair(g->fetch),
+                                   .stops_at_damage = fetch_is_for_repair(g->fetch),
                                    .done = on_cold};
     if (log_read_hot(p->log, &part->read)) {
         count_result(g, part);

@@ -73,17 +73,27 @@ struct partition_host {
     void *ctx;
 };
 
+/* What is being done about a damaged log (node/damage.c). */
+struct healing {
+    int64_t retry_ms; /* other replicas are not asked before */
+    bool
+        needs_copy; /* only a copy of the whole log helps; it follows nobody until then */
+    /* Before that copy, this broker's log is read up to here. INT64_MAX: it is intact. */
+    int32_t checked_leader;
+    int64_t checked_upto;
+    int64_t checked_ms; /* when that last moved; 0: it has not begun */
+};
+
 struct partition {
     struct uuid topic_id;
     int32_t number;
     struct log *log; /* NULL: could not be opened, because of `fault` */
     enum status fault;
-    int64_t retry_ms;        /* without a log: when it is tried again */
-    int64_t start_due;       /* records before it were given up and must go; 0: none */
-    int64_t damaged_ms;      /* since then the log lacks records; 0: it does not */
-    int64_t repair_until_ms; /* it is being repaired until then, and follows; or 0 */
-    int64_t repair_after_ms; /* the next attempt is not before */
-    int32_t asked_epoch;     /* the last leader epoch under which it asked its leader */
+    int64_t retry_ms;   /* without a log: when it is tried again */
+    int64_t start_due;  /* records before it were given up and must go; 0: none */
+    int64_t damaged_ms; /* since then the log lacks records; 0: it does not */
+    struct healing healing;
+    int32_t asked_epoch; /* the last leader epoch under which it asked its leader */
     int64_t unneeded_ms; /* since then nobody counts on such a log; 0: somebody does */
     struct machine *machine; /* a state machine over the log that hears of it, or NULL */
     const struct partition_host *host;

@@ -134,9 +134,8 @@ static void take_in(struct fetchers *f, struct partition *p)
 void fetchers_follow(struct fetchers *f, struct partition *p)
 {
     struct following *g = p->following;
-    bool follows = p->role == ROLE_FOLLOWER &&
-                   (p->damaged_ms == 0 || p->repair_until_ms > 0) && p->leader_id >= 0 &&
-                   p->leader_id != f->node->o.node_id;
+    bool follows = p->role == ROLE_FOLLOWER && !p->healing.needs_copy &&
+                   p->leader_id >= 0 && p->leader_id != f->node->o.node_id;
 
     if (g != NULL && follows && g->leader_epoch == p->leader_epoch &&
         g->fetcher->leader == p->leader_id)

@@ -7,6 +7,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "storage/damage.h"
 #include "storage/repair.h"
 
 #include <inttypes.h>
@@ -14,7 +15,8 @@
 
 THRESHOLD(REPAIR_BYTES, 8 * 1024 * 1024, 1024);
 
-enum { REPAIR_TIMEOUT_MS = 2000 };
+enum { REPAIR_TIMEOUT_MS = 5000 };
+enum { ANSWER_BYTES = 4096 };
 
 struct repair_link {
     struct node *node;
@@ -22,7 +24,10 @@ struct repair_link {
     bool is_busy;
     struct uuid topic_id;
     int32_t number;
-    size_t source; /* the next of the partition's in-sync replicas to ask */
+    int64_t offset;    /* that the call under way asks for */
+    int64_t after;     /* the range that is being repaired ends behind it */
+    size_t source;     /* the next of the partition's replicas to ask for it */
+    bool is_elsewhere; /* a copy of the log would restore that range */
     struct peer_call call;
     struct repair repair;
 };
@@ -61,84 +66,237 @@ static void repair_link_end(struct repair_link *l, bool has_progressed)
         l->ended(l->node, p, has_progressed);
 }
 
-static void repair_link_on_written(struct repair *r, enum status status)
+static const struct image_partition *repair_link_record(const struct repair_link *l)
 {
-    struct repair_link *l = container_of(r, struct repair_link, repair);
-    const struct topic *topic = image_topic_by_id(l->node->image, l->topic_id);
-
-    if (status == STATUS_OK && topic != NULL)
-        node_log(l->node, LOG_LEVEL_WARN, "replica_repaired",
-                 "%.100s/%d: offsets %" PRId64 " to %" PRId64
-                 " were damaged and are restored from broker %d; check the disk",
-                 topic->name, l->number, r->from, r->next - 1, l->call.to);
-    repair_link_end(l, status == STATUS_OK);
+    return &image_topic_by_id(l->node->image, l->topic_id)->partitions[l->number];
 }
 
-static void repair_link_on_fetched(struct peer_call *c);
-
-/* Asks the next in-sync replica for the first damaged range; false if none is left. The
- * replica's own rack is named, so that it serves and does not redirect. */
-static bool repair_link_ask(struct repair_link *l, struct partition *p)
+static bool repair_link_begin(struct repair_link *l, const struct partition *p)
 {
-    struct node *n = l->node;
-    const struct image_partition *ip =
-        &image_topic_by_id(n->image, p->topic_id)->partitions[p->number];
+    CHECK(p->damaged_ms > 0 && p->machine == NULL);
+    if (l->is_busy || l->node->stopping)
+        return false;
+    l->topic_id = p->topic_id;
+    l->number = p->number;
+    return true;
+}
+
+/* The broker's own rack is named, so that an older follower serves and an older leader
+ * does not redirect. */
+static void repair_link_fetch(struct repair_link *l, const struct image_broker *b,
+                              int64_t offset, uint64_t bytes,
+                              void (*done)(struct peer_call *c))
+{
     Leat__FetchPartition part = LEAT__FETCH_PARTITION__INIT, *parts = &part;
     Leat__FetchTopic topic = LEAT__FETCH_TOPIC__INIT, *topics = &topic;
     Leat__FetchRequest q = LEAT__FETCH_REQUEST__INIT;
-    const struct image_broker *b = NULL;
-    uint64_t bytes;
 
-    for (; b == NULL && l->source < ip->in_sync_count; l->source++)
-        if (ip->in_sync[l->source] != n->o.node_id)
-            b = image_broker(n->image, ip->in_sync[l->source]);
-    if (b == NULL || repair_prepare(p->log, &part.offset, &bytes))
-        return false;
-    part.partition = p->number;
+    part.partition = l->number;
+    part.offset = offset;
     part.max_bytes = q.max_bytes = bytes < REPAIR_BYTES ? (uint32_t)bytes : REPAIR_BYTES;
-    topic.topic_id = (ProtobufCBinaryData){UUID_BYTES, p->topic_id.id};
+    topic.topic_id = (ProtobufCBinaryData){UUID_BYTES, l->topic_id.id};
     topic.partitions = &parts;
     topic.n_partitions = q.n_topics = 1;
     q.topics = &topics;
     q.rack = (char *)(uintptr_t)(b->rack[0] != '\0' ? b->rack : " ");
+    l->is_busy = true;
+    l->offset = offset;
     l->call = (struct peer_call){.to = b->node_id,
                                  .at = b->at,
                                  .api = RPC_FETCH,
                                  .header = &q.base,
                                  .timeout_ms = REPAIR_TIMEOUT_MS,
-                                 .done = repair_link_on_fetched};
-    node_call(n, &l->call);
-    return true;
+                                 .done = done};
+    node_call(l->node, &l->call);
 }
 
-/* The answer's header adds nothing: after an error there is no payload, and the store
- * checks what there is. */
-static void repair_link_on_fetched(struct peer_call *c)
+enum repair_answer {
+    REPAIR_ANSWER_NONE, /* unreachable, damaged there, or not able to tell */
+    REPAIR_ANSWER_BATCHES,
+    REPAIR_ANSWER_ENDS, /* its log ends at or before the offset */
+    REPAIR_ANSWER_TRIMMED,
+};
+
+static enum repair_answer repair_link_read_answer(const struct repair_link *l,
+                                                  int64_t *start)
 {
-    struct repair_link *l = container_of(c, struct repair_link, call);
+    const Leat__FetchResponse *a = NULL;
+    const Leat__FetchResult *r;
+    enum repair_answer answer = REPAIR_ANSWER_NONE;
+    ProtobufCMessage *m;
+    struct arena arena;
+
+    arena_init(&arena, ANSWER_BYTES);
+    if (l->call.status == STATUS_OK &&
+        !rpc_unpack(&leat__fetch_response__descriptor, l->call.answer, &arena, &m))
+        a = (const void *)m;
+    if (a != NULL && a->n_topics == 1 && a->topics[0]->n_partitions == 1) {
+        r = a->topics[0]->partitions[0];
+        *start = r->log_start;
+        if (r->error == STATUS_OK && l->call.payload.len > 0)
+            answer = REPAIR_ANSWER_BATCHES;
+        else if (r->error == STATUS_OK && r->high_watermark <= l->offset)
+            answer = REPAIR_ANSWER_ENDS;
+        else if (r->error == STATUS_OFFSET_OUT_OF_RANGE ||
+                 r->error == STATUS_OFFSET_NOT_AVAILABLE)
+            answer =
+                l->offset < r->log_start ? REPAIR_ANSWER_TRIMMED : REPAIR_ANSWER_ENDS;
+    }
+    arena_release(&arena);
+    return answer;
+}
+
+/* ---- repairing -----------------------------------------------------------------------
+ */
+
+static void repair_link_on_fetched(struct peer_call *c);
+
+/* Asks the next replica for this range, or the first one for the next range. False when
+ * none is left. */
+static bool repair_link_ask(struct repair_link *l, struct partition *p)
+{
+    const struct image_partition *ip = repair_link_record(l);
+    struct repair_range range;
+    enum status st;
+
+    while ((st = repair_prepare(p->log, l->after, &range)) != STATUS_NOT_FOUND) {
+        while (st != STATUS_AGAIN && l->source < ip->replica_count) {
+            const struct image_broker *b =
+                image_broker(l->node->image, ip->replicas[l->source++]);
+
+            if (b == NULL || b->node_id == l->node->o.node_id ||
+                b->state == BROKER_FENCED)
+                continue;
+            repair_link_fetch(
+                l, b, range.from > log_start(p->log) ? range.from : log_start(p->log),
+                range.bytes, repair_link_on_fetched);
+            return true;
+        }
+        if (st == STATUS_OK && !l->is_elsewhere)
+            repair_examine_again(p->log, range.from);
+        p->healing.needs_copy |= l->is_elsewhere;
+        l->is_elsewhere = false;
+        l->after = range.next;
+        l->source = 0;
+    }
+    return false;
+}
+
+/* `needs_copy`: the replica that was asked shows that a copy of the log would help. */
+static void repair_link_go_on(struct repair_link *l, bool needs_copy)
+{
     struct partition *p = repair_link_partition(l);
 
-    l->repair.done = repair_link_on_written;
-    if (p != NULL && c->status == STATUS_OK &&
-        repair_start(&l->repair, p->log,
-                     (struct bytes){c->payload.data, c->payload.len}) == STATUS_OK)
-        return;
+    if (p != NULL) {
+        const struct image_partition *ip = repair_link_record(l);
+
+        l->is_elsewhere |=
+            needs_copy && image_has(ip->in_sync, ip->in_sync_count, l->call.to);
+    }
     if (p == NULL || !repair_link_ask(l, p))
         repair_link_end(l, false);
 }
 
-bool repair_link_try(struct repair_link *l, struct partition *p)
+static void repair_link_on_written(struct repair *r, enum status status)
 {
-    uint64_t bytes;
-    int64_t from;
-    const enum status st = repair_prepare(p->log, &from, &bytes);
+    struct repair_link *l = container_of(r, struct repair_link, repair);
+    const struct topic *topic = image_topic_by_id(l->node->image, l->topic_id);
 
-    CHECK(p->damaged_ms > 0 && p->machine == NULL);
-    if (st == STATUS_OK && !l->is_busy && !l->node->stopping) {
-        l->topic_id = p->topic_id;
-        l->number = p->number;
-        l->source = 0;
-        l->is_busy = repair_link_ask(l, p);
+    if (status != STATUS_OK) {
+        repair_link_go_on(l, status != STATUS_AGAIN && status != STATUS_NO_SPACE);
+        return;
     }
-    return st == STATUS_OK || st == STATUS_AGAIN;
+    node_log(l->node, LOG_LEVEL_WARN, "replica_repaired",
+             "%.100s/%d: offsets %" PRId64 " to %" PRId64
+             " were damaged and are restored from broker %d; check the disk",
+             topic != NULL ? topic->name : "?", l->number, r->from, r->next - 1,
+             l->call.to);
+    repair_link_end(l, true);
+}
+
+/* If a replica in sync ends before a leader's damaged range, that range was never
+ * committed, and the other one should lead. A replica that was given an empty batch in
+ * place of the records does not have them either. */
+static void repair_link_on_fetched(struct peer_call *c)
+{
+    struct repair_link *l = container_of(c, struct repair_link, call);
+    struct partition *p = repair_link_partition(l);
+    const struct bytes data = {c->payload.data, c->payload.len};
+    int64_t start;
+    const enum repair_answer answer = repair_link_read_answer(l, &start);
+    enum status st;
+
+    if (p == NULL || answer != REPAIR_ANSWER_BATCHES || damage_is_fill(data)) {
+        repair_link_go_on(l, p != NULL && p->role == ROLE_LEADER &&
+                                 answer == REPAIR_ANSWER_ENDS &&
+                                 l->offset >= p->high_watermark);
+        return;
+    }
+    l->repair.done = repair_link_on_written;
+    st = repair_start(&l->repair, p->log, l->offset, data);
+    if (st != STATUS_OK)
+        repair_link_go_on(l, st == STATUS_CORRUPT);
+}
+
+void repair_link_repair(struct repair_link *l, struct partition *p)
+{
+    if (!repair_link_begin(l, p))
+        return;
+    l->after = 0;
+    l->source = 0;
+    l->is_elsewhere = false;
+    repair_link_ask(l, p);
+}
+
+/* ---- checking the leader -------------------------------------------------------------
+ */
+
+/* The offset after the intact batches at the head of `data`. */
+static int64_t repair_link_intact_end(struct bytes data, int64_t end)
+{
+    struct batch b;
+
+    while (!batch_parse(data, &b) && batch_checksum_ok(&b, data)) {
+        end = batch_next_offset(&b);
+        data = (struct bytes){data.data + b.size, data.len - b.size};
+    }
+    return end;
+}
+
+static void repair_link_on_checked(struct peer_call *c)
+{
+    struct repair_link *l = container_of(c, struct repair_link, call);
+    struct partition *p = repair_link_partition(l);
+    int64_t upto = l->offset, start;
+
+    switch (repair_link_read_answer(l, &start)) {
+    case REPAIR_ANSWER_NONE: break;
+    case REPAIR_ANSWER_BATCHES:
+        upto =
+            repair_link_intact_end((struct bytes){c->payload.data, c->payload.len}, upto);
+        break;
+    case REPAIR_ANSWER_ENDS: upto = INT64_MAX; break;
+    case REPAIR_ANSWER_TRIMMED: upto = start; break;
+    }
+    if (p != NULL && p->healing.checked_leader == c->to && upto > l->offset)
+        p->healing.checked_upto = upto;
+    repair_link_end(l, upto > l->offset);
+}
+
+void repair_link_check_leader(struct repair_link *l, struct partition *p)
+{
+    const struct image_broker *b =
+        image_broker(l->node->image, p->healing.checked_leader);
+    int64_t *upto = &p->healing.checked_upto;
+    struct repair_range range;
+
+    if (*upto < log_start(p->log))
+        *upto = log_start(p->log);
+    while (repair_prepare(p->log, *upto, &range) != STATUS_NOT_FOUND &&
+           range.from <= *upto)
+        *upto = range.next;
+    if (*upto >= log_end(p->log))
+        *upto = INT64_MAX;
+    else if (b != NULL && repair_link_begin(l, p))
+        repair_link_fetch(l, b, *upto, UINT64_MAX, repair_link_on_checked);
 }

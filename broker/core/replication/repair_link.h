@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Fetches the damaged ranges of a shard's replicas from other replicas, one range at a
- * time, and has them written in place (storage/repair.h). It asks as a consumer does, so
- * the leader and in-sync followers of every release answer, with committed records only.
- */
+ * Asks other replicas on behalf of a shard's damaged ones, one request at a time, and
+ * keeps what it learns in `partition.healing`. It asks as a consumer does, so brokers of
+ * every release answer; those of this release also when they are out of sync. */
 #pragma once
 
 #include "broker/core/records/partition.h"
@@ -19,6 +18,13 @@ struct repair_link *repair_link_new(struct node *n,
 /* After store_close; no call may be under way. */
 void repair_link_free(struct repair_link *l);
 
-/* Begins an attempt for a replica whose log is damaged, if none is under way and another
- * replica is in sync. False: its first damaged range cannot be repaired in place. */
-bool repair_link_try(struct repair_link *l, struct partition *p);
+/* Both begin an attempt unless one is under way. */
+
+/* Goes through the damaged ranges, and for each through the other replicas, until one can
+ * be written in place (storage/repair.h). Sets `needs_copy` if a replica in sync has a
+ * range that cannot. */
+void repair_link_repair(struct repair_link *l, struct partition *p);
+
+/* Reads the next piece of the leader's log, to see that it is intact wherever this one
+ * is. Moves `checked_upto`, to INT64_MAX at the end. */
+void repair_link_check_leader(struct repair_link *l, struct partition *p);

@@ -433,11 +433,12 @@ START_TEST(the_oldest_folder_goes_when_the_disk_is_nearly_full)
     copy_tail(s->logs[0].log, 0);
     s->options.reserve_bytes = 100000;
     scene_restart(s);
-    simdisk_set_capacity(s->sim, simdisk_used(s->sim) + 410000);
+    ck_assert_uint_gt(simdisk_used(s->sim) / 16, 60000);
+    simdisk_set_capacity(s->sim, simdisk_used(s->sim) + 390000); /* a small disk */
     for (int i = 0; i < 10; i++)
         pass_seconds(1);
     ck_assert_uint_eq(count_folders(), 2);
-    simdisk_set_capacity(s->sim, simdisk_used(s->sim) + 390000);
+    simdisk_set_capacity(s->sim, simdisk_used(s->sim) + 160000);
     for (int i = 0; i < 10; i++)
         pass_seconds(1);
     ck_assert_uint_eq(events[DELETION_QUARANTINE_EVICTED], 1);

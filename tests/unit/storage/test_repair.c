@@ -3,6 +3,7 @@
  * A damaged range takes the batches that were there, and nothing else. The model plays
  * the other replica. */
 #include "proto/base/crc32c.h"
+#include "storage/damage.h"
 #include "storage/repair.h"
 #include "storage/log_inner.h"
 #include "tests/support/suite.h"
@@ -64,7 +65,7 @@ static struct bytes replica_batches(size_t first, size_t count)
 static void start_repair(struct bytes batches)
 {
     outcome = STATUS_UNKNOWN;
-    ck_assert_int_eq(repair_start(&repair, s->logs[0].log, batches), STATUS_OK);
+    ck_assert_int_eq(repair_start(&repair, s->logs[0].log, 0, batches), STATUS_OK);
     memset(data, 0, sizeof data);
 }
 
@@ -77,26 +78,27 @@ static enum status await_repair(void)
 
 static void expect_range(size_t first, size_t count)
 {
-    uint64_t bytes;
-    int64_t from;
+    struct repair_range range;
 
-    ck_assert_int_eq(repair_prepare(s->logs[0].log, &from, &bytes), STATUS_OK);
-    ck_assert_int_eq(from, (int64_t)first * RECORDS);
-    ck_assert_uint_eq(bytes, count * size);
+    ck_assert_int_eq(repair_prepare(s->logs[0].log, 0, &range), STATUS_OK);
+    ck_assert_int_eq(range.from, (int64_t)first * RECORDS);
+    ck_assert_int_eq(range.next, (int64_t)(first + count) * RECORDS);
+    ck_assert(range.bytes == count * size || range.next % (PER_SEGMENT * RECORDS) == 0 ||
+              first + count == BATCHES);
 }
 
 static void expect_no_range(enum status why)
 {
-    uint64_t bytes;
-    int64_t from;
+    struct repair_range range;
 
-    ck_assert_int_eq(repair_prepare(s->logs[0].log, &from, &bytes), why);
-    ck_assert_int_eq(repair_start(&repair, s->logs[0].log, replica_batches(0, 1)), why);
+    ck_assert_int_eq(repair_prepare(s->logs[0].log, 0, &range), why);
+    ck_assert_int_eq(repair_start(&repair, s->logs[0].log, 0, replica_batches(0, 1)),
+                     why);
 }
 
 static void expect_refusal(struct bytes batches)
 {
-    ck_assert_int_eq(repair_start(&repair, s->logs[0].log, batches), STATUS_CORRUPT);
+    ck_assert_int_eq(repair_start(&repair, s->logs[0].log, 0, batches), STATUS_CORRUPT);
 }
 
 static void expect_whole_after_a_power_cut(void)
@@ -192,8 +194,7 @@ START_TEST(a_compacted_range_is_repaired_if_no_other_batch_belongs_into_it)
     const struct log_id id = scene_id(1);
     char path[PATH_BYTES];
     struct log *log;
-    uint64_t bytes;
-    int64_t from;
+    struct repair_range range;
 
     begin();
     log = scene_log(s, 1);
@@ -209,19 +210,157 @@ START_TEST(a_compacted_range_is_repaired_if_no_other_batch_belongs_into_it)
     ck_assert(simdisk_flip(s->sim, path, size + 100, 1));
     log_suspect(log, RECORDS);
     scene_flush(s);
-    ck_assert_int_eq(repair_prepare(log, &from, &bytes), STATUS_OK);
-    ck_assert_int_eq(from, RECORDS);
-    ck_assert_uint_gt(bytes, 2 * size);
-    ck_assert_int_eq(repair_start(&repair, log, replica_batches(1, 1)), STATUS_CORRUPT);
-    ck_assert_int_eq(repair_start(&repair, log, replica_batches(1, 4)), STATUS_CORRUPT);
+    ck_assert_int_eq(repair_prepare(log, 0, &range), STATUS_OK);
+    ck_assert_int_eq(range.from, RECORDS);
+    ck_assert_uint_gt(range.bytes, 2 * size);
+    ck_assert_int_eq(repair_start(&repair, log, 0, replica_batches(1, 1)),
+                     STATUS_CORRUPT);
+    ck_assert_int_eq(repair_start(&repair, log, 0, replica_batches(1, 4)),
+                     STATUS_CORRUPT);
     replica_batches(1, 1);
     memcpy(data + size, s->logs[0].batches[4].bytes, size);
     outcome = STATUS_UNKNOWN;
-    ck_assert_int_eq(repair_start(&repair, log, (struct bytes){data, 2 * size}),
+    ck_assert_int_eq(repair_start(&repair, log, 0, (struct bytes){data, 2 * size}),
                      STATUS_OK);
     ck_assert_int_eq(await_repair(), STATUS_OK);
     scene_flush(s);
-    ck_assert_int_eq(repair_prepare(log, &from, &bytes), STATUS_NOT_FOUND);
+    ck_assert_int_eq(repair_prepare(log, 0, &range), STATUS_NOT_FOUND);
+    scene_end(s);
+}
+END_TEST
+
+START_TEST(a_later_range_is_repaired_while_an_earlier_one_stays)
+{
+    struct repair_range range;
+
+    begin();
+    damage_batches(5, 1);
+    damage_batches(30, 1);
+    ck_assert_int_eq(repair_prepare(s->logs[0].log, 6 * RECORDS, &range), STATUS_OK);
+    ck_assert_int_eq(range.from, 30 * RECORDS);
+    outcome = STATUS_UNKNOWN;
+    ck_assert_int_eq(
+        repair_start(&repair, s->logs[0].log, range.from, replica_batches(30, 1)),
+        STATUS_OK);
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    ck_assert_int_eq(repair_prepare(s->logs[0].log, 6 * RECORDS, &range),
+                     STATUS_NOT_FOUND);
+    expect_range(5, 1);
+    scene_end(s);
+}
+END_TEST
+
+/* While the store is closed, one of three segment files is removed or loses its end. */
+START_TEST(a_missing_or_shortened_file_is_filled_again)
+{
+    static const struct {
+        size_t segment;
+        int64_t batches_left, more_bytes; /* -1: the file is removed */
+    } cases[] = {{0, -1, 0}, {1, -1, 0},  {2, -1, 0}, {0, 0, 0},
+                 {1, 7, 0},  {1, 7, 100}, {2, 3, 100}};
+    const size_t first = cases[_i].segment * PER_SEGMENT;
+    const struct log_id id = scene_id(0);
+    char path[PATH_BYTES];
+    struct disk_op op = {.kind = DISK_OPEN, .path = path};
+    struct repair_range range;
+    enum status st;
+    int repairs = 0;
+
+    begin();
+    for (int i = 0; i < PER_SEGMENT; i++)
+        scene_append(s, 0, RECORDS, 700);
+    ck_assert_int_eq(scene_close(s), STATUS_OK);
+    path_segment(path, &id, (int64_t)first * RECORDS);
+    ck_assert_int_eq(disk_call(s->disk, &op), STATUS_OK);
+    op.kind = DISK_TRUNCATE;
+    op.offset =
+        cases[_i].batches_left < 0
+            ? 0
+            : (uint64_t)(cases[_i].batches_left * (int64_t)size + cases[_i].more_bytes);
+    ck_assert_int_eq(disk_call(s->disk, &op), STATUS_OK);
+    op.kind = DISK_CLOSE;
+    ck_assert_int_eq(disk_call(s->disk, &op), STATUS_OK);
+    if (cases[_i].batches_left < 0)
+        ck_assert_int_eq(disk_remove(s->disk, path), STATUS_OK);
+    ck_assert_int_eq(scene_open(s), STATUS_OK);
+    scene_flush(s);
+    while ((st = repair_prepare(s->logs[0].log, 0, &range)) != STATUS_NOT_FOUND) {
+        const size_t at = (size_t)range.from / RECORDS, left = s->logs[0].count - at;
+
+        ck_assert_int_eq(st, STATUS_OK);
+        ck_assert_int_lt(repairs++, 10);
+        replica_batches(at, 1);
+        store_u32(data + BATCH_AT_COUNT, 1); /* compacted there */
+        reseal_batch(data, size);
+        expect_refusal((struct bytes){data, size});
+        start_repair(replica_batches(at, left < 15 ? left : 15));
+        ck_assert_int_eq(await_repair(), STATUS_OK);
+        scene_flush(s);
+    }
+    ck_assert_int_ge(repairs, 2);
+    scene_verify(s, 0);
+    for (size_t i = 0; i < s->logs[0].count; i++) { /* the index leads to each batch */
+        struct log_read r;
+
+        scene_read(s, 0, s->logs[0].batches[i].base, INT64_MAX, 1, &r);
+        ck_assert_uint_eq(r.bytes, size);
+        ck_assert_mem_eq(r.slices[0].data, s->logs[0].batches[i].bytes, size);
+        log_read_release(&r);
+    }
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
+START_TEST(intact_batches_behind_a_damaged_length_are_found_again)
+{
+    const struct log_id id = scene_id(0);
+    struct repair_range range;
+    char path[PATH_BYTES];
+    struct log *log;
+
+    begin();
+    log = s->logs[0].log;
+    path_segment(path, &id, 0);
+    ck_assert(simdisk_flip(s->sim, path, 3 * size + BATCH_AT_LENGTH, 0x40));
+    log_suspect(log, 3 * RECORDS);
+    scene_flush(s);
+    repair_examine_again(log, 3 * RECORDS); /* nothing of it is repaired yet */
+    expect_range(3, 3);
+    start_repair(replica_batches(3, 1));
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    scene_flush(s);
+    expect_range(4, 2);
+    repair_examine_again(log, 4 * RECORDS);
+    scene_flush(s);
+    ck_assert_int_eq(repair_prepare(log, 0, &range), STATUS_NOT_FOUND);
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
+START_TEST(a_rest_that_is_damaged_too_is_examined_only_once)
+{
+    begin();
+    damage_batches(5, 2);
+    start_repair(replica_batches(5, 1));
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    scene_flush(s);
+    repair_examine_again(s->logs[0].log, 6 * RECORDS);
+    scene_flush(s);
+    repair_examine_again(s->logs[0].log, 6 * RECORDS);
+    expect_range(6, 1);
+    scene_end(s);
+}
+END_TEST
+
+START_TEST(only_a_batch_that_stands_for_lost_records_is_taken_for_one)
+{
+    begin();
+    ck_assert(!damage_is_fill((struct bytes){0}));
+    ck_assert(!damage_is_fill(replica_batches(0, 1)));
+    store_u32(data + BATCH_AT_COUNT, 0);
+    ck_assert(!damage_is_fill((struct bytes){data, size}));
+    damage_fill(data, 3, 9, 1);
+    ck_assert(damage_is_fill((struct bytes){data, BATCH_HEADER}));
     scene_end(s);
 }
 END_TEST
@@ -321,6 +460,11 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, the_active_segment_is_closed_first);
     tcase_add_test(tc, other_batches_than_were_there_are_refused);
     tcase_add_test(tc, a_compacted_range_is_repaired_if_no_other_batch_belongs_into_it);
+    tcase_add_test(tc, a_later_range_is_repaired_while_an_earlier_one_stays);
+    tcase_add_loop_test(tc, a_missing_or_shortened_file_is_filled_again, 0, 7);
+    tcase_add_test(tc, intact_batches_behind_a_damaged_length_are_found_again);
+    tcase_add_test(tc, a_rest_that_is_damaged_too_is_examined_only_once);
+    tcase_add_test(tc, only_a_batch_that_stands_for_lost_records_is_taken_for_one);
     tcase_add_test(tc, a_range_that_is_damaged_again_is_not_repaired_again);
     tcase_add_loop_test(tc, a_failed_step_leaves_the_range_damaged, 0, 3);
     tcase_add_loop_test(tc, a_late_repair_does_not_overwrite_newer_records, 0, 2);

@@ -245,6 +245,56 @@ START_TEST(readers_pass_what_nobody_has)
 }
 END_TEST
 
+static bool has_gap(int32_t node_id)
+{
+    int64_t from, next;
+
+    return log_first_gap(fleet_partition(f, node_id, "t")->log, &from, &next);
+}
+
+/* A copy would restore nothing, so all stay in sync, and the loss stays a problem. */
+START_TEST(nothing_is_given_up_for_records_that_no_replica_has)
+{
+    uint64_t missing = 0;
+
+    for (int32_t id = 2; id <= 4; id++)
+        lose(id);
+    fleet_pass_ms(f, HALF_A_MINUTE_MS);
+    ck_assert(!readers_pass(2, "t"));
+    fleet_produce(f, 2, "t", 2);
+    fleet_pass_ms(f, A_MINUTE_MS);
+    ck_assert(readers_pass(2, "t"));
+    ck_assert_str_eq(fleet_tell(f, "t"), "leader 2 epoch 3 in-sync 2,3,4");
+    for (int32_t id = 2; id <= 4; id++) {
+        ck_assert(has_gap(id));
+        ck_assert_str_eq(fleet_log(f, id, "t"), "0..5/5");
+    }
+    for (unsigned shard = 0; shard < shards; shard++)
+        missing +=
+            fake_wire_metrics(fleet_wire(f, 2), shard)->problems[PROBLEM_RECORDS_MISSING];
+    ck_assert_uint_eq(missing, 1);
+}
+END_TEST
+
+/* The fake store repairs nothing in place, so the leader stays damaged. The follower has
+ * the only copy of that range, and keeps it for ten minutes. */
+START_TEST(a_replica_is_not_given_up_at_once_for_a_damaged_leader)
+{
+    fleet_create(f, "u", (const int32_t[]){2, 3}, 2, "1");
+    for (int i = 0; i < 3; i++)
+        fleet_produce(f, 2, "u", 1);
+    fleet_pass_ms(f, 600);
+    topic = fleet_partition(f, 2, "u")->topic_id;
+    lose(3);
+    fleet_pass_ms(f, 1000);
+    ck_assert(fleet_partition(f, 3, "u")->healing.needs_copy);
+    fake_media_lose(fake_wire_media(fleet_wire(f, 2)), topic.id, 2, 3);
+    fleet_pass_ms(f, 2 * A_MINUTE_MS);
+    ck_assert(fleet_partition(f, 2, "u")->damaged_ms > 0);
+    ck_assert(fleet_partition(f, 3, "u")->damaged_ms > 0);
+}
+END_TEST
+
 /* A topic that is deleted takes what is left of it along. */
 START_TEST(a_damaged_log_goes_with_its_topic)
 {
@@ -274,6 +324,8 @@ static void add(TCase *c, void (*setup)(void))
     tcase_add_test(c, a_leader_that_lacks_records_is_copied_anew);
     tcase_add_test(c, a_follower_that_lacks_records_is_copied_anew);
     tcase_add_test(c, readers_pass_what_nobody_has);
+    tcase_add_test(c, nothing_is_given_up_for_records_that_no_replica_has);
+    tcase_add_test(c, a_replica_is_not_given_up_at_once_for_a_damaged_leader);
     tcase_add_test(c, a_damaged_log_goes_with_its_topic);
 }
 
