@@ -66,8 +66,8 @@ def select_commands(options: argparse.Namespace, *, whole: bool) -> list[Command
 
 def run_test(command: Command) -> bool:
     started = time.monotonic()
-    done = subprocess.run(["timeout", str(TIMEOUT_S), *command], cwd=BUILD, check=False,
-                          text=True, errors="replace", stdin=subprocess.DEVNULL,
+    done = subprocess.run(["timeout", "--foreground", str(TIMEOUT_S), *command], cwd=BUILD,
+                          check=False, text=True, errors="replace", stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     result = "ok" if done.returncode == 0 else "FAILED"
     print(f"{result:7}{time.monotonic() - started:4.0f} s  {' '.join(command)}", file=sys.stderr)
