@@ -68,8 +68,7 @@ bool cycle_is_due(const struct store *s)
 
 static void include(struct cycle *c, struct log *log)
 {
-    if (log->in_cycle)
-        return;
+    CHECK(!log->in_cycle);
     log->in_cycle = true;
     c->logs_left++;
     flush_queue(log);
