@@ -223,7 +223,9 @@ START_TEST(a_malformed_record_of_a_broker_is_corrupt)
     state.draining = true;
     r.kind_case = LEAT__METADATA__RECORD__KIND_BROKER_STATE;
     r.broker_state = &state;
-    expect_corrupt_bytes(pack(&r));
+    ck_assert_int_eq(image_apply(&image, image.applied, pack(&r), NULL),
+                     STATUS_UNSUPPORTED_VERSION);
+    ck_assert(!image_broker(&image, 2)->draining);
 }
 END_TEST
 

@@ -100,7 +100,9 @@ enum status scripted_start(struct scripted *s, char why[static 256])
     CHECK(!store_recover(s->options.disk, &recovery, why));
     CHECK(!store_open(&s->options.store, s->options.disk, &options));
     image_init(&s->image);
+    simdisk_fail(s->sim, DISK_READ, s->reads_fail ? 100 : 0, STATUS_IO);
     st = quorum_open(&s->quorum, &s->options, s->now, why);
+    simdisk_fail(s->sim, DISK_READ, 0, STATUS_IO);
     if (st) {
         CHECK(!store_close(s->options.store));
         image_release(&s->image);

@@ -33,6 +33,7 @@ struct scripted {
     struct image image;
     struct instant now;
     size_t arena_limit; /* for what later requests allocate; SIZE_MAX: none */
+    bool reads_fail;    /* once the store is open, during a start */
     unsigned failures, snapshots_installed;
     char log[4096]; /* the lines since the last scripted_logged */
 

@@ -147,7 +147,7 @@ START_TEST(nothing_is_applied_after_a_record_that_contradicts_the_image)
     replicate(2, scripted_level_record(s, 2), -1);
     reply_batches(no_bytes, 2);
     ck_assert_uint_eq(s->failures, 1);
-    ck_assert(scripted_logged(s, "contradicts this broker's metadata"));
+    ck_assert_int_eq(machine_applied(s->quorum->machine), 0);
     ck_assert_int_eq(s->image.level, 1);
 }
 END_TEST
@@ -405,6 +405,15 @@ START_TEST(malformed_records_name_no_voters_and_no_level)
 }
 END_TEST
 
+START_TEST(a_level_of_a_later_release_stops_the_member_with_advice)
+{
+    reply_batches(scripted_batch(s, 0, 2, scripted_level_record(s, 99)), 1);
+    scripted_run_ms(s, 50);
+    ck_assert_uint_eq(s->failures, 1);
+    ck_assert(scripted_logged(s, "the cluster has feature level 99"));
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
@@ -427,4 +436,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_failure_during_the_installation_leaves_a_whole_image);
     tcase_add_test(tc, malformed_records_name_no_voters_and_no_level);
     tcase_add_test(tc, truncating_a_set_of_voters_restores_the_set_before_it);
+    tcase_add_test(tc, a_level_of_a_later_release_stops_the_member_with_advice);
 }

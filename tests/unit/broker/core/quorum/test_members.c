@@ -247,6 +247,22 @@ START_TEST(a_replaced_disk_does_not_vote_for_the_old_one)
 }
 END_TEST
 
+START_TEST(a_vote_file_that_cannot_be_read_stops_the_start)
+{
+    char why[256];
+
+    s = scripted_new(3);
+    scripted_follow(s, 2, 7);
+    scripted_stop(s);
+    s->reads_fail = true;
+    ck_assert_int_eq(scripted_start(s, why), STATUS_IO);
+    ck_assert_msg(strstr(why, "quorum-state cannot be opened") != NULL, "%s", why);
+    s->reads_fail = false;
+    ck_assert_int_eq(scripted_start(s, why), STATUS_OK);
+    ck_assert_int_eq(quorum_epoch(s->quorum), 7);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, teardown);
@@ -265,4 +281,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_change_names_exactly_one_broker_and_needs_controllers);
     tcase_add_test(tc, a_member_that_leaves_withdraws_its_candidacy);
     tcase_add_test(tc, a_replaced_disk_does_not_vote_for_the_old_one);
+    tcase_add_test(tc, a_vote_file_that_cannot_be_read_stops_the_start);
 }

@@ -105,7 +105,7 @@ START_TEST(a_report_of_a_bad_batch_reaches_the_log_once)
     p.got_bad_batch = true;
     q.node_id = leader % 3 + 1;
     q.broker_epoch = INT64_MAX; /* not refused as a former process of that broker */
-    q.max_wait_ms = 50; /* it is looked at again after the next append */
+    q.max_wait_ms = 50;         /* it is looked at again after the next append */
     q.partitions = list;
     q.n_partitions = 1;
     fake_wire_pose_as(wire, q.node_id);
