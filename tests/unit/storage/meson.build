@@ -11,6 +11,7 @@ storage_scenes = static_library(
 )
 # Calls that a test intercepts.
 wrapped = {
+  'store_boundaries': ['-Wl,--wrap=journal_small_us'],
   'store_edges': ['-Wl,--wrap=hot_pool_trim'],
   'compaction_faults': [
     '-Wl,--wrap=compact_keeps,--wrap=key_map_put,--wrap=key_map_get',
@@ -18,6 +19,7 @@ wrapped = {
   ],
 }
 foreach name : [
+  'store_boundaries',
   'compaction_edges', 'journal_edges', 'start_edges', 'store_edges',
   'quarantine', 'reaper', 'repair',
   'bulk', 'compact', 'compaction_faults', 'compaction_sizes', 'compaction_turns', 'compactor',
