@@ -9,7 +9,7 @@ list, or an entry there is stale.
 
 With --test, --sim or --no-run only those are built and run, and uncovered lines do not fail:
 
-    tests/coverage/measure.py --test tests/unit/storage/test_log.c --show storage/log.c"""
+    tests/coverage/uncovered.py --test tests/unit/storage/test_log.c --show storage/log.c"""
 import argparse
 import concurrent.futures
 import json
@@ -18,6 +18,7 @@ import pathlib
 import subprocess
 import sys
 import time
+from typing import NamedTuple
 
 import exemptions
 import gcov_data
@@ -30,7 +31,10 @@ SIMULATOR = "tests/sim/leat-sim"
 UNIT_TESTS = ("tests/unit/storage/", "tests/unit/broker/")
 TIMEOUT_S = 3600
 
-Command = list[str]  # its program is relative to BUILD
+
+class Command(NamedTuple):
+    arguments: list[str]  # the program is relative to BUILD
+    environment: dict[str, str]
 
 
 def build_step(*command: str) -> None:
@@ -40,14 +44,15 @@ def build_step(*command: str) -> None:
         sys.exit(f"{done.stdout[-8000:]}\ncoverage: {command[0]} failed")
 
 
-def configure() -> dict[str, Command]:
-    """Returns the unit tests by the paths of their sources."""
+def configure() -> list[tuple[str, Command]]:
+    """Returns the unit tests with the paths of their sources."""
     if not (BUILD / "build.ninja").exists():
         build_step("meson", "setup", str(BUILD), "-Dwerror=true", "-Dtests=enabled")
     build_step("ninja", "-C", str(BUILD), "build.ninja")
-    return {test["name"]: [os.path.relpath(test["cmd"][0], BUILD), *test["cmd"][1:]]
+    return [(test["name"],
+             Command([os.path.relpath(test["cmd"][0], BUILD), *test["cmd"][1:]], test["env"]))
             for test in json.loads((BUILD / "meson-info/intro-tests.json").read_text())
-            if "leat:unit" in test["suite"] and test["name"].startswith("tests/unit/")}
+            if "leat:unit" in test["suite"] and test["name"].startswith("tests/unit/")]
 
 
 def select_commands(options: argparse.Namespace, *, whole: bool) -> list[Command]:
@@ -58,19 +63,21 @@ def select_commands(options: argparse.Namespace, *, whole: bool) -> list[Command
         simulations = [line for line in (HERE / "simulations.txt").read_text().splitlines()
                        if line and not line.startswith("#")]
     for prefix in tests:
-        if not any(name.startswith(prefix) for name in units):
+        if not any(name.startswith(prefix) for name, _ in units):
             sys.exit(f"coverage: no unit test's path starts with {prefix}")
-    return [*([SIMULATOR, "--keep-going", "--jobs", "1", *line.split()] for line in simulations),
-            *(command for name, command in units.items() if name.startswith(tuple(tests)))]
+    return [*(Command([SIMULATOR, "--keep-going", "--jobs", "1", *line.split()], {})
+              for line in simulations),
+            *(command for name, command in units if name.startswith(tuple(tests)))]
 
 
 def run_test(command: Command) -> bool:
     started = time.monotonic()
-    done = subprocess.run(["timeout", "--foreground", str(TIMEOUT_S), *command], cwd=BUILD,
+    done = subprocess.run(["timeout", "--foreground", str(TIMEOUT_S), *command.arguments],
+                          cwd=BUILD, env={**os.environ, **command.environment},
                           check=False, text=True, errors="replace", stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     result = "ok" if done.returncode == 0 else "FAILED"
-    print(f"{result:7}{time.monotonic() - started:4.0f} s  {' '.join(command)}", file=sys.stderr)
+    print(f"{result:7}{time.monotonic() - started:4.0f} s ", *command.arguments, file=sys.stderr)
     if done.returncode != 0:
         print(done.stdout[-2000:], file=sys.stderr)
     return done.returncode == 0
@@ -127,7 +134,7 @@ def main() -> int:
     if not options.no_run:
         commands = select_commands(options, whole=whole)
         build_step("ninja", "-C", str(BUILD), "--quiet", f"-j{options.jobs}",
-                   *sorted({command[0] for command in commands}))
+                   *sorted({command.arguments[0] for command in commands}))
         gcov_data.reset_counters(BUILD, only_outdated=options.add)
         with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
             failed_tests = sum(not passed for passed in pool.map(run_test, commands))
