@@ -507,6 +507,17 @@ static void judge_calm(struct run *r)
                          oracle_leader_changes(r->oracle));
 }
 
+/* A segment for each batch would make thousands of files, which the simulated disk
+ * searches one by one. */
+static void run_draw_thresholds(const struct swarm *s)
+{
+    const uint32_t least = 16 * (uint32_t)swarm_records(s);
+
+    thresholds_draw((uint64_t)s->thresholds);
+    if (thresholds_get("storage/log.c", "SEGMENT_OFFSETS_MAX") < least)
+        thresholds_set("storage/log.c", "SEGMENT_OFFSETS_MAX", least);
+}
+
 bool run_once(const struct run_options *o, struct run_result *result)
 {
     struct run *r = must_zalloc(sizeof *r);
@@ -520,7 +531,7 @@ bool run_once(const struct run_options *o, struct run_result *result)
         current = NULL;
         return false;
     }
-    thresholds_draw((uint64_t)o->swarm.thresholds);
+    run_draw_thresholds(&o->swarm);
     build_cluster(r);
     current = r;
     signal(SIGABRT, on_signal);
