@@ -16,6 +16,7 @@ wrapped = {
   'compaction_faults': [
     '-Wl,--wrap=compact_keeps,--wrap=key_map_put,--wrap=key_map_get',
     '-Wl,--wrap=filter_batch,--wrap=log_read_cold,--wrap=store_submit',
+    '-Wl,--wrap=skim_begin,--wrap=segment_use',
   ],
 }
 foreach name : [

@@ -3,7 +3,9 @@
  * One bug in compaction loses no record. The linker routes the calls between compaction's
  * parts through this file (--wrap), which plants one fault at a time. */
 #include "proto/base/crc32c.h"
+#include "proto/record/build.h"
 #include "proto/record/filter.h"
+#include "proto/record/skim.h"
 #include "storage/store_inner.h"
 #include "tests/support/suite.h"
 #include "tests/unit/storage/table_scene.h"
@@ -58,6 +60,24 @@ static const char *const reasons[FAULT_COUNT] = {
     [WRITE_IS_LOST] = "impossible length",
     [FILE_IS_SHORT] = "wrong length",
     [FILE_IS_LONG] = "wrong length",
+};
+
+/* Failures that stop a run before there is a file to verify, or after it was verified. */
+static enum failure {
+    FAILURE_NONE,
+    READ_IS_EMPTY,
+    READ_REPEATS_BATCH,
+    READ_PASSES_THE_END,
+    NO_MEMORY_TO_MAP,
+    NO_MEMORY_TO_COPY,
+    OLD_FILE_DOES_NOT_OPEN,
+    FAILURE_COUNT
+} failure;
+
+static const enum status failure_statuses[FAILURE_COUNT] = {
+    [READ_IS_EMPTY] = STATUS_CORRUPT,       [READ_REPEATS_BATCH] = STATUS_CORRUPT,
+    [READ_PASSES_THE_END] = STATUS_CORRUPT, [NO_MEMORY_TO_MAP] = STATUS_NO_MEMORY,
+    [NO_MEMORY_TO_COPY] = STATUS_NO_MEMORY, [OLD_FILE_DOES_NOT_OPEN] = STATUS_NO_SPACE,
 };
 
 static enum fault fault;
@@ -135,7 +155,44 @@ WRAPPED(enum status, filter_batch, const struct filter *f, struct bytes data,
         store_u32(batch + BATCH_AT_COUNT, (uint32_t)*left - 1);
     store_u32(batch + BATCH_AT_CRC,
               crc32c(0, batch + BATCH_AT_ATTRIBUTES, size - BATCH_AT_ATTRIBUTES));
-    return st;
+    return failure == NO_MEMORY_TO_COPY && is_writing() ? STATUS_NO_MEMORY : st;
+}
+
+WRAPPED(enum status, skim_begin, struct skim *s, struct bytes data, size_t limit)
+{
+    return failure == NO_MEMORY_TO_MAP ? STATUS_NO_MEMORY
+                                       : __real_skim_begin(s, data, limit);
+}
+
+WRAPPED(void, segment_use, struct segment *s, struct segment_wait *wait)
+{
+    if (failure == OLD_FILE_DOES_NOT_OPEN &&
+        wait == &table->scene.store->compactor.rewrite.wait)
+        wait->ready(wait, STATUS_NO_SPACE);
+    else
+        __real_segment_use(s, wait);
+}
+
+static log_read_done *compactor_read_done;
+
+static void spoil_read(struct log_read *read)
+{
+    const int64_t end = table->scene.store->compactor.group_end;
+
+    read->done = compactor_read_done;
+    if (failure == READ_IS_EMPTY) {
+        log_read_release(read);
+        read->bytes = read->slice_count = 0;
+    }
+    for (size_t i = 0; failure == READ_PASSES_THE_END && i < read->slice_count; i++) {
+        struct bytes data = {read->slices[i].data, read->slices[i].len};
+        struct batch b;
+
+        for (; !batch_parse(data, &b); data.data += b.size, data.len -= b.size)
+            if (b.size == data.len && i + 1 == read->slice_count)
+                batch_stamp((uint8_t *)data.data, end, b.leader_epoch);
+    }
+    read->done(read);
 }
 
 WRAPPED(void, log_read_cold, struct log *log, struct log_read *read)
@@ -143,6 +200,13 @@ WRAPPED(void, log_read_cold, struct log *log, struct log_read *read)
     if (fault == READER_SKIPS_BATCH && read == &table->scene.store->compactor.read &&
         is_writing() && read->from == 0)
         read->from += table->batch_records;
+    if (failure != FAILURE_NONE && read == &table->scene.store->compactor.read &&
+        table->scene.store->compactor.step != COMPACTOR_MAPS) {
+        compactor_read_done = read->done;
+        read->done = spoil_read;
+        if (failure == READ_REPEATS_BATCH && read->from > 0)
+            read->from--;
+    }
     __real_log_read_cold(log, read);
 }
 
@@ -181,6 +245,7 @@ WRAPPED(void, store_submit, struct store *s, struct disk_op *op)
 static void begin(void)
 {
     fault = FAULT_NONE;
+    failure = FAILURE_NONE;
     read_back_fails = false;
     table = table_open(1, SEGMENT_BYTES);
     table->keys = 700;
@@ -223,6 +288,7 @@ static struct store_compaction expect_failed_run(void)
     table_check(table, 0);
 
     fault = FAULT_NONE;
+    failure = FAILURE_NONE;
     read_back_fails = false;
     table->scene.now.mono_ms += RETRY_MS - 30000;
     for (int i = 0; i < 29; i++)
@@ -313,10 +379,107 @@ START_TEST(a_file_with_trailing_bytes_is_compacted)
 }
 END_TEST
 
+START_TEST(a_failed_step_replaces_nothing)
+{
+    begin();
+    failure = (enum failure)_i;
+    ck_assert_int_eq(expect_failed_run().status, failure_statuses[_i]);
+}
+END_TEST
+
+START_TEST(no_copy_is_begun_without_room_for_it)
+{
+    uint32_t crc;
+
+    begin();
+    /* There is room for the copy itself, but half of the reserve must stay free. */
+    table->scene.store->options.reserve_bytes = UINT64_C(4) << 30;
+    simdisk_set_capacity(table->scene.sim, UINT64_C(1) << 30);
+    table_compact(table);
+    ck_assert_int_eq(table->report.status, STATUS_NO_SPACE);
+    ck_assert(!table->scene.store->no_space);
+    ck_assert_int_eq(file_length(true, &crc), -1);
+    table_check(table, 0);
+    table_close(table);
+}
+END_TEST
+
+/* The topic was not compacted when the record was produced. */
+START_TEST(a_record_without_a_key_is_removed)
+{
+    struct log_read read;
+    struct build build;
+    struct bytes data;
+    struct batch b;
+
+    table = table_open(1, SEGMENT_BYTES);
+    build_init(&build);
+    build_begin(&build);
+    build_add(&build, table->scene.now.wall_ms, (struct bytes){0}, bytes_of("v"), NULL,
+              0);
+    ck_assert(
+        !build_finish(&build, CODEC_NONE, (struct build_producer){-1, -1, -1}, &data));
+    ck_assert(!batch_parse(data, &b));
+    log_append(table->log, &b, data.data, 1, table->scene.now.wall_ms);
+    build_release(&build);
+    table_fill(table, 2);
+    table_compact(table);
+    ck_assert_int_eq(table->report.status, STATUS_OK);
+    scene_read(&table->scene, 0, 0, INT64_MAX, 1, &read);
+    ck_assert(!batch_parse((struct bytes){read.slices[0].data, read.slices[0].len}, &b));
+    ck_assert(b.base_offset > 0 || b.count == 0);
+    log_read_release(&read);
+    ck_assert_int_eq(table_check(table, table->report.clean_end), 0);
+    table_close(table);
+}
+END_TEST
+
+/* Otherwise tombstones would stay until the clock is there again. */
+START_TEST(the_age_of_tombstones_restarts_when_the_clock_is_set_back)
+{
+    begin();
+    table_compact(table);
+    ck_assert_int_gt(table->log->compacted.graves_end, 0);
+    table->scene.now.wall_ms -= 1000L * RETRY_MS;
+    for (int i = 0; i < 60; i++)
+        table_tick(table);
+    ck_assert_int_le(table->log->compacted.graves_ms, table->scene.now.wall_ms);
+    ck_assert_int_eq(table->log->compacted.buried_end, 0);
+    table_close(table);
+}
+END_TEST
+
+/* A run that ends before them could not remove them all. */
+START_TEST(expired_tombstones_start_no_run_while_some_are_held_back)
+{
+    struct compacted *compacted;
+
+    begin();
+    table_compact(table);
+    compacted = &table->log->compacted;
+    log_share(table->log, log_end(table->log));
+    compacted->graves_ms -= table->log->config.delete_retention_ms;
+    compacted->graves_end++; /* in the active segment */
+    for (int i = 0; i < 60; i++)
+        table_tick(table);
+    ck_assert_uint_eq(table->runs, 1);
+    compacted->graves_end--;
+    table_compact(table);
+    ck_assert_int_gt(compacted->buried_end, 0);
+    table_close(table);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(tc, a_failed_step_replaces_nothing, FAILURE_NONE + 1,
+                        FAILURE_COUNT);
     tcase_add_loop_test(tc, a_faulty_file_replaces_nothing, FAULT_NONE + 1, FAULT_COUNT);
     tcase_add_test(tc, a_file_that_cannot_be_read_back_replaces_nothing);
     tcase_add_test(tc, a_longer_stale_temporary_file_leaves_no_trace);
     tcase_add_test(tc, a_file_with_trailing_bytes_is_compacted);
+    tcase_add_test(tc, no_copy_is_begun_without_room_for_it);
+    tcase_add_test(tc, a_record_without_a_key_is_removed);
+    tcase_add_test(tc, the_age_of_tombstones_restarts_when_the_clock_is_set_back);
+    tcase_add_test(tc, expired_tombstones_start_no_run_while_some_are_held_back);
 }

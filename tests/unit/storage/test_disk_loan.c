@@ -344,6 +344,24 @@ START_TEST(nothing_is_lent_without_a_descriptor)
 }
 END_TEST
 
+START_TEST(a_full_socket_takes_nothing_and_the_loan_stays_valid)
+{
+    struct slice s;
+
+    if (!begin())
+        return;
+    s = lend_batches(BATCHES);
+    while (write(ends[0], data, BYTES) > 0)
+        continue;
+    ck_assert_int_eq(disk_loan_send(loan_of(&s), ends[0], BYTES), 0);
+    while (read(ends[1], back, BYTES) > 0)
+        continue;
+    ck_assert(deliver(&s, true));
+    ck_assert_mem_eq(back, data, BYTES);
+    end();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_truncation_revokes_only_the_loans_that_it_cuts, 0, 4);
@@ -358,4 +376,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, residency_is_known_without_cachestat);
     tcase_add_loop_test(tc, loans_share_descriptors_within_a_budget, 0, 2);
     tcase_add_test(tc, nothing_is_lent_without_a_descriptor);
+    tcase_add_test(tc, a_full_socket_takes_nothing_and_the_loan_stays_valid);
 }

@@ -585,6 +585,17 @@ START_TEST(a_replica_is_answered_whole_or_refused_at_every_memory_limit)
 }
 END_TEST
 
+START_TEST(a_read_whose_offset_is_trimmed_meanwhile_is_out_of_range)
+{
+    fill(0, 3);
+    mood()->cold = mood()->held = true;
+    ask_fetch_from(w, "t", 0, 0);
+    log_trim(partition_of("t", 0)->log, 4);
+    mood()->held = false;
+    expect_said("error=OFFSET_OUT_OF_RANGE");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
@@ -611,4 +622,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_fetch_is_answered_whole_or_refused_at_every_memory_limit);
     tcase_add_test(tc, offsets_are_answered_whole_or_refused_at_every_memory_limit);
     tcase_add_test(tc, a_replica_is_answered_whole_or_refused_at_every_memory_limit);
+    tcase_add_test(tc, a_read_whose_offset_is_trimmed_meanwhile_is_out_of_range);
 }
