@@ -37,8 +37,9 @@ struct member_link {
     int64_t retry_ms;    /* the next pause after a failure */
     struct instant sent; /* of the call under way */
     bool calling;
-    bool alone;     /* by the image when it was last looked at */
-    bool misplaced; /* the metadata do not say yet where it is */
+    bool has_more_doubts; /* than the last heartbeat could tell */
+    bool alone;           /* by the image when it was last looked at */
+    bool misplaced;       /* the metadata do not say yet where it is */
     bool news; /* of logs and addresses, to be told with the next heartbeat, without delay
                 */
     bool telling; /* the call under way does */
@@ -337,6 +338,7 @@ static void send_heartbeat(struct member_link *m)
     add_faults(m, &q, &arena);
     add_addresses(m, &q, &arena);
     q.problems = m->o.problems(m->o.ctx, &arena);
+    m->has_more_doubts = q.has_more_doubts;
     m->telling = m->news;
     m->news = false;
     send(m, RPC_BROKER_HEARTBEAT, &q.base, on_heard);
@@ -435,7 +437,7 @@ int64_t member_link_deadline(const struct member_link *m)
 
     if (m->calling || m->stopped || m->o.controller(m->o.ctx, &at) < 0 ||
         (m->epoch < 0 && m->leaving) ||
-        (m->alone && !m->leaving && !m->news && !m->misplaced))
+        (m->alone && !m->leaving && !m->news && !m->misplaced && !m->has_more_doubts))
         return INT64_MAX;
     return m->due_ms;
 }
