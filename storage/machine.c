@@ -6,6 +6,7 @@
 #include "proto/base/threshold.h"
 #include "proto/record/iterate.h"
 #include "storage/deletion.h"
+#include "storage/paths.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -260,6 +261,21 @@ static void machine_restart_at_snapshot(struct machine *m)
         store_log_restart(m->store, m->log, m->snapshot.offset, m->snapshot.epoch, NULL);
 }
 
+static void machine_explain_log(const struct machine *m, enum status st,
+                                char why[static 256])
+{
+    char path[PATH_BYTES];
+
+    path_log(path, &m->options.id);
+    snprintf(why, 256, "the %s log cannot be opened: %.60s: %s%s", m->options.name, path,
+             disk_why(m->disk, st),
+             st == STATUS_CORRUPT
+                 ? "; keep the data directory, and follow 'A damaged metadata or "
+                   "groups log' in deploy/README.md: copy anew from the cluster, or "
+                   "restore a backup"
+                 : "");
+}
+
 static enum status load(struct machine *m, char why[static 256])
 {
     struct log_config config = log_config_default;
@@ -279,8 +295,7 @@ static enum status load(struct machine *m, char why[static 256])
         st = keep_log(m);
     }
     if (st)
-        snprintf(why, 256, "the %s log cannot be opened: %s", o->name,
-                 disk_why(m->disk, st));
+        machine_explain_log(m, st, why);
     return st;
 }
 

@@ -431,7 +431,10 @@ START_TEST(a_damaged_log_behind_the_snapshot_is_named_at_the_start)
     path_segment(path, &(struct log_id){0}, 0);
     ck_assert(simdisk_flip(c.sim, path, 76 + 70, 1));
     ck_assert_int_eq(counter_open(&c), STATUS_CORRUPT);
-    assert_contains(c.why, "the sum log cannot be opened");
+    assert_contains(c.why,
+                    "the sum log cannot be opened: "
+                    "logs/00000000000000000000000000000000-0: stored data is damaged");
+    assert_contains(c.why, "or restore a backup"); /* the end of the advice fits */
     ck_assert_int_eq(store_close(c.store), STATUS_OK);
     simdisk_free(c.sim);
 }
