@@ -7,6 +7,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,6 +23,7 @@ static enum status decide(struct proposal *p, struct change *change)
     enum status st;
 
     change->elections = change->unclean_elections = 0;
+    change->unclean = NULL;
     map_init(&t->claimed);
     st = t->decide(t, change);
     map_release(&t->claimed);
@@ -54,6 +56,21 @@ static void end_own(struct controller *c, struct task *t)
     t->release(t);
 }
 
+static void controller_log_unclean(const struct controller *c,
+                                   const struct unclean_election *e)
+{
+    char text[512];
+
+    for (; e != NULL; e = e->next) {
+        snprintf(text, sizeof text,
+                 "%s/%d: broker %d was elected leader although it was not in sync; "
+                 "acknowledged records that it lacks are lost, and the other replicas "
+                 "move them to their quarantine",
+                 e->topic, e->partition, e->leader);
+        c->o.on_log(c->o.ctx, LOG_LEVEL_WARN, "unclean_election", text);
+    }
+}
+
 static void done(struct proposal *p, enum status status)
 {
     struct task *t = container_of(p, struct task, proposal);
@@ -64,6 +81,7 @@ static void done(struct proposal *p, enum status status)
     if (!status && p->change.count > 0) {
         metric_add(c->o.metrics, METRIC_ELECTIONS, p->change.elections);
         metric_add(c->o.metrics, METRIC_UNCLEAN_ELECTIONS, p->change.unclean_elections);
+        controller_log_unclean(c, p->change.unclean);
     }
     if (t->request == NULL)
         end_own(c, t);
@@ -165,6 +183,20 @@ void controller_each(const struct controller *c, struct change *change,
             each(c, change, topic, n, ctx);
 }
 
+static void controller_note_unclean(struct change *change, const struct topic *topic,
+                                    int32_t number, int32_t leader)
+{
+    struct unclean_election *e = arena_alloc(change->arena, sizeof *e);
+    const char *name = arena_format(change->arena, "%s", topic->name);
+
+    change->unclean_elections++;
+    change->failed |= e == NULL || name == NULL;
+    if (!change->failed) {
+        *e = (struct unclean_election){change->unclean, name, number, leader};
+        change->unclean = e;
+    }
+}
+
 bool controller_put(struct change *change, struct topic *topic, int32_t number,
                     struct draft *d)
 {
@@ -173,7 +205,8 @@ bool controller_put(struct change *change, struct topic *topic, int32_t number,
     if (!draft_finish(d, before))
         return false;
     change->elections += d->p.leader >= 0 && d->p.leader != before->leader;
-    change->unclean_elections += d->p.recovering && !before->recovering;
+    if (d->p.recovering && !before->recovering)
+        controller_note_unclean(change, topic, number, d->p.leader);
     change_partition(change, topic->id, number, &d->p);
     return true;
 }

@@ -25,6 +25,13 @@ struct round {
     struct tally loads;
 };
 
+/* For the controller's log, once the change is committed. */
+struct unclean_election {
+    struct unclean_election *next;
+    const char *topic;
+    int32_t partition, leader;
+};
+
 /* Records to be proposed together; memory from the arena. */
 struct change {
     struct arena *arena;
@@ -32,6 +39,7 @@ struct change {
     size_t count;
     size_t capacity;
     uint64_t elections, unclean_elections; /* of leaders, for the metrics */
+    struct unclean_election *unclean;      /* the latter, newest first */
     bool is_optional;    /* it has records that a client asked for: they may be refused */
     bool grows;          /* some of those make the metadata larger */
     bool failed;         /* the arena is at its limit */

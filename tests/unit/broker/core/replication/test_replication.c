@@ -426,6 +426,8 @@ START_TEST(after_an_unclean_election_all_follow)
     fleet_elect(f, "t", true);
     fleet_pass_ms(f, 100);
     ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader 4"));
+    ck_assert_ptr_nonnull(strstr(fake_wire_logged(fleet_wire(f, 1)),
+                                 "unclean_election: t/0: broker 4 was elected leader"));
     fleet_produce(f, 4, "t", 1);
     fleet_heal(f);
     fleet_start(f, 2);
