@@ -247,7 +247,9 @@ static void clock_monitor_observe(struct clock_monitor *m)
         return;
     m->latest = (struct clock_comparison){0};
     node_log(m->node, LOG_LEVEL_WARN, "clock_jumped",
-             "the wall clock jumped %s by %" PRId64 " s",
+             "the wall clock jumped %s by %" PRId64
+             " s; unless that corrected it, set it right and check its "
+             "synchronisation (timedatectl)",
              step_ms > 0 ? "forward" : "back", clock_seconds(step_ms));
 }
 

@@ -49,10 +49,19 @@ static int64_t problem_wall_ms(const struct node *n)
     return is_wrong ? n->now.mono_ms + n->clock.reference_ms : n->now.wall_ms;
 }
 
+/* The same time at each call, unless the clock has jumped since the problem began. */
+static int64_t problem_since_ms(const struct node *n, const struct problem *p)
+{
+    const int64_t since_ms = problem_wall_ms(n) - (n->now.mono_ms - p->since_mono_ms);
+
+    return clock_is_close(since_ms, p->since_ms) ? p->since_ms : since_ms;
+}
+
 static bool begin(struct node *n, struct problem *p, const char *place)
 {
     snprintf(p->place, sizeof p->place, "%s", place);
     p->since_ms = problem_wall_ms(n);
+    p->since_mono_ms = n->now.mono_ms;
     if (!problems_add(&inner(n)->problems, p))
         return false;
     note_change(n, p->kind, 1);
@@ -68,7 +77,7 @@ static void end(struct node *n, enum problem_kind kind, const char *place)
     note_change(n, kind, -1);
     if (!was.has_own_words)
         node_log(n, LOG_LEVEL_INFO, "problem_over", "%s: over after %" PRId64 " s: %s",
-                 where(&was), (problem_wall_ms(n) - was.since_ms) / 1000,
+                 where(&was), (n->now.mono_ms - was.since_mono_ms) / 1000,
                  problem_rows[kind].sentence);
 }
 
@@ -198,7 +207,8 @@ void node_problems_turn(struct node *n)
     errand_send(n, 0, &news->errand);
 }
 
-static Leat__Problem *tell(const struct problem *p, struct arena *arena)
+static Leat__Problem *tell(const struct node *n, const struct problem *p,
+                           struct arena *arena)
 {
     const struct problem_row *row = &problem_rows[p->kind];
     Leat__Problem *out = arena_alloc(arena, sizeof *out);
@@ -208,7 +218,7 @@ static Leat__Problem *tell(const struct problem *p, struct arena *arena)
     leat__problem__init(out);
     out->kind = arena_format(arena, "%s", row->name);
     out->place = arena_format(arena, "%s", p->place);
-    out->since_ms = p->since_ms;
+    out->since_ms = problem_since_ms(n, p);
     out->text = p->detail[0] != '\0'
                     ? arena_format(arena, "%s (%s)", row->sentence, p->detail)
                     : arena_format(arena, "%s", row->sentence);
@@ -232,7 +242,7 @@ Leat__Problems *node_tell_problems(void *node, struct arena *arena)
         for (size_t i = 0; i < p->count; i++) {
             if (out->n_list == TOLD_MAX)
                 out->unlisted++;
-            else if ((out->list[out->n_list++] = tell(&p->rows[i], arena)) == NULL)
+            else if ((out->list[out->n_list++] = tell(n, &p->rows[i], arena)) == NULL)
                 return NULL;
         }
     }

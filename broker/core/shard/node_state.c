@@ -50,7 +50,7 @@ struct instant node_stamp_time(const struct node *n)
 void node_log(struct node *n, enum log_level level, const char *event, const char *format,
               ...)
 {
-    char text[256];
+    char text[1024];
     va_list args;
 
     if (n->o.on_log == NULL)

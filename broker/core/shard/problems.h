@@ -52,6 +52,7 @@ enum {
 
 struct problem {
     int64_t since_ms; /* wall */
+    int64_t since_mono_ms;
     enum problem_kind kind;
     char place[PROBLEM_PLACE];
     char detail[PROBLEM_DETAIL];

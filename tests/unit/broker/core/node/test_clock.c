@@ -244,6 +244,46 @@ START_TEST(two_brokers_that_disagree_both_wait)
 }
 END_TEST
 
+/* Broker 1 starts with a wrong clock, and no majority gives it the right time. */
+START_TEST(the_duration_of_a_problem_does_not_include_a_jump)
+{
+    struct node *n;
+    struct arena arena;
+    const Leat__Problems *told;
+
+    begin(2);
+    restart_with_clock(1, -NINE_DAYS);
+    pass(20 * SECOND);
+    ck_assert(problems() & 1u << 1);
+    n = fake_wire_node(fleet_wire(f, 1), 0);
+    problem_begin(n, PROBLEM_DISK_SLOW, "journal-0", NULL);
+    fleet_set_clock(f, 1, 0);
+    pass(12 * SECOND);
+    ck_assert_uint_eq(problems(), 0);
+    arena_init(&arena, 0);
+    told = node_tell_problems(n, &arena);
+    ck_assert_uint_eq(told->n_list, 1);
+    ck_assert_int_eq((n->now.wall_ms - told->list[0]->since_ms + 500) / 1000, 12);
+    arena_release(&arena);
+    problem_end(n, PROBLEM_DISK_SLOW, "journal-0");
+    expect_logged(1, "journal-0: over after 12 s");
+}
+END_TEST
+
+START_TEST(a_problem_with_the_longest_place_is_logged_with_its_whole_advice)
+{
+    char place[PROBLEM_PLACE] = "";
+
+    begin(1);
+    memset(place, 't', sizeof place - 1);
+    for (int kind = 0; kind < PROBLEM_KINDS; kind++) {
+        problem_begin(fake_wire_node(fleet_wire(f, 1), 0), (enum problem_kind)kind, place,
+                      "%s", place);
+        expect_logged(1, problem_rows[kind].advice);
+    }
+}
+END_TEST
+
 /* _i: its clock jumps meanwhile. */
 START_TEST(a_broker_that_is_cut_off_deletes_until_its_clock_jumps)
 {
@@ -429,6 +469,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_leader_that_is_behind_stamps_records_with_the_clusters_time);
     tcase_add_test(tc, a_jump_of_all_clocks_makes_no_record_older);
     tcase_add_test(tc, two_brokers_that_disagree_both_wait);
+    tcase_add_test(tc, a_problem_with_the_longest_place_is_logged_with_its_whole_advice);
+    tcase_add_test(tc, the_duration_of_a_problem_does_not_include_a_jump);
     tcase_add_loop_test(tc, a_broker_that_is_cut_off_deletes_until_its_clock_jumps, 0, 2);
     tcase_add_loop_test(tc, retention_goes_on_beside_an_older_release, 1, 3);
     tcase_add_loop_test(tc, a_single_broker_does_not_count_the_time_that_a_jump_skipped,
