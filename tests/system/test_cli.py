@@ -14,6 +14,7 @@ import subprocess
 import sys
 
 from leat_system import SystemTest, built, clean_environment, main, program, until
+from test_releases import crc32c
 
 
 class Cli(SystemTest):
@@ -220,6 +221,24 @@ class Operators(Cli):
             f.write(bytes([byte[0] ^ 1]))
         self.assertIn(segment.name, self.leat("log", "verify", data, code=1))
 
+    def test_a_path_without_segments_is_not_passed_in_silence(self):
+        empty = self.b.data.parent / "empty"
+        empty.mkdir()
+        done = self.b.leat("log", "verify", "-q", str(empty))
+        self.assertEqual(done.returncode, 0)
+        self.assertIn("no segment was found", done.stderr)
+
+    def test_a_topic_id_names_the_folder_whose_offsets_are_given_inclusively(self):
+        self.b.leat("topic", "create", "t", "-p", "1", check=True)
+        self.b.leat("produce", "t", input="v\n" * 100, check=True)
+        row, = json.loads(self.leat("topic", "list", "-o", "json"))["items"]
+        self.assertNotIn("id", row)
+        row, = json.loads(self.leat("topic", "list", "--ids", "-o", "json"))["items"]
+        self.assertEqual(self.b.stop(), 0)
+        done = self.b.leat("log", "verify", str(self.b.data / "logs" / f"{row['id']}-0"))
+        self.assertIn("ok, offsets 0 to 99\n", done.stdout)
+        self.assertEqual(done.stderr, "")
+
     def test_the_tool_explains_itself(self):
         table = json.loads(self.leat("help", "--json"))
         self.assertGreater(len(table["commands"]), 35)
@@ -423,7 +442,7 @@ class LogFiles(Cli):
         told = json.loads(self.leat("log", "verify", str(self.b.data), "-o", "json", code=1))
         self.assertEqual((told["damaged"], told["missing_offsets"]), (1, int(second.stem) - 2))
 
-    def test_a_loss_is_still_reported_after_the_broker_has_compacted_over_it(self):
+    def test_a_loss_is_still_reported_after_a_compaction(self):
         self.write(keys=1)
         first, second, *_ = self.stopped_segments()
         first.write_bytes(first.read_bytes()[:self.batch_ends(first.read_bytes())[2]])
@@ -432,7 +451,17 @@ class LogFiles(Cli):
         self.leat("topic", "set", "t", "cleanup.policy=compact", "segment.bytes=64K")
         until(lambda: self.b.events("log_compacted"), 60, "a compaction")
         self.stopped_segments()
-        self.assertIn(f"offsets 3 to {int(second.stem) - 1} are missing: a broker", self.verify(1))
+        self.assertIn(f"offsets 3 to {int(second.stem) - 1} are missing\n", self.verify(1))
+
+    def test_an_empty_batch_in_the_place_of_lost_records_is_reported(self):
+        self.write()
+        first, second, *_ = self.stopped_segments()
+        data, last = first.read_bytes(), int(second.stem) - 1
+        body = struct.pack(">hiqqqhii", 0, last - 3, -1, -1, -1, -1, -1, 0)
+        head = struct.pack(">qiibI", 3, 9 + len(body), *struct.unpack_from(">i", data, 12), 2,
+                           crc32c(body))
+        first.write_bytes(data[:self.batch_ends(data)[2]] + head + body)
+        self.assertIn(f"offsets 3 to {last} are missing: a broker", self.verify(1))
 
     def test_compaction_is_no_damage_even_if_merged_segments_were_left(self):
         self.write(keys=1)

@@ -80,6 +80,12 @@ class Verify(SystemTest):
         self.assertGreater(self.end(process, 130)["compacted_away"], 0)
         self.nothing_is_left(broker)
 
+    def test_the_last_line_says_that_nothing_was_compacted(self):
+        process = self.run_it(self.broker(), "--compact", "--bytes", "100K", "--largest", "1K")
+        _, err = process.communicate(timeout=200)
+        self.assertEqual(process.returncode, 0, err)
+        self.assertIn("compaction removed nothing", err.splitlines()[-1])
+
     def test_keys_that_a_compacted_topic_has_lost_are_missed(self):
         broker = self.broker()
         broker.leat("topic", "create", "t", "-p", "1", "-c", "cleanup.policy=compact,delete")

@@ -98,8 +98,9 @@ const struct command commands[] = {
      run_consume, false},
 
     {"topic", "list", "[GLOB]", 0, 1, "list topics", NULL, NULL,
-     FLAGS({0, "internal", NULL, "include internal topics", false}), run_topic_list,
-     false},
+     FLAGS({0, "internal", NULL, "include internal topics", false},
+           {0, "ids", NULL, "add each topic's id, which names its folders", false}),
+     run_topic_list, false},
     {"topic", "describe", "TOPIC...", 1, ARGUMENTS_ANY, "partitions, sizes and settings",
      NULL, NULL,
      FLAGS({'c', "config", NULL, "the settings instead of the partitions", false}),
@@ -411,7 +412,7 @@ const struct command commands[] = {
      "whole\n"
      "batches behind it are printed, and the exit code is 1. The quarantine of a data\n"
      "directory is read when it, or a folder in it, is named.",
-     "  leat log dump --records /var/lib/leat/quarantine",
+     "  leat log dump --records /var/lib/leatd/quarantine",
      FLAGS({0, "records", NULL, "every record, not only the batches", false},
            {'c', "count", "N", "end after N batches", false}),
      run_log_dump, true},
@@ -420,7 +421,7 @@ const struct command commands[] = {
      "Stop the broker first. Names the offsets whose records are missing; those that\n"
      "compaction removed do not count, nor does the quarantine. Exit code 1 when\n"
      "something is damaged or missing. Changes nothing.",
-     "  leat log verify -q /var/lib/leat", NULL, run_log_verify, true},
+     "  leat log verify -q /var/lib/leatd", NULL, run_log_verify, true},
 
     {"profile", "list", "", 0, 0, "list profiles", NULL, NULL, NULL, run_profile_list,
      true},

@@ -181,9 +181,13 @@ static void scan_segment(struct scan *s, const char *path, struct bytes data,
     s->previous.next_offset = walk.expected;
     s->previous.torn = torn;
     s->previous.unwritten = log_walk_ends_unwritten(data);
-    if (s->damaged == damaged_before && scan_is_verbose(s))
+    if (s->damaged != damaged_before || !scan_is_verbose(s))
+        return;
+    if (walk.expected == base)
+        print("%s: ok, empty, next offset %lld\n", path, (long long)base);
+    else
         print("%s: ok, offsets %lld to %lld%s\n", path, (long long)base,
-              (long long)walk.expected, sparse ? ", compacted" : "");
+              (long long)walk.expected - 1, sparse ? ", compacted" : "");
 }
 
 static enum status scan_print_snapshot_record(void *ctx, int64_t offset,
@@ -275,12 +279,12 @@ static void check_sequence(struct scan *s, const char *path, int64_t base)
     if (!previous->torn && scan_is_set_aside(previous->dir)) {
         if (s->dump || scan_is_verbose(s))
             print("%s: begins at %lld, and the file before ends at %lld\n", path,
-                  (long long)base, (long long)previous->next_offset);
+                  (long long)base, (long long)previous->next_offset - 1);
         return;
     }
     if (!previous->torn || base < previous->next_offset) {
         scan_report(s, "%s: begins at %lld, but the segment before ends at %lld", path,
-                    (long long)base, (long long)previous->next_offset);
+                    (long long)base, (long long)previous->next_offset - 1);
         s->damaged++;
     }
     scan_report_missing(s, previous->dir, previous->next_offset, base,
@@ -316,7 +320,7 @@ static void scan_segment_file(struct scan *s, const char *path, struct bytes dat
         return;
     if (s->previous.next_offset > merged.next_offset) {
         scan_report(s, "%s: begins at %lld, but the segment before ends at %lld", path,
-                    (long long)base, (long long)merged.next_offset);
+                    (long long)base, (long long)merged.next_offset - 1);
         s->damaged++;
         return;
     }
@@ -531,6 +535,9 @@ int run_log_verify(struct invocation *i)
         print("the records of %s %s are missing\n",
               count_text(s.missing_offsets, records),
               plural(s.missing_offsets, "offset", "offsets"));
+    if (s.files == 0) /* also with --quiet: the exit code does not tell */
+        print_error("no segment was found, so no log was checked; is the path right, and "
+                    "is its disk mounted?");
     if (s.damaged > 0 && s.unclean)
         say(i->output, "the broker runs or did not stop cleanly, so the newest files may "
                        "be incomplete; check again after a start and a clean stop");

@@ -58,8 +58,9 @@ int run_topic_list(struct invocation *i)
     static const struct column columns[] = {
         {"name", COLUMN_TEXT},       {"partitions", COLUMN_NUMBER},
         {"replicas", COLUMN_NUMBER}, {"records", COLUMN_NUMBER},
-        {"bytes", COLUMN_BYTES},
+        {"bytes", COLUMN_BYTES},     {"id", COLUMN_TEXT},
     };
+    const bool with_ids = flag_given(i, "ids");
     leat_reply *reply;
     struct table *t;
     int32_t silent = 0;
@@ -67,8 +68,9 @@ int run_topic_list(struct invocation *i)
 
     if (code != EXIT_DONE)
         return code;
-    t = table_new(i->output, columns, 5);
+    t = table_new(i->output, columns, with_ids ? 6 : 5);
     for (size_t at = 0; at < leat_reply_len(reply);) {
+        const char *id = leat_reply_partition(reply, at)->topic_id;
         const char *name = leat_reply_partition(reply, at)->topic;
         struct totals sum;
 
@@ -81,6 +83,8 @@ int run_topic_list(struct invocation *i)
         table_number(t, (int64_t)sum.replicas);
         table_number(t, sum.records);
         table_number(t, (int64_t)sum.bytes);
+        if (with_ids)
+            table_text(t, id);
     }
     table_print(t, i->argument_count > 0
                        ? "no topic matches"

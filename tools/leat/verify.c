@@ -339,9 +339,10 @@ static int conclude(struct verify *v)
         return EXIT_UNREACHABLE;
     }
     if (v->plan.compacts && v->tally.counts[TALLY_COMPACTED] == 0)
-        say(o, "compaction removed nothing, so it was not tested; write more than "
-               "segment.bytes to each partition");
-    say(o, "all promises held");
+        say(o, "all promises held, but compaction removed nothing, so it was not tested; "
+               "write more than segment.bytes to each partition");
+    else
+        say(o, "all promises held");
     return EXIT_DONE;
 }
 
