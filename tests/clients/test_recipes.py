@@ -1,17 +1,19 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The recipes of deploy/testing as they are printed, with the real Testcontainers of each
-language. leat_engine.py stands in for Docker."""
+language. leat_engine.py stands in for Docker. Also the recipe of deploy/DELETIONS.md."""
+import json
 import pathlib
 import re
 import shutil
 import subprocess
 import sys
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
 from leat_engine import Engine
 from leat_system import ROOT, SystemTest, clean_environment, main
-from programs import DEBIAN_PYTHON, Missing, installed, run
+from programs import DEBIAN_PYTHON, Missing, installed, pip, run
 
 RECIPES = ROOT / "deploy/testing"
 VERSION = re.search(r"version: '(.+)'", (ROOT / "meson.build").read_text())[1]
@@ -86,6 +88,52 @@ class Recipes(SystemTest):
                     ["javac", "-cp", "jars/*", "-d", ".", "OrdersTest.java"],
                     ["java", "-cp", ".:jars/*", "org.junit.platform.console.ConsoleLauncher",
                      "execute", "--select-class=OrdersTest", "--fail-if-no-tests"])
+
+
+AWKWARD_RECORDS = r"""
+import sys
+from confluent_kafka import Producer
+producer = Producer({"bootstrap.servers": sys.argv[1], "compression.type": "lz4"})
+text = "".join(map(chr, range(0x2100))).encode()
+rows = [(b"not wanted", b"v", []), (b"\xff\0", bytes(range(256)), []), (b"tombstone", None, []),
+        (None, b"", []), (b"", text, [("h", b"\xfe"), ("h", None), ("\xe4", b"")]),
+        *((b"k", b"%d" % n, []) for n in range(250)), (b"not wanted", b"v", [])]
+for n, (key, value, headers) in enumerate(rows):
+    producer.produce("old", value, key, 1, headers=headers, timestamp=int(sys.argv[2]) + n)
+producer.flush()
+"""
+
+
+class Restore(SystemTest):
+    def test_dumped_records_are_produced_again_unchanged(self):
+        page = (ROOT / "deploy/DELETIONS.md").read_text()
+        try:
+            interpreter, script = pip(PYTHON[1])(re.search(r"```python\n(.*?)```", page, re.S)[1])
+        except Missing as reason:
+            self.skipTest(f"NOT RUN: {reason}")
+        broker = self.broker()
+
+        def dump(topic):
+            broker.stop()
+            text = broker.leat("log", "dump", "--records",
+                               str(broker.data / "logs" / f"{ids[topic]}-1"), check=True).stdout
+            broker.start()
+            return text
+
+        def records(text):
+            return [{**json.loads(line), "offset": None}
+                    for line in text.split("\n") if line.startswith("    {")]
+
+        for topic in "old", "new":
+            broker.leat("topic", "create", topic, "-p", "2", check=True)
+        listed = json.loads(broker.leat("topic", "list", "--ids", "-o", "json").stdout)
+        ids = {row["name"]: row["id"] for row in listed["items"]}
+        run(interpreter, "-c", AWKWARD_RECORDS, broker.address, str(int(time.time() - 60) * 1000))
+        old = dump("old")
+        done = subprocess.run([interpreter, "-c", script, broker.address, "new", "1", "1", "254"],
+                              input=old, text=True, capture_output=True, timeout=120)
+        self.assertEqual((done.returncode, done.stdout), (0, "254 records produced\n"), done.stderr)
+        self.assertEqual(records(dump("new")), records(old)[1:-1])
 
 
 if __name__ == "__main__":
