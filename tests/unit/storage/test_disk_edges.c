@@ -157,6 +157,22 @@ START_TEST(a_loan_that_was_evicted_is_sent_once)
 }
 END_TEST
 
+START_TEST(a_durable_write_that_fails_is_not_tried_in_another_way)
+{
+    const int fd = begin();
+    struct iovec iov = {data, BYTES};
+    struct disk_op op = {
+        .kind = DISK_WRITE, .file = fd, .iov = &iov, .iov_count = 1, .sync = true};
+    struct disk *disk;
+
+    ck_assert_int_eq(disk_posix_open(root, &disk), STATUS_OK);
+    syscall_fail(CALL_PWRITEV2, 0, 1, EIO);
+    ck_assert_int_eq(disk_call(disk, &op), STATUS_IO);
+    disk_close(disk);
+    end(fd);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_durable_write_works_where_pwritev2_is_refused, 0, 3);
@@ -165,4 +181,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, the_root_may_get_descriptor_zero);
     tcase_add_loop_test(tc, pages_are_present_only_once_they_were_touched, 0, 2);
     tcase_add_test(tc, a_loan_that_was_evicted_is_sent_once);
+    tcase_add_test(tc, a_durable_write_that_fails_is_not_tried_in_another_way);
 }

@@ -177,10 +177,16 @@ START_TEST(a_segment_that_cannot_be_opened_for_its_sync_stops_the_store)
 {
     struct scene s;
     struct log *log = begin_cold_log(&s);
+    char path[PATH_BYTES];
 
     store_mark_unsynced(s.store, log->segments[0]);
     s.store->wants_cycle = true;
+    path_segment(path, &log->id, 0);
+    simdisk_hold(s.sim, DISK_OPEN, path, 1);
+    drain(&s);
+    ck_assert_uint_eq(simdisk_held(s.sim), 1);
     simdisk_fail(s.sim, DISK_OPEN, 1, STATUS_IO);
+    simdisk_release(s.sim);
     drain(&s);
     end_failed(&s);
 }
@@ -404,6 +410,37 @@ START_TEST(the_quarantine_is_not_listed_while_the_reaper_works)
     simdisk_release(s.sim);
     pass_seconds(&s, 2);
     ck_assert_int_gt(s.store->quarantine.listed_ms, listed_ms);
+
+    /* On a full disk the pause counts from the end of that work, which may free enough.
+     */
+    s.store->options.reserve_bytes = UINT64_MAX;
+    simdisk_hold(s.sim, DISK_REMOVE, "logs/", 1);
+    log_trim(log, log->segments[1]->base);
+    pass_seconds(&s, 5);
+    listed_ms = s.now.mono_ms;
+    simdisk_release(s.sim);
+    drain(&s);
+    pass_seconds(&s, 1);
+    ck_assert_int_eq(s.store->quarantine.listed_ms, listed_ms);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(starts_and_stops_leave_no_file_open)
+{
+    struct scene s;
+
+    begin_cold_log(&s);
+    scene_verify(&s, 0);
+    scene_append(&s, 0, 1, 100);
+    scene_settle(&s);
+    scene_crash(&s, SIMDISK_POWER);
+    s.failures = 0;
+    ck_assert_int_eq(scene_open(&s), STATUS_OK);
+    pass_seconds(&s, 6);
+    scene_restart(&s);
+    ck_assert_int_eq(scene_close(&s), STATUS_OK);
+    ck_assert_uint_eq(simdisk_descriptors(s.sim), 0);
     scene_end(&s);
 }
 END_TEST
@@ -428,4 +465,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, an_index_file_gives_back_every_entry);
     tcase_add_test(tc, a_failed_store_removes_nothing);
     tcase_add_test(tc, the_quarantine_is_not_listed_while_the_reaper_works);
+    tcase_add_test(tc, starts_and_stops_leave_no_file_open);
 }
