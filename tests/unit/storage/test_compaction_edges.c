@@ -301,6 +301,80 @@ START_TEST(an_old_file_that_vanishes_before_the_rename_does_not_stop_the_store)
 }
 END_TEST
 
+START_TEST(the_audit_judges_each_verdict)
+{
+    static const struct {
+        const char *story;
+        int64_t offset, newest;
+        bool is_tombstone, newest_is_tombstone, stays, stays_whole, is_fault;
+    } rows[] = {
+        {"superseded and removed", 60, 61, .stays = false},
+        {"superseded, but it stays", 60, 61, .stays = true, .is_fault = true},
+        {"its batch stays whole", 60, 61, .stays = true, .stays_whole = true},
+        {"deleted, but its batch stays whole", 60, 61, .newest_is_tombstone = true,
+         .stays = true, .stays_whole = true, .is_fault = true},
+        {"superseded by the last mapped record", 60, 99, .stays = false},
+        {"superseded by what was not mapped", 60, 100, .is_fault = true},
+        {"the newest is removed", 60, 60, .is_fault = true},
+        {"an old value is removed", 10, -1, .is_fault = true},
+        {"an expired tombstone is removed", 19, -1, .is_tombstone = true},
+        {"a fresh tombstone is removed", 20, -1, .is_tombstone = true, .is_fault = true},
+        {"before the map", 49, -1, .stays = true},
+        {"the map's first is missing", 50, -1, .stays = true, .is_fault = true},
+        {"the map's last is missing", 99, 98, .stays = true, .is_fault = true},
+        {"after the map", 100, 98, .stays = true},
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const struct record r = {.offset = rows[i].offset,
+                                 .key = bytes_of("key"),
+                                 .value = rows[i].is_tombstone ? (struct bytes){0}
+                                                               : bytes_of("value")};
+        struct key_entry newest = {rows[i].newest, rows[i].newest_is_tombstone, 0};
+        struct compact_audit audit;
+
+        newest.witness = compact_audit_witness(r.key, newest.offset, newest.is_tombstone);
+        compact_audit_init(&audit, (struct compact_audit_range){50, 100, 20}, 0);
+        compact_audit_begin_batch(&audit, rows[i].stays_whole);
+        compact_audit_record(&audit, &r, newest, rows[i].stays);
+        ck_assert_msg((audit.fault != NULL) == rows[i].is_fault, "%s", rows[i].story);
+    }
+}
+END_TEST
+
+START_TEST(the_digest_tells_an_empty_value_from_a_tombstone)
+{
+    uint64_t hashes[2];
+
+    for (int i = 0; i < 2; i++) {
+        const struct record r = {.value = i == 0 ? (struct bytes){0} : bytes_of("")};
+        struct compact_audit audit = {0};
+
+        compact_audit_record(&audit, &r, (struct key_entry){.offset = -1}, true);
+        hashes[i] = audit.batch.hash;
+    }
+    ck_assert_uint_ne(hashes[0], hashes[1]);
+}
+END_TEST
+
+/* The clock was a year ahead when the tombstones were first seen. */
+START_TEST(a_time_in_the_future_does_not_keep_tombstones_for_ever)
+{
+    struct table *t = table_open(1, SEGMENT_BYTES);
+
+    t->scene.config.delete_retention_ms = HOUR_MS;
+    reconfigure(t);
+    t->tombstone_one_in = 10;
+    table_fill(t, 2);
+    table_compact(t);
+    log_share(t->log, INT64_MAX);
+    t->log->compacted.graves_ms += INT64_C(365) * 24 * HOUR_MS;
+    pass_hours(t, 2);
+    ck_assert_int_eq(log_buried_end(t->log), t->report.clean_end);
+    table_close(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_segment_is_due_exactly_at_the_minimum_lag);
@@ -315,4 +389,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_damaged_segment_is_left_alone_until_it_is_repaired, 0, 3);
     tcase_add_test(tc,
                    an_old_file_that_vanishes_before_the_rename_does_not_stop_the_store);
+    tcase_add_test(tc, the_audit_judges_each_verdict);
+    tcase_add_test(tc, the_digest_tells_an_empty_value_from_a_tombstone);
+    tcase_add_test(tc, a_time_in_the_future_does_not_keep_tombstones_for_ever);
 }
