@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/record/batch.h"
 #include "tests/support/simdisk_inner.h"
 
 #include <inttypes.h>
@@ -203,11 +204,44 @@ static void medium_lose_write(struct simdisk *s, struct inode *n,
                          medium_min(w->len - o, SIMDISK_SECTOR));
 }
 
-static bool medium_sector_is_blank(const struct content *c, uint64_t position)
+static bool medium_range_is_durable(const struct inode *n, uint64_t from, uint64_t upto)
+{
+    uint8_t piece[SIMDISK_SECTOR];
+
+    if (upto > n->durable.len)
+        return false;
+    for (uint64_t len; from < upto; from += len) {
+        len = medium_min(upto - from, sizeof piece);
+        content_read(&n->view, from, piece, len);
+        if (!content_equals(&n->durable, from, piece, len))
+            return false;
+    }
+    return true;
+}
+
+/* False for a file that does not begin with a batch. */
+static bool medium_sector_has_durable_batch(const struct inode *n, uint64_t sector)
+{
+    uint8_t header[BATCH_HEADER];
+    struct batch b;
+
+    for (uint64_t at = 0; at < sector + SIMDISK_SECTOR; at += b.size) {
+        content_read(&n->view, at, header, sizeof header);
+        if (batch_parse_header((struct bytes){header, sizeof header}, &b) != STATUS_OK)
+            return false;
+        if (at + b.size > sector && medium_range_is_durable(n, at, at + b.size))
+            return true;
+    }
+    return false;
+}
+
+/* Zeros can be data: a value may consist of them, and most batches end with one. */
+static bool medium_sector_is_blank(const struct inode *n, uint64_t position)
 {
     static const uint8_t zeros[SIMDISK_SECTOR];
 
-    return content_equals(c, position, zeros, sizeof zeros);
+    return content_equals(&n->durable, position, zeros, sizeof zeros) &&
+           !medium_sector_has_durable_batch(n, position);
 }
 
 /* The position of the sector that the power cut ruins, or UINT64_MAX. The first sector
@@ -226,8 +260,8 @@ static uint64_t medium_choose_ruined(struct simdisk *s, const struct inode *n)
         if (w->len > 0 && simdisk_one_in(s, 2))
             at += prng_below(&s->random, w->len);
         at -= at % SIMDISK_SECTOR;
-        if (w->superseded || (s->behaviour.ruin == SIMDISK_RUIN_BLANK &&
-                              !medium_sector_is_blank(&n->durable, at)))
+        if (w->superseded ||
+            (s->behaviour.ruin == SIMDISK_RUIN_BLANK && !medium_sector_is_blank(n, at)))
             continue;
         if (simdisk_one_in(s, ++candidates))
             chosen = at;
