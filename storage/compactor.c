@@ -236,8 +236,8 @@ static bool compactor_note_damage(struct compactor *c, const struct segment *s)
 static void on_read(struct log_read *read);
 static void compactor_begin_copying(struct compactor *c);
 
-/* Reads the next piece, now or in the next tick. What retention has removed is skipped.
- */
+/* Reads the next piece, now or in the next tick. What retention has removed is skipped,
+ * and so is a damaged segment. */
 static void read_on(struct compactor *c)
 {
     struct store *s = store_of(c);
@@ -250,6 +250,9 @@ static void read_on(struct compactor *c)
     }
     if (c->at < c->log->segments[0]->base)
         c->at = c->log->segments[0]->base;
+    while (maps && c->at < c->limit &&
+           compactor_note_damage(c, c->log->segments[log_find_segment(c->log, c->at)]))
+        c->at = c->log->segments[log_find_segment(c->log, c->at)]->next;
     if (maps && c->at >= c->limit) {
         compactor_begin_copying(c);
         return;

@@ -180,11 +180,8 @@ int64_t damage_fill(uint8_t out[static BATCH_HEADER], int64_t from, int64_t next
     return next;
 }
 
-/* A batch that compaction has emptied keeps its producer's timestamps. */
-bool damage_is_fill(struct bytes data)
+bool damage_is_fill(const struct batch *b)
 {
-    struct batch b;
-
-    return batch_parse(data, &b) == STATUS_OK && b.count == 0 && b.base_timestamp == -1 &&
-           b.producer_id == -1;
+    return b->count == 0 && b->base_timestamp == -1 && b->max_timestamp == -1 &&
+           b->producer_id == -1;
 }

@@ -153,17 +153,18 @@ static void repair_forget_gap(struct damage *d, struct gap *gap)
     memmove(gap, gap + 1, (size_t)(d->gaps + d->gap_count - gap) * sizeof *gap);
 }
 
-void repair_examine_again(struct log *log, int64_t from)
+bool repair_examine_again(struct log *log, int64_t from)
 {
     struct segment *s;
     struct gap *gap = repair_next_gap(log, from, &s);
 
     if (gap == NULL || gap->position == gap->end || from != log->repaired_next ||
         from == log->examined_from)
-        return;
+        return false;
     log->examined_from = from;
     repair_forget_gap(&s->damage, gap);
     log_suspect(log, from);
+    return true;
 }
 
 static void repair_shrink_gap(struct repair *r, struct gap *gap)

@@ -26,8 +26,8 @@ STATUS_MUST_CHECK enum status repair_prepare(struct log *log, int64_t after,
 
 /* No replica could give the range that begins at `from`. If it is the rest of one that
  * was repaired in part, it is forgotten and examined again, once: a damaged length hides
- * the intact batches behind it, which the other replica may need in turn. */
-void repair_examine_again(struct log *log, int64_t from);
+ * the intact batches behind it, which the other replica may need in turn. True if so. */
+bool repair_examine_again(struct log *log, int64_t from);
 
 /* Embedded in whatever waits for it. */
 struct repair {

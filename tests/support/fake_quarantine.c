@@ -48,6 +48,7 @@ enum status repair_start(struct repair *r, struct log *log, int64_t after,
     return STATUS_CORRUPT;
 }
 
-void repair_examine_again(struct log *log, int64_t from)
+bool repair_examine_again(struct log *log, int64_t from)
 {
+    return false;
 }

@@ -663,8 +663,9 @@ bool log_first_gap(const struct log *log, int64_t *from, int64_t *next)
 static void gather(struct log_read *read)
 {
     struct log *log = read->log;
-    const bool stops =
-        log->gap_from < log->gap_next && (!log->passes_gaps || read->stops_at_damage);
+    const bool stops = log->gap_from < log->gap_next &&
+                       (!read->stops_at_damage || read->from < log->gap_next) &&
+                       (!log->passes_gaps || read->stops_at_damage);
 
     if (stops && read->from >= log->gap_from) {
         read->status = STATUS_CORRUPT;

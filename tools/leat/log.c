@@ -3,6 +3,7 @@
  * leat log: look at a broker's files without a broker. Nothing is ever written. */
 #include "proto/record/compress.h"
 #include "proto/record/iterate.h"
+#include "storage/damage.h"
 #include "storage/disk_posix.h"
 #include "storage/journal.h"
 #include "storage/paths.h"
@@ -140,7 +141,7 @@ static void scan_batch(struct scan *s, const char *path, struct bytes data,
         print_batch(b, step->position);
     if (s->records && !print_records((struct bytes){data.data + step->position, b->size}))
         print("    (the records cannot be read)\n");
-    if (log_walk_is_placeholder(b)) {
+    if (damage_is_fill(b)) {
         scan_report_missing(s, path, b->base_offset, batch_next_offset(b),
                             ": a broker found them damaged or gone, and stored an empty "
                             "batch in their place");

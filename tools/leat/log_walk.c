@@ -101,12 +101,6 @@ bool log_walk_next(struct log_walk *w, struct log_step *step)
     return true;
 }
 
-bool log_walk_is_placeholder(const struct batch *b)
-{
-    return b->count == 0 && b->base_timestamp == -1 && b->max_timestamp == -1 &&
-           b->producer_id == -1;
-}
-
 bool log_walk_ends_unwritten(struct bytes data)
 {
     const size_t tail = data.len % DISK_ALIGN;

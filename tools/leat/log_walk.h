@@ -34,10 +34,6 @@ struct log_walk log_walk_begin(struct bytes data, int64_t base);
  * the value of a damaged record. */
 bool log_walk_next(struct log_walk *w, struct log_step *step);
 
-/* Whether this is the empty batch that a broker stores in the place of records that no
- * replica has. A batch that compaction has emptied keeps its timestamps. */
-bool log_walk_is_placeholder(const struct batch *b);
-
 /* Whether the file ends with a part of a block that holds only zeros. A segment that was
  * replaced by a half-written file does. */
 bool log_walk_ends_unwritten(struct bytes data);

@@ -81,12 +81,18 @@ bool node_is_superfluous(const struct node *n, const struct image_partition *ip)
                 config_number(n->o.config, CONFIG_REPLICA_LAG_MAX));
 }
 
+/* Replicas in sync must have been asked after the wait: other repairs may have kept this
+ * one from its turn. */
 static bool is_lost(const struct node *n, const struct image_partition *ip)
 {
-    return ip->leader == n->o.node_id &&
-           !(ip->local->healing.needs_copy && others_in_sync(n, ip)) &&
-           (ip->replica_count == 1 ||
-            n->now.mono_ms - ip->local->damaged_ms >= PATIENCE_MS);
+    const struct partition *p = ip->local;
+
+    if (ip->leader != n->o.node_id)
+        return false;
+    if (others_in_sync(n, ip))
+        return !p->healing.needs_copy &&
+               p->healing.searched_ms - p->damaged_ms >= PATIENCE_MS;
+    return ip->replica_count == 1 || n->now.mono_ms - p->damaged_ms >= PATIENCE_MS;
 }
 
 static void tell(struct node *n, struct topic *topic, int32_t number, int64_t from,
@@ -189,7 +195,7 @@ void node_damage_tick(struct node *n)
  * replica. */
 void node_on_repair_ended(struct node *n, struct partition *ended, bool has_progressed)
 {
-    const bool is_late = n->now.mono_ms - ended->damaged_ms >= PATIENCE_MS;
+    const bool is_late = ended->healing.searched_ms - ended->damaged_ms >= PATIENCE_MS;
     struct topic *topic;
 
     if (!has_progressed)

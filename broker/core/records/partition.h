@@ -75,9 +75,9 @@ struct partition_host {
 
 /* What is being done about a damaged log (node/damage.c). */
 struct healing {
-    int64_t retry_ms; /* other replicas are not asked before */
-    bool
-        needs_copy; /* only a copy of the whole log helps; it follows nobody until then */
+    int64_t searched_ms; /* when all replicas were last asked for all ranges, in vain */
+    int64_t retry_ms;    /* other replicas are not asked before */
+    bool needs_copy;     /* only a whole copy helps; it follows nobody until then */
     /* Before that copy, this broker's log is read up to here. INT64_MAX: it is intact. */
     int32_t checked_leader;
     int64_t checked_upto;

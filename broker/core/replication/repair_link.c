@@ -26,7 +26,9 @@ struct repair_link {
     int32_t number;
     int64_t offset;    /* that the call under way asks for */
     int64_t after;     /* the range that is being repaired ends behind it */
-    size_t source;     /* the next of the partition's replicas to ask for it */
+    size_t question;   /* the next one about it: probes times replicas */
+    bool is_probe;     /* the answer under way is not to be written */
+    bool is_undecided; /* in this round, a range could not be tried */
     bool is_elsewhere; /* a copy of the log would restore that range */
     struct peer_call call;
     struct repair repair;
@@ -151,8 +153,21 @@ static enum repair_answer repair_link_read_answer(const struct repair_link *l,
 
 static void repair_link_on_fetched(struct peer_call *c);
 
-/* Asks the next replica for this range, or the first one for the next range. False when
- * none is left. */
+/* The others may be damaged within the range, too. What only they have behind that cannot
+ * be written in place, but a copy brings it. So the middle and the end are asked for as
+ * well. */
+enum repair_probe { PROBE_START, PROBE_MIDDLE, PROBE_END, PROBES };
+
+static int64_t repair_link_probe_offset(enum repair_probe probe, int64_t from,
+                                        int64_t next)
+{
+    return probe == PROBE_START ? from
+           : probe == PROBE_END ? next - 1
+                                : from + (next - from) / 2;
+}
+
+/* Sends the next question about this range, or the first one about the next range. False
+ * when none is left. */
 static bool repair_link_ask(struct repair_link *l, struct partition *p)
 {
     const struct image_partition *ip = repair_link_record(l);
@@ -160,25 +175,35 @@ static bool repair_link_ask(struct repair_link *l, struct partition *p)
     enum status st;
 
     while ((st = repair_prepare(p->log, l->after, &range)) != STATUS_NOT_FOUND) {
-        while (st != STATUS_AGAIN && l->source < ip->replica_count) {
-            const struct image_broker *b =
-                image_broker(l->node->image, ip->replicas[l->source++]);
+        const int64_t from =
+            range.from > log_start(p->log) ? range.from : log_start(p->log);
 
+        while (st != STATUS_AGAIN && l->question < PROBES * ip->replica_count) {
+            const enum repair_probe probe =
+                (enum repair_probe)(l->question / ip->replica_count);
+            const struct image_broker *b = image_broker(
+                l->node->image, ip->replicas[l->question++ % ip->replica_count]);
+
+            if (probe != PROBE_START &&
+                (l->is_elsewhere ||
+                 (st == STATUS_OK && repair_examine_again(p->log, range.from))))
+                break;
             if (b == NULL || b->node_id == l->node->o.node_id ||
                 b->state == BROKER_FENCED)
                 continue;
-            repair_link_fetch(
-                l, b, range.from > log_start(p->log) ? range.from : log_start(p->log),
-                range.bytes, repair_link_on_fetched);
+            l->is_probe = probe != PROBE_START;
+            repair_link_fetch(l, b, repair_link_probe_offset(probe, from, range.next),
+                              l->is_probe ? 1 : range.bytes, repair_link_on_fetched);
             return true;
         }
-        if (st == STATUS_OK && !l->is_elsewhere)
-            repair_examine_again(p->log, range.from);
         p->healing.needs_copy |= l->is_elsewhere;
+        l->is_undecided |= st == STATUS_AGAIN;
         l->is_elsewhere = false;
         l->after = range.next;
-        l->source = 0;
+        l->question = 0;
     }
+    if (!l->is_undecided)
+        p->healing.searched_ms = l->node->now.mono_ms;
     return false;
 }
 
@@ -203,7 +228,10 @@ static void repair_link_on_written(struct repair *r, enum status status)
     const struct topic *topic = image_topic_by_id(l->node->image, l->topic_id);
 
     if (status != STATUS_OK) {
-        repair_link_go_on(l, status != STATUS_AGAIN && status != STATUS_NO_SPACE);
+        if (status == STATUS_AGAIN || status == STATUS_NO_SPACE) /* it may work later */
+            repair_link_end(l, false);
+        else
+            repair_link_go_on(l, true);
         return;
     }
     node_log(l->node, LOG_LEVEL_WARN, "replica_repaired",
@@ -224,16 +252,20 @@ static void repair_link_on_fetched(struct peer_call *c)
     const struct bytes data = {c->payload.data, c->payload.len};
     int64_t start;
     const enum repair_answer answer = repair_link_read_answer(l, &start);
-    enum status st;
+    enum status st = STATUS_CORRUPT;
+    struct batch b;
 
-    if (p == NULL || answer != REPAIR_ANSWER_BATCHES || damage_is_fill(data)) {
+    if (p == NULL || answer != REPAIR_ANSWER_BATCHES || batch_parse(data, &b) ||
+        damage_is_fill(&b)) {
         repair_link_go_on(l, p != NULL && p->role == ROLE_LEADER &&
-                                 answer == REPAIR_ANSWER_ENDS &&
+                                 answer == REPAIR_ANSWER_ENDS && !l->is_probe &&
                                  l->offset >= p->high_watermark);
         return;
     }
     l->repair.done = repair_link_on_written;
-    st = repair_start(&l->repair, p->log, l->offset, data);
+    if (!l->is_probe)
+        st = repair_start(&l->repair, p->log, l->offset, data);
+    l->is_undecided |= st == STATUS_AGAIN;
     if (st != STATUS_OK)
         repair_link_go_on(l, st == STATUS_CORRUPT);
 }
@@ -243,8 +275,8 @@ void repair_link_repair(struct repair_link *l, struct partition *p)
     if (!repair_link_begin(l, p))
         return;
     l->after = 0;
-    l->source = 0;
-    l->is_elsewhere = false;
+    l->question = 0;
+    l->is_elsewhere = l->is_undecided = false;
     repair_link_ask(l, p);
 }
 

@@ -251,11 +251,11 @@ START_TEST(a_damaged_segment_is_left_alone_until_it_is_repaired)
     t->scene.config.delete_retention_ms = HOUR_MS;
     reconfigure(t);
     log_share(t->log, INT64_MAX);
-    log_pass_gaps(t->log, true);
+    log_pass_gaps(t->log, _i < 3); /* a follower passes none */
     first = segment_ref(t->log->segments[0]);
     damaged = segment_ref(t->log->segments[1]);
     third = segment_ref(t->log->segments[2]);
-    if (_i > 0)
+    if (_i == 1 || _i == 2)
         hold_first_read(t);
     simdisk_release(t->scene.sim);
     while (_i == 2 && t->scene.store->compactor.rewrite.state < REWRITE_OPENING)
@@ -386,7 +386,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_batch_of_an_unknown_codec_ends_the_run);
     tcase_add_loop_test(tc, the_audit_refuses_a_batch_that_cannot_be_decompressed, 0, 2);
     tcase_add_test(tc, a_stop_in_any_state_leaves_no_temporary_file);
-    tcase_add_loop_test(tc, a_damaged_segment_is_left_alone_until_it_is_repaired, 0, 3);
+    tcase_add_loop_test(tc, a_damaged_segment_is_left_alone_until_it_is_repaired, 0, 4);
     tcase_add_test(tc,
                    an_old_file_that_vanishes_before_the_rename_does_not_stop_the_store);
     tcase_add_test(tc, the_audit_judges_each_verdict);

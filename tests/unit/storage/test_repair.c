@@ -352,15 +352,32 @@ START_TEST(a_rest_that_is_damaged_too_is_examined_only_once)
 }
 END_TEST
 
-START_TEST(only_a_batch_that_stands_for_lost_records_is_taken_for_one)
+/* The leader passed a gap while this replica copied offsets 2 to 5. In a compacted range
+ * the same bytes may be a batch that compaction has emptied. */
+START_TEST(a_stored_stand_in_for_lost_records_is_a_damaged_range)
 {
+    const bool is_compacted = _i == 1;
+    struct repair_range range;
+    struct log *log;
+    struct batch b;
+
     begin();
-    ck_assert(!damage_is_fill((struct bytes){0}));
-    ck_assert(!damage_is_fill(replica_batches(0, 1)));
-    store_u32(data + BATCH_AT_COUNT, 0);
-    ck_assert(!damage_is_fill((struct bytes){data, size}));
-    damage_fill(data, 3, 9, 1);
-    ck_assert(damage_is_fill((struct bytes){data, BATCH_HEADER}));
+    log = scene_log(s, 1);
+    log_accept_gaps(log, is_compacted ? 6 : 0, 0);
+    for (size_t i = 0; i < 10; i += i == 1 ? 2 : 1) {
+        const struct bytes batch = replica_batches(i, 1);
+
+        if (i == 1)
+            damage_fill(data, RECORDS, 3 * RECORDS, 1);
+        ck_assert_int_eq(batch_parse(batch, &b), STATUS_OK);
+        log_append_replica(log, &b, data, s->now.wall_ms);
+    }
+    scene_flush(s);
+    log_suspect(log, RECORDS);
+    scene_flush(s);
+    ck_assert_int_eq(repair_prepare(log, 0, &range),
+                     is_compacted ? STATUS_NOT_FOUND : STATUS_AGAIN);
+    ck_assert(is_compacted || (range.from == RECORDS && range.next == 3 * RECORDS));
     scene_end(s);
 }
 END_TEST
@@ -464,7 +481,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_missing_or_shortened_file_is_filled_again, 0, 7);
     tcase_add_test(tc, intact_batches_behind_a_damaged_length_are_found_again);
     tcase_add_test(tc, a_rest_that_is_damaged_too_is_examined_only_once);
-    tcase_add_test(tc, only_a_batch_that_stands_for_lost_records_is_taken_for_one);
+    tcase_add_loop_test(tc, a_stored_stand_in_for_lost_records_is_a_damaged_range, 0, 2);
     tcase_add_test(tc, a_range_that_is_damaged_again_is_not_repaired_again);
     tcase_add_loop_test(tc, a_failed_step_leaves_the_range_damaged, 0, 3);
     tcase_add_loop_test(tc, a_late_repair_does_not_overwrite_newer_records, 0, 2);

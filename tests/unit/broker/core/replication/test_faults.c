@@ -276,6 +276,22 @@ START_TEST(nothing_is_given_up_for_records_that_no_replica_has)
 }
 END_TEST
 
+/* All lack the first of the leader's two damaged records. */
+START_TEST(a_leader_gives_way_to_replicas_that_lack_less)
+{
+    fleet_produce(f, 2, "t", 1);
+    fleet_produce(f, 2, "t", 1);
+    fleet_pass_ms(f, 600);
+    for (int32_t id = 2; id <= 4; id++)
+        fake_media_lose(fake_wire_media(fleet_wire(f, id)), topic.id, 3, id == 2 ? 5 : 4);
+    fleet_pass_ms(f, REPLACED_MS);
+    ck_assert_str_eq(fleet_tell(f, "t"), "leader 3 epoch 4 in-sync 3,4");
+    ck_assert(!has_gap(2) && has_gap(3) && has_gap(4));
+    fleet_pass_ms(f, A_MINUTE_MS);
+    ck_assert_str_eq(fleet_log(f, 2, "t"), "0..5/5");
+}
+END_TEST
+
 /* The fake store repairs nothing in place, so the leader stays damaged. The follower has
  * the only copy of that range, and keeps it for ten minutes. */
 START_TEST(a_replica_is_not_given_up_at_once_for_a_damaged_leader)
@@ -326,6 +342,7 @@ static void add(TCase *c, void (*setup)(void))
     tcase_add_test(c, readers_pass_what_nobody_has);
     tcase_add_test(c, nothing_is_given_up_for_records_that_no_replica_has);
     tcase_add_test(c, a_replica_is_not_given_up_at_once_for_a_damaged_leader);
+    tcase_add_test(c, a_leader_gives_way_to_replicas_that_lack_less);
     tcase_add_test(c, a_damaged_log_goes_with_its_topic);
 }
 
