@@ -438,7 +438,7 @@ START_TEST(a_disk_that_stays_full_evicts_every_folder_once)
     }
     s->options.reserve_bytes = 1024L * 1024;
     scene_restart(s);
-    simdisk_set_capacity(s->sim, simdisk_used(s->sim) + 2 * s->options.reserve_bytes);
+    simdisk_set_capacity(s->sim, simdisk_used(s->sim) + s->options.reserve_bytes / 2);
     for (int i = 0; i < 200; i++) {
         tick_seconds(1);
         run_turns(3);
