@@ -173,6 +173,41 @@ START_TEST(a_durable_write_that_fails_is_not_tried_in_another_way)
 }
 END_TEST
 
+START_TEST(a_loan_fails_on_a_socket_that_cannot_be_written)
+{
+    const int fd = begin();
+    struct disk_loan *loan;
+    struct slice lent;
+
+    opaque_batch_write(data, BYTES, 0);
+    ck_assert_int_eq(pwrite(fd, data, BYTES, 0), BYTES);
+    lent = disk_loan_new(fd, 0, BYTES);
+    loan = container_of(lent.buf, struct disk_loan, buf);
+    loan->next_offset = loan->last_epoch = 1;
+    ck_assert_int_eq(disk_loan_send(loan, -1, BYTES), -1);
+    slice_release(&lent);
+    end(fd);
+}
+END_TEST
+
+START_TEST(a_look_at_the_page_cache_leaves_nothing_mapped)
+{
+    const int fd = begin();
+    char line[512];
+    FILE *maps;
+
+    ck_assert_int_eq(pwrite(fd, data, BYTES, 0), BYTES);
+    syscall_fail(CALL_CACHESTAT, 0, 1, ENOSYS);
+    ck_assert(disk_pages_present(fd, 0, BYTES));
+    maps = fopen("/proc/self/maps", "r");
+    ck_assert_ptr_nonnull(maps);
+    while (fgets(line, sizeof line, maps) != NULL)
+        ck_assert_ptr_null(strstr(line, path));
+    fclose(maps);
+    end(fd);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_durable_write_works_where_pwritev2_is_refused, 0, 3);
@@ -182,4 +217,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, pages_are_present_only_once_they_were_touched, 0, 2);
     tcase_add_test(tc, a_loan_that_was_evicted_is_sent_once);
     tcase_add_test(tc, a_durable_write_that_fails_is_not_tried_in_another_way);
+    tcase_add_test(tc, a_loan_fails_on_a_socket_that_cannot_be_written);
+    tcase_add_test(tc, a_look_at_the_page_cache_leaves_nothing_mapped);
 }

@@ -161,6 +161,7 @@ static struct journal_file *run_out_of_space(struct journal_files *f)
     simdisk_fail(scene.sim, DISK_OPEN, 1, STATUS_NO_SPACE);
     prepare_file(f);
     ck_assert(journal_files_are_full(f, DISK_ALIGN));
+    ck_assert_uint_eq(journal_files_used(f), 2);
     return first;
 }
 
@@ -195,6 +196,22 @@ START_TEST(on_a_full_disk_a_free_file_takes_a_group_that_just_fits)
 }
 END_TEST
 
+START_TEST(statistics_say_whether_a_write_is_under_way)
+{
+    struct journal_stats stats;
+
+    boot(4);
+    journal_scene_append(&scene, NULL);
+    journal_commit(scene.journal);
+    journal_stats(scene.journal, &stats);
+    ck_assert(stats.writing);
+    journal_scene_settle(&scene);
+    journal_stats(scene.journal, &stats);
+    ck_assert(!stats.writing);
+    shut_down();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, only_memory_above_the_limit_is_evicted);
@@ -205,4 +222,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_file_that_cannot_be_made_does_not_break_the_journal, 0, 2);
     tcase_add_test(tc, a_release_lets_the_journal_try_to_grow_again);
     tcase_add_test(tc, on_a_full_disk_a_free_file_takes_a_group_that_just_fits);
+    tcase_add_test(tc, statistics_say_whether_a_write_is_under_way);
 }

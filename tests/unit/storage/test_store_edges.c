@@ -445,6 +445,72 @@ START_TEST(starts_and_stops_leave_no_file_open)
 }
 END_TEST
 
+START_TEST(a_cycle_that_was_asked_for_runs_once)
+{
+    struct scene s;
+    uint64_t cycles;
+
+    begin_cold_log(&s);
+    cycles = s.store->syncs_begun;
+    s.store->wants_cycle = true;
+    for (int i = 0; i < 300; i++)
+        scene_turn(&s);
+    ck_assert_uint_eq(s.store->syncs_begun, cycles + 1);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(a_seal_is_synced_by_the_next_cycle)
+{
+    struct scene s;
+    struct log *log;
+
+    scene_begin(&s, 1);
+    s.config.segment_ms = 20000;
+    log = scene_log(&s, 0);
+    scene_append(&s, 0, 1, 100);
+    pass_seconds(&s, 15);
+    ck_assert(!log->segments[0]->unsynced);
+    pass_seconds(&s, 10);
+    ck_assert(log->flushing == log->segments[1] && log->segments[0]->unsynced);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(a_cut_in_a_file_takes_its_bytes_off_the_log)
+{
+    struct scene s;
+    struct log *log = begin_cold_log(&s);
+
+    scene_truncate(&s, 0, 30);
+    drain(&s);
+    ck_assert_uint_eq(log_bytes(log), 30 * s.logs[0].batches[0].size);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(a_file_is_cut_only_when_the_truncation_is_durable)
+{
+    struct scene s;
+    struct log *log = begin_cold_log(&s);
+    const uint64_t size = log->segments[0]->size;
+    char path[PATH_BYTES];
+    uint64_t length;
+
+    simdisk_hold(s.sim, DISK_WRITE, "journal", 1000);
+    scene_truncate(&s, 0, 30);
+    ck_assert(!flush_is_wanted(log));
+    drain(&s);
+    path_segment(path, &log->id, 0);
+    ck_assert(simdisk_peek(s.sim, path, &length) != NULL && length == size);
+    simdisk_release(s.sim);
+    drain(&s);
+    ck_assert(simdisk_peek(s.sim, path, &length) != NULL && length < size);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_tick_gives_back_the_idle_memory_of_every_pool);
@@ -466,4 +532,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_failed_store_removes_nothing);
     tcase_add_test(tc, the_quarantine_is_not_listed_while_the_reaper_works);
     tcase_add_test(tc, starts_and_stops_leave_no_file_open);
+    tcase_add_test(tc, a_cycle_that_was_asked_for_runs_once);
+    tcase_add_test(tc, a_seal_is_synced_by_the_next_cycle);
+    tcase_add_test(tc, a_cut_in_a_file_takes_its_bytes_off_the_log);
+    tcase_add_test(tc, a_file_is_cut_only_when_the_truncation_is_durable);
 }
