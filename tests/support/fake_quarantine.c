@@ -2,6 +2,9 @@
  *
  * The fake store has no quarantine and repairs nothing in place. Tests of both use the
  * real store on the simulated disk. */
+#include "tests/support/fake_quarantine.h"
+
+#include "proto/base/check.h"
 #include "storage/quarantine.h"
 #include "storage/repair.h"
 
@@ -42,10 +45,32 @@ enum status repair_prepare(struct log *log, int64_t after, struct repair_range *
                : STATUS_NOT_FOUND;
 }
 
+static bool accepts_repairs;
+static struct repair *waiting_repair;
+
 enum status repair_start(struct repair *r, struct log *log, int64_t after,
                          struct bytes data)
 {
-    return STATUS_CORRUPT;
+    if (!accepts_repairs)
+        return STATUS_CORRUPT;
+    CHECK(waiting_repair == NULL);
+    waiting_repair = r;
+    return STATUS_OK;
+}
+
+void fake_repair_accept(bool accepts)
+{
+    accepts_repairs = accepts;
+}
+
+bool fake_repair_end(enum status status)
+{
+    struct repair *r = waiting_repair;
+
+    waiting_repair = NULL;
+    if (r != NULL)
+        r->done(r, status);
+    return r != NULL;
 }
 
 bool repair_examine_again(struct log *log, int64_t from)

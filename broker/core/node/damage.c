@@ -9,7 +9,7 @@
  * as of logs that do not open, and lets the other lead. This log follows nobody any more,
  * so it stays out of the in-sync replicas. It reads the leader's log, which may be
  * damaged elsewhere and is then repaired from this one. Then it goes to the quarantine
- * and is copied anew.
+ * and is copied anew. While the leader lacks what this log has, it is kept.
  * - no replica has it: nothing is given up. One may come back with the records, so
  * readers wait for a while; then they pass the gap, and the operator is told which
  * records they were. */
@@ -27,8 +27,8 @@
 enum {
     PATIENCE_MS = 60000,
     REPAIR_RETRY_MS = 500,
-    REPAIR_RETRY_LATE_MS = 5000,         /* once readers wait no more */
-    LEADER_PATIENCE_MS = 10 * 60 * 1000, /* for a leader that stays damaged */
+    REPAIR_RETRY_LATE_MS = 5000,      /* once readers wait no more */
+    KEPT_WARNING_MS = 10 * 60 * 1000, /* for a leader that stays damaged */
 };
 
 static bool others_in_sync(const struct node *n, const struct image_partition *ip)
@@ -65,9 +65,7 @@ static bool damage_leader_is_checked(const struct node *n,
 {
     const struct healing *h = &ip->local->healing;
 
-    return h->checked_leader == ip->leader &&
-           (h->checked_upto == INT64_MAX ||
-            n->now.mono_ms - h->checked_ms >= LEADER_PATIENCE_MS);
+    return h->checked_leader == ip->leader && h->checked_upto == INT64_MAX;
 }
 
 bool node_is_superfluous(const struct node *n, const struct image_partition *ip)
@@ -134,7 +132,7 @@ static void damage_ask_others(struct node *n, const struct image_partition *ip)
 
     if (p->unneeded_ms > 0 && (h->checked_ms == 0 || h->checked_leader != ip->leader)) {
         h->checked_leader = ip->leader;
-        h->checked_upto = 0;
+        h->checked_upto = log_start(p->log);
         h->checked_ms = n->now.mono_ms;
     }
     if (n->now.mono_ms < h->retry_ms || ip->replica_count == 1)
@@ -143,6 +141,21 @@ static void damage_ask_others(struct node *n, const struct image_partition *ip)
         repair_link_check_leader(inner(n)->repair_link, p);
     else
         repair_link_repair(inner(n)->repair_link, p);
+}
+
+static void damage_warn_if_kept(struct node *n, const struct topic *topic, int32_t number)
+{
+    const struct partition *p = topic->partitions[number].local;
+    struct healing *h = &topic->partitions[number].local->healing;
+
+    if (p->unneeded_ms == 0 || h->checked_upto == INT64_MAX ||
+        n->now.mono_ms - h->checked_ms < KEPT_WARNING_MS)
+        return;
+    h->checked_ms = n->now.mono_ms;
+    node_log(n, LOG_LEVEL_WARN, "replica_kept",
+             "%.100s/%d is damaged and out of sync, but is not copied anew: the leader "
+             "cannot serve offset %" PRId64 ", and this log may be its last copy",
+             topic->name, number, h->checked_upto);
 }
 
 void node_see_damage(struct node *n, struct topic *topic, int32_t number)
@@ -166,6 +179,7 @@ void node_see_damage(struct node *n, struct topic *topic, int32_t number)
     else if (p->unneeded_ms == 0)
         p->unneeded_ms = n->now.mono_ms;
     damage_ask_others(n, &topic->partitions[number]);
+    damage_warn_if_kept(n, topic, number);
     p->host->follows(p->host->ctx, p);
     inner(n)->faults_changed = true;
     tell(n, topic, number, from, next);

@@ -81,7 +81,7 @@ struct healing {
     /* Before that copy, this broker's log is read up to here. INT64_MAX: it is intact. */
     int32_t checked_leader;
     int64_t checked_upto;
-    int64_t checked_ms; /* when that last moved; 0: it has not begun */
+    int64_t checked_ms; /* of the last progress or warning; 0: it has not begun */
 };
 
 struct partition {

@@ -322,8 +322,6 @@ void repair_link_check_leader(struct repair_link *l, struct partition *p)
     int64_t *upto = &p->healing.checked_upto;
     struct repair_range range;
 
-    if (*upto < log_start(p->log))
-        *upto = log_start(p->log);
     while (repair_prepare(p->log, *upto, &range) != STATUS_NOT_FOUND &&
            range.from <= *upto)
         *upto = range.next;

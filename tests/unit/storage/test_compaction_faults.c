@@ -372,6 +372,15 @@ START_TEST(a_file_with_trailing_bytes_is_compacted)
     ck_assert_int_eq(disk_call(table->scene.disk, &op), STATUS_OK);
     ck_assert_int_eq(scene_open(&table->scene), STATUS_OK);
     table->log = scene_log(&table->scene, 0);
+    if (_i == 1) { /* the scrub has found the bytes first */
+        store_scrub(table->scene.store, INT32_MAX);
+        table->scene.config.compacts = false;
+        log_configure(table->log, &table->scene.config);
+        scene_flush(&table->scene);
+        ck_assert_uint_eq(table->log->segments[0]->damage.gap_count, 1);
+        table->scene.config.compacts = true;
+        log_configure(table->log, &table->scene.config);
+    }
     table_compact(table);
     ck_assert_int_eq(table->report.status, STATUS_OK);
     ck_assert_int_eq(table_check(table, table->report.clean_end), 0);
@@ -477,7 +486,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_faulty_file_replaces_nothing, FAULT_NONE + 1, FAULT_COUNT);
     tcase_add_test(tc, a_file_that_cannot_be_read_back_replaces_nothing);
     tcase_add_test(tc, a_longer_stale_temporary_file_leaves_no_trace);
-    tcase_add_test(tc, a_file_with_trailing_bytes_is_compacted);
+    tcase_add_loop_test(tc, a_file_with_trailing_bytes_is_compacted, 0, 2);
     tcase_add_test(tc, no_copy_is_begun_without_room_for_it);
     tcase_add_test(tc, a_record_without_a_key_is_removed);
     tcase_add_test(tc, the_age_of_tombstones_restarts_when_the_clock_is_set_back);

@@ -180,6 +180,11 @@ START_TEST(other_batches_than_were_there_are_refused)
     replica_batches(5, 1);
     reseal_batch(data, 2 * size); /* a part that leaves no room for the rest */
     expect_refusal((struct bytes){data, 2 * size});
+    replica_batches(5, 1);
+    store_u32(data + BATCH_AT_LAST_OFFSET_DELTA,
+              2 * RECORDS); /* it reaches beyond the range */
+    reseal_batch(data, 2 * size);
+    expect_refusal((struct bytes){data, 2 * size});
     log_accept_gaps(s->logs[0].log, 20, 0); /* a part, compacted here */
     expect_refusal(replica_batches(5, 1));
     start_repair(replica_batches(5, 2));
@@ -246,6 +251,8 @@ START_TEST(a_later_range_is_repaired_while_an_earlier_one_stays)
     ck_assert_int_eq(repair_prepare(s->logs[0].log, 6 * RECORDS, &range),
                      STATUS_NOT_FOUND);
     expect_range(5, 1);
+    scene_trim(s, 0, 6 * RECORDS);
+    expect_no_range(STATUS_NOT_FOUND);
     scene_end(s);
 }
 END_TEST

@@ -293,7 +293,7 @@ START_TEST(a_leader_gives_way_to_replicas_that_lack_less)
 END_TEST
 
 /* The fake store repairs nothing in place, so the leader stays damaged. The follower has
- * the only copy of that range, and keeps it for ten minutes. */
+ * the only copy of that range, and keeps it. */
 START_TEST(a_replica_is_not_given_up_at_once_for_a_damaged_leader)
 {
     fleet_create(f, "u", (const int32_t[]){2, 3}, 2, "1");

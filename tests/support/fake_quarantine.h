@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Controls the fake store's repairs (storage/repair.h), for all brokers of a test. */
+#pragma once
+
+#include "proto/base/status.h"
+
+#include <stdbool.h>
+
+/* At first every repair is refused. An accepted one waits for fake_repair_end, and leaves
+ * the log as it is. */
+void fake_repair_accept(bool accepts);
+
+/* Ends the repair that waits; false if there is none. */
+bool fake_repair_end(enum status status);

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What a damaged replica concludes from the answers of the others. Broker 2 leads. */
+#include "broker/core/shard/node_state.h"
+#include "tests/support/fake_quarantine.h"
+#include "tests/support/fake_store.h"
+#include "tests/support/suite.h"
+#include "tests/unit/broker/core/replication/fleet.h"
+
+#include <string.h>
+
+enum { A_MINUTE_MS = 61000, REPLACED_MS = 12000, RECORDS = 6 };
+
+static struct fleet *f;
+
+static void create_topic(const char *name)
+{
+    fleet_create(f, name, (const int32_t[]){2, 3}, 2, "1");
+    for (int i = 0; i < RECORDS; i++)
+        fleet_produce(f, 2, name, 1);
+    fleet_pass_ms(f, 600);
+}
+
+static void begin(void)
+{
+    f = fleet_new(3, 1);
+    create_topic("t");
+}
+
+static void end(void)
+{
+    fake_repair_accept(false);
+    fake_repair_end(STATUS_AGAIN);
+    fleet_free(f);
+}
+
+static void lose(int32_t node_id, const char *name, int64_t from, int64_t next)
+{
+    fake_media_lose(fake_wire_media(fleet_wire(f, node_id)),
+                    fleet_partition(f, node_id, name)->topic_id.id, from, next);
+}
+
+static bool is_damaged(int32_t node_id)
+{
+    return fleet_partition(f, node_id, "t")->damaged_ms > 0;
+}
+
+static bool readers_pass(const char *name, int64_t offset)
+{
+    struct log_read read = {
+        .from = offset, .upto = RECORDS, .max_bytes = 1, .first_whole = true};
+    const bool passes =
+        log_read_hot(fleet_partition(f, 2, name)->log, &read) && !read.status;
+
+    log_read_release(&read);
+    return passes;
+}
+
+START_TEST(a_leader_whose_uncommitted_records_are_damaged_hands_over)
+{
+    fleet_cut(f, 2, 3);
+    for (int i = 0; i < 2; i++)
+        fleet_produce(f, 2, "t", 1);
+    fleet_heal(f);
+    lose(2, "t", RECORDS + 1, RECORDS + 2);
+    fleet_pass_ms(f, REPLACED_MS);
+    ck_assert_str_eq(fleet_tell(f, "t"), "leader 3 epoch 3 in-sync 2,3");
+    ck_assert(!is_damaged(2));
+}
+END_TEST
+
+START_TEST(a_range_that_the_disk_does_not_take_needs_a_copy)
+{
+    fake_repair_accept(true);
+    lose(3, "t", 0, 2);
+    fleet_pass_ms(f, 100);
+    fake_repair_accept(false);
+    ck_assert(fake_repair_end(STATUS_IO));
+    ck_assert(fleet_partition(f, 3, "t")->healing.needs_copy);
+    fleet_pass_ms(f, REPLACED_MS);
+    ck_assert(!is_damaged(3));
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..6/6");
+}
+END_TEST
+
+START_TEST(readers_wait_for_a_repair_that_may_work_later)
+{
+    int attempts = 0;
+
+    fake_repair_accept(true);
+    lose(2, "t", 1, 2);
+    for (int second = 0; second < 90; second++) {
+        fleet_pass_ms(f, 1000);
+        attempts += fake_repair_end(_i == 0 ? STATUS_AGAIN : STATUS_NO_SPACE);
+    }
+    ck_assert_int_ge(attempts, 30);
+    ck_assert(!readers_pass("t", 1));
+    ck_assert_str_eq(fleet_tell(f, "t"), "leader 2 epoch 2 in-sync 2,3");
+}
+END_TEST
+
+START_TEST(readers_wait_while_another_partition_is_being_repaired)
+{
+    create_topic("u");
+    fake_repair_accept(true);
+    lose(2, "u", 1, 2);
+    fleet_pass_ms(f, 100);
+    lose(2, "t", 1, 2);
+    fleet_pass_ms(f, 2 * A_MINUTE_MS);
+    ck_assert(!readers_pass("t", 1));
+}
+END_TEST
+
+START_TEST(readers_wait_again_when_more_damage_is_found)
+{
+    lose(2, "t", 1, 2);
+    lose(3, "t", 1, 3);
+    fleet_pass_ms(f, A_MINUTE_MS + 1000);
+    ck_assert(readers_pass("t", 1));
+    lose(2, "t", 1, 3);
+    ck_assert(!readers_pass("t", 2));
+    fleet_pass_ms(f, A_MINUTE_MS + 1000);
+    ck_assert(readers_pass("t", 2));
+}
+END_TEST
+
+static Leat__FetchResult forged;
+static unsigned forged_answers;
+
+/* Once broker 3 is out of sync, its leader's answers begin with `forged`. */
+static enum status forge_leader_answer(int32_t caller, int32_t callee,
+                                       ProtobufCMessage *m)
+{
+    Leat__FetchResult *r;
+
+    if (m->descriptor != &leat__fetch_response__descriptor ||
+        fleet_partition(f, 3, "t")->unneeded_ms == 0)
+        return STATUS_OK;
+    r = ((Leat__FetchResponse *)(void *)m)->topics[0]->partitions[0];
+    if (forged_answers++ == 0 || forged.error == STATUS_STORAGE_FAILED) {
+        r->error = forged.error;
+        r->log_start = forged.log_start;
+    }
+    return STATUS_OK;
+}
+
+static void lose_on_the_follower(enum status error, int64_t log_start)
+{
+    forged = (Leat__FetchResult){.error = (int32_t)error, .log_start = log_start};
+    forged_answers = 0;
+    fleet_filter_calls(f, forge_leader_answer);
+    lose(3, "t", 1, 2);
+    fleet_pass_ms(f, REPLACED_MS);
+}
+
+START_TEST(what_the_leader_has_trimmed_is_not_checked)
+{
+    lose_on_the_follower(STATUS_OFFSET_OUT_OF_RANGE, 4);
+    ck_assert_uint_eq(forged_answers, 2);
+    ck_assert(!is_damaged(3));
+}
+END_TEST
+
+START_TEST(the_check_ends_where_the_leaders_log_does)
+{
+    lose_on_the_follower(STATUS_OFFSET_OUT_OF_RANGE, 0);
+    ck_assert_uint_eq(forged_answers, 1);
+    ck_assert(!is_damaged(3));
+}
+END_TEST
+
+START_TEST(a_log_is_kept_while_the_leader_cannot_be_read)
+{
+    lose_on_the_follower(STATUS_STORAGE_FAILED, 0);
+    fleet_pass_in_steps(f, 25 * A_MINUTE_MS, 100);
+    ck_assert(is_damaged(3));
+    ck_assert_ptr_nonnull(strstr(fake_wire_logged(fleet_wire(f, 3)), "replica_kept"));
+    fleet_filter_calls(f, NULL);
+    fleet_pass_ms(f, REPLACED_MS);
+    ck_assert(!is_damaged(3));
+}
+END_TEST
+
+START_TEST(a_consumer_hears_that_its_offset_was_trimmed_during_the_read)
+{
+    struct fake_wire *w = fleet_wire(f, 2);
+    struct fake_media_mood *mood = fake_media_mood(fake_wire_media(w));
+    const Leat__FetchResponse *a;
+
+    mood->cold = mood->held = true;
+    ask_fetch_from(w, "t", 0, 0);
+    fake_wire_run(w);
+    log_trim(fleet_partition(f, 2, "t")->log, 3);
+    mood->held = false;
+    fake_wire_run(w);
+    a = (const void *)fake_wire_answer(w);
+    ck_assert_int_eq(a->topics[0]->partitions[0]->error, STATUS_OFFSET_OUT_OF_RANGE);
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_checked_fixture(tc, begin, end);
+    tcase_add_test(tc, a_leader_whose_uncommitted_records_are_damaged_hands_over);
+    tcase_add_test(tc, a_range_that_the_disk_does_not_take_needs_a_copy);
+    tcase_add_loop_test(tc, readers_wait_for_a_repair_that_may_work_later, 0, 2);
+    tcase_add_test(tc, readers_wait_while_another_partition_is_being_repaired);
+    tcase_add_test(tc, readers_wait_again_when_more_damage_is_found);
+    tcase_add_test(tc, what_the_leader_has_trimmed_is_not_checked);
+    tcase_add_test(tc, the_check_ends_where_the_leaders_log_does);
+    tcase_add_test(tc, a_log_is_kept_while_the_leader_cannot_be_read);
+    tcase_add_test(tc, a_consumer_hears_that_its_offset_was_trimmed_during_the_read);
+}
