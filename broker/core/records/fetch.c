@@ -9,6 +9,9 @@ THRESHOLD(PARKED_MAX, 20000, 8);
 THRESHOLD(ROOM_LEAST, 1088 * 1024, 256); /* a batch of the default max.message.bytes */
 
 enum { WAIT_MAX_MS = 3600000 };
+/* Places beyond PARKED_MAX that only replicas may take. A follower whose fetch does not
+ * wait sends the next one at once. */
+enum { PARKED_REPLICAS_RESERVE = 4096 };
 
 static void round_over(struct fetch *f);
 
@@ -177,8 +180,9 @@ static void note_shards(struct fetch *f)
 static void round_over(struct fetch *f)
 {
     struct node *n = f->node;
+    const size_t parked_max = PARKED_MAX + (f->replica ? PARKED_REPLICAS_RESERVE : 0);
     const bool enough =
-        f->last || n->stopping || n->records->parked_count >= PARKED_MAX || is_enough(f);
+        f->last || n->stopping || n->records->parked_count >= parked_max || is_enough(f);
 
     if (!enough && read_again(f))
         return;
