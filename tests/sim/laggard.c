@@ -20,7 +20,8 @@ struct slow_read {
 };
 
 /* Without the epoch of the record before it, only offset 0 is certain to be in a log that
- * may be led uncleanly. */
+ * may be led uncleanly. In other logs an offset is certain only from the leader on that
+ * wrote the record before it: a deposed one may end earlier, and not know. */
 static void laggard_on_jump(struct event *e)
 {
     struct laggard *l = container_of(e, struct laggard, jump);
@@ -30,6 +31,7 @@ static void laggard_on_jump(struct event *e)
     const int32_t partition =
         (int32_t)chance_range(&c->random, 0, t->swarm->partitions - 1);
     const int64_t end = oracle_committed(t->oracle, c->topics[topic].id, partition);
+    int64_t offset;
 
     page_end(&l->page);
     world_set(t->world, e,
@@ -42,9 +44,11 @@ static void laggard_on_jump(struct event *e)
     page_init(&l->page, c, topic, partition);
     /* Large answers wait their turn among hogs, for longer than S18 allows. */
     l->page.is_greedy = t->swarm->hogs == 0;
-    page_begin_at(
-        &l->page,
-        topic == swarm_unclean_topic(t->swarm) ? 0 : chance_range(&c->random, 0, end), 0);
+    offset =
+        topic == swarm_unclean_topic(t->swarm) ? 0 : chance_range(&c->random, 0, end);
+    page_begin_at(&l->page, offset, 0);
+    l->page.first_leader_epoch =
+        oracle_epoch_before(t->oracle, c->topics[topic].id, partition, offset);
 }
 
 void laggard_new(struct town *town, int number, uint64_t seed)

@@ -56,6 +56,9 @@ bool oracle_may_lose(struct oracle *o, struct uuid topic, int32_t partition, int
 const struct image *oracle_image(const struct oracle *o);
 /* The end of what is committed, as far as any broker knew. */
 int64_t oracle_committed(struct oracle *o, struct uuid topic, int32_t partition);
+/* The leader epoch of the committed record before `offset`; 0 if there is none. */
+int32_t oracle_epoch_before(struct oracle *o, struct uuid topic, int32_t partition,
+                            int64_t offset);
 
 /* Everything is well again: partitions are led, replicas in sync, watermarks at the end.
  * If not, `why` says what is missing. */

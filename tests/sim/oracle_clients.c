@@ -124,6 +124,15 @@ int64_t oracle_committed(struct oracle *o, struct uuid topic, int32_t partition)
     return history_end(&oracle_partition(o, topic, partition)->committed);
 }
 
+int32_t oracle_epoch_before(struct oracle *o, struct uuid topic, int32_t partition,
+                            int64_t offset)
+{
+    const struct entry *e =
+        history_at(&oracle_partition(o, topic, partition)->committed, offset - 1);
+
+    return e != NULL ? e->epoch : 0;
+}
+
 void oracle_topic_removed(struct oracle *o, int topic)
 {
     struct sim_partition *p;

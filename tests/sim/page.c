@@ -153,12 +153,13 @@ static void on_step(struct event *e)
     if (!uuid_equal(g->id, c->topics[g->topic].id)) {
         g->id = c->topics[g->topic].id;
         g->offset = 0;
-        g->epoch = 0;
+        g->epoch = g->first_leader_epoch = 0;
     }
     /* A leader of an epoch before what was read is not the leader any more. */
     if (c->topics[g->topic].epoch[g->partition] < g->epoch && may_be_misled(g))
         begin_anew(g);
-    if (c->topics[g->topic].epoch[g->partition] < g->epoch) {
+    if (c->topics[g->topic].epoch[g->partition] < g->epoch ||
+        c->topics[g->topic].epoch[g->partition] < g->first_leader_epoch) {
         client_refresh(c);
         step_later(g, 100 * MILLISECOND);
         return;

@@ -13,7 +13,8 @@ struct page {
     int32_t partition;
     struct uuid id; /* of the topic that is read */
     int64_t offset;
-    int32_t epoch; /* of the record before `offset`, 0: unknown */
+    int32_t epoch;              /* of the record before `offset`, 0: unknown */
+    int32_t first_leader_epoch; /* no leader of an earlier one is asked */
     bool is_told; /* nothing was read since a group told the offset, for a topic's name */
     bool is_greedy; /* asks for up to 512 KiB at a time */
     struct ask ask;
