@@ -320,11 +320,16 @@ static void follow_log(struct oracle *o, struct sim_partition *p, struct sim_bro
                        struct log *log)
 {
     struct replica *r = &p->replicas[b->number];
+    const int64_t readable = oracle_readable_start(p, b->number + 1, log);
     struct cold_read *c;
 
     history_cut(&r->log, log_end(log));
     if (history_end(&r->log) < log_start(log) || log_start(log) < r->start)
         history_begin(&r->log, log_start(log));
+    if (history_end(&r->log) < readable && readable <= log_end(log)) {
+        history_begin(&r->log, readable);
+        r->skipped_to = readable;
+    }
     while (r->reading == NULL && history_end(&r->log) < log_end(log)) {
         struct log_read read = {.from = history_end(&r->log),
                                 .upto = log_end(log),

@@ -143,7 +143,7 @@ void oracle_finish(struct oracle *o)
         if (p->removed || p->leader < 1 || p->compacted)
             continue;
         leader = &p->replicas[p->leader - 1];
-        if (s->base < leader->start) /* it was trimmed */
+        if (s->base < leader->start || s->base < leader->skipped_to) /* it was trimmed */
             continue;
         e = history_at(&leader->log, s->base);
         if (e == NULL || e->crc != s->sent.crc)

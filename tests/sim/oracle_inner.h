@@ -23,8 +23,9 @@ enum { EPOCHS_MAX = 4096, REPLICAS_MAX = 8, LOSSES_MAX = 64 };
 struct replica {
     struct history log;
     int64_t start, durable, end, watermark;
-    int64_t compared; /* with the committed history, up to here */
-    int64_t judged;   /* as a leader's: it was on all disks that count, up to here */
+    int64_t skipped_to; /* not read before this: oracle_readable_start */
+    int64_t compared;   /* with the committed history, up to here */
+    int64_t judged;     /* as a leader's: it was on all disks that count, up to here */
     struct key_state
         newest[SIM_KEYS]; /* of a compacted topic, since its log was read last */
     int32_t epoch;
@@ -109,6 +110,10 @@ bool was_perhaps_lost(const struct sim_partition *p, int64_t base, uint32_t crc)
 bool counts(const struct sim_partition *p, int32_t broker);
 /* The metadata counts on its copy. */
 bool must_hold(const struct sim_partition *p, int32_t broker);
+/* From where this replica must become readable: its start, unless it has a damaged range
+ * that all other replicas have deleted by retention. Then it is where theirs begin. */
+int64_t oracle_readable_start(const struct sim_partition *p, int32_t broker,
+                              const struct log *log);
 /* What it lacks was taken from its disk, and it may not know that yet. */
 bool is_excused(const struct replica *r);
 

@@ -100,6 +100,22 @@ bool counts(const struct sim_partition *p, int32_t broker)
     return p->loss_count == 0 || must_hold(p, broker);
 }
 
+int64_t oracle_readable_start(const struct sim_partition *p, int32_t broker,
+                              const struct log *log)
+{
+    int64_t from, next, others = INT64_MAX;
+
+    if (p->topic < 0 || !log_first_gap(log, &from, &next))
+        return log_start(log);
+    for (size_t i = 0; i < p->member_count; i++) {
+        const int64_t start = p->replicas[p->members[i] - 1].start;
+
+        if (p->members[i] != broker && start < others)
+            others = start;
+    }
+    return others != INT64_MAX && others >= next ? others : log_start(log);
+}
+
 bool is_excused(const struct replica *r)
 {
     return r->wiped || r->torn;
