@@ -11,7 +11,7 @@ THRESHOLD(ROOM_LEAST, 1088 * 1024, 256); /* a batch of the default max.message.b
 enum { WAIT_MAX_MS = 3600000 };
 /* Places beyond PARKED_MAX that only replicas may take. A follower whose fetch does not
  * wait sends the next one at once. */
-enum { PARKED_REPLICAS_RESERVE = 4096 };
+THRESHOLD(PARKED_REPLICAS_RESERVE, 4096, 64);
 
 static void round_over(struct fetch *f);
 
