@@ -68,8 +68,15 @@ static void on_evict(void *ctx, journal_seq upto)
 
 static bool open_journal(struct bench *b)
 {
-    struct journal_options o = {"journal",  FILE_BYTES, FILES, 4 * JOURNAL_BUFFER,
-                                on_durable, on_evict,   b};
+    struct journal_options o = {.dir = "journal",
+                                .file_bytes = FILE_BYTES,
+                                .files_max = FILES,
+                                .hot_bytes = 4 * JOURNAL_BUFFER,
+                                .seed = 1,
+                                .is_salted = true,
+                                .on_durable = on_durable,
+                                .on_evict = on_evict,
+                                .ctx = b};
 
     return journal_open(&b->journal, b->disk, &o) == STATUS_OK;
 }
