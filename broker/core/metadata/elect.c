@@ -198,8 +198,8 @@ static bool goes_further(const struct doubt *a, const struct doubt *b)
                                           : a->end > b->end;
 }
 
-/* Somebody who has everything, perhaps, may still come back. One whose log does not open
- * has been heard. */
+/* Somebody who has everything, perhaps, may still come back, or its log may still open.
+ * One whose log is damaged is not eligible beside others (draft_fail). */
 static bool is_awaited(const struct draft *d, const struct elect_rules *r)
 {
     const struct image_partition *p = &d->p;
@@ -209,7 +209,7 @@ static bool is_awaited(const struct draft *d, const struct elect_rules *r)
 
         if ((image_has(p->in_sync, p->in_sync_count, id) ||
              image_has(p->eligible, p->eligible_count, id)) &&
-            !is_active(r, id) && !image_has(r->faulty, r->faulty_count, id))
+            !is_active(r, id))
             return true;
     }
     return false;

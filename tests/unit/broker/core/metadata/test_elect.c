@@ -529,8 +529,8 @@ START_TEST(who_is_in_doubt_leads_only_if_nothing_better_comes)
 }
 END_TEST
 
-/* Records of a later leader are newer, however many there are; and who has said that its
- * log does not open is not waited for. */
+/* Records of a later leader are newer, however many there are. A replica whose log does
+ * not open yet is waited for first. */
 START_TEST(the_newest_epoch_decides_between_the_doubtful)
 {
     struct elect_rules r;
@@ -545,6 +545,10 @@ START_TEST(the_newest_epoch_decides_between_the_doubtful)
     r.doubts[r.doubt_count++] = (struct doubt){.node_id = 1, .last_epoch = 3, .end = 99};
     r.doubts[r.doubt_count++] = (struct doubt){.node_id = 2, .last_epoch = 4, .end = 71};
     draft_init(&d, &record.p);
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, -1);
+
+    r.patient = false;
     draft_elect(&d, &r);
     ck_assert_int_eq(d.p.leader, 2);
 }
