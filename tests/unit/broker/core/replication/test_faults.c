@@ -292,6 +292,25 @@ START_TEST(a_leader_gives_way_to_replicas_that_lack_less)
 }
 END_TEST
 
+/* Retention has taken the first of the leader's two damaged records from the followers,
+ * or both. */
+START_TEST(a_leader_gives_way_to_replicas_that_begin_within_its_damage)
+{
+    const bool have_some = _i == 0;
+
+    for (int i = 0; i < 3; i++)
+        fleet_produce(f, 2, "t", 1);
+    fleet_pass_ms(f, 600);
+    for (int32_t id = 3; id <= 4; id++)
+        log_trim(fleet_partition(f, id, "t")->log, have_some ? 4 : 5);
+    fake_media_lose(fake_wire_media(fleet_wire(f, 2)), topic.id, 3, 5);
+    fleet_pass_ms(f, REPLACED_MS);
+    ck_assert_str_eq(fleet_tell(f, "t"), have_some ? "leader 3 epoch 4 in-sync 2,3,4"
+                                                   : "leader 2 epoch 3 in-sync 2,3,4");
+    ck_assert_str_eq(fleet_log(f, 2, "t"), have_some ? "4..6/6" : "0..6/6");
+}
+END_TEST
+
 /* The fake store repairs nothing in place, so the leader stays damaged. The follower has
  * the only copy of that range, and keeps it. */
 START_TEST(a_replica_is_not_given_up_at_once_for_a_damaged_leader)
@@ -343,6 +362,8 @@ static void add(TCase *c, void (*setup)(void))
     tcase_add_test(c, nothing_is_given_up_for_records_that_no_replica_has);
     tcase_add_test(c, a_replica_is_not_given_up_at_once_for_a_damaged_leader);
     tcase_add_test(c, a_leader_gives_way_to_replicas_that_lack_less);
+    tcase_add_loop_test(c, a_leader_gives_way_to_replicas_that_begin_within_its_damage, 0,
+                        2);
     tcase_add_test(c, a_damaged_log_goes_with_its_topic);
 }
 
