@@ -3,6 +3,7 @@
  * Many partitions, of which few have records. */
 #include "broker/core/settings/config.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 
 enum { IDLE = 400, PRODUCED = 100 };
@@ -57,8 +58,27 @@ START_TEST(fetches_fit_into_the_largest_frame)
 }
 END_TEST
 
+START_TEST(replicas_wait_although_consumers_have_filled_the_wait_queue)
+{
+    struct fleet *f;
+
+    thresholds_set("broker/core/records/fetch.c", "PARKED_MAX", 8);
+    f = fleet_new(4, 1);
+    fleet_create(f, "t", (const int32_t[]){2, 3, 4}, 3, "2");
+    for (int i = 0; i < 4000; i++) {
+        ask_fetch_from(fleet_wire(f, 2), "t", 0, 0);
+        fleet_pass_ms(f, 1);
+        fake_wire_said(fleet_wire(f, 2));
+    }
+    ck_assert_uint_le(fleet_calls(f, RPC_REPLICA_FETCH), 100);
+    fleet_free(f);
+    thresholds_draw(0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, replicas_wait_although_consumers_have_filled_the_wait_queue);
     tcase_add_test(tc, fetches_fit_into_the_largest_frame);
     tcase_add_test(tc, idle_partitions_cost_nothing);
 }

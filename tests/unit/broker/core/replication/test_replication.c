@@ -7,7 +7,6 @@
 #include "broker/core/metadata/image.h"
 #include "proto/record/batch.h"
 #include "tests/support/suite.h"
-#include "tests/support/thresholds.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -736,23 +735,6 @@ START_TEST(quiet_replicas_are_quiet)
 }
 END_TEST
 
-START_TEST(replicas_wait_although_consumers_have_filled_the_wait_queue)
-{
-    enum { PARKED_MAX = 8 };
-
-    end();
-    thresholds_set("broker/core/records/fetch.c", "PARKED_MAX", PARKED_MAX);
-    begin();
-    for (int i = 0; i < 4000; i++) {
-        ask_fetch_from(fleet_wire(f, 2), "t", 0, 0);
-        fleet_pass_ms(f, 1);
-        said(2);
-    }
-    ck_assert_uint_le(fleet_calls(f, RPC_REPLICA_FETCH), 100);
-    thresholds_draw(0);
-}
-END_TEST
-
 /* A leader without a controller asks again, but not all the time. */
 START_TEST(proposals_are_repeated_patiently)
 {
@@ -795,7 +777,6 @@ static void add(TCase *c, void (*setup)(void))
     tcase_add_test(c, nobody_gives_up_what_was_committed);
     tcase_add_test(c, leader_serves_only_its_replicas_and_only_of_its_epoch);
     tcase_add_test(c, quiet_replicas_are_quiet);
-    tcase_add_test(c, replicas_wait_although_consumers_have_filled_the_wait_queue);
     tcase_add_test(c, proposals_are_repeated_patiently);
 }
 
