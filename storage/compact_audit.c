@@ -135,6 +135,8 @@ void compact_audit_end_batch(struct compact_audit *a, const struct batch *source
     expected.count = a->batch.kept;
     if (expected.count > 0 && expected.count < source->count)
         expected.max_timestamp = a->batch.max_timestamp;
+    if (expected.count == 0 && source->count > 0 && source->base_timestamp == -1)
+        expected.base_timestamp = 0;
     if (expected.count > 0 || is_needed)
         compact_audit_add_batch(&a->expected, &expected, a->batch.hash);
 }

@@ -73,8 +73,8 @@ const struct gap *damage_next(const struct damage *d, uint64_t position, int64_t
 /* The file ends at `position` now, and the offset `next` follows. */
 void damage_cut(struct damage *d, uint64_t position, int64_t next);
 
-/* Whether damage_fill has made this batch, here or on another broker. One that compaction
- * has emptied looks the same only if its records had no timestamps. */
+/* Whether damage_fill has made this batch, here or on another broker. One that the
+ * compaction of 0.8.0 has emptied looks the same if its records had no timestamps. */
 bool damage_is_fill(const struct batch *b);
 
 /* A batch without records that stands for the offsets from `from` to before `next`, or as

@@ -262,7 +262,7 @@ bool log_batch_follows(const struct log *log, int64_t next, const struct batch *
     if (b->last_offset_delta < 0 || (epoch >= 0 && b->leader_epoch != epoch))
         return false;
     /* A replica that was sent this for lost records lacks them as its leader did. */
-    if (b->base_offset >= log->compacted.sparse_end && damage_is_fill(b))
+    if (damage_is_fill(b))
         return false;
     return b->base_offset == next ||
            (b->base_offset > next && b->base_offset <= log->compacted.sparse_end);

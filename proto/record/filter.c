@@ -32,7 +32,8 @@ static enum status walk(const struct filter *f, struct iterate *it, struct rest 
 }
 
 /* The header that was, with what is new about it. Without records there is nothing that
- * its largest timestamp could be taken from: it keeps it. */
+ * its largest timestamp could be taken from: it keeps it. An empty batch with base
+ * timestamp -1 is reserved for lost records (storage/damage.h). */
 static void write_header(uint8_t *batch, size_t size, const uint8_t *before,
                          const struct rest *rest, enum codec codec)
 {
@@ -44,6 +45,8 @@ static void write_header(uint8_t *batch, size_t size, const uint8_t *before,
     store_u16(batch + BATCH_AT_ATTRIBUTES, (uint16_t)(others | codec));
     if (rest->count > 0)
         store_u64(batch + BATCH_AT_MAX_TIMESTAMP, (uint64_t)rest->max_timestamp);
+    else if (load_u64(before + BATCH_AT_BASE_TIMESTAMP) == UINT64_MAX)
+        store_u64(batch + BATCH_AT_BASE_TIMESTAMP, 0);
     store_u32(batch + BATCH_AT_COUNT, (uint32_t)rest->count);
     store_u32(batch + BATCH_AT_CRC,
               crc32c(0, batch + BATCH_AT_ATTRIBUTES, size - BATCH_AT_ATTRIBUTES));

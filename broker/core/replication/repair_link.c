@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/records.h"
+#include "broker/core/settings/levels.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -25,6 +26,7 @@ struct repair_link {
     struct uuid topic_id;
     int32_t number;
     int64_t offset;    /* that the call under way asks for */
+    int64_t range_end; /* the offset behind the range that it is about */
     int64_t after;     /* the range that is being repaired ends behind it */
     size_t question;   /* the next one about it: probes times replicas */
     bool is_probe;     /* the answer under way is not to be written */
@@ -192,6 +194,7 @@ static bool repair_link_ask(struct repair_link *l, struct partition *p)
                 b->state == BROKER_FENCED)
                 continue;
             l->is_probe = probe != PROBE_START;
+            l->range_end = range.next;
             repair_link_fetch(l, b, repair_link_probe_offset(probe, from, range.next),
                               l->is_probe ? 1 : range.bytes, repair_link_on_fetched);
             return true;
@@ -242,6 +245,16 @@ static void repair_link_on_written(struct repair *r, enum status status)
     repair_link_end(l, true);
 }
 
+/* Whether the first batch of an answer shows that the other replica is intact at the
+ * offset asked for. One behind the range does so if compaction has removed the range. */
+static bool repair_link_shows_range(const struct repair_link *l, const struct batch *b,
+                                    struct bytes data)
+{
+    return batch_checksum_ok(b, data) && batch_next_offset(b) > l->offset &&
+           (b->base_offset < l->range_end ||
+            (!l->is_probe && l->node->image->level >= LEVEL_OF_REPAIR_FETCHES));
+}
+
 /* If a replica in sync ends before a leader's damaged range, that range was never
  * committed, and the other one should lead. A replica that was given an empty batch in
  * place of the records does not have them either. */
@@ -256,7 +269,7 @@ static void repair_link_on_fetched(struct peer_call *c)
     struct batch b;
 
     if (p == NULL || answer != REPAIR_ANSWER_BATCHES || batch_parse(data, &b) ||
-        damage_is_fill(&b)) {
+        damage_is_fill(&b) || !repair_link_shows_range(l, &b, data)) {
         repair_link_go_on(l, p != NULL && p->role == ROLE_LEADER &&
                                  answer == REPAIR_ANSWER_ENDS && !l->is_probe &&
                                  l->offset >= p->high_watermark);
@@ -288,7 +301,7 @@ static int64_t repair_link_intact_end(struct bytes data, int64_t end)
 {
     struct batch b;
 
-    while (!batch_parse(data, &b) && batch_checksum_ok(&b, data)) {
+    while (!batch_parse(data, &b) && batch_checksum_ok(&b, data) && !damage_is_fill(&b)) {
         end = batch_next_offset(&b);
         data = (struct bytes){data.data + b.size, data.len - b.size};
     }

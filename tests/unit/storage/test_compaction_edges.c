@@ -2,6 +2,7 @@
  *
  * When a compaction run begins, what it leaves alone, and what it reports. */
 #include "proto/base/crc32c.h"
+#include "proto/record/build.h"
 #include "storage/store_inner.h"
 #include "tests/support/suite.h"
 #include "tests/unit/storage/table_scene.h"
@@ -43,6 +44,37 @@ static void release_reads(struct table *t)
     while (simdisk_pending(t->scene.sim) > 0)
         disk_poll(t->scene.disk, true);
 }
+
+/* The first batch of a leader epoch stays, although nothing is left of it. */
+START_TEST(an_emptied_batch_without_timestamps_is_no_damage)
+{
+    struct table *t = table_open(1, SEGMENT_BYTES);
+    int64_t from, next;
+    struct bytes data;
+    struct build build;
+    struct batch b;
+
+    build_init(&build);
+    build_begin(&build);
+    build_add(&build, -1, (struct bytes){0}, bytes_of("without a key"), NULL, 0);
+    ck_assert_int_eq(
+        build_finish(&build, CODEC_NONE, (struct build_producer){-1, -1, -1}, &data),
+        STATUS_OK);
+    batch_stamp((uint8_t *)(uintptr_t)data.data, 0, 0);
+    ck_assert_int_eq(batch_parse(data, &b), STATUS_OK);
+    log_append_replica(t->log, &b, data.data, t->scene.now.wall_ms);
+    build_release(&build);
+    t->keys = 10;
+    table_fill(t, 2);
+    reconfigure(t);
+    table_compact(t);
+    ck_assert_uint_eq(t->failed_runs, 0);
+    log_suspect(t->log, 0);
+    table_tick(t);
+    ck_assert(!log_first_gap(t->log, &from, &next));
+    table_close(t);
+}
+END_TEST
 
 START_TEST(a_segment_is_due_exactly_at_the_minimum_lag)
 {
@@ -162,6 +194,7 @@ static struct batch make_empty_batch(uint8_t data[static BATCH_HEADER], unsigned
     struct batch b;
 
     damage_fill(data, 0, 1, 1);
+    store_u64(data + BATCH_AT_BASE_TIMESTAMP, 0); /* no records were lost */
     store_u16(data + BATCH_AT_ATTRIBUTES, (uint16_t)codec);
     store_u32(data + BATCH_AT_CRC,
               crc32c(0, data + BATCH_AT_ATTRIBUTES, BATCH_HEADER - BATCH_AT_ATTRIBUTES));
@@ -385,6 +418,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_run_leaves_half_of_the_reserve_free);
     tcase_add_test(tc, a_batch_of_an_unknown_codec_ends_the_run);
     tcase_add_loop_test(tc, the_audit_refuses_a_batch_that_cannot_be_decompressed, 0, 2);
+    tcase_add_test(tc, an_emptied_batch_without_timestamps_is_no_damage);
     tcase_add_test(tc, a_stop_in_any_state_leaves_no_temporary_file);
     tcase_add_loop_test(tc, a_damaged_segment_is_left_alone_until_it_is_repaired, 0, 4);
     tcase_add_test(tc,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Cold reads and the scrub with small buffers, and while their files change. */
+#include "proto/base/crc32c.h"
 #include "storage/damage.h"
 #include "storage/paths.h"
 #include "storage/segment.h"
@@ -169,6 +170,9 @@ static void append_emptied_batches(int count)
         struct batch b;
 
         damage_fill(data, log_end(stored), log_end(stored) + 1, 1);
+        store_u64(data + BATCH_AT_BASE_TIMESTAMP, 0); /* no records were lost */
+        store_u32(data + BATCH_AT_CRC, crc32c(0, data + BATCH_AT_ATTRIBUTES,
+                                              BATCH_HEADER - BATCH_AT_ATTRIBUTES));
         ck_assert_int_eq(batch_parse((struct bytes){data, sizeof data}, &b), STATUS_OK);
         log_append_replica(stored, &b, data, scene.now.wall_ms);
     }

@@ -359,8 +359,7 @@ START_TEST(a_rest_that_is_damaged_too_is_examined_only_once)
 }
 END_TEST
 
-/* The leader passed a gap while this replica copied offsets 2 to 5. In a compacted range
- * the same bytes may be a batch that compaction has emptied. */
+/* The leader passed a gap while this replica copied offsets 2 to 5. */
 START_TEST(a_stored_stand_in_for_lost_records_is_a_damaged_range)
 {
     const bool is_compacted = _i == 1;
@@ -382,9 +381,8 @@ START_TEST(a_stored_stand_in_for_lost_records_is_a_damaged_range)
     scene_flush(s);
     log_suspect(log, RECORDS);
     scene_flush(s);
-    ck_assert_int_eq(repair_prepare(log, 0, &range),
-                     is_compacted ? STATUS_NOT_FOUND : STATUS_AGAIN);
-    ck_assert(is_compacted || (range.from == RECORDS && range.next == 3 * RECORDS));
+    ck_assert_int_eq(repair_prepare(log, 0, &range), STATUS_AGAIN);
+    ck_assert(range.from == RECORDS && range.next == 3 * RECORDS);
     scene_end(s);
 }
 END_TEST

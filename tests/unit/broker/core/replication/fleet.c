@@ -46,6 +46,7 @@ struct fleet {
     TAILQ_HEAD(, carried) carried;
     fleet_forge *forge;
     int32_t forger;
+    struct bytes forged_records;
     fleet_filter *filter;
     struct voter controller;
     unsigned turn; /* which shard gets the next request */
@@ -86,6 +87,11 @@ static void finished(struct request *r)
     if (c->fleet->forge != NULL && c->to == c->fleet->forger &&
         r->row->api == RPC_REPLICA_FETCH)
         c->fleet->forge((Leat__ReplicaFetchResponse *)(void *)r->answer, &c->payload);
+    if (c->fleet->forged_records.len > 0 && r->row->api == RPC_FETCH) {
+        c->payload.len = 0;
+        write_bytes(&c->payload, c->fleet->forged_records.data,
+                    c->fleet->forged_records.len);
+    }
     if (c->fleet->filter != NULL)
         r->status =
             c->fleet->filter(c->from, c->to, (ProtobufCMessage *)(uintptr_t)r->answer);
@@ -261,6 +267,11 @@ void fleet_set_clock(struct fleet *f, int32_t node_id, int64_t ahead_ms)
 {
     f->brokers[node_id].ahead_ms = ahead_ms;
     fake_wire_clock(f->brokers[node_id].wire, fleet_time_of(f, node_id));
+}
+
+void fleet_forge_records(struct fleet *f, struct bytes records)
+{
+    f->forged_records = records;
 }
 
 void fleet_filter_calls(struct fleet *f, fleet_filter *filter)

@@ -35,6 +35,10 @@ void fleet_heal(struct fleet *f);
 typedef void fleet_forge(Leat__ReplicaFetchResponse *answer, struct writer *payload);
 void fleet_forge_answers(struct fleet *f, int32_t from, fleet_forge *forge);
 
+/* Consumer fetches between brokers are answered with these bytes, which the caller keeps.
+ * Empty: nothing is changed. */
+void fleet_forge_records(struct fleet *f, struct bytes records);
+
 /* Sees each request of `caller` before `callee` does, and each successful answer. It may
  * change the message, or end the call with another status than OK. NULL: no filter. */
 typedef enum status fleet_filter(int32_t caller, int32_t callee, ProtobufCMessage *m);

@@ -2,6 +2,9 @@
  *
  * What a damaged replica concludes from the answers of the others. Broker 2 leads. */
 #include "broker/core/shard/node_state.h"
+#include "broker/core/metadata/image.h"
+#include "proto/record/build.h"
+#include "storage/damage.h"
 #include "tests/support/fake_quarantine.h"
 #include "tests/support/fake_store.h"
 #include "tests/support/suite.h"
@@ -181,6 +184,56 @@ START_TEST(a_log_is_kept_while_the_leader_cannot_be_read)
 }
 END_TEST
 
+static const struct {
+    int64_t base_offset;
+    int level;
+    bool is_intact, needs_copy;
+} answers[] = {
+    {1, 2, true, true},  {1, 2, false, false}, {0, 3, true, false},
+    {4, 2, true, false}, {4, 3, true, true},
+};
+
+/* Offsets 1 to 3 are damaged. Each question gets the same batch of one record. */
+START_TEST(only_an_answer_that_shows_the_range_leads_to_a_copy)
+{
+    struct build b;
+    struct bytes batch;
+    uint8_t *bytes;
+
+    build_init(&b);
+    build_begin(&b);
+    build_add(&b, 1, bytes_of("k"), bytes_of("v"), NULL, 0);
+    ck_assert_int_eq(
+        build_finish(&b, CODEC_NONE, (struct build_producer){-1, -1, -1}, &batch),
+        STATUS_OK);
+    bytes = (uint8_t *)(uintptr_t)batch.data;
+    batch_stamp(bytes, answers[_i].base_offset, 2);
+    bytes[batch.len - 2] ^= !answers[_i].is_intact;
+    fake_wire_node(fleet_wire(f, 3), 0)->image->level = answers[_i].level;
+    fleet_forge_records(f, batch);
+    lose(3, "t", 1, 4);
+    fleet_pass_ms(f, 100);
+    ck_assert_int_eq(fleet_partition(f, 3, "t")->healing.needs_copy,
+                     answers[_i].needs_copy);
+    fleet_forge_records(f, (struct bytes){0});
+    build_release(&b);
+}
+END_TEST
+
+START_TEST(a_log_is_kept_if_the_leader_has_an_empty_batch_for_lost_records)
+{
+    static uint8_t fill[BATCH_HEADER];
+
+    lose(3, "t", 1, 2);
+    fleet_pass_ms(f, 100);
+    ck_assert(fleet_partition(f, 3, "t")->healing.needs_copy);
+    damage_fill(fill, 0, RECORDS, 2);
+    fleet_forge_records(f, (struct bytes){fill, sizeof fill});
+    fleet_pass_ms(f, REPLACED_MS);
+    ck_assert(is_damaged(3));
+}
+END_TEST
+
 START_TEST(a_consumer_hears_that_its_offset_was_trimmed_during_the_read)
 {
     struct fake_wire *w = fleet_wire(f, 2);
@@ -209,5 +262,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, what_the_leader_has_trimmed_is_not_checked);
     tcase_add_test(tc, the_check_ends_where_the_leaders_log_does);
     tcase_add_test(tc, a_log_is_kept_while_the_leader_cannot_be_read);
+    tcase_add_loop_test(tc, only_an_answer_that_shows_the_range_leads_to_a_copy, 0,
+                        sizeof answers / sizeof answers[0]);
+    tcase_add_test(tc, a_log_is_kept_if_the_leader_has_an_empty_batch_for_lost_records);
     tcase_add_test(tc, a_consumer_hears_that_its_offset_was_trimmed_during_the_read);
 }
