@@ -174,6 +174,9 @@ void node_see_damage(struct node *n, struct topic *topic, int32_t number)
         p->damaged_ms = n->now.mono_ms > 0 ? n->now.mono_ms : 1;
         inner(n)->damaged++;
     }
+    /* The replica that had the range has left, and may come back without it. */
+    if (p->role == ROLE_LEADER && !others_in_sync(n, &topic->partitions[number]))
+        p->healing.needs_copy = false;
     if (!p->healing.needs_copy || is_counted_on(n, &topic->partitions[number]))
         p->unneeded_ms = 0;
     else if (p->unneeded_ms == 0)

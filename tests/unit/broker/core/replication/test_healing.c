@@ -234,6 +234,23 @@ START_TEST(a_log_is_kept_if_the_leader_has_an_empty_batch_for_lost_records)
 }
 END_TEST
 
+START_TEST(a_leader_keeps_its_log_if_the_other_replica_returns_without_the_range)
+{
+    lose(2, "t", 1, 2);
+    fleet_pass_ms(f, 100);
+    ck_assert(fleet_partition(f, 2, "t")->healing.needs_copy);
+    fleet_cut(f, 3, 1);
+    fleet_cut(f, 3, 2);
+    fleet_pass_ms(f, 4000);
+    lose(3, "t", 1, 2);
+    fleet_heal(f);
+    fleet_pass_ms(f, REPLACED_MS);
+    ck_assert(is_damaged(2));
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader 2"));
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "in-sync 2,3"));
+}
+END_TEST
+
 START_TEST(a_consumer_hears_that_its_offset_was_trimmed_during_the_read)
 {
     struct fake_wire *w = fleet_wire(f, 2);
@@ -265,5 +282,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, only_an_answer_that_shows_the_range_leads_to_a_copy, 0,
                         sizeof answers / sizeof answers[0]);
     tcase_add_test(tc, a_log_is_kept_if_the_leader_has_an_empty_batch_for_lost_records);
+    tcase_add_test(tc,
+                   a_leader_keeps_its_log_if_the_other_replica_returns_without_the_range);
     tcase_add_test(tc, a_consumer_hears_that_its_offset_was_trimmed_during_the_read);
 }
