@@ -228,6 +228,14 @@ class Operators(Cli):
         self.assertEqual(done.returncode, 0)
         self.assertIn("no segment was found", done.stderr)
 
+    def test_records_that_are_only_in_the_journal_are_mentioned(self):
+        self.b.leat("topic", "create", "t", "-p", "1", check=True)
+        self.b.leat("produce", "t", input="one\n", check=True)
+        self.b.kill()
+        done = self.b.leat("log", "verify", "-q", str(self.b.data))
+        self.assertEqual(done.returncode, 0)
+        self.assertIn("only in its journal", done.stderr)
+
     def test_a_topic_id_names_the_folder_whose_offsets_are_given_inclusively(self):
         self.b.leat("topic", "create", "t", "-p", "1", check=True)
         self.b.leat("produce", "t", input="v\n" * 100, check=True)

@@ -536,7 +536,12 @@ int run_log_verify(struct invocation *i)
         print("the records of %s %s are missing\n",
               count_text(s.missing_offsets, records),
               plural(s.missing_offsets, "offset", "offsets"));
-    if (s.files == 0) /* also with --quiet: the exit code does not tell */
+    /* Also with --quiet: the exit code does not tell. */
+    if (s.damaged == 0 && s.unclean)
+        print_error(
+            "the broker runs or did not stop cleanly, so records that are only in its "
+            "journal were not checked; check again after a start and a clean stop");
+    else if (s.files == 0)
         print_error("no segment was found, so no log was checked; is the path right, and "
                     "is its disk mounted?");
     if (s.damaged > 0 && s.unclean)
