@@ -408,6 +408,27 @@ START_TEST(a_time_in_the_future_does_not_keep_tombstones_for_ever)
 }
 END_TEST
 
+START_TEST(a_failed_write_or_rename_of_the_new_file_stops_the_store)
+{
+    struct table *t = open_dirty_table();
+    struct scene *s = &t->scene;
+
+    hold_first_read(t);
+    simdisk_release(s->sim);
+    while (s->store->compactor.rewrite.state < REWRITE_OPENING)
+        disk_poll(s->disk, true);
+    simdisk_fail(s->sim, _i ? DISK_RENAME : DISK_WRITE, 1, STATUS_IO);
+    release_reads(t);
+    ck_assert_uint_eq(s->failures, 1);
+    ck_assert_int_eq(scene_close(s), STATUS_STORAGE_FAILED);
+    s->failures = 0;
+    ck_assert_int_eq(scene_open(s), STATUS_OK);
+    t->log = scene_log(s, 0);
+    table_check(t, 0);
+    table_close(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_segment_is_due_exactly_at_the_minimum_lag);
@@ -426,4 +447,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, the_audit_judges_each_verdict);
     tcase_add_test(tc, the_digest_tells_an_empty_value_from_a_tombstone);
     tcase_add_test(tc, a_time_in_the_future_does_not_keep_tombstones_for_ever);
+    tcase_add_loop_test(tc, a_failed_write_or_rename_of_the_new_file_stops_the_store, 0,
+                        2);
 }

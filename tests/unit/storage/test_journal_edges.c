@@ -212,6 +212,19 @@ START_TEST(statistics_say_whether_a_write_is_under_way)
 }
 END_TEST
 
+START_TEST(a_frame_does_not_depend_on_what_its_buffer_held)
+{
+    const struct journal_frame frame = {.kind = JOURNAL_APPEND,
+                                        .payload = bytes_of("abc")};
+    uint8_t clean[2 * JOURNAL_FRAME_HEADER] = {0}, used[sizeof clean];
+
+    memset(used, 0xee, sizeof used);
+    journal_frame_write(clean, &frame);
+    journal_frame_write(used, &frame);
+    ck_assert_mem_eq(used, clean, journal_frame_size(frame.payload.len));
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, only_memory_above_the_limit_is_evicted);
@@ -223,4 +236,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_release_lets_the_journal_try_to_grow_again);
     tcase_add_test(tc, on_a_full_disk_a_free_file_takes_a_group_that_just_fits);
     tcase_add_test(tc, statistics_say_whether_a_write_is_under_way);
+    tcase_add_test(tc, a_frame_does_not_depend_on_what_its_buffer_held);
 }

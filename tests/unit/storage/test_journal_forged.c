@@ -335,6 +335,40 @@ START_TEST(ruined_header_sector_does_not_prevent_the_start)
 }
 END_TEST
 
+/* No record can imitate a group of this file, so the later group is genuine. */
+START_TEST(old_group_hides_no_damage_in_a_file_with_a_random_generation)
+{
+    const uint64_t generation = JOURNAL_GENERATION_RANDOM + GENERATION;
+
+    forged_begin();
+    image_group(1, 1, group_of(generation, 1));
+    image_group(2, 2, group_of(generation - 1, 1));
+    image_group(4, 1, group_of(generation, 3));
+    image_save(0, generation, 0);
+    expect_replay(STATUS_CORRUPT, 1, false);
+}
+END_TEST
+
+/* The group is longer than the first read of its file. */
+START_TEST(failed_read_hides_no_group_in_a_file_without_a_header)
+{
+    bool is_reached = true;
+
+    forged_begin();
+    image_group(1, BLOCKS / 2, group_of(GENERATION, 1));
+    ck_assert_int_eq(disk_replace(scene.disk, "journal", first_file, image, sizeof image),
+                     STATUS_OK);
+    for (uint64_t op = 0; is_reached; op++) {
+        const uint64_t at = simdisk_ops(scene.sim) + op;
+
+        simdisk_fail_at(scene.sim, at, STATUS_IO);
+        ck_assert_int_ne(journal_scene_replay(&scene).status, STATUS_OK);
+        is_reached = simdisk_ops(scene.sim) > at;
+    }
+    journal_scene_end(&scene);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, payload_inside_an_old_group_is_skipped);
@@ -354,4 +388,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, store_writes_salts_from_format_3_on);
     tcase_add_test(tc, salts_begin_with_the_next_file_and_differ);
     tcase_add_loop_test(tc, ruined_header_sector_does_not_prevent_the_start, 0, 8);
+    tcase_add_test(tc, old_group_hides_no_damage_in_a_file_with_a_random_generation);
+    tcase_add_test(tc, failed_read_hides_no_group_in_a_file_without_a_header);
 }

@@ -284,6 +284,7 @@ START_TEST(a_snapshot_replaces_a_machine_that_is_behind)
     ck_assert_int_eq(machine_tail_epoch(follower.machine), 1);
     for (int i = 0; i < 3; i++) {
         ck_assert_int_eq(machine_snapshot_offset(follower.machine), offset);
+        ck_assert_int_eq(machine_tail_epoch(follower.machine), 1);
         ck_assert_int_eq(log_start(machine_log(follower.machine)), offset);
         if (i == 1)
             catch_up(&follower, &leader);

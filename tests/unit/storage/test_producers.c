@@ -335,6 +335,19 @@ START_TEST(damaged_tables_are_refused_or_harmless)
 }
 END_TEST
 
+START_TEST(a_producer_counts_as_no_older_than_the_one_heard_before_it)
+{
+    struct producer_seen seen;
+
+    sends_at(1, 0, 0, 1, 200);
+    sends_at(2, 0, 0, 1, 100);
+    producers_expire(t, 1000, 300);
+    ck_assert_uint_eq(producers_list(t, &seen, 1), 1);
+    ck_assert_int_eq(seen.id, 2);
+    ck_assert_int_eq(seen.heard_ms, 200);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
@@ -353,4 +366,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, who_was_heard_last_is_told_first);
     tcase_add_test(tc, the_table_is_written_as_it_was);
     tcase_add_test(tc, damaged_tables_are_refused_or_harmless);
+    tcase_add_test(tc, a_producer_counts_as_no_older_than_the_one_heard_before_it);
 }

@@ -467,6 +467,29 @@ START_TEST(retention_reports_what_it_deletes)
 }
 END_TEST
 
+/* One read fails after each piece that was copied. */
+START_TEST(failed_reads_at_different_places_do_not_add_up)
+{
+    struct log *log = begin(1);
+
+    scene_flush(s);
+    thresholds_set("storage/quarantine.c", "COPY_BYTES", 16 * 1024);
+    for (int i = 0; !quarantine_tail(log, 0, DELETION_UNCLEAN_ELECTION); i++) {
+        const uint64_t used = simdisk_used(s->sim);
+
+        ck_assert_int_lt(i, 100000);
+        scene_turn(s);
+        if (simdisk_used(s->sim) > used)
+            simdisk_fail(s->sim, DISK_READ, 1, STATUS_IO);
+    }
+    simdisk_fail(s->sim, DISK_READ, 0, STATUS_OK);
+    ck_assert_uint_gt(simdisk_counts(s->sim)->errors, 3);
+    ck_assert_uint_eq(count_kept(s->logs[0].batches, 0), BATCHES);
+    ck_assert(!last.is_partial);
+    scene_end(s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_tail_is_durable_before_it_may_be_truncated, 1, 9);
@@ -485,4 +508,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, folders_expire_but_not_by_a_wrong_clock);
     tcase_add_test(tc, the_oldest_folder_goes_when_the_disk_is_nearly_full);
     tcase_add_test(tc, retention_reports_what_it_deletes);
+    tcase_add_test(tc, failed_reads_at_different_places_do_not_add_up);
 }

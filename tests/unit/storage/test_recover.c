@@ -387,6 +387,69 @@ START_TEST(failed_operation_does_not_hide_a_tail)
 }
 END_TEST
 
+/* There is no checkpoint, and the first frame does not say where the log ends. */
+START_TEST(torn_tail_behind_a_note_is_cut_without_a_checkpoint)
+{
+    const struct journal_frame frames[] = {
+        {.kind = JOURNAL_START, .offset = 10},
+        {.kind = JOURNAL_PLACED, .offset = 20, .position = 200}};
+
+    start_begin(1, NULL);
+    start_plain_segment(0, 50);
+    ck_assert(simdisk_flip(start.sim, start_segment_path(0), 390, 1));
+    start_journal(frames, 2);
+    ck_assert_int_eq(start_open(), STATUS_OK);
+    ck_assert_uint_eq(start.cleanups[CLEANUP_TORN_SEGMENT], 1);
+    ck_assert(start.recovery.doubtful);
+    ck_assert_int_eq(log_end(start.log), 30);
+    start_end();
+}
+END_TEST
+
+START_TEST(new_checkpoint_keeps_the_format_and_drops_trimmed_epochs)
+{
+    const struct checkpoint_log *known;
+    struct bytes written;
+    struct map logs;
+    uint64_t length;
+
+    start_begin(1, NULL);
+    start_plain_segment(0, 30);
+    epochs_note(&start.epochs, 1, 0);
+    epochs_note(&start.epochs, 2, 10);
+    start_checkpoint((struct log_state){.position = 300, .next = 30});
+    start_journal(&(struct journal_frame){.kind = JOURNAL_START, .offset = 20}, 1);
+    ck_assert_int_eq(store_recover(start.disk, &start.recovery, start.why), STATUS_OK);
+    written.data = simdisk_peek(start.sim, CHECKPOINT_COMMON, &length);
+    written.len = length;
+    ck_assert_uint_eq(checkpoint_format(written), 2);
+    map_init(&logs);
+    ck_assert_int_eq(checkpoint_decode(written, &logs), STATUS_OK);
+    known = checkpoint_get(&logs, &start.id);
+    ck_assert_uint_eq(known->epochs.count, 1);
+    ck_assert_int_eq(epochs_last(&known->epochs), 2);
+    checkpoint_free(&logs);
+    start_end();
+}
+END_TEST
+
+START_TEST(journal_is_replayed_when_the_directory_of_logs_is_missing)
+{
+    struct disk_op move = {.kind = DISK_RENAME, .path = PATH_LOGS, .path2 = "elsewhere"};
+    struct writer w = writer_growing();
+
+    start_begin(1, NULL);
+    ck_assert_int_eq(disk_call(start.disk, &move), STATUS_OK);
+    start_batch(&w, 0, 10, 10, 100, 1);
+    start_journal(
+        &(struct journal_frame){.kind = JOURNAL_APPEND, .payload = {w.data, w.len}}, 1);
+    writer_release(&w);
+    ck_assert_int_eq(start_open(), STATUS_OK);
+    expect_log(0, 10);
+    start_end();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, trims_share_one_listing, 0, 2);
@@ -407,4 +470,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, truncation_to_the_first_offset_needs_no_position);
     tcase_add_test(tc, missing_journal_directory_is_refused);
     tcase_add_test(tc, failed_operation_does_not_hide_a_tail);
+    tcase_add_test(tc, torn_tail_behind_a_note_is_cut_without_a_checkpoint);
+    tcase_add_test(tc, new_checkpoint_keeps_the_format_and_drops_trimmed_epochs);
+    tcase_add_test(tc, journal_is_replayed_when_the_directory_of_logs_is_missing);
 }

@@ -476,6 +476,28 @@ START_TEST(a_repair_lets_compaction_try_again_at_once)
 }
 END_TEST
 
+/* The segment's path may name the compacted file by the time it is opened. */
+START_TEST(a_repair_writes_nothing_while_compaction_replaces_a_file)
+{
+    const struct log_id id = scene_id(0);
+    char path[PATH_BYTES];
+    uint64_t length;
+
+    begin();
+    damage_batches(5, 1);
+    start_repair(replica_batches(5, 1));
+    s->logs[0].log->swapping = true;
+    ck_assert_int_eq(await_repair(), STATUS_AGAIN);
+    path_segment(path, &id, 0);
+    ck_assert_mem_ne(simdisk_peek(s->sim, path, &length) + 5 * size,
+                     s->logs[0].batches[5].bytes, size);
+    s->logs[0].log->swapping = false;
+    start_repair(replica_batches(5, 1));
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, ranges_are_repaired_one_after_the_other_and_in_parts);
@@ -493,4 +515,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, an_earlier_range_is_repaired_after_a_later_one);
     tcase_add_test(tc, a_repair_that_a_truncation_crosses_is_begun_again);
     tcase_add_test(tc, a_repair_lets_compaction_try_again_at_once);
+    tcase_add_test(tc, a_repair_writes_nothing_while_compaction_replaces_a_file);
 }

@@ -185,6 +185,55 @@ START_TEST(the_snapshot_of_a_longer_name_is_not_ours)
 }
 END_TEST
 
+START_TEST(a_partition_number_has_no_leading_zero)
+{
+    struct log_id id;
+
+    ck_assert(path_parse_log("40404040404040404040404040404040-0", &id));
+    ck_assert(path_parse_log("40404040404040404040404040404040-70", &id));
+    ck_assert(!path_parse_log("40404040404040404040404040404040-07", &id));
+}
+END_TEST
+
+static unsigned swept_files;
+static enum status sweep_status;
+
+static void on_swept_file(struct snapshot_sweep *s, const struct snapshot_file *file,
+                          const char *path)
+{
+    swept_files++;
+}
+
+static void on_sweep_done(struct snapshot_sweep *s, enum status status)
+{
+    sweep_status = status;
+}
+
+START_TEST(a_sweep_passes_a_missing_snapshot_but_ends_at_a_failed_removal)
+{
+    struct disk_op make = {.kind = DISK_MAKE_DIR, .path = SNAPSHOT_DIR};
+    struct snapshot_sweep sweep = {
+        .name = "groups", .before = 3, .removed = on_swept_file, .done = on_sweep_done};
+    char path[SNAPSHOT_PATH];
+
+    start_begin(1, NULL);
+    ck_assert_int_eq(disk_call(start.disk, &make), STATUS_OK);
+    for (int64_t offset = 1; offset < sweep.before; offset++) {
+        snapshot_path(path, "groups", offset);
+        start_write(path, 0, "x", 1);
+    }
+    simdisk_fail(start.sim, DISK_REMOVE, 1, _i ? STATUS_IO : STATUS_NOT_FOUND);
+    swept_files = 0;
+    sweep_status = STATUS_UNKNOWN;
+    snapshot_sweep(&sweep, start.disk);
+    while (sweep_status == STATUS_UNKNOWN)
+        disk_poll(start.disk, true);
+    ck_assert_int_eq(sweep_status, _i ? STATUS_IO : STATUS_OK);
+    ck_assert_uint_eq(swept_files, _i ? 0 : 1);
+    start_end();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_leader_of_an_older_epoch_overrules_a_doubtful_one);
@@ -197,4 +246,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_deleted_directory_has_a_name_before_its_suffix);
     tcase_add_test(tc, a_snapshot_of_nothing_is_damaged);
     tcase_add_test(tc, the_snapshot_of_a_longer_name_is_not_ours);
+    tcase_add_test(tc, a_partition_number_has_no_leading_zero);
+    tcase_add_loop_test(
+        tc, a_sweep_passes_a_missing_snapshot_but_ends_at_a_failed_removal, 0, 2);
 }

@@ -292,6 +292,7 @@ START_TEST(bursts_return_to_the_journal_where_direct_writes_do_not_pay)
         append_many(BURST, RECORD);
         scene_turn(s);
     }
+    ck_assert_uint_gt(scene_log(s, 0)->bulk_after, scene_log(s, 0)->bytes_appended);
     scene_settle(s);
     small_write_us = 0;
     before = stats_now().journal.bytes_payload;

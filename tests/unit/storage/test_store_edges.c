@@ -511,6 +511,81 @@ START_TEST(a_file_is_cut_only_when_the_truncation_is_durable)
 }
 END_TEST
 
+START_TEST(a_deleted_log_keeps_its_directory_until_its_write_has_ended)
+{
+    const struct log_id id = scene_id(0);
+    struct segment *segment;
+    char path[PATH_BYTES];
+    uint64_t length;
+    struct scene s;
+
+    scene_begin(&s, 1);
+    scene_append(&s, 0, 1, 100);
+    scene_settle(&s);
+    simdisk_hold(s.sim, DISK_WRITE, PATH_LOGS, 1);
+    pass_seconds(&s, 15);
+    ck_assert_uint_eq(simdisk_held(s.sim), 1);
+    segment = segment_ref(s.logs[0].log->segments[0]);
+    scene_delete(&s, 0);
+    pass_seconds(&s, 2);
+    path_segment(path, &id, 0);
+    ck_assert_ptr_nonnull(simdisk_peek(s.sim, path, &length));
+    simdisk_release(s.sim);
+    while (simdisk_pending(s.sim) > 0) {
+        scene_turn(&s);
+        ck_assert(segment->dropped && !segment->unsynced);
+    }
+    pass_seconds(&s, 2);
+    ck_assert_ptr_null(simdisk_peek(s.sim, path, &length));
+    segment_unref(segment);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(the_journal_frees_written_records_before_the_cycle_ends)
+{
+    struct store_stats stats;
+    struct scene s;
+
+    scene_begin(&s, 1);
+    s.config.segment_bytes = 16 * 1024 * KIB;
+    s.options.journal_files_max = 32;
+    scene_restart(&s);
+    simdisk_hold(s.sim, DISK_SYNC, PATH_LOGS, 1000);
+    for (size_t bytes = 0; bytes < 2 * s.options.hot_bytes; bytes += 10000) {
+        scene_append(&s, 0, 1, 10000);
+        drain(&s);
+    }
+    pass_seconds(&s, 15);
+    ck_assert_uint_gt(simdisk_held(s.sim), 0);
+    store_stats(s.store, &stats);
+    ck_assert_uint_le(stats.journal.hot_bytes, s.options.hot_bytes);
+    simdisk_release(s.sim);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
+/* The first operations of a recovery list the data directory and the journal's. */
+START_TEST(a_journal_that_cannot_be_listed_is_not_reported_as_missing)
+{
+    struct store_recovery recovery;
+    struct scene s;
+    char why[256];
+
+    scene_begin(&s, 1);
+    scene_append(&s, 0, 1, 100);
+    ck_assert_int_eq(scene_close(&s), STATUS_OK);
+    for (uint64_t op = 0; op < 2; op++) {
+        simdisk_fail_at(s.sim, simdisk_ops(s.sim) + op, STATUS_IO);
+        ck_assert_int_eq(store_recover(s.disk, &recovery, why), STATUS_IO);
+    }
+    ck_assert_int_eq(scene_open(&s), STATUS_OK);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_tick_gives_back_the_idle_memory_of_every_pool);
@@ -536,4 +611,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_seal_is_synced_by_the_next_cycle);
     tcase_add_test(tc, a_cut_in_a_file_takes_its_bytes_off_the_log);
     tcase_add_test(tc, a_file_is_cut_only_when_the_truncation_is_durable);
+    tcase_add_test(tc, a_deleted_log_keeps_its_directory_until_its_write_has_ended);
+    tcase_add_test(tc, the_journal_frees_written_records_before_the_cycle_ends);
+    tcase_add_test(tc, a_journal_that_cannot_be_listed_is_not_reported_as_missing);
 }
