@@ -58,7 +58,7 @@ class Cluster(ClusterTest):
         print(f"{kills} kills")
         self.end(cluster, client)
 
-    def test_damaged_logs_are_copied_anew(self):
+    def test_damaged_logs_are_restored(self):
         """Files are gone; the broker serves all else, and the others what it lacks."""
         cluster, client = self.begin()
         self.wait_or_end(client, 4)
@@ -74,7 +74,9 @@ class Cluster(ClusterTest):
         until(lambda: cluster.in_sync("load"), 30, "copied anew")
         until(lambda: node_metric(node, "leat_replicas_offline") == 0, 5, "all logs are open")
         self.end(cluster, client)
-        self.assertIn("replica_copied_anew", node.log())
+        restored = node.events("replica_repaired") + node.events("replica_copied_anew")
+        for partition in range(PARTITIONS):
+            self.assertIn(f"load/{partition}", " ".join(e["message"] for e in restored))
 
     def test_all_killed_at_once(self):
         """R2: the whole cluster dies and comes back in any order."""
