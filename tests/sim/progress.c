@@ -91,8 +91,12 @@ static void progress_judge_wait(const struct broker_progress *bp, const struct d
     const uint64_t rate = thresholds_get("storage/compactor.c", "BYTES_PER_TICK");
     const moment op = p->swarm->disk_us * p->swarm->patience * MICROSECOND;
     const moment waited = p->world->now - d->since;
-    const moment most = (COMPACTION_SECONDS + (moment)(3 * read / rate + runs)) * SECOND +
-                        (moment)(8 * reads + 100 * runs) * op;
+    /* A run waits for a checkpoint, which an idle store with many logs puts off. */
+    const moment idle =
+        5 * (p->swarm->crowd / thresholds_get("storage/cycle.c", "CYCLE_LOGS"));
+    const moment most =
+        (COMPACTION_SECONDS + idle + (moment)(3 * read / rate + runs)) * SECOND +
+        (moment)(8 * reads + 100 * runs) * op;
 
     if (waited > most || runs > 2 * now->logs)
         oracle_violation(
