@@ -62,7 +62,7 @@ test(
   find_program('gate'),
   args: [leat_sim],
   suite: 'sim',
-  timeout: 900,
+  timeout: 1800, # it runs at idle priority, beside the system tests
 )
 test(
   'tests/sim/fresh',
