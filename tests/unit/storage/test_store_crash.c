@@ -219,7 +219,7 @@ static void sweep_begin(struct scene *s, uint64_t seed)
     begin(s, seed);
     sweep_draw_disk(s->sim, seed);
     s->options.journal_files_max = 3 + (unsigned)prng_below(&p, 3);
-    s->options.hot_bytes = JOURNAL_BUFFER << prng_below(&p, 2);
+    s->options.hot_bytes = (uint64_t)JOURNAL_BUFFER << prng_below(&p, 2);
     s->options.compact_bytes = (size_t)256 << prng_below(&p, 8);
     s->options.format =
         STORE_FORMAT_OLDEST + (unsigned)prng_below(&p, STORE_FORMAT_NEWEST);
