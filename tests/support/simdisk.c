@@ -218,6 +218,7 @@ void simdisk_free(struct simdisk *s)
     names_release(&s->names);
     while (!TAILQ_EMPTY(&s->inodes))
         medium_free_inode(s, TAILQ_FIRST(&s->inodes));
+    free(s->disk.held); /* if nobody called disk_close */
     free(s);
 }
 
