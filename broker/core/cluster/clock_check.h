@@ -13,7 +13,7 @@
 
 enum {
     /* With too few brokers up for a majority, those that are up decide once comparisons
-     * have shown that for so long. */
+     * have shown the lack of a majority for this duration. */
     CLOCK_MAJORITY_WAIT_MS = 3600 * 1000,
     /* A dispute expires this long after the last broker that disagreed was heard. */
     CLOCK_DISPUTE_MS = 24 * 3600 * 1000,

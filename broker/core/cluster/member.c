@@ -18,7 +18,7 @@ enum {
     RETRY_MOST_MS = 1000,
     ANSWER_BYTES = 4096,
 };
-THRESHOLD(FAULTS_TOLD, 4096, 1); /* per heartbeat: so many faults and so many doubts */
+THRESHOLD(FAULTS_TOLD, 4096, 1); /* limit per heartbeat, for faults and for doubts */
 
 /* How much of a session may pass unheard before a broker stops believing in itself. */
 enum { LEASE_PERCENT = 90 };
@@ -267,7 +267,7 @@ static void send_registration(struct member_link *m)
     send(m, RPC_REGISTER_BROKER, &q.base, on_registered);
 }
 
-/* Those behind the first so many are reported when some of these are resolved. */
+/* Faults beyond FAULTS_TOLD are reported once earlier ones are resolved. */
 static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
                        struct arena *arena)
 {
