@@ -184,9 +184,13 @@ static void succeed(struct compactor *c)
     const int64_t before = c->log->compacted.clean_end;
     int64_t clean_end = c->rule.upto > before ? c->rule.upto : before;
 
+    c->log->compact_resume = 0;
     if (c->damaged_from < clean_end) {
         clean_end = c->damaged_from;
-        c->log->compact_after_ms = s->now.mono_ms + RETRY_MS; /* it is still due */
+        if (c->rule.upto < c->limit)
+            c->log->compact_resume = c->rule.upto;
+        else
+            c->log->compact_after_ms = s->now.mono_ms + RETRY_MS; /* it is still due */
     }
     compact_finished(&c->log->compacted, clean_end, c->rule.buries, c->graves,
                      s->now.wall_ms);
@@ -305,7 +309,7 @@ static enum status map_records(struct compactor *c, struct skim *s)
     while ((step = skim_next(s, &r, &bytes)) == SKIM_RECORD) {
         struct key_entry entry = {.offset = r.offset, .is_tombstone = !r.has_value};
 
-        if (r.offset < c->log->compacted.clean_end || r.key.data == NULL)
+        if (r.offset < c->map_from || r.key.data == NULL)
             continue;
         entry.witness = compact_audit_witness(r.key, r.offset, !r.has_value);
         if (!key_map_put(&c->newest, r.key, entry)) {
@@ -603,6 +607,19 @@ static void on_read(struct log_read *read)
     compactor_run_queue(c);
 }
 
+/* Damage keeps `clean_end` at its segment. If the keys behind it did not fit the map, the
+ * run continues where the last one stopped; the log stays dirty from the damage on. */
+static int64_t compactor_choose_map_start(struct compactor *c)
+{
+    const struct log *log = c->log;
+    const int64_t clean_end = log->compacted.clean_end;
+
+    if (log->compact_resume > clean_end && clean_end >= log->segments[0]->base &&
+        compactor_note_damage(c, log->segments[log_find_segment(log, clean_end)]))
+        return log->compact_resume;
+    return clean_end;
+}
+
 /* Takes the first job off the queue and makes it the run. */
 static void compactor_begin_run(struct compactor *c)
 {
@@ -613,12 +630,12 @@ static void compactor_begin_run(struct compactor *c)
     c->step = COMPACTOR_MAPS;
     c->log = job.log;
     c->limit = job.limit;
-    c->at = job.log->compacted.clean_end;
     c->batch_end = 0;
     c->damaged_from = INT64_MAX;
     c->began_ms = s->now.mono_ms;
     c->rule = (struct compact_rule){.upto = job.limit, .buries = job.buries};
     c->graves = false;
+    c->at = c->map_from = compactor_choose_map_start(c);
     c->rewrite.done = on_rewritten;
     c->report = (struct store_compaction){0};
     c->moved += BYTES_PER_TICK / RUNS_PER_TICK;

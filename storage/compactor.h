@@ -47,6 +47,7 @@ struct compactor {
     uint64_t unfolded; /* of what was read last, so far */
     int64_t began_ms;
     struct key_map newest;
+    int64_t map_from; /* the first offset that goes into `newest` */
     struct compact_rule rule;
     bool graves;          /* some deletions stay */
     int64_t damaged_from; /* base of the first damaged segment met; INT64_MAX: none */

@@ -127,6 +127,7 @@ struct log {
     int64_t examined_from;                /* repair_examine_again */
     bool passes_gaps;                     /* log_pass_gaps */
     int64_t compact_after_ms; /* it failed: not again before this moment (mono) */
+    int64_t compact_resume; /* where the key map was full behind damage; 0: it was not */
     TAILQ_ENTRY(log) dirty_link;
     TAILQ_ENTRY(log) queue_link;
 };

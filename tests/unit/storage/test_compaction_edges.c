@@ -316,6 +316,40 @@ START_TEST(a_damaged_segment_is_left_alone_until_it_is_repaired)
 }
 END_TEST
 
+START_TEST(compaction_goes_on_behind_damage_when_the_key_map_is_full)
+{
+    struct table *t = table_open(1, SEGMENT_BYTES);
+    struct segment *damaged, *last;
+    char path[PATH_BYTES];
+
+    t->keys = 40;
+    t->tombstone_one_in = 4;
+    table_fill(t, 6);
+    t->scene.store->options.compact_bytes = (size_t)32 * KEY_MAP_KEY_BYTES;
+    t->scene.config.delete_retention_ms = HOUR_MS;
+    reconfigure(t);
+    log_share(t->log, INT64_MAX);
+    damaged = segment_ref(t->log->segments[0]);
+    last = segment_ref(t->log->segments[4]);
+    path_segment(path, &damaged->id, damaged->base);
+    ck_assert(simdisk_flip(t->scene.sim, path, 100, 1));
+    log_suspect(t->log, damaged->base);
+    pass_hours(t, 12);
+    ck_assert(!damaged->dropped && last->dropped);
+    ck_assert_int_eq(t->report.clean_end, damaged->base);
+    ck_assert_int_eq(log_buried_end(t->log), 0);
+
+    ck_assert(simdisk_flip(t->scene.sim, path, 100, 1));
+    damaged->damage.gap_count = 0;
+    pass_hours(t, 24);
+    ck_assert_int_eq(log_buried_end(t->log), log_active(t->log)->base);
+    ck_assert_int_eq(table_check(t, log_active(t->log)->base), 0);
+    segment_unref(damaged);
+    segment_unref(last);
+    table_close(t);
+}
+END_TEST
+
 START_TEST(an_old_file_that_vanishes_before_the_rename_does_not_stop_the_store)
 {
     struct table *t = open_dirty_table();
@@ -441,6 +475,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, the_audit_refuses_a_batch_that_cannot_be_decompressed, 0, 2);
     tcase_add_test(tc, an_emptied_batch_without_timestamps_is_no_damage);
     tcase_add_test(tc, a_stop_in_any_state_leaves_no_temporary_file);
+    tcase_add_test(tc, compaction_goes_on_behind_damage_when_the_key_map_is_full);
     tcase_add_loop_test(tc, a_damaged_segment_is_left_alone_until_it_is_repaired, 0, 4);
     tcase_add_test(tc,
                    an_old_file_that_vanishes_before_the_rename_does_not_stop_the_store);
