@@ -208,12 +208,26 @@ void node_damage_tick(struct node *n)
         }
 }
 
-/* Readers go on waiting while a repair makes progress. The link is free for the next
- * replica. */
+/* Offers the link to the damaged replicas behind `last`, or to the others. */
+static void damage_offer_link(struct node *n, const struct partition *last, bool behind)
+{
+    bool is_behind = false;
+    struct topic *topic;
+
+    for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)
+        for (int32_t number = 0; number < topic->partition_count; number++) {
+            const struct partition *p = topic->partitions[number].local;
+
+            if (p != NULL && p->damaged_ms > 0 && is_behind == behind)
+                node_see_damage(n, topic, number);
+            is_behind |= p == last;
+        }
+}
+
+/* Readers go on waiting while a repair makes progress. The link goes round robin. */
 void node_on_repair_ended(struct node *n, struct partition *ended, bool has_progressed)
 {
     const bool is_late = ended->healing.searched_ms - ended->damaged_ms >= PATIENCE_MS;
-    struct topic *topic;
 
     if (!has_progressed)
         ended->healing.retry_ms =
@@ -222,13 +236,8 @@ void node_on_repair_ended(struct node *n, struct partition *ended, bool has_prog
         ended->healing.checked_ms = n->now.mono_ms;
     else
         ended->damaged_ms = n->now.mono_ms;
-    for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)
-        for (int32_t number = 0; number < topic->partition_count; number++) {
-            const struct partition *p = topic->partitions[number].local;
-
-            if (p != NULL && p->damaged_ms > 0)
-                node_see_damage(n, topic, number);
-        }
+    damage_offer_link(n, ended, true);
+    damage_offer_link(n, ended, false);
 }
 
 /* A state machine has all that its log held: a snapshot takes the place of the part that

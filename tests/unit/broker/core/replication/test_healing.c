@@ -114,6 +114,25 @@ START_TEST(readers_wait_while_another_partition_is_being_repaired)
 }
 END_TEST
 
+/* Each attempt takes longer than the pause before that partition's next one. */
+START_TEST(slow_repairs_take_turns)
+{
+    const char *const names[] = {"t", "u", "v"};
+
+    create_topic("u");
+    create_topic("v");
+    fake_repair_accept(true);
+    for (int i = 0; i < 3; i++)
+        lose(2, names[i], 1, 2);
+    for (int attempt = 0; attempt < 3; attempt++) {
+        fleet_pass_ms(f, 1000);
+        ck_assert(fake_repair_end(STATUS_AGAIN));
+    }
+    for (int i = 0; i < 3; i++)
+        ck_assert_int_gt(fleet_partition(f, 2, names[i])->healing.retry_ms, 0);
+}
+END_TEST
+
 START_TEST(readers_wait_again_when_more_damage_is_found)
 {
     lose(2, "t", 1, 2);
@@ -275,6 +294,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_range_that_the_disk_does_not_take_needs_a_copy);
     tcase_add_loop_test(tc, readers_wait_for_a_repair_that_may_work_later, 0, 2);
     tcase_add_test(tc, readers_wait_while_another_partition_is_being_repaired);
+    tcase_add_test(tc, slow_repairs_take_turns);
     tcase_add_test(tc, readers_wait_again_when_more_damage_is_found);
     tcase_add_test(tc, what_the_leader_has_trimmed_is_not_checked);
     tcase_add_test(tc, the_check_ends_where_the_leaders_log_does);
