@@ -7,6 +7,7 @@ import os
 import pathlib
 import signal
 import subprocess
+import time
 
 from leat_system import SystemTest, clean_environment, main, program, until
 
@@ -64,9 +65,12 @@ class Verify(SystemTest):
 
     def test_groups_read_records_of_megabytes_until_enough_bytes_are_written(self):
         broker = self.broker()
+        began = time.monotonic()
         counts = self.end(self.run_it(broker, "--bytes", "30M", "--largest", "3M", "--calm"), 0)
         self.assertGreaterEqual(counts["bytes_acknowledged"], 30 << 20)
-        self.assertEqual(counts["acknowledged"], counts["written"])
+        # The synchronous producer gives up a record that has waited for 10 s.
+        self.assertLessEqual(counts["written"] - counts["acknowledged"],
+                             (time.monotonic() - began) // 10)
         self.nothing_is_left(broker)
 
     def test_a_compacted_topic_whose_tombstones_expire_is_right(self):
