@@ -155,22 +155,6 @@ void clock_monitor_close(struct clock_monitor *m)
 /* ---- the result ----------------------------------------------------------------------
  */
 
-struct clock_update {
-    struct errand errand;
-    struct clock_view view;
-};
-
-static void clock_update_on_shard(struct node *n, struct errand *e)
-{
-    n->clock = container_of(e, struct clock_update, errand)->view;
-    errand_return(n, e);
-}
-
-static void clock_update_on_return(struct node *n, struct errand *e)
-{
-    free(container_of(e, struct clock_update, errand));
-}
-
 static void clock_monitor_publish(struct clock_monitor *m)
 {
     const struct clock_check *k = &m->check;
@@ -182,13 +166,7 @@ static void clock_monitor_publish(struct clock_monitor *m)
                                    .is_confirmed = k->has_reference && !k->is_disputed,
                                    .reference_ms = k->reference_ms,
                                    .steps = k->history.steps};
-    for (unsigned shard = 1; shard < n->o.shards; shard++) {
-        struct clock_update *update = must_alloc(sizeof *update);
-
-        *update = (struct clock_update){
-            {.run = clock_update_on_shard, .back = clock_update_on_return}, n->clock};
-        errand_send(n, shard, &update->errand);
-    }
+    errand_copy_to_shards(n, &n->clock, sizeof n->clock);
     clock_history_encode(&k->history, &history);
     m->is_unsaved |= history.len != m->wanted.len ||
                      memcmp(history.data, m->wanted.data, history.len) != 0;

@@ -21,22 +21,6 @@
 /* ---- the view ------------------------------------------------------------------------
  */
 
-struct view_news {
-    struct errand errand;
-    struct cluster_view view;
-};
-
-static void hear(struct node *n, struct errand *e)
-{
-    n->view = container_of(e, struct view_news, errand)->view;
-    errand_return(n, e);
-}
-
-static void heard(struct node *n, struct errand *e)
-{
-    free(container_of(e, struct view_news, errand));
-}
-
 static bool views_differ(const struct cluster_view *a, const struct cluster_view *b)
 {
     return a->controller != b->controller || a->broker_epoch != b->broker_epoch ||
@@ -68,14 +52,7 @@ static void look(struct node *n)
         tell_listeners(n);
     n->view = view;
     node_look_behind(n);
-    for (unsigned shard = 1; shard < n->o.shards; shard++) {
-        struct view_news *news = must_zalloc(sizeof *news);
-
-        news->view = view;
-        news->errand.run = hear;
-        news->errand.back = heard;
-        errand_send(n, shard, &news->errand);
-    }
+    errand_copy_to_shards(n, &n->view, sizeof n->view);
 }
 
 /* ---- what the parts tell -------------------------------------------------------------

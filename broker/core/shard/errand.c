@@ -4,6 +4,10 @@
 #include "broker/core/shard/node_state.h"
 
 #include "proto/base/check.h"
+#include "proto/base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
 
 static void send_to(struct node *n, unsigned shard, struct errand *e)
 {
@@ -27,6 +31,40 @@ void errand_return(struct node *n, struct errand *e)
 {
     e->next = e->back;
     send_to(n, e->home, e);
+}
+
+struct member_copy {
+    struct errand errand;
+    size_t offset, size; /* in struct node */
+    uint8_t value[];
+};
+
+static void errand_copy_on_shard(struct node *n, struct errand *e)
+{
+    const struct member_copy *copy = container_of(e, struct member_copy, errand);
+
+    memcpy((uint8_t *)n + copy->offset, copy->value, copy->size);
+    errand_return(n, e);
+}
+
+static void errand_copy_on_return(struct node *n, struct errand *e)
+{
+    free(container_of(e, struct member_copy, errand));
+}
+
+void errand_copy_to_shards(struct node *n, const void *member, size_t size)
+{
+    const size_t offset = (size_t)((const uint8_t *)member - (const uint8_t *)n);
+
+    CHECK(n->o.shard == 0 && offset < sizeof *n && size <= sizeof *n - offset);
+    for (unsigned shard = 1; shard < n->o.shards; shard++) {
+        struct member_copy *copy = must_alloc(sizeof *copy + size);
+
+        *copy = (struct member_copy){
+            {.run = errand_copy_on_shard, .back = errand_copy_on_return}, offset, size};
+        memcpy(copy->value, member, size);
+        errand_send(n, shard, &copy->errand);
+    }
 }
 
 void node_errand(struct node *n, struct errand *e, struct instant now)

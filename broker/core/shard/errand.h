@@ -33,6 +33,9 @@ void node_errand(struct node *n, struct errand *e, struct instant now);
 void errand_send(struct node *n, unsigned shard, struct errand *e);
 /* The work is done: send it home. */
 void errand_return(struct node *n, struct errand *e);
+/* From shard 0: sets this member of `n` on all other shards to the value that it has now.
+ * It must hold no pointers. */
+void errand_copy_to_shards(struct node *n, const void *member, size_t size);
 /* Those that this shard has sent to itself. */
 void node_run_errands(struct node *n);
 
