@@ -18,7 +18,7 @@ enum {
     RETRY_MOST_MS = 1000,
     ANSWER_BYTES = 4096,
 };
-THRESHOLD(FAULTS_TOLD, 4096, 1); /* limit per heartbeat, for faults and for doubts */
+THRESHOLD(HEARTBEAT_FAULTS_MAX, 4096, 1); /* and as many doubts */
 
 /* How much of a session may pass unheard before a broker stops believing in itself. */
 enum { LEASE_PERCENT = 90 };
@@ -267,7 +267,7 @@ static void send_registration(struct member_link *m)
     send(m, RPC_REGISTER_BROKER, &q.base, on_registered);
 }
 
-/* Faults beyond FAULTS_TOLD are reported once earlier ones are resolved. */
+/* Faults beyond HEARTBEAT_FAULTS_MAX are reported once earlier ones are resolved. */
 static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
                        struct arena *arena)
 {
@@ -281,7 +281,7 @@ static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
         const struct log_fault *f = &faults.list[i];
         Leat__ReplicaFault *told;
 
-        if ((f->doubtful ? ++doubt_count : ++fault_count) > FAULTS_TOLD)
+        if ((f->doubtful ? ++doubt_count : ++fault_count) > HEARTBEAT_FAULTS_MAX)
             continue;
         told = arena_alloc(arena, sizeof *told);
         CHECK(told != NULL);
@@ -297,7 +297,7 @@ static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
         told->end = f->end;
         q->faults[q->n_faults++] = told;
     }
-    q->has_more_doubts = doubt_count > FAULTS_TOLD;
+    q->has_more_doubts = doubt_count > HEARTBEAT_FAULTS_MAX;
     log_faults_release(&faults);
 }
 
