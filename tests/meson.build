@@ -1,7 +1,8 @@
-# `meson test` alone is what anybody can repeat; `long` draws new seeds each time.
+# `meson test` alone is what anybody can repeat. `tests/run long` adds two suites: `long` has real
+# brokers, `search` only computes.
 add_test_setup(
   'same',
-  exclude_suites: ['long'],
+  exclude_suites: ['long', 'search'],
   is_default: true,
   env: {'UBSAN_OPTIONS': 'halt_on_error=1:print_stacktrace=1'}, # else it only talks
 )

@@ -67,8 +67,8 @@ test(
 test(
   'tests/sim/fresh',
   find_program('fresh'),
-  args: [leat_sim, sanitized ? '900' : '1800'],
-  suite: 'long',
+  args: [leat_sim, sanitized ? '300' : '5000'],
+  suite: 'search',
   timeout: 0,
 )
 

@@ -88,6 +88,7 @@ if get_option('b_sanitize') == 'none'
       depends: [leatd, leat_tool],
       suite: 'long',
       timeout: 0,
+      priority: name == 'hour' ? 1 : 0, # the others run beside it
     )
   endforeach
 endif

@@ -40,7 +40,7 @@ foreach name : [
     dependencies: [simdisk_dep, disk_dep, proto_dep, check],
   )
   if name == 'large_files' # 1 GiB of memory
-    test('tests/unit/storage/test_large_files.c', program, suite: 'long', timeout: 600)
+    test('tests/unit/storage/test_large_files.c', program, suite: 'search', timeout: 600)
   elif name != 'store_crash'
     unit_tests += {'storage/test_' + name + '.c': program}
   else
@@ -62,7 +62,7 @@ foreach name : [
     test(
       'tests/unit/storage/test_store_crash.c',
       program,
-      suite: 'long',
+      suite: 'search',
       timeout: 0,
       env: {'SWEEP_SEED': '13', 'SWEEP_SEEDS': sanitized ? '40' : '300'},
     )
