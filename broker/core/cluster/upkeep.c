@@ -152,8 +152,7 @@ static void move_away(const struct controller *c, struct change *change,
     struct elect_rules rules;
     struct draft d;
 
-    /* A move adds the new replica before it removes the old one. */
-    who = u->left > 0 && p->replica_count < PARTITION_REPLICAS_MAX ? leaving(c, p) : -1;
+    who = u->left > 0 ? leaving(c, p) : -1;
     if (who < 0)
         return;
     rules = controller_elect_rules(c, topic, p);

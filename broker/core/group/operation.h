@@ -189,8 +189,8 @@ void idle_begin(struct coordinator *c);
 void idle_log_expiry(const struct coordinator *c, const char *group, size_t offsets,
                      const char *why);
 void idle_sweep(struct coordinator *c); /* now and then */
-/* Nobody is there or on the way in, and nothing has happened for offsets.retention.ms. */
 bool idle_clock_is_trusted(const struct coordinator *c);
+/* Nobody is there or on the way in, and nothing has happened for offsets.retention.ms. */
 bool group_is_idle(const struct coordinator *c, const struct group *g);
 
 /* ---- what members read (wanted.c) ---------------------------------------------------

@@ -190,8 +190,7 @@ static void install(struct quorum *q, struct download *d)
     CHECK(d->content.len == d->size);
     tell(q, LOG_LEVEL_INFO,
          "replacing the metadata log (offsets %lld to %lld, committed up to %lld) with "
-         "the "
-         "snapshot at offset %lld, to follow broker %d",
+         "the snapshot at offset %lld, to follow broker %d",
          (long long)log_start(quorum_log(q)), (long long)log_end(quorum_log(q)),
          (long long)follow_committed_end(q), (long long)d->offset, q->raft.leader);
     d->installing = true;
