@@ -168,6 +168,7 @@ int64_t damage_fill(uint8_t out[static BATCH_HEADER], int64_t from, int64_t next
     memset(out, 0, BATCH_HEADER);
     store_u32(out + BATCH_AT_LENGTH, BATCH_HEADER - BATCH_LENGTH_OVERHEAD);
     out[BATCH_AT_MAGIC] = BATCH_MAGIC;
+    store_u16(out + BATCH_AT_ATTRIBUTES, DAMAGE_FILL_MARK);
     store_u32(out + BATCH_AT_LAST_OFFSET_DELTA, (uint32_t)(next - from - 1));
     store_u64(out + BATCH_AT_BASE_TIMESTAMP, (uint64_t)-1);
     store_u64(out + BATCH_AT_MAX_TIMESTAMP, (uint64_t)-1);

@@ -22,6 +22,8 @@ struct gap {
 
 enum {
     DAMAGE_SPANS = 4,
+    DAMAGE_FILL_MARK =
+        BATCH_LOG_APPEND_TIME, /* an attribute; it has no time to apply to */
     /* No batch is larger: max.message.bytes is 64 MiB at most, and compaction may pack
      * records a little worse than who sent them. */
     DAMAGE_BATCH_MAX = 65 * 1024 * 1024,
@@ -73,8 +75,8 @@ const struct gap *damage_next(const struct damage *d, uint64_t position, int64_t
 /* The file ends at `position` now, and the offset `next` follows. */
 void damage_cut(struct damage *d, uint64_t position, int64_t next);
 
-/* Whether damage_fill has made this batch, here or on another broker. One that the
- * compaction of 0.8.0 has emptied looks the same if its records had no timestamps. */
+/* Whether damage_fill has made this batch, here or on another broker. Up to 0.8.0 it set
+ * no DAMAGE_FILL_MARK, and compaction left the same of a batch without timestamps. */
 bool damage_is_fill(const struct batch *b);
 
 /* A batch without records that stands for the offsets from `from` to before `next`, or as

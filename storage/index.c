@@ -155,5 +155,5 @@ struct index_prefix index_decode(struct index *x, struct bytes file, int64_t bas
         before = e;
         index_add(x, interval, e);
     }
-    return (struct index_prefix){at, before.position};
+    return (struct index_prefix){at, before.position, before.offset};
 }

@@ -57,6 +57,7 @@ void index_entry_encode(uint8_t out[static INDEX_ENTRY_BYTES], int64_t base,
 struct index_prefix {
     size_t bytes;
     uint32_t position; /* of the last one; 0: there is none */
+    uint32_t offset;
 };
 
 /* Take the good entries of an index file: those before the first that is damaged, out of

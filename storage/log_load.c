@@ -29,9 +29,11 @@ struct load {
     int64_t *bases; /* of the files that were found, in order */
     size_t count;
     struct segment *segment;
-    bool reads_all; /* and checks it */
-    bool is_sparse; /* something is missing */
-    int64_t end;    /* of the log; 0: nobody knows */
+    uint64_t position;    /* behind the batch that was visited last */
+    int64_t indexed_next; /* the segment's end by its index file; 0: that does not say */
+    bool reads_all;       /* and checks it */
+    bool is_sparse;       /* something is missing */
+    int64_t end;          /* of the log; 0: nobody knows */
     struct epochs_heard heard;
 };
 
@@ -131,15 +133,17 @@ static bool visit(void *ctx, uint64_t position, const struct batch *b)
 {
     struct load *l = ctx;
     struct segment *s = l->segment;
+    /* Behind a gap of compaction a batch's own offset may be damaged unnoticed. */
+    const int64_t indexed = position == l->position ? s->next : b->base_offset;
 
     /* Its epoch may have turned; its offset was looked at (scan.h). */
     if (!l->reads_all && !log_batch_follows(l->log, b->base_offset, b))
         return false;
     /* Compaction in 0.8.0 could grow a segment beyond what an entry can hold. */
-    if (position <= UINT32_MAX && b->base_offset - s->base <= UINT32_MAX)
+    if (position <= UINT32_MAX && indexed - s->base <= UINT32_MAX)
         index_add(&s->index, (uint64_t)l->log->config.index_interval_bytes,
-                  (struct index_entry){(uint32_t)(b->base_offset - s->base),
-                                       (uint32_t)position, s->max_timestamp});
+                  (struct index_entry){(uint32_t)(indexed - s->base), (uint32_t)position,
+                                       s->max_timestamp});
     if (s->max_timestamp < b->max_timestamp)
         s->max_timestamp = b->max_timestamp;
     /* One batch stands right behind the other: what is missing was left out. */
@@ -149,6 +153,7 @@ static bool visit(void *ctx, uint64_t position, const struct batch *b)
         producers_record(&l->log->producers, b, -1);
     }
     s->next = batch_next_offset(b);
+    l->position = position + b->size;
     return true;
 }
 
@@ -177,6 +182,7 @@ static enum status scan_segment(struct load *l, uint64_t limit, uint64_t *stoppe
     path_segment(path, &s->id, s->base);
     s->max_timestamp = from.time_before;
     s->next = s->base + from.offset;
+    l->position = from.position;
     st = scan_run(&scan, end);
     *stopped = scan.position;
     if (scan.passed) { /* join_segments has it looked at */
@@ -205,6 +211,8 @@ static enum status load_index(struct load *l, uint64_t position_max, bool *is_go
                         (uint64_t)l->log->config.index_interval_bytes, position_max);
     free(data);
     *is_good = good.bytes == len;
+    if (good.position > 0 && good.position == position_max)
+        l->indexed_next = s->base + good.offset;
     s->index_length = good.bytes;
     s->index_saved = PLANT(43) ? index_last(&s->index).position : good.position;
     return STATUS_OK;
@@ -261,6 +269,7 @@ static enum status load_segment(struct load *l, uint64_t size)
     enum scan_end end;
     enum status st;
 
+    l->indexed_next = 0;
     path_segment(path, &s->id, s->base);
     st = disk_call(l->disk, &stat);
     if (st == STATUS_NOT_FOUND)
@@ -323,12 +332,15 @@ static enum status load_remove_superseded(struct load *l, size_t *at)
     return st;
 }
 
-/* A merged segment ends where a file begins, within the compacted part of the log. */
+/* A merged segment ends where a file begins, within the compacted part of the log. The
+ * index of the file that it replaced is gone, so an index that names another end
+ * disproves it. */
 static bool load_may_be_merged(const struct load *l, size_t at, int64_t last)
 {
     const int64_t next = l->segment->next;
 
     return at < l->count && l->bases[at] < next &&
+           (l->indexed_next == 0 || l->indexed_next == next) &&
            l->bases[at] < l->log->compacted.sparse_end && next <= last &&
            (next == last || has_file(l, next));
 }

@@ -254,15 +254,23 @@ enum verdict {
     VERDICT_DAMAGED, /* it does, but its bytes have changed */
 };
 
+/* A replica that was sent this for lost records lacks them as its leader did. In a
+ * segment without timestamps an unmarked one is what 0.8.0's compaction left of a batch.
+ */
+static bool log_read_is_fill(const struct log *log, const struct batch *b)
+{
+    return damage_is_fill(b) &&
+           ((b->attributes & DAMAGE_FILL_MARK) != 0 ||
+            log->segments[log_find_segment(log, b->base_offset)]->max_timestamp >= 0);
+}
+
 bool log_batch_follows(const struct log *log, int64_t next, const struct batch *b)
 {
     int64_t until;
     int32_t epoch = epochs_at(&log->epochs, b->base_offset, &until);
 
-    if (b->last_offset_delta < 0 || (epoch >= 0 && b->leader_epoch != epoch))
-        return false;
-    /* A replica that was sent this for lost records lacks them as its leader did. */
-    if (damage_is_fill(b))
+    if (b->last_offset_delta < 0 || (epoch >= 0 && b->leader_epoch != epoch) ||
+        log_read_is_fill(log, b))
         return false;
     return b->base_offset == next ||
            (b->base_offset > next && b->base_offset <= log->compacted.sparse_end);
@@ -279,6 +287,24 @@ static bool is_whole(const struct cold *c, const struct batch *b, struct bytes d
            batch_checksum_ok(b, data);
 }
 
+/* No checksum covers a batch's offset. Where compaction has left a gap before it, only
+ * the batch behind it can show that it is too large, and a reader would skip up to there.
+ */
+static enum verdict cold_check_offset(const struct cold *c, struct bytes data,
+                                      const struct batch *b)
+{
+    const size_t need = b->size + sizeof b->base_offset;
+
+    if (batch_next_offset(b) > c->segment->next)
+        return VERDICT_CORRUPT;
+    if (b->base_offset == c->next || c->position + need > c->limit)
+        return VERDICT_MORE;
+    if (need > data.len)
+        return VERDICT_LARGER;
+    return (int64_t)load_u64(data.data + b->size) < batch_next_offset(b) ? VERDICT_CORRUPT
+                                                                         : VERDICT_MORE;
+}
+
 /* The batch at the head of `data`: MORE if it may be passed, and then given if it ends
  * behind what was asked for. `given` bytes are in the answer already. */
 static enum verdict judge(const struct cold *c, struct bytes data, size_t given,
@@ -286,6 +312,7 @@ static enum verdict judge(const struct cold *c, struct bytes data, size_t given,
 {
     const struct log_read *r = c->read;
     int64_t size = damage_batch_size_in_log(&r->log->id, data);
+    enum verdict verdict;
 
     *need = size > 0 ? (size_t)size : DISK_ALIGN;
     if (c->next >= r->upto || c->next >= c->segment->next)
@@ -298,7 +325,10 @@ static enum verdict judge(const struct cold *c, struct bytes data, size_t given,
         return VERDICT_LARGER;
     if (batch_parse(data, b) != STATUS_OK || !log_batch_follows(c->log, c->next, b))
         return VERDICT_CORRUPT;
-    if (b->base_offset >= r->upto || b->base_offset >= c->segment->next)
+    verdict = cold_check_offset(c, data, b);
+    if (verdict != VERDICT_MORE)
+        return verdict;
+    if (b->base_offset >= r->upto)
         return VERDICT_DONE;
     if (batch_next_offset(b) <= c->after)
         return VERDICT_MORE;

@@ -65,7 +65,7 @@ static void begin(struct scrub *u, struct log *log, struct segment *segment,
     u->next = segment->base + from.offset;
     u->limit = segment->flushed;
     u->end = segment == log->flushing ? log->flushed : segment->next;
-    u->in_gap = u->careful = false;
+    u->in_gap = u->has_jumped = u->careful = false;
     u->need = 0;
 }
 
@@ -186,10 +186,11 @@ static void close_gap(struct scrub *u, int64_t next)
 /* Behind damage any batch will do that can stand there. */
 static bool may_stand_here(const struct scrub *u, const struct batch *b)
 {
+    if (batch_next_offset(b) > u->end)
+        return false;
     if (!u->in_gap)
         return log_batch_follows(u->log, u->next, b);
-    return b->base_offset >= u->gap.from && batch_next_offset(b) <= u->end &&
-           log_batch_follows(u->log, b->base_offset, b);
+    return b->base_offset >= u->gap.from && log_batch_follows(u->log, b->base_offset, b);
 }
 
 /* On to where the next batch may stand. */
@@ -199,6 +200,7 @@ static void step_over(struct scrub *u, int64_t size)
     uint64_t known = u->limit;
 
     open_gap(u);
+    u->has_jumped = false;
     if (index_after(&u->segment->index, u->position, &e) && e.position < known)
         known = e.position;
     if (size >= BATCH_HEADER && (uint64_t)size < known - u->position)
@@ -218,10 +220,21 @@ static bool look_at_batch(struct scrub *u, struct bytes data, bool file_ends)
         u->need = size > 0 ? (size_t)size : BATCH_HEADER;
         return false;
     }
-    if (batch_parse(data, &b) || !may_stand_here(u, &b) || !batch_checksum_ok(&b, data)) {
+    if (batch_parse(data, &b) || !batch_checksum_ok(&b, data)) {
         step_over(u, file_ends && data.len == 0 ? 0 : size);
         return true;
     }
+    if (!may_stand_here(u, &b)) {
+        /* No checksum covers offsets, so either of the two may be the damaged one. */
+        if (u->has_jumped && b.base_offset < u->next) {
+            u->in_gap = true;
+            u->gap = u->jump;
+        }
+        step_over(u, size);
+        return true;
+    }
+    u->has_jumped = !u->in_gap && b.base_offset > u->next;
+    u->jump = (struct gap){.position = u->position, .from = u->next};
     if (u->in_gap)
         close_gap(u, b.base_offset);
     u->position += b.size;
@@ -231,7 +244,8 @@ static bool look_at_batch(struct scrub *u, struct bytes data, bool file_ends)
 
 static bool has_seen_enough(const struct scrub *u)
 {
-    return u->urgent && !u->in_gap && u->next > u->suspects[0].offset;
+    return u->urgent && !u->in_gap &&
+           (u->has_jumped ? u->jump.from : u->next) > u->suspects[0].offset;
 }
 
 static void finish(struct scrub *u)

@@ -36,8 +36,11 @@ struct scrub {
     int64_t next, end;        /* the offsets there */
     bool in_gap;
     struct gap gap;
-    size_t need;  /* bytes of the next batch, if that is known */
-    bool careful; /* something cannot be read: in pieces that the index knows */
+    bool has_jumped; /* offsets are missing before the last batch, so its own is unproven
+                      */
+    struct gap jump; /* where that batch begins, and the first missing offset */
+    size_t need;     /* bytes of the next batch, if that is known */
+    bool careful;    /* something cannot be read: in pieces that the index knows */
     struct buf *piece;
     uint64_t at;
     struct segment_wait wait;

@@ -24,7 +24,7 @@ foreach name : [
   'compaction_edges', 'journal_edges', 'start_edges', 'store_edges',
   'quarantine', 'reaper', 'repair',
   'bulk', 'compact', 'compaction_faults', 'compaction_sizes', 'compaction_turns', 'compactor',
-  'damage', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
+  'damage', 'damaged_offsets', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
   'journal', 'journal_crash', 'journal_forged',
   'checkpoint', 'large_files', 'machine_snapshot', 'producer_budget',
   'log_load', 'recover',
