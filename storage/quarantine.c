@@ -401,6 +401,12 @@ bool quarantine_tail(struct log *log, int64_t from, enum deletion_reason reason)
     return false;
 }
 
+void quarantine_log_files(struct log *log, enum deletion_reason reason)
+{
+    MARK("a log goes to the quarantine");
+    log->quarantine_reason = reason;
+}
+
 bool quarantine_log(struct log *log, enum deletion_reason reason)
 {
     struct store *s = log->store;
@@ -412,8 +418,7 @@ bool quarantine_log(struct log *log, enum deletion_reason reason)
         s->wants_cycle = true;
         return false;
     }
-    MARK("a log goes to the quarantine");
-    log->quarantine_reason = reason;
+    quarantine_log_files(log, reason);
     return true;
 }
 

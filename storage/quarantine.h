@@ -28,6 +28,9 @@ bool quarantine_tail(struct log *log, int64_t from, enum deletion_reason reason)
  * once, and its directory goes to the quarantine, also if the process crashes first. */
 bool quarantine_log(struct log *log, enum deletion_reason reason);
 
+/* The same without a wait: records that are not in segment files yet are not kept. */
+void quarantine_log_files(struct log *log, enum deletion_reason reason);
+
 /* As store_log_discard, but the files go to the quarantine. */
 void quarantine_unopened_log(struct store *s, struct log_id id,
                              enum deletion_reason reason);

@@ -25,6 +25,13 @@ bool quarantine_log(struct log *log, enum deletion_reason reason)
     return !fake_quarantine_is_busy;
 }
 
+unsigned fake_quarantined;
+
+void quarantine_log_files(struct log *log, enum deletion_reason reason)
+{
+    fake_quarantined++;
+}
+
 void quarantine_file(struct store *s, const char *path, struct log_id id,
                      enum deletion_reason reason, quarantine_done *done, void *ctx)
 {
@@ -34,6 +41,7 @@ void quarantine_file(struct store *s, const char *path, struct log_id id,
 void quarantine_unopened_log(struct store *s, struct log_id id,
                              enum deletion_reason reason)
 {
+    fake_quarantined++;
     store_log_discard(s, id);
 }
 

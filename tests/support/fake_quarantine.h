@@ -7,6 +7,9 @@
 
 #include <stdbool.h>
 
+/* Calls of quarantine_log_files and quarantine_unopened_log. */
+extern unsigned fake_quarantined;
+
 /* At first every repair is refused. An accepted one waits for fake_repair_end, and leaves
  * the log as it is. */
 void fake_repair_accept(bool accepts);

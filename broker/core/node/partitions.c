@@ -116,6 +116,9 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
     const struct log_id id = node_log_id(&p->topic_id, p->number);
     struct log *log = p->log;
     bool is_machine = p->machine != NULL;
+    /* A damaged replica may be out of sync because it has the last copy of a range. */
+    const bool is_kept =
+        reason != DELETION_TOPIC_DELETED && (log == NULL || p->damaged_ms > 0);
 
     node_forget_damage(n, topic, number);
     ip->local = NULL;
@@ -125,7 +128,7 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
         node_log(n, LOG_LEVEL_WARN, "records_deleted",
                  "%s/%d: the log, which does not open, is deleted: %s", topic->name,
                  number, deletion_row(reason)->sentence);
-        if (reason == DELETION_DAMAGED)
+        if (is_kept)
             quarantine_unopened_log(n->store, id, reason);
         else
             store_log_discard(n->store, id);
@@ -141,6 +144,8 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
                                                     .reason = reason,
                                                     .from = log_start(log),
                                                     .next = log_end(log)});
+    if (is_kept && reason == DELETION_REPLICA_MOVED)
+        quarantine_log_files(log, reason);
     store_log_delete(n->store, log);
 }
 

@@ -253,6 +253,20 @@ START_TEST(a_log_is_kept_if_the_leader_has_an_empty_batch_for_lost_records)
 }
 END_TEST
 
+START_TEST(a_moved_replica_goes_to_the_quarantine_if_it_is_damaged)
+{
+    const unsigned before = fake_quarantined;
+
+    if (_i == 1)
+        lose(3, "t", 1, 2);
+    fleet_pass_ms(f, 100);
+    fleet_move(f, "t", (const int32_t[]){2}, 1);
+    fleet_pass_ms(f, 1000);
+    ck_assert_ptr_null(fleet_partition(f, 3, "t"));
+    ck_assert_uint_eq(fake_quarantined - before, (unsigned)_i);
+}
+END_TEST
+
 START_TEST(a_leader_keeps_its_log_if_the_other_replica_returns_without_the_range)
 {
     lose(2, "t", 1, 2);
@@ -294,6 +308,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_range_that_the_disk_does_not_take_needs_a_copy);
     tcase_add_loop_test(tc, readers_wait_for_a_repair_that_may_work_later, 0, 2);
     tcase_add_test(tc, readers_wait_while_another_partition_is_being_repaired);
+    tcase_add_loop_test(tc, a_moved_replica_goes_to_the_quarantine_if_it_is_damaged, 0,
+                        2);
     tcase_add_test(tc, slow_repairs_take_turns);
     tcase_add_test(tc, readers_wait_again_when_more_damage_is_found);
     tcase_add_test(tc, what_the_leader_has_trimmed_is_not_checked);
