@@ -101,14 +101,33 @@ static uint64_t hot_find(const struct log *log, int64_t offset)
     return hot_next(log_hot(log, low)) > offset ? low : low + 1;
 }
 
-static void take_hot(const struct log *log, struct log_read *r, int64_t from)
+/* A replica that was sent this for lost records lacks them as its leader did. In a
+ * segment without timestamps an unmarked one is what 0.8.0's compaction left of a batch.
+ */
+static bool log_read_is_fill(const struct log *log, const struct batch *b)
+{
+    return damage_is_fill(b) &&
+           ((b->attributes & DAMAGE_FILL_MARK) != 0 ||
+            log->segments[log_find_segment(log, b->base_offset)]->max_timestamp >= 0);
+}
+
+static bool hot_is_fill(const struct log *log, const struct hot *h)
+{
+    struct batch b;
+
+    return h->len == BATCH_HEADER && !batch_parse((struct bytes){h->data, h->len}, &b) &&
+           log_read_is_fill(log, &b);
+}
+
+/* Takes batches from number `n` on, up to the first that stands for lost records. */
+static void take_hot(const struct log *log, struct log_read *r, uint64_t n)
 {
     const struct hot *empty = NULL;
 
-    for (uint64_t n = hot_find(log, from); n < log->hot_end; n++) {
+    for (; n < log->hot_end; n++) {
         const struct hot *h = log_hot(log, n);
 
-        if (h->base >= r->upto || !fits(r, h->len))
+        if (h->base >= r->upto || !fits(r, h->len) || hot_is_fill(log, h))
             break;
         if (r->wants_records && r->bytes == 0 && load_u32(h->data + BATCH_AT_COUNT) == 0)
             empty = h;
@@ -121,18 +140,28 @@ static void take_hot(const struct log *log, struct log_read *r, int64_t from)
 
 bool log_read_hot(struct log *log, struct log_read *r)
 {
-    int64_t upto = r->upto < log->end ? r->upto : log->end;
+    const int64_t upto = r->upto < log->end ? r->upto : log->end;
+    const bool has_batches = r->from >= log->start && r->from < upto;
+    uint64_t first = 0;
+    bool is_lost = false;
 
-    if (r->from >= log->start && r->from < upto && r->from < log_hot_offset(log))
+    if (has_batches) {
+        if (r->from < log_hot_offset(log))
+            return false;
+        first = hot_find(log, r->from);
+        is_lost = first < log->hot_end && hot_is_fill(log, log_hot(log, first));
+    }
+    /* Damage is found, repaired and passed in the files. */
+    if (is_lost && log_hot(log, first)->base < log->flushed)
         return false;
     log_read_begin(log, r);
     log->store->stats.hot_reads++;
-    if (r->from < log->start || r->from > log->end) {
+    if (r->from < log->start || r->from > log->end)
         r->status = STATUS_OFFSET_OUT_OF_RANGE;
-        return true;
-    }
-    if (r->from < upto)
-        take_hot(log, r, r->from);
+    else if (is_lost)
+        r->status = STATUS_CORRUPT;
+    else if (has_batches)
+        take_hot(log, r, first);
     return true;
 }
 
@@ -210,7 +239,7 @@ static void end_of_empty(struct cold *c)
     struct buf *buf;
 
     if (c->after >= log_hot_offset(log) && c->after < log->end)
-        take_hot(log, r, c->after);
+        take_hot(log, r, hot_find(log, c->after));
     if (r->bytes > 0)
         return;
     buf = buf_new(BATCH_HEADER);
@@ -253,16 +282,6 @@ enum verdict {
     VERDICT_CORRUPT, /* the batch that must stand here does not */
     VERDICT_DAMAGED, /* it does, but its bytes have changed */
 };
-
-/* A replica that was sent this for lost records lacks them as its leader did. In a
- * segment without timestamps an unmarked one is what 0.8.0's compaction left of a batch.
- */
-static bool log_read_is_fill(const struct log *log, const struct batch *b)
-{
-    return damage_is_fill(b) &&
-           ((b->attributes & DAMAGE_FILL_MARK) != 0 ||
-            log->segments[log_find_segment(log, b->base_offset)]->max_timestamp >= 0);
-}
 
 bool log_batch_follows(const struct log *log, int64_t next, const struct batch *b)
 {

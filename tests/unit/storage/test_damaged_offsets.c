@@ -149,8 +149,44 @@ START_TEST(a_stored_empty_batch_is_damage_unless_compaction_may_have_left_it)
 }
 END_TEST
 
+START_TEST(a_batch_for_lost_records_is_not_served_from_memory)
+{
+    struct table *t = table_open(1, 1 << 20);
+    uint8_t data[BATCH_HEADER];
+    int64_t lost, from, next;
+    struct log_read r;
+    struct batch b;
+
+    table_append_batch(t);
+    lost = log_end(t->log);
+    damage_fill(data, lost, lost + 5, 1);
+    ck_assert_int_eq(batch_parse((struct bytes){data, sizeof data}, &b), STATUS_OK);
+    log_append_replica(t->log, &b, data, t->scene.now.wall_ms);
+    table_append_batch(t);
+    scene_read(&t->scene, 0, 0, INT64_MAX, 1 << 20, &r);
+    ck_assert_uint_eq(r.slice_count, 1);
+    ck_assert(!batch_parse((struct bytes){r.slices[0].data, r.slices[0].len}, &b));
+    ck_assert_uint_eq(r.bytes, b.size);
+    log_read_release(&r);
+    for (int second = 0; second < 15; second++) {
+        scene_read(&t->scene, 0, lost + 1, INT64_MAX, 1 << 20, &r);
+        ck_assert_int_eq(r.status, STATUS_CORRUPT);
+        table_tick(t);
+    }
+    ck_assert_int_le(log_hot_offset(t->log), lost);
+    ck_assert(log_first_gap(t->log, &from, &next));
+    ck_assert(from == lost && next == lost + 5);
+    log_pass_gaps(t->log, true);
+    scene_read(&t->scene, 0, lost + 1, INT64_MAX, 1 << 20, &r);
+    ck_assert_uint_gt(r.bytes, BATCH_HEADER);
+    log_read_release(&r);
+    table_close(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_batch_for_lost_records_is_not_served_from_memory);
     tcase_add_loop_test(tc, a_flipped_offset_costs_two_batches_at_most_and_is_reported, 0,
                         4);
     tcase_add_loop_test(
