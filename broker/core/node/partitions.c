@@ -116,9 +116,10 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
     const struct log_id id = node_log_id(&p->topic_id, p->number);
     struct log *log = p->log;
     bool is_machine = p->machine != NULL;
-    /* A damaged replica may be out of sync because it has the last copy of a range. */
-    const bool is_kept =
-        reason != DELETION_TOPIC_DELETED && (log == NULL || p->damaged_ms > 0);
+    /* A replica that was out of sync may have the last copy of what the leader has lost.
+     */
+    const bool is_kept = reason != DELETION_TOPIC_DELETED &&
+                         (log == NULL || p->damaged_ms > 0 || p->is_left_behind);
 
     node_forget_damage(n, topic, number);
     ip->local = NULL;
@@ -144,7 +145,7 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
                                                     .reason = reason,
                                                     .from = log_start(log),
                                                     .next = log_end(log)});
-    if (is_kept && reason == DELETION_REPLICA_MOVED)
+    if (is_kept && reason == DELETION_REPLICA_MOVED && log_start(log) < log_end(log))
         quarantine_log_files(log, reason);
     store_log_delete(n->store, log);
 }
@@ -195,6 +196,9 @@ void node_follow_partition(struct node *n, struct topic *topic, int32_t number)
                                             : open_partition(n, topic, number);
             node_note_start(ip);
         }
+        ip->local->is_left_behind =
+            !news.known || (!image_has(ip->in_sync, ip->in_sync_count, n->o.node_id) &&
+                            !image_has(ip->adding, ip->adding_count, n->o.node_id));
         partition_update(ip->local, &news, n->now);
         node_trim(ip);
         node_see_damage(n, topic, number);

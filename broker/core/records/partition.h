@@ -93,6 +93,8 @@ struct partition {
     int64_t start_due;  /* records before it were given up and must go; 0: none */
     int64_t damaged_ms; /* since then the log lacks records; 0: it does not */
     struct healing healing;
+    bool is_left_behind; /* last known to be neither in sync nor being added, or not known
+                          */
     int32_t asked_epoch; /* the last leader epoch under which it asked its leader */
     int64_t unneeded_ms; /* since then nobody counts on such a log; 0: somebody does */
     struct machine *machine; /* a state machine over the log that hears of it, or NULL */

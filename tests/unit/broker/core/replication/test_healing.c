@@ -253,17 +253,23 @@ START_TEST(a_log_is_kept_if_the_leader_has_an_empty_batch_for_lost_records)
 }
 END_TEST
 
-START_TEST(a_moved_replica_goes_to_the_quarantine_if_it_is_damaged)
+/* 0: intact and in sync. 1: damaged. 2: its broker is down during the move. */
+START_TEST(a_moved_replica_goes_to_the_quarantine_unless_it_was_in_sync)
 {
     const unsigned before = fake_quarantined;
 
     if (_i == 1)
         lose(3, "t", 1, 2);
+    if (_i == 2)
+        fleet_stop(f, 3);
     fleet_pass_ms(f, 100);
     fleet_move(f, "t", (const int32_t[]){2}, 1);
     fleet_pass_ms(f, 1000);
+    if (_i == 2)
+        fleet_start(f, 3);
+    fleet_pass_ms(f, REPLACED_MS);
     ck_assert_ptr_null(fleet_partition(f, 3, "t"));
-    ck_assert_uint_eq(fake_quarantined - before, (unsigned)_i);
+    ck_assert_uint_eq(fake_quarantined - before, _i > 0);
 }
 END_TEST
 
@@ -308,8 +314,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_range_that_the_disk_does_not_take_needs_a_copy);
     tcase_add_loop_test(tc, readers_wait_for_a_repair_that_may_work_later, 0, 2);
     tcase_add_test(tc, readers_wait_while_another_partition_is_being_repaired);
-    tcase_add_loop_test(tc, a_moved_replica_goes_to_the_quarantine_if_it_is_damaged, 0,
-                        2);
+    tcase_add_loop_test(tc, a_moved_replica_goes_to_the_quarantine_unless_it_was_in_sync,
+                        0, 3);
     tcase_add_test(tc, slow_repairs_take_turns);
     tcase_add_test(tc, readers_wait_again_when_more_damage_is_found);
     tcase_add_test(tc, what_the_leader_has_trimmed_is_not_checked);
