@@ -186,8 +186,14 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
     }
     if (part->last_epoch > 0)
         check_history(part, p->log);
-    if (!part->diverges)
-        part->preferred_replica = nearer(n, f, part, p);
+    if (part->diverges)
+        return;
+    /* With too few in sync a new leader's watermark does not catch up, and consumers
+     * would take it for the partition's end. */
+    if (part->offset >= part->upto && p->in_sync_count < p->min_in_sync &&
+        !fetch_is_for_repair(f))
+        part->status = partition_settled(p);
+    part->preferred_replica = nearer(n, f, part, p);
 }
 
 void fetch_look(struct node *n, struct fetch_group *g, struct fetch_part *part,
