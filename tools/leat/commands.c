@@ -420,7 +420,8 @@ const struct command commands[] = {
      "check every batch of segments or a data directory",
      "Stop the broker first. Names the offsets whose records are missing; those that\n"
      "compaction removed do not count, nor does the quarantine. Exit code 1 when\n"
-     "something is damaged or missing. Changes nothing.",
+     "something is damaged or missing. A missing first or last segment looks like a\n"
+     "shorter log and is not reported. Changes nothing.",
      "  leat log verify -q /var/lib/leatd", NULL, run_log_verify, true},
 
     {"profile", "list", "", 0, 0, "list profiles", NULL, NULL, NULL, run_profile_list,
