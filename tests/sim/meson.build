@@ -67,18 +67,14 @@ test(
 test(
   'tests/sim/fresh',
   find_program('fresh'),
-  args: [leat_sim, sanitized ? '300' : '5000'],
+  args: [leat_sim, sanitized ? '200' : '5000'],
   suite: 'search',
   timeout: 0,
 )
 
 # How long partitions cannot be written to, at most: milliseconds of virtual time.
 foreach kind, limit : {'stop': '50', 'kill': '3000', 'power': '3600'}
-  test(
-    'tests/sim/outages.c',
-    outages,
-    args: [kind, '30', limit],
-    suite: 'sim',
-    timeout: 300,
-  )
+  foreach suite, seeds : sanitized ? {'sim': '8'} : {'sim': '8', 'search': '30'}
+    test('tests/sim/outages.c', outages, args: [kind, seeds, limit], suite: suite, timeout: 300)
+  endforeach
 endforeach

@@ -1,7 +1,8 @@
 # What several test programs share. `check` brings their main function. What they test is
 # optimized as ever; they themselves compile in half the time without.
+quicker = get_option('optimization') == '3' ? ['-O1'] : []
 check = declare_dependency(
-  compile_args: get_option('optimization') == '3' ? ['-O1'] : [],
+  compile_args: sanitized ? ['-O0', '-g1'] : quicker,
   link_with: static_library(
     'leatsuite',
     'suite.c',
