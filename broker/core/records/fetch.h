@@ -25,6 +25,7 @@ struct fetch_part {
     int32_t last_epoch;   /* of the record before `offset`; 0 (a replica: -1): unknown */
     int64_t durable;      /* a replica: what it has on disk */
     bool counted;         /* a replica: its leader has taken note of it */
+    bool is_unsettled;    /* `status` is no reason to answer before the deadline */
     bool got_bad_batch;   /* a replica: at `offset`, and the log was not told yet */
     size_t bytes_max;
     struct fetch_group *group; /* NULL: refused at the door, `status` says why */

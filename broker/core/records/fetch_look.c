@@ -193,13 +193,14 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
     if (part->offset >= part->upto && p->in_sync_count < p->min_in_sync &&
         !fetch_is_for_repair(f))
         part->status = partition_settled(p);
+    part->is_unsettled = part->status != STATUS_OK;
     part->preferred_replica = nearer(n, f, part, p);
 }
 
 void fetch_look(struct node *n, struct fetch_group *g, struct fetch_part *part,
                 struct partition *p)
 {
-    part->diverges = false;
+    part->diverges = part->is_unsettled = false;
     part->preferred_replica = 0;
     if (p == NULL) {
         part->status = node_absent(n, part->topic_id, part->partition);

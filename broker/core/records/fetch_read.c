@@ -64,7 +64,8 @@ static size_t look_at_all(struct fetch_group *g)
                 g->node, g, part,
                 node_next_partition(g->node, &topic, part->topic_id, part->partition));
         part->is_same = false;
-        g->failed |= part->status || part->diverges || part->preferred_replica != 0;
+        g->failed |= (part->status && !part->is_unsettled) || part->diverges ||
+                     part->preferred_replica != 0;
         behind += is_behind(part);
     }
     return behind;

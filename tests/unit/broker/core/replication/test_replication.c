@@ -353,7 +353,10 @@ START_TEST(a_leader_that_restarts_alone_does_not_show_an_empty_partition)
     fleet_start(f, 2);
     fleet_pass_ms(f, 10000);
     ck_assert_str_eq(fleet_log(f, 2, "t"), "0..0/3");
-    fetch(2, "", 0, 0, 0);
+    ask_fetch_from(fleet_wire(f, 2), "t", 0, 0);
+    fleet_pass_ms(f, 400);
+    ck_assert_str_eq(said(2), "");
+    fleet_pass_ms(f, 200);
     ck_assert_ptr_nonnull(strstr(said(2), "error=OFFSET_NOT_AVAILABLE"));
     fleet_start(f, 3);
     fleet_pass_ms(f, 5000);
