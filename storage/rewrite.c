@@ -267,20 +267,10 @@ void rewrite_write(struct rewrite *w)
                                     .flags = DISK_CREATE | DISK_DIRECT});
 }
 
-/* Readers pass over known junk between batches, so their bytes do not add up to the
- * files'. */
-static bool rewrite_old_has_junk(const struct rewrite *w)
-{
-    for (uint32_t i = 0; i < w->old_count; i++)
-        if (w->old[i]->damage.gap_count > 0)
-            return true;
-    return false;
-}
-
 void rewrite_commit(struct rewrite *w)
 {
     CHECK(w->state == REWRITE_FILLING && !w->commits);
-    if (w->audit.source_bytes != rewrite_old_bytes(w) && !rewrite_old_has_junk(w))
+    if (w->audit.source_bytes != rewrite_old_bytes(w))
         compact_audit_fail(&w->audit, "the batches read do not add up to the old files",
                            w->fresh->base);
     w->commits = true;
