@@ -17,8 +17,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A larger index file is replaced. */
-THRESHOLD(INDEX_FILE_MAX, 64 * 1024 * 1024, 4096);
+/* A larger index file is replaced. The new one, of INDEX_ENTRIES_MAX entries, must fit.
+ */
+THRESHOLD(INDEX_FILE_MAX, 64 * 1024 * 1024, 128 * 1024);
 /* So is one that leaves more bytes of its segment uncovered. */
 THRESHOLD(UNINDEXED_MAX, 4 * 1024 * 1024, 1);
 

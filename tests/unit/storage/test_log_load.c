@@ -98,8 +98,8 @@ START_TEST(bad_index_costs_one_start)
         write_entry(1, 2, 20 * KIB);
     }
     if (_i == 2) {
-        thresholds_set("storage/log_load.c", "INDEX_FILE_MAX", 16 * KIB);
-        write_entry(1000, 1, 10 * KIB);
+        thresholds_set("storage/log_load.c", "INDEX_FILE_MAX", 128 * KIB);
+        write_entry(7000, 1, 10 * KIB);
     }
     ck_assert_int_eq(start_open(), STATUS_OK);
     ck_assert_uint_ge(start.bytes_read, 100 * KIB);
