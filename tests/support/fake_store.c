@@ -667,6 +667,10 @@ static void gather(struct log_read *read)
                        (!read->stops_at_damage || read->from < log->gap_next) &&
                        (!log->passes_gaps || read->stops_at_damage);
 
+    if (log->store->disk->media->mood.unreadable) {
+        read->status = STATUS_STORAGE_FAILED;
+        return;
+    }
     if (stops && read->from >= log->gap_from) {
         read->status = STATUS_CORRUPT;
         return;

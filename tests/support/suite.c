@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/suite.h"
 
+#include "proto/base/mark.h"
+
 #include <errno.h>
 #include <malloc.h>
 #include <stdbool.h>
@@ -39,6 +41,10 @@ int main(void)
     mallopt(M_MMAP_THRESHOLD, 1 << 30);
     mallopt(M_TRIM_THRESHOLD, 1 << 30);
     setenv("CK_MAX_MSG_SIZE", "1000000", 0); /* transcripts that differ are long */
+#ifdef LEAT_PLANTS
+    if (getenv("LEAT_PLANT") != NULL)
+        plant_chosen = (int)strtol(getenv("LEAT_PLANT"), NULL, 10);
+#endif
     suite = suite_create(program_invocation_short_name);
     add_tests(another_case("tests"));
     runner = srunner_create(suite);

@@ -7,7 +7,6 @@
  * what was promised: what was durable is there byte for byte, offsets have no holes, and
  * nothing comes back that was cut; where a log is compacted, what is missing has a newer
  * record with its key. Then life goes on, to show that the directory is sound. */
-#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/prng.h"
 #include "tests/unit/storage/store_scene.h"
@@ -531,9 +530,6 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
-#ifdef LEAT_PLANTS
-    plant_chosen = (int)from_environment("SWEEP_PLANT", 0);
-#endif
     tcase_add_test(another_case("loans"),
                    a_slow_reader_gets_the_bytes_that_were_lent_or_none);
     tcase_add_loop_test(another_case("names"),

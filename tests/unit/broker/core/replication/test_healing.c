@@ -307,6 +307,20 @@ START_TEST(a_consumer_hears_that_its_offset_was_trimmed_during_the_read)
 }
 END_TEST
 
+START_TEST(a_consumer_hears_of_a_read_that_the_disk_fails)
+{
+    struct fake_wire *w = fleet_wire(f, 2);
+    struct fake_media_mood *mood = fake_media_mood(fake_wire_media(w));
+    const Leat__FetchResponse *a;
+
+    mood->cold = mood->unreadable = true;
+    ask_fetch_from(w, "t", 0, 0);
+    fake_wire_run(w);
+    a = (const void *)fake_wire_answer(w);
+    ck_assert_int_eq(a->topics[0]->partitions[0]->error, STATUS_STORAGE_FAILED);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -316,6 +330,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, readers_wait_while_another_partition_is_being_repaired);
     tcase_add_loop_test(tc, a_moved_replica_goes_to_the_quarantine_unless_it_was_in_sync,
                         0, 3);
+    tcase_add_test(tc, a_consumer_hears_of_a_read_that_the_disk_fails);
     tcase_add_test(tc, slow_repairs_take_turns);
     tcase_add_test(tc, readers_wait_again_when_more_damage_is_found);
     tcase_add_test(tc, what_the_leader_has_trimmed_is_not_checked);
