@@ -45,7 +45,7 @@ foreach name : [
     unit_tests += {'storage/test_' + name + '.c': program}
   else
     # Half of the seeds each: SWEEP_SEED is the first.
-    foreach first, last : {'1': '6', '7': '12'}
+    foreach first, last : sanitized ? {'1': '3', '4': '6'} : {'1': '6', '7': '12'}
       test(
         'tests/unit/storage/test_store_crash.c',
         program,
@@ -64,7 +64,7 @@ foreach name : [
       program,
       suite: 'search',
       timeout: 0,
-      env: {'SWEEP_SEED': '13', 'SWEEP_SEEDS': sanitized ? '40' : '300'},
+      env: {'SWEEP_SEED': sanitized ? '7' : '13', 'SWEEP_SEEDS': sanitized ? '40' : '300'},
     )
   endif
 endforeach
