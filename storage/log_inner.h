@@ -221,6 +221,8 @@ struct log_state log_file_state(const struct log *log);
 /* Whether a batch of the log's files is the one that stands where the offset `next`
  * comes: its checksum covers neither its offset nor its leader epoch. */
 bool log_batch_follows(const struct log *log, int64_t next, const struct batch *b);
+/* Whether this stored batch stands for records that a leader has lost. */
+bool log_batch_is_fill(const struct log *log, const struct batch *b);
 
 /* log_cached.c: the file through which these bytes are to be read now, so that
  * others find them in the system's cache; DISK_NO_FILE if they are still to be written

@@ -101,22 +101,12 @@ static uint64_t hot_find(const struct log *log, int64_t offset)
     return hot_next(log_hot(log, low)) > offset ? low : low + 1;
 }
 
-/* A replica that was sent this for lost records lacks them as its leader did. In a
- * segment without timestamps an unmarked one is what 0.8.0's compaction left of a batch.
- */
-static bool log_read_is_fill(const struct log *log, const struct batch *b)
-{
-    return damage_is_fill(b) &&
-           ((b->attributes & DAMAGE_FILL_MARK) != 0 ||
-            log->segments[log_find_segment(log, b->base_offset)]->max_timestamp >= 0);
-}
-
 static bool hot_is_fill(const struct log *log, const struct hot *h)
 {
     struct batch b;
 
     return h->len == BATCH_HEADER && !batch_parse((struct bytes){h->data, h->len}, &b) &&
-           log_read_is_fill(log, &b);
+           log_batch_is_fill(log, &b);
 }
 
 /* Takes batches from number `n` on, up to the first that stands for lost records. */
@@ -282,18 +272,6 @@ enum verdict {
     VERDICT_CORRUPT, /* the batch that must stand here does not */
     VERDICT_DAMAGED, /* it does, but its bytes have changed */
 };
-
-bool log_batch_follows(const struct log *log, int64_t next, const struct batch *b)
-{
-    int64_t until;
-    int32_t epoch = epochs_at(&log->epochs, b->base_offset, &until);
-
-    if (b->last_offset_delta < 0 || (epoch >= 0 && b->leader_epoch != epoch) ||
-        log_read_is_fill(log, b))
-        return false;
-    return b->base_offset == next ||
-           (b->base_offset > next && b->base_offset <= log->compacted.sparse_end);
-}
 
 /* A read that does not continue the previous one always checks its first batch: a client
  * that received a damaged batch asks for that one again. */
@@ -765,39 +743,4 @@ void log_read_segment(struct log *log, struct segment *segment, struct log_read 
 void log_read_cold(struct log *log, struct log_read *r)
 {
     log_read_segment(log, log->segments[log_find_segment(log, r->from)], r);
-}
-
-/* ---- damage -------------------------------------------------------------------------
- */
-
-void log_pass_gaps(struct log *log, bool pass)
-{
-    log->passes_gaps = pass;
-}
-
-void log_suspect(struct log *log, int64_t offset)
-{
-    struct segment *s;
-
-    if (log->closed || offset < log->start || offset >= log->flushed)
-        return;
-    s = log->segments[log_find_segment(log, offset)];
-    damage_forget_checked(&s->damage);
-    scrub_suspect(log, s, offset);
-}
-
-bool log_first_gap(const struct log *log, int64_t *from, int64_t *next)
-{
-    for (uint32_t i = 0; i < log->segment_count; i++) {
-        const struct damage *d = &log->segments[i]->damage;
-
-        for (uint32_t j = 0; j < d->gap_count; j++) {
-            if (d->gaps[j].from == d->gaps[j].next || d->gaps[j].next <= log->start)
-                continue;
-            *from = d->gaps[j].from;
-            *next = d->gaps[j].next;
-            return true;
-        }
-    }
-    return false;
 }

@@ -663,16 +663,13 @@ bool log_first_gap(const struct log *log, int64_t *from, int64_t *next)
 static void gather(struct log_read *read)
 {
     struct log *log = read->log;
+    const bool fails = log->store->disk->media->mood.unreadable;
     const bool stops = log->gap_from < log->gap_next &&
                        (!read->stops_at_damage || read->from < log->gap_next) &&
                        (!log->passes_gaps || read->stops_at_damage);
 
-    if (log->store->disk->media->mood.unreadable) {
-        read->status = STATUS_STORAGE_FAILED;
-        return;
-    }
-    if (stops && read->from >= log->gap_from) {
-        read->status = STATUS_CORRUPT;
+    if (fails || (stops && read->from >= log->gap_from)) {
+        read->status = fails ? STATUS_STORAGE_FAILED : STATUS_CORRUPT;
         return;
     }
     if (read->from < log->start || read->from > log->end) {

@@ -321,6 +321,35 @@ START_TEST(a_consumer_hears_of_a_read_that_the_disk_fails)
 }
 END_TEST
 
+/* What broker 2 has answered after `ms`; a fetch waits for 500. */
+static const char *fetch_after(int64_t offset, int64_t ms)
+{
+    fake_wire_said(fleet_wire(f, 2));
+    ask_fetch_from(fleet_wire(f, 2), "u", 0, offset);
+    fleet_pass_ms(f, ms);
+    return fake_wire_said(fleet_wire(f, 2));
+}
+
+START_TEST(a_leader_that_restarts_alone_does_not_show_an_empty_partition)
+{
+    fleet_create(f, "u", (const int32_t[]){2, 3}, 2, "2");
+    fleet_produce(f, 2, "u", 3);
+    fleet_pass_ms(f, 600);
+    fleet_stop(f, 3);
+    fleet_pass_ms(f, 5000);
+    ck_assert_ptr_null(strstr(fetch_after(3, 600), "error"));
+    fleet_stop(f, 2);
+    fleet_start(f, 2);
+    fleet_pass_ms(f, 10000);
+    ck_assert_str_eq(fleet_log(f, 2, "u"), "0..0/3");
+    ck_assert_str_eq(fetch_after(0, 400), "");
+    ck_assert_ptr_nonnull(strstr(fetch_after(0, 600), "error=OFFSET_NOT_AVAILABLE"));
+    fleet_start(f, 3);
+    fleet_pass_ms(f, 5000);
+    ck_assert_ptr_nonnull(strstr(fetch_after(0, 1), "[0..2]"));
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -331,6 +360,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_moved_replica_goes_to_the_quarantine_unless_it_was_in_sync,
                         0, 3);
     tcase_add_test(tc, a_consumer_hears_of_a_read_that_the_disk_fails);
+    tcase_add_test(tc, a_leader_that_restarts_alone_does_not_show_an_empty_partition);
     tcase_add_test(tc, slow_repairs_take_turns);
     tcase_add_test(tc, readers_wait_again_when_more_damage_is_found);
     tcase_add_test(tc, what_the_leader_has_trimmed_is_not_checked);

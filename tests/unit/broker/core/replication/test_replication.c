@@ -339,32 +339,6 @@ START_TEST(new_leader_does_not_tell_the_end_before_it_knows)
 }
 END_TEST
 
-START_TEST(a_leader_that_restarts_alone_does_not_show_an_empty_partition)
-{
-    fleet_produce(f, 2, "t", 3);
-    fleet_pass_ms(f, 600);
-    fleet_stop(f, 3);
-    fleet_stop(f, 4);
-    fleet_pass_ms(f, 5000);
-    said(2);
-    fetch(2, "", 3, 0, 0);
-    ck_assert_ptr_null(strstr(said(2), "error"));
-    fleet_stop(f, 2);
-    fleet_start(f, 2);
-    fleet_pass_ms(f, 10000);
-    ck_assert_str_eq(fleet_log(f, 2, "t"), "0..0/3");
-    ask_fetch_from(fleet_wire(f, 2), "t", 0, 0);
-    fleet_pass_ms(f, 400);
-    ck_assert_str_eq(said(2), "");
-    fleet_pass_ms(f, 200);
-    ck_assert_ptr_nonnull(strstr(said(2), "error=OFFSET_NOT_AVAILABLE"));
-    fleet_start(f, 3);
-    fleet_pass_ms(f, 5000);
-    fetch(2, "", 0, 0, 0);
-    ck_assert_ptr_nonnull(strstr(said(2), "[0..2]"));
-}
-END_TEST
-
 /* Consumers that know epochs hear when they do not fit (KIP-320). */
 START_TEST(consumers_of_another_epoch_are_told)
 {
@@ -792,7 +766,6 @@ static void add(TCase *c, void (*setup)(void))
     tcase_add_test(c, who_stood_still_says_nothing_as_a_leader);
     tcase_add_test(c, old_leaderships_end_with_their_process);
     tcase_add_test(c, new_leader_does_not_tell_the_end_before_it_knows);
-    tcase_add_test(c, a_leader_that_restarts_alone_does_not_show_an_empty_partition);
     tcase_add_test(c, consumers_of_another_epoch_are_told);
     tcase_add_test(c, consumers_read_from_the_replica_in_their_rack);
     tcase_add_test(c, replicas_trim_with_their_leader);
