@@ -465,7 +465,8 @@ void machine_commit(struct machine *m, int64_t offset)
     struct pendings committed = TAILQ_HEAD_INITIALIZER(committed);
     struct pending *p;
 
-    CHECK(offset <= log_end(m->log));
+    CHECK(offset <= log_end(m->log) && !m->is_applying);
+    m->is_applying = true;
     while (!m->failed && (p = TAILQ_FIRST(&m->waiting)) != NULL && p->next <= offset) {
         TAILQ_REMOVE(&m->waiting, p, link);
         if (!machine_apply_batch(m, p)) {
@@ -475,6 +476,7 @@ void machine_commit(struct machine *m, int64_t offset)
         m->waiting_bytes -= p->size;
         TAILQ_INSERT_TAIL(&committed, p, link);
     }
+    m->is_applying = false;
     tell_all(&committed, STATUS_OK);
 }
 

@@ -40,6 +40,7 @@ struct machine {
     uint64_t waiting_bytes;
     struct build build;
     bool failed;
+    bool is_applying;
     uint64_t bytes_since;          /* applied since the newest snapshot */
     struct snapshot_head snapshot; /* the newest */
     bool wants_snapshot;           /* machine_admit_growth needs a better estimate */
