@@ -210,6 +210,10 @@ static void check_strong(struct oracle *o, const struct sim_partition *p, int br
         int32_t r =
             i < p->in_sync_count ? p->in_sync[i] : p->eligible[i - p->in_sync_count];
 
+        /* A broker that starts from a metadata snapshot opens a removed topic's log anew.
+         */
+        if (p->removed && p->replicas[r - 1].durable == 0)
+            continue;
         if (p->replicas[r - 1].durable < watermark && !is_excused(&p->replicas[r - 1]))
             oracle_violation(o, "S7",
                              "%s: broker %d's watermark is %" PRId64
@@ -367,8 +371,10 @@ static void compare(struct oracle *o, struct sim_partition *p, struct sim_broker
 
         if (r->compared < r->log.start)
             r->compared = r->log.start; /* before it everything was trimmed */
-        if (r->compared < r->start)
-            r->compared = r->start; /* and what was not known to differ with it */
+        /* And what was not known to differ with it. A leader may commit records and
+         * expire them in one turn. */
+        if (r->compared < r->start && (r->role != ROLE_LEADER || r->compared != end))
+            r->compared = r->start;
         e = p->compacted ? history_from(&r->log, r->compared)
                          : history_at(&r->log, r->compared);
         if (e == NULL || e->base >= r->watermark)

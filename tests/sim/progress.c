@@ -87,7 +87,9 @@ static void progress_judge_wait(const struct broker_progress *bp, const struct d
     const struct progress *p = bp->progress;
     const uint64_t runs = now->compactions - d->stats.compactions;
     const uint64_t read = now->compaction_bytes_read - d->stats.compaction_bytes_read;
-    const uint64_t reads = read / thresholds_get("storage/compactor.c", "PIECE");
+    const uint64_t piece = thresholds_get("storage/compactor.c", "PIECE");
+    const uint64_t cold = thresholds_get("storage/log_read.c", "COLD_MAX");
+    const uint64_t reads = read / (piece < cold ? piece : cold);
     const uint64_t rate = thresholds_get("storage/compactor.c", "BYTES_PER_TICK");
     const moment op = p->swarm->disk_us * p->swarm->patience * MICROSECOND;
     const moment waited = p->world->now - d->since;
