@@ -66,7 +66,9 @@ class Verify(SystemTest):
     def test_groups_read_records_of_megabytes_until_enough_bytes_are_written(self):
         broker = self.broker()
         began = time.monotonic()
-        counts = self.end(self.run_it(broker, "--bytes", "30M", "--largest", "3M", "--calm"), 0)
+        # Without a rate, a slow broker gets more than it can answer before requests time out.
+        counts = self.end(self.run_it(broker, "--bytes", "30M", "--largest", "3M", "--calm",
+                                      "--rate", "600"), 0)
         self.assertGreaterEqual(counts["bytes_acknowledged"], 30 << 20)
         # The synchronous producer gives up a record that has waited for 10 s.
         self.assertLessEqual(counts["written"] - counts["acknowledged"],
