@@ -237,7 +237,7 @@ static void verify_producer(struct model_log *m, int64_t id)
         enum status st = log_check_producer(m->log, &sent[i], &base, &end);
 
         ck_assert(st == STATUS_DUPLICATE_SEQUENCE ||
-                  (m->version > 0 && st == STATUS_OUT_OF_ORDER_SEQUENCE));
+                  (i >= m->known[id] && st == STATUS_OUT_OF_ORDER_SEQUENCE));
         if (st == STATUS_DUPLICATE_SEQUENCE) {
             ck_assert_int_eq(base, sent[i].base_offset);
             ck_assert_int_eq(end, batch_next_offset(&sent[i]));
