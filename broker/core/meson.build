@@ -110,6 +110,7 @@ broker_core_sources = files(
   'metadata/image_security.c',
   'metadata/image_tally.c',
   'metadata/placement.c',
+  'metadata/reassign.c',
   'metadata/watermark.c',
   'node/broadcast.c',
   'node/clock.c',

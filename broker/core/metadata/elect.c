@@ -1,62 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/metadata/elect.h"
 
+#include "broker/core/metadata/id_set.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
-
-#include <string.h>
-
-/* ---- small sets of node ids ----------------------------------------------------------
- */
-
-static void set_copy(int32_t *to, size_t *to_count, const int32_t *from, size_t count)
-{
-    CHECK(count <= PARTITION_REPLICAS_MAX);
-    if (count > 0)
-        memmove(to, from, count * sizeof *to);
-    *to_count = count;
-}
-
-static void set_remove(int32_t *set, size_t *count, int32_t id)
-{
-    size_t kept = 0;
-
-    for (size_t i = 0; i < *count; i++)
-        if (set[i] != id)
-            set[kept++] = set[i];
-    *count = kept;
-}
-
-static void set_add(int32_t *set, size_t *count, int32_t id)
-{
-    CHECK(!image_has(set, *count, id));
-    CHECK(*count < PARTITION_REPLICAS_MAX);
-    set[(*count)++] = id;
-}
-
-/* Keep those that are also in `other`. */
-static void set_keep(int32_t *set, size_t *count, const int32_t *other, size_t others)
-{
-    size_t kept = 0;
-
-    for (size_t i = 0; i < *count; i++)
-        if (image_has(other, others, set[i]))
-            set[kept++] = set[i];
-    *count = kept;
-}
-
-static bool set_equal(const int32_t *a, size_t an, const int32_t *b, size_t bn)
-{
-    return an == bn && (an == 0 || memcmp(a, b, an * sizeof *a) == 0);
-}
-
-static bool set_covers(const int32_t *set, size_t count, const int32_t *all, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (!image_has(set, count, all[i]))
-            return false;
-    return true;
-}
 
 /* ---- drafts --------------------------------------------------------------------------
  */
@@ -111,7 +58,7 @@ static void set_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
         p->eligible_count = 0;
 }
 
-static void lose_leader(struct draft *d)
+void draft_clear_leader(struct draft *d)
 {
     if (d->p.leader >= 0)
         d->p.last_leader = d->p.leader;
@@ -141,7 +88,7 @@ void draft_leave(struct draft *d, int32_t node_id, bool lost, const struct elect
     if (lost)
         set_remove(p->eligible, &p->eligible_count, node_id);
     if (p->leader == node_id)
-        lose_leader(d);
+        draft_clear_leader(d);
 }
 
 static bool is_counted_on(const struct image_partition *p, int32_t node_id)
@@ -282,7 +229,7 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
     if (id >= 0)
         lead(d, id);
     else
-        lose_leader(d);
+        draft_clear_leader(d);
 }
 
 bool draft_prefer(struct draft *d, const struct elect_rules *r)
@@ -294,120 +241,6 @@ bool draft_prefer(struct draft *d, const struct elect_rules *r)
         return false;
     MARK("preferred leader is back");
     lead(d, preferred);
-    return true;
-}
-
-/* ---- moving --------------------------------------------------------------------------
- */
-
-/* Whoever is no replica any more is nothing else either. */
-static void drop_strangers(struct draft *d, const struct elect_rules *r)
-{
-    struct image_partition *p = &d->p;
-
-    set_keep(p->in_sync, &p->in_sync_count, p->replicas, p->replica_count);
-    set_keep(p->eligible, &p->eligible_count, p->replicas, p->replica_count);
-    if (p->leader >= 0 && !image_has(p->replicas, p->replica_count, p->leader)) {
-        lose_leader(d);
-        draft_elect(d, r);
-    }
-}
-
-/* What the replicas were before a move began. */
-static void original(const struct draft *d, int32_t *out, size_t *count)
-{
-    set_copy(out, count, d->p.replicas, d->p.replica_count);
-    for (size_t i = 0; i < d->p.adding_count; i++)
-        set_remove(out, count, d->p.adding[i]);
-}
-
-/* Whether somebody stays that could lead, if these are the replicas. While anybody is in
- * sync that is one of them: who is eligible only may be gone for good. */
-static bool somebody_stays(const struct draft *d, const int32_t *target, size_t count,
-                           const int32_t *before, size_t before_count)
-{
-    const struct image_partition *p = &d->p;
-    const int32_t *set = p->in_sync_count > 0 ? p->in_sync : p->eligible;
-    size_t n = p->in_sync_count > 0 ? p->in_sync_count : p->eligible_count;
-
-    for (size_t i = 0; i < n; i++)
-        if (image_has(target, count, set[i]) || image_has(before, before_count, set[i]))
-            return true;
-    return n == 0;
-}
-
-bool draft_move_fits(const struct draft *d, const int32_t *target, size_t count)
-{
-    int32_t before[PARTITION_REPLICAS_MAX];
-    size_t before_count, all = count;
-
-    original(d, before, &before_count);
-    for (size_t i = 0; i < before_count; i++)
-        all += !image_has(target, count, before[i]);
-    return all <= PARTITION_REPLICAS_MAX;
-}
-
-bool draft_move(struct draft *d, const int32_t *target, size_t count,
-                const struct elect_rules *r)
-{
-    struct image_partition *p = &d->p;
-    int32_t before[PARTITION_REPLICAS_MAX];
-    size_t before_count;
-
-    CHECK(count > 0 && count <= PARTITION_REPLICAS_MAX);
-    original(d, before, &before_count);
-    if (!somebody_stays(d, target, count, before, before_count))
-        return false; /* only those that this would drop again hold everything */
-    p->adding_count = p->removing_count = 0;
-    set_copy(p->replicas, &p->replica_count, target, count);
-    for (size_t i = 0; i < count; i++)
-        if (!image_has(before, before_count, target[i]))
-            set_add(p->adding, &p->adding_count, target[i]);
-    for (size_t i = 0; i < before_count; i++)
-        if (!image_has(target, count, before[i])) {
-            set_add(p->removing, &p->removing_count, before[i]);
-            set_add(p->replicas, &p->replica_count, before[i]);
-        }
-    drop_strangers(d, r);
-    draft_settle(d, r);
-    return true;
-}
-
-bool draft_cancel(struct draft *d, const struct elect_rules *r)
-{
-    struct image_partition *p = &d->p;
-    int32_t before[PARTITION_REPLICAS_MAX], left[PARTITION_REPLICAS_MAX];
-    size_t before_count, left_count;
-
-    if (p->adding_count == 0 && p->removing_count == 0)
-        return false;
-    original(d, before, &before_count);
-    set_copy(left, &left_count, p->in_sync, p->in_sync_count);
-    set_keep(left, &left_count, before, before_count);
-    if (left_count == 0)
-        return false; /* only those that were added hold everything */
-    set_copy(p->replicas, &p->replica_count, before, before_count);
-    p->adding_count = p->removing_count = 0;
-    drop_strangers(d, r);
-    return true;
-}
-
-bool draft_settle(struct draft *d, const struct elect_rules *r)
-{
-    struct image_partition *p = &d->p;
-    int32_t target[PARTITION_REPLICAS_MAX];
-    size_t count;
-
-    if (p->adding_count == 0 && p->removing_count == 0)
-        return false;
-    set_copy(target, &count, p->replicas, p->replica_count);
-    for (size_t i = 0; i < p->removing_count; i++)
-        set_remove(target, &count, p->removing[i]);
-    if (!set_covers(p->in_sync, p->in_sync_count, target, count))
-        return false;
-    set_copy(p->replicas, &p->replica_count, target, count);
-    p->adding_count = p->removing_count = 0;
-    drop_strangers(d, r);
     return true;
 }
 

@@ -51,6 +51,9 @@ int32_t partition_min_in_sync(const struct topic *topic, const struct image_part
 
 void draft_init(struct draft *d, const struct image_partition *now);
 
+/* The partition has no leader from now on; `last_leader` records the previous one. */
+void draft_clear_leader(struct draft *d);
+
 /* Somebody leaves the in-sync replicas; the set may become empty: the last one stays
  * eligible. `lost`: what it had is not there any more (a new disk, damage), so it is not
  * eligible either. */
