@@ -645,6 +645,15 @@ static void take_back(struct model_log *m)
     free(past);
 }
 
+/* A log that was trimmed to its end and begun anew there differs only in its producers.
+ */
+static bool model_lost_restart(const struct model_log *m)
+{
+    return log_start(m->log) != m->start ||
+           (m->old_start == m->start && log_end(m->log) == m->start &&
+            log_producer_count(m->log) > 0);
+}
+
 /* It was begun anew, and the crash came first: it is as it was, or empty. */
 static void former_self(struct scene *s, unsigned n)
 {
@@ -671,7 +680,7 @@ void scene_verify_survivors(struct scene *s, unsigned n)
         return;
     }
     ck_assert_int_eq(log_durable(m->log), log_end(m->log));
-    if (m->begun_anew && log_start(m->log) != m->start)
+    if (m->begun_anew && model_lost_restart(m))
         former_self(s, n);
     ck_assert_int_le(log_start(m->log), m->start);
     ck_assert_msg(log_end(m->log) >= m->durable, "log %u ends at %ld, %ld was durable", n,
