@@ -49,6 +49,35 @@ static uint64_t clock_us(const struct disk *d, const struct disk_op *op)
     return op->sync && d->verbs->clock_us != NULL ? d->verbs->clock_us() : 0;
 }
 
+static void call_done(struct disk_op *op);
+
+static void disk_defer(struct disk *d, struct disk_op *op)
+{
+    op->next_deferred = NULL;
+    if (d->deferred == NULL)
+        d->deferred = op;
+    else
+        d->deferred_last->next_deferred = op;
+    d->deferred_last = op;
+}
+
+static size_t disk_run_deferred(struct disk *d)
+{
+    struct disk_op *op;
+    size_t count = 0;
+
+    for (; !d->is_calling && (op = d->deferred) != NULL; count++) {
+        d->deferred = op->next_deferred;
+        op->done(op);
+    }
+    return count;
+}
+
+bool disk_has_deferred(const struct disk *d)
+{
+    return d->deferred != NULL;
+}
+
 static void on_done(struct disk_op *op)
 {
     struct disk *d = op->disk;
@@ -64,7 +93,10 @@ static void on_done(struct disk_op *op)
     }
     op->took_us = clock_us(d, op) - op->begun_us;
     op->done = op->then;
-    op->done(op);
+    if (d->is_calling && op->done != call_done)
+        disk_defer(d, op);
+    else
+        op->done(op);
 }
 
 /* ---- the port ------------------------------------------------------------------------
@@ -83,11 +115,15 @@ void disk_submit(struct disk *d, struct disk_op *op)
 
 size_t disk_poll(struct disk *d, bool wait)
 {
+    size_t count = disk_run_deferred(d);
+
+    wait &= count == 0;
     if (d->held_count > 0) {
         d->tries += wait;
         try_again(d);
     }
-    return d->verbs->poll(d, wait);
+    count += d->verbs->poll(d, wait);
+    return count + disk_run_deferred(d);
 }
 
 disk_file disk_open_cached(struct disk *d, disk_file file)
@@ -120,7 +156,7 @@ const char *disk_why(const struct disk *d, enum status status)
 
 void disk_close(struct disk *d)
 {
-    CHECK(d->held_count == 0);
+    CHECK(d->held_count == 0 && d->deferred == NULL);
     free(d->held);
     d->held = NULL;
     d->verbs->close(d);
@@ -143,9 +179,12 @@ enum status disk_call(struct disk *d, struct disk_op *op)
 
     call.op.done = call_done;
     call.op.at_once = true;
+    CHECK(!d->is_calling);
+    d->is_calling = true;
     disk_submit(d, &call.op);
     while (!call.done)
         disk_poll(d, true);
+    d->is_calling = false;
     *op = call.op;
     return op->status;
 }

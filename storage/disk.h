@@ -106,6 +106,7 @@ struct disk_op {
     disk_done *then; /* the caller's `done` */
     uint64_t begun_us;
     bool at_once; /* tell what is short instead of trying again */
+    struct disk_op *next_deferred;
 };
 
 struct disk_verbs {
@@ -153,6 +154,9 @@ struct disk {
     struct disk_op **held;
     size_t held_count;
     unsigned tries; /* in vain, while somebody did nothing but wait for them */
+    /* Private: operations that completed during a disk_call, oldest first. */
+    struct disk_op *deferred, *deferred_last;
+    bool is_calling;
 };
 
 /* Whether operations wait for memory or descriptors. */
@@ -169,9 +173,12 @@ void disk_submit(struct disk *d, struct disk_op *op);
  * at least one has. Returns how many ran. With `wait` there must be one under way. */
 size_t disk_poll(struct disk *d, bool wait);
 
-/* Submit, then poll until it is done: for start, stop and offline tools only. Other
- * operations' `done` may run meanwhile. Returns op->status. */
+/* Submit, then block until it is done: for start, stop, opening a log and offline tools.
+ * Returns op->status. No other operation's `done` runs meanwhile, so the caller's
+ * pointers stay valid; those that complete are deferred to the next disk_poll. */
 STATUS_MUST_CHECK enum status disk_call(struct disk *d, struct disk_op *op);
+/* Completions are deferred: the owner must poll before it sleeps. */
+bool disk_has_deferred(const struct disk *d);
 
 /* The same open file once more, for reading through the cache: what is read comes to lie
  * there. DISK_NO_FILE where that is impossible. DISK_CLOSE it. */

@@ -234,7 +234,7 @@ uint64_t simdisk_ops(const struct simdisk *s)
 
 unsigned simdisk_pending(const struct simdisk *s)
 {
-    return s->pending_count;
+    return s->pending_count + disk_has_deferred(&s->disk);
 }
 
 struct simdisk_behaviour *simdisk_behaviour(struct simdisk *s)
@@ -326,6 +326,7 @@ void simdisk_crash(struct simdisk *s, enum simdisk_crash_kind kind)
     s->pending_count = s->held_count = s->hold_count = 0;
     s->disk.held_count = 0; /* operations that waited for a descriptor */
     s->disk.tries = 0;
+    s->disk.deferred = NULL;
     simdisk_handles_close(s);
     cache_end_loans(s);
     if (kind == SIMDISK_POWER) {

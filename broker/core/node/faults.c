@@ -5,7 +5,6 @@
  * whose partition others hold whole is given up and copied anew (reliability B4). */
 #include "broker/core/cluster/member.h"
 #include "broker/core/node/inner.h"
-#include "broker/core/quorum/quorum.h"
 #include "broker/core/shard/metrics.h"
 
 #include "proto/base/check.h"
@@ -56,12 +55,7 @@ struct log *node_open_log(struct node *n, struct topic *topic, int32_t number,
     enum status before = *why;
     struct log *log;
 
-    /* Opening reads synchronously, and other disk operations complete meanwhile. */
-    if (n->quorum != NULL)
-        quorum_defer_commits(n->quorum, true);
     *why = store_log_open(n->store, node_log_id(&topic->id, number), &config, true, &log);
-    if (n->quorum != NULL)
-        quorum_defer_commits(n->quorum, false);
     if (*why == before)
         return before ? NULL : log;
     inner(n)->faults_changed = true;

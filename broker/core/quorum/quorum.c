@@ -133,23 +133,13 @@ void quorum_replaced(struct quorum *q)
 
 static void commit(struct quorum *q)
 {
-    int64_t hw;
+    int64_t hw = q->raft.high_watermark;
 
-    do { /* the watermark may rise while a record is applied */
-        hw = q->raft.high_watermark;
-        if (q->defers_commits || is_installing(q) || q->failed ||
-            hw <= machine_applied(q->machine))
-            return;
-        machine_commit(q->machine, hw);
-        voters_commit(&q->voters, hw);
-        use_voters(q);
-    } while (q->raft.high_watermark > hw);
-}
-
-void quorum_defer_commits(struct quorum *q, bool defers)
-{
-    CHECK(q->defers_commits != defers);
-    q->defers_commits = defers;
+    if (is_installing(q) || q->failed || hw <= machine_applied(q->machine))
+        return;
+    machine_commit(q->machine, hw);
+    voters_commit(&q->voters, hw);
+    use_voters(q);
 }
 
 /* ---- opening -------------------------------------------------------------------------

@@ -108,9 +108,6 @@ void quorum_request(struct quorum *q, struct request *r, struct instant now);
 
 /* The metadata log's durable end moved. */
 void quorum_durable(struct quorum *q, struct instant now);
-/* While true no record is applied to the image; the next turn catches up. For a caller
- * that polls the disk while it holds pointers into the image. */
-void quorum_defer_commits(struct quorum *q, bool defers);
 /* End of a loop turn: decide what waits. */
 void quorum_turn(struct quorum *q, struct instant now);
 /* Timers and snapshots. */

@@ -92,7 +92,6 @@ struct quorum {
     int32_t missing[RAFT_VOTERS_MAX]; /* who did not answer when last asked */
     size_t missing_count;
     bool stopped;
-    bool defers_commits;
     bool failed;
 
     /* What was told of the leader. */

@@ -451,6 +451,26 @@ START_TEST(who_only_waits_is_told_in_the_end)
 }
 END_TEST
 
+START_TEST(no_other_completion_runs_inside_a_call)
+{
+    struct disk_op other = {.kind = DISK_STAT, .path = "none", .done = note_done};
+    struct scene s;
+
+    if (!begin(&s, _i))
+        return;
+    disk_submit(s.disk, &other);
+    while (!disk_has_deferred(s.disk)) {
+        ck_assert_int_eq(call(&s, (struct disk_op){.kind = DISK_SPACE}), STATUS_OK);
+        ck_assert_ptr_nonnull(other.path);
+    }
+    ck_assert_uint_eq(disk_poll(s.disk, true), 1);
+    ck_assert_ptr_null(other.path);
+    ck_assert_int_eq(other.status, STATUS_NOT_FOUND);
+    ck_assert(!disk_has_deferred(s.disk));
+    end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, written_bytes_are_read_back, 0, KINDS);
@@ -459,6 +479,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, names_come_move_and_go, 0, KINDS);
     tcase_add_loop_test(tc, a_small_file_is_replaced_as_a_whole, 0, KINDS);
     tcase_add_loop_test(tc, every_operation_completes_once, 0, KINDS);
+    tcase_add_loop_test(tc, no_other_completion_runs_inside_a_call, 0, KINDS);
     tcase_add_test(tc, a_ring_without_empty_operations_is_refused);
     tcase_add_loop_test(tc, without_descriptors_files_wait, 0, SIMULATED);
     tcase_add_test(tc, who_only_waits_is_told_in_the_end);
