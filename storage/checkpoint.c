@@ -23,6 +23,7 @@ enum section {
     SECTION_COMPACTED = 3,
     SECTION_EPOCHS = 4,
     SECTION_PRODUCERS = 5,
+    SECTION_COMMITTED = 6, /* optional */
 };
 
 enum {
@@ -55,7 +56,7 @@ static size_t section_begin(struct writer *w, enum section number)
     size_t at = w->len;
 
     write_u16(w, (uint16_t)number);
-    write_u16(w, SECTION_NEEDED);
+    write_u16(w, number == SECTION_COMMITTED ? 0 : SECTION_NEEDED);
     write_u32(w, 0);
     return at;
 }
@@ -133,6 +134,11 @@ static void add_sections(struct writer *w, const struct log_id *id,
     section_end(w, at);
     at = section_begin(w, SECTION_PRODUCERS);
     producers_write(w, producers, state->next);
+    section_end(w, at);
+    if (state->committed == 0)
+        return;
+    at = section_begin(w, SECTION_COMMITTED);
+    write_i64(w, state->committed);
     section_end(w, at);
 }
 
@@ -333,6 +339,10 @@ static enum status read_section(struct reader *r, struct map *logs,
     case SECTION_PRODUCERS:
         good = *open && draft->producers == NULL &&
                producers_read(&in, draft->state.next, &draft->producers);
+        break;
+    case SECTION_COMMITTED:
+        draft->state.committed = read_i64(&in);
+        good = *open && !in.failed && draft->state.committed >= 0;
         break;
     default: return flags & SECTION_NEEDED ? STATUS_UNSUPPORTED_VERSION : STATUS_OK;
     }

@@ -24,6 +24,7 @@ struct log_state {
     int64_t last;      /* base of the segment that is being written */
     uint64_t position; /* its good bytes */
     int64_t next;      /* the offset that follows them */
+    int64_t committed; /* log_committed; it may lie behind `next`, in the journal */
     struct compacted compacted;
 };
 

@@ -59,8 +59,10 @@ bool cycle_is_due(const struct store *s)
         return false;
     if (s->wants_cycle)
         return true;
+    if (s->durable <= s->released && s->closing)
+        return s->has_new_commits || !TAILQ_EMPTY(&s->dirty);
     if (s->durable <= s->released)
-        return s->closing && !TAILQ_EMPTY(&s->dirty);
+        return s->has_new_commits && s->now.mono_ms - s->cycle.begun_ms >= patience_ms;
     return s->closing || s->wants_names || bulk_went_by(s) ||
            journal_pressure(s->journal, hot_least) > s->released ||
            s->now.mono_ms - s->cycle.begun_ms >= patience_ms;
@@ -257,6 +259,7 @@ static void write_down(struct store *s)
     struct writer *w = &s->cycle.content;
     struct log *log;
 
+    s->has_new_commits = false;
     *w = writer_growing();
     checkpoint_begin(w, s->options.format);
     for (size_t i = 0; i < s->deleted_count; i++)

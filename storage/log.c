@@ -530,6 +530,7 @@ void log_truncate(struct log *log, int64_t offset)
     log->end = offset;
     log->durable = min_i64(log->durable, offset);
     log->flushed = min_i64(log->flushed, offset);
+    log->committed = min_i64(log->committed, offset);
     log->bytes_durable = min_u64(log->bytes_durable, log->bytes_appended);
     log->bytes_flushed = min_u64(log->bytes_flushed, log->bytes_appended);
     epochs_truncate(&log->epochs, offset);
@@ -604,6 +605,19 @@ void log_trim(struct log *log, int64_t offset)
 void log_hold(struct log *log, int64_t offset)
 {
     log->held_from = offset;
+}
+
+void log_mark_committed(struct log *log, int64_t offset)
+{
+    if (offset <= log->committed)
+        return;
+    log->committed = offset;
+    log->store->has_new_commits |= log->store->options.format > STORE_FORMAT_OLDEST;
+}
+
+int64_t log_committed(const struct log *log)
+{
+    return log->committed;
 }
 
 /* ---- gaps ---------------------------------------------------------------------------
@@ -717,6 +731,7 @@ struct log_state log_file_state(const struct log *log)
         .last = s->base,
         .position = s->flushed,
         .next = log->flushed,
+        .committed = log->committed,
         .compacted = log->compacted,
     };
 }

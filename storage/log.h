@@ -100,6 +100,12 @@ void log_trim(struct log *log, int64_t offset);
  * Nothing is held before the first call. In memory only. */
 void log_hold(struct log *log, int64_t offset);
 
+/* The records before `offset` (<= durable) are committed. The mark only rises, except by
+ * truncation. From format 2 on the next checkpoint keeps it, within seconds or at a clean
+ * close; after a crash log_committed may be lower than it was, never higher. */
+void log_mark_committed(struct log *log, int64_t offset);
+int64_t log_committed(const struct log *log);
+
 /* ---- compaction (compact.h) ----------------------------------------------------------
  */
 

@@ -67,6 +67,7 @@ struct log {
     int64_t flushed;
     int64_t durable;
     int64_t end;
+    int64_t committed;  /* log_mark_committed */
     int64_t held_from;  /* retention and compaction stay before it */
     int64_t shared_end; /* every replica has what is before it */
     struct compacted compacted;

@@ -480,6 +480,9 @@ enum status log_load(struct log *log, struct disk *d, struct checkpoint_log *kno
         log->start = log->end;
     log->flushing = log_active(log);
     log->durable = log->flushed = log->end;
+    if (!l.reads_all)
+        log->committed =
+            known->state.committed < log->end ? known->state.committed : log->end;
     join_segments(log);
     epochs_truncate(&log->epochs, log->end); /* it brought no record */
     log->tail_epoch = epochs_last(&log->epochs);

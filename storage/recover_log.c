@@ -434,6 +434,8 @@ static enum status on_truncate(struct recover *r, struct recover_log *l,
     s->last = f->segment;
     s->position = position;
     s->next = f->offset;
+    if (s->committed > f->offset)
+        s->committed = f->offset;
     epochs_truncate(&l->state->epochs, f->offset);
     cut_sent(l, f->offset);
     return st;
@@ -632,6 +634,8 @@ static enum status settle(struct recover *r, struct recover_log *l)
         st = read_on(r, l);
     if (st)
         return st;
+    if (s->committed > s->next) /* the end was torn or damaged */
+        s->committed = s->next;
     epochs_trim(&l->state->epochs, s->start);
     settle_producers(l);
     /* Nothing but zeros may follow in a file whose end will be looked for, now or ever.

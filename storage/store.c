@@ -436,6 +436,12 @@ enum status store_admit(const struct store *s)
                : STATUS_THROTTLED;
 }
 
+bool store_awaits_disk(const struct store *s)
+{
+    return s->durable < s->last_seq || s->loose_bytes > 0 ||
+           store_admit(s) == STATUS_THROTTLED;
+}
+
 /* The journal may have to take what is loose. */
 uint64_t store_room(const struct store *s)
 {
@@ -579,8 +585,8 @@ void store_stats(const struct store *s, struct store_stats *out)
 static bool is_settled(const struct store *s)
 {
     return s->durable >= s->last_seq && s->released >= s->durable &&
-           TAILQ_EMPTY(&s->dirty) && s->cycle.step == CYCLE_IDLE && flush_is_idle(s) &&
-           TAILQ_EMPTY(&s->reaper.renames);
+           !s->has_new_commits && TAILQ_EMPTY(&s->dirty) && s->cycle.step == CYCLE_IDLE &&
+           flush_is_idle(s) && TAILQ_EMPTY(&s->reaper.renames);
 }
 
 /* Run until everything is in segments and checkpoint, the disk is full, or it failed. */

@@ -155,6 +155,11 @@ STATUS_MUST_CHECK enum status store_tails(struct disk *d, struct log_tail **tail
 STATUS_MUST_CHECK enum status store_list(struct disk *d, struct log_id **ids,
                                          size_t *count);
 
+/* The logs that were in the data directory at store_open and that this store has neither
+ * opened nor deleted, whoever's shard they are. Returns their number; the caller frees
+ * `*ids`. */
+size_t store_list_unopened(const struct store *s, struct log_id **ids);
+
 /* Formats of what lies in a data directory. What is read may have any of them. What is
  * written has the store's, as a broker of the release before must be able to go on with
  * it until the cluster was upgraded: then, and once the directory's identity says so
@@ -165,6 +170,9 @@ void store_raise_format(struct store *s, unsigned format);
 /* Whether appends are welcome now; if not, why: THROTTLED (segments must catch up: wait)
  * or DISK_FULL. */
 STATUS_MUST_CHECK enum status store_admit(const struct store *s);
+
+/* Appends are not durable yet, or no more are taken until segments have caught up. */
+bool store_awaits_disk(const struct store *s);
 
 /* How much of the segments is read each second to see whether it is whole; 0: nothing.
  * While others move more than that, it waits. */

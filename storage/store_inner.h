@@ -155,6 +155,7 @@ struct store {
     journal_seq last_deletion; /* the newest that says that a log is gone */
     bool wants_names; /* the next cycle is to bring names of files to the disk, soon */
     bool wants_cycle; /* the same for a log that waits for quarantine_log */
+    bool has_new_commits; /* log_mark_committed, since the last checkpoint */
     bool logs_dir_made;
     bool logs_dir_unsynced;
     bool failed;

@@ -123,6 +123,17 @@ struct log *store_log_restart(struct store *s, struct log *log, int64_t offset,
     return fresh;
 }
 
+size_t store_list_unopened(const struct store *s, struct log_id **ids)
+{
+    const struct checkpoint_log *known;
+    size_t count = 0;
+
+    *ids = must_alloc((s->known.count + 1) * sizeof **ids);
+    for (size_t i = 0; (known = map_next(&s->known, &i)) != NULL;)
+        (*ids)[count++] = known->id;
+    return count;
+}
+
 enum status store_list(struct disk *d, struct log_id **ids, size_t *count)
 {
     struct disk_op op = {.kind = DISK_LIST, .path = PATH_LOGS};

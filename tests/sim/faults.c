@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/faults.h"
 
-#include "broker/core/quorum/quorum.h"
+#include "broker/core/quorum/quorum_inner.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "tests/sim/rot.h"
@@ -38,8 +38,8 @@ struct trouble {
     struct lasting *lasting;
     struct planned *plan;
     size_t planned;
-    bool over, has_leapt;
-    bool spent; /* a disk was lost, or may have been: no other one may be */
+    bool over, has_leapt, has_wiped;
+    bool spent; /* a disk was damaged, and may be lost by that: no other one may be */
     uint64_t counts[SWARM_COUNT - SWARM_kill];
 };
 
@@ -319,22 +319,25 @@ static bool all_are_up(const struct trouble *t)
 }
 
 /* A majority of the voters must be left, by the newest set that anybody knows: one voter
- * less may be on its way. */
+ * less may be on its way, or a replaced disk may not have its vote yet. */
 static bool quorum_can_lose(const struct trouble *t)
 {
     for (int64_t i = 0; i < t->swarm->brokers; i++) {
         const struct quorum *q = t->brokers[i].shards[0].node->quorum;
-        int voters = 0;
+        const struct voter_set *set = voters_newest(&q->voters);
 
-        for (int32_t j = 1; j <= (int32_t)t->swarm->brokers; j++)
-            voters += quorum_is_voter(q, j);
-        if (voters < 3)
+        if (set->count < 3 ||
+            (t->has_wiped && (q->voters.count > 1 || q->voters.configured)))
             return false;
+        for (size_t k = 0; t->has_wiped && k < set->count; k++)
+            if (!uuid_equal(set->voters[k].directory,
+                            t->brokers[set->voters[k].node_id - 1].directory))
+                return false;
     }
     return true;
 }
 
-/* A voter's disk may go once, when others hold the metadata as well. Where one replica in
+/* A voter's disk may go when others hold the metadata as well. Where one replica in
  * sync is enough, that may be the very one whose disk is lost, long after it went; then
  * only an operator can say that nothing better will come. */
 static bool can_lose(const struct trouble *t, const struct sim_broker *b)
@@ -349,7 +352,7 @@ static bool wipe(struct trouble *t, const struct fault *f)
 
     if (!can_lose(t, b))
         return false;
-    t->spent = true;
+    t->has_wiped = true;
     sim_broker_kill(b, SIMDISK_POWER, -1);
     sim_broker_wipe(b);
     world_set(t->world, &b->comeback, t->world->now + f->length);

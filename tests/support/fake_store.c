@@ -4,66 +4,11 @@
 #include "proto/base/check.h"
 #include "proto/base/map.h"
 #include "proto/base/memory.h"
-#include "storage/epochs.h"
-#include "storage/producers.h"
-#include "tests/support/fake_files.h"
+#include "tests/support/fake_store_inner.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-struct stored_batch {
-    int64_t base, next, max_timestamp;
-    struct buf *buf;
-    size_t size;
-};
-
-struct log {
-    struct log_id id;
-    struct log_config config;
-    struct store *store; /* NULL: not open */
-    void *owner;
-    struct stored_batch *batches;
-    size_t count, capacity;
-    int64_t start, durable, end, append_ms;
-    int64_t sparse_end, buried_end;
-    int64_t gap_from, gap_next; /* equal: there is none */
-    bool passes_gaps;
-    int32_t tail_epoch;
-    struct epochs epochs;
-    struct producers *producers;
-    bool dirty, damaged;
-    TAILQ_ENTRY(log) link;
-    TAILQ_ENTRY(log) dirty_link;
-};
-
-struct fake_media {
-    struct fake_media_mood mood;
-    struct fake_media_reads reads;
-    TAILQ_HEAD(, log) logs;
-    struct fake_files files;
-    bool torn;
-};
-
-struct fake_disk {
-    struct disk disk;
-    struct fake_media *media;
-    struct store *store;
-    TAILQ_HEAD(, disk_op) ops;
-};
-
-struct cold_read {
-    struct log_read *read;
-    TAILQ_ENTRY(cold_read) link;
-};
-
-struct store {
-    struct store_options o;
-    struct fake_disk *disk;
-    TAILQ_HEAD(, log) dirty;
-    TAILQ_HEAD(, cold_read) cold;
-    bool committing, failed;
-};
 
 /* ---- the disk ------------------------------------------------------------------------
  */
@@ -421,6 +366,18 @@ void store_raise_format(struct store *s, unsigned format)
 {
 }
 
+/* Tests hold this disk for as long as they like. */
+bool store_awaits_disk(const struct store *s)
+{
+    return false;
+}
+
+size_t store_list_unopened(const struct store *s, struct log_id **ids)
+{
+    *ids = NULL;
+    return 0;
+}
+
 void store_stats(const struct store *s, struct store_stats *out)
 {
     *out = (struct store_stats){0};
@@ -571,6 +528,8 @@ void log_append_replica(struct log *log, const struct batch *b, const uint8_t *d
 
 static void cut(struct log *log, int64_t offset)
 {
+    if (log->committed > offset)
+        log->committed = offset;
     while (log->count > 0 && log->batches[log->count - 1].base >= offset)
         buf_unref(log->batches[--log->count].buf);
     log->end = offset;
@@ -632,6 +591,18 @@ void log_share(struct log *log, int64_t offset)
 void log_hold(struct log *log, int64_t offset)
 {
     CHECK(offset <= log->durable);
+}
+
+void log_mark_committed(struct log *log, int64_t offset)
+{
+    CHECK(offset <= log->durable);
+    if (offset > log->committed)
+        log->committed = offset;
+}
+
+int64_t log_committed(const struct log *log)
+{
+    return log->committed;
 }
 
 void fake_media_lose(struct fake_media *m, const uint8_t topic[static 16], int64_t from,

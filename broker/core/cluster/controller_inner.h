@@ -15,9 +15,10 @@ struct session {
     int64_t heard_ms;
     int64_t applied;
     int64_t left; /* what others must have applied before it stops; -1: not known yet */
-    struct log_faults faults; /* by its newest heartbeat: logs that do not open, */
-    struct log_faults doubts; /* and doubtful ones, */
-    bool has_more_doubts;     /* `doubts` holds only the first of them */
+    struct log_faults faults;    /* by its newest heartbeat: logs that do not open, */
+    struct log_faults conflicts; /* logs with committed records that a leader lacks, */
+    struct log_faults doubts;    /* and doubtful ones, */
+    bool has_more_doubts;        /* `doubts` holds only the first of them */
     int64_t doubted_ms; /* since when; INT64_MAX: there are none, or no more waiting */
     bool told;          /* there was such a heartbeat; else it may be in doubt, too */
     uint8_t *problems;  /* by its newest heartbeat, a packed leat.Problems */

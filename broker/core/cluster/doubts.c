@@ -19,7 +19,7 @@ enum { DOUBT_MS = 30000 };
 enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *q,
                          struct instant now, bool *changed)
 {
-    struct log_faults faults = {0}, doubts = {0};
+    struct log_faults faults = {0}, doubts = {0}, conflicts = {0};
     int64_t since_ms;
 
     for (size_t i = 0; i < q->n_faults; i++) {
@@ -27,6 +27,8 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
         struct log_fault fault = {.partition = f->partition,
                                   .damaged = f->damaged,
                                   .doubtful = f->doubtful,
+                                  .is_restart = f->is_restart,
+                                  .conflict_epoch = f->conflict_epoch,
                                   .last_epoch = f->last_epoch,
                                   .end = f->end};
 
@@ -34,16 +36,22 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
                        &fault.topic_id)) {
             log_faults_release(&faults);
             log_faults_release(&doubts);
+            log_faults_release(&conflicts);
             return STATUS_INVALID_REQUEST;
         }
-        log_faults_add(f->doubtful ? &doubts : &faults, fault);
+        if (f->conflict_epoch > 0)
+            log_faults_add(&conflicts, fault);
+        else
+            log_faults_add(f->doubtful ? &doubts : &faults, fault);
     }
     *changed = !s->told || !log_faults_equal(&faults, &s->faults) ||
+               !log_faults_equal(&conflicts, &s->conflicts) ||
                (s->has_more_doubts &&
                 !(q->has_more_doubts && log_faults_equal(&doubts, &s->doubts)));
     since_ms = s->doubts.count > 0 ? s->doubted_ms : now.mono_ms;
     session_forget(s);
     s->faults = faults;
+    s->conflicts = conflicts;
     s->doubts = doubts;
     s->has_more_doubts = q->has_more_doubts;
     s->doubted_ms = doubts.count > 0 ? since_ms : INT64_MAX;
@@ -56,6 +64,7 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
 void session_forget(struct session *s)
 {
     log_faults_release(&s->faults);
+    log_faults_release(&s->conflicts);
     log_faults_release(&s->doubts);
     s->doubted_ms = INT64_MAX;
     s->told = s->has_more_doubts = false;
@@ -98,7 +107,7 @@ void controller_add_faults(const struct controller *c, const struct topic *topic
         if (doubt == NULL)
             continue;
         r->doubts[r->doubt_count++] =
-            (struct doubt){s->node_id, doubt->last_epoch, doubt->end};
+            (struct doubt){s->node_id, doubt->last_epoch, doubt->end, doubt->is_restart};
         r->patient |= !is_over(c, s);
     }
 }
@@ -143,8 +152,8 @@ bool controller_end_doubts(struct controller *c)
             continue;
         s->doubted_ms = INT64_MAX;
         snprintf(text, sizeof text,
-                 "broker %d lost power and may lack the records acknowledged last; it "
-                 "may be elected where no replica with a longer log has returned",
+                 "broker %d was restarted and may lack the records acknowledged last; it "
+                 "may now be elected where no other replica has returned",
                  s->node_id);
         c->o.on_log(c->o.ctx, LOG_LEVEL_WARN, "doubt_over", text);
         t = must_zalloc(sizeof *t);

@@ -71,7 +71,8 @@ bool log_faults_equal(const struct log_faults *a, const struct log_faults *b)
         return false;
     for (size_t i = 0; i < a->count; i++)
         if (compare(&a->list[i], &b->list[i].topic_id, b->list[i].partition) != 0 ||
-            a->list[i].damaged != b->list[i].damaged)
+            a->list[i].damaged != b->list[i].damaged ||
+            a->list[i].conflict_epoch != b->list[i].conflict_epoch)
             return false;
     return true;
 }

@@ -6,7 +6,8 @@
  *
  * Doubtful is who may lack what was acknowledged last. The newest write of a journal has
  * no witness (storage/FORMAT.md): when it is not whole after a crash, it was torn on its
- * way, or it had arrived and was damaged. */
+ * way, or it had arrived and was damaged. And no process can tell whether it was started
+ * on an older copy of its volume. */
 #pragma once
 
 #include "proto/base/uuid.h"
@@ -16,8 +17,10 @@ struct log_fault {
     int32_t partition;
     bool damaged; /* what it had is not there any more; else it may open later */
     bool doubtful;
-    int32_t last_epoch; /* doubtful: of its newest record, */
-    int64_t end;        /* and where it ends */
+    bool is_restart;        /* doubtful only because its volume may be an older copy */
+    int32_t conflict_epoch; /* > 0: that epoch's leader lacks what is committed here */
+    int32_t last_epoch;     /* doubtful: of its newest record, */
+    int64_t end;            /* and where it ends */
 };
 
 struct log_faults {

@@ -45,6 +45,7 @@ struct member_link {
     bool telling; /* the call under way does */
     bool stalled; /* it asked to be fenced */
     bool leaving, may_stop, stopped;
+    bool asked_to_stop;  /* the call under way was sent while leaving */
     enum status refused; /* why it was not let in, as the log says already */
     struct peer_call call;
 };
@@ -224,7 +225,7 @@ static void on_heard(struct peer_call *call)
         if (!m->stalled)
             heard(m, a->applied_offset, a->doubt_ms);
         member_link_pass_comparison(m, a->clocks);
-        m->may_stop = a->may_stop;
+        m->may_stop = a->may_stop && m->asked_to_stop;
         m->due_ms = m->now.mono_ms + next_heartbeat(m);
         m->o.changed(m->o.ctx);
     } else if (st == STATUS_STALE_BROKER_EPOCH) {
@@ -263,6 +264,7 @@ static void send_registration(struct member_link *m)
     q.rack = (char *)(uintptr_t)m->o.rack;
     q.software_version = (char *)(uintptr_t)LEAT_VERSION;
     q.doubtful = m->o.doubtful;
+    q.metadata_end = m->o.metadata_end;
     q.level = LEVEL_NEWEST;
     send(m, RPC_REGISTER_BROKER, &q.base, on_registered);
 }
@@ -293,6 +295,8 @@ static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
         told->partition = f->partition;
         told->damaged = f->damaged;
         told->doubtful = f->doubtful;
+        told->is_restart = f->is_restart;
+        told->conflict_epoch = f->conflict_epoch;
         told->last_epoch = f->last_epoch;
         told->end = f->end;
         q->faults[q->n_faults++] = told;
@@ -323,6 +327,8 @@ static void add_addresses(const struct member_link *m, Leat__BrokerHeartbeatRequ
 static void send_heartbeat(struct member_link *m)
 {
     Leat__BrokerHeartbeatRequest q = LEAT__BROKER_HEARTBEAT_REQUEST__INIT;
+    const struct image_broker *self = myself(m);
+    const enum broker_state state = self != NULL ? self->state : BROKER_FENCED;
     struct arena arena;
 
     q.node_id = m->o.node_id;
@@ -330,8 +336,13 @@ static void send_heartbeat(struct member_link *m)
     q.applied_offset = m->o.image->applied;
     /* 0 would mean a release that reports no time. */
     q.wall_ms = m->now.wall_ms > 0 ? m->now.wall_ms : 1;
-    q.want_stop = m->leaving;
-    q.want_fence = m->stalled = m->o.is_stalled(m->o.ctx);
+    m->stalled = m->o.is_stalled(m->o.ctx);
+    /* A broker with a full disk hands over as one that stops does, and keeps serving what
+     * nobody else can. The way back from that state leads through being fenced. */
+    m->asked_to_stop = m->leaving;
+    q.want_stop =
+        m->leaving || (state != BROKER_FENCED && !m->stalled && m->o.is_full(m->o.ctx));
+    q.want_fence = m->stalled || (state == BROKER_STOPPING && !q.want_stop);
     if (m->stalled) /* others will lead: it is as if nobody had heard it for long */
         m->heard_ms = m->now.mono_ms - m->o.session_ms;
     arena_init(&arena, 0);
@@ -396,7 +407,8 @@ void member_link_look(struct member_link *m, struct instant now)
     see_company(m);
     /* Fenced, and the metadata has come as far as it must, or somebody waits to hear that
      * it has: say so at once. */
-    if (b != NULL && (b->state == BROKER_FENCED || somebody_stops(m)) &&
+    if (b != NULL &&
+        (b->state == BROKER_FENCED || somebody_stops(m) || m->has_more_doubts) &&
         m->due_ms > now.mono_ms && m->retry_ms == RETRY_LEAST_MS)
         m->due_ms = now.mono_ms;
     run(m);
@@ -448,6 +460,11 @@ void member_link_leave(struct member_link *m, struct instant now)
     m->leaving = true;
     m->due_ms = now.mono_ms;
     run(m);
+}
+
+void member_link_unregister(struct member_link *m)
+{
+    forget_registration(m);
 }
 
 void member_link_stop(struct member_link *m)

@@ -25,7 +25,8 @@ struct member_options {
     const struct listeners
         *told; /* where clients find it; may change: member_link_moved */
     const char *rack;
-    bool doubtful; /* replicas here may lack what was acknowledged last */
+    bool doubtful;        /* replicas here may lack what was acknowledged last */
+    int64_t metadata_end; /* of the metadata log at the start */
     int64_t heartbeat_ms;
     int64_t session_ms;
     struct prng random;
@@ -37,6 +38,8 @@ struct member_options {
     void (*faults)(void *ctx, struct log_faults *out);
     /* A part of it does not answer any more: others should lead what it leads. */
     bool (*is_stalled)(void *ctx);
+    /* It can serve reads but not writes: others should lead whatever they can. */
+    bool (*is_full)(void *ctx);
     /* What is wrong here, for the controller; lives in `arena`. */
     Leat__Problems *(*problems)(void *ctx, struct arena *arena);
     /* node_call on the node. */
@@ -69,6 +72,8 @@ int64_t member_link_deadline(const struct member_link *m);
  */
 void member_link_leave(struct member_link *m, struct instant now);
 bool member_link_may_stop(const struct member_link *m);
+/* Gives up the registration and its lease at once. */
+void member_link_unregister(struct member_link *m);
 /* No calls from now on. */
 void member_link_stop(struct member_link *m);
 

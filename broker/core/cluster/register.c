@@ -23,7 +23,8 @@ struct registration {
     struct task task;
     const Leat__RegisterBrokerRequest *wish;
     struct uuid incarnation, directory;
-    bool lost; /* another directory: what it had is not there any more */
+    bool lost;     /* another directory: what it had is not there any more */
+    bool is_stale; /* an older copy of the directory that it last had */
     Leat__RegisterBrokerResponse answer;
 };
 
@@ -36,10 +37,25 @@ static bool others_are_active(const struct controller *c, const struct image_par
     return false;
 }
 
+/* Its first leader lost its disk before it had heard of the partition, and there was no
+ * other one. */
+static bool registration_proves_empty(const struct controller *c,
+                                      const struct registration *reg,
+                                      const struct image_partition *p)
+{
+    const int32_t id = reg->wish->node_id;
+    const bool was_only_leader = p->leader < 0
+                                     ? p->last_leader == id && p->leader_epoch == 2
+                                     : p->leader == id && p->leader_epoch == 1;
+
+    return reg->lost && was_only_leader &&
+           quorum_was_unseen(c->o.quorum, id, reg->directory, p->created_at);
+}
+
 /* A new process: it leads nothing (its log may be shorter than that of the one before,
  * and what it would write under the same epoch could contradict that), and is in sync
- * only where nobody else is. One in doubt is in sync nowhere, until it has caught up with
- * somebody or was elected all the same. */
+ * only where nobody else could lead. One in doubt is in sync nowhere, until it has caught
+ * up with somebody or was elected all the same. */
 static void enter(const struct controller *c, struct change *change, struct topic *topic,
                   int32_t number, void *ctx)
 {
@@ -55,8 +71,13 @@ static void enter(const struct controller *c, struct change *change, struct topi
     rules = controller_elect_rules(c, topic, p);
     draft_init(&d, p);
     rules.gone = id;
-    if (reg->lost || reg->wish->doubtful || others_are_active(c, p, id))
+    if (reg->is_stale)
+        draft_fail(&d, id, true, &rules);
+    else if (reg->lost || reg->wish->doubtful || p->in_sync_count + p->eligible_count > 1)
         draft_leave(&d, id, reg->lost, &rules);
+    if (d.p.in_sync_count + d.p.eligible_count == 0 &&
+        registration_proves_empty(c, reg, p))
+        draft_all_eligible(&d);
     draft_elect(&d, &rules);
     controller_put(change, topic, number, &d);
 }
@@ -143,11 +164,25 @@ static enum status decide_registration(struct task *t, struct change *change)
     if (b != NULL)
         controller_session(c, b->node_id)->former = b->incarnation;
     reg->lost = b != NULL && !uuid_equal(b->directory, reg->directory) && !PLANT(9);
+    reg->is_stale = b != NULL && !reg->lost && reg->wish->metadata_end > 0 &&
+                    reg->wish->metadata_end <= b->served_epoch;
     change_broker(change, reg->wish);
     if (b != NULL && b->draining)
         change_broker_state(change, b->node_id, BROKER_FENCED, true);
     controller_each(c, change, enter, reg);
     return STATUS_OK;
+}
+
+static void registration_log_stale(const struct controller *c, int32_t node_id)
+{
+    char text[200];
+
+    MARK("a broker starts from an older copy of its directory");
+    snprintf(text, sizeof text,
+             "broker %d was started on an older copy of its data directory; it leads "
+             "only partitions that no other replica can lead, until it has caught up",
+             node_id);
+    c->o.on_log(c->o.ctx, LOG_LEVEL_WARN, "broker_stale", text);
 }
 
 static void finish_registration(struct task *t)
@@ -160,6 +195,8 @@ static void finish_registration(struct task *t)
     controller_session(c, b->node_id)->heard_ms = c->now.mono_ms;
     controller_session(c, b->node_id)->left = -1;
     session_forget(controller_session(c, b->node_id));
+    if (reg->is_stale)
+        registration_log_stale(c, b->node_id);
     reg->answer.broker_epoch = b->epoch;
     request_answer(t->request, &reg->answer.base);
 }
@@ -218,7 +255,7 @@ static const struct image_broker *known(const struct controller *c,
 struct welcome {
     int32_t node_id;
     bool comes; /* it is about to be active */
-    const struct log_faults *faults;
+    const struct log_faults *faults, *conflicts;
 };
 
 /* Somebody who could lead is back, or some of its logs open or do not open any more. */
@@ -228,16 +265,23 @@ static void welcome(const struct controller *c, struct change *change,
     const struct welcome *w = ctx;
     const struct image_partition *p = &topic->partitions[number];
     const struct log_fault *f = log_faults_find(w->faults, topic->id, number);
+    const struct log_fault *conflict = log_faults_find(w->conflicts, topic->id, number);
+    const bool has_conflict = conflict != NULL && p->leader >= 0 &&
+                              p->leader != w->node_id &&
+                              conflict->conflict_epoch == p->leader_epoch &&
+                              image_has(p->replicas, p->replica_count, w->node_id);
     struct elect_rules rules;
     struct draft d;
 
-    if (p->leader >= 0 && f == NULL)
+    if (p->leader >= 0 && f == NULL && !has_conflict)
         return;
     rules = controller_elect_rules(c, topic, p);
     rules.come = w->comes ? w->node_id : 0;
     draft_init(&d, p);
     if (f != NULL)
         draft_fail(&d, w->node_id, f->damaged, &rules);
+    else if (has_conflict)
+        draft_conflict(&d, w->node_id);
     draft_elect(&d, &rules);
     controller_put(change, topic, number, &d);
 }
@@ -334,6 +378,7 @@ static enum status decide_heartbeat(struct task *t, struct change *change)
         change_broker_addresses(change, id, &h->addresses);
     w.comes = wants_to_serve(h, b);
     w.faults = &controller_session(c, id)->faults;
+    w.conflicts = &controller_session(c, id)->conflicts;
     if (w.comes) {
         change_broker_state(change, id, BROKER_ACTIVE, b->draining);
         controller_each(c, change, welcome, &w);

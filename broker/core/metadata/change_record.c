@@ -117,6 +117,7 @@ void change_partition(struct change *c, struct uuid topic, int32_t number,
     partition.move_rate = p->move_rate;
     partition.recovering = p->recovering;
     partition.last_leader = p->last_leader;
+    partition.conflict_holder = p->conflict_holder;
     r.kind_case = LEAT__METADATA__RECORD__KIND_PARTITION;
     r.partition = &partition;
     add(c, &r);

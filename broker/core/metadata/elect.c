@@ -69,7 +69,7 @@ static void lead(struct draft *d, int32_t id)
 {
     CHECK(image_has(d->p.in_sync, d->p.in_sync_count, id));
     d->p.leader = id;
-    d->p.last_leader = 0;
+    d->p.last_leader = d->p.conflict_holder = 0;
 }
 
 void draft_leave(struct draft *d, int32_t node_id, bool lost, const struct elect_rules *r)
@@ -114,6 +114,23 @@ void draft_fail(struct draft *d, int32_t node_id, bool damaged,
     d->new_epoch |= damaged && was_counted_on && !is_counted_on(&d->p, node_id);
 }
 
+void draft_conflict(struct draft *d, int32_t holder)
+{
+    struct image_partition *p = &d->p;
+
+    CHECK(p->leader >= 0 && p->leader != holder);
+    MARK("a leader lacks committed records");
+    set_keep(p->in_sync, &p->in_sync_count, &holder, 1);
+    p->conflict_holder = holder;
+    draft_clear_leader(d);
+}
+
+void draft_all_eligible(struct draft *d)
+{
+    CHECK(d->p.leader < 0 && d->p.in_sync_count == 0);
+    set_copy(d->p.eligible, &d->p.eligible_count, d->p.replicas, d->p.replica_count);
+}
+
 void draft_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
                    const struct elect_rules *r)
 {
@@ -141,8 +158,9 @@ static const struct doubt *doubt_about(const struct elect_rules *r, int32_t id)
 
 static bool goes_further(const struct doubt *a, const struct doubt *b)
 {
-    return a->last_epoch != b->last_epoch ? a->last_epoch > b->last_epoch
-                                          : a->end > b->end;
+    if (a->last_epoch != b->last_epoch)
+        return a->last_epoch > b->last_epoch;
+    return a->end != b->end ? a->end > b->end : a->is_restart && !b->is_restart;
 }
 
 /* Somebody who has everything, perhaps, may still come back, or its log may still open.
@@ -171,7 +189,8 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
 {
     const struct image_partition *p = &d->p;
     const struct doubt *best = NULL;
-    bool unheard = false;
+    bool unheard = false, has_restart = false;
+    size_t compared = 0;
 
     for (size_t i = 0; i < p->replica_count; i++) {
         const struct doubt *doubt = doubt_about(r, p->replicas[i]);
@@ -183,12 +202,16 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
             unheard = true;
             continue;
         }
-        if (doubt == NULL || PLANT(23))
+        if (doubt == NULL || PLANT(23) || (doubt->is_restart && PLANT(30)))
             return p->replicas[i];
+        compared++;
+        has_restart |= doubt->is_restart;
         if (best == NULL || goes_further(doubt, best))
             best = doubt;
     }
-    *wait = unheard || (best != NULL && r->patient && is_awaited(d, r));
+    /* Two logs reveal one old copy, unless both were torn. */
+    *wait = unheard || (best != NULL && r->patient && is_awaited(d, r) &&
+                        (compared < 2 || !has_restart));
     if (unheard)
         MARK("nobody leads until all were heard who could");
     else if (*wait)
@@ -216,7 +239,9 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
         }
     }
     if (id < 0 && r->unclean && !wait) {
-        id = first_active(d, p->replicas, p->replica_count, r);
+        id = first_active(d, &p->conflict_holder, 1, r);
+        if (id < 0)
+            id = first_active(d, p->replicas, p->replica_count, r);
         if (id >= 0) {
             set_in_sync(d, &id, 1, r);
             MARK("elected uncleanly");

@@ -25,6 +25,7 @@ struct doubt {
     int32_t node_id;
     int32_t last_epoch;
     int64_t end;
+    bool is_restart; /* nothing is known to be lost, but its volume may be an old copy */
 };
 
 /* Who could lead, and what is asked for. */
@@ -66,12 +67,19 @@ void draft_leave(struct draft *d, int32_t node_id, bool lost,
  * may bring the files back (reliability B4). */
 void draft_fail(struct draft *d, int32_t node_id, bool damaged,
                 const struct elect_rules *r);
+/* `holder` has committed records that the leader lacks, and so do all that follow it.
+ * They leave the in-sync set and are not eligible. Unless somebody else is, the partition
+ * has no leader until an unclean election, which prefers `holder`. */
+void draft_conflict(struct draft *d, int32_t holder);
+/* Nothing was ever written to it, so every replica is eligible. */
+void draft_all_eligible(struct draft *d);
 /* The leader proposed these. */
 void draft_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
                    const struct elect_rules *r);
 /* See to the leader: keep it if it may lead, else elect by the rules (C1 to C6), else
  * none. Who is in sync has everything; of the eligible ones a replica in doubt leads only
- * if no other one can, and then the one whose log goes furthest. */
+ * if no other one can, and then the one whose log goes furthest. A single one waits for
+ * the others while `patient`. */
 void draft_elect(struct draft *d, const struct elect_rules *r);
 /* Let the first replica lead if it is in sync and active; false if not. */
 bool draft_prefer(struct draft *d, const struct elect_rules *r);

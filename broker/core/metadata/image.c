@@ -53,6 +53,7 @@ void image_release(struct image *image)
         image_setting_free(&image->settings[--image->setting_count]);
     free(image->settings);
     free(image->voters);
+    terms_release(&image->terms);
     image_security_release(&image->security);
     *image = (struct image){0};
 }
@@ -190,6 +191,8 @@ static void emit_partition(struct image_emission *s, struct topic *topic, int32_
     partition.move_rate = p->move_rate;
     partition.recovering = p->recovering;
     partition.last_leader = p->last_leader;
+    partition.unclean_epoch = p->unclean_epoch;
+    partition.conflict_holder = p->conflict_holder;
     r.kind_case = LEAT__METADATA__RECORD__KIND_PARTITION;
     r.partition = &partition;
     image_emit(s, &r);

@@ -8,6 +8,7 @@
 
 #include "broker/core/metadata/image_security.h"
 #include "broker/core/metadata/image_tally.h"
+#include "broker/core/metadata/terms.h"
 #include "broker/core/settings/listeners.h"
 #include "broker/core/settings/topic_config.h"
 #include "broker/core/metadata/voter.h"
@@ -31,10 +32,14 @@ struct image_partition {
     size_t adding_count;
     int32_t *removing; /* and those that it takes away */
     size_t removing_count;
-    int64_t move_rate;   /* bytes per second at which these are copied; 0: any */
-    bool recovering;     /* led uncleanly: nobody may come in sync */
-    int32_t last_leader; /* when there is none: who it was; 0 if nobody */
-    int64_t start;       /* records before it were given up (a trim); 0: none */
+    int64_t move_rate;     /* bytes per second at which these are copied; 0: any */
+    bool recovering;       /* led uncleanly: nobody may come in sync */
+    int32_t last_leader;   /* when there is none: who it was; 0 if nobody */
+    int32_t unclean_epoch; /* leader epoch of the last unclean election; 0: none known */
+    /* Without a leader: who has committed records that the last one lacked; 0: nobody. */
+    int32_t conflict_holder;
+    int64_t created_at; /* offset of its first record; -1: it came with a snapshot */
+    int64_t start;      /* records before it were given up (a trim); 0: none */
 };
 
 /* A broker that has registered, whether it is up or not. */
@@ -42,7 +47,8 @@ struct image_broker {
     int32_t node_id;
     enum broker_state { BROKER_FENCED, BROKER_ACTIVE, BROKER_STOPPING } state;
     bool draining;
-    int64_t epoch; /* offset of its newest registration */
+    int64_t epoch;        /* offset of its newest registration */
+    int64_t served_epoch; /* the newest under which this directory was active; 0: none */
     struct uuid incarnation;
     struct uuid directory;
     struct endpoint at;
@@ -84,6 +90,7 @@ struct image {
     int64_t next_producer_id;
     int32_t controller;       /* who led the quorum by the newest LeaderChange; -1 */
     int32_t controller_epoch; /* and its epoch */
+    struct terms terms;       /* of the applied records */
     int level;                /* the cluster's feature level (levels.h) */
     struct image_security security;
 };

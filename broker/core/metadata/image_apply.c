@@ -108,7 +108,7 @@ static struct image_partition *partition_slot(struct image *image, struct topic 
     return &topic->partitions[number];
 }
 
-static enum status apply_partition(struct image *image,
+static enum status apply_partition(struct image *image, int64_t offset,
                                    const Leat__Metadata__Partition *r,
                                    const struct image_watcher *watcher)
 {
@@ -123,7 +123,9 @@ static enum status apply_partition(struct image *image,
     if (p == NULL || r->leader_epoch < p->leader_epoch ||
         r->partition_epoch < p->partition_epoch)
         return STATUS_CORRUPT;
-    if (!is_new)
+    if (is_new)
+        p->created_at = offset;
+    else
         tally_take(&image->tally, topic, p);
     copy_numbers(r->replicas, r->n_replicas, &p->replicas, &p->replica_count);
     copy_numbers(r->in_sync, r->n_in_sync, &p->in_sync, &p->in_sync_count);
@@ -134,6 +136,11 @@ static enum status apply_partition(struct image *image,
     p->recovering = r->recovering;
     if (r->recovering) /* an unclean leader may give these offsets again */
         p->start = 0;
+    if (r->unclean_epoch > 0)
+        p->unclean_epoch = r->unclean_epoch;
+    else if (r->recovering && r->leader >= 0)
+        p->unclean_epoch = r->leader_epoch;
+    p->conflict_holder = r->conflict_holder;
     p->last_leader = r->last_leader;
     p->leader = r->leader;
     p->leader_epoch = r->leader_epoch;
@@ -230,13 +237,18 @@ static enum status apply_ids(struct image *image, const Leat__Metadata__Producer
     return STATUS_OK;
 }
 
-static enum status apply_leader(struct image *image,
+static enum status apply_leader(struct image *image, int64_t offset,
                                 const Leat__Metadata__LeaderChange *r)
 {
     if (r->epoch < image->controller_epoch)
         return STATUS_CORRUPT;
     image->controller = r->leader_id;
     image->controller_epoch = r->epoch;
+    if (offset < 0 && r->next_offset > 0)
+        offset = r->next_offset - 1;
+    terms_append(&image->terms, (struct term){r->epoch, r->leader_id, offset, r->token});
+    if (r->founding_token != 0)
+        image->terms.founding_token = r->founding_token;
     return STATUS_OK;
 }
 
@@ -266,7 +278,7 @@ static enum status apply(struct image *image, int64_t offset,
     switch (r->kind_case) {
     case LEAT__METADATA__RECORD__KIND_TOPIC: return apply_topic(image, r->topic, watcher);
     case LEAT__METADATA__RECORD__KIND_PARTITION:
-        return apply_partition(image, r->partition, watcher);
+        return apply_partition(image, offset, r->partition, watcher);
     case LEAT__METADATA__RECORD__KIND_TOPIC_CONFIG:
         return apply_config(image, r->topic_config, watcher);
     case LEAT__METADATA__RECORD__KIND_REMOVE_TOPIC:
@@ -285,7 +297,7 @@ static enum status apply(struct image *image, int64_t offset,
         return apply_ids(image, r->producer_ids);
     case LEAT__METADATA__RECORD__KIND_VOTERS: return image_apply_voters(image, r->voters);
     case LEAT__METADATA__RECORD__KIND_LEADER_CHANGE:
-        return apply_leader(image, r->leader_change);
+        return apply_leader(image, offset, r->leader_change);
     case LEAT__METADATA__RECORD__KIND_CLUSTER_SETTING:
         image_apply_setting(image, r->cluster_setting);
         tell(watcher, IMAGE_SETTINGS, NULL, -1, 0);

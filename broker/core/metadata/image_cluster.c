@@ -123,6 +123,8 @@ enum status image_apply_broker(struct image *image, int64_t offset,
     image_broker_free(b);
     b->state = BROKER_FENCED;
     b->epoch = epoch;
+    if (!uuid_equal(b->directory, directory))
+        b->served_epoch = r->served_epoch;
     b->incarnation = incarnation;
     b->directory = directory;
     b->at = at;
@@ -144,6 +146,8 @@ enum status image_apply_state(struct image *image, const Leat__Metadata__BrokerS
     case _LEAT__METADATA__BROKER_STATE__STATE_IS_INT_SIZE:
     default: return STATUS_UNSUPPORTED_VERSION;
     }
+    if (b->state == BROKER_ACTIVE)
+        b->served_epoch = b->epoch;
     b->draining = r->draining;
     return STATUS_OK;
 }
@@ -260,6 +264,7 @@ static void emit_broker(struct image_emission *s, const struct image_broker *b)
     broker.rack = (char *)(uintptr_t)b->rack;
     broker.software_version = (char *)(uintptr_t)b->version;
     broker.epoch = b->epoch;
+    broker.served_epoch = b->served_epoch;
     r.kind_case = LEAT__METADATA__RECORD__KIND_BROKER;
     r.broker = &broker;
     image_emit(s, &r);
@@ -351,21 +356,31 @@ static void emit_level(struct image_emission *s, const struct image *image)
     image_emit(s, &r);
 }
 
+static void image_emit_terms(struct image_emission *s, const struct terms *terms)
+{
+    Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
+    Leat__Metadata__LeaderChange change = LEAT__METADATA__LEADER_CHANGE__INIT;
+
+    r.kind_case = LEAT__METADATA__RECORD__KIND_LEADER_CHANGE;
+    r.leader_change = &change;
+    for (size_t i = 0; i < terms->count; i++) {
+        change.leader_id = terms->list[i].leader;
+        change.epoch = terms->list[i].epoch;
+        change.token = terms->list[i].token;
+        change.next_offset = terms->list[i].offset + 1;
+        change.founding_token = i + 1 == terms->count ? terms->founding_token : 0;
+        image_emit(s, &r);
+    }
+}
+
 void image_emit_cluster(struct image_emission *s, const struct image *image)
 {
     Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
     Leat__Metadata__ProducerIds ids = LEAT__METADATA__PRODUCER_IDS__INIT;
-    Leat__Metadata__LeaderChange change = LEAT__METADATA__LEADER_CHANGE__INIT;
 
     if (image->level > LEVEL_OLDEST)
         emit_level(s, image);
-    if (image->controller >= 0) {
-        change.leader_id = image->controller;
-        change.epoch = image->controller_epoch;
-        r.kind_case = LEAT__METADATA__RECORD__KIND_LEADER_CHANGE;
-        r.leader_change = &change;
-        image_emit(s, &r);
-    }
+    image_emit_terms(s, &image->terms);
     if (image->voter_count > 0)
         emit_voters(s, image);
     if (image->next_producer_id > 0) {

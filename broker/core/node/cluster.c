@@ -45,7 +45,9 @@ static void look(struct node *n)
     view.controller = quorum_leader(n->quorum, &view.controller_at);
     view.broker_epoch = member_link_epoch(inner(n)->member);
     view.heard_until_ms = member_link_heard_until(inner(n)->member);
-    view.knows = n->view.knows || member_link_is_active(inner(n)->member);
+    /* Metadata that cannot advance would keep clients from finding the new leaders. */
+    view.knows = (n->view.knows || member_link_is_active(inner(n)->member)) &&
+                 !node_yields_for_hung_disk(n) && !quorum_has_conflict(n->quorum);
     if (!views_differ(&view, &n->view))
         return;
     if (view.knows && !n->view.knows)
@@ -69,6 +71,12 @@ static void on_fatal(void *ctx, enum status status, const char *what)
 
     n->failed = true;
     n->o.on_failed(n->o.ctx, status, what);
+}
+
+static void node_on_metadata_conflict(void *ctx, const char *detail)
+{
+    member_link_unregister(inner(ctx)->member);
+    problem_begin(ctx, PROBLEM_METADATA_CONFLICT, "", "%s", detail);
 }
 
 static void on_replaced(void *ctx, struct image *before)
@@ -103,7 +111,7 @@ static int32_t ask_controller(void *ctx, struct endpoint *at)
 {
     const struct node *n = ctx;
 
-    return quorum_leader(n->quorum, at);
+    return quorum_accepted_leader(n->quorum, at);
 }
 
 static bool ask_only_voter(void *ctx)
@@ -158,6 +166,7 @@ static enum status open_quorum(struct node *n, char why[static 256])
         .batch_committed = node_broadcast,
         .replaced = on_replaced,
         .leader_changed = on_leader_changed,
+        .on_conflict = node_on_metadata_conflict,
         .fatal = on_fatal,
         .on_log = on_log,
         .ctx = n,
@@ -199,6 +208,7 @@ static void open_member(struct node *n)
         .told = &n->told,
         .rack = n->o.rack,
         .doubtful = n->o.doubtful,
+        .metadata_end = quorum_opened_end(n->quorum),
         .heartbeat_ms = config_number(c, CONFIG_BROKER_HEARTBEAT),
         .session_ms = config_number(c, CONFIG_BROKER_SESSION),
         .random = prng_split(&n->random, 4),
@@ -206,6 +216,7 @@ static void open_member(struct node *n)
         .is_only_voter = ask_only_voter,
         .faults = node_add_faults,
         .is_stalled = node_is_stalled,
+        .is_full = node_is_full,
         .problems = node_tell_problems,
         .call = call,
         .changed = on_member_changed,

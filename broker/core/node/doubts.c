@@ -4,12 +4,15 @@
  * torn on its way, or had arrived, was acknowledged, and was damaged when the power went
  * (storage/FORMAT.md). Until all its replicas are in sync again, and if it takes several
  * processes, it says with each heartbeat where those logs end that it might be asked to
- * lead. */
+ * lead. After any other start it does the same for partitions without a leader: its
+ * volume may be an older copy, which only the other replicas' logs can show. */
 #include "broker/core/node/inner.h"
 
 #include "proto/base/check.h"
+#include "proto/base/memory.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 static struct bytes key_of(const struct log_id *id)
 {
@@ -21,7 +24,8 @@ void node_open_doubts(struct node *n)
     size_t count;
 
     map_init(&inner(n)->tail_of);
-    inner(n)->doubtful = n->o.doubtful;
+    inner(n)->is_torn = n->o.doubtful;
+    inner(n)->doubtful = n->o.doubtful || n->o.bootstrap_count > 0;
     if (!inner(n)->doubtful || store_tails(n->o.disk, &inner(n)->tails, &count))
         return;
     for (size_t i = 0; i < count; i++)
@@ -47,6 +51,8 @@ static void on_trusted(struct disk_op *op)
 static void trust(struct node *n)
 {
     inner(n)->doubtful = false;
+    if (!inner(n)->is_torn)
+        return;
     inner(n)->trusting = true;
     inner(n)->trust =
         (struct disk_op){.kind = DISK_REMOVE, .path = STORE_DOUBT, .done = on_trusted};
@@ -63,27 +69,60 @@ static struct log_fault doubt_about(const struct node *n, const struct uuid *top
     return (struct log_fault){.topic_id = *topic,
                               .partition = number,
                               .doubtful = true,
+                              .is_restart = !inner(n)->is_torn,
                               .last_epoch = tail != NULL ? tail->epoch : -1,
                               .end = tail != NULL ? tail->end : 0};
 }
 
-void node_add_doubts(struct node *n, struct log_faults *out)
+static int doubts_compare_topics(const void *a, const void *b)
+{
+    return memcmp((*(const struct topic *const *)a)->id.id,
+                  (*(const struct topic *const *)b)->id.id, UUID_BYTES);
+}
+
+/* True if a replica of the topic is not in sync here. */
+static bool doubts_add_topic(const struct node *n, const struct topic *topic,
+                             struct log_faults *out)
 {
     const int32_t self = n->o.node_id;
-    struct topic *topic;
-    bool behind = false;
+    bool is_behind = false;
+
+    for (int32_t number = 0; number < topic->partition_count; number++) {
+        const struct image_partition *p = &topic->partitions[number];
+
+        is_behind |= image_has(p->replicas, p->replica_count, self) &&
+                     !image_has(p->in_sync, p->in_sync_count, self);
+        if (image_has(p->eligible, p->eligible_count, self) &&
+            (inner(n)->is_torn || (p->leader < 0 && p->eligible_count > 1)))
+            log_faults_add(out, doubt_about(n, &topic->id, number));
+    }
+    return is_behind;
+}
+
+/* In the list's own order, so that each entry is added at its end. */
+static bool doubts_add_all(const struct node *n, struct log_faults *out)
+{
+    const size_t count = n->image->by_id.count;
+    const struct topic **topics = must_alloc((count + 1) * sizeof(struct topic *));
+    bool is_behind = false;
+
+    for (size_t i = 0, at = 0; i < count; i++)
+        topics[i] = map_next(&n->image->by_id, &at);
+    qsort(topics, count, sizeof(struct topic *), doubts_compare_topics);
+    for (size_t i = 0; i < count; i++)
+        is_behind |= doubts_add_topic(n, topics[i], out);
+    free(topics);
+    return is_behind;
+}
+
+void node_add_doubts(struct node *n, struct log_faults *out)
+{
+    const struct tally *tally = &n->image->tally;
 
     if (!inner(n)->doubtful || !node_is_known(n))
         return;
-    for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)
-        for (int32_t number = 0; number < topic->partition_count; number++) {
-            const struct image_partition *p = &topic->partitions[number];
-
-            behind |= image_has(p->replicas, p->replica_count, self) &&
-                      !image_has(p->in_sync, p->in_sync_count, self);
-            if (image_has(p->eligible, p->eligible_count, self))
-                log_faults_add(out, doubt_about(n, &topic->id, number));
-        }
-    if (!behind)
+    if (inner(n)->is_torn || tally->leaderless > 0
+            ? !doubts_add_all(n, out)
+            : tally_load(tally, n->o.node_id).out_of_sync == 0)
         trust(n);
 }

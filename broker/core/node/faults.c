@@ -138,6 +138,41 @@ bool node_may_copy_anew(const struct node *n, const struct image_partition *ip)
            !image_has(ip->eligible, ip->eligible_count, id);
 }
 
+/* ---- conflicts -----------------------------------------------------------------------
+ */
+
+static void node_note_conflict(struct node *n, const struct topic *topic,
+                               const struct partition *p, bool had_conflict)
+{
+    char place[PROBLEM_PLACE];
+
+    node_name_partition(place, topic, p->number);
+    inner(n)->conflicts += (size_t)(p->conflict_epoch > 0) - had_conflict;
+    inner(n)->faults_changed = true;
+    if (p->conflict_epoch == 0)
+        problem_end(n, PROBLEM_REPLICA_CONFLICT, place);
+    else
+        problem_begin(n, PROBLEM_REPLICA_CONFLICT, place,
+                      "broker %d led epoch %d without them; they are committed up to "
+                      "offset %lld here",
+                      p->leader_id, p->conflict_epoch, (long long)log_committed(p->log));
+}
+
+void node_on_conflict_changed(void *node, struct partition *p, bool had_conflict)
+{
+    struct node *n = node;
+
+    node_note_conflict(n, image_topic_by_id(n->image, p->topic_id), p, had_conflict);
+}
+
+void node_forget_conflict(struct node *n, const struct topic *topic, struct partition *p)
+{
+    if (p->conflict_epoch == 0)
+        return;
+    p->conflict_epoch = 0;
+    node_note_conflict(n, topic, p, true);
+}
+
 /* ---- telling -------------------------------------------------------------------------
  */
 
@@ -171,7 +206,7 @@ static void gather(const struct node *n, struct log_faults *out)
 {
     struct topic *topic;
 
-    for (size_t i = 0; inner(n)->offline + inner(n)->damaged > 0 &&
+    for (size_t i = 0; inner(n)->offline + inner(n)->damaged + inner(n)->conflicts > 0 &&
                        (topic = map_next(&n->image->by_name, &i));)
         for (int32_t number = 0; number < topic->partition_count; number++) {
             const struct image_partition *ip = &topic->partitions[number];
@@ -183,12 +218,18 @@ static void gather(const struct node *n, struct log_faults *out)
                                                   .partition = number,
                                                   .damaged = p->log != NULL ||
                                                              p->fault == STATUS_CORRUPT});
+            else if (p != NULL && p->conflict_epoch > 0)
+                log_faults_add(out,
+                               (struct log_fault){.topic_id = topic->id,
+                                                  .partition = number,
+                                                  .conflict_epoch = p->conflict_epoch});
         }
 }
 
 void node_faults_turn(struct node *n)
 {
     struct fault_news *news;
+    size_t offline = 0;
 
     if (!inner(n)->faults_changed || n->stopping)
         return;
@@ -197,7 +238,9 @@ void node_faults_turn(struct node *n)
     news->errand = (struct errand){.run = hear, .back = heard};
     news->shard = n->o.shard;
     gather(n, &news->faults);
-    metric_set(n->o.metrics, METRIC_REPLICAS_OFFLINE, news->faults.count);
+    for (size_t i = 0; i < news->faults.count; i++)
+        offline += news->faults.list[i].conflict_epoch == 0;
+    metric_set(n->o.metrics, METRIC_REPLICAS_OFFLINE, offline);
     errand_send(n, 0, &news->errand);
 }
 

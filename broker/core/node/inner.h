@@ -31,6 +31,8 @@ enum { BEHIND_NAME = 40 };
 struct inner {
     struct node node;
     bool has_warned_of_segment_bytes;
+    bool may_have_orphans; /* a snapshot has replaced the image */
+    size_t conflicts;      /* partitions with a conflict_epoch */
 
     struct image_watcher watcher; /* node_watch_image on this node */
     struct partition_host host;   /* what partitions ask of this node */
@@ -49,8 +51,10 @@ struct inner {
     bool faults_changed;  /* which ones they are, or why */
     int64_t recovered_ms; /* shard 0: when a damaged checkpoint was told of */
     struct {
-        struct spell full, slow, crowded, short_of;
+        struct spell full, unwritable, slow, crowded, short_of;
         struct journal_stats journal; /* a second ago */
+        uint64_t completed;           /* writes and syncs, a second ago */
+        unsigned stalled_seconds;     /* appends waited, and none of these completed */
     } pressure;
     struct problems problems; /* that this shard sees */
     bool problems_changed;
@@ -63,9 +67,11 @@ struct inner {
     struct clock_monitor *clock_monitor;
     struct problem_list *shard_problems; /* as the shards have told them */
     struct timer pulse;
+    bool *hung_disks;                /* per shard, like the next: node_disk_hangs */
     unsigned *missed_beats;          /* per shard; NULL: there is one only */
     struct log_faults *shard_faults; /* per shard: logs that do not open */
     bool doubtful;                   /* until all replicas here have caught up */
+    bool is_torn;                    /* the doubt is more than that of any start */
     struct log_tail *tails;          /* where their logs ended at the start, */
     struct map tail_of;              /* by id */
     struct disk_op trust;            /* removes STORE_DOUBT */
@@ -116,9 +122,19 @@ void node_tell_groups(struct node *n); /* what changed, once per batch of record
 /* pressure.c: once a second. */
 void node_watch_disk(struct node *n, const struct store_stats *now);
 
-/* pulse.c, shard 0: does one of the others hang? */
+bool node_disk_hangs(const struct node *n); /* for this shard */
+/* Shard 0: the disk is full, and another broker could take over. */
+bool node_is_full(void *node);
+bool node_others_are_active(const struct node *n);
+
+/* orphans.c: logs that a metadata snapshot has passed over; at each turn. */
+void node_remove_orphans(struct node *n);
+
+/* pulse.c, shard 0: does one of the others hang, or the disk? */
 void node_start_pulse(struct node *n);
 bool node_is_stalled(void *node);
+/* Some shard's disk hangs, and another broker could take over. */
+bool node_yields_for_hung_disk(const struct node *n);
 
 /* ready.c, shard 0: now and then, and when the cluster has taken it in. */
 void node_look_behind(struct node *n);
@@ -134,6 +150,9 @@ void node_note_fault(struct node *n, struct partition *p, enum status why); /* o
 void node_forget_fault(struct node *n, const struct topic *topic, int32_t number);
 void node_retry_partitions(struct node *n);
 bool node_may_copy_anew(const struct node *n, const struct image_partition *ip);
+/* partition_host.conflict_changed */
+void node_on_conflict_changed(void *node, struct partition *p, bool had_conflict);
+void node_forget_conflict(struct node *n, const struct topic *topic, struct partition *p);
 void node_faults_turn(struct node *n); /* tell shard 0 what has changed */
 void node_add_faults(void *node, struct log_faults *out); /* shard 0: of all shards */
 void node_release_faults(struct node *n);

@@ -255,7 +255,8 @@ static struct node *node_new(const struct node_options *o, struct instant now)
     heap_init(&n->timers);
     n->errands_last = &n->errands;
     inner(n)->host = (struct partition_host){
-        on_wants_change, on_lags, on_ends, on_follows, on_follower_durable, n};
+        on_wants_change,          on_lags, on_ends, on_follows, on_follower_durable,
+        node_on_conflict_changed, n};
     n->view.controller = -1;
     n->view.broker_epoch = -1;
     TAILQ_INIT(&n->slices);
@@ -291,6 +292,7 @@ static void node_free(struct node *n)
         n->free_fetch_sessions(n->fetch_sessions);
     writer_release(&inner(n)->news);
     free(inner(n)->missed_beats);
+    free(inner(n)->hung_disks);
     heap_release(&n->timers);
     image_release(n->image);
     free(n->image);
@@ -407,6 +409,7 @@ void node_turn_end(struct node *n, struct instant now)
         node_groups_turn(n);
         dynamic_turn(n->dynamic);
     }
+    node_remove_orphans(n);
     node_faults_turn(n);
     node_problems_turn(n);
     if (n->snapshot_link != NULL)

@@ -122,6 +122,7 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
                          (log == NULL || p->damaged_ms > 0 || p->is_left_behind);
 
     node_forget_damage(n, topic, number);
+    node_forget_conflict(n, topic, p);
     ip->local = NULL;
     partition_free(p, why);
     if (log == NULL) {
@@ -378,6 +379,7 @@ void node_adopt_image(struct node *n, struct image *before)
 
     for (size_t i = 0; (topic = map_next(&before->by_name, &i));)
         hand_over(n, topic);
+    inner(n)->may_have_orphans = true;
     node_open_partitions(n);
     node_follow_settings(n);
     for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)

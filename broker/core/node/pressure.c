@@ -2,9 +2,12 @@
  *
  * What an operator should know of the disk, looked at once a second: that it is full,
  * slow, or does not keep up. What comes and goes is said once it has lasted, and is over
- * once it has stayed away for a while. */
+ * once it has stayed away for a while. A broker whose disk hangs or is full also hands
+ * over its leaderships (cluster/member.c) and the controller's role. */
 #include "broker/core/node/inner.h"
+#include "broker/core/quorum/quorum.h"
 #include "broker/core/settings/config.h"
+#include "proto/base/mark.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,25 +17,87 @@ enum {
     SLOW_SECONDS = 10, /* a hiccup is no news */
     CROWDED_SECONDS = 3,
     CALM_SECONDS = 30,
+    HUNG_SECONDS = 5,
+    FULL_SECONDS = 3, /* until it hands over, and with room until it takes part again */
 };
 
 /* Note whether it is `there` in this second; true while it counts as a problem. */
-static bool lasts(struct spell *s, bool there, unsigned seconds)
+static bool lasts_for(struct spell *s, bool there, unsigned seconds,
+                      unsigned calm_seconds)
 {
     s->there = there ? s->there + 1 : 0;
     s->away = there ? 0 : s->away + 1;
     if (s->there >= seconds)
         s->counts = true;
-    if (s->away >= CALM_SECONDS)
+    if (s->away >= calm_seconds)
         s->counts = false;
     return s->counts;
+}
+
+static bool lasts(struct spell *s, bool there, unsigned seconds)
+{
+    return lasts_for(s, there, seconds, CALM_SECONDS);
+}
+
+bool node_others_are_active(const struct node *n)
+{
+    for (size_t i = 0; i < n->image->broker_count; i++)
+        if (n->image->brokers[i].state == BROKER_ACTIVE &&
+            n->image->brokers[i].node_id != n->o.node_id)
+            return true;
+    return false;
+}
+
+bool node_is_full(void *node)
+{
+    return inner(node)->pressure.unwritable.counts && node_others_are_active(node);
+}
+
+bool node_disk_hangs(const struct node *n)
+{
+    return inner(n)->pressure.stalled_seconds >= HUNG_SECONDS;
+}
+
+/* Others lead by now, and producers should not wait for their own timeouts to ask. */
+static void pressure_release_producers(struct node *n)
+{
+    struct topic *topic;
+
+    for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)
+        for (int32_t k = 0; k < topic->partition_count; k++)
+            if (topic->partitions[k].local != NULL)
+                partition_abandon_waits(topic->partitions[k].local);
+}
+
+/* Counts ticks, not time: a process that was suspended has no disk to blame. */
+static void pressure_watch_hang(struct node *n, const struct store_stats *now)
+{
+    const uint64_t completed =
+        now->journal.writes + now->segment_bytes_written + now->segment_syncs;
+    const bool is_stalled = completed == inner(n)->pressure.completed &&
+                            store_awaits_disk(n->store) &&
+                            store_admit(n->store) != STATUS_DISK_FULL;
+
+    inner(n)->pressure.completed = completed;
+    inner(n)->pressure.stalled_seconds =
+        is_stalled ? inner(n)->pressure.stalled_seconds + 1 : 0;
+    if (!node_disk_hangs(n)) {
+        problem_end(n, PROBLEM_DISK_HUNG, "");
+        return;
+    }
+    MARK("a disk hangs");
+    problem_begin(n, PROBLEM_DISK_HUNG, "", NULL);
+    if (!node_is_heard(n))
+        pressure_release_producers(n);
 }
 
 static void watch_space(struct node *n, const struct store_stats *now)
 {
     const bool full = store_admit(n->store) == STATUS_DISK_FULL;
 
-    if (lasts(&inner(n)->pressure.full, full, 1))
+    lasts_for(&inner(n)->pressure.full, full, 1, FULL_SECONDS);
+    lasts_for(&inner(n)->pressure.unwritable, full, FULL_SECONDS, FULL_SECONDS);
+    if (inner(n)->pressure.full.counts)
         problem_begin(n, PROBLEM_DISK_FULL, "",
                       "%" PRIu64 " MiB are free, disk.reserve is %" PRId64 " MiB",
                       now->free_bytes >> 20,
@@ -86,9 +151,12 @@ void node_watch_disk(struct node *n, const struct store_stats *now)
 {
     watch_room(n);
     watch_files(n);
+    pressure_watch_hang(n, now);
     /* All shards have the same disk. */
     if (n->o.shard != 0)
         return;
     watch_space(n, now);
     watch_writes(n, now);
+    if (node_yields_for_hung_disk(n) || node_is_full(n))
+        quorum_step_down(n->quorum, n->now);
 }

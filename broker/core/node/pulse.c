@@ -11,6 +11,7 @@
 
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 
 #include <stdio.h>
@@ -21,6 +22,7 @@ enum { BEATS_PER_SESSION = 4 };
 struct pulse {
     struct errand errand;
     unsigned shard;
+    bool disk_hangs;
 };
 
 bool node_shard_hangs(const struct node *n, unsigned shard)
@@ -37,6 +39,7 @@ static const char *name_of(unsigned shard, char name[static 24])
 
 static void feel(struct node *n, struct errand *e)
 {
+    container_of(e, struct pulse, errand)->disk_hangs = node_disk_hangs(n);
     errand_return(n, e);
 }
 
@@ -46,6 +49,7 @@ static void felt(struct node *n, struct errand *e)
     char name[24];
 
     inner(n)->missed_beats[p->shard] = 0;
+    inner(n)->hung_disks[p->shard] = p->disk_hangs;
     problem_end(n, PROBLEM_SHARD_STALLED, name_of(p->shard, name));
     free(p);
 }
@@ -81,8 +85,18 @@ void node_start_pulse(struct node *n)
     if (n->o.shards == 1 || n->o.shard != 0)
         return;
     inner(n)->missed_beats = must_zalloc(n->o.shards * sizeof *inner(n)->missed_beats);
+    inner(n)->hung_disks = must_zalloc(n->o.shards * sizeof *inner(n)->hung_disks);
     inner(n)->pulse.fire = beat;
     wait_for_beat(n, &inner(n)->pulse); /* the others are not open yet */
+}
+
+bool node_yields_for_hung_disk(const struct node *n)
+{
+    bool hangs = node_disk_hangs(n);
+
+    for (unsigned shard = 1; inner(n)->hung_disks != NULL && shard < n->o.shards; shard++)
+        hangs |= inner(n)->hung_disks[shard];
+    return hangs && node_others_are_active(n) && !PLANT(31);
 }
 
 bool node_is_stalled(void *node)
@@ -92,5 +106,5 @@ bool node_is_stalled(void *node)
     for (unsigned shard = 1; shard < n->o.shards; shard++)
         if (node_shard_hangs(n, shard))
             return true;
-    return false;
+    return node_yields_for_hung_disk(n);
 }

@@ -73,7 +73,7 @@ void calls_run(struct quorum *q)
     while ((c = TAILQ_FIRST(&q->calls)) != NULL) {
         TAILQ_REMOVE(&q->calls, c, link);
         q->asked--;
-        if (!q->stopped && !q->failed)
+        if (!q->stopped && !q->failed && !q->has_conflict)
             hand_over(q, c);
         writer_release(&c->packed);
         slice_release(&c->payload);

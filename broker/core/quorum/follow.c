@@ -110,14 +110,6 @@ static enum status append(struct quorum *q, struct bytes data)
 /* ---- cutting -------------------------------------------------------------------------
  */
 
-/* No record before this offset may be removed. */
-static int64_t follow_committed_end(const struct quorum *q)
-{
-    const int64_t applied = machine_applied(q->machine);
-
-    return q->raft.high_watermark > applied ? q->raft.high_watermark : applied;
-}
-
 /* KIP-595: the leader names its largest epoch that is not above our last one, and where
  * it ends there. */
 static void cut(struct quorum *q, int32_t epoch, int64_t end)
@@ -131,9 +123,8 @@ static void cut(struct quorum *q, int32_t epoch, int64_t end)
         local = log_start(log);
     else if (found == epoch && end < local)
         local = end;
-    if (local < follow_committed_end(q)) {
-        fail(q, STATUS_CORRUPT,
-             "the leader of the metadata quorum lacks committed records");
+    if (local < history_committed_end(q) && !PLANT(28)) {
+        history_enter_conflict(q);
         return;
     }
     if (local >= log_end(log)) {
@@ -148,6 +139,7 @@ static void cut(struct quorum *q, int32_t epoch, int64_t end)
         MARK("change of voters is cut off");
     machine_truncate(q->machine, local);
     voters_truncate(&q->voters, local);
+    terms_truncate(&q->terms, local);
     level_cut(q, local);
     log_moved(q);
     use_voters(q);
@@ -192,7 +184,7 @@ static void install(struct quorum *q, struct download *d)
          "replacing the metadata log (offsets %lld to %lld, committed up to %lld) with "
          "the snapshot at offset %lld, to follow broker %d",
          (long long)log_start(quorum_log(q)), (long long)log_end(quorum_log(q)),
-         (long long)follow_committed_end(q), (long long)d->offset, q->raft.leader);
+         (long long)history_committed_end(q), (long long)d->offset, q->raft.leader);
     d->installing = true;
     log_moved(q);
     d->install.data = (struct bytes){d->content.data, d->content.len};
@@ -275,6 +267,7 @@ static void download_end(struct quorum *q)
     MARK("metadata snapshot installed");
     voters_restart(&q->voters, q->o.image->voters, q->o.image->voter_count);
     level_open(q);
+    terms_copy(&q->terms, &q->o.image->terms);
     use_voters(q);
     raft_told(&q->raft, machine_applied(q->machine));
 }
@@ -301,11 +294,16 @@ static void take(struct quorum *q, const Leat__QuorumFetchResponse *a,
 {
     enum status st;
 
+    if (a->has_conflict) {
+        history_enter_conflict(q);
+        return;
+    }
     raft_fetched(&q->raft, a->answered_at, q->now);
     q->failures = 0;
     if (a->snapshot_offset > 0) {
         /* The log may reach beyond it, with records that the leader does not have. */
-        if (a->snapshot_offset > follow_committed_end(q))
+        if (a->snapshot_offset >= history_committed_end(q) &&
+            a->snapshot_offset > machine_applied(q->machine))
             download_begin(q, a->snapshot_offset);
         else
             wait_a_little(q);
@@ -324,6 +322,7 @@ static void take(struct quorum *q, const Leat__QuorumFetchResponse *a,
         wait_a_little(q);
         return;
     }
+    q->accepted_epoch = q->raft.state.epoch;
     q->told = a->high_watermark;
     raft_told(&q->raft, q->told); /* before the next fetch says what is known here */
 }
@@ -372,6 +371,7 @@ static void fetch_from(struct quorum *q, int32_t node_id, const struct endpoint 
     f.host = q->o.at.host;
     f.port = q->o.at.port;
     f.level = q->o.level;
+    history_describe(q, &f);
     c = call_start(q, node_id, at, RPC_QUORUM_FETCH, &f.base, on_fetched);
     c->number = ++q->fetches;
     q->fetching = true;

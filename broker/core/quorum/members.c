@@ -7,6 +7,7 @@
 #include "broker/core/metadata/change_inner.h"
 #include "broker/core/quorum/records.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 
@@ -58,15 +59,42 @@ void heard_note(struct quorum *q, const struct raft_key *key, const struct endpo
 {
     struct heard *h = heard_node(q, key->node_id);
 
-    if (h == NULL)
+    if (h == NULL) {
         h = heard_add(q);
-    else if (uuid_equal(h->key.directory, key->directory))
+        h->told = h->told_others = -1;
+    } else if (uuid_equal(h->key.directory, key->directory)) {
         end = end > h->end ? end : h->end;
+    } else if (h->told > h->told_others) {
+        h->told_others = h->told;
+    }
     h->key = *key;
     h->at = *at;
     h->at_ms = q->now.mono_ms;
     h->end = end;
     h->level = level;
+}
+
+void heard_note_told(struct quorum *q, const struct raft_key *key, int64_t watermark)
+{
+    struct heard *h = heard_node(q, key->node_id);
+    int64_t *told;
+
+    if (h == NULL)
+        return;
+    told = uuid_equal(h->key.directory, key->directory) ? &h->told : &h->told_others;
+    if (watermark > *told)
+        *told = watermark;
+}
+
+/* Only this leader can have said that a record of its epoch is committed. */
+bool quorum_was_unseen(const struct quorum *q, int32_t node_id, struct uuid present,
+                       int64_t offset)
+{
+    const struct heard *h = heard_find(q, &(struct raft_key){node_id, present});
+
+    CHECK(quorum_is_active(q));
+    return h != NULL && q->heard_count < HEARD_MAX && offset >= q->raft.epoch_start &&
+           offset >= h->told_others;
 }
 
 /* ---- the set in the log --------------------------------------------------------------
@@ -110,12 +138,47 @@ static bool learn(const struct quorum *q, struct voter out[static RAFT_VOTERS_MA
     return more;
 }
 
+static bool voter_has_caught_up(const struct quorum *q, const struct heard *h)
+{
+    return h != NULL && h->end >= log_end(quorum_log(q)) - CAUGHT_UP &&
+           h->at_ms >= q->now.mono_ms - 2 * q->o.times.fetch_timeout;
+}
+
+/* A voter whose broker has registered with another directory gets that one, in two
+ * changes: first a directory that nobody has, then the new one. In one change the old
+ * disk, if it came back, and the new one could belong to two majorities that do not
+ * overlap. `set` is the newest set; true if one of its voters was changed. */
+static bool voters_replace_directory(const struct quorum *q, struct voter *set)
+{
+    struct uuid vacant;
+
+    memset(vacant.id, 0xff, sizeof vacant.id);
+    for (size_t i = 0; quorum_is_active(q) && i < voters_newest(&q->voters)->count; i++) {
+        const struct image_broker *b = image_broker(q->o.image, set[i].node_id);
+        const struct heard *h;
+
+        if (b == NULL || b->state == BROKER_FENCED || set[i].node_id == q->o.node_id ||
+            uuid_equal(b->directory, set[i].directory))
+            continue;
+        h = heard_find(q, &(struct raft_key){b->node_id, b->directory});
+        if (!voter_has_caught_up(q, h) || h->end <= b->epoch)
+            continue;
+        MARK("a voter's directory is replaced");
+        set[i].directory = uuid_equal(set[i].directory, vacant) ? b->directory : vacant;
+        return true;
+    }
+    return false;
+}
+
 void voters_write(struct quorum *q)
 {
     struct voter set[RAFT_VOTERS_MAX];
     struct writer record;
 
-    if (!may_change(q) || !learn(q, set))
+    if (!may_change(q))
+        return;
+    if (!learn(q, set) &&
+        (voters_are_configured(&q->voters) || !voters_replace_directory(q, set)))
         return;
     if (voters_are_configured(&q->voters))
         level_begin(q);
@@ -147,8 +210,8 @@ static enum status find_new_voter(const struct quorum *q, struct change *c,
             return change_refuse(
                 c, STATUS_VOTER_EXISTS,
                 b != NULL && !uuid_equal(newest->voters[i].directory, b->directory)
-                    ? "broker %d is a voter with another data directory; "
-                      "remove it from the voters first"
+                    ? "broker %d is a voter with another data directory; the new "
+                      "one gets its vote once it has caught up"
                     : "broker %d is a voter already",
                 node_id);
     if (b == NULL)
@@ -159,8 +222,7 @@ static enum status find_new_voter(const struct quorum *q, struct change *c,
                              RAFT_VOTERS_MAX);
     *out = (struct voter){node_id, b->directory, b->at};
     h = heard_find(q, &(struct raft_key){node_id, b->directory});
-    if (h == NULL || h->end < log_end(quorum_log(q)) - CAUGHT_UP ||
-        h->at_ms < q->now.mono_ms - 2 * q->o.times.fetch_timeout)
+    if (!voter_has_caught_up(q, h))
         return change_refuse(
             c, STATUS_INELIGIBLE_REPLICA,
             "broker %d has not caught up with the metadata yet; is it up? try "

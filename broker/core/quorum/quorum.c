@@ -75,7 +75,9 @@ void use_voters(struct quorum *q)
     if (PLANT(15))
         newest = &q->voters.sets[0];
     raft_set_voters(&q->raft, newest->voters, newest->count,
-                    !q->leaving && voters_may_stand(&q->voters, q->raft.self), q->now);
+                    !q->leaving && voters_may_stand(&q->voters, q->raft.self) &&
+                        founding_allows_candidacy(q),
+                    q->now);
 }
 
 /* A set counts from now on, committed or not. */
@@ -85,10 +87,11 @@ void records_appended(struct quorum *q, int64_t offset, struct bytes record)
     size_t count = voters_unpack(record, set);
 
     level_appended(q, offset, record);
-    if (count == 0)
-        return;
-    voters_append(&q->voters, offset, set, count);
-    use_voters(q);
+    history_appended(q, offset, record);
+    if (count > 0)
+        voters_append(&q->voters, offset, set, count);
+    if (count > 0 || offset == 0)
+        use_voters(q);
 }
 
 static void propose(struct quorum *q, const struct bytes *records, size_t count,
@@ -137,6 +140,7 @@ static void commit(struct quorum *q)
 
     if (is_installing(q) || q->failed || hw <= machine_applied(q->machine))
         return;
+    log_mark_committed(quorum_log(q), hw);
     machine_commit(q->machine, hw);
     voters_commit(&q->voters, hw);
     use_voters(q);
@@ -153,6 +157,7 @@ static void found_pending(void *to, int64_t offset, int32_t epoch, struct bytes 
 
     (void)epoch;
     level_appended(q, offset, record);
+    history_appended(q, offset, record);
     if (count > 0)
         voters_append(&q->voters, offset, set, count);
 }
@@ -169,6 +174,8 @@ static void open_voters(struct quorum *q)
     voters_init(&q->voters, q->configured, count);
     voters_restart(&q->voters, q->o.image->voters, q->o.image->voter_count);
     level_open(q);
+    terms_copy(&q->terms, &q->o.image->terms);
+    q->opened_end = log_end(quorum_log(q));
     machine_each_pending(q->machine, found_pending, q);
 }
 
@@ -278,6 +285,7 @@ enum status quorum_open(struct quorum **out, const struct quorum_options *o,
     return STATUS_OK;
 
 fail_machine:
+    terms_release(&q->terms);
     voters_release(&q->voters);
     free(q->configured);
     machine_close(q->machine);
@@ -429,7 +437,8 @@ static void begin_to_lead(struct quorum *q)
     q->began = log_end(quorum_log(q)) == 0;
     q->announce_ms = q->now.mono_ms;
     CHECK(q->raft.epoch_start == log_end(quorum_log(q)));
-    leader_change_pack(&record, q->o.node_id, q->raft.state.epoch);
+    leader_change_pack(&record, q->o.node_id, q->raft.state.epoch,
+                       prng_next(&q->o.random) | 1);
     append_own(q, &record);
     if (q->began && q->o.bootstrap_count == 0)
         level_begin(q);
@@ -460,7 +469,10 @@ static void act(struct quorum *q)
     case RAFT_LEADER: lead(q); break;
     case RAFT_PROSPECTIVE:
     case RAFT_CANDIDATE: votes_ask(q); break;
-    case RAFT_UNATTACHED: leader_look_for(q); break;
+    case RAFT_UNATTACHED:
+        founding_turn(q);
+        leader_look_for(q);
+        break;
     case RAFT_FOLLOWER: break;
     }
     leader_follow(q);
@@ -473,8 +485,9 @@ static void tell_of_leader(struct quorum *q)
     if (q->raft.role != RAFT_FOLLOWER)
         q->told = -1;
     if (active == q->active && q->leader_told == q->raft.leader &&
-        q->epoch_told == q->raft.state.epoch)
+        q->epoch_told == q->raft.state.epoch && q->accepted_told == q->accepted_epoch)
         return;
+    q->accepted_told = q->accepted_epoch;
     q->active = active;
     q->leader_told = q->raft.leader;
     q->epoch_told = q->raft.state.epoch;
@@ -487,11 +500,11 @@ void quorum_turn(struct quorum *q, struct instant now)
     calls_run(q);
     if (q->failed)
         return;
-    if (!q->stopped)
+    if (!q->stopped && !q->has_conflict)
         raft_tick(&q->raft, now);
     save(q);
     held_release(q);
-    if (!q->stopped) {
+    if (!q->stopped && !q->has_conflict) {
         act(q);
         around_ask(q);
     }
@@ -530,7 +543,7 @@ int64_t quorum_deadline(const struct quorum *q)
 {
     int64_t first = raft_deadline(&q->raft), parked = parked_deadline(q);
 
-    if (q->stopped || q->failed)
+    if (q->stopped || q->failed || q->has_conflict)
         return INT64_MAX;
     if (parked < first)
         first = parked;
@@ -591,6 +604,7 @@ void quorum_close(struct quorum *q)
     voters_release(&q->voters);
     free(q->configured);
     free(q->heard);
+    terms_release(&q->terms);
     free(q);
 }
 
@@ -602,6 +616,13 @@ void quorum_request(struct quorum *q, struct request *r, struct instant now)
     q->now = now;
     if (q->stopped || q->failed) {
         request_refuse(r, STATUS_SHUTTING_DOWN, NULL);
+        return;
+    }
+    if (q->has_conflict && r->row->api != RPC_DESCRIBE_QUORUM) {
+        request_refuse(r, STATUS_NOT_CONTROLLER,
+                       "broker %d has left the quorum: its metadata conflicts with the "
+                       "leader's",
+                       q->o.node_id);
         return;
     }
     switch ((int)r->row->api) {
@@ -636,6 +657,19 @@ int32_t quorum_leader(const struct quorum *q, struct endpoint *at)
         return -1;
     *at = q->raft.leader == q->o.node_id ? q->o.at : q->raft.leader_at;
     return q->raft.leader;
+}
+
+int32_t quorum_accepted_leader(const struct quorum *q, struct endpoint *at)
+{
+    const int32_t leader = quorum_leader(q, at);
+
+    return leader == q->o.node_id || q->accepted_epoch == q->raft.state.epoch ? leader
+                                                                              : -1;
+}
+
+int64_t quorum_opened_end(const struct quorum *q)
+{
+    return q->opened_end;
 }
 
 int32_t quorum_epoch(const struct quorum *q)

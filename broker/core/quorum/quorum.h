@@ -24,6 +24,8 @@
 
 struct quorum;
 
+extern const struct log_id metadata_log_id;
+
 /* Durations are milliseconds. */
 struct quorum_times {
     int64_t fetch_timeout; /* a follower that hears nothing for so long campaigns */
@@ -69,7 +71,10 @@ struct quorum_options {
     /* This node has become the active controller (its LeaderChange is applied), or is not
      * any more, or another leader is known. */
     void (*leader_changed)(void *ctx);
-    /* The log contradicts what was committed, or a vote cannot be kept: stop. */
+    /* The leader lacks records that are committed here. This node keeps its log and takes
+     * no part in the quorum until it is restarted. At most once. */
+    void (*on_conflict)(void *ctx, const char *detail);
+    /* A record cannot be applied, or a vote cannot be kept: stop. */
     void (*fatal)(void *ctx, enum status status, const char *what);
     void (*on_log)(void *ctx, int level, const char *event, const char *text);
     void *ctx;
@@ -113,6 +118,8 @@ void quorum_turn(struct quorum *q, struct instant now);
 /* Timers and snapshots. */
 void quorum_tick(struct quorum *q, struct instant now);
 int64_t quorum_deadline(const struct quorum *q);
+/* This node cannot write: if it leads and another active broker could, it resigns. */
+void quorum_step_down(struct quorum *q, struct instant now);
 /* Before a stop: find out, and keep finding out, which voters are there. */
 void quorum_look_around(struct quorum *q, struct instant now);
 /* False once so many of them are known to be gone that nothing can be decided. */
@@ -136,6 +143,16 @@ void quorum_moved(struct quorum *q, const struct endpoint *at);
 bool quorum_is_active(const struct quorum *q);
 /* The leader as far as this node knows, -1 if it knows none, and where it is. */
 int32_t quorum_leader(const struct quorum *q, struct endpoint *at);
+/* The same, but only once that leader has accepted this log's history: a broker must not
+ * register with the controller of another one. */
+int32_t quorum_accepted_leader(const struct quorum *q, struct endpoint *at);
+bool quorum_has_conflict(const struct quorum *q); /* see on_conflict */
+/* Where the log ended at quorum_open. */
+int64_t quorum_opened_end(const struct quorum *q);
+/* Of an active controller: no process of that broker on another directory than `present`
+ * has applied the record at `offset`. False if that is not certain. */
+bool quorum_was_unseen(const struct quorum *q, int32_t node_id, struct uuid present,
+                       int64_t offset);
 int32_t quorum_epoch(const struct quorum *q);
 /* Everything before it is committed, by what this node knows; -1: nothing is known. */
 /* Of an active controller: so long ago a majority followed it. Until then there was no

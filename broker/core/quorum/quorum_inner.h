@@ -61,6 +61,16 @@ struct heard {
     int64_t end;
     int64_t at_ms;
     int level;
+    /* The highest watermark that it was told; and that any other directory with its
+     * number was, in this epoch. */
+    int64_t told, told_others;
+};
+
+/* Sets of configured voters, by their place in the list (founding.c). */
+struct founding {
+    uint32_t asking, asked;
+    uint32_t has_cluster; /* by their last answers */
+    int64_t ask_ms;
 };
 
 /* A proposal whose records are in the log. It may outlive the proposer's interest. */
@@ -79,6 +89,11 @@ struct quorum {
     struct machine *machine;
     struct raft raft;
     struct voters voters;
+    struct terms terms;       /* of the whole log, committed or not */
+    int64_t proven_committed; /* by the content of the log (history_appended) */
+    int64_t opened_end;       /* of the log at the start */
+    struct founding founding;
+    bool has_conflict; /* it takes no part in the quorum until it is restarted */
     int level; /* the highest feature level that the log names, committed or not, */
     int64_t level_at; /* and where */
     bool began;       /* the log: as the leader that this node still is */
@@ -97,6 +112,7 @@ struct quorum {
     /* What was told of the leader. */
     bool active;
     int32_t leader_told, epoch_told;
+    int32_t accepted_epoch, accepted_told; /* its leader has accepted our history */
 
     TAILQ_HEAD(, proposal) waiting; /* in the order in which they came */
     TAILQ_HEAD(, flight) flights;
@@ -179,6 +195,23 @@ void on_vote(struct quorum *q, struct request *r);
 void on_begin(struct quorum *q, struct request *r);
 void on_end(struct quorum *q, struct request *r);
 
+/* history.c */
+void history_appended(struct quorum *q, int64_t offset, struct bytes record);
+/* No record before this offset may be removed. */
+int64_t history_committed_end(const struct quorum *q);
+/* As a follower: completes a fetch that has its `last_epoch`. */
+void history_describe(const struct quorum *q, Leat__QuorumFetchRequest *f);
+/* As the leader: the sender has committed records that this log lacks. */
+bool history_conflicts(const struct quorum *q, const Leat__QuorumFetchRequest *f);
+void history_enter_conflict(struct quorum *q);
+/* The offset that this voter's log is known to have reached; 0: unknown. */
+int64_t history_voter_end(const struct quorum *q, const struct raft_key *key);
+
+/* founding.c: all of these concern a broker with an empty log only. */
+void founding_turn(struct quorum *q);
+bool founding_allows_candidacy(const struct quorum *q);
+bool founding_is_refused(const struct quorum *q); /* another voter holds a cluster */
+
 /* leave.c */
 void around_ask(struct quorum *q);
 
@@ -200,6 +233,7 @@ bool download_is_over(const struct quorum *q);
 void heard_note(struct quorum *q, const struct raft_key *key, const struct endpoint *at,
                 int64_t end, int level);
 struct heard *heard_node(const struct quorum *q, int32_t node_id); /* or NULL */
+void heard_note_told(struct quorum *q, const struct raft_key *key, int64_t watermark);
 /* As the leader: write the voters down when more is known of them than the log says. */
 void voters_write(struct quorum *q);
 void on_describe(struct quorum *q, struct request *r);
@@ -215,5 +249,3 @@ bool level_is_old(const struct quorum *q, int level);
 void level_begin(struct quorum *q);
 /* Records of ours that count together. */
 void append_all(struct quorum *q, const struct bytes *records, size_t count);
-
-extern const struct log_id metadata_log_id;

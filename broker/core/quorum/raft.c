@@ -84,6 +84,15 @@ static size_t count_answers(const struct raft *r, enum raft_answer answer)
     return count;
 }
 
+static bool raft_has_won(const struct raft *r)
+{
+    size_t reliable = 0;
+
+    for (size_t i = 0; i < r->peer_count; i++)
+        reliable += r->peers[i].answer == RAFT_GRANTED && !r->peers[i].is_stale;
+    return reliable >= majority(r) || count_answers(r, RAFT_GRANTED) == r->peer_count;
+}
+
 /* ---- roles ---------------------------------------------------------------------------
  */
 
@@ -162,6 +171,7 @@ static void ask_anew(struct raft *r)
         struct raft_peer *p = &r->peers[i];
 
         p->answer = is_voter_key(&p->voter, &r->self) ? RAFT_GRANTED : RAFT_NOT_ASKED;
+        p->is_stale = false;
     }
 }
 
@@ -186,8 +196,7 @@ static void become_leader(struct raft *r, struct instant now)
 
 static void lead_if_elected(struct raft *r, struct instant now)
 {
-    if (r->role == RAFT_CANDIDATE && raft_is_saved(r) &&
-        count_answers(r, RAFT_GRANTED) >= majority(r))
+    if (r->role == RAFT_CANDIDATE && raft_is_saved(r) && raft_has_won(r))
         become_leader(r, now);
 }
 
@@ -208,7 +217,7 @@ static void become_prospective(struct raft *r, struct instant now)
     forget_leader(r);
     ask_anew(r);
     set_timer(r, jittered(r, r->times.election_timeout), now);
-    if (count_answers(r, RAFT_GRANTED) >= majority(r))
+    if (raft_has_won(r))
         become_candidate(r, now);
 }
 
@@ -383,12 +392,27 @@ void raft_vote_answered(struct raft *r, int32_t node_id, int32_t epoch, bool pre
         back_off(r, now);
         return;
     }
-    if (count_answers(r, RAFT_GRANTED) < majority(r))
+    if (!raft_has_won(r))
         return;
     if (pre)
         become_candidate(r, now);
     else
         lead_if_elected(r, now);
+}
+
+void raft_voter_is_stale(struct raft *r, int32_t node_id)
+{
+    struct raft_peer *p = raft_peer(r, node_id);
+
+    CHECK(p != NULL);
+    MARK("a restored voter's vote counts only with all others");
+    p->is_stale = !PLANT(29);
+}
+
+void raft_forget_leader(struct raft *r, struct instant now)
+{
+    CHECK(r->role == RAFT_FOLLOWER);
+    become_unattached(r, r->times.election_timeout, now);
 }
 
 void raft_ended(struct raft *r, int32_t epoch, int rank, struct instant now)

@@ -55,6 +55,7 @@ struct raft_state {
 struct raft_peer {
     struct voter voter;
     enum raft_answer { RAFT_NOT_ASKED, RAFT_ASKED, RAFT_GRANTED, RAFT_REFUSED } answer;
+    bool is_stale;       /* raft_voter_is_stale, in this round of votes */
     bool has_fetched;    /* in this epoch: it knows its leader */
     int64_t fetched_ms;  /* when it last did */
     int64_t followed_ms; /* when it surely did: see raft_echoed; 0: not yet */
@@ -136,6 +137,12 @@ bool raft_vote(struct raft *r, const struct raft_vote *v, struct instant now);
 void raft_vote_answered(struct raft *r, int32_t node_id, int32_t epoch, bool pre,
                         bool granted, struct instant now);
 
+/* Before raft_vote_answered: that voter was restored from an older copy, so it may have
+ * forgotten records and votes. Its vote counts only if all voters grant theirs. */
+void raft_voter_is_stale(struct raft *r, int32_t node_id);
+
+/* Follower: do not follow this leader any more. */
+void raft_forget_leader(struct raft *r, struct instant now);
 /* Follower: the leader of our epoch answered a fetch, at that time by its own clock. */
 void raft_fetched(struct raft *r, int64_t answered_at, struct instant now);
 /* Follower: nobody listens where the leader was, so its process is gone. Stand soon, and

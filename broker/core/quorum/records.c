@@ -7,8 +7,14 @@
 #include <string.h>
 
 /* A record holds exactly one kind, so its first byte tells which: field 10 of type
- * "message" is Voters, 13 Level. */
-enum { VOTERS_TAG = 10 << 3 | 2, LEVEL_TAG = 13 << 3 | 2 };
+ * "message" is Voters, and so on. */
+enum {
+    BROKER_TAG = 6 << 3 | 2,
+    BROKER_STATE_TAG = 7 << 3 | 2,
+    VOTERS_TAG = 10 << 3 | 2,
+    LEADER_CHANGE_TAG = 11 << 3 | 2,
+    LEVEL_TAG = 13 << 3 | 2,
+};
 
 static bool voter_from(const Leat__Metadata__Voter *v, struct voter *out)
 {
@@ -73,26 +79,67 @@ void voters_pack(struct writer *out, const struct voter *voters, size_t count)
     pack(out, &r);
 }
 
-void leader_change_pack(struct writer *out, int32_t leader, int32_t epoch)
+void leader_change_pack(struct writer *out, int32_t leader, int32_t epoch, uint64_t token)
 {
     Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
     Leat__Metadata__LeaderChange change = LEAT__METADATA__LEADER_CHANGE__INIT;
 
     change.leader_id = leader;
     change.epoch = epoch;
+    change.token = token;
     r.kind_case = LEAT__METADATA__RECORD__KIND_LEADER_CHANGE;
     r.leader_change = &change;
     pack(out, &r);
 }
 
+/* NULL unless it is a well-formed record that begins with `tag`. */
+static Leat__Metadata__Record *record_unpack_tagged(struct bytes record, uint8_t tag)
+{
+    if (record.len == 0 || record.data[0] != tag)
+        return NULL;
+    return leat__metadata__record__unpack(NULL, record.len, record.data);
+}
+
+bool leader_change_unpack(struct bytes record, struct term *out)
+{
+    Leat__Metadata__Record *r = record_unpack_tagged(record, LEADER_CHANGE_TAG);
+    const bool is_found =
+        r != NULL && r->kind_case == LEAT__METADATA__RECORD__KIND_LEADER_CHANGE;
+
+    if (is_found)
+        *out = (struct term){r->leader_change->epoch, r->leader_change->leader_id, -1,
+                             r->leader_change->token};
+    leat__metadata__record__free_unpacked(r, NULL);
+    return is_found;
+}
+
+bool broker_event_unpack(struct bytes record, struct broker_event *out)
+{
+    Leat__Metadata__Record *r = record_unpack_tagged(record, BROKER_TAG);
+
+    *out = (struct broker_event){0};
+    if (r == NULL)
+        r = record_unpack_tagged(record, BROKER_STATE_TAG);
+    if (r != NULL && r->kind_case == LEAT__METADATA__RECORD__KIND_BROKER) {
+        const ProtobufCBinaryData *id = &r->broker->directory_id;
+
+        out->node_id = r->broker->node_id;
+        out->is_registration =
+            uuid_from((struct bytes){id->data, id->len}, &out->directory);
+    } else if (r != NULL && r->kind_case == LEAT__METADATA__RECORD__KIND_BROKER_STATE) {
+        out->node_id = r->broker_state->node_id;
+        out->is_activation =
+            r->broker_state->state == LEAT__METADATA__BROKER_STATE__STATE__ACTIVE;
+    }
+    leat__metadata__record__free_unpacked(r, NULL);
+    return out->node_id > 0;
+}
+
 int level_unpack(struct bytes record)
 {
-    Leat__Metadata__Record *r;
+    Leat__Metadata__Record *r = record_unpack_tagged(record, LEVEL_TAG);
     int level = 0;
 
-    if (record.len == 0 || record.data[0] != LEVEL_TAG)
-        return 0;
-    r = leat__metadata__record__unpack(NULL, record.len, record.data);
     if (r == NULL)
         return 0;
     if (r->kind_case == LEAT__METADATA__RECORD__KIND_LEVEL)

@@ -101,6 +101,7 @@ static void finish(struct quorum *q, struct parked *p, int error)
     a->error = error;
     a->view = view_for(q, p->request);
     a->high_watermark = q->raft.role == RAFT_LEADER ? known_watermark(q) : -1;
+    heard_note_told(q, &p->from, a->snapshot_offset > 0 ? INT64_MAX : a->high_watermark);
     a->log_start = log_start(log);
     a->answered_at = q->now.mono_ms;
     if (error == STATUS_NOT_LEADER && q->successors_epoch == p->request_epoch)
@@ -237,6 +238,16 @@ static void fetch(struct quorum *q, struct parked *p, const Leat__QuorumFetchReq
     if (!endpoint_from(f->host, f->port, &at))
         at.port = 0;
     supersede(q, &p->from);
+    if (history_conflicts(q, f)) {
+        tell(q, LOG_LEVEL_ERROR,
+             "broker %d has committed metadata that this quorum lacks, and leaves it: a "
+             "majority of the voters was emptied or restored from older copies; see "
+             "'leat cluster recover'",
+             p->from.node_id);
+        p->answer.has_conflict = true;
+        finish(q, p, STATUS_OK);
+        return;
+    }
     raft_echoed(&q->raft, &p->from, f->echo, q->now);
     if (!is_same(q, f, &p->answer)) {
         heard_note(q, &p->from, &at, -1, p->level);

@@ -22,8 +22,11 @@ static void on_voted(struct quorum *q, struct call *c, const ProtobufCMessage *m
     if (!a->granted)
         view_hear(q, a->view);
     /* The disk there may have been replaced since: then it is another voter. */
-    if (p != NULL && uuid_equal(p->voter.directory, c->directory))
-        raft_vote_answered(&q->raft, c->peer.to, c->epoch, c->pre, a->granted, q->now);
+    if (p == NULL || !uuid_equal(p->voter.directory, c->directory))
+        return;
+    if (a->is_stale)
+        raft_voter_is_stale(&q->raft, c->peer.to);
+    raft_vote_answered(&q->raft, c->peer.to, c->epoch, c->pre, a->granted, q->now);
 }
 
 static void ask(struct quorum *q, const struct raft_peer *p)
@@ -39,6 +42,7 @@ static void ask(struct quorum *q, const struct raft_peer *p)
     v.voter = &voter;
     v.last_epoch = r->tail_epoch;
     v.last_offset = r->durable;
+    v.voter_end = history_voter_end(q, &to);
     v.pre = r->role == RAFT_PROSPECTIVE;
     if (voters_are_configured(&q->voters))
         v.bootstrap = (ProtobufCBinaryData){sizeof q->name, q->name};
@@ -111,7 +115,10 @@ void on_vote(struct quorum *q, struct request *r)
         return;
     }
     leat__vote_response__init(a);
-    a->granted = !is_stranger(q, r, v) && raft_vote(&q->raft, &vote, q->now);
+    a->is_stale = log_end(quorum_log(q)) < v->voter_end;
+    a->granted = !is_stranger(q, r, v) &&
+                 !(v->last_offset == 0 && founding_is_refused(q)) &&
+                 raft_vote(&q->raft, &vote, q->now);
     a->view = view_for(q, r);
     answer_saved(q, r, &a->base);
 }
@@ -187,12 +194,46 @@ static void on_ended(struct quorum *q, struct call *c, const ProtobufCMessage *m
         view_hear(q, ANSWER_AS(Leat__EndEpochResponse, message)->view);
 }
 
+/* The first successor stands at once, so it should be a broker that can serve. */
+static void leader_prefer_active_successor(struct quorum *q)
+{
+    for (size_t i = 0; i < q->successor_count; i++) {
+        const int32_t id = q->successors[i];
+
+        if (!image_is_active(q->o.image, id))
+            continue;
+        memmove(q->successors + 1, q->successors, i * sizeof *q->successors);
+        q->successors[0] = id;
+        return;
+    }
+}
+
+void quorum_step_down(struct quorum *q, struct instant now)
+{
+    bool has_successor = false;
+
+    q->now = now;
+    for (size_t i = 0; i < q->raft.peer_count; i++) {
+        const struct raft_peer *p = &q->raft.peers[i];
+
+        has_successor |= p->voter.node_id != q->o.node_id && p->has_fetched &&
+                         image_is_active(q->o.image, p->voter.node_id);
+    }
+    if (q->raft.role != RAFT_LEADER || !has_successor || q->stopped || q->failed)
+        return;
+    tell(q, LOG_LEVEL_WARN,
+         "broker %d cannot write to its disk and gives up the controller's role",
+         q->o.node_id);
+    leader_end(q);
+}
+
 void leader_end(struct quorum *q)
 {
     Leat__EndEpochRequest e = LEAT__END_EPOCH_REQUEST__INIT;
 
     q->successors_epoch = e.epoch = q->raft.state.epoch;
     q->successor_count = e.n_successors = raft_successors(&q->raft, q->successors);
+    leader_prefer_active_successor(q);
     e.successors = q->successors;
     e.leader_id = q->o.node_id;
     raft_resign(&q->raft, q->now);

@@ -79,6 +79,12 @@ void partition_stop(struct partition *p)
         answer_waiters(&p->waiting[ACK_ALL], INT64_MAX, STATUS_SHUTTING_DOWN);
 }
 
+void partition_abandon_waits(struct partition *p)
+{
+    answer_waiters(&p->waiting[ACK_LEADER], INT64_MAX, STATUS_NOT_LEADER);
+    answer_waiters(&p->waiting[ACK_ALL], INT64_MAX, STATUS_NOT_LEADER);
+}
+
 void partition_await(struct partition *p, enum ack ack, struct ack_waiter *w)
 {
     struct ack_waiter *before = TAILQ_LAST(&p->waiting[ack], ack_waiters);
@@ -117,6 +123,21 @@ void watcher_remove(struct watcher *w)
 
 /* ---- roles ---------------------------------------------------------------------------
  */
+
+static void partition_set_conflict(struct partition *p, int32_t epoch)
+{
+    const int32_t before = p->conflict_epoch;
+
+    p->conflict_epoch = epoch;
+    if (epoch != before)
+        p->host->conflict_changed(p->host->ctx, p, before > 0);
+}
+
+void partition_conflicts(struct partition *p)
+{
+    CHECK(p->role == ROLE_FOLLOWER && p->leader_epoch > 0);
+    partition_set_conflict(p, p->leader_epoch);
+}
 
 static void leave_role(struct partition *p)
 {
@@ -161,6 +182,7 @@ static void begin_to_lead(struct partition *p, const struct partition_news *news
     p->elected_ms = now.mono_ms;
     p->leader = leader_new(news->node_id, news->record, p->epoch_start, now);
     p->role = ROLE_LEADER;
+    partition_set_conflict(p, 0);
 }
 
 /* What a leader told counts in its epoch only. */
@@ -259,6 +281,7 @@ void partition_raise(struct partition *p, int64_t high_watermark)
         return;
     p->high_watermark = high_watermark;
     log_hold(p->log, high_watermark);
+    log_mark_committed(p->log, high_watermark);
     if (p->machine != NULL)
         machine_commit(p->machine, high_watermark);
     answer_waiters(&p->waiting[ACK_ALL], high_watermark, STATUS_OK);
@@ -316,6 +339,7 @@ void partition_append_replica(struct partition *p, const struct batch *b,
 void partition_matches(struct partition *p)
 {
     p->recovering = false;
+    partition_set_conflict(p, 0);
 }
 
 void partition_truncate(struct partition *p, int64_t offset)

@@ -70,6 +70,8 @@ struct partition_host {
     void (*follows)(void *ctx, struct partition *p);
     /* What it has on disk as a follower has grown: its leader should know. */
     void (*follower_durable)(void *ctx, struct partition *p);
+    /* Its `conflict_epoch` has changed. */
+    void (*conflict_changed)(void *ctx, struct partition *p, bool had_conflict);
     void *ctx;
 };
 
@@ -107,6 +109,7 @@ struct partition {
     int32_t min_in_sync;
     bool recovering;        /* it was led uncleanly, and since then this log was not yet
                              * found to be its leader's: what was committed may be cut */
+    int32_t conflict_epoch; /* > 0: that epoch's leader lacks what is committed here */
     int64_t high_watermark; /* never above log_durable; by what this replica knows */
     int64_t told_watermark; /* follower: by its leader, perhaps above what is durable */
     int64_t epoch_start;    /* leader: the log's end when it was elected, */
@@ -163,6 +166,10 @@ void partition_raise(struct partition *p, int64_t high_watermark);
 /* As a follower: what it has is the beginning of its leader's log. */
 void partition_matches(struct partition *p);
 
+/* As a follower: its leader lacks records that are committed here. That holds until it
+ * leads, or matches a leader. */
+void partition_conflicts(struct partition *p);
+
 /* As a follower: a verified batch at the log's end; a cut; the log begins anew. The
  * machine, if there is one, hears of it. Cutting below the watermark is the caller's
  * crime, except while the partition recovers from an unclean election. */
@@ -179,6 +186,9 @@ void partition_renewed(struct partition *p, struct log *log, int64_t offset);
 
 /* This broker stops: those who wait for other replicas will not hear of them here. */
 void partition_stop(struct partition *p);
+
+/* Another broker may lead by now: producers that wait hear NOT_LEADER. */
+void partition_abandon_waits(struct partition *p);
 
 void partition_await(struct partition *p, enum ack ack, struct ack_waiter *w);
 void partition_forget(struct partition *p, enum ack ack, struct ack_waiter *w);

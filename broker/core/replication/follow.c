@@ -7,6 +7,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/replication/snapshot_link.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "storage/machine.h"
@@ -68,6 +69,40 @@ static bool is_counted_on(const struct node *n, const struct partition *p)
     const struct image_partition *ip = &topic->partitions[p->number];
 
     return image_has(ip->in_sync, ip->in_sync_count, n->o.node_id);
+}
+
+/* An unclean election came after the newest committed record here. */
+static bool follow_loss_is_accepted(const struct partition *p, int32_t unclean_epoch)
+{
+    const int32_t tail_epoch =
+        p->machine != NULL ? machine_tail_epoch(p->machine) : log_tail_epoch(p->log);
+    int32_t epoch;
+    int64_t end;
+
+    if (unclean_epoch == 0)
+        return false;
+    log_end_for_epoch(p->log, unclean_epoch - 1, &epoch, &end);
+    return tail_epoch < unclean_epoch || (epoch >= 0 && end >= log_committed(p->log));
+}
+
+/* The leader lacks the records from `offset` on. False if some of them are committed and
+ * nobody has accepted their loss: they stay, and the controller stops that leader. */
+static bool follow_may_discard(struct following *g, int64_t offset)
+{
+    const struct node *n = g->fetcher->all->node;
+    struct partition *p = g->partition;
+    const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
+
+    if (offset >= log_committed(p->log) || node_level(n) < LEVEL_OF_CONFLICTS ||
+        PLANT(32))
+        return true;
+    if (follow_loss_is_accepted(p, topic->partitions[p->number].unclean_epoch)) {
+        p->recovering = true;
+        return true;
+    }
+    get_stuck(g, "would have to delete committed records to follow");
+    partition_conflicts(p);
+    return false;
 }
 
 /* From its leader's first record, with what is known of the producers there. Until that
@@ -152,6 +187,8 @@ static void cut(struct following *g, const Leat__ReplicaFetchResult *r)
         MARK("follower cuts for an unclean leader");
     if (offset < log_start(p->log))
         offset = log_start(p->log);
+    if (!follow_may_discard(g, offset))
+        return;
     if (p->recovering && log_start(p->log) == log_end(p->log)) {
         /* It ends behind its leader, and has nothing that could be cut. */
         if (p->machine != NULL)
@@ -275,7 +312,11 @@ void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
     struct partition *p = g->partition;
 
     if (r->error == STATUS_OFFSET_OUT_OF_RANGE && (data.len > 0 || p->machine != NULL)) {
-        begin_anew(g, r->log_start, data, DELETION_OUT_OF_RANGE);
+        /* Records behind the leader's start are of an epoch that it never had. */
+        if (r->log_start < 0 || log_tail_epoch(p->log) < 0 ||
+            follow_may_discard(g, r->log_start > log_start(p->log) ? r->log_start
+                                                                   : log_start(p->log)))
+            begin_anew(g, r->log_start, data, DELETION_OUT_OF_RANGE);
     } else if (r->error) {
         ask_again(g);
     } else if (r->diverging_end >= 0) {

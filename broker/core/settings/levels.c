@@ -22,7 +22,10 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
            .deletes_overdue = true},
     [3] = {.brings = "data directories get format 3, which 0.8.0 and older releases "
                      "cannot open; journal files get a random salt, so that recovery "
-                     "cannot mistake the content of a record for journal structure",
+                     "cannot mistake the content of a record for journal structure; a "
+                     "partition whose leader lacks acknowledged records, as after its "
+                     "volume was restored from a copy, stops until a replica that has "
+                     "them is elected",
            .format = 3},
 };
 

@@ -24,6 +24,8 @@ enum { LEVEL_SECURITY = 2 }; /* users, rules and quotas are metadata */
 enum { LEVEL_OF_ADDRESSES = 2 };
 /* Older brokers answer a repair's fetch with the batch behind their own damage. */
 enum { LEVEL_OF_REPAIR_FETCHES = 3 };
+/* Older brokers' snapshots omit unclean elections, which justify a truncation. */
+enum { LEVEL_OF_CONFLICTS = 3 };
 
 /* How a refusal ends: "... is possible once" */
 #define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' was called"

@@ -55,6 +55,13 @@ static void on_call(void *ctx, struct peer_call *c)
         told_damaged += q->faults[i]->damaged ? 1 : 0;
 }
 
+static bool full;
+
+static bool member_is_full(void *ctx)
+{
+    return full;
+}
+
 static bool is_stalled(void *ctx)
 {
     return stalled;
@@ -105,6 +112,7 @@ static void begin(void)
         .is_only_voter = is_only_voter,
         .faults = on_faults,
         .is_stalled = is_stalled,
+        .is_full = member_is_full,
         .problems = no_problems,
         .call = on_call,
         .changed = on_changed,
@@ -119,7 +127,7 @@ static void begin(void)
     controller = 1;
     asked = NULL;
     changes = 0;
-    only_voter = stalled = false;
+    only_voter = stalled = full = false;
     faults = doubts = 0;
     logged[0] = '\0';
     member = member_link_new(&o, now);

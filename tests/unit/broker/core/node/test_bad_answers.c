@@ -5,6 +5,8 @@
 #include "broker/core/node/inner.h"
 #include "broker/core/replication/snapshot_link.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/metadata/image.h"
+#include "broker/core/shard/node_state.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/cluster/calls.h"
@@ -166,7 +168,9 @@ START_TEST(a_replica_of_the_groups_forgets_nothing_while_it_is_in_sync)
 {
     begin();
     commit_offset();
-    fleet_partition(f, 3, "__groups")->recovering = true; /* as after a start */
+    image_topic(fake_wire_node(fleet_wire(f, 3), 0)->image, bytes_of("__groups"))
+        ->partitions[0]
+        .unclean_epoch = INT32_MAX;
     forged_epoch = -1;
     forged_end = 0;
     fleet_partition(f, 2, "__groups")->recovering = true;

@@ -274,7 +274,7 @@ START_TEST(releasing_the_doubts_waits_for_the_removal_of_their_file)
     begin_alone(NULL);
     n = fake_wire_node(w, 0);
     ck_assert(!disk_replace(n->o.disk, ".", STORE_DOUBT, "x", 1));
-    inner(n)->doubtful = true;
+    inner(n)->doubtful = inner(n)->is_torn = true;
     node_add_doubts(n, &none); /* all replicas are in sync: the removal begins */
     ck_assert_ptr_nonnull(simdisk_peek(disk(), STORE_DOUBT, &bytes));
     node_release_doubts(n);

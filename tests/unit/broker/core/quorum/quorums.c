@@ -262,6 +262,13 @@ static void on_leader_changed(void *ctx)
     (void)ctx;
 }
 
+static void quorums_on_conflict(void *ctx, const char *detail)
+{
+    struct member *m = ctx;
+
+    snprintf(m->failure, sizeof m->failure, "%s", detail);
+}
+
 static void on_fatal(void *ctx, enum status status, const char *what)
 {
     struct member *m = ctx;
@@ -327,6 +334,7 @@ static enum status open_quorum(struct quorums *s, unsigned node, char why[static
         .committed = on_committed,
         .replaced = on_replaced,
         .leader_changed = on_leader_changed,
+        .on_conflict = quorums_on_conflict,
         .fatal = on_fatal,
         .on_log = on_log,
         .ctx = m,

@@ -50,6 +50,11 @@ static void scripted_on_log(void *ctx, int level, const char *event, const char 
     snprintf(s->log + used, sizeof s->log - used, "%s\n", text);
 }
 
+static void scripted_on_conflict(void *ctx, const char *detail)
+{
+    ((struct scripted *)ctx)->conflicts++;
+}
+
 static void scripted_on_durable(void *ctx, struct log *log)
 {
     struct scripted *s = ctx;
@@ -144,6 +149,7 @@ struct scripted *scripted_new(unsigned voters)
         .committed = scripted_on_committed,
         .replaced = scripted_on_replaced,
         .leader_changed = scripted_on_leader_changed,
+        .on_conflict = scripted_on_conflict,
         .fatal = scripted_on_fatal,
         .on_log = scripted_on_log,
         .ctx = s,
@@ -196,6 +202,19 @@ void scripted_free(struct scripted *s)
     free(s);
 }
 
+static void scripted_refuse_probes(struct scripted *s)
+{
+    struct scripted_call *next;
+
+    if (s->keeps_probes || log_end(quorum_log(s->quorum)) > 0)
+        return;
+    for (struct scripted_call *c = TAILQ_FIRST(&s->calls); c != NULL; c = next) {
+        next = TAILQ_NEXT(c, link);
+        if (c->call->api == RPC_DESCRIBE_QUORUM)
+            scripted_end_call(s, c, STATUS_REFUSED);
+    }
+}
+
 void scripted_run_ms(struct scripted *s, int64_t ms)
 {
     while (ms-- > 0) {
@@ -204,6 +223,7 @@ void scripted_run_ms(struct scripted *s, int64_t ms)
         s->node.now = s->now;
         disk_poll(s->options.disk, false);
         quorum_tick(s->quorum, s->now);
+        scripted_refuse_probes(s);
         quorum_turn(s->quorum, s->now);
         store_turn_end(s->options.store);
     }
@@ -429,7 +449,7 @@ struct bytes scripted_leader_record(struct scripted *s, int32_t epoch)
 {
     struct writer record = writer_growing();
 
-    leader_change_pack(&record, 2, epoch);
+    leader_change_pack(&record, 2, epoch, (uint64_t)epoch);
     return scripted_keep(s, &record);
 }
 

@@ -34,7 +34,8 @@ struct scripted {
     struct instant now;
     size_t arena_limit; /* for what later requests allocate; SIZE_MAX: none */
     bool reads_fail;    /* once the store is open, during a start */
-    unsigned failures, snapshots_installed;
+    bool keeps_probes;  /* else an empty member finds no other voter (founding.c) */
+    unsigned conflicts, failures, snapshots_installed;
     char log[4096]; /* the lines since the last scripted_logged */
 
     struct wire wire;

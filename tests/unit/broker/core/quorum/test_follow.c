@@ -185,8 +185,7 @@ START_TEST(applied_records_are_never_truncated)
     replicate(2, scripted_leader_record(s, 2), -1);
     replicate(2, scripted_leader_record(s, 2), 2);
     reply_diverging(2, 1);
-    ck_assert_uint_eq(s->failures, 1);
-    ck_assert(scripted_logged(s, "lacks committed records"));
+    ck_assert_uint_eq(s->conflicts, 1);
     ck_assert_int_eq(follower_end(), 2);
 }
 END_TEST

@@ -340,7 +340,7 @@ START_TEST(a_leader_that_restarts_alone_does_not_show_an_empty_partition)
     ck_assert_ptr_null(strstr(fetch_after(3, 600), "error"));
     fleet_stop(f, 2);
     fleet_start(f, 2);
-    fleet_pass_ms(f, 10000);
+    fleet_pass_in_steps(f, 35000, 10); /* it waits 30 s for the other replica */
     ck_assert_str_eq(fleet_log(f, 2, "u"), "0..0/3");
     ck_assert_str_eq(fetch_after(0, 400), "");
     ck_assert_ptr_nonnull(strstr(fetch_after(0, 600), "error=OFFSET_NOT_AVAILABLE"));
