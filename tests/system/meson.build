@@ -37,6 +37,7 @@ foreach name, how : {
   'examples': [['system'], 1],
   'fatal': [['system'], 1],
   'files': [['system', 'threads'], 1],
+  'grow': [['cluster'], 1],
   'health': [['cluster'], 1],
   'image': [['system'], 1],
   'kill': [['system', 'threads'], 4],

@@ -31,6 +31,7 @@ SAMPLES = {
     "topic list": "", "topic describe": "t", "topic create": "n", "topic set": "t retention.ms=1d",
     "topic unset": "t retention.ms", "topic grow": "t 9", "topic delete": "t -y",
     "topic trim": "t --before latest -y", "topic options": "",
+    "topic replicate": "t -r 1 -y", "cluster balance": "-y", "broker add": "9@127.0.0.1:9 -n",
     "group list": "", "group describe": "g", "group lag": "g",
     "group reset": "g --to latest -t t -y", "group delete": "g -y",
     "cluster status": "", "cluster problems": "", "cluster wait": "", "cluster quorum": "",

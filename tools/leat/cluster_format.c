@@ -2,6 +2,8 @@
  *
  * leat cluster format: everything that a new cluster's brokers must agree on, written
  * once for all of them: the secret, and a configuration for each node. */
+#include "tools/leat/cluster_format.h"
+
 #include "tools/leat/cluster_secure.h"
 #include "tools/leat/new_file.h"
 #include "tools/leat/output.h"
@@ -20,20 +22,13 @@
 enum {
     SECRET_BYTES = 32,
     PATH_BYTES = 4096,
-    HOST_BYTES = 256,
     CONTROLLERS_BYTES = 8192,
     ID_TEXT = 33,
     NODES_MAX = 31,
     HTTP_PORT = 9644,
 };
 
-struct member {
-    long id;
-    char host[HOST_BYTES];
-    long port;
-};
-
-static bool parse_member(struct invocation *i, const char *text, struct member *m)
+bool member_parse(struct invocation *i, const char *text, struct member *m)
 {
     char *end;
     const char *colon = strrchr(text, ':');
@@ -42,10 +37,10 @@ static bool parse_member(struct invocation *i, const char *text, struct member *
     m->id = strtol(text, &end, 10);
     len = colon && *end == '@' && colon > end ? (size_t)(colon - end - 1) : 0;
     m->port = colon ? strtol(colon + 1, NULL, 10) : 0;
-    if (m->id < 1 || m->id > INT32_MAX || len == 0 || len >= HOST_BYTES || m->port < 1 ||
-        m->port > 65535) {
-        fail(i->output, EXIT_USAGE,
-             "--node '%s': write ID@HOST:PORT, as in 1@10.0.0.1:9092", text);
+    if (m->id < 1 || m->id > INT32_MAX || len == 0 || len >= MEMBER_HOST_BYTES ||
+        m->port < 1 || m->port > 65535 || strpbrk(text, " ,\t\r\n") != NULL) {
+        fail(i->output, EXIT_USAGE, "'%s': write ID@HOST:PORT, as in 1@10.0.0.1:9092",
+             text);
         return false;
     }
     memcpy(m->host, end + 1, len);
@@ -53,7 +48,7 @@ static bool parse_member(struct invocation *i, const char *text, struct member *
     return true;
 }
 
-static bool write_secret(struct invocation *i, const char *path)
+bool cluster_secret_write(struct invocation *i, const char *path)
 {
     unsigned char secret[SECRET_BYTES];
     struct writer w = writer_growing();
@@ -92,7 +87,7 @@ static bool choose_id(struct invocation *i, char id[static ID_TEXT])
 }
 
 /* What only this machine reaches is not opened to others. */
-static bool is_loopback(const char *host)
+bool member_is_loopback(const char *host)
 {
     return strcmp(host, "localhost") == 0 || strncmp(host, "127.", 4) == 0 ||
            strcmp(host, "::1") == 0 || strcmp(host, "[::1]") == 0;
@@ -133,8 +128,9 @@ static bool write_node(struct invocation *i, const struct plan *p, const struct 
                  "advertise = %s:%ld\n"
                  "controllers = %s\n"
                  "cluster.secret.file = %s\n",
-                 m->id, p->count, m->id, is_loopback(m->host) ? m->host : "0.0.0.0",
-                 m->port, m->host, m->port, p->controllers, p->secret);
+                 m->id, p->count, m->id,
+                 member_is_loopback(m->host) ? m->host : "0.0.0.0", m->port, m->host,
+                 m->port, p->controllers, p->secret);
     write_place(p, m, &w);
     write_format(&w, "default.replication.factor = %d\n",
                  p->count < 3 ? (int)p->count : 3);
@@ -155,7 +151,7 @@ static bool add_member(struct invocation *i, struct plan *p, const char *text)
     struct member *m = &p->members[p->count];
     const size_t used = strlen(p->controllers), told = strlen(p->servers);
 
-    if (!parse_member(i, text, m))
+    if (!member_parse(i, text, m))
         return false;
     for (size_t n = 0; n < p->count; n++)
         if (p->members[n].id == m->id) {
@@ -166,7 +162,7 @@ static bool add_member(struct invocation *i, struct plan *p, const char *text)
              used > 0 ? "," : "", m->id, m->host, m->port);
     snprintf(p->servers + told, sizeof p->servers - told, "%s%s:%ld", told > 0 ? "," : "",
              m->host, m->port);
-    p->is_here = p->is_here && is_loopback(m->host);
+    p->is_here = p->is_here && member_is_loopback(m->host);
     p->count++;
     return true;
 }
@@ -227,7 +223,7 @@ static bool write_files(struct invocation *i, struct plan *p, struct writer *how
         if (secure == NULL)
             return false;
     }
-    written = write_secret(i, path);
+    written = cluster_secret_write(i, path);
     for (size_t n = 0; n < p->count && written; n++)
         written = write_node(i, p, &p->members[n], secure);
     if (secure != NULL && written)
@@ -240,7 +236,7 @@ static void explain(struct invocation *i, const struct plan *p, const struct wri
 {
     const struct member *m = &p->members[0];
     const bool secure = flag_given(i, "secure");
-    char first[HOST_BYTES + 16];
+    char first[MEMBER_HOST_BYTES + 16];
 
     snprintf(first, sizeof first, "%s:%ld", m->host, m->port);
     if (p->is_here)

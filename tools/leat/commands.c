@@ -41,6 +41,13 @@
     {                                                                                   \
         0, "address", "ADDRESS", "for this address (connection_creation_rate)", false   \
     }
+#define PLAN_FLAGS                                                                   \
+    {0, "rate", "BYTES",                                                             \
+     "bytes per second that a broker sends or receives; default 50MiB, 0: no limit", \
+     false},                                                                         \
+    {                                                                                \
+        0, "watch", NULL, "show progress until no partition is being moved", false   \
+    }
 #define BENCH_FLAGS                                                                      \
     {0, "topic", "TOPIC", "topic to use (default: a temporary one)", false},             \
         {'s', "size", "BYTES", "size of a record's value, default 100", false},          \
@@ -121,6 +128,13 @@ const struct command commands[] = {
      "  leat topic grow payments -p 24",
      FLAGS({'p', "partitions", "N", "new total number of partitions", false}),
      run_topic_grow, false},
+    {"topic", "replicate", "[TOPIC...]", 0, ARGUMENTS_ANY,
+     "change the replication factor",
+     "Shows the plan and asks. Replicas are only added, or only deleted.",
+     "  leat topic replicate payments -r 3 --watch",
+     FLAGS({'r', "replication", "N", "new number of replicas", false},
+           {0, "all", NULL, "all topics", false}, PLAN_FLAGS),
+     run_topic_replicate, false},
     {"topic", "delete", "TOPIC...", 1, ARGUMENTS_ANY, "delete topics and their records",
      NULL, NULL,
      FLAGS({0, "if-exists", NULL, "no error if the topic does not exist", false}),
@@ -174,6 +188,14 @@ const struct command commands[] = {
      FLAGS({0, "count", "N", "wait for N active brokers, default 1", false},
            {0, "healthy", NULL, "wait until every replica is in sync, too", false}),
      run_cluster_wait, false},
+    {"cluster", "balance", "", 0, 0, "even out replicas and leaders over the brokers",
+     "Shows a plan that respects racks and copies the fewest replicas, and asks. The\n"
+     "moves go on when the command ends. While there are moves it shows their progress\n"
+     "instead, and --rate changes their rate. Ends with exit code 6 when a broker that\n"
+     "has replicas is down or draining.",
+     "  leat cluster balance --dry-run\n  leat cluster balance --rate 100MiB --watch",
+     FLAGS(PLAN_FLAGS, {0, "cancel", NULL, "cancel all moves", false}),
+     run_cluster_balance, false},
     {"cluster", "quorum", "", 0, 0, "the voters of the metadata quorum", NULL,
      "  leat cluster quorum\n  leat cluster quorum --add 4",
      FLAGS({0, "add", "ID", "make this broker a voter", false},
@@ -220,6 +242,20 @@ const struct command commands[] = {
      run_broker_list, false},
     {"broker", "describe", "ID", 1, 1, "state of one broker", NULL, NULL, NULL,
      run_broker_describe, false},
+    {"broker", "add", "ID@HOST:PORT...", 1, ARGUMENTS_ANY, "add brokers to the cluster",
+     "Writes each new broker's configuration, with the settings of a running one, and\n"
+     "its certificate if the cluster encrypts. Once the brokers have joined, it makes\n"
+     "voters of them until the quorum has three. Without --watch, repeat it for that.",
+     "  leat broker add 4@d.example:9092 --out cluster --watch",
+     FLAGS(
+         {0, "out", "DIR", "directory to write to, default the current one", false},
+         {'c', "config", "KEY=VALUE", "a setting of the new brokers, such as rack", true},
+         {0, "authority", "DIR", "directory of ca.crt and ca.key, default that of --out",
+          false},
+         {0, "secret-path", "PATH",
+          "path of a new secret on the hosts, default /etc/leatd/cluster.secret", false},
+         {0, "watch", NULL, "wait until the brokers have joined", false}),
+     run_broker_add, false},
     {"broker", "drain", "ID", 1, 1, "move all replicas away from a broker",
      "Its replicas move to other brokers, a few at a time, and it gets no new ones.\n"
      "Ends with exit code 6 when no other broker can take some of them.",

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat partition: where partitions are, who leads them, and where they should be. */
+#include "tools/leat/partition.h"
+
 #include "tools/leat/output.h"
 #include "tools/leat/run.h"
 #include "tools/leat/session.h"
@@ -140,15 +142,25 @@ static int move(struct invocation *i, const leat_move *moves, size_t count,
 {
     leat_client *client = session_client(i->session);
     bool dry = flag_given(i, "dry-run");
-    leat_reply *reply;
-    leat_error error;
+    int code = EXIT_DONE;
+    size_t sent = 0;
 
     if (client == NULL)
         return EXIT_REFUSED;
-    if (leat_partitions_move(client, moves, count, dry, &reply,
-                             session_timeout_ms(i->session), &error) != LEAT_OK)
-        return fail_error(i->output, &error);
-    return tell(i, reply, dry ? "valid" : result, dry ? "could be done:" : sentence);
+    do {
+        const size_t part =
+            count - sent < MOVES_PER_REQUEST ? count - sent : MOVES_PER_REQUEST;
+        leat_reply *reply;
+        leat_error error;
+
+        if (leat_partitions_move(client, moves + sent, part, dry, &reply,
+                                 session_timeout_ms(i->session), &error) != LEAT_OK)
+            return fail_error(i->output, &error);
+        if (tell(i, reply, dry ? "valid" : result, dry ? "could be done:" : sentence))
+            code = EXIT_REFUSED;
+        sent += part;
+    } while (sent < count);
+    return code;
 }
 
 int run_partition_move(struct invocation *i)
@@ -167,7 +179,7 @@ int run_partition_move(struct invocation *i)
     return move(i, &m, 1, "moving", "moving");
 }
 
-static int cancel_all(struct invocation *i)
+int partition_cancel_all(struct invocation *i)
 {
     const leat_partition_row *row;
     leat_reply *reply;
@@ -179,7 +191,7 @@ static int cancel_all(struct invocation *i)
         return code;
     moves = calloc(leat_reply_len(reply) + 1, sizeof *moves);
     for (size_t at = 0; moves && (row = leat_reply_partition(reply, at)) != NULL; at++)
-        if (row->adding_count > 0 || row->removing_count > 0)
+        if (partition_is_moving(row))
             moves[count++] =
                 (leat_move){.topic = row->topic, .partition = row->partition};
     code = moves ? move(i, moves, count, "cancelled", "cancelled the move of")
@@ -195,7 +207,7 @@ int run_partition_cancel(struct invocation *i)
     leat_move m = {.topic = topic};
 
     if (flag_given(i, "all"))
-        return cancel_all(i);
+        return partition_cancel_all(i);
     if (i->argument_count == 0)
         return fail(i->output, EXIT_USAGE, "which one? name TOPIC/PARTITION, or --all");
     if (!parse_partition(i, i->arguments[0], topic, &m.partition))

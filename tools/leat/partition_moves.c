@@ -4,6 +4,7 @@
  * the last of these it looks twice. */
 #include "tools/leat/output.h"
 #include "tools/leat/pace.h"
+#include "tools/leat/partition.h"
 #include "tools/leat/run.h"
 #include "tools/leat/session.h"
 #include "tools/leat/watch.h"
@@ -26,7 +27,7 @@ static int describe(struct invocation *i, leat_reply **reply)
     return EXIT_DONE;
 }
 
-static bool is_moving(const leat_partition_row *row)
+bool partition_is_moving(const leat_partition_row *row)
 {
     return row->adding_count > 0 || row->removing_count > 0;
 }
@@ -36,7 +37,7 @@ static bool any_is_moving(const leat_reply *reply)
     const leat_partition_row *row;
 
     for (size_t at = 0; (row = leat_reply_partition(reply, at)) != NULL; at++)
-        if (is_moving(row))
+        if (partition_is_moving(row))
             return true;
     return false;
 }
@@ -49,13 +50,28 @@ static int64_t records_left(const leat_partition_row *row)
     return row->log_end < 0 || row->adding_count == 0 ? -1 : row->log_end - copied;
 }
 
-static int64_t left_before(const leat_reply *before, const leat_partition_row *now)
+int64_t partition_move_bytes_left(const leat_partition_row *row)
 {
-    const leat_partition_row *row;
+    const int64_t left = records_left(row), all = row->log_end - row->log_start;
 
-    for (size_t at = 0; (row = leat_reply_partition(before, at)) != NULL; at++)
+    return left <= 0 || all <= 0
+               ? left
+               : (int64_t)((double)row->bytes * (double)left / (double)all);
+}
+
+/* `at` is where the search begins; both replies usually have the same order. */
+static int64_t left_before(const leat_reply *before, const leat_partition_row *now,
+                           size_t at)
+{
+    const size_t count = leat_reply_len(before);
+
+    for (size_t tried = 0; tried < count; tried++) {
+        const leat_partition_row *row =
+            leat_reply_partition(before, (at + tried) % count);
+
         if (row->partition == now->partition && strcmp(row->topic, now->topic) == 0)
             return records_left(row);
+    }
     return -1;
 }
 
@@ -68,10 +84,9 @@ static void known(struct table *t, int64_t value)
 }
 
 static void add_row(struct table *t, const leat_reply *before,
-                    const leat_partition_row *row)
+                    const leat_partition_row *row, size_t at)
 {
-    int64_t left = records_left(row), had = left_before(before, row);
-    int64_t all = row->log_end - row->log_start;
+    int64_t left = records_left(row), had = left_before(before, row, at);
 
     table_text(t, row->topic);
     table_number(t, row->partition);
@@ -79,9 +94,7 @@ static void add_row(struct table *t, const leat_reply *before,
     table_list(t, row->in_sync, row->in_sync_count);
     table_list(t, row->adding, row->adding_count);
     table_list(t, row->removing, row->removing_count);
-    known(t, left <= 0 || all <= 0
-                 ? left
-                 : (int64_t)((double)row->bytes * (double)left / (double)all));
+    known(t, partition_move_bytes_left(row));
     known(t, left < 0 || had < 0 ? -1 : pace_left_ms(had, left, BETWEEN_MS));
 }
 
@@ -109,8 +122,8 @@ static int look(struct invocation *i, bool *over)
         return code;
     t = table_new(i->output, columns, sizeof columns / sizeof *columns);
     for (size_t at = 0; now && (row = leat_reply_partition(now, at)) != NULL; at++)
-        if (is_moving(row))
-            add_row(t, before, row);
+        if (partition_is_moving(row))
+            add_row(t, before, row, at);
     *over = table_rows(t) == 0;
     table_print(t, "nothing is being moved");
     leat_reply_free(before);

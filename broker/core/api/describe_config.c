@@ -88,6 +88,13 @@ static bool add_topic_key(const struct node *n, struct request *r,
         answer_text(r, topic_setting(NULL, &c->topic_defaults, key, fallback));
     out->origin =
         answer_constant(own ? "topic" : config_origin_name(c->topic_origins[key]));
+    /* The topic holds a copy of the default, or 1 where it has none (min_in_sync.h). */
+    if (topic != NULL && key == TOPIC_KEY_MIN_INSYNC_REPLICAS) {
+        if (own && topic->min_in_sync_origin == MIN_IN_SYNC_FROM_CLUSTER)
+            out->origin = answer_constant(config_origin_name(CONFIG_FROM_CLUSTER));
+        else if (!own && c->topic_defaults.value[key] != 1)
+            out->origin = answer_constant(config_origin_name(CONFIG_FROM_DEFAULT));
+    }
     out->text = answer_constant(row->text);
     out->dynamic = true;
     return out->value != NULL && out->default_value != NULL &&

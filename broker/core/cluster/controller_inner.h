@@ -43,8 +43,10 @@ struct controller {
     int64_t look_ms;    /* when the gauges may be looked at next */
     int64_t gauged;     /* the image that they show */
     int64_t seen;       /* the image at which there was nothing to do */
-    struct task *busy;  /* our own task under way; one at a time */
-    unsigned tasks;     /* all of them */
+    /* The cluster-wide min.insync.replicas that all topics follow; -1: not checked. */
+    int32_t min_in_sync_followed;
+    struct task *busy; /* our own task under way; one at a time */
+    unsigned tasks;    /* all of them */
     struct prng random;
 };
 

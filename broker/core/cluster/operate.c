@@ -94,12 +94,14 @@ static void move_one(struct task *t, struct change *change, const Leat__Partitio
     if (!m->cancel) {
         if (!draft_move(&d, m->replicas, m->n_replicas, &rules)) {
             say(out, STATUS_INVALID_REPLICA_ASSIGNMENT,
-                "only replicas that are being added are in sync: keep one of them");
+                "only replicas that are being added keep enough copies in sync: keep "
+                "them in the target");
             return;
         }
     } else if (!draft_cancel(&d, &rules)) {
         say(out, STATUS_NO_REASSIGNMENT,
-            "the partition is not being moved, or only its new replicas are in sync");
+            "the partition is not being moved, or too few of its old replicas are in "
+            "sync");
         return;
     }
     controller_put(change, topic, m->partition, &d);

@@ -5,6 +5,8 @@
  * few partitions at a time: the next look follows when these are committed. */
 #include "broker/core/cluster/controller_inner.h"
 
+#include "broker/core/metadata/drain.h"
+#include "broker/core/metadata/min_in_sync.h"
 #include "broker/core/metadata/placement.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
@@ -15,6 +17,10 @@
 
 THRESHOLD(AT_A_TIME, 16, 1);       /* partitions in one change */
 THRESHOLD(MOVES_AT_A_TIME, 32, 1); /* a drain starts no move while so many run */
+/* The same as AT_A_TIME for changes that copy no records. */
+THRESHOLD(RECORDS_AT_A_TIME, 512, 1);
+
+enum { BALANCE_PAUSE_MS = 100 }; /* between two changes of one round of balancing */
 
 /* Records that depend on nothing but the image. */
 struct upkeep {
@@ -105,12 +111,77 @@ static enum status decide_growth(struct task *t, struct change *change)
     for (count = 0; count < d.p.replica_count; count++)
         target[count] = d.p.replicas[count];
     while ((int32_t)count < controller_internal_replication(c)) {
-        target[count] = placement_replace(c->o.image, target, count, -1);
+        target[count] = placement_replace(c->o.image, NULL, target, count, -1);
         CHECK(target[count] > 0); /* more brokers are free than there are replicas */
         count++;
     }
     CHECK(draft_move(&d, target, count, &rules));
     controller_put(change, topic, 0, &d);
+    return STATUS_OK;
+}
+
+/* With two replicas, a minimum of 2 would stop all commits when one broker fails. The
+ * minimum is unset (1) until two are in sync again. Other values are an operator's. */
+static bool groups_minimum_is_due(const struct controller *c, struct min_in_sync *to)
+{
+    const struct topic *topic = image_topic_by_id(c->o.image, groups_topic_id);
+    const struct image_partition *p = topic ? &topic->partitions[0] : NULL;
+    int32_t now;
+
+    if (p == NULL)
+        return false;
+    now = min_in_sync_of_topic(topic).value;
+    *to = (struct min_in_sync){now == 0 ? 2 : 0, MIN_IN_SYNC_FROM_TOPIC};
+    if (now == 0)
+        return p->in_sync_count >= 2;
+    return now == 2 && p->replica_count == 2 && p->adding_count == 0 &&
+           p->in_sync_count == 1;
+}
+
+static enum status decide_groups_minimum(struct task *t, struct change *change)
+{
+    const struct controller *c = t->controller;
+    struct min_in_sync to;
+
+    if (groups_minimum_is_due(c, &to))
+        min_in_sync_change(change, image_topic_by_id(c->o.image, groups_topic_id), to);
+    return STATUS_OK;
+}
+
+/* ---- the cluster-wide min.insync.replicas --------------------------------------------
+ */
+
+/* New topics get the setting when they are created, so all topics are looked at only
+ * after it has changed. */
+static bool cluster_minimum_is_due(struct controller *c)
+{
+    const int32_t cluster = min_in_sync_of_cluster(c->o.image);
+    const struct topic *topic;
+
+    if (cluster == c->min_in_sync_followed)
+        return false;
+    c->min_in_sync_followed = -1;
+    for (size_t i = 0; (topic = map_next(&c->o.image->by_name, &i));)
+        if (min_in_sync_is_outdated(topic, cluster))
+            return true;
+    c->min_in_sync_followed = cluster;
+    return false;
+}
+
+static enum status decide_cluster_minimum(struct task *t, struct change *change)
+{
+    const struct controller *c = t->controller;
+    const int32_t cluster = min_in_sync_of_cluster(c->o.image);
+    const struct min_in_sync to = min_in_sync_default(
+        cluster, (int32_t)topic_value(NULL, &c->o.config->topic_defaults,
+                                      TOPIC_KEY_MIN_INSYNC_REPLICAS));
+    const struct topic *topic;
+    size_t records = 0;
+
+    for (size_t i = 0;
+         records < RECORDS_AT_A_TIME && (topic = map_next(&c->o.image->by_name, &i));)
+        if (min_in_sync_is_outdated(topic, cluster))
+            records += min_in_sync_change(change, topic, to);
     return STATUS_OK;
 }
 
@@ -129,45 +200,59 @@ static bool is_moving(const struct image_partition *p)
     return p->adding_count > 0 || p->removing_count > 0;
 }
 
-/* The first replica that should go; -1 if none should, it has nowhere to go, or the
- * partition has no room for the replica that a move adds first. */
-static int32_t leaving(const struct controller *c, const struct image_partition *p)
+static size_t drain_count_copying(const struct image *image)
 {
-    if (is_moving(p) || p->leader < 0 || p->replica_count == PARTITION_REPLICAS_MAX)
-        return -1;
-    for (size_t i = 0; i < p->replica_count; i++)
-        if (is_draining(c, p->replicas[i]))
-            return placement_has_home(c->o.image, p->replicas, p->replica_count)
-                       ? p->replicas[i]
-                       : -1;
-    return -1;
+    const struct topic *topic;
+    size_t count = 0;
+
+    for (size_t i = 0; (topic = map_next(&image->by_name, &i));)
+        for (int32_t n = 0; n < topic->partition_count; n++)
+            count += drain_is_copying(image, &topic->partitions[n]);
+    return count;
 }
 
-static void move_away(const struct controller *c, struct change *change,
-                      struct topic *topic, int32_t number, void *ctx)
+/* Drafts the partition's next step; false if it has none. A move under way is corrected
+ * also when no new one `may_start`. */
+static bool drain_draft(const struct controller *c, const struct topic *topic,
+                        const struct image_partition *p, bool may_start,
+                        const struct tally *given, struct draft *d)
 {
-    struct upkeep *u = ctx;
-    const struct image_partition *p = &topic->partitions[number];
-    int32_t target[PARTITION_REPLICAS_MAX], home, who;
+    int32_t target[PARTITION_REPLICAS_MAX];
     struct elect_rules rules;
-    struct draft d;
+    size_t count;
 
-    who = u->left > 0 ? leaving(c, p) : -1;
-    if (who < 0)
-        return;
+    if (!may_start && !is_moving(p))
+        return false;
+    count = drain_target(c->o.image, given, topic, p, target);
+    if (count == 0)
+        return false;
     rules = controller_elect_rules(c, topic, p);
-    home = placement_replace(c->o.image, p->replicas, p->replica_count, who);
-    for (size_t i = 0; i < p->replica_count; i++)
-        target[i] = p->replicas[i] == who ? home : p->replicas[i];
-    draft_init(&d, p);
-    CHECK(draft_move(&d, target, p->replica_count, &rules));
-    u->left -= controller_put(change, topic, number, &d);
+    draft_init(d, p);
+    CHECK(draft_move_fits(d, target, count));
+    CHECK(draft_move(d, target, count, &rules)); /* it drops no replica that is in sync */
+    return true;
 }
 
 static enum status decide_drain(struct task *t, struct change *change)
 {
-    controller_each(t->controller, change, move_away,
-                    container_of(t, struct upkeep, task));
+    const struct controller *c = t->controller;
+    const bool may_start = drain_count_copying(c->o.image) < MOVES_AT_A_TIME;
+    unsigned left = AT_A_TIME;
+    struct tally given = {0};
+    struct topic *topic;
+
+    for (size_t i = 0; left > 0 && (topic = map_next(&c->o.image->by_name, &i));)
+        for (int32_t n = 0; left > 0 && n < topic->partition_count; n++) {
+            struct draft d;
+
+            if (!drain_draft(c, topic, &topic->partitions[n], may_start, &given, &d))
+                continue;
+            left -= controller_put(change, topic, n, &d);
+            tally_put(&given, topic,
+                      &(struct image_partition){.replicas = d.p.adding,
+                                                .replica_count = d.p.adding_count});
+        }
+    tally_release(&given);
     return STATUS_OK;
 }
 
@@ -183,13 +268,17 @@ static bool anybody_drains(const struct image *image)
 
 static bool drain_is_due(const struct controller *c)
 {
-    const struct topic *topic;
+    const struct topic *topic = image_topic_by_id(c->o.image, groups_topic_id);
+    struct draft d;
+    bool may_start;
 
-    if (!anybody_drains(c->o.image) || c->o.image->tally.moving >= MOVES_AT_A_TIME)
-        return false;
+    if (!anybody_drains(c->o.image))
+        return topic != NULL &&
+               drain_draft(c, topic, &topic->partitions[0], false, NULL, &d);
+    may_start = drain_count_copying(c->o.image) < MOVES_AT_A_TIME;
     for (size_t i = 0; (topic = map_next(&c->o.image->by_name, &i));)
         for (int32_t n = 0; n < topic->partition_count; n++)
-            if (leaving(c, &topic->partitions[n]) >= 0)
+            if (drain_draft(c, topic, &topic->partitions[n], may_start, NULL, &d))
                 return true;
     return false;
 }
@@ -244,8 +333,14 @@ static bool settlement_is_due(const struct controller *c)
 
 bool controller_upkeep(struct controller *c)
 {
+    struct min_in_sync minimum;
+
     if (groups_should_be_created(c))
         return start(c, decide_groups);
+    if (groups_minimum_is_due(c, &minimum))
+        return start(c, decide_groups_minimum);
+    if (cluster_minimum_is_due(c))
+        return start(c, decide_cluster_minimum);
     if (groups_should_grow(c))
         return start(c, decide_growth);
     if (settlement_is_due(c))
@@ -277,7 +372,13 @@ static void prefer(const struct controller *c, struct change *change, struct top
 
 static enum status decide_balance(struct task *t, struct change *change)
 {
-    controller_each(t->controller, change, prefer, container_of(t, struct upkeep, task));
+    struct upkeep *u = container_of(t, struct upkeep, task);
+    struct controller *c = t->controller;
+
+    u->left = RECORDS_AT_A_TIME;
+    controller_each(c, change, prefer, u);
+    if (u->left == 0) /* the round goes on until all leaders are back */
+        c->balance_ms = c->now.mono_ms + BALANCE_PAUSE_MS;
     return STATUS_OK;
 }
 

@@ -76,6 +76,9 @@ void change_remove_topic(struct change *c, struct uuid id);
 /* NULL: back to the default. */
 void change_topic_setting(struct change *c, struct uuid topic, const char *key,
                           const char *value);
+/* min.insync.replicas with its origin; `value` 0 unsets it. */
+void change_min_in_sync(struct change *c, struct uuid topic, int32_t value,
+                        enum min_in_sync_origin origin);
 void change_partition(struct change *c, struct uuid topic, int32_t number,
                       const struct image_partition *p);
 void change_log_start(struct change *c, struct uuid topic, int32_t number,

@@ -12,7 +12,8 @@ enum status change_refuse(struct change *c, enum status status, const char *form
 struct settings {
     const struct topic *topic; /* as it is; NULL: it is only being created */
     const struct change_rules *rules;
-    int level; /* in force: nobody may meet a value that is above it */
+    int level;                   /* in force: nobody may meet a value that is above it */
+    int32_t cluster_min_in_sync; /* min_in_sync_of_cluster */
     struct uuid id;
     struct topic_config config; /* as the request leaves it */
     uint64_t touched;           /* keys that it has named: once is enough */

@@ -5,6 +5,7 @@
 
 #include "proto/rpc/metadata.pb-c.h"
 
+#include <stdio.h>
 #include <string.h>
 
 struct change change_of(struct arena *arena)
@@ -91,6 +92,25 @@ void change_topic_setting(struct change *c, struct uuid topic, const char *key,
     r.kind_case = LEAT__METADATA__RECORD__KIND_TOPIC_CONFIG;
     r.topic_config = &config;
     change_add_optional(c, &r, value != NULL);
+}
+
+void change_min_in_sync(struct change *c, struct uuid topic, int32_t value,
+                        enum min_in_sync_origin origin)
+{
+    Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
+    Leat__Metadata__TopicConfig config = LEAT__METADATA__TOPIC_CONFIG__INIT;
+    char text[16] = "";
+
+    if (value > 0)
+        snprintf(text, sizeof text, "%d", value);
+    config.topic_id = id_bytes(&topic);
+    config.key = (char *)topic_key_row(TOPIC_KEY_MIN_INSYNC_REPLICAS)->name;
+    config.value = text;
+    config.unset = value == 0;
+    config.origin = origin;
+    r.kind_case = LEAT__METADATA__RECORD__KIND_TOPIC_CONFIG;
+    r.topic_config = &config;
+    add(c, &r);
 }
 
 void change_partition(struct change *c, struct uuid topic, int32_t number,

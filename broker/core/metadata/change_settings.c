@@ -4,6 +4,7 @@
  * at the end, when all of them are known. */
 #include "broker/core/metadata/change_inner.h"
 
+#include "broker/core/metadata/min_in_sync.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 
@@ -16,6 +17,7 @@ struct settings settings_of(const struct image *image, const struct topic *topic
 {
     struct settings s = {.topic = topic, .rules = rules, .level = image->level, .id = id};
 
+    s.cluster_min_in_sync = min_in_sync_of_cluster(image);
     if (topic != NULL)
         s.config = topic->config;
     return s;
@@ -231,13 +233,12 @@ static bool is_impossible(const struct settings *s, int64_t wanted, int32_t repl
 }
 
 /* Leader and controller must mean the same and read it from the topic alone, where unset
- * is 1 (partition_min_in_sync): so a default other than 1 is written down. */
+ * is 1 (partition_min_in_sync): so a default is written down (min_in_sync.h). */
 static enum status follow_in_sync(struct change *c, const struct settings *s,
                                   int32_t replication)
 {
     const enum topic_key key = TOPIC_KEY_MIN_INSYNC_REPLICAS;
     int64_t wanted = get(s, key), before = 1;
-    char value[24];
 
     if (is_impossible(s, wanted, replication))
         return change_refuse(c, STATUS_INVALID_CONFIG,
@@ -245,9 +246,14 @@ static enum status follow_in_sync(struct change *c, const struct settings *s,
                              " but the topic has %d: nothing could "
                              "be published with acks=all",
                              wanted, replication);
-    if (wanted != 1 && !(s->config.set >> key & 1)) {
-        snprintf(value, sizeof value, "%" PRId64, wanted);
-        change_topic_setting(c, s->id, topic_key_row(key)->name, value);
+    if (!(s->config.set >> key & 1)) {
+        const struct min_in_sync copy =
+            min_in_sync_default(s->cluster_min_in_sync, (int32_t)wanted);
+
+        if (copy.value > 0) {
+            change_min_in_sync(c, s->id, copy.value, copy.origin);
+            wanted = copy.value;
+        }
     }
     if (s->topic == NULL)
         return STATUS_OK;

@@ -148,6 +148,8 @@ static void emit_config(struct image_emission *s, struct topic *topic)
         config.topic_id = (ProtobufCBinaryData){UUID_BYTES, topic->id.id};
         config.key = (char *)topic_key_row(key)->name;
         config.value = (char *)topic_setting(topic, &topic->config, key, scratch);
+        if (key == TOPIC_KEY_MIN_INSYNC_REPLICAS)
+            config.origin = topic->min_in_sync_origin;
         r.kind_case = LEAT__METADATA__RECORD__KIND_TOPIC_CONFIG;
         r.topic_config = &config;
         image_emit(s, &r);

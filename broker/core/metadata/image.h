@@ -64,6 +64,14 @@ struct image_address {
     struct endpoint at;
 };
 
+/* Where a topic's min.insync.replicas comes from (min_in_sync.h). The numbers are stored.
+ */
+enum min_in_sync_origin {
+    MIN_IN_SYNC_FROM_TOPIC,
+    MIN_IN_SYNC_FROM_BROKER,
+    MIN_IN_SYNC_FROM_CLUSTER,
+};
+
 struct topic {
     struct uuid id;
     const char *name;
@@ -72,6 +80,7 @@ struct topic {
     char *texts[TOPIC_TEXT_COUNT]; /* of its lists; NULL: empty */
     struct image_partition *partitions;
     int32_t partition_count;
+    enum min_in_sync_origin min_in_sync_origin; /* if `config` has the key */
 };
 
 struct image {

@@ -182,8 +182,13 @@ static enum status apply_config(struct image *image, const Leat__Metadata__Topic
     tally_topic(&image->tally, topic, tally_put);
     if (st) /* the controller knew the setting and took the value */
         return STATUS_UNSUPPORTED_VERSION;
-    if (topic_key_find(bytes_of(r->key), &key) && key >= TOPIC_TEXT_FIRST)
+    CHECK(topic_key_find(bytes_of(r->key), &key));
+    if (key >= TOPIC_TEXT_FIRST)
         keep_text(topic, key, value);
+    if (key == TOPIC_KEY_MIN_INSYNC_REPLICAS)
+        topic->min_in_sync_origin = r->origin <= MIN_IN_SYNC_FROM_CLUSTER
+                                        ? (enum min_in_sync_origin)r->origin
+                                        : MIN_IN_SYNC_FROM_TOPIC;
     tell(watcher, IMAGE_CONFIG, topic, -1, 0);
     return STATUS_OK;
 }

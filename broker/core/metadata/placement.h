@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Where new replicas go: on brokers that hold the fewest, in racks that hold none of the
- * partition yet, and so that leaders are spread evenly. Pure. */
+ * Where new replicas go. Racks come first. Then the partitions of one request are spread
+ * evenly, leaders and replicas, and what remains goes to the brokers that hold the
+ * fewest. The second replica takes over when the leader fails, so the partitions of each
+ * leader get different second replicas. Pure. */
 #pragma once
 
 #include "broker/core/metadata/image.h"
@@ -20,6 +22,6 @@ size_t placement_free(const struct image *image);
 /* Whether placement_replace would find one. */
 bool placement_has_home(const struct image *image, const int32_t *replicas, size_t count);
 /* Another home for one replica: the best broker that is active, not draining, and holds
- * none of `replicas`; -1 if there is none. */
-int32_t placement_replace(const struct image *image, const int32_t *replicas,
-                          size_t count, int32_t leaving);
+ * none of `replicas`; -1 if there is none. `more` is as in placement_choose. */
+int32_t placement_replace(const struct image *image, const struct tally *more,
+                          const int32_t *replicas, size_t count, int32_t leaving);

@@ -27,6 +27,8 @@ struct fetch_part {
     bool counted;         /* a replica: its leader has taken note of it */
     bool is_unsettled;    /* `status` is no reason to answer before the deadline */
     bool got_bad_batch;   /* a replica: at `offset`, and the log was not told yet */
+    bool is_throttled;    /* a replica: gets no records in this round (send_throttle.h) */
+    int64_t send_rate;    /* a replica: at which its bytes are charged; 0: not at all */
     size_t bytes_max;
     struct fetch_group *group; /* NULL: refused at the door, `status` says why */
     struct watcher watcher;

@@ -23,6 +23,7 @@ static void fetch_on_log_changed(struct fetch_group *g, struct fetch_part *part)
 static void count_result(struct fetch_group *g, struct fetch_part *part)
 {
     g->found += part->read.bytes;
+    send_throttle_charge(g->node, part);
     if (part->read.status == STATUS_NOT_FOUND)
         fetch_on_log_changed(g, part);
     else if (part->read.status < STATUS_UNKNOWN) /* the disk's own words stay inside */
@@ -46,7 +47,7 @@ static void on_cold(struct log_read *read)
 static bool is_behind(const struct fetch_part *part)
 {
     return !part->status && !part->diverges && part->preferred_replica == 0 &&
-           part->offset < part->upto;
+           !part->is_throttled && part->offset < part->upto;
 }
 
 /* First a look at all, but not twice at those that nothing has happened to: how many have
@@ -64,6 +65,8 @@ static size_t look_at_all(struct fetch_group *g)
                 g->node, g, part,
                 node_next_partition(g->node, &topic, part->topic_id, part->partition));
         part->is_same = false;
+        if (g->fetch->replica)
+            send_throttle_admit(g->node, g->fetch->node_id, part);
         g->failed |= (part->status && !part->is_unsettled) || part->diverges ||
                      part->preferred_replica != 0;
         behind += is_behind(part);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "broker/core/records/records.h"
+#include "broker/core/records/send_throttle.h"
 #include "broker/core/shard/room.h"
 #include "proto/record/build.h"
 #include "storage/store.h"
@@ -25,6 +26,7 @@ struct records {
     TAILQ_HEAD(, fetch) parked; /* all that wait, woken or not */
     size_t parked_count;
     uint64_t fetches; /* rotates who is served first */
+    struct send_throttle send_throttle;
 };
 
 /* produce_wait.c: let go on what has waited for room in the journal. */

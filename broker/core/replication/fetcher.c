@@ -138,8 +138,14 @@ void fetchers_follow(struct fetchers *f, struct partition *p)
                    p->leader_id >= 0 && p->leader_id != f->node->o.node_id;
 
     if (g != NULL && follows && g->leader_epoch == p->leader_epoch &&
-        g->fetcher->leader == p->leader_id)
+        g->fetcher->leader == p->leader_id) {
+        const struct topic *topic = image_topic_by_id(f->node->image, p->topic_id);
+
+        /* The move may have a higher rate now. What is owed is kept by the throttle. */
+        if (throttle_concerns(&topic->partitions[p->number], f->node->o.node_id))
+            g->retry_ms = 0;
         return;
+    }
     if (g != NULL)
         let_go(g);
     if (follows)

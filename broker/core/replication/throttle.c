@@ -40,6 +40,10 @@ int64_t throttle_pay(struct throttle *t, int64_t bytes, int64_t rate, int64_t no
 {
     if (t->paid_us < now_ms * US)
         t->paid_us = now_ms * US;
+    if (rate > t->rate)
+        t->paid_us = now_ms * US + (int64_t)((double)(t->paid_us - now_ms * US) *
+                                             (double)t->rate / (double)rate);
+    t->rate = rate;
     t->paid_us += bytes / rate * US_PER_S + bytes % rate * US_PER_S / rate;
     return (t->paid_us + US - 1) / US;
 }

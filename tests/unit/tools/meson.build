@@ -1,5 +1,6 @@
 # Parts of the command-line tool that need no broker; the rest is told in tests/system.
 foreach name, parts : {
+  'balance_plan': ['balance_flow', 'balance_plan'],
   'bench_use': ['bench_use', 'histogram', 'probe'],
   'command': ['command', 'units', 'words'],
   'format': ['format', 'json_bytes', 'layout', 'output', 'screen', 'table'],
@@ -23,7 +24,7 @@ foreach name, parts : {
       'test_' + name,
       sources,
       include_directories: root,
-      dependencies: [leat_dep, check] + (name == 'log_walk' ? [proto_dep] : []),
+      dependencies: [leat_dep, check] + (name in ['balance_plan', 'log_walk'] ? [proto_dep] : []),
     ),
   }
 endforeach

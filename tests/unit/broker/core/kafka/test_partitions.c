@@ -203,7 +203,7 @@ START_TEST(partitions_move_only_to_brokers_that_exist)
         "AlterPartitionReassignments#1: topics={name='b' partitions={} {partition=1 "
         "error=INVALID_REPLICA_ASSIGNMENT error_message='one of the brokers is not "
         "registered'} {partition=2 error=NO_REASSIGNMENT error_message='the partition is "
-        "not being moved, or only its new replicas are in sync'} {partition=3 "
+        "not being moved, or too few of its old replicas are in sync'} {partition=3 "
         "error=UNKNOWN_TOPIC_OR_PARTITION error_message='there is no such partition'}} "
         "{name='c' partitions={error=UNKNOWN_TOPIC_OR_PARTITION error_message='there is "
         "no such partition'}}\n");

@@ -149,8 +149,54 @@ START_TEST(what_is_there_already_counts)
     create("a", 4, 2);
     brokers[3] = (struct image_broker){.node_id = 4, .state = BROKER_ACTIVE, .rack = ""};
     image.broker_count = 4;
-    ck_assert(!placement_choose(&image, NULL, 2, 2, placed));
-    ck_assert_int_eq(replicas_of(4, 2, 2, 1), 2);
+    ck_assert(!placement_choose(&image, NULL, 1, 2, placed));
+    ck_assert_int_eq(placed[0], 4);
+    end();
+}
+END_TEST
+
+START_TEST(a_new_broker_gets_no_more_than_its_share_of_a_topic)
+{
+    begin("---");
+    ck_assert(!placement_choose(&image, NULL, PARTITIONS, 3, placed));
+    create("a", PARTITIONS, 3);
+    brokers[3] = (struct image_broker){.node_id = 4, .state = BROKER_ACTIVE, .rack = ""};
+    image.broker_count = 4;
+    ck_assert(!placement_choose(&image, NULL, 12, 3, placed));
+    ck_assert_int_eq(spread(12, 3, 3), 0);
+    ck_assert_int_le(spread(12, 3, 1), 1);
+    end();
+}
+END_TEST
+
+/* In one topic, or in topics of one partition. Each broker leads 60 partitions, and no
+ * other takes over more than 1.5 times its share; twice where only the draw spreads them.
+ */
+START_TEST(the_partitions_of_a_failed_broker_are_shared_by_all_others)
+{
+    static const char *const racks[] = {"---", "----", "------", "aabbcc", "abcabcabc"};
+    static const int32_t heirs[] = {2, 3, 5, 4, 6};
+    static int32_t all[BROKERS_MAX * 60 * 3];
+    int32_t count, taken[BROKERS_MAX + 1][BROKERS_MAX + 1] = {{0}};
+    const int32_t at_once = _i % 2 ? 1 : (int32_t)strlen(racks[_i / 2]) * 60;
+    struct tally more = {0};
+
+    begin(racks[_i / 2]);
+    count = (int32_t)image.broker_count * 60;
+    for (int32_t n = 0; n < count; n++) {
+        int32_t *replicas = all + n * 3;
+
+        if (n % at_once == 0)
+            ck_assert(!placement_choose(&image, &more, at_once, 3, replicas));
+        tally_put(&more, &(struct topic){0},
+                  &(struct image_partition){.replicas = replicas, .replica_count = 3});
+        taken[replicas[0]][replicas[1]]++;
+    }
+    for (size_t leader = 1; leader <= image.broker_count; leader++)
+        for (size_t heir = 1; heir <= image.broker_count; heir++)
+            ck_assert_int_le(taken[leader][heir],
+                             (at_once > 1 ? 90 : 120) / heirs[_i / 2]);
+    tally_release(&more);
     end();
 }
 END_TEST
@@ -181,13 +227,13 @@ END_TEST
 START_TEST(a_new_home_keeps_racks_apart)
 {
     begin("abcab");
-    ck_assert_int_eq(placement_replace(&image, (int32_t[]){1, 2, 3}, 3, 2), 5);
-    ck_assert_int_eq(placement_replace(&image, (int32_t[]){1, 2, 3}, 3, 1), 4);
-    ck_assert_int_eq(placement_replace(&image, (int32_t[]){1, 2}, 2, 2), 3);
+    ck_assert_int_eq(placement_replace(&image, NULL, (int32_t[]){1, 2, 3}, 3, 2), 5);
+    ck_assert_int_eq(placement_replace(&image, NULL, (int32_t[]){1, 2, 3}, 3, 1), 4);
+    ck_assert_int_eq(placement_replace(&image, NULL, (int32_t[]){1, 2}, 2, 2), 3);
     brokers[4].draining = true;
-    ck_assert_int_eq(placement_replace(&image, (int32_t[]){1, 2, 3}, 3, 2), 4);
+    ck_assert_int_eq(placement_replace(&image, NULL, (int32_t[]){1, 2, 3}, 3, 2), 4);
     brokers[3].state = BROKER_STOPPING;
-    ck_assert_int_eq(placement_replace(&image, (int32_t[]){1, 2, 3}, 3, 2), -1);
+    ck_assert_int_eq(placement_replace(&image, NULL, (int32_t[]){1, 2, 3}, 3, 2), -1);
     ck_assert(!placement_has_home(&image, (int32_t[]){1, 2, 3}, 3));
     end();
 }
@@ -210,7 +256,7 @@ START_TEST(there_is_a_home_exactly_if_one_is_found)
             if (count < REPLICAS_MAX && prng_below(&prng, 2) == 0)
                 replicas[count++] = brokers[i].node_id;
         }
-        home = placement_replace(&image, replicas, count, count ? replicas[0] : -1);
+        home = placement_replace(&image, NULL, replicas, count, count ? replicas[0] : -1);
         ck_assert_int_eq(placement_has_home(&image, replicas, count), home >= 0);
         ck_assert(home < 0 || !image_has(replicas, count, home));
         ck_assert(home < 0 || (image_is_active(&image, home) &&
@@ -225,6 +271,9 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, replicas_are_spread_over_brokers_and_racks, 0,
                         (int)(sizeof clusters / sizeof clusters[0]));
     tcase_add_test(tc, what_is_there_already_counts);
+    tcase_add_test(tc, a_new_broker_gets_no_more_than_its_share_of_a_topic);
+    tcase_add_loop_test(tc, the_partitions_of_a_failed_broker_are_shared_by_all_others, 0,
+                        10);
     tcase_add_test(tc, the_unfit_come_last);
     tcase_add_test(tc, a_new_home_keeps_racks_apart);
     tcase_add_test(tc, there_is_a_home_exactly_if_one_is_found);

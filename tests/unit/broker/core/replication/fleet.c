@@ -433,10 +433,16 @@ void fleet_create(struct fleet *f, const char *name, const int32_t *replicas,
 {
     Leat__CreateTopicRequest q = LEAT__CREATE_TOPIC_REQUEST__INIT;
     Leat__ConfigEntry entry = LEAT__CONFIG_ENTRY__INIT, *list[] = {&entry};
+    int32_t starts[FLEET_MAX + 1][FLEET_MAX] = {
+        {0}, {1}, {2, 1}, {2, 1, 3}, {4, 1, 2, 3}};
+    Leat__Replicas start = LEAT__REPLICAS__INIT, *assignments = &start;
 
     q.name = (char *)name;
-    q.partitions = 1;
-    q.replication = (int32_t)count;
+    /* The move starts from fixed brokers, so that epochs do not depend on placement. */
+    start.brokers = starts[f->count];
+    start.n_brokers = count;
+    q.assignments = &assignments;
+    q.n_assignments = 1;
     entry.key = "min.insync.replicas";
     entry.value = (char *)min_in_sync;
     q.config = list;

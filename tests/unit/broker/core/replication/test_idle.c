@@ -35,8 +35,11 @@ static void produce_beside_idle_ones(unsigned shards)
 
 START_TEST(idle_partitions_cost_nothing)
 {
+    /* A shard follows about 30 partitions of each leader, and FEW are named together. */
+    thresholds_set("broker/core/replication/fetcher.c", "FEW", 8);
     produce_beside_idle_ones(1);
     produce_beside_idle_ones(2);
+    thresholds_draw(0);
 }
 END_TEST
 

@@ -74,9 +74,53 @@ START_TEST(a_move_keeps_to_its_rate)
 }
 END_TEST
 
+/* Two new replicas copy a megabyte each, and the leader's in-sync follower goes on. */
+START_TEST(new_replicas_share_the_rate_of_their_leader)
+{
+    const struct ask_batch batch = {.records = 1, .bytes = 100, .time_ms = 100};
+    struct fleet *f = fleet_new(4, _i ? 4 : 1);
+    int64_t ms = 1000;
+
+    fleet_create(f, "t", (const int32_t[]){2, 3}, 2, "1");
+    fill(f);
+    fake_wire_config(fleet_wire(f, 2))->values[CONFIG_LEADER_THROTTLE].number = RATE;
+    fleet_move(f, "t", (const int32_t[]){2, 3, 1, 4}, 4);
+    fleet_pass_ms(f, ms);
+    ask_produce(
+        fleet_wire(f, 2),
+        &(struct ask_produce){.topic = "t", .acks = -1, .batches = &batch, .count = 1});
+    fleet_pass_ms(f, 10);
+    ck_assert_str_eq(fleet_log(f, 2, "t"), "0..21/21");
+    for (; fleet_partition(f, 2, "t")->in_sync_count < 4 && ms < 60000; ms += 50)
+        fleet_pass_ms(f, 50);
+    ck_assert_int_ge(ms, 2 * BATCHES * BATCH_BYTES / (RATE / 1000) * 85 / 100);
+    ck_assert_int_le(ms, 2 * BATCHES * BATCH_BYTES / (RATE / 1000) * 115 / 100);
+    fleet_free(f);
+}
+END_TEST
+
+/* At the first rate, one batch takes 500 seconds. */
+START_TEST(a_higher_rate_takes_effect_at_once)
+{
+    struct fleet *f = fleet_new(4, 1);
+
+    fleet_create(f, "t", (const int32_t[]){2, 3}, 2, "1");
+    fill(f);
+    fleet_move_at(f, "t", (const int32_t[]){2, 4}, 2, 100);
+    fleet_pass_ms(f, 2000);
+    ck_assert_str_eq(fleet_log(f, 4, "t"), "0..1/1");
+    fleet_move_at(f, "t", (const int32_t[]){2, 4}, 2, 10 * (int64_t)RATE);
+    fleet_pass_ms(f, 2000);
+    ck_assert_str_eq(fleet_log(f, 4, "t"), "0..20/20");
+    fleet_free(f);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, what_came_is_paid_for_in_time);
     tcase_add_test(tc, the_smaller_rate_counts);
+    tcase_add_loop_test(tc, new_replicas_share_the_rate_of_their_leader, 0, 2);
+    tcase_add_test(tc, a_higher_rate_takes_effect_at_once);
     tcase_add_test(tc, a_move_keeps_to_its_rate);
 }
