@@ -32,6 +32,7 @@ foreach name, how : {
   'cluster': [['cluster'], 4],
   'cluster_cli': [['cluster'], 2],
   'deploy': [['system'], 1],
+  'disks': [['cluster'], 2],
   'embed': [['system'], 2],
   'every_command': [['system'], 1],
   'examples': [['system'], 1],

@@ -28,7 +28,7 @@ foreach name : [
   'journal', 'journal_crash', 'journal_forged',
   'checkpoint', 'large_files', 'machine_snapshot', 'producer_budget',
   'log_load', 'recover',
-  'log', 'log_cached', 'log_read', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
+  'log', 'log_cached', 'log_committed', 'log_read', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
 ]
   program = executable(
     'test_' + name,

@@ -6,6 +6,7 @@ foreach name, how : {
   'image_security': pure,
   'image_tally': pure,
   'placement': pure,
+  'terms': pure,
   'watermark': pure,
 }
   unit_tests += {

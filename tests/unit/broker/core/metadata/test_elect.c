@@ -582,8 +582,53 @@ START_TEST(nobody_leads_who_may_still_say_that_he_is_in_doubt)
 }
 END_TEST
 
+START_TEST(a_restarted_replica_leads_once_its_log_was_compared_with_another)
+{
+    struct elect_rules r;
+    struct draft d;
+
+    begin(1);
+    minimum = 2;
+    set_record(0, 3, -1);
+    brokers[1].state = brokers[2].state = BROKER_FENCED;
+    r = rules();
+    r.patient = true;
+    r.doubts[r.doubt_count++] = (struct doubt){1, 4, 70, true};
+    r.doubts[r.doubt_count++] = (struct doubt){2, 4, 71, true};
+    draft_init(&d, &record.p);
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, -1);
+    r.come = 2;
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, 2);
+}
+END_TEST
+
+START_TEST(a_leader_that_lacks_committed_records_is_replaced_only_on_request)
+{
+    struct elect_rules r;
+    struct draft d;
+
+    begin(1);
+    minimum = 1;
+    set_record(2, 0, 1);
+    r = rules();
+    draft_init(&d, &record.p);
+    draft_conflict(&d, 3);
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, -1);
+    ck_assert_uint_eq(d.p.in_sync_count + d.p.eligible_count, 0);
+    r.unclean = true;
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, 3);
+    ck_assert_int_eq(d.p.conflict_holder, 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_restarted_replica_leads_once_its_log_was_compared_with_another);
+    tcase_add_test(tc, a_leader_that_lacks_committed_records_is_replaced_only_on_request);
     tcase_add_loop_test(tc, nobody_leads_who_lacks_what_was_committed, 0, 10);
     tcase_add_test(tc, an_outsider_leads_only_where_loss_is_accepted);
     tcase_add_test(tc, the_last_whole_log_is_waited_for_even_if_it_does_not_open);
