@@ -40,6 +40,7 @@ client_sources = files(
   'patterns.c',
   'producer.c',
   'progress.c',
+  'raw_request.c',
   'reply.c',
   'route.c',
   'secure.c',

@@ -165,6 +165,7 @@ broker_core_sources = files(
   'records/produce_look.c',
   'records/produce_plain.c',
   'records/produce_plan.c',
+  'records/produce_restore.c',
   'records/produce_rules.c',
   'records/produce_wait.c',
   'records/records.c',

@@ -2,6 +2,7 @@
 # -Dfuzz=true and clang, under libFuzzer, where the whole tree is instrumented.
 fuzz_targets = {
   'answers': [client_whole_dep],
+  'backup': [proto_dep],
   'batch': [proto_dep],
   'connection': [declare_dependency(link_with: io_scene), broker_io_dep, identity_dep],
   'filter': [proto_dep],
@@ -20,6 +21,7 @@ fuzz_targets = {
   'votes': [broker_core_dep, simdisk_dep],
 }
 fuzz_extra = {
+  'backup': files('../../tools/leat/backup/file_read.c', '../../tools/leat/backup/file_write.c'),
   'typed': files(
     '../../tools/leat/format.c',
     '../../tools/leat/json_bytes.c',

@@ -26,6 +26,7 @@ system_shards = {'none': {}, 'thread': {'LEAT_TEST_SHARDS': '2'}}.get(
 # Suites, and into how many parts a test is cut that would be waited for. Most of their time all
 # of them wait, so tests/run has many at once, and the longest first.
 foreach name, how : {
+  'backup': [['cluster'], 2],
   'bad_frames': [['system', 'threads'], 1],
   'churn': [['system', 'threads'], 1],
   'cli': [['system', 'threads'], 2],
@@ -81,7 +82,7 @@ foreach name, how : {
 endforeach
 
 if get_option('b_sanitize') == 'none'
-  foreach name : ['archive', 'debian', 'hour', 'real_size', 'releases']
+  foreach name : ['archive', 'backup_releases', 'debian', 'hour', 'real_size', 'releases']
     test(
       'tests/system/test_' + name + '.py',
       python,

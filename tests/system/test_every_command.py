@@ -28,6 +28,7 @@ PATIENCE_S = 30  # of the test, on a busy machine: the commands have less
 # What to type after each command. One that is not here fails the first test.
 SAMPLES = {
     "produce": "t", "consume": "t -e", "dev": "-- true",
+    "backup": "-f /dev/null", "restore": "-f /dev/null",
     "topic list": "", "topic describe": "t", "topic create": "n", "topic set": "t retention.ms=1d",
     "topic unset": "t retention.ms", "topic grow": "t 9", "topic delete": "t -y",
     "topic trim": "t --before latest -y", "topic options": "",

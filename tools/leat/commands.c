@@ -103,6 +103,35 @@ const struct command commands[] = {
            {'f', "format", "FORMAT", "how a record is printed", false},
            {0, "idle", "DURATION", "end when no record has come for this long", false}),
      run_consume, false},
+    {"backup", NULL, "[TOPIC...]", 0, ARGUMENTS_ANY, "write topics to a file or stdout",
+     "Saves records with their offsets, topic settings and the groups' committed "
+     "offsets\n"
+     "from a running cluster, with checksums. Without TOPIC: all topics. Users, rules "
+     "of\n"
+     "access control and quotas are not included.",
+     "  leat backup -f all.leat\n"
+     "  leat backup orders payments | zstd > shop.leat.zst",
+     FLAGS({'f', "file", "PATH", "write this new file instead of stdout", false},
+           {0, "no-groups", NULL, "leave out committed offsets", false}),
+     run_backup, false},
+    {"restore", NULL, "[TOPIC...]", 0, ARGUMENTS_ANY, "create topics from a backup",
+     "Restores records at their offsets, topic settings and committed offsets. Without\n"
+     "TOPIC: all topics of the backup. Existing topics are never overwritten. Clients "
+     "are\n"
+     "refused until a topic is complete; after a failure incomplete topics are deleted.",
+     "  leat restore -f all.leat\n"
+     "  zstd -dc shop.leat.zst | leat restore orders --prefix old. --no-groups\n"
+     "  leat restore --verify -f all.leat",
+     FLAGS({'f', "file", "PATH", "read this file instead of stdin", false},
+           {0, "verify", NULL,
+            "only check the backup and list its topics; needs no broker", false},
+           {0, "prefix", "TEXT", "put this before the name of each topic", false},
+           {'r', "replication", "N",
+            "replicas of each partition; default: as in the backup", false},
+           {0, "no-groups", NULL, "leave out committed offsets", false},
+           {0, "keep-retention", NULL,
+            "do not raise retention.ms, even if it deletes restored records", false}),
+     run_restore, false},
 
     {"topic", "list", "[GLOB]", 0, 1, "list topics", NULL, NULL,
      FLAGS({0, "internal", NULL, "include internal topics", false},

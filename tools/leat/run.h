@@ -26,6 +26,8 @@ void levels_print(struct invocation *i);
 
 int run_produce(struct invocation *i);
 int run_consume(struct invocation *i);
+int run_backup(struct invocation *i);
+int run_restore(struct invocation *i);
 int run_topic_list(struct invocation *i);
 int run_topic_describe(struct invocation *i);
 int run_topic_create(struct invocation *i);

@@ -54,7 +54,7 @@ static int level_of(const char *name)
     enum topic_key topic_key;
 
     if (topic_key_find(bytes_of(name), &topic_key))
-        return 2;
+        return topic_key == TOPIC_KEY_RESTORE_STARTED_MS ? LEVEL_OF_RESTORE : 2;
     return config_find(bytes_of(name), &key) ? level_of_setting(key) : LEVEL_OLDEST;
 }
 

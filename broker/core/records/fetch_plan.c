@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/fetch.h"
+#include "broker/core/records/produce_restore.h"
 #include "broker/core/shard/permit.h"
 
 #include <string.h>
@@ -63,10 +64,12 @@ void fetch_plan_end(struct fetch *f)
 static void plan_topic(struct node *n, struct fetch *f, const Leat__FetchTopic *in)
 {
     struct topic *topic = NULL;
-    const enum status found =
+    enum status found =
         permit_topic(f->request, n->image, bytes_of(in->name),
                      (struct bytes){in->topic_id.data, in->topic_id.len}, &topic);
 
+    if (!found && f->request->peer < 0 && topic_is_restoring(topic))
+        found = STATUS_POLICY_VIOLATION;
     for (size_t i = 0; i < in->n_partitions; i++) {
         const Leat__FetchPartition *q = in->partitions[i];
         struct fetch_part *part =

@@ -43,6 +43,8 @@ static char *explain_blame(struct arena *arena, const struct produce_part *part)
 
 static char *explain(struct arena *arena, const struct produce_part *part)
 {
+    if (part->reason != NULL)
+        return answer_constant(part->reason);
     if (part->needs_level)
         return arena_format(
             arena,
@@ -216,6 +218,7 @@ void handle_produce(struct node *n, struct request *r)
         return;
     }
     p->request = r;
+    p->is_restore = q->restore;
     p->wait = q->acks != 0 && !r->one_way;
     p->ack = q->acks == -1 ? ACK_ALL : ACK_LEADER;
     p->timeout_ms = q->timeout_ms > 0 ? q->timeout_ms : TIMEOUT_DEFAULT_MS;

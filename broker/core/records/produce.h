@@ -34,9 +34,10 @@ struct produce_part {
     struct ack_waiter waiter;
 
     enum status status;
-    bool refused;     /* not appended */
-    int64_t limit;    /* that the batch exceeded */
-    bool needs_level; /* MESSAGE_TOO_LARGE: for brokers of the release before */
+    bool refused;       /* not appended */
+    int64_t limit;      /* that the batch exceeded */
+    const char *reason; /* a constant sentence for `status`, or NULL */
+    bool needs_level;   /* MESSAGE_TOO_LARGE: for brokers of the release before */
     struct produce_blame *blames; /* malloc */
     size_t blame_count;
     bool is_verified; /* `verified` says what came of it; if that is OK, */
@@ -75,6 +76,7 @@ struct produce_group {
 struct produce {
     struct request *request;
     bool wait;
+    bool is_restore; /* the batches come from a backup: produce_restore.h */
     enum ack ack;
     int64_t timeout_ms;
     struct produce_part *parts; /* in the order of the request */

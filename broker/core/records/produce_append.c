@@ -5,6 +5,7 @@
 #include "broker/core/records/produce.h"
 
 #include "broker/core/metadata/image.h"
+#include "broker/core/records/produce_restore.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/settings/topic_config.h"
@@ -78,7 +79,9 @@ static void store(struct node *n, struct partition *p, struct produce_part *part
 {
     struct batch *b = &part->head;
 
-    if (stamps_append_time(topic, &n->o.config->topic_defaults))
+    if (part->group->produce->is_restore)
+        restore_prepare_append(part, log_end(p->log));
+    else if (stamps_append_time(topic, &n->o.config->topic_defaults))
         stamp_append_time(part, b, node_stamp_time(n).wall_ms);
     else if (b->max_timestamp != part->records.latest)
         batch_stamp_latest(part->batch, b, part->records.latest);
@@ -185,6 +188,7 @@ static enum status append(struct node *n, struct produce_group *g,
     const struct topic_config *defaults = &n->o.config->topic_defaults;
     const struct topic *topic = image_topic_by_id(n->image, part->topic_id);
     struct partition *p = node_partition(n, part->topic_id, part->partition);
+    const bool is_restore = g->produce->is_restore;
     int64_t next;
     enum status st;
 
@@ -196,13 +200,16 @@ static enum status append(struct node *n, struct produce_group *g,
     }
     st = partition_ready(p);
     if (!st)
-        st = admit(n, part, topic);
+        st = restore_check_topic(part, topic);
+    if (!st)
+        st = is_restore ? produce_verify(part) : admit(n, part, topic);
     if (!st && g->produce->ack == ACK_ALL && p->in_sync_count < p->min_in_sync) {
         MARK("produce refused: too few in sync");
         st = STATUS_NOT_ENOUGH_REPLICAS;
     }
     if (!st)
-        st = check_order(n, p, &part->head, &part->base_offset, &next);
+        st = is_restore ? restore_check_offset(part, log_end(p->log), &next)
+                        : check_order(n, p, &part->head, &part->base_offset, &next);
     /* Sent once more: it is answered as the first one was, or would have been. */
     if (st && st != STATUS_DUPLICATE_SEQUENCE)
         return st;

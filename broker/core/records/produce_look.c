@@ -7,6 +7,7 @@
 #include "broker/core/records/produce.h"
 
 #include "broker/core/metadata/image.h"
+#include "broker/core/records/produce_restore.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/topic_config.h"
 #include "proto/base/check.h"
@@ -29,6 +30,12 @@ static bool is_compressed(const struct produce_part *part)
            (load_u16(part->batch + BATCH_AT_ATTRIBUTES) & BATCH_CODEC_MASK) != CODEC_NONE;
 }
 
+/* Restored batches may have gaps, which only a survey accepts. */
+static bool produce_needs_survey(const struct produce_part *part)
+{
+    return part->group->produce->is_restore || is_compressed(part);
+}
+
 /* What belongs to another leader, or is larger than the topic allows, is refused unseen.
  */
 static bool is_refused(const struct node *n, const struct produce_part *part,
@@ -36,9 +43,12 @@ static bool is_refused(const struct node *n, const struct produce_part *part,
 {
     const struct partition *p = node_partition(n, part->topic_id, part->partition);
 
-    return topic == NULL || p == NULL || partition_ready(p) ||
-           (int64_t)part->batch_bytes >
-               topic_batch_bytes_max(&topic->config, &n->o.config->topic_defaults);
+    if (topic == NULL || p == NULL || partition_ready(p))
+        return true;
+    if (part->group->produce->is_restore)
+        return !topic_is_restoring(topic);
+    return (int64_t)part->batch_bytes >
+           topic_batch_bytes_max(&topic->config, &n->o.config->topic_defaults);
 }
 
 static void set_verified(struct produce_part *part, enum status status)
@@ -56,7 +66,9 @@ static bool open_batch(const struct node *n, struct produce_part *part, struct s
 
     if (is_refused(n, part, topic))
         return false;
-    st = batch_verify_records(data, &part->head, &part->records);
+    st = part->group->produce->is_restore
+             ? restore_verify_header(data, &part->head)
+             : batch_verify_records(data, &part->head, &part->records);
     if (!st)
         st = survey_begin(
             s, data,
@@ -99,7 +111,7 @@ enum status produce_verify(struct produce_part *part)
         return part->verified;
     /* Nobody looked into it, as it was to be refused. That has changed since: it may come
      * again. */
-    if (is_compressed(part))
+    if (produce_needs_survey(part))
         return STATUS_NOT_LEADER;
     return batch_verify_records((struct bytes){part->batch, part->batch_bytes},
                                 &part->head, &part->records);
@@ -127,7 +139,7 @@ static bool look_at_parts(const struct node *n, struct produce_group *g, int64_t
     for (; look->at < g->count; look->at++) {
         struct produce_part *part = g->parts[look->at];
 
-        if (!is_compressed(part))
+        if (!produce_needs_survey(part))
             continue;
         if (!look_into(n, part, &look->survey, bytes))
             return false;

@@ -25,7 +25,7 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                      "cannot mistake the content of a record for journal structure; a "
                      "partition whose leader lacks acknowledged records, as after its "
                      "volume was restored from a copy, stops until a replica that has "
-                     "them is elected",
+                     "them is elected; 'leat restore' can be used",
            .format = 3},
 };
 
@@ -73,6 +73,8 @@ static const struct {
 
 int level_of_topic_setting(enum topic_key key, int64_t value)
 {
+    if (key == TOPIC_KEY_RESTORE_STARTED_MS)
+        return LEVEL_OF_RESTORE;
     for (size_t i = 0; i < sizeof first_release / sizeof first_release[0]; i++)
         if (first_release[i].key == key &&
             (value < first_release[i].least || value > first_release[i].most))

@@ -26,6 +26,8 @@ enum { LEVEL_OF_ADDRESSES = 2 };
 enum { LEVEL_OF_REPAIR_FETCHES = 3 };
 /* Older brokers' snapshots omit unclean elections, which justify a truncation. */
 enum { LEVEL_OF_CONFLICTS = 3 };
+/* Older brokers do not know the topic setting restore.started.ms. */
+enum { LEVEL_OF_RESTORE = 3 };
 
 /* How a refusal ends: "... is possible once" */
 #define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' was called"

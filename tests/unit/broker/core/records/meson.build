@@ -2,6 +2,7 @@ foreach name, how : {
   'fetch': fake_storage,
   'leader': pure,
   'produce': fake_storage,
+  'produce_restore': fake_storage,
   'requests': fake_storage + {'dependencies': fake_storage['dependencies'] + [fail_alloc_dep]},
   'strangers': pure,
 }

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One run of `leat backup`. Each step returns an exit code and prints its own error. */
+#pragma once
+
+#include "tools/leat/backup/calls.h"
+#include "tools/leat/progress.h"
+
+struct source_topic {
+    struct backup_topic topic;
+    struct uuid id;
+    uint32_t index;
+    size_t batch_bytes_max; /* its max.message.bytes */
+};
+
+/* Committed offsets of one group in one topic. */
+struct source_commits {
+    struct source_commits *next;
+    const char *group;
+    uint32_t topic;
+    size_t count;
+    struct backup_commit commits[];
+};
+
+struct backup {
+    struct invocation *invocation;
+    struct calls calls;
+    struct arena arena; /* topics and commits */
+    struct backup_header header;
+    struct source_topic *topics;
+    size_t topic_count;
+    struct map by_name;
+    struct source_commits *commits, **commits_tail;
+    size_t group_count;
+    struct backup_writer writer;
+    bool is_regular_file;
+    struct progress progress;
+    uint64_t records;
+};
+
+/* backup_describe.c: topics, settings, committed offsets, and after these the ends of the
+ * partitions, so that no consumer's progress is ahead of the records in the backup. */
+int backup_describe(struct backup *b);
+
+/* backup_records.c: write the batches and the end of each partition. Stops with EXIT_DONE
+ * if the writer fails: the caller reports that. */
+int backup_copy_records(struct backup *b);

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/leat/backup/backup.h"
+
+#include "proto/base/check.h"
+#include "tools/leat/units.h"
+
+#include <string.h>
+
+enum { COMMITS_BYTES_MAX = 16 * 1024 }; /* metadata per frame, and one entry more */
+
+/* Defaults of the cluster that decide which records a topic keeps and accepts. */
+static const char *const inherited_keys[] = {
+    "cleanup.policy",         "retention.ms",          "retention.bytes",
+    "max.message.bytes",      "delete.retention.ms",   "min.compaction.lag.ms",
+    "message.timestamp.type", "max.compaction.lag.ms",
+};
+
+static void *backup_alloc(struct backup *b, size_t size)
+{
+    void *p = arena_zalloc(&b->arena, size + 1);
+
+    CHECK(p != NULL);
+    return p;
+}
+
+static char *backup_copy_text(struct backup *b, struct bytes text)
+{
+    char *copy = backup_alloc(b, text.len);
+
+    if (text.len > 0)
+        memcpy(copy, text.data, text.len);
+    return copy;
+}
+
+static bool backup_keeps_inherited(const char *key)
+{
+    for (size_t i = 0; i < sizeof inherited_keys / sizeof inherited_keys[0]; i++)
+        if (strcmp(inherited_keys[i], key) == 0)
+            return true;
+    return false;
+}
+
+static void backup_take_settings(struct backup *b, struct source_topic *t,
+                                 const Leat__DescribeConfigResponse *a)
+{
+    struct backup_setting kept[BACKUP_SETTINGS_MAX];
+    size_t count = 0;
+    int64_t bytes;
+
+    for (size_t i = 0; i < a->n_entries && count < BACKUP_SETTINGS_MAX; i++) {
+        const Leat__ConfigInfo *e = a->entries[i];
+        const bool is_own = strcmp(e->origin, "topic") == 0;
+
+        if (strcmp(e->key, RESTORE_MARKER) == 0 ||
+            !(is_own || backup_keeps_inherited(e->key)))
+            continue;
+        kept[count++] =
+            (struct backup_setting){backup_copy_text(b, bytes_of(e->key)),
+                                    backup_copy_text(b, bytes_of(e->value)), is_own};
+        if (strcmp(e->key, "max.message.bytes") == 0)
+            t->batch_bytes_max =
+                parse_bytes(e->value, &bytes) && bytes >= 0 && bytes < BACKUP_FRAME_MAX
+                    ? (size_t)bytes
+                    : BACKUP_FRAME_MAX;
+    }
+    t->topic.settings = backup_alloc(b, count * sizeof kept[0]);
+    t->topic.setting_count = count;
+    memcpy(t->topic.settings, kept, count * sizeof kept[0]);
+}
+
+static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
+{
+    const struct output *o = b->invocation->output;
+    struct source_topic *t = &b->topics[b->topic_count];
+    struct backup_call *settings;
+    size_t replication;
+
+    if (info->error)
+        return fail(o, exit_code_of(info->error), "topic %s: %s", info->name,
+                    status_text(info->error));
+    if (info->internal)
+        return fail(o, EXIT_USAGE,
+                    "%s is internal; committed offsets are backed up with "
+                    "their topics",
+                    info->name);
+    if (map_get(&b->by_name, bytes_of(info->name)) != NULL)
+        return EXIT_DONE;
+    if (info->n_partitions == 0 ||
+        !uuid_from((struct bytes){info->topic_id.data, info->topic_id.len}, &t->id))
+        return fail(o, EXIT_REFUSED, "topic %s: %s", info->name,
+                    status_text(STATUS_PROTOCOL));
+    settings = calls_ask_settings(&b->calls, info->name, -1);
+    if (settings->status)
+        return calls_fail(&b->calls, settings, "settings of %s", info->name);
+    if (settings_restore_started_ms(settings) != 0) {
+        backup_call_free(settings);
+        if (b->invocation->argument_count > 0)
+            return fail(o, EXIT_REFUSED, "'leat restore' has not completed %s",
+                        info->name);
+        say(o, "%s is left out: 'leat restore' has not completed it", info->name);
+        return EXIT_DONE;
+    }
+    backup_take_settings(b, t, (const void *)settings->response);
+    backup_call_free(settings);
+    replication = info->partitions[0]->n_replicas;
+    if (info->partitions[0]->n_removing < replication) /* a move is under way */
+        replication -= info->partitions[0]->n_removing;
+    t->index = (uint32_t)b->topic_count++;
+    t->topic.name = backup_copy_text(b, bytes_of(info->name));
+    t->topic.replication = replication > 0 ? (int32_t)replication : 1;
+    t->topic.partition_count = (int32_t)info->n_partitions;
+    t->topic.partitions =
+        backup_alloc(b, info->n_partitions * sizeof *t->topic.partitions);
+    CHECK(map_put(&b->by_name, bytes_of(t->topic.name), t));
+    return EXIT_DONE;
+}
+
+static int backup_describe_topics(struct backup *b)
+{
+    const struct invocation *i = b->invocation;
+    Leat__MetadataRequest q = LEAT__METADATA_REQUEST__INIT;
+    const Leat__MetadataResponse *a;
+    struct backup_call *call;
+    int code = EXIT_DONE;
+
+    q.topics = (char **)i->arguments;
+    q.n_topics = i->argument_count;
+    q.all_topics = i->argument_count == 0;
+    call = calls_ask(&b->calls,
+                     &(struct backup_call_spec){.api = RPC_METADATA, .message = &q.base});
+    if (call->status)
+        return calls_fail(&b->calls, call, "list topics");
+    a = (const void *)call->response;
+    b->header.created_ms = backup_wall_ms();
+    b->header.brokers = (int32_t)a->n_brokers;
+    uuid_from((struct bytes){a->cluster_id.data, a->cluster_id.len},
+              &b->header.cluster_id);
+    b->topics = backup_alloc(b, a->n_topics * sizeof *b->topics);
+    for (size_t at = 0; at < a->n_topics && code == EXIT_DONE; at++)
+        code = backup_add_topic(b, a->topics[at]);
+    backup_call_free(call);
+    return code;
+}
+
+/* ---- committed offsets ---- */
+
+static void backup_add_commits(struct backup *b, const char *group, uint32_t topic,
+                               const struct backup_commit *commits, size_t count)
+{
+    struct source_commits *c = backup_alloc(b, sizeof *c + count * sizeof *commits);
+
+    c->group = group;
+    c->topic = topic;
+    c->count = count;
+    memcpy(c->commits, commits, count * sizeof *commits);
+    *b->commits_tail = c;
+    b->commits_tail = &c->next;
+}
+
+static void backup_take_commits(struct backup *b, const char *group,
+                                const Leat__OffsetFetchTopic *in)
+{
+    const struct source_topic *t = map_get(&b->by_name, bytes_of(in->name));
+    struct backup_commit commits[BACKUP_COMMITS_MAX];
+    size_t count = 0, bytes = 0;
+
+    for (size_t i = 0; t != NULL && i < in->n_partitions; i++) {
+        const Leat__OffsetFetchResult *row = in->partitions[i];
+        struct bytes metadata =
+            row->any_metadata.len > 0
+                ? (struct bytes){row->any_metadata.data, row->any_metadata.len}
+                : bytes_of(row->metadata);
+
+        if (row->offset < 0 || row->partition < 0 ||
+            row->partition >= t->topic.partition_count)
+            continue;
+        if (metadata.len > 0)
+            metadata.data = (const uint8_t *)backup_copy_text(b, metadata);
+        commits[count++] = (struct backup_commit){row->partition, row->offset, metadata};
+        bytes += metadata.len;
+        if (count == BACKUP_COMMITS_MAX || bytes >= COMMITS_BYTES_MAX) {
+            backup_add_commits(b, group, t->index, commits, count);
+            count = bytes = 0;
+        }
+    }
+    if (count > 0)
+        backup_add_commits(b, group, t->index, commits, count);
+}
+
+static int backup_describe_group(struct backup *b, const char *name)
+{
+    Leat__OffsetFetchRequest q = LEAT__OFFSET_FETCH_REQUEST__INIT;
+    struct source_commits **const tail = b->commits_tail;
+    const Leat__OffsetFetchResponse *a;
+    struct backup_call *call;
+
+    q.group = backup_copy_text(b, bytes_of(name));
+    call =
+        calls_ask(&b->calls, &(struct backup_call_spec){.api = RPC_OFFSET_FETCH,
+                                                        .message = &q.base,
+                                                        .target = LEAT_RAW_COORDINATOR});
+    if (call->status && call->status != STATUS_GROUP_NOT_FOUND) /* deleted meanwhile */
+        return calls_fail(&b->calls, call, "committed offsets of group %s", name);
+    a = (const void *)call->response;
+    for (size_t i = 0; !call->status && i < a->n_topics; i++)
+        backup_take_commits(b, q.group, a->topics[i]);
+    b->group_count += b->commits_tail != tail;
+    backup_call_free(call);
+    return EXIT_DONE;
+}
+
+static int backup_describe_groups(struct backup *b)
+{
+    const Leat__GroupListRequest q = LEAT__GROUP_LIST_REQUEST__INIT;
+    struct backup_call *call =
+        calls_ask(&b->calls, &(struct backup_call_spec){.api = RPC_GROUP_LIST,
+                                                        .message = &q.base,
+                                                        .target = LEAT_RAW_COORDINATOR});
+    const Leat__GroupListResponse *a = (const void *)call->response;
+    int code = EXIT_DONE;
+
+    if (call->status)
+        return calls_fail(&b->calls, call, "list groups (--no-groups leaves them out)");
+    for (size_t i = 0; i < a->n_groups && code == EXIT_DONE; i++)
+        code = backup_describe_group(b, a->groups[i]->name);
+    backup_call_free(call);
+    return code;
+}
+
+int backup_describe(struct backup *b)
+{
+    int code = backup_describe_topics(b);
+
+    b->commits_tail = &b->commits;
+    if (code == EXIT_DONE && !flag_given(b->invocation, "no-groups"))
+        code = backup_describe_groups(b);
+    for (size_t i = 0; i < b->topic_count && code == EXIT_DONE; i++) {
+        struct source_topic *t = &b->topics[i];
+
+        code = calls_list_offsets(&b->calls, t->topic.name, &t->id, &t->topic, false);
+    }
+    return code == EXIT_DONE ? calls_await_offsets(&b->calls, 0) : code;
+}

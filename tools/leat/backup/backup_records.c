@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Fetches several partitions at a time, each with one request in flight. */
+#include "tools/leat/backup/backup.h"
+
+#include "proto/base/check.h"
+#include "proto/record/batch.h"
+#include "storage/damage.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+
+enum {
+    FETCH_BYTES = 2 * 1024 * 1024,
+    FETCHES_MAX = 8,
+    /* For responses. One is always allowed, however large a batch of its topic may be. */
+    MEMORY_BYTES = 32 * 1024 * 1024,
+    WRITEBACK_BYTES = 8 * 1024 * 1024,
+};
+
+/* A partition that is being copied. */
+struct partition_copy {
+    struct source_topic *topic; /* NULL: the slot is free */
+    int32_t number;
+    struct backup_range range;
+    int64_t position;
+    int32_t last_epoch;
+    /* Records were missing. Compaction may have removed them because of records beyond
+     * `range.end`, which the backup must include then: the next response tells how far.
+     */
+    bool needs_new_end;
+};
+
+struct records_copy {
+    struct backup *backup;
+    struct partition_copy slots[FETCHES_MAX];
+    size_t reserved_bytes;
+    size_t next_topic;
+    int32_t next_partition;
+    uint64_t written_back;
+};
+
+static size_t copy_response_bytes_max(const struct source_topic *t)
+{
+    return t->batch_bytes_max > FETCH_BYTES ? t->batch_bytes_max : FETCH_BYTES;
+}
+
+static const Leat__FetchResult *copy_result(const struct backup_call *call)
+{
+    const Leat__FetchResponse *a = (const void *)call->response;
+
+    return a->n_topics == 1 && a->topics[0]->n_partitions == 1
+               ? a->topics[0]->partitions[0]
+               : NULL;
+}
+
+static enum status copy_check_batches(const struct partition_copy *c, struct bytes data)
+{
+    int64_t next = -1;
+
+    while (data.len > 0) {
+        struct batch b;
+
+        if (batch_parse(data, &b) || !batch_checksum_ok(&b, data) || b.count < 0 ||
+            b.last_offset_delta < 0 || b.count - 1 > b.last_offset_delta ||
+            b.base_offset < 0 || b.base_offset < next || b.base_offset > INT64_MAX / 2)
+            return STATUS_CORRUPT_MESSAGE;
+        next = batch_next_offset(&b);
+        if (next <= c->position ||
+            (b.count > 0 && b.base_offset < c->topic->topic.partitions[c->number].next))
+            return STATUS_CORRUPT_MESSAGE;
+        data = (struct bytes){data.data + b.size, data.len - b.size};
+    }
+    return STATUS_OK;
+}
+
+static enum status copy_check_response(struct backup_call *call)
+{
+    const struct partition_copy *c = call->spec.owner;
+    const Leat__FetchResult *r = copy_result(call);
+
+    if (r == NULL)
+        return STATUS_PROTOCOL;
+    if (r->error == STATUS_OFFSET_OUT_OF_RANGE && r->log_start > c->position)
+        return STATUS_OK;
+    if (r->error == STATUS_OFFSET_OUT_OF_RANGE || r->diverging_epoch != 0) {
+        snprintf(call->text, sizeof call->text,
+                 "the log was truncated during the backup, as after an unclean election");
+        return STATUS_OFFSET_OUT_OF_RANGE;
+    }
+    if (r->error)
+        return (enum status)r->error;
+    if (r->batch_bytes != call->payload_len)
+        return STATUS_PROTOCOL;
+    if (r->batch_bytes == 0 && c->position < c->range.end)
+        return STATUS_OFFSET_NOT_AVAILABLE; /* a new leader's high watermark lags */
+    return copy_check_batches(c, (struct bytes){call->payload, call->payload_len});
+}
+
+static void copy_fetch(struct backup *b, struct partition_copy *c)
+{
+    Leat__FetchPartition row = LEAT__FETCH_PARTITION__INIT, *rows = &row;
+    Leat__FetchTopic t = LEAT__FETCH_TOPIC__INIT, *topics = &t;
+    Leat__FetchRequest q = LEAT__FETCH_REQUEST__INIT;
+
+    row.partition = c->number;
+    row.offset = c->position;
+    row.max_bytes = q.max_bytes = FETCH_BYTES;
+    row.last_epoch = c->last_epoch;
+    t.name = (char *)c->topic->topic.name;
+    t.topic_id = (ProtobufCBinaryData){UUID_BYTES, c->topic->id.id};
+    t.partitions = &rows;
+    t.n_partitions = 1;
+    q.topics = &topics;
+    q.n_topics = 1;
+    calls_start(&b->calls, &(struct backup_call_spec){.api = RPC_FETCH,
+                                                      .message = &q.base,
+                                                      .target = LEAT_RAW_LEADER,
+                                                      .topic = t.name,
+                                                      .partition = c->number,
+                                                      .check = copy_check_response,
+                                                      .owner = c});
+}
+
+/* Retention or a trim has overtaken the backup. The restored partition starts where the
+ * source does now, so that it has no hole. */
+static void copy_skip_deleted(struct backup *b, struct partition_copy *c, int64_t start)
+{
+    progress_end(&b->progress);
+    say(b->invocation->output,
+        "%s/%d: offsets %" PRId64 " to %" PRId64 " were deleted during the backup; the "
+        "partition will be restored from offset %" PRId64,
+        c->topic->topic.name, c->number, c->position, start - 1, start);
+    c->position = c->range.start = start;
+    c->last_epoch = 0;
+    if (c->range.end < start)
+        c->range.end = start;
+}
+
+/* Moves the batches that belong in the backup to the front of `data`; returns their size.
+ */
+static size_t copy_select_batches(struct backup *b, struct partition_copy *c,
+                                  uint8_t *data, size_t len, int64_t high_watermark)
+{
+    struct backup_topic *t = &c->topic->topic;
+    size_t kept = 0;
+    struct batch batch;
+
+    if (c->needs_new_end && c->range.end < high_watermark)
+        c->range.end = high_watermark;
+    c->needs_new_end = false;
+    for (size_t at = 0; at < len && c->position < c->range.end; at += batch.size) {
+        CHECK(batch_parse((struct bytes){data + at, len - at}, &batch) == STATUS_OK);
+        if (batch.base_offset > c->position || batch.count <= batch.last_offset_delta)
+            c->needs_new_end = true;
+        if (damage_is_fill(&batch)) {
+            progress_end(&b->progress);
+            say(b->invocation->output,
+                "%s/%d: the cluster has lost offsets %" PRId64 " to %" PRId64
+                " to disk damage; the backup lacks them, too",
+                t->name, c->number, batch.base_offset, batch_next_offset(&batch) - 1);
+        }
+        c->position = batch_next_offset(&batch);
+        c->last_epoch = batch.leader_epoch > 0 ? batch.leader_epoch : 0;
+        if (batch.count == 0)
+            continue;
+        if (kept != at)
+            memmove(data + kept, data + at, batch.size);
+        kept += batch.size;
+        t->partitions[c->number].next = c->position;
+        t->records += (uint64_t)batch.count;
+        t->bytes += batch.size;
+        b->records += (uint64_t)batch.count;
+    }
+    if (c->needs_new_end && c->range.end < high_watermark)
+        c->range.end = high_watermark;
+    if (c->range.end < c->position)
+        c->range.end = c->position;
+    return kept;
+}
+
+/* The final fsync has little left to do if the disk works meanwhile. */
+static void copy_start_writeback(struct records_copy *all)
+{
+    const struct backup *b = all->backup;
+
+    if (!b->is_regular_file || b->writer.bytes - all->written_back < WRITEBACK_BYTES)
+        return;
+    sync_file_range(fileno(b->writer.file), (off_t)all->written_back,
+                    (off_t)(b->writer.bytes - all->written_back), SYNC_FILE_RANGE_WRITE);
+    all->written_back = b->writer.bytes;
+}
+
+static int copy_end_partition(struct backup *b, const struct partition_copy *c)
+{
+    if (c->range.end > BACKUP_OFFSET_MAX)
+        return fail(b->invocation->output, EXIT_REFUSED,
+                    "%s/%d has offsets above %" PRId64 ", which a backup cannot hold",
+                    c->topic->topic.name, c->number, BACKUP_OFFSET_MAX);
+    backup_write_partition_end(&b->writer, c->topic->index, c->number, c->range);
+    return EXIT_DONE;
+}
+
+static int copy_on_response(struct records_copy *all, struct backup_call *call)
+{
+    struct backup *b = all->backup;
+    struct partition_copy *c = call->spec.owner;
+    const Leat__FetchResult *r;
+    bool is_complete;
+    size_t len = 0;
+    int code;
+
+    if (call->status) {
+        progress_end(&b->progress);
+        return calls_fail(&b->calls, call, "read %s/%d at offset %" PRId64,
+                          c->topic->topic.name, c->number, c->position);
+    }
+    r = copy_result(call);
+    if (r->error)
+        copy_skip_deleted(b, c, r->log_start);
+    else
+        len = copy_select_batches(b, c, call->payload, call->payload_len,
+                                  r->high_watermark);
+    is_complete = c->position >= c->range.end && !c->needs_new_end;
+    /* The next response arrives while this one is written, unless it may be large. */
+    if (!is_complete && copy_response_bytes_max(c->topic) == FETCH_BYTES)
+        copy_fetch(b, c);
+    if (len > 0)
+        backup_write_batches(&b->writer, c->topic->index, c->number,
+                             (struct bytes){call->payload, len});
+    backup_call_free(call);
+    if (!is_complete && copy_response_bytes_max(c->topic) > FETCH_BYTES)
+        copy_fetch(b, c);
+    copy_start_writeback(all);
+    progress_update(&b->progress, b->records, b->writer.bytes);
+    if (!is_complete)
+        return EXIT_DONE;
+    code = copy_end_partition(b, c);
+    all->reserved_bytes -= copy_response_bytes_max(c->topic);
+    c->topic = NULL;
+    return code;
+}
+
+/* Begins further partitions while there are slots and memory. */
+static int copy_fill_slots(struct records_copy *all)
+{
+    struct backup *b = all->backup;
+    int code = EXIT_DONE;
+    size_t slot = 0;
+
+    while (slot < FETCHES_MAX && all->next_topic < b->topic_count && code == EXIT_DONE) {
+        struct source_topic *t = &b->topics[all->next_topic];
+        const struct backup_range range = t->topic.partitions[all->next_partition].range;
+        const struct partition_copy c = {.topic = t,
+                                         .number = all->next_partition,
+                                         .range = range,
+                                         .position = range.start};
+
+        if (all->slots[slot].topic != NULL) {
+            slot++;
+            continue;
+        }
+        if (all->reserved_bytes > 0 &&
+            all->reserved_bytes + copy_response_bytes_max(t) > MEMORY_BYTES)
+            break;
+        if (++all->next_partition == t->topic.partition_count) {
+            all->next_topic++;
+            all->next_partition = 0;
+        }
+        if (range.start == range.end) {
+            code = copy_end_partition(b, &c);
+            continue;
+        }
+        all->slots[slot] = c;
+        all->reserved_bytes += copy_response_bytes_max(t);
+        copy_fetch(b, &all->slots[slot]);
+    }
+    return code;
+}
+
+int backup_copy_records(struct backup *b)
+{
+    struct records_copy all = {.backup = b};
+    struct backup_call *call;
+    int code = EXIT_DONE;
+
+    while (code == EXIT_DONE && b->writer.error == 0) {
+        code = copy_fill_slots(&all);
+        if (code != EXIT_DONE || (call = calls_next(&b->calls, true)) == NULL)
+            break;
+        code = copy_on_response(&all, call);
+    }
+    calls_cancel(&b->calls);
+    return code;
+}
