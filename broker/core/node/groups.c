@@ -23,6 +23,16 @@ void node_follow_groups(struct node *n)
         coordinator_lead(n->coordinator, p->leader_epoch, node_stamp_time(n));
 }
 
+/* It serves again only once all that it has appended is applied, as after an election. */
+void node_suspend_groups(struct node *n)
+{
+    struct partition *p = node_partition(n, groups_topic_id, 0);
+
+    if (leads(p))
+        p->epoch_start = log_end(p->log);
+    coordinator_resign(n->coordinator, node_stamp_time(n));
+}
+
 void node_groups_turn(struct node *n)
 {
     const struct partition *p = node_partition(n, groups_topic_id, 0);

@@ -191,6 +191,8 @@ void node_release_doubts(struct node *n);
 
 /* groups.c: the coordinator follows its partition. */
 void node_follow_groups(struct node *n); /* the partition changed its role */
+/* Requests that wait hear NOT_COORDINATOR, until node_follow_groups. */
+void node_suspend_groups(struct node *n);
 void node_groups_turn(struct node *n);
 void node_groups_appended(void *ctx);
 void node_groups_unstable(void *ctx, const char *group, unsigned departures);

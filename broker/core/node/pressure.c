@@ -58,8 +58,8 @@ bool node_disk_hangs(const struct node *n)
     return inner(n)->pressure.stalled_seconds >= HUNG_SECONDS;
 }
 
-/* Others lead by now, and producers should not wait for their own timeouts to ask. */
-static void pressure_release_producers(struct node *n)
+/* Others lead by now, and clients should not wait for their own timeouts to ask. */
+static void pressure_release_clients(struct node *n)
 {
     struct topic *topic;
 
@@ -67,6 +67,8 @@ static void pressure_release_producers(struct node *n)
         for (int32_t k = 0; k < topic->partition_count; k++)
             if (topic->partitions[k].local != NULL)
                 partition_abandon_waits(topic->partitions[k].local);
+    if (n->coordinator != NULL)
+        node_suspend_groups(n);
 }
 
 /* Counts ticks, not time: a process that was suspended has no disk to blame. */
@@ -78,6 +80,8 @@ static void pressure_watch_hang(struct node *n, const struct store_stats *now)
                             store_awaits_disk(n->store) &&
                             store_admit(n->store) != STATUS_DISK_FULL;
 
+    if (!is_stalled && node_disk_hangs(n) && n->coordinator != NULL)
+        node_follow_groups(n);
     inner(n)->pressure.completed = completed;
     inner(n)->pressure.stalled_seconds =
         is_stalled ? inner(n)->pressure.stalled_seconds + 1 : 0;
@@ -88,7 +92,7 @@ static void pressure_watch_hang(struct node *n, const struct store_stats *now)
     MARK("a disk hangs");
     problem_begin(n, PROBLEM_DISK_HUNG, "", NULL);
     if (!node_is_heard(n))
-        pressure_release_producers(n);
+        pressure_release_clients(n);
 }
 
 static void watch_space(struct node *n, const struct store_stats *now)
