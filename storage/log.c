@@ -602,24 +602,6 @@ void log_trim(struct log *log, int64_t offset)
     move_start(log, superfluous(log, offset));
 }
 
-void log_hold(struct log *log, int64_t offset)
-{
-    log->held_from = offset;
-}
-
-void log_mark_committed(struct log *log, int64_t offset)
-{
-    if (offset <= log->committed)
-        return;
-    log->committed = offset;
-    log->store->has_new_commits |= log->store->options.format > STORE_FORMAT_OLDEST;
-}
-
-int64_t log_committed(const struct log *log)
-{
-    return log->committed;
-}
-
 /* ---- gaps ---------------------------------------------------------------------------
  */
 

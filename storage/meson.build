@@ -37,6 +37,7 @@ storage_lib = static_library(
   'key_map.c',
   'log.c',
   'log_cached.c',
+  'log_commit.c',
   'log_damage.c',
   'log_expiry.c',
   'log_load.c',
