@@ -55,6 +55,7 @@ foreach name, how : {
   'promises': [['system', 'threads'], 1],
   'readme': [['cluster'], 1],
   'real_size_small': [['cluster'], 2],
+  'recover': [['cluster'], 1],
   'refused_calls': [['system'], 1],
   'secure': [['system'], 1],
   'secure_rolling': [['cluster'], 1],

@@ -37,6 +37,7 @@ SAMPLES = {
     "group reset": "g --to latest -t t -y", "group delete": "g -y",
     "cluster status": "", "cluster problems": "", "cluster wait": "", "cluster quorum": "",
     "cluster upgrade": "-y", "cluster format": "--secure --out formatted",
+    "cluster recover": "nowhere -n",
     "cluster certificate": "d --authority formatted --out formatted",
     "broker list": "", "broker describe": "1", "broker drain": "1", "broker undrain": "1",
     "broker remove": "2 -y",

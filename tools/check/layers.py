@@ -21,6 +21,9 @@ MAY = {
     "tests": ["tests", "proto", "storage", "broker", "client", "leat", "tools"],
 }
 
+# What `leat cluster recover` needs of the broker. These headers include no others of it.
+TOOL_HEADERS = ["broker/core/recovery/recovery.h", "broker/io/data_dir.h"]
+
 # The rooms of broker/core, from the ground up: what each may include besides itself.
 ROOMS = {
     "settings": [],
@@ -31,6 +34,7 @@ ROOMS = {
     "records": ["settings", "security", "metadata", "shard"],
     "group": ["settings", "security", "metadata", "shard", "records"],
     "replication": ["settings", "security", "metadata", "shard", "records"],
+    "recovery": ["settings", "security", "metadata", "quorum"],
     "cluster": ["settings", "security", "metadata", "shard", "quorum"],
     "api": ["settings", "security", "metadata", "shard", "quorum", "records", "group", "cluster"],
     "node": ["settings", "security", "metadata", "shard", "quorum", "records", "group", "replication",
@@ -87,6 +91,8 @@ def main(root, stamp=None):
             if not match:
                 continue
             quoted, name = match[1] == '"', match[2]
+            if folder == "tools" and name in TOOL_HEADERS:
+                continue
             if quoted and not any(name.startswith(f + "/") for f in MAY[folder]):
                 print(f"{where}:{number}: {folder} may not include {name}")
                 bad += 1

@@ -230,6 +230,21 @@ const struct command commands[] = {
      FLAGS({0, "add", "ID", "make this broker a voter", false},
            {0, "remove", "ID", "remove this broker from the voters", false}),
      run_cluster_quorum, false},
+    {"cluster", "recover", "DATADIR...", 1, ARGUMENTS_ANY,
+     "rebuild a lost metadata quorum from a stopped broker's data directory",
+     "Makes the metadata in DATADIR the cluster's, with its broker as the only voter, "
+     "and\n"
+     "says first what may be lost. Of several directories the newest is taken, and all\n"
+     "are survivors. With --join a directory gives up its metadata instead. What is\n"
+     "replaced goes to the quarantine. The procedure: docs/lost-quorum.md.",
+     "  leat cluster recover /var/lib/leatd --survivor 4 --dry-run\n"
+     "  leat cluster recover /var/lib/leatd --join",
+     FLAGS(
+         {0, "survivor", "ID", "another broker whose data directory is intact", true},
+         {0, "join", NULL, "give up this metadata, and follow the running quorum", false},
+         {0, "keep-groups", NULL, "with --join: keep this copy of the committed offsets",
+          false}),
+     run_cluster_recover, true},
     {"cluster", "upgrade", "", 0, 0,
      "raise the feature level once all brokers are upgraded",
      "The last step of an upgrade: turns on what the new release brings. Afterwards no\n"

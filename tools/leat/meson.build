@@ -25,6 +25,8 @@ leat_tool = executable(
   'cluster_balance.c',
   'cluster_certificate.c',
   'cluster_format.c',
+  'cluster_recover.c',
+  'cluster_recover_report.c',
   'cluster_secure.c',
   'cluster_upgrade.c',
   'command.c',
@@ -64,6 +66,7 @@ leat_tool = executable(
   'session.c',
   'settings.c',
   'start.c',
+  'stopped_broker.c',
   'strangers.c',
   'table.c',
   'topic.c',
@@ -88,7 +91,8 @@ leat_tool = executable(
   'when.c',
   'words.c',
   include_directories: root,
-  dependencies: [leat_dep, disk_dep, storage_dep, report_dep, auth_dep, proto_dep, threads],
+  link_with: broker_io_lib, # data_dir.c alone
+  dependencies: [leat_dep, broker_core_dep, disk_dep, storage_dep, report_dep, auth_dep, proto_dep, threads],
   install: true,
 )
 

@@ -58,6 +58,7 @@ int run_cluster_status(struct invocation *i);
 int run_cluster_problems(struct invocation *i);
 int run_cluster_wait(struct invocation *i);
 int run_cluster_quorum(struct invocation *i);
+int run_cluster_recover(struct invocation *i);
 int run_cluster_format(struct invocation *i);
 int run_cluster_certificate(struct invocation *i);
 int run_cluster_upgrade(struct invocation *i);
