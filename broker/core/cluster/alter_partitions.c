@@ -74,7 +74,8 @@ static enum status check(const struct controller *c, const Leat__AlterPartition 
             image_has(a->in_sync, i, a->in_sync[i]))
             return STATUS_INVALID_REQUEST;
     if (a->partition_epoch < p->partition_epoch)
-        return is_same_set(a, p) ? STATUS_OK : STATUS_INVALID_UPDATE_VERSION;
+        return is_same_set(a, p) && !p->recovering ? STATUS_OK
+                                                   : STATUS_INVALID_UPDATE_VERSION;
     if (p->recovering && !a->recovered && a->n_in_sync > 1)
         return STATUS_INVALID_REQUEST;
     for (size_t i = 0; i < a->n_in_sync; i++)
