@@ -4,7 +4,6 @@
  * process never opened that log, nothing else would remove it. */
 #include "broker/core/node/inner.h"
 
-#include "broker/core/quorum/quorum.h"
 #include "proto/base/mark.h"
 #include "storage/paths.h"
 #include "storage/quarantine.h"
@@ -20,7 +19,7 @@ static enum deletion_reason orphan_reason(const struct node *n, const struct log
     struct uuid topic_id;
 
     memcpy(topic_id.id, id->topic, sizeof topic_id.id);
-    if (log_id_equal(id, &metadata_log_id) || uuid_equal(topic_id, groups_topic_id) ||
+    if (log_id_is_internal(id) ||
         node_shard_of(&topic_id, id->partition, n->o.shards) != n->o.shard)
         return DELETION_NONE;
     topic = image_topic_by_id(n->image, topic_id);

@@ -10,6 +10,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "proto/record/iterate.h"
+#include "storage/quarantine.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -127,7 +128,9 @@ static void cut(struct quorum *q, int32_t epoch, int64_t end)
         history_enter_conflict(q);
         return;
     }
-    if (local >= log_end(log)) {
+    /* What was in the log at the start may have been committed just before a crash. */
+    if (local >= log_end(log) ||
+        (local < q->opened_end && !quarantine_tail(log, local, DELETION_DIVERGED))) {
         wait_a_little(q);
         return;
     }

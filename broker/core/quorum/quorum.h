@@ -24,8 +24,6 @@
 
 struct quorum;
 
-extern const struct log_id metadata_log_id;
-
 /* Durations are milliseconds. */
 struct quorum_times {
     int64_t fetch_timeout; /* a follower that hears nothing for so long campaigns */

@@ -249,3 +249,5 @@ bool level_is_old(const struct quorum *q, int level);
 void level_begin(struct quorum *q);
 /* Records of ours that count together. */
 void append_all(struct quorum *q, const struct bytes *records, size_t count);
+
+extern const struct log_id metadata_log_id;
