@@ -42,6 +42,7 @@ leat_sim = executable(
 outages = executable(
   'outages',
   'broker.c',
+  'cluster.c',
   'door.c',
   'net.c',
   'outages.c',
@@ -50,6 +51,26 @@ outages = executable(
   dependencies: [broker_core_dep, simdisk_dep, report_dep, proto_dep],
   include_directories: root,
 )
+disasters = executable(
+  'leat-disasters',
+  'broker.c',
+  'cluster.c',
+  'disasters/clients.c',
+  'disasters/days.c',
+  'disasters/ledger.c',
+  'disasters/main.c',
+  'disasters/operator.c',
+  'disasters/volume.c',
+  'door.c',
+  'net.c',
+  'world.c',
+  '../support/message_text.c',
+  dependencies: [broker_core_dep, simdisk_dep, report_dep, proto_dep],
+  include_directories: root,
+)
+foreach suite, seeds : sanitized ? {'sim': '1..4', 'search': '1..40'} : {'sim': '1..40', 'search': '41..1000'}
+  test('tests/sim/disasters/days.c', disasters, args: seeds, suite: suite, timeout: suite == 'sim' ? 600 : 0)
+endforeach
 test(
   'tests/sim/smoke',
   find_program('smoke'),

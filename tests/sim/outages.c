@@ -9,7 +9,7 @@
  * Three brokers on virtual time, so the machine does not matter. One record of every
  * partition is always on its way to whoever leads it by the newest metadata of a living
  * broker: what a client needs to notice and to find out comes on top. */
-#include "tests/sim/broker.h"
+#include "tests/sim/cluster.h"
 
 #include "broker/core/metadata/image.h"
 #include "proto/base/check.h"
@@ -41,12 +41,8 @@ struct writing {
 };
 
 struct scene {
-    struct world world;
-    struct swarm swarm;
-    struct net *net;
+    struct sim_cluster cluster;
     struct prng random;
-    struct broker_hooks hooks;
-    struct sim_broker brokers[BROKERS];
     struct writing writings[PARTITIONS];
     struct ask creation;
     struct build build;
@@ -54,50 +50,6 @@ struct scene {
     moment longest; /* pause since it was last set to 0 */
     moment limit;   /* what led to a longer one is printed */
 };
-
-/* ---- what the simulator's parts ask --------------------------------------------------
- */
-
-static void deliver(void *ctx, int broker, unsigned way, struct request *r)
-{
-    sim_broker_deliver(&((struct scene *)ctx)->brokers[broker], way, r);
-}
-
-static bool is_up(void *ctx, int broker, unsigned *life)
-{
-    const struct sim_broker *b = &((struct scene *)ctx)->brokers[broker];
-
-    *life = b->lives;
-    return b->life == BROKER_UP && !b->stopping;
-}
-
-static bool has_power(void *ctx, int broker)
-{
-    return !((struct scene *)ctx)->brokers[broker].dark;
-}
-
-static bool is_paused(void *ctx, int party)
-{
-    (void)ctx, (void)party;
-    return false;
-}
-
-static void nothing(void *ctx, struct sim_broker *b)
-{
-    (void)ctx, (void)b;
-}
-
-static void voted(void *ctx, struct sim_broker *b, const struct request *r)
-{
-    (void)ctx, (void)b, (void)r;
-}
-
-static void broken(void *ctx, struct sim_broker *b, const char *why)
-{
-    (void)ctx;
-    fprintf(stderr, "broker %d: %s\n", b->number + 1, why);
-    abort();
-}
 
 /* ---- writing -------------------------------------------------------------------------
  */
@@ -108,7 +60,7 @@ static const struct image *newest(const struct scene *s)
     const struct image *best = NULL;
 
     for (int i = 0; i < BROKERS; i++) {
-        const struct sim_broker *b = &s->brokers[i];
+        const struct sim_broker *b = &s->cluster.brokers[i];
 
         if (b->life != BROKER_UP)
             continue;
@@ -129,13 +81,13 @@ static const struct image_partition *look_up(const struct scene *s, int32_t part
 static void note_pause(struct writing *w)
 {
     struct scene *s = w->scene;
-    moment pause = w->acked > 0 ? s->world.now - w->acked : 0;
+    moment pause = w->acked > 0 ? s->cluster.world.now - w->acked : 0;
 
-    w->acked = s->world.now;
+    w->acked = s->cluster.world.now;
     if (pause > s->limit && s->longest <= s->limit) {
         printf("t/%d, led by broker %d now, for %" PRId64 " ms:\n", (int)w->partition,
                w->asked + 1, pause / MILLISECOND);
-        world_print(&s->world, -1, NOTES_SHOWN);
+        world_print(&s->cluster.world, -1, NOTES_SHOWN);
     }
     if (pause > s->longest)
         s->longest = pause;
@@ -174,8 +126,8 @@ static void write_to(struct writing *w, int broker)
     p.batch_bytes = (uint32_t)w->scene->batch.len;
     w->asked = broker;
     w->ask = (struct ask){.api = RPC_PRODUCE, .timeout_ms = 30000, .done = on_written};
-    net_ask(w->scene->net, BROKERS_MAX, broker, (unsigned)w->partition, &w->ask, &q.base,
-            w->scene->batch);
+    net_ask(w->scene->cluster.net, BROKERS_MAX, broker, (unsigned)w->partition, &w->ask,
+            &q.base, w->scene->batch);
 }
 
 /* Whoever leads no more is not waited for. */
@@ -186,22 +138,15 @@ static void on_tick(struct event *e)
     int leader = p != NULL ? p->leader - 1 : -1;
 
     if (leader >= 0 && w->ask.call != NULL && w->asked != leader)
-        net_forget(w->scene->net, &w->ask);
+        net_forget(w->scene->cluster.net, &w->ask);
     if (leader >= 0 && w->ask.call == NULL)
         write_to(w, leader);
-    world_set(&w->scene->world, e, w->scene->world.now + TICK_MS * MILLISECOND);
+    world_set(&w->scene->cluster.world, e,
+              w->scene->cluster.world.now + TICK_MS * MILLISECOND);
 }
 
 /* ---- the scene -----------------------------------------------------------------------
  */
-
-static void pass(struct scene *s, moment time)
-{
-    moment end = s->world.now + time;
-
-    while (s->world.now < end)
-        CHECK(world_step(&s->world));
-}
 
 static bool is_well(const struct scene *s)
 {
@@ -233,48 +178,24 @@ static void create_topic(struct scene *s)
     e.value = (char *)"2";
     s->creation =
         (struct ask){.api = RPC_CREATE_TOPIC, .timeout_ms = 500, .done = on_created};
-    net_ask(s->net, BROKERS_MAX, 0, 0, &s->creation, &q.base, (struct bytes){0});
+    net_ask(s->cluster.net, BROKERS_MAX, 0, 0, &s->creation, &q.base, (struct bytes){0});
 }
 
 static struct scene *scene_new(uint64_t seed)
 {
     struct scene *s = must_zalloc(sizeof *s);
-    const struct net_options net = {.latency = 100 * MICROSECOND,
-                                    .deliver = deliver,
-                                    .is_up = is_up,
-                                    .has_power = has_power,
-                                    .is_paused = is_paused,
-                                    .ctx = s};
+    const struct swarm swarm = {.brokers = BROKERS,
+                                .voters = BROKERS,
+                                .shards = 1 + (int64_t)(seed % 2),
+                                .replication = BROKERS,
+                                .latency_us = 100,
+                                .disk_us = 200,
+                                .patience = 1,
+                                .calm = 1};
 
     s->limit = INT64_MAX;
-    world_init(&s->world, seed);
     s->random = world_stream(seed, "outages", 0);
-    s->swarm = (struct swarm){.brokers = BROKERS,
-                              .voters = BROKERS,
-                              .shards = 1 + (int64_t)(seed % 2),
-                              .replication = BROKERS,
-                              .disk_us = 200,
-                              .patience = 1,
-                              .calm = 1};
-    s->net = net_new(&s->world, seed, &net);
-    s->hooks = (struct broker_hooks){.turned = nothing,
-                                     .promises = nothing,
-                                     .voted = voted,
-                                     .died = nothing,
-                                     .started = nothing,
-                                     .wiped = nothing,
-                                     .broken = broken};
-    for (int i = 0; i < BROKERS; i++) {
-        struct sim_broker *b = &s->brokers[i];
-
-        *b = (struct sim_broker){.world = &s->world,
-                                 .net = s->net,
-                                 .swarm = &s->swarm,
-                                 .hooks = &s->hooks,
-                                 .number = i};
-        sim_broker_init(b, seed);
-        sim_broker_start(b);
-    }
+    sim_cluster_start(&s->cluster, &swarm, seed);
     build_init(&s->build);
     build_begin(&s->build);
     build_add(&s->build, 1700000000000, (struct bytes){0}, bytes_of("tick"), NULL, 0);
@@ -289,16 +210,16 @@ static void settle(struct scene *s)
     while (!is_well(s)) {
         if (look_up(s, 0) == NULL && s->creation.call == NULL)
             create_topic(s);
-        pass(s, 100 * MILLISECOND);
+        sim_cluster_pass(&s->cluster, 100 * MILLISECOND);
     }
-    pass(s, chance_range(&s->random, 0, 1000 * MILLISECOND));
+    sim_cluster_pass(&s->cluster, chance_range(&s->random, 0, 1000 * MILLISECOND));
 }
 
 static struct scene *scene_begin(uint64_t seed)
 {
     struct scene *s = scene_new(seed);
 
-    pass(s, SECOND);
+    sim_cluster_pass(&s->cluster, SECOND);
     settle(s);
     for (int32_t i = 0; i < PARTITIONS; i++) {
         struct writing *w = &s->writings[i];
@@ -306,9 +227,9 @@ static struct scene *scene_begin(uint64_t seed)
         w->scene = s;
         w->partition = i;
         w->tick.run = on_tick;
-        world_set(&s->world, &w->tick, s->world.now);
+        world_set(&s->cluster.world, &w->tick, s->cluster.world.now);
     }
-    pass(s, SECOND);
+    sim_cluster_pass(&s->cluster, SECOND);
     return s;
 }
 
@@ -336,11 +257,11 @@ static void cut_power(struct sim_broker *b)
 static int64_t outage(struct scene *s, strike *how)
 {
     int32_t partition = (int32_t)prng_below(&s->random, PARTITIONS);
-    struct sim_broker *b = &s->brokers[look_up(s, partition)->leader - 1];
+    struct sim_broker *b = &s->cluster.brokers[look_up(s, partition)->leader - 1];
 
     s->longest = 0;
     how(b);
-    pass(s, 2 * AWAY_MS * MILLISECOND);
+    sim_cluster_pass(&s->cluster, 2 * AWAY_MS * MILLISECOND);
     CHECK(b->life == BROKER_DOWN);
     sim_broker_start(b);
     settle(s);

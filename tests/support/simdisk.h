@@ -135,5 +135,6 @@ void simdisk_crash(struct simdisk *s, enum simdisk_crash_kind kind);
 bool simdisk_flip(struct simdisk *s, const char *path, uint64_t offset, uint8_t mask);
 /* Look at a file as it is in view; NULL if there is none. */
 const uint8_t *simdisk_peek(const struct simdisk *s, const char *path, uint64_t *length);
+bool simdisk_is_directory(const struct simdisk *s, const char *path);
 /* The names in a directory, as DISK_LIST gives them. The caller frees them. */
 char *simdisk_peek_names(const struct simdisk *s, const char *dir);

@@ -336,6 +336,13 @@ bool simdisk_flip(struct simdisk *s, const char *path, uint64_t offset, uint8_t 
     return true;
 }
 
+bool simdisk_is_directory(const struct simdisk *s, const char *path)
+{
+    const struct name *name = names_find(&s->names, path);
+
+    return name != NULL && name->is_dir;
+}
+
 const uint8_t *simdisk_peek(const struct simdisk *s, const char *path, uint64_t *length)
 {
     const struct name *name = names_find(&s->names, path);

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/sim/disasters/scene.h"
+
+#include "broker/core/metadata/image.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+/* Time for a follower to hear of a commit and for two checkpoints. */
+static const moment PROTECTION_DELAY = 15000000000;
+
+struct survey {
+    uint8_t on_disk[BROKERS_MAX][ENTRIES_MAX]; /* enum presence */
+    uint8_t anywhere[ENTRIES_MAX];
+};
+
+static const struct survey *ledger_survey(const struct scene *s)
+{
+    static struct survey survey;
+
+    memset(&survey, 0, sizeof survey);
+    for (int b = 0; b < scene_brokers(s); b++) {
+        volume_find_markers(s->cluster.brokers[b].disk, survey.on_disk[b]);
+        for (size_t i = 0; i < s->entry_count; i++)
+            survey.anywhere[i] |= survey.on_disk[b][i];
+    }
+    return &survey;
+}
+
+void ledger_note_damage(struct scene *s)
+{
+    const struct survey *survey = ledger_survey(s);
+
+    for (size_t i = 0; i < s->entry_count; i++) {
+        struct entry *e = &s->entries[i];
+
+        if (!(survey->anywhere[i] & IN_LOG))
+            e->acked = 0;
+        e->is_protected = false;
+        for (int b = 0; e->acked > 0 && b < scene_brokers(s); b++) {
+            moment known = e->acked > s->up_since[b] ? e->acked : s->up_since[b];
+
+            if (e->lane != METADATA_LANE && s->lanes[e->lane].assigned[b] > known)
+                known = s->lanes[e->lane].assigned[b];
+            e->is_protected |= survey->on_disk[b][i] & IN_LOG &&
+                               s->frozen_at[b] - known >= PROTECTION_DELAY;
+        }
+    }
+}
+
+static bool ledger_allows_quarantine(const struct scene *s, const struct entry *e)
+{
+    return s->has_consented || (!e->is_protected && !s->is_survivable);
+}
+
+static _Noreturn void ledger_fail(struct scene *s, const char *id, size_t entry,
+                                  const char *what)
+{
+    scene_violation(s, id, "entry %zu of lane %d, acknowledged at %" PRId64 " ms, %s",
+                    entry, s->entries[entry].lane, s->entries[entry].acked / MILLISECOND,
+                    what);
+}
+
+static void ledger_check_survey(struct scene *s, const struct survey *survey)
+{
+    for (size_t i = 0; i < s->entry_count; i++) {
+        if (s->entries[i].acked == 0 || survey->anywhere[i] & IN_LOG)
+            continue;
+        if (survey->anywhere[i] == 0)
+            ledger_fail(s, "D1", i, "is on no disk any more");
+        if (!ledger_allows_quarantine(s, &s->entries[i]))
+            ledger_fail(s, "D1", i, "went to the quarantine without a command");
+    }
+}
+
+void ledger_check_kept(struct scene *s)
+{
+    ledger_check_survey(s, ledger_survey(s));
+}
+
+void ledger_check_served(struct scene *s)
+{
+    const struct sim_broker *controller = operator_find_controller(s);
+    const struct image *image = node_image(controller->shards[0].node);
+    const struct survey *survey = ledger_survey(s);
+
+    ledger_check_survey(s, survey);
+    for (size_t i = 0; i < s->entry_count; i++) {
+        struct entry *e = &s->entries[i];
+        const int32_t leader = e->lane == METADATA_LANE
+                                   ? controller->number + 1
+                                   : lane_partition(image, e->lane)->leader;
+
+        if (e->acked == 0 || survey->on_disk[leader - 1][i] & IN_LOG)
+            continue;
+        if (!(survey->anywhere[i] & IN_QUARANTINE) && !s->has_consented)
+            ledger_fail(s, "D2", i, "is intact, but a healthy cluster's leader lacks it");
+        e->acked = 0;
+    }
+}
