@@ -116,6 +116,7 @@ static enum status start(struct admin *a, enum rpc_api api, const ProtobufCMessa
     a->call.target = wanted.target;
     a->call.node = wanted.node;
     a->call.repeat = wanted.repeat;
+    a->call.once = wanted.once;
     a->call.group = wanted.group;
     a->finished = false;
     st = call_start(&a->call, api, m, deadline_ms);

@@ -80,63 +80,6 @@ int leat_brokers_describe(leat_client *client, leat_reply **reply,
     return admin_end(&a, code);
 }
 
-static enum status take_problem(struct leat_reply *r, int32_t node_id,
-                                const Leat__Problem *p)
-{
-    leat_problem_row *row = reply_row(r);
-
-    row->node_id = node_id;
-    row->kind = reply_text(r, p->kind);
-    row->place = reply_text(r, p->place);
-    row->since_ms = p->since_ms;
-    row->text = reply_text(r, p->text);
-    row->advice = reply_text(r, p->advice);
-    return row->kind && row->place && row->text && row->advice ? STATUS_OK
-                                                               : STATUS_NO_MEMORY;
-}
-
-static enum status take_problems(struct admin *a, const ProtobufCMessage *message)
-{
-    uint64_t *unlisted = a->fill[0], more = 0;
-    const Leat__DescribeClusterResponse *m = (const void *)message;
-    enum status st = STATUS_OK;
-    size_t count = 0;
-
-    for (size_t i = 0; i < m->n_brokers; i++)
-        count += m->brokers[i]->problems != NULL ? m->brokers[i]->problems->n_list : 0;
-    if (!reply_reserve(a->reply, count))
-        return STATUS_NO_MEMORY;
-    for (size_t i = 0; i < m->n_brokers; i++) {
-        const Leat__Problems *of = m->brokers[i]->problems;
-
-        for (size_t j = 0; of != NULL && j < of->n_list && !st; j++)
-            st = take_problem(a->reply, m->brokers[i]->node_id, of->list[j]);
-        more += of != NULL ? of->unlisted : 0;
-    }
-    if (!st && unlisted != NULL)
-        *unlisted = more;
-    return st;
-}
-
-int leat_problems_describe(leat_client *client, leat_reply **reply, uint64_t *unlisted,
-                           int timeout_ms, leat_error *error)
-{
-    Leat__DescribeClusterRequest m = LEAT__DESCRIBE_CLUSTER_REQUEST__INIT;
-    struct admin a;
-    int code = admin_begin(&a, client, error);
-
-    if (!code) {
-        a.out_of_memory = (a.reply = reply_new(REPLY_PROBLEMS)) == NULL;
-        a.fill[0] = unlisted;
-        a.call.repeat = true;
-        code = admin_ask(&a, RPC_DESCRIBE_CLUSTER, &m.base, take_problems, timeout_ms,
-                         error, "describe problems");
-    }
-    if (!code)
-        *reply = a.reply;
-    return admin_end(&a, code);
-}
-
 static enum status take_left(struct admin *a, const ProtobufCMessage *message)
 {
     const Leat__AlterBrokerResponse *m = (const void *)message;

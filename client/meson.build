@@ -9,6 +9,7 @@ client_sources = files(
   'admin_connection.c',
   'admin_group.c',
   'admin_offset.c',
+  'admin_problems.c',
   'admin_quota.c',
   'admin_topic.c',
   'admin_user.c',

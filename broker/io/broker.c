@@ -183,7 +183,9 @@ static void raise_format(struct broker *b)
         return;
     }
     SAY(INFO, "broker.format",
-        "the data directory has a newer format now; older releases cannot open it",
+        b->dir.created
+            ? "the data directory has the cluster's format"
+            : "the data directory has a newer format now; older releases cannot open it",
         TEXT("data", b->dir.path), NUM("format", wanted));
     for (unsigned i = 0; i < b->count; i++)
         shard_raise_format(&b->shards[i], wanted);
@@ -269,6 +271,7 @@ static void on_late(evutil_socket_t fd, short what, void *arg)
         "the journals");
     if (b->temporary != NULL)
         temporary_remove(b->temporary);
+    sink_flush();
     _exit(EXIT_SLOW);
 }
 
@@ -286,6 +289,7 @@ static void on_signal(evutil_socket_t number, short what, void *arg)
         TEXT("reason", name));
     if (b->temporary != NULL)
         temporary_remove(b->temporary);
+    sink_flush();
     _exit(b->stage == STARTING ? 0 : EXIT_SLOW);
 }
 
@@ -383,9 +387,11 @@ static bool is_our_cluster(const struct broker *b, struct uuid told)
     uuid_format(told, ours);
     uuid_format(b->dir.cluster_id, theirs);
     snprintf(text, sizeof text,
-             is_set ? "the data directory belongs to cluster %s, but cluster.id says %s"
-                    : "the secret is not the one with which cluster %s began (%s would "
-                      "follow from it): new brokers need the cluster's id as cluster.id",
+             is_set
+                 ? "the data directory belongs to cluster %s, but cluster.id says %s"
+                 : "the data directory belongs to cluster %s (%s would follow from the "
+                   "secret): to join another cluster, use an empty directory; to keep "
+                   "this one, give new brokers its id as cluster.id",
              theirs, ours);
     if (is_set)
         SAY(ERROR, "broker.start", text, TEXT("data", b->dir.path));
@@ -414,6 +420,7 @@ static bool open_data(struct broker *b)
         return false;
     }
     secret_split(&b->secret, b->dir.cluster_id);
+    b->has_other_cluster_id = !uuid_equal(cluster, b->dir.cluster_id);
     if (is_our_cluster(b, cluster))
         return true;
     data_dir_close(&b->dir);
@@ -493,6 +500,7 @@ static void make_shards(struct broker *b)
             .first_users = &b->first_users.change,
             .bootstrap = b->bootstrap,
             .bootstrap_count = b->bootstrap_count,
+            .has_other_cluster_id = b->has_other_cluster_id,
             .machine = b->machine,
             .doors = &b->doors,
             .wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
@@ -593,6 +601,7 @@ static void serve(struct broker *b)
                 pthread_detach(b->shards[i].thread);
         if (b->temporary != NULL)
             temporary_remove(b->temporary);
+        sink_flush();
         _exit(b->status);
     }
     close_shards(b);
@@ -614,6 +623,7 @@ int broker_run(struct options *o, int64_t started_us)
     fatal_watch();
     fatal_watch_thread();
     process_fill_closed();
+    sink_start_writer();
     process_return_memory();
 #ifndef LEAT_INSPECT /* there, use after free shall show */
     arena_take_large_from(large_alloc, large_free);
@@ -650,5 +660,6 @@ fail_temporary:
     free(b.temporary);
     free(b.bootstrap);
     secret_release(&b.secret);
+    sink_flush();
     return b.status;
 }

@@ -269,6 +269,8 @@ void connection_drop(struct connection *c)
     connection_free_when_done(c);
 }
 
+static const char idle_reason[] = "no traffic for connections.max.idle.ms";
+
 static void tell(const struct connection *c, const char *why)
 {
     if (why == NULL) {
@@ -277,8 +279,12 @@ static void tell(const struct connection *c, const char *why)
         return;
     }
     metric_add(c->set->o.metrics, METRIC_CONNECTIONS_REFUSED, 1);
-    SAY(WARN, "connection.refused", why, TEXT("peer", c->host),
-        TEXT("client", c->client_id));
+    if (why == idle_reason)
+        SAY(INFO, "connection.idle", why, TEXT("peer", c->host),
+            TEXT("client", c->client_id));
+    else
+        SAY(WARN, "connection.refused", why, TEXT("peer", c->host),
+            TEXT("client", c->client_id));
 }
 
 void connection_abort(struct connection *c, const char *why)
@@ -559,6 +565,6 @@ const char *connection_overdue(const struct connection *c, int64_t now_ms,
             CONNECTION_FRAME_MS + (int64_t)(c->in_whole / CONNECTION_FRAME_BYTES_PER_MS))
         return "the client did not finish a request in time";
     if (c->calls == 0 && c->out.bytes == 0 && now_ms - c->traffic_ms >= idle_ms)
-        return "no traffic for connections.max.idle.ms";
+        return idle_reason;
     return NULL;
 }

@@ -3,7 +3,9 @@
 
 #include "broker/core/settings/config.h"
 #include "broker/io/clock.h"
+#include "broker/io/log_queue.h"
 #include "proto/base/bytes.h"
+#include "proto/base/check.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -27,6 +29,9 @@ static struct {
     bool json;
     _Atomic int level;
     struct rate rates[EVENTS_MAX];
+    struct log_queue *queue; /* NULL: callers write themselves */
+    _Atomic uint64_t dropped;
+    uint64_t dropped_logged; /* of them, those that a line has reported */
 } sink = {
     .lock = PTHREAD_MUTEX_INITIALIZER, .fd = STDERR_FILENO, .level = LOG_LEVEL_INFO};
 
@@ -222,6 +227,65 @@ static bool within_rate(const char *event, int64_t second, uint64_t *suppressed)
     return true;
 }
 
+static size_t sink_format(const struct sink_line *line, char out[static SINK_LINE_MAX])
+{
+    return sink.json ? sink_format_json(line, out, SINK_LINE_MAX)
+                     : sink_format_text(line, out, SINK_LINE_MAX);
+}
+
+/* With the lock held. False: the line is lost. */
+static bool sink_emit(const struct sink_line *line)
+{
+    char text[SINK_LINE_MAX];
+    const size_t len = sink_format(line, text);
+
+    return sink.queue != NULL ? log_queue_push(sink.queue, text, len)
+                              : write(sink.fd, text, len) >= 0;
+}
+
+/* With the lock held. */
+static void sink_report_dropped(void)
+{
+    const uint64_t dropped = atomic_load(&sink.dropped);
+    const struct sink_field count = NUM("lines", dropped - sink.dropped_logged);
+
+    if (dropped > sink.dropped_logged &&
+        sink_emit(&(struct sink_line){.wall_ms = clock_now().wall_ms,
+                                      .level = LOG_LEVEL_WARN,
+                                      .event = "log.dropped",
+                                      .sentence = "log lines were dropped because stderr "
+                                                  "was not read; check the log collector",
+                                      .fields = &count,
+                                      .count = 1}))
+        sink.dropped_logged = dropped;
+}
+
+static void sink_on_drained(void)
+{
+    pthread_mutex_lock(&sink.lock);
+    sink_report_dropped();
+    pthread_mutex_unlock(&sink.lock);
+}
+
+void sink_start_writer(void)
+{
+    pthread_mutex_lock(&sink.lock);
+    CHECK(sink.queue == NULL);
+    sink.queue = log_queue_new(sink.fd, SINK_QUEUE_BYTES, sink_on_drained);
+    pthread_mutex_unlock(&sink.lock);
+}
+
+void sink_flush(void)
+{
+    if (sink.queue != NULL)
+        log_queue_flush(sink.queue);
+}
+
+uint64_t sink_dropped(void)
+{
+    return atomic_load(&sink.dropped);
+}
+
 void sink_write(enum log_level level, const char *event, const char *sentence,
                 const struct sink_field *fields, size_t count)
 {
@@ -233,19 +297,16 @@ void sink_write(enum log_level level, const char *event, const char *sentence,
         .fields = fields,
         .count = count,
     };
-    char text[SINK_LINE_MAX];
-    size_t len;
+    bool is_admitted;
 
     if (!sink_wants(level))
         return;
     pthread_mutex_lock(&sink.lock);
-    if (sink_is_unlimited(event) ||
-        within_rate(event, line.wall_ms / 1000, &line.suppressed)) {
-        len = sink.json ? sink_format_json(&line, text, sizeof text)
-                        : sink_format_text(&line, text, sizeof text);
-        /* Nobody can be told when telling fails. */
-        if (write(sink.fd, text, len) < 0)
-            line.suppressed++;
-    }
+    is_admitted = sink_is_unlimited(event) ||
+                  within_rate(event, line.wall_ms / 1000, &line.suppressed);
+    if (is_admitted && !sink_emit(&line))
+        atomic_fetch_add(&sink.dropped, 1);
     pthread_mutex_unlock(&sink.lock);
+    if (is_admitted && sink.queue != NULL)
+        log_queue_wait_briefly(sink.queue);
 }

@@ -5,7 +5,7 @@
  * terminal gets text, everything else JSON, unless log.format says otherwise.
  *
  * An event that repeats is written a few times per second at most; the next line of that
- * event tells how many were left out. Deletions of stored data are never left out. The
+ * event tells how many were left out. Deletions of stored data are exempt from that. The
  * process has one sink, any thread may write. */
 #pragma once
 
@@ -16,7 +16,7 @@
 #include <stdint.h>
 #include <string.h>
 
-enum { SINK_BURST = 10, SINK_LINE_MAX = 2048 };
+enum { SINK_BURST = 10, SINK_LINE_MAX = 2048, SINK_QUEUE_BYTES = 1 << 20 };
 
 struct sink_field {
     const char *key;
@@ -36,6 +36,14 @@ struct sink_line {
 
 /* Where lines go, and which. LOG_FORMAT_AUTO looks whether `fd` is a terminal. */
 void sink_init(int fd, enum log_format format, enum log_level level);
+/* From now on a thread writes the lines, so that a reader that stops cannot stop the
+ * broker. Lines beyond SINK_QUEUE_BYTES are dropped and counted, and the event
+ * log.dropped follows once the rest is written. Call it once, before other threads log.
+ */
+void sink_start_writer(void);
+/* Before the process exits: waits for queued lines, for a second at most. */
+void sink_flush(void);
+uint64_t sink_dropped(void);
 /* The least level that is written, from now on. */
 void sink_set_level(enum log_level level);
 bool sink_wants(enum log_level level);

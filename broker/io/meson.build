@@ -25,6 +25,7 @@ broker_io_lib = static_library(
   'link.c',
   'link_read.c',
   'listener.c',
+  'log_queue.c',
   'log_sink.c',
   'logins.c',
   'loop.c',

@@ -101,8 +101,7 @@ static void requests(const struct metrics_view *view, struct writer *w)
 static void problems(const struct metrics_view *view, struct writer *w)
 {
     head(w, "leat_problems", KIND_GAUGE,
-         "problems on this broker, by kind; 'leat cluster problems' says where and what "
-         "to do");
+         "problems on this broker and of the cluster as it sees it, by kind");
     for (unsigned kind = 0; kind < PROBLEM_KINDS; kind++) {
         uint64_t total = 0;
 
@@ -111,6 +110,49 @@ static void problems(const struct metrics_view *view, struct writer *w)
                                           memory_order_relaxed);
         write_format(w, "leat_problems{kind=\"%s\"} %llu\n", problem_rows[kind].name,
                      (unsigned long long)total);
+    }
+}
+
+static void metrics_page_write_label(struct writer *w, const char *name,
+                                     const char *value)
+{
+    write_format(w, ",%s=\"", name);
+    for (; *value != '\0'; value++) {
+        if (*value == '\\' || *value == '"' || *value == '\n')
+            write_u8(w, '\\');
+        write_u8(w, *value == '\n' ? 'n' : (uint8_t)*value);
+    }
+    write_u8(w, '"');
+}
+
+static void metrics_page_write_problem(struct writer *w,
+                                       const struct problem_board_row *p, unsigned shard)
+{
+    const struct problem_row *row = &problem_rows[p->kind];
+    char advice[PROBLEM_TEXT];
+
+    write_format(w, "leat_problem_since_seconds{kind=\"%s\"", row->name);
+    metrics_page_write_label(w, "severity", problem_severity_name(row->severity));
+    metrics_page_write_label(w, "place", p->place);
+    metrics_page_write_label(w, "advice",
+                             problem_expand(row->advice, p->node_id, advice));
+    /* Two shards may have a problem at the same place; series must differ. */
+    write_format(w, ",shard=\"%u\"} %lld\n", shard, (long long)(p->since_ms / 1000));
+}
+
+static void metrics_page_write_problem_list(const struct metrics_view *view,
+                                            struct writer *w)
+{
+    struct problem_board_row rows_of_shard[PROBLEM_BOARD_ROWS];
+
+    head(w, "leat_problem_since_seconds", KIND_GAUGE,
+         "when a problem began, in seconds since 1970; at most 64 for each shard");
+    for (unsigned shard = 0; shard < view->shard_count; shard++) {
+        const size_t count =
+            problem_board_read(&view->shards[shard]->problem_board, rows_of_shard);
+
+        for (size_t i = 0; i < count; i++)
+            metrics_page_write_problem(w, &rows_of_shard[i], shard);
     }
 }
 
@@ -158,5 +200,9 @@ void metrics_page(const struct metrics_view *view, struct writer *w)
     table(view, w);
     requests(view, w);
     problems(view, w);
+    metrics_page_write_problem_list(view, w);
+    number(w, "leat_log_lines_dropped_total", KIND_COUNTER,
+           "log lines that were dropped because stderr was not read",
+           view->log_lines_dropped);
     process(view, w);
 }

@@ -55,6 +55,7 @@ static void show_metrics(void *ctx, struct writer *out)
         .process = {.started_ms = b->started_ms},
         .disk = b->stage == STARTING ? "" : b->shards[0].disk_kind,
         .ready = broker_is_serving(b),
+        .log_lines_dropped = sink_dropped(),
     };
     int64_t days_left;
 

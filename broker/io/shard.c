@@ -291,12 +291,14 @@ static void on_failed(void *ctx, enum status status, const char *what)
             "the broker cannot go on; it stops at once and acknowledges nothing more",
             TEXT("what", what), TEXT("error", status_name(status)),
             NUM("shard", s->index));
+        sink_flush();
         _exit(1);
     }
     SAY(ERROR, "disk.failed",
         "the disk failed; the broker stops at once and acknowledges nothing more",
         TEXT("what", what), TEXT("error", disk_why(s->loop.disk, status)),
         NUM("shard", s->index));
+    sink_flush();
     _exit(1);
 }
 
@@ -338,6 +340,7 @@ static enum status open_node(struct shard *s)
         .incarnation = s->incarnation,
         .bootstrap = s->bootstrap,
         .bootstrap_count = s->bootstrap_count,
+        .has_other_cluster_id = s->has_other_cluster_id,
         .first_records = s->first_users->records,
         .first_record_count = s->first_users->count,
         .listeners = doors_addresses(s->doors),
@@ -466,6 +469,7 @@ static void open_entrance(struct shard *s, size_t i)
     if (e->listener == NULL) {
         SAY(ERROR, "broker.listen", "another process listens on the port now",
             NUM("port", e->door->at.port));
+        sink_flush();
         _exit(1);
     }
 }

@@ -63,6 +63,7 @@ struct shard {
     struct logins *logins;             /* NULL: nobody has to log in */
     const struct change *first_users;
     size_t bootstrap_count;
+    bool has_other_cluster_id;
     uint64_t seed, journal_seed;
     const char *machine; /* its name */
     struct doors *doors; /* shard 0 listens at them */

@@ -52,6 +52,7 @@ foreach name, how : {
   'matrix_faults': [['cluster'], 3],
   'moves': [['system', 'threads'], 1],
   'permissions': [['cluster'], 1],
+  'problems': [['cluster'], 1],
   'promises': [['system', 'threads'], 1],
   'readme': [['cluster'], 1],
   'real_size_small': [['cluster'], 2],
@@ -83,7 +84,7 @@ foreach name, how : {
 endforeach
 
 if get_option('b_sanitize') == 'none'
-  foreach name : ['archive', 'backup_releases', 'debian', 'hour', 'real_size', 'releases']
+  foreach name : ['archive', 'backup_releases', 'debian', 'fault_reports', 'hour', 'real_size', 'releases']
     test(
       'tests/system/test_' + name + '.py',
       python,

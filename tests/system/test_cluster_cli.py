@@ -172,7 +172,7 @@ class Trouble(Operator):
         until(lambda: self.c.json("broker", "describe", "2")["items"][0]["state"] == "fenced",
               15, "broker 2 fenced")
         self.leat("cluster", "status", code=UNMET, says="unhealthy: ")
-        self.leat("cluster", "status", code=UNMET, says="broker 2 is fenced, as it sends no heartbeats: start it")
+        self.leat("cluster", "status", code=UNMET, says="broker 2 is fenced, as it sends no heartbeats")
         self.leat("cluster", "status", code=UNMET, says="leat partition list --under-min-isr")
         self.assertEqual(self.names("--leaderless"), where["one"])
         self.assertEqual(sorted(self.names("--under-min-isr")), sorted(where["one"] + where["two"]))
@@ -220,7 +220,7 @@ class Leaving(Operator):
         self.assertFalse(self.items("broker", "describe", "3")[0]["draining"])
         self.leat("broker", "drain", "3", code=UNMET, says="3 of them " + why)
         self.leat("broker", "drain", "3", "--watch", code=UNMET, says="leat broker undrain 3")
-        self.leat("cluster", "status", says="broker 3 is being drained, but 3 of its replicas")
+        self.leat("cluster", "status", says="broker 3 is being drained, but replicas have nowhere to go (3 of its")
         row = self.items("broker", "describe", "3")[0]
         self.assertEqual((row["draining"], row["homeless"]), (True, 3))
         self.leat("broker", "undrain", "3", says="undrained broker 3")

@@ -141,12 +141,14 @@ def metrics_page(metrics, problems):
            "| name | kind | |", "|---|---|---|"]
     out += [f"| `{name}` | {kind.lower()} | {text} |" for _, name, kind, text in metrics]
     out += ["", "Where `tls` is on, the gauge `leat_tls_certificate_days_left` says how many days are left until",
-            "the broker's certificate expires.", "", "## Problems", "",
-            "What a broker itself knows to be wrong, as `leat cluster status`, `leat cluster problems`,",
+            "the broker's certificate expires. The counter `leat_log_lines_dropped_total` counts log lines that",
+            "were dropped because stderr was not read.", "", "## Problems", "",
+            "What is wrong in the cluster or on a broker, as `leat cluster status`, `leat cluster problems`,",
             "the log (the kind is the event's name) and the gauge `leat_problems{kind=\"...\"}` tell it.",
-            "From `core/shard/problems.def`.", "",
-            "| kind | | what to do |", "|---|---|---|"]
-    out += [f"| `{name}` | {sentence} | {advice} |" for _, name, sentence, advice in problems]
+            "From `core/shard/problems.def`. [Monitoring](../docs/monitoring.md) explains the severities.", "",
+            "| kind | severity | | what to do |", "|---|---|---|---|"]
+    out += [f"| `{name}` | {severity.lower()} | {sentence} | {advice} |"
+            for _, name, severity, sentence, advice in problems]
     return "\n".join(out) + "\n"
 
 

@@ -7,6 +7,7 @@
 #include "tools/leat/screen.h"
 #include "tools/leat/session.h"
 #include "tools/leat/settings.h"
+#include "tools/leat/survey.h"
 #include "tools/leat/watch.h"
 
 #include <inttypes.h>
@@ -16,140 +17,63 @@
 
 enum { WAIT_ASK_MS = 2000, WAIT_ASK_LEAST_MS = 500, WAIT_PAUSE_NS = 200 * 1000 * 1000 };
 
-/* Everything is served. */
-static bool is_sound(const leat_cluster_health *h)
+void survey_print_verdict(const struct survey *s)
 {
-    return h->controller_id >= 0 && h->leaderless == 0;
-}
-
-static bool is_healthy(const leat_reply *brokers, const leat_cluster_health *h,
-                       const leat_reply *problems)
-{
-    const leat_broker_row *row;
-    size_t absent = 0;
-
-    for (size_t at = 0; (row = leat_reply_broker_state(brokers, at)) != NULL; at++)
-        absent += strcmp(row->state, "active") != 0 || row->faulty > 0;
-    return is_sound(h) && h->under_replicated == 0 && absent == 0 &&
-           leat_reply_len(problems) == 0;
-}
-
-/* With two voters, or four, no more may fail than with one less. */
-static void advise_voter(const leat_reply *brokers)
-{
-    const leat_broker_row *row;
-    int32_t candidate = -1;
-    unsigned voters = 0;
-
-    for (size_t at = 0; (row = leat_reply_broker_state(brokers, at)) != NULL; at++) {
-        voters += row->voter;
-        if (!row->voter && !row->draining && strcmp(row->state, "active") == 0 &&
-            candidate < 0)
-            candidate = row->node_id;
-    }
-    if (voters % 2 == 0 && voters < 5 && candidate >= 0)
-        print("  the metadata quorum has %u voters and needs %u of them: one more lets "
-              "another fail, 'leat cluster quorum --add %d'\n",
-              voters, voters / 2 + 1, candidate);
-}
-
-/* What is wrong, and what to do about it. */
-static void print_health(const leat_reply *brokers, const leat_cluster_health *h,
-                         const leat_reply *problems)
-{
-    const leat_broker_row *row;
+    const leat_cluster_health *h = &s->health;
 
     print("%s: %" PRIu64 " %s, %" PRIu64 " %s, %" PRIu64 " without a leader, %" PRIu64
-          " under-replicated\n",
-          !is_sound(h)                       ? "unhealthy"
-          : is_healthy(brokers, h, problems) ? "healthy"
-                                             : "degraded",
+          " under-replicated%s\n",
+          !survey_is_serving(s)  ? "unhealthy"
+          : survey_is_healthy(s) ? "healthy"
+                                 : "degraded",
           h->topics, plural(h->topics, "topic", "topics"), h->partitions,
           plural(h->partitions, "partition", "partitions"), h->leaderless,
-          h->under_replicated);
-    if (h->controller_id < 0)
-        print("  no controller: a majority of the quorum's voters must be up and reach "
-              "each other ('leat cluster quorum'). Until then this is the last known "
-              "state\n");
-    for (size_t at = 0; (row = leat_reply_broker_state(brokers, at)) != NULL; at++)
-        if (strcmp(row->state, "fenced") == 0)
-            print("  broker %d is fenced, as it sends no heartbeats: start it, or check "
-                  "its network; if it is gone for good, 'leat broker drain %d'\n",
-                  row->node_id, row->node_id);
-    for (size_t at = 0; (row = leat_reply_broker_state(brokers, at)) != NULL; at++)
-        if (row->out_of_sync > 0 && strcmp(row->state, "active") == 0)
-            print("  broker %d has %" PRIu64 " of its %" PRIu64
-                  " replicas out of sync: until they have caught up, stop no other "
-                  "broker\n",
-                  row->node_id, row->out_of_sync, row->replicas);
-    for (size_t at = 0; (row = leat_reply_broker_state(brokers, at)) != NULL; at++)
-        if (row->faulty > 0)
-            print("  broker %d has %" PRIu64
-                  " %s damaged or cannot be opened; 'leat cluster problems' says which, "
-                  "and what to do\n",
-                  row->node_id, row->faulty,
-                  plural(row->faulty, "replica whose log is", "replicas whose logs are"));
-    for (size_t at = 0; (row = leat_reply_broker_state(brokers, at)) != NULL; at++)
-        if (row->draining && row->homeless > 0)
-            print("  broker %d is being drained, but %" PRIu64
-                  " of its replicas have nowhere to go: add a broker, or 'leat broker "
-                  "undrain %d'\n",
-                  row->node_id, row->homeless, row->node_id);
-    if (h->offline > 0)
-        print("  %" PRIu64 " %s for a replica that holds everything; start the brokers "
-              "named by 'leat partition list --leaderless'\n",
-              h->offline, plural(h->offline, "partition waits", "partitions wait"));
-    if (h->under_min_in_sync > 0)
-        print("  %" PRIu64
-              " %s acks=all until more replicas are in sync ('leat partition "
-              "list --under-min-isr')\n",
-              h->under_min_in_sync,
-              plural(h->under_min_in_sync, "partition refuses", "partitions refuse"));
-    if (h->controller_id >= 0)
-        advise_voter(brokers);
-    if (h->moving > 0)
-        print("  %" PRIu64 " %s being moved ('leat partition moves')\n", h->moving,
-              plural(h->moving, "partition is", "partitions are"));
+          h->under_replicated, h->controller_id < 0 ? " (the last known state)" : "");
 }
 
-static int ask(struct invocation *i, leat_reply **brokers, leat_cluster_health *health)
+/* A controller of 0.8.0 or older sends counts, but lists no problems of the cluster. */
+static void status_print_unlisted_causes(const struct survey *s)
 {
-    leat_client *client = session_client(i->session);
-    leat_error error;
+    const leat_broker_row *row;
 
-    if (client == NULL)
-        return EXIT_REFUSED;
-    if (leat_brokers_describe(client, brokers, health, session_timeout_ms(i->session),
-                              &error) != LEAT_OK)
-        return fail_error(i->output, &error);
-    return EXIT_DONE;
+    for (size_t at = 0; at < s->problem_count; at++)
+        if (s->problems[at].of_cluster)
+            return;
+    if (s->health.controller_id < 0)
+        print("  no controller: a majority of the quorum's voters must be up and reach "
+              "each other ('leat cluster quorum')\n");
+    for (size_t at = 0; (row = leat_reply_broker_state(s->brokers, at)) != NULL; at++)
+        if (strcmp(row->state, "fenced") == 0)
+            print("  broker %d is fenced, as it sends no heartbeats: start it, or check "
+                  "its network\n",
+                  row->node_id);
+    if (s->health.leaderless > 0 || s->health.under_replicated > 0)
+        print("  stop no broker; see 'leat partition list --under-replicated'\n");
 }
 
 static int look_at_status(struct invocation *i, bool *over)
 {
-    leat_cluster_health health;
-    leat_reply *brokers, *problems;
-    uint64_t unlisted;
-    int code = ask(i, &brokers, &health);
+    struct survey s;
+    int code = survey_take(&s, i);
 
     if (code != EXIT_DONE)
         return code;
-    code = problems_ask(i, &problems, &unlisted);
-    if (code != EXIT_DONE) {
-        leat_reply_free(brokers);
-        return code;
-    }
-    brokers_print(i->output, brokers, 0);
+    brokers_print(i->output, s.brokers, 0);
     if (i->output->format == OUTPUT_TEXT) {
         levels_print(i);
-        print_health(brokers, &health, problems);
-        problems_print(problems, unlisted);
+        survey_print_verdict(&s);
+        status_print_unlisted_causes(&s);
+        problems_print(&s);
+        if (s.health.moving > 0)
+            print("  %" PRIu64 " %s being moved ('leat partition moves')\n",
+                  s.health.moving,
+                  plural(s.health.moving, "partition is", "partitions are"));
         strangers_tell(i);
     }
-    *over = flag_given(i, "exit-when") && is_healthy(brokers, &health, problems);
-    leat_reply_free(problems);
-    leat_reply_free(brokers);
-    return is_sound(&health) ? EXIT_DONE : EXIT_UNMET;
+    *over = flag_given(i, "exit-when") && survey_is_healthy(&s);
+    code = survey_is_serving(&s) ? EXIT_DONE : EXIT_UNMET;
+    survey_release(&s);
+    return code;
 }
 
 int run_cluster_status(struct invocation *i)
@@ -166,40 +90,91 @@ int run_cluster_status(struct invocation *i)
 /* ---- waiting for it ------------------------------------------------------------------
  */
 
-static bool is_met(struct invocation *i, int64_t wanted, int patience_ms, char *why,
-                   size_t size)
+/* Waiting brings back neither lost records nor this client's route to a broker, and a
+ * rolling restart must be able to go on in spite of both. */
+static bool wait_is_blocked_by(const leat_problem_row *row)
+{
+    return !problem_is_warning(row) && strcmp(row->kind, "records_missing") != 0 &&
+           strcmp(row->kind, "address_unreachable") != 0;
+}
+
+/* Appends the first problem that blocks the wait to `why`. */
+static bool wait_find_problem(const struct survey *s, char *why, size_t size)
+{
+    const size_t len = strlen(why);
+    char headline[1024];
+
+    for (size_t at = 0; at < s->problem_count; at++)
+        if (wait_is_blocked_by(&s->problems[at])) {
+            snprintf(why + len, size - len, "; %s; %s",
+                     problem_headline(&s->problems[at], headline, sizeof headline),
+                     s->problems[at].advice);
+            return true;
+        }
+    return false;
+}
+
+/* A broker that has just died stays active for a session. So each must have answered us,
+ * or sent a heartbeat within the `waited_ms` of this command. */
+static bool wait_find_silent_broker(const struct survey *s, int64_t waited_ms, char *why,
+                                    size_t size)
+{
+    const size_t len = strlen(why);
+    const leat_broker_row *row;
+
+    for (size_t at = 0; (row = leat_reply_broker_state(s->brokers, at)) != NULL; at++)
+        if (strcmp(row->state, "active") == 0 && !row->controller &&
+            !survey_has_reached(s, row->node_id) &&
+            (row->silent_ms < 0 || row->silent_ms >= waited_ms)) {
+            snprintf(why + len, size - len, "; broker %d does not answer", row->node_id);
+            return true;
+        }
+    return false;
+}
+
+static bool is_met(struct invocation *i, int64_t wanted, int64_t waited_ms,
+                   int patience_ms, char *why, size_t size)
 {
     leat_client *client = session_client(i->session);
     const leat_broker_row *row;
-    leat_cluster_health h;
-    leat_reply *brokers;
     leat_error error;
+    struct survey s;
     int64_t active = 0;
+    bool is_ready;
 
-    if (client == NULL ||
-        leat_brokers_describe(client, &brokers, &h, patience_ms, &error) != LEAT_OK) {
+    if (client == NULL || survey_open(&s, client, patience_ms, &error) != LEAT_OK) {
         /* A last short look that ran out of time says less than the one before it. */
         if (client == NULL || error.code != LEAT_E_TIMED_OUT || why[0] == '\0')
             snprintf(why, size, "%s", client ? error.text : "no broker can be reached");
         return false;
     }
-    for (size_t at = 0; (row = leat_reply_broker_state(brokers, at)) != NULL; at++)
+    for (size_t at = 0; (row = leat_reply_broker_state(s.brokers, at)) != NULL; at++)
         active += strcmp(row->state, "active") == 0;
-    leat_reply_free(brokers);
     snprintf(why, size,
              "%" PRId64 " %s active, %" PRIu64 " %s without a leader, %" PRIu64
              " under-replicated",
-             active, plural((uint64_t)active, "broker is", "brokers are"), h.leaderless,
-             plural(h.leaderless, "partition", "partitions"), h.under_replicated);
-    return active >= wanted && h.controller_id >= 0 &&
-           (!flag_given(i, "healthy") || (h.leaderless == 0 && h.under_replicated == 0));
+             active, plural((uint64_t)active, "broker is", "brokers are"),
+             s.health.leaderless, plural(s.health.leaderless, "partition", "partitions"),
+             s.health.under_replicated);
+    is_ready = active >= wanted && s.health.controller_id >= 0;
+    if (flag_given(i, "healthy"))
+        is_ready = !wait_find_problem(&s, why, size) && is_ready &&
+                   s.health.leaderless == 0 && s.health.under_replicated == 0;
+    if (flag_given(i, "healthy") && is_ready) {
+        survey_probe_brokers(&s, i->session, patience_ms);
+        is_ready = !wait_find_problem(&s, why, size) &&
+                   !wait_find_silent_broker(&s, waited_ms, why, size);
+    }
+    survey_release(&s);
+    return is_ready;
 }
 
 int run_cluster_wait(struct invocation *i)
 {
     const struct timespec pause = {.tv_nsec = WAIT_PAUSE_NS};
-    int64_t end_ms = monotonic_ms() + session_timeout_ms(i->session), wanted, left_ms;
-    char why[320] = "";
+    const int64_t began_ms = monotonic_ms();
+    int64_t end_ms = began_ms + session_timeout_ms(i->session), wanted, left_ms;
+    char why[1400] = "";
 
     if (!flag_number(i, "count", 1, 1, 10000, &wanted))
         return EXIT_USAGE;
@@ -208,7 +183,7 @@ int run_cluster_wait(struct invocation *i)
                           : left_ms < WAIT_ASK_LEAST_MS ? WAIT_ASK_LEAST_MS
                                                         : (int)left_ms;
 
-        if (is_met(i, wanted, patience_ms, why, sizeof why)) {
+        if (is_met(i, wanted, monotonic_ms() - began_ms, patience_ms, why, sizeof why)) {
             done(i->output, "met", "cluster", "%s", why);
             return EXIT_DONE;
         }

@@ -20,7 +20,8 @@ enum exit_code {
     EXIT_UNREACHABLE = 3, /* could not reach or timed out: trying again makes sense */
     EXIT_FORBIDDEN = 4,
     EXIT_NOT_FOUND = 5,
-    EXIT_UNMET = 6, /* a condition was not met */
+    EXIT_UNMET = 6,   /* a condition was not met */
+    EXIT_WARNING = 7, /* leat cluster check: healthy, with warnings */
     EXIT_INTERRUPTED = 130,
 };
 

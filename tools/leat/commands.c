@@ -207,15 +207,19 @@ const struct command commands[] = {
      FLAGS(WATCH_FLAG,
            {0, "exit-when", "healthy", "end --watch once the cluster is healthy", false}),
      run_cluster_status, false},
-    {"cluster", "problems", "", 0, 0, "problems that brokers report",
-     "Each with its broker, place, age, and what to do about it. 'leat cluster status'\n"
-     "shows them, too, together with problems of the whole cluster.",
+    {"cluster", "problems", "", 0, 0, "problems of the cluster and its brokers",
+     "Each with its broker, place, beginning, severity, and what to do about it. 'leat\n"
+     "cluster status' shows the same list.",
      NULL, NULL, run_cluster_problems, false},
+    {"cluster", "check", "", 0, 0, "the cluster's health as an exit code, for monitors",
+     "Ends with exit code 0 when there is no problem, 7 when there are only warnings,\n"
+     "6 when the cluster is not healthy, and 3 when no broker answers.",
+     "  leat cluster check --timeout 5s", NULL, run_cluster_check, false},
     {"cluster", "wait", "", 0, 0, "wait until brokers are up",
      "Ends with exit code 6 when --timeout is over.",
      "  leat cluster wait --count 3 --healthy --timeout 30s",
      FLAGS({0, "count", "N", "wait for N active brokers, default 1", false},
-           {0, "healthy", NULL, "wait until every replica is in sync, too", false}),
+           {0, "healthy", NULL, "and until all replicas and voters are in sync", false}),
      run_cluster_wait, false},
     {"cluster", "balance", "", 0, 0, "even out replicas and leaders over the brokers",
      "Shows a plan that respects racks and copies the fewest replicas, and asks. The\n"

@@ -209,7 +209,8 @@ void help_man(void)
     puts(".SH EXIT STATUS\n"
          "0 done, 1 refused or at least one item failed, 2 wrong usage, 3 not reachable "
          "or\n"
-         "timed out, 4 not allowed, 5 not found, 6 condition not met, 130 interrupted.\n"
+         "timed out, 4 not allowed, 5 not found, 6 condition not met,\n"
+         "7 only warnings (cluster check), 130 interrupted.\n"
          ".SH ENVIRONMENT\nLEAT_BROKERS, LEAT_OUTPUT, LEAT_TIMEOUT, LEAT_PROFILE, "
          "NO_COLOR.\n"
          ".SH SEE ALSO\n.BR leatd (8)");

@@ -1,16 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/lag.h"
 
+#include "proto/base/memory.h"
+
 #include <stdlib.h>
 #include <string.h>
-
-static struct lag_row *find(struct lag *lag, const char *topic, int32_t partition)
-{
-    for (size_t n = 0; n < lag->count; n++)
-        if (lag->rows[n].partition == partition && strcmp(lag->rows[n].topic, topic) == 0)
-            return &lag->rows[n];
-    return NULL;
-}
 
 static int compare(const void *left, const void *right)
 {
@@ -31,6 +25,31 @@ static size_t count_assigned(const leat_reply *members)
     return count;
 }
 
+/* Sorts the rows, and makes one of all that name the same partition. */
+static void lag_merge_rows(struct lag *lag)
+{
+    size_t kept = 0;
+
+    qsort(lag->rows, lag->count, sizeof *lag->rows, compare);
+    for (size_t n = 0; n < lag->count; n++) {
+        const struct lag_row row = lag->rows[n];
+        struct lag_row *last;
+
+        if (kept == 0 || compare(&lag->rows[kept - 1], &row) != 0) {
+            lag->rows[kept++] = row;
+            continue;
+        }
+        last = &lag->rows[kept - 1];
+        if (row.member != NULL)
+            last->member = row.member;
+        if (row.committed >= 0) {
+            last->committed = row.committed;
+            last->committed_ms = row.committed_ms;
+        }
+    }
+    lag->count = kept;
+}
+
 static void gather(struct lag *lag)
 {
     const leat_group_offset_row *offset;
@@ -45,18 +64,45 @@ static void gather(struct lag *lag)
             .committed_ms = offset->committed_ms,
         };
     for (size_t at = 0; (member = leat_reply_member(lag->members, at)) != NULL; at++)
-        for (size_t n = 0; n < member->assigned_count; n++) {
-            const leat_partition *p = &member->assigned[n];
-            struct lag_row *row = find(lag, p->topic, p->partition);
+        for (size_t n = 0; n < member->assigned_count; n++)
+            lag->rows[lag->count++] =
+                (struct lag_row){.topic = member->assigned[n].topic,
+                                 .partition = member->assigned[n].partition,
+                                 .committed = -1,
+                                 .member = member->client_id};
+    lag_merge_rows(lag);
+}
 
-            if (row == NULL) {
-                row = &lag->rows[lag->count++];
-                *row = (struct lag_row){
-                    .topic = p->topic, .partition = p->partition, .committed = -1};
-            }
-            row->member = member->client_id;
-        }
-    qsort(lag->rows, lag->count, sizeof *lag->rows, compare);
+/* The other partitions of the rows' topics: the group has all of their records to read.
+ */
+static int lag_add_uncommitted(struct invocation *i, struct lag *lag)
+{
+    const char **topics = must_alloc((lag->count + 1) * sizeof *topics);
+    const leat_partition_row *row;
+    size_t count = 0;
+    leat_error error;
+    int code = LEAT_OK;
+
+    for (size_t n = 0; n < lag->count; n++)
+        if (n == 0 || strcmp(lag->rows[n].topic, lag->rows[n - 1].topic) != 0)
+            topics[count++] = lag->rows[n].topic;
+    if (count > 0)
+        code = leat_topics_describe(session_client(i->session), topics, count, false,
+                                    false, &lag->partitions,
+                                    session_timeout_ms(i->session), &error);
+    free((void *)topics);
+    if (code != LEAT_OK)
+        return fail_error(i->output, &error);
+    if (count == 0)
+        return EXIT_DONE;
+    lag->rows = must_realloc(lag->rows, (lag->count + leat_reply_len(lag->partitions)) *
+                                            sizeof *lag->rows);
+    for (size_t at = 0; (row = leat_reply_partition(lag->partitions, at)) != NULL; at++)
+        if (row->partition >= 0)
+            lag->rows[lag->count++] = (struct lag_row){
+                .topic = row->topic, .partition = row->partition, .committed = -1};
+    lag_merge_rows(lag);
+    return EXIT_DONE;
 }
 
 /* Where each row's partition ends (`edge` LATEST) or starts. */
@@ -129,8 +175,10 @@ int lag_read(struct invocation *i, const char *group, struct lag *out)
     }
     if (code == EXIT_DONE) {
         gather(&lag);
-        code = fill(i, &lag);
+        code = lag_add_uncommitted(i, &lag);
     }
+    if (code == EXIT_DONE)
+        code = fill(i, &lag);
     if (code != EXIT_DONE)
         lag_release(&lag);
     else
@@ -145,5 +193,6 @@ void lag_release(struct lag *lag)
         leat_reply_free(lag->offsets);
     if (lag->members != NULL)
         leat_reply_free(lag->members);
+    leat_reply_free(lag->partitions);
     *lag = (struct lag){0};
 }

@@ -21,8 +21,10 @@ struct lag {
     int64_t total;
     leat_reply *offsets; /* what the rows point into */
     leat_reply *members;
+    leat_reply *partitions;
 };
 
-/* All partitions that the group has committed for or works on. Prints its own errors. */
+/* All partitions of the topics that the group has committed for or works on. Prints its
+ * own errors. */
 int lag_read(struct invocation *i, const char *group, struct lag *out);
 void lag_release(struct lag *lag);

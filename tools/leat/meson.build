@@ -68,6 +68,7 @@ leat_tool = executable(
   'start.c',
   'stopped_broker.c',
   'strangers.c',
+  'survey.c',
   'table.c',
   'topic.c',
   'units.c',

@@ -18,9 +18,6 @@ int groups_ask(struct invocation *i, leat_reply **reply);
 /* strangers.c: a line if the broker that answers serves other machines without a login.
  */
 void strangers_tell(struct invocation *i);
-/* problems.c: what the brokers say is wrong, and that as sentences. */
-int problems_ask(struct invocation *i, leat_reply **reply, uint64_t *unlisted);
-void problems_print(const leat_reply *problems, uint64_t unlisted);
 /* cluster_upgrade.c: the feature level, and whether it can be raised. */
 void levels_print(struct invocation *i);
 
@@ -56,6 +53,7 @@ int run_quota_set(struct invocation *i);
 int run_quota_unset(struct invocation *i);
 int run_cluster_status(struct invocation *i);
 int run_cluster_problems(struct invocation *i);
+int run_cluster_check(struct invocation *i);
 int run_cluster_wait(struct invocation *i);
 int run_cluster_quorum(struct invocation *i);
 int run_cluster_recover(struct invocation *i);

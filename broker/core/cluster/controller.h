@@ -27,6 +27,11 @@ struct controller_options {
     void (*on_log)(void *ctx, int level, const char *event, const char *text);
     /* What is wrong on this broker, in `arena`; NULL without memory. */
     Leat__Problems *(*problems)(void *ctx, struct arena *arena);
+    /* Likewise what is wrong with the cluster, after taking the request's report. */
+    Leat__Problems *(*cluster_problems)(void *ctx, const Leat__DescribeClusterRequest *q,
+                                        struct arena *arena);
+    /* There is no controller, and that broker does not answer this one. */
+    bool (*is_unreachable)(void *ctx, int32_t node_id);
     void *ctx;
 };
 
@@ -48,6 +53,11 @@ void controller_request(struct controller *c, struct request *r, struct instant 
  * go home, internal topics. Only once the deadline has come. */
 void controller_tick(struct controller *c, struct instant now);
 int64_t controller_deadline(const struct controller *c);
+
+/* The gauges of the cluster: current on the active controller, and 0 elsewhere; or, on
+ * any broker, the last known state with unreachable brokers counted as fenced. */
+void controller_gauges(const struct controller *c);
+void controller_gauges_without_quorum(const struct controller *c);
 
 /* What change_create and its like need to know of the cluster now. */
 struct change_rules controller_rules(const struct controller *c);

@@ -137,4 +137,3 @@ bool controller_tell_levels(struct controller *c, struct request *r,
 void handle_describe_cluster(struct controller *c, struct request *r);
 /* Keep what a broker says is wrong there, in place of what it said before. */
 void session_hear_problems(struct session *s, const Leat__Problems *problems);
-void controller_gauges(const struct controller *c);

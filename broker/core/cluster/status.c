@@ -2,7 +2,8 @@
  *
  * How the cluster is: for operators who ask, and for the metrics page. */
 #include "broker/core/cluster/controller_inner.h"
-#include "broker/core/metadata/placement.h"
+#include "broker/core/cluster/findings.h"
+#include "broker/core/quorum/contact.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/memory.h"
@@ -44,24 +45,38 @@ static uint64_t count_offline(const struct controller *c)
     return offline;
 }
 
-void controller_gauges(const struct controller *c)
+/* Without `is_reporting` all are 0. */
+static void status_set_gauges(const struct controller *c, bool is_reporting)
 {
     static const struct tally nothing;
-    const struct tally *t = c->active ? &c->o.image->tally : &nothing;
+    const struct tally *t = is_reporting ? &c->o.image->tally : &nothing;
     uint64_t active = 0, fenced = 0;
     struct metrics *m = c->o.metrics;
 
-    for (size_t i = 0; c->active && i < c->o.image->broker_count; i++) {
-        active += c->o.image->brokers[i].state == BROKER_ACTIVE;
-        fenced += c->o.image->brokers[i].state == BROKER_FENCED;
+    for (size_t i = 0; is_reporting && i < c->o.image->broker_count; i++) {
+        const struct image_broker *b = &c->o.image->brokers[i];
+        const bool is_unreachable = c->o.is_unreachable(c->o.ctx, b->node_id);
+
+        active += b->state == BROKER_ACTIVE && !is_unreachable;
+        fenced += b->state == BROKER_FENCED || is_unreachable;
     }
     metric_set(m, METRIC_BROKERS_ACTIVE, active);
     metric_set(m, METRIC_BROKERS_FENCED, fenced);
     metric_set(m, METRIC_LEADERLESS, (uint64_t)t->leaderless);
-    metric_set(m, METRIC_OFFLINE, c->active ? count_offline(c) : 0);
+    metric_set(m, METRIC_OFFLINE, is_reporting ? count_offline(c) : 0);
     metric_set(m, METRIC_UNDER_REPLICATED, (uint64_t)t->under_replicated);
     metric_set(m, METRIC_UNDER_MIN_IN_SYNC, (uint64_t)t->under_min_in_sync);
     metric_set(m, METRIC_MOVING, (uint64_t)t->moving);
+}
+
+void controller_gauges(const struct controller *c)
+{
+    status_set_gauges(c, c->active);
+}
+
+void controller_gauges_without_quorum(const struct controller *c)
+{
+    status_set_gauges(c, true);
 }
 
 static const struct session *session_of(const struct controller *c, int32_t node_id)
@@ -72,8 +87,6 @@ static const struct session *session_of(const struct controller *c, int32_t node
     return NULL;
 }
 
-/* Replicas that a drain cannot move: each other broker that is free has the partition
- * already, or the partition has no room for the replica that a move adds first. */
 static void count_homeless(const struct image *image, Leat__DescribeClusterResponse *a)
 {
     const struct topic *topic;
@@ -82,9 +95,7 @@ static void count_homeless(const struct image *image, Leat__DescribeClusterRespo
         for (int32_t n = 0; n < topic->partition_count; n++) {
             const struct image_partition *p = &topic->partitions[n];
 
-            if (p->adding_count > 0 || p->removing_count > 0 ||
-                (p->replica_count < PARTITION_REPLICAS_MAX &&
-                 placement_has_home(image, p->replicas, p->replica_count)))
+            if (!partition_has_no_drain_target(image, p))
                 continue;
             for (size_t b = 0; b < a->n_brokers; b++)
                 a->brokers[b]->homeless +=
@@ -135,21 +146,45 @@ static bool describe(const struct controller *c, struct request *r,
     out->host = answer_text(r, b->at.host);
     out->port = b->at.port;
     out->rack = answer_text(r, b->rack);
-    out->state = answer_constant(states[b->state]);
+    out->state = answer_constant(b->state == BROKER_ACTIVE &&
+                                         c->o.is_unreachable(c->o.ctx, b->node_id)
+                                     ? "unreachable"
+                                     : states[b->state]);
     out->draining = b->draining;
     out->broker_epoch = b->epoch;
     out->silent_ms = s == NULL                    ? -1
                      : b->node_id == c->o.node_id ? 0
+                     : !s->told                   ? -1
                                                   : c->now.mono_ms - s->heard_ms;
     out->applied_offset = s ? s->applied : -1;
     out->faulty = s ? s->faults.count : 0;
     out->software_version = answer_text(r, b->version);
-    out->voter = quorum_is_voter(c->o.quorum, b->node_id);
+    out->voter = quorum_counts_vote_of(c->o.quorum, b->node_id, b->directory);
     out->replicas = (uint64_t)load.replicas;
     out->leaders = (uint64_t)load.leaders;
     out->out_of_sync = (uint64_t)load.out_of_sync;
     return out->host != NULL && out->rack != NULL && out->software_version != NULL &&
            status_add_problems(c, s, &r->arena, out);
+}
+
+/* False: the arena is at its limit. */
+static bool status_add_cluster_problems(const struct controller *c, struct request *r,
+                                        Leat__DescribeClusterResponse *a)
+{
+    a->node_id = c->o.node_id;
+    a->cluster_problems = c->o.cluster_problems(
+        c->o.ctx, REQUEST_AS(Leat__DescribeClusterRequest, r), &r->arena);
+    return a->cluster_problems != NULL;
+}
+
+static void status_answer_local(const struct controller *c, struct request *r,
+                                Leat__DescribeClusterResponse *a)
+{
+    a->local_problems = c->o.problems(c->o.ctx, &r->arena);
+    if (a->local_problems == NULL)
+        request_refuse_memory(r);
+    else
+        request_answer(r, &a->base);
 }
 
 void handle_describe_cluster(struct controller *c, struct request *r)
@@ -164,8 +199,13 @@ void handle_describe_cluster(struct controller *c, struct request *r)
         a->brokers =
             ANSWER_ARRAY(Leat__BrokerStatus, leat__broker_status, r, image->broker_count);
     if (a == NULL || a->brokers == NULL ||
-        !answer_id(r, &r->node->o.cluster_id, &a->cluster_id)) {
+        !answer_id(r, &r->node->o.cluster_id, &a->cluster_id) ||
+        !status_add_cluster_problems(c, r, a)) {
         request_refuse_memory(r);
+        return;
+    }
+    if (REQUEST_AS(Leat__DescribeClusterRequest, r)->local) {
+        status_answer_local(c, r, a);
         return;
     }
     a->controller_id = quorum_leader(c->o.quorum, &at);

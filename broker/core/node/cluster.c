@@ -9,6 +9,7 @@
 #include "broker/core/quorum/quorum.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
+#include "broker/core/node/health.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/shard/addresses.h"
 #include "proto/base/check.h"
@@ -29,9 +30,13 @@ static bool views_differ(const struct cluster_view *a, const struct cluster_view
            strcmp(a->controller_at.host, b->controller_at.host) != 0;
 }
 
-/* Once, when it has joined. */
+/* Once, when it has joined. A new cluster has its level only when it has its voters. */
 static void tell_listeners(struct node *n)
 {
+    if (inner(n)->has_checked_listeners ||
+        (n->o.bootstrap_count > 1 && n->image->voter_count == 0))
+        return;
+    inner(n)->has_checked_listeners = true;
     if (n->told.count > 1 && node_level(n) < LEVEL_OF_ADDRESSES)
         node_log(n, LOG_LEVEL_WARN, "listeners",
                  "clients that come by a listener with a name are told its address of "
@@ -48,10 +53,10 @@ static void look(struct node *n)
     /* Metadata that cannot advance would keep clients from finding the new leaders. */
     view.knows = (n->view.knows || member_link_is_active(inner(n)->member)) &&
                  !node_yields_for_hung_disk(n) && !quorum_has_conflict(n->quorum);
+    if (view.knows)
+        tell_listeners(n);
     if (!views_differ(&view, &n->view))
         return;
-    if (view.knows && !n->view.knows)
-        tell_listeners(n);
     n->view = view;
     node_look_behind(n);
     errand_copy_to_shards(n, &n->view, sizeof n->view);
@@ -191,6 +196,8 @@ static void open_controller(struct node *n)
         .random = prng_split(&n->random, 3),
         .on_log = on_log,
         .problems = node_tell_problems,
+        .cluster_problems = node_describe_cluster_problems,
+        .is_unreachable = node_is_peer_unreachable,
         .ctx = n,
     };
 

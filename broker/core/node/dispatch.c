@@ -112,6 +112,8 @@ static void run_on_controller(struct node *n, struct request *r)
     struct endpoint at;
 
     if (quorum_is_active(n->quorum) ||
+        (r->row->api == RPC_DESCRIBE_CLUSTER &&
+         REQUEST_AS(Leat__DescribeClusterRequest, r)->local) ||
         (route->where == ANYWHERE && (r->peer >= 0 || quorum_leader(n->quorum, &at) < 0)))
         route->run(n, r);
     else

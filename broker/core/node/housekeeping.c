@@ -1,13 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/node/housekeeping.h"
 
+#include "broker/core/node/health.h"
+#include "broker/core/group/coordinator.h"
+#include "broker/core/group/lag_monitor.h"
+#include "broker/core/group/unrest.h"
 #include "broker/core/records/leader.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 
-enum { EVERY_MS = 1000, TOLD_MS = 3600 * 1000 };
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { EVERY_MS = 1000, TOLD_MS = 3600 * 1000, FILLING_MARGIN_GIB = 20 };
+
+/* Warns when less than a tenth of the disk, and at most FILLING_MARGIN_GIB, is left above
+ * disk.reserve. The warning ends a tenth of that margin higher. */
+static void housekeeping_check_free_space(struct node *n, const struct store_stats *s)
+{
+    const uint64_t reserve = (uint64_t)config_number(n->o.config, CONFIG_DISK_RESERVE);
+    const uint64_t most = (uint64_t)FILLING_MARGIN_GIB << 30;
+    uint64_t margin = s->disk_bytes / 10 < most ? s->disk_bytes / 10 : most;
+
+    if (inner(n)->is_disk_filling)
+        margin += margin / 10;
+    inner(n)->is_disk_filling =
+        s->free_bytes >= reserve && s->free_bytes - reserve < margin;
+    if (inner(n)->is_disk_filling)
+        problem_begin(n, PROBLEM_DISK_FILLING, "",
+                      "%" PRIu64 " of %" PRIu64 " MiB are free; produce requests are "
+                      "refused below %" PRIu64 " MiB",
+                      s->free_bytes >> 20, s->disk_bytes >> 20, reserve >> 20);
+    else
+        problem_end(n, PROBLEM_DISK_FILLING, "");
+}
 
 static void look_at_store(struct node *n)
 {
@@ -35,6 +63,7 @@ static void look_at_store(struct node *n)
         metric_set(m, METRIC_DISK_FREE, s.free_bytes);
         metric_set(m, METRIC_TOPICS, image_topic_count(n->image));
         metric_set(m, METRIC_PARTITIONS, (uint64_t)n->image->partition_count);
+        housekeeping_check_free_space(n, &s);
     }
     node_watch_disk(n, &s);
 }
@@ -122,14 +151,41 @@ static void fire(struct node *n, struct timer *t)
     if (n->quorum != NULL) {
         node_look_behind(n);
         tell_recovery(n);
+        health_tick(inner(n)->health);
+        if (coordinator_is_ready(n->coordinator) && !n->stopping)
+            unrest_sweep(n->coordinator);
+        lag_monitor_tick(inner(n)->lag_monitor);
     }
     look_at_store(n);
     look_at_replicas(n);
     timer_set(n, t, n->now.mono_ms + EVERY_MS);
 }
 
+static void housekeeping_report_lag(struct node *n, const char *group, const char *detail)
+{
+    char place[PROBLEM_PLACE];
+
+    snprintf(place, sizeof place, "group %s", group);
+    if (detail == NULL)
+        problem_end(n, PROBLEM_GROUP_LAGGING, place);
+    else
+        problem_begin(n, PROBLEM_GROUP_LAGGING, place, "%s", detail);
+}
+
 void housekeeping_start(struct node *n)
 {
+    if (n->quorum != NULL) {
+        inner(n)->health = health_new(n);
+        inner(n)->lag_monitor = lag_monitor_new(n, housekeeping_report_lag);
+    }
     inner(n)->housekeeping.fire = fire;
     fire(n, &inner(n)->housekeeping);
+}
+
+void housekeeping_release(struct node *n)
+{
+    if (inner(n)->health == NULL)
+        return;
+    health_free(inner(n)->health);
+    lag_monitor_free(inner(n)->lag_monitor);
 }

@@ -19,3 +19,5 @@ struct replica_look {
 };
 
 void housekeeping_start(struct node *n);
+/* Also if it was never started. */
+void housekeeping_release(struct node *n);

@@ -16,7 +16,9 @@
 #include "storage/store.h"
 
 struct fetchers;
+struct health;
 struct isr_link;
+struct lag_monitor;
 struct member_link;
 struct repair_link;
 
@@ -66,6 +68,12 @@ struct inner {
     struct member_link *member;
     struct clock_monitor *clock_monitor;
     struct problem_list *shard_problems; /* as the shards have told them */
+    struct problems cluster_problems;
+    struct health *health;
+    struct lag_monitor *lag_monitor;
+    bool is_disk_filling;
+    bool has_checked_listeners;
+    bool awaits_vote; /* the voter of this id was seen to have another directory */
     struct timer pulse;
     bool *hung_disks;                /* per shard, like the next: node_disk_hangs */
     unsigned *missed_beats;          /* per shard; NULL: there is one only */

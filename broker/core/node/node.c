@@ -287,6 +287,7 @@ static void node_free(struct node *n)
     node_release_faults(n);
     node_release_doubts(n);
     node_release_problems(n);
+    housekeeping_release(n);
     records_free(n->records);
     if (n->fetch_sessions != NULL)
         n->free_fetch_sessions(n->fetch_sessions);

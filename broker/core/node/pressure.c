@@ -13,8 +13,8 @@
 #include <stdio.h>
 
 enum {
-    SLOW_MS = 100,     /* a healthy disk writes a group in less, spinning ones too */
-    SLOW_SECONDS = 10, /* a hiccup is no news */
+    SLOW_MS = 100,    /* a healthy disk writes a group in less, spinning ones too */
+    SLOW_SECONDS = 4, /* a hiccup is no news */
     CROWDED_SECONDS = 3,
     CALM_SECONDS = 30,
     HUNG_SECONDS = 5,
@@ -119,11 +119,11 @@ static void watch_writes(struct node *n, const struct store_stats *now)
         writes > 0 ? (is->write_us - was->write_us) / writes / 1000 : 1000;
     const bool slow = writes > 0 ? ms >= SLOW_MS : was->writing && is->writing;
 
-    if (lasts(&inner(n)->pressure.slow, slow, SLOW_SECONDS))
+    if (!lasts(&inner(n)->pressure.slow, slow, SLOW_SECONDS))
+        problem_end(n, PROBLEM_DISK_SLOW, "");
+    else if (slow)
         problem_begin(n, PROBLEM_DISK_SLOW, "", "a journal write takes %" PRIu64 " ms",
                       ms);
-    else
-        problem_end(n, PROBLEM_DISK_SLOW, "");
     inner(n)->pressure.journal = *is;
 }
 

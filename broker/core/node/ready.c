@@ -5,6 +5,7 @@
  * other must wait for that, or partitions lose a second replica. */
 #include "broker/core/cluster/member.h"
 #include "broker/core/node/inner.h"
+#include "broker/core/quorum/contact.h"
 
 #include <stdio.h>
 
@@ -66,12 +67,28 @@ static void count_behind(struct node *n)
         }
 }
 
+/* A voter's broker with a new directory does not vote, so stopping the next broker could
+ * end the quorum. While the voter is swapped this id is missing from an even number of
+ * voters; an odd number without it means that it was removed for good. */
+static bool node_awaits_vote(const struct node *n)
+{
+    size_t count;
+    const struct voter *voters = quorum_committed_voters(n->quorum, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (voters[i].node_id == n->o.node_id)
+            return !uuid_is_zero(voters[i].directory) &&
+                   !uuid_equal(voters[i].directory, n->o.directory);
+    return inner(n)->awaits_vote && count % 2 == 0;
+}
+
 void node_look_behind(struct node *n)
 {
     if (inner(n)->caught_up || !member_link_is_active(inner(n)->member))
         return;
     count_behind(n);
-    if (inner(n)->behind > 0)
+    inner(n)->awaits_vote = node_awaits_vote(n);
+    if (inner(n)->behind > 0 || inner(n)->awaits_vote)
         return;
     inner(n)->caught_up = true;
     node_log(
@@ -84,6 +101,12 @@ bool node_has_caught_up(const struct node *n, char why[static 160])
     why[0] = '\0';
     if (inner(n)->caught_up)
         return true;
+    if (inner(n)->behind == 0 && inner(n)->awaits_vote) {
+        snprintf(why, 160,
+                 "serving, but this broker's new data directory is not a voter of the "
+                 "metadata quorum yet: stop no other broker");
+        return false;
+    }
     snprintf(why, 160,
              "serving, but %zu replicas on this broker are not in sync yet, first %s: "
              "stop no other broker",

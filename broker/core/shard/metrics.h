@@ -7,7 +7,7 @@
  * time. */
 #pragma once
 
-#include "broker/core/shard/problems.h"
+#include "broker/core/shard/problem_board.h"
 
 #include <stdatomic.h>
 #include <stdint.h>
@@ -29,6 +29,7 @@ struct metrics {
     _Atomic uint64_t errors[METRIC_API_MAX];
     _Atomic uint64_t micros[METRIC_API_MAX];
     _Atomic uint64_t problems[PROBLEM_KINDS]; /* that there are now, per kind */
+    struct problem_board problem_board;
 };
 
 /* Only the owning shard writes, so no read-modify-write is needed. */

@@ -31,6 +31,7 @@ struct node_options {
     const char *rack;
     const struct voter *bootstrap; /* the first controllers (quorum.h); none: alone */
     size_t bootstrap_count;
+    bool has_other_cluster_id; /* than a new directory would get from the secret */
     const struct bytes *first_records; /* of a new metadata log (quorum.h) */
     size_t first_record_count;
     bool doubtful;       /* recovery says so: what was acknowledged last may be missing */

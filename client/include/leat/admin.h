@@ -286,13 +286,17 @@ LEAT_API LEAT_MUST_CHECK int leat_brokers_describe(leat_client *client,
 LEAT_API const leat_broker_row *leat_reply_broker_state(const leat_reply *reply,
                                                         size_t index);
 
-typedef struct leat_problem_row { /* something that is wrong on a broker, in one place */
-    int32_t node_id;
+typedef struct leat_problem_row { /* something that is wrong, in one place */
+    int32_t node_id;    /* the broker that it concerns, else the one that reports it */
     const char *kind;   /* "disk_full": as in the log and the metric leat_problems */
     const char *place;  /* "orders/3", "group billing"; "": the whole broker */
     int64_t since_ms;   /* since 1970 */
     const char *text;   /* what is wrong, and what was seen */
     const char *advice; /* what to do next */
+    /* "warning": the cluster is healthy all the same; "degraded": data is damaged, or the
+     * next failure may not be survived; "unavailable": requests fail now. */
+    const char *severity;
+    bool of_cluster; /* about the quorum, partitions or an absent broker */
 } leat_problem_row;
 
 /* All that the brokers say is wrong. `unlisted` (may be NULL): there are so many more. */
@@ -300,6 +304,20 @@ LEAT_API LEAT_MUST_CHECK int leat_problems_describe(leat_client *client,
                                                     leat_reply **reply,
                                                     uint64_t *unlisted, int timeout_ms,
                                                     leat_error *error);
+/* What the broker that receives the request knows by itself, also if it cannot reach a
+ * controller. One attempt is made; to choose the broker, use a new client with only its
+ * address. `node_id` (may be NULL) is that broker's; 0 if it runs 0.8.0 or older, and
+ * then the rows are those of leat_problems_describe. */
+LEAT_API LEAT_MUST_CHECK int leat_problems_describe_local(
+    leat_client *client, leat_reply **reply, uint64_t *unlisted, int32_t *node_id,
+    int timeout_ms, leat_error *error);
+/* Tells the controller that, of all active brokers, these do not answer at the addresses
+ * that they advertise. It lists them as address_unreachable until the next report, for
+ * five minutes at most. */
+LEAT_API LEAT_MUST_CHECK int leat_unreachable_report(leat_client *client,
+                                                     const int32_t *node_ids,
+                                                     size_t count, int timeout_ms,
+                                                     leat_error *error);
 LEAT_API const leat_problem_row *leat_reply_problem(const leat_reply *reply,
                                                     size_t index);
 

@@ -6,6 +6,8 @@
 #include "tests/support/suite.h"
 
 #include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -122,10 +124,50 @@ START_TEST(floods_are_held_back)
 }
 END_TEST
 
+/* Returns the count that the line log.dropped reports; counts the lines before it. */
+static uint64_t read_until_drop_report(int fd, uint64_t *lines)
+{
+    FILE *in = fdopen(fd, "r");
+    char line[SINK_LINE_MAX];
+    uint64_t dropped;
+
+    for (*lines = 0;; ++*lines) {
+        ck_assert_ptr_nonnull(fgets(line, sizeof line, in));
+        if (strstr(line, "log.dropped") != NULL)
+            break;
+        ck_assert_ptr_nonnull(strstr(line, "info  records_deleted: a whole line  i="));
+    }
+    dropped = strtoull(strstr(line, "lines=") + strlen("lines="), NULL, 10);
+    fclose(in);
+    return dropped;
+}
+
+START_TEST(lines_beyond_the_buffer_are_dropped_and_counted_while_nobody_reads)
+{
+    enum { LINES = 3 * SINK_QUEUE_BYTES / 64 };
+    uint64_t written, dropped;
+    int pipes[2];
+
+    ck_assert_int_eq(pipe(pipes), 0);
+    /* A blocking descriptor: tests/system/test_problems.py. */
+    ck_assert_int_eq(fcntl(pipes[1], F_SETFL, O_NONBLOCK), 0);
+    sink_init(pipes[1], LOG_FORMAT_TEXT, LOG_LEVEL_INFO);
+    sink_start_writer();
+    for (unsigned i = 0; i < LINES; i++)
+        SAY(INFO, "records_deleted", "a whole line", NUM("i", i));
+    dropped = read_until_drop_report(pipes[0], &written);
+    ck_assert_uint_gt(dropped, 0);
+    ck_assert_uint_eq(dropped, sink_dropped());
+    ck_assert_uint_eq(written + dropped, LINES);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, text_is_for_people);
     tcase_add_test(tc, json_is_for_machines);
     tcase_add_test(tc, long_lines_are_cut_between_fields);
     tcase_add_test(tc, floods_are_held_back);
+    tcase_add_test(tc,
+                   lines_beyond_the_buffer_are_dropped_and_counted_while_nobody_reads);
 }

@@ -111,8 +111,29 @@ START_TEST(page_is_well_formed)
 }
 END_TEST
 
+START_TEST(a_problem_has_its_place_escaped_and_its_advice_filled_in)
+{
+    static struct metrics a, b;
+    const struct problem_board_row row = {.since_ms = 1700000000999,
+                                          .kind = PROBLEM_BROKER_UNUSED,
+                                          .node_id = 12,
+                                          .place = "a\"b\\c\n"};
+    char *page;
+
+    problem_board_write(&b.problem_board, &row, 1);
+    page = render(&a, &b);
+    ck_assert_ptr_nonnull(
+        strstr(page, "\nleat_problem_since_seconds{kind=\"broker_unused\",severity="
+                     "\"warning\",place=\"a\\\"b\\\\c\\n\",advice="));
+    ck_assert_ptr_nonnull(
+        strstr(page, "'leat broker remove 12'\",shard=\"1\"} 1700000000\n"));
+    free(page);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_problem_has_its_place_escaped_and_its_advice_filled_in);
     tcase_add_test(tc, shards_are_summed);
     tcase_add_test(tc, page_is_well_formed);
 }

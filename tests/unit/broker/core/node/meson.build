@@ -31,6 +31,7 @@ foreach name, how : {
   'clock': sim_storage,
   'forward': fake_storage,
   'health': sim_storage,
+  'problem_list': sim_storage,
   'bad_answers': fake_storage,
   'snapshot_transfer': sim_storage,
 }

@@ -129,9 +129,9 @@ START_TEST(a_journal_write_that_does_not_end_is_a_slow_disk)
     pass_seconds(1);
     simdisk_hold(disk(), DISK_WRITE, "journal", 1);
     ask_produce_to(w, "t", 0, 1);
-    pass_seconds(9);
+    pass_seconds(3);
     ck_assert_uint_eq(problems(PROBLEM_DISK_SLOW), 0);
-    pass_seconds(4);
+    pass_seconds(3);
     ck_assert_uint_eq(problems(PROBLEM_DISK_SLOW), 1);
     simdisk_release(disk());
     pass_seconds(32);

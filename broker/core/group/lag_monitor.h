@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Finds lagging groups on the coordinator. For each group it samples the
+ * high watermarks of partitions with a committed offset. A group that has not committed
+ * up to a sample after group.lag.warning.ms lags, until it reaches a sample in time. This
+ * depends neither on the rate of records nor on their timestamps.
+ *
+ * A tick asks about a bounded number of partitions. A sample of a large group covers a
+ * part of its partitions: those that lagged, and then others in turn.
+ *
+ * Lives on shard 0. Free it after the wire has ended all calls. */
+#pragma once
+
+struct lag_monitor;
+struct node;
+
+/* Runs inside lag_monitor_tick, also without a change. `detail` says how far the group
+ * lags; NULL: it does not. */
+typedef void lag_report_cb(struct node *n, const char *group, const char *detail);
+
+struct lag_monitor *lag_monitor_new(struct node *n, lag_report_cb *report);
+void lag_monitor_free(struct lag_monitor *m);
+/* Once a second. */
+void lag_monitor_tick(struct lag_monitor *m);
