@@ -28,6 +28,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 BUILD = ROOT / "build/coverage"
 SIMULATOR = "tests/sim/leat-sim"
+DISASTERS = ["tests/sim/leat-disasters", "1..100"]
 UNIT_TESTS = ("tests/unit/storage/", "tests/unit/broker/")
 TIMEOUT_S = 3600
 
@@ -67,6 +68,7 @@ def select_commands(options: argparse.Namespace, *, whole: bool) -> list[Command
             sys.exit(f"coverage: no unit test's path starts with {prefix}")
     return [*(Command([SIMULATOR, "--keep-going", "--jobs", "1", *line.split()], {})
               for line in simulations),
+            *([Command(DISASTERS, {})] if whole else []),
             *(command for name, command in units if name.startswith(tuple(tests)))]
 
 

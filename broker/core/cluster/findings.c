@@ -170,6 +170,23 @@ static bool partition_is_under_replicated(const struct topic *topic,
     return p->in_sync_count < p->replica_count - p->adding_count;
 }
 
+static bool partition_is_restoring(const struct topic *topic,
+                                   const struct image_partition *p)
+{
+    (void)p;
+    return topic_is_restoring(topic);
+}
+
+static bool image_has_restore(const struct image *image)
+{
+    const struct topic *topic;
+
+    for (size_t i = 0; (topic = map_next(&image->by_name, &i)) != NULL;)
+        if (topic_is_restoring(topic))
+            return true;
+    return false;
+}
+
 static void findings_add_topics(struct findings *f, const struct image *image,
                                 enum problem_kind kind, partition_test *is_affected)
 {
@@ -238,6 +255,8 @@ void findings_add_partitions(struct findings *f, const struct image *image)
     if (t->under_replicated > 0)
         findings_add_topics(f, image, PROBLEM_PARTITIONS_UNDER_REPLICATED,
                             partition_is_under_replicated);
+    if (image_has_restore(image))
+        findings_add_topics(f, image, PROBLEM_RESTORE_INCOMPLETE, partition_is_restoring);
     for (size_t i = 0; i < image->broker_count; i++) {
         const struct image_broker *b = &image->brokers[i];
 

@@ -27,8 +27,8 @@ void findings_add_broker(struct findings *f, enum problem_kind kind, int32_t nod
 void findings_add_brokers(struct findings *f, const struct image *image);
 void findings_add_voters(struct findings *f, const struct image *image,
                          const struct voter *voters, size_t count);
-/* Walks all partitions once for each kind that the image's tally counts, and once for
- * each draining broker that has replicas. */
+/* Walks all topics once; and all partitions once for each kind that occurs, and for each
+ * draining broker that has replicas. */
 void findings_add_partitions(struct findings *f, const struct image *image);
 
 /* A drain cannot move a replica of this partition: each other broker that is free has

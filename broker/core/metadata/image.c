@@ -102,6 +102,13 @@ bool topic_is_internal(const struct topic *topic)
     return strcmp(topic->name, GROUPS_TOPIC) == 0;
 }
 
+bool topic_is_restoring(const struct topic *topic)
+{
+    const enum topic_key key = TOPIC_KEY_RESTORE_STARTED_MS;
+
+    return (topic->config.set >> key & 1) && topic->config.value[key] != 0;
+}
+
 int64_t topic_value(const struct topic *topic, const struct topic_config *defaults,
                     enum topic_key key)
 {

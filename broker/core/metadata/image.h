@@ -179,3 +179,5 @@ size_t image_topic_count(const struct image *image);
 #define GROUPS_TOPIC "__groups"
 extern const struct uuid groups_topic_id;
 bool topic_is_internal(const struct topic *topic);
+/* Only the topic's own setting counts, never a default of the broker or the cluster. */
+bool topic_is_restoring(const struct topic *topic);

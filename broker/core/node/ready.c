@@ -19,7 +19,11 @@ bool node_is_ready(const struct node *n, char why[static 160])
     const struct cluster_view *v = &n->view;
 
     why[0] = '\0';
-    if (v->controller < 0)
+    if (n->quorum != NULL && quorum_has_conflict(n->quorum))
+        snprintf(why, 160,
+                 "this broker has committed metadata that the quorum lacks: see "
+                 "metadata_conflict in the log");
+    else if (v->controller < 0)
         snprintf(why, 160,
                  "no controller: a majority of the quorum's voters must be up and reach "
                  "each other; see peer.lost in the log");

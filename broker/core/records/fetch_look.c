@@ -101,7 +101,9 @@ static void look_for_replica(struct node *n, struct fetch_group *g,
         out_of_range(g, part, p);
         return;
     }
-    if (!is_empty(part, p) && (!PLANT(6) || part->offset > log_end(p->log)))
+    if (PLANT(33))
+        part->status = part->offset > log_end(p->log) ? STATUS_NOT_LEADER : STATUS_OK;
+    else if (!is_empty(part, p) && (!PLANT(6) || part->offset > log_end(p->log)))
         check_history(part, p->log);
     if (part->diverges && part->diverging_epoch < 0)
         nothing_in_common(g, part, p);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/fetch.h"
-#include "broker/core/records/produce_restore.h"
 #include "broker/core/shard/permit.h"
 
 #include <string.h>

@@ -5,13 +5,6 @@
 #include "proto/base/check.h"
 #include "storage/damage.h"
 
-bool topic_is_restoring(const struct topic *topic)
-{
-    const enum topic_key key = TOPIC_KEY_RESTORE_STARTED_MS;
-
-    return (topic->config.set >> key & 1) && topic->config.value[key] != 0;
-}
-
 enum status restore_check_topic(struct produce_part *part, const struct topic *topic)
 {
     const bool is_restore = part->group->produce->is_restore;

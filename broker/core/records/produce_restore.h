@@ -15,9 +15,6 @@
 struct produce_part;
 struct topic;
 
-/* Only the topic's own setting counts, never a default of the broker or the cluster. */
-bool topic_is_restoring(const struct topic *topic);
-
 /* POLICY_VIOLATION, with part->reason, if the topic does not take this kind of request.
  */
 STATUS_MUST_CHECK enum status restore_check_topic(struct produce_part *part,

@@ -6,6 +6,7 @@
 #include "broker/core/metadata/id_set.h"
 #include "broker/core/metadata/image_topic.h"
 #include "broker/core/quorum/records.h"
+#include "proto/base/mark.h"
 #include "storage/paths.h"
 #include "storage/snapshot.h"
 
@@ -268,7 +269,8 @@ static void plan_emit_voters_and_ids(struct plan_snapshot *s)
 
     voters_pack(&packed, &self, 1);
     CHECK(!writer_status(&packed));
-    s->out.emit(s->out.to, (struct bytes){packed.data, packed.len});
+    if (!PLANT(34))
+        s->out.emit(s->out.to, (struct bytes){packed.data, packed.len});
     writer_release(&packed);
     ids.next = plan_raise_id(s, r->image.next_producer_id);
     record.kind_case = LEAT__METADATA__RECORD__KIND_PRODUCER_IDS;

@@ -102,6 +102,7 @@ static void damage_apply(struct scene *s, struct damage *d)
 /* In any order, some of them later than the controller waits. */
 static void day_start_all(struct scene *s)
 {
+    const int64_t least_ms = chance_one_in(&s->random, 2) ? 1 : 3000;
     const int first = day_any_broker(s), step = chance_one_in(&s->random, 2) ? 1 : -1;
 
     for (int i = 0; i < scene_brokers(s); i++) {
@@ -110,17 +111,19 @@ static void day_start_all(struct scene *s)
         if (s->cluster.brokers[broker].life != BROKER_DOWN)
             continue;
         operator_start_broker(s, broker);
-        if (chance_one_in(&s->random, 8))
+        if (chance_one_in(&s->random, 8)) {
+            s->spares_records = s->is_survivable;
             day_pass_ms(s, 33000, 36000);
-        else
-            day_pass_ms(s, 1, 8000);
+        } else {
+            day_pass_ms(s, least_ms, 8000);
+        }
     }
 }
 
 static void day_stop_all(struct scene *s)
 {
     const int first = day_any_broker(s);
-    const bool is_at_once = chance_one_in(&s->random, 2);
+    const bool is_at_once = chance_one_in(&s->random, 3);
 
     for (int i = 0; i < scene_brokers(s); i++) {
         day_stop_broker(s, (first + i) % scene_brokers(s));
@@ -158,6 +161,7 @@ static void day_of_lost_volumes(struct scene *s)
         day_pass_ms(s, 1, 3000);
     }
     s->is_survivable = damage_is_survivable(s, &d, stops_all);
+    s->spares_records = d.count == 1 && s->min_in_sync == 2;
     if (stops_all)
         day_stop_all(s);
     for (int i = 0; i < d.count; i++)
@@ -253,7 +257,7 @@ void days_run(struct scene *s)
         ledger_check_served(s);
         operator_undrain(s);
         day_expect_health(s, "D3");
-        s->has_consented = s->is_survivable = false;
+        s->has_consented = s->is_survivable = s->spares_records = false;
         for (int i = 0; i < scene_brokers(s); i++)
             s->is_damaged[i] = false;
     }

@@ -50,7 +50,10 @@ void ledger_note_damage(struct scene *s)
 
 static bool ledger_allows_quarantine(const struct scene *s, const struct entry *e)
 {
-    return s->has_consented || (!e->is_protected && !s->is_survivable);
+    const bool is_promised =
+        e->lane == METADATA_LANE ? s->is_survivable : s->spares_records;
+
+    return s->has_consented || (!e->is_protected && !is_promised);
 }
 
 static _Noreturn void ledger_fail(struct scene *s, const char *id, size_t entry,

@@ -71,8 +71,9 @@ struct scene {
     moment up_since[BROKERS_MAX], frozen_at[BROKERS_MAX];
     bool is_damaged[BROKERS_MAX]; /* emptied or restored, since the cluster was healthy */
     moment damaged_at;
-    bool has_consented; /* to a loss, by a command, since then */
-    bool is_survivable; /* the damage is within the promise of the replication */
+    bool has_consented;  /* to a loss, by a command, since then */
+    bool is_survivable;  /* the damage is within the promise of the replication */
+    bool spares_records; /* that holds for the partitions, if not for the metadata */
 };
 
 static inline int scene_brokers(const struct scene *s)

@@ -37,7 +37,7 @@ static void volume_walk(const struct simdisk *disk, const char *dir,
         if (strcmp(dir, ".") == 0)
             snprintf(path, sizeof path, "%s", name);
         else
-            snprintf(path, sizeof path, "%s/%s", dir, name);
+            CHECK(snprintf(path, sizeof path, "%s/%s", dir, name) < PATH_MAX_BYTES);
         data = simdisk_peek(disk, path, &length);
         if (data == NULL && !simdisk_is_directory(disk, path))
             data = (const uint8_t *)""; /* an empty file */

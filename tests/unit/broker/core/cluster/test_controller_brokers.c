@@ -239,6 +239,10 @@ START_TEST(an_unclean_leader_gets_no_followers_before_it_has_recovered)
     elect.kind = LEAT__ELECT_LEADERS_REQUEST__KIND__UNCLEAN;
     scene_ask(0, RPC_ELECT_LEADERS, &elect);
     scene_join(3);
+    q = scene_proposal("u", IDS(4));
+    q.partitions[0]->recovered = true;
+    q.partitions[0]->partition_epoch--; /* the same set, but the flag is still to clear */
+    expect_error(&q, STATUS_INVALID_UPDATE_VERSION);
     q = scene_proposal("u", IDS(4, 3));
     expect_error(&q, STATUS_INVALID_REQUEST);
     q.partitions[0]->recovered = true;

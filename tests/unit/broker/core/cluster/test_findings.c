@@ -123,6 +123,20 @@ START_TEST(a_drain_without_a_target_is_reported)
 }
 END_TEST
 
+START_TEST(an_unfinished_restore_is_reported)
+{
+    struct topic *topic;
+
+    scene_begin(3, NULL);
+    scene_create("t", 2, IDS(2, 3));
+    ck_assert_str_eq(of_image(), "");
+    topic = scene_topic("t");
+    topic->config.set |= 1ull << TOPIC_KEY_RESTORE_STARTED_MS;
+    topic->config.value[TOPIC_KEY_RESTORE_STARTED_MS] = 1;
+    ck_assert_str_eq(of_image(), "restore_incomplete@topic t#0 ");
+}
+END_TEST
+
 START_TEST(a_few_topics_are_named_and_the_others_share_a_row)
 {
     struct findings f = {0};
@@ -176,6 +190,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, two_voters_are_degraded_only_where_a_third_can_be_added);
     tcase_add_test(tc, the_advice_for_a_fenced_broker_follows_its_drain);
     tcase_add_test(tc, a_drain_without_a_target_is_reported);
+    tcase_add_test(tc, an_unfinished_restore_is_reported);
     tcase_add_test(tc, a_few_topics_are_named_and_the_others_share_a_row);
     tcase_add_test(tc, a_clients_report_lasts_until_the_next_or_a_new_registration);
 }
