@@ -170,6 +170,7 @@ static enum status keep_log(struct machine *m)
     int64_t next = m->applied;
 
     while (next < log_end(m->log)) {
+        const uint64_t gaps = store_await_scrub(m->store);
         struct waited_read w;
         enum status st = read_log(m, next, &w);
 
@@ -179,6 +180,10 @@ static enum status keep_log(struct machine *m)
             st = keep_slice(m, (struct bytes){slice->data, slice->len}, &next);
         }
         log_read_release(&w.read);
+        /* The read began at an index entry, perhaps before damage that does not matter.
+         */
+        if (w.read.status == STATUS_CORRUPT && store_await_scrub(m->store) > gaps)
+            continue;
         if (st || next == w.read.from)
             return st ? st : STATUS_CORRUPT;
     }

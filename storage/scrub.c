@@ -177,6 +177,7 @@ static void close_gap(struct scrub *u, int64_t next)
     if (!damage_note_gap(&u->segment->damage, &u->gap) || u->gap.from == next)
         return;
     MARK("damaged records are found");
+    u->gaps_found++;
     u->segment->hint_offset = -1;
     damage_forget_checked(&u->segment->damage);
     if (o->on_damaged != NULL)
@@ -426,6 +427,13 @@ void scrub_tick(struct store *s)
 void store_scrub(struct store *s, int64_t bytes_per_second)
 {
     s->scrub.rate = bytes_per_second;
+}
+
+uint64_t store_await_scrub(struct store *s)
+{
+    while (s->scrub.suspect_count > 0 && s->scrub.reading)
+        disk_poll(s->disk, true);
+    return s->scrub.gaps_found;
 }
 
 void scrub_release(struct store *s)

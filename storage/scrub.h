@@ -23,6 +23,7 @@ struct suspect {
 };
 
 struct scrub {
+    uint64_t gaps_found;
     struct suspect suspects[SUSPECTS_MAX]; /* the first is being looked at, if `urgent` */
     unsigned suspect_count;
 

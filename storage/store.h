@@ -177,6 +177,9 @@ bool store_awaits_disk(const struct store *s);
 /* How much of the segments is read each second to see whether it is whole; 0: nothing.
  * While others move more than that, it waits. */
 void store_scrub(struct store *s, int64_t bytes_per_second);
+/* For a start: blocks until every place where a read failed has been examined. Returns
+ * the number of damaged ranges found so far; a read can pass those. */
+uint64_t store_await_scrub(struct store *s);
 
 /* How many bytes of appends the journal takes before segments must catch up: who asks
  * others for records asks for no more than that. */
