@@ -197,9 +197,11 @@ void node_follow_partition(struct node *n, struct topic *topic, int32_t number)
                                             : open_partition(n, topic, number);
             node_note_start(ip);
         }
+        ip->local->predates_start |= !news.known;
         ip->local->is_left_behind =
             !news.known || (!image_has(ip->in_sync, ip->in_sync_count, n->o.node_id) &&
-                            !image_has(ip->adding, ip->adding_count, n->o.node_id));
+                            (ip->local->predates_start ||
+                             !image_has(ip->adding, ip->adding_count, n->o.node_id)));
         partition_update(ip->local, &news, n->now);
         node_trim(ip);
         node_see_damage(n, topic, number);

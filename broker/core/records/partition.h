@@ -97,6 +97,7 @@ struct partition {
     struct healing healing;
     bool is_left_behind; /* last known to be neither in sync nor being added, or not known
                           */
+    bool predates_start; /* it was assigned before this process registered */
     int32_t asked_epoch; /* the last leader epoch under which it asked its leader */
     int64_t unneeded_ms; /* since then nobody counts on such a log; 0: somebody does */
     struct machine *machine; /* a state machine over the log that hears of it, or NULL */
