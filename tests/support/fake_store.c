@@ -362,6 +362,11 @@ void store_scrub(struct store *s, int64_t bytes_per_second)
 {
 }
 
+uint64_t store_await_scrub(struct store *s)
+{
+    return 0;
+}
+
 void store_raise_format(struct store *s, unsigned format)
 {
 }
