@@ -124,6 +124,7 @@ broker_core_sources = files(
   'node/deletions.c',
   'node/dispatch.c',
   'node/doubts.c',
+  'node/tails.c',
   'node/early.c',
   'node/faults.c',
   'node/forward.c',

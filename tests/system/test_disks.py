@@ -4,6 +4,7 @@
 import json
 import shutil
 import subprocess
+import time
 import unittest
 
 from leat_cluster import Cluster, ClusterTest, node_metric
@@ -17,13 +18,19 @@ def lines(word, count):
 
 
 class DiskTest(ClusterTest):
-    def start_cluster(self):
-        cluster = Cluster(self.directory, 3)
+    def start_cluster(self, size=3, args=()):
+        cluster = Cluster(self.directory, size, args=args)
         self.brokers.extend(cluster.nodes)
         return cluster.start()
 
     def wait_healthy(self, cluster):
         cluster.ask("cluster", "wait", "--count", "3", "--healthy", "--timeout", "50s")
+
+    def place(self, cluster, *ids):
+        cluster.ask("partition", "move", "t/0", "--to", ",".join(map(str, ids)))
+        until(lambda: cluster.partitions("t")[0]["replicas"] == list(ids), 30, "the move")
+        until(lambda: cluster.leat("partition", "elect", "t/0") and cluster.leaders("t")[0] == ids[0],
+              30, "the preferred leader")
 
     def read(self, cluster):
         return sorted(cluster.ask("consume", "t", "-e").splitlines())
@@ -36,12 +43,69 @@ class Volumes(DiskTest):
         cluster.ask("produce", "t", input=lines("r", 1000))
         for node in cluster.nodes:
             page = Page(self, "replace-disk.md", LEAT_BROKERS=cluster.addresses, COUNT=3)
+            node.stop()
             self.assertNotRegex(page.run(), r"(?m)^t\s")
-            node.kill()
             node.wipe()
             node.start()
             page.run()
         self.assertEqual(self.read(cluster), sorted(lines("r", 1000).splitlines()))
+
+    def test_all_crash_and_the_last_in_sync_replica_returns_old_or_empty(self):
+        cluster = self.start_cluster()
+        first, copy = cluster.nodes[0], f"{self.directory}/copy"
+        cluster.create("t", 1, 3, **{"min.insync.replicas": "1"})
+        for is_empty, total in ((False, 200), (True, 400)):
+            self.place(cluster, 1, 2, 3)
+            cluster.ask("produce", "t", input=lines("old", 100))
+            first.pause()
+            shutil.copytree(first.data, copy)
+            first.resume()
+            self.wait_healthy(cluster)
+            cluster.ask("produce", "t", input=lines("new", 100))
+            for node in cluster.nodes:
+                node.signal(9)
+            for node in cluster.nodes:
+                node.wait()
+            first.wipe()
+            if not is_empty:
+                shutil.move(copy, first.data)
+            for node in cluster.nodes[1:]:
+                node.launch()
+            for node in cluster.nodes[1:]:
+                node.wait_ready()
+            first.start()
+            if is_empty:
+                cluster.leat("partition", "elect", "--unclean", "--yes", "t/0")
+                until(lambda: cluster.leaders("t")[0] > 0, 30, "a leader")
+                until(lambda: cluster.in_sync("t"), 30, "all replicas")
+            else:
+                self.wait_healthy(cluster)
+            self.assertEqual(len(self.read(cluster)), total)
+
+    def test_an_epoch_that_compaction_removed_is_no_conflict(self):
+        cluster = self.start_cluster(4, ["--producer.id.expiration.ms", "1s"])
+        cluster.create("t", 1, 3, **{"cleanup.policy": "compact,delete", "segment.bytes": "64KiB",
+                                     "min.cleanable.dirty.ratio": "0.01"})
+        self.place(cluster, 1, 2, 3)
+
+        def produce(count):
+            cluster.ask("produce", "t", "-K", ":",
+                        input="".join(f"k{i % 10}:{'.' * 200}\n" for i in range(count)))
+
+        def is_compacted():
+            produce(400)
+            return int(cluster.ask("consume", "t", "-c", "1", "-O", "earliest", "-f", "%o")) >= 60
+        for _ in range(6):
+            produce(10)
+        time.sleep(1)  # the follower hears what is committed
+        cluster.node(1).stop()
+        time.sleep(12)  # the producer ids expire, so compaction drops their empty batches
+        until(is_compacted, 60, "compaction")
+        cluster.ask("topic", "trim", "t", "--before", "30", "-y")
+        self.place(cluster, 4, 1, 2)
+        cluster.node(1).start()
+        self.wait_healthy(cluster)
+        self.assertEqual(cluster.node(1).events("replica_conflict"), [])
 
     def test_a_restored_leader_is_stopped_until_the_operator_decides(self):
         """Only broker 1 is in sync when its volume is exchanged."""

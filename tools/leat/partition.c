@@ -68,7 +68,7 @@ int run_partition_list(struct invocation *i)
         table_list(t, row->eligible, row->eligible_count);
         table_number(t, row->min_in_sync);
     }
-    table_print(t, "no such partition");
+    table_print(t, "no partition matches");
     leat_reply_free(reply);
     return EXIT_DONE;
 }

@@ -51,6 +51,8 @@ void controller_request(struct controller *c, struct request *r, struct instant 
 
 /* Sessions that are over, elections, moves that are complete, drains, leaders that should
  * go home, internal topics. Only once the deadline has come. */
+/* This broker's disk is full. If it is the controller, a voter with room takes over. */
+void controller_yield_for_full_disk(struct controller *c, struct instant now);
 void controller_tick(struct controller *c, struct instant now);
 int64_t controller_deadline(const struct controller *c);
 

@@ -19,6 +19,8 @@ struct session {
     struct log_faults conflicts; /* logs with committed records that a leader lacks, */
     struct log_faults doubts;    /* and doubtful ones, */
     bool has_more_doubts;        /* `doubts` holds only the first of them */
+    struct log_faults tails;     /* where its logs of partitions without a leader end */
+    bool has_all_tails, is_full;
     int64_t doubted_ms; /* since when; INT64_MAX: there are none, or no more waiting */
     bool told;          /* there was such a heartbeat; else it may be in doubt, too */
     uint8_t *problems;  /* by its newest heartbeat, a packed leat.Problems */

@@ -15,13 +15,36 @@
  * together come back together, more or less. */
 enum { DOUBT_MS = 30000 };
 
+static enum status session_read_tails(const Leat__BrokerHeartbeatRequest *q,
+                                      struct log_faults *out)
+{
+    for (size_t i = 0; i < q->n_tails; i++) {
+        const Leat__ReplicaFault *f = q->tails[i];
+        struct log_fault tail = {.partition = f->partition,
+                                 .leader_epoch = f->leader_epoch,
+                                 .last_epoch = f->last_epoch,
+                                 .end = f->end};
+
+        if (!uuid_from((struct bytes){f->topic_id.data, f->topic_id.len},
+                       &tail.topic_id)) {
+            log_faults_release(out);
+            return STATUS_INVALID_REQUEST;
+        }
+        log_faults_append(out, tail);
+    }
+    log_faults_sort(out);
+    return STATUS_OK;
+}
+
 /* It takes the place of what the broker said before. */
 enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *q,
                          struct instant now, bool *changed)
 {
-    struct log_faults faults = {0}, doubts = {0}, conflicts = {0};
+    struct log_faults faults = {0}, doubts = {0}, conflicts = {0}, tails = {0};
     int64_t since_ms;
 
+    if (session_read_tails(q, &tails))
+        return STATUS_INVALID_REQUEST;
     for (size_t i = 0; i < q->n_faults; i++) {
         const Leat__ReplicaFault *f = q->faults[i];
         struct log_fault fault = {.partition = f->partition,
@@ -37,6 +60,7 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
             log_faults_release(&faults);
             log_faults_release(&doubts);
             log_faults_release(&conflicts);
+            log_faults_release(&tails);
             return STATUS_INVALID_REQUEST;
         }
         if (f->conflict_epoch > 0)
@@ -46,6 +70,7 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
     }
     *changed = !s->told || !log_faults_equal(&faults, &s->faults) ||
                !log_faults_equal(&conflicts, &s->conflicts) ||
+               (tails.count > 0 && !log_faults_equal(&tails, &s->tails)) ||
                (s->has_more_doubts &&
                 !(q->has_more_doubts && log_faults_equal(&doubts, &s->doubts)));
     since_ms = s->doubts.count > 0 ? s->doubted_ms : now.mono_ms;
@@ -53,6 +78,9 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
     s->faults = faults;
     s->conflicts = conflicts;
     s->doubts = doubts;
+    s->tails = tails;
+    s->has_all_tails = q->has_all_tails;
+    s->is_full = q->is_full;
     s->has_more_doubts = q->has_more_doubts;
     s->doubted_ms = doubts.count > 0 ? since_ms : INT64_MAX;
     s->told = true;
@@ -66,8 +94,9 @@ void session_forget(struct session *s)
     log_faults_release(&s->faults);
     log_faults_release(&s->conflicts);
     log_faults_release(&s->doubts);
+    log_faults_release(&s->tails);
     s->doubted_ms = INT64_MAX;
-    s->told = s->has_more_doubts = false;
+    s->told = s->has_more_doubts = s->has_all_tails = s->is_full = false;
     free(s->problems);
     s->problems = NULL;
     s->problems_bytes = 0;
@@ -86,6 +115,34 @@ static bool is_over(const struct controller *c, const struct session *s)
     return s->doubted_ms == INT64_MAX || c->now.mono_ms - s->doubted_ms >= DOUBT_MS;
 }
 
+static void session_add_tail(const struct controller *c, const struct session *s,
+                             const struct topic *topic, int32_t number,
+                             struct elect_rules *r)
+{
+    const struct log_fault *tail = log_faults_find(&s->tails, topic->id, number);
+
+    if (tail != NULL && tail->leader_epoch == topic->partitions[number].leader_epoch)
+        r->tails[r->tail_count++] = (struct doubt){
+            .node_id = s->node_id, .last_epoch = tail->last_epoch, .end = tail->end};
+    else if (s->has_all_tails && c->now.mono_ms - s->heard_ms < controller_session_ms(c))
+        r->unreported[r->unreported_count++] = s->node_id;
+}
+
+void controller_yield_for_full_disk(struct controller *c, struct instant now)
+{
+    const struct image *image = c->o.image;
+
+    for (size_t i = 0; quorum_is_active(c->o.quorum) && i < image->voter_count; i++) {
+        const struct session *s = session_of(c, image->voters[i].node_id);
+
+        if (s != NULL && s->told && !s->is_full && s->node_id != c->o.node_id &&
+            image_is_active(image, s->node_id)) {
+            quorum_step_down(c->o.quorum, s->node_id, now);
+            return;
+        }
+    }
+}
+
 void controller_add_faults(const struct controller *c, const struct topic *topic,
                            const struct image_partition *p, struct elect_rules *r)
 {
@@ -100,6 +157,9 @@ void controller_add_faults(const struct controller *c, const struct topic *topic
             continue;
         }
         doubt = log_faults_find(&s->doubts, topic->id, number);
+        session_add_tail(c, s, topic, number, r);
+        if (s->is_full)
+            r->full[r->full_count++] = s->node_id;
         if (log_faults_find(&s->faults, topic->id, number) != NULL)
             r->faulty[r->faulty_count++] = s->node_id;
         if (s->has_more_doubts && log_faults_end_before(&s->doubts, topic->id, number))

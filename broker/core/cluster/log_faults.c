@@ -59,10 +59,31 @@ void log_faults_add(struct log_faults *f, struct log_fault fault)
 
     if (log_faults_find(f, fault.topic_id, fault.partition) != NULL)
         return;
-    f->list = must_realloc(f->list, (f->count + 1) * sizeof *f->list);
-    memmove(&f->list[at + 1], &f->list[at], (f->count - at) * sizeof *f->list);
+    log_faults_append(f, fault);
+    memmove(&f->list[at + 1], &f->list[at], (f->count - 1 - at) * sizeof *f->list);
     f->list[at] = fault;
-    f->count++;
+}
+
+void log_faults_append(struct log_faults *f, struct log_fault fault)
+{
+    if (f->count == f->capacity) {
+        f->capacity = 2 * f->capacity + 1;
+        f->list = must_realloc(f->list, f->capacity * sizeof *f->list);
+    }
+    f->list[f->count++] = fault;
+}
+
+static int log_faults_compare(const void *a, const void *b)
+{
+    const struct log_fault *other = b;
+
+    return compare(a, &other->topic_id, other->partition);
+}
+
+void log_faults_sort(struct log_faults *f)
+{
+    if (f->count > 1)
+        qsort(f->list, f->count, sizeof *f->list, log_faults_compare);
 }
 
 bool log_faults_equal(const struct log_faults *a, const struct log_faults *b)
@@ -72,6 +93,7 @@ bool log_faults_equal(const struct log_faults *a, const struct log_faults *b)
     for (size_t i = 0; i < a->count; i++)
         if (compare(&a->list[i], &b->list[i].topic_id, b->list[i].partition) != 0 ||
             a->list[i].damaged != b->list[i].damaged ||
+            a->list[i].leader_epoch != b->list[i].leader_epoch ||
             a->list[i].conflict_epoch != b->list[i].conflict_epoch)
             return false;
     return true;

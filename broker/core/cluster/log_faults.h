@@ -21,16 +21,20 @@ struct log_fault {
     int32_t conflict_epoch; /* > 0: that epoch's leader lacks what is committed here */
     int32_t last_epoch;     /* doubtful: of its newest record, */
     int64_t end;            /* and where it ends */
+    int32_t leader_epoch;   /* a report of a log's end (node/tails.c): the partition's */
 };
 
 struct log_faults {
     struct log_fault *list; /* by topic and partition */
-    size_t count;
+    size_t count, capacity;
 };
 
 void log_faults_release(struct log_faults *f);
 /* In any order; a partition that is there already stays as it is. */
 void log_faults_add(struct log_faults *f, struct log_fault fault);
+/* For many distinct partitions: append them all, then sort once. */
+void log_faults_append(struct log_faults *f, struct log_fault fault);
+void log_faults_sort(struct log_faults *f);
 /* All of them sort before this partition. */
 bool log_faults_end_before(const struct log_faults *f, struct uuid topic_id,
                            int32_t partition);

@@ -19,6 +19,7 @@ enum {
     ANSWER_BYTES = 4096,
 };
 THRESHOLD(HEARTBEAT_FAULTS_MAX, 4096, 1); /* and as many doubts */
+THRESHOLD(HEARTBEAT_TAILS_MAX, 16384, 1);
 
 /* How much of a session may pass unheard before a broker stops believing in itself. */
 enum { LEASE_PERCENT = 90 };
@@ -45,7 +46,6 @@ struct member_link {
     bool telling; /* the call under way does */
     bool stalled; /* it asked to be fenced */
     bool leaving, may_stop, stopped;
-    bool asked_to_stop;  /* the call under way was sent while leaving */
     enum status refused; /* why it was not let in, as the log says already */
     struct peer_call call;
 };
@@ -225,7 +225,7 @@ static void on_heard(struct peer_call *call)
         if (!m->stalled)
             heard(m, a->applied_offset, a->doubt_ms);
         member_link_pass_comparison(m, a->clocks);
-        m->may_stop = a->may_stop && m->asked_to_stop;
+        m->may_stop = a->may_stop;
         m->due_ms = m->now.mono_ms + next_heartbeat(m);
         m->o.changed(m->o.ctx);
     } else if (st == STATUS_STALE_BROKER_EPOCH) {
@@ -269,6 +269,43 @@ static void send_registration(struct member_link *m)
     send(m, RPC_REGISTER_BROKER, &q.base, on_registered);
 }
 
+static Leat__ReplicaFault *member_pack_fault(const struct log_fault *f,
+                                             struct arena *arena)
+{
+    Leat__ReplicaFault *told = arena_alloc(arena, sizeof *told);
+
+    CHECK(told != NULL);
+    leat__replica_fault__init(told);
+    told->topic_id.data = arena_alloc(arena, UUID_BYTES);
+    CHECK(told->topic_id.data != NULL);
+    memcpy(told->topic_id.data, f->topic_id.id, UUID_BYTES);
+    told->topic_id.len = UUID_BYTES;
+    told->partition = f->partition;
+    told->damaged = f->damaged;
+    told->doubtful = f->doubtful;
+    told->is_restart = f->is_restart;
+    told->conflict_epoch = f->conflict_epoch;
+    told->last_epoch = f->last_epoch;
+    told->end = f->end;
+    told->leader_epoch = f->leader_epoch;
+    return told;
+}
+
+static void member_add_tails(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
+                             struct arena *arena)
+{
+    struct log_faults tails = {0};
+
+    m->o.tails(m->o.ctx, &tails);
+    q->has_all_tails = tails.count <= HEARTBEAT_TAILS_MAX;
+    q->n_tails = q->has_all_tails ? tails.count : HEARTBEAT_TAILS_MAX;
+    q->tails = arena_alloc(arena, q->n_tails * sizeof(void *));
+    CHECK(q->tails != NULL);
+    for (size_t i = 0; i < q->n_tails; i++)
+        q->tails[i] = member_pack_fault(&tails.list[i], arena);
+    log_faults_release(&tails);
+}
+
 /* Faults beyond HEARTBEAT_FAULTS_MAX are reported once earlier ones are resolved. */
 static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
                        struct arena *arena)
@@ -281,25 +318,10 @@ static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
     CHECK(q->faults != NULL);
     for (size_t i = 0; i < faults.count; i++) {
         const struct log_fault *f = &faults.list[i];
-        Leat__ReplicaFault *told;
 
         if ((f->doubtful ? ++doubt_count : ++fault_count) > HEARTBEAT_FAULTS_MAX)
             continue;
-        told = arena_alloc(arena, sizeof *told);
-        CHECK(told != NULL);
-        leat__replica_fault__init(told);
-        told->topic_id.data = arena_alloc(arena, UUID_BYTES);
-        CHECK(told->topic_id.data != NULL);
-        memcpy(told->topic_id.data, f->topic_id.id, UUID_BYTES);
-        told->topic_id.len = UUID_BYTES;
-        told->partition = f->partition;
-        told->damaged = f->damaged;
-        told->doubtful = f->doubtful;
-        told->is_restart = f->is_restart;
-        told->conflict_epoch = f->conflict_epoch;
-        told->last_epoch = f->last_epoch;
-        told->end = f->end;
-        q->faults[q->n_faults++] = told;
+        q->faults[q->n_faults++] = member_pack_fault(f, arena);
     }
     q->has_more_doubts = doubt_count > HEARTBEAT_FAULTS_MAX;
     log_faults_release(&faults);
@@ -327,8 +349,6 @@ static void add_addresses(const struct member_link *m, Leat__BrokerHeartbeatRequ
 static void send_heartbeat(struct member_link *m)
 {
     Leat__BrokerHeartbeatRequest q = LEAT__BROKER_HEARTBEAT_REQUEST__INIT;
-    const struct image_broker *self = myself(m);
-    const enum broker_state state = self != NULL ? self->state : BROKER_FENCED;
     struct arena arena;
 
     q.node_id = m->o.node_id;
@@ -337,16 +357,14 @@ static void send_heartbeat(struct member_link *m)
     /* 0 would mean a release that reports no time. */
     q.wall_ms = m->now.wall_ms > 0 ? m->now.wall_ms : 1;
     m->stalled = m->o.is_stalled(m->o.ctx);
-    /* A broker with a full disk hands over as one that stops does, and keeps serving what
-     * nobody else can. The way back from that state leads through being fenced. */
-    m->asked_to_stop = m->leaving;
-    q.want_stop =
-        m->leaving || (state != BROKER_FENCED && !m->stalled && m->o.is_full(m->o.ctx));
-    q.want_fence = m->stalled || (state == BROKER_STOPPING && !q.want_stop);
+    q.want_stop = m->leaving;
+    q.want_fence = m->stalled;
+    q.is_full = m->o.is_full(m->o.ctx);
     if (m->stalled) /* others will lead: it is as if nobody had heard it for long */
         m->heard_ms = m->now.mono_ms - m->o.session_ms;
     arena_init(&arena, 0);
     add_faults(m, &q, &arena);
+    member_add_tails(m, &q, &arena);
     add_addresses(m, &q, &arena);
     q.problems = m->o.problems(m->o.ctx, &arena);
     m->has_more_doubts = q.has_more_doubts;

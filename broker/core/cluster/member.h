@@ -36,6 +36,8 @@ struct member_options {
     bool (*is_only_voter)(void *ctx);
     /* Add the replicas here that should not lead. */
     void (*faults)(void *ctx, struct log_faults *out);
+    /* Where the logs of partitions without a leader end, sorted. */
+    void (*tails)(void *ctx, struct log_faults *out);
     /* A part of it does not answer any more: others should lead what it leads. */
     bool (*is_stalled)(void *ctx);
     /* It can serve reads but not writes: others should lead whatever they can. */

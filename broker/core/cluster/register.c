@@ -54,7 +54,7 @@ static bool registration_proves_empty(const struct controller *c,
 
 /* A new process: it leads nothing (its log may be shorter than that of the one before,
  * and what it would write under the same epoch could contradict that), and is in sync
- * only where nobody else could lead. One in doubt is in sync nowhere, until it has caught
+ * only where it is the one replica. One in doubt is in sync nowhere, until it has caught
  * up with somebody or was elected all the same. */
 static void enter(const struct controller *c, struct change *change, struct topic *topic,
                   int32_t number, void *ctx)
@@ -73,7 +73,7 @@ static void enter(const struct controller *c, struct change *change, struct topi
     rules.gone = id;
     if (reg->is_stale)
         draft_fail(&d, id, true, &rules);
-    else if (reg->lost || reg->wish->doubtful || p->in_sync_count + p->eligible_count > 1)
+    else if (reg->lost || reg->wish->doubtful || p->replica_count > 1)
         draft_leave(&d, id, reg->lost, &rules);
     if (d.p.in_sync_count + d.p.eligible_count == 0 &&
         registration_proves_empty(c, reg, p))
@@ -307,6 +307,43 @@ static void relieve(const struct controller *c, struct change *change,
         controller_put(change, topic, number, &d);
 }
 
+static bool partition_draft_handover(const struct controller *c,
+                                     const struct topic *topic, int32_t number,
+                                     int32_t leader, struct draft *d)
+{
+    const struct image_partition *p = &topic->partitions[number];
+    struct elect_rules rules;
+
+    if (p->leader != leader || p->in_sync_count < 2)
+        return false;
+    rules = controller_elect_rules(c, topic, p);
+    draft_init(d, p);
+    return draft_hand_over(d, &rules);
+}
+
+static void partition_hand_over(const struct controller *c, struct change *change,
+                                struct topic *topic, int32_t number, void *ctx)
+{
+    struct draft d;
+
+    if (partition_draft_handover(c, topic, number, *(const int32_t *)ctx, &d))
+        controller_put(change, topic, number, &d);
+}
+
+/* Its disk is full, and it leads a partition that a broker with room could lead. */
+static bool heartbeat_needs_other_leader(const struct heartbeat *h)
+{
+    const struct controller *c = h->task.controller;
+    const struct topic *topic;
+    struct draft d;
+
+    for (size_t i = 0; h->q->is_full && (topic = map_next(&c->o.image->by_name, &i));)
+        for (int32_t n = 0; n < topic->partition_count; n++)
+            if (partition_draft_handover(c, topic, n, h->q->node_id, &d))
+                return true;
+    return false;
+}
+
 static bool wants_to_serve(const struct heartbeat *h, const struct image_broker *b)
 {
     return b->state == BROKER_FENCED && !h->q->want_stop && !h->q->want_fence &&
@@ -392,6 +429,8 @@ static enum status decide_heartbeat(struct task *t, struct change *change)
         change_broker_state(change, id, BROKER_FENCED, b->draining);
     } else if (h->faults_changed) {
         controller_each(c, change, welcome, &w);
+    } else if (h->q->is_full) {
+        controller_each(c, change, partition_hand_over, &id);
     }
     return STATUS_OK;
 }
@@ -464,7 +503,8 @@ void handle_heartbeat(struct controller *c, struct request *r)
     h->task.decide = decide_heartbeat;
     h->task.finish = finish_heartbeat;
     if (wants_to_serve(h, b) || h->faults_changed || has_moved(h, b) ||
-        heartbeat_needs_handover(h, b) || (q->want_fence && b->state != BROKER_FENCED))
+        heartbeat_needs_handover(h, b) || heartbeat_needs_other_leader(h) ||
+        (q->want_fence && b->state != BROKER_FENCED))
         task_start(c, r, &h->task);
     else
         finish_heartbeat(&h->task);

@@ -148,6 +148,93 @@ static int32_t first_active(const struct draft *d, const int32_t *set, size_t co
     return -1;
 }
 
+/* The first active in-sync replica whose disk is not full; -1 if there is none. */
+static int32_t draft_first_with_room(const struct draft *d, const struct elect_rules *r)
+{
+    int32_t roomy[PARTITION_REPLICAS_MAX];
+    size_t count = 0;
+
+    for (size_t i = 0; i < d->p.in_sync_count; i++)
+        if (!image_has(r->full, r->full_count, d->p.in_sync[i]))
+            roomy[count++] = d->p.in_sync[i];
+    return count > 0 ? first_active(d, roomy, count, r) : -1;
+}
+
+static const struct doubt *rules_find_tail(const struct elect_rules *r, int32_t id)
+{
+    for (size_t i = 0; i < r->tail_count; i++)
+        if (r->tails[i].node_id == id)
+            return &r->tails[i];
+    return NULL;
+}
+
+/* Logs that end in one epoch are prefixes of that epoch's leader's log. */
+static bool tail_continues(const struct doubt *longer, const struct doubt *shorter)
+{
+    return longer->end > shorter->end &&
+           (longer->last_epoch == shorter->last_epoch || shorter->end == 0);
+}
+
+/* `id` is eligible, but may be an old copy. A log that continues its log has everything
+ * that it has, so that replica can lead even if it is not eligible. `*wait`: a replica
+ * that is up has not been compared yet. */
+static int32_t draft_choose_continuation(const struct draft *d,
+                                         const struct elect_rules *r, int32_t id,
+                                         bool *wait)
+{
+    const struct doubt *best = rules_find_tail(r, id);
+
+    for (size_t i = 0; i < d->p.replica_count; i++) {
+        const int32_t other = d->p.replicas[i];
+        const struct doubt *tail = rules_find_tail(r, other);
+
+        if (other == r->gone || image_has(r->faulty, r->faulty_count, other))
+            continue;
+        *wait |= image_has(r->unreported, r->unreported_count, other) ||
+                 (is_active(r, other) && image_has(r->unheard, r->unheard_count, other));
+        if (best == NULL || tail == NULL || !tail_continues(tail, best))
+            continue;
+        *wait |= !is_active(r, other);
+        if (is_active(r, other))
+            best = tail;
+    }
+    *wait &= r->patient;
+    if (best == NULL || best->node_id == id)
+        return id;
+    MARK("a longer log leads instead of an old copy");
+    return best->node_id;
+}
+
+/* A log whose records were all trimmed has no epoch. */
+static bool tail_goes_further(const struct doubt *a, const struct doubt *b)
+{
+    if (a->last_epoch < 0 || b->last_epoch < 0 || a->last_epoch == b->last_epoch)
+        return a->end > b->end;
+    return a->last_epoch > b->last_epoch;
+}
+
+/* The active replica whose log goes furthest. After a conflict, the stopped leader and
+ * those who have its records count only if the holder is down. */
+static int32_t draft_choose_unclean(const struct draft *d, const struct elect_rules *r)
+{
+    const struct image_partition *p = &d->p;
+    const int32_t holder = first_active(d, &p->conflict_holder, 1, r);
+    int32_t id = holder >= 0 ? holder : first_active(d, p->replicas, p->replica_count, r);
+    const struct doubt *best = rules_find_tail(r, id);
+
+    for (size_t i = 0; best != NULL && i < r->tail_count; i++) {
+        const struct doubt *tail = &r->tails[i];
+
+        if (!is_active(r, tail->node_id) || !tail_goes_further(tail, best) ||
+            (holder >= 0 && (tail->node_id == p->last_leader ||
+                             tail->last_epoch >= p->leader_epoch - 1)))
+            continue;
+        best = tail;
+        id = tail->node_id;
+    }
+    return id;
+}
+
 static const struct doubt *doubt_about(const struct elect_rules *r, int32_t id)
 {
     for (size_t i = 0; i < r->doubt_count; i++)
@@ -191,6 +278,7 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
     const struct doubt *best = NULL;
     bool unheard = false, has_restart = false;
     size_t compared = 0;
+    int32_t id;
 
     for (size_t i = 0; i < p->replica_count; i++) {
         const struct doubt *doubt = doubt_about(r, p->replicas[i]);
@@ -212,13 +300,16 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
     /* Two logs reveal one old copy, unless both were torn. */
     *wait = unheard || (best != NULL && r->patient && is_awaited(d, r) &&
                         (compared < 2 || !has_restart));
+    id = best == NULL ? -1 : best->node_id;
+    if (id >= 0 && !*wait && compared == 1 && !PLANT(30))
+        id = draft_choose_continuation(d, r, id, wait);
     if (unheard)
         MARK("nobody leads until all were heard who could");
     else if (*wait)
         MARK("nobody leads until a doubt is settled");
     else if (best != NULL)
         MARK("the best of the doubtful leads");
-    return best == NULL || *wait ? -1 : best->node_id;
+    return *wait ? -1 : id;
 }
 
 void draft_elect(struct draft *d, const struct elect_rules *r)
@@ -230,7 +321,9 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
     if (p->leader >= 0 && image_has(p->in_sync, p->in_sync_count, p->leader) &&
         is_active(r, p->leader))
         return;
-    id = first_active(d, p->in_sync, p->in_sync_count, r);
+    id = draft_first_with_room(d, r);
+    if (id < 0)
+        id = first_active(d, p->in_sync, p->in_sync_count, r);
     if (id < 0) {
         id = choose_eligible(d, r, &wait);
         if (id >= 0) {
@@ -239,9 +332,7 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
         }
     }
     if (id < 0 && r->unclean && !wait) {
-        id = first_active(d, &p->conflict_holder, 1, r);
-        if (id < 0)
-            id = first_active(d, p->replicas, p->replica_count, r);
+        id = draft_choose_unclean(d, r);
         if (id >= 0) {
             set_in_sync(d, &id, 1, r);
             MARK("elected uncleanly");
@@ -257,11 +348,23 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
         draft_clear_leader(d);
 }
 
+bool draft_hand_over(struct draft *d, const struct elect_rules *r)
+{
+    const int32_t id = draft_first_with_room(d, r);
+
+    if (id < 0 || !image_has(r->full, r->full_count, d->p.leader))
+        return false;
+    MARK("a leader with a full disk hands over");
+    lead(d, id);
+    return true;
+}
+
 bool draft_prefer(struct draft *d, const struct elect_rules *r)
 {
     int32_t preferred = d->p.replicas[0];
 
     if (d->p.leader == preferred || !is_active(r, preferred) ||
+        image_has(r->full, r->full_count, preferred) ||
         !image_has(d->p.in_sync, d->p.in_sync_count, preferred))
         return false;
     MARK("preferred leader is back");

@@ -41,6 +41,12 @@ struct elect_rules {
     size_t doubt_count;
     int32_t unheard[PARTITION_REPLICAS_MAX]; /* have not said yet whether they doubt */
     size_t unheard_count;
+    struct doubt tails[PARTITION_REPLICAS_MAX]; /* where logs end, while nobody leads */
+    size_t tail_count;
+    int32_t unreported[PARTITION_REPLICAS_MAX]; /* their tails are about to be reported */
+    size_t unreported_count;
+    int32_t full[PARTITION_REPLICAS_MAX]; /* their disks are full */
+    size_t full_count;
     bool patient; /* rather nobody than somebody in doubt, while a better one may come */
 };
 
@@ -69,7 +75,7 @@ void draft_fail(struct draft *d, int32_t node_id, bool damaged,
                 const struct elect_rules *r);
 /* `holder` has committed records that the leader lacks, and so do all that follow it.
  * They leave the in-sync set and are not eligible. Unless somebody else is, the partition
- * has no leader until an unclean election, which prefers `holder`. */
+ * has no leader until an unclean election, which prefers the history of `holder`. */
 void draft_conflict(struct draft *d, int32_t holder);
 /* Nothing was ever written to it, so every replica is eligible. */
 void draft_all_eligible(struct draft *d);
@@ -79,9 +85,13 @@ void draft_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
 /* See to the leader: keep it if it may lead, else elect by the rules (C1 to C6), else
  * none. Who is in sync has everything; of the eligible ones a replica in doubt leads only
  * if no other one can, and then the one whose log goes furthest. A single one waits for
- * the others while `patient`. */
+ * the others while `patient`. If any replica's log continues that one's, it leads
+ * instead. An unclean election takes the log that goes furthest. */
 void draft_elect(struct draft *d, const struct elect_rules *r);
-/* Let the first replica lead if it is in sync and active; false if not. */
+/* The leader's disk is full: an in-sync replica with room leads; false if there is none.
+ */
+bool draft_hand_over(struct draft *d, const struct elect_rules *r);
+/* Let the first replica lead if it is in sync, active and has room; false if not. */
 bool draft_prefer(struct draft *d, const struct elect_rules *r);
 /* Begin to move to `target`, which replaces a move under way; cancel; end it if it is
  * complete (true). F1 to F7. Neither may drop the last who hold everything, nor

@@ -224,6 +224,7 @@ static void open_member(struct node *n)
         .faults = node_add_faults,
         .is_stalled = node_is_stalled,
         .is_full = node_is_full,
+        .tails = node_add_tails,
         .problems = node_tell_problems,
         .call = call,
         .changed = on_member_changed,

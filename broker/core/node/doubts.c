@@ -93,7 +93,7 @@ static bool doubts_add_topic(const struct node *n, const struct topic *topic,
         is_behind |= image_has(p->replicas, p->replica_count, self) &&
                      !image_has(p->in_sync, p->in_sync_count, self);
         if (image_has(p->eligible, p->eligible_count, self) &&
-            (inner(n)->is_torn || (p->leader < 0 && p->eligible_count > 1)))
+            (inner(n)->is_torn || (p->leader < 0 && p->replica_count > 1)))
             log_faults_add(out, doubt_about(n, &topic->id, number));
     }
     return is_behind;

@@ -48,8 +48,13 @@ struct inner {
     TAILQ_HEAD(, request) early;
     struct timer early_end;
 
-    size_t offline;       /* partitions whose log could not be opened */
-    size_t damaged;       /* partitions whose log lacks records */
+    size_t offline; /* partitions whose log could not be opened */
+    size_t damaged; /* partitions whose log lacks records */
+    struct tail_reports {
+        bool is_due, has_reported;
+        int64_t retry_ms;            /* of the next report; 0: none is planned */
+        struct log_faults *of_shard; /* shard 0 */
+    } tail_reports;
     bool faults_changed;  /* which ones they are, or why */
     int64_t recovered_ms; /* shard 0: when a damaged checkpoint was told of */
     struct {
@@ -191,6 +196,12 @@ void node_on_repair_ended(struct node *n, struct partition *p, bool has_progress
 void node_log_deletion(struct node *n, const struct topic *topic,
                        const struct deletion_report *d);
 void node_on_deletion(void *node, const struct deletion_report *d);
+
+/* tails.c: where the logs of partitions without a leader end. */
+void node_note_leader(struct node *n, const struct image_partition *ip);
+void node_tails_turn(struct node *n);
+void node_add_tails(void *node, struct log_faults *out);
+void node_release_tails(struct node *n);
 
 /* doubts.c, shard 0: replicas that may lack what was acknowledged last. */
 void node_open_doubts(struct node *n);

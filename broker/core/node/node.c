@@ -271,6 +271,8 @@ static struct node *node_new(const struct node_options *o, struct instant now)
     if (o->shard == 0) {
         n->snapshot_link = snapshot_link_new(n);
         inner(n)->shard_faults = must_zalloc(o->shards * sizeof *inner(n)->shard_faults);
+        inner(n)->tail_reports.of_shard =
+            must_zalloc(o->shards * sizeof(struct log_faults));
         inner(n)->shard_problems =
             must_zalloc(o->shards * sizeof *inner(n)->shard_problems);
     }
@@ -286,6 +288,7 @@ static void node_free(struct node *n)
         snapshot_link_free(n->snapshot_link);
     node_release_faults(n);
     node_release_doubts(n);
+    node_release_tails(n);
     node_release_problems(n);
     housekeeping_release(n);
     records_free(n->records);
@@ -412,6 +415,7 @@ void node_turn_end(struct node *n, struct instant now)
     }
     node_remove_orphans(n);
     node_faults_turn(n);
+    node_tails_turn(n);
     node_problems_turn(n);
     if (n->snapshot_link != NULL)
         snapshot_link_turn(n);

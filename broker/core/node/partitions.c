@@ -203,6 +203,7 @@ void node_follow_partition(struct node *n, struct topic *topic, int32_t number)
                             (ip->local->predates_start ||
                              !image_has(ip->adding, ip->adding_count, n->o.node_id)));
         partition_update(ip->local, &news, n->now);
+        node_note_leader(n, ip);
         node_trim(ip);
         node_see_damage(n, topic, number);
     } else if (ip->local != NULL && news.known) {

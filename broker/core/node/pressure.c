@@ -4,6 +4,7 @@
  * slow, or does not keep up. What comes and goes is said once it has lasted, and is over
  * once it has stayed away for a while. A broker whose disk hangs or is full also hands
  * over its leaderships (cluster/member.c) and the controller's role. */
+#include "broker/core/cluster/controller.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/quorum/quorum.h"
 #include "broker/core/settings/config.h"
@@ -50,7 +51,7 @@ bool node_others_are_active(const struct node *n)
 
 bool node_is_full(void *node)
 {
-    return inner(node)->pressure.unwritable.counts && node_others_are_active(node);
+    return inner(node)->pressure.unwritable.counts;
 }
 
 bool node_disk_hangs(const struct node *n)
@@ -161,6 +162,8 @@ void node_watch_disk(struct node *n, const struct store_stats *now)
         return;
     watch_space(n, now);
     watch_writes(n, now);
-    if (node_yields_for_hung_disk(n) || node_is_full(n))
-        quorum_step_down(n->quorum, n->now);
+    if (node_yields_for_hung_disk(n))
+        quorum_step_down(n->quorum, 0, n->now);
+    else if (node_is_full(n))
+        controller_yield_for_full_disk(n->controller, n->now);
 }

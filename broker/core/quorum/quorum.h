@@ -116,8 +116,9 @@ void quorum_turn(struct quorum *q, struct instant now);
 /* Timers and snapshots. */
 void quorum_tick(struct quorum *q, struct instant now);
 int64_t quorum_deadline(const struct quorum *q);
-/* This node cannot write: if it leads and another active broker could, it resigns. */
-void quorum_step_down(struct quorum *q, struct instant now);
+/* This node cannot write: if it leads and another active broker could, it resigns.
+ * `successor` is asked first; 0: any active broker. */
+void quorum_step_down(struct quorum *q, int32_t successor, struct instant now);
 /* Before a stop: find out, and keep finding out, which voters are there. */
 void quorum_look_around(struct quorum *q, struct instant now);
 /* False once so many of them are known to be gone that nothing can be decided. */

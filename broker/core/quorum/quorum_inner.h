@@ -131,6 +131,7 @@ struct quorum {
     struct heard *heard;
     size_t heard_count;
     int32_t successors[RAFT_VOTERS_MAX]; /* when it stepped down */
+    int32_t wanted_successor;            /* during quorum_step_down */
     size_t successor_count;
     int32_t successors_epoch;
     int64_t announce_ms; /* next BEGIN_EPOCH to those who have not fetched */

@@ -200,7 +200,8 @@ static void leader_prefer_active_successor(struct quorum *q)
     for (size_t i = 0; i < q->successor_count; i++) {
         const int32_t id = q->successors[i];
 
-        if (!image_is_active(q->o.image, id))
+        if (!image_is_active(q->o.image, id) ||
+            (q->wanted_successor != 0 && id != q->wanted_successor))
             continue;
         memmove(q->successors + 1, q->successors, i * sizeof *q->successors);
         q->successors[0] = id;
@@ -208,7 +209,7 @@ static void leader_prefer_active_successor(struct quorum *q)
     }
 }
 
-void quorum_step_down(struct quorum *q, struct instant now)
+void quorum_step_down(struct quorum *q, int32_t successor, struct instant now)
 {
     bool has_successor = false;
 
@@ -224,7 +225,9 @@ void quorum_step_down(struct quorum *q, struct instant now)
     tell(q, LOG_LEVEL_WARN,
          "broker %d cannot write to its disk and gives up the controller's role",
          q->o.node_id);
+    q->wanted_successor = successor;
     leader_end(q);
+    q->wanted_successor = 0;
 }
 
 void leader_end(struct quorum *q)

@@ -38,6 +38,7 @@ static void out_of_range(struct fetch_group *g, struct fetch_part *part,
                          const struct partition *p)
 {
     part->status = STATUS_OFFSET_OUT_OF_RANGE;
+    part->sparse_end = log_sparse_end(p->log);
     if (p->machine != NULL)
         part->snapshot_offset = machine_snapshot_offset(p->machine);
     else if (g->found < g->budget)

@@ -133,6 +133,11 @@ static void partition_set_conflict(struct partition *p, int32_t epoch)
         p->host->conflict_changed(p->host->ctx, p, before > 0);
 }
 
+int32_t partition_tail_epoch(const struct partition *p)
+{
+    return p->machine != NULL ? machine_tail_epoch(p->machine) : log_tail_epoch(p->log);
+}
+
 void partition_conflicts(struct partition *p)
 {
     CHECK(p->role == ROLE_FOLLOWER && p->leader_epoch > 0);

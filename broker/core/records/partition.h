@@ -170,6 +170,8 @@ void partition_matches(struct partition *p);
 /* As a follower: its leader lacks records that are committed here. That holds until it
  * leads, or matches a leader. */
 void partition_conflicts(struct partition *p);
+/* The epoch of the newest record, or of the snapshot that replaces it; -1: unknown. */
+int32_t partition_tail_epoch(const struct partition *p);
 
 /* As a follower: a verified batch at the log's end; a cut; the log begins anew. The
  * machine, if there is one, hears of it. Cutting below the watermark is the caller's

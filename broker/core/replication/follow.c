@@ -74,8 +74,7 @@ static bool is_counted_on(const struct node *n, const struct partition *p)
 /* An unclean election came after the newest committed record here. */
 static bool follow_loss_is_accepted(const struct partition *p, int32_t unclean_epoch)
 {
-    const int32_t tail_epoch =
-        p->machine != NULL ? machine_tail_epoch(p->machine) : log_tail_epoch(p->log);
+    const int32_t tail_epoch = partition_tail_epoch(p);
     int32_t epoch;
     int64_t end;
 
@@ -312,8 +311,10 @@ void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
     struct partition *p = g->partition;
 
     if (r->error == STATUS_OFFSET_OUT_OF_RANGE && (data.len > 0 || p->machine != NULL)) {
-        /* Records behind the leader's start are of an epoch that it never had. */
+        /* Records behind the leader's start are of an epoch that it never had, unless
+         * compaction has removed that epoch there. */
         if (r->log_start < 0 || log_tail_epoch(p->log) < 0 ||
+            log_committed(p->log) <= r->sparse_end ||
             follow_may_discard(g, r->log_start > log_start(p->log) ? r->log_start
                                                                    : log_start(p->log)))
             begin_anew(g, r->log_start, data, DELETION_OUT_OF_RANGE);

@@ -92,6 +92,10 @@ START_TEST(a_heartbeat_with_a_malformed_topic_id_changes_nothing)
     q.n_faults = 2;
     expect_refusal(2, RPC_BROKER_HEARTBEAT, &q, "a topic id is malformed");
     q.n_faults = 1;
+    q.tails = q.faults;
+    q.n_tails = 2;
+    expect_refusal(2, RPC_BROKER_HEARTBEAT, &q, "a topic id is malformed");
+    q.n_tails = 0;
     scene_ask(2, RPC_BROKER_HEARTBEAT, &q);
     ck_assert_str_eq(scene_partition("t", 0), "leader 3 replicas 2,3 in-sync 3");
 }

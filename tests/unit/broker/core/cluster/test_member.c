@@ -38,6 +38,9 @@ static bool is_only_voter(void *ctx)
     return only_voter;
 }
 
+static size_t told_tails;
+static bool told_all_tails;
+
 static void on_call(void *ctx, struct peer_call *c)
 {
     const Leat__BrokerHeartbeatRequest *q;
@@ -50,16 +53,24 @@ static void on_call(void *ctx, struct peer_call *c)
     q = (const void *)c->header;
     told_faults = q->n_faults;
     told_stalled = q->want_fence;
+    told_tails = q->n_tails;
+    told_all_tails = q->has_all_tails;
     told_more_doubts = q->has_more_doubts;
     for (size_t i = 0; i < q->n_faults; i++)
         told_damaged += q->faults[i]->damaged ? 1 : 0;
 }
 
-static bool full;
-
 static bool member_is_full(void *ctx)
 {
-    return full;
+    return false;
+}
+
+static int32_t tail_count;
+
+static void member_list_tails(void *ctx, struct log_faults *out)
+{
+    for (int32_t i = 0; i < tail_count; i++)
+        log_faults_append(out, (struct log_fault){.partition = i});
 }
 
 static bool is_stalled(void *ctx)
@@ -113,6 +124,7 @@ static void begin(void)
         .faults = on_faults,
         .is_stalled = is_stalled,
         .is_full = member_is_full,
+        .tails = member_list_tails,
         .problems = no_problems,
         .call = on_call,
         .changed = on_changed,
@@ -127,8 +139,8 @@ static void begin(void)
     controller = 1;
     asked = NULL;
     changes = 0;
-    only_voter = stalled = full = false;
-    faults = doubts = 0;
+    only_voter = stalled = false;
+    faults = doubts = tail_count = 0;
     logged[0] = '\0';
     member = member_link_new(&o, now);
 }
@@ -473,7 +485,10 @@ START_TEST(a_heartbeat_says_when_it_omits_doubts)
     register_now();
     faults = 4096 + 1;
     doubts = 4096 + _i;
+    tail_count = 16384 + _i;
     wait_for_call();
+    ck_assert_uint_eq(told_tails, 16384);
+    ck_assert_int_eq(told_all_tails, !_i);
     ck_assert_uint_eq(told_faults, 4096 + 4096);
     ck_assert_int_eq(told_more_doubts, _i);
     answer_heartbeat(false);

@@ -529,6 +529,93 @@ START_TEST(who_is_in_doubt_leads_only_if_nothing_better_comes)
 }
 END_TEST
 
+static int32_t elect_with(const struct elect_rules *r)
+{
+    struct draft d;
+
+    draft_init(&d, &record.p);
+    draft_elect(&d, r);
+    return d.p.leader;
+}
+
+static void add_tail(struct elect_rules *r, int32_t id, int32_t epoch, int64_t end)
+{
+    r->tails[r->tail_count++] = (struct doubt){id, epoch, end, false};
+}
+
+/* Only broker 1 is eligible. A log of another epoch may contradict what it committed. */
+START_TEST(a_log_that_continues_a_restarted_replica_leads)
+{
+    struct elect_rules r;
+
+    begin(1);
+    minimum = 1;
+    set_record(0, 1, -1);
+    r = rules();
+    r.patient = true;
+    r.doubts[r.doubt_count++] = (struct doubt){1, 2, 10, true};
+    add_tail(&r, 1, 2, 10);
+    add_tail(&r, 2, 3, 50);
+    r.unreported[r.unreported_count++] = 3;
+    ck_assert_int_eq(elect_with(&r), -1);
+    r.patient = false;
+    ck_assert_int_eq(elect_with(&r), 1);
+    r.patient = true;
+    r.unreported_count = 0;
+    add_tail(&r, 3, 2, 11);
+    ck_assert_int_eq(elect_with(&r), 3);
+    brokers[2].state = BROKER_FENCED;
+    ck_assert_int_eq(elect_with(&r), -1);
+    r.gone = 3;
+    ck_assert_int_eq(elect_with(&r), 1);
+}
+END_TEST
+
+START_TEST(an_unclean_election_takes_the_log_that_goes_furthest)
+{
+    struct elect_rules r;
+
+    begin(1);
+    minimum = 1;
+    set_record(0, 0, -1);
+    r = rules();
+    r.unclean = true;
+    add_tail(&r, 1, -1, 0);
+    add_tail(&r, 2, 1, 30);
+    add_tail(&r, 3, 2, 20);
+    ck_assert_int_eq(elect_with(&r), 3);
+
+    /* Broker 1 led epoch 3 without the records of the others. */
+    r.tails[0] = (struct doubt){1, 3, 90, false};
+    ck_assert_int_eq(elect_with(&r), 1);
+    record.p.last_leader = 1;
+    record.p.conflict_holder = 2;
+    ck_assert_int_eq(elect_with(&r), 3);
+}
+END_TEST
+
+START_TEST(a_full_leader_hands_over_only_to_a_replica_with_room)
+{
+    struct elect_rules r;
+    struct draft d;
+
+    begin(1);
+    minimum = 1;
+    set_record(3, 0, 1);
+    r = rules();
+    draft_init(&d, &record.p);
+    ck_assert(!draft_hand_over(&d, &r));
+    for (int32_t id = 1; id <= 3; id++)
+        r.full[r.full_count++] = id;
+    ck_assert(!draft_hand_over(&d, &r));
+    r.full_count = 2;
+    ck_assert(draft_hand_over(&d, &r));
+    ck_assert_int_eq(d.p.leader, 3);
+    ck_assert_uint_eq(d.p.in_sync_count, 3);
+    ck_assert(!draft_prefer(&d, &r));
+}
+END_TEST
+
 /* Records of a later leader are newer, however many there are. A replica whose log does
  * not open yet is waited for first. */
 START_TEST(the_newest_epoch_decides_between_the_doubtful)
@@ -636,6 +723,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, another_target_does_not_drop_the_last_who_has_all);
     tcase_add_test(tc, consent_to_loss_costs_nothing_while_somebody_has_all);
     tcase_add_test(tc, who_is_in_doubt_leads_only_if_nothing_better_comes);
+    tcase_add_test(tc, a_log_that_continues_a_restarted_replica_leads);
+    tcase_add_test(tc, an_unclean_election_takes_the_log_that_goes_furthest);
+    tcase_add_test(tc, a_full_leader_hands_over_only_to_a_replica_with_room);
     tcase_add_test(tc, the_newest_epoch_decides_between_the_doubtful);
     tcase_add_test(tc, nobody_leads_who_may_still_say_that_he_is_in_doubt);
 }
