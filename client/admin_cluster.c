@@ -298,6 +298,15 @@ int leat_partitions_move(leat_client *client, const leat_move *moves, size_t cou
                          bool validate_only, leat_reply **reply, int timeout_ms,
                          leat_error *error)
 {
+    return leat_partitions_move_checked(client, moves, NULL, count, validate_only, reply,
+                                        timeout_ms, error);
+}
+
+int leat_partitions_move_checked(leat_client *client, const leat_move *moves,
+                                 const leat_replica_list *expected, size_t count,
+                                 bool validate_only, leat_reply **reply, int timeout_ms,
+                                 leat_error *error)
+{
     Leat__MovePartitionsRequest m = LEAT__MOVE_PARTITIONS_REQUEST__INIT;
     Leat__PartitionMove *list;
     struct admin a;
@@ -315,6 +324,10 @@ int leat_partitions_move(leat_client *client, const leat_move *moves, size_t cou
             list[i].n_replicas = moves[i].replica_count;
             list[i].cancel = moves[i].replicas == NULL;
             list[i].rate = moves[i].rate;
+            if (expected != NULL) {
+                list[i].expected_replicas = (int32_t *)(uintptr_t)expected[i].replicas;
+                list[i].n_expected_replicas = expected[i].replica_count;
+            }
             m.moves[m.n_moves++] = &list[i];
         }
         m.validate_only = validate_only;

@@ -8,6 +8,7 @@
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "proto/base/crc32c.h"
 #include "storage/hot_buffer.h"
 #include "storage/scrub.h"
 #include "storage/store_inner.h"
@@ -219,6 +220,17 @@ static size_t wish_of(const struct cold *c)
     return left < COLD_MAX ? left : COLD_MAX;
 }
 
+/* No records were lost here, so damage_is_fill must be false for it, in every release. */
+static void make_empty_batch(uint8_t out[static BATCH_HEADER], int64_t from, int64_t next,
+                             int32_t epoch)
+{
+    damage_fill(out, from, next, epoch);
+    store_u16(out + BATCH_AT_ATTRIBUTES, 0);
+    store_u64(out + BATCH_AT_BASE_TIMESTAMP, 0);
+    store_u32(out + BATCH_AT_CRC,
+              crc32c(0, out + BATCH_AT_ATTRIBUTES, BATCH_HEADER - BATCH_AT_ATTRIBUTES));
+}
+
 /* What follows is in memory; or else one empty batch says where to go on. */
 static void end_of_empty(struct cold *c)
 {
@@ -234,7 +246,7 @@ static void end_of_empty(struct cold *c)
         return;
     buf = buf_new(BATCH_HEADER);
     CHECK(buf != NULL);
-    damage_fill(buf->data, r->from, c->after, epoch >= 0 ? epoch : 0);
+    make_empty_batch(buf->data, r->from, c->after, epoch >= 0 ? epoch : 0);
     log_read_add(r, slice_of(buf, buf->data, BATCH_HEADER));
     buf_unref(buf);
 }

@@ -204,6 +204,42 @@ class LiveSource(BackupTest):
         self.assertEqual([line[1:] for line in self.records(source, "xt")],
                          self.records(source, "t"))
 
+    def test_a_deleted_topic_fails_only_a_backup_that_names_it(self):
+        source = self.broker()
+        for name in "tu":
+            self.leat(source, "topic", "create", name)
+            self.fill(source, name, 8)
+        every, named = (self.start(source, "backup", *names, "--timeout", "2s", bufsize=0)
+                        for names in ([], ["u"]))
+        first = every.stdout.read(4096)
+        named.stdout.read(4096)
+        self.leat(source, "topic", "delete", "u", "-y")
+        data = first + self.finish(every)
+        self.assertIn("u was deleted during the backup", self.said)
+        self.finish(named, code=NOT_FOUND)
+        self.leat(source, "restore", "--prefix", "x", data=data)
+        self.assertEqual([line[1:] for line in self.records(source, "xt", "xu")],
+                         self.records(source, "t"))
+
+    def test_the_minimum_in_sync_is_restored_and_a_backup_below_it_warns(self):
+        cluster = self.cluster(3)
+        self.leat(cluster, "config", "set", "--all", "min.insync.replicas=2")
+        self.leat(cluster, "topic", "create", "t", "-r", "2")
+        spread(cluster.ask)
+        data = self.leat(cluster, "backup")
+        self.assertNotIn("in sync", self.said)
+        self.assertEqual(decode(data)["t"].inherited["min.insync.replicas"], "2")
+        for prefix, default, factor, expected in ("a", 1, 2, 2), ("b", 1, 1, 1), ("c", 3, 3, 3):
+            self.leat(cluster, "config", "set", "--all", f"min.insync.replicas={default}")
+            self.leat(cluster, "restore", "--prefix", prefix, "-r", str(factor), data=data)
+            row, = (row for row in self.items(cluster, "partition", "list")
+                    if row["topic"] == f"{prefix}t")
+            self.assertEqual(row["min_in_sync"], expected)
+        cluster.node(3).stop()
+        until(lambda: len(cluster.partitions("ct")[0]["in_sync"]) == 2, 60)
+        self.leat(cluster, "backup", "ct")
+        self.assertIn("ct: 1 partition has fewer replicas in sync", self.said)
+
     def test_a_key_that_is_compacted_away_meanwhile_is_not_lost(self):
         source = self.broker()
         self.leat(source, "topic", "create", "t", "-c", "cleanup.policy=compact", "-c",

@@ -20,7 +20,7 @@ import time
 import unittest
 
 from leat_cluster import ClusterTest
-from leat_system import ROOT, clean_environment, main, program, until
+from leat_system import ROOT, Broker, clean_environment, main, program, until
 
 DONE, USAGE, UNREACHABLE, UNMET, INTERRUPTED = 0, 2, 3, 6, 130
 PATIENCE_S = 30  # of the test, on a busy machine: the commands have less
@@ -38,7 +38,7 @@ SAMPLES = {
     "cluster status": "", "cluster problems": "", "cluster check": "",
     "cluster wait": "", "cluster quorum": "",
     "cluster upgrade": "-y", "cluster format": "--secure --out formatted",
-    "cluster recover": "nowhere -n",
+    "cluster recover": "stopped -n",
     "cluster certificate": "d --authority formatted --out formatted",
     "broker list": "", "broker describe": "1", "broker drain": "1", "broker undrain": "1",
     "broker remove": "2 -y",
@@ -184,6 +184,12 @@ class Nobody(EveryCommand):
         self.assertIn("trying for 2s", done.stderr.splitlines()[0])
 
     def test_offline_commands_ask_nobody(self):
+        stopped = Broker(self.folder)  # for `cluster recover`
+        pathlib.Path(self.folder, "stopped").symlink_to(stopped.data)
+        try:
+            stopped.start()
+        finally:
+            stopped.stop()
         for command in self.commands:  # in the table's order: a profile is made, then used
             if command not in self.online:
                 done = self.leat(self.words(command, "-b", "127.0.0.1:1"))

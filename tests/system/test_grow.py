@@ -3,7 +3,10 @@
 """The pages on adding, replacing and balancing brokers, run as printed, and what their
 commands refuse."""
 import json
+import os
 import pathlib
+import pty
+import shutil
 import subprocess
 
 from leat_cluster import free_port
@@ -117,6 +120,10 @@ class Grow(SystemTest):
         first.restart()
         self.leat("cluster wait --count 3 --healthy --timeout 60s")
         first.stop()
+        shutil.rmtree(first.data)
+        first.start()
+        self.leat("cluster wait --count 3 --healthy --timeout 60s")
+        first.stop()
         self.leat("produce orders", text="last\n")
         self.assertEqual(self.leat("consume orders -g billing -O earliest -c 1"), "last\n")
 
@@ -160,6 +167,38 @@ class Grow(SystemTest):
         self.leat("cluster wait --count 3 --healthy --timeout 60s")
         until(lambda: self.at[5] in self.leat("cluster quorum"), 60, "the voter's new address")
         self.assert_all_records()
+
+    def test_an_outdated_plan_is_refused_and_a_stuck_drain_names_the_way_out(self):
+        three = self.found()[2]
+        self.leat("topic create t -p 1 -r 1 -c min.insync.replicas=1")
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        with subprocess.Popen([program("leat"), "topic", "replicate", "t", "-r", "2"],
+                              stdin=theirs, stdout=theirs, stderr=theirs,
+                              env=clean_environment(**self.variables)) as waiting:
+            os.close(theirs)
+            try:
+                said = b""
+                while b"Go on?" not in said:
+                    said += os.read(ours, 4096)
+                self.leat("partition move t/0 --to 1,2,3")
+                os.write(ours, b"y\n")
+                self.assertEqual(waiting.wait(60), 1)
+            finally:
+                waiting.kill()
+        self.assertIn(b"nothing is moved", os.read(ours, 4096))
+
+        self.leat("partition move t/0 --to 3")
+        self.leat("partition moves --watch")
+        three.stop()
+        until(lambda: self.rows("broker describe 3")[0]["state"] == "fenced", 60)
+        stuck = subprocess.run([program("leat"), "broker", "drain", "3"], capture_output=True,
+                               text=True, timeout=120, env=clean_environment(**self.variables))
+        self.assertEqual(stuck.returncode, 6)
+        self.assertIn("'leat partition move t/0 --to BROKER'", stuck.stdout)
+        self.leat("partition move t/0 --to 1")
+        self.leat("partition elect t/0 --unclean -y")
+        until(lambda: self.rows("topic describe t")[0]["replicas"] == [1], 60)
 
     def test_a_cluster_is_balanced(self):
         self.found()

@@ -152,9 +152,78 @@ static int alter_and_tell(struct invocation *i, int32_t node,
 /* ---- draining ------------------------------------------------------------------------
  */
 
-static int tell_progress(struct invocation *i, const leat_broker_row *row, bool *over)
+/* A broker's partitions that have no leader. A drain does not move these. */
+struct drain_leaderless {
+    uint64_t count;
+    uint64_t lost;     /* of those: every replica is on a fenced broker */
+    char example[300]; /* a lost one, if there is any */
+};
+
+static bool drain_has_replica_up(const leat_reply *brokers, const leat_partition_row *p)
+{
+    const leat_broker_row *b;
+
+    for (size_t at = 0; (b = leat_reply_broker_state(brokers, at)) != NULL; at++)
+        for (size_t k = 0; k < p->replica_count; k++)
+            if (p->replicas[k] == b->node_id && strcmp(b->state, "fenced") != 0)
+                return true;
+    return false;
+}
+
+static int drain_find_leaderless(struct invocation *i, const leat_reply *brokers,
+                                 int32_t node, struct drain_leaderless *out)
+{
+    const leat_partition_row *p;
+    leat_reply *reply;
+    leat_error error;
+
+    *out = (struct drain_leaderless){0};
+    if (leat_topics_describe(session_client(i->session), NULL, 0, true, false, &reply,
+                             session_timeout_ms(i->session), &error) != LEAT_OK)
+        return fail_error(i->output, &error);
+    for (size_t at = 0; (p = leat_reply_partition(reply, at)) != NULL; at++)
+        for (size_t k = 0; p->leader < 0 && k < p->replica_count; k++) {
+            if (p->replicas[k] != node)
+                continue;
+            if (out->lost == 0)
+                snprintf(out->example, sizeof out->example, "%s/%d", p->topic,
+                         p->partition);
+            out->count++;
+            out->lost += !drain_has_replica_up(brokers, p);
+        }
+    leat_reply_free(reply);
+    return EXIT_DONE;
+}
+
+/* A partition with a replica that is up may still get a leader by itself. */
+static int drain_tell_leaderless(struct invocation *i, const leat_broker_row *row,
+                                 const struct drain_leaderless *l, bool *over)
+{
+    if (l->lost == 0) {
+        done(i->output, flag_given(i, "dry-run") ? "valid" : "draining", i->arguments[0],
+             "broker %d holds %" PRIu64 " replicas; %" PRIu64
+             " of them, such as %s, move only once they have a leader. If no broker with "
+             "all records returns, 'leat partition elect %s --unclean' goes on with the "
+             "records that are left",
+             row->node_id, row->replicas, l->count, l->example, l->example);
+        return EXIT_DONE;
+    }
+    *over = l->lost == row->replicas;
+    done(i->output, "stuck", i->arguments[0],
+         "broker %d holds %" PRIu64 " replicas; %" PRIu64
+         " of them, such as %s, cannot be copied because no replica is up. Start a "
+         "broker that has one. To give up the records instead: 'leat partition move %s "
+         "--to BROKER', then 'leat partition elect %s --unclean'",
+         row->node_id, row->replicas, l->lost, l->example, l->example, l->example);
+    return EXIT_UNMET;
+}
+
+static int tell_progress(struct invocation *i, const leat_reply *brokers,
+                         const leat_broker_row *row, bool *over)
 {
     bool dry = flag_given(i, "dry-run");
+    struct drain_leaderless leaderless;
+    int code;
 
     if (row->replicas == 0) {
         *over = true;
@@ -162,6 +231,11 @@ static int tell_progress(struct invocation *i, const leat_broker_row *row, bool 
              row->node_id);
         return EXIT_DONE;
     }
+    code = drain_find_leaderless(i, brokers, row->node_id, &leaderless);
+    if (code != EXIT_DONE)
+        return code;
+    if (leaderless.lost > 0 || (leaderless.count > 0 && row->homeless == 0))
+        return drain_tell_leaderless(i, row, &leaderless, over);
     if (row->homeless == 0) {
         done(i->output, dry ? "valid" : "draining", i->arguments[0],
              "broker %d holds %" PRIu64 " replicas and leads %" PRIu64
@@ -191,7 +265,7 @@ static int look_at_drain(struct invocation *i, bool *over)
         return code;
     row = find(i, reply, node);
     *over = row == NULL;
-    code = row ? tell_progress(i, row, over) : EXIT_NOT_FOUND;
+    code = row ? tell_progress(i, reply, row, over) : EXIT_NOT_FOUND;
     leat_reply_free(reply);
     return code;
 }
@@ -227,8 +301,9 @@ static bool tell_obstacle(const struct invocation *i, const leat_broker_row *row
 {
     if (row->replicas > 0 && row->draining)
         done(i->output, "waiting", i->arguments[0],
-             "broker %d still holds %" PRIu64 " replicas; they move away", row->node_id,
-             row->replicas);
+             "broker %d still holds %" PRIu64
+             " replicas; 'leat broker drain %d' shows their progress",
+             row->node_id, row->replicas, row->node_id);
     else if (row->replicas > 0)
         done(i->output, "waiting", i->arguments[0],
              "broker %d still holds %" PRIu64 " replicas: 'leat broker drain %d'",

@@ -146,6 +146,9 @@ static bool addition_prepare_first(struct invocation *i, struct broker_template 
     snprintf(path, sizeof path, "%s/first-broker.conf", t->out);
     if (access(path, F_OK) != 0) {
         write_format(&w, "controllers = %s\n", t->controllers);
+        /* With an empty directory it would derive another id from the secret. */
+        if (broker_template_get(t, "cluster.id")[0] == '\0')
+            write_format(&w, "cluster.id = %s\n", t->cluster_id);
         if (!has_secret)
             write_format(&w, "cluster.secret.file = %s\n", t->secret_path);
         if (!new_file(i, path, 0644, &w))

@@ -61,6 +61,11 @@ static int recover_open_target(struct recover_run *run, const char *path)
     st = recovery_read(&t->metadata, &t->broker.dir, why);
     if (st && !flag_given(i, "join"))
         return recover_fail(run, path, st, why);
+    if (!st && flag_given(i, "join") && recovery_is_only_voter(t->metadata))
+        return recover_fail(run, path, STATUS_INVALID_ARGUMENT,
+                            "this broker is the only voter, so there is no quorum to "
+                            "join, and it would found an empty cluster. Start it as it "
+                            "is; to join another cluster, give it an empty directory");
     return recover_check_distinct(run, &t->broker);
 }
 

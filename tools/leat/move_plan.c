@@ -202,14 +202,16 @@ static void move_plan_print_brokers(struct invocation *i, const struct move_plan
 
 /* Refusals of single partitions are printed and counted in `*refused`. */
 static int move_plan_send_request(struct invocation *i, const leat_move *moves,
-                                  size_t count, size_t *refused)
+                                  const leat_replica_list *expected, size_t count,
+                                  size_t *refused)
 {
     const leat_outcome_row *row;
     leat_reply *reply;
     leat_error error;
 
-    if (leat_partitions_move(session_client(i->session), moves, count, false, &reply,
-                             session_timeout_ms(i->session), &error) != LEAT_OK)
+    if (leat_partitions_move_checked(session_client(i->session), moves, expected, count,
+                                     false, &reply, session_timeout_ms(i->session),
+                                     &error) != LEAT_OK)
         return fail_error(i->output, &error);
     for (size_t at = 0; (row = leat_reply_outcome(reply, at)) != NULL; at++)
         if (row->code != LEAT_OK && (*refused)++ < LISTED_MAX)
@@ -222,6 +224,7 @@ static int move_plan_send_request(struct invocation *i, const leat_move *moves,
 int move_plan_send(struct invocation *i, const struct move_plan *plan)
 {
     leat_move moves[MOVES_PER_REQUEST];
+    leat_replica_list expected[MOVES_PER_REQUEST];
     size_t count = 0, refused = 0;
     int code = EXIT_DONE;
 
@@ -233,11 +236,16 @@ int move_plan_send(struct invocation *i, const struct move_plan *plan)
         const int64_t rate =
             copies > 1 && plan->rate >= copies ? plan->rate / copies : plan->rate;
 
-        if (balance_is_changed(p) || partition_is_moving(row))
+        if (balance_is_changed(p) || partition_is_moving(row)) {
+            /* A move under way keeps its target and only gets another rate. */
+            expected[count] = partition_is_moving(row)
+                                  ? (leat_replica_list){p->target, p->target_count}
+                                  : (leat_replica_list){p->replicas, p->count};
             moves[count++] =
                 (leat_move){row->topic, row->partition, p->target, p->target_count, rate};
+        }
         if (count == MOVES_PER_REQUEST || (count > 0 && at + 1 == plan->count)) {
-            code = move_plan_send_request(i, moves, count, &refused);
+            code = move_plan_send_request(i, moves, expected, count, &refused);
             count = 0;
         }
     }
@@ -311,6 +319,54 @@ int move_plan_watch(struct invocation *i)
     return watch(i, move_plan_look);
 }
 
+static int move_plan_compare_rows(const void *a, const void *b)
+{
+    const leat_partition_row *x = *(const leat_partition_row *const *)a;
+    const leat_partition_row *y = *(const leat_partition_row *const *)b;
+    const int order = strcmp(x->topic, y->topic);
+
+    return order != 0 ? order
+                      : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static bool move_plan_is_same_row(const leat_partition_row *a,
+                                  const leat_partition_row *b)
+{
+    return a->replica_count == b->replica_count &&
+           memcmp(a->replicas, b->replicas, a->replica_count * sizeof *a->replicas) ==
+               0 &&
+           partition_is_moving(a) == partition_is_moving(b) &&
+           a->min_in_sync == b->min_in_sync;
+}
+
+/* The prompt may have been open for long. This refuses an outdated plan as a whole, and
+ * also where the controller is too old to check each move. */
+static int move_plan_check_current(struct invocation *i, const struct move_plan *plan)
+{
+    const size_t size = sizeof(const leat_partition_row *);
+    struct move_plan now;
+    int code = move_plan_read(i, &now, NULL, 0, true);
+
+    if (code == EXIT_DONE)
+        qsort((void *)now.rows, now.count, size, move_plan_compare_rows);
+    for (size_t at = 0; at < plan->count && code == EXIT_DONE; at++) {
+        const leat_partition_row *row = plan->rows[at], *const * found;
+
+        if (!balance_is_changed(&plan->partitions[at]))
+            continue;
+        found = (const leat_partition_row *const *)bsearch(
+            (const void *)&row, (const void *)now.rows, now.count, size,
+            move_plan_compare_rows);
+        if (found == NULL || !move_plan_is_same_row(row, *found))
+            code = fail(i->output, EXIT_REFUSED,
+                        "%s/%d has changed since the plan was made, so nothing is moved: "
+                        "run the command again",
+                        row->topic, row->partition);
+    }
+    move_plan_release(&now);
+    return code;
+}
+
 int move_plan_run(struct invocation *i, const struct move_plan *plan)
 {
     size_t changed = 0, copies = 0, dropped = 0;
@@ -341,7 +397,9 @@ int move_plan_run(struct invocation *i, const struct move_plan *plan)
                            plan->rate > 0 ? "/s per broker" : "", dropped);
     if (!go)
         return code;
-    code = move_plan_send(i, plan);
+    code = move_plan_check_current(i, plan);
+    if (code == EXIT_DONE)
+        code = move_plan_send(i, plan);
     /* A program gets the plan alone, as one document, unless it watches. */
     if (code != EXIT_DONE ||
         (i->output->format != OUTPUT_TEXT && !flag_given(i, "watch")))

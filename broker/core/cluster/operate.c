@@ -4,6 +4,7 @@
 #include "broker/core/cluster/controller_inner.h"
 
 #include "broker/core/metadata/change_inner.h"
+#include "broker/core/metadata/id_set.h"
 
 #include "proto/base/check.h"
 #include "proto/base/name.h"
@@ -54,6 +55,22 @@ static const char *bad_target(const struct controller *c, const Leat__PartitionM
     return NULL;
 }
 
+/* A request that is repeated after a lost answer finds its own target. */
+static bool move_is_outdated(const struct image_partition *p,
+                             const Leat__PartitionMove *m)
+{
+    int32_t target[PARTITION_REPLICAS_MAX];
+    size_t count;
+
+    if (m->n_expected_replicas == 0)
+        return false;
+    set_copy(target, &count, p->replicas, p->replica_count);
+    for (size_t i = 0; i < p->removing_count; i++)
+        set_remove(target, &count, p->removing[i]);
+    return !set_equal(target, count, m->expected_replicas, m->n_expected_replicas) &&
+           !set_equal(target, count, m->replicas, m->n_replicas);
+}
+
 static void move_one(struct task *t, struct change *change, const Leat__PartitionMove *m,
                      Leat__PartitionOutcome *out)
 {
@@ -74,6 +91,11 @@ static void move_one(struct task *t, struct change *change, const Leat__Partitio
     }
     if (bad != NULL) {
         say(out, STATUS_INVALID_REPLICA_ASSIGNMENT, bad);
+        return;
+    }
+    if (move_is_outdated(&topic->partitions[m->partition], m)) {
+        say(out, STATUS_INVALID_REPLICA_ASSIGNMENT,
+            "the partition's replicas have changed since the move was planned");
         return;
     }
     if (topic_is_internal(topic) && !m->cancel &&
@@ -214,7 +236,9 @@ static enum status elect(struct draft *d, struct elect_rules *rules,
     rules->unclean = true;
     rules->patient = false;
     draft_elect(d, rules);
-    *text = "no replica of the partition is up";
+    *text =
+        "no replica of the partition is up; if all are lost for good, 'leat partition "
+        "move' it to a running broker and elect again, which leaves it empty";
     return d->p.leader >= 0 ? STATUS_OK : STATUS_ELIGIBLE_LEADERS_NOT_AVAILABLE;
 }
 
@@ -346,7 +370,8 @@ static enum status decide_broker(struct task *t, struct change *change)
     case LEAT__ALTER_BROKER_REQUEST__ACTION__REMOVE:
         if (bc->answer.replicas_left > 0)
             return change_refuse(change, STATUS_INVALID_REQUEST,
-                                 "the broker still holds replicas: drain it first");
+                                 "the broker still holds replicas: drain it first; 'leat "
+                                 "broker drain' also says what a drain is waiting for");
         if (quorum_is_voter(c->o.quorum, b->node_id))
             return change_refuse(change, STATUS_INVALID_REQUEST,
                                  "the broker is a voter of the metadata quorum: remove "

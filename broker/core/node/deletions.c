@@ -51,6 +51,8 @@ void node_log_deletion(struct node *n, const struct topic *topic,
             break;
         }
         event = "records_quarantined";
+        if (d->reason == DELETION_DIVERGED) /* they may have been acknowledged */
+            level = LOG_LEVEL_WARN;
         metric_add(n->o.metrics, METRIC_QUARANTINED, 1);
         snprintf(line, sizeof line,
                  "%s: the deleted records%s are kept in %s for quarantine.retention.ms; "

@@ -75,7 +75,7 @@ static void plan_rewrite_partition(struct draft *d, const struct plan_replicas *
     for (size_t i = 0; i < p->in_sync_count; i++)
         set_add(p->eligible, &p->eligible_count, p->in_sync[i]);
     p->in_sync_count = 0;
-    if (is_internal && left->count > 0) {
+    if (is_internal && is_complete) {
         /* Fewer replicas lower the minimum in sync, so that groups work at once. The
          * controller adds replicas again as brokers join. */
         set_copy(p->replicas, &p->replica_count, left->ids, left->count);
@@ -218,6 +218,26 @@ static void plan_emit_partition(struct plan_snapshot *s, Leat__Metadata__Record 
     image_emit(&s->out, &record);
 }
 
+/* Without a complete survivor the groups' topic keeps its lost replicas, which may return
+ * with the offsets. Its minimum is unset instead, so that groups work after an election;
+ * the controller sets it again when two are in sync. Other values are an operator's. */
+static bool plan_drops_setting(const struct plan_snapshot *s,
+                               const Leat__Metadata__TopicConfig *c)
+{
+    struct uuid id;
+
+    memcpy(id.id, c->topic_id.data, sizeof id.id);
+    const struct topic *topic = image_topic_by_id(&s->recovery->image, id);
+
+    if (!topic_is_internal(topic) || topic->partition_count == 0 ||
+        strcmp(c->key, "min.insync.replicas") != 0 || strcmp(c->value, "2") != 0)
+        return false;
+    const struct plan_replicas left =
+        plan_surviving_replicas(s->recovery, s->survivors, &topic->partitions[0]);
+
+    return !plan_is_complete(&topic->partitions[0], &left);
+}
+
 /* Takes one record of the old metadata's snapshot. */
 static void plan_rewrite_record(void *to, struct bytes packed)
 {
@@ -230,7 +250,8 @@ static void plan_rewrite_record(void *to, struct bytes packed)
         r->broker_state->state = LEAT__METADATA__BROKER_STATE__STATE__FENCED;
     if (r->kind_case == LEAT__METADATA__RECORD__KIND_PARTITION)
         plan_emit_partition(s, *r);
-    else
+    else if (r->kind_case != LEAT__METADATA__RECORD__KIND_TOPIC_CONFIG ||
+             !plan_drops_setting(s, r->topic_config))
         image_emit(&s->out, r);
     leat__metadata__record__free_unpacked(r, NULL);
 }

@@ -195,6 +195,11 @@ bool recovery_knows_broker(const struct recovery *r, int32_t node_id)
     return image_broker(&r->image, node_id) != NULL;
 }
 
+bool recovery_is_only_voter(const struct recovery *r)
+{
+    return r->image.voter_count == 1 && r->image.voters[0].node_id == r->dir.node_id;
+}
+
 /* Older releases wrote no tokens. There, two foundings differ in their directories. */
 bool recovery_contains(const struct recovery *r, const struct recovery *other)
 {

@@ -41,6 +41,8 @@ struct recovery_position {
 
 struct recovery_position recovery_position(const struct recovery *r);
 bool recovery_knows_broker(const struct recovery *r, int32_t node_id);
+/* By this metadata no other broker could be the controller. */
+bool recovery_is_only_voter(const struct recovery *r);
 /* Both are of one history as far as can be told, and `r` has all that `other` has. */
 bool recovery_contains(const struct recovery *r, const struct recovery *other);
 

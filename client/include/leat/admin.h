@@ -396,6 +396,20 @@ LEAT_API LEAT_MUST_CHECK int leat_partitions_move(leat_client *client,
                                                   bool validate_only, leat_reply **reply,
                                                   int timeout_ms, leat_error *error);
 
+typedef struct leat_replica_list {
+    const int32_t *replicas;
+    size_t replica_count; /* 0: any */
+} leat_replica_list;
+
+/* As leat_partitions_move. `expected` is NULL, or has for each move the replicas that it
+ * was planned from, in order and without those being removed. If the partition has
+ * neither these nor the move's, that move is refused. Controllers before 0.10 do not
+ * check. */
+LEAT_API LEAT_MUST_CHECK int leat_partitions_move_checked(
+    leat_client *client, const leat_move *moves, const leat_replica_list *expected,
+    size_t count, bool validate_only, leat_reply **reply, int timeout_ms,
+    leat_error *error);
+
 /* Let the first replica lead; or, `unclean`, any replica that is up where there is no
  * leader: records that only the others have are lost. `partitions` NULL, 0: wherever that
  * changes something. */

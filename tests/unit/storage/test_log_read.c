@@ -207,6 +207,9 @@ START_TEST(a_search_for_records_ends_after_some_pieces)
     ck_assert_int_eq(b.base_offset, BATCHES);
     ck_assert_int_eq(b.count, 0);
     ck_assert_int_lt(batch_next_offset(&b), BATCHES + 499);
+    ck_assert(!damage_is_fill(&b));
+    ck_assert(
+        batch_checksum_ok(&b, (struct bytes){cold.slices[0].data, cold.slices[0].len}));
     log_read_release(&cold);
     scene_end(&scene);
 }

@@ -11,6 +11,7 @@ struct source_topic {
     struct uuid id;
     uint32_t index;
     size_t batch_bytes_max; /* its max.message.bytes */
+    bool is_deleted;        /* since the backup began */
 };
 
 /* Committed offsets of one group in one topic. */

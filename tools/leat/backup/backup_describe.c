@@ -12,7 +12,7 @@ enum { COMMITS_BYTES_MAX = 16 * 1024 }; /* metadata per frame, and one entry mor
 static const char *const inherited_keys[] = {
     "cleanup.policy",         "retention.ms",          "retention.bytes",
     "max.message.bytes",      "delete.retention.ms",   "min.compaction.lag.ms",
-    "message.timestamp.type", "max.compaction.lag.ms",
+    "message.timestamp.type", "max.compaction.lag.ms", "min.insync.replicas",
 };
 
 static void *backup_alloc(struct backup *b, size_t size)
@@ -68,6 +68,22 @@ static void backup_take_settings(struct backup *b, struct source_topic *t,
     memcpy(t->topic.settings, kept, count * sizeof kept[0]);
 }
 
+/* Below the minimum the high watermark stands still, while acks=1 is still acknowledged.
+ */
+static void backup_warn_below_minimum(const struct output *o, const Leat__TopicInfo *info)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < info->n_partitions; i++)
+        count +=
+            (int64_t)info->partitions[i]->n_in_sync < info->partitions[i]->min_in_sync;
+    if (count > 0)
+        say(o,
+            "%s: %zu %s fewer replicas in sync than min.insync.replicas; the backup "
+            "lacks what was written there with acks=1 or acks=0 since then",
+            info->name, count, plural(count, "partition has", "partitions have"));
+}
+
 static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
 {
     const struct output *o = b->invocation->output;
@@ -90,6 +106,11 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
         return fail(o, EXIT_REFUSED, "topic %s: %s", info->name,
                     status_text(STATUS_PROTOCOL));
     settings = calls_ask_settings(&b->calls, info->name, -1);
+    if (backup_call_shows_deleted_topic(&b->calls, settings)) {
+        backup_call_free(settings);
+        say(o, "%s is left out: it was deleted during the backup", info->name);
+        return EXIT_DONE;
+    }
     if (settings->status)
         return calls_fail(&b->calls, settings, "settings of %s", info->name);
     if (settings_restore_started_ms(settings) != 0) {
@@ -100,6 +121,7 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
         say(o, "%s is left out: 'leat restore' has not completed it", info->name);
         return EXIT_DONE;
     }
+    backup_warn_below_minimum(o, info);
     backup_take_settings(b, t, (const void *)settings->response);
     backup_call_free(settings);
     replication = info->partitions[0]->n_replicas;
@@ -227,10 +249,26 @@ static int backup_describe_groups(struct backup *b)
     return code;
 }
 
+static void backup_on_topic_deleted(struct calls *c, const char *name)
+{
+    struct backup *b = container_of(c, struct backup, calls);
+    struct source_topic *t = map_get(&b->by_name, bytes_of(name));
+
+    if (!t->is_deleted)
+        say(b->invocation->output,
+            "%s was deleted during the backup; its unfinished partitions will be "
+            "restored empty",
+            name);
+    t->is_deleted = true;
+}
+
 int backup_describe(struct backup *b)
 {
-    int code = backup_describe_topics(b);
+    int code;
 
+    if (b->invocation->argument_count == 0)
+        b->calls.on_topic_deleted = backup_on_topic_deleted;
+    code = backup_describe_topics(b);
     b->commits_tail = &b->commits;
     if (code == EXIT_DONE && !flag_given(b->invocation, "no-groups"))
         code = backup_describe_groups(b);

@@ -138,6 +138,20 @@ static void copy_skip_deleted(struct backup *b, struct partition_copy *c, int64_
         c->range.end = start;
 }
 
+/* Without the mark it is from a release that sends the same for compacted records. */
+static void copy_report_fill(struct backup *b, const struct partition_copy *c,
+                             const struct batch *fill)
+{
+    progress_end(&b->progress);
+    say(b->invocation->output,
+        "%s/%d: the cluster has lost offsets %" PRId64 " to %" PRId64
+        " to %s; the backup lacks them, too",
+        c->topic->topic.name, c->number, fill->base_offset, batch_next_offset(fill) - 1,
+        fill->attributes & DAMAGE_FILL_MARK
+            ? "disk damage"
+            : "compaction or damage (this broker's release does not tell which)");
+}
+
 /* Moves the batches that belong in the backup to the front of `data`; returns their size.
  */
 static size_t copy_select_batches(struct backup *b, struct partition_copy *c,
@@ -154,13 +168,8 @@ static size_t copy_select_batches(struct backup *b, struct partition_copy *c,
         CHECK(batch_parse((struct bytes){data + at, len - at}, &batch) == STATUS_OK);
         if (batch.base_offset > c->position || batch.count <= batch.last_offset_delta)
             c->needs_new_end = true;
-        if (damage_is_fill(&batch)) {
-            progress_end(&b->progress);
-            say(b->invocation->output,
-                "%s/%d: the cluster has lost offsets %" PRId64 " to %" PRId64
-                " to disk damage; the backup lacks them, too",
-                t->name, c->number, batch.base_offset, batch_next_offset(&batch) - 1);
-        }
+        if (damage_is_fill(&batch))
+            copy_report_fill(b, c, &batch);
         c->position = batch_next_offset(&batch);
         c->last_epoch = batch.leader_epoch > 0 ? batch.leader_epoch : 0;
         if (batch.count == 0)
@@ -202,6 +211,15 @@ static int copy_end_partition(struct backup *b, const struct partition_copy *c)
     return EXIT_DONE;
 }
 
+static int copy_free_slot(struct records_copy *all, struct partition_copy *c)
+{
+    const int code = copy_end_partition(all->backup, c);
+
+    all->reserved_bytes -= copy_response_bytes_max(c->topic);
+    c->topic = NULL;
+    return code;
+}
+
 static int copy_on_response(struct records_copy *all, struct backup_call *call)
 {
     struct backup *b = all->backup;
@@ -209,8 +227,14 @@ static int copy_on_response(struct records_copy *all, struct backup_call *call)
     const Leat__FetchResult *r;
     bool is_complete;
     size_t len = 0;
-    int code;
 
+    if (backup_call_shows_deleted_topic(&b->calls, call)) {
+        backup_call_free(call);
+        progress_end(&b->progress);
+        b->calls.on_topic_deleted(&b->calls, c->topic->topic.name);
+        c->range.start = c->range.end;
+        return copy_free_slot(all, c);
+    }
     if (call->status) {
         progress_end(&b->progress);
         return calls_fail(&b->calls, call, "read %s/%d at offset %" PRId64,
@@ -234,12 +258,7 @@ static int copy_on_response(struct records_copy *all, struct backup_call *call)
         copy_fetch(b, c);
     copy_start_writeback(all);
     progress_update(&b->progress, b->records, b->writer.bytes);
-    if (!is_complete)
-        return EXIT_DONE;
-    code = copy_end_partition(b, c);
-    all->reserved_bytes -= copy_response_bytes_max(c->topic);
-    c->topic = NULL;
-    return code;
+    return is_complete ? copy_free_slot(all, c) : EXIT_DONE;
 }
 
 /* Begins further partitions while there are slots and memory. */
@@ -251,7 +270,9 @@ static int copy_fill_slots(struct records_copy *all)
 
     while (slot < FETCHES_MAX && all->next_topic < b->topic_count && code == EXIT_DONE) {
         struct source_topic *t = &b->topics[all->next_topic];
-        const struct backup_range range = t->topic.partitions[all->next_partition].range;
+        const struct backup_range listed = t->topic.partitions[all->next_partition].range;
+        const struct backup_range range = {t->is_deleted ? listed.end : listed.start,
+                                           listed.end};
         const struct partition_copy c = {.topic = t,
                                          .number = all->next_partition,
                                          .range = range,

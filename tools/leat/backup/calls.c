@@ -208,6 +208,14 @@ struct backup_call *calls_ask(struct calls *c, const struct backup_call_spec *sp
     return calls_next(c, true);
 }
 
+bool backup_call_shows_deleted_topic(const struct calls *c,
+                                     const struct backup_call *call)
+{
+    return c->on_topic_deleted != NULL &&
+           (call->status == STATUS_UNKNOWN_TOPIC_OR_PARTITION ||
+            call->status == STATUS_UNKNOWN_TOPIC_ID);
+}
+
 int calls_fail(struct calls *c, struct backup_call *call, const char *what, ...)
 {
     const struct output *o = c->invocation->output;
@@ -316,9 +324,13 @@ int calls_await_offsets(struct calls *c, size_t left)
     while (c->count > left) {
         struct backup_call *call = calls_next(c, true);
 
-        if (call->status)
+        if (backup_call_shows_deleted_topic(c, call)) {
+            c->last_deleted = call->spec.topic;
+            c->on_topic_deleted(c, call->spec.topic);
+        } else if (call->status) {
             return calls_fail(c, call, "offsets of %s/%d", call->spec.topic,
                               call->spec.partition);
+        }
         backup_call_free(call);
     }
     return EXIT_DONE;
@@ -341,7 +353,7 @@ int calls_list_offsets(struct calls *c, const char *name, struct uuid *id,
     q.n_topics = 1;
     for (; row.partition < topic->partition_count; row.partition++) {
         code = calls_await_offsets(c, CALLS_MAX - 1);
-        if (code != EXIT_DONE)
+        if (code != EXIT_DONE || c->last_deleted == name)
             break;
         calls_start(c, &(struct backup_call_spec){
                            .api = RPC_LIST_OFFSETS,

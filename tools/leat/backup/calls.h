@@ -54,6 +54,9 @@ struct calls {
     leat_client *client;
     int timeout_ms;
     bool ignores_signals;
+    /* NULL: a deleted topic is a failure. May be called repeatedly for one topic. */
+    void (*on_topic_deleted)(struct calls *c, const char *name);
+    const char *last_deleted; /* the `topic` of a call for offsets */
     struct backup_call *active[CALLS_MAX];
     size_t count;
 };
@@ -71,6 +74,10 @@ struct backup_call *calls_next(struct calls *c, bool waits);
 /* Start one while no other is under way, and wait for it. Never NULL. */
 struct backup_call *calls_ask(struct calls *c, const struct backup_call_spec *spec);
 void backup_call_free(struct backup_call *call);
+
+/* The topic has stayed unknown through all attempts, and `c` has on_topic_deleted. */
+bool backup_call_shows_deleted_topic(const struct calls *c,
+                                     const struct backup_call *call);
 
 /* Prints "`what`: why it failed", frees the call and returns the exit code. */
 int calls_fail(struct calls *c, struct backup_call *call, const char *what, ...)

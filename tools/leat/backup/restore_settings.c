@@ -92,6 +92,27 @@ static void restore_raise_retention(struct restore_settings *s,
         snprintf(s->retention, sizeof s->retention, "%" PRId64 "s", ms / SECOND_MS + 1);
 }
 
+/* The source's default applies as far as the replicas allow, and never lowers the
+ * target's. */
+static void restore_raise_min_in_sync(struct restore_settings *s,
+                                      const struct target_topic *t,
+                                      const Leat__DescribeConfigResponse *target,
+                                      const struct backup_setting *from)
+{
+    int64_t wanted, now;
+
+    if (!parse_number(from->value, 1, INT32_MAX, &wanted))
+        return;
+    if (wanted > t->replication)
+        wanted = t->replication;
+    for (size_t i = 0; i < target->n_entries; i++)
+        if (strcmp(target->entries[i]->key, from->key) == 0 &&
+            parse_number(target->entries[i]->value, 0, INT32_MAX, &now) && now >= wanted)
+            return;
+    snprintf(s->min_in_sync, sizeof s->min_in_sync, "%" PRId32, (int32_t)wanted);
+    restore_settings_set(s, from->key, s->min_in_sync);
+}
+
 void restore_settings_final(struct restore_settings *s, const struct target_topic *t,
                             const Leat__DescribeConfigResponse *target, int64_t now_ms)
 {
@@ -103,6 +124,8 @@ void restore_settings_final(struct restore_settings *s, const struct target_topi
 
         if (s->retention[0] != '\0' && strcmp(from->key, "retention.ms") == 0)
             restore_settings_set(s, from->key, s->retention);
+        else if (!from->is_own && strcmp(from->key, "min.insync.replicas") == 0)
+            restore_raise_min_in_sync(s, t, target, from);
         else if (from->is_own ? restore_setting_is_suspended(from->key)
                               : !restore_setting_is_default(target, from))
             restore_settings_set(s, from->key, from->value);

@@ -94,6 +94,25 @@ START_TEST(a_move_that_is_invalid_or_only_validated_changes_nothing)
 }
 END_TEST
 
+START_TEST(a_move_that_was_planned_from_other_replicas_is_refused)
+{
+    Leat__PartitionMove move = move_of(IDS(4, 5)), *moves = &move;
+    const Leat__MovePartitionsRequest q = request_of(&moves, 1);
+    int32_t planned[] = {2, 3}, other[] = {4, 1};
+
+    begin();
+    move.expected_replicas = planned;
+    move.n_expected_replicas = 1;
+    ASSERT_CONTAINS(scene_ask(0, RPC_MOVE_PARTITIONS, &q), "have changed");
+    move.n_expected_replicas = 2;
+    for (int attempt = 0; attempt < 2; attempt++)
+        ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
+                         "outcomes={topic='t' leader=2}");
+    move.replicas = other;
+    ASSERT_CONTAINS(scene_ask(0, RPC_MOVE_PARTITIONS, &q), "have changed");
+}
+END_TEST
+
 /* The first move drops a replica, which raises the leader epoch; the second does not. */
 START_TEST(only_the_first_move_of_a_partition_in_a_request_counts)
 {
@@ -386,6 +405,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, end);
     tcase_add_test(tc, a_move_that_is_invalid_or_only_validated_changes_nothing);
+    tcase_add_test(tc, a_move_that_was_planned_from_other_replicas_is_refused);
     tcase_add_test(tc, only_the_first_move_of_a_partition_in_a_request_counts);
     tcase_add_test(tc, a_move_must_keep_a_replica_that_is_in_sync);
     tcase_add_test(tc, a_move_that_an_election_completes_drops_the_old_replicas);

@@ -6,6 +6,7 @@
 #include "broker/core/quorum/records.h"
 #include "broker/core/quorum/vote_file.h"
 #include "broker/core/recovery/recovery_inner.h"
+#include "broker/core/metadata/elect.h"
 #include "proto/base/crc32c.h"
 #include "proto/record/build.h"
 #include "storage/machine.h"
@@ -438,6 +439,7 @@ START_TEST(reading_names_what_may_be_lost_and_changes_no_file)
                     "unknown:?/0: ");
     assert_findings(r, (struct recovery_survivors){(const int32_t[]){2, 3}, 2},
                     "unknown:?/0: ");
+    ck_assert(!recovery_is_only_voter(r));
     ck_assert(recovery_knows_broker(r, 4) && !recovery_knows_broker(r, 5));
     recovery_free(r);
     ck_assert_uint_eq(tree_checksum(s.disk, "."), before);
@@ -589,6 +591,38 @@ START_TEST(a_damaged_vote_is_replaced)
 }
 END_TEST
 
+START_TEST(groups_keep_their_lost_replicas_unless_a_survivor_is_complete)
+{
+    static const struct {
+        const char *in_sync, *minimum, *expected;
+        int32_t expected_minimum;
+    } cases[] = {
+        {"23", "2", "123//23", 1}, {"23", "3", "123//23", 3}, {"12", "2", "1//1", 1}};
+    Leat__Metadata__TopicConfig setting = LEAT__METADATA__TOPIC_CONFIG__INIT;
+    struct uuid id = id_of(GROUPS);
+    struct scene s;
+
+    scene_begin(&s, 1, 0);
+    scene_add_topic(&s, GROUPS, GROUPS_TOPIC);
+    setting.topic_id = (ProtobufCBinaryData){sizeof id.id, id.id};
+    setting.key = (char *)"min.insync.replicas";
+    setting.value = (char *)cases[_i].minimum;
+    SCENE_EMIT(&s, TOPIC_CONFIG, topic_config, &setting);
+    scene_add_partition(&s, GROUPS, 0, "213", cases[_i].in_sync, "");
+    scene_cut_power(&s);
+    ck_assert(!scene_rebuild(&s));
+    struct recovery *r = scene_read(&s);
+
+    assert_partition(r, GROUPS, 0, cases[_i].expected);
+    ck_assert_int_eq(partition_min_in_sync(image_topic_by_id(&r->image, id),
+                                           partition_of(r, GROUPS, 0)),
+                     cases[_i].expected_minimum);
+    ck_assert(recovery_is_only_voter(r));
+    recovery_free(r);
+    simdisk_free(s.disk);
+}
+END_TEST
+
 START_TEST(a_survivor_joins_with_its_groups_and_its_vote)
 {
     struct scene s;
@@ -725,6 +759,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, an_epoch_or_id_without_room_is_refused_before_any_change, 0,
                         2);
     tcase_add_loop_test(tc, a_damaged_vote_is_replaced, 0, 2);
+    tcase_add_loop_test(tc, groups_keep_their_lost_replicas_unless_a_survivor_is_complete,
+                        0, 3);
     tcase_add_test(tc, a_survivor_joins_with_its_groups_and_its_vote);
     tcase_add_loop_test(another_case("faults"),
                         a_fault_at_any_operation_loses_nothing_and_a_second_run_finishes,
