@@ -570,6 +570,7 @@ void store_stats(const struct store *s, struct store_stats *out)
 
     *out = s->stats;
     journal_stats(s->journal, &out->journal);
+    out->durable = s->durable;
     out->free_bytes = s->free_bytes;
     out->disk_bytes = s->disk_bytes;
     for (size_t i = 0; (log = map_next(&s->logs, &i));) {

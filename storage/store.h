@@ -215,6 +215,7 @@ void store_tick(struct store *s, struct instant now);
 
 struct store_stats {
     struct journal_stats journal;
+    journal_seq durable; /* journal.writes counts a write as it begins, this as it ends */
     uint64_t logs, segments, log_bytes;
     uint64_t free_bytes, disk_bytes; /* of the file system, when it was last asked */
     uint64_t segment_bytes_written, segment_syncs, cold_reads, cold_read_bytes, hot_reads;

@@ -526,9 +526,9 @@ static void start_stopping(struct shard *s)
 
 static bool has_work(const struct shard *s)
 {
-    return s->loop.disk_ready || connections_are_runnable(&s->connections) ||
-           peers_are_runnable(s->peers) || doorbell_has_rung(s->doorbell) ||
-           s->posted != 0;
+    return s->loop.disk_ready || disk_has_deferred(s->loop.disk) ||
+           connections_are_runnable(&s->connections) || peers_are_runnable(s->peers) ||
+           doorbell_has_rung(s->doorbell) || s->posted != 0;
 }
 
 static void let_time_pass(struct shard *s)

@@ -108,7 +108,7 @@ class Packages(SystemTest):
         subprocess.run(["tar", "xf", make_level1.ARCHIVE, "-C", self.directory], check=True)
         data.parent.mkdir(exist_ok=True)
         (pathlib.Path(self.directory) / "level1").rename(data)
-        told = make_level1.facts(
+        told = make_level1.expected(
             json.loads((pathlib.Path(self.directory) / "level1.json").read_text()))
         # Where its `meson install` had them; flags are lines of the file here.
         flags = zip(make_level1.ARGS[::2], make_level1.ARGS[1::2], strict=True)

@@ -45,9 +45,10 @@ class Problems(ClusterTest):
         self.assertEqual(cluster.leat("cluster", "check").returncode, UNMET)
         self.assertIn(f"'leat broker drain {first.id}'", cluster.ask("cluster", "status"))
         self.assertIn(f"broker {first.id} is fenced", survivor.event("broker_down")["message"])
-        self.assertIn(
-            f'kind="broker_down",severity="degraded",place="broker {first.id}"',
+        self.assertRegex(
             page.run(HTTP_LISTEN=survivor.http_listen),
+            f'kind="broker_down",severity="degraded",place="broker {first.id}"'
+            f'.*,node_id="{first.id}"',
         )
 
         second.kill()
@@ -60,6 +61,19 @@ class Problems(ClusterTest):
         )
         survivor.event("no_controller")
         until(lambda: survivor.metrics()["leat_brokers_fenced"] == 2)
+
+    def test_a_single_voter_is_not_healthy_and_holds_up_no_wait(self):
+        cluster = self.loopback_cluster()
+        cluster.create("t", 1)
+        controller = cluster.controller()
+        for node in cluster.nodes:
+            if node is not controller:
+                cluster.ask("cluster", "quorum", "--remove", str(node.id))
+        until(lambda: ("voter_single", "metadata quorum") in problems(cluster), 20)
+        self.assertIn("only one voter", cluster.ask("cluster", "wait", "--healthy"))
+        status = cluster.ask("cluster", "status", "--watch", "--exit-when", "healthy")
+        self.assertIn("degraded: ", status)
+        self.assertEqual(cluster.leat("cluster", "check").returncode, UNMET)
 
     def test_a_broker_that_cannot_join_is_asked_directly(self):
         cluster = self.loopback_cluster()

@@ -69,6 +69,8 @@ class Traced(Broker):
             if not found or "resumed>" in line:
                 continue
             thread, name, arguments = found.groups()
+            if name not in CALLS.split(","):  # strace prints all that it has no name for
+                continue
             counts[thread, name] = counts.get((thread, name), 0) + 1
             if counts[thread, name] > most.get(name, 0) or story is starting:
                 story.append((name, counts[thread, name]))

@@ -28,7 +28,7 @@ def identity(broker):
 class Directory(SystemTest):
     def old_directory(self):
         subprocess.run(["tar", "xf", str(make_level1.ARCHIVE)], cwd=self.directory, check=True)
-        told = make_level1.facts(
+        told = make_level1.expected(
             json.loads((pathlib.Path(self.directory) / "level1.json").read_text()))
         return self.broker("level1", make_level1.ARGS), told
 

@@ -17,6 +17,10 @@
 
 enum { WAIT_ASK_MS = 2000, WAIT_ASK_LEAST_MS = 500, WAIT_PAUSE_NS = 200 * 1000 * 1000 };
 
+/* Not healthy, but no wait is held up by it: scripts wait for clusters with one voter,
+ * and only an operator adds voters. */
+static const char single_voter_kind[] = "voter_single";
+
 void survey_print_verdict(const struct survey *s)
 {
     const leat_cluster_health *h = &s->health;
@@ -70,7 +74,8 @@ static int look_at_status(struct invocation *i, bool *over)
                   plural(s.health.moving, "partition is", "partitions are"));
         strangers_tell(i);
     }
-    *over = flag_given(i, "exit-when") && survey_is_healthy(&s);
+    *over =
+        flag_given(i, "exit-when") && survey_is_healthy_but_for(&s, single_voter_kind);
     code = survey_is_serving(&s) ? EXIT_DONE : EXIT_UNMET;
     survey_release(&s);
     return code;
@@ -95,7 +100,18 @@ int run_cluster_status(struct invocation *i)
 static bool wait_is_blocked_by(const leat_problem_row *row)
 {
     return !problem_is_warning(row) && strcmp(row->kind, "records_missing") != 0 &&
-           strcmp(row->kind, "address_unreachable") != 0;
+           strcmp(row->kind, "address_unreachable") != 0 &&
+           strcmp(row->kind, single_voter_kind) != 0;
+}
+
+static void wait_mention_single_voter(const struct survey *s, char *why, size_t size)
+{
+    const size_t len = strlen(why);
+
+    for (size_t at = 0; at < s->problem_count; at++)
+        if (strcmp(s->problems[at].kind, single_voter_kind) == 0)
+            snprintf(why + len, size - len, "; but %s; %s", s->problems[at].text,
+                     s->problems[at].advice);
 }
 
 /* Appends the first problem that blocks the wait to `why`. */
@@ -164,6 +180,7 @@ static bool is_met(struct invocation *i, int64_t wanted, int64_t waited_ms,
         survey_probe_brokers(&s, i->session, patience_ms);
         is_ready = !wait_find_problem(&s, why, size) &&
                    !wait_find_silent_broker(&s, waited_ms, why, size);
+        wait_mention_single_voter(&s, why, size);
     }
     survey_release(&s);
     return is_ready;

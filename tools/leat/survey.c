@@ -122,7 +122,7 @@ bool survey_is_serving(const struct survey *s)
 
 /* The counts matter where the controller runs a release that lists no cluster problems.
  */
-bool survey_is_healthy(const struct survey *s)
+bool survey_is_healthy_but_for(const struct survey *s, const char *kind)
 {
     const leat_broker_row *row;
     bool is_healthy = survey_is_serving(s) && s->health.under_replicated == 0;
@@ -131,7 +131,16 @@ bool survey_is_healthy(const struct survey *s)
         if (row->faulty > 0 ||
             (strcmp(row->state, "active") != 0 && (row->replicas > 0 || row->voter)))
             is_healthy = false;
-    return is_healthy && (s->problem_count == 0 || problem_is_warning(&s->problems[0]));
+    for (size_t at = 0; at < s->problem_count; at++)
+        if (!problem_is_warning(&s->problems[at]) &&
+            strcmp(s->problems[at].kind, kind) != 0)
+            is_healthy = false;
+    return is_healthy;
+}
+
+bool survey_is_healthy(const struct survey *s)
+{
+    return survey_is_healthy_but_for(s, "");
 }
 
 /* ---- whom to ask ---------------------------------------------------------------------
@@ -267,8 +276,9 @@ bool survey_has_reached(const struct survey *s, int32_t node_id)
     return false;
 }
 
-/* Of the cluster's problems only one differs between brokers for long: a broker that is
- * cut off has no controller, though the others have one. */
+/* Few of the cluster's problems differ between brokers for long: a broker that is cut off
+ * has no controller, though the others have one, and only a voter with a newer log
+ * recognises a restored one. */
 static void survey_merge_probe(struct survey *s, const struct survey_probe *p)
 {
     const leat_problem_row *row;
@@ -277,10 +287,16 @@ static void survey_merge_probe(struct survey *s, const struct survey_probe *p)
         leat_problem_row *known = survey_find(s, row->kind, row->place, row->node_id);
         leat_problem_row own = *row;
 
-        if (row->of_cluster) {
+        if (row->of_cluster && strcmp(row->kind, "controller_lost") != 0 &&
+            strcmp(row->kind, "voter_restored") != 0) {
             if (s->health.controller_id < 0 || strcmp(row->kind, "no_controller") != 0)
                 continue;
+            own.node_id = p->answered_by;
+            own.text = "no contact with the controller";
+            own.advice =
+                "check its network to the voters ('leat cluster quorum' lists them)";
             own.severity = "degraded";
+            known = survey_find(s, own.kind, own.place, own.node_id);
             own.of_cluster = false;
         }
         if (known != NULL)

@@ -41,6 +41,8 @@ bool problem_is_warning(const leat_problem_row *row);
 bool survey_is_serving(const struct survey *s);
 /* It also survives the next failure that its replication promises to survive. */
 bool survey_is_healthy(const struct survey *s);
+/* As if there were no problem of that kind. */
+bool survey_is_healthy_but_for(const struct survey *s, const char *kind);
 
 /* problems.c: "place: what is wrong" in `out`; and one indented line for each problem. */
 const char *problem_headline(const leat_problem_row *row, char *out, size_t size);

@@ -108,9 +108,25 @@ static int32_t voter_candidate(const struct image *image, const struct voter *vo
     return 0;
 }
 
-/* One voter, and two brokers in all, are configurations that never promised to survive
- * the loss of a voter. Two voters beside a third broker are a change that was not
- * finished. */
+/* Three brokers that stay, and a user's topic with several replicas. The groups' log is
+ * replicated without anybody asking for it. */
+static bool image_promises_failover(const struct image *image)
+{
+    const struct topic *topic;
+    size_t staying = 0;
+
+    for (size_t i = 0; i < image->broker_count; i++)
+        staying += !image->brokers[i].draining;
+    for (size_t i = 0; staying >= 3 && (topic = map_next(&image->by_name, &i)) != NULL;)
+        for (int32_t k = 0; !topic_is_internal(topic) && k < topic->partition_count; k++)
+            if (topic->partitions[k].replica_count - topic->partitions[k].adding_count >
+                1)
+                return true;
+    return false;
+}
+
+/* Two brokers cannot survive the loss of a voter. Two voters beside a third broker are a
+ * change that was not finished. */
 static void findings_add_voter_count(struct findings *f, const struct image *image,
                                      const struct voter *voters, size_t count)
 {
@@ -118,7 +134,10 @@ static void findings_add_voter_count(struct findings *f, const struct image *ima
     const bool could_be_better =
         count == 2 || (candidate > 0 && (count == 1 || count == 4));
 
-    if (could_be_better)
+    if (count == 1 && image_promises_failover(image))
+        findings_add(f, PROBLEM_VOTER_SINGLE, candidate, "metadata quorum", "broker %d",
+                     voters[0].node_id);
+    else if (could_be_better)
         findings_add(
             f, count == 2 && candidate > 0 ? PROBLEM_VOTER_MISSING : PROBLEM_VOTERS_FEW,
             candidate, "metadata quorum", "%zu of %zu must be up%s", count / 2 + 1, count,

@@ -26,6 +26,8 @@ struct probe {
     struct health *health;
     bool is_calling;
     enum status failure; /* of the last call */
+    int32_t leader_id;   /* by its last answer; 0 or less: none */
+    int64_t log_end;     /* of its metadata log; 0: empty or unknown */
 };
 
 struct client_report {
@@ -106,12 +108,27 @@ static struct bytes probe_key(const int32_t *node_id)
 static void probe_on_answer(struct peer_call *c)
 {
     struct probe *p = container_of(c, struct probe, call);
-    const bool has_changed = (c->status == STATUS_OK) != (p->failure == STATUS_OK);
+    const struct probe was = *p;
+    ProtobufCMessage *m;
+    struct arena arena;
 
     CHECK(p->is_calling);
     p->is_calling = false;
     p->failure = c->status;
-    if (has_changed && !p->health->node->stopping)
+    p->leader_id = 0;
+    p->log_end = 0;
+    arena_init(&arena, 0);
+    if (c->status == STATUS_OK && rpc_unpack(&leat__describe_quorum_response__descriptor,
+                                             c->answer, &arena, &m) == STATUS_OK) {
+        const Leat__DescribeQuorumResponse *a = (const void *)m;
+
+        p->leader_id = a->leader_id;
+        p->log_end = a->log_end;
+    }
+    arena_release(&arena);
+    if (((p->failure == STATUS_OK) != (was.failure == STATUS_OK) ||
+         p->leader_id != was.leader_id) &&
+        !p->health->node->stopping)
         health_update(p->health);
 }
 
@@ -167,18 +184,70 @@ static bool health_is_unreachable(const struct health *h, int32_t node_id)
     return p != NULL && p->failure != STATUS_OK && !health_has_controller(h);
 }
 
-static void health_find_lost_quorum(const struct health *h, struct findings *f)
+/* The controller by the other voters' answers, or 0. A follower names its leader for a
+ * moment after that has failed, so it is believed only where an election could follow. */
+static int32_t health_controller_of_others(const struct health *h, bool has_majority)
 {
+    size_t count;
+    const struct voter *voters = quorum_committed_voters(h->node->quorum, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct probe *p = map_get(&h->probes, probe_key(&voters[i].node_id));
+
+        if (p != NULL && p->leader_id > 0 && p->leader_id != h->node->o.node_id &&
+            (has_majority || p->leader_id == voters[i].node_id))
+            return p->leader_id;
+    }
+    return 0;
+}
+
+static void health_find_restored_voters(const struct health *h, struct findings *f)
+{
+    size_t count;
+    const struct voter *voters = quorum_committed_voters(h->node->quorum, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct probe *p = map_get(&h->probes, probe_key(&voters[i].node_id));
+
+        if (p != NULL && p->log_end > 0 &&
+            p->log_end < quorum_voter_known_end(h->node->quorum, voters[i].node_id))
+            findings_add_broker(f, PROBLEM_VOTER_RESTORED, voters[i].node_id,
+                                "the metadata log ends at offset %" PRId64, p->log_end);
+    }
+}
+
+/* Why this broker has no controller. */
+static void health_find_quorum_cause(const struct health *h, struct findings *f)
+{
+    const int32_t self = h->node->o.node_id;
     size_t count, answering = 0;
     const struct voter *voters = quorum_committed_voters(h->node->quorum, &count);
-    const struct probe *p;
-    char address[ENDPOINT_TEXT];
+    int32_t controller;
 
     for (size_t i = 0; i < count; i++)
         answering += !health_is_unreachable(h, voters[i].node_id);
-    findings_add(f, PROBLEM_NO_CONTROLLER, 0, "metadata quorum",
-                 "broker %d reaches %zu of %zu voters, %zu are needed",
-                 h->node->o.node_id, answering, count, count / 2 + 1);
+    controller = health_controller_of_others(h, answering > count / 2);
+    if (controller > 0) {
+        findings_add_broker(f, PROBLEM_CONTROLLER_LOST, self, "broker %d", controller);
+    } else if (answering <= count / 2) {
+        findings_add(f, PROBLEM_NO_CONTROLLER, 0, "metadata quorum",
+                     "no majority: broker %d reaches %zu of %zu voters, %zu are needed",
+                     self, answering, count, count / 2 + 1);
+    } else {
+        findings_add(f, PROBLEM_NO_CONTROLLER, 0, "metadata quorum",
+                     "broker %d reaches %zu of %zu voters, but they have elected nobody; "
+                     "if this lasts, see their problems in 'leat cluster status'",
+                     self, answering, count);
+        health_find_restored_voters(h, f);
+    }
+}
+
+static void health_find_lost_quorum(const struct health *h, struct findings *f)
+{
+    const struct probe *p;
+    char address[ENDPOINT_TEXT];
+
+    health_find_quorum_cause(h, f);
     for (size_t i = 0; (p = map_next(&h->probes, &i)) != NULL;) {
         if (p->failure == STATUS_OK)
             continue;

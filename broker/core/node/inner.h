@@ -60,7 +60,7 @@ struct inner {
     struct {
         struct spell full, unwritable, slow, crowded, short_of;
         struct journal_stats journal; /* a second ago */
-        uint64_t completed;           /* writes and syncs, a second ago */
+        uint64_t written, synced;     /* completed writes and syncs, a second ago */
         unsigned stalled_seconds;     /* appends waited, and none of these completed */
     } pressure;
     struct problems problems; /* that this shard sees */

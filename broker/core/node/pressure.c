@@ -72,20 +72,23 @@ static void pressure_release_clients(struct node *n)
         node_suspend_groups(n);
 }
 
-/* Counts ticks, not time: a process that was suspended has no disk to blame. */
+/* Counts ticks, not time: a process that was suspended has no disk to blame.
+ * A frozen file system completes syncs and no writes. So while a journal write is under
+ * way, a second with only a sync does not count as stalled, and does not end a stall. */
 static void pressure_watch_hang(struct node *n, const struct store_stats *now)
 {
-    const uint64_t completed =
-        now->journal.writes + now->segment_bytes_written + now->segment_syncs;
-    const bool is_stalled = completed == inner(n)->pressure.completed &&
-                            store_awaits_disk(n->store) &&
-                            store_admit(n->store) != STATUS_DISK_FULL;
+    const uint64_t written = now->durable + now->segment_bytes_written;
+    const bool has_synced = now->segment_syncs != inner(n)->pressure.synced;
+    const bool is_stalled =
+        written == inner(n)->pressure.written && (!has_synced || now->journal.writing) &&
+        store_awaits_disk(n->store) && store_admit(n->store) != STATUS_DISK_FULL;
 
     if (!is_stalled && node_disk_hangs(n) && n->coordinator != NULL)
         node_follow_groups(n);
-    inner(n)->pressure.completed = completed;
+    inner(n)->pressure.written = written;
+    inner(n)->pressure.synced = now->segment_syncs;
     inner(n)->pressure.stalled_seconds =
-        is_stalled ? inner(n)->pressure.stalled_seconds + 1 : 0;
+        is_stalled ? inner(n)->pressure.stalled_seconds + !has_synced : 0;
     if (!node_disk_hangs(n)) {
         problem_end(n, PROBLEM_DISK_HUNG, "");
         return;

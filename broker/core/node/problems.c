@@ -299,9 +299,10 @@ static void problems_publish(struct node *n, const struct problem_list *own)
         if (turn / 2 >= lists[turn % 2]->count)
             continue;
         p = &lists[turn % 2]->rows[turn / 2];
-        rows[count] = (struct problem_board_row){.since_ms = problem_since_ms(n, p),
-                                                 .kind = (int32_t)p->kind,
-                                                 .node_id = p->node_id};
+        rows[count] = (struct problem_board_row){
+            .since_ms = problem_since_ms(n, p),
+            .kind = (int32_t)p->kind,
+            .node_id = lists[turn % 2] == own ? n->o.node_id : p->node_id};
         problem_copy_text(rows[count++].place, PROBLEM_PLACE, p->place);
     }
     problem_board_write(&n->o.metrics->problem_board, rows, count);

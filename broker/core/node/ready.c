@@ -24,9 +24,10 @@ bool node_is_ready(const struct node *n, char why[static 160])
                  "this broker has committed metadata that the quorum lacks: see "
                  "metadata_conflict in the log");
     else if (v->controller < 0)
-        snprintf(why, 160,
-                 "no controller: a majority of the quorum's voters must be up and reach "
-                 "each other; see peer.lost in the log");
+        snprintf(
+            why, 160,
+            "no controller: a majority of the quorum's voters must be up and reach "
+            "each other; see no_controller, voter_restored and peer.lost in the log");
     else if (v->broker_epoch < 0)
         snprintf(why, 160,
                  "not registered with the controller, broker %d, yet: if this lasts, see "

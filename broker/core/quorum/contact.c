@@ -24,6 +24,20 @@ bool quorum_counts_vote_of(const struct quorum *q, int32_t node_id, struct uuid 
            NULL;
 }
 
+int64_t quorum_voter_known_end(const struct quorum *q, int32_t node_id)
+{
+    const struct voter_set *set = voters_newest(&q->voters);
+    int64_t end = 0;
+
+    /* After a crash no set may be known as committed, and only the log has directories.
+     */
+    for (size_t i = 0; i < set->count; i++)
+        if (set->voters[i].node_id == node_id)
+            end = history_voter_end(
+                q, &(struct raft_key){node_id, set->voters[i].directory});
+    return end;
+}
+
 bool quorum_has_contact(const struct quorum *q, struct instant now, int64_t limit_ms)
 {
     const struct raft *r = &q->raft;

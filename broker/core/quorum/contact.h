@@ -13,6 +13,9 @@ bool quorum_has_written_voters(const struct quorum *q);
 /* A voter is a node id and a directory. An unknown directory matches any. */
 bool quorum_counts_vote_of(const struct quorum *q, int32_t node_id,
                            struct uuid directory);
+/* The voter's log once reached this offset, by this node's metadata; 0: unknown. A log
+ * that ends before it was restored from an older copy. */
+int64_t quorum_voter_known_end(const struct quorum *q, int32_t node_id);
 
 /* This node is the active controller, or its leader has answered within `limit_ms`. */
 bool quorum_has_contact(const struct quorum *q, struct instant now, int64_t limit_ms);

@@ -55,6 +55,13 @@ def facts(told):
     return told | {"topic setting": ["\t".join(columns) for columns in settings]}
 
 
+def expected(archived):
+    """This release's answers: the archived ones, and a row for the partition without a commit,
+    which the first release left out."""
+    uncommitted = "orders\t1\t-\t1471\t1471\t-\t-"
+    return facts(archived) | {"offsets": [*archived["offsets"], uncommitted]}
+
+
 def fill(broker):
     from leat_system import until
 

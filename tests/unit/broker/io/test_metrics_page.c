@@ -125,8 +125,8 @@ START_TEST(a_problem_has_its_place_escaped_and_its_advice_filled_in)
     ck_assert_ptr_nonnull(
         strstr(page, "\nleat_problem_since_seconds{kind=\"broker_unused\",severity="
                      "\"warning\",place=\"a\\\"b\\\\c\\n\",advice="));
-    ck_assert_ptr_nonnull(
-        strstr(page, "'leat broker remove 12'\",shard=\"1\"} 1700000000\n"));
+    ck_assert_ptr_nonnull(strstr(
+        page, "'leat broker remove 12'\",node_id=\"12\",shard=\"1\"} 1700000000\n"));
     free(page);
 }
 END_TEST

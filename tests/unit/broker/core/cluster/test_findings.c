@@ -97,6 +97,28 @@ START_TEST(two_voters_are_degraded_only_where_a_third_can_be_added)
 }
 END_TEST
 
+START_TEST(one_voter_is_degraded_with_three_brokers_and_a_replicated_topic)
+{
+    scene_begin(2, NULL);
+    scene_create("t", 1, IDS(1, 2));
+    ck_assert_str_eq(of_voters(1, 0), "voters_few@metadata quorum#2 ");
+    scene_join(3);
+    ck_assert_str_eq(of_voters(1, 0), "voter_single@metadata quorum#2 ");
+    drain(3);
+    ck_assert_str_eq(of_voters(1, 0), "voters_few@metadata quorum#2 ");
+}
+END_TEST
+
+START_TEST(a_partition_whose_only_copy_is_gone_is_advised_an_unclean_election)
+{
+    scene_begin(3, NULL);
+    scene_create("t", 1, IDS(3));
+    ck_assert_str_eq(of_voters(1, 0), "voters_few@metadata quorum#2 ");
+    scene_fence(3);
+    ASSERT_CONTAINS(status(), "leat partition elect TOPIC/P --unclean");
+}
+END_TEST
+
 START_TEST(the_advice_for_a_fenced_broker_follows_its_drain)
 {
     scene_begin(6, NULL);
@@ -188,6 +210,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_voter_is_an_id_and_a_directory);
     tcase_add_test(tc, a_voter_that_never_registered_is_down);
     tcase_add_test(tc, two_voters_are_degraded_only_where_a_third_can_be_added);
+    tcase_add_test(tc, one_voter_is_degraded_with_three_brokers_and_a_replicated_topic);
+    tcase_add_test(tc,
+                   a_partition_whose_only_copy_is_gone_is_advised_an_unclean_election);
     tcase_add_test(tc, the_advice_for_a_fenced_broker_follows_its_drain);
     tcase_add_test(tc, a_drain_without_a_target_is_reported);
     tcase_add_test(tc, an_unfinished_restore_is_reported);

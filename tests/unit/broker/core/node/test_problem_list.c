@@ -80,6 +80,55 @@ static void begin_three(void)
     fake_wire_logged(w);
 }
 
+static void begin_three_voters(void)
+{
+    Leat__AlterQuorumRequest q = LEAT__ALTER_QUORUM_REQUEST__INIT;
+
+    begin_three();
+    for (q.add = 2; q.add <= 3; q.add++) {
+        fake_wire_ask(fleet_wire(f, 1), 0, RPC_ALTER_QUORUM, &q.base, (struct bytes){0});
+        fleet_pass_ms(f, 1500);
+    }
+}
+
+START_TEST(a_broker_that_alone_lacks_the_controller_is_not_advised_a_recovery)
+{
+    begin_three_voters();
+    fleet_cut(f, 1, 2);
+    fleet_pass_ms(f, 6000);
+    ASSERT_CONTAINS(status(true), "broker 2 is not in contact with the controller");
+    ck_assert_ptr_null(strstr(status(true), "leat cluster recover"));
+    ck_assert_uint_eq(problems(PROBLEM_NO_CONTROLLER), 0);
+}
+END_TEST
+
+/* Broker 3 looks restored to broker 2, and gets no vote from it. */
+static enum status restore_third(int32_t caller, int32_t callee, ProtobufCMessage *m)
+{
+    if (callee == 3 && m->descriptor == &leat__describe_quorum_response__descriptor)
+        ((Leat__DescribeQuorumResponse *)(void *)m)->log_end = 1;
+    if (callee == 3 && m->descriptor == &leat__vote_response__descriptor)
+        ((Leat__VoteResponse *)(void *)m)->is_stale = true;
+    return caller == 3 && m->descriptor == &leat__vote_request__descriptor
+               ? STATUS_TIMED_OUT
+               : STATUS_OK;
+}
+
+START_TEST(a_restored_voter_is_named_when_a_majority_elects_nobody)
+{
+    begin_three_voters();
+    fleet_filter_calls(f, restore_third);
+    fleet_cut(f, 1, 2);
+    fleet_cut(f, 1, 3);
+    fleet_pass_ms(f, 8000);
+    ASSERT_CONTAINS(status(true), "reaches 2 of 3 voters, but they have elected nobody");
+    ASSERT_CONTAINS(fake_wire_logged(w), "voter_restored: broker 3 started on an older");
+    fleet_heal(f);
+    fleet_pass_ms(f, 6000);
+    ck_assert_uint_eq(problems(PROBLEM_VOTER_RESTORED), 0);
+}
+END_TEST
+
 START_TEST(each_broker_reports_a_silent_one_within_five_seconds)
 {
     int64_t since_ms;
@@ -156,6 +205,62 @@ START_TEST(a_new_broker_logs_no_problem)
 }
 END_TEST
 
+START_TEST(metrics_name_the_broker_of_its_own_problem)
+{
+    struct problem_board_row rows[PROBLEM_BOARD_ROWS];
+
+    begin_alone();
+    problem_begin(fake_wire_node(w, 0), PROBLEM_LOG_OFFLINE, "t/0", NULL);
+    pass_seconds(1);
+    ck_assert_uint_eq(problem_board_read(&fake_wire_metrics(w, 0)->problem_board, rows),
+                      1);
+    ck_assert_int_eq(rows[0].node_id, 1);
+}
+END_TEST
+
+/* Reports for each of `seconds` that a journal write is under way, and these steps. */
+static void report_disk(struct store_stats *s, int seconds, struct store_stats step)
+{
+    while (seconds-- > 0) {
+        s->journal.writing = true;
+        s->journal.writes += step.journal.writes;
+        s->durable += step.durable;
+        s->segment_bytes_written += step.segment_bytes_written;
+        s->segment_syncs += step.segment_syncs;
+        node_watch_disk(fake_wire_node(w, 0), s);
+    }
+}
+
+START_TEST(a_disk_hangs_unless_writes_complete)
+{
+    const struct store_stats begun = {.journal.writes = 1}, synced = {.segment_syncs = 1};
+    const struct store_stats written[] = {{.durable = 1}, {.segment_bytes_written = 1}};
+    struct store_stats s;
+    struct node *n;
+
+    begin_alone();
+    n = fake_wire_node(w, 0);
+    simdisk_hold(sim_media_disk(fake_wire_media(w)), DISK_WRITE, "journal", 1);
+    ask_produce_to(w, "t", 0, 1);
+    fake_wire_run(w);
+    store_stats(n->store, &s);
+    for (int i = 0; i < 4; i++) { /* slow: one write in five seconds */
+        report_disk(&s, 1, written[i % 2]);
+        report_disk(&s, 4, begun);
+        ck_assert(!node_disk_hangs(n));
+    }
+    report_disk(&s, 20, synced);
+    ck_assert(!node_disk_hangs(n));
+    report_disk(&s, 1, begun);
+    ck_assert(node_disk_hangs(n));
+    report_disk(&s, 1, synced);
+    ck_assert(node_disk_hangs(n));
+    report_disk(&s, 1, written[0]);
+    ck_assert(!node_disk_hangs(n));
+    simdisk_release(sim_media_disk(fake_wire_media(w)));
+}
+END_TEST
+
 START_TEST(a_broker_is_not_ready_until_its_new_directory_votes)
 {
     struct voter voters[3] = {{.node_id = 2}, {.node_id = 3}, {.node_id = 1}};
@@ -207,14 +312,8 @@ END_TEST
 
 START_TEST(a_voter_that_sends_heartbeats_but_does_not_fetch_is_down)
 {
-    Leat__AlterQuorumRequest q = LEAT__ALTER_QUORUM_REQUEST__INIT;
-
-    begin_three();
+    begin_three_voters();
     w = fleet_wire(f, 1);
-    for (q.add = 2; q.add <= 3; q.add++) {
-        fake_wire_ask(w, 0, RPC_ALTER_QUORUM, &q.base, (struct bytes){0});
-        fleet_pass_ms(f, 1500);
-    }
     ck_assert_uint_eq(problems(PROBLEM_VOTER_DOWN) + problems(PROBLEM_VOTERS_FEW), 0);
     /* As the leader sees it. */
     raft_peer(&fake_wire_node(w, 0)->quorum->raft, 3)->fetched_ms -= 5000;
@@ -364,7 +463,12 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, each_broker_reports_a_silent_one_within_five_seconds);
     tcase_add_test(tc, a_lost_quorum_is_reported_with_the_brokers_that_do_not_answer);
     tcase_add_test(tc, a_broker_without_a_controller_answers_with_its_own_problems);
+    tcase_add_test(tc,
+                   a_broker_that_alone_lacks_the_controller_is_not_advised_a_recovery);
+    tcase_add_test(tc, a_restored_voter_is_named_when_a_majority_elects_nobody);
     tcase_add_test(tc, a_new_broker_logs_no_problem);
+    tcase_add_test(tc, metrics_name_the_broker_of_its_own_problem);
+    tcase_add_test(tc, a_disk_hangs_unless_writes_complete);
     tcase_add_test(tc, a_broker_is_not_ready_until_its_new_directory_votes);
     tcase_add_test(tc,
                    a_directory_that_ran_alone_is_named_when_no_other_broker_accepts_it);
