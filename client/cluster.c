@@ -192,7 +192,8 @@ struct connection *cluster_any(struct cluster *c)
     if (best != NULL)
         return best;
     while ((x = walk_next(c, &w)) != NULL)
-        if (best == NULL || is_sooner(x, best))
+        if (best == NULL || is_sooner(x, best) ||
+            (x == c->asked && !is_sooner(best, x))) /* it has given metadata */
             best = x;
     CHECK(best != NULL);
     return best;

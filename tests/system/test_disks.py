@@ -146,6 +146,7 @@ class UnwritableDisks(DiskTest):
         disks = disks_for(self, 3, 1024)
         cluster = self.start_cluster()
         cluster.create("t", 6)
+        cluster.create("other", 1)
         self.wait_healthy(cluster)
         victim = until(cluster.controller, 30, "a controller")
         path = disks[victim.id - 1].path
@@ -156,6 +157,10 @@ class UnwritableDisks(DiskTest):
             until(lambda: victim.id not in cluster.leaders("t").values(), 30, "other leaders")
             until(lambda: any(node_metric(n, "leat_controller_active") == 1
                               for n in cluster.nodes if n is not victim), 30, "another controller")
+            # The first address is asked first, and must not hold the client for 5 s.
+            addresses = ",".join(n.address for n in sorted(cluster.nodes, key=lambda n: n is not victim))
+            until(lambda: cluster.leat("produce", "other", "-b", addresses, "--timeout", "3s",
+                                       input="x\n").returncode == 0, 30, "another broker's answer")
         finally:
             unblock(path)
         self.wait_healthy(cluster)

@@ -16,6 +16,7 @@
 #include <time.h>
 
 enum { WAIT_ASK_MS = 2000, WAIT_ASK_LEAST_MS = 500, WAIT_PAUSE_NS = 200 * 1000 * 1000 };
+enum { VOTER_SWAP_MS = 10000 };
 
 /* Not healthy, but no wait is held up by it: scripts wait for clusters with one voter,
  * and only an operator adds voters. */
@@ -96,9 +97,12 @@ int run_cluster_status(struct invocation *i)
  */
 
 /* Waiting brings back neither lost records nor this client's route to a broker, and a
- * rolling restart must be able to go on in spite of both. */
-static bool wait_is_blocked_by(const leat_problem_row *row)
+ * rolling restart must be able to go on in spite of both. Two voters become three again
+ * within moments after a disk was replaced; otherwise only an operator adds one. */
+static bool wait_is_blocked_by(const leat_problem_row *row, int64_t waited_ms)
 {
+    if (strcmp(row->kind, "voter_missing") == 0)
+        return waited_ms < VOTER_SWAP_MS;
     return !problem_is_warning(row) && strcmp(row->kind, "records_missing") != 0 &&
            strcmp(row->kind, "address_unreachable") != 0 &&
            strcmp(row->kind, single_voter_kind) != 0;
@@ -115,13 +119,14 @@ static void wait_mention_single_voter(const struct survey *s, char *why, size_t 
 }
 
 /* Appends the first problem that blocks the wait to `why`. */
-static bool wait_find_problem(const struct survey *s, char *why, size_t size)
+static bool wait_find_problem(const struct survey *s, int64_t waited_ms, char *why,
+                              size_t size)
 {
     const size_t len = strlen(why);
     char headline[1024];
 
     for (size_t at = 0; at < s->problem_count; at++)
-        if (wait_is_blocked_by(&s->problems[at])) {
+        if (wait_is_blocked_by(&s->problems[at], waited_ms)) {
             snprintf(why + len, size - len, "; %s; %s",
                      problem_headline(&s->problems[at], headline, sizeof headline),
                      s->problems[at].advice);
@@ -174,11 +179,11 @@ static bool is_met(struct invocation *i, int64_t wanted, int64_t waited_ms,
              s.health.under_replicated);
     is_ready = active >= wanted && s.health.controller_id >= 0;
     if (flag_given(i, "healthy"))
-        is_ready = !wait_find_problem(&s, why, size) && is_ready &&
+        is_ready = !wait_find_problem(&s, waited_ms, why, size) && is_ready &&
                    s.health.leaderless == 0 && s.health.under_replicated == 0;
     if (flag_given(i, "healthy") && is_ready) {
         survey_probe_brokers(&s, i->session, patience_ms);
-        is_ready = !wait_find_problem(&s, why, size) &&
+        is_ready = !wait_find_problem(&s, waited_ms, why, size) &&
                    !wait_find_silent_broker(&s, waited_ms, why, size);
         wait_mention_single_voter(&s, why, size);
     }

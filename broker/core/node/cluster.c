@@ -26,7 +26,7 @@ static bool views_differ(const struct cluster_view *a, const struct cluster_view
 {
     return a->controller != b->controller || a->broker_epoch != b->broker_epoch ||
            a->heard_until_ms != b->heard_until_ms || a->knows != b->knows ||
-           a->controller_at.port != b->controller_at.port ||
+           a->is_stuck != b->is_stuck || a->controller_at.port != b->controller_at.port ||
            strcmp(a->controller_at.host, b->controller_at.host) != 0;
 }
 
@@ -51,8 +51,9 @@ static void look(struct node *n)
     view.broker_epoch = member_link_epoch(inner(n)->member);
     view.heard_until_ms = member_link_heard_until(inner(n)->member);
     /* Metadata that cannot advance would keep clients from finding the new leaders. */
-    view.knows = (n->view.knows || member_link_is_active(inner(n)->member)) &&
-                 !node_yields_for_hung_disk(n) && !quorum_has_conflict(n->quorum);
+    view.is_stuck = node_yields_for_hung_disk(n) || quorum_has_conflict(n->quorum);
+    view.knows =
+        (n->view.knows || member_link_is_active(inner(n)->member)) && !view.is_stuck;
     if (view.knows)
         tell_listeners(n);
     if (!views_differ(&view, &n->view))

@@ -22,7 +22,7 @@ static void fire(struct node *n, struct timer *t)
 
 static bool is_over(const struct node *n, const struct request *r)
 {
-    return n->view.knows || n->stopping || until(r) <= n->now.mono_ms;
+    return n->view.knows || n->view.is_stuck || n->stopping || until(r) <= n->now.mono_ms;
 }
 
 bool node_wait_early(struct node *n, struct request *r)

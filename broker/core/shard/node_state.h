@@ -56,7 +56,8 @@ struct node {
         struct endpoint controller_at;
         int64_t broker_epoch;
         int64_t heard_until_ms; /* mono; see member_link_heard_until */
-        bool knows; /* the metadata was complete since the start, and can advance */
+        bool knows;    /* the metadata was complete since the start, and can advance */
+        bool is_stuck; /* it cannot advance, and waiting does not help */
     } view;
     /* What shard 0 told about the wall clock (node/clock.h). */
     struct clock_view {
