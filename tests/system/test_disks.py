@@ -29,8 +29,8 @@ class DiskTest(ClusterTest):
     def place(self, cluster, *ids):
         cluster.ask("partition", "move", "t/0", "--to", ",".join(map(str, ids)))
         until(lambda: cluster.partitions("t")[0]["replicas"] == list(ids), 30, "the move")
-        until(lambda: cluster.leat("partition", "elect", "t/0") and cluster.leaders("t")[0] == ids[0],
-              30, "the preferred leader")
+        until(lambda: cluster.leat("partition", "elect", "t/0")
+              and cluster.leaders("t")[0] == ids[0], 30, "the preferred leader")
 
     def read(self, cluster):
         return sorted(cluster.ask("consume", "t", "-e").splitlines())
@@ -75,8 +75,7 @@ class Volumes(DiskTest):
                 node.wait_ready()
             first.start()
             if is_empty:
-                cluster.leat("partition", "elect", "--unclean", "--yes", "t/0")
-                until(lambda: cluster.leaders("t")[0] > 0, 30, "a leader")
+                cluster.leat("partition", "elect", "t/0", "--unclean", "--yes")
                 until(lambda: cluster.in_sync("t"), 30, "all replicas")
             else:
                 self.wait_healthy(cluster)
@@ -132,7 +131,8 @@ class Volumes(DiskTest):
         def problems():
             done = cluster.leat("cluster", "problems", "-o", "json")
             return json.loads(done.stdout)["items"] if done.stdout else []
-        until(lambda: any(row["kind"] == "replica_conflict" for row in problems()), 60, "the conflict")
+        until(lambda: any(row["kind"] == "replica_conflict" for row in problems()),
+              60, "the conflict")
         until(lambda: cluster.leaders("t") == {0: -1}, 30, "the stopped leader")
         cluster.ask("partition", "elect", "t/0", "--unclean", "--yes")
         self.wait_healthy(cluster)
@@ -140,7 +140,7 @@ class Volumes(DiskTest):
 
 
 class UnwritableDisks(DiskTest):
-    """On file systems of their own, with the default I/O back end (io_uring where it is allowed)."""
+    """On file systems of their own, with io_uring where it is allowed."""
 
     def hands_over(self, block, unblock):
         disks = disks_for(self, 3, 1024)
@@ -158,7 +158,7 @@ class UnwritableDisks(DiskTest):
             until(lambda: any(node_metric(n, "leat_controller_active") == 1
                               for n in cluster.nodes if n is not victim), 30, "another controller")
             # The first address is asked first, and must not hold the client for 5 s.
-            addresses = ",".join(n.address for n in sorted(cluster.nodes, key=lambda n: n is not victim))
+            addresses = f"{victim.address},{cluster.addresses}"
             until(lambda: cluster.leat("produce", "other", "-b", addresses, "--timeout", "3s",
                                        input="x\n").returncode == 0, 30, "another broker's answer")
         finally:

@@ -22,6 +22,9 @@ static enum status session_read_tails(const Leat__BrokerHeartbeatRequest *q,
         const Leat__ReplicaFault *f = q->tails[i];
         struct log_fault tail = {.partition = f->partition,
                                  .leader_epoch = f->leader_epoch,
+                                 .previous_epoch = f->previous_epoch,
+                                 .previous_end = f->previous_end,
+                                 .committed = f->committed,
                                  .last_epoch = f->last_epoch,
                                  .end = f->end};
 
@@ -122,8 +125,13 @@ static void session_add_tail(const struct controller *c, const struct session *s
     const struct log_fault *tail = log_faults_find(&s->tails, topic->id, number);
 
     if (tail != NULL && tail->leader_epoch == topic->partitions[number].leader_epoch)
-        r->tails[r->tail_count++] = (struct doubt){
-            .node_id = s->node_id, .last_epoch = tail->last_epoch, .end = tail->end};
+        r->tails[r->tail_count++] =
+            (struct replica_tail){.node_id = s->node_id,
+                                  .last_epoch = tail->last_epoch,
+                                  .end = tail->end,
+                                  .previous_epoch = tail->previous_epoch,
+                                  .previous_end = tail->previous_end,
+                                  .committed = tail->committed};
     else if (s->has_all_tails && c->now.mono_ms - s->heard_ms < controller_session_ms(c))
         r->unreported[r->unreported_count++] = s->node_id;
 }

@@ -21,7 +21,9 @@ struct log_fault {
     int32_t conflict_epoch; /* > 0: that epoch's leader lacks what is committed here */
     int32_t last_epoch;     /* doubtful: of its newest record, */
     int64_t end;            /* and where it ends */
-    int32_t leader_epoch;   /* a report of a log's end (node/tails.c): the partition's */
+    /* Only in a report of a log's end (node/tails.c); see ReplicaFault in leat.proto. */
+    int32_t leader_epoch, previous_epoch;
+    int64_t previous_end, committed;
 };
 
 struct log_faults {

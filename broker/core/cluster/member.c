@@ -288,6 +288,9 @@ static Leat__ReplicaFault *member_pack_fault(const struct log_fault *f,
     told->last_epoch = f->last_epoch;
     told->end = f->end;
     told->leader_epoch = f->leader_epoch;
+    told->previous_epoch = f->previous_epoch;
+    told->previous_end = f->previous_end;
+    told->committed = f->committed;
     return told;
 }
 

@@ -185,6 +185,7 @@ struct election {
     struct task task;
     const Leat__ElectLeadersRequest *q;
     size_t capacity;
+    bool awaits_tails;
     Leat__ElectLeadersResponse answer;
 };
 
@@ -239,6 +240,8 @@ static enum status elect(struct draft *d, struct elect_rules *rules,
     *text =
         "no replica of the partition is up; if all are lost for good, 'leat partition "
         "move' it to a running broker and elect again, which leaves it empty";
+    if (d->awaits_tails)
+        return STATUS_LEADER_NOT_AVAILABLE;
     return d->p.leader >= 0 ? STATUS_OK : STATUS_ELIGIBLE_LEADERS_NOT_AVAILABLE;
 }
 
@@ -256,6 +259,7 @@ static bool elect_one(struct election *e, struct change *change, struct topic *t
 
     draft_init(&d, p);
     st = elect(&d, &rules, p, unclean, &text);
+    e->awaits_tails |= d.awaits_tails;
     if (st && silent)
         return true;
     out = add_outcome(e, topic->name, number);
@@ -299,12 +303,17 @@ static enum status decide_election(struct task *t, struct change *change)
     bool ok = true;
 
     e->answer.n_outcomes = 0;
+    e->awaits_tails = false;
     for (size_t i = 0; i < e->q->n_topics && ok; i++)
         ok = elect_named(e, change, e->q->topics[i]);
     for (size_t i = 0; e->q->n_topics == 0 && ok &&
                        (topic = map_next(&t->controller->o.image->by_name, &i));)
         for (int32_t n = 0; n < topic->partition_count && ok; n++)
             ok = elect_one(e, change, topic, n, true);
+    if (e->awaits_tails) /* clients repeat the request */
+        return change_refuse(
+            change, STATUS_LEADER_NOT_AVAILABLE,
+            "not all running replicas have reported where their logs end");
     return ok ? STATUS_OK : STATUS_THROTTLED;
 }
 

@@ -160,7 +160,7 @@ static int32_t draft_first_with_room(const struct draft *d, const struct elect_r
     return count > 0 ? first_active(d, roomy, count, r) : -1;
 }
 
-static const struct doubt *rules_find_tail(const struct elect_rules *r, int32_t id)
+static const struct replica_tail *rules_find_tail(const struct elect_rules *r, int32_t id)
 {
     for (size_t i = 0; i < r->tail_count; i++)
         if (r->tails[i].node_id == id)
@@ -168,11 +168,29 @@ static const struct doubt *rules_find_tail(const struct elect_rules *r, int32_t 
     return NULL;
 }
 
-/* Logs that end in one epoch are prefixes of that epoch's leader's log. */
-static bool tail_continues(const struct doubt *longer, const struct doubt *shorter)
+/* Records of one epoch are a prefix of what that epoch's leader had. */
+static bool tail_continues(const struct replica_tail *longer,
+                           const struct replica_tail *shorter)
 {
     return longer->end > shorter->end &&
-           (longer->last_epoch == shorter->last_epoch || shorter->end == 0);
+           (shorter->end == 0 || longer->last_epoch == shorter->last_epoch ||
+            (shorter->last_epoch >= 0 && longer->previous_epoch == shorter->last_epoch &&
+             longer->previous_end >= shorter->end));
+}
+
+/* `old` lacks committed records, and no unclean election has given them up. */
+static bool tail_proves_old(const struct replica_tail *proof,
+                            const struct replica_tail *old,
+                            const struct image_partition *p)
+{
+    return proof->committed > old->end && old->last_epoch >= 0 &&
+           proof->last_epoch > old->last_epoch && proof->last_epoch >= p->unclean_epoch;
+}
+
+static bool rules_await_tail(const struct elect_rules *r, int32_t id)
+{
+    return image_has(r->unreported, r->unreported_count, id) ||
+           (is_active(r, id) && image_has(r->unheard, r->unheard_count, id));
 }
 
 /* `id` is eligible, but may be an old copy. A log that continues its log has everything
@@ -182,17 +200,17 @@ static int32_t draft_choose_continuation(const struct draft *d,
                                          const struct elect_rules *r, int32_t id,
                                          bool *wait)
 {
-    const struct doubt *best = rules_find_tail(r, id);
+    const struct replica_tail *best = rules_find_tail(r, id);
 
     for (size_t i = 0; i < d->p.replica_count; i++) {
         const int32_t other = d->p.replicas[i];
-        const struct doubt *tail = rules_find_tail(r, other);
+        const struct replica_tail *tail = rules_find_tail(r, other);
 
         if (other == r->gone || image_has(r->faulty, r->faulty_count, other))
             continue;
-        *wait |= image_has(r->unreported, r->unreported_count, other) ||
-                 (is_active(r, other) && image_has(r->unheard, r->unheard_count, other));
-        if (best == NULL || tail == NULL || !tail_continues(tail, best))
+        *wait |= rules_await_tail(r, other);
+        if (best == NULL || tail == NULL ||
+            !(tail_continues(tail, best) || tail_proves_old(tail, best, &d->p)))
             continue;
         *wait |= !is_active(r, other);
         if (is_active(r, other))
@@ -206,33 +224,46 @@ static int32_t draft_choose_continuation(const struct draft *d,
 }
 
 /* A log whose records were all trimmed has no epoch. */
-static bool tail_goes_further(const struct doubt *a, const struct doubt *b)
+static bool tail_goes_further(const struct replica_tail *a, const struct replica_tail *b)
 {
     if (a->last_epoch < 0 || b->last_epoch < 0 || a->last_epoch == b->last_epoch)
         return a->end > b->end;
     return a->last_epoch > b->last_epoch;
 }
 
-/* The active replica whose log goes furthest. After a conflict, the stopped leader and
- * those who have its records count only if the holder is down. */
-static int32_t draft_choose_unclean(const struct draft *d, const struct elect_rules *r)
+/* The active replica whose log goes furthest; after a conflict, furthest in the holder's
+ * history. -1 if none is active, or while one of several has yet to report. */
+static int32_t draft_choose_unclean(struct draft *d, const struct elect_rules *r)
 {
     const struct image_partition *p = &d->p;
     const int32_t holder = first_active(d, &p->conflict_holder, 1, r);
     int32_t id = holder >= 0 ? holder : first_active(d, p->replicas, p->replica_count, r);
-    const struct doubt *best = rules_find_tail(r, id);
+    const struct replica_tail *best = rules_find_tail(r, id);
+    bool lacks_report = false;
+    size_t active = 0;
 
-    for (size_t i = 0; best != NULL && i < r->tail_count; i++) {
-        const struct doubt *tail = &r->tails[i];
+    for (size_t i = 0; i < p->replica_count; i++) {
+        const struct replica_tail *tail = rules_find_tail(r, p->replicas[i]);
+        bool is_better;
 
-        if (!is_active(r, tail->node_id) || !tail_goes_further(tail, best) ||
-            (holder >= 0 && (tail->node_id == p->last_leader ||
-                             tail->last_epoch >= p->leader_epoch - 1)))
+        if (!is_active(r, p->replicas[i]))
             continue;
-        best = tail;
-        id = tail->node_id;
+        active++;
+        lacks_report |= rules_await_tail(r, p->replicas[i]);
+        if (tail == NULL)
+            continue;
+        if (best == NULL) /* an older release, or too many partitions to report */
+            is_better = holder < 0 && tail->end > 0;
+        else
+            is_better =
+                holder < 0 ? tail_goes_further(tail, best) : tail_continues(tail, best);
+        if (is_better) {
+            best = tail;
+            id = tail->node_id;
+        }
     }
-    return id;
+    d->awaits_tails = lacks_report && active > 1;
+    return d->awaits_tails ? -1 : id;
 }
 
 static const struct doubt *doubt_about(const struct elect_rules *r, int32_t id)

@@ -16,8 +16,9 @@ enum { PARTITION_REPLICAS_MAX = 32 }; /* during a move: old and new ones togethe
 struct draft {
     struct image_partition p; /* its arrays lie in `numbers` */
     int32_t numbers[5][PARTITION_REPLICAS_MAX];
-    bool touched;   /* count the partition epoch up even if nothing changes */
-    bool new_epoch; /* even if the leader stays: its process is another one */
+    bool touched;      /* count the partition epoch up even if nothing changes */
+    bool new_epoch;    /* even if the leader stays: its process is another one */
+    bool awaits_tails; /* an unclean election was put off for a replica's report */
 };
 
 /* An eligible replica that may lack what was acknowledged last (log_faults.h). */
@@ -26,6 +27,13 @@ struct doubt {
     int32_t last_epoch;
     int64_t end;
     bool is_restart; /* nothing is known to be lost, but its volume may be an old copy */
+};
+
+/* Where a replica's log ends while nobody leads (ReplicaFault in leat.proto). */
+struct replica_tail {
+    int32_t node_id;
+    int32_t last_epoch, previous_epoch;
+    int64_t end, previous_end, committed;
 };
 
 /* Who could lead, and what is asked for. */
@@ -41,7 +49,8 @@ struct elect_rules {
     size_t doubt_count;
     int32_t unheard[PARTITION_REPLICAS_MAX]; /* have not said yet whether they doubt */
     size_t unheard_count;
-    struct doubt tails[PARTITION_REPLICAS_MAX]; /* where logs end, while nobody leads */
+    struct replica_tail
+        tails[PARTITION_REPLICAS_MAX]; /* where logs end, while nobody leads */
     size_t tail_count;
     int32_t unreported[PARTITION_REPLICAS_MAX]; /* their tails are about to be reported */
     size_t unreported_count;
@@ -86,7 +95,8 @@ void draft_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
  * none. Who is in sync has everything; of the eligible ones a replica in doubt leads only
  * if no other one can, and then the one whose log goes furthest. A single one waits for
  * the others while `patient`. If any replica's log continues that one's, it leads
- * instead. An unclean election takes the log that goes furthest. */
+ * instead. An unclean election waits for the active replicas' reports, and takes the log
+ * that goes furthest. */
 void draft_elect(struct draft *d, const struct elect_rules *r);
 /* The leader's disk is full: an in-sync replica with room leads; false if there is none.
  */

@@ -12,6 +12,22 @@
 
 enum { TAILS_RETRY_MS = 100 };
 
+static struct log_fault tails_describe(const struct partition *p)
+{
+    struct log_fault tail = {.topic_id = p->topic_id,
+                             .partition = p->number,
+                             .leader_epoch = p->leader_epoch,
+                             .last_epoch = partition_tail_epoch(p),
+                             .end = log_end(p->log),
+                             .previous_epoch = -1,
+                             .committed = log_committed(p->log)};
+
+    if (tail.last_epoch > 0)
+        log_end_for_epoch(p->log, tail.last_epoch - 1, &tail.previous_epoch,
+                          &tail.previous_end);
+    return tail;
+}
+
 /* False if a log was left out because its end is not durable yet. */
 static bool tails_gather(const struct node *n, struct log_faults *out)
 {
@@ -30,12 +46,7 @@ static bool tails_gather(const struct node *n, struct log_faults *out)
                 is_complete = false;
                 continue;
             }
-            log_faults_append(out,
-                              (struct log_fault){.topic_id = topic->id,
-                                                 .partition = number,
-                                                 .leader_epoch = ip->leader_epoch,
-                                                 .last_epoch = partition_tail_epoch(p),
-                                                 .end = log_end(p->log)});
+            log_faults_append(out, tails_describe(p));
         }
     return is_complete;
 }

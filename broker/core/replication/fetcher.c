@@ -181,6 +181,13 @@ static bool come_back(struct following *g)
     return true;
 }
 
+/* With a full disk it fetches but stores nothing, and so stays in sync with every leader
+ * that has nothing new. */
+static bool fetchers_lack_room(const struct fetchers *f)
+{
+    return store_admit(f->node->store) == STATUS_DISK_FULL;
+}
+
 /* Only what still belongs to what was asked: the same end; and of this epoch, for another
  * one has another `following`. */
 static void take_result(struct following *g, const Leat__ReplicaFetchResult *r,
@@ -188,6 +195,11 @@ static void take_result(struct following *g, const Leat__ReplicaFetchResult *r,
 {
     if (!come_back(g) || log_end(g->partition->log) != g->asked)
         return;
+    if (fetchers_lack_room(g->fetcher->all) && (data.len > 0 || r->diverging_end >= 0 ||
+                                                r->error == STATUS_OFFSET_OUT_OF_RANGE)) {
+        g->retry_ms = g->fetcher->all->node->now.mono_ms + BACKOFF_MOST_MS;
+        return;
+    }
     if (data.len > 0)
         g->busy_ms = g->fetcher->all->node->now.mono_ms + BUSY_MS;
     following_take(g, r, data);
@@ -427,6 +439,8 @@ static uint32_t fetch_bytes(const struct fetcher *x)
         (uint64_t)config_number(f->node->o.config, CONFIG_REPLICA_FETCH_BYTES);
     uint64_t flights = 0;
 
+    if (fetchers_lack_room(f))
+        return 1;
     TAILQ_FOREACH (any, &f->list, link)
         flights += FLIGHTS;
     bytes = least(bytes, x->piece / (count_flying(x) + 1));
@@ -537,7 +551,7 @@ static void turn(struct fetcher *x, bool may_fetch)
 
 void fetchers_turn(struct fetchers *f, struct instant now)
 {
-    bool admitted = !store_admit(f->node->store);
+    bool admitted = !store_admit(f->node->store) || fetchers_lack_room(f);
     int64_t first = INT64_MAX;
     struct fetcher *x, *next;
 

@@ -219,10 +219,10 @@ void node_request(struct node *n, struct request *r, struct instant now)
 void problem_begin(struct node *n, enum problem_kind kind, const char *place,
                    const char *format, ...)
 {
-    fake_node(n)->problems |= 1U << kind;
+    fake_node(n)->problems |= 1ULL << kind;
 }
 
 void problem_end(struct node *n, enum problem_kind kind, const char *place)
 {
-    fake_node(n)->problems &= ~(1U << kind);
+    fake_node(n)->problems &= ~(1ULL << kind);
 }

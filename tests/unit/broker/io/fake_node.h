@@ -20,7 +20,7 @@ struct fake_node {
     int32_t node_id;       /* what HELLO tells, with a cluster id of {7} */
     struct buf *fetchable; /* what a fetch is answered with */
     uint64_t shards;       /* that serve its requests (request.h) */
-    unsigned problems;     /* that last, a bit for each kind */
+    uint64_t problems;     /* that last, a bit for each kind */
     unsigned early;        /* so often it says that it does not know its cluster */
     struct image image;    /* has users and quotas, and nothing else */
 };

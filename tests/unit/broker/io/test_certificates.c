@@ -129,7 +129,7 @@ START_TEST(the_end_comes_into_sight)
     certificates_mind(c, n, now_ms);
     ck_assert_uint_eq(fake_node(n)->problems, 0);
     certificates_mind(c, n, now_ms + 71LL * DAY_S * 1000);
-    ck_assert_uint_eq(fake_node(n)->problems, 1U << PROBLEM_CERTIFICATE_EXPIRES);
+    ck_assert_uint_eq(fake_node(n)->problems, 1ULL << PROBLEM_CERTIFICATE_EXPIRES);
     write_files(300, true);
     certificates_renew(c, now_ms);
     certificates_mind(c, n, now_ms + 71LL * DAY_S * 1000);

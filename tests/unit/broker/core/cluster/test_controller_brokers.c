@@ -255,6 +255,34 @@ START_TEST(an_unclean_leader_gets_no_followers_before_it_has_recovered)
 }
 END_TEST
 
+START_TEST(an_unclean_election_is_refused_until_the_replicas_have_reported)
+{
+    Leat__ElectLeadersRequest elect = LEAT__ELECT_LEADERS_REQUEST__INIT;
+    Leat__ReplicaFault tail = LEAT__REPLICA_FAULT__INIT, *tails = &tail;
+    Leat__BrokerHeartbeatRequest beat;
+
+    scene_join(5);
+    scene_create("u", 1, IDS(2, 3, 5, 4));
+    for (int32_t id = 5; id >= 2; id--)
+        scene_fence(id);
+    scene_join(5);
+    scene_join(4);
+    beat = scene_heartbeat(4);
+    beat.has_all_tails = true;
+    scene_ask(4, RPC_BROKER_HEARTBEAT, &beat);
+    elect.kind = LEAT__ELECT_LEADERS_REQUEST__KIND__UNCLEAN;
+    ASSERT_CONTAINS(scene_ask(0, RPC_ELECT_LEADERS, &elect), "have reported");
+    tail.topic_id = (ProtobufCBinaryData){UUID_BYTES, scene_topic("u")->id.id};
+    tail.leader_epoch = scene_topic("u")->partitions[0].leader_epoch;
+    tail.end = 5;
+    beat.tails = &tails;
+    beat.n_tails = 1;
+    scene_ask(4, RPC_BROKER_HEARTBEAT, &beat);
+    scene_ask(0, RPC_ELECT_LEADERS, &elect);
+    ck_assert_str_eq(scene_partition("u", 0), "leader 4 replicas 2,3,5,4 in-sync 4");
+}
+END_TEST
+
 /* The first proposal completes a move, which raises the leader epoch. */
 START_TEST(only_the_first_proposal_for_a_partition_counts)
 {
@@ -327,6 +355,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_malformed_proposal_is_refused);
     tcase_add_loop_test(
         tc, a_proposal_from_a_later_epoch_means_that_the_controller_is_stale, 0, 2);
+    tcase_add_test(tc, an_unclean_election_is_refused_until_the_replicas_have_reported);
     tcase_add_test(tc, an_unclean_leader_gets_no_followers_before_it_has_recovered);
     tcase_add_test(tc, only_the_first_proposal_for_a_partition_counts);
     tcase_add_loop_test(tc, brokers_are_refused_while_their_requests_lack_memory, 0, 4);

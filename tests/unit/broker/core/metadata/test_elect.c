@@ -540,7 +540,8 @@ static int32_t elect_with(const struct elect_rules *r)
 
 static void add_tail(struct elect_rules *r, int32_t id, int32_t epoch, int64_t end)
 {
-    r->tails[r->tail_count++] = (struct doubt){id, epoch, end, false};
+    r->tails[r->tail_count++] = (struct replica_tail){
+        .node_id = id, .last_epoch = epoch, .previous_epoch = -1, .end = end};
 }
 
 /* Only broker 1 is eligible. A log of another epoch may contradict what it committed. */
@@ -568,6 +569,14 @@ START_TEST(a_log_that_continues_a_restarted_replica_leads)
     ck_assert_int_eq(elect_with(&r), -1);
     r.gone = 3;
     ck_assert_int_eq(elect_with(&r), 1);
+    r.tails[1] = (struct replica_tail){2, 3, 2, 50, 9, 10};
+    ck_assert_int_eq(elect_with(&r), 1);
+    r.tails[1].previous_end = 10;
+    ck_assert_int_eq(elect_with(&r), 2);
+    r.tails[1] = (struct replica_tail){2, 4, 3, 50, 40, 11};
+    ck_assert_int_eq(elect_with(&r), 2);
+    record.p.unclean_epoch = 5;
+    ck_assert_int_eq(elect_with(&r), 1);
 }
 END_TEST
 
@@ -586,10 +595,19 @@ START_TEST(an_unclean_election_takes_the_log_that_goes_furthest)
     ck_assert_int_eq(elect_with(&r), 3);
 
     /* Broker 1 led epoch 3 without the records of the others. */
-    r.tails[0] = (struct doubt){1, 3, 90, false};
+    r.tails[0] = (struct replica_tail){1, 3, 1, 90, 10, 90};
     ck_assert_int_eq(elect_with(&r), 1);
-    record.p.last_leader = 1;
     record.p.conflict_holder = 2;
+    ck_assert_int_eq(elect_with(&r), 2);
+    r.tails[2] = (struct replica_tail){3, 2, 1, 40, 30, 0};
+    ck_assert_int_eq(elect_with(&r), 3);
+
+    /* Broker 1 does not report: at first not yet, then never. */
+    record.p.conflict_holder = 0;
+    r.tails[0] = r.tails[--r.tail_count];
+    r.unreported[r.unreported_count++] = 1;
+    ck_assert_int_eq(elect_with(&r), -1);
+    r.unreported_count = 0;
     ck_assert_int_eq(elect_with(&r), 3);
 }
 END_TEST
