@@ -61,7 +61,7 @@ void brokers_print(const struct output *o, const leat_reply *reply, int32_t only
             table_absent(t);
         table_number(t, (int64_t)row->faulty);
     }
-    table_print(t, "no broker has registered");
+    table_print(t, "no broker is known yet");
 }
 
 static bool parse_node(struct invocation *i, int32_t *node)

@@ -26,6 +26,12 @@ void survey_print_verdict(const struct survey *s)
 {
     const leat_cluster_health *h = &s->health;
 
+    /* After a start, a broker applies its metadata only once there is a controller. */
+    if (h->controller_id < 0 && leat_reply_len(s->brokers) == 0) {
+        print(
+            "unhealthy: brokers and topics are not known until there is a controller\n");
+        return;
+    }
     print("%s: %" PRIu64 " %s, %" PRIu64 " %s, %" PRIu64 " without a leader, %" PRIu64
           " under-replicated%s\n",
           !survey_is_serving(s)  ? "unhealthy"
@@ -65,7 +71,8 @@ static int look_at_status(struct invocation *i, bool *over)
         return code;
     brokers_print(i->output, s.brokers, 0);
     if (i->output->format == OUTPUT_TEXT) {
-        levels_print(i);
+        if (leat_reply_len(s.brokers) > 0)
+            levels_print(i);
         survey_print_verdict(&s);
         status_print_unlisted_causes(&s);
         problems_print(&s);

@@ -10,6 +10,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 THRESHOLD(TOPICS_NAMED, 5, 1); /* for each kind */
 
@@ -144,6 +145,48 @@ static void findings_add_voter_count(struct findings *f, const struct image *ima
             candidate > 0 ? "" : "; there is no further broker to add yet");
 }
 
+/* With fewer than three racks, one of them must have the majority. */
+static bool image_has_two_other_racks(const struct image *image, const char *rack)
+{
+    const char *first = NULL;
+
+    for (size_t i = 0; i < image->broker_count; i++) {
+        const char *other = image->brokers[i].rack;
+
+        if (other[0] == '\0' || strcmp(other, rack) == 0)
+            continue;
+        if (first != NULL && strcmp(other, first) != 0)
+            return true;
+        first = other;
+    }
+    return false;
+}
+
+static const char *voter_rack(const struct image *image, const struct voter *v)
+{
+    const struct image_broker *b = image_broker(image, v->node_id);
+
+    return b != NULL ? b->rack : "";
+}
+
+static void findings_add_voter_racks(struct findings *f, const struct image *image,
+                                     const struct voter *voters, size_t count)
+{
+    for (size_t i = 0; count > 2 && i < count; i++) {
+        const char *rack = voter_rack(image, &voters[i]);
+        size_t together = 0;
+
+        for (size_t k = 0; k < count; k++)
+            together += strcmp(voter_rack(image, &voters[k]), rack) == 0;
+        if (rack[0] != '\0' && 2 * together > count &&
+            image_has_two_other_racks(image, rack)) {
+            findings_add(f, PROBLEM_VOTERS_IN_ONE_RACK, voters[i].node_id,
+                         "metadata quorum", "%zu of %zu", together, count);
+            return;
+        }
+    }
+}
+
 void findings_add_voters(struct findings *f, const struct image *image,
                          const struct voter *voters, size_t count)
 {
@@ -162,6 +205,7 @@ void findings_add_voters(struct findings *f, const struct image *image,
                 count, count / 2 + 1);
     }
     findings_add_voter_count(f, image, voters, count);
+    findings_add_voter_racks(f, image, voters, count);
 }
 
 /* ---- partitions ----------------------------------------------------------------------

@@ -236,7 +236,7 @@ static void health_find_quorum_cause(const struct health *h, struct findings *f)
     } else {
         findings_add(f, PROBLEM_NO_CONTROLLER, 0, "metadata quorum",
                      "broker %d reaches %zu of %zu voters, but they have elected nobody; "
-                     "if this lasts, see their problems in 'leat cluster status'",
+                     "if this lasts, see their own problems and logs",
                      self, answering, count);
         health_find_restored_voters(h, f);
     }

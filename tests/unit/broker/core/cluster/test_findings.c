@@ -145,6 +145,27 @@ START_TEST(a_drain_without_a_target_is_reported)
 }
 END_TEST
 
+START_TEST(a_rack_with_most_voters_is_reported_if_there_are_three)
+{
+    const char *racks[] = {"a", "b", "b", "a"}, *before[4];
+    struct image_broker *brokers;
+
+    scene_begin(4, NULL);
+    brokers = scene_image()->brokers;
+    for (size_t i = 0; i < 4; i++) {
+        before[i] = brokers[i].rack;
+        brokers[i].rack = racks[i];
+    }
+    ck_assert_str_eq(of_voters(3, 0), "");
+    brokers[3].rack = "c";
+    ck_assert_str_eq(of_voters(3, 0), "voters_in_one_rack@metadata quorum#2 ");
+    brokers[2].rack = "c";
+    ck_assert_str_eq(of_voters(3, 0), "");
+    for (size_t i = 0; i < 4; i++)
+        brokers[i].rack = before[i];
+}
+END_TEST
+
 START_TEST(an_unfinished_restore_is_reported)
 {
     struct topic *topic;
@@ -215,6 +236,7 @@ void add_tests(TCase *tc)
                    a_partition_whose_only_copy_is_gone_is_advised_an_unclean_election);
     tcase_add_test(tc, the_advice_for_a_fenced_broker_follows_its_drain);
     tcase_add_test(tc, a_drain_without_a_target_is_reported);
+    tcase_add_test(tc, a_rack_with_most_voters_is_reported_if_there_are_three);
     tcase_add_test(tc, an_unfinished_restore_is_reported);
     tcase_add_test(tc, a_few_topics_are_named_and_the_others_share_a_row);
     tcase_add_test(tc, a_clients_report_lasts_until_the_next_or_a_new_registration);
