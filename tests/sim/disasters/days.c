@@ -120,6 +120,14 @@ static void day_start_all(struct scene *s)
     }
 }
 
+static void day_cut_all_power(struct scene *s)
+{
+    for (int i = 0; i < scene_brokers(s); i++) {
+        s->frozen_at[i] = s->cluster.world.now;
+        sim_broker_kill(&s->cluster.brokers[i], SIMDISK_POWER, -1);
+    }
+}
+
 static void day_stop_all(struct scene *s)
 {
     const int first = day_any_broker(s);
@@ -162,8 +170,14 @@ static void day_of_lost_volumes(struct scene *s)
     }
     s->is_survivable = damage_is_survivable(s, &d, stops_all);
     s->spares_records = d.count == 1 && s->min_in_sync == 2;
-    if (stops_all)
+    if (stops_all && chance_one_in(&s->random, 3)) {
+        /* Any two of three brokers have an intact replica, whatever the minimum. */
+        s->spares_records |=
+            d.count == 1 && d.copies[0].disk != NULL && scene_brokers(s) == 3;
+        day_cut_all_power(s);
+    } else if (stops_all) {
         day_stop_all(s);
+    }
     for (int i = 0; i < d.count; i++)
         day_stop_broker(s, d.brokers[i]);
     damage_apply(s, &d);

@@ -77,7 +77,7 @@ static _Noreturn void scene_run_seed(uint64_t seed)
     swarm.shards = chance_range(&s->random, 1, 2);
     swarm.latency_us = chance_log(&s->random, 50, 5000);
     swarm.disk_us = chance_log(&s->random, 40, 4000);
-    s->min_in_sync = chance_one_in(&s->random, 4) ? 1 : 2;
+    s->min_in_sync = chance_one_in(&s->random, 3) ? 1 : 2;
     sim_cluster_start(&s->cluster, &swarm, seed);
     s->cluster.world.loud = strcmp(log_mode, "full") == 0;
     s->cluster.world.faults = log_mode[0] != '\0';
