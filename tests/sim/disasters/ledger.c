@@ -81,6 +81,27 @@ void ledger_check_kept(struct scene *s)
     ledger_check_survey(s, ledger_survey(s));
 }
 
+/* A broker keeps the groups' log after a drain has moved that replica away. */
+static bool ledger_is_on_replica(const struct scene *s, const struct image *image,
+                                 const struct survey *survey, size_t entry)
+{
+    const struct image_partition *p = lane_partition(image, GROUPS_LANE);
+
+    for (size_t i = 0; i < p->replica_count; i++)
+        if (survey->on_disk[p->replicas[i] - 1][entry] & IN_LOG)
+            return true;
+    return s->entries[entry].lane != GROUPS_LANE;
+}
+
+void ledger_note_recovery(struct scene *s, int source)
+{
+    const struct survey *survey = ledger_survey(s);
+
+    for (size_t i = 0; i < s->entry_count; i++)
+        if (s->entries[i].lane == METADATA_LANE && !(survey->on_disk[source][i] & IN_LOG))
+            s->entries[i].acked = 0;
+}
+
 void ledger_check_served(struct scene *s)
 {
     const struct sim_broker *controller = operator_find_controller(s);
@@ -96,7 +117,8 @@ void ledger_check_served(struct scene *s)
 
         if (e->acked == 0 || survey->on_disk[leader - 1][i] & IN_LOG)
             continue;
-        if (!(survey->anywhere[i] & IN_QUARANTINE) && !s->has_consented)
+        if (!(survey->anywhere[i] & IN_QUARANTINE) && !s->has_consented &&
+            ledger_is_on_replica(s, image, survey, i))
             ledger_fail(s, "D2", i, "is intact, but a healthy cluster's leader lacks it");
         e->acked = 0;
     }

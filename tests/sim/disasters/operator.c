@@ -239,6 +239,7 @@ static void operator_rebuild_quorum(struct scene *s)
     for (int i = 0; i < scene_brokers(s); i++)
         if (!s->is_damaged[i] && i != chosen)
             others[count++] = i + 1;
+    ledger_note_recovery(s, chosen);
     note(&s->cluster.world, 0, "recover", chosen + 1, 0, 0);
     if (recovery_rebuild(r, (struct recovery_survivors){others, count}, prefix, why))
         scene_violation(s, "D5", "the recovery fails: %s", why);

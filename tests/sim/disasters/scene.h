@@ -94,6 +94,8 @@ const struct image_partition *lane_partition(const struct image *image, int lane
 
 /* After a disk was emptied or restored: forgets the entries that no disk has any more. */
 void ledger_note_damage(struct scene *s);
+/* `leat cluster recover` gives up the metadata that its source lacks, and says so. */
+void ledger_note_recovery(struct scene *s, int source);
 /* D1: no entry was destroyed. */
 void ledger_check_kept(struct scene *s);
 /* D2: the cluster is healthy, so its leaders have every entry, except those that are in a
