@@ -172,8 +172,9 @@ static void day_of_lost_volumes(struct scene *s)
     s->spares_records = d.count == 1 && s->min_in_sync == 2;
     if (stops_all && chance_one_in(&s->random, 3)) {
         /* Any two of three brokers have an intact replica, whatever the minimum. */
-        s->spares_records |=
+        s->is_survivable |=
             d.count == 1 && d.copies[0].disk != NULL && scene_brokers(s) == 3;
+        s->spares_records |= s->is_survivable;
         day_cut_all_power(s);
     } else if (stops_all) {
         day_stop_all(s);
