@@ -293,6 +293,51 @@ START_TEST(a_checkpoint_waits_for_the_notes_of_acknowledged_writes)
 }
 END_TEST
 
+/* Unlike scene_turn, this lets records wait for a held write. */
+static void turn_while_held(struct scene *s)
+{
+    for (int i = 0; i < 100; i++) {
+        store_turn_end(s->store);
+        disk_poll(s->disk, false);
+    }
+}
+
+static void acknowledge_burst(struct scene *s)
+{
+    burst(s);
+    turn_while_held(s);
+    ck_assert_int_eq(s->logs[0].durable, log_end(s->logs[0].log));
+}
+
+/* The second note's write overtakes the first, so both become durable together. The third
+ * note is not written yet. */
+START_TEST(a_burst_stays_in_memory_until_its_own_note_is_durable)
+{
+    struct scene s;
+
+    begin(&s, 1);
+    s.anonymous = true;
+    burst(&s);
+    pass_time(&s, 1);
+    simdisk_hold(s.sim, DISK_WRITE, "journal-0/", 1);
+    acknowledge_burst(&s);
+    pass_time(&s, 1);
+    acknowledge_burst(&s);
+    scene_append(&s, 1, 1, 600 * 1000); /* too much to wait for the held write */
+    turn_while_held(&s);
+    acknowledge_burst(&s);
+    ck_assert_uint_eq(s.logs[0].log->placed, 3 * BURST);
+    simdisk_release(s.sim);
+    simdisk_hold(s.sim, DISK_WRITE, "journal-0/", 1);
+    turn_while_held(&s);
+    ck_assert_uint_eq(s.logs[0].log->placed, BURST);
+    scene_crash(&s, SIMDISK_POWER);
+    ck_assert_int_eq(scene_open(&s), STATUS_OK);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_burst_is_written_once);
@@ -306,4 +351,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_checkpoint_waits_for_the_notes_of_acknowledged_writes, 1,
                         4);
     tcase_add_test(tc, a_crash_settles_where_the_log_ends);
+    tcase_add_test(tc, a_burst_stays_in_memory_until_its_own_note_is_durable);
 }

@@ -621,6 +621,28 @@ START_TEST(only_the_newest_snapshot_is_served_and_only_whole)
 }
 END_TEST
 
+/* Opening the log reads only behind the last index entry. The read for the snapshot's
+ * offset begins at the first entry, before the damaged batch. */
+START_TEST(a_read_that_meets_damage_before_the_snapshot_is_repeated_at_the_start)
+{
+    enum { NUMBERS = 200, SUM = NUMBERS * (NUMBERS + 1) / 2 };
+    char path[PATH_BYTES];
+    struct counter c;
+
+    counter_begin(&c, 43, UINT64_MAX);
+    for (uint64_t n = 1; n <= NUMBERS; n++)
+        add(&c, n, 1);
+    counter_close(&c);
+    put_file(&c, SNAPSHOT_AT(3), snapshot_of(3, 6));
+    path_segment(path, &(struct log_id){0}, 0);
+    ck_assert(simdisk_flip(c.sim, path, 76 + BATCH_AT_MAGIC, 1));
+    ck_assert_int_eq(counter_open(&c), STATUS_OK);
+    ck_assert_uint_eq(c.sum, SUM);
+    ck_assert_int_eq(log_start(machine_log(c.machine)), 2);
+    assert_restart_and_end(&c, SUM);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_record_that_cannot_be_applied_stops_the_machine, 0, 3);
@@ -646,4 +668,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, growth_is_admitted_by_snapshot_and_log);
     tcase_add_loop_test(tc, an_installation_waits_for_the_snapshot_being_written, 0, 2);
     tcase_add_test(tc, only_the_newest_snapshot_is_served_and_only_whole);
+    tcase_add_test(tc,
+                   a_read_that_meets_damage_before_the_snapshot_is_repeated_at_the_start);
 }

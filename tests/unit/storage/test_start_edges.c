@@ -234,6 +234,41 @@ START_TEST(a_sweep_passes_a_missing_snapshot_but_ends_at_a_failed_removal)
 }
 END_TEST
 
+/* The checkpoint's committed offset counts records that only the journal had, and the
+ * journal has lost them. Later records at those offsets are not committed. */
+START_TEST(the_committed_offset_does_not_lie_behind_a_lost_end)
+{
+    const struct journal_frame trim = {.kind = JOURNAL_START, .offset = 10};
+    struct writer w = writer_growing();
+    struct batch b;
+
+    start_begin(1, NULL);
+    start_plain_segment(0, 20);
+    start_checkpoint(
+        (struct log_state){.position = 2 * SIZE, .next = 20, .committed = 30});
+    start_journal(&trim, 1);
+    ck_assert_int_eq(start_open(), STATUS_OK);
+    ck_assert_int_eq(log_end(start.log), 20);
+    ck_assert_int_eq(log_committed(start.log), 20);
+    add_batch(&w, 0, 0);
+    ck_assert_int_eq(batch_parse((struct bytes){w.data, w.len}, &b), STATUS_OK);
+    log_append(start.log, &b, w.data, 2, 1000);
+    writer_release(&w);
+    while (log_durable(start.log) < 30) {
+        store_turn_end(start.store);
+        disk_poll(start.disk, false);
+    }
+    simdisk_die_at(start.sim, simdisk_ops(start.sim) + 1, SIMDISK_BEFORE);
+    ck_assert_int_ne(store_close(start.store), STATUS_OK);
+    start.store = NULL;
+    simdisk_crash(start.sim, SIMDISK_POWER);
+    ck_assert_int_eq(start_open(), STATUS_OK);
+    ck_assert_int_eq(log_end(start.log), 30);
+    ck_assert_int_eq(log_committed(start.log), 20);
+    start_end();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_leader_of_an_older_epoch_overrules_a_doubtful_one);
@@ -249,4 +284,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_partition_number_has_no_leading_zero);
     tcase_add_loop_test(
         tc, a_sweep_passes_a_missing_snapshot_but_ends_at_a_failed_removal, 0, 2);
+    tcase_add_test(tc, the_committed_offset_does_not_lie_behind_a_lost_end);
 }

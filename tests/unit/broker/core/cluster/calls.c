@@ -21,6 +21,7 @@ void call_send(struct call *c, struct fake_wire *w)
                                   .host = "127.0.0.1:1",
                                   .peer = c->peer > 0 ? c->peer : -1,
                                   .arrived = fake_wire_now(w),
+                                  .is_patient = c->is_patient,
                                   .finished = call_on_finished};
     arena_init(&c->request.arena, c->arena_bytes);
     node_request(fake_wire_node(w, 0), &c->request, fake_wire_now(w));

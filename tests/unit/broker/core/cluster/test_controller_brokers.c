@@ -2,7 +2,12 @@
  *
  * What the controller makes of brokers' registrations, heartbeats and proposals. */
 #include "broker/core/cluster/log_faults.h"
+#include "broker/core/quorum/quorum.h"
+#include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
+#include "broker/core/shard/node_state.h"
+#include "broker/core/shard/problems.h"
+#include "tests/support/fake_store.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/cluster/controller_scene.h"
 
@@ -339,6 +344,89 @@ START_TEST(a_fenced_broker_is_not_taken_in_sync)
 }
 END_TEST
 
+/* The broker fetches metadata into that directory, and so learns what is committed. */
+static void fetch_metadata(int32_t id, ProtobufCBinaryData directory)
+{
+    Leat__QuorumFetchRequest q = LEAT__QUORUM_FETCH_REQUEST__INIT;
+    Leat__QuorumNode replica = LEAT__QUORUM_NODE__INIT;
+
+    replica.node_id = id;
+    replica.directory_id = directory;
+    q.replica = &replica;
+    q.epoch = quorum_epoch(fake_wire_node(controller, 0)->quorum);
+    q.last_epoch = -1;
+    q.host = (char *)"played";
+    q.port = (uint32_t)(9091 + id);
+    q.level = scene_image()->level;
+    ASSERT_CONTAINS(scene_ask(id, RPC_QUORUM_FETCH, &q), "high_watermark=");
+}
+
+/* The only in-sync replica returns with an empty disk. Loop index 1: its old disk had
+ * learnt of the partition, so it may have acknowledged records. */
+START_TEST(a_partition_that_its_lost_leader_never_knew_is_empty_and_gets_a_leader)
+{
+    const bool was_seen = _i == 1;
+    uint8_t new_directory[UUID_BYTES] = {2, 2};
+    Leat__RegisterBrokerRequest q = scene_registration(2);
+    Leat__BrokerHeartbeatRequest heartbeat;
+
+    fetch_metadata(2, q.directory_id);
+    scene_fence(3);
+    scene_create("u", 1, IDS(2, 3));
+    ck_assert_str_eq(scene_partition("u", 0), "leader 2 replicas 2,3 in-sync 2");
+    if (was_seen)
+        fetch_metadata(2, q.directory_id);
+    scene_fence(2);
+    q.directory_id.data = new_directory;
+    fetch_metadata(2, q.directory_id);
+    ASSERT_CONTAINS(scene_ask(2, RPC_REGISTER_BROKER, &q), "broker_epoch=");
+    ck_assert_uint_eq(scene_topic("u")->partitions[0].eligible_count, was_seen ? 0 : 2);
+    heartbeat = scene_heartbeat(2);
+    scene_ask(2, RPC_BROKER_HEARTBEAT, &heartbeat);
+    ck_assert_int_eq(scene_topic("u")->partitions[0].leader, was_seen ? -1 : 2);
+}
+END_TEST
+
+/* Its session ends while another change waits for the disk. */
+START_TEST(a_heartbeat_that_comes_before_the_fencing_is_decided_prevents_it)
+{
+    const Leat__RegisterBrokerRequest registration = scene_registration(5);
+    const Leat__BrokerHeartbeatRequest heartbeat = scene_heartbeat(2);
+    struct call slow = {.api = RPC_REGISTER_BROKER, .header = &registration, .peer = 5};
+    struct call late = {.api = RPC_BROKER_HEARTBEAT, .header = &heartbeat, .peer = 2};
+    struct fake_media_mood *mood = fake_media_mood(fake_wire_media(controller));
+
+    fake_wire_pass_ms(controller,
+                      config_number(fake_wire_config(controller), CONFIG_BROKER_SESSION) -
+                          100);
+    mood->held = true;
+    call_send(&slow, controller);
+    scene_run();
+    fake_wire_pass_ms(controller, 200);
+    call_send(&late, controller);
+    scene_run();
+    mood->held = false;
+    scene_run();
+    fake_wire_pass_ms(controller, 100);
+    ck_assert_int_eq(image_broker(scene_image(), 3)->state, BROKER_FENCED);
+    ck_assert(image_is_active(scene_image(), 2));
+    ck_assert_int_eq(scene_topic("t")->partitions[0].leader_epoch, 1);
+    call_release(&slow);
+    call_release(&late);
+}
+END_TEST
+
+START_TEST(a_local_status_is_refused_while_its_request_lacks_memory)
+{
+    Leat__DescribeClusterRequest q = LEAT__DESCRIBE_CLUSTER_REQUEST__INIT;
+    const struct call c = {.api = RPC_DESCRIBE_CLUSTER, .header = &q};
+
+    q.local = true;
+    problem_begin(fake_wire_node(controller, 0), PROBLEM_LOG_OFFLINE, "t/0", NULL);
+    ASSERT_CONTAINS(call_with_least_memory(c, controller, scene_run), "place='t/0'");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
@@ -361,4 +449,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, brokers_are_refused_while_their_requests_lack_memory, 0, 4);
     tcase_add_test(tc, a_request_that_the_node_does_not_serve_is_unknown);
     tcase_add_test(tc, a_fenced_broker_is_not_taken_in_sync);
+    tcase_add_loop_test(
+        tc, a_partition_that_its_lost_leader_never_knew_is_empty_and_gets_a_leader, 0, 2);
+    tcase_add_test(tc, a_heartbeat_that_comes_before_the_fencing_is_decided_prevents_it);
+    tcase_add_test(tc, a_local_status_is_refused_while_its_request_lacks_memory);
 }

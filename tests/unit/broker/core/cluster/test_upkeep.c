@@ -350,6 +350,16 @@ START_TEST(one_round_gives_all_leaders_back)
 }
 END_TEST
 
+START_TEST(a_cluster_minimum_of_one_changes_no_partition)
+{
+    scene_begin(4, NULL);
+    create_without_minimum("t");
+    set_cluster_minimum("1");
+    ASSERT_CONTAINS(describe_minimum("t"), "origin='cluster'");
+    ck_assert_int_eq(first_partition("t")->partition_epoch, 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, end);
@@ -366,4 +376,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_snapshot_keeps_the_origin_of_a_minimum);
     tcase_add_test(tc, commits_need_one_of_two_replicas_and_two_of_three);
     tcase_add_test(tc, one_round_gives_all_leaders_back);
+    tcase_add_test(tc, a_cluster_minimum_of_one_changes_no_partition);
 }

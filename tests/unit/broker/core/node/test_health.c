@@ -11,6 +11,7 @@
 #include "tests/unit/broker/core/cluster/calls.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 
+#include <limits.h>
 #include <string.h>
 
 static struct fleet *f;     /* several brokers, */
@@ -410,6 +411,111 @@ START_TEST(removals_from_the_data_directory_are_logged_with_their_paths)
 }
 END_TEST
 
+static struct {
+    const char *event;
+    int level;
+} last_line;
+
+static void note_line(void *ctx, int level, const char *event, const char *text)
+{
+    last_line.event = event;
+    last_line.level = level;
+}
+
+static void log_to_last_line(struct node_options *o)
+{
+    o->on_log = note_line;
+}
+
+/* A tail that is only cut was never committed. One that is kept may have been. */
+START_TEST(a_diverged_tail_is_a_warning_only_if_it_is_quarantined)
+{
+    static const struct {
+        enum deletion_event event;
+        enum deletion_reason reason;
+        const char *name;
+        int level;
+    } rows[] = {
+        {DELETION_QUARANTINED, DELETION_DIVERGED, "records_quarantined", LOG_LEVEL_WARN},
+        {DELETION_RECORDS, DELETION_DIVERGED, "records_deleted", LOG_LEVEL_INFO},
+        {DELETION_QUARANTINED, DELETION_REPLICA_MOVED, "records_quarantined",
+         LOG_LEVEL_INFO},
+    };
+
+    begin_alone(log_to_last_line);
+    node_on_deletion(fake_wire_node(w, 0),
+                     &(struct deletion_report){.event = rows[_i].event,
+                                               .reason = rows[_i].reason,
+                                               .next = 1,
+                                               .path = "quarantine/a"});
+    ck_assert_str_eq(last_line.event, rows[_i].name);
+    ck_assert_int_eq(last_line.level, rows[_i].level);
+}
+END_TEST
+
+static enum status report_metadata_conflict(int32_t caller, int32_t callee,
+                                            ProtobufCMessage *m)
+{
+    if (caller == 2 && m->descriptor == &leat__quorum_fetch_response__descriptor)
+        ((Leat__QuorumFetchResponse *)(void *)m)->has_conflict = true;
+    return STATUS_OK;
+}
+
+static void send_patient_request(struct call *c)
+{
+    static const Leat__MetadataRequest q = LEAT__METADATA_REQUEST__INIT;
+
+    *c = (struct call){.api = RPC_METADATA, .header = &q, .is_patient = true};
+    call_send(c, fleet_wire(f, 2));
+    fleet_pass_ms(f, 1);
+}
+
+START_TEST(a_metadata_conflict_ends_the_wait_of_patient_requests)
+{
+    struct call c;
+    char why[160];
+
+    f = fleet_new(2, 1);
+    fleet_stop(f, 2);
+    fleet_filter_calls(f, report_metadata_conflict);
+    fleet_freeze(f, 1, true);
+    fleet_start(f, 2);
+    send_patient_request(&c);
+    ck_assert(!c.is_finished);
+    fleet_freeze(f, 1, false);
+    fleet_pass_ms(f, 2000);
+    ASSERT_CONTAINS(call_text(&c), "NOT_READY");
+    call_release(&c);
+    send_patient_request(&c);
+    ASSERT_CONTAINS(call_text(&c), "NOT_READY");
+    call_release(&c);
+    ck_assert(!node_is_ready(fake_wire_node(fleet_wire(f, 2), 0), why));
+    ASSERT_CONTAINS(why, "see metadata_conflict");
+}
+END_TEST
+
+START_TEST(a_broker_with_a_hung_disk_refuses_a_patient_request_at_once)
+{
+    struct simdisk *disk;
+    struct call c;
+
+    f = fleet_new(2, 1);
+    fleet_create(f, "t", (const int32_t[]){2, 1}, 2, "1");
+    disk = sim_media_disk(fake_wire_media(fleet_wire(f, 2)));
+    simdisk_hold(disk, DISK_WRITE, "", UINT_MAX);
+    fleet_produce(f, 2, "t", 1);
+    fleet_pass_in_steps(f, 10000, 10);
+    send_patient_request(&c);
+    ASSERT_CONTAINS(call_text(&c), "NOT_READY");
+    call_release(&c);
+    simdisk_release(disk);
+    fleet_pass_in_steps(f, 5000, 10);
+    send_patient_request(&c);
+    ASSERT_CONTAINS(call_text(&c), "controller_id=1");
+    call_release(&c);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, end);
@@ -432,4 +538,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc,
                    forgetting_producers_warns_of_duplicates_only_if_they_may_still_retry);
     tcase_add_test(tc, removals_from_the_data_directory_are_logged_with_their_paths);
+    tcase_add_loop_test(tc, a_diverged_tail_is_a_warning_only_if_it_is_quarantined, 0, 3);
+    tcase_add_test(tc, a_metadata_conflict_ends_the_wait_of_patient_requests);
+    tcase_add_test(tc, a_broker_with_a_hung_disk_refuses_a_patient_request_at_once);
 }

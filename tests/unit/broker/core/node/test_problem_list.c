@@ -80,15 +80,20 @@ static void begin_three(void)
     fake_wire_logged(w);
 }
 
-static void begin_three_voters(void)
+static void add_two_voters(void)
 {
     Leat__AlterQuorumRequest q = LEAT__ALTER_QUORUM_REQUEST__INIT;
 
-    begin_three();
     for (q.add = 2; q.add <= 3; q.add++) {
         fake_wire_ask(fleet_wire(f, 1), 0, RPC_ALTER_QUORUM, &q.base, (struct bytes){0});
         fleet_pass_ms(f, 1500);
     }
+}
+
+static void begin_three_voters(void)
+{
+    begin_three();
+    add_two_voters();
 }
 
 START_TEST(a_broker_that_alone_lacks_the_controller_is_not_advised_a_recovery)
@@ -253,6 +258,7 @@ START_TEST(a_disk_hangs_unless_writes_complete)
     ck_assert(!node_disk_hangs(n));
     report_disk(&s, 1, begun);
     ck_assert(node_disk_hangs(n));
+    ck_assert(!node_yields_for_hung_disk(n)); /* no other broker could take over */
     report_disk(&s, 1, synced);
     ck_assert(node_disk_hangs(n));
     report_disk(&s, 1, written[0]);
@@ -457,6 +463,43 @@ START_TEST(samples_reach_every_partition_of_every_group)
 }
 END_TEST
 
+START_TEST(a_cluster_problem_that_is_found_twice_counts_once)
+{
+    const struct problem row = {
+        .kind = PROBLEM_VOTER_DOWN, .node_id = 2, .place = "broker 2"};
+
+    begin_alone();
+    problems_set_cluster(fake_wire_node(w, 0), (struct problem[]){row, row}, 2, 0);
+    ck_assert_uint_eq(problems(PROBLEM_VOTER_DOWN), 1);
+    problems_set_cluster(fake_wire_node(w, 0), NULL, 0, 0);
+    ck_assert_uint_eq(problems(PROBLEM_VOTER_DOWN), 0);
+}
+END_TEST
+
+START_TEST(a_stopping_broker_does_not_report_a_lost_controller)
+{
+    begin_three();
+    fleet_cut(f, 1, 2);
+    node_stop(fake_wire_node(w, 0), fake_wire_now(w));
+    fleet_pass_ms(f, 5000);
+    ck_assert_uint_eq(problems(PROBLEM_NO_CONTROLLER), 0);
+}
+END_TEST
+
+/* Broker 4 is no voter, and reaches only a follower. Its leader may have just failed. */
+START_TEST(a_follower_without_a_majority_is_not_believed_about_the_controller)
+{
+    f = fleet_new(4, 1);
+    w = fleet_wire(f, 4);
+    add_two_voters();
+    fleet_cut(f, 4, 1);
+    fleet_cut(f, 4, 2);
+    fleet_pass_in_steps(f, 6000, 5);
+    ASSERT_CONTAINS(status(true), "no majority: broker 4 reaches 1 of 3 voters");
+    ck_assert_uint_eq(problems(PROBLEM_CONTROLLER_LOST), 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, end);
@@ -478,4 +521,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_filling_disk_is_reported_with_a_fresh_figure_before_it_is_full);
     tcase_add_test(tc, a_group_lags_for_as_long_as_it_is_more_than_a_minute_behind);
     tcase_add_test(tc, samples_reach_every_partition_of_every_group);
+    tcase_add_test(tc, a_cluster_problem_that_is_found_twice_counts_once);
+    tcase_add_test(tc, a_stopping_broker_does_not_report_a_lost_controller);
+    tcase_add_test(tc,
+                   a_follower_without_a_majority_is_not_believed_about_the_controller);
 }

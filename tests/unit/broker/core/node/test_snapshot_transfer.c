@@ -6,11 +6,15 @@
 #include "broker/core/node/inner.h"
 #include "broker/core/quorum/quorum.h"
 #include "storage/machine.h"
+#include "storage/paths.h"
+#include "storage/quarantine.h"
+#include "tests/support/sim_media.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/cluster/calls.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { GROUPS = 150 }; /* with 4,000 bytes each: a snapshot of three pieces */
@@ -210,10 +214,110 @@ START_TEST(a_follower_of_the_groups_catches_up_by_a_snapshot)
 }
 END_TEST
 
+/* ---- logs that a snapshot has passed over --------------------------------------------
+ */
+
+static struct simdisk *disk_of(int32_t id)
+{
+    return sim_media_disk(fake_wire_media(fleet_wire(f, id)));
+}
+
+/* Gives the topic three records; `path` is its log's directory. */
+static void fill_log(const char *topic, char path[static PATH_BYTES])
+{
+    const struct log_id id = node_log_id(&fleet_partition(f, 3, topic)->topic_id, 0);
+
+    fleet_produce(f, 3, topic, 3);
+    pass(600);
+    path_log(path, &id);
+    ck_assert_str_eq(fleet_log(f, 3, topic), "0..3/3");
+}
+
+/* The reasons in the names of broker 3's quarantine folders. */
+static void expect_quarantine(const char *const *reasons, size_t count)
+{
+    char *names = simdisk_peek_names(disk_of(3), QUARANTINE_DIR);
+    size_t folders = 0, found = 0;
+
+    for (const char *at = names; at != NULL && *at != '\0'; at += strlen(at) + 1) {
+        folders++;
+        for (size_t i = 0; i < count; i++)
+            found |= (size_t)(strstr(at, reasons[i]) != NULL) << i;
+    }
+    free(names);
+    ck_assert_uint_eq(folders, count);
+    ck_assert_uint_eq(found, ((size_t)1 << count) - 1);
+}
+
+START_TEST(logs_that_were_deleted_or_moved_within_a_snapshot_are_quarantined)
+{
+    char kept[PATH_BYTES], gone[PATH_BYTES], moved[PATH_BYTES], line[2 * PATH_BYTES];
+    const char *logged;
+
+    fleet_create(f, "gone", (const int32_t[]){3}, 1, "1");
+    fleet_create(f, "moved", (const int32_t[]){3, 2}, 2, "1");
+    fill_log("t", kept);
+    fill_log("gone", gone);
+    fill_log("moved", moved);
+    fleet_stop(f, 3);
+    pass(4000);
+    ask_delete(fleet_wire(f, 1), "gone");
+    fleet_move(f, "moved", (const int32_t[]){2}, 1);
+    pass(1000);
+    drop_log(1, quorum_log(node_of(1, 0)->quorum));
+    fake_wire_logged(fleet_wire(f, 3));
+    fleet_start(f, 3);
+    pass(5000);
+    logged = fake_wire_logged(fleet_wire(f, 3));
+    snprintf(line, sizeof line, "%s goes to the quarantine: the metadata has no", gone);
+    ASSERT_CONTAINS(logged, line);
+    snprintf(line, sizeof line, "%s goes to the quarantine: the replica was moved",
+             moved);
+    ASSERT_CONTAINS(logged, line);
+    ck_assert(!simdisk_is_directory(disk_of(3), gone));
+    ck_assert(!simdisk_is_directory(disk_of(3), moved));
+    expect_quarantine((const char *[]){"unknown-topic", "moved"}, 2);
+    ck_assert(simdisk_is_directory(disk_of(3), kept));
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");
+}
+END_TEST
+
+static void rename_on_broker_3(const char *from, const char *to)
+{
+    struct disk_op op = {.kind = DISK_RENAME, .path = from, .path2 = to};
+
+    ck_assert_int_eq(disk_call(simdisk_disk(disk_of(3)), &op), STATUS_OK);
+}
+
+/* Its directory is away at the start, and is put back later. */
+START_TEST(an_assigned_log_that_does_not_open_is_no_orphan)
+{
+    char path[PATH_BYTES];
+
+    fill_log("t", path);
+    fleet_stop(f, 3);
+    rename_on_broker_3(path, "away");
+    pass(4000);
+    drop_log(1, quorum_log(node_of(1, 0)->quorum));
+    fleet_calls(f, RPC_FETCH_SNAPSHOT);
+    fleet_start(f, 3);
+    pass(5000);
+    ck_assert_uint_gt(fleet_calls(f, RPC_FETCH_SNAPSHOT), 0);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "none");
+    ck_assert_ptr_null(
+        strstr(fake_wire_logged(fleet_wire(f, 3)), "goes to the quarantine"));
+    rename_on_broker_3("away", path);
+    fleet_pass_in_steps(f, 65000, 50);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, partitions_follow_a_snapshot_of_the_metadata);
     tcase_add_test(tc, a_trim_within_a_snapshot_of_the_metadata_takes_effect);
     tcase_add_loop_test(tc, a_follower_of_the_groups_catches_up_by_a_snapshot, 0, 5);
+    tcase_add_test(tc, logs_that_were_deleted_or_moved_within_a_snapshot_are_quarantined);
+    tcase_add_test(tc, an_assigned_log_that_does_not_open_is_no_orphan);
 }

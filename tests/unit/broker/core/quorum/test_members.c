@@ -4,6 +4,7 @@
  * records of a cluster, and a voter that has lost its vote file. */
 #include "tests/unit/broker/core/quorum/scripted.h"
 
+#include "broker/core/quorum/contact.h"
 #include "broker/core/quorum/records.h"
 #include "tests/support/suite.h"
 
@@ -263,6 +264,37 @@ START_TEST(a_vote_file_that_cannot_be_read_stops_the_start)
 }
 END_TEST
 
+START_TEST(only_another_voter_can_be_silent)
+{
+    lead_voters(3);
+    scripted_run_ms(s, 100);
+    ck_assert_int_ge(quorum_voter_silent_ms(s->quorum, 2, s->now), 100);
+    ck_assert_int_eq(quorum_voter_silent_ms(s->quorum, 1, s->now), 0);
+    ck_assert_int_eq(quorum_voter_silent_ms(s->quorum, 4, s->now), 0);
+}
+END_TEST
+
+START_TEST(a_voter_keeps_its_directory_until_the_new_one_has_caught_up)
+{
+    const struct raft_key old = scripted_key(3), new = {3, scripted_key(9).directory};
+    Leat__QuorumNode replica = node_of(&new);
+    Leat__QuorumFetchRequest *fetch;
+
+    lead_voters(3);
+    scripted_register(s, 3, 3);
+    s->image.brokers[0].state = BROKER_ACTIVE;
+    s->image.brokers[0].directory = new.directory;
+    scripted_replicate(s, 2);
+    ck_assert(quorum_counts_vote_of(s->quorum, 3, old.directory));
+    fetch = scripted_fetch_request(s, 3);
+    fetch->replica = &replica;
+    scripted_ask(s, 3, RPC_QUORUM_FETCH, &fetch->base);
+    scripted_replicate(s, 2);
+    ck_assert(!quorum_counts_vote_of(s->quorum, 3, old.directory));
+    ck_assert(quorum_counts_vote_of(s->quorum, 3, new.directory));
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, NULL, teardown);
@@ -282,4 +314,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_member_that_leaves_withdraws_its_candidacy);
     tcase_add_test(tc, a_replaced_disk_does_not_vote_for_the_old_one);
     tcase_add_test(tc, a_vote_file_that_cannot_be_read_stops_the_start);
+    tcase_add_test(tc, only_another_voter_can_be_silent);
+    tcase_add_test(tc, a_voter_keeps_its_directory_until_the_new_one_has_caught_up);
 }

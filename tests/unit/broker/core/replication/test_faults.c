@@ -348,6 +348,18 @@ START_TEST(a_damaged_log_goes_with_its_topic)
 }
 END_TEST
 
+START_TEST(a_follower_refuses_a_compressed_batch)
+{
+    const struct ask_batch batch = {.records = 2, .bytes = 200, .codec = CODEC_ZSTD};
+
+    ask_produce(fleet_wire(f, 3),
+                &(struct ask_produce){"t", .acks = -1, .batches = &batch, .count = 1});
+    fleet_pass_ms(f, 10);
+    ck_assert_ptr_nonnull(strstr(fake_wire_said(fleet_wire(f, 3)), "error=NOT_LEADER"));
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");
+}
+END_TEST
+
 static void add(TCase *c, void (*setup)(void))
 {
     tcase_add_checked_fixture(c, setup, end);
@@ -365,6 +377,7 @@ static void add(TCase *c, void (*setup)(void))
     tcase_add_loop_test(c, a_leader_gives_way_to_replicas_that_begin_within_its_damage, 0,
                         2);
     tcase_add_test(c, a_damaged_log_goes_with_its_topic);
+    tcase_add_test(c, a_follower_refuses_a_compressed_batch);
 }
 
 void add_tests(TCase *tc)

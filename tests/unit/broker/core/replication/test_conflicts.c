@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A leader lacks records that are committed on its follower. The follower keeps them. */
+#include "broker/core/metadata/image.h"
+#include "broker/core/settings/levels.h"
+#include "broker/core/shard/metrics.h"
+#include "broker/core/shard/node_state.h"
+#include "tests/support/suite.h"
+#include "tests/unit/broker/core/replication/fleet.h"
+
+#include <string.h>
+
+static struct fleet *f;
+static int64_t leader_start;
+
+/* Broker 3 follows broker 2, and three records are committed. */
+static void begin(void)
+{
+    f = fleet_new(3, 1);
+    fleet_create(f, "t", (const int32_t[]){2, 3}, 2, "1");
+    fleet_produce(f, 2, "t", 3);
+    fleet_pass_ms(f, 600);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");
+}
+
+static void end(void)
+{
+    fleet_free(f);
+}
+
+static void forge_divergence(Leat__ReplicaFetchResponse *a, struct writer *payload)
+{
+    for (size_t i = 0; i < a->n_partitions; i++) {
+        if (a->partitions[i]->batch_bytes == 0)
+            continue;
+        a->partitions[i]->diverging_epoch = fleet_partition(f, 2, "t")->leader_epoch;
+        a->partitions[i]->diverging_end = 0;
+    }
+}
+
+static void forge_out_of_range(Leat__ReplicaFetchResponse *a, struct writer *payload)
+{
+    for (size_t i = 0; i < a->n_partitions; i++) {
+        if (a->partitions[i]->batch_bytes == 0)
+            continue;
+        a->partitions[i]->error = STATUS_OFFSET_OUT_OF_RANGE;
+        a->partitions[i]->log_start = leader_start;
+    }
+}
+
+static enum status drop_heartbeats(int32_t caller, int32_t callee, ProtobufCMessage *m)
+{
+    return caller == 3 && m->descriptor == &leat__broker_heartbeat_request__descriptor
+               ? STATUS_TIMED_OUT
+               : STATUS_OK;
+}
+
+/* The answer with the next records is forged. Returns whether the follower has paused
+ * replication. The controller does not hear of it, so the leader stays. */
+static bool is_stuck_after(fleet_forge *forge)
+{
+    fleet_filter_calls(f, drop_heartbeats);
+    fleet_forge_answers(f, 2, forge);
+    fleet_produce(f, 2, "t", 2);
+    fleet_pass_ms(f, 20);
+    fleet_forge_answers(f, 2, NULL);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");
+    return strstr(fake_wire_logged(fleet_wire(f, 3)),
+                  "replica_stuck: t/0 would have to delete committed records") != NULL;
+}
+
+static uint64_t conflicts(void)
+{
+    return fake_wire_metrics(fleet_wire(f, 3), 0)->problems[PROBLEM_REPLICA_CONFLICT];
+}
+
+/* Leaders start at 0, 2 and 3. The last has merely trimmed what is committed here. */
+START_TEST(a_log_out_of_range_conflicts_if_committed_records_follow_the_leaders_start)
+{
+    leader_start = (const int64_t[]){0, 2, 3}[_i];
+    ck_assert_int_eq(is_stuck_after(forge_out_of_range), leader_start < 3);
+    ck_assert_uint_eq(conflicts(), leader_start < 3);
+}
+END_TEST
+
+START_TEST(before_the_upgrade_a_follower_keeps_its_records_and_reports_no_conflict)
+{
+    struct image *image = fake_wire_node(fleet_wire(f, 3), 0)->image;
+
+    image->level = LEVEL_OF_CONFLICTS - 1;
+    ck_assert(is_stuck_after(forge_divergence));
+    ck_assert_uint_eq(conflicts(), 0);
+    fleet_filter_calls(f, NULL);
+    fleet_pass_ms(f, 1000);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader 2"));
+}
+END_TEST
+
+START_TEST(a_conflict_ends_with_its_topic)
+{
+    ck_assert(is_stuck_after(forge_divergence));
+    fleet_pass_ms(f, 100);
+    ck_assert_uint_eq(conflicts(), 1);
+    ask_delete(fleet_wire(f, 1), "t");
+    fleet_pass_ms(f, 100);
+    ck_assert_uint_eq(conflicts(), 0);
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_checked_fixture(tc, begin, end);
+    tcase_add_loop_test(
+        tc, a_log_out_of_range_conflicts_if_committed_records_follow_the_leaders_start, 0,
+        3);
+    tcase_add_test(
+        tc, before_the_upgrade_a_follower_keeps_its_records_and_reports_no_conflict);
+    tcase_add_test(tc, a_conflict_ends_with_its_topic);
+}
