@@ -220,9 +220,12 @@ static enum status write_checkpoint(struct recover *r)
     enum status st = checkpoint_epoch(r->disk, "journal-0", &epoch);
 
     checkpoint_begin(&w, r->notes.format);
-    for (size_t i = 0; (l = map_next(&r->states, &i));)
+    for (size_t i = 0; (l = map_next(&r->states, &i));) {
+        if (l->state.committed > l->state.next) /* the end was torn or damaged */
+            l->state.committed = l->state.next;
         if (!l->unread)
             checkpoint_add(&w, &l->id, &l->state, &l->epochs, l->producers);
+    }
     checkpoint_finish(&w);
     len = w.len;
     checkpoint_end_copy(&w, epoch);

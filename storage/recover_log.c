@@ -634,8 +634,6 @@ static enum status settle(struct recover *r, struct recover_log *l)
         st = read_on(r, l);
     if (st)
         return st;
-    if (s->committed > s->next) /* the end was torn or damaged */
-        s->committed = s->next;
     epochs_trim(&l->state->epochs, s->start);
     settle_producers(l);
     /* Nothing but zeros may follow in a file whose end will be looked for, now or ever.

@@ -239,6 +239,8 @@ END_TEST
 START_TEST(the_committed_offset_does_not_lie_behind_a_lost_end)
 {
     const struct journal_frame trim = {.kind = JOURNAL_START, .offset = 10};
+    struct disk_op to_shard = {
+        .kind = DISK_RENAME, .path = CHECKPOINT_COMMON, .path2 = CHECKPOINT_COMMON "-0"};
     struct writer w = writer_growing();
     struct batch b;
 
@@ -246,7 +248,8 @@ START_TEST(the_committed_offset_does_not_lie_behind_a_lost_end)
     start_plain_segment(0, 20);
     start_checkpoint(
         (struct log_state){.position = 2 * SIZE, .next = 20, .committed = 30});
-    start_journal(&trim, 1);
+    ck_assert_int_eq(disk_call(start.disk, &to_shard), STATUS_OK);
+    start_journal(&trim, (size_t)_i); /* with and without a frame of this log */
     ck_assert_int_eq(start_open(), STATUS_OK);
     ck_assert_int_eq(log_end(start.log), 20);
     ck_assert_int_eq(log_committed(start.log), 20);
@@ -284,5 +287,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_partition_number_has_no_leading_zero);
     tcase_add_loop_test(
         tc, a_sweep_passes_a_missing_snapshot_but_ends_at_a_failed_removal, 0, 2);
-    tcase_add_test(tc, the_committed_offset_does_not_lie_behind_a_lost_end);
+    tcase_add_loop_test(tc, the_committed_offset_does_not_lie_behind_a_lost_end, 0, 2);
 }
