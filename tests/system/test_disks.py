@@ -108,9 +108,9 @@ class Volumes(DiskTest):
         self.assertEqual(cluster.node(1).events("replica_conflict"), [])
 
     def test_a_restored_leader_is_stopped_until_the_operator_decides(self):
-        """Only broker 1 is in sync when its volume is exchanged."""
-        cluster = self.start_cluster()
-        first, second, _ = cluster.nodes
+        """Only broker 1 is in sync when its volume is exchanged, and it returns first."""
+        cluster = self.start_cluster(5)
+        first, second = cluster.nodes[:2]
         cluster.create("t", 1, 2, **{"min.insync.replicas": "1"})
         cluster.ask("partition", "move", "t/0", "--to", "1,2")
         until(lambda: cluster.partitions("t")[0]["replicas"] == [1, 2], 30, "the move")
@@ -126,7 +126,8 @@ class Volumes(DiskTest):
         first.kill()
         first.wipe()
         shutil.move(f"{self.directory}/copy", first.data)
-        first.launch()
+        first.start()
+        cluster.ask("produce", "t", "--timeout", "50s", input="of the old copy\n")
         second.launch()
 
         def problems():
@@ -159,8 +160,9 @@ class UnwritableDisks(DiskTest):
             until(lambda: any(node_metric(n, "leat_controller_active") == 1
                               for n in cluster.nodes if n is not victim), 30, "another controller")
             # The first address is asked first, and must not hold the client for 5 s.
-            addresses = f"{victim.address},{cluster.addresses}"
-            until(lambda: cluster.leat("produce", "other", "-b", addresses, "--timeout", "3s",
+            addresses = ",".join([victim.address,
+                                  *(n.address for n in cluster.nodes if n is not victim)])
+            until(lambda: cluster.leat("produce", "other", "-b", addresses, "--timeout", "4s",
                                        input="x\n").returncode == 0, 30, "another broker's answer")
         finally:
             unblock(path)

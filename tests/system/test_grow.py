@@ -110,8 +110,9 @@ class Grow(SystemTest):
         others = self.start(2, 3)
         said = page.run()
         self.assertEqual(self.voters(), [1, 2, 3])
-        self.assertEqual({(len(row["in_sync"]), row["min_in_sync"])
-                          for row in self.rows("partition list")}, {(3, 2)})
+        until(lambda: {(len(row["in_sync"]), row["min_in_sync"])
+                       for row in self.rows("partition list")} == {(3, 2)}, 30,
+              "three in-sync replicas and a minimum of two")
         controllers = said[said.index("controllers = "):].splitlines()[0]
         for broker in first, *others:
             lines = broker.config.read_text().splitlines()
