@@ -738,12 +738,18 @@ static bool interrupt_and_repeat(const struct procedure *p, enum fault fault, ui
     return was_reached;
 }
 
+#ifdef __SANITIZE_ADDRESS__
+enum { SWEEP_STRIDE = 7 }; /* the plain build tries every operation */
+#else
+enum { SWEEP_STRIDE = 1 };
+#endif
+
 START_TEST(a_fault_at_any_operation_loses_nothing_and_a_second_run_finishes)
 {
     uint64_t op = 0;
 
     while (interrupt_and_repeat(&procedures[_i % 2], (enum fault)(_i / 2), op))
-        op++;
+        op += SWEEP_STRIDE;
     ck_assert_uint_gt(op, 100);
 }
 END_TEST
