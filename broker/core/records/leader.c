@@ -149,6 +149,15 @@ static void set_mark(struct replica *r, int64_t our_end, struct instant now)
     }
 }
 
+/* Whoever may be in sync is waited for: the committed set, and those we want to add. */
+static bool is_waited_for(const struct leader *l, int32_t id)
+{
+    if (PLANT(3) && l->pending != NOTHING)
+        return image_has(l->wanted, l->wanted_count, id);
+    return is_in_sync(l, id) ||
+           (l->pending != NOTHING && image_has(l->wanted, l->wanted_count, id));
+}
+
 bool leader_on_fetch(struct leader *l, const struct leader_fetch *f, struct instant now)
 {
     struct replica *r = find(l, f->node_id);
@@ -161,6 +170,9 @@ bool leader_on_fetch(struct leader *l, const struct leader_fetch *f, struct inst
         r->matched = r->claimed = -1;
         r->mark = INT64_MAX;
     }
+    /* One that nobody waits for may have given up a damaged log under this epoch. */
+    if (f->offset < r->asked && !is_waited_for(l, r->id))
+        r->matched = r->claimed = -1;
     r->asked = f->offset;
     /* Within a leader epoch what was validated only grows; an acknowledgement may have
      * overtaken this fetch. */
@@ -183,15 +195,6 @@ bool leader_on_ack(struct leader *l, int32_t node_id, int64_t broker_epoch,
         r->claimed = durable;
     see_progress(r);
     return true;
-}
-
-/* Whoever may be in sync is waited for: the committed set, and those we want to add. */
-static bool is_waited_for(const struct leader *l, int32_t id)
-{
-    if (PLANT(3) && l->pending != NOTHING)
-        return image_has(l->wanted, l->wanted_count, id);
-    return is_in_sync(l, id) ||
-           (l->pending != NOTHING && image_has(l->wanted, l->wanted_count, id));
 }
 
 bool leader_waits_for_others(const struct leader *l)

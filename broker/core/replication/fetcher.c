@@ -142,7 +142,8 @@ void fetchers_follow(struct fetchers *f, struct partition *p)
         const struct topic *topic = image_topic_by_id(f->node->image, p->topic_id);
 
         /* The move may have a higher rate now. What is owed is kept by the throttle. */
-        if (throttle_concerns(&topic->partitions[p->number], f->node->o.node_id))
+        if (topic != NULL && /* NULL: it is being deleted */
+            throttle_concerns(&topic->partitions[p->number], f->node->o.node_id))
             g->retry_ms = 0;
         return;
     }
