@@ -46,6 +46,8 @@ const char *call_text(const struct call *c)
 void call_release(struct call *c)
 {
     ck_assert(c->is_finished);
+    while (c->request.slice_count > 0)
+        slice_release(&c->request.slices[--c->request.slice_count]);
     arena_release(&c->request.arena);
 }
 
