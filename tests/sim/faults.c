@@ -346,11 +346,30 @@ static bool can_lose(const struct trouble *t, const struct sim_broker *b)
            all_are_up(t) && quorum_can_lose(t) && oracle_can_lose(t->oracle, b);
 }
 
+/* With two replicas the groups' topic commits with one in sync (see can_lose). */
+static bool broker_may_hold_groups_alone(const struct sim_broker *b)
+{
+    const struct topic *groups =
+        image_topic(node_image(b->shards[0].node), bytes_of(GROUPS_TOPIC));
+
+    return groups != NULL && groups->partition_count > 0 &&
+           groups->partitions[0].replica_count == 2 &&
+           image_has(groups->partitions[0].replicas, 2, b->number + 1);
+}
+
+/* Below level 3 a range that the others have compacted away cannot be repaired
+ * (deploy/UPGRADING.md), and only an operator raises the level. */
+static bool segments_can_be_damaged(const struct trouble *t, const struct sim_broker *b)
+{
+    return can_lose(t, b) &&
+           !(t->swarm->old && t->swarm->compacted && t->swarm->admins == 0);
+}
+
 static bool wipe(struct trouble *t, const struct fault *f)
 {
     struct sim_broker *b = &t->brokers[f->a];
 
-    if (!can_lose(t, b))
+    if (!can_lose(t, b) || broker_may_hold_groups_alone(b))
         return false;
     t->has_wiped = true;
     sim_broker_kill(b, SIMDISK_POWER, -1);
@@ -364,7 +383,7 @@ static bool rot(struct trouble *t, const struct fault *f)
 {
     struct sim_broker *b = &t->brokers[f->a];
 
-    if (!can_lose(t, b))
+    if (!segments_can_be_damaged(t, b))
         return false;
     sim_broker_kill(b, SIMDISK_POWER, f->length);
     t->spent = rot_disk(b, f->b);
@@ -375,7 +394,7 @@ static bool fault_decay(struct trouble *t, const struct fault *f)
 {
     struct sim_broker *b = &t->brokers[f->a];
 
-    if (!can_lose(t, b))
+    if (!segments_can_be_damaged(t, b))
         return false;
     t->spent = rot_segment(b, f->b);
     return t->spent;
@@ -389,7 +408,7 @@ static bool fault_scorch(struct trouble *t, const struct fault *f)
     const enum simdisk_ruin usual = behaviour->ruin;
     const uint64_t before = simdisk_counts(b->disk)->ruined_sectors;
 
-    if (!can_lose(t, b))
+    if (!segments_can_be_damaged(t, b))
         return false;
     behaviour->ruin = SIMDISK_RUIN_ANY;
     sim_broker_kill(b, SIMDISK_POWER, f->length);
