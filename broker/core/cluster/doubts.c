@@ -15,21 +15,30 @@
  * together come back together, more or less. */
 enum { DOUBT_MS = 30000 };
 
+/* False if the topic id is malformed. */
+static bool session_unpack_fault(const Leat__ReplicaFault *f, struct log_fault *out)
+{
+    *out = (struct log_fault){.partition = f->partition,
+                              .damaged = f->damaged,
+                              .doubtful = f->doubtful,
+                              .is_restart = f->is_restart,
+                              .conflict_epoch = f->conflict_epoch,
+                              .last_epoch = f->last_epoch,
+                              .end = f->end,
+                              .leader_epoch = f->leader_epoch,
+                              .previous_epoch = f->previous_epoch,
+                              .previous_end = f->previous_end,
+                              .committed = f->committed};
+    return uuid_from((struct bytes){f->topic_id.data, f->topic_id.len}, &out->topic_id);
+}
+
 static enum status session_read_tails(const Leat__BrokerHeartbeatRequest *q,
                                       struct log_faults *out)
 {
     for (size_t i = 0; i < q->n_tails; i++) {
-        const Leat__ReplicaFault *f = q->tails[i];
-        struct log_fault tail = {.partition = f->partition,
-                                 .leader_epoch = f->leader_epoch,
-                                 .previous_epoch = f->previous_epoch,
-                                 .previous_end = f->previous_end,
-                                 .committed = f->committed,
-                                 .last_epoch = f->last_epoch,
-                                 .end = f->end};
+        struct log_fault tail;
 
-        if (!uuid_from((struct bytes){f->topic_id.data, f->topic_id.len},
-                       &tail.topic_id)) {
+        if (!session_unpack_fault(q->tails[i], &tail)) {
             log_faults_release(out);
             return STATUS_INVALID_REQUEST;
         }
@@ -49,27 +58,19 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
     if (session_read_tails(q, &tails))
         return STATUS_INVALID_REQUEST;
     for (size_t i = 0; i < q->n_faults; i++) {
-        const Leat__ReplicaFault *f = q->faults[i];
-        struct log_fault fault = {.partition = f->partition,
-                                  .damaged = f->damaged,
-                                  .doubtful = f->doubtful,
-                                  .is_restart = f->is_restart,
-                                  .conflict_epoch = f->conflict_epoch,
-                                  .last_epoch = f->last_epoch,
-                                  .end = f->end};
+        struct log_fault fault;
 
-        if (!uuid_from((struct bytes){f->topic_id.data, f->topic_id.len},
-                       &fault.topic_id)) {
+        if (!session_unpack_fault(q->faults[i], &fault)) {
             log_faults_release(&faults);
             log_faults_release(&doubts);
             log_faults_release(&conflicts);
             log_faults_release(&tails);
             return STATUS_INVALID_REQUEST;
         }
-        if (f->conflict_epoch > 0)
+        if (fault.conflict_epoch > 0)
             log_faults_add(&conflicts, fault);
         else
-            log_faults_add(f->doubtful ? &doubts : &faults, fault);
+            log_faults_add(fault.doubtful ? &doubts : &faults, fault);
     }
     *changed = !s->told || !log_faults_equal(&faults, &s->faults) ||
                !log_faults_equal(&conflicts, &s->conflicts) ||

@@ -19,7 +19,7 @@ static void drop_strangers(struct draft *d, const struct elect_rules *r)
 }
 
 /* What the replicas were before a move began. */
-static void original(const struct draft *d, int32_t *out, size_t *count)
+static void reassign_original_replicas(const struct draft *d, int32_t *out, size_t *count)
 {
     set_copy(out, count, d->p.replicas, d->p.replica_count);
     for (size_t i = 0; i < d->p.adding_count; i++)
@@ -95,7 +95,7 @@ bool draft_move_fits(const struct draft *d, const int32_t *target, size_t count)
     int32_t before[PARTITION_REPLICAS_MAX];
     size_t before_count, all = count;
 
-    original(d, before, &before_count);
+    reassign_original_replicas(d, before, &before_count);
     for (size_t i = 0; i < before_count; i++)
         all += !image_has(target, count, before[i]);
     return all <= PARTITION_REPLICAS_MAX;
@@ -109,7 +109,7 @@ bool draft_move(struct draft *d, const int32_t *target, size_t count,
     size_t before_count, kept_count;
 
     CHECK(count > 0 && count <= PARTITION_REPLICAS_MAX);
-    original(d, before, &before_count);
+    reassign_original_replicas(d, before, &before_count);
     if (!somebody_stays(d, target, count, before, before_count))
         return false; /* only those that this would drop again hold everything */
     set_copy(kept, &kept_count, before, before_count);
@@ -141,7 +141,7 @@ bool draft_cancel(struct draft *d, const struct elect_rules *r)
 
     if (p->adding_count == 0 && p->removing_count == 0)
         return false;
-    original(d, before, &before_count);
+    reassign_original_replicas(d, before, &before_count);
     set_copy(left, &left_count, p->in_sync, p->in_sync_count);
     set_keep(left, &left_count, before, before_count);
     if (left_count == 0)

@@ -35,7 +35,7 @@ static bool lasts_for(struct spell *s, bool there, unsigned seconds,
     return s->counts;
 }
 
-static bool lasts(struct spell *s, bool there, unsigned seconds)
+static bool pressure_has_lasted(struct spell *s, bool there, unsigned seconds)
 {
     return lasts_for(s, there, seconds, CALM_SECONDS);
 }
@@ -123,7 +123,7 @@ static void watch_writes(struct node *n, const struct store_stats *now)
         writes > 0 ? (is->write_us - was->write_us) / writes / 1000 : 1000;
     const bool slow = writes > 0 ? ms >= SLOW_MS : was->writing && is->writing;
 
-    if (!lasts(&inner(n)->pressure.slow, slow, SLOW_SECONDS))
+    if (!pressure_has_lasted(&inner(n)->pressure.slow, slow, SLOW_SECONDS))
         problem_end(n, PROBLEM_DISK_SLOW, "");
     else if (slow)
         problem_begin(n, PROBLEM_DISK_SLOW, "", "a journal write takes %" PRIu64 " ms",
@@ -138,7 +138,8 @@ static void watch_room(struct node *n)
 
     if (n->o.shards > 1)
         snprintf(place, sizeof place, "shard %u", n->o.shard);
-    if (lasts(&inner(n)->pressure.crowded, records_were_crowded(n), CROWDED_SECONDS))
+    if (pressure_has_lasted(&inner(n)->pressure.crowded, records_were_crowded(n),
+                            CROWDED_SECONDS))
         problem_begin(n, PROBLEM_JOURNAL_FULL, place, NULL);
     else
         problem_end(n, PROBLEM_JOURNAL_FULL, place);
@@ -148,7 +149,8 @@ static void watch_files(struct node *n)
 {
     static const char place[] = "data directory";
 
-    if (lasts(&inner(n)->pressure.short_of, disk_is_short(n->o.disk), CROWDED_SECONDS))
+    if (pressure_has_lasted(&inner(n)->pressure.short_of, disk_is_short(n->o.disk),
+                            CROWDED_SECONDS))
         problem_begin(n, PROBLEM_FILES_SHORT, place,
                       "files of the data directory cannot be opened");
     else
