@@ -361,9 +361,12 @@ static void configure(struct sim_broker *b)
     set_number(c, CONFIG_MEMORY_REQUESTS, 2 << 20);
     set_number(c, CONFIG_FRAME_BYTES_MAX, 1 << 20);
     set_number(c, CONFIG_DISK_RESERVE, 1 << 20);
-    /* The groups' topic wants two in sync, even where one broker is absent. */
+    /* The groups' topic wants two in sync, even where a broker is absent or a disk lost.
+     */
     set_number(c, CONFIG_INTERNAL_REPLICATION,
-               b->swarm->absent && b->swarm->brokers > 2 ? 3 : b->swarm->replication);
+               (b->swarm->absent || b->swarm->min_in_sync > 1) && b->swarm->brokers > 2
+                   ? 3
+                   : b->swarm->replication);
     set_number(c, CONFIG_LEADER_BALANCE, b->swarm->calm ? 3600000 : 7000);
     set_number(c, CONFIG_GROUP_SESSION_MIN, 100);
     b->config = c;

@@ -337,15 +337,6 @@ static bool quorum_can_lose(const struct trouble *t)
     return true;
 }
 
-/* A voter's disk may go when others hold the metadata as well. Where one replica in
- * sync is enough, that may be the very one whose disk is lost, long after it went; then
- * only an operator can say that nothing better will come. */
-static bool can_lose(const struct trouble *t, const struct sim_broker *b)
-{
-    return !t->spent && t->swarm->voters >= 3 && t->swarm->min_in_sync >= 2 &&
-           all_are_up(t) && quorum_can_lose(t) && oracle_can_lose(t->oracle, b);
-}
-
 /* With two replicas the groups' topic commits with one in sync (see can_lose). */
 static bool broker_may_hold_groups_alone(const struct sim_broker *b)
 {
@@ -355,6 +346,16 @@ static bool broker_may_hold_groups_alone(const struct sim_broker *b)
     return groups != NULL && groups->partition_count > 0 &&
            groups->partitions[0].replica_count == 2 &&
            image_has(groups->partitions[0].replicas, 2, b->number + 1);
+}
+
+/* A voter's disk may go when others hold the metadata as well. Where one replica in
+ * sync is enough, that may be the very one whose disk is lost, long after it went; then
+ * only an operator can say that nothing better will come. */
+static bool can_lose(const struct trouble *t, const struct sim_broker *b)
+{
+    return !t->spent && t->swarm->voters >= 3 && t->swarm->min_in_sync >= 2 &&
+           all_are_up(t) && quorum_can_lose(t) && oracle_can_lose(t->oracle, b) &&
+           !broker_may_hold_groups_alone(b);
 }
 
 /* Below level 3 a range that the others have compacted away cannot be repaired
@@ -369,7 +370,7 @@ static bool wipe(struct trouble *t, const struct fault *f)
 {
     struct sim_broker *b = &t->brokers[f->a];
 
-    if (!can_lose(t, b) || broker_may_hold_groups_alone(b))
+    if (!can_lose(t, b))
         return false;
     t->has_wiped = true;
     sim_broker_kill(b, SIMDISK_POWER, -1);

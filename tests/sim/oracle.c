@@ -185,6 +185,10 @@ static void learn(struct oracle *o, struct sim_partition *p,
     if ((int64_t)news->in_sync_count >= min_in_sync && news->eligible_count > 0)
         oracle_violation(o, "S8", "%s: enough are in sync, and still %zu are eligible",
                          oracle_name(p), news->eligible_count);
+    if (p->topic >= 0 &&
+        (int64_t)(news->replica_count - news->removing_count) != o->swarm->replication)
+        oracle_violation(o, "S8", "%s: the replication factor has changed",
+                         oracle_name(p));
     p->partition_epoch = news->partition_epoch;
     p->leader = news->leader;
     p->leader_epoch = news->leader_epoch;

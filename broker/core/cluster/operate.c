@@ -64,9 +64,7 @@ static bool move_is_outdated(const struct image_partition *p,
 
     if (m->n_expected_replicas == 0)
         return false;
-    set_copy(target, &count, p->replicas, p->replica_count);
-    for (size_t i = 0; i < p->removing_count; i++)
-        set_remove(target, &count, p->removing[i]);
+    count = reassign_target(p, target);
     return !set_equal(target, count, m->expected_replicas, m->n_expected_replicas) &&
            !set_equal(target, count, m->replicas, m->n_replicas);
 }

@@ -32,15 +32,15 @@ static bool drain_should_replace(const struct image *image, const struct topic *
             (topic_is_internal(topic) || drain_has_begun(image, p)));
 }
 
-/* A replica that the move under way would remove, and that could stay instead; -1 if
- * there is none. */
+/* An original replica that the target lacks, and that could stay instead; -1 if there is
+ * none. */
 static int32_t drain_find_old(const struct image *image, const struct image_partition *p,
                               const int32_t *target, size_t count, bool must_be_free)
 {
-    for (size_t i = 0; i < p->removing_count; i++) {
-        const int32_t id = p->removing[i];
+    for (size_t i = 0; i < p->replica_count; i++) {
+        const int32_t id = p->replicas[i];
 
-        if (!image_has(target, count, id) &&
+        if (!image_has(target, count, id) && !image_has(p->adding, p->adding_count, id) &&
             (!must_be_free ||
              (image_is_active(image, id) && !drain_is_marked(image, id))))
             return id;
@@ -57,9 +57,7 @@ size_t drain_target(const struct image *image, const struct tally *more,
 
     if (p->leader < 0)
         return 0;
-    set_copy(target, &count, p->replicas, p->replica_count);
-    for (size_t i = 0; i < p->removing_count; i++)
-        set_remove(target, &count, p->removing[i]);
+    count = reassign_target(p, target);
     for (size_t i = count; i-- > 0;) {
         const int32_t id = target[i];
         const bool is_new = image_has(p->adding, p->adding_count, id);

@@ -116,5 +116,8 @@ bool draft_settle(struct draft *d, const struct elect_rules *r);
  * epoch for a new leader or a removed replica. False if nothing has. */
 bool draft_finish(struct draft *d, const struct image_partition *before);
 
+/* Writes the replicas without those that a move is removing, and returns their number. */
+size_t reassign_target(const struct image_partition *p,
+                       int32_t target[static PARTITION_REPLICAS_MAX]);
 /* Whether old and new replicas are few enough; draft_move requires it. */
 bool draft_move_fits(const struct draft *d, const int32_t *target, size_t count);

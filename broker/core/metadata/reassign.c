@@ -26,6 +26,17 @@ static void reassign_original_replicas(const struct draft *d, int32_t *out, size
         set_remove(out, count, d->p.adding[i]);
 }
 
+size_t reassign_target(const struct image_partition *p,
+                       int32_t target[static PARTITION_REPLICAS_MAX])
+{
+    size_t count;
+
+    set_copy(target, &count, p->replicas, p->replica_count);
+    for (size_t i = 0; i < p->removing_count; i++)
+        set_remove(target, &count, p->removing[i]);
+    return count;
+}
+
 /* Whether somebody stays that could lead, if these are the replicas. While anybody is in
  * sync that is one of them: who is eligible only may be gone for good. */
 static bool somebody_stays(const struct draft *d, const int32_t *target, size_t count,
@@ -162,9 +173,7 @@ bool draft_settle(struct draft *d, const struct elect_rules *r)
 
     if (p->adding_count == 0 && p->removing_count == 0)
         return false;
-    set_copy(target, &count, p->replicas, p->replica_count);
-    for (size_t i = 0; i < p->removing_count; i++)
-        set_remove(target, &count, p->removing[i]);
+    count = reassign_target(p, target);
     if (!reassign_is_complete(p, target, count, r))
         return false;
     set_copy(p->replicas, &p->replica_count, target, count);

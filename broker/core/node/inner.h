@@ -136,9 +136,8 @@ void node_tell_groups(struct node *n); /* what changed, once per batch of record
 void node_watch_disk(struct node *n, const struct store_stats *now);
 
 bool node_disk_hangs(const struct node *n); /* for this shard */
-/* Shard 0: the disk is full, and another broker could take over. */
+/* Shard 0: the disk is full. */
 bool node_is_full(void *node);
-bool node_others_are_active(const struct node *n);
 
 /* orphans.c: logs that a metadata snapshot has passed over; at each turn. */
 void node_remove_orphans(struct node *n);

@@ -40,15 +40,6 @@ static bool pressure_has_lasted(struct spell *s, bool there, unsigned seconds)
     return lasts_for(s, there, seconds, CALM_SECONDS);
 }
 
-bool node_others_are_active(const struct node *n)
-{
-    for (size_t i = 0; i < n->image->broker_count; i++)
-        if (n->image->brokers[i].state == BROKER_ACTIVE &&
-            n->image->brokers[i].node_id != n->o.node_id)
-            return true;
-    return false;
-}
-
 bool node_is_full(void *node)
 {
     return inner(node)->pressure.unwritable.counts;

@@ -90,6 +90,15 @@ void node_start_pulse(struct node *n)
     wait_for_beat(n, &inner(n)->pulse); /* the others are not open yet */
 }
 
+static bool node_others_are_active(const struct node *n)
+{
+    for (size_t i = 0; i < n->image->broker_count; i++)
+        if (n->image->brokers[i].state == BROKER_ACTIVE &&
+            n->image->brokers[i].node_id != n->o.node_id)
+            return true;
+    return false;
+}
+
 bool node_yields_for_hung_disk(const struct node *n)
 {
     bool hangs = node_disk_hangs(n);

@@ -87,7 +87,7 @@ void quorum_leave(struct quorum *q, struct instant now)
     if (q->raft.role != RAFT_LEADER)
         return;
     q->left_ms = now.mono_ms + q->o.times.election_timeout;
-    leader_end(q);
+    leader_end(q, 0);
 }
 
 bool quorum_has_left(const struct quorum *q)

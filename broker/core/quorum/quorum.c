@@ -456,7 +456,7 @@ static void lead(struct quorum *q)
     /* It has taken itself out, and the others know. */
     if (!raft_is_voter(&q->raft) &&
         voters_newest(&q->voters)->offset < q->raft.high_watermark)
-        leader_end(q);
+        leader_end(q, 0);
     else
         voters_write(q);
 }
@@ -568,7 +568,7 @@ void quorum_stop(struct quorum *q, struct instant now)
 {
     q->now = now;
     if (q->raft.role == RAFT_LEADER && q->raft.peer_count > 1 && !q->failed)
-        leader_end(q);
+        leader_end(q, 0);
     if (q->raft.role != RAFT_LEADER)
         parked_run(q); /* with the names of the successors */
     /* Half a snapshot would leave the node with an image that is not the one it uses. */

@@ -131,7 +131,6 @@ struct quorum {
     struct heard *heard;
     size_t heard_count;
     int32_t successors[RAFT_VOTERS_MAX]; /* when it stepped down */
-    int32_t wanted_successor;            /* during quorum_step_down */
     size_t successor_count;
     int32_t successors_epoch;
     int64_t announce_ms; /* next BEGIN_EPOCH to those who have not fetched */
@@ -189,7 +188,8 @@ void held_release(struct quorum *q);
 void votes_ask(struct quorum *q);
 bool leader_is_unknown(const struct quorum *q); /* to some voter, as far as we hear */
 void leader_announce(struct quorum *q);
-void leader_end(struct quorum *q); /* resign in good order */
+/* Resigns in good order. `successor` is the voter that should stand first; 0: any. */
+void leader_end(struct quorum *q, int32_t successor);
 /* At which place of a list of successors this node is, -1 if at none. */
 int successor_rank(const struct quorum *q, const int32_t *list, size_t count);
 void on_vote(struct quorum *q, struct request *r);

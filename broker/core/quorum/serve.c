@@ -100,7 +100,7 @@ static void finish(struct quorum *q, struct parked *p, int error)
 
     a->error = error;
     a->view = view_for(q, p->request);
-    a->high_watermark = q->raft.role == RAFT_LEADER ? known_watermark(q) : -1;
+    a->high_watermark = !error && q->raft.role == RAFT_LEADER ? known_watermark(q) : -1;
     heard_note_told(q, &p->from, a->snapshot_offset > 0 ? INT64_MAX : a->high_watermark);
     a->log_start = log_start(log);
     a->answered_at = q->now.mono_ms;

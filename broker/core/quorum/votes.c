@@ -195,13 +195,12 @@ static void on_ended(struct quorum *q, struct call *c, const ProtobufCMessage *m
 }
 
 /* The first successor stands at once, so it should be a broker that can serve. */
-static void leader_prefer_active_successor(struct quorum *q)
+static void leader_prefer_active_successor(struct quorum *q, int32_t wanted)
 {
     for (size_t i = 0; i < q->successor_count; i++) {
         const int32_t id = q->successors[i];
 
-        if (!image_is_active(q->o.image, id) ||
-            (q->wanted_successor != 0 && id != q->wanted_successor))
+        if (!image_is_active(q->o.image, id) || (wanted != 0 && id != wanted))
             continue;
         memmove(q->successors + 1, q->successors, i * sizeof *q->successors);
         q->successors[0] = id;
@@ -225,18 +224,16 @@ void quorum_step_down(struct quorum *q, int32_t successor, struct instant now)
     tell(q, LOG_LEVEL_WARN,
          "broker %d cannot write to its disk and gives up the controller's role",
          q->o.node_id);
-    q->wanted_successor = successor;
-    leader_end(q);
-    q->wanted_successor = 0;
+    leader_end(q, successor);
 }
 
-void leader_end(struct quorum *q)
+void leader_end(struct quorum *q, int32_t successor)
 {
     Leat__EndEpochRequest e = LEAT__END_EPOCH_REQUEST__INIT;
 
     q->successors_epoch = e.epoch = q->raft.state.epoch;
     q->successor_count = e.n_successors = raft_successors(&q->raft, q->successors);
-    leader_prefer_active_successor(q);
+    leader_prefer_active_successor(q, successor);
     e.successors = q->successors;
     e.leader_id = q->o.node_id;
     raft_resign(&q->raft, q->now);

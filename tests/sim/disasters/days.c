@@ -120,6 +120,16 @@ static void day_start_all(struct scene *s)
     }
 }
 
+/* Up to a month ahead or behind, until the day ends. */
+static void day_set_wrong_clock(struct scene *s)
+{
+    const int broker = day_any_broker(s);
+    const int64_t hours = chance_range(&s->random, -720, 720);
+
+    note(&s->cluster.world, 0, "clock", broker + 1, hours, 0);
+    s->cluster.brokers[broker].wall_offset = hours * 3600 * SECOND;
+}
+
 static void day_cut_all_power(struct scene *s)
 {
     for (int i = 0; i < scene_brokers(s); i++) {
@@ -182,6 +192,8 @@ static void day_of_lost_volumes(struct scene *s)
     for (int i = 0; i < d.count; i++)
         day_stop_broker(s, d.brokers[i]);
     damage_apply(s, &d);
+    if (chance_one_in(&s->random, 3))
+        day_set_wrong_clock(s);
     day_start_all(s);
     operator_undrain(s);
     if (s->is_survivable) {
@@ -273,7 +285,9 @@ void days_run(struct scene *s)
         operator_undrain(s);
         day_expect_health(s, "D3");
         s->has_consented = s->is_survivable = s->spares_records = false;
-        for (int i = 0; i < scene_brokers(s); i++)
+        for (int i = 0; i < scene_brokers(s); i++) {
             s->is_damaged[i] = false;
+            s->cluster.brokers[i].wall_offset = 0;
+        }
     }
 }

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/disasters/scene.h"
 
+#include "broker/core/metadata/elect.h"
 #include "broker/core/quorum/quorum_inner.h"
 #include "broker/core/recovery/recovery.h"
 #include "proto/base/check.h"
+#include "tools/leat/balance_plan.h"
 
 static const struct quorum *operator_quorum(const struct sim_broker *b)
 {
@@ -160,13 +162,57 @@ static void operator_move(struct scene *s, int first)
     operator_ask(s, RPC_MOVE_PARTITIONS, &q.base);
 }
 
+/* As `leat cluster balance`: the plan is made from the replicas that the partitions have
+ * now, and may be outdated when it arrives. */
+static void operator_balance(struct scene *s)
+{
+    const struct sim_broker *controller = operator_find_controller(s);
+    Leat__MovePartitionsRequest q = LEAT__MOVE_PARTITIONS_REQUEST__INIT;
+    Leat__PartitionMove moves[PARTITIONS], *list[PARTITIONS];
+    int32_t replicas[PARTITIONS][PARTITION_REPLICAS_MAX];
+    struct balance_partition plan[PARTITIONS];
+    struct balance_broker brokers[BROKERS_MAX];
+
+    if (controller == NULL)
+        return;
+    for (int i = 0; i < scene_brokers(s); i++)
+        brokers[i] = (struct balance_broker){i + 1, ""};
+    for (int i = 0; i < PARTITIONS; i++) {
+        plan[i].replicas = replicas[i];
+        plan[i].count = reassign_target(
+            lane_partition(node_image(controller->shards[0].node), i), replicas[i]);
+    }
+    balance_plan(brokers, (size_t)scene_brokers(s), plan, PARTITIONS, 0);
+    for (int i = 0; i < PARTITIONS; i++) {
+        if (!balance_is_changed(&plan[i]))
+            continue;
+        leat__partition_move__init(&moves[i]);
+        moves[i].topic = (char *)"t";
+        moves[i].partition = i;
+        moves[i].replicas = plan[i].target;
+        moves[i].n_replicas = plan[i].target_count;
+        moves[i].expected_replicas = replicas[i];
+        moves[i].n_expected_replicas = plan[i].count;
+        moves[i].rate = chance_log(&s->random, 4096, 1 << 20);
+        list[q.n_moves++] = &moves[i];
+    }
+    q.moves = list;
+    operator_ask(s, RPC_MOVE_PARTITIONS, &q.base);
+}
+
 void operator_change_something(struct scene *s)
 {
     const int broker = (int)chance_range(&s->random, 0, scene_brokers(s) - 1);
 
-    switch (prng_below(&s->random, 3)) {
+    switch (prng_below(&s->random, 4)) {
     case 0: operator_mark_metadata(s); break;
     case 1: operator_move(s, broker); break;
+    case 2:
+        for (int i = 0; i < PARTITIONS; i++)
+            operator_move(s, broker);
+        sim_cluster_pass(&s->cluster, chance_log(&s->random, 1, 3000) * MILLISECOND);
+        operator_balance(s);
+        break;
     default:
         operator_alter_broker(s, broker + 1, LEAT__ALTER_BROKER_REQUEST__ACTION__DRAIN);
         break;

@@ -112,7 +112,7 @@ void operator_start_broker(struct scene *s, int broker);
 bool operator_create_topic(struct scene *s, const char *name, int32_t partitions);
 /* Creates a topic whose name is the marker of a new entry. */
 void operator_mark_metadata(struct scene *s);
-/* Begins a drain, a move or another change, and does not wait for its end. */
+/* Begins a drain, a move, a balance or another change, and does not wait for its end. */
 void operator_change_something(struct scene *s);
 /* Does what the manual says for a cluster that has stopped, and ends any drain. */
 void operator_repair(struct scene *s);

@@ -193,6 +193,43 @@ START_TEST(moves_end_whichever_brokers_are_lost_and_drained)
 }
 END_TEST
 
+static void undrain(int32_t id)
+{
+    Leat__AlterBrokerRequest q = LEAT__ALTER_BROKER_REQUEST__INIT;
+
+    q.node_id = id;
+    q.action = LEAT__ALTER_BROKER_REQUEST__ACTION__UNDRAIN;
+    scene_ask(0, RPC_ALTER_BROKER, &q);
+}
+
+/* With three brokers a drain often has no broker to move to. */
+START_TEST(drains_never_lower_the_replication_factor)
+{
+    struct prng prng;
+
+    prng_init(&prng, (uint64_t)_i);
+    scene_begin(3, NULL);
+    scene_create("t", 1, IDS(2, 3));
+    for (int step = 0; step < 30; step++) {
+        const int32_t id = 1 + (int32_t)prng_below(&prng, 3);
+        const struct image_partition *p = first_partition("t");
+        int32_t leader = p->leader;
+
+        switch (prng_below(&prng, 7)) {
+        case 0: scene_move("t", IDS(id, id % 3 + 1)); break;
+        case 1: propose("t", &leader, 1); break;
+        case 2: catch_up("t"); break;
+        case 3:
+        case 4: drain(id); break;
+        default: undrain(id); break;
+        }
+        p = first_partition("t");
+        ck_assert_msg(p->replica_count - p->removing_count == 2, "%s",
+                      scene_partition("t", 0));
+    }
+}
+END_TEST
+
 /* ---- minimums ---- */
 
 static int32_t minimum_of(const char *topic)
@@ -371,6 +408,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_drain_spreads_the_replicas_of_one_change);
     tcase_add_test(tc, stalled_moves_do_not_hold_up_a_drain);
     tcase_add_loop_test(tc, moves_end_whichever_brokers_are_lost_and_drained, 0, 100);
+    tcase_add_loop_test(tc, drains_never_lower_the_replication_factor, 0, 100);
     tcase_add_test(tc, topics_without_their_own_minimum_follow_the_clusters);
     tcase_add_test(tc, replicas_stay_eligible_only_while_commits_stay_stopped);
     tcase_add_test(tc, a_snapshot_keeps_the_origin_of_a_minimum);

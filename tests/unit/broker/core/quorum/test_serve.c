@@ -148,6 +148,28 @@ START_TEST(fetches_beyond_the_limit_are_answered_at_once)
 }
 END_TEST
 
+/* The first fetch of an emptied directory has epoch 0. */
+START_TEST(a_refused_fetch_does_not_count_as_told_of_a_commit)
+{
+    const int64_t offset = log_end(quorum_log(s->quorum));
+    const struct bytes record = scripted_level_record(s, 2);
+    struct uuid emptied = {{7}};
+    Leat__QuorumFetchRequest *f;
+
+    fetch_answer(fetch_send(scripted_fetch_request(s, 4)));
+    append_all(s->quorum, &record, 1);
+    scripted_replicate(s, 3);
+    f = scripted_fetch_request(s, 4);
+    f->replica->directory_id.data = emptied.id;
+    f->epoch = 0;
+    ck_assert_int_eq(fetch_answer(fetch_send(f))->high_watermark, -1);
+    f->epoch = quorum_epoch(s->quorum);
+    ck_assert_int_gt(fetch_answer(fetch_send(f))->high_watermark, offset);
+    ck_assert(quorum_was_unseen(s->quorum, 4, emptied, offset));
+    ck_assert(!quorum_was_unseen(s->quorum, 4, emptied, offset - 1));
+}
+END_TEST
+
 START_TEST(an_invalid_address_does_not_replace_a_voters_address)
 {
     const int64_t end = log_end(quorum_log(s->quorum));
@@ -348,6 +370,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc,
                    a_broker_of_an_older_level_gets_neither_the_new_level_nor_a_snapshot);
     tcase_add_test(tc, fetches_beyond_the_limit_are_answered_at_once);
+    tcase_add_test(tc, a_refused_fetch_does_not_count_as_told_of_a_commit);
     tcase_add_test(tc, an_invalid_address_does_not_replace_a_voters_address);
     tcase_add_test(tc, a_tail_behind_the_snapshot_is_truncated_to_it);
     tcase_add_test(tc, a_replaced_snapshot_and_an_unreadable_one_are_told_apart);
