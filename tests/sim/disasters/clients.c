@@ -33,6 +33,13 @@ static int32_t lane_error(const struct ask *a)
     return error;
 }
 
+void lane_note_replicas(struct lane *l, const struct image_partition *p)
+{
+    for (int i = 0; p != NULL && i < scene_brokers(l->scene); i++)
+        if (!image_has(p->replicas, p->replica_count, i + 1))
+            l->assigned[i] = l->scene->cluster.world.now;
+}
+
 static void lane_on_answer(struct ask *a)
 {
     struct lane *l = container_of(a, struct lane, ask);
@@ -102,9 +109,7 @@ static void lane_on_tick(struct event *e)
               s->cluster.world.now + chance_range(&s->random, 100, 400) * MILLISECOND);
     if (b->life == BROKER_UP && b->shards[0].node->view.knows)
         p = lane_partition(node_image(b->shards[0].node), l->number);
-    for (int i = 0; p != NULL && i < scene_brokers(s); i++)
-        if (!image_has(p->replicas, p->replica_count, i + 1))
-            l->assigned[i] = s->cluster.world.now;
+    lane_note_replicas(l, p);
     if (l->ask.call != NULL || p == NULL || p->leader < 0)
         return;
     CHECK(s->entry_count < ENTRIES_MAX);

@@ -97,8 +97,13 @@ static bool operator_ask(struct scene *s, enum rpc_api api, const ProtobufCMessa
         return false;
     net_ask(s->cluster.net, BROKERS_MAX + 1, controller->number, 0, &ask, m,
             (struct bytes){0});
-    while (ask.call != NULL)
+    while (ask.call != NULL) {
+        /* A replica can be moved away and back between two requests of its lane. */
+        for (int i = 0; api == RPC_MOVE_PARTITIONS && i < PARTITIONS; i++)
+            lane_note_replicas(&s->lanes[i],
+                               lane_partition(node_image(controller->shards[0].node), i));
         sim_cluster_pass(&s->cluster, MILLISECOND);
+    }
     note(&s->cluster.world, 0, rpc_api_row((uint16_t)api)->name, ask.status, 0, 0);
     return ask.status == STATUS_OK;
 }

@@ -89,6 +89,8 @@ _Noreturn void scene_violation(struct scene *s, const char *id, const char *form
 void clients_start(struct scene *s);
 /* NULL: the image does not have it. */
 const struct image_partition *lane_partition(const struct image *image, int lane);
+/* Updates `assigned` from the lane's partition, which may be NULL. */
+void lane_note_replicas(struct lane *l, const struct image_partition *p);
 
 /* ledger.c */
 
