@@ -116,6 +116,19 @@ class Problems(ClusterTest):
         self.assertEqual(broker.leat("cluster", "check").returncode, WARNING)
         self.assertEqual(broker.leat("cluster", "wait", "--healthy").returncode, 0)
 
+    def test_lag_is_not_zero_while_a_partitions_end_is_unknown(self):
+        cluster = Cluster(self.directory, 4)
+        self.brokers.extend(cluster.nodes)
+        cluster.start().ask("cluster", "wait", "--count", "4", "--timeout", "30s")
+        cluster.ask("topic", "create", "t", "-p", "1", "-r", "1")
+        cluster.ask("partition", "move", "t/0", "--to", "4", "-y")
+        until(lambda: cluster.partitions("t")[0]["replicas"] == [4], 20)
+        cluster.ask("produce", "t", input="x\n" * 10)
+        cluster.ask("consume", "t", "-g", "g", "-O", "earliest", "-c", "3")
+        cluster.node(4).stop()
+        (row,) = json.loads(cluster.ask("group", "lag", "-o", "json", "--timeout", "3s"))["items"]
+        self.assertIsNone(row["records"])
+
     def test_a_broker_serves_while_its_log_is_not_read(self):
         unread, log = os.pipe()
         self.addCleanup(os.close, unread)

@@ -69,10 +69,11 @@ static void add_lag(struct table *t, const char *group, const struct lag *lag,
 {
     for (size_t n = 0; n < lag->count;) {
         const char *topic = lag->rows[n].topic;
-        int64_t records = 0, partitions = 0;
+        int64_t records = 0, partitions = 0, unknown = 0;
 
         for (; n < lag->count && strcmp(lag->rows[n].topic, topic) == 0; n++) {
             partitions++;
+            unknown += lag->rows[n].lag < 0;
             records += lag->rows[n].lag > 0 ? lag->rows[n].lag : 0;
         }
         if (records <= over)
@@ -80,7 +81,10 @@ static void add_lag(struct table *t, const char *group, const struct lag *lag,
         table_text(t, group);
         table_text(t, topic);
         table_number(t, partitions);
-        table_number(t, records);
+        if (records == 0 && unknown > 0)
+            table_absent(t); /* a partition's end is not known */
+        else
+            table_number(t, records);
         if (trend)
             add_trend(t, group, topic, records);
     }

@@ -55,6 +55,18 @@ static const char *bad_target(const struct controller *c, const Leat__PartitionM
     return NULL;
 }
 
+/* The drain would undo such a move at once. */
+static bool move_adds_draining_broker(const struct image *image,
+                                      const struct image_partition *p,
+                                      const Leat__PartitionMove *m)
+{
+    for (size_t i = 0; !m->cancel && i < m->n_replicas; i++)
+        if (image_broker(image, m->replicas[i])->draining &&
+            !image_has(p->replicas, p->replica_count, m->replicas[i]))
+            return true;
+    return false;
+}
+
 /* A request that is repeated after a lost answer finds its own target. */
 static bool move_is_outdated(const struct image_partition *p,
                              const Leat__PartitionMove *m)
@@ -89,6 +101,11 @@ static void move_one(struct task *t, struct change *change, const Leat__Partitio
     }
     if (bad != NULL) {
         say(out, STATUS_INVALID_REPLICA_ASSIGNMENT, bad);
+        return;
+    }
+    if (move_adds_draining_broker(c->o.image, &topic->partitions[m->partition], m)) {
+        say(out, STATUS_INVALID_REPLICA_ASSIGNMENT,
+            "one of the new brokers is being drained: 'leat broker undrain' it first");
         return;
     }
     if (move_is_outdated(&topic->partitions[m->partition], m)) {
@@ -258,7 +275,7 @@ static bool elect_one(struct election *e, struct change *change, struct topic *t
     draft_init(&d, p);
     st = elect(&d, &rules, p, unclean, &text);
     e->awaits_tails |= d.awaits_tails;
-    if (st && silent)
+    if (st && silent && (st == STATUS_NO_ELECTION_NEEDED || !e->q->names_failures))
         return true;
     out = add_outcome(e, topic->name, number);
     if (out == NULL)

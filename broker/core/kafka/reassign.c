@@ -93,6 +93,7 @@ KAFKA_HANDLER(elect_leaders)
     }
     q->kind = in->election_type == UNCLEAN ? LEAT__ELECT_LEADERS_REQUEST__KIND__UNCLEAN
                                            : LEAT__ELECT_LEADERS_REQUEST__KIND__PREFERRED;
+    q->names_failures = true;
     q->topics =
         KAFKA_NATIVES(Leat__TopicPartitions, leat__topic_partitions, c, in->n_topics);
     for (; q->n_topics < in->n_topics; q->n_topics++) {

@@ -9,6 +9,8 @@
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/cluster/controller_scene.h"
 
+#include <string.h>
+
 #define UPKEEP "broker/core/cluster/upkeep.c"
 
 static void end(void)
@@ -111,6 +113,32 @@ START_TEST(a_drain_chooses_another_broker_when_the_first_is_lost)
     scene_fence(first);
     ck_assert_uint_eq(first_partition("t")->adding_count, 1);
     ck_assert_int_eq(first_partition("t")->adding[0], 4 + 5 - first);
+}
+END_TEST
+
+START_TEST(a_move_to_a_draining_broker_is_refused)
+{
+    scene_begin(4, NULL);
+    scene_create("t", 1, IDS(1, 2));
+    drain(4);
+    ASSERT_CONTAINS(scene_move("t", IDS(4, 2)), "leat broker undrain");
+    ck_assert_int_eq(first_partition("t")->partition_epoch, 0);
+}
+END_TEST
+
+START_TEST(an_election_of_all_partitions_names_its_failures_on_request)
+{
+    Leat__ElectLeadersRequest q = LEAT__ELECT_LEADERS_REQUEST__INIT;
+    const char *answer;
+
+    scene_begin(4, NULL);
+    scene_create("down", 1, IDS(4, 2));
+    scene_create("fine", 1, IDS(2, 3));
+    scene_fence(4);
+    q.names_failures = _i;
+    answer = scene_ask(0, RPC_ELECT_LEADERS, &q);
+    ck_assert_int_eq(strstr(answer, "topic='down'") != NULL, _i);
+    ck_assert_ptr_null(strstr(answer, "topic='fine'"));
 }
 END_TEST
 
@@ -405,6 +433,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_move_keeps_the_eligible_replica_that_the_minimum_needs);
     tcase_add_test(tc, a_move_to_a_lost_broker_is_undone_if_no_other_can_take_it);
     tcase_add_test(tc, a_drain_chooses_another_broker_when_the_first_is_lost);
+    tcase_add_test(tc, a_move_to_a_draining_broker_is_refused);
+    tcase_add_loop_test(tc, an_election_of_all_partitions_names_its_failures_on_request,
+                        0, 2);
     tcase_add_test(tc, a_drain_spreads_the_replicas_of_one_change);
     tcase_add_test(tc, stalled_moves_do_not_hold_up_a_drain);
     tcase_add_loop_test(tc, moves_end_whichever_brokers_are_lost_and_drained, 0, 100);
