@@ -758,6 +758,11 @@ void log_end_for_epoch(const struct log *log, int32_t epoch, int32_t *found_epoc
     epochs_end(&log->epochs, epoch, log->end, found_epoch, end_offset);
 }
 
+const struct epochs *log_epochs(const struct log *log)
+{
+    return &log->epochs;
+}
+
 enum status log_check_producer(const struct log *log, const struct batch *b,
                                int64_t *base, int64_t *next)
 {

@@ -21,6 +21,7 @@
 #include "proto/record/batch.h"
 #include "storage/journal.h"
 
+struct epochs;
 struct log;
 struct producers;
 struct producer_seen;
@@ -230,6 +231,8 @@ int32_t log_tail_epoch(const struct log *log);
  * (KIP-101, KIP-279.) */
 void log_end_for_epoch(const struct log *log, int32_t epoch, int32_t *found_epoch,
                        int64_t *end_offset);
+/* All epochs from the log's start on (epochs.h); valid until the log changes. */
+const struct epochs *log_epochs(const struct log *log);
 
 /* ---- producers -----------------------------------------------------------------------
  */

@@ -459,6 +459,11 @@ void log_end_for_epoch(const struct log *log, int32_t epoch, int32_t *found_epoc
     epochs_end(&log->epochs, epoch, log->end, found_epoch, end_offset);
 }
 
+const struct epochs *log_epochs(const struct log *log)
+{
+    return &log->epochs;
+}
+
 int64_t log_last_append_ms(const struct log *log)
 {
     return log->append_ms;

@@ -281,6 +281,15 @@ static enum status apply_remove_topic(struct groups *gs, ProtobufCBinaryData id)
     return STATUS_OK;
 }
 
+static enum status apply_leader_epoch(struct groups *gs,
+                                      const Leat__Group__LeaderEpoch *r)
+{
+    if (gs->epochs.count > 0 && r->offset < gs->epochs.list[gs->epochs.count - 1].offset)
+        return STATUS_CORRUPT;
+    epochs_note(&gs->epochs, r->epoch, r->offset);
+    return STATUS_OK;
+}
+
 static enum status apply(struct groups *gs, const Leat__Group__Record *r)
 {
     switch (r->kind_case) {
@@ -298,6 +307,8 @@ static enum status apply(struct groups *gs, const Leat__Group__Record *r)
         return apply_remove_topic(gs, r->remove_topic->topic_id);
     case LEAT__GROUP__RECORD__KIND_GENERATION: return apply_generation(gs, r->generation);
     case LEAT__GROUP__RECORD__KIND_SHARES: return apply_shares(gs, r->shares);
+    case LEAT__GROUP__RECORD__KIND_LEADER_EPOCH:
+        return apply_leader_epoch(gs, r->leader_epoch);
     case LEAT__GROUP__RECORD__KIND__NOT_SET:
     case _LEAT__GROUP__RECORD__KIND__CASE_IS_INT_SIZE: break;
     }

@@ -3,6 +3,7 @@
 
 #include "broker/core/group/coordinator.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/settings/levels.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -99,8 +100,11 @@ static enum status on_apply(void *ctx, int64_t offset, struct bytes record)
 
 static void on_snapshot(void *ctx, void (*emit)(void *to, struct bytes record), void *to)
 {
-    const struct coordinator *c = ctx;
+    struct coordinator *c = ctx;
 
+    if (c->o.image->level >= LEVEL_OF_CONFLICTS)
+        groups_note_epochs(&c->groups, log_epochs(machine_log(c->machine)),
+                           machine_applied(c->machine));
     groups_snapshot(&c->groups, emit, to);
 }
 
@@ -367,6 +371,11 @@ void coordinator_request(struct coordinator *c, struct request *r, struct instan
 struct machine *coordinator_machine(const struct coordinator *c)
 {
     return c->machine;
+}
+
+const struct epochs *coordinator_snapshot_epochs(const struct coordinator *c)
+{
+    return &c->groups.epochs;
 }
 
 void coordinator_clock(struct coordinator *c, struct instant now)

@@ -22,6 +22,7 @@
 
 struct config;
 struct coordinator;
+struct epochs;
 struct image;
 struct topic;
 struct metrics;
@@ -62,6 +63,9 @@ void coordinator_request(struct coordinator *c, struct request *r, struct instan
 /* The machine over the group log; whoever keeps the partition tells it what is committed.
  */
 struct machine *coordinator_machine(const struct coordinator *c);
+/* The newest leader epochs of the log that the snapshot covers; none below feature level
+ * 3. The address is valid until coordinator_close. */
+const struct epochs *coordinator_snapshot_epochs(const struct coordinator *c);
 
 /* This broker leads the group log under `leader_epoch` from now on; and: everything that
  * the log held then is committed. */

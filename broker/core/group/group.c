@@ -106,6 +106,7 @@ void groups_release(struct groups *gs)
     map_release(&gs->by_name);
     heap_release(&gs->sessions);
     heap_release(&gs->releases);
+    epochs_release(&gs->epochs);
 }
 
 /* ---- looking ----------------------------------------------------------------------- */

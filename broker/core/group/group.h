@@ -15,6 +15,7 @@
 #include "broker/core/group/unrest.h"
 #include "proto/base/heap.h"
 #include "proto/base/map.h"
+#include "storage/epochs.h"
 
 enum {
     GROUP_NAME_MAX = 32767, /* bytes, as in Kafka's protocol */
@@ -97,6 +98,7 @@ struct groups {
     size_t classic_bytes; /* what classic members said and were given */
     struct heap sessions; /* soft; a member that is removed leaves both */
     struct heap releases;
+    struct epochs epochs; /* the newest ones of the log that the last snapshot covers */
 };
 
 void groups_init(struct groups *gs);
@@ -106,6 +108,8 @@ void groups_release(struct groups *gs);
  * is not there, or a partition that another member has. UNSUPPORTED_VERSION if its kind
  * is unknown; INVALID_RECORD if it cannot be decoded. */
 STATUS_MUST_CHECK enum status groups_apply(struct groups *gs, struct bytes record);
+/* Before a snapshot that ends at `end`: adds the log's epochs that begin before it. */
+void groups_note_epochs(struct groups *gs, const struct epochs *of_log, int64_t end);
 /* The records from which empty groups become these. */
 void groups_snapshot(const struct groups *gs, void (*emit)(void *to, struct bytes record),
                      void *to);

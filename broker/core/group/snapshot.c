@@ -3,8 +3,11 @@
 
 #include "broker/core/group/group_inner.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
+
+THRESHOLD(EPOCHS_KEPT, 1024, 2);
 
 static void emit_assignment(struct records *r, const struct member *m, int32_t epoch,
                             const struct share *assigned, const struct share *revoking)
@@ -114,6 +117,30 @@ static void emit_group(struct records *r, const struct group *g)
         record_committed(r, g, o);
 }
 
+void groups_note_epochs(struct groups *gs, const struct epochs *of_log, int64_t end)
+{
+    struct epochs *e = &gs->epochs;
+
+    for (uint32_t i = 0; i < of_log->count && of_log->list[i].offset < end; i++)
+        epochs_note(e, of_log->list[i].epoch, of_log->list[i].offset);
+    if (e->count > EPOCHS_KEPT)
+        epochs_trim(e, e->list[e->count - EPOCHS_KEPT].offset);
+}
+
+static void snapshot_emit_epoch(struct epoch_start start,
+                                void (*emit)(void *to, struct bytes record), void *to)
+{
+    Leat__Group__LeaderEpoch epoch = LEAT__GROUP__LEADER_EPOCH__INIT;
+    Leat__Group__Record r = LEAT__GROUP__RECORD__INIT;
+    uint8_t packed[32]; /* three tags, a length and two varints */
+
+    epoch.epoch = start.epoch;
+    epoch.offset = start.offset;
+    r.kind_case = LEAT__GROUP__RECORD__KIND_LEADER_EPOCH;
+    r.leader_epoch = &epoch;
+    emit(to, (struct bytes){packed, leat__group__record__pack(&r, packed)});
+}
+
 void groups_snapshot(const struct groups *gs, void (*emit)(void *to, struct bytes record),
                      void *to)
 {
@@ -128,6 +155,8 @@ void groups_snapshot(const struct groups *gs, void (*emit)(void *to, struct byte
             emit(to, r.items[j]);
         records_release(&r);
     }
+    for (uint32_t i = 0; i < gs->epochs.count; i++)
+        snapshot_emit_epoch(gs->epochs.list[i], emit, to);
 }
 
 /* ---- verifying -------------------------------------------------------------------- */

@@ -183,6 +183,10 @@ static bool tail_proves_old(const struct replica_tail *proof,
                             const struct replica_tail *old,
                             const struct image_partition *p)
 {
+    /* A log that a trim has emptied has no epoch to compare. */
+    if (old->end < p->start && old->last_epoch <= p->start_epoch &&
+        proof->end >= p->start)
+        return true;
     return proof->committed > old->end && old->last_epoch >= 0 &&
            proof->last_epoch > old->last_epoch && proof->last_epoch >= p->unclean_epoch;
 }
@@ -332,7 +336,7 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
     *wait = unheard || (best != NULL && r->patient && is_awaited(d, r) &&
                         (compared < 2 || !has_restart));
     id = best == NULL ? -1 : best->node_id;
-    if (id >= 0 && !*wait && compared == 1 && !PLANT(30))
+    if (id >= 0 && !*wait && !PLANT(30))
         id = draft_choose_continuation(d, r, id, wait);
     if (unheard)
         MARK("nobody leads until all were heard who could");

@@ -171,6 +171,7 @@ static void emit_start(struct image_emission *s, struct topic *topic, int32_t nu
     trim.topic_id = (ProtobufCBinaryData){UUID_BYTES, topic->id.id};
     trim.partition = number;
     trim.offset = topic->partitions[number].start;
+    trim.leader_epoch = topic->partitions[number].start_epoch;
     r.kind_case = LEAT__METADATA__RECORD__KIND_TRIM;
     r.trim = &trim;
     image_emit(s, &r);

@@ -40,6 +40,9 @@ struct image_partition {
     int32_t conflict_holder;
     int64_t created_at; /* offset of its first record; -1: it came with a snapshot */
     int64_t start;      /* records before it were given up (a trim); 0: none */
+    /* The trim spares records of later leader epochs: a leader that was restored from an
+     * older copy writes new records below `start`. */
+    int32_t start_epoch;
 };
 
 /* A broker that has registered, whether it is up or not. */

@@ -216,12 +216,18 @@ static enum status apply_trim(struct image *image, const Leat__Metadata__Trim *r
                               const struct image_watcher *watcher)
 {
     struct topic *topic = find(image, &r->topic_id);
+    struct image_partition *p;
+    int32_t epoch;
 
     if (topic == NULL || r->partition < 0 || r->partition >= topic->partition_count ||
         r->offset < 0)
         return STATUS_CORRUPT;
-    if (topic->partitions[r->partition].start < r->offset)
-        topic->partitions[r->partition].start = r->offset;
+    p = &topic->partitions[r->partition];
+    epoch = r->leader_epoch > 0 ? r->leader_epoch : p->leader_epoch;
+    if (p->start < r->offset || p->start_epoch < epoch) {
+        p->start = r->offset;
+        p->start_epoch = epoch;
+    }
     tell(watcher, IMAGE_TRIM, topic, r->partition, r->offset);
     return STATUS_OK;
 }

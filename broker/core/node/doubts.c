@@ -4,8 +4,9 @@
  * torn on its way, or had arrived, was acknowledged, and was damaged when the power went
  * (storage/FORMAT.md). Until all its replicas are in sync again, and if it takes several
  * processes, it says with each heartbeat where those logs end that it might be asked to
- * lead. After any other start it does the same for partitions without a leader: its
- * volume may be an older copy, which only the other replicas' logs can show. */
+ * lead. After any other start it does the same: its volume may be an older copy, which
+ * only the other replicas' logs can show. It does not wait for the partition to lose its
+ * leader, because the election follows in the same change. */
 #include "broker/core/node/inner.h"
 
 #include "proto/base/check.h"
@@ -93,7 +94,7 @@ static bool doubts_add_topic(const struct node *n, const struct topic *topic,
         is_behind |= image_has(p->replicas, p->replica_count, self) &&
                      !image_has(p->in_sync, p->in_sync_count, self);
         if (image_has(p->eligible, p->eligible_count, self) &&
-            (inner(n)->is_torn || (p->leader < 0 && p->replica_count > 1)))
+            (inner(n)->is_torn || p->replica_count > 1))
             log_faults_add(out, doubt_about(n, &topic->id, number));
     }
     return is_behind;
@@ -121,7 +122,7 @@ void node_add_doubts(struct node *n, struct log_faults *out)
 
     if (!inner(n)->doubtful || !node_is_known(n))
         return;
-    if (inner(n)->is_torn || tally->leaderless > 0
+    if (inner(n)->is_torn || tally->leaderless + tally->under_min_in_sync > 0
             ? !doubts_add_all(n, out)
             : tally_load(tally, n->o.node_id).out_of_sync == 0)
         trust(n);

@@ -98,6 +98,7 @@ static struct partition *open_groups(struct node *n, struct topic *topic, int32_
         partition_new(topic->id, number, machine_log(m), &inner(n)->host);
 
     p->machine = m;
+    p->snapshot_epochs = coordinator_snapshot_epochs(n->coordinator);
     p->recovering = true; /* there may have been an unclean election meanwhile */
     if (p->high_watermark < machine_applied(m))
         p->high_watermark = machine_applied(m);
@@ -244,15 +245,21 @@ static void configure(struct node *n, struct topic *topic)
     }
 }
 
-/* What is written behind the log's present end is new, whatever its offsets. */
+/* Records behind the log's present end, or of a later leader epoch than the trim, are
+ * new, whatever their offsets. */
 void node_note_start(const struct image_partition *ip)
 {
     struct partition *p = ip->local;
     int64_t start;
+    int32_t epoch;
 
     if (p == NULL || p->log == NULL || p->machine != NULL)
         return;
-    start = ip->start < log_end(p->log) ? ip->start : log_end(p->log);
+    log_end_for_epoch(p->log, ip->start_epoch, &epoch, &start);
+    if (PLANT(35))
+        start = log_end(p->log);
+    if (start > ip->start)
+        start = ip->start;
     if (start > log_start(p->log))
         p->start_due = start;
 }
@@ -366,7 +373,7 @@ static void hand_over(struct node *n, struct topic *before)
          now != NULL && i < before->partition_count && i < now->partition_count; i++) {
         now->partitions[i].local = before->partitions[i].local;
         before->partitions[i].local = NULL;
-        if (now->partitions[i].start > before->partitions[i].start)
+        if (now->partitions[i].start != before->partitions[i].start)
             node_note_start(&now->partitions[i]); /* the snapshot covers a trim */
     }
     if (now != NULL)

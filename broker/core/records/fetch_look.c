@@ -8,6 +8,7 @@
 #include "broker/core/records/leader.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
+#include "storage/epochs.h"
 #include "storage/machine.h"
 
 #include <string.h>
@@ -32,6 +33,22 @@ static void check_history(struct fetch_part *part, const struct log *log)
 /* ---- replicas ------------------------------------------------------------------------
  */
 
+/* A snapshot replaces a replica's whole state, so the replica is told if that state has
+ * records which this log never had. Epochs that are no longer listed are not compared. */
+static bool fetch_diverges_from_snapshot(struct fetch_part *part,
+                                         const struct partition *p)
+{
+    if (p->machine == NULL || part->last_epoch < 0)
+        return false;
+    log_end_for_epoch(p->log, part->last_epoch, &part->diverging_epoch,
+                      &part->diverging_end);
+    if (part->diverging_epoch < 0)
+        epochs_end(p->snapshot_epochs, part->last_epoch, part->log_start,
+                   &part->diverging_epoch, &part->diverging_end);
+    return part->diverging_epoch >= 0 && (part->diverging_epoch != part->last_epoch ||
+                                          part->diverging_end < part->offset);
+}
+
 /* A copy begins at our first record, or with our newest snapshot. Who began many at once
  * could not take all of their producers in one answer, and asks again. */
 static void out_of_range(struct fetch_group *g, struct fetch_part *part,
@@ -39,6 +56,7 @@ static void out_of_range(struct fetch_group *g, struct fetch_part *part,
 {
     part->status = STATUS_OFFSET_OUT_OF_RANGE;
     part->sparse_end = log_sparse_end(p->log);
+    part->diverges = fetch_diverges_from_snapshot(part, p);
     if (p->machine != NULL)
         part->snapshot_offset = machine_snapshot_offset(p->machine);
     else if (g->found < g->budget)
@@ -74,7 +92,6 @@ static void nothing_in_common(struct fetch_group *g, struct fetch_part *part,
         part->diverging_epoch = part->last_epoch;
         part->diverging_end = 0;
     } else {
-        part->diverges = false;
         out_of_range(g, part, p);
     }
 }
@@ -98,6 +115,8 @@ static void look_for_replica(struct node *n, struct fetch_group *g,
     if (PLANT(7))
         part->high_watermark = p->high_watermark;
     if (part->offset < part->log_start ||
+        (part->offset == part->log_start && part->offset > 0 &&
+         fetch_diverges_from_snapshot(part, p)) ||
         (part->last_epoch < 0 && part->offset > part->log_start && !is_empty(part, p))) {
         out_of_range(g, part, p);
         return;

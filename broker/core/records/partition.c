@@ -188,6 +188,9 @@ static void begin_to_lead(struct partition *p, const struct partition_news *news
     p->leader = leader_new(news->node_id, news->record, p->epoch_start, now);
     p->role = ROLE_LEADER;
     partition_set_conflict(p, 0);
+    /* After a restart, readers and retention need not wait for the followers. */
+    if (p->machine == NULL)
+        partition_raise(p, log_committed(p->log));
 }
 
 /* What a leader told counts in its epoch only. */

@@ -47,6 +47,7 @@ enum role { ROLE_NONE, ROLE_LEADER, ROLE_FOLLOWER };
 
 struct leader;
 struct machine;
+struct epochs;
 
 /* What the metadata says of it; borrowed for the call. */
 struct partition_news {
@@ -101,6 +102,8 @@ struct partition {
     int32_t asked_epoch; /* the last leader epoch under which it asked its leader */
     int64_t unneeded_ms; /* since then nobody counts on such a log; 0: somebody does */
     struct machine *machine; /* a state machine over the log that hears of it, or NULL */
+    const struct epochs
+        *snapshot_epochs; /* with a machine: of what its snapshot covers */
     const struct partition_host *host;
     enum role role;
     int32_t leader_id; /* -1: none */

@@ -45,7 +45,7 @@ static void add_result(const struct fetch_part *part, Leat__ReplicaFetchResult *
     out->sparse_end = part->sparse_end;
     out->buried_end = part->buried_end;
     out->batch_bytes = (uint32_t)part->read.bytes;
-    if (!part->status && part->diverges) {
+    if ((!part->status || part->status == STATUS_OFFSET_OUT_OF_RANGE) && part->diverges) {
         out->diverging_epoch = part->diverging_epoch;
         out->diverging_end = part->diverging_end;
     }

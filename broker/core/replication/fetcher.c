@@ -198,7 +198,7 @@ static void take_result(struct following *g, const Leat__ReplicaFetchResult *r,
         return;
     if (fetchers_lack_room(g->fetcher->all) && (data.len > 0 || r->diverging_end >= 0 ||
                                                 r->error == STATUS_OFFSET_OUT_OF_RANGE)) {
-        g->retry_ms = g->fetcher->all->node->now.mono_ms + BACKOFF_MOST_MS;
+        following_take_without_room(g, r);
         return;
     }
     if (data.len > 0)

@@ -305,18 +305,57 @@ static void pay(struct following *g, size_t bytes)
     g->retry_ms = throttle_pay(&all->throttle, (int64_t)bytes, rate, n->now.mono_ms);
 }
 
+/* The answer is OFFSET_OUT_OF_RANGE. False if the log has to stay (follow_may_discard).
+ */
+static bool follow_may_begin_anew(struct following *g, const Leat__ReplicaFetchResult *r)
+{
+    const struct log *log = g->partition->log;
+
+    if (g->partition->machine != NULL && r->diverging_end >= 0) {
+        const int64_t offset = fetcher_cut(log, r->diverging_epoch, r->diverging_end);
+
+        /* The newest record differs, even if only a snapshot still has it. */
+        return follow_may_discard(g, offset < log_end(log) ? offset : log_end(log) - 1);
+    }
+    /* Records behind the leader's start are of an epoch that it never had, unless
+     * compaction has removed that epoch there. */
+    return r->log_start < 0 || log_tail_epoch(log) < 0 ||
+           log_committed(log) <= r->sparse_end ||
+           follow_may_discard(g, r->log_start > log_start(log) ? r->log_start
+                                                               : log_start(log));
+}
+
+void following_take_without_room(struct following *g, const Leat__ReplicaFetchResult *r)
+{
+    struct partition *p = g->partition;
+    int64_t agreed = log_committed(p->log);
+
+    if (r->error == STATUS_OFFSET_OUT_OF_RANGE) {
+        if (!follow_may_begin_anew(g, r))
+            return;
+    } else if (r->diverging_end >= 0) {
+        const int64_t offset = fetcher_cut(p->log, r->diverging_epoch, r->diverging_end);
+
+        if (!follow_may_discard(g, offset))
+            return;
+        agreed = offset < agreed ? offset : agreed;
+    } else {
+        following_take(g, r, (struct bytes){0});
+    }
+    if (p->machine == NULL) {
+        partition_told(p, agreed);
+        follow_start(p, r->log_start);
+    }
+    pause(g, BACKOFF_MOST_MS);
+}
+
 void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
                     struct bytes data)
 {
     struct partition *p = g->partition;
 
     if (r->error == STATUS_OFFSET_OUT_OF_RANGE && (data.len > 0 || p->machine != NULL)) {
-        /* Records behind the leader's start are of an epoch that it never had, unless
-         * compaction has removed that epoch there. */
-        if (r->log_start < 0 || log_tail_epoch(p->log) < 0 ||
-            log_committed(p->log) <= r->sparse_end ||
-            follow_may_discard(g, r->log_start > log_start(p->log) ? r->log_start
-                                                                   : log_start(p->log)))
+        if (follow_may_begin_anew(g, r))
             begin_anew(g, r->log_start, data, DELETION_OUT_OF_RANGE);
     } else if (r->error) {
         ask_again(g);

@@ -16,7 +16,7 @@ const struct image_partition *lane_partition(const struct image *image, int lane
     return topic != NULL ? &topic->partitions[lane % PARTITIONS] : NULL;
 }
 
-static int32_t lane_error(const struct ask *a)
+static int32_t lane_error(const struct ask *a, int64_t *offset)
 {
     ProtobufCMessage *m;
     struct arena arena;
@@ -24,11 +24,15 @@ static int32_t lane_error(const struct ask *a)
 
     arena_init(&arena, 0);
     CHECK(!rpc_unpack(rpc_api_row((uint16_t)a->api)->response, a->answer, &arena, &m));
-    if (a->api == RPC_PRODUCE)
-        error = ((Leat__ProduceResponse *)(void *)m)->topics[0]->partitions[0]->error;
-    else
+    if (a->api == RPC_PRODUCE) {
+        const Leat__ProduceResponse *answer = (const void *)m;
+
+        error = answer->topics[0]->partitions[0]->error;
+        *offset = answer->topics[0]->partitions[0]->base_offset;
+    } else {
         error =
             ((Leat__OffsetCommitResponse *)(void *)m)->topics[0]->partitions[0]->error;
+    }
     arena_release(&arena);
     return error;
 }
@@ -43,9 +47,10 @@ void lane_note_replicas(struct lane *l, const struct image_partition *p)
 static void lane_on_answer(struct ask *a)
 {
     struct lane *l = container_of(a, struct lane, ask);
+    struct entry *e = &l->scene->entries[l->entry];
 
-    if (a->status == STATUS_OK && lane_error(a) == 0)
-        l->scene->entries[l->entry].acked = l->acked = l->scene->cluster.world.now;
+    if (a->status == STATUS_OK && lane_error(a, &e->offset) == 0 && !e->is_trimmed)
+        e->acked = l->acked = l->scene->cluster.world.now;
 }
 
 static void lane_send(struct lane *l, int broker, enum rpc_api api,

@@ -174,6 +174,9 @@ static void day_of_lost_volumes(struct scene *s)
             damage_take_copy(s, d.brokers[i], &d.copies[i]);
     operator_mark_metadata(s);
     day_pass_ms(s, 2000, 30000);
+    for (int lane = 0; lane < PARTITIONS; lane++)
+        if (chance_one_in(&s->random, 4))
+            operator_trim(s, lane);
     if (chance_one_in(&s->random, 2)) {
         operator_change_something(s);
         day_pass_ms(s, 1, 3000);

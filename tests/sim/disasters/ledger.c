@@ -2,6 +2,7 @@
 #include "tests/sim/disasters/scene.h"
 
 #include "broker/core/metadata/image.h"
+#include "broker/core/records/partition.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -102,6 +103,22 @@ void ledger_note_recovery(struct scene *s, int source)
             s->entries[i].acked = 0;
 }
 
+/* A trim leaves records in their segment, where the survey still finds them. */
+static bool ledger_is_before_start(const struct scene *s, int32_t leader,
+                                   const struct entry *e)
+{
+    const struct sim_broker *b = &s->cluster.brokers[leader - 1];
+
+    for (int64_t i = 0; e->lane < PARTITIONS && i < s->cluster.swarm.shards; i++) {
+        const struct partition *p =
+            lane_partition(node_image(b->shards[i].node), e->lane)->local;
+
+        if (p != NULL && e->offset < log_start(p->log))
+            return true;
+    }
+    return false;
+}
+
 void ledger_check_served(struct scene *s)
 {
     const struct sim_broker *controller = operator_find_controller(s);
@@ -115,8 +132,13 @@ void ledger_check_served(struct scene *s)
                                    ? controller->number + 1
                                    : lane_partition(image, e->lane)->leader;
 
-        if (e->acked == 0 || survey->on_disk[leader - 1][i] & IN_LOG)
+        if (e->acked == 0)
             continue;
+        if (survey->on_disk[leader - 1][i] & IN_LOG) {
+            if (ledger_is_before_start(s, leader, e))
+                ledger_fail(s, "D1", i, "was deleted by an earlier trim");
+            continue;
+        }
         if (!(survey->anywhere[i] & IN_QUARANTINE) && !s->has_consented &&
             ledger_is_on_replica(s, image, survey, i))
             ledger_fail(s, "D2", i, "is intact, but a healthy cluster's leader lacks it");

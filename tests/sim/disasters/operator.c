@@ -205,6 +205,24 @@ static void operator_balance(struct scene *s)
     operator_ask(s, RPC_MOVE_PARTITIONS, &q.base);
 }
 
+void operator_trim(struct scene *s, int lane)
+{
+    Leat__TrimRequest q = LEAT__TRIM_REQUEST__INIT;
+    Leat__TrimPartition p = LEAT__TRIM_PARTITION__INIT, *partitions[] = {&p};
+
+    q.topic = (char *)"t";
+    q.partitions = partitions;
+    q.n_partitions = 1;
+    p.partition = lane;
+    p.before_offset = -1;
+    operator_ask(s, RPC_TRIM, &q.base);
+    for (size_t i = 0; i < s->entry_count; i++)
+        if (s->entries[i].lane == lane) {
+            s->entries[i].is_trimmed = true;
+            s->entries[i].acked = 0;
+        }
+}
+
 void operator_change_something(struct scene *s)
 {
     const int broker = (int)chance_range(&s->random, 0, scene_brokers(s) - 1);

@@ -46,6 +46,8 @@ void marker_format(size_t entry, char out[static MARKER_BYTES + 1]);
 struct entry {
     int lane;
     moment acked;      /* 0: not acknowledged, or no longer on any disk */
+    int64_t offset;    /* of a record */
+    bool is_trimmed;   /* an operator may have trimmed it */
     bool is_protected; /* a surviving disk had time to record that it is committed */
 };
 
@@ -114,11 +116,14 @@ void operator_start_broker(struct scene *s, int broker);
 bool operator_create_topic(struct scene *s, const char *name, int32_t partitions);
 /* Creates a topic whose name is the marker of a new entry. */
 void operator_mark_metadata(struct scene *s);
-/* Begins a drain, a move, a balance or another change, and does not wait for its end. */
+/* Begins a drain, a move, a balance or another change, and does not wait for its
+ * end. */
 void operator_change_something(struct scene *s);
 /* Does what the manual says for a cluster that has stopped, and ends any drain. */
 void operator_repair(struct scene *s);
 void operator_undrain(struct scene *s);
+/* Gives up everything that a partition has committed. */
+void operator_trim(struct scene *s, int lane);
 
 /* days.c */
 void days_run(struct scene *s);

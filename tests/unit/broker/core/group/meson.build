@@ -5,6 +5,7 @@ group_scene = static_library(
   'scene.c',
   'scene_classic.c',
   'scene_log.c',
+  meson.project_source_root() / 'storage/epochs.c',
   dependencies: [broker_core_dep, proto_dep, check],
   include_directories: root,
 )

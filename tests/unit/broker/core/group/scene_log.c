@@ -5,6 +5,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "storage/epochs.h"
 
 #include <stdlib.h>
 
@@ -92,6 +93,18 @@ void scene_log_fold(struct machine *m)
 struct log *machine_log(const struct machine *m)
 {
     return (struct log *)&m->log;
+}
+
+int64_t machine_applied(const struct machine *m)
+{
+    return (int64_t)m->applied;
+}
+
+const struct epochs *log_epochs(const struct log *log)
+{
+    static const struct epochs none;
+
+    return &none;
 }
 
 int64_t log_durable(const struct log *log)

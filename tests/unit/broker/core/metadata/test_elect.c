@@ -544,6 +544,41 @@ static void add_tail(struct elect_rules *r, int32_t id, int32_t epoch, int64_t e
         .node_id = id, .last_epoch = epoch, .previous_epoch = -1, .end = end};
 }
 
+START_TEST(a_log_that_continues_two_old_copies_leads)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, 2, -1);
+    r = rules();
+    r.patient = true;
+    for (int32_t id = 1; id <= 2; id++) {
+        r.doubts[r.doubt_count++] = (struct doubt){id, 2, 10, true};
+        add_tail(&r, id, 2, 10);
+    }
+    add_tail(&r, 3, 2, 30);
+    ck_assert_int_eq(elect_with(&r), 3);
+}
+END_TEST
+
+START_TEST(a_trimmed_log_leads_instead_of_a_copy_from_before_the_trim)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, 1, -1);
+    r = rules();
+    r.doubts[r.doubt_count++] = (struct doubt){1, 2, 10, true};
+    add_tail(&r, 1, 2, 10);
+    add_tail(&r, 2, -1, 50);
+    record.p.start = 50;
+    record.p.start_epoch = 2;
+    ck_assert_int_eq(elect_with(&r), 2);
+    record.p.start_epoch = 1; /* broker 1's records are newer than the trim */
+    ck_assert_int_eq(elect_with(&r), 1);
+}
+END_TEST
+
 /* Only broker 1 is eligible. A log of another epoch may contradict what it committed. */
 START_TEST(a_log_that_continues_a_restarted_replica_leads)
 {
@@ -741,6 +776,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, another_target_does_not_drop_the_last_who_has_all);
     tcase_add_test(tc, consent_to_loss_costs_nothing_while_somebody_has_all);
     tcase_add_test(tc, who_is_in_doubt_leads_only_if_nothing_better_comes);
+    tcase_add_test(tc, a_log_that_continues_two_old_copies_leads);
+    tcase_add_test(tc, a_trimmed_log_leads_instead_of_a_copy_from_before_the_trim);
     tcase_add_test(tc, a_log_that_continues_a_restarted_replica_leads);
     tcase_add_test(tc, an_unclean_election_takes_the_log_that_goes_furthest);
     tcase_add_test(tc, a_full_leader_hands_over_only_to_a_replica_with_room);

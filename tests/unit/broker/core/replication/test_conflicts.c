@@ -2,6 +2,7 @@
  *
  * A leader lacks records that are committed on its follower. The follower keeps them. */
 #include "broker/core/metadata/image.h"
+#include "broker/core/node/inner.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
@@ -108,6 +109,56 @@ START_TEST(a_conflict_ends_with_its_topic)
 }
 END_TEST
 
+static void fill_disk(int32_t id)
+{
+    fake_media_mood(fake_wire_media(fleet_wire(f, id)))->full = true;
+}
+
+START_TEST(a_full_follower_reports_a_conflict)
+{
+    leader_start = 0;
+    fill_disk(3);
+    ck_assert(is_stuck_after(_i == 0 ? forge_divergence : forge_out_of_range));
+    ck_assert_uint_eq(conflicts(), 1);
+}
+END_TEST
+
+/* The leader trims within the follower's log, or behind its end. */
+START_TEST(a_full_follower_frees_space_after_a_restart)
+{
+    fill_disk(3);
+    fleet_stop(f, 3);
+    fleet_pass_ms(f, 3000);
+    fleet_produce(f, 2, "t", 2);
+    fleet_pass_ms(f, 100);
+    ask_trim(fleet_wire(f, 2), "t", 0, _i == 0 ? 2 : 5);
+    fleet_pass_ms(f, 100);
+    fleet_start(f, 3);
+    fleet_pass_ms(f, 3000);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), _i == 0 ? "2..3/3" : "3..3/3");
+}
+END_TEST
+
+/* The trim is of offset 10, as if the leader had been restored from an older copy. */
+START_TEST(a_trim_spares_records_of_later_leader_epochs)
+{
+    const int32_t epoch = fleet_partition(f, 2, "t")->leader_epoch;
+    struct image_partition *p;
+
+    fleet_stop(f, 2);
+    fleet_pass_ms(f, 3000);
+    fleet_produce(f, 3, "t", 2);
+    fleet_pass_ms(f, 100);
+    p = image_topic(fake_wire_node(fleet_wire(f, 3), 0)->image, bytes_of("t"))
+            ->partitions;
+    p->start = 10;
+    p->start_epoch = epoch;
+    node_note_start(p);
+    node_trim(p);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "3..5/5");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -116,5 +167,8 @@ void add_tests(TCase *tc)
         3);
     tcase_add_test(
         tc, before_the_upgrade_a_follower_keeps_its_records_and_reports_no_conflict);
+    tcase_add_loop_test(tc, a_full_follower_reports_a_conflict, 0, 2);
+    tcase_add_loop_test(tc, a_full_follower_frees_space_after_a_restart, 0, 2);
+    tcase_add_test(tc, a_trim_spares_records_of_later_leader_epochs);
     tcase_add_test(tc, a_conflict_ends_with_its_topic);
 }

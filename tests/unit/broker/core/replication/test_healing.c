@@ -335,18 +335,20 @@ START_TEST(a_leader_that_restarts_alone_does_not_show_an_empty_partition)
     fleet_create(f, "u", (const int32_t[]){2, 3}, 2, "2");
     fleet_produce(f, 2, "u", 3);
     fleet_pass_ms(f, 600);
-    fleet_stop(f, 3);
+    fleet_freeze(f, 3, true);
+    fleet_produce(f, 2, "u", 2);
     fleet_pass_ms(f, 5000);
     ck_assert_ptr_null(strstr(fetch_after(3, 600), "error"));
     fleet_stop(f, 2);
     fleet_start(f, 2);
     fleet_pass_in_steps(f, 35000, 10); /* it waits 30 s for the other replica */
-    ck_assert_str_eq(fleet_log(f, 2, "u"), "0..0/3");
-    ck_assert_str_eq(fetch_after(0, 400), "");
-    ck_assert_ptr_nonnull(strstr(fetch_after(0, 600), "error=OFFSET_NOT_AVAILABLE"));
-    fleet_start(f, 3);
-    fleet_pass_ms(f, 5000);
+    ck_assert_str_eq(fleet_log(f, 2, "u"), "0..3/5");
     ck_assert_ptr_nonnull(strstr(fetch_after(0, 1), "[0..2]"));
+    ck_assert_str_eq(fetch_after(3, 400), "");
+    ck_assert_ptr_nonnull(strstr(fetch_after(3, 600), "error=OFFSET_NOT_AVAILABLE"));
+    fleet_freeze(f, 3, false);
+    fleet_pass_ms(f, 5000);
+    ck_assert_ptr_nonnull(strstr(fetch_after(3, 1), "[3..4]"));
 }
 END_TEST
 

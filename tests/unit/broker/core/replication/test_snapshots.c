@@ -166,11 +166,76 @@ START_TEST(a_snapshot_above_1_gib_is_fetched)
 }
 END_TEST
 
+/* Each restart of the leader begins an epoch, which a snapshot then covers. */
+static void pass_epochs_and_trim(int count)
+{
+    for (int i = 0; i < count; i++) {
+        fleet_stop(f, leader);
+        fleet_pass_ms(f, 500);
+        fleet_start(f, leader);
+        fleet_pass_ms(f, 3000);
+        fleet_elect(f, "__groups", false);
+        fleet_pass_ms(f, 1000);
+        for (int group = 0; group < 12; group++)
+            commit_group(group);
+        fleet_pass_ms(f, 21000);
+    }
+}
+
+static const struct groups *groups_of(int32_t id)
+{
+    return &fake_wire_node(fleet_wire(f, id), 0)->coordinator->groups;
+}
+
+/* The leader's history is changed so that the last epoch of the returning broker ended
+ * one record earlier. With _i == 0 it stays as it is. */
+START_TEST(a_snapshot_does_not_replace_commits_that_the_leader_never_had)
+{
+    const struct epochs *epochs;
+    struct epoch_start *next;
+    int64_t end;
+
+    fleet_start(f, away);
+    fleet_pass_ms(f, 6000);
+    commit_group(0);
+    fleet_pass_ms(f, 1000);
+    end = log_end(fleet_partition(f, away, "__groups")->log);
+    fleet_stop(f, away);
+    pass_epochs_and_trim(2);
+    epochs = &groups_of(leader)->epochs;
+    ck_assert_int_gt(log_start(fleet_partition(f, leader, "__groups")->log), end);
+    for (next = epochs->list; next->offset < end; next++)
+        continue;
+    next->offset = end - _i;
+    fleet_start(f, away);
+    fleet_pass_ms(f, 1000);
+    ck_assert_int_eq(
+        strstr(fake_wire_logged(fleet_wire(f, away)), "replica_conflict") != NULL, _i);
+    ck_assert_int_eq(log_end(fleet_partition(f, away, "__groups")->log) == end, _i);
+}
+END_TEST
+
+START_TEST(snapshots_carry_the_newest_leader_epochs)
+{
+    thresholds_set("broker/core/group/snapshot.c", "EPOCHS_KEPT", 2);
+    pass_epochs_and_trim(3);
+    fleet_start(f, away);
+    fleet_pass_ms(f, 6000);
+    assert_caught_up();
+    ck_assert_uint_eq(groups_of(away)->epochs.count, 2);
+    ck_assert_int_eq(epochs_last(&groups_of(away)->epochs),
+                     fleet_partition(f, leader, "__groups")->leader_epoch);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, a_broker_catches_up_from_snapshots);
     tcase_add_loop_test(tc, a_snapshot_above_1_gib_is_fetched, 0, 2);
+    tcase_add_loop_test(tc, a_snapshot_does_not_replace_commits_that_the_leader_never_had,
+                        0, 2);
+    tcase_add_test(tc, snapshots_carry_the_newest_leader_epochs);
     tcase_add_test(tc, an_interrupted_transfer_begins_again);
     tcase_add_test(tc, a_snapshot_that_cannot_be_written_is_fetched_again);
 }
