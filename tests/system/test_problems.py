@@ -126,6 +126,7 @@ class Problems(ClusterTest):
         cluster.ask("produce", "t", input="x\n" * 10)
         cluster.ask("consume", "t", "-g", "g", "-O", "earliest", "-c", "3")
         cluster.node(4).stop()
+        until(lambda: cluster.partitions("t")[0]["leader"] < 0, 20)
         (row,) = json.loads(cluster.ask("group", "lag", "-o", "json", "--timeout", "3s"))["items"]
         self.assertIsNone(row["records"])
 
