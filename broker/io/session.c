@@ -208,6 +208,13 @@ static void judge(struct connection *c, struct attempt *a)
     go_on(c, a, take(c, a, a->message));
 }
 
+static int64_t sessions_early_until(const struct connections *s)
+{
+    if (s->sessions->early_until_ms == 0)
+        s->sessions->early_until_ms = s->now.mono_ms + EARLY_MS;
+    return s->sessions->early_until_ms;
+}
+
 void session_message(struct connection *c, struct attempt *a, struct call *call,
                      struct bytes message, void (*then)(struct attempt *a))
 {
@@ -220,7 +227,7 @@ void session_message(struct connection *c, struct attempt *a, struct call *call,
     if (r) {
         refuse(c, a, r);
     } else if (!node_knows(c->set->o.node)) {
-        a->due_ms = c->set->now.mono_ms + EARLY_MS;
+        a->due_ms = sessions_early_until(c->set);
         TAILQ_INSERT_TAIL(&c->set->sessions->early, a, link);
     } else {
         judge(c, a);
@@ -281,6 +288,7 @@ void sessions_run(struct connections *s)
 {
     struct trial *t;
 
+    sessions_early_until(s);
     while ((t = checked_take(&s->sessions->checked)) != NULL) {
         struct attempt *a = container_of(t, struct attempt, trial);
         struct connection *c = a->call->connection;

@@ -40,6 +40,7 @@ struct sessions {
     struct checked checked;
     TAILQ_HEAD(, attempt) refused; /* who will hear of it in a moment */
     TAILQ_HEAD(, attempt) early;   /* who came before this broker knew any users */
+    int64_t early_until_ms; /* they wait only just after the start; 0: not set yet */
 };
 
 struct session *session_new(void);

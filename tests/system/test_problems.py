@@ -11,6 +11,7 @@ import subprocess
 
 from leat_cluster import Cluster, ClusterTest, free_port
 from leat_pages import Page
+from leat_secure import Secured
 from leat_system import Broker, clean_environment, main, until
 
 UNMET, WARNING = 6, 7
@@ -129,6 +130,24 @@ class Problems(ClusterTest):
         until(lambda: cluster.partitions("t")[0]["leader"] < 0, 20)
         (row,) = json.loads(cluster.ask("group", "lag", "-o", "json", "--timeout", "3s"))["items"]
         self.assertIsNone(row["records"])
+
+    def test_a_secure_broker_without_a_controller_says_why_it_refuses_logins(self):
+        cluster = Secured(self, 3).start()
+        for node in cluster.nodes:
+            node.kill()
+        cluster.nodes[0].launch()
+        until(lambda: "has not joined its cluster" in cluster.leat(
+            "cluster", "check", "-b", cluster.addresses.split(",")[0], "--timeout", "2s").stderr, 30)
+        cluster.nodes[2].args += ["--cluster.secret.file", self.other_secret()]
+        cluster.nodes[1].launch()
+        cluster.nodes[2].launch()
+        until(lambda: "has not joined the cluster" in cluster.leat("cluster", "problems").stdout, 40)
+
+    def other_secret(self):
+        path = os.path.join(self.directory, "other.secret")
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="ascii") as file:
+            file.write(os.urandom(32).hex())
+        return path
 
     def test_a_broker_serves_while_its_log_is_not_read(self):
         unread, log = os.pipe()

@@ -104,9 +104,10 @@ class LostQuorum(RecoverTest):
 
         page = Page(self, "lost-quorum.md", LEAT_BROKERS=cluster.addresses, TOPIC="orders")
         before = files(four.data)
-        said = page.run(DATA=four.data)
+        self.assertRegex(self.recover(four.data, "--dry-run").stdout,
+                         r"No replica survives.*\n  behind/0\n  gone/0\n")
+        self.assertRegex(page.run(DATA=four.data, OTHER=1), r"No replica survives.*\n  gone/0\n\n")
         self.assertEqual(files(four.data), before)
-        self.assertRegex(said, r"No replica survives.*\n  behind/0\n  gone/0\n")
         said = page.run(DATA=four.data, OTHER=1)
         self.assertRegex(said, r"No replica survives.*\n  gone/0\n\nNo surviving replica was in "
                                r"sync.*\n  behind/0\n")

@@ -2,6 +2,7 @@
 #include "tools/leat/survey.h"
 
 #include "proto/base/memory.h"
+#include "proto/base/status.h"
 #include "tools/leat/screen.h"
 
 #include <pthread.h>
@@ -342,6 +343,21 @@ static void survey_add_unreachable(struct survey *s, struct survey_probe *p)
         "address, 'leat config set advertise=HOST:PORT' with -b naming that broker";
 }
 
+/* Such a broker cannot check a login, so it cannot tell its problems. */
+static void survey_add_unjoined(struct survey *s, const struct survey_probe *p)
+{
+    survey_append(s, &(leat_problem_row){
+                         .kind = "controller_lost",
+                         .severity = "degraded",
+                         .place = p->address,
+                         .since_ms = (int64_t)time(NULL) * 1000,
+                         .text = "the broker at this address has not joined the cluster, "
+                                 "and refuses logins",
+                         .advice = "see its log or /metrics; check cluster.secret.file "
+                                   "and its network to the voters",
+                         .of_cluster = true});
+}
+
 /* This client's findings replace what another client has reported. */
 static void survey_merge_addresses(struct survey *s, leat_client *client, int timeout_ms)
 {
@@ -386,6 +402,8 @@ void survey_probe_brokers(struct survey *s, struct session *session, int timeout
     for (size_t i = 0; i < s->probe_count; i++)
         if (s->probes[i].answered_by != 0)
             survey_merge_probe(s, &s->probes[i]);
+        else if (s->probes[i].code == STATUS_NOT_READY)
+            survey_add_unjoined(s, &s->probes[i]);
     if (has_advertised)
         survey_merge_addresses(s, client, probe_ms);
     survey_sort(s);

@@ -5,6 +5,7 @@
 
 #include "proto/base/check.h"
 #include "tools/leat/run.h"
+#include "tools/leat/screen.h"
 #include "tools/leat/session.h"
 
 #include <errno.h>
@@ -143,6 +144,9 @@ static void backup_report(const struct backup *b, const char *path, bool is_dry_
     snprintf(topics, sizeof topics, "%zu %s and the offsets of %zu %s", b->topic_count,
              plural(b->topic_count, "topic", "topics"), b->group_count,
              plural(b->group_count, "group", "groups"));
+    if (b->topic_count == 0)
+        print_error("leat: the backup has no topics: there are none, or this user may "
+                    "describe none");
     count_text(b->records, records);
     bytes_text(b->writer.bytes, bytes);
     if (is_dry_run)
