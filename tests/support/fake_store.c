@@ -256,6 +256,8 @@ enum status store_log_open(struct store *s, struct log_id id,
     log->store = s;
     log->config = *config;
     log->owner = NULL;
+    if (log->start == log->end) /* as in log_load.c: only records have a durable epoch */
+        log->tail_epoch = -1;
     *out = log;
     return STATUS_OK;
 }

@@ -152,11 +152,34 @@ void controller_yield_for_full_disk(struct controller *c, struct instant now)
     }
 }
 
+/* After a power cut the first broker to register leaves the in-sync set, although the
+ * others are down, too. A leader commits without it only after it has applied that
+ * change. */
+static int32_t controller_recently_in_sync(const struct controller *c,
+                                           const struct image_partition *p)
+{
+    const struct terms *terms = &c->o.image->terms;
+
+    if (p->last_left == 0 || p->last_left_at <= terms->list[terms->count - 1].offset)
+        return 0; /* this controller does not know who applied it */
+    for (size_t i = 0; i < p->eligible_count; i++) {
+        const struct session *s = session_of(c, p->eligible[i]);
+        const bool is_restarted =
+            image_broker(c->o.image, p->eligible[i])->epoch > p->last_left_at;
+
+        if (s != NULL &&
+            (is_restarted ? s->former_applied : s->applied) > p->last_left_at)
+            return 0;
+    }
+    return p->last_left;
+}
+
 void controller_add_faults(const struct controller *c, const struct topic *topic,
                            const struct image_partition *p, struct elect_rules *r)
 {
     const int32_t number = (int32_t)(p - topic->partitions);
 
+    r->recently_in_sync = controller_recently_in_sync(c, p);
     for (size_t i = 0; i < p->replica_count; i++) {
         const struct session *s = session_of(c, p->replicas[i]);
         const struct log_fault *doubt;

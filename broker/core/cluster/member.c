@@ -309,6 +309,11 @@ static void member_add_tails(struct member_link *m, Leat__BrokerHeartbeatRequest
     log_faults_release(&tails);
 }
 
+size_t member_link_doubts_max(void)
+{
+    return HEARTBEAT_FAULTS_MAX;
+}
+
 /* Faults beyond HEARTBEAT_FAULTS_MAX are reported once earlier ones are resolved. */
 static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
                        struct arena *arena)

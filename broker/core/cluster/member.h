@@ -74,6 +74,8 @@ int64_t member_link_deadline(const struct member_link *m);
  */
 void member_link_leave(struct member_link *m, struct instant now);
 bool member_link_may_stop(const struct member_link *m);
+/* How many doubts fit into one heartbeat. */
+size_t member_link_doubts_max(void);
 /* Gives up the registration and its lease at once. */
 void member_link_unregister(struct member_link *m);
 /* No calls from now on. */

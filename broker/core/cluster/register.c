@@ -194,6 +194,8 @@ static void finish_registration(struct task *t)
     CHECK(b != NULL); /* nothing else is decided before this task has finished */
     controller_session(c, b->node_id)->heard_ms = c->now.mono_ms;
     controller_session(c, b->node_id)->left = -1;
+    controller_session(c, b->node_id)->former_applied =
+        controller_session(c, b->node_id)->applied;
     session_forget(controller_session(c, b->node_id));
     if (reg->is_stale)
         registration_log_stale(c, b->node_id);

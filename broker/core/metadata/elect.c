@@ -310,6 +310,7 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
                                bool *wait)
 {
     const struct image_partition *p = &d->p;
+    const struct replica_tail *recent;
     const struct doubt *best = NULL;
     bool unheard = false, has_restart = false;
     size_t compared = 0;
@@ -332,6 +333,9 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
         if (best == NULL || goes_further(doubt, best))
             best = doubt;
     }
+    recent = rules_find_tail(r, r->recently_in_sync);
+    if (best != NULL && recent != NULL && (recent->end > 0 || best->end == 0))
+        compared++;
     /* Two logs reveal one old copy, unless both were torn. */
     *wait = unheard || (best != NULL && r->patient && is_awaited(d, r) &&
                         (compared < 2 || !has_restart));

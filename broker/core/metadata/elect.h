@@ -56,6 +56,9 @@ struct elect_rules {
     size_t unreported_count;
     int32_t full[PARTITION_REPLICAS_MAX]; /* their disks are full */
     size_t full_count;
+    /* Not eligible, but nothing is known to have been committed since it left the in-sync
+     * set, so its log reveals an old copy as well as an eligible one's; 0: none. */
+    int32_t recently_in_sync;
     bool patient; /* rather nobody than somebody in doubt, while a better one may come */
 };
 

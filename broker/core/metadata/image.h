@@ -38,6 +38,10 @@ struct image_partition {
     int32_t unclean_epoch; /* leader epoch of the last unclean election; 0: none known */
     /* Without a leader: who has committed records that the last one lacked; 0: nobody. */
     int32_t conflict_holder;
+    /* The replica that last left the in-sync set without becoming eligible, and the
+     * offset of that record; 0 and -1 if none did since the last join or snapshot. */
+    int32_t last_left;
+    int64_t last_left_at;
     int64_t created_at; /* offset of its first record; -1: it came with a snapshot */
     int64_t start;      /* records before it were given up (a trim); 0: none */
     /* The trim spares records of later leader epochs: a leader that was restored from an

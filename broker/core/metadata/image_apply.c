@@ -108,6 +108,21 @@ static struct image_partition *partition_slot(struct image *image, struct topic 
     return &topic->partitions[number];
 }
 
+static void partition_note_departure(struct image_partition *p, int64_t offset,
+                                     const Leat__Metadata__Partition *r)
+{
+    if (r->n_in_sync > p->in_sync_count) {
+        p->last_left = 0;
+        p->last_left_at = -1;
+    }
+    for (size_t i = 0; i < p->in_sync_count; i++)
+        if (!image_has(r->in_sync, r->n_in_sync, p->in_sync[i]) &&
+            !image_has(r->eligible, r->n_eligible, p->in_sync[i])) {
+            p->last_left = p->in_sync[i];
+            p->last_left_at = offset;
+        }
+}
+
 static enum status apply_partition(struct image *image, int64_t offset,
                                    const Leat__Metadata__Partition *r,
                                    const struct image_watcher *watcher)
@@ -127,6 +142,7 @@ static enum status apply_partition(struct image *image, int64_t offset,
         p->created_at = offset;
     else
         tally_take(&image->tally, topic, p);
+    partition_note_departure(p, offset, r);
     copy_numbers(r->replicas, r->n_replicas, &p->replicas, &p->replica_count);
     copy_numbers(r->in_sync, r->n_in_sync, &p->in_sync, &p->in_sync_count);
     copy_numbers(r->eligible, r->n_eligible, &p->eligible, &p->eligible_count);

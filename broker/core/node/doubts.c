@@ -9,6 +9,7 @@
  * leader, because the election follows in the same change. */
 #include "broker/core/node/inner.h"
 
+#include "broker/core/cluster/member.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -86,6 +87,11 @@ static bool doubts_add_topic(const struct node *n, const struct topic *topic,
                              struct log_faults *out)
 {
     const int32_t self = n->o.node_id;
+    const struct tally *tally = &n->image->tally;
+    /* Partitions with a leader must not displace those without one from the heartbeat. */
+    const bool has_room = tally->leaderless == 0 ||
+                          (size_t)(tally->leaderless + tally->under_min_in_sync) <=
+                              member_link_doubts_max();
     bool is_behind = false;
 
     for (int32_t number = 0; number < topic->partition_count; number++) {
@@ -94,7 +100,7 @@ static bool doubts_add_topic(const struct node *n, const struct topic *topic,
         is_behind |= image_has(p->replicas, p->replica_count, self) &&
                      !image_has(p->in_sync, p->in_sync_count, self);
         if (image_has(p->eligible, p->eligible_count, self) &&
-            (inner(n)->is_torn || p->replica_count > 1))
+            (inner(n)->is_torn || (p->replica_count > 1 && (p->leader < 0 || has_room))))
             log_faults_add(out, doubt_about(n, &topic->id, number));
     }
     return is_behind;

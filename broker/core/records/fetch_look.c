@@ -38,13 +38,19 @@ static void check_history(struct fetch_part *part, const struct log *log)
 static bool fetch_diverges_from_snapshot(struct fetch_part *part,
                                          const struct partition *p)
 {
+    const struct epochs *older = p->snapshot_epochs;
+
     if (p->machine == NULL || part->last_epoch < 0)
         return false;
     log_end_for_epoch(p->log, part->last_epoch, &part->diverging_epoch,
                       &part->diverging_end);
     if (part->diverging_epoch < 0)
-        epochs_end(p->snapshot_epochs, part->last_epoch, part->log_start,
-                   &part->diverging_epoch, &part->diverging_end);
+        epochs_end(older, part->last_epoch, part->log_start, &part->diverging_epoch,
+                   &part->diverging_end);
+    if (part->diverging_epoch < 0 && older->count > 0 && older->list[0].offset == 0) {
+        part->diverging_epoch = part->last_epoch; /* older than our very first record */
+        part->diverging_end = 0;
+    }
     return part->diverging_epoch >= 0 && (part->diverging_epoch != part->last_epoch ||
                                           part->diverging_end < part->offset);
 }
@@ -96,12 +102,21 @@ static void nothing_in_common(struct fetch_group *g, struct fetch_part *part,
     }
 }
 
-/* A replica without records, none of its own or all of them trimmed, goes on where it is:
- * what was trimmed was committed, so it is in our log, too. A machine has a state
- * besides, which ours could contradict. */
-static bool is_empty(const struct fetch_part *part, const struct partition *p)
+/* A replica without records goes on where it is, if that is our start or if it has
+ * followed us up to there. Otherwise it may have trimmed another history, and would lack
+ * our records before its offset. A machine has a state besides, which ours could
+ * contradict. */
+static bool is_empty(const struct node *n, const struct fetch *f,
+                     const struct fetch_part *part, const struct partition *p)
 {
-    return part->last_epoch < 0 && p->machine == NULL && part->offset <= log_end(p->log);
+    const struct image_partition *ip;
+
+    if (part->last_epoch >= 0 || p->machine != NULL || part->offset > log_end(p->log))
+        return false;
+    ip = &image_topic_by_id(n->image, p->topic_id)->partitions[p->number];
+    return part->offset == part->log_start ||
+           image_has(ip->in_sync, ip->in_sync_count, f->node_id) ||
+           leader_replica_end(p->leader, f->node_id) >= part->offset;
 }
 
 static void look_for_replica(struct node *n, struct fetch_group *g,
@@ -117,13 +132,15 @@ static void look_for_replica(struct node *n, struct fetch_group *g,
     if (part->offset < part->log_start ||
         (part->offset == part->log_start && part->offset > 0 &&
          fetch_diverges_from_snapshot(part, p)) ||
-        (part->last_epoch < 0 && part->offset > part->log_start && !is_empty(part, p))) {
+        (part->last_epoch < 0 && part->offset > part->log_start &&
+         !is_empty(n, g->fetch, part, p))) {
         out_of_range(g, part, p);
         return;
     }
     if (PLANT(33))
         part->status = part->offset > log_end(p->log) ? STATUS_NOT_LEADER : STATUS_OK;
-    else if (!is_empty(part, p) && (!PLANT(6) || part->offset > log_end(p->log)))
+    else if (!is_empty(n, g->fetch, part, p) &&
+             (!PLANT(6) || part->offset > log_end(p->log)))
         check_history(part, p->log);
     if (part->diverges && part->diverging_epoch < 0)
         nothing_in_common(g, part, p);

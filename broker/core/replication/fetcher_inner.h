@@ -83,6 +83,6 @@ struct fetchers {
 /* An answer that belongs to what was asked: do as it says. */
 void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
                     struct bytes data);
-/* The same on a full disk: stores and truncates nothing, but reports a conflict, and
- * learns what is committed and trimmed so that retention can free space. */
+/* The same on a full disk: stores nothing and puts off a truncation, but reports a
+ * conflict, and learns what is committed and trimmed so that retention can free space. */
 void following_take_without_room(struct following *g, const Leat__ReplicaFetchResult *r);

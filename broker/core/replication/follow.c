@@ -342,10 +342,8 @@ void following_take_without_room(struct following *g, const Leat__ReplicaFetchRe
     } else {
         following_take(g, r, (struct bytes){0});
     }
-    if (p->machine == NULL) {
+    if (p->machine == NULL)
         partition_told(p, agreed);
-        follow_start(p, r->log_start);
-    }
     pause(g, BACKOFF_MOST_MS);
 }
 

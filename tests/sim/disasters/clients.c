@@ -115,7 +115,7 @@ static void lane_on_tick(struct event *e)
     if (b->life == BROKER_UP && b->shards[0].node->view.knows)
         p = lane_partition(node_image(b->shards[0].node), l->number);
     lane_note_replicas(l, p);
-    if (l->ask.call != NULL || p == NULL || p->leader < 0)
+    if (l->ask.call != NULL || l->is_paused || p == NULL || p->leader < 0)
         return;
     CHECK(s->entry_count < ENTRIES_MAX);
     l->entry = s->entry_count++;

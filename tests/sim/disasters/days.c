@@ -120,6 +120,14 @@ static void day_start_all(struct scene *s)
     }
 }
 
+/* If they are a majority, they accept records for a while without the intact ones. */
+static void day_start_damaged_first(struct scene *s, const struct damage *d)
+{
+    for (int i = 0; i < d->count; i++)
+        operator_start_broker(s, d->brokers[i]);
+    day_pass_ms(s, 10000, 60000);
+}
+
 /* Up to a month ahead or behind, until the day ends. */
 static void day_set_wrong_clock(struct scene *s)
 {
@@ -128,6 +136,17 @@ static void day_set_wrong_clock(struct scene *s)
 
     note(&s->cluster.world, 0, "clock", broker + 1, hours, 0);
     s->cluster.brokers[broker].wall_offset = hours * 3600 * SECOND;
+}
+
+/* Some of these logs stay empty until the damage is done. */
+static void day_trim_some(struct scene *s)
+{
+    for (int lane = 0; lane < PARTITIONS; lane++) {
+        if (!chance_one_in(&s->random, 4))
+            continue;
+        s->lanes[lane].is_paused = chance_one_in(&s->random, 2);
+        operator_trim(s, lane);
+    }
 }
 
 static void day_cut_all_power(struct scene *s)
@@ -174,9 +193,7 @@ static void day_of_lost_volumes(struct scene *s)
             damage_take_copy(s, d.brokers[i], &d.copies[i]);
     operator_mark_metadata(s);
     day_pass_ms(s, 2000, 30000);
-    for (int lane = 0; lane < PARTITIONS; lane++)
-        if (chance_one_in(&s->random, 4))
-            operator_trim(s, lane);
+    day_trim_some(s);
     if (chance_one_in(&s->random, 2)) {
         operator_change_something(s);
         day_pass_ms(s, 1, 3000);
@@ -195,8 +212,12 @@ static void day_of_lost_volumes(struct scene *s)
     for (int i = 0; i < d.count; i++)
         day_stop_broker(s, d.brokers[i]);
     damage_apply(s, &d);
+    for (int lane = 0; lane < PARTITIONS; lane++)
+        s->lanes[lane].is_paused = false;
     if (chance_one_in(&s->random, 3))
         day_set_wrong_clock(s);
+    if (d.count > 1 && chance_one_in(&s->random, 2))
+        day_start_damaged_first(s, &d);
     day_start_all(s);
     operator_undrain(s);
     if (s->is_survivable) {

@@ -56,6 +56,7 @@ struct lane {
     struct ask ask;
     struct scene *scene;
     int number;
+    bool is_paused;               /* it sends nothing */
     size_t entry;                 /* under way */
     moment acked;                 /* last */
     moment assigned[BROKERS_MAX]; /* when the broker was last seen not to be a replica */

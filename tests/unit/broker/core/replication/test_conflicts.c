@@ -159,6 +159,96 @@ START_TEST(a_trim_spares_records_of_later_leader_epochs)
 }
 END_TEST
 
+/* Its log is empty at offset 3, as if it had trimmed another history. */
+START_TEST(an_empty_replica_that_returns_copies_from_the_leaders_start)
+{
+    log_trim(fleet_partition(f, 3, "t")->log, 3);
+    if (_i == 1) /* while it is in sync, it goes on where it is */
+        fleet_produce(f, 2, "t", 1);
+    fleet_pass_ms(f, 600);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), _i == 0 ? "3..3/3" : "3..4/4");
+    log_trim(fleet_partition(f, 3, "t")->log, 3 + _i);
+    fleet_stop(f, 3);
+    fleet_pass_ms(f, 3000);
+    fleet_stop(f, 2);
+    fleet_start(f, 2);
+    fleet_pass_ms(f, 3000);
+    fleet_start(f, 3);
+    fleet_pass_ms(f, 3000);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), _i == 0 ? "0..3/3" : "0..4/4");
+}
+END_TEST
+
+/* The logs differ only behind what is committed. */
+static void forge_late_divergence(Leat__ReplicaFetchResponse *a, struct writer *payload)
+{
+    forge_divergence(a, payload);
+    for (size_t i = 0; i < a->n_partitions; i++)
+        if (a->partitions[i]->batch_bytes > 0)
+            a->partitions[i]->diverging_end = 3;
+}
+
+START_TEST(a_full_follower_puts_off_a_truncation)
+{
+    fill_disk(3);
+    ck_assert(!is_stuck_after(forge_late_divergence));
+    ck_assert_uint_eq(conflicts(), 0);
+}
+END_TEST
+
+/* Brokers 2 to 4 lose power together, and two return. With _i == 1 the
+ * first one has left the in-sync set earlier, and the others have gone on without it. */
+START_TEST(two_of_three_replicas_need_not_wait_for_the_third_after_a_power_cut)
+{
+    fleet_free(f);
+    f = fleet_new(4, 1);
+    fleet_create(f, "t", (const int32_t[]){4, 2, 3}, 3, "2");
+    fleet_produce(f, 4, "t", 3);
+    fleet_pass_ms(f, 600);
+    if (_i == 1) {
+        fleet_stop(f, 2);
+        fleet_pass_ms(f, 4000);
+    }
+    for (int32_t id = 2 + _i; id <= 4; id++)
+        fleet_cut(f, 1, id);
+    for (int32_t id = 2 + _i; id <= 4; id++)
+        fleet_stop(f, id);
+    fleet_heal(f);
+    fleet_start(f, 2);
+    fleet_pass_ms(f, 50);
+    fleet_start(f, 3);
+    fleet_pass_ms(f, 5000);
+    ck_assert_int_eq(strstr(fleet_tell(f, "t"), "leader -1") != NULL, _i);
+}
+END_TEST
+
+static int64_t reported_end(int32_t id)
+{
+    struct log_faults tails = {0};
+    int64_t end;
+
+    node_add_tails(fake_wire_node(fleet_wire(f, id), 0), &tails);
+    end = tails.count == 1 ? tails.list[0].end : -1;
+    log_faults_release(&tails);
+    return end;
+}
+
+START_TEST(the_end_of_a_leaderless_log_is_reported_once_it_is_durable)
+{
+    fleet_hold_disk(f, 3, true);
+    fleet_produce(f, 2, "t", 1);
+    fleet_pass_ms(f, 40000);
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader 2"));
+    fleet_stop(f, 2);
+    fleet_pass_ms(f, 4000);
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader -1"));
+    ck_assert_int_eq(reported_end(3), -1);
+    fleet_hold_disk(f, 3, false);
+    fleet_pass_ms(f, 2000);
+    ck_assert_int_eq(reported_end(3), 4);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -170,5 +260,11 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_full_follower_reports_a_conflict, 0, 2);
     tcase_add_loop_test(tc, a_full_follower_frees_space_after_a_restart, 0, 2);
     tcase_add_test(tc, a_trim_spares_records_of_later_leader_epochs);
+    tcase_add_loop_test(tc, an_empty_replica_that_returns_copies_from_the_leaders_start,
+                        0, 2);
+    tcase_add_test(tc, a_full_follower_puts_off_a_truncation);
+    tcase_add_loop_test(
+        tc, two_of_three_replicas_need_not_wait_for_the_third_after_a_power_cut, 0, 2);
     tcase_add_test(tc, a_conflict_ends_with_its_topic);
+    tcase_add_test(tc, the_end_of_a_leaderless_log_is_reported_once_it_is_durable);
 }

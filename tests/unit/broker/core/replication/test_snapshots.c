@@ -187,8 +187,8 @@ static const struct groups *groups_of(int32_t id)
     return &fake_wire_node(fleet_wire(f, id), 0)->coordinator->groups;
 }
 
-/* The leader's history is changed so that the last epoch of the returning broker ended
- * one record earlier. With _i == 0 it stays as it is. */
+/* The leader's history stays as it is (0), or the returning broker's last epoch ends one
+ * record earlier (1), or all its epochs are missing (2). */
 START_TEST(a_snapshot_does_not_replace_commits_that_the_leader_never_had)
 {
     const struct epochs *epochs;
@@ -206,12 +206,15 @@ START_TEST(a_snapshot_does_not_replace_commits_that_the_leader_never_had)
     ck_assert_int_gt(log_start(fleet_partition(f, leader, "__groups")->log), end);
     for (next = epochs->list; next->offset < end; next++)
         continue;
-    next->offset = end - _i;
+    next->offset = end - (_i == 1);
+    for (struct epoch_start *e = epochs->list; _i == 2 && e < next; e++)
+        e->epoch = next->epoch;
     fleet_start(f, away);
     fleet_pass_ms(f, 1000);
-    ck_assert_int_eq(
-        strstr(fake_wire_logged(fleet_wire(f, away)), "replica_conflict") != NULL, _i);
-    ck_assert_int_eq(log_end(fleet_partition(f, away, "__groups")->log) == end, _i);
+    ck_assert_int_eq(strstr(fake_wire_logged(fleet_wire(f, away)), "replica_conflict") !=
+                         NULL,
+                     _i > 0);
+    ck_assert_int_eq(log_end(fleet_partition(f, away, "__groups")->log) == end, _i > 0);
 }
 END_TEST
 
@@ -234,7 +237,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_broker_catches_up_from_snapshots);
     tcase_add_loop_test(tc, a_snapshot_above_1_gib_is_fetched, 0, 2);
     tcase_add_loop_test(tc, a_snapshot_does_not_replace_commits_that_the_leader_never_had,
-                        0, 2);
+                        0, 3);
     tcase_add_test(tc, snapshots_carry_the_newest_leader_epochs);
     tcase_add_test(tc, an_interrupted_transfer_begins_again);
     tcase_add_test(tc, a_snapshot_that_cannot_be_written_is_fetched_again);
