@@ -27,8 +27,7 @@ static const char *check_hello(struct link *l, const Leat__HelloResponse *h)
     if (h->cluster_id.len != UUID_BYTES ||
         memcmp(h->cluster_id.data, a->cluster_id.id, UUID_BYTES) != 0)
         return "the broker belongs to another cluster: one of the two data directories "
-               "is "
-               "from an earlier cluster or ran alone, or the secrets differ";
+               "is from an earlier cluster or ran alone, or the secrets differ";
     if (l->to >= 0 && h->node_id != l->to)
         return "a broker with another node.id responds there: is the id right in "
                "'controllers'?";

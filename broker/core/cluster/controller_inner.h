@@ -20,6 +20,7 @@ struct session {
     struct log_faults conflicts; /* logs with committed records that a leader lacks, */
     struct log_faults doubts;    /* and doubtful ones, */
     bool has_more_doubts;        /* `doubts` holds only the first of them */
+    bool omits_doubts;           /* and none about partitions that had a leader */
     struct log_faults tails;     /* where its logs of partitions without a leader end */
     bool has_all_tails, is_full;
     int64_t doubted_ms; /* since when; INT64_MAX: there are none, or no more waiting */

@@ -72,11 +72,13 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
         else
             log_faults_add(fault.doubtful ? &doubts : &faults, fault);
     }
-    *changed = !s->told || !log_faults_equal(&faults, &s->faults) ||
-               !log_faults_equal(&conflicts, &s->conflicts) ||
-               (tails.count > 0 && !log_faults_equal(&tails, &s->tails)) ||
-               (s->has_more_doubts &&
-                !(q->has_more_doubts && log_faults_equal(&doubts, &s->doubts)));
+    *changed =
+        !s->told || !log_faults_equal(&faults, &s->faults) ||
+        !log_faults_equal(&conflicts, &s->conflicts) ||
+        (tails.count > 0 && !log_faults_equal(&tails, &s->tails)) ||
+        (s->has_more_doubts &&
+         !(q->has_more_doubts && log_faults_equal(&doubts, &s->doubts))) ||
+        (s->omits_doubts && !(q->omits_doubts && log_faults_equal(&doubts, &s->doubts)));
     since_ms = s->doubts.count > 0 ? s->doubted_ms : now.mono_ms;
     session_forget(s);
     s->faults = faults;
@@ -86,6 +88,7 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
     s->has_all_tails = q->has_all_tails;
     s->is_full = q->is_full;
     s->has_more_doubts = q->has_more_doubts;
+    s->omits_doubts = q->omits_doubts;
     s->doubted_ms = doubts.count > 0 ? since_ms : INT64_MAX;
     s->told = true;
     session_hear_clock(s, q->wall_ms, now);
@@ -100,7 +103,8 @@ void session_forget(struct session *s)
     log_faults_release(&s->doubts);
     log_faults_release(&s->tails);
     s->doubted_ms = INT64_MAX;
-    s->told = s->has_more_doubts = s->has_all_tails = s->is_full = false;
+    s->told = s->has_more_doubts = s->omits_doubts = s->has_all_tails = s->is_full =
+        false;
     free(s->problems);
     s->problems = NULL;
     s->problems_bytes = 0;
@@ -194,7 +198,10 @@ void controller_add_faults(const struct controller *c, const struct topic *topic
             r->full[r->full_count++] = s->node_id;
         if (log_faults_find(&s->faults, topic->id, number) != NULL)
             r->faulty[r->faulty_count++] = s->node_id;
-        if (s->has_more_doubts && log_faults_end_before(&s->doubts, topic->id, number))
+        if ((s->has_more_doubts &&
+             log_faults_end_before(&s->doubts, topic->id, number)) ||
+            (s->omits_doubts && doubt == NULL && p->replica_count > 1 &&
+             image_has(p->eligible, p->eligible_count, s->node_id)))
             r->unheard[r->unheard_count++] = s->node_id;
         if (doubt == NULL)
             continue;

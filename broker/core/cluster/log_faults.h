@@ -29,6 +29,7 @@ struct log_fault {
 struct log_faults {
     struct log_fault *list; /* by topic and partition */
     size_t count, capacity;
+    bool omits_doubts; /* about partitions that have a leader */
 };
 
 void log_faults_release(struct log_faults *f);

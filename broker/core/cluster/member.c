@@ -332,6 +332,7 @@ static void add_faults(struct member_link *m, Leat__BrokerHeartbeatRequest *q,
         q->faults[q->n_faults++] = member_pack_fault(f, arena);
     }
     q->has_more_doubts = doubt_count > HEARTBEAT_FAULTS_MAX;
+    q->omits_doubts = faults.omits_doubts;
     log_faults_release(&faults);
 }
 

@@ -181,14 +181,25 @@ static bool tail_continues(const struct replica_tail *longer,
 /* `old` lacks committed records, and no unclean election has given them up. */
 static bool tail_proves_old(const struct replica_tail *proof,
                             const struct replica_tail *old,
-                            const struct image_partition *p)
+                            const struct image_partition *p, const struct elect_rules *r)
 {
-    /* A log that a trim has emptied has no epoch to compare. */
+    const bool has_same_history =
+        proof->node_id == r->recently_in_sync ||
+        image_has(p->eligible, p->eligible_count, proof->node_id);
+    const bool is_current =
+        p->unclean_epoch == 0 || proof->last_epoch >= p->unclean_epoch;
+
     if (old->end < p->start && old->last_epoch <= p->start_epoch &&
         proof->end >= p->start)
         return true;
-    return proof->committed > old->end && old->last_epoch >= 0 &&
-           proof->last_epoch > old->last_epoch && proof->last_epoch >= p->unclean_epoch;
+    /* A log that a trim or retention has emptied has no epoch to compare. */
+    if (old->last_epoch < 0)
+        return proof->end > old->end && proof->committed >= old->end &&
+               (is_current || has_same_history);
+    if (proof->last_epoch < 0)
+        return proof->committed > old->end && has_same_history;
+    return proof->committed > old->end && proof->last_epoch > old->last_epoch &&
+           is_current;
 }
 
 static bool rules_await_tail(const struct elect_rules *r, int32_t id)
@@ -214,7 +225,7 @@ static int32_t draft_choose_continuation(const struct draft *d,
             continue;
         *wait |= rules_await_tail(r, other);
         if (best == NULL || tail == NULL ||
-            !(tail_continues(tail, best) || tail_proves_old(tail, best, &d->p)))
+            !(tail_continues(tail, best) || tail_proves_old(tail, best, &d->p, r)))
             continue;
         *wait |= !is_active(r, other);
         if (is_active(r, other))
@@ -280,7 +291,7 @@ static const struct doubt *doubt_about(const struct elect_rules *r, int32_t id)
 
 static bool goes_further(const struct doubt *a, const struct doubt *b)
 {
-    if (a->last_epoch != b->last_epoch)
+    if (a->last_epoch != b->last_epoch && a->last_epoch >= 0 && b->last_epoch >= 0)
         return a->last_epoch > b->last_epoch;
     return a->end != b->end ? a->end > b->end : a->is_restart && !b->is_restart;
 }

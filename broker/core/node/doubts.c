@@ -99,9 +99,13 @@ static bool doubts_add_topic(const struct node *n, const struct topic *topic,
 
         is_behind |= image_has(p->replicas, p->replica_count, self) &&
                      !image_has(p->in_sync, p->in_sync_count, self);
-        if (image_has(p->eligible, p->eligible_count, self) &&
-            (inner(n)->is_torn || (p->replica_count > 1 && (p->leader < 0 || has_room))))
+        if (!image_has(p->eligible, p->eligible_count, self) ||
+            (!inner(n)->is_torn && p->replica_count == 1))
+            continue;
+        if (inner(n)->is_torn || p->leader < 0 || has_room)
             log_faults_add(out, doubt_about(n, &topic->id, number));
+        else
+            out->omits_doubts = true;
     }
     return is_behind;
 }

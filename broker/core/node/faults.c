@@ -155,7 +155,7 @@ static void node_note_conflict(struct node *n, const struct topic *topic,
         problem_begin(n, PROBLEM_REPLICA_CONFLICT, place,
                       "broker %d led epoch %d without them; they are committed up to "
                       "offset %lld here",
-                      p->leader_id, p->conflict_epoch, (long long)log_committed(p->log));
+                      p->leader_id, p->conflict_epoch, (long long)partition_committed(p));
 }
 
 void node_on_conflict_changed(void *node, struct partition *p, bool had_conflict)

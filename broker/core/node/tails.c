@@ -20,7 +20,7 @@ static struct log_fault tails_describe(const struct partition *p)
                              .last_epoch = partition_tail_epoch(p),
                              .end = log_end(p->log),
                              .previous_epoch = -1,
-                             .committed = log_committed(p->log)};
+                             .committed = partition_committed(p)};
 
     if (tail.last_epoch > 0)
         log_end_for_epoch(p->log, tail.last_epoch - 1, &tail.previous_epoch,

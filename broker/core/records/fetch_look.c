@@ -116,6 +116,7 @@ static bool is_empty(const struct node *n, const struct fetch *f,
     ip = &image_topic_by_id(n->image, p->topic_id)->partitions[p->number];
     return part->offset == part->log_start ||
            image_has(ip->in_sync, ip->in_sync_count, f->node_id) ||
+           image_has(ip->eligible, ip->eligible_count, f->node_id) ||
            leader_replica_end(p->leader, f->node_id) >= part->offset;
 }
 

@@ -138,6 +138,14 @@ int32_t partition_tail_epoch(const struct partition *p)
     return p->machine != NULL ? machine_tail_epoch(p->machine) : log_tail_epoch(p->log);
 }
 
+int64_t partition_committed(const struct partition *p)
+{
+    const int64_t least =
+        p->machine != NULL ? machine_applied(p->machine) : log_start(p->log);
+
+    return log_committed(p->log) > least ? log_committed(p->log) : least;
+}
+
 void partition_conflicts(struct partition *p)
 {
     CHECK(p->role == ROLE_FOLLOWER && p->leader_epoch > 0);

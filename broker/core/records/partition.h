@@ -175,6 +175,9 @@ void partition_matches(struct partition *p);
 void partition_conflicts(struct partition *p);
 /* The epoch of the newest record, or of the snapshot that replaces it; -1: unknown. */
 int32_t partition_tail_epoch(const struct partition *p);
+/* The records before this offset are known to be committed, those that were deleted or
+ * replaced by a snapshot included. */
+int64_t partition_committed(const struct partition *p);
 
 /* As a follower: a verified batch at the log's end; a cut; the log begins anew. The
  * machine, if there is one, hears of it. Cutting below the watermark is the caller's

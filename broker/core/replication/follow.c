@@ -81,7 +81,7 @@ static bool follow_loss_is_accepted(const struct partition *p, int32_t unclean_e
     if (unclean_epoch == 0)
         return false;
     log_end_for_epoch(p->log, unclean_epoch - 1, &epoch, &end);
-    return tail_epoch < unclean_epoch || (epoch >= 0 && end >= log_committed(p->log));
+    return tail_epoch < unclean_epoch || (epoch >= 0 && end >= partition_committed(p));
 }
 
 /* The leader lacks the records from `offset` on. False if some of them are committed and
@@ -92,7 +92,7 @@ static bool follow_may_discard(struct following *g, int64_t offset)
     struct partition *p = g->partition;
     const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
 
-    if (offset >= log_committed(p->log) || node_level(n) < LEVEL_OF_CONFLICTS ||
+    if (offset >= partition_committed(p) || node_level(n) < LEVEL_OF_CONFLICTS ||
         PLANT(32))
         return true;
     if (follow_loss_is_accepted(p, topic->partitions[p->number].unclean_epoch)) {
@@ -102,6 +102,17 @@ static bool follow_may_discard(struct following *g, int64_t offset)
     get_stuck(g, "would have to delete committed records to follow");
     partition_conflicts(p);
     return false;
+}
+
+/* The leader says that the logs differ, at the latest in our newest record, which a
+ * machine may have in its snapshot only. */
+static bool follow_may_cut(struct following *g, int64_t offset)
+{
+    const struct partition *p = g->partition;
+
+    return follow_may_discard(g, p->machine != NULL && offset >= log_end(p->log)
+                                     ? log_end(p->log) - 1
+                                     : offset);
 }
 
 /* From its leader's first record, with what is known of the producers there. Until that
@@ -186,7 +197,7 @@ static void cut(struct following *g, const Leat__ReplicaFetchResult *r)
         MARK("follower cuts for an unclean leader");
     if (offset < log_start(p->log))
         offset = log_start(p->log);
-    if (!follow_may_discard(g, offset))
+    if (!follow_may_cut(g, offset))
         return;
     if (p->recovering && log_start(p->log) == log_end(p->log)) {
         /* It ends behind its leader, and has nothing that could be cut. */
@@ -311,12 +322,8 @@ static bool follow_may_begin_anew(struct following *g, const Leat__ReplicaFetchR
 {
     const struct log *log = g->partition->log;
 
-    if (g->partition->machine != NULL && r->diverging_end >= 0) {
-        const int64_t offset = fetcher_cut(log, r->diverging_epoch, r->diverging_end);
-
-        /* The newest record differs, even if only a snapshot still has it. */
-        return follow_may_discard(g, offset < log_end(log) ? offset : log_end(log) - 1);
-    }
+    if (g->partition->machine != NULL && r->diverging_end >= 0)
+        return follow_may_cut(g, fetcher_cut(log, r->diverging_epoch, r->diverging_end));
     /* Records behind the leader's start are of an epoch that it never had, unless
      * compaction has removed that epoch there. */
     return r->log_start < 0 || log_tail_epoch(log) < 0 ||
@@ -336,7 +343,7 @@ void following_take_without_room(struct following *g, const Leat__ReplicaFetchRe
     } else if (r->diverging_end >= 0) {
         const int64_t offset = fetcher_cut(p->log, r->diverging_epoch, r->diverging_end);
 
-        if (!follow_may_discard(g, offset))
+        if (!follow_may_cut(g, offset))
             return;
         agreed = offset < agreed ? offset : agreed;
     } else {
@@ -353,7 +360,12 @@ void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
     struct partition *p = g->partition;
 
     if (r->error == STATUS_OFFSET_OUT_OF_RANGE && (data.len > 0 || p->machine != NULL)) {
-        if (follow_may_begin_anew(g, r))
+        if (!follow_may_begin_anew(g, r))
+            return;
+        if (p->machine != NULL && p->recovering &&
+            r->snapshot_offset <= machine_applied(p->machine))
+            forget(g); /* only a snapshot that is ahead of the state can be installed */
+        else
             begin_anew(g, r->log_start, data, DELETION_OUT_OF_RANGE);
     } else if (r->error) {
         ask_again(g);

@@ -138,7 +138,7 @@ static void day_set_wrong_clock(struct scene *s)
     s->cluster.brokers[broker].wall_offset = hours * 3600 * SECOND;
 }
 
-/* Some of these logs stay empty until the damage is done. */
+/* Some of these logs stay empty until day_resume_lanes. */
 static void day_trim_some(struct scene *s)
 {
     for (int lane = 0; lane < PARTITIONS; lane++) {
@@ -147,6 +147,12 @@ static void day_trim_some(struct scene *s)
         s->lanes[lane].is_paused = chance_one_in(&s->random, 2);
         operator_trim(s, lane);
     }
+}
+
+static void day_resume_lanes(struct scene *s)
+{
+    for (int lane = 0; lane < PARTITIONS; lane++)
+        s->lanes[lane].is_paused = false;
 }
 
 static void day_cut_all_power(struct scene *s)
@@ -188,9 +194,14 @@ static void day_of_lost_volumes(struct scene *s)
     struct damage d = {0};
 
     damage_draw(s, &d);
+    if (chance_one_in(&s->random, 3)) {
+        day_trim_some(s);
+        day_pass_ms(s, 500, 7000);
+    }
     for (int i = 0; i < d.count; i++)
         if (!chance_one_in(&s->random, 3))
             damage_take_copy(s, d.brokers[i], &d.copies[i]);
+    day_resume_lanes(s);
     operator_mark_metadata(s);
     day_pass_ms(s, 2000, 30000);
     day_trim_some(s);
@@ -212,8 +223,7 @@ static void day_of_lost_volumes(struct scene *s)
     for (int i = 0; i < d.count; i++)
         day_stop_broker(s, d.brokers[i]);
     damage_apply(s, &d);
-    for (int lane = 0; lane < PARTITIONS; lane++)
-        s->lanes[lane].is_paused = false;
+    day_resume_lanes(s);
     if (chance_one_in(&s->random, 3))
         day_set_wrong_clock(s);
     if (d.count > 1 && chance_one_in(&s->random, 2))

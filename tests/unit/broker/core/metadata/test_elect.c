@@ -579,6 +579,49 @@ START_TEST(a_trimmed_log_leads_instead_of_a_copy_from_before_the_trim)
 }
 END_TEST
 
+START_TEST(a_longer_log_leads_instead_of_an_emptied_copy)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, 1, -1);
+    r = rules();
+    r.doubts[r.doubt_count++] = (struct doubt){1, -1, 10, true};
+    add_tail(&r, 1, -1, 10);
+    add_tail(&r, 2, 2, 50);
+    r.tails[1].committed = 9; /* it may contradict what broker 1 has deleted */
+    ck_assert_int_eq(elect_with(&r), 1);
+    r.tails[1].committed = 10;
+    ck_assert_int_eq(elect_with(&r), 2);
+    record.p.unclean_epoch = 3;
+    ck_assert_int_eq(elect_with(&r), 1);
+    r.recently_in_sync = 2;
+    ck_assert_int_eq(elect_with(&r), 2);
+}
+END_TEST
+
+START_TEST(a_log_that_retention_has_emptied_leads_instead_of_a_shorter_copy)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, 1, -1);
+    r = rules();
+    r.doubts[r.doubt_count++] = (struct doubt){1, 2, 10, true};
+    add_tail(&r, 1, 2, 10);
+    add_tail(&r, 2, -1, 50);
+    r.tails[1].committed = 50;
+    ck_assert_int_eq(elect_with(&r), 1); /* its records may be of a later history */
+    r.recently_in_sync = 2;
+    ck_assert_int_eq(elect_with(&r), 2);
+    r.recently_in_sync = 0;
+    r.tail_count = 0;
+    set_record(0, 2, -1);
+    r.doubts[r.doubt_count++] = (struct doubt){2, -1, 50, true};
+    ck_assert_int_eq(elect_with(&r), 2);
+}
+END_TEST
+
 /* Only broker 1 is eligible. A log of another epoch may contradict what it committed. */
 START_TEST(a_log_that_continues_a_restarted_replica_leads)
 {
@@ -781,6 +824,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_log_that_continues_a_restarted_replica_leads);
     tcase_add_test(tc, an_unclean_election_takes_the_log_that_goes_furthest);
     tcase_add_test(tc, a_full_leader_hands_over_only_to_a_replica_with_room);
+    tcase_add_test(tc, a_longer_log_leads_instead_of_an_emptied_copy);
+    tcase_add_test(tc, a_log_that_retention_has_emptied_leads_instead_of_a_shorter_copy);
     tcase_add_test(tc, the_newest_epoch_decides_between_the_doubtful);
     tcase_add_test(tc, nobody_leads_who_may_still_say_that_he_is_in_doubt);
 }

@@ -7,6 +7,7 @@
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 
 #include <string.h>
@@ -179,6 +180,52 @@ START_TEST(an_empty_replica_that_returns_copies_from_the_leaders_start)
 }
 END_TEST
 
+START_TEST(an_eligible_replica_without_records_goes_on_where_it_is)
+{
+    fleet_create(f, "u", (const int32_t[]){2, 3}, 2, "2");
+    fleet_produce(f, 2, "u", 3);
+    fleet_pass_ms(f, 600);
+    log_trim(fleet_partition(f, 3, "u")->log, 3);
+    fleet_stop(f, 3);
+    fleet_pass_ms(f, 3000);
+    fleet_stop(f, 2);
+    fleet_start(f, 2);
+    fleet_pass_ms(f, 3000);
+    fleet_start(f, 3);
+    fleet_pass_ms(f, 3000);
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "u"), "leader 2"));
+    ck_assert_str_eq(fleet_log(f, 3, "u"), "3..3/3");
+}
+END_TEST
+
+/* A heartbeat has room for one doubt, and another partition has no leader. */
+START_TEST(a_restarted_replica_whose_doubt_was_omitted_waits_to_be_compared)
+{
+    struct log_faults doubts = {0};
+
+    fleet_free(f);
+    thresholds_set("broker/core/cluster/member.c", "HEARTBEAT_FAULTS_MAX", 1);
+    f = fleet_new(4, 1);
+    fleet_create(f, "t", (const int32_t[]){2, 3}, 2, "2");
+    fleet_create(f, "other", (const int32_t[]){4}, 1, "1");
+    fleet_stop(f, 4);
+    fleet_stop(f, 3);
+    fleet_pass_ms(f, 4000);
+    fleet_cut(f, 2, 3);
+    fleet_start(f, 3);
+    fleet_pass_ms(f, 2000);
+    node_add_doubts(fake_wire_node(fleet_wire(f, 3), 0), &doubts);
+    ck_assert(doubts.omits_doubts);
+    log_faults_release(&doubts);
+    fleet_cut(f, 1, 2);
+    fleet_pass_ms(f, 6000);
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader -1"));
+    fleet_pass_in_steps(f, 30000, 20);
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader 3"));
+    thresholds_draw(0);
+}
+END_TEST
+
 /* The logs differ only behind what is committed. */
 static void forge_late_divergence(Leat__ReplicaFetchResponse *a, struct writer *payload)
 {
@@ -235,12 +282,15 @@ static int64_t reported_end(int32_t id)
 
 START_TEST(the_end_of_a_leaderless_log_is_reported_once_it_is_durable)
 {
-    fleet_hold_disk(f, 3, true);
+    fleet_cut(f, 2, 3);
     fleet_produce(f, 2, "t", 1);
-    fleet_pass_ms(f, 40000);
-    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader 2"));
+    fleet_pass_ms(f, 6000);
+    fleet_hold_disk(f, 3, true);
+    fleet_heal(f);
+    fleet_pass_ms(f, 1500);
+    ck_assert_int_eq(log_end(fleet_partition(f, 3, "t")->log), 4);
     fleet_stop(f, 2);
-    fleet_pass_ms(f, 4000);
+    fleet_pass_ms(f, 2500);
     ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader -1"));
     ck_assert_int_eq(reported_end(3), -1);
     fleet_hold_disk(f, 3, false);
@@ -262,6 +312,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_trim_spares_records_of_later_leader_epochs);
     tcase_add_loop_test(tc, an_empty_replica_that_returns_copies_from_the_leaders_start,
                         0, 2);
+    tcase_add_test(tc, an_eligible_replica_without_records_goes_on_where_it_is);
+    tcase_add_test(tc, a_restarted_replica_whose_doubt_was_omitted_waits_to_be_compared);
     tcase_add_test(tc, a_full_follower_puts_off_a_truncation);
     tcase_add_loop_test(
         tc, two_of_three_replicas_need_not_wait_for_the_third_after_a_power_cut, 0, 2);

@@ -218,6 +218,67 @@ START_TEST(a_snapshot_does_not_replace_commits_that_the_leader_never_had)
 }
 END_TEST
 
+static void forge_short_history(Leat__ReplicaFetchResponse *a, struct writer *payload)
+{
+    for (size_t i = 0; i < a->n_partitions; i++) {
+        a->partitions[i]->diverging_epoch = 0;
+        a->partitions[i]->diverging_end = 0;
+    }
+}
+
+START_TEST(a_replica_with_only_a_snapshot_keeps_what_its_leader_lacks)
+{
+    const struct partition *p;
+    int64_t end;
+
+    fleet_start(f, away);
+    fleet_pass_ms(f, 6000);
+    p = fleet_partition(f, away, "__groups");
+    end = log_end(p->log);
+    ck_assert_int_eq(log_start(p->log), end);
+    ck_assert_int_eq(partition_committed(p), end);
+    fleet_stop(f, 3);
+    fleet_forge_answers(f, leader, forge_short_history);
+    commit_group(0);
+    fleet_pass_ms(f, 1000);
+    ck_assert_ptr_nonnull(
+        strstr(fake_wire_logged(fleet_wire(f, away)), "replica_conflict"));
+    ck_assert_int_ge(log_end(fleet_partition(f, away, "__groups")->log), end);
+}
+END_TEST
+
+/* The unclean leader has trimmed its log, and its snapshot is behind the old leader's. */
+START_TEST(a_state_that_is_ahead_of_an_unclean_leaders_snapshot_is_given_up)
+{
+    const int32_t old = leader;
+    int64_t applied;
+
+    for (int i = 0; i < 60; i++)
+        commit_group(i);
+    applied = machine_applied(fleet_partition(f, old, "__groups")->machine);
+    fleet_stop(f, 3);
+    fleet_stop(f, old);
+    fleet_start(f, away);
+    fleet_pass_ms(f, 6000);
+    fleet_elect(f, "__groups", true);
+    fleet_move(f, "__groups", (const int32_t[]){away, 1, old}, 3);
+    fleet_pass_ms(f, 3000);
+    leader = away;
+    for (int i = 0; i < 12; i++) {
+        commit_group(i);
+        if (i % 4 == 3)
+            fleet_pass_in_steps(f, 21000, 10);
+    }
+    ck_assert_int_gt(log_start(fleet_partition(f, leader, "__groups")->log), 0);
+    ck_assert_int_lt(log_end(fleet_partition(f, leader, "__groups")->log), applied);
+    fleet_start(f, old);
+    fleet_pass_ms(f, 6000);
+    ck_assert_int_eq(log_end(fleet_partition(f, old, "__groups")->log),
+                     log_end(fleet_partition(f, leader, "__groups")->log));
+    ck_assert_ptr_null(strstr(fake_wire_logged(fleet_wire(f, old)), "snapshot_refused"));
+}
+END_TEST
+
 START_TEST(snapshots_carry_the_newest_leader_epochs)
 {
     thresholds_set("broker/core/group/snapshot.c", "EPOCHS_KEPT", 2);
@@ -238,6 +299,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_snapshot_above_1_gib_is_fetched, 0, 2);
     tcase_add_loop_test(tc, a_snapshot_does_not_replace_commits_that_the_leader_never_had,
                         0, 3);
+    tcase_add_test(tc, a_replica_with_only_a_snapshot_keeps_what_its_leader_lacks);
+    tcase_add_test(tc, a_state_that_is_ahead_of_an_unclean_leaders_snapshot_is_given_up);
     tcase_add_test(tc, snapshots_carry_the_newest_leader_epochs);
     tcase_add_test(tc, an_interrupted_transfer_begins_again);
     tcase_add_test(tc, a_snapshot_that_cannot_be_written_is_fetched_again);
