@@ -138,6 +138,8 @@ class Problems(ClusterTest):
         cluster.nodes[0].launch()
         until(lambda: "has not joined its cluster" in cluster.leat(
             "cluster", "check", "-b", cluster.addresses.split(",")[0], "--timeout", "2s").stderr, 30)
+        self.assertEqual(cluster.leat("cluster", "check", "-b", cluster.addresses.split(",")[0],
+                                      "--timeout", "2s").returncode, 3)
         cluster.nodes[2].args += ["--cluster.secret.file", self.other_secret()]
         cluster.nodes[1].launch()
         cluster.nodes[2].launch()

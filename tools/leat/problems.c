@@ -2,6 +2,7 @@
  *
  * What is wrong: a table (leat cluster problems), sentences under the status, or an exit
  * code for a monitor (leat cluster check). */
+#include "proto/base/status.h"
 #include "tools/leat/output.h"
 #include "tools/leat/run.h"
 #include "tools/leat/screen.h"
@@ -90,7 +91,7 @@ int run_cluster_check(struct invocation *i)
     int code = survey_take(&s, i);
 
     if (code != EXIT_DONE)
-        return code;
+        return s.failure == STATUS_NOT_READY ? EXIT_UNREACHABLE : code;
     code = !survey_is_healthy(&s) ? EXIT_UNMET
            : s.problem_count > 0  ? EXIT_WARNING
                                   : EXIT_DONE;

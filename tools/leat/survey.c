@@ -414,10 +414,13 @@ int survey_take(struct survey *s, struct invocation *i)
     leat_client *client = session_client(i->session);
     leat_error error;
 
+    *s = (struct survey){0};
     if (client == NULL)
         return EXIT_REFUSED;
-    if (survey_open(s, client, session_timeout_ms(i->session), &error) != LEAT_OK)
+    if (survey_open(s, client, session_timeout_ms(i->session), &error) != LEAT_OK) {
+        s->failure = error.code;
         return fail_error(i->output, &error);
+    }
     survey_probe_brokers(s, i->session, session_timeout_ms(i->session));
     return EXIT_DONE;
 }

@@ -16,6 +16,7 @@ struct survey {
     leat_problem_row *problems; /* the most severe first */
     size_t problem_count;
     uint64_t unlisted;
+    int failure; /* libleat's code */
 
     /* Private: what the rows point into. */
     leat_reply *listed;
@@ -31,7 +32,8 @@ int survey_open(struct survey *s, leat_client *client, int timeout_ms, leat_erro
 void survey_probe_brokers(struct survey *s, struct session *session, int timeout_ms);
 void survey_release(struct survey *s);
 
-/* Both steps. An exit code; it prints its own errors. */
+/* Both steps. An exit code; it prints its own errors. After a failure only `failure` is
+ * set. */
 int survey_take(struct survey *s, struct invocation *i);
 
 /* That broker answered survey_probe_brokers. */

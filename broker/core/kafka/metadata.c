@@ -186,8 +186,7 @@ static void on_created(struct kafka_call *c, struct kafka_ask *a)
 /* ---- the question --------------------------------------------------------------------
  */
 
-/* A client that hears of no broker comes again: so one that does not know the cluster yet
- * says nothing. */
+/* A client that hears of no broker asks again. */
 static const Leat__MetadataResponse *told(const struct kafka_ask *a)
 {
     static const Leat__MetadataResponse nothing = LEAT__METADATA_RESPONSE__INIT;
@@ -204,6 +203,12 @@ static void on_metadata(struct kafka_call *c, struct kafka_ask *a)
 {
     struct lookup *l = c->work;
 
+    /* librdkafka asks another broker only once this connection is closed. */
+    if (a->request.status == STATUS_NOT_READY) {
+        kafka_hang_up(c, "this broker is not part of a cluster with a controller, so the "
+                         "client must ask another one");
+        return;
+    }
     l->told = told(a);
     if (may_create(c)) {
         l->refused = kafka_alloc(c, l->told->n_topics * sizeof *l->refused);

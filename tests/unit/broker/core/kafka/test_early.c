@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The port is open, and the broker does not know its cluster yet: who asks for metadata
- * waits for it, but not for ever. */
+ * waits for it, but not for ever. Then its connection is closed. */
 #include "broker/core/metadata/image.h"
 #include "tests/unit/broker/core/kafka/scene.h"
 #include "tests/support/suite.h"
+
+#include <string.h>
 
 enum { PATIENCE_MS = 5000 };
 
@@ -73,9 +75,9 @@ START_TEST(without_a_cluster_the_wait_ends)
     fake_wire_pass_ms(w, PATIENCE_MS / 2 - 1);
     ck_assert_str_eq(hear(), "");
     fake_wire_pass_ms(w, 1);
-    ck_assert_str_eq(hear(), "Metadata#1: cluster_id='AQIDAAAAAAAAAAAAAAAAAA'\n");
+    ck_assert_ptr_nonnull(strstr(hear(), "the client must ask another one"));
     fake_wire_pass_ms(w, PATIENCE_MS / 2);
-    ck_assert_str_eq(hear(), "Metadata#2: cluster_id='AQIDAAAAAAAAAAAAAAAAAA'\n");
+    ck_assert_ptr_nonnull(strstr(hear(), "the client must ask another one"));
     scene_end();
 }
 END_TEST
