@@ -14,6 +14,7 @@ struct session {
     int32_t node_id;
     int64_t heard_ms;
     int64_t applied;
+    bool is_stale; /* its present process started on a copy that was recognised as old */
     int64_t former_applied; /* `applied` when its present process registered */
     int64_t left; /* what others must have applied before it stops; -1: not known yet */
     struct log_faults faults;    /* by its newest heartbeat: logs that do not open, */

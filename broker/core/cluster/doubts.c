@@ -163,6 +163,7 @@ static int32_t controller_recently_in_sync(const struct controller *c,
                                            const struct image_partition *p)
 {
     const struct terms *terms = &c->o.image->terms;
+    const struct session *left = session_of(c, p->last_left);
 
     if (p->last_left == 0 || p->last_left_at <= terms->list[terms->count - 1].offset)
         return 0; /* this controller does not know who applied it */
@@ -175,7 +176,7 @@ static int32_t controller_recently_in_sync(const struct controller *c,
             (is_restarted ? s->former_applied : s->applied) > p->last_left_at)
             return 0;
     }
-    return p->last_left;
+    return left != NULL && !left->is_stale ? p->last_left : 0;
 }
 
 void controller_add_faults(const struct controller *c, const struct topic *topic,

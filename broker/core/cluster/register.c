@@ -196,6 +196,7 @@ static void finish_registration(struct task *t)
     controller_session(c, b->node_id)->left = -1;
     controller_session(c, b->node_id)->former_applied =
         controller_session(c, b->node_id)->applied;
+    controller_session(c, b->node_id)->is_stale = reg->is_stale;
     session_forget(controller_session(c, b->node_id));
     if (reg->is_stale)
         registration_log_stale(c, b->node_id);

@@ -178,14 +178,21 @@ static bool tail_continues(const struct replica_tail *longer,
              longer->previous_end >= shorter->end));
 }
 
+/* A log without an epoch may be from before an unclean election; one with this epoch is
+ * not.
+ */
+static bool epoch_follows_unclean(int32_t epoch, const struct image_partition *p)
+{
+    return p->unclean_epoch > 0 && epoch >= p->unclean_epoch;
+}
+
 /* `old` lacks committed records, and no unclean election has given them up. */
 static bool tail_proves_old(const struct replica_tail *proof,
                             const struct replica_tail *old,
                             const struct image_partition *p, const struct elect_rules *r)
 {
-    const bool has_same_history =
-        proof->node_id == r->recently_in_sync ||
-        image_has(p->eligible, p->eligible_count, proof->node_id);
+    const bool was_in_sync = proof->node_id == r->recently_in_sync ||
+                             image_has(p->eligible, p->eligible_count, proof->node_id);
     const bool is_current =
         p->unclean_epoch == 0 || proof->last_epoch >= p->unclean_epoch;
 
@@ -194,10 +201,10 @@ static bool tail_proves_old(const struct replica_tail *proof,
         return true;
     /* A log that a trim or retention has emptied has no epoch to compare. */
     if (old->last_epoch < 0)
-        return proof->end > old->end && proof->committed >= old->end &&
-               (is_current || has_same_history);
+        return proof->end > old->end && proof->committed >= old->end && is_current;
     if (proof->last_epoch < 0)
-        return proof->committed > old->end && has_same_history;
+        return proof->committed > old->end && was_in_sync &&
+               !epoch_follows_unclean(old->last_epoch, p);
     return proof->committed > old->end && proof->last_epoch > old->last_epoch &&
            is_current;
 }
@@ -289,9 +296,14 @@ static const struct doubt *doubt_about(const struct elect_rules *r, int32_t id)
     return NULL;
 }
 
-static bool goes_further(const struct doubt *a, const struct doubt *b)
+static bool goes_further(const struct doubt *a, const struct doubt *b,
+                         const struct image_partition *p)
 {
-    if (a->last_epoch != b->last_epoch && a->last_epoch >= 0 && b->last_epoch >= 0)
+    const bool has_epochs = a->last_epoch >= 0 && b->last_epoch >= 0;
+
+    if (a->last_epoch != b->last_epoch &&
+        (has_epochs || epoch_follows_unclean(a->last_epoch, p) ||
+         epoch_follows_unclean(b->last_epoch, p)))
         return a->last_epoch > b->last_epoch;
     return a->end != b->end ? a->end > b->end : a->is_restart && !b->is_restart;
 }
@@ -341,7 +353,7 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
             return p->replicas[i];
         compared++;
         has_restart |= doubt->is_restart;
-        if (best == NULL || goes_further(doubt, best))
+        if (best == NULL || goes_further(doubt, best, p))
             best = doubt;
     }
     recent = rules_find_tail(r, r->recently_in_sync);

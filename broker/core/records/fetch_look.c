@@ -110,13 +110,16 @@ static bool is_empty(const struct node *n, const struct fetch *f,
                      const struct fetch_part *part, const struct partition *p)
 {
     const struct image_partition *ip;
+    bool has_one_history; /* below its offset */
 
     if (part->last_epoch >= 0 || p->machine != NULL || part->offset > log_end(p->log))
         return false;
     ip = &image_topic_by_id(n->image, p->topic_id)->partitions[p->number];
+    has_one_history = ip->unclean_epoch == 0 ||
+                      (ip->start_epoch >= ip->unclean_epoch && part->offset <= ip->start);
     return part->offset == part->log_start ||
            image_has(ip->in_sync, ip->in_sync_count, f->node_id) ||
-           image_has(ip->eligible, ip->eligible_count, f->node_id) ||
+           (image_has(ip->eligible, ip->eligible_count, f->node_id) && has_one_history) ||
            leader_replica_end(p->leader, f->node_id) >= part->offset;
 }
 

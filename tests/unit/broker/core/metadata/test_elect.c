@@ -595,7 +595,22 @@ START_TEST(a_longer_log_leads_instead_of_an_emptied_copy)
     ck_assert_int_eq(elect_with(&r), 2);
     record.p.unclean_epoch = 3;
     ck_assert_int_eq(elect_with(&r), 1);
-    r.recently_in_sync = 2;
+}
+END_TEST
+
+START_TEST(an_emptied_copy_does_not_beat_records_that_follow_an_unclean_election)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, 2, -1);
+    record.p.unclean_epoch = 3;
+    r = rules();
+    r.doubts[r.doubt_count++] = (struct doubt){1, -1, 1000, true};
+    r.doubts[r.doubt_count++] = (struct doubt){2, 3, 200, true};
+    add_tail(&r, 1, -1, 1000);
+    add_tail(&r, 2, 3, 200);
+    r.tails[0].committed = 1000;
     ck_assert_int_eq(elect_with(&r), 2);
 }
 END_TEST
@@ -826,6 +841,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_full_leader_hands_over_only_to_a_replica_with_room);
     tcase_add_test(tc, a_longer_log_leads_instead_of_an_emptied_copy);
     tcase_add_test(tc, a_log_that_retention_has_emptied_leads_instead_of_a_shorter_copy);
+    tcase_add_test(tc,
+                   an_emptied_copy_does_not_beat_records_that_follow_an_unclean_election);
     tcase_add_test(tc, the_newest_epoch_decides_between_the_doubtful);
     tcase_add_test(tc, nobody_leads_who_may_still_say_that_he_is_in_doubt);
 }

@@ -180,6 +180,8 @@ START_TEST(an_empty_replica_that_returns_copies_from_the_leaders_start)
 }
 END_TEST
 
+/* After an unclean election (_i == 1) it may be a copy that has trimmed another history.
+ */
 START_TEST(an_eligible_replica_without_records_goes_on_where_it_is)
 {
     fleet_create(f, "u", (const int32_t[]){2, 3}, 2, "2");
@@ -191,10 +193,13 @@ START_TEST(an_eligible_replica_without_records_goes_on_where_it_is)
     fleet_stop(f, 2);
     fleet_start(f, 2);
     fleet_pass_ms(f, 3000);
+    image_topic(node_image(fake_wire_node(fleet_wire(f, 2), 0)), bytes_of("u"))
+        ->partitions[0]
+        .unclean_epoch = _i;
     fleet_start(f, 3);
     fleet_pass_ms(f, 3000);
     ck_assert_ptr_nonnull(strstr(fleet_tell(f, "u"), "leader 2"));
-    ck_assert_str_eq(fleet_log(f, 3, "u"), "3..3/3");
+    ck_assert_str_eq(fleet_log(f, 3, "u"), _i == 0 ? "3..3/3" : "0..3/3");
 }
 END_TEST
 
@@ -312,7 +317,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_trim_spares_records_of_later_leader_epochs);
     tcase_add_loop_test(tc, an_empty_replica_that_returns_copies_from_the_leaders_start,
                         0, 2);
-    tcase_add_test(tc, an_eligible_replica_without_records_goes_on_where_it_is);
+    tcase_add_loop_test(tc, an_eligible_replica_without_records_goes_on_where_it_is, 0,
+                        2);
     tcase_add_test(tc, a_restarted_replica_whose_doubt_was_omitted_waits_to_be_compared);
     tcase_add_test(tc, a_full_follower_puts_off_a_truncation);
     tcase_add_loop_test(
