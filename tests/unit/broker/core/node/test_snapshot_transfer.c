@@ -165,13 +165,17 @@ static enum status spoil_first_transfer(int32_t caller, int32_t callee,
 {
     Leat__FetchSnapshotResponse *a = (void *)m;
 
-    /* The snapshot is installed, and the leader finds that its own log ends earlier. */
+    /* The snapshot is installed, and an unclean leader finds that its own log ends
+     * earlier. */
     if (fault == DIVERGED && caller == 3 && pieces == 3 &&
         m->descriptor == &leat__replica_fetch_request__descriptor) {
         Leat__ReplicaFetchPartition *p =
             ((Leat__ReplicaFetchRequest *)(void *)m)->partitions[0];
 
         p->offset += p->offset > 0;
+        image_topic(node_image(node_of(3, 0)), bytes_of("__groups"))
+            ->partitions[0]
+            .unclean_epoch = INT32_MAX;
     }
     if (m->descriptor != &leat__fetch_snapshot_response__descriptor || ++pieces != 2)
         return STATUS_OK;

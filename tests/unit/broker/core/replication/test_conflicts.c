@@ -6,6 +6,7 @@
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
+#include "proto/record/batch.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/replication/fleet.h"
@@ -285,22 +286,31 @@ static int64_t reported_end(int32_t id)
     return end;
 }
 
+/* The metadata shares the disk, so the late batch is appended once the leader is gone. */
 START_TEST(the_end_of_a_leaderless_log_is_reported_once_it_is_durable)
 {
+    struct node *n = fake_wire_node(fleet_wire(f, 3), 0);
+    struct writer late = writer_growing();
+    struct batch b;
+
     fleet_cut(f, 2, 3);
     fleet_produce(f, 2, "t", 1);
     fleet_pass_ms(f, 6000);
-    fleet_hold_disk(f, 3, true);
-    fleet_heal(f);
-    fleet_pass_ms(f, 1500);
-    ck_assert_int_eq(log_end(fleet_partition(f, 3, "t")->log), 4);
     fleet_stop(f, 2);
-    fleet_pass_ms(f, 2500);
-    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader -1"));
+    fleet_pass_ms(f, 3000);
+    ck_assert_int_eq(reported_end(3), 3);
+    ask_add_batch(&(struct ask_batch){.records = 1, .bytes = 1}, &late);
+    batch_stamp(late.data, 3, partition_tail_epoch(fleet_partition(f, 3, "t")));
+    ck_assert(!batch_parse((struct bytes){late.data, late.len}, &b));
+    fleet_hold_disk(f, 3, true);
+    partition_append_replica(fleet_partition(f, 3, "t"), &b, late.data, n->now);
+    inner(n)->tail_reports.is_due = true;
+    fleet_pass_ms(f, 500);
     ck_assert_int_eq(reported_end(3), -1);
     fleet_hold_disk(f, 3, false);
-    fleet_pass_ms(f, 2000);
+    fleet_pass_ms(f, 500);
     ck_assert_int_eq(reported_end(3), 4);
+    writer_release(&late);
 }
 END_TEST
 
