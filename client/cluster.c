@@ -361,6 +361,7 @@ static void on_metadata(void *owner, const struct answer *answer)
     c->request = NULL;
     if (!st)
         st = metadata_apply(c, (const void *)answer->message);
+    c->lacks_controller = !st && c->controller_id < 0;
     c->last = st;
     snprintf(c->last_text, sizeof c->last_text, "%s", st ? answer->text : "");
     if (st) {
@@ -388,10 +389,18 @@ static int64_t patience_ms(const struct cluster *c)
     return most < patience ? most : patience;
 }
 
+/* A broker without a controller may be cut off from the others, with stale metadata. */
+static struct connection *cluster_metadata_source(struct cluster *c)
+{
+    struct connection *other = c->lacks_controller ? cluster_another(c, c->asked) : NULL;
+
+    return other != NULL ? other : cluster_any(c);
+}
+
 static void ask(struct engine_task *t)
 {
     struct cluster *c = container_of(t, struct cluster, task);
-    struct connection *via = cluster_any(c);
+    struct connection *via = cluster_metadata_source(c);
     struct writer w = writer_growing();
     enum status st;
 

@@ -69,6 +69,7 @@ struct cluster {
     int64_t asked_ms; /* when the last one began */
     unsigned failures;
     const struct connection *asked; /* for metadata, the last time */
+    bool lacks_controller;          /* that broker's answer named none */
     int32_t controller_id;
     int32_t coordinator_id; /* of all groups; 0: unknown */
     uint64_t heartbeats;    /* and joins, that it has accepted */

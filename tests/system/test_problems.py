@@ -94,6 +94,21 @@ class Problems(ClusterTest):
             20,
         )
 
+    def test_a_broker_without_a_controller_does_not_speak_for_the_others(self):
+        cluster = self.loopback_cluster()
+        directory = os.path.join(self.directory, "apart")
+        os.mkdir(directory)
+        apart = Cluster(directory, 3)
+        self.brokers.extend(apart.nodes)
+        isolated = apart.nodes[0]
+        isolated.launch()
+        until(lambda: cluster.leat("cluster", "status", "-b", isolated.public).returncode == UNMET, 20)
+        addresses = f"{isolated.public},{cluster.addresses}"
+        status = cluster.ask("cluster", "status", "-b", addresses)
+        self.assertIn("no contact with the controller", status)
+        self.assertNotIn("there is no controller", status)
+        cluster.ask("cluster", "wait", "--count", "3", "-b", addresses, "--timeout", "20s")
+
     def test_an_unreachable_advertised_address_is_named_everywhere(self):
         address = f"127.0.0.1:{free_port()}"
         broker = self.broker(args=["--advertise", address])

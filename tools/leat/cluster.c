@@ -160,6 +160,9 @@ static bool wait_find_silent_broker(const struct survey *s, int64_t waited_ms, c
     return false;
 }
 
+/* Longer than an election: the broker that is asked may be cut off from the others. */
+enum { WAIT_ASK_OTHERS_MS = 3000 };
+
 static bool is_met(struct invocation *i, int64_t wanted, int64_t waited_ms,
                    int patience_ms, char *why, size_t size)
 {
@@ -176,6 +179,8 @@ static bool is_met(struct invocation *i, int64_t wanted, int64_t waited_ms,
             snprintf(why, size, "%s", client ? error.text : "no broker can be reached");
         return false;
     }
+    if (s.health.controller_id < 0 && waited_ms >= WAIT_ASK_OTHERS_MS)
+        survey_probe_brokers(&s, i->session, patience_ms);
     for (size_t at = 0; (row = leat_reply_broker_state(s.brokers, at)) != NULL; at++)
         active += strcmp(row->state, "active") == 0;
     snprintf(why, size,
@@ -189,7 +194,8 @@ static bool is_met(struct invocation *i, int64_t wanted, int64_t waited_ms,
         is_ready = !wait_find_problem(&s, waited_ms, why, size) && is_ready &&
                    s.health.leaderless == 0 && s.health.under_replicated == 0;
     if (flag_given(i, "healthy") && is_ready) {
-        survey_probe_brokers(&s, i->session, patience_ms);
+        if (s.probe_count == 0)
+            survey_probe_brokers(&s, i->session, patience_ms);
         is_ready = !wait_find_problem(&s, waited_ms, why, size) &&
                    !wait_find_silent_broker(&s, waited_ms, why, size);
         wait_mention_single_voter(&s, why, size);

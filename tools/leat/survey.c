@@ -23,12 +23,14 @@ struct survey_probe {
     leat_client *client;
     pthread_t thread;
     bool has_thread;
+    bool seeks_controller; /* the survey's first broker knew none */
 
     leat_error error;
     int code;
     int32_t answered_by; /* 0: nobody, or a release that does not say */
     leat_reply *problems;
     uint64_t unlisted;
+    struct survey view; /* with seeks_controller: the cluster as seen from there */
     char place[24], text[ADDRESS_MAX + 400]; /* of its own problem, if it failed */
 };
 
@@ -107,8 +109,10 @@ int survey_open(struct survey *s, leat_client *client, int timeout_ms, leat_erro
 
 void survey_release(struct survey *s)
 {
-    for (size_t i = 0; i < s->probe_count; i++)
+    for (size_t i = 0; i < s->probe_count; i++) {
         leat_reply_free(s->probes[i].problems);
+        survey_release(&s->probes[i].view);
+    }
     free(s->probes);
     free(s->problems);
     leat_reply_free(s->listed);
@@ -156,7 +160,8 @@ static void survey_add_probe(struct survey *s, const char *address, int32_t adve
             return;
     s->probes = must_realloc(s->probes, (s->probe_count + 1) * sizeof *s->probes);
     p = &s->probes[s->probe_count++];
-    *p = (struct survey_probe){.advertised_by = advertised_by};
+    *p = (struct survey_probe){.advertised_by = advertised_by,
+                               .seeks_controller = s->health.controller_id < 0};
     snprintf(p->address, sizeof p->address, "%s", address);
 }
 
@@ -227,9 +232,12 @@ static void survey_ignore_log(int level, const char *message, void *arg)
 static void *survey_probe_run(void *arg)
 {
     struct survey_probe *p = arg;
+    leat_error ignored;
 
     p->code = leat_problems_describe_local(p->client, &p->problems, &p->unlisted,
                                            &p->answered_by, p->timeout_ms, &p->error);
+    if (p->code == LEAT_OK && p->seeks_controller)
+        (void)survey_open(&p->view, p->client, p->timeout_ms, &ignored);
     leat_client_close(p->client, 0);
     return NULL;
 }
@@ -275,6 +283,23 @@ bool survey_has_reached(const struct survey *s, int32_t node_id)
             return true;
     }
     return false;
+}
+
+/* The broker that was asked first may be the only one without a controller. */
+static void survey_adopt_view_with_controller(struct survey *s)
+{
+    for (size_t i = 0; i < s->probe_count && s->health.controller_id < 0; i++) {
+        struct survey *view = &s->probes[i].view, first = *s;
+
+        if (view->listed == NULL || view->health.controller_id < 0)
+            continue;
+        *s = *view;
+        s->probes = first.probes;
+        s->probe_count = first.probe_count;
+        first.probes = NULL;
+        first.probe_count = 0;
+        *view = first;
+    }
 }
 
 /* Few of the cluster's problems differ between brokers for long: a broker that is cut off
@@ -399,6 +424,7 @@ void survey_probe_brokers(struct survey *s, struct session *session, int timeout
     survey_add_others(s, session_brokers(session), has_advertised);
     survey_run_probes(s, conf, probe_ms);
     leat_conf_free(conf);
+    survey_adopt_view_with_controller(s);
     for (size_t i = 0; i < s->probe_count; i++)
         if (s->probes[i].answered_by != 0)
             survey_merge_probe(s, &s->probes[i]);

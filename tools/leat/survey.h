@@ -28,7 +28,8 @@ struct survey {
  * survey_release must follow. */
 int survey_open(struct survey *s, leat_client *client, int timeout_ms, leat_error *error);
 /* Once, after survey_open: asks each broker directly, for two seconds at most, and tells
- * the controller if the set of unreachable addresses has changed. */
+ * the controller if the set of unreachable addresses has changed. If survey_open found no
+ * controller and another broker has one, that broker's view replaces the first. */
 void survey_probe_brokers(struct survey *s, struct session *session, int timeout_ms);
 void survey_release(struct survey *s);
 

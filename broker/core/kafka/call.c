@@ -174,3 +174,11 @@ void kafka_hang_up(struct kafka_call *c, const char *why)
     c->hang_up = why;
     finish(c);
 }
+
+bool kafka_hang_up_if_isolated(struct kafka_call *c)
+{
+    if (!node_is_isolated(c->node))
+        return false;
+    kafka_hang_up(c, "this broker has no controller, so the client must ask another one");
+    return true;
+}

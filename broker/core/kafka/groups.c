@@ -110,6 +110,8 @@ KAFKA_HANDLER(find_coordinator)
     Leat__FindCoordinatorRequest *m =
         KAFKA_NATIVE(Leat__FindCoordinatorRequest, leat__find_coordinator_request, c);
 
+    if (kafka_hang_up_if_isolated(c))
+        return;
     m->group = (char *)"any";
     if (q->key_type == KEY_GROUP)
         kafka_ask_freely(c, RPC_FIND_COORDINATOR, &m->base, on_coordinator);

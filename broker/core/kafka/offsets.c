@@ -91,9 +91,12 @@ static void on_listed(struct kafka_call *c, struct kafka_ask *a)
         result->name = topic->name;
         result->partitions =
             KAFKA_ANSWER(list_offsets_partition_result, c, topic->n_partitions);
-        for (size_t i = 0; i < topic->n_partitions; i++)
+        for (size_t i = 0; i < topic->n_partitions; i++) {
             tell_offset(told(a, t, i), c->version, &topic->partitions[i],
                         &result->partitions[i]);
+            if (result->partitions[i].error != 0 && kafka_hang_up_if_isolated(c))
+                return;
+        }
         result->n_partitions = topic->n_partitions;
     }
     kafka_answer(c, out);

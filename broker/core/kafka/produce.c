@@ -190,6 +190,8 @@ KAFKA_HANDLER(produce)
         KAFKA_NATIVE(Leat__ProduceRequest, leat__produce_request, c);
     struct bytes *batches = kafka_alloc(c, count_partitions(in) * sizeof *batches);
 
+    if (kafka_hang_up_if_isolated(c))
+        return;
     c->carrier->batches = batches;
     q->acks = in->acks;
     q->timeout_ms = in->timeout_ms;

@@ -236,6 +236,9 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
     if (part->offset >= part->upto && p->in_sync_count < p->min_in_sync &&
         !fetch_is_for_repair(f))
         part->status = partition_settled(p);
+    /* The consumer would wait here while a new leader has more. */
+    if (part->offset >= part->upto && node_is_isolated(n) && !fetch_is_for_repair(f))
+        part->status = STATUS_NOT_LEADER;
     part->is_unsettled = part->status != STATUS_OK;
     part->preferred_replica = nearer(n, f, part, p);
 }

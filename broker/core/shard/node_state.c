@@ -17,6 +17,8 @@ void timer_stop(struct node *n, struct timer *t)
     heap_remove(&n->timers, &t->at);
 }
 
+enum { ISOLATED_AFTER_MS = 2000 };
+
 int32_t node_controller(const struct node *n, struct endpoint *at)
 {
     *at = n->view.controller_at;
@@ -31,6 +33,12 @@ int64_t node_broker_epoch(const struct node *n)
 bool node_is_heard(const struct node *n)
 {
     return n->now.mono_ms < n->view.heard_until_ms;
+}
+
+bool node_is_isolated(const struct node *n)
+{
+    return n->view.controller < 0 &&
+           n->view.heard_until_ms < n->now.mono_ms - ISOLATED_AFTER_MS;
 }
 
 int node_level(const struct node *n)

@@ -95,6 +95,9 @@ int32_t node_controller(const struct node *n, struct endpoint *at);
 int64_t node_broker_epoch(const struct node *n);
 /* The controller has heard this broker lately: what only a leader may say may be said. */
 bool node_is_heard(const struct node *n);
+/* It knows no controller, and its lease expired longer ago than an election takes. The
+ * other brokers may have a controller and new leaders. */
+bool node_is_isolated(const struct node *n);
 /* The feature level in force, by what this shard knows of the metadata. */
 int node_level(const struct node *n);
 

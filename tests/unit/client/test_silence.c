@@ -14,6 +14,7 @@ enum { FIRST = 1, SECOND = 2, SOON_MS = 10000, REQUEST_MS = 60000, MANY = 3000 }
 
 static struct fake_broker *other; /* the second one */
 static atomic_int leader;
+static atomic_bool is_first_isolated;
 
 static bool answer_metadata(struct fake_request *r, void *arg)
 {
@@ -30,6 +31,10 @@ static bool answer_metadata(struct fake_request *r, void *arg)
     a.port = fake_broker_port(broker);
     b.port = fake_broker_port(other);
     m.controller_id = m.coordinator_id = p.leader = atomic_load(&leader);
+    if (arg == &broker && atomic_load(&is_first_isolated)) {
+        m.controller_id = -1;
+        p.leader = FIRST;
+    }
     p.leader_epoch = p.leader;
     t.name = (char *)"orders";
     t.topic_id = (ProtobufCBinaryData){sizeof id, id};
@@ -61,7 +66,8 @@ static void begin(void)
     fake_broker_topic(other, "orders", 1);
     append_to(broker, 5);
     append_to(other, 7);
-    fake_broker_handle(broker, RPC_METADATA, answer_metadata, NULL);
+    atomic_store(&is_first_isolated, false);
+    fake_broker_handle(broker, RPC_METADATA, answer_metadata, &broker);
     fake_broker_handle(other, RPC_METADATA, answer_metadata, NULL);
 }
 
@@ -106,6 +112,28 @@ START_TEST(reading_goes_on_at_the_new_leader)
     ck_assert_int_eq(next_in_spite(c), 5);
     ck_assert_int_eq(next_in_spite(c), 6);
     ck_assert_int_lt(engine_now_ms() - began_ms, SOON_MS);
+    ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
+}
+END_TEST
+
+static bool refuse_fetch(struct fake_request *r, void *arg)
+{
+    (void)arg;
+    fake_refuse(r, STATUS_NOT_LEADER, NULL);
+    return true;
+}
+
+START_TEST(stale_metadata_of_a_broker_without_a_controller_are_not_relied_on)
+{
+    leat_consumer *c = open_with(CONF("auto.offset.reset", "earliest"));
+
+    assign(c, "orders", 0, 0);
+    for (int64_t n = 0; n < 5; n++)
+        ck_assert_int_eq(next_offset(c), n);
+    atomic_store(&is_first_isolated, true);
+    atomic_store(&leader, SECOND);
+    fake_broker_handle(broker, RPC_FETCH, refuse_fetch, NULL);
+    ck_assert_int_eq(next_in_spite(c), 5);
     ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
 }
 END_TEST
@@ -220,6 +248,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, reading_goes_on_at_the_new_leader);
+    tcase_add_test(tc, stale_metadata_of_a_broker_without_a_controller_are_not_relied_on);
     tcase_add_test(tc, questions_go_on_at_the_new_coordinator);
     tcase_add_test(tc, what_any_broker_knows_another_one_tells);
     tcase_add_test(tc, slow_metadata_come_at_last);

@@ -4,6 +4,7 @@
  * that these clients understand. */
 #include "broker/core/kafka/kafka.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/shard/node_state.h"
 #include "tests/unit/broker/core/kafka/scene.h"
 #include "tests/support/suite.h"
 
@@ -495,9 +496,69 @@ START_TEST(epochs_have_their_ends)
 }
 END_TEST
 
+/* ---- a broker that is cut off from the controller ---- */
+
+static void lose_controller(int64_t lease_expired_ms)
+{
+    struct cluster_view *view = &fake_wire_node(w, 0)->view;
+
+    view->controller = -1;
+    view->heard_until_ms = fake_wire_now(w).mono_ms - lease_expired_ms;
+}
+
+static bool was_sent_away(void)
+{
+    return strstr(hear(), "the client must ask another one") != NULL;
+}
+
+START_TEST(an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver)
+{
+    const bool is_isolated = _i == 1;
+    const int64_t expired_ms = is_isolated ? 2001 : 2000, earliest = -2, latest = -1;
+    struct kafka_find_coordinator_request *find;
+
+    /* One shard answers at once, before the node's next turn restores its view. */
+    scene_end();
+    w = fake_wire_new(1);
+    k = kafka_client_new(w);
+    ask_create(w, "t", 1);
+    fake_wire_run(w);
+    produce_to("t", 0, 1, 0);
+    hear();
+    lose_controller(expired_ms);
+    fetch(11, &(struct ask){.max_bytes = 1000}, 1, 0, 1000);
+    ck_assert(!was_sent_away());
+    lose_controller(expired_ms);
+    list(4, &earliest, 1);
+    ck_assert(!was_sent_away());
+
+    lose_controller(expired_ms);
+    ask_fetch(w, &(struct ask_fetch){
+                     .topic = "t", .offsets = {1}, .count = 1, .max_bytes = 1000});
+    fake_wire_run(w);
+    ck_assert(is_isolated == (strstr(fake_wire_said(w), "NOT_LEADER") != NULL));
+    lose_controller(expired_ms);
+    fetch(11, &(struct ask){.offset = 1, .max_bytes = 1000}, 1, 0, 1000);
+    ck_assert(is_isolated == was_sent_away());
+    lose_controller(expired_ms);
+    list(4, &latest, 1);
+    ck_assert(is_isolated == was_sent_away());
+    lose_controller(expired_ms);
+    produce_to("t", 0, 1, 0);
+    ck_assert(is_isolated == was_sent_away());
+    lose_controller(expired_ms);
+    find = KAFKA_ASK(k, find_coordinator_request, 1);
+    find->key = "g";
+    kafka_client_ask(k, KAFKA_FIND_COORDINATOR, 2, find);
+    ck_assert(is_isolated == was_sent_away());
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
+    tcase_add_loop_test(
+        tc, an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver, 0, 2);
     tcase_add_test(tc, batches_lie_between_the_names_of_their_partitions);
     tcase_add_test(tc, a_broker_that_stops_sends_producers_away);
     tcase_add_test(tc, old_clients_hear_less);

@@ -2,6 +2,7 @@ foreach name, how : {
   'change': pure,
   'contradictions': pure,
   'elect': pure,
+  'elect_compare': pure,
   'image': pure,
   'image_security': pure,
   'image_tally': pure,

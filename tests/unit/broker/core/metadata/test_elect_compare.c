@@ -1,0 +1,317 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Elections that depend on what the replicas report: where their logs end, whether they
+ * may lack records, and whether their disks have room. */
+#include "tests/unit/broker/core/metadata/elect_scene.h"
+#include "tests/support/suite.h"
+
+static int32_t elect_with(const struct elect_rules *r)
+{
+    struct draft d;
+
+    draft_init(&d, &record.p);
+    draft_elect(&d, r);
+    return d.p.leader;
+}
+
+static void add_tail(struct elect_rules *r, int32_t id, int32_t epoch, int64_t end)
+{
+    r->tails[r->tail_count++] = (struct replica_tail){
+        .node_id = id, .last_epoch = epoch, .previous_epoch = -1, .end = end};
+}
+
+START_TEST(a_log_that_continues_two_old_copies_leads)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, 2, -1);
+    r = rules();
+    r.patient = true;
+    for (int32_t id = 1; id <= 2; id++) {
+        r.doubts[r.doubt_count++] = (struct doubt){id, 2, 10, true};
+        add_tail(&r, id, 2, 10);
+    }
+    add_tail(&r, 3, 2, 30);
+    ck_assert_int_eq(elect_with(&r), 3);
+}
+END_TEST
+
+START_TEST(a_trimmed_log_leads_instead_of_a_copy_from_before_the_trim)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, 1, -1);
+    r = rules();
+    r.doubts[r.doubt_count++] = (struct doubt){1, 2, 10, true};
+    add_tail(&r, 1, 2, 10);
+    add_tail(&r, 2, -1, 50);
+    record.p.start = 50;
+    record.p.start_epoch = 2;
+    ck_assert_int_eq(elect_with(&r), 2);
+    record.p.start_epoch = 1; /* broker 1's records are newer than the trim */
+    ck_assert_int_eq(elect_with(&r), 1);
+}
+END_TEST
+
+START_TEST(a_longer_log_leads_instead_of_an_emptied_copy)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, 1, -1);
+    r = rules();
+    r.doubts[r.doubt_count++] = (struct doubt){1, -1, 10, true};
+    add_tail(&r, 1, -1, 10);
+    add_tail(&r, 2, 2, 50);
+    r.tails[1].committed = 9; /* it may contradict what broker 1 has deleted */
+    ck_assert_int_eq(elect_with(&r), 1);
+    r.tails[1].committed = 10;
+    ck_assert_int_eq(elect_with(&r), 2);
+    record.p.unclean_epoch = 3;
+    ck_assert_int_eq(elect_with(&r), 1);
+}
+END_TEST
+
+START_TEST(an_emptied_copy_does_not_beat_records_that_follow_an_unclean_election)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, 2, -1);
+    record.p.unclean_epoch = 3;
+    r = rules();
+    r.doubts[r.doubt_count++] = (struct doubt){1, -1, 1000, true};
+    r.doubts[r.doubt_count++] = (struct doubt){2, 3, 200, true};
+    add_tail(&r, 1, -1, 1000);
+    add_tail(&r, 2, 3, 200);
+    r.tails[0].committed = 1000;
+    ck_assert_int_eq(elect_with(&r), 2);
+}
+END_TEST
+
+START_TEST(a_log_that_retention_has_emptied_leads_instead_of_a_shorter_copy)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, 1, -1);
+    r = rules();
+    r.doubts[r.doubt_count++] = (struct doubt){1, 2, 10, true};
+    add_tail(&r, 1, 2, 10);
+    add_tail(&r, 2, -1, 50);
+    r.tails[1].committed = 50;
+    ck_assert_int_eq(elect_with(&r), 1); /* its records may be of a later history */
+    r.recently_in_sync = 2;
+    ck_assert_int_eq(elect_with(&r), 2);
+    r.recently_in_sync = 0;
+    r.tail_count = 0;
+    set_record(0, 2, -1);
+    r.doubts[r.doubt_count++] = (struct doubt){2, -1, 50, true};
+    ck_assert_int_eq(elect_with(&r), 2);
+}
+END_TEST
+
+/* Only broker 1 is eligible. A log of another epoch may contradict what it committed. */
+START_TEST(a_log_that_continues_a_restarted_replica_leads)
+{
+    struct elect_rules r;
+
+    begin(1);
+    minimum = 1;
+    set_record(0, 1, -1);
+    r = rules();
+    r.patient = true;
+    r.doubts[r.doubt_count++] = (struct doubt){1, 2, 10, true};
+    add_tail(&r, 1, 2, 10);
+    add_tail(&r, 2, 3, 50);
+    r.unreported[r.unreported_count++] = 3;
+    ck_assert_int_eq(elect_with(&r), -1);
+    r.patient = false;
+    ck_assert_int_eq(elect_with(&r), 1);
+    r.patient = true;
+    r.unreported_count = 0;
+    add_tail(&r, 3, 2, 11);
+    ck_assert_int_eq(elect_with(&r), 3);
+    brokers[2].state = BROKER_FENCED;
+    ck_assert_int_eq(elect_with(&r), -1);
+    r.gone = 3;
+    ck_assert_int_eq(elect_with(&r), 1);
+    r.tails[1] = (struct replica_tail){2, 3, 2, 50, 9, 10};
+    ck_assert_int_eq(elect_with(&r), 1);
+    r.tails[1].previous_end = 10;
+    ck_assert_int_eq(elect_with(&r), 2);
+    r.tails[1] = (struct replica_tail){2, 4, 3, 50, 40, 11};
+    ck_assert_int_eq(elect_with(&r), 2);
+    record.p.unclean_epoch = 5;
+    ck_assert_int_eq(elect_with(&r), 1);
+}
+END_TEST
+
+START_TEST(an_unclean_election_takes_the_log_that_goes_furthest)
+{
+    struct elect_rules r;
+
+    begin(1);
+    minimum = 1;
+    set_record(0, 0, -1);
+    r = rules();
+    r.unclean = true;
+    add_tail(&r, 1, -1, 0);
+    add_tail(&r, 2, 1, 30);
+    add_tail(&r, 3, 2, 20);
+    ck_assert_int_eq(elect_with(&r), 3);
+
+    /* Broker 1 led epoch 3 without the records of the others. */
+    r.tails[0] = (struct replica_tail){1, 3, 1, 90, 10, 90};
+    ck_assert_int_eq(elect_with(&r), 1);
+    record.p.conflict_holder = 2;
+    ck_assert_int_eq(elect_with(&r), 2);
+    r.tails[2] = (struct replica_tail){3, 2, 1, 40, 30, 0};
+    ck_assert_int_eq(elect_with(&r), 3);
+
+    /* Broker 1 does not report: at first not yet, then never. */
+    record.p.conflict_holder = 0;
+    r.tails[0] = r.tails[--r.tail_count];
+    r.unreported[r.unreported_count++] = 1;
+    ck_assert_int_eq(elect_with(&r), -1);
+    r.unreported_count = 0;
+    ck_assert_int_eq(elect_with(&r), 3);
+}
+END_TEST
+
+START_TEST(a_full_leader_hands_over_only_to_a_replica_with_room)
+{
+    struct elect_rules r;
+    struct draft d;
+
+    begin(1);
+    minimum = 1;
+    set_record(3, 0, 1);
+    r = rules();
+    draft_init(&d, &record.p);
+    ck_assert(!draft_hand_over(&d, &r));
+    for (int32_t id = 1; id <= 3; id++)
+        r.full[r.full_count++] = id;
+    ck_assert(!draft_hand_over(&d, &r));
+    r.full_count = 2;
+    ck_assert(draft_hand_over(&d, &r));
+    ck_assert_int_eq(d.p.leader, 3);
+    ck_assert_uint_eq(d.p.in_sync_count, 3);
+    ck_assert(!draft_prefer(&d, &r));
+}
+END_TEST
+
+/* Records of a later leader are newer, however many there are. A replica whose log does
+ * not open yet is waited for first. */
+START_TEST(the_newest_epoch_decides_between_the_doubtful)
+{
+    struct elect_rules r;
+    struct draft d;
+
+    begin(1);
+    minimum = 2;
+    set_record(0, 3, -1);
+    broken[3] = true;
+    r = rules();
+    r.patient = true;
+    r.doubts[r.doubt_count++] = (struct doubt){.node_id = 1, .last_epoch = 3, .end = 99};
+    r.doubts[r.doubt_count++] = (struct doubt){.node_id = 2, .last_epoch = 4, .end = 71};
+    draft_init(&d, &record.p);
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, -1);
+
+    r.patient = false;
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, 2);
+}
+END_TEST
+
+/* A new controller knows nothing of doubts: it hears everybody first, unless somebody is
+ * known to have none. */
+START_TEST(nobody_leads_who_may_still_say_that_he_is_in_doubt)
+{
+    struct elect_rules r;
+    struct draft d;
+
+    begin(1);
+    minimum = 2;
+    set_record(0, 3, -1);
+    r = rules();
+    r.unheard[r.unheard_count++] = 1;
+    draft_init(&d, &record.p);
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, 2);
+
+    brokers[1].state = brokers[2].state = BROKER_FENCED;
+    r.unclean = true;
+    draft_init(&d, &record.p);
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, -1);
+
+    r.unheard_count = 0;
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, 1);
+}
+END_TEST
+
+START_TEST(a_restarted_replica_leads_once_its_log_was_compared_with_another)
+{
+    struct elect_rules r;
+    struct draft d;
+
+    begin(1);
+    minimum = 2;
+    set_record(0, 3, -1);
+    brokers[1].state = brokers[2].state = BROKER_FENCED;
+    r = rules();
+    r.patient = true;
+    r.doubts[r.doubt_count++] = (struct doubt){1, 4, 70, true};
+    r.doubts[r.doubt_count++] = (struct doubt){2, 4, 71, true};
+    draft_init(&d, &record.p);
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, -1);
+    r.come = 2;
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, 2);
+}
+END_TEST
+
+START_TEST(a_leader_that_lacks_committed_records_is_replaced_only_on_request)
+{
+    struct elect_rules r;
+    struct draft d;
+
+    begin(1);
+    minimum = 1;
+    set_record(2, 0, 1);
+    r = rules();
+    draft_init(&d, &record.p);
+    draft_conflict(&d, 3);
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, -1);
+    ck_assert_uint_eq(d.p.in_sync_count + d.p.eligible_count, 0);
+    r.unclean = true;
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, 3);
+    ck_assert_int_eq(d.p.conflict_holder, 0);
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_test(tc, a_log_that_continues_two_old_copies_leads);
+    tcase_add_test(tc, a_trimmed_log_leads_instead_of_a_copy_from_before_the_trim);
+    tcase_add_test(tc, a_longer_log_leads_instead_of_an_emptied_copy);
+    tcase_add_test(tc,
+                   an_emptied_copy_does_not_beat_records_that_follow_an_unclean_election);
+    tcase_add_test(tc, a_log_that_retention_has_emptied_leads_instead_of_a_shorter_copy);
+    tcase_add_test(tc, a_log_that_continues_a_restarted_replica_leads);
+    tcase_add_test(tc, an_unclean_election_takes_the_log_that_goes_furthest);
+    tcase_add_test(tc, a_full_leader_hands_over_only_to_a_replica_with_room);
+    tcase_add_test(tc, the_newest_epoch_decides_between_the_doubtful);
+    tcase_add_test(tc, nobody_leads_who_may_still_say_that_he_is_in_doubt);
+    tcase_add_test(tc, a_restarted_replica_leads_once_its_log_was_compared_with_another);
+    tcase_add_test(tc, a_leader_that_lacks_committed_records_is_replaced_only_on_request);
+}
