@@ -74,7 +74,8 @@ static void retry_later(struct call *call, enum status why)
 
     call->active = true;
     call->last = why;
-    if (status_retry(why) == STATUS_RETRY_REFRESH || why == STATUS_UNREACHABLE)
+    if (status_retry(why) == STATUS_RETRY_REFRESH || why == STATUS_UNREACHABLE ||
+        why == STATUS_NOT_CONTROLLER)
         cluster_refresh(call->cluster);
     timer_set_at(call->cluster->engine, &call->timer,
                  at < call->deadline_ms ? at : call->deadline_ms);

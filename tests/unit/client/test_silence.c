@@ -123,6 +123,33 @@ static bool refuse_fetch(struct fake_request *r, void *arg)
     return true;
 }
 
+static bool refuse_change(struct fake_request *r, void *arg)
+{
+    (void)arg;
+    fake_refuse(r, STATUS_NOT_CONTROLLER, NULL);
+    return true;
+}
+
+static bool answer_deletion(struct fake_request *r, void *arg)
+{
+    Leat__DeleteTopicResponse m = LEAT__DELETE_TOPIC_RESPONSE__INIT;
+
+    (void)arg;
+    fake_answer(r, &m.base, (struct bytes){0});
+    return true;
+}
+
+START_TEST(a_change_goes_to_a_broker_that_has_a_controller)
+{
+    atomic_store(&is_first_isolated, true);
+    atomic_store(&leader, SECOND);
+    fake_broker_handle(broker, RPC_DELETE_TOPIC, refuse_change, NULL);
+    fake_broker_handle(other, RPC_DELETE_TOPIC, answer_deletion, NULL);
+    ck_assert_int_eq(leat_topic_delete(client, "orders", WAIT_MS, &error), LEAT_OK);
+    ck_assert_int_eq(fake_broker_seen(other, RPC_DELETE_TOPIC), 1);
+}
+END_TEST
+
 START_TEST(stale_metadata_of_a_broker_without_a_controller_are_not_relied_on)
 {
     leat_consumer *c = open_with(CONF("auto.offset.reset", "earliest"));
@@ -249,6 +276,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, reading_goes_on_at_the_new_leader);
     tcase_add_test(tc, stale_metadata_of_a_broker_without_a_controller_are_not_relied_on);
+    tcase_add_test(tc, a_change_goes_to_a_broker_that_has_a_controller);
     tcase_add_test(tc, questions_go_on_at_the_new_coordinator);
     tcase_add_test(tc, what_any_broker_knows_another_one_tells);
     tcase_add_test(tc, slow_metadata_come_at_last);
