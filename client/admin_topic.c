@@ -123,12 +123,27 @@ static enum status take_topic(struct leat_reply *r, const Leat__TopicInfo *t)
     return st;
 }
 
+enum { STALE_ATTEMPTS = 4, STALE_RETRY_MS = 2000 };
+
+/* A broker without a controller may be cut off from the others. Its answer is taken only
+ * if a few refreshes of the metadata find no better one. */
+static bool admin_seeks_controller(const struct admin *a, const Leat__MetadataResponse *m)
+{
+    return m->controller_id < 0 && m->n_brokers > 1 &&
+           a->call.attempts < STALE_ATTEMPTS &&
+           a->deadline_ms - engine_now_ms() >
+               STALE_RETRY_MS +
+                   conf_number(a->client->cluster.conf, CONF_RETRY_BACKOFF_MAX);
+}
+
 static enum status take_topics(struct admin *a, const ProtobufCMessage *message)
 {
     const Leat__MetadataResponse *m = (const void *)message;
     enum status st = STATUS_OK;
     size_t rows = 0;
 
+    if (admin_seeks_controller(a, m))
+        return STATUS_NOT_CONTROLLER;
     for (size_t i = 0; i < m->n_topics; i++)
         rows += m->topics[i]->error ? 1 : m->topics[i]->n_partitions;
     if (!reply_reserve(a->reply, rows))

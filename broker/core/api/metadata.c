@@ -155,7 +155,7 @@ void handle_metadata(struct node *n, struct request *r)
         request_refuse_memory(r);
         return;
     }
-    a->controller_id = node_controller(n, &at);
+    a->controller_id = node_is_isolated(n) ? -1 : node_controller(n, &at);
     a->coordinator_id = coordinator_of(n);
     request_answer(r, &a->base);
 }

@@ -150,6 +150,7 @@ static enum status decide_registration(struct task *t, struct change *change)
         return refuse_old(c, reg, change);
     if (b != NULL && uuid_equal(b->incarnation, reg->incarnation)) {
         MARK("registration repeated");
+        reg->is_stale = controller_session(c, b->node_id)->is_stale;
         return STATUS_OK; /* the answer was lost */
     }
     if (b == NULL && c->o.image->broker_count >= BROKERS_MAX) {

@@ -208,7 +208,7 @@ void handle_describe_cluster(struct controller *c, struct request *r)
         status_answer_local(c, r, a);
         return;
     }
-    a->controller_id = quorum_leader(c->o.quorum, &at);
+    a->controller_id = node_is_isolated(r->node) ? -1 : quorum_leader(c->o.quorum, &at);
     a->controller_epoch = quorum_epoch(c->o.quorum);
     for (size_t i = 0; i < image->broker_count; i++)
         if (!describe(c, r, &image->brokers[i], a->brokers[a->n_brokers++])) {

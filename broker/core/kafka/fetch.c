@@ -141,15 +141,16 @@ static void on_fetched(struct kafka_call *c, struct kafka_ask *a)
     struct loot loot = {a->request.slices, a->request.slice_count};
     struct kafka_leaders leaders = {0};
 
-    if (a->request.slice_count == 0 && kafka_hang_up_if_isolated(c))
-        return;
     out->topics = KAFKA_ANSWER(fetch_topic_result, c, q->n_topics);
     for (; out->n_topics < q->n_topics; out->n_topics++)
         tell_topic(c, a, out->n_topics, &loot, &leaders, &out->topics[out->n_topics]);
     out->endpoints = leaders.endpoints;
     out->n_endpoints = leaders.count;
     tell_session(c, out);
-    kafka_answer(c, out);
+    if (a->request.slice_count == 0 && kafka_hang_up_if_isolated(c))
+        fetch_session_end(fetch_sessions_of(c->node), out->session_id);
+    else
+        kafka_answer(c, out);
 }
 
 /* ---- the question --------------------------------------------------------------------

@@ -12,6 +12,7 @@
 #include "broker/core/node/health.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/shard/addresses.h"
+#include "broker/core/quorum/contact.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -26,7 +27,8 @@ static bool views_differ(const struct cluster_view *a, const struct cluster_view
 {
     return a->controller != b->controller || a->broker_epoch != b->broker_epoch ||
            a->heard_until_ms != b->heard_until_ms || a->knows != b->knows ||
-           a->is_stuck != b->is_stuck || a->controller_at.port != b->controller_at.port ||
+           a->lacks_contact != b->lacks_contact || a->is_stuck != b->is_stuck ||
+           a->controller_at.port != b->controller_at.port ||
            strcmp(a->controller_at.host, b->controller_at.host) != 0;
 }
 
@@ -50,6 +52,8 @@ static void look(struct node *n)
     view.controller = quorum_leader(n->quorum, &view.controller_at);
     view.broker_epoch = member_link_epoch(inner(n)->member);
     view.heard_until_ms = member_link_heard_until(inner(n)->member);
+    view.lacks_contact = !quorum_has_contact(
+        n->quorum, n->now, config_number(n->o.config, CONFIG_BROKER_SESSION));
     /* Metadata that cannot advance would keep clients from finding the new leaders. */
     view.is_stuck = node_yields_for_hung_disk(n) || quorum_has_conflict(n->quorum);
     view.knows =

@@ -114,7 +114,8 @@ static void run_on_controller(struct node *n, struct request *r)
     if (quorum_is_active(n->quorum) ||
         (r->row->api == RPC_DESCRIBE_CLUSTER &&
          REQUEST_AS(Leat__DescribeClusterRequest, r)->local) ||
-        (route->where == ANYWHERE && (r->peer >= 0 || quorum_leader(n->quorum, &at) < 0)))
+        (route->where == ANYWHERE && (r->peer >= 0 || quorum_leader(n->quorum, &at) < 0 ||
+                                      (n->view.knows && node_is_isolated(n)))))
         route->run(n, r);
     else
         request_forward(n, r);

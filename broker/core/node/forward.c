@@ -170,7 +170,8 @@ void request_forward(struct node *n, struct request *r)
     barrier->owner = f;
     barrier->done = on_barrier;
     f->call.to = r->peer >= 0 ? -1 : quorum_leader(n->quorum, &f->call.at);
-    if (f->call.to < 0 || f->call.to == n->o.node_id) {
+    if (f->call.to < 0 || f->call.to == n->o.node_id ||
+        (n->view.knows && node_is_isolated(n))) {
         request_refuse(r, STATUS_NOT_CONTROLLER,
                        "the cluster has no controller at the moment; try again");
         return;

@@ -37,7 +37,7 @@ bool node_is_heard(const struct node *n)
 
 bool node_is_isolated(const struct node *n)
 {
-    return n->view.controller < 0 &&
+    return n->view.lacks_contact &&
            n->view.heard_until_ms < n->now.mono_ms - ISOLATED_AFTER_MS;
 }
 

@@ -56,8 +56,10 @@ struct node {
         struct endpoint controller_at;
         int64_t broker_epoch;
         int64_t heard_until_ms; /* mono; see member_link_heard_until */
-        bool knows;    /* the metadata was complete since the start, and can advance */
-        bool is_stuck; /* it cannot advance, and waiting does not help */
+        bool knows; /* the metadata was complete since the start, and can advance */
+        bool lacks_contact; /* no controller has answered its metadata fetches for a
+                               session */
+        bool is_stuck;      /* it cannot advance, and waiting does not help */
     } view;
     /* What shard 0 told about the wall clock (node/clock.h). */
     struct clock_view {
@@ -95,7 +97,7 @@ int32_t node_controller(const struct node *n, struct endpoint *at);
 int64_t node_broker_epoch(const struct node *n);
 /* The controller has heard this broker lately: what only a leader may say may be said. */
 bool node_is_heard(const struct node *n);
-/* It knows no controller, and its lease expired longer ago than an election takes. The
+/* It reaches no controller, and its lease expired longer ago than an election takes. The
  * other brokers may have a controller and new leaders. */
 bool node_is_isolated(const struct node *n);
 /* The feature level in force, by what this shard knows of the metadata. */

@@ -139,6 +139,21 @@ static bool answer_deletion(struct fake_request *r, void *arg)
     return true;
 }
 
+START_TEST(topics_are_described_by_a_broker_that_has_a_controller)
+{
+    const char *topic = "orders";
+    leat_reply *reply;
+
+    atomic_store(&is_first_isolated, true);
+    atomic_store(&leader, SECOND);
+    ck_assert_int_eq(
+        leat_topics_describe(client, &topic, 1, false, false, &reply, REQUEST_MS, &error),
+        LEAT_OK);
+    ck_assert_int_eq(leat_reply_partition(reply, 0)->leader, SECOND);
+    leat_reply_free(reply);
+}
+END_TEST
+
 START_TEST(a_change_goes_to_a_broker_that_has_a_controller)
 {
     atomic_store(&is_first_isolated, true);
@@ -277,6 +292,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, reading_goes_on_at_the_new_leader);
     tcase_add_test(tc, stale_metadata_of_a_broker_without_a_controller_are_not_relied_on);
     tcase_add_test(tc, a_change_goes_to_a_broker_that_has_a_controller);
+    tcase_add_test(tc, topics_are_described_by_a_broker_that_has_a_controller);
     tcase_add_test(tc, questions_go_on_at_the_new_coordinator);
     tcase_add_test(tc, what_any_broker_knows_another_one_tells);
     tcase_add_test(tc, slow_metadata_come_at_last);

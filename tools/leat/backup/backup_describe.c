@@ -137,6 +137,17 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
     return EXIT_DONE;
 }
 
+/* A broker that is cut off from the controller does not know the newest topics. */
+static enum status backup_check_controller(struct backup_call *call)
+{
+    const Leat__MetadataResponse *a = (const void *)call->response;
+
+    if (a->controller_id >= 0)
+        return STATUS_OK;
+    snprintf(call->text, sizeof call->text, "no broker that answers has a controller");
+    return STATUS_NOT_CONTROLLER;
+}
+
 static int backup_describe_topics(struct backup *b)
 {
     const struct invocation *i = b->invocation;
@@ -149,7 +160,9 @@ static int backup_describe_topics(struct backup *b)
     q.n_topics = i->argument_count;
     q.all_topics = i->argument_count == 0;
     call = calls_ask(&b->calls,
-                     &(struct backup_call_spec){.api = RPC_METADATA, .message = &q.base});
+                     &(struct backup_call_spec){.api = RPC_METADATA,
+                                                .message = &q.base,
+                                                .check = backup_check_controller});
     if (call->status)
         return calls_fail(&b->calls, call, "list topics");
     a = (const void *)call->response;

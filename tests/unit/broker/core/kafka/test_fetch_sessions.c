@@ -4,6 +4,7 @@
  * requests, and begins anew whenever the broker does not know what it speaks of. */
 #include "broker/core/kafka/kafka.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/shard/node_state.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/kafka/scene.h"
 
@@ -198,9 +199,32 @@ START_TEST(there_is_a_limit)
 }
 END_TEST
 
+START_TEST(a_session_ends_when_an_isolated_broker_hangs_up)
+{
+    int32_t id;
+
+    /* One shard answers at once, before the node's next turn restores its view. */
+    scene_end();
+    w = fake_wire_new(1);
+    k = kafka_client_new(w);
+    ask_create(w, "t", 4);
+    fake_wire_run(w);
+    fetch(0, 0, 0, 4, 0, NONE);
+    id = answer()->session_id;
+    ck_assert_int_ne(id, 0);
+    fake_wire_node(w, 0)->view.lacks_contact = true;
+    fake_wire_node(w, 0)->view.heard_until_ms = INT64_MIN;
+    fetch(id, 1, 0, 0, 0, NONE);
+    ck_assert_ptr_nonnull(strstr(heard, "the client must ask another one"));
+    fetch(id, 2, 0, 0, 0, NONE);
+    ck_assert_int_eq(answer()->error, 70); /* FETCH_SESSION_ID_NOT_FOUND */
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
+    tcase_add_test(tc, a_session_ends_when_an_isolated_broker_hangs_up);
     tcase_add_test(tc, only_news_are_told);
     tcase_add_test(tc, what_is_forgotten_is_not_told);
     tcase_add_test(tc, errors_are_told_each_time_and_then_their_end);

@@ -502,7 +502,7 @@ static void lose_controller(int64_t lease_expired_ms)
 {
     struct cluster_view *view = &fake_wire_node(w, 0)->view;
 
-    view->controller = -1;
+    view->lacks_contact = true;
     view->heard_until_ms = fake_wire_now(w).mono_ms - lease_expired_ms;
 }
 
@@ -546,6 +546,9 @@ START_TEST(an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver)
     lose_controller(expired_ms);
     produce_to("t", 0, 1, 0);
     ck_assert(is_isolated == was_sent_away());
+    lose_controller(expired_ms);
+    ask_metadata(w);
+    ck_assert(is_isolated == (strstr(fake_wire_said(w), "controller_id=-1") != NULL));
     lose_controller(expired_ms);
     find = KAFKA_ASK(k, find_coordinator_request, 1);
     find->key = "g";
