@@ -217,6 +217,15 @@ static size_t rules_count_emptied_beyond(const struct elect_rules *r,
     return count;
 }
 
+/* Either this log is an old copy, or two others are copies from before an unclean
+ * election. Emptied logs have no epoch that would tell. */
+static bool tail_is_disputed(const struct replica_tail *tail,
+                             const struct image_partition *p, const struct elect_rules *r)
+{
+    return tail != NULL && epoch_follows_unclean(tail->last_epoch, p) &&
+           rules_count_emptied_beyond(r, p, tail->end) >= 2;
+}
+
 /* `old` lacks committed records, and no unclean election has given them up. */
 static bool tail_proves_old(const struct replica_tail *proof,
                             const struct replica_tail *old,
@@ -231,11 +240,10 @@ static bool tail_proves_old(const struct replica_tail *proof,
     /* A log that a trim or retention has emptied has no epoch to compare. */
     if (old->last_epoch < 0)
         return proof->end > old->end && proof->committed >= old->end && is_current;
-    /* One such log may itself be a copy from before the unclean election. */
+    /* It may itself be a copy from before the unclean election. */
     if (proof->last_epoch < 0)
         return proof->committed > old->end && tail_was_in_sync(proof, p, r) &&
-               (!epoch_follows_unclean(old->last_epoch, p) ||
-                rules_count_emptied_beyond(r, p, old->end) >= 2);
+               !epoch_follows_unclean(old->last_epoch, p);
     return proof->committed > old->end && proof->last_epoch > old->last_epoch &&
            is_current;
 }
@@ -259,7 +267,7 @@ static int32_t draft_choose_continuation(const struct draft *d,
         const int32_t other = d->p.replicas[i];
         const struct replica_tail *tail = rules_find_tail(r, other);
 
-        /* A second emptied log would decide. */
+        /* A second emptied log would leave the choice to the operator. */
         *wait |= best != NULL && !is_active(r, other) &&
                  epoch_follows_unclean(best->last_epoch, &d->p) &&
                  rules_count_emptied_beyond(r, &d->p, best->end) == 1;
@@ -392,6 +400,8 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
     id = best == NULL ? -1 : best->node_id;
     if (id >= 0 && !*wait && !PLANT(30))
         id = draft_choose_continuation(d, r, id, wait);
+    if (!*wait && tail_is_disputed(rules_find_tail(r, id), p, r))
+        return -1;
     if (unheard)
         MARK("nobody leads until all were heard who could");
     else if (*wait)
