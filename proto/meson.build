@@ -78,6 +78,7 @@ auth_lib = static_library(
   'auth/refusal.c',
   'auth/scram_client.c',
   'auth/scram_keys.c',
+  'auth/scram_shapes.c',
   'auth/scram_line.c',
   'auth/scram_server.c',
   'auth/scram_text.c',

@@ -5,6 +5,7 @@
  * be answered, wait until no errand is on its way either, close. */
 #include "broker/io/broker_inner.h"
 
+#include "broker/io/audit_file.h"
 #include "broker/io/budget.h"
 #include "broker/io/certificates.h"
 #include "broker/io/clock.h"
@@ -635,7 +636,8 @@ int broker_run(struct options *o, int64_t started_us)
     open_events(&b);
     b.count = shard_count(b.config);
     budget_fit(&o->config, b.count, memory_usable());
-    if (!read_certificates(&b) ||
+    if (!audit_file_open(config_text(b.config, CONFIG_AUDIT_FILE), b.reload) ||
+        !read_certificates(&b) ||
         !first_users_open(&b.first_users, b.config, b.dir.path) ||
         !logins_open(&b.logins, b.config, &b.secret, b.dir.directory))
         goto fail_events;

@@ -10,6 +10,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -25,6 +26,7 @@ struct log_queue {
     char *ring;
     size_t capacity, begin, used; /* `used` includes what is being written */
     bool is_blocked;              /* a wait timed out, and no write has ended since */
+    _Atomic uint64_t failed;
     int64_t budget_second, budget_us;
 };
 
@@ -41,10 +43,12 @@ static size_t log_queue_peek(const struct log_queue *q, char out[static PIPE_BUF
     return len;
 }
 
-/* Gives up on errors, as there is nowhere to report them. */
-static void log_queue_write_all(int fd, const char *text, size_t len)
+/* Returns how many lines an error has cost. */
+static size_t log_queue_write_all(int fd, const char *text, size_t len)
 {
-    for (size_t done = 0; done < len;) {
+    size_t done = 0, lost = 0;
+
+    while (done < len) {
         const ssize_t n = write(fd, text + done, len - done);
 
         if (n > 0)
@@ -52,8 +56,11 @@ static void log_queue_write_all(int fd, const char *text, size_t len)
         else if (n < 0 && errno == EAGAIN)
             poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, -1);
         else if (n == 0 || errno != EINTR)
-            return;
+            break;
     }
+    for (; done < len; done++)
+        lost += text[done] == '\n';
+    return lost;
 }
 
 static void *log_queue_run(void *arg)
@@ -71,7 +78,7 @@ static void *log_queue_run(void *arg)
         len = log_queue_peek(q, text);
         pthread_mutex_unlock(&q->lock);
 
-        log_queue_write_all(q->fd, text, len);
+        atomic_fetch_add(&q->failed, log_queue_write_all(q->fd, text, len));
 
         pthread_mutex_lock(&q->lock);
         q->used -= len;
@@ -121,13 +128,19 @@ struct log_queue *log_queue_new(int fd, size_t capacity_bytes, void (*on_drained
     return q;
 }
 
-bool log_queue_push(struct log_queue *q, const char *line, size_t len)
+uint64_t log_queue_failed(struct log_queue *q)
+{
+    return atomic_load(&q->failed);
+}
+
+bool log_queue_push(struct log_queue *q, const char *line, size_t len, size_t limit_bytes)
 {
     bool has_room;
 
     CHECK(len > 0 && len <= PIPE_BUF && line[len - 1] == '\n');
+    CHECK(limit_bytes <= q->capacity);
     pthread_mutex_lock(&q->lock);
-    has_room = len <= q->capacity - q->used;
+    has_room = q->used + len <= limit_bytes;
     for (size_t i = 0; has_room && i < len; i++)
         q->ring[(q->begin + q->used++) % q->capacity] = line[i];
     pthread_cond_signal(&q->filled);

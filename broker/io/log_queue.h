@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 struct log_queue;
 
@@ -15,8 +16,11 @@ struct log_queue;
 struct log_queue *log_queue_new(int fd, size_t capacity_bytes, void (*on_drained)(void));
 
 /* Copies one line, which ends with its only newline and has at most PIPE_BUF bytes. False
- * if there is no room. */
-bool log_queue_push(struct log_queue *q, const char *line, size_t len);
+ * if the queue would then hold more than `limit_bytes`, which is at most its capacity. */
+bool log_queue_push(struct log_queue *q, const char *line, size_t len,
+                    size_t limit_bytes);
+/* How many lines the descriptor has refused with an error. */
+uint64_t log_queue_failed(struct log_queue *q);
 
 /* Waits until the queue is empty, so that a line normally survives a crash that follows
  * it. All callers together wait for 50 ms per second at most, and not at all while the

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 enum { EVENTS_MAX = 128, TAIL_ROOM = 8 };
+enum { MESSAGE_END = SINK_LINE_MAX * 3 / 4 }; /* a longer message is cut, not left out */
 
 /* How often an event was written in the current second. */
 struct rate {
@@ -31,6 +32,9 @@ static struct {
     struct rate rates[EVENTS_MAX];
     struct log_queue *queue; /* NULL: callers write themselves */
     _Atomic uint64_t dropped;
+    struct log_queue *audit_queue; /* of a file of its own, in JSON; or NULL */
+    _Atomic uint64_t audit_dropped;
+    uint64_t audit_dropped_logged;
     uint64_t dropped_logged; /* of them, those that a line has reported */
 } sink = {
     .lock = PTHREAD_MUTEX_INITIALIZER, .fd = STDERR_FILENO, .level = LOG_LEVEL_INFO};
@@ -73,18 +77,47 @@ static void write_time(struct writer *w, int64_t wall_ms)
     write_format(w, "%s.%03dZ", text, (int)(wall_ms % 1000));
 }
 
-/* Inside of double quotes; valid for JSON, and harmless for a terminal. */
-static void write_escaped(struct writer *w, const char *text)
+struct sink_character {
+    uint32_t code; /* U+FFFD for a byte that is not UTF-8 */
+    size_t len;
+    bool is_printable;
+};
+
+/* Controls, line separators and changes of direction could make a line look like another.
+ */
+static struct sink_character sink_next_character(const char *text)
 {
-    for (const unsigned char *p = (const unsigned char *)text; *p != '\0'; p++) {
-        if (*p == '"' || *p == '\\')
-            write_format(w, "\\%c", *p);
-        else if (*p == '\n')
+    const uint8_t *p = (const uint8_t *)text;
+    const size_t len = p[0] < 0x80 ? 1 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : 4;
+    uint32_t code = len == 1 ? p[0] : p[0] & 0x7fU >> len;
+
+    if (len > 1 && (strnlen(text, len) < len || !bytes_are_text((struct bytes){p, len})))
+        return (struct sink_character){0xfffd, 1, false};
+    for (size_t i = 1; i < len; i++)
+        code = code << 6 | (p[i] & 0x3f);
+    return (struct sink_character){
+        code, len,
+        code >= 0x20 && !(code >= 0x7f && code < 0xa0) && code != 0x061c &&
+            code != 0x200e && code != 0x200f && !(code >= 0x2028 && code <= 0x202e) &&
+            !(code >= 0x2066 && code <= 0x2069)};
+}
+
+/* Inside of double quotes; valid for JSON, and harmless for a terminal. It stops once the
+ * line has `limit` bytes. */
+static void write_escaped(struct writer *w, const char *text, size_t limit)
+{
+    while (*text != '\0' && w->len < limit) {
+        const struct sink_character c = sink_next_character(text);
+
+        if (c.code == '"' || c.code == '\\')
+            write_format(w, "\\%c", *text);
+        else if (c.code == '\n')
             write_text(w, "\\n");
-        else if (*p < 0x20 || *p >= 0x7f)
-            write_format(w, "\\u%04x", *p);
+        else if (!c.is_printable)
+            write_format(w, "\\u%04x", c.code);
         else
-            write_u8(w, *p);
+            write_bytes(w, text, c.len);
+        text += c.len;
     }
 }
 
@@ -106,7 +139,7 @@ static void write_value(struct writer *w, const struct sink_field *f, bool quote
     }
     if (quote)
         write_u8(w, '"');
-    write_escaped(w, f->text);
+    write_escaped(w, f->text, SIZE_MAX);
     if (quote)
         write_u8(w, '"');
 }
@@ -129,8 +162,12 @@ size_t sink_format_text(const struct sink_line *line, char *out, size_t size)
     write_format(&w, " %-5s %s", level_names[line->level], line->event);
     if (line->sentence != NULL) {
         write_text(&w, ": ");
-        for (const unsigned char *p = (const unsigned char *)line->sentence; *p; p++)
-            write_u8(&w, *p >= 0x20 && *p < 0x7f ? *p : '?');
+        for (const char *p = line->sentence; *p != '\0';) {
+            const struct sink_character c = sink_next_character(p);
+
+            write_bytes(&w, c.is_printable ? p : "?", c.is_printable ? c.len : 1);
+            p += c.len;
+        }
     }
     whole = w.len;
     for (size_t i = 0; i < line->count && !w.failed; i++) {
@@ -153,7 +190,7 @@ size_t sink_format_text(const struct sink_line *line, char *out, size_t size)
 static void write_json_text(struct writer *w, const char *key, const char *text)
 {
     write_format(w, ",\"%s\":\"", key);
-    write_escaped(w, text);
+    write_escaped(w, text, MESSAGE_END);
     write_u8(w, '"');
 }
 
@@ -234,12 +271,12 @@ static size_t sink_format(const struct sink_line *line, char out[static SINK_LIN
 }
 
 /* With the lock held. False: the line is lost. */
-static bool sink_emit(const struct sink_line *line)
+static bool sink_emit(const struct sink_line *line, size_t limit_bytes)
 {
     char text[SINK_LINE_MAX];
     const size_t len = sink_format(line, text);
 
-    return sink.queue != NULL ? log_queue_push(sink.queue, text, len)
+    return sink.queue != NULL ? log_queue_push(sink.queue, text, len, limit_bytes)
                               : write(sink.fd, text, len) >= 0;
 }
 
@@ -256,14 +293,36 @@ static void sink_report_dropped(void)
                                       .sentence = "log lines were dropped because stderr "
                                                   "was not read; check the log collector",
                                       .fields = &count,
-                                      .count = 1}))
+                                      .count = 1},
+                  SINK_QUEUE_BYTES))
         sink.dropped_logged = dropped;
+}
+
+/* With the lock held. */
+static void sink_report_audit_dropped(void)
+{
+    const uint64_t dropped = sink_audit_dropped();
+    const struct sink_field count = NUM("lines", dropped - sink.audit_dropped_logged);
+    struct sink_line line = {.wall_ms = clock_now().wall_ms,
+                             .level = LOG_LEVEL_ERROR,
+                             .event = "audit.dropped",
+                             .sentence =
+                                 "lines of the audit log could not be written; check the "
+                                 "disk of audit.log.file, or the log collector",
+                             .fields = &count,
+                             .count = 1};
+
+    if (dropped > sink.audit_dropped_logged &&
+        within_rate(line.event, line.wall_ms / 1000, &line.suppressed) &&
+        sink_emit(&line, SINK_QUEUE_BYTES))
+        sink.audit_dropped_logged = dropped;
 }
 
 static void sink_on_drained(void)
 {
     pthread_mutex_lock(&sink.lock);
     sink_report_dropped();
+    sink_report_audit_dropped();
     pthread_mutex_unlock(&sink.lock);
 }
 
@@ -271,7 +330,7 @@ void sink_start_writer(void)
 {
     pthread_mutex_lock(&sink.lock);
     CHECK(sink.queue == NULL);
-    sink.queue = log_queue_new(sink.fd, SINK_QUEUE_BYTES, sink_on_drained);
+    sink.queue = log_queue_new(sink.fd, SINK_AUDIT_QUEUE_BYTES, sink_on_drained);
     pthread_mutex_unlock(&sink.lock);
 }
 
@@ -279,6 +338,49 @@ void sink_flush(void)
 {
     if (sink.queue != NULL)
         log_queue_flush(sink.queue);
+    if (sink.audit_queue != NULL)
+        log_queue_flush(sink.audit_queue);
+}
+
+void sink_set_audit_fd(int fd)
+{
+    pthread_mutex_lock(&sink.lock);
+    CHECK(sink.audit_queue == NULL);
+    sink.audit_queue = log_queue_new(fd, SINK_AUDIT_QUEUE_BYTES, sink_on_drained);
+    pthread_mutex_unlock(&sink.lock);
+}
+
+uint64_t sink_audit_dropped(void)
+{
+    return atomic_load(&sink.audit_dropped) +
+           (sink.audit_queue != NULL ? log_queue_failed(sink.audit_queue) : 0);
+}
+
+void sink_write_audit(enum log_level level, const char *event, const char *sentence,
+                      const struct sink_field *fields, size_t count)
+{
+    const struct sink_line line = {.wall_ms = clock_now().wall_ms,
+                                   .level = level,
+                                   .event = event,
+                                   .sentence = sentence,
+                                   .fields = fields,
+                                   .count = count};
+    struct log_queue *queue = sink.audit_queue != NULL ? sink.audit_queue : sink.queue;
+    char text[SINK_LINE_MAX];
+    bool is_queued;
+
+    pthread_mutex_lock(&sink.lock);
+    if (sink.audit_queue != NULL)
+        is_queued =
+            log_queue_push(queue, text, sink_format_json(&line, text, sizeof text),
+                           SINK_AUDIT_QUEUE_BYTES);
+    else
+        is_queued = sink_emit(&line, SINK_AUDIT_QUEUE_BYTES);
+    pthread_mutex_unlock(&sink.lock);
+    if (!is_queued)
+        atomic_fetch_add(&sink.audit_dropped, 1);
+    if (queue != NULL)
+        log_queue_wait_briefly(queue);
 }
 
 uint64_t sink_dropped(void)
@@ -304,7 +406,7 @@ void sink_write(enum log_level level, const char *event, const char *sentence,
     pthread_mutex_lock(&sink.lock);
     is_admitted = sink_is_unlimited(event) ||
                   within_rate(event, line.wall_ms / 1000, &line.suppressed);
-    if (is_admitted && !sink_emit(&line))
+    if (is_admitted && !sink_emit(&line, SINK_QUEUE_BYTES))
         atomic_fetch_add(&sink.dropped, 1);
     pthread_mutex_unlock(&sink.lock);
     if (is_admitted && sink.queue != NULL)

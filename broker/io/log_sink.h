@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the broker tells its operator: one line per event, on stderr, nowhere else. A line
+ * What the broker tells its operator: one line per event, on stderr. A line
  * has a level, a stable event name, a sentence for people and fields for machines. A
  * terminal gets text, everything else JSON, unless log.format says otherwise.
  *
  * An event that repeats is written a few times per second at most; the next line of that
- * event tells how many were left out. Deletions of stored data are exempt from that. The
- * process has one sink, any thread may write. */
+ * event tells how many were left out. Deletions of stored data are exempt from that, and
+ * so is the audit log, which can have a file of its own. The process has one sink, any
+ * thread may write. */
 #pragma once
 
 #include "broker/core/settings/choices.h"
@@ -16,7 +17,10 @@
 #include <stdint.h>
 #include <string.h>
 
-enum { SINK_BURST = 10, SINK_LINE_MAX = 2048, SINK_QUEUE_BYTES = 1 << 20 };
+enum { SINK_BURST = 10, SINK_LINE_MAX = 4096, SINK_QUEUE_BYTES = 1 << 20 };
+enum {
+    SINK_AUDIT_QUEUE_BYTES = 64 << 20
+}; /* resident only as far as it was ever filled */
 
 struct sink_field {
     const char *key;
@@ -52,6 +56,20 @@ bool sink_wants(enum log_level level);
 void sink_write(enum log_level level, const char *event, const char *sentence,
                 const struct sink_field *fields, size_t count);
 
+/* The same for the audit log, whatever the level and the rate. A line is lost only if
+ * SINK_AUDIT_QUEUE_BYTES wait to be written, or the write fails; the event audit.dropped
+ * then follows in the log. */
+void sink_write_audit(enum log_level level, const char *event, const char *sentence,
+                      const struct sink_field *fields, size_t count);
+/* From now on the audit log goes there. Once, after sink_start_writer and before other
+ * threads log. */
+void sink_set_audit_fd(int fd);
+uint64_t sink_audit_dropped(void);
+
+#define AUDIT(level, event, sentence, ...)                                            \
+    sink_write_audit(                                                                 \
+        LOG_LEVEL_##level, event, sentence, (const struct sink_field[]){__VA_ARGS__}, \
+        sizeof((const struct sink_field[]){__VA_ARGS__}) / sizeof(struct sink_field))
 /* SAY(INFO, "broker.ready", "accepting connections", TEXT("address", a), NUM("ms", 3)) */
 #define SAY(level, event, sentence, ...)                                              \
     sink_write(                                                                       \

@@ -2,6 +2,7 @@
 broker_io_lib = static_library(
   'leatbrokerio',
   'affinity.c',
+  'audit_file.c',
   'broker.c',
   'budget.c',
   'certificates.c',

@@ -205,5 +205,7 @@ void metrics_page(const struct metrics_view *view, struct writer *w)
     number(w, "leat_log_lines_dropped_total", KIND_COUNTER,
            "log lines that were dropped because stderr was not read",
            view->log_lines_dropped);
+    number(w, "leat_audit_lines_dropped_total", KIND_COUNTER,
+           "lines of the audit log that could not be written", view->audit_lines_dropped);
     process(view, w);
 }

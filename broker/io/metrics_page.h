@@ -13,7 +13,7 @@ struct metrics_view {
     struct process process;
     const char *disk; /* "io_uring" */
     bool ready;
-    uint64_t log_lines_dropped;
+    uint64_t log_lines_dropped, audit_lines_dropped;
     const int64_t *certificate_days; /* until it expires; NULL: there is none */
 };
 

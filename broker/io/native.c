@@ -3,6 +3,7 @@
  * The native language: a preface, then frames whose header is a protobuf message and
  * whose payload is handed on as it lies. */
 #include "broker/io/connection.h"
+#include "broker/io/log_sink.h"
 #include "broker/io/session_native.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -123,6 +124,8 @@ static void take_proof(struct connection *c, const struct frame *f,
         !secret_check(c->set->o.secret, a, SPEAKER_CALLER, q->proof.data, q->proof.len)) {
         put_error(c, f, STATUS_CLUSTER_AUTHORIZATION_FAILED,
                   "the proof is wrong: do all brokers have the same cluster secret?");
+        AUDIT(WARN, "login.refused", "a broker with another cluster secret",
+              TEXT("peer", c->host));
         connection_finish(c, "a broker with another cluster secret");
         return;
     }
@@ -245,6 +248,9 @@ static bool greeting_is_kept(struct connection *c, const struct frame *f)
     }
     if (!greeting && f->api >= RPC_PEER_PROOF && c->peer < 0 &&
         rpc_api_row(f->api) != NULL) {
+        AUDIT(WARN, "denied", "a client has sent a request that only brokers may send",
+              TEXT("principal", (const char *)c->who.principal.data),
+              TEXT("peer", c->host), TEXT("request", rpc_api_row(f->api)->name));
         put_error(c, f, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
         return false;
     }

@@ -56,6 +56,7 @@ static void show_metrics(void *ctx, struct writer *out)
         .disk = b->stage == STARTING ? "" : b->shards[0].disk_kind,
         .ready = broker_is_serving(b),
         .log_lines_dropped = sink_dropped(),
+        .audit_lines_dropped = sink_audit_dropped(),
     };
     int64_t days_left;
 

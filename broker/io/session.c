@@ -16,7 +16,7 @@
 #include <string.h>
 #include <sys/random.h>
 
-enum { EARLY_MS = 5000, EARLY_LOOK_MS = 20 };
+enum { EARLY_MS = 5000, EARLY_LOOK_MS = 20, CHECK_USERS_MS = 500 };
 
 struct session *session_new(void)
 {
@@ -71,21 +71,37 @@ static const char *reason(const struct connection *c, enum refusal r)
                : refusal_text(r);
 }
 
-static void tell(const struct connection *c, enum refusal r)
+static void session_audit(const struct connection *c, enum log_level level,
+                          const char *event, const char *sentence)
 {
     const struct session *s = c->session;
     const bool has_begun = s->login.state != LOGIN_OUTSIDE;
-
-    metric_add(c->set->o.metrics, METRIC_LOGINS_REFUSED, 1);
-    SAY(WARN, "login.refused", reason(c, r),
+    const struct sink_field fields[] = {
         TEXT("user", s->exchange != NULL ? exchange_user(s->exchange) : s->login.user),
         TEXT("mechanism", has_begun ? mechanism_name(s->login.mechanism) : ""),
-        TEXT("peer", c->host), TEXT("client", c->client_id));
+        TEXT("peer", c->host), TEXT("client", c->client_id)};
+
+    sink_write_audit(level, event, sentence, fields, sizeof fields / sizeof fields[0]);
+}
+
+static void tell(const struct connection *c, enum refusal r)
+{
+    metric_add(c->set->o.metrics, METRIC_LOGINS_REFUSED, 1);
+    session_audit(c, LOG_LEVEL_WARN, "login.refused", reason(c, r));
+}
+
+/* For what is refused before any credentials are checked. */
+static enum refusal session_note_refusal(const struct connection *c, enum refusal r)
+{
+    if (r && r != REFUSAL_TOO_SOON)
+        session_audit(c, LOG_LEVEL_WARN, "login.required", refusal_text(r));
+    return r;
 }
 
 enum refusal session_may(struct connection *c, enum login_request request)
 {
-    return login_may(&c->session->login, request, c->set->now.wall_ms);
+    return session_note_refusal(
+        c, login_may(&c->session->login, request, c->set->now.wall_ms));
 }
 
 enum refusal session_choose(struct connection *c, struct bytes mechanism)
@@ -96,8 +112,8 @@ enum refusal session_choose(struct connection *c, struct bytes mechanism)
 
     if (r == REFUSAL_MECHANISM && mechanism_of(mechanism) == MECHANISM_PLAIN &&
         door_number(c->door, CONFIG_LOGIN) >> MECHANISM_PLAIN & 1)
-        return REFUSAL_UNENCRYPTED;
-    return r;
+        return session_note_refusal(c, REFUSAL_UNENCRYPTED);
+    return session_note_refusal(c, r);
 }
 
 /* ---- how a message ends --------------------------------------------------------------
@@ -145,6 +161,7 @@ static void welcome(struct connection *c, struct attempt *a)
     }
     end_exchange(s);
     name(c, s->login.user);
+    session_audit(c, LOG_LEVEL_INFO, "login.accepted", "a client has logged in");
     metric_add(c->set->o.metrics, METRIC_LOGINS, 1);
     if (c->state == CONNECTION_GREETING)
         c->state = CONNECTION_OPEN;
@@ -177,8 +194,11 @@ static bool find_keys(void *ctx, const char *user, enum scram_hash hash,
                       struct scram_keys *out)
 {
     const struct connection *c = ctx;
+    const struct image *image = node_image(c->set->o.node);
 
-    return image_user_keys(&node_image(c->set->o.node)->security, user, hash, out);
+    if (c->session->keys_read_at == 0 || c->session->login.state != LOGIN_RENEWING)
+        c->session->keys_read_at = image->applied;
+    return image_user_keys(&image->security, user, hash, out);
 }
 
 static enum exchange_step take(struct connection *c, struct attempt *a,
@@ -191,6 +211,7 @@ static enum exchange_step take(struct connection *c, struct attempt *a,
     CHECK(getrandom(random, sizeof random, 0) == sizeof random);
     users.find = find_keys;
     users.ctx = c;
+    users.shapes = node_image(c->set->o.node)->security.shapes;
     step = exchange_message(c->session->exchange, &users, message, random,
                             c->set->now.wall_ms, &a->answer);
     logins_return(c->set->o.logins);
@@ -218,7 +239,8 @@ static int64_t sessions_early_until(const struct connections *s)
 void session_message(struct connection *c, struct attempt *a, struct call *call,
                      struct bytes message, void (*then)(struct attempt *a))
 {
-    const enum refusal r = session_may(c, LOGIN_MESSAGE);
+    const enum refusal r =
+        login_may(&c->session->login, LOGIN_MESSAGE, c->set->now.wall_ms);
 
     a->call = call;
     a->then = then;
@@ -284,11 +306,42 @@ static void tell_early(struct connections *s, int64_t until_ms)
     }
 }
 
+/* A user of the same name that was created since the login is another one. A connection
+ * that has moved here may have logged in on a shard with newer metadata. */
+static bool session_user_is_removed(const struct session *s, const struct image *image)
+{
+    const struct image_user *user;
+
+    if (s->keys_read_at == 0 || s->keys_read_at > image->applied ||
+        (s->login.state != LOGIN_INSIDE && s->login.state != LOGIN_RENEWING))
+        return false;
+    user = image_user(&image->security, bytes_of(s->login.user));
+    return user == NULL || user->created_at >= s->keys_read_at;
+}
+
+static void sessions_close_removed_users(struct connections *s)
+{
+    struct connection *c, *next;
+
+    s->sessions->check_users_ms = s->now.mono_ms + CHECK_USERS_MS;
+    for (c = TAILQ_FIRST(&s->all); c != NULL; c = next) {
+        next = TAILQ_NEXT(c, all_link);
+        if (c->session == NULL || c->state > CONNECTION_OPEN ||
+            !session_user_is_removed(c->session, node_image(s->o.node)))
+            continue;
+        session_audit(c, LOG_LEVEL_INFO, "login.revoked",
+                      "the user was removed, so the connection is closed");
+        connection_hang_up(c, NULL);
+    }
+}
+
 void sessions_run(struct connections *s)
 {
     struct trial *t;
 
     sessions_early_until(s);
+    if (s->now.mono_ms >= s->sessions->check_users_ms)
+        sessions_close_removed_users(s);
     while ((t = checked_take(&s->sessions->checked)) != NULL) {
         struct attempt *a = container_of(t, struct attempt, trial);
         struct connection *c = a->call->connection;

@@ -12,9 +12,11 @@
 struct session {
     struct login login;
     struct exchange *exchange; /* while a login lasts */
-    bool is_away;              /* its password is being checked */
-    bool is_greeted;           /* HELLO was answered (native.c) */
-    bool is_bare; /* tokens come without a request around them (kafka_login.c) */
+    /* The metadata offset at which the user's keys were read; 0: no login by password. */
+    int64_t keys_read_at;
+    bool is_away;    /* its password is being checked */
+    bool is_greeted; /* HELLO was answered (native.c) */
+    bool is_bare;    /* tokens come without a request around them (kafka_login.c) */
 };
 
 /* A message of a login from when it came until it is answered, in its call's memory. */
@@ -40,6 +42,7 @@ struct sessions {
     struct checked checked;
     TAILQ_HEAD(, attempt) refused; /* who will hear of it in a moment */
     TAILQ_HEAD(, attempt) early;   /* who came before this broker knew any users */
+    int64_t check_users_ms; /* when connections of removed users are looked for next */
     int64_t early_until_ms; /* they wait only just after the start; 0: not set yet */
 };
 
@@ -62,7 +65,8 @@ void session_message(struct connection *c, struct attempt *a, struct call *call,
 
 struct sessions *sessions_new(int wake_fd);
 void sessions_free(struct sessions *s);
-/* Passwords that have been checked, refusals that are due. */
+/* Passwords that have been checked, refusals that are due. It also closes the
+ * connections of users that were removed, within a second. */
 void sessions_run(struct connections *s);
 int64_t sessions_deadline(const struct connections *s);
 /* The broker stops: nobody waits to hear of a refusal. */

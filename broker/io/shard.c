@@ -8,6 +8,7 @@
 #include "broker/io/clock.h"
 #include "broker/io/fatal.h"
 #include "broker/io/large.h"
+#include "broker/core/shard/audit.h"
 #include "broker/io/log_sink.h"
 #include "broker/io/spare.h"
 #include "proto/base/check.h"
@@ -308,6 +309,16 @@ static void on_log(void *ctx, int level, const char *event, const char *text)
     sink_write((enum log_level)level, event, text, NULL, 0);
 }
 
+static void shard_on_audit(void *ctx, const struct audit_line *line)
+{
+    const struct sink_field fields[] = {
+        TEXT("request", line->request), NUM("request_id", line->request_id),
+        TEXT("address", line->address), TEXT("principal", line->principal)};
+
+    sink_write_audit(line->level, line->event, line->text, fields,
+                     sizeof fields / sizeof fields[0]);
+}
+
 /* The directory's identity is the main thread's. */
 static void on_format(void *ctx, unsigned format)
 {
@@ -357,6 +368,7 @@ static enum status open_node(struct shard *s)
         .metrics = &s->metrics,
         .on_failed = on_failed,
         .on_log = on_log,
+        .on_audit = shard_on_audit,
         .on_format = on_format,
         .ctx = s,
     };

@@ -2,6 +2,7 @@
 #include "proto/auth/exchange.h"
 
 #include "proto/auth/bearer.h"
+#include "proto/auth/scram_shapes.h"
 #include "proto/base/check.h"
 
 #include <openssl/crypto.h>
@@ -28,9 +29,11 @@ static enum exchange_step welcome(struct exchange *e, const char *user)
 static enum refusal find_keys(const struct exchange_users *users, const char *user,
                               enum scram_hash hash, struct scram_keys *out, bool *found)
 {
-    const enum refusal r =
+    enum refusal r =
         scram_keys_decoy(hash, bytes_of(user), users->secret, users->iterations, out);
 
+    if (!r && users->shapes != NULL)
+        r = scram_shapes_disguise(&users->shapes[hash - 1], out);
     *found = !r && users->find(users->ctx, user, hash, out);
     return r;
 }

@@ -14,6 +14,8 @@
 #include "proto/auth/token.h"
 
 /* What the broker knows of its users. */
+struct scram_shapes;
+
 struct exchange_users {
     /* A user's keys for this hash; false if there are none. */
     bool (*find)(void *ctx, const char *user, enum scram_hash hash,
@@ -21,6 +23,7 @@ struct exchange_users {
     void *ctx;
     const uint8_t *secret;               /* SCRAM_SECRET bytes, for decoys */
     uint32_t iterations;                 /* that new users get */
+    const struct scram_shapes *shapes;   /* for decoys: one for each hash; or NULL */
     const struct token_keys *token_keys; /* NULL: none are known, so no token is good */
     const struct token_rules *token_rules;
 };

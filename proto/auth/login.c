@@ -98,8 +98,10 @@ enum refusal login_succeed(struct login *l, const struct login_rules *rules,
                            const char *user, int64_t until_ms, int64_t now_ms,
                            int64_t *lifetime_ms)
 {
-    CHECK(l->state == LOGIN_PROVING || l->state == LOGIN_RENEWING);
     CHECK(strlen(user) <= USER_NAME_MAX);
+    /* Another request of the connection came while this one was checked. */
+    if (l->state != LOGIN_PROVING && l->state != LOGIN_RENEWING)
+        return refuse(l, REFUSAL_NO_HANDSHAKE);
     if (l->state == LOGIN_RENEWING && strcmp(user, l->user) != 0)
         return refuse(l, REFUSAL_OTHER_PRINCIPAL);
     if (until_ms <= now_ms) /* the check took longer than the token had left */

@@ -73,7 +73,7 @@ REFUSAL_MUST_CHECK enum refusal login_choose(struct login *l,
                                              struct bytes mechanism, int64_t now_ms);
 /* The mechanism found that it is `user`, until `until_ms` (a token's; INT64_MAX for
  * passwords). `lifetime_ms` is what the client is told: 0 for ever, else when to have
- * renewed the login. */
+ * renewed the login. In any state: a refusal if no login is under way any more. */
 REFUSAL_MUST_CHECK enum refusal login_succeed(struct login *l,
                                               const struct login_rules *rules,
                                               const char *user, int64_t until_ms,

@@ -142,7 +142,7 @@ def metrics_page(metrics, problems):
     out += [f"| `{name}` | {kind.lower()} | {text} |" for _, name, kind, text in metrics]
     out += ["", "Where `tls` is on, the gauge `leat_tls_certificate_days_left` says how many days are left until",
             "the broker's certificate expires. The counter `leat_log_lines_dropped_total` counts log lines that",
-            "were dropped because stderr was not read.", "", "## Problems", "",
+            "were dropped because stderr was not read, and `leat_audit_lines_dropped_total` those of the audit log.", "", "## Problems", "",
             "What is wrong in the cluster or on a broker, as `leat cluster status`, `leat cluster problems`,",
             "the log (the kind is the event's name) and the gauge `leat_problems{kind=\"...\"}` tell it.",
             "From `core/shard/problems.def`. [Monitoring](../docs/monitoring.md) explains the severities.", "",

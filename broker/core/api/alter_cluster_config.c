@@ -77,7 +77,8 @@ static enum status alter(struct change *c, struct config *config,
     for (size_t i = 0; i < q->n_unset && !st; i++)
         st = unset(c, image, q->unset[i]);
     for (size_t i = 0; i < image->setting_count && q->replace; i++)
-        if (!api_sets(q->set, q->n_set, image->settings[i].key))
+        if (!config_governs_acls(image->settings[i].key) &&
+            !api_sets(q->set, q->n_set, image->settings[i].key))
             change_cluster_setting(c, image->settings[i].key, NULL);
     return st;
 }

@@ -34,7 +34,7 @@ static enum status unset_others(const Leat__AlterConfigRequest *q, struct config
         const char *key = config_row((enum config_key)i)->name;
 
         if (config->values[i].origin == CONFIG_FROM_DYNAMIC &&
-            !api_sets(q->set, q->n_set, key))
+            !config_governs_acls(key) && !api_sets(q->set, q->n_set, key))
             st = config_unset_dynamic(config, bytes_of(key), why);
     }
     for (unsigned i = 0; i < TOPIC_KEY_COUNT && !st; i++) {

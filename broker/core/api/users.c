@@ -5,13 +5,19 @@
  * broker never sees it, and tells nobody more of it than the hash and its iterations. */
 #include "broker/core/api/security_change.h"
 #include "broker/core/metadata/change_inner.h"
+#include "broker/core/settings/config.h"
+#include "broker/core/shard/administrators.h"
 
 #include "proto/auth/scram.h"
+#include "proto/base/check.h"
 #include "proto/base/threshold.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 enum { ALL_HASHES = -1 };
+/* Changes of one user beyond these repeat others. */
+enum { USER_CHANGES_COMPARED = 16 };
 
 THRESHOLD(USERS_MAX, 100000, 1000);
 
@@ -84,7 +90,75 @@ void handle_describe_users(struct node *n, struct request *r)
 struct user_change {
     struct security_change security;
     Leat__AlterUsersResponse answer;
+    Leat__UserChange **by_user; /* the request's changes, sorted */
+    bool removes_administrators;
 };
+
+static int users_compare_changes(const void *a, const void *b)
+{
+    return strcmp((*(Leat__UserChange *const *)a)->user,
+                  (*(Leat__UserChange *const *)b)->user);
+}
+
+/* What the whole request does to one user: bits 1 << hash. */
+struct user_effect {
+    unsigned put, removed;
+};
+
+static struct user_effect users_find_effect(const struct user_change *u,
+                                            struct bytes user)
+{
+    struct user_effect effect = {0};
+    size_t low = 0, high = u->security.count;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+
+        if (bytes_compare(bytes_of(u->by_user[middle]->user), user) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    for (size_t i = low; i < u->security.count && i < low + USER_CHANGES_COMPARED &&
+                         bytes_equal(bytes_of(u->by_user[i]->user), user);
+         i++)
+        for (int hash = 1; hash <= USER_HASHES; hash++) {
+            const Leat__UserChange *c = u->by_user[i];
+
+            if (c->keys != NULL)
+                effect.put |= (unsigned)(c->keys->hash == hash) << hash;
+            else
+                effect.removed |= (unsigned)(c->remove == hash || c->remove == ALL_HASHES)
+                                  << hash;
+        }
+    return effect;
+}
+
+static bool users_is_removed(const void *ctx, struct bytes user)
+{
+    const struct user_change *u = ctx;
+    const struct image_user *found =
+        image_user(&u->security.change.request->node->image->security, user);
+    const struct user_effect effect = users_find_effect(u, user);
+
+    for (int hash = 1; found != NULL && hash <= USER_HASHES; hash++)
+        if (found->keys[hash - 1].salt.iterations > 0 && !(effect.removed >> hash & 1))
+            return false;
+    return effect.put == 0;
+}
+
+/* Keys for one hash are replaced, and those for the other would keep the old password
+ * valid. */
+static void users_end_old_password(const struct user_change *u, struct change *c,
+                                   const struct image_user *user, int32_t replaced)
+{
+    if (user == NULL || user->keys[replaced - 1].salt.iterations == 0)
+        return;
+    for (int hash = 1; hash <= USER_HASHES; hash++)
+        if (hash != replaced && user->keys[hash - 1].salt.iterations > 0 &&
+            !(users_find_effect(u, bytes_of(user->name)).put >> hash & 1))
+            change_user_keys(c, user->name, (enum scram_hash)hash, NULL);
+}
 
 static enum status read_keys(struct change *c, const Leat__UserKeys *from,
                              struct scram_keys *out)
@@ -148,22 +222,48 @@ static enum status judge(struct security_change *s, struct change *c, size_t i,
     const Leat__AlterUsersRequest *q = REQUEST_AS(Leat__AlterUsersRequest, r);
     const struct image_security *now = &r->node->image->security;
 
+    struct user_change *u = container_of(s, struct user_change, security);
+    const Leat__UserChange *wish = q->changes[i];
+    enum status st;
+
     (void)outcome;
-    return q->changes[i]->keys != NULL ? put(c, now, q->changes[i])
-                                       : take(c, now, q->changes[i]);
+    if (i == 0)
+        u->removes_administrators =
+            config_number(r->node->o.config, CONFIG_ACL) == ACL_MODE_ENFORCE &&
+            !administrators_exist(r->node,
+                                  &(struct removed_users){users_is_removed, u}) &&
+            administrators_exist(r->node, NULL);
+    if (wish->keys == NULL && u->removes_administrators)
+        return change_refuse(
+            c, STATUS_POLICY_VIOLATION,
+            "this request would remove the last user who may change ACLs; first give "
+            "another one 'leat acl add USER all cluster'");
+    if (wish->keys == NULL)
+        return take(c, now, wish);
+    st = put(c, now, wish);
+    if (!st)
+        users_end_old_password(u, c, image_user(now, bytes_of(wish->user)),
+                               wish->keys->hash);
+    return st;
 }
 
 void handle_alter_users(struct node *n, struct request *r)
 {
+    const Leat__AlterUsersRequest *q = REQUEST_AS(Leat__AlterUsersRequest, r);
     struct user_change *u = request_alloc(r, sizeof *u);
+    Leat__UserChange **by_user = request_alloc(r, (q->n_changes + 1) * sizeof(void *));
 
-    if (u == NULL) {
+    if (u == NULL || by_user == NULL) {
         request_refuse_memory(r);
         return;
     }
+    for (size_t i = 0; i < q->n_changes; i++)
+        by_user[i] = q->changes[i];
+    qsort(by_user, q->n_changes, sizeof(void *), users_compare_changes);
+    u->by_user = by_user;
     leat__alter_users_response__init(&u->answer);
     u->security.change.metadata_offset = &u->answer.metadata_offset;
-    u->security.count = REQUEST_AS(Leat__AlterUsersRequest, r)->n_changes;
+    u->security.count = q->n_changes;
     u->security.judge = judge;
     u->security.outcomes = &u->answer.outcomes;
     u->security.n_outcomes = &u->answer.n_outcomes;

@@ -331,8 +331,8 @@ static enum status apply(struct image *image, int64_t offset,
         return STATUS_OK;
     case LEAT__METADATA__RECORD__KIND_LEVEL: return apply_level(image, r->level, watcher);
     case LEAT__METADATA__RECORD__KIND_USER_KEYS:
-        return told_security(image_apply_user_keys(&image->security, r->user_keys),
-                             watcher);
+        return told_security(
+            image_apply_user_keys(&image->security, offset, r->user_keys), watcher);
     case LEAT__METADATA__RECORD__KIND_ACL:
         return told_security(image_apply_acl(&image->security, r->acl), watcher);
     case LEAT__METADATA__RECORD__KIND_QUOTA:

@@ -16,6 +16,7 @@
 void image_security_init(struct image_security *s)
 {
     map_init(&s->users);
+    memset(s->shapes, 0, sizeof s->shapes);
     acl_table_init(&s->acls);
     quota_table_init(&s->quotas);
 }
@@ -33,6 +34,8 @@ void image_security_release(struct image_security *s)
     for (size_t i = 0; (u = map_next(&s->users, &i)) != NULL;)
         free_user(u);
     map_release(&s->users);
+    for (unsigned i = 0; i < USER_HASHES; i++)
+        scram_shapes_release(&s->shapes[i]);
     acl_table_release(&s->acls);
     quota_table_release(&s->quotas);
 }
@@ -92,7 +95,7 @@ static void remove_keys(struct image_security *s, struct image_user *u, int32_t 
     free_user(u);
 }
 
-enum status image_apply_user_keys(struct image_security *s,
+enum status image_apply_user_keys(struct image_security *s, int64_t offset,
                                   const Leat__Metadata__UserKeys *r)
 {
     struct image_user *u = map_get(&s->users, bytes_of(r->user));
@@ -101,6 +104,8 @@ enum status image_apply_user_keys(struct image_security *s,
     if (r->hash < 1 || r->hash > USER_HASHES || r->user[0] == '\0' ||
         strlen(r->user) > USER_NAME_MAX || (!r->removed && !read_keys(r, &keys)))
         return STATUS_CORRUPT;
+    if (u != NULL && u->keys[r->hash - 1].salt.iterations > 0)
+        scram_shapes_remove(&s->shapes[r->hash - 1], &u->keys[r->hash - 1].salt);
     if (r->removed) {
         remove_keys(s, u, r->hash);
         return STATUS_OK;
@@ -108,9 +113,11 @@ enum status image_apply_user_keys(struct image_security *s,
     if (u == NULL) {
         u = must_zalloc(sizeof *u);
         u->name = must_text(r->user);
+        u->created_at = offset;
         CHECK(map_put(&s->users, bytes_of(u->name), u));
     }
     u->keys[r->hash - 1] = keys;
+    scram_shapes_add(&s->shapes[r->hash - 1], &keys.salt);
     return STATUS_OK;
 }
 

@@ -8,18 +8,20 @@
 
 #include "broker/core/security/acl_table.h"
 #include "broker/core/security/quota.h"
-#include "proto/auth/scram_keys.h"
+#include "proto/auth/scram_shapes.h"
 
 enum { USER_HASHES = 2 }; /* SCRAM_SHA_256 and SCRAM_SHA_512 */
 
 struct image_user {
     char *name;
+    int64_t created_at; /* offset of its first record; -1: it came with a snapshot */
     struct scram_keys
         keys[USER_HASHES]; /* that of a hash at hash - 1; iterations 0: none */
 };
 
 struct image_security {
-    struct map users; /* struct image_user */
+    struct map users;                        /* struct image_user */
+    struct scram_shapes shapes[USER_HASHES]; /* of their keys, indexed likewise */
     struct acl_table acls;
     struct quota_table quotas;
 };

@@ -38,6 +38,7 @@ STATUS_MUST_CHECK enum status image_apply_addresses(
 /* image_security.c */
 void image_emit_security(struct image_emission *e, const struct image_security *s);
 STATUS_MUST_CHECK enum status image_apply_user_keys(struct image_security *s,
+                                                    int64_t offset,
                                                     const Leat__Metadata__UserKeys *r);
 STATUS_MUST_CHECK enum status image_apply_acl(struct image_security *s,
                                               const Leat__Metadata__Acl *r);

@@ -3,8 +3,9 @@
  * Which request is whose, and where it is handled: where it arrived, on shard 0, which
  * keeps the metadata and the groups, or on the broker that is the active controller. */
 #include "broker/core/api/api.h"
-#include "broker/core/api/wishes.h"
+#include "broker/core/api/change_audit.h"
 #include "broker/core/node/inner.h"
+#include "broker/core/node/requester.h"
 #include "broker/core/shard/metrics.h"
 
 #include "broker/core/cluster/controller.h"
@@ -14,6 +15,7 @@
 #include "broker/core/shard/node_state.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 
 /* One that the controller has not heard lately may have a successor already. What it
  * would write could not be committed, but what it remembers may be old. */
@@ -106,6 +108,30 @@ static const struct route routes[METRIC_API_MAX] = {
     [RPC_ALLOCATE_PRODUCER_IDS] = {handle_controller, FIRST},
 };
 
+/* The rules are incomplete until the metadata is, and so is the setting `acl`. */
+static bool dispatch_lacks_rules(const struct node *n, const struct request *r)
+{
+    return !n->view.knows && !quorum_is_active(n->quorum) && r->who != NULL &&
+           !r->who->is_super && (permit_is_enforced(r) || inner(n)->log_may_enforce_acls);
+}
+
+/* Shard 0 has the newest metadata of this broker, and the controller that of all. */
+static void dispatch_confirm_and_run(struct node *n, struct request *r)
+{
+    const char *why;
+    enum status refusal;
+
+    if (dispatch_lacks_rules(n, r) && !PLANT(37))
+        request_refuse(r, STATUS_NOT_READY,
+                       "the broker has not joined its cluster, so it knows no ACLs and "
+                       "answers only super.users; its log and /metrics say why");
+    else if (!(PLANT(36) && r->peer >= 0) &&
+             (refusal = permit_confirm(r, &why)) != STATUS_OK)
+        request_refuse(r, refusal, why != NULL ? "%s" : NULL, why);
+    else
+        routes[r->row->api].run(n, r);
+}
+
 static void run_on_controller(struct node *n, struct request *r)
 {
     const struct route *route = &routes[r->row->api];
@@ -116,7 +142,7 @@ static void run_on_controller(struct node *n, struct request *r)
          REQUEST_AS(Leat__DescribeClusterRequest, r)->local) ||
         (route->where == ANYWHERE && (r->peer >= 0 || quorum_leader(n->quorum, &at) < 0 ||
                                       (n->view.knows && node_is_isolated(n)))))
-        route->run(n, r);
+        dispatch_confirm_and_run(n, r);
     else
         request_forward(n, r);
 }
@@ -130,11 +156,14 @@ static bool is_for_operators(uint16_t api)
 
 static void send_on(struct node *n, struct request *r, const struct route *route)
 {
-    wishes_tell(r);
+    change_audit_begin(r);
+    if (route->where != HERE)
+        requester_adopt(r);
     if (route->where == HERE)
         route->run(n, r);
     else
-        request_travel(n, r, route->where == FIRST ? route->run : run_on_controller);
+        request_travel(
+            n, r, route->where == FIRST ? dispatch_confirm_and_run : run_on_controller);
 }
 
 void node_request(struct node *n, struct request *r, struct instant now)
@@ -158,7 +187,7 @@ void node_request(struct node *n, struct request *r, struct instant now)
     else if (!n->view.knows && r->peer < 0 && !is_for_operators(r->row->api)) {
         if (!node_wait_early(n, r))
             request_refuse(r, STATUS_NOT_READY, NULL);
-    } else if ((refusal = permit_request(r, &why)) != STATUS_OK)
+    } else if (n->view.knows && (refusal = permit_request(r, &why)) != STATUS_OK)
         request_refuse(r, refusal, why != NULL ? "%s" : NULL, why);
     else
         send_on(n, r, route);

@@ -4,6 +4,7 @@
  * request to the active controller. What was changed is answered once our own metadata is
  * as far, so that the client finds here what it has made. */
 #include "broker/core/node/inner.h"
+#include "broker/core/node/requester.h"
 #include "broker/core/quorum/quorum.h"
 #include "proto/base/check.h"
 
@@ -14,6 +15,7 @@ enum { FORWARD_MS = 30000, CATCH_UP_MS = 2000 };
 struct forward {
     struct peer_call call;
     struct request *request;
+    Leat__Requester requester;
     ProtobufCMessage *answer;
     bool pinned;  /* to the topic that has the name here */
     int64_t upto; /* our metadata must be as far */
@@ -105,6 +107,7 @@ static bool pin(struct node *n, struct forward *f)
         return false;
     memcpy(header, f->request->header, row->request->sizeof_message);
     f->call.header = header;
+    requester_attach(f->request, &f->requester, header);
     id = identity(header, (enum rpc_api)row->api, &name);
     if (id != NULL && id->len == 0)
         topic = image_topic(n->image, bytes_of(name));

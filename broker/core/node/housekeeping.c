@@ -7,6 +7,7 @@
 #include "broker/core/group/unrest.h"
 #include "broker/core/records/leader.h"
 #include "broker/core/node/inner.h"
+#include "broker/core/node/security_checks.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
@@ -151,6 +152,7 @@ static void fire(struct node *n, struct timer *t)
     if (n->quorum != NULL) {
         node_look_behind(n);
         tell_recovery(n);
+        security_checks_tick(n);
         health_tick(inner(n)->health);
         if (coordinator_is_ready(n->coordinator) && !n->stopping)
             unrest_sweep(n->coordinator);
@@ -175,6 +177,7 @@ static void housekeeping_report_lag(struct node *n, const char *group, const cha
 void housekeeping_start(struct node *n)
 {
     if (n->quorum != NULL) {
+        inner(n)->log_may_enforce_acls = security_checks_log_may_enforce(n);
         inner(n)->health = health_new(n);
         inner(n)->lag_monitor = lag_monitor_new(n, housekeeping_report_lag);
     }

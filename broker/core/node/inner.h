@@ -78,6 +78,7 @@ struct inner {
     struct lag_monitor *lag_monitor;
     bool is_disk_filling;
     bool has_checked_listeners;
+    bool log_may_enforce_acls; /* at the start (security_checks.h) */
     bool awaits_vote; /* the voter of this id was seen to have another directory */
     struct timer pulse;
     bool *hung_disks;                /* per shard, like the next: node_disk_hangs */

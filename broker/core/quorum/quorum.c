@@ -53,6 +53,14 @@ struct log *quorum_log(const struct quorum *q)
     return machine_log(q->machine);
 }
 
+void quorum_each_pending(const struct quorum *q,
+                         void (*each)(void *ctx, int64_t offset, int32_t epoch,
+                                      struct bytes record),
+                         void *ctx)
+{
+    machine_each_pending(q->machine, each, ctx);
+}
+
 void quorum_renew_log(struct quorum *q, int64_t offset)
 {
     machine_renew_log(q->machine, offset);

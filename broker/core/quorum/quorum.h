@@ -131,6 +131,11 @@ bool quorum_has_left(const struct quorum *q);
 void quorum_stop(struct quorum *q, struct instant now);
 
 struct log *quorum_log(const struct quorum *q);
+/* Each record of the log that is not applied yet, oldest first. */
+void quorum_each_pending(const struct quorum *q,
+                         void (*each)(void *ctx, int64_t offset, int32_t epoch,
+                                      struct bytes record),
+                         void *ctx);
 /* It is damaged before `offset` (machine_renew_log). */
 void quorum_renew_log(struct quorum *q, int64_t offset);
 

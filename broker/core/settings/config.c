@@ -384,6 +384,22 @@ int64_t config_number(const struct config *c, enum config_key key)
     return __atomic_load_n(&c->values[key].number, __ATOMIC_RELAXED);
 }
 
+int64_t config_fallback_number(const struct config *c, enum config_key key,
+                               enum config_origin origin)
+{
+    const struct config_value *layer =
+        origin == CONFIG_FROM_DYNAMIC ? c->base : c->started;
+
+    CHECK(origin == CONFIG_FROM_DYNAMIC || origin == CONFIG_FROM_CLUSTER);
+    return __atomic_load_n(&layer[key].number, __ATOMIC_RELAXED);
+}
+
+bool config_governs_acls(const char *name)
+{
+    return strcmp(name, rows[CONFIG_ACL].name) == 0 ||
+           strcmp(name, rows[CONFIG_ACL_OPEN].name) == 0;
+}
+
 const char *config_text(const struct config *c, enum config_key key)
 {
     CHECK(is_text(key));

@@ -84,6 +84,11 @@ STATUS_MUST_CHECK enum status config_parse(struct config *c, struct bytes text,
 
 int64_t config_number(const struct config *c, enum config_key key);
 const char *config_text(const struct config *c, enum config_key key);
+/* The value without changes of this origin, CLUSTER or DYNAMIC, and of higher ones. */
+int64_t config_fallback_number(const struct config *c, enum config_key key,
+                               enum config_origin origin);
+/* The setting turns ACLs on or off, so it changes only when a request names it. */
+bool config_governs_acls(const char *name);
 
 struct config_row {
     const char *name;

@@ -26,6 +26,8 @@ enum { LEVEL_OF_ADDRESSES = 2 };
 enum { LEVEL_OF_REPAIR_FETCHES = 3 };
 /* Older brokers' snapshots omit unclean elections, which justify a truncation. */
 enum { LEVEL_OF_CONFLICTS = 3 };
+/* Older controllers do not authorize forwarded requests. */
+enum { LEVEL_OF_REQUESTERS = 3 };
 /* Older brokers do not know the topic setting restore.started.ms. */
 enum { LEVEL_OF_RESTORE = 3 };
 

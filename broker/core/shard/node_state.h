@@ -5,7 +5,6 @@
  * only the node itself needs lies around this structure (node/inner.h). */
 #pragma once
 
-#include "broker/core/security/audit.h"
 #include "broker/core/settings/choices.h"
 #include "broker/core/shard/errand.h"
 #include "broker/core/shard/options.h"
@@ -71,7 +70,7 @@ struct node {
 
     struct listeners told; /* where clients find this broker (addresses.h) */
     struct records *records;
-    struct audit audit; /* denials that were written down (permit.h) */
+    uint64_t audited_requests; /* audit.h */
 
     /* Shard 0 only. */
     struct quorum *quorum;

@@ -12,6 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct audit_line;
 struct config;
 struct disk;
 struct metrics;
@@ -49,6 +50,8 @@ struct node_options {
     void (*on_failed)(void *ctx, enum status status, const char *what);
     /* One line about something that an operator should know; NULL: silent. */
     void (*on_log)(void *ctx, int level, const char *event, const char *text);
+    /* One line of the audit log (audit.h); NULL: its text goes to on_log. */
+    void (*on_audit)(void *ctx, const struct audit_line *line);
     /* Shard 0, once: the cluster's feature level asks for another format. When the
      * directory's identity says so on disk, call node_raise_format on every shard. NULL:
      * the format stays. */

@@ -3,17 +3,19 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/audit.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
-
-#include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
 
 static enum acl_mode mode_of(const struct request *r)
 {
     return r->who == NULL ? ACL_MODE_OFF
                           : (enum acl_mode)config_number(r->node->o.config, CONFIG_ACL);
+}
+
+bool permit_is_enforced(const struct request *r)
+{
+    return mode_of(r) == ACL_MODE_ENFORCE;
 }
 
 struct acl_table *permit_rules(struct node *n)
@@ -27,82 +29,27 @@ struct acl_table *permit_rules(struct node *n)
 /* ---- the log -------------------------------------------------------------------------
  */
 
-enum { PART = 72 }; /* of a line, for each name that somebody else chose */
-
-static uint64_t mix(uint64_t hash, struct bytes b)
-{
-    for (size_t i = 0; i < b.len; i++)
-        hash = (hash ^ b.data[i]) * UINT64_C(0x100000001b3);
-    return (hash ^ 0xff) * UINT64_C(0x100000001b3);
-}
-
-/* Without the port: the next connection is no news. */
-static struct bytes address_of(const struct request *r)
-{
-    const char *host = r->host != NULL ? r->host : "";
-    const char *end = strrchr(host, ':');
-
-    return (struct bytes){(const uint8_t *)host,
-                          end != NULL ? (size_t)(end - host) : strlen(host)};
-}
-
-static uint64_t hash_of(const struct request *r, const struct permit_question *q,
-                        const struct needs_answer *a)
-{
-    uint64_t hash = UINT64_C(0xcbf29ce484222325) + (uint64_t)a->need->operation * 31 +
-                    (uint64_t)q->type;
-
-    hash = mix(mix(hash, r->who->principal), address_of(r));
-    return mix(mix(hash, q->name), bytes_of(q->request)) | 1;
-}
-
-static int part_of(struct bytes name)
-{
-    return (int)(name.len < PART ? name.len : PART);
-}
-
 /* It names what was asked about, also where a rule about the cluster has decided. */
 static void write_line(struct request *r, const struct permit_question *q,
-                       const struct needs_answer *a, const char *event, const char *verb,
-                       const char *more)
+                       const struct needs_answer *a, const char *event, const char *verb)
 {
     const bool has_name = q->type != ACL_CLUSTER;
-    const struct bytes address = address_of(r);
-    char why[PART];
+    const size_t len = q->name.len < AUDIT_NAME_MAX ? q->name.len : AUDIT_NAME_MAX;
+    char why[2 * AUDIT_NAME_MAX];
 
     acl_answer_format(&a->answer, why, sizeof why);
-    node_log(r->node, a->error ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, event,
-             "%.*s from %.*s %s %s %s%s%.*s (%s): %s%s", part_of(r->who->principal),
-             (const char *)r->who->principal.data, (int)address.len,
-             (const char *)address.data, verb, acl_operation_name(a->need->operation),
-             acl_resource_name(q->type), has_name ? " " : "",
-             has_name ? part_of(q->name) : 0, (const char *)q->name.data, q->request, why,
-             more);
-}
-
-void permit_tell_wish(struct request *r, const char *what)
-{
-    const struct bytes address = address_of(r);
-
-    node_log(r->node, LOG_LEVEL_INFO, "change_requested", "%.*s from %.*s asks to %s",
-             part_of(r->who->principal), (const char *)r->who->principal.data,
-             (int)address.len, (const char *)address.data, what);
+    audit_write(r, a->error ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, event, q->request,
+                "%s %s %s%s%.*s (%s): %s", verb, acl_operation_name(a->need->operation),
+                acl_resource_name(q->type), has_name ? " " : "", has_name ? (int)len : 0,
+                len > 0 ? (const char *)q->name.data : "", q->request, why);
 }
 
 static void write_denial(struct request *r, const struct permit_question *q,
                          const struct needs_answer *a, bool is_enforced)
 {
-    struct node *n = r->node;
-    char more[48] = "";
-    uint64_t silent;
-
-    metric_add(n->o.metrics, METRIC_DENIED, 1);
-    if (!audit_is_news(&n->audit, hash_of(r, q, a), n->now.mono_ms, &silent))
-        return;
-    if (silent > 0)
-        snprintf(more, sizeof more, "; %" PRIu64 " more since the last line", silent);
+    metric_add(r->node->o.metrics, METRIC_DENIED, 1);
     write_line(r, q, a, is_enforced ? "denied" : "would_deny",
-               is_enforced ? "may not" : "would not be allowed to", more);
+               is_enforced ? "may not" : "would not be allowed to");
 }
 
 static bool is_change(const struct need *need)
@@ -130,8 +77,8 @@ enum status permit_ask(struct request *r, const struct permit_question *q)
     a = ask(r, q);
     if (a.error)
         write_denial(r, q, &a, mode == ACL_MODE_ENFORCE);
-    else if (is_change(a.need))
-        write_line(r, q, &a, "allowed", "may", "");
+    else if (is_change(a.need) && !r->is_confirming)
+        write_line(r, q, &a, "allowed", "may");
     return mode == ACL_MODE_ENFORCE ? (enum status)a.error : STATUS_OK;
 }
 
@@ -151,16 +98,11 @@ enum status permit(struct request *r, enum acl_resource type, struct bytes name)
     return permit_ask(r, &q);
 }
 
-bool permit_would(struct request *r, enum acl_resource type, struct bytes name)
+bool permit_shows(struct request *r, enum acl_resource type, struct bytes name)
 {
     const struct permit_question q = question(r, type, name);
 
-    return r->who == NULL || !ask(r, &q).error;
-}
-
-bool permit_shows(struct request *r, enum acl_resource type, struct bytes name)
-{
-    return mode_of(r) != ACL_MODE_ENFORCE || permit_would(r, type, name);
+    return !permit_is_enforced(r) || !ask(r, &q).error;
 }
 
 enum status permit_topic(struct request *r, const struct image *image, struct bytes name,

@@ -11,12 +11,13 @@
  *
  * Other brokers, and what this one asks itself, may do everything (request.who is NULL).
  *
- * Requests that name one thing are judged by permit_request before they go anywhere: on
- * the controller nobody knows any more who asked. Those with rows are judged row by row,
- * by their handlers. */
+ * Requests that name one thing are checked by permit_request where they arrive, and by
+ * permit_confirm on the shard or broker that carries them out, whose metadata may be
+ * newer. Those with rows are checked row by row, by their handlers. */
 #pragma once
 
 #include "broker/core/security/needs.h"
+#include "broker/core/settings/config.h"
 #include "broker/core/shard/request.h"
 
 struct image;
@@ -25,10 +26,13 @@ struct topic;
 /* OK, or Kafka's refusal: 29 for a topic, 30 for a group, 31 for the cluster. `*why` is a
  * sentence where the status' own would not help, else NULL. */
 enum status permit_request(struct request *r, const char **why);
-enum status permit(struct request *r, enum acl_resource type, struct bytes name);
+/* The same again, if ACLs are enforced here. Only a refusal goes to the audit log. An
+ * unknown topic id is refused with UNKNOWN_TOPIC_OR_PARTITION. */
+enum status permit_confirm(struct request *r, const char **why);
+/* The request is a client's, and `acl` is `enforce`. */
+bool permit_is_enforced(const struct request *r);
 
-/* As if rules were enforced already, and nothing is written down. */
-bool permit_would(struct request *r, enum acl_resource type, struct bytes name);
+enum status permit(struct request *r, enum acl_resource type, struct bytes name);
 
 /* For what was not named: a request that wants all there is gets what its client may
  * see. That something is left out is no denial, and not written down. */
@@ -52,8 +56,17 @@ struct permit_question {
 
 enum status permit_ask(struct request *r, const struct permit_question *q);
 
-/* A line for the log: the client asks to do `what`, as in "remove user alice". */
-void permit_tell_wish(struct request *r, const char *what);
+struct settings_change {
+    Leat__ConfigEntry *const *set;
+    size_t set_count;
+    char *const *unset;
+    size_t unset_count;
+    enum config_origin origin; /* CLUSTER or DYNAMIC */
+};
+
+/* As permit_request. POLICY_VIOLATION: the client could not undo the change. */
+enum status permit_settings(struct request *r, const struct settings_change *c,
+                            const char **why);
 
 /* The rules that this shard knows, with the setting about what none is about. */
 struct acl_table *permit_rules(struct node *n);

@@ -4,10 +4,8 @@
 #include "broker/core/shard/permit.h"
 
 #include "broker/core/metadata/image.h"
-#include "broker/core/settings/config.h"
+#include "broker/core/settings/levels.h"
 #include "broker/core/shard/node_state.h"
-
-#include <string.h>
 
 static enum status cluster(struct request *r)
 {
@@ -19,7 +17,19 @@ static enum status group(struct request *r, const char *name)
     return permit(r, ACL_GROUP, bytes_of(name));
 }
 
-/* Whether there is such a topic is the handler's to say. */
+/* A topic that is not known here yet may be known where the request is carried out. Only
+ * a controller that confirms the permission may be left to resolve its id. */
+static enum status permit_unknown_id(const struct request *r)
+{
+    const bool is_confirmed_later =
+        !r->is_confirming && node_level(r->node) >= LEVEL_OF_REQUESTERS;
+
+    return permit_is_enforced(r) && !r->who->is_super && !is_confirmed_later
+               ? STATUS_UNKNOWN_TOPIC_OR_PARTITION
+               : STATUS_OK;
+}
+
+/* Whether there is a topic of that name is the handler's to say. */
 static enum status topic_of(struct request *r, enum acl_operation part, const char *name,
                             ProtobufCBinaryData id)
 {
@@ -32,7 +42,7 @@ static enum status topic_of(struct request *r, enum acl_operation part, const ch
 
     if (name[0] == '\0' && id.len > 0) {
         if (image_find(r->node->image, q.name, (struct bytes){id.data, id.len}, &topic))
-            return STATUS_OK;
+            return permit_unknown_id(r);
         q.name = bytes_of(topic->name);
     }
     return permit_ask(r, &q);
@@ -68,34 +78,10 @@ static enum status settings(struct request *r, const Leat__DescribeConfigRequest
                : cluster(r);
 }
 
-/* Does it turn on the rules by which its client could not turn them off again? Then
- * perhaps nobody could, as a changed setting beats the files. */
-static bool locks_out(struct request *r, Leat__ConfigEntry *const *set, size_t count)
-{
-    const struct config_row *row = config_row(CONFIG_ACL);
-    char why[160];
-    int64_t mode;
-
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(set[i]->key, row->name) == 0 &&
-            !quantity_parse(&row->quantity, setting_trim(&r->arena, set[i]->value), &mode,
-                            why) &&
-            mode == ACL_MODE_ENFORCE)
-            return !permit_would(r, ACL_CLUSTER, bytes_of(ACL_CLUSTER_NAME));
-    return false;
-}
-
-static enum status alter_settings(struct request *r, Leat__ConfigEntry *const *set,
-                                  size_t count, const char **why)
-{
-    if (!locks_out(r, set, count))
-        return cluster(r);
-    *why = "with acl = enforce you could not change settings any more: be one of "
-           "super.users, or get a rule first (leat acl add USER alter-configs cluster)";
-    return STATUS_POLICY_VIOLATION;
-}
-
 #define NAMED(Type, field) (REQUEST_AS(Leat__##Type##Request, r)->field)
+#define SETTINGS_CHANGE(Type, origin)                                                   \
+    ((struct settings_change){NAMED(Type, set), NAMED(Type, n_set), NAMED(Type, unset), \
+                              NAMED(Type, n_unset), origin})
 
 static enum status of_topic(struct request *r)
 {
@@ -152,10 +138,11 @@ enum status permit_request(struct request *r, const char **why)
     case RPC_CLASSIC_LEAVE: return group(r, NAMED(ClassicLeave, group));
 
     case RPC_ALTER_CONFIG:
-        return alter_settings(r, NAMED(AlterConfig, set), NAMED(AlterConfig, n_set), why);
+        return permit_settings(r, &SETTINGS_CHANGE(AlterConfig, CONFIG_FROM_DYNAMIC),
+                               why);
     case RPC_ALTER_CLUSTER_CONFIG:
-        return alter_settings(r, NAMED(AlterClusterConfig, set),
-                              NAMED(AlterClusterConfig, n_set), why);
+        return permit_settings(
+            r, &SETTINGS_CHANGE(AlterClusterConfig, CONFIG_FROM_CLUSTER), why);
     case RPC_INIT_PRODUCER:
     case RPC_DESCRIBE_CLUSTER:
     case RPC_DESCRIBE_QUORUM:
@@ -185,4 +172,17 @@ enum status permit_request(struct request *r, const char **why)
     case RPC_ALLOCATE_PRODUCER_IDS: return STATUS_CLUSTER_AUTHORIZATION_FAILED;
     }
     return STATUS_UNKNOWN_API;
+}
+
+enum status permit_confirm(struct request *r, const char **why)
+{
+    enum status st;
+
+    *why = NULL;
+    if (!permit_is_enforced(r))
+        return STATUS_OK;
+    r->is_confirming = true;
+    st = permit_request(r, why);
+    r->is_confirming = false;
+    return st;
 }

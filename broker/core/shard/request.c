@@ -58,6 +58,8 @@ void request_finish(struct request *r)
         return;
     }
     count(r);
+    if (r->audit_result != NULL)
+        r->audit_result(r);
     if (r->finished != NULL)
         r->finished(r);
     else

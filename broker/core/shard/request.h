@@ -7,6 +7,7 @@
  * and vanishes with the request. */
 #pragma once
 
+#include "broker/core/security/acl_table.h"
 #include "broker/core/shard/wire.h"
 #include "proto/base/arena.h"
 #include "proto/base/buf.h"
@@ -15,7 +16,6 @@
 
 #include <sys/queue.h>
 
-struct acl_client;
 struct node;
 
 /* What quotas are about. */
@@ -37,7 +37,8 @@ struct request {
     const char *host;      /* "10.0.0.7:51312" */
     const char *listener;  /* by whose address it came; NULL: the one without a name */
     /* Who asks, valid as long as the request and the same for all of a connection's.
-     * NULL: this broker itself or another one, who may do everything. */
+     * NULL: this broker itself or another one, who may do everything; a request that
+     * another one forwards gets its client from the node (node/requester.h). */
     const struct acl_client *who;
     bool is_encrypted; /* nobody on the way can read it */
     int32_t peer;    /* the broker at the other end, which has proved it; -1: a client */
@@ -62,8 +63,12 @@ struct request {
     struct request *carrier; /* or NULL */
 
     /* The node's own. */
-    struct node *node; /* where it is now */
-    void *work;        /* the handler's state, in the arena */
+    struct node *node;                       /* where it is now */
+    void *work;                              /* the handler's state, in the arena */
+    uint64_t audit_id;                       /* 0: the audit log has no line about it */
+    void (*audit_result)(struct request *r); /* runs before the answer leaves; or NULL */
+    bool is_confirming;                      /* inside permit_confirm */
+    struct acl_client forwarded_for;
     TAILQ_ENTRY(request) link;
     bool away; /* at another shard, to which `errand` carried it */
     struct errand errand;

@@ -67,7 +67,8 @@ void fake_node_add_user(struct node *n, const char *user, const char *password)
         change_user_keys(&change, user, hash, &keys);
     }
     for (size_t i = 0; i < change.count; i++)
-        CHECK(!image_apply(&fake_node(n)->image, (int64_t)i, change.records[i], NULL));
+        CHECK(!image_apply(&fake_node(n)->image, fake_node(n)->image.applied,
+                           change.records[i], NULL));
     arena_release(&arena);
 }
 

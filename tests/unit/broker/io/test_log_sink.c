@@ -162,12 +162,58 @@ START_TEST(lines_beyond_the_buffer_are_dropped_and_counted_while_nobody_reads)
 }
 END_TEST
 
+START_TEST(utf8_stays_text_and_what_could_disguise_a_line_is_escaped)
+{
+    const struct sink_line line = {
+        .event = "e",
+        .sentence = "\xc3\x9c \xf0\x9f\x98\x80 \xc2\x9b \xe2\x80\xa8 \xff \xe2\x80"};
+    char out[512];
+
+    out[sink_format_json(&line, out, sizeof out)] = '\0';
+    ck_assert_ptr_nonnull(strstr(
+        out, "\"\xc3\x9c \xf0\x9f\x98\x80 \\u009b \\u2028 \\ufffd \\ufffd\\ufffd\"}"));
+    out[sink_format_text(&line, out, sizeof out)] = '\0';
+    ck_assert_ptr_nonnull(strstr(out, "e: \xc3\x9c \xf0\x9f\x98\x80 ? ? ? ?"
+                                      "?\n"));
+}
+END_TEST
+
+START_TEST(a_message_that_escapes_make_too_long_is_cut_and_keeps_its_fields)
+{
+    char text[1500] = "User:alice ", out[SINK_LINE_MAX + 1];
+    struct sink_line line = line_of();
+
+    memset(text + strlen(text), 1, 1400);
+    line.sentence = text;
+    out[sink_format_json(&line, out, SINK_LINE_MAX)] = '\0';
+    ck_assert_ptr_nonnull(strstr(out, "\"message\":\"User:alice \\u0001"));
+    ck_assert_ptr_nonnull(strstr(out, "\",\"peer\":"));
+}
+END_TEST
+
+START_TEST(audit_lines_pass_whatever_the_level_and_the_rate)
+{
+    int pipes[2];
+
+    ck_assert_int_eq(pipe2(pipes, O_NONBLOCK), 0);
+    sink_init(pipes[1], LOG_FORMAT_TEXT, LOG_LEVEL_ERROR);
+    for (unsigned i = 0; i < 50 * SINK_BURST; i++)
+        AUDIT(INFO, "allowed", "again", NUM("i", i));
+    ck_assert_uint_eq(count_lines(pipes[0]), 50 * SINK_BURST);
+    close(pipes[0]);
+    close(pipes[1]);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, text_is_for_people);
     tcase_add_test(tc, json_is_for_machines);
     tcase_add_test(tc, long_lines_are_cut_between_fields);
     tcase_add_test(tc, floods_are_held_back);
+    tcase_add_test(tc, utf8_stays_text_and_what_could_disguise_a_line_is_escaped);
+    tcase_add_test(tc, a_message_that_escapes_make_too_long_is_cut_and_keeps_its_fields);
+    tcase_add_test(tc, audit_lines_pass_whatever_the_level_and_the_rate);
     tcase_add_test(tc,
                    lines_beyond_the_buffer_are_dropped_and_counted_while_nobody_reads);
 }

@@ -2,6 +2,8 @@
  *
  * Connections that must log in, in both languages: who does is served as the one he is,
  * and nobody else is served at all. */
+#include "broker/core/metadata/image_topic.h"
+#include "proto/base/prng.h"
 #include "broker/io/session.h"
 #include "proto/auth/bearer.h"
 #include "proto/kafka/messages.h"
@@ -430,6 +432,64 @@ START_TEST(impatience_is_refused)
 }
 END_TEST
 
+/* Logins, renewals and other requests are sent together, while passwords are checked. */
+START_TEST(logins_in_any_order_end_in_an_answer_or_a_refusal)
+{
+    static const char *const mechanisms[] = {"PLAIN", "PLAIN", "", "SCRAM-SHA-256"};
+    static const struct bytes messages[] = {{(const uint8_t *)"\0alice\0new", 10},
+                                            {(const uint8_t *)"\0alice\0new", 10},
+                                            {(const uint8_t *)"\0alice\0bad", 10},
+                                            {(const uint8_t *)"n,,n=alice,r=abc", 16}};
+    const Leat__MetadataRequest other = LEAT__METADATA_REQUEST__INIT;
+    Leat__LoginRequest q = LEAT__LOGIN_REQUEST__INIT;
+    struct prng random;
+    unsigned before;
+
+    prng_init(&random, (uint64_t)_i);
+    ck_assert(plain(&languages[2], "alice", "pencil"));
+    fake_node_add_user(t->node, "alice", "new"); /* it is not in the cache */
+    before = scene_heard(t).answers;
+    for (uint32_t n = 0; n < 3; n++) {
+        const struct bytes message = messages[_i == 0 ? 0 : prng_below(&random, 4)];
+
+        q.mechanism = (char *)(uintptr_t)mechanisms[_i == 0 ? 0 : prng_below(&random, 4)];
+        q.message =
+            (ProtobufCBinaryData){message.len, (uint8_t *)(uintptr_t)message.data};
+        if (_i > 0 && prng_below(&random, 5) == 0)
+            say(&w, RPC_METADATA, 0, 10 + n, &other.base, 0);
+        else
+            say(&w, RPC_LOGIN, 0, 10 + n, &q.base, 0);
+    }
+    send_all();
+    for (int i = 0; i < PATIENCE_MS && !t->closed && scene_heard(t).answers < before + 3;
+         i++)
+        hear();
+    ck_assert(t->closed || scene_heard(t).answers == before + 3);
+}
+END_TEST
+
+/* The user is removed (0), created again besides (1), or gets another password (2). */
+START_TEST(a_removed_user_loses_the_connection)
+{
+    struct image *image = &fake_node(t->node)->image;
+
+    ck_assert(scram(&languages[0], "alice", "pencil"));
+    for (int32_t hash = 1; _i < 2 && hash <= USER_HASHES; hash++) {
+        Leat__Metadata__UserKeys keys = LEAT__METADATA__USER_KEYS__INIT;
+
+        keys.user = (char *)(uintptr_t) "alice";
+        keys.hash = hash;
+        keys.removed = true;
+        ck_assert(!image_apply_user_keys(&image->security, image->applied++, &keys));
+    }
+    if (_i > 0)
+        fake_node_add_user(t->node, "alice", "new");
+    t->now.mono_ms += 1000;
+    scene_read(t);
+    ck_assert_int_eq(kafka_is_served_now(), _i == 2);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -444,4 +504,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, strangers_cost_little);
     tcase_add_loop_test(tc, who_comes_early_waits, 0, LANGUAGES);
     tcase_add_test(tc, impatience_is_refused);
+    tcase_add_loop_test(tc, logins_in_any_order_end_in_an_answer_or_a_refusal, 0, 24);
+    tcase_add_loop_test(tc, a_removed_user_loses_the_connection, 0, 3);
 }

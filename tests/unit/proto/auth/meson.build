@@ -6,6 +6,7 @@ foreach name, needs : {
   'plain': [auth_dep],
   'scram': [auth_dep],
   'scram_line': [auth_dep],
+  'scram_shapes': [auth_dep],
   'token': [token_maker_dep],
   'token_keys': [auth_broker_dep],
 }

@@ -107,6 +107,18 @@ START_TEST(users_come_and_go)
 }
 END_TEST
 
+START_TEST(a_new_password_for_one_mechanism_ends_the_old_one_for_the_other)
+{
+    put(upsertion("alice", SCRAM_SHA_256, 4096));
+    put(upsertion("alice", SCRAM_SHA_512, 4096));
+    put(upsertion("alice", SCRAM_SHA_512, 8192));
+    ck_assert(!can_log_in(0, "alice", SCRAM_SHA_256));
+    put(upsertion("alice", SCRAM_SHA_256, 8192));
+    ck_assert(can_log_in(0, "alice", SCRAM_SHA_256));
+    ck_assert(can_log_in(0, "alice", SCRAM_SHA_512));
+}
+END_TEST
+
 START_TEST(what_makes_no_sense_is_refused)
 {
     struct kafka_scram_upsertion odd = upsertion("", SCRAM_SHA_256, 4096);
@@ -165,6 +177,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
     tcase_add_test(tc, users_come_and_go);
+    tcase_add_test(tc, a_new_password_for_one_mechanism_ends_the_old_one_for_the_other);
     tcase_add_test(tc, what_makes_no_sense_is_refused);
     tcase_add_test(tc, a_users_rows_stand_together);
     tcase_add_test(tc, passwords_do_not_travel_openly);

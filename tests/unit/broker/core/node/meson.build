@@ -26,8 +26,17 @@ test(
   timeout: 400,
 )
 
+unit_tests += {
+  'broker/core/node/test_audit.c': executable(
+    'test_audit',
+    'test_audit.c',
+    '../../../../support/named.c',
+    kwargs: fake_storage,
+  ),
+}
 # Several brokers.
 foreach name, how : {
+  'access': fake_storage,
   'clock': sim_storage,
   'forward': fake_storage,
   'health': sim_storage,

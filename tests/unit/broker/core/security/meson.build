@@ -2,7 +2,6 @@ foreach name, how : {
   'acl': pure,
   'acl_index': pure,
   'acl_model': pure,
-  'audit': pure,
   'origin': pure,
   'needs': pure,
   'quota': pure,

@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/api/change_audit.h"
+
+#include "broker/core/api/acls.h"
+#include "broker/core/settings/config.h"
+#include "broker/core/shard/audit.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+/* ---- results ---- */
+
+struct item_counts {
+    size_t all, failed;
+};
+
+/* Answers name the result of an item in a field `error`. Their depth is fixed by
+ * leat.proto. */
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static void change_audit_count_items(const ProtobufCMessage *m,
+                                     struct item_counts *counts)
+{
+    for (unsigned i = 0; i < m->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *f = &m->descriptor->fields[i];
+        const ProtobufCMessage *const *items;
+        int32_t error;
+        size_t count;
+
+        if (f->type == PROTOBUF_C_TYPE_INT32 && strcmp(f->name, "error") == 0) {
+            memcpy(&error, (const char *)m + f->offset, sizeof error);
+            counts->all++;
+            counts->failed += error != 0;
+        }
+        if (f->type != PROTOBUF_C_TYPE_MESSAGE || f->label != PROTOBUF_C_LABEL_REPEATED)
+            continue;
+        memcpy(&count, (const char *)m + f->quantifier_offset, sizeof count);
+        memcpy((void *)&items, (const char *)m + f->offset, sizeof items);
+        for (size_t k = 0; k < count; k++)
+            change_audit_count_items(items[k], counts);
+    }
+}
+
+static void change_audit_removed_rules(struct request *r,
+                                       const Leat__AlterAclsResponse *a)
+{
+    char rule[4 * AUDIT_NAME_MAX];
+
+    for (size_t i = 0; i < a->n_outcomes; i++)
+        for (size_t k = 0; k < a->outcomes[i]->n_removed; k++) {
+            const struct acl acl = acl_from(a->outcomes[i]->removed[k]);
+
+            acl_format(&acl, rule, sizeof rule);
+            audit_write(r, LOG_LEVEL_INFO, "rule_removed", NULL, "removed the rule: %s",
+                        rule);
+        }
+}
+
+static void change_audit_finish(struct request *r)
+{
+    struct item_counts counts = {0};
+
+    if (r->status) {
+        audit_write(r, LOG_LEVEL_WARN, "change_finished", NULL, "got %s for %s: %s",
+                    status_name(r->status), r->row->name,
+                    r->message != NULL ? r->message : status_text(r->status));
+        return;
+    }
+    if (r->row->api == RPC_ALTER_ACLS)
+        change_audit_removed_rules(r, (const void *)r->answer);
+    change_audit_count_items(r->answer, &counts);
+    if (counts.failed > 0)
+        audit_write(r, LOG_LEVEL_WARN, "change_finished", NULL,
+                    "completed %s, but %zu of %zu items failed", r->row->name,
+                    counts.failed, counts.all);
+    else
+        audit_write(r, LOG_LEVEL_INFO, "change_finished", NULL, "completed %s",
+                    r->row->name);
+}
+
+/* ---- requests ---- */
+
+__attribute__((format(printf, 2, 3))) static void change_audit_item(struct request *r,
+                                                                    const char *format,
+                                                                    ...)
+{
+    char text[4 * AUDIT_NAME_MAX];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    audit_write(r, LOG_LEVEL_INFO, "change_requested", NULL, "asks to %s", text);
+    r->audit_result = change_audit_finish;
+}
+
+/* The value of an unknown key may be a secret under a mistyped name. */
+static const char *change_audit_value(const Leat__ConfigEntry *e)
+{
+    enum config_key key;
+    enum topic_key topic_key;
+
+    if (config_find(bytes_of(e->key), &key))
+        return config_row(key)->quantity.unit == UNIT_SECRET ? CONFIG_HIDDEN : e->value;
+    return topic_key_find(bytes_of(e->key), &topic_key) ? e->value : CONFIG_HIDDEN;
+}
+
+static void change_audit_entries(struct request *r, const char *verb, const char *target,
+                                 Leat__ConfigEntry *const *entries, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        change_audit_item(r, "%s %.80s=%.256s on %s", verb, entries[i]->key,
+                          change_audit_value(entries[i]), target);
+}
+
+static void change_audit_unset(struct request *r, const char *target, char *const *keys,
+                               size_t count, bool replace)
+{
+    for (size_t i = 0; i < count; i++)
+        change_audit_item(r, "unset %.80s on %s", keys[i], target);
+    if (replace)
+        change_audit_item(r, "unset all other settings on %s", target);
+}
+
+struct topic_text {
+    char text[AUDIT_NAME_MAX + 16];
+};
+
+static struct topic_text change_audit_topic(const char *name, ProtobufCBinaryData id)
+{
+    struct topic_text topic;
+    char id_text[UUID_TEXT];
+    struct uuid uuid;
+
+    if (name[0] == '\0' && uuid_from((struct bytes){id.data, id.len}, &uuid)) {
+        uuid_format(uuid, id_text);
+        snprintf(topic.text, sizeof topic.text, "the topic with id %s", id_text);
+    } else {
+        snprintf(topic.text, sizeof topic.text, "topic %.256s", name);
+    }
+    return topic;
+}
+
+static void change_audit_create_topic(struct request *r,
+                                      const Leat__CreateTopicRequest *q)
+{
+    const struct topic_text topic = change_audit_topic(q->name, (ProtobufCBinaryData){0});
+
+    change_audit_item(r, "create %s", topic.text);
+    change_audit_entries(r, "set", topic.text, q->config, q->n_config);
+}
+
+static void change_audit_delete_topic(struct request *r,
+                                      const Leat__DeleteTopicRequest *q)
+{
+    const struct topic_text topic = change_audit_topic(q->name, q->topic_id);
+
+    change_audit_item(r, "delete %s", topic.text);
+}
+
+static void change_audit_alter_topic(struct request *r, const Leat__AlterTopicRequest *q)
+{
+    const struct topic_text topic = change_audit_topic(q->name, q->topic_id);
+
+    if (q->partitions != 0)
+        change_audit_item(r, "grow %s to %d partitions", topic.text, q->partitions);
+    change_audit_entries(r, "set", topic.text, q->set, q->n_set);
+    change_audit_entries(r, "append", topic.text, q->append, q->n_append);
+    change_audit_entries(r, "subtract", topic.text, q->subtract, q->n_subtract);
+    change_audit_unset(r, topic.text, q->unset, q->n_unset, q->replace);
+}
+
+static void change_audit_trim(struct request *r, const Leat__TrimRequest *q)
+{
+    const struct topic_text topic = change_audit_topic(q->topic, q->topic_id);
+
+    for (size_t i = 0; i < q->n_partitions; i++)
+        change_audit_item(r, "trim partition %d of %s before offset %" PRId64,
+                          q->partitions[i]->partition, topic.text,
+                          q->partitions[i]->before_offset);
+}
+
+static void change_audit_config(struct request *r, const Leat__AlterConfigRequest *q)
+{
+    change_audit_entries(r, "set", "this broker", q->set, q->n_set);
+    change_audit_unset(r, "this broker", q->unset, q->n_unset, q->replace);
+}
+
+static void change_audit_cluster_config(struct request *r,
+                                        const Leat__AlterClusterConfigRequest *q)
+{
+    change_audit_entries(r, "set", "all brokers", q->set, q->n_set);
+    change_audit_unset(r, "all brokers", q->unset, q->n_unset, q->replace);
+}
+
+static void change_audit_quorum(struct request *r, const Leat__AlterQuorumRequest *q)
+{
+    if (q->add != 0)
+        change_audit_item(r, "add broker %d to the voters", q->add);
+    if (q->remove != 0)
+        change_audit_item(r, "remove broker %d from the voters", q->remove);
+}
+
+static void change_audit_broker(struct request *r, const Leat__AlterBrokerRequest *q)
+{
+    change_audit_item(r, "%s broker %d",
+                      q->action == LEAT__ALTER_BROKER_REQUEST__ACTION__DRAIN ? "drain"
+                      : q->action == LEAT__ALTER_BROKER_REQUEST__ACTION__UNDRAIN
+                          ? "undrain"
+                          : "remove",
+                      q->node_id);
+}
+
+static void change_audit_move(struct request *r, const Leat__PartitionMove *m)
+{
+    char brokers[AUDIT_NAME_MAX] = "";
+    size_t len = 0;
+
+    for (size_t i = 0; i < m->n_replicas && len < sizeof brokers; i++)
+        len += (size_t)snprintf(brokers + len, sizeof brokers - len, "%s%d",
+                                i > 0 ? "," : "", m->replicas[i]);
+    if (m->cancel)
+        change_audit_item(r, "cancel the move of %.256s/%d", m->topic, m->partition);
+    else
+        change_audit_item(r, "move %.256s/%d to brokers %s", m->topic, m->partition,
+                          brokers);
+}
+
+static void change_audit_moves(struct request *r, const Leat__MovePartitionsRequest *q)
+{
+    for (size_t i = 0; i < q->n_moves; i++)
+        change_audit_move(r, q->moves[i]);
+}
+
+static void change_audit_elections(struct request *r, const Leat__ElectLeadersRequest *q)
+{
+    const char *kind =
+        q->kind == LEAT__ELECT_LEADERS_REQUEST__KIND__UNCLEAN ? "unclean" : "preferred";
+
+    if (q->n_topics == 0)
+        change_audit_item(r, "elect %s leaders for all partitions", kind);
+    for (size_t i = 0; i < q->n_topics; i++)
+        change_audit_item(r, "elect %s leaders in topic %.256s", kind,
+                          q->topics[i]->topic);
+}
+
+static void change_audit_users(struct request *r, const Leat__AlterUsersRequest *q)
+{
+    for (size_t i = 0; i < q->n_changes; i++)
+        change_audit_item(r, "%s user %.256s",
+                          q->changes[i]->keys != NULL ? "set a password of"
+                          : q->changes[i]->remove < 0 ? "remove"
+                                                      : "remove a password of",
+                          q->changes[i]->user);
+}
+
+static void change_audit_rules(struct request *r, const Leat__AlterAclsRequest *q)
+{
+    char rule[4 * AUDIT_NAME_MAX];
+
+    for (size_t i = 0; i < q->n_add; i++) {
+        const struct acl acl = acl_from(q->add[i]);
+
+        if (acl_judge(&acl, rule)) {
+            change_audit_item(r, "add a rule that is not valid: %s", rule);
+            continue;
+        }
+        acl_format(&acl, rule, sizeof rule);
+        change_audit_item(r, "add the rule: %s", rule);
+    }
+    for (size_t i = 0; i < q->n_remove; i++)
+        change_audit_item(
+            r, "remove rules by a filter with principal '%.256s' and name '%.256s'",
+            q->remove[i]->principal, q->remove[i]->name);
+}
+
+static void change_audit_quota(struct request *r, const Leat__QuotaInfo *q)
+{
+    char whom[2 * AUDIT_NAME_MAX] = "";
+    size_t len = 0;
+
+    for (size_t i = 0; i < q->n_entity && len < sizeof whom; i++)
+        len +=
+            (size_t)snprintf(whom + len, sizeof whom - len, " %s %s", q->entity[i]->type,
+                             q->entity[i]->name[0] ? q->entity[i]->name : "*");
+    for (size_t i = 0; i < q->n_values; i++) {
+        const Leat__QuotaValue *v = q->values[i];
+
+        if (v->remove)
+            change_audit_item(r, "remove the quota %.40s of%s", v->key, whom);
+        else
+            change_audit_item(r, "set the quota %.40s of%s to %.15g", v->key, whom,
+                              v->value);
+    }
+}
+
+static void change_audit_quotas(struct request *r, const Leat__AlterQuotasRequest *q)
+{
+    for (size_t i = 0; i < q->n_changes; i++)
+        change_audit_quota(r, q->changes[i]);
+}
+
+static void change_audit_offset_delete(struct request *r,
+                                       const Leat__OffsetDeleteRequest *q)
+{
+    for (size_t i = 0; i < q->n_topics; i++)
+        change_audit_item(r, "delete offsets of group %.256s in topic %.256s", q->group,
+                          q->topics[i]->topic);
+}
+
+static bool change_audit_is_dry_run(const ProtobufCMessage *m)
+{
+    const ProtobufCFieldDescriptor *f =
+        protobuf_c_message_descriptor_get_field_by_name(m->descriptor, "validate_only");
+    protobuf_c_boolean value = false;
+
+    if (f != NULL)
+        memcpy(&value, (const char *)m + f->offset, sizeof value);
+    return value;
+}
+
+void change_audit_begin(struct request *r)
+{
+    const enum rpc_api api = (enum rpc_api)r->row->api;
+    const void *q = r->header;
+
+    if (r->who == NULL || api == RPC_PRODUCE || api == RPC_FETCH ||
+        change_audit_is_dry_run(r->header))
+        return;
+    switch ((int)api) {
+    case RPC_CREATE_TOPIC: change_audit_create_topic(r, q); break;
+    case RPC_DELETE_TOPIC: change_audit_delete_topic(r, q); break;
+    case RPC_ALTER_TOPIC: change_audit_alter_topic(r, q); break;
+    case RPC_TRIM: change_audit_trim(r, q); break;
+    case RPC_ALTER_CONFIG: change_audit_config(r, q); break;
+    case RPC_ALTER_CLUSTER_CONFIG: change_audit_cluster_config(r, q); break;
+    case RPC_ALTER_QUORUM: change_audit_quorum(r, q); break;
+    case RPC_ALTER_BROKER: change_audit_broker(r, q); break;
+    case RPC_MOVE_PARTITIONS: change_audit_moves(r, q); break;
+    case RPC_ELECT_LEADERS: change_audit_elections(r, q); break;
+    case RPC_UPGRADE_CLUSTER: change_audit_item(r, "raise the feature level"); break;
+    case RPC_ALTER_USERS: change_audit_users(r, q); break;
+    case RPC_ALTER_ACLS: change_audit_rules(r, q); break;
+    case RPC_ALTER_QUOTAS: change_audit_quotas(r, q); break;
+    case RPC_OFFSET_DELETE: change_audit_offset_delete(r, q); break;
+    case RPC_GROUP_DELETE:
+        change_audit_item(r, "delete group %.256s",
+                          REQUEST_AS(Leat__GroupDeleteRequest, r)->group);
+        break;
+    case RPC_GROUP_RESET:
+        change_audit_item(r, "reset the offsets of group %.256s",
+                          REQUEST_AS(Leat__GroupResetRequest, r)->group);
+        break;
+    default: break; /* test_audit.c fails for a request that needs a right to change */
+    }
+}
