@@ -12,6 +12,7 @@ leat_sim = executable(
   'crew.c',
   'door.c',
   'faults.c',
+  'guest.c',
   'history.c',
   'hogs.c',
   'keeper.c',

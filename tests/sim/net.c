@@ -432,6 +432,7 @@ void net_ask(struct net *n, int from, int to, unsigned way, struct ask *a,
     r->client_id = from < BROKERS_MAX ? "broker" : "client";
     r->peer = from < BROKERS_MAX ? from + 1 : -1;
     r->host = "10.0.0.9:9";
+    r->who = a->who;
     c->bought_ms = c->conn->pace.bought_ms;
     c->until_ms = n->world->now / MILLISECOND + a->timeout_ms;
     world_set(n->world, &c->deadline, n->world->now + a->timeout_ms * MILLISECOND);

@@ -26,6 +26,7 @@ struct call;
 struct ask {
     enum rpc_api api;
     int64_t timeout_ms;
+    const struct acl_client *who; /* NULL: it may do everything */
     /* The answer, valid inside `done`; `message` is a row->response in `arena`, NULL
      * unless status is OK. */
     void (*done)(struct ask *a);

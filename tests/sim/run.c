@@ -7,6 +7,7 @@
 #include "broker/core/quorum/quorum_inner.h"
 #include "tests/sim/admin.h"
 #include "tests/sim/bounds.h"
+#include "tests/sim/guest.h"
 #include "tests/sim/hogs.h"
 #include "tests/sim/keeper.h"
 #include "tests/sim/laggard.h"
@@ -46,6 +47,7 @@ struct run {
     struct member *members[CLIENTS_MAX];
     struct crew *crew;
     struct admin *admin;
+    struct guest *guest; /* or NULL */
     size_t producer_count, consumer_count, keeper_count, member_count;
     int clients;
     jmp_buf out;
@@ -331,6 +333,8 @@ static void build_clients(struct run *r)
             member_new(&r->town, r->crew, r->clients++, r->o->seed);
     if (s->laggard)
         laggard_new(&r->town, r->clients++, r->o->seed);
+    if (s->guest && r->clients < CLIENTS_MAX)
+        r->guest = guest_new(&r->town, r->clients++, r->o->seed);
     for (int i = 0; i < (int)s->hogs; i++)
         hog_new(&r->town, r->brokers, i, r->o->seed);
 }
@@ -351,7 +355,8 @@ static bool is_well(struct run *r, char why[static 200])
     for (int64_t i = 0; i < r->o->swarm.brokers; i++)
         if (r->brokers[i].life != BROKER_UP && !r->brokers[i].absent)
             return snprintf(why, 200, "L1 broker %d is not up", (int)i + 1) < 0;
-    if (!admin_is_done(r->admin, why))
+    if (!admin_is_done(r->admin, why) ||
+        (r->guest != NULL && !guest_is_done(r->guest, why)))
         return false;
     for (size_t i = 0; i < r->producer_count; i++)
         if (!producer_is_done(r->producers[i], why))

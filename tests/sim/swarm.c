@@ -198,6 +198,11 @@ void swarm_vary(struct swarm *s, uint64_t seed)
         s->think_us = chance_range(&p, 200000, 600000);
     }
     swarm_limit_load(s, &p);
+    if (chance_one_in(
+            &p, 5)) /* a broker with an empty disk cannot know a cluster's setting */
+        s->guest = s->old || s->wipe + s->rot + s->tear + s->scorch > 0
+                       ? GUEST_ACL_IN_FILES
+                       : GUEST_ACL_IN_CLUSTER;
 }
 
 int64_t swarm_records(const struct swarm *s)

@@ -10,6 +10,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+enum { GUEST_ACL_IN_FILES = 1, GUEST_ACL_IN_CLUSTER = 2 };
+
 struct swarm {
 #define SWARM(name, min, max, text) int64_t name;
 #include "tests/sim/swarm.def"
