@@ -13,6 +13,7 @@ static const struct {
     {"ssl.keystore.certificate.chain", "ssl.certificate.location"},
     {"ssl.keystore.key", "ssl.key.location"},
     {"ssl.truststore.certificates", "ssl.ca.location"},
+    {"ssl.truststore.password", "ssl.key.password"},
 };
 
 void security_rename(char text[static TLS_WHY])

@@ -2,16 +2,18 @@
 #include "broker/io/certificates.h"
 
 #include "broker/core/settings/listener_config.h"
-#include "broker/core/shard/problems.h"
+#include "broker/io/certificate_problems.h"
 #include "broker/io/clock.h"
 #include "broker/io/log_sink.h"
 #include "broker/io/reload.h"
 #include "proto/base/memory.h"
+#include "proto/tls/setting_value.h"
 
+#include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <sys/stat.h>
 
 enum { SIDES = 2, DAY_S = 24 * 60 * 60 };
@@ -25,25 +27,26 @@ struct slot {
 struct certificates {
     const struct config *config;
     struct principal_rules *rules;
+    struct reload *reload; /* NULL: the files are not watched */
     _Atomic int64_t expires_s;
+    atomic_uint generation;
+    pthread_mutex_t lock; /* of `state`, which only the main thread writes */
+    struct certificate_state state;
     unsigned threads;
     struct slot slots[]; /* SIDES for each thread */
 };
 
 /* ---- files ---- */
 
-static bool is_path(const char *value)
-{
-    return value[0] != '\0' && strstr(value, "-----BEGIN") == NULL;
-}
-
 /* Others could take our place. */
 static void mind_key_file(const struct config *config)
 {
-    const char *path = config_text(config, CONFIG_SSL_KEY);
+    const char *key = config_text(config, CONFIG_SSL_KEY);
+    /* Without the setting, the key is in the PKCS#12 file of the chain. */
+    const char *path = key[0] != '\0' ? key : config_text(config, CONFIG_SSL_CHAIN);
     struct stat st;
 
-    if (is_path(path) && stat(path, &st) == 0 && (st.st_mode & S_IROTH) != 0)
+    if (tls_value_is_path(path) && stat(path, &st) == 0 && (st.st_mode & S_IROTH) != 0)
         SAY(WARN, "tls.key_readable",
             "everybody on this machine can read the broker's private key: take the "
             "right away with 'chmod o-r'",
@@ -60,6 +63,8 @@ static enum status read_both(const struct config *config, int64_t wall_ms,
         .chain = config_text(config, CONFIG_SSL_CHAIN),
         .key = config_text(config, CONFIG_SSL_KEY),
         .trust = config_text(config, CONFIG_SSL_TRUST),
+        .crl = config_text(config, CONFIG_SSL_CRL),
+        .trust_password = config_text(config, CONFIG_SSL_TRUST_PASSWORD),
         .key_password = config_text(config, CONFIG_SSL_KEY_PASSWORD),
         /* How much is asked of a client depends on its listener (recognise.c). */
         .client_auth = listener_number_anywhere(config, CONFIG_CLIENT_AUTH) != 0
@@ -91,21 +96,40 @@ static enum status give_all(struct certificates *c, enum tls_side side,
     return STATUS_OK;
 }
 
+/* Exchanges `c->state` and `*next`. */
+static void certificates_publish(struct certificates *c, struct certificate_state *next)
+{
+    const struct certificate_state before = c->state;
+
+    pthread_mutex_lock(&c->lock);
+    c->state = *next;
+    pthread_mutex_unlock(&c->lock);
+    atomic_store(&c->expires_s, next->expires_s);
+    atomic_fetch_add(&c->generation, 1);
+    *next = before;
+}
+
 static enum status read_all(struct certificates *c, int64_t wall_ms,
                             char why[static TLS_WHY])
 {
     struct tls_context *made[SIDES];
+    struct certificate_state next;
     enum status st;
 
     st = read_both(c->config, wall_ms, made, why);
     if (st)
         return st;
-    st = give_all(c, TLS_SERVER, made[TLS_SERVER]);
+    certificate_state_init(&next, made[TLS_SERVER], wall_ms);
+    if (c->state.server != NULL &&
+        certificate_renewal_breaks_clients(&c->state, &next, c->config, wall_ms, why))
+        st = STATUS_INVALID_CONFIG;
+    if (!st)
+        st = give_all(c, TLS_SERVER, made[TLS_SERVER]);
     if (!st)
         st = give_all(c, TLS_CLIENT, made[TLS_CLIENT]);
     if (!st)
-        atomic_store(&c->expires_s, wall_ms / 1000 + tls_context_seconds_left(
-                                                         made[TLS_SERVER], wall_ms));
+        certificates_publish(c, &next);
+    certificate_state_release(&next);
     tls_context_unref(made[TLS_SERVER]);
     tls_context_unref(made[TLS_CLIENT]);
     return st;
@@ -129,6 +153,7 @@ enum status certificates_new(struct certificates **out, const struct config *con
     c = must_zalloc(sizeof *c + (size_t)threads * SIDES * sizeof c->slots[0]);
     c->config = config;
     c->threads = threads;
+    pthread_mutex_init(&c->lock, NULL);
     st = principal_rules_new(&c->rules, config_text(config, CONFIG_SSL_PRINCIPALS), why);
     if (!st)
         st = read_all(c, wall_ms, why);
@@ -149,25 +174,47 @@ void certificates_free(struct certificates *c)
         tls_context_unref(atomic_load(&c->slots[i].next));
         tls_context_unref(c->slots[i].now);
     }
+    certificate_state_release(&c->state);
+    pthread_mutex_destroy(&c->lock);
     principal_rules_free(c->rules);
     free(c);
 }
 
 /* ---- while the broker runs ---- */
 
-void certificates_renew(struct certificates *c, int64_t wall_ms)
+static void certificates_retry(void *ctx);
+
+/* A retry that fails for the same reason is not logged. */
+static void certificates_reread(struct certificates *c, int64_t wall_ms, bool is_retry)
 {
     char why[TLS_WHY] = "";
     const enum status st = read_all(c, wall_ms, why);
+    const char *error = why[0] != '\0' ? why : status_text(st);
 
-    if (st) {
-        SAY(ERROR, "tls.not_renewed", why[0] != '\0' ? why : status_text(st),
+    if (!st) {
+        mind_key_file(c->config);
+        SAY(INFO, "tls.renewed", "new connections use the certificates as they are now",
             NUM("days_left", certificates_days_left(c, wall_ms)));
         return;
     }
-    mind_key_file(c->config);
-    SAY(INFO, "tls.renewed", "new connections use the certificates as they are now",
-        NUM("days_left", certificates_days_left(c, wall_ms)));
+    if (!is_retry || strcmp(error, c->state.renewal_error) != 0)
+        SAY(ERROR, "tls.not_renewed", error,
+            NUM("days_left", certificates_days_left(c, wall_ms)));
+    pthread_mutex_lock(&c->lock);
+    snprintf(c->state.renewal_error, sizeof c->state.renewal_error, "%s", error);
+    pthread_mutex_unlock(&c->lock);
+    if (c->reload != NULL)
+        reload_retry(c->reload, certificates_retry, c);
+}
+
+static void certificates_retry(void *ctx)
+{
+    certificates_reread(ctx, clock_now().wall_ms, true);
+}
+
+void certificates_renew(struct certificates *c, int64_t wall_ms)
+{
+    certificates_reread(c, wall_ms, false);
 }
 
 static void again(void *ctx)
@@ -178,12 +225,15 @@ static void again(void *ctx)
 void certificates_watch(struct certificates *c, struct reload *reload)
 {
     static const enum config_key keys[] = {CONFIG_SSL_CHAIN, CONFIG_SSL_KEY,
-                                           CONFIG_SSL_TRUST};
+                                           CONFIG_SSL_TRUST, CONFIG_SSL_CRL};
 
-    for (size_t i = 0; c != NULL && i < sizeof keys / sizeof keys[0]; i++) {
+    if (c == NULL)
+        return;
+    c->reload = reload;
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         const char *value = config_text(c->config, keys[i]);
 
-        if (is_path(value))
+        if (tls_value_is_path(value))
             reload_watch(reload, value, again, c);
     }
 }
@@ -203,6 +253,11 @@ struct tls_context *certificates_of(struct certificates *c, unsigned thread,
     return s->now;
 }
 
+unsigned certificates_generation(const struct certificates *c)
+{
+    return atomic_load(&c->generation);
+}
+
 const struct principal_rules *certificates_rules(const struct certificates *c)
 {
     return c->rules;
@@ -213,21 +268,16 @@ int64_t certificates_days_left(const struct certificates *c, int64_t wall_ms)
     return (atomic_load(&c->expires_s) - wall_ms / 1000) / DAY_S;
 }
 
-void certificates_mind(const struct certificates *c, struct node *n, int64_t wall_ms)
+void certificates_mind(struct certificates *c, struct node *n, int64_t wall_ms)
 {
-    char date[32];
-    struct tm tm;
-    time_t at;
+    struct certificate_state state;
 
     if (c == NULL)
         return;
-    if (certificates_days_left(c, wall_ms) >= CERTIFICATES_SOON_DAYS) {
-        problem_end(n, PROBLEM_CERTIFICATE_EXPIRES, "");
-        return;
-    }
-    at = (time_t)atomic_load(&c->expires_s);
-    gmtime_r(&at, &tm);
-    strftime(date, sizeof date, "%Y-%m-%d %H:%M UTC", &tm);
-    problem_begin(n, PROBLEM_CERTIFICATE_EXPIRES, "",
-                  "the first of its chain expires on %s", date);
+    pthread_mutex_lock(&c->lock);
+    state = c->state;
+    tls_context_ref(state.server);
+    pthread_mutex_unlock(&c->lock);
+    certificate_problems_update(&state, c->config, n, wall_ms);
+    certificate_state_release(&state);
 }

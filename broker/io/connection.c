@@ -151,25 +151,34 @@ void connection_join(struct connections *s, struct connection *c)
 }
 
 static struct acl_client client_of(const struct connections *s, const char *principal,
-                                   struct origin from)
+                                   const char *alias, struct origin from)
 {
-    return acl_client(principal, from, config_text(s->o.config, CONFIG_SUPER_USERS));
+    return acl_client_with_alias(principal, alias, from,
+                                 config_text(s->o.config, CONFIG_SUPER_USERS));
 }
 
 static void forget_name(struct connection *c)
 {
     if (c->who.principal.data != (const uint8_t *)anonymous)
         free((void *)(uintptr_t)c->who.principal.data);
+    free((void *)(uintptr_t)c->who.alias.data);
+}
+
+void connection_name_with_alias(struct connection *c, const char *principal,
+                                const char *alias)
+{
+    const char *text = must_text(principal);
+    const char *other = alias[0] != '\0' ? must_text(alias) : NULL;
+    const struct origin from = c->who.from;
+
+    forget_name(c);
+    c->who = client_of(c->set, text, other, from);
+    quotas_renamed(c);
 }
 
 void connection_name(struct connection *c, const char *principal)
 {
-    const char *text = must_text(principal);
-    const struct origin from = c->who.from;
-
-    forget_name(c);
-    c->who = client_of(c->set, text, from);
-    quotas_renamed(c);
+    connection_name_with_alias(c, principal, "");
 }
 
 struct connection *connection_new(struct connections *s, int fd, const char *host,
@@ -183,7 +192,7 @@ struct connection *connection_new(struct connections *s, int fd, const char *hos
     c->peer = -1;
     c->opened_ms = c->traffic_ms = s->now.mono_ms;
     snprintf(c->host, sizeof c->host, "%s", host);
-    c->who = client_of(s, anonymous, origin_of_host(host));
+    c->who = client_of(s, anonymous, NULL, origin_of_host(host));
     if (s->o.logins != NULL && door_number(door, CONFIG_LOGIN) != 0)
         c->session = session_new();
     output_init(&c->out);

@@ -196,6 +196,9 @@ bool connection_has_place(const struct connection *c);
 bool connection_is_encrypted(const struct connection *c);
 /* From now on the requests are this principal's, "User:alice". */
 void connection_name(struct connection *c, const char *principal);
+/* The same with a second spelling, as in acl_client_with_alias. */
+void connection_name_with_alias(struct connection *c, const char *principal,
+                                const char *alias);
 /* A blank request. */
 struct call *connection_call(struct connection *c);
 /* Hand it to the node: `message_bytes` is what it weighs. */

@@ -8,6 +8,7 @@
 #include "broker/core/shard/problems.h"
 #include "broker/io/listener.h"
 #include "broker/io/log_sink.h"
+#include "broker/io/recognise.h"
 #include "broker/io/session.h"
 #include "proto/base/check.h"
 
@@ -220,6 +221,10 @@ static void sweep_one(struct connection *c, struct instant now, int64_t idle_ms)
     why = connection_overdue(c, now.mono_ms, idle_ms);
     if (why != NULL) {
         connection_abort(c, c->state == CONNECTION_LINGERING ? NULL : why);
+        return;
+    }
+    if (connection_certificate_is_revoked(c)) {
+        connection_abort(c, "the client's certificate was revoked");
         return;
     }
     if (has_left(c)) {

@@ -5,6 +5,7 @@
  * the connection is closed, and that is what clients expect. */
 #include "broker/core/kafka/kafka.h"
 #include "broker/io/connection.h"
+#include "broker/io/recognise.h"
 #include "broker/io/session_kafka.h"
 #include "proto/base/check.h"
 
@@ -217,7 +218,8 @@ static int kafka_company(const struct call *call)
 /* What a message may have, its length not included. */
 static size_t most(const struct connection *c)
 {
-    return c->state < CONNECTION_OPEN ? CONNECTION_GREETING_BYTES : c->set->frame_max;
+    return c->state < CONNECTION_OPEN ? connection_greeting_bytes_max(c)
+                                      : c->set->frame_max;
 }
 
 static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
@@ -237,7 +239,8 @@ static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
     bytes = LENGTH + (size_t)load_u32(in.data);
     if ((bytes < LENGTH + HEADER_MIN && !is_bare) || bytes - LENGTH > most(c)) {
         connection_finish(c, c->state < CONNECTION_OPEN
-                                 ? "a request before the login is empty or too large"
+                                 ? "a request before the login is empty or too large; a "
+                                   "token may have 32 KiB"
                                  : "a request is empty or larger than frame.bytes.max");
         return 0;
     }

@@ -3,10 +3,9 @@
 
 #include "broker/core/settings/listener_config.h"
 #include "broker/io/fatal.h"
+#include "broker/io/jwks.h"
 #include "broker/io/log_sink.h"
-#include "broker/io/reload.h"
 #include "broker/io/secret.h"
-#include "broker/io/small_file.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -28,15 +27,11 @@ enum {
     NICE = 5
 };
 
-#define FILE_URL "file://"
-
 struct logins {
     uint8_t secret[SCRAM_SECRET]; /* for decoys */
     uint8_t key[MARK];            /* of this process, for marks */
 
-    const char *keys_path; /* "": no tokens */
-    pthread_rwlock_t keys_lock;
-    struct token_keys *keys;
+    struct jwks *jwks; /* NULL: no tokens */
     struct token_rules rules;
     char *audience_text;
     const char *audiences[AUDIENCES + 1];
@@ -171,42 +166,28 @@ static void check_one(struct logins *l, struct trial *trial)
 /* ---- keys of tokens ------------------------------------------------------------------
  */
 
-static enum status read_keys(struct logins *l, char why[static 160])
+static enum refusal logins_on_token_mismatch(void *ctx, enum refusal r,
+                                             const struct token_mismatch *m)
 {
-    struct writer text = writer_growing();
-    struct token_keys *keys = NULL;
-    enum status st = small_file_read(l->keys_path, &text, why);
+    const struct logins *l = ctx;
 
-    if (!st)
-        st = token_keys_read((struct bytes){text.data, text.len}, &keys, why);
-    writer_release(&text);
-    if (st)
-        return st;
-    pthread_rwlock_wrlock(&l->keys_lock);
-    token_keys_free(l->keys);
-    l->keys = keys;
-    pthread_rwlock_unlock(&l->keys_lock);
-    return STATUS_OK;
-}
-
-static void read_again(void *ctx)
-{
-    struct logins *l = ctx;
-    char why[160];
-
-    if (read_keys(l, why))
-        SAY(ERROR, "login.keys",
-            "the old keys for tokens stay in use: the new file is wrong",
-            TEXT("file", l->keys_path), TEXT("error", why));
-    else
-        SAY(INFO, "login.keys", "new keys for tokens are in use",
-            TEXT("file", l->keys_path));
+    if (r == REFUSAL_TOKEN_KEY && jwks_request_key(l->jwks))
+        r = REFUSAL_TOKEN_KEY_PENDING;
+    AUDIT(WARN, "login.token_refused", refusal_text(r), TEXT("field", m->field),
+          TEXT("expected", m->expected), TEXT("actual", m->actual));
+    return r;
 }
 
 void logins_watch(struct logins *l, struct reload *reload)
 {
-    if (l != NULL)
-        reload_watch(reload, l->keys_path, read_again, l);
+    if (l != NULL && l->jwks != NULL)
+        jwks_watch(l->jwks, reload);
+}
+
+void logins_update_problems(struct logins *l, struct node *n)
+{
+    if (l != NULL && l->jwks != NULL)
+        jwks_update_problems(l->jwks, n);
 }
 
 /* ---- the thread ----------------------------------------------------------------------
@@ -246,16 +227,17 @@ static void *run(void *arg)
 
 struct exchange_users logins_borrow(struct logins *l)
 {
-    pthread_rwlock_rdlock(&l->keys_lock);
     return (struct exchange_users){.secret = l->secret,
                                    .iterations = SCRAM_ITERATIONS_MIN,
-                                   .token_keys = l->keys,
+                                   .token_keys =
+                                       l->jwks != NULL ? jwks_borrow(l->jwks) : NULL,
                                    .token_rules = &l->rules};
 }
 
 void logins_return(struct logins *l)
 {
-    pthread_rwlock_unlock(&l->keys_lock);
+    if (l->jwks != NULL)
+        jwks_return(l->jwks);
 }
 
 /* ---- life ----------------------------------------------------------------------------
@@ -274,37 +256,31 @@ static void take_audiences(struct logins *l, const char *text)
  * service would open the door here. */
 static bool take_tokens(struct logins *l, const struct config *c, char why[static 256])
 {
-    const char *path = config_text(c, CONFIG_TOKEN_KEYS);
-    char reason[160] = "";
-
-    l->keys_path = "";
     if ((listener_number_anywhere(c, CONFIG_LOGIN) >> MECHANISM_OAUTHBEARER & 1) == 0)
         return true;
-    l->keys_path =
-        strncmp(path, FILE_URL, strlen(FILE_URL)) == 0 ? path + strlen(FILE_URL) : path;
     take_audiences(l, config_text(c, CONFIG_TOKEN_AUDIENCE));
     l->rules = (struct token_rules){.issuer = config_text(c, CONFIG_TOKEN_ISSUER),
                                     .audiences = l->audiences,
-                                    .principal = config_text(c, CONFIG_TOKEN_PRINCIPAL)};
-    if (l->keys_path[0] == '\0' || l->rules.issuer[0] == '\0' || l->audiences[0] == NULL)
+                                    .principal = config_text(c, CONFIG_TOKEN_PRINCIPAL),
+                                    .on_mismatch = logins_on_token_mismatch,
+                                    .ctx = l};
+    if (config_text(c, CONFIG_TOKEN_KEYS)[0] == '\0' || l->rules.issuer[0] == '\0' ||
+        l->audiences[0] == NULL)
         snprintf(why, 256,
                  "'login' offers OAUTHBEARER, which needs "
                  "sasl.oauthbearer.jwks.endpoint.url, .expected.issuer and "
                  ".expected.audience");
-    else if (read_keys(l, reason))
-        snprintf(why, 256, "sasl.oauthbearer.jwks.endpoint.url: %.160s", reason);
     else
-        return true;
-    return false;
+        l->jwks = jwks_new(c, why);
+    return l->jwks != NULL;
 }
 
 static void release(struct logins *l)
 {
-    token_keys_free(l->keys);
+    jwks_free(l->jwks);
     free(l->audience_text);
     pthread_cond_destroy(&l->news);
     pthread_mutex_destroy(&l->lock);
-    pthread_rwlock_destroy(&l->keys_lock);
     OPENSSL_cleanse(l, sizeof *l);
     free(l);
 }
@@ -333,7 +309,6 @@ struct logins *logins_new(const struct config *config, struct bytes secret,
 
     pthread_cond_init(&l->news, NULL);
     pthread_mutex_init(&l->lock, NULL);
-    pthread_rwlock_init(&l->keys_lock, NULL);
     STAILQ_INIT(&l->queue);
     if (!take_tokens(l, config, why)) {
         release(l);

@@ -5,7 +5,7 @@
  * user's last good password a keyed hash is remembered: who comes again is let in at
  * once.
  *
- * The public keys of those who sign tokens are here, too. */
+ * The public keys of those who sign tokens are here, too (jwks.h). */
 #pragma once
 
 #include "proto/auth/exchange.h"
@@ -18,6 +18,7 @@
 struct config;
 struct secret;
 struct logins;
+struct node;
 struct reload;
 
 enum { LOGINS_WAITING_MAX = 1024 };
@@ -53,6 +54,8 @@ void logins_free(struct logins *l);
 /* The keys of tokens are read again when their file changes; the old ones stay in use if
  * the new file is damaged. */
 void logins_watch(struct logins *l, struct reload *reload);
+/* On the node's thread, now and then: problems with the keys of tokens. NULL is fine. */
+void logins_update_problems(struct logins *l, struct node *n);
 
 /* What an exchange needs to know, but for `find`. Token keys are only there until
  * logins_return. */

@@ -4,6 +4,7 @@
  * whose payload is handed on as it lies. */
 #include "broker/io/connection.h"
 #include "broker/io/log_sink.h"
+#include "broker/io/recognise.h"
 #include "broker/io/session_native.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -182,7 +183,7 @@ static size_t take_preface(struct connection *c, struct input in, size_t *whole)
 static bool read_head(struct connection *c, struct input in, struct frame *f)
 {
     bool greeting = c->state == CONNECTION_GREETING;
-    size_t limit = greeting ? CONNECTION_GREETING_BYTES : c->set->frame_max;
+    size_t limit = greeting ? connection_greeting_bytes_max(c) : c->set->frame_max;
     char text[96];
     enum status st;
 

@@ -4,6 +4,7 @@
 #include "broker/core/settings/listener_config.h"
 #include "proto/base/conf.h"
 #include "proto/base/memory.h"
+#include "proto/tls/setting_value.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -338,7 +339,7 @@ static enum status read_one(struct parse *p)
         return apply_flag(p, FLAG_HELP, NULL);
     if (strncmp(arg, "--", 2) != 0 || arg[2] == '\0') {
         snprintf(p->why, 320, "'%.100s' is no flag; settings are given as --KEY VALUE",
-                 arg);
+                 tls_value_may_hold_key(arg) ? CONFIG_HIDDEN : arg);
         return STATUS_INVALID_CONFIG;
     }
     len = strcspn(name, "=");

@@ -133,13 +133,28 @@ static int64_t spend(struct quota_account *a, double rate, double amount, int64_
  */
 
 /* Quotas know users by their names alone. */
-static const char *user_of(const struct connection *c)
+static struct quota_who quotas_who(const struct connection *c, struct bytes principal)
 {
     static const char type[] = "User:";
-    const char *principal = (const char *)c->who.principal.data;
+    const char *name = (const char *)principal.data;
 
-    return strncmp(principal, type, sizeof type - 1) == 0 ? principal + sizeof type - 1
-                                                          : principal;
+    if (strncmp(name, type, sizeof type - 1) == 0)
+        name += sizeof type - 1;
+    return (struct quota_who){name, c->client_id, NULL};
+}
+
+/* A limit for the other spelling of a certificate's subject applies if the principal has
+ * none of its own. */
+static const char *user_of(const struct connection *c)
+{
+    const struct quota_table *t = &node_image(c->set->o.node)->security.quotas;
+    const struct quota_who own = quotas_who(c, c->who.principal);
+    struct quota_who alias;
+
+    if (c->who.alias.len == 0 || quota_names_user(t, &own))
+        return own.user;
+    alias = quotas_who(c, c->who.alias);
+    return quota_names_user(t, &alias) ? alias.user : own.user;
 }
 
 static void look_up(struct connection *c, struct ration *r)

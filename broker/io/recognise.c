@@ -2,14 +2,20 @@
  *
  * Who speaks there? The first bytes of a connection tell whether it is encrypted, and
  * then, decrypted if need be, which language it speaks. */
-#include "broker/io/connection_inner.h"
+#include "broker/io/recognise.h"
 
 #include "broker/core/settings/config.h"
 #include "broker/io/certificates.h"
+#include "broker/io/log_sink.h"
+#include "broker/io/connection_inner.h"
+#include "proto/auth/bearer.h"
+#include "proto/auth/login.h"
 #include "proto/base/memory.h"
 #include "proto/tls/begins.h"
 
 #include <stdlib.h>
+#include <string.h>
+#include <string.h>
 
 enum { RECORD_HEAD = 5 };
 
@@ -102,25 +108,80 @@ bool connection_is_encrypted(const struct connection *c)
     return c->out.secure != NULL;
 }
 
-/* The handshake is over: whose certificate is it? */
-static bool name_client(struct connection *c)
+bool connection_certificate_is_revoked(struct connection *c)
 {
-    struct writer subject = writer_growing(), principal = writer_growing();
-    const bool has_one = tls_subject(c->out.secure->tls, &subject);
-    bool ok = true;
+    struct certificates *certificates = c->set->o.certificates;
+    struct secure *secure = c->out.secure;
+    unsigned generation;
+
+    /* Until the protocol is known, the greeter's thread may use the session. */
+    if (secure == NULL || c->protocol == NULL)
+        return false;
+    generation = certificates_generation(certificates);
+    if (secure->crl_generation == generation)
+        return false;
+    secure->crl_generation = generation;
+    return tls_peer_is_revoked(
+        secure->tls, certificates_of(certificates, c->set->o.shard, TLS_SERVER));
+}
+
+/* `*principal`: in `out`; NULL if no mapping rule matches. False without a certificate.
+ */
+static bool recognise_principal(const struct connection *c,
+                                enum subject_spelling spelling, struct writer *out,
+                                const char **principal)
+{
+    struct writer subject = writer_growing();
+    const bool has_one = tls_subject(c->out.secure->tls, spelling, &subject);
+    const bool matches =
+        has_one && principal_of(certificates_rules(c->set->o.certificates),
+                                (struct bytes){subject.data, subject.len}, out);
+
+    write_u8(out, 0);
+    out->failed |= subject.failed;
+    *principal = matches ? (const char *)out->data : NULL;
+    writer_release(&subject);
+    return has_one;
+}
+
+/* The handshake is over: whose certificate is it? Returns why the client is refused, or
+ * NULL. */
+static const char *name_client(struct connection *c)
+{
+    struct writer kafka = writer_growing(), openssl = writer_growing();
+    const char *principal, *alias, *refusal = NULL;
 
     greetings_end(c->set, c->out.secure);
-    if (has_one) {
-        ok = principal_of(certificates_rules(c->set->o.certificates),
-                          (struct bytes){subject.data, subject.len}, &principal);
-        write_u8(&principal, 0);
-        ok = ok && !subject.failed && !principal.failed;
-        if (ok)
-            connection_name(c, (const char *)principal.data);
+    if (recognise_principal(c, SUBJECT_KAFKA, &kafka, &principal) &&
+        recognise_principal(c, SUBJECT_OPENSSL, &openssl, &alias)) {
+        if (kafka.failed || openssl.failed)
+            refusal = "no memory for the subject of the client's certificate";
+        else if (principal == NULL && alias == NULL)
+            refusal = "no rule of ssl.principal.mapping.rules fits the subject of the "
+                      "client's certificate";
+        else if (principal == NULL || alias == NULL || strcmp(principal, alias) == 0)
+            connection_name(c, principal != NULL ? principal : alias);
+        else
+            connection_name_with_alias(c, principal, alias);
+        if (refusal == NULL)
+            AUDIT(INFO, "login.accepted", "a client has logged in",
+                  TEXT("user", (const char *)c->who.principal.data + strlen("User:")),
+                  TEXT("mechanism", "certificate"), TEXT("peer", c->host));
+        else
+            AUDIT(WARN, "login.refused", refusal, TEXT("mechanism", "certificate"),
+                  TEXT("peer", c->host));
     }
-    writer_release(&subject);
-    writer_release(&principal);
-    return ok;
+    writer_release(&kafka);
+    writer_release(&openssl);
+    return refusal;
+}
+
+size_t connection_greeting_bytes_max(const struct connection *c)
+{
+    return c->session != NULL &&
+                   door_number(c->door, CONFIG_LOGIN) >> MECHANISM_OAUTHBEARER & 1
+               ? BEARER_REQUEST_MAX
+               : CONNECTION_GREETING_BYTES;
 }
 
 /* ---- languages -----------------------------------------------------------------------
@@ -137,9 +198,10 @@ void connection_recognise(struct connection *c)
         enum protocol_match match = protocols[i]->match(first.data, first.len);
 
         if (match == MATCH_YES) {
-            if (c->out.secure != NULL && !name_client(c))
-                connection_abort(c, "no rule of ssl.principal.mapping.rules fits the "
-                                    "subject of the client's certificate");
+            const char *refusal = c->out.secure != NULL ? name_client(c) : NULL;
+
+            if (refusal != NULL)
+                connection_abort(c, refusal);
             else
                 c->protocol = protocols[i];
             return;

@@ -17,8 +17,10 @@ struct look {
 };
 
 struct watched {
-    char *path;
+    char *path; /* "": reload_watch_requests */
     reload_again *again;
+    reload_again *retry; /* NULL: none is due */
+    bool has_settled;    /* the last two looks agree */
     void *ctx;
     struct look read, seen; /* when it was read, and lately */
 };
@@ -46,16 +48,32 @@ static bool is_same(const struct look *a, const struct look *b)
            a->written.tv_nsec == b->written.tv_nsec;
 }
 
+static bool reload_is_same_reader(const struct watched *a, const struct watched *b)
+{
+    return a->again == b->again && a->ctx == b->ctx;
+}
+
 /* What belongs together is read together. */
-static void read_again(struct reload *r, const struct watched *one)
+static void read_again(struct reload *r, const struct watched *one, reload_again *read)
 {
     for (size_t i = 0; i < r->count; i++) {
         struct watched *w = &r->list[i];
 
-        if (w->again == one->again && w->ctx == one->ctx)
+        if (reload_is_same_reader(w, one)) {
             w->read = w->seen = look_at(w);
+            w->retry = NULL;
+            w->has_settled = false; /* at most one read per look */
+        }
     }
-    one->again(one->ctx);
+    read(one->ctx);
+}
+
+static bool reload_all_have_settled(const struct reload *r, const struct watched *one)
+{
+    for (size_t i = 0; i < r->count; i++)
+        if (reload_is_same_reader(&r->list[i], one) && !r->list[i].has_settled)
+            return false;
+    return true;
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
@@ -65,11 +83,21 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
     for (size_t i = 0; i < r->count; i++) {
         struct watched *w = &r->list[i];
         const struct look now = look_at(w);
-        const bool has_settled = is_same(&now, &w->seen);
 
+        w->has_settled = is_same(&now, &w->seen);
         w->seen = now;
-        if (has_settled && !is_same(&now, &w->read))
-            read_again(r, w);
+    }
+    for (size_t i = 0; i < r->count; i++) {
+        const struct watched *w = &r->list[i];
+
+        if (w->has_settled && !is_same(&w->seen, &w->read))
+            read_again(r, w, w->again);
+    }
+    for (size_t i = 0; i < r->count; i++) {
+        const struct watched *w = &r->list[i];
+
+        if (w->retry != NULL && reload_all_have_settled(r, w))
+            read_again(r, w, w->retry);
     }
 }
 
@@ -94,28 +122,47 @@ void reload_free(struct reload *r)
     free(r);
 }
 
-void reload_watch(struct reload *r, const char *path, reload_again *again, void *ctx)
+static void reload_add(struct reload *r, const char *path, reload_again *again, void *ctx)
 {
     struct watched *w;
 
-    if (path[0] == '\0')
-        return;
     r->list = must_realloc(r->list, (r->count + 1) * sizeof *r->list);
     w = &r->list[r->count++];
     *w = (struct watched){.path = must_text(path), .again = again, .ctx = ctx};
     w->read = w->seen = look_at(w);
 }
 
+void reload_watch(struct reload *r, const char *path, reload_again *again, void *ctx)
+{
+    if (path[0] != '\0')
+        reload_add(r, path, again, ctx);
+}
+
+void reload_watch_requests(struct reload *r, reload_again *again, void *ctx)
+{
+    reload_add(r, "", again, ctx);
+}
+
+void reload_retry(struct reload *r, reload_again *retry, void *ctx)
+{
+    for (size_t i = 0; i < r->count; i++)
+        if (r->list[i].ctx == ctx)
+            r->list[i].retry = retry;
+}
+
 size_t reload_all(struct reload *r)
 {
+    size_t files = 0;
+
     for (size_t i = 0; i < r->count; i++) {
         bool is_first = true;
 
         for (size_t j = 0; j < i; j++)
-            if (r->list[j].again == r->list[i].again && r->list[j].ctx == r->list[i].ctx)
+            if (reload_is_same_reader(&r->list[j], &r->list[i]))
                 is_first = false;
         if (is_first)
-            read_again(r, &r->list[i]);
+            read_again(r, &r->list[i], r->list[i].again);
+        files += r->list[i].path[0] != '\0';
     }
-    return r->count;
+    return files;
 }

@@ -25,5 +25,11 @@ void reload_free(struct reload *r); /* NULL is fine */
  * all. */
 void reload_watch(struct reload *r, const char *path, reload_again *again, void *ctx);
 
+/* For what is not read from a file: `again` is called by reload_all only. */
+void reload_watch_requests(struct reload *r, reload_again *again, void *ctx);
+/* Reading the files of `ctx` failed for a reason that may pass, such as permissions or a
+ * date. `retry` is called once, at the next look, unless `again` is called first. */
+void reload_retry(struct reload *r, reload_again *retry, void *ctx);
+
 /* Everybody reads again, whatever has changed. Returns how many files are watched. */
 size_t reload_all(struct reload *r);

@@ -20,8 +20,9 @@ struct secure {
     struct tls *tls;
     uint8_t *rest; /* ciphertext that was received and not taken; NULL: none */
     size_t rest_begin, rest_end;
-    size_t sealed; /* ciphertext that the output counts as unsent */
-    bool more;     /* secure_read has something without a new event */
+    size_t sealed;           /* ciphertext that the output counts as unsent */
+    bool more;               /* secure_read has something without a new event */
+    unsigned crl_generation; /* of the certificates that it was last checked against */
     /* Until the handshake of a client is done (greeter.h): */
     struct connection *greets; /* whose; NULL: it is done, or nobody's any more */
     bool is_away;              /* with the greeter, and not to be touched */

@@ -46,7 +46,8 @@ static void choose(struct connection *c, struct call *call)
  * again is let go without one. */
 static bool has_error(enum refusal r)
 {
-    return r != REFUSAL_BUSY && r != REFUSAL_EARLY && r != REFUSAL_NO_MEMORY;
+    return r != REFUSAL_BUSY && r != REFUSAL_EARLY && r != REFUSAL_NO_MEMORY &&
+           r != REFUSAL_TOKEN_KEY_PENDING;
 }
 
 static void on_judged(struct attempt *a)

@@ -10,6 +10,7 @@
 #include "broker/io/large.h"
 #include "broker/core/shard/audit.h"
 #include "broker/io/log_sink.h"
+#include "broker/io/logins.h"
 #include "broker/io/spare.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -558,8 +559,10 @@ static void let_time_pass(struct shard *s)
         }
         /* It may have been altered. */
         sink_set_level((enum log_level)config_number(s->config, CONFIG_LOG_LEVEL));
-        if (s->index == 0)
+        if (s->index == 0) {
             certificates_mind(s->certificates, s->node, s->now.wall_ms);
+            logins_update_problems(s->logins, s->node);
+        }
         if (s->index == 0 && !s->spared && !s->stopping)
             s->spared = spare_keep(s->data);
         s->sweep_ms = s->now.mono_ms + (s->stopping ? STOPPING_SWEEP_MS : SWEEP_MS);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/auth/base64.h"
 
+#include <string.h>
+
 static const char alphabets[][65] = {
     [BASE64_PADDED] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/",
     [BASE64_URL] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_",
@@ -28,11 +30,9 @@ void base64_write(struct writer *to, enum base64 kind, struct bytes data)
 /* 64 for what is no letter. */
 static uint32_t value_of(enum base64 kind, uint8_t letter)
 {
-    uint32_t v = 0;
+    const char *at = memchr(alphabets[kind], letter, 64);
 
-    while (v < 64 && alphabets[kind][v] != (char)letter)
-        v++;
-    return v;
+    return at != NULL ? (uint32_t)(at - alphabets[kind]) : 64;
 }
 
 bool base64_read(struct writer *to, enum base64 kind, struct bytes text)

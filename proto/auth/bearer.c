@@ -59,7 +59,7 @@ enum refusal bearer_read(struct bytes message, struct bearer *out)
     struct bytes pair;
 
     if (message.len > BEARER_MESSAGE_MAX)
-        return REFUSAL_TOO_LONG;
+        return REFUSAL_TOKEN_SIZE;
     if (!read_header(&message, &b.acted_for))
         return REFUSAL_MALFORMED;
     for (;;) {
@@ -73,6 +73,8 @@ enum refusal bearer_read(struct bytes message, struct bearer *out)
             return REFUSAL_MALFORMED;
         b.token =
             (struct bytes){pair.data + sizeof scheme - 1, pair.len - (sizeof scheme - 1)};
+        if (b.token.len > BEARER_TOKEN_MAX)
+            return REFUSAL_TOKEN_SIZE;
         if (!is_token(b.token))
             return REFUSAL_MALFORMED;
     }
@@ -84,9 +86,8 @@ enum refusal bearer_read(struct bytes message, struct bearer *out)
 
 enum refusal bearer_write(struct writer *message, struct bytes token)
 {
-    if (token.len + strlen(header) + strlen(scheme) + strlen(closing) >
-        BEARER_MESSAGE_MAX)
-        return REFUSAL_TOO_LONG;
+    if (token.len > BEARER_TOKEN_MAX)
+        return REFUSAL_TOKEN_SIZE;
     if (!is_token(token))
         return REFUSAL_MALFORMED;
     write_text(message, header);

@@ -13,7 +13,13 @@
 #include "proto/auth/refusal.h"
 #include "proto/base/bytes.h"
 
-enum { BEARER_MESSAGE_MAX = 16384 };
+enum {
+    BEARER_TOKEN_MAX = 32 * 1024,
+    BEARER_MESSAGE_MAX = BEARER_TOKEN_MAX + 4096, /* with extensions */
+    /* Listeners that offer OAUTHBEARER read requests of this size before a login, so that
+     * the client of an oversized token receives the reason. */
+    BEARER_REQUEST_MAX = 60 * 1024,
+};
 
 #define BEARER_FAREWELL "\x01"
 

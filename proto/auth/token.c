@@ -2,11 +2,14 @@
 #include "proto/auth/token.h"
 
 #include "proto/auth/base64.h"
+#include "proto/base/check.h"
 
+#include <inttypes.h>
 #include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
-enum { HEADER_MAX = 2048, SIGNATURE_MAX = 1024 };
+enum { SIGNATURE_MAX = 1024 };
 
 /* header.claims.signature, each in base64 */
 struct parts {
@@ -47,34 +50,94 @@ static json_t *object_of(struct bytes text)
     return NULL;
 }
 
-/* ---- the signature ----------------------------------------------------------------- */
+/* ---- mismatches -------------------------------------------------------------------- */
 
-static bool algorithm_of(const json_t *header, enum token_algorithm *out)
+/* One call of token_check. */
+struct check {
+    const struct token_keys *keys;
+    const struct token_rules *rules;
+    int64_t now_ms;
+};
+
+static void token_copy_value(char out[static TOKEN_VALUE_TEXT], struct bytes text)
 {
-    const char *name = json_string_value(json_object_get(header, "alg"));
-
-    if (name == NULL)
-        return false;
-    *out = strcmp(name, "ES256") == 0 ? TOKEN_ES256 : TOKEN_RS256;
-    return *out == TOKEN_ES256 || strcmp(name, "RS256") == 0;
+    if (text.len >= TOKEN_VALUE_TEXT)
+        text.len = TOKEN_VALUE_TEXT - 1;
+    text.len = bytes_text_len(text); /* do not end inside a UTF-8 sequence */
+    if (text.len > 0)
+        memcpy(out, text.data, text.len);
+    out[text.len] = '\0';
 }
 
-static enum refusal verify(const struct parts *parts, const json_t *header,
-                           const struct token_keys *keys)
+static void token_write_expected(const struct check *c, enum refusal r,
+                                 struct writer *out)
+{
+    if (r == REFUSAL_TOKEN_ALGORITHM) {
+#define TOKEN_ALGORITHM(id, name, scheme, digest) \
+    write_format(out, "%s%s", out->len > 0 ? "," : "", name);
+#include "proto/auth/token_algorithms.def"
+#undef TOKEN_ALGORITHM
+    } else if (r == REFUSAL_TOKEN_KEY || r == REFUSAL_TOKEN_SIGNATURE) {
+        token_keys_write_ids(c->keys, out);
+    } else if (r == REFUSAL_TOKEN_EXPIRED) {
+        write_format(out, "after %" PRId64, (c->now_ms - TOKEN_SKEW_MS) / 1000);
+    } else if (r == REFUSAL_TOKEN_EARLY) {
+        write_format(out, "at most %" PRId64, (c->now_ms + TOKEN_SKEW_MS) / 1000);
+    } else if (r == REFUSAL_TOKEN_ISSUER) {
+        write_text(out, c->rules->issuer);
+    } else if (r == REFUSAL_TOKEN_AUDIENCE) {
+        for (const char *const *a = c->rules->audiences; *a != NULL; a++)
+            write_format(out, "%s%s", out->len > 0 ? "," : "", *a);
+    } else {
+        CHECK(r == REFUSAL_TOKEN_PRINCIPAL);
+        write_format(out, "a string of 1 to %d bytes", USER_NAME_MAX);
+    }
+}
+
+/* `field` of `object`, the header or the claims, is the cause of `r`. */
+static enum refusal token_refuse(const struct check *c, enum refusal r,
+                                 const json_t *object, const char *field)
+{
+    struct token_mismatch m = {.field = field};
+    struct writer expected = writer_growing();
+    char *actual;
+
+    if (c->rules->on_mismatch == NULL)
+        return r;
+    token_write_expected(c, r, &expected);
+    token_copy_value(m.expected, (struct bytes){expected.data, expected.len});
+    writer_release(&expected);
+    actual = json_dumps(json_object_get(object, field), JSON_ENCODE_ANY | JSON_COMPACT);
+    token_copy_value(m.actual, bytes_of(actual != NULL ? actual : "null"));
+    free(actual);
+    r = c->rules->on_mismatch(c->rules->ctx, r, &m);
+    CHECK(r != REFUSAL_NONE);
+    return r;
+}
+
+/* ---- the signature ----------------------------------------------------------------- */
+
+static enum refusal verify(const struct check *c, const struct parts *parts,
+                           const json_t *header)
 {
     const json_t *id = json_object_get(header, "kid");
     uint8_t room[SIGNATURE_MAX];
     struct writer signature = writer_fixed(room, sizeof room);
     enum token_algorithm algorithm;
+    enum refusal r;
 
-    if (!algorithm_of(header, &algorithm))
-        return REFUSAL_TOKEN_ALGORITHM;
+    if (!token_algorithm_parse(json_string_value(json_object_get(header, "alg")),
+                               &algorithm))
+        return token_refuse(c, REFUSAL_TOKEN_ALGORITHM, header, "alg");
     /* `crit` lists what must be understood, and nothing is that could stand there. */
     if (json_object_get(header, "crit") != NULL || (id != NULL && !json_is_string(id)) ||
         !base64_read(&signature, BASE64_URL, parts->signature))
         return REFUSAL_TOKEN_MALFORMED;
-    return token_keys_verify(keys, algorithm, json_string_value(id), parts->signed_text,
-                             (struct bytes){signature.data, signature.len});
+    r = token_keys_verify(c->keys, algorithm, json_string_value(id), parts->signed_text,
+                          (struct bytes){signature.data, signature.len});
+    return r == REFUSAL_TOKEN_KEY || r == REFUSAL_TOKEN_SIGNATURE
+               ? token_refuse(c, r, header, "kid")
+               : r;
 }
 
 /* ---- the claims -------------------------------------------------------------------- */
@@ -111,9 +174,10 @@ static bool is_for(const json_t *audience, const char *const *expected)
     return false;
 }
 
-static enum refusal judge(const json_t *claims, const struct token_rules *rules,
-                          int64_t now_ms, struct token_user *out)
+static enum refusal judge(const struct check *c, const json_t *claims,
+                          struct token_user *out)
 {
+    const struct token_rules *rules = c->rules;
     const json_t *name = json_object_get(claims, rules->principal);
     int64_t until_ms, from_ms, made_ms;
 
@@ -121,17 +185,19 @@ static enum refusal judge(const json_t *claims, const struct token_rules *rules,
     if (!time_at(claims, "exp", -TOKEN_SKEW_MS, &until_ms) ||
         !time_at(claims, "nbf", 0, &from_ms) || !time_at(claims, "iat", 0, &made_ms))
         return REFUSAL_TOKEN_MALFORMED;
-    if (now_ms >= until_ms + TOKEN_SKEW_MS)
-        return REFUSAL_TOKEN_EXPIRED;
-    if (now_ms < from_ms - TOKEN_SKEW_MS || now_ms < made_ms - TOKEN_SKEW_MS)
-        return REFUSAL_TOKEN_EARLY;
+    if (c->now_ms >= until_ms + TOKEN_SKEW_MS)
+        return token_refuse(c, REFUSAL_TOKEN_EXPIRED, claims, "exp");
+    if (c->now_ms < from_ms - TOKEN_SKEW_MS)
+        return token_refuse(c, REFUSAL_TOKEN_EARLY, claims, "nbf");
+    if (c->now_ms < made_ms - TOKEN_SKEW_MS)
+        return token_refuse(c, REFUSAL_TOKEN_EARLY, claims, "iat");
     if (rules->issuer != NULL && !is_text(json_object_get(claims, "iss"), rules->issuer))
-        return REFUSAL_TOKEN_ISSUER;
+        return token_refuse(c, REFUSAL_TOKEN_ISSUER, claims, "iss");
     if (rules->audiences != NULL &&
         !is_for(json_object_get(claims, "aud"), rules->audiences))
-        return REFUSAL_TOKEN_AUDIENCE;
+        return token_refuse(c, REFUSAL_TOKEN_AUDIENCE, claims, "aud");
     if (json_string_length(name) == 0 || json_string_length(name) > USER_NAME_MAX)
-        return REFUSAL_TOKEN_PRINCIPAL;
+        return token_refuse(c, REFUSAL_TOKEN_PRINCIPAL, claims, rules->principal);
     memcpy(out->name, json_string_value(name), json_string_length(name) + 1);
     out->until_ms = until_ms + TOKEN_SKEW_MS;
     return REFUSAL_NONE;
@@ -141,19 +207,20 @@ enum refusal token_check(struct bytes token, const struct token_keys *keys,
                          const struct token_rules *rules, int64_t now_ms,
                          struct token_user *out)
 {
+    const struct check c = {keys, rules, now_ms};
     struct parts parts;
     json_t *header, *claims = NULL;
     enum refusal r;
 
-    if (!split(token, &parts) || parts.header.len > HEADER_MAX)
+    if (!split(token, &parts))
         return REFUSAL_TOKEN_MALFORMED;
     header = object_of(parts.header);
-    r = header != NULL ? verify(&parts, header, keys) : REFUSAL_TOKEN_MALFORMED;
+    r = header != NULL ? verify(&c, &parts, header) : REFUSAL_TOKEN_MALFORMED;
     json_decref(header);
     if (r)
         return r;
     claims = object_of(parts.claims);
-    r = claims != NULL ? judge(claims, rules, now_ms, out) : REFUSAL_TOKEN_MALFORMED;
+    r = claims != NULL ? judge(&c, claims, out) : REFUSAL_TOKEN_MALFORMED;
     json_decref(claims);
     return r;
 }

@@ -10,11 +10,25 @@
 
 enum { TOKEN_SKEW_MS = 30000 }; /* by which two clocks may differ */
 
+enum { TOKEN_VALUE_TEXT = 256 };
+
+/* Why a token was refused, for the log. Both values are cut to fit. `actual` comes from
+ * the client, and is JSON ("null" if the field is absent). */
+struct token_mismatch {
+    const char *field; /* "alg", "kid", "iss", "aud", "exp", ... */
+    char expected[TOKEN_VALUE_TEXT], actual[TOKEN_VALUE_TEXT];
+};
+
 /* What the broker expects; the texts are the caller's. */
 struct token_rules {
     const char *issuer;           /* NULL: any */
     const char *const *audiences; /* one of them; ends with NULL. NULL: any */
     const char *principal;        /* the claim that names the user: "sub" */
+    /* NULL, or called inside token_check when a field of the token causes refusal `r`.
+     * token_check returns its result, which must be a refusal too. */
+    enum refusal (*on_mismatch)(void *ctx, enum refusal r,
+                                const struct token_mismatch *m);
+    void *ctx;
 };
 
 struct token_user {

@@ -2,12 +2,11 @@
 #include "proto/auth/token_keys.h"
 
 #include "proto/auth/base64.h"
-#include "proto/base/check.h"
 
 #include <jansson.h>
 #include <openssl/bn.h>
 #include <openssl/core_names.h>
-#include <openssl/ecdsa.h>
+#include <openssl/ec.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/param_build.h>
@@ -17,20 +16,31 @@
 
 enum {
     RSA_BITS_MIN = 2048, /* RFC 7518, section 3.3 */
-    NUMBER_MAX = 1024,   /* bytes of a key's number: 8192 bits */
-    P256_BYTES = 32,
+    NUMBER_MAX = 1025,   /* bytes of a key's number: 8192 bits and a leading zero */
+    COORDINATE_MAX = 66, /* bytes, on P-521 */
     ID_MAX = 255,
+    RSA_ALGORITHMS = 1 << TOKEN_RS256 | 1 << TOKEN_RS384 | 1 << TOKEN_RS512 |
+                     1 << TOKEN_PS256 | 1 << TOKEN_PS384 | 1 << TOKEN_PS512,
 };
 
 struct token_key {
-    enum token_algorithm algorithm;
+    unsigned algorithms; /* a bit for each that it may verify */
     EVP_PKEY *key;
     char id[ID_MAX + 1]; /* empty: it has none */
 };
 
 struct token_keys {
-    size_t count;
+    size_t count, skipped;
+    char first_skipped[112];
     struct token_key rows[TOKEN_KEYS_MAX];
+};
+
+struct kind {
+    const char *type, *curve; /* "kty", "crv" */
+    unsigned algorithms;
+    size_t coordinate_bytes;
+    EVP_PKEY *(*read)(const struct kind *kind, const json_t *row); /* NULL: unusable */
+    const char *expected;                                          /* for messages */
 };
 
 /* ---- one key ----------------------------------------------------------------------- */
@@ -42,12 +52,20 @@ static const char *text_at(const json_t *object, const char *name)
     return text != NULL ? text : "";
 }
 
+/* Some providers publish padding or the standard alphabet instead of base64url. */
 static struct writer number_at(const json_t *object, const char *name,
                                uint8_t room[static NUMBER_MAX])
 {
+    const struct bytes padded = bytes_of(text_at(object, name));
+    struct bytes text = padded;
     struct writer w = writer_fixed(room, NUMBER_MAX);
 
-    if (!base64_read(&w, BASE64_URL, bytes_of(text_at(object, name))))
+    while (text.len > 0 && text.data[text.len - 1] == '=')
+        text.len--;
+    if (base64_read(&w, BASE64_URL, text))
+        return w;
+    w = writer_fixed(room, NUMBER_MAX);
+    if (!base64_read(&w, BASE64_PADDED, padded))
         w.len = 0;
     return w;
 }
@@ -66,7 +84,7 @@ static EVP_PKEY *key_of(const char *type, OSSL_PARAM_BLD *parts)
     return key;
 }
 
-static EVP_PKEY *rsa_key(const json_t *row)
+static EVP_PKEY *rsa_key(const struct kind *kind, const json_t *row)
 {
     uint8_t room[2][NUMBER_MAX];
     const struct writer n = number_at(row, "n", room[0]),
@@ -77,8 +95,8 @@ static EVP_PKEY *rsa_key(const json_t *row)
     EVP_PKEY *key = NULL;
 
     if (modulus != NULL && exponent != NULL && parts != NULL &&
-        BN_num_bits(modulus) >= RSA_BITS_MIN && BN_is_odd(exponent) &&
-        !BN_is_one(exponent) && BN_num_bits(exponent) <= 64 &&
+        BN_num_bits(modulus) >= RSA_BITS_MIN && BN_num_bytes(modulus) < NUMBER_MAX &&
+        BN_is_odd(exponent) && !BN_is_one(exponent) && BN_num_bits(exponent) <= 64 &&
         OSSL_PARAM_BLD_push_BN(parts, OSSL_PKEY_PARAM_RSA_N, modulus) == 1 &&
         OSSL_PARAM_BLD_push_BN(parts, OSSL_PKEY_PARAM_RSA_E, exponent) == 1)
         key = key_of("RSA", parts);
@@ -88,80 +106,139 @@ static EVP_PKEY *rsa_key(const json_t *row)
     return key;
 }
 
-static EVP_PKEY *p256_key(const json_t *row)
+/* Providers that encode big integers add or omit leading zeros. `out` is zeroed. */
+static bool coordinate_at(const json_t *row, const char *name, uint8_t *out, size_t size)
 {
-    uint8_t room[2][NUMBER_MAX],
-        point[1 + 2 * P256_BYTES] = {POINT_CONVERSION_UNCOMPRESSED};
-    const struct writer x = number_at(row, "x", room[0]),
-                        y = number_at(row, "y", room[1]);
+    uint8_t room[NUMBER_MAX];
+    const struct writer number = number_at(row, name, room);
+    const size_t extra = number.len == size + 1 && room[0] == 0 ? 1 : 0;
+    const size_t len = number.len - extra;
+
+    if (len == 0 || len > size)
+        return false;
+    memcpy(out + size - len, room + extra, len);
+    return true;
+}
+
+static EVP_PKEY *ec_key(const struct kind *kind, const json_t *row)
+{
+    uint8_t point[1 + 2 * COORDINATE_MAX] = {POINT_CONVERSION_UNCOMPRESSED};
+    const size_t size = kind->coordinate_bytes;
     OSSL_PARAM_BLD *parts;
     EVP_PKEY *key = NULL;
 
-    if (x.len != P256_BYTES || y.len != P256_BYTES)
+    if (!coordinate_at(row, "x", point + 1, size) ||
+        !coordinate_at(row, "y", point + 1 + size, size))
         return NULL;
-    memcpy(point + 1, x.data, P256_BYTES);
-    memcpy(point + 1 + P256_BYTES, y.data, P256_BYTES);
     parts = OSSL_PARAM_BLD_new();
     if (parts != NULL &&
-        OSSL_PARAM_BLD_push_utf8_string(parts, OSSL_PKEY_PARAM_GROUP_NAME, "prime256v1",
+        OSSL_PARAM_BLD_push_utf8_string(parts, OSSL_PKEY_PARAM_GROUP_NAME, kind->curve,
                                         0) == 1 &&
         OSSL_PARAM_BLD_push_octet_string(parts, OSSL_PKEY_PARAM_PUB_KEY, point,
-                                         sizeof point) == 1)
+                                         1 + 2 * size) == 1)
         key = key_of("EC", parts);
     OSSL_PARAM_BLD_free(parts);
     return key;
 }
 
+static EVP_PKEY *edwards_key(const struct kind *kind, const json_t *row)
+{
+    uint8_t room[NUMBER_MAX];
+    const struct writer x = number_at(row, "x", room);
+
+    if (x.len != kind->coordinate_bytes)
+        return NULL;
+    return EVP_PKEY_new_raw_public_key_ex(NULL, kind->curve, NULL, x.data, x.len);
+}
+
 /* ---- the set ----------------------------------------------------------------------- */
 
-static const struct kind {
-    enum token_algorithm algorithm;
-    const char *type, *curve, *name;
-    EVP_PKEY *(*read)(const json_t *row);
-} kinds[] = {
-    {TOKEN_RS256, "RSA", "", "RS256", rsa_key},
-    {TOKEN_ES256, "EC", "P-256", "ES256", p256_key},
+static const struct kind kinds[] = {
+    {"RSA", "", RSA_ALGORITHMS, 0, rsa_key, "RSA key of 2048 to 8192 bits"},
+    {"EC", "P-256", 1 << TOKEN_ES256, 32, ec_key, "P-256 key"},
+    {"EC", "P-384", 1 << TOKEN_ES384, 48, ec_key, "P-384 key"},
+    {"EC", "P-521", 1 << TOKEN_ES512, 66, ec_key, "P-521 key"},
+    {"OKP", "Ed25519", 1 << TOKEN_EDDSA, 32, edwards_key, "Ed25519 key"},
+    {"OKP", "Ed448", 1 << TOKEN_EDDSA, 57, edwards_key, "Ed448 key"},
 };
 
-/* NULL: the key is for something else. */
+/* NULL: the key's type is not supported. */
 static const struct kind *kind_of(const json_t *row)
 {
-    const char *use = text_at(row, "use"), *name = text_at(row, "alg");
-
-    if (*use != 0 && strcmp(use, "sig") != 0)
-        return NULL;
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
         if (strcmp(text_at(row, "kty"), kinds[i].type) == 0 &&
-            strcmp(text_at(row, "crv"), kinds[i].curve) == 0 &&
-            (*name == 0 || strcmp(name, kinds[i].name) == 0))
+            strcmp(text_at(row, "crv"), kinds[i].curve) == 0)
             return &kinds[i];
     return NULL;
 }
 
-static enum status refuse(char why[static 160], const char *what, const char *id)
+/* By "use" and "key_ops", both of which are optional. */
+static bool key_is_for_verifying(const json_t *row)
 {
-    snprintf(why, 160, "the key set %s%.80s", what, id);
+    const json_t *operations = json_object_get(row, "key_ops");
+    const char *use = text_at(row, "use");
+
+    if (*use != 0 && strcmp(use, "sig") != 0)
+        return false;
+    for (size_t i = 0; i < json_array_size(operations); i++) {
+        const char *name = json_string_value(json_array_get(operations, i));
+
+        if (name != NULL && strcmp(name, "verify") == 0)
+            return true;
+    }
+    return json_array_size(operations) == 0;
+}
+
+/* A key that names its algorithm verifies no other. */
+static unsigned key_algorithms(const struct kind *kind, const json_t *row)
+{
+    const char *name = text_at(row, "alg");
+    enum token_algorithm only;
+
+    if (*name == 0)
+        return kind->algorithms;
+    return token_algorithm_parse(name, &only) ? kind->algorithms & 1U << only : 0;
+}
+
+static enum status refuse(char why[static 160], const char *what, const char *detail)
+{
+    snprintf(why, 160, "the key set %s%.112s", what, detail);
     return STATUS_INVALID_CONFIG;
+}
+
+static void token_keys_skip(struct token_keys *keys, const char *id, const char *what,
+                            const char *expected)
+{
+    const struct bytes shown = {(const uint8_t *)id, strnlen(id, 48)};
+
+    if (keys->skipped++ == 0)
+        snprintf(keys->first_skipped, sizeof keys->first_skipped, "key '%.*s' %s%s",
+                 (int)bytes_text_len(shown), id, what, expected);
 }
 
 static enum status add(struct token_keys *keys, const json_t *row, char why[static 160])
 {
     const struct kind *kind = kind_of(row);
     const char *id = text_at(row, "kid");
-    struct token_key *key = &keys->rows[keys->count];
+    struct token_key key = {.algorithms = kind != NULL ? key_algorithms(kind, row) : 0};
 
-    if (kind == NULL)
+    if (key.algorithms == 0 || !key_is_for_verifying(row))
         return STATUS_OK;
-    if (keys->count == TOKEN_KEYS_MAX)
+    if (strlen(id) > ID_MAX) {
+        token_keys_skip(keys, id, "has an id of more than 255 bytes", "");
+        return STATUS_OK;
+    }
+    key.key = kind->read(kind, row);
+    if (key.key == NULL) {
+        token_keys_skip(keys, id, "is not a valid ", kind->expected);
+        return STATUS_OK;
+    }
+    if (keys->count == TOKEN_KEYS_MAX) {
+        EVP_PKEY_free(key.key);
         return refuse(why, "holds more than 64 keys", "");
-    if (strlen(id) > ID_MAX)
-        return refuse(why, "has a key whose id is too long: ", id);
-    key->key = kind->read(row);
-    if (key->key == NULL)
-        return refuse(why, "has a damaged or weak key: ", id);
-    key->algorithm = kind->algorithm;
-    memcpy(key->id, id, strlen(id) + 1);
-    keys->count++;
+    }
+    memcpy(key.id, id, strlen(id) + 1);
+    keys->rows[keys->count++] = key;
     return STATUS_OK;
 }
 
@@ -175,21 +252,33 @@ static enum status add_all(struct token_keys *keys, const json_t *set,
         return refuse(why, "is not JSON with an array named \"keys\"", "");
     for (size_t i = 0; !st && i < json_array_size(rows); i++)
         st = add(keys, json_array_get(rows, i), why);
-    if (!st && keys->count == 0)
-        return refuse(why, "holds no key for RS256 or ES256", "");
-    return st;
+    if (st || keys->count > 0)
+        return st;
+    return keys->skipped > 0
+               ? refuse(why, "holds no usable key: ", keys->first_skipped)
+               : refuse(why, "holds no RSA, EC or EdDSA key for verifying signatures",
+                        "");
+}
+
+struct token_keys *token_keys_new_empty(void)
+{
+    return calloc(1, sizeof(struct token_keys));
 }
 
 enum status token_keys_read(struct bytes text, struct token_keys **out,
                             char why[static 160])
 {
+    static const uint8_t byte_order_mark[] = {0xef, 0xbb, 0xbf};
+    const size_t mark = sizeof byte_order_mark;
     struct token_keys *keys;
     json_t *set;
     enum status st;
 
     if (text.len > TOKEN_KEYS_BYTES_MAX)
         return refuse(why, "is larger than 256 KiB", "");
-    keys = calloc(1, sizeof *keys);
+    if (text.len >= mark && memcmp(text.data, byte_order_mark, mark) == 0)
+        text = (struct bytes){text.data + mark, text.len - mark};
+    keys = token_keys_new_empty();
     if (keys == NULL) {
         snprintf(why, 160, "%s", status_text(STATUS_NO_MEMORY));
         return STATUS_NO_MEMORY;
@@ -197,7 +286,7 @@ enum status token_keys_read(struct bytes text, struct token_keys **out,
     set = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
     st = add_all(keys, set, why);
     json_decref(set);
-    ERR_clear_error(); /* see token_keys_verify */
+    ERR_clear_error(); /* see token_signature_verify */
     if (st) {
         token_keys_free(keys);
         return st;
@@ -215,6 +304,25 @@ void token_keys_free(struct token_keys *keys)
     free(keys);
 }
 
+size_t token_keys_count(const struct token_keys *keys)
+{
+    return keys->count;
+}
+
+size_t token_keys_skipped(const struct token_keys *keys, const char **first)
+{
+    *first = keys->first_skipped;
+    return keys->skipped;
+}
+
+void token_keys_write_ids(const struct token_keys *keys, struct writer *out)
+{
+    for (size_t i = 0; i < keys->count; i++) {
+        write_text(out, i > 0 ? "," : "");
+        write_text(out, keys->rows[i].id);
+    }
+}
+
 /* ---- signatures -------------------------------------------------------------------- */
 
 static EVP_PKEY *find(const struct token_keys *keys, enum token_algorithm algorithm,
@@ -225,7 +333,8 @@ static EVP_PKEY *find(const struct token_keys *keys, enum token_algorithm algori
     for (size_t i = 0; i < keys->count; i++) {
         const struct token_key *key = &keys->rows[i];
 
-        if (key->algorithm != algorithm || (id != NULL && strcmp(id, key->id) != 0))
+        if (!(key->algorithms >> algorithm & 1) ||
+            (id != NULL && strcmp(id, key->id) != 0))
             continue;
         if (found != NULL)
             return NULL;
@@ -234,68 +343,12 @@ static EVP_PKEY *find(const struct token_keys *keys, enum token_algorithm algori
     return found;
 }
 
-/* Two numbers side by side in tokens are a structure in DER for OpenSSL. */
-static int der_of(struct bytes signature, uint8_t **der)
-{
-    ECDSA_SIG *pair = ECDSA_SIG_new();
-    BIGNUM *r, *s;
-    int len = -1;
-
-    if (pair == NULL || signature.len != 2 * P256_BYTES) {
-        ECDSA_SIG_free(pair);
-        return -1;
-    }
-    r = BN_bin2bn(signature.data, P256_BYTES, NULL);
-    s = BN_bin2bn(signature.data + P256_BYTES, P256_BYTES, NULL);
-    if (r != NULL && s != NULL && ECDSA_SIG_set0(pair, r, s) == 1) {
-        len = i2d_ECDSA_SIG(pair, der);
-    } else {
-        BN_free(r);
-        BN_free(s);
-    }
-    ECDSA_SIG_free(pair);
-    return len;
-}
-
-static enum refusal verify(EVP_PKEY *key, struct bytes text, struct bytes signature)
-{
-    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-    enum refusal r = REFUSAL_NO_MEMORY;
-
-    if (ctx != NULL && EVP_DigestVerifyInit(ctx, NULL, EVP_sha256(), NULL, key) == 1)
-        r = EVP_DigestVerify(ctx, signature.data, signature.len, text.data, text.len) == 1
-                ? REFUSAL_NONE
-                : REFUSAL_TOKEN_SIGNATURE;
-    EVP_MD_CTX_free(ctx);
-    return r;
-}
-
-static enum refusal verify_pair(EVP_PKEY *key, struct bytes text, struct bytes signature)
-{
-    uint8_t *der = NULL;
-    const int len = der_of(signature, &der);
-    enum refusal r;
-
-    if (len < 0)
-        return REFUSAL_TOKEN_SIGNATURE;
-    r = verify(key, text, (struct bytes){der, (size_t)len});
-    OPENSSL_free(der);
-    return r;
-}
-
 enum refusal token_keys_verify(const struct token_keys *keys,
                                enum token_algorithm algorithm, const char *id,
                                struct bytes text, struct bytes signature)
 {
     EVP_PKEY *key = find(keys, algorithm, id);
-    enum refusal r;
 
-    if (key == NULL)
-        return REFUSAL_TOKEN_KEY;
-    r = algorithm == TOKEN_RS256 ? verify(key, text, signature)
-                                 : verify_pair(key, text, signature);
-    /* OpenSSL keeps a thread's errors until somebody asks, and that would be the next
-     * encrypted connection, which would take them for its own. */
-    ERR_clear_error();
-    return r;
+    return key != NULL ? token_signature_verify(key, algorithm, text, signature)
+                       : REFUSAL_TOKEN_KEY;
 }

@@ -3,6 +3,7 @@
 
 #include "proto/tls/inner.h"
 #include "proto/tls/keystore.h"
+#include "proto/tls/revocation.h"
 
 #include <openssl/crypto.h>
 #include <openssl/err.h>
@@ -119,6 +120,15 @@ static bool use_system_trust(SSL_CTX *ssl, const struct tls_settings *s,
                                 sk_X509_value(k->chain, last)));
 }
 
+static bool context_use_crls(struct tls_context *c, const STACK_OF(X509_CRL) * crls)
+{
+    if (crls == NULL)
+        return true;
+    c->crls = revocation_share(crls);
+    SSL_CTX_set_cert_verify_callback(c->ssl, revocation_verify, c->crls);
+    return c->crls != NULL;
+}
+
 int tls_verify_mode(enum tls_side side, enum tls_client_auth auth)
 {
     if (side == TLS_CLIENT)
@@ -156,7 +166,7 @@ static enum status fill(struct tls_context *c, const struct tls_settings *s,
         return refuse(why, "ssl.truststore.certificates");
     if (k->trust == NULL && c->side == TLS_CLIENT && !use_system_trust(c->ssl, s, k))
         return refuse(why, "the system's list of authorities");
-    return STATUS_OK;
+    return context_use_crls(c, k->crls) ? STATUS_OK : STATUS_NO_MEMORY;
 }
 
 enum status tls_context_new(struct tls_context **out, enum tls_side side,
@@ -200,6 +210,8 @@ static bool copy(struct tls_context *c, const struct tls_context *of)
     c->any_host = of->any_host;
     SSL_CTX_set_verify(c->ssl, SSL_CTX_get_verify_mode(of->ssl), NULL);
     SSL_CTX_set1_cert_store(c->ssl, SSL_CTX_get_cert_store(of->ssl));
+    if (!context_use_crls(c, of->crls))
+        return false;
     if (of->side == TLS_SERVER) {
         names = SSL_dup_CA_list(SSL_CTX_get_client_CA_list(of->ssl));
         if (names == NULL || !copy_tickets(c->ssl, of->ssl)) {
@@ -242,6 +254,7 @@ void tls_context_unref(struct tls_context *c)
     if (c == NULL || atomic_fetch_sub_explicit(&c->refs, 1, memory_order_acq_rel) > 1)
         return;
     SSL_CTX_free(c->ssl);
+    sk_X509_CRL_pop_free(c->crls, X509_CRL_free);
     BIO_meth_free(c->pump);
     free(c);
 }
@@ -255,6 +268,18 @@ SSL *tls_context_session(const struct tls_context *c)
         SSL_set_options(ssl, SSL_OP_NO_TICKET);
         SSL_set_num_tickets(ssl, 0);
         SSL_set_verify(ssl, SSL_VERIFY_NONE, NULL);
+    }
+    ERR_clear_error();
+    return ssl;
+}
+
+SSL *tls_context_client_session(const struct tls_context *c, const char *host)
+{
+    SSL *ssl = SSL_new(c->ssl);
+
+    if (ssl != NULL && !tls_expect_host(ssl, host, c->any_host)) {
+        SSL_free(ssl);
+        ssl = NULL;
     }
     ERR_clear_error();
     return ssl;

@@ -30,13 +30,18 @@ enum {
         4 * 1024 * 1024, /* of a file: the authorities of the whole web have 0.2 */
 };
 
-/* Each of the first three is PEM text, or the path of a file that holds it. */
+/* Each of the first four is PEM text or the path of a file. Files are PEM or PKCS#12;
+ * that of `crl` is PEM or DER. */
 struct tls_settings {
     const char *chain; /* ssl.keystore.certificate.chain: our own certificate, then that
                           of who signed it, and so on; a client may have none */
-    const char *key;   /* ssl.keystore.key, of our own certificate */
+    const char *key;   /* ssl.keystore.key, of our own certificate; NULL: that in
+ the PKCS#12 file `chain` */
     const char *trust; /* ssl.truststore.certificates; NULL: a client trusts whom its
                           system trusts */
+    const char *crl;   /* ssl.crl.location: revocation lists besides those in `trust` */
+    const char *trust_name;           /* the setting of `trust`, if it is another one */
+    const char *trust_password;       /* ssl.truststore.password; NULL: `key_password` */
     const char *key_password;         /* ssl.key.password; NULL: none */
     enum tls_client_auth client_auth; /* ssl.client.auth, for servers */
     bool any_host;  /* clients: the certificate need not be for the host that was asked
@@ -66,6 +71,10 @@ void tls_context_unref(struct tls_context *c); /* NULL is fine */
 /* A server's session for those who know OpenSSL, as libevent does. It asks nobody for a
  * certificate, and outlives the context. NULL without memory. */
 struct ssl_st *tls_context_session(const struct tls_context *c);
+
+/* The same for a client of `host`. It verifies the server as of the system's clock, and
+ * must be freed before the context. NULL without memory, or if `host` cannot be one. */
+struct ssl_st *tls_context_client_session(const struct tls_context *c, const char *host);
 
 /* Until the first certificate of our own chain expires; negative: since. INT64_MAX
  * without a chain. */

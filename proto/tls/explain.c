@@ -18,6 +18,7 @@ struct row {
 /* "the server's certificate ..." */
 static const struct row certificate_rows[] = {
     {X509_V_ERR_CERT_HAS_EXPIRED, "has expired"},
+    {X509_V_ERR_CERT_REVOKED, "was revoked, or that of its issuer was"},
     {X509_V_ERR_CERT_NOT_YET_VALID, "is not valid yet: one of the clocks is wrong"},
     {X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, UNTRUSTED},
     {X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, UNTRUSTED},
@@ -52,7 +53,8 @@ static const struct row reason_rows[] = {
      "the peer says that our certificate has expired"},
     {SSL_R_SSLV3_ALERT_BAD_CERTIFICATE, NOT_ACCEPTED},
     {SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN, NOT_ACCEPTED},
-    {SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED, NOT_ACCEPTED},
+    {SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED,
+     "the peer says that our certificate was revoked"},
     {SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE, NOT_ACCEPTED},
     {SSL_R_DECRYPTION_FAILED_OR_BAD_RECORD_MAC, "a record was damaged on its way"},
     {SSL_R_SSLV3_ALERT_BAD_RECORD_MAC, "a record was damaged on its way"},

@@ -11,7 +11,8 @@
 struct tls_context {
     atomic_uint refs;
     SSL_CTX *ssl;
-    BIO_METHOD *pump; /* how OpenSSL reaches the buffers of a struct tls */
+    BIO_METHOD *pump;          /* how OpenSSL reaches the buffers of a struct tls */
+    STACK_OF(X509_CRL) * crls; /* NULL: none */
     enum tls_side side;
     bool any_host;
     int64_t expires_s;
@@ -40,6 +41,10 @@ struct tls {
 BIO_METHOD *tls_pump_new(void);
 /* When the connection thinks it is, in seconds since 1970. */
 int64_t tls_now_s(const SSL *ssl);
+
+/* A client's session is for `host`: in its hello, and in the server's certificate unless
+ * `any_host`. */
+bool tls_expect_host(SSL *ssl, const char *host, bool any_host);
 
 /* In OpenSSL's words. */
 int tls_verify_mode(enum tls_side side, enum tls_client_auth auth);

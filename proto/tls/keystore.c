@@ -1,109 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/tls/keystore.h"
 
-#include "proto/base/bytes.h"
+#include "proto/tls/pkcs12.h"
+#include "proto/tls/revocation.h"
+#include "proto/tls/source.h"
 
-#include <errno.h>
-#include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-enum { SUBJECT = 128, PIECE = 8192 };
-
-/* One setting, for whoever has to find what is wrong with it. */
-struct source {
-    const char *name;
-    const char *value; /* PEM or a path */
-    struct writer pem;
-};
-
-static bool is_text(const char *value)
-{
-    return strstr(value, "-----BEGIN") != NULL;
-}
+enum { SUBJECT = 128 };
 
 static bool is_set(const char *value)
 {
     return value != NULL && value[0] != '\0';
 }
 
-/* "ssl.keystore.key /etc/leat/key.pem WHAT" */
-static enum status refuse(char why[static TLS_WHY], const struct source *s,
-                          const char *what)
-{
-    const bool is_path = !is_text(s->value);
-
-    snprintf(why, TLS_WHY, "%s%s%.200s %.260s", s->name, is_path ? " " : "",
-             is_path ? s->value : "", what);
-    return STATUS_INVALID_CONFIG;
-}
-
 /* ---- reading ---- */
-
-static enum status read_file(struct source *s, FILE *f, char why[static TLS_WHY])
-{
-    uint8_t piece[PIECE];
-    size_t n;
-
-    while ((n = fread(piece, 1, sizeof piece, f)) > 0 && s->pem.len <= TLS_PEM_MAX)
-        write_bytes(&s->pem, piece, n);
-    OPENSSL_cleanse(piece, sizeof piece);
-    if (ferror(f))
-        return refuse(why, s, strerror(errno));
-    if (s->pem.len > TLS_PEM_MAX)
-        return refuse(why, s, "is too large for a PEM file");
-    return writer_status(&s->pem);
-}
-
-static enum status read_source(struct source *s, char why[static TLS_WHY])
-{
-    enum status st;
-    FILE *f;
-
-    s->pem = writer_growing();
-    /* Room for any key at once: memory that grows leaves copies behind. */
-    if (write_reserve(&s->pem, PIECE) == NULL)
-        return STATUS_NO_MEMORY;
-    s->pem.len = 0;
-    if (is_text(s->value)) {
-        write_text(&s->pem, s->value);
-        return writer_status(&s->pem);
-    }
-    f = fopen(s->value, "rbe");
-    if (f == NULL)
-        return refuse(why, s, strerror(errno));
-    st = read_file(s, f, why);
-    fclose(f);
-    return st;
-}
-
-static void release_source(struct source *s)
-{
-    if (s->pem.data != NULL)
-        OPENSSL_cleanse(s->pem.data, s->pem.capacity);
-    writer_release(&s->pem);
-}
-
-static bool is_end_of_pem(void)
-{
-    const unsigned long e = ERR_peek_last_error();
-
-    return ERR_GET_LIB(e) == ERR_LIB_PEM && ERR_GET_REASON(e) == PEM_R_NO_START_LINE;
-}
-
-static bool holds(const struct source *s, const char *label)
-{
-    return memmem(s->pem.data, s->pem.len, label, strlen(label)) != NULL;
-}
 
 static enum status take_certificates(const struct source *s, BIO *in, STACK_OF(X509) * to,
                                      char why[static TLS_WHY])
 {
-    char what[64];
     X509 *x;
 
     while ((x = PEM_read_bio_X509(in, NULL, NULL, NULL)) != NULL)
@@ -111,36 +30,46 @@ static enum status take_certificates(const struct source *s, BIO *in, STACK_OF(X
             X509_free(x);
             return STATUS_NO_MEMORY;
         }
-    if (!is_end_of_pem()) {
-        snprintf(what, sizeof what, "is damaged: certificate %d cannot be read",
-                 sk_X509_num(to) + 1);
-        return refuse(why, s, what);
-    }
+    if (!source_pem_has_ended() && source_holds(s, "-----BEGIN X509 CRL-----"))
+        return source_refuse(s, why,
+                             "is damaged: a certificate or revocation list after "
+                             "certificate %d cannot be read",
+                             sk_X509_num(to));
+    if (!source_pem_has_ended())
+        return source_refuse(s, why, "is damaged: certificate %d cannot be read",
+                             sk_X509_num(to) + 1);
     if (sk_X509_num(to) > 0)
         return STATUS_OK;
-    return refuse(
-        why, s,
-        holds(s, "PRIVATE KEY-----")
+    return source_refuse(
+        s, why, "%s",
+        source_holds(s, "PRIVATE KEY-----")
             ? "holds a key, and no certificate"
             : "holds no certificate: PEM has a line -----BEGIN CERTIFICATE-----");
 }
 
-static enum status certificates_of(struct source *s, STACK_OF(X509) * *out,
-                                   char why[static TLS_WHY])
+/* Of a source that was read. `*key`: that of a PKCS#12 file, else NULL. The caller frees
+ * both, also after a failure. */
+static enum status certificates_of(const struct source *s, STACK_OF(X509) * *out,
+                                   EVP_PKEY **key, char why[static TLS_WHY])
 {
-    enum status st = read_source(s, why);
+    enum status st;
     BIO *in;
 
-    if (st) {
-        release_source(s);
-        return st;
-    }
-    in = BIO_new_mem_buf(s->pem.data, (int)s->pem.len);
+    *key = NULL;
     *out = sk_X509_new_null();
-    st = in == NULL || *out == NULL ? STATUS_NO_MEMORY
-                                    : take_certificates(s, in, *out, why);
+    if (*out == NULL)
+        return STATUS_NO_MEMORY;
+    if (s->format == SOURCE_PKCS12) {
+        st = pkcs12_read(s, *out, key, why);
+        return st || sk_X509_num(*out) > 0
+                   ? st
+                   : source_refuse(s, why, "is a PKCS#12 file without a certificate");
+    }
+    if (s->format != SOURCE_PEM)
+        return source_refuse_format(s, why);
+    in = source_open(s);
+    st = in != NULL ? take_certificates(s, in, *out, why) : STATUS_NO_MEMORY;
     BIO_free(in);
-    release_source(s);
     return st;
 }
 
@@ -155,34 +84,52 @@ static int give_password(char *to, int size, int writing, void *password)
     return (int)len;
 }
 
-static enum status take_key(const struct source *s, const char *password, EVP_PKEY **out,
+static enum status take_key(const struct source *s, EVP_PKEY **out,
                             char why[static TLS_WHY])
 {
-    BIO *in = BIO_new_mem_buf(s->pem.data, (int)s->pem.len);
+    BIO *in = source_open(s);
 
     if (in == NULL)
         return STATUS_NO_MEMORY;
-    *out = PEM_read_bio_PrivateKey(in, NULL, give_password, (void *)(uintptr_t)password);
+    *out =
+        PEM_read_bio_PrivateKey(in, NULL, give_password, (void *)(uintptr_t)s->password);
     BIO_free(in);
     if (*out != NULL)
         return STATUS_OK;
-    if (holds(s, "ENCRYPTED"))
-        return refuse(why, s,
-                      is_set(password) ? "cannot be decrypted with ssl.key.password"
-                                       : "is encrypted: set ssl.key.password");
-    if (holds(s, "PRIVATE KEY-----"))
-        return refuse(why, s, "is damaged: its key cannot be read");
-    return refuse(why, s, "holds no key: PEM has a line -----BEGIN PRIVATE KEY-----");
+    if (source_holds(s, "ENCRYPTED"))
+        return source_refuse(s, why, "%s",
+                             is_set(s->password)
+                                 ? "cannot be decrypted with ssl.key.password"
+                                 : "is encrypted: set ssl.key.password");
+    if (source_holds(s, "PRIVATE KEY-----"))
+        return source_refuse(s, why, "is damaged: its key cannot be read");
+    return source_refuse(s, why,
+                         "holds no key: PEM has a line -----BEGIN PRIVATE KEY-----");
 }
 
-static enum status key_of(struct source *s, const char *password, EVP_PKEY **out,
-                          char why[static TLS_WHY])
+static enum status keystore_take_pkcs12_key(const struct source *s, EVP_PKEY **out,
+                                            char why[static TLS_WHY])
 {
-    enum status st = read_source(s, why);
+    STACK_OF(X509) *unused = sk_X509_new_null();
+    const enum status st =
+        unused != NULL ? pkcs12_read(s, unused, out, why) : STATUS_NO_MEMORY;
 
-    if (!st)
-        st = take_key(s, password, out, why);
-    release_source(s);
+    sk_X509_pop_free(unused, X509_free);
+    return st || *out != NULL ? st
+                              : source_refuse(s, why, "is a PKCS#12 file without a key");
+}
+
+static enum status key_of(struct source *s, EVP_PKEY **out, char why[static TLS_WHY])
+{
+    enum status st = source_read(s, why);
+
+    if (!st && s->format == SOURCE_PEM)
+        st = take_key(s, out, why);
+    else if (!st && s->format == SOURCE_PKCS12)
+        st = keystore_take_pkcs12_key(s, out, why);
+    else if (!st)
+        st = source_refuse_format(s, why);
+    source_release(s);
     return st;
 }
 
@@ -198,14 +145,15 @@ int64_t seconds_of(const ASN1_TIME *t)
 static enum status refuse_date(char why[static TLS_WHY], const struct source *s, X509 *x,
                                const ASN1_TIME *t, const char *what)
 {
-    char subject[SUBJECT] = "", said[SUBJECT + 80];
+    char subject[SUBJECT] = "";
     struct tm tm = {0};
 
     X509_NAME_oneline(X509_get_subject_name(x), subject, sizeof subject);
     ASN1_TIME_to_tm(t, &tm);
-    snprintf(said, sizeof said, "holds a certificate (%s) that %s %04d-%02d-%02d",
-             subject, what, tm.tm_year + 1900, tm.tm_mon + 1, tm.tm_mday);
-    return refuse(why, s, said);
+    return source_refuse(
+        s, why, "holds a certificate (%s) that %s %04d-%02d-%02d %02d:%02d:%02d UTC",
+        subject, what, tm.tm_year + 1900, tm.tm_mon + 1, tm.tm_mday, tm.tm_hour,
+        tm.tm_min, tm.tm_sec);
 }
 
 static enum status check_dates(struct keystore *k, const struct source *s, int64_t now_s,
@@ -228,17 +176,15 @@ static enum status check_dates(struct keystore *k, const struct source *s, int64
 static enum status check_order(const struct keystore *k, const struct source *s,
                                char why[static TLS_WHY])
 {
-    char what[160];
-
     for (int i = 1; i < sk_X509_num(k->chain); i++) {
         if (X509_check_issued(sk_X509_value(k->chain, i),
                               sk_X509_value(k->chain, i - 1)) == X509_V_OK)
             continue;
-        snprintf(what, sizeof what,
-                 "is in the wrong order: certificate %d is not that of who signed "
-                 "certificate %d",
-                 i + 1, i);
-        return refuse(why, s, what);
+        return source_refuse(
+            s, why,
+            "is in the wrong order: certificate %d is not that of who signed "
+            "certificate %d",
+            i + 1, i);
     }
     return STATUS_OK;
 }
@@ -247,37 +193,68 @@ static enum status check_order(const struct keystore *k, const struct source *s,
 static enum status check_pair(const struct keystore *k, const struct source *chain,
                               const struct source *key, char why[static TLS_WHY])
 {
-    char what[TLS_WHY];
+    const char *path = source_path(chain);
 
     if (X509_check_private_key(sk_X509_value(k->chain, 0), k->key) == 1)
         return STATUS_OK;
     for (int i = 1; i < sk_X509_num(k->chain); i++)
         if (X509_check_private_key(sk_X509_value(k->chain, i), k->key) == 1)
-            return refuse(why, chain,
-                          "is in the wrong order: the certificate of ssl.keystore.key "
-                          "must be the first");
-    snprintf(what, sizeof what, "does not match the certificate in %s%s%.150s",
-             chain->name, is_text(chain->value) ? "" : " ",
-             is_text(chain->value) ? "" : chain->value);
-    return refuse(why, key, what);
+            return source_refuse(
+                chain, why,
+                "is in the wrong order: the certificate of ssl.keystore.key "
+                "must be the first");
+    return source_refuse(key, why, "does not match the certificate in %s%s%.150s",
+                         chain->name, path[0] != '\0' ? " " : "", path);
+}
+
+static enum status keystore_refuse_unset(const struct source *unset,
+                                         const struct source *set,
+                                         char why[static TLS_WHY])
+{
+    snprintf(why, TLS_WHY, "%s is not set, %s is: both or none", unset->name, set->name);
+    return STATUS_INVALID_CONFIG;
+}
+
+/* Also the key, if the file is PKCS#12 and has one. */
+static enum status keystore_read_chain(struct keystore *k, struct source *chain,
+                                       char why[static TLS_WHY])
+{
+    enum status st = source_read(chain, why);
+
+    if (!st)
+        st = certificates_of(chain, &k->chain, &k->key, why);
+    if (!st && k->key != NULL)
+        pkcs12_order_chain(k->chain);
+    source_release(chain);
+    return st;
 }
 
 static enum status read_own(struct keystore *k, const struct tls_settings *s,
                             int64_t now_s, char why[static TLS_WHY])
 {
-    struct source chain = {.name = "ssl.keystore.certificate.chain", .value = s->chain};
-    struct source key = {.name = "ssl.keystore.key", .value = s->key};
+    struct source chain = {.name = "ssl.keystore.certificate.chain",
+                           .value = s->chain,
+                           .password_name = "ssl.key.password",
+                           .password = s->key_password};
+    struct source key = chain;
     enum status st;
 
-    if (!is_set(s->chain) || !is_set(s->key)) {
-        snprintf(why, TLS_WHY, "%s is not set, %s is: both or none",
-                 is_set(s->chain) ? key.name : chain.name,
-                 is_set(s->chain) ? chain.name : key.name);
-        return STATUS_INVALID_CONFIG;
+    key.name = "ssl.keystore.key";
+    key.value = s->key;
+    if (!is_set(s->chain))
+        return keystore_refuse_unset(&chain, &key, why);
+    st = keystore_read_chain(k, &chain, why);
+    if (st)
+        return st;
+    if (is_set(s->key)) {
+        EVP_PKEY_free(k->key);
+        k->key = NULL;
+        st = key_of(&key, &k->key, why);
+    } else if (k->key != NULL) {
+        key = chain;
+    } else {
+        st = keystore_refuse_unset(&key, &chain, why);
     }
-    st = certificates_of(&chain, &k->chain, why);
-    if (!st)
-        st = key_of(&key, s->key_password, &k->key, why);
     if (!st)
         st = check_pair(k, &chain, &key, why);
     if (!st)
@@ -285,11 +262,47 @@ static enum status read_own(struct keystore *k, const struct tls_settings *s,
     return st ? st : check_dates(k, &chain, now_s, why);
 }
 
+static enum status keystore_read_trust(struct keystore *k, const struct tls_settings *s,
+                                       char why[static TLS_WHY])
+{
+    struct source trust = {
+        .name = s->trust_name != NULL ? s->trust_name : "ssl.truststore.certificates",
+        .value = s->trust,
+        .password_name = "ssl.truststore.password",
+        .password = is_set(s->trust_password) ? s->trust_password : s->key_password};
+    EVP_PKEY *unused = NULL;
+    enum status st = source_read(&trust, why);
+
+    if (!st)
+        st = certificates_of(&trust, &k->trust, &unused, why);
+    if (!st)
+        st = revocation_read(&trust, &k->crls, why);
+    EVP_PKEY_free(unused);
+    source_release(&trust);
+    return st;
+}
+
+static enum status keystore_read_crls(struct keystore *k, const struct tls_settings *s,
+                                      char why[static TLS_WHY])
+{
+    struct source lists = {.name = "ssl.crl.location", .value = s->crl};
+    const int before = sk_X509_CRL_num(k->crls);
+    enum status st = source_read(&lists, why);
+
+    if (!st)
+        st = revocation_read(&lists, &k->crls, why);
+    if (!st && sk_X509_CRL_num(k->crls) == before)
+        st = source_refuse(
+            &lists, why,
+            "holds no revocation list: PEM has a line -----BEGIN X509 CRL-----");
+    source_release(&lists);
+    return st;
+}
+
 static enum status read_all(struct keystore *k, enum tls_side side,
                             const struct tls_settings *s, int64_t now_s,
                             char why[static TLS_WHY])
 {
-    struct source trust = {.name = "ssl.truststore.certificates", .value = s->trust};
     enum status st = STATUS_OK;
 
     if (is_set(s->chain) || is_set(s->key)) {
@@ -300,10 +313,12 @@ static enum status read_all(struct keystore *k, enum tls_side side,
                  "ssl.keystore.certificate.chain and ssl.keystore.key");
         return STATUS_INVALID_CONFIG;
     }
+    if (!st && is_set(s->crl))
+        st = keystore_read_crls(k, s, why);
     if (st)
         return st;
     if (is_set(s->trust))
-        return certificates_of(&trust, &k->trust, why);
+        return keystore_read_trust(k, s, why);
     if (side == TLS_SERVER && s->client_auth != TLS_CLIENT_AUTH_NONE) {
         snprintf(why, TLS_WHY,
                  "client.auth needs the authorities that sign clients' "
@@ -333,6 +348,7 @@ void keystore_release(struct keystore *k)
 {
     sk_X509_pop_free(k->chain, X509_free);
     sk_X509_pop_free(k->trust, X509_free);
+    sk_X509_CRL_pop_free(k->crls, X509_CRL_free);
     EVP_PKEY_free(k->key);
     *k = (struct keystore){.expires_s = INT64_MAX};
 }

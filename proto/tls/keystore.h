@@ -9,10 +9,11 @@
 #include <openssl/x509.h>
 
 struct keystore {
-    STACK_OF(X509) * chain; /* our own first; NULL: none */
-    EVP_PKEY *key;          /* of the first */
-    STACK_OF(X509) * trust; /* NULL: not set */
-    int64_t expires_s;      /* when the first of the chain does; INT64_MAX: none */
+    STACK_OF(X509) * chain;    /* our own first; NULL: none */
+    EVP_PKEY *key;             /* of the first */
+    STACK_OF(X509) * trust;    /* NULL: not set */
+    STACK_OF(X509_CRL) * crls; /* NULL: none */
+    int64_t expires_s;         /* when the first of the chain does; INT64_MAX: none */
 };
 
 STATUS_MUST_CHECK enum status keystore_read(struct keystore *k, enum tls_side side,

@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/tls/begins.h"
 #include "proto/tls/inner.h"
+#include "proto/tls/revocation.h"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -166,19 +167,18 @@ static bool is_address(const char *host)
     return address != NULL;
 }
 
-/* Whom we mean: for the certificate, and for a server with several of them. */
-static bool expect_host(struct tls *t)
+bool tls_expect_host(SSL *ssl, const char *host, bool any_host)
 {
-    X509_VERIFY_PARAM *p = SSL_get0_param(t->ssl);
-    const bool address = is_address(t->host);
+    X509_VERIFY_PARAM *p = SSL_get0_param(ssl);
+    const bool address = is_address(host);
 
-    if (!address && !SSL_set_tlsext_host_name(t->ssl, t->host))
+    if (!address && !SSL_set_tlsext_host_name(ssl, host))
         return false;
-    if (t->context->any_host)
+    if (any_host)
         return true;
     X509_VERIFY_PARAM_set_hostflags(p, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    return address ? X509_VERIFY_PARAM_set1_ip_asc(p, t->host)
-                   : X509_VERIFY_PARAM_set1_host(p, t->host, 0);
+    return address ? X509_VERIFY_PARAM_set1_ip_asc(p, host)
+                   : X509_VERIFY_PARAM_set1_host(p, host, 0);
 }
 
 static bool connect_pump(struct tls *t)
@@ -212,7 +212,7 @@ static enum status begin(struct tls *t, const struct tls_ticket *ticket)
         return STATUS_OK;
     }
     SSL_set_connect_state(t->ssl);
-    if (!expect_host(t))
+    if (!tls_expect_host(t->ssl, t->host, t->context->any_host))
         return STATUS_INVALID_ARGUMENT;
     use_ticket(t, ticket);
     return SSL_do_handshake(t->ssl) == 1 ? STATUS_OK : outcome(t);
@@ -431,26 +431,22 @@ bool tls_is_resumed(const struct tls *t)
     return SSL_session_reused(t->ssl);
 }
 
-/* As Java writes it: letters beyond ASCII as they are, in UTF-8. */
-bool tls_subject(const struct tls *t, struct writer *out)
+bool tls_subject(const struct tls *t, enum subject_spelling spelling, struct writer *out)
 {
-    const unsigned long flags = XN_FLAG_RFC2253 & ~(unsigned long)ASN1_STRFLGS_ESC_MSB;
     const X509 *peer = SSL_get0_peer_certificate(t->ssl);
-    BIO *text = peer != NULL ? BIO_new(BIO_s_mem()) : NULL;
-    char *data = NULL;
-    long len;
 
-    if (peer == NULL)
-        return false;
-    if (text == NULL ||
-        X509_NAME_print_ex(text, X509_get_subject_name(peer), 0, flags) < 0) {
-        out->failed = true;
-    } else {
-        len = BIO_get_mem_data(text, &data);
-        write_bytes(out, data, (size_t)len);
-    }
-    BIO_free(text);
-    return true;
+    if (peer != NULL)
+        subject_write(X509_get_subject_name(peer), spelling, out);
+    return peer != NULL;
+}
+
+bool tls_peer_is_revoked(const struct tls *t, const struct tls_context *newer)
+{
+    X509 *peer = SSL_get0_peer_certificate(t->ssl);
+
+    return peer != NULL &&
+           (revocation_has(newer->crls, peer) ||
+            revocation_has_any(newer->crls, SSL_get0_verified_chain(t->ssl)));
 }
 
 struct tls_ticket *tls_ticket(const struct tls *t)

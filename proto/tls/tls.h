@@ -27,6 +27,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/tls/context.h"
+#include "proto/tls/subject.h"
 
 enum {
     TLS_OUTPUT = 64 * 1024,    /* plaintext that tls_write takes ahead of the socket */
@@ -102,7 +103,11 @@ const char *tls_version(const struct tls *t);
 bool tls_is_resumed(const struct tls *t);
 /* Append the subject of the peer's certificate as of RFC 2253, "CN=app,OU=x,O=y", which
  * principal.h makes a user of; false: it has shown none. Once the handshake is done. */
-bool tls_subject(const struct tls *t, struct writer *out);
+bool tls_subject(const struct tls *t, enum subject_spelling spelling, struct writer *out);
+/* Whether the revocation lists of another context have the peer's certificate or one of
+ * its issuers. A resumed session does not know the issuers. Once the handshake is done.
+ */
+bool tls_peer_is_revoked(const struct tls *t, const struct tls_context *newer);
 
 /* Of a client, for its next connection to this server: as late as possible, as servers
  * send tickets after the handshake. NULL: there is none. */

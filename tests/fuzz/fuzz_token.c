@@ -18,7 +18,8 @@ static const char header[] = "{\"alg\":\"ES256\",\"kid\":\"test\"}";
 static const char claims[] = "{\"exp\":1700000001,\"nbf\":1.5,\"iat\":0,\"iss\":\"us\","
                              "\"aud\":[\"x\",\"leat\"],\"sub\":\"alice\"}";
 static const char *const audiences[] = {"leat", NULL};
-static const struct token_rules rules = {"us", audiences, "sub"};
+static const struct token_rules rules = {
+    .issuer = "us", .audiences = audiences, .principal = "sub"};
 
 static void try_plain(struct bytes message)
 {

@@ -89,6 +89,31 @@ struct identity *identity_make(const struct identity *by,
     return i;
 }
 
+char *identity_crl(const struct identity *by, const struct identity *revoked,
+                   int64_t next_update_s)
+{
+    ASN1_TIME *issued = ASN1_TIME_set(NULL, IDENTITY_NOW - DAY_S);
+    ASN1_TIME *next = ASN1_TIME_set(NULL, next_update_s);
+    X509_CRL *list = X509_CRL_new();
+    BIO *b = BIO_new(BIO_s_mem());
+
+    CHECK(X509_CRL_set_issuer_name(list, X509_get_subject_name(by->x509)) &&
+          X509_CRL_set1_lastUpdate(list, issued) && X509_CRL_set1_nextUpdate(list, next));
+    if (revoked != NULL) {
+        X509_REVOKED *entry = X509_REVOKED_new();
+
+        CHECK(
+            X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(revoked->x509)) &&
+            X509_REVOKED_set_revocationDate(entry, issued) &&
+            X509_CRL_add0_revoked(list, entry));
+    }
+    CHECK(X509_CRL_sign(list, by->pkey, EVP_sha256()) && PEM_write_bio_X509_CRL(b, list));
+    X509_CRL_free(list);
+    ASN1_TIME_free(next);
+    ASN1_TIME_free(issued);
+    return text_of(b);
+}
+
 void identity_free(struct identity *i)
 {
     X509_free(i->x509);

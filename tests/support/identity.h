@@ -30,3 +30,7 @@ struct identity *identity_make(const struct identity *by,
                                const struct identity_options *o);
 #define identity_new(by, ...) identity_make(by, &(struct identity_options){__VA_ARGS__})
 void identity_free(struct identity *i);
+
+/* A revocation list of `by` in PEM, to be freed. `revoked` may be NULL. */
+char *identity_crl(const struct identity *by, const struct identity *revoked,
+                   int64_t next_update_s);

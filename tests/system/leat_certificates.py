@@ -32,17 +32,30 @@ class Authority:
         openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", path)
         path.chmod(0o600)
 
-    def issue(self, name, hosts="DNS:localhost,IP:127.0.0.1", days=90):
-        """A certificate for CN=name; days=-1: it has expired."""
+    def issue(self, name, hosts="DNS:localhost,IP:127.0.0.1", days=90, subject=None):
+        """A certificate for CN=name, or for `subject`; days=-1: it has expired."""
         pair = Pair(self.directory / f"{name}.pem", self.directory / f"{name}.key")
         request, names = self.directory / f"{name}.csr", self.directory / f"{name}.ext"
         names.write_text(f"subjectAltName={hosts}\n")
         if not pair.key.exists():
             self.new_key(pair.key)
-        openssl("req", "-new", "-key", pair.key, "-subj", f"/O=Shop/CN={name}", "-out", request)
+        subject = subject or f"/O=Shop/CN={name}"
+        openssl("req", "-new", "-key", pair.key, "-subj", subject, "-out", request)
         openssl("x509", "-req", "-in", request, "-CA", self.chain, "-CAkey", self.key,
                 "-CAcreateserial", "-days", days, "-extfile", names, "-out", pair.chain)
         return pair
+
+    def revoke(self, *pairs):
+        """The path of its revocation list, which now has these certificates too."""
+        index, config = self.directory / "index.txt", self.directory / "ca.cnf"
+        crl = self.directory / "ca.crl"
+        index.touch()
+        config.write_text(f"[ca]\ndefault_ca=own\n[own]\ndatabase={index}\ndefault_md=sha256\n")
+        signer = ["ca", "-config", config, "-cert", self.chain, "-keyfile", self.key]
+        for pair in pairs:
+            openssl(*signer, "-revoke", pair.chain)
+        openssl(*signer, "-gencrl", "-crldays", 7, "-out", crl)
+        return crl
 
     def broker_args(self, tls, name="broker", **settings):
         """Of a broker with a certificate of its own; client_auth="required" is client.auth."""

@@ -30,6 +30,7 @@ foreach name, how : {
   'bad_frames': [['system', 'threads'], 1],
   'churn': [['system', 'threads'], 1],
   'cli': [['system', 'threads'], 2],
+  'client_certificates': [['system'], 1],
   'cluster': [['cluster'], 4],
   'cluster_cli': [['cluster'], 2],
   'deploy': [['system'], 1],
@@ -65,6 +66,7 @@ foreach name, how : {
   'syscalls': [['cluster'], 2],
   'thin_link': [['cluster'], 1],
   'tls': [['system'], 1],
+  'token_keys': [['system', 'threads'], 1],
   'upgrade': [['cluster'], 2],
   'verify': [['system', 'threads'], 2],
 }

@@ -11,8 +11,14 @@
 
 THRESHOLD(RULES_MAX, 100000, 1000); /* in a cluster */
 
+/* A request is decided in one piece, so the rules that its filters examine are limited.
+ * Filters with at most FILTER_RULES_FREE candidates do not count: their work is
+ * proportional to the size of the request. */
+enum { EXAMINED_MAX = 2000000, FILTER_RULES_FREE = 32 };
+
 struct acl_change {
     struct security_change security;
+    size_t examined; /* by the filters so far */
     Leat__AlterAclsResponse answer;
 };
 
@@ -29,16 +35,26 @@ static enum status add(struct change *c, const struct acl_table *t, const struct
     return STATUS_OK;
 }
 
-static enum status remove_all(struct request *r, struct change *c,
+static enum status remove_all(struct acl_change *a, struct change *c,
                               const struct acl_table *t, const struct acl *filter,
                               Leat__SecurityOutcome *out)
 {
+    struct request *r = a->security.change.request;
     const struct acl *acl = NULL;
-    size_t count = 0;
+    size_t count = 0, candidates;
     char why[160];
 
     if (acl_judge_filter(filter, why))
         return change_refuse(c, STATUS_INVALID_REQUEST, "%s", why);
+    candidates = acl_table_candidates(t, filter);
+    if (candidates > FILTER_RULES_FREE) {
+        if (a->examined + candidates > EXAMINED_MAX)
+            return change_refuse(c, STATUS_INVALID_REQUEST,
+                                 "the filters of one request may search %d rules in all: "
+                                 "send this filter in another request",
+                                 EXAMINED_MAX);
+        a->examined += candidates;
+    }
     while ((acl = acl_table_next(t, filter, acl)) != NULL)
         count++;
     out->removed = request_alloc(r, (count + 1) * sizeof(Leat__Acl *));
@@ -56,17 +72,20 @@ static enum status remove_all(struct request *r, struct change *c,
 static enum status judge(struct security_change *s, struct change *c, size_t i,
                          Leat__SecurityOutcome *out)
 {
+    struct acl_change *a = container_of(s, struct acl_change, security);
     struct request *r = s->change.request;
     const Leat__AlterAclsRequest *q = REQUEST_AS(Leat__AlterAclsRequest, r);
     const struct acl_table *t = &r->node->image->security.acls;
     struct acl acl;
 
+    if (i == 0) /* the request may be decided more than once */
+        a->examined = 0;
     if (i < q->n_add) {
         acl = acl_from(q->add[i]);
         return add(c, t, &acl);
     }
     acl = acl_filter_from(q->remove[i - q->n_add]);
-    return remove_all(r, c, t, &acl, out);
+    return remove_all(a, c, t, &acl, out);
 }
 
 void handle_alter_acls(struct node *n, struct request *r)

@@ -115,7 +115,7 @@ static const char *config_value(struct kafka_call *c, enum config_key key,
 {
     const char *text = __atomic_load_n(&value->text, __ATOMIC_ACQUIRE);
 
-    if (config_row(key)->quantity.unit == UNIT_SECRET)
+    if (text != NULL && config_is_secret(key, text))
         return NULL;
     return text != NULL
                ? text

@@ -27,6 +27,8 @@ void requester_attach(const struct request *r, Leat__Requester *requester,
     if (r->who != NULL) {
         requester->principal = answer_constant((const char *)r->who->principal.data);
         requester->host = answer_constant(r->host != NULL ? r->host : "");
+        requester->alias = answer_constant(
+            r->who->alias.len > 0 ? (const char *)r->who->alias.data : "");
         requester->is_super = r->who->is_super;
     }
     memcpy((char *)header + field->offset, (const void *)&attached, sizeof attached);
@@ -42,8 +44,9 @@ void requester_adopt(struct request *r)
                sizeof(void *));
     if (requester == NULL)
         return;
-    r->forwarded_for = acl_client(requester->principal, origin_of_host(requester->host),
-                                  config_text(r->node->o.config, CONFIG_SUPER_USERS));
+    r->forwarded_for = acl_client_with_alias(
+        requester->principal, requester->alias, origin_of_host(requester->host),
+        config_text(r->node->o.config, CONFIG_SUPER_USERS));
     r->forwarded_for.is_super |= requester->is_super != 0;
     r->who = &r->forwarded_for;
     r->host = requester->host;

@@ -6,7 +6,10 @@
  *
  * A holder knows which lengths its prefixes have, so that only these beginnings of a name
  * are looked up. The holder without a name stands for all principals together. It has
- * scopes, but no rules, and knows whether any rule covers a thing. */
+ * scopes, but no rules, and knows whether any rule covers a thing.
+ *
+ * For filters, each rule is also in three groups: the rules with the same principal, with
+ * the same name, and with the same host. */
 #include "broker/core/security/acl_table.h"
 
 #include "proto/base/check.h"
@@ -23,6 +26,14 @@ struct acl_rule {
     struct network from;
     struct acl acl;
     TAILQ_ENTRY(acl_rule) order;
+    TAILQ_ENTRY(acl_rule) in_group[ACL_FIELDS];
+};
+
+/* Never empty: its first rule has the value that all share. */
+struct group {
+    struct acl_link link;
+    size_t count;
+    TAILQ_HEAD(, acl_rule) rules; /* in the order in which they were added */
 };
 
 struct scope {
@@ -202,6 +213,54 @@ static void drop_scope(struct acl_table *t, struct scope *s)
     free(h);
 }
 
+static struct bytes group_key(enum acl_field field, const struct acl *acl,
+                              const struct network *from)
+{
+    if (field == ACL_FIELD_HOST)
+        return (struct bytes){(const uint8_t *)from, sizeof *from};
+    return bytes_of(field == ACL_FIELD_NAME ? acl->name : acl->principal);
+}
+
+static struct group *group_find(const struct acl_table *t, enum acl_field field,
+                                struct bytes key)
+{
+    struct acl_link *link = acl_index_first(&t->groups[field], acl_hash(0, key));
+
+    for (; link != NULL; link = acl_index_next(link)) {
+        struct group *g = container_of(link, struct group, link);
+        const struct acl_rule *first = TAILQ_FIRST(&g->rules);
+
+        if (bytes_equal(group_key(field, &first->acl, &first->from), key))
+            return g;
+    }
+    return NULL;
+}
+
+static void group_add(struct acl_table *t, enum acl_field field, struct acl_rule *rule)
+{
+    const struct bytes key = group_key(field, &rule->acl, &rule->from);
+    struct group *g = group_find(t, field, key);
+
+    if (g == NULL) {
+        g = must_zalloc(sizeof *g);
+        TAILQ_INIT(&g->rules);
+        acl_index_add(&t->groups[field], &g->link, acl_hash(0, key));
+    }
+    TAILQ_INSERT_TAIL(&g->rules, rule, in_group[field]);
+    g->count++;
+}
+
+static void group_remove(struct acl_table *t, enum acl_field field, struct acl_rule *rule)
+{
+    struct group *g = group_find(t, field, group_key(field, &rule->acl, &rule->from));
+
+    TAILQ_REMOVE(&g->rules, rule, in_group[field]);
+    if (--g->count > 0)
+        return;
+    acl_index_remove(&t->groups[field], &g->link);
+    free(g);
+}
+
 void acl_table_init(struct acl_table *t)
 {
     *t = (struct acl_table){0};
@@ -216,6 +275,8 @@ void acl_table_release(struct acl_table *t)
         acl_table_remove(t, &rule->acl);
     acl_index_release(&t->holders);
     acl_index_release(&t->scopes);
+    for (enum acl_field field = 0; field < ACL_FIELDS; field++)
+        acl_index_release(&t->groups[field]);
 }
 
 /* The rule and its texts are one piece of memory. */
@@ -273,8 +334,22 @@ bool acl_table_add(struct acl_table *t, const struct acl *acl)
     s->uses++;
     need_scope(t, nobody, acl)->uses++;
     TAILQ_INSERT_TAIL(&t->rules, *at, order);
+    for (enum acl_field field = 0; field < ACL_FIELDS; field++)
+        group_add(t, field, *at);
     t->count++;
     return true;
+}
+
+/* After a rule was removed. The operations cannot grow, so the search ends once all of
+ * them were found again. */
+static void scope_update_operations(struct scope *s)
+{
+    const uint32_t before = s->operations;
+
+    s->operations = 0;
+    for (const struct acl_rule *r = s->rules; r != NULL && s->operations != before;
+         r = r->next)
+        s->operations |= r->operations;
 }
 
 bool acl_table_remove(struct acl_table *t, const struct acl *acl)
@@ -292,34 +367,105 @@ bool acl_table_remove(struct acl_table *t, const struct acl *acl)
     drop_scope(t, find_scope(t, t->anybody[acl->resource], acl->pattern, name));
     rule = *at;
     *at = rule->next;
-    s->operations = 0;
-    for (const struct acl_rule *left = s->rules; left != NULL; left = left->next)
-        s->operations |= left->operations;
+    scope_update_operations(s);
     drop_scope(t, s);
     TAILQ_REMOVE(&t->rules, rule, order);
+    for (enum acl_field field = 0; field < ACL_FIELDS; field++)
+        group_remove(t, field, rule);
     t->count--;
     free(rule); /* last: `acl` may be its own */
     return true;
 }
 
+/* The shortest list that has all rules that a filter matches. Every list is in the order
+ * in which its rules were added. */
+struct candidates {
+    enum { IN_TABLE = 1, IN_GROUP, IN_SCOPE } list;
+    enum acl_field field; /* IN_GROUP */
+    const struct acl_rule *first;
+    size_t count;
+};
+
+static void candidates_try_group(struct candidates *c, const struct acl_table *t,
+                                 enum acl_field field, struct bytes key)
+{
+    const struct group *g = group_find(t, field, key);
+
+    if (g == NULL)
+        *c = (struct candidates){IN_GROUP, field, NULL, 0};
+    else if (g->count < c->count)
+        *c = (struct candidates){IN_GROUP, field, TAILQ_FIRST(&g->rules), g->count};
+}
+
+static void candidates_try_scope(struct candidates *c, const struct acl_table *t,
+                                 const struct acl *filter)
+{
+    const struct bytes principal = bytes_of(filter->principal);
+    const struct acl_holder *h =
+        find_holder(t, hash_principal(principal), principal, filter->resource);
+    const struct scope *s =
+        h != NULL ? find_scope(t, h, filter->pattern, bytes_of(filter->name)) : NULL;
+
+    if (s == NULL)
+        *c = (struct candidates){.list = IN_SCOPE};
+    else if (s->uses < c->count)
+        *c = (struct candidates){.list = IN_SCOPE, .first = s->rules, .count = s->uses};
+}
+
+static struct candidates candidates_of(const struct acl_table *t,
+                                       const struct acl *filter)
+{
+    struct candidates c = {
+        .list = IN_TABLE, .first = TAILQ_FIRST(&t->rules), .count = t->count};
+    struct network from;
+
+    if (filter->principal != NULL)
+        candidates_try_group(&c, t, ACL_FIELD_PRINCIPAL, bytes_of(filter->principal));
+    if (filter->name != NULL && filter->pattern != ACL_MATCH)
+        candidates_try_group(&c, t, ACL_FIELD_NAME, bytes_of(filter->name));
+    if (filter->host != NULL && !network_parse(filter->host, &from))
+        return (struct candidates){.list = IN_TABLE};
+    if (filter->host != NULL)
+        candidates_try_group(&c, t, ACL_FIELD_HOST,
+                             group_key(ACL_FIELD_HOST, filter, &from));
+    if (filter->principal != NULL && filter->name != NULL &&
+        filter->resource != ACL_ANY_RESOURCE &&
+        (filter->pattern == ACL_LITERAL || filter->pattern == ACL_PREFIXED))
+        candidates_try_scope(&c, t, filter);
+    return c;
+}
+
+static const struct acl_rule *candidates_next(const struct candidates *c,
+                                              const struct acl_rule *rule)
+{
+    switch (c->list) {
+    case IN_GROUP: return TAILQ_NEXT(rule, in_group[c->field]);
+    case IN_SCOPE: return rule->next;
+    case IN_TABLE: break;
+    }
+    return TAILQ_NEXT(rule, order);
+}
+
 const struct acl *acl_table_next(const struct acl_table *t, const struct acl *filter,
                                  const struct acl *after)
 {
+    const struct candidates c = candidates_of(t, filter);
     const struct acl_rule *rule =
-        after != NULL ? TAILQ_NEXT(container_of(after, struct acl_rule, acl), order)
-                      : TAILQ_FIRST(&t->rules);
+        after != NULL ? candidates_next(&c, container_of(after, struct acl_rule, acl))
+                      : c.first;
 
     while (rule != NULL && !acl_matches(filter, &rule->acl))
-        rule = TAILQ_NEXT(rule, order);
+        rule = candidates_next(&c, rule);
     return rule != NULL ? &rule->acl : NULL;
 }
 
-struct acl_client acl_client(const char *principal, struct origin from,
-                             const char *super_users)
+size_t acl_table_candidates(const struct acl_table *t, const struct acl *filter)
 {
-    const struct bytes who = bytes_of(principal);
-    struct acl_client c = {who, from, false, hash_principal(who)};
+    return candidates_of(t, filter).count;
+}
 
+static bool acl_is_super_user(struct bytes who, const char *super_users)
+{
     /* Names may have blanks within: "User:CN=Night Shift,O=x". */
     for (const char *at = super_users + strspn(super_users, "; "); *at != '\0';) {
         const size_t next = strcspn(at, ";");
@@ -327,11 +473,33 @@ struct acl_client acl_client(const char *principal, struct origin from,
 
         while (len > 0 && at[len - 1] == ' ')
             len--;
-        c.is_super |= bytes_equal((struct bytes){(const uint8_t *)at, len}, who);
+        if (bytes_equal((struct bytes){(const uint8_t *)at, len}, who))
+            return true;
         at += next;
         at += strspn(at, "; ");
     }
+    return false;
+}
+
+struct acl_client acl_client_with_alias(const char *principal, const char *alias,
+                                        struct origin from, const char *super_users)
+{
+    struct acl_client c = {.principal = bytes_of(principal), .from = from};
+
+    c.hash = hash_principal(c.principal);
+    c.is_super = acl_is_super_user(c.principal, super_users);
+    if (alias != NULL && alias[0] != '\0') {
+        c.alias = bytes_of(alias);
+        c.alias_hash = hash_principal(c.alias);
+        c.is_super |= acl_is_super_user(c.alias, super_users);
+    }
     return c;
+}
+
+struct acl_client acl_client(const char *principal, struct origin from,
+                             const char *super_users)
+{
+    return acl_client_with_alias(principal, NULL, from, super_users);
 }
 
 /* Through a holder's scopes that cover a name: the name itself, prefixes from the longest
@@ -363,18 +531,25 @@ static const struct scope *walk_next(struct walk *w)
     return s;
 }
 
-/* Whose rules count for a client: its own, and everybody's. */
-struct pair {
-    const struct acl_holder *holders[2];
+/* Whose rules count for a client: its own, its alias's, and everybody's. */
+struct holders {
+    const struct acl_holder *of[3];
+    size_t count;
 };
 
-static struct pair holders_of(const struct acl_table *t, const struct acl_client *client,
-                              enum acl_resource resource, struct bytes name)
+static struct holders holders_of(const struct acl_table *t,
+                                 const struct acl_client *client,
+                                 enum acl_resource resource, struct bytes name)
 {
+    struct holders h = {.count = 0};
+
     /* Most of the time goes into waiting for memory, so this comes meanwhile. */
     acl_index_expect(&t->scopes, acl_hash(client->hash + resource + ACL_LITERAL, name));
-    return (struct pair){{find_holder(t, client->hash, client->principal, resource),
-                          t->everybody[resource]}};
+    h.of[h.count++] = find_holder(t, client->hash, client->principal, resource);
+    if (client->alias.len > 0)
+        h.of[h.count++] = find_holder(t, client->alias_hash, client->alias, resource);
+    h.of[h.count++] = t->everybody[resource];
+    return h;
 }
 
 /* Does any rule, whoever it is about, cover the name? */
@@ -397,13 +572,13 @@ struct acl_answer acl_check(const struct acl_table *t, const struct acl_client *
 {
     const uint32_t wanted = 1u << operation;
     const struct acl_rule *allows = NULL;
-    struct pair pair;
+    struct holders holders;
 
     if (client->is_super)
         return (struct acl_answer){true, ACL_BY_SUPER_USER, NULL};
-    pair = holders_of(t, client, resource, name);
-    for (size_t i = 0; i < 2; i++) {
-        struct walk w = {t, pair.holders[i], name, 0};
+    holders = holders_of(t, client, resource, name);
+    for (size_t i = 0; i < holders.count; i++) {
+        struct walk w = {t, holders.of[i], name, 0};
         const struct scope *s;
 
         while ((s = walk_next(&w)) != NULL)
@@ -426,14 +601,14 @@ struct acl_answer acl_check(const struct acl_table *t, const struct acl_client *
 uint32_t acl_operations(const struct acl_table *t, const struct acl_client *client,
                         enum acl_resource resource, struct bytes name)
 {
-    const struct pair pair = holders_of(t, client, resource, name);
+    const struct holders holders = holders_of(t, client, resource, name);
     uint32_t allowed = t->open && !is_covered(t, resource, name) ? UINT32_MAX : 0;
     uint32_t denied = 0;
 
     if (client->is_super)
         return acl_possible(resource);
-    for (size_t i = 0; i < 2; i++) {
-        struct walk w = {t, pair.holders[i], name, 0};
+    for (size_t i = 0; i < holders.count; i++) {
+        struct walk w = {t, holders.of[i], name, 0};
         const struct scope *s;
 
         while ((s = walk_next(&w)) != NULL)
@@ -445,16 +620,16 @@ uint32_t acl_operations(const struct acl_table *t, const struct acl_client *clie
 }
 
 /* Is all that a scope covers denied by one rule? */
-static bool is_denied_whole(const struct acl_table *t, const struct pair *pair,
+static bool is_denied_whole(const struct acl_table *t, const struct holders *holders,
                             const struct acl_client *client, uint32_t wanted,
                             const struct scope *scope)
 {
     const bool is_all = scope->holder->every == scope;
     const struct bytes name = {scope->name, is_all ? 0 : scope->name_len};
 
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < holders->count; i++) {
         /* A literal denies one name of those that a prefix allows. */
-        struct walk w = {t, pair->holders[i], name, scope->pattern == ACL_PREFIXED};
+        struct walk w = {t, holders->of[i], name, scope->pattern == ACL_PREFIXED};
         const struct scope *s;
 
         while ((s = walk_next(&w)) != NULL)
@@ -472,20 +647,20 @@ struct acl_answer acl_check_any(const struct acl_table *t,
 {
     const uint32_t wanted = 1u << operation;
     const struct acl_holder *all = t->anybody[resource];
-    struct pair pair;
+    struct holders holders;
 
     if (client->is_super)
         return (struct acl_answer){true, ACL_BY_SUPER_USER, NULL};
-    pair = holders_of(t, client, resource, nobody);
-    for (size_t i = 0; i < 2; i++) {
+    holders = holders_of(t, client, resource, nobody);
+    for (size_t i = 0; i < holders.count; i++) {
         const struct scope *s =
-            pair.holders[i] != NULL ? LIST_FIRST(&pair.holders[i]->scopes) : NULL;
+            holders.of[i] != NULL ? LIST_FIRST(&holders.of[i]->scopes) : NULL;
 
         for (; s != NULL; s = LIST_NEXT(s, of_holder))
             for (const struct acl_rule *r = s->rules; r != NULL; r = r->next)
                 if (!r->is_deny && (r->operations & wanted) &&
                     network_has(&r->from, &client->from) &&
-                    !is_denied_whole(t, &pair, client, wanted, s))
+                    !is_denied_whole(t, &holders, client, wanted, s))
                     return by_rule(r);
     }
     /* Unless a rule covers everything there are names that none covers. */

@@ -16,6 +16,9 @@
 
 #include <sys/queue.h>
 
+/* Filters look rules up by these fields. */
+enum acl_field { ACL_FIELD_PRINCIPAL, ACL_FIELD_NAME, ACL_FIELD_HOST, ACL_FIELDS };
+
 struct acl_table {
     /* The setting allow.everyone.if.no.acl.found: what no rule at all covers is allowed.
      */
@@ -25,6 +28,7 @@ struct acl_table {
     TAILQ_HEAD(, acl_rule) rules; /* in the order in which they were added */
     struct acl_index holders;
     struct acl_index scopes;
+    struct acl_index groups[ACL_FIELDS]; /* rules that have the same value in a field */
     struct acl_holder *everybody[ACL_RESOURCE_COUNT]; /* User:* */
     struct acl_holder *anybody[ACL_RESOURCE_COUNT];   /* all principals together */
 };
@@ -41,18 +45,29 @@ bool acl_table_remove(struct acl_table *t, const struct acl *acl);
  *     for (a = NULL; (a = acl_table_next(t, &filter, a)) != NULL;) ... */
 const struct acl *acl_table_next(const struct acl_table *t, const struct acl *filter,
                                  const struct acl *after);
+/* How many rules that loop examines: those with the filter's principal, name or host,
+ * whichever are fewest; all if the filter has none of these. The name of a MATCH filter
+ * does not count. */
+size_t acl_table_candidates(const struct acl_table *t, const struct acl *filter);
 
-/* Who asks: made once for a connection, when it is known whose it is. */
+/* Who asks: made once for a connection, when it is known whose it is. A plain value;
+ * both names are borrowed. */
 struct acl_client {
-    struct bytes principal; /* "User:alice", borrowed */
+    struct bytes principal; /* "User:alice" */
+    struct bytes alias;     /* another spelling of the principal; empty: none */
     struct origin from;
     bool is_super;
-    uint64_t hash; /* private */
+    uint64_t hash, alias_hash; /* private */
 };
 
 /* `super_users` is the setting: "User:admin;User:CN=ops,O=x". */
 struct acl_client acl_client(const char *principal, struct origin from,
                              const char *super_users);
+/* A client whose certificate subject has two spellings (proto/tls/subject.h). Rules and
+ * super users of either name apply, so a rule that denies one name denies the client.
+ * `alias` may be NULL or "". */
+struct acl_client acl_client_with_alias(const char *principal, const char *alias,
+                                        struct origin from, const char *super_users);
 
 /* The answer, and what it rests on. `rule` lives until the table changes. */
 struct acl_answer {

@@ -190,6 +190,21 @@ static const char *pick(enum part part, const char *name)
     return NULL;
 }
 
+bool quota_names_user(const struct quota_table *t, const struct quota_who *connection)
+{
+    struct writer w = writer_growing();
+    bool found = false;
+
+    for (const struct step *step = steps; !found && step->user == NAMED; step++) {
+        const struct quota_who who = {connection->user,
+                                      pick(step->client_id, connection->client_id), NULL};
+
+        found = map_get(&t->entries, name_of(&w, &who)) != NULL;
+    }
+    writer_release(&w);
+    return found;
+}
+
 bool quota_find(const struct quota_table *t, const struct quota_who *connection,
                 enum quota_key key, double *rate, struct quota_who *whose)
 {

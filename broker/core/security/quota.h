@@ -67,6 +67,9 @@ bool quota_next(const struct quota_table *t, struct quota_limit *limit);
 bool quota_find(const struct quota_table *t, const struct quota_who *connection,
                 enum quota_key key, double *rate, struct quota_who *whose);
 
+/* Whether a limit names this connection's user, rather than the default user. */
+bool quota_names_user(const struct quota_table *t, const struct quota_who *connection);
+
 /* What was used, as the time by which it is paid for at the limit's rate. Zero is a new
  * one. Ten seconds may be used at once after a pause, as with Kafka's ten windows of a
  * second; nobody waits longer than that either, however much it was or however low a new

@@ -5,6 +5,7 @@
 #include "proto/base/check.h"
 #include "proto/base/conf.h"
 #include "proto/base/memory.h"
+#include "proto/tls/setting_value.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -406,9 +407,18 @@ const char *config_text(const struct config *c, enum config_key key)
     return __atomic_load_n(&c->values[key].text, __ATOMIC_ACQUIRE);
 }
 
+bool config_is_secret(enum config_key key, const char *text)
+{
+    const bool may_be_pem = key == CONFIG_SSL_CHAIN || key == CONFIG_SSL_TRUST ||
+                            key == CONFIG_SSL_CRL || key == CONFIG_TOKEN_KEYS_CA;
+
+    return rows[key].quantity.unit == UNIT_SECRET ||
+           (may_be_pem && tls_value_may_hold_key(text));
+}
+
 void config_format(const struct config *c, enum config_key key, char *out, size_t size)
 {
-    const bool is_secret = rows[key].quantity.unit == UNIT_SECRET;
+    const bool is_secret = is_text(key) && config_is_secret(key, config_text(c, key));
 
     if (is_text(key))
         snprintf(out, size, "%s",

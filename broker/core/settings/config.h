@@ -99,6 +99,9 @@ struct config_row {
 };
 
 const struct config_row *config_row(enum config_key key);
+/* Whether this value of a text setting must not be shown: the setting is a SECRET, or a
+ * private key was pasted into one for certificates. */
+bool config_is_secret(enum config_key key, const char *text);
 /* For people: of a secret that is set, CONFIG_HIDDEN. */
 void config_format(const struct config *c, enum config_key key, char *out, size_t size);
 const char *config_origin_name(enum config_origin origin);

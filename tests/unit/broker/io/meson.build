@@ -9,7 +9,7 @@ io_scene = static_library(
   include_directories: root,
 )
 foreach name : [
-  'agreement', 'certificates', 'connection', 'data_dir', 'door', 'encrypted', 'hold', 'http', 'kafka', 'large', 'log_sink', 'mailbox', 'metrics_page',
+  'agreement', 'certificates', 'connection', 'data_dir', 'door', 'encrypted', 'hold', 'http', 'https_get', 'kafka', 'large', 'log_sink', 'mailbox', 'metrics_page',
   'moves', 'options', 'output', 'peers', 'processors', 'proof', 'quotas', 'reload', 'secret',
   'session',
 ]

@@ -97,10 +97,42 @@ START_TEST(operator_may_insist)
 }
 END_TEST
 
+static void count_retry(void *ctx)
+{
+    others++;
+}
+
+START_TEST(a_failed_read_is_retried_once_per_request)
+{
+    reload_retry(reload, count_retry, &pairs);
+    look_often();
+    ck_assert_uint_eq(others, 1);
+    ck_assert_uint_eq(pairs, 0);
+    /* Files that are being replaced are not read half-written. */
+    reload_retry(reload, count_retry, &pairs);
+    write_file(key, "new one");
+    look_often();
+    ck_assert_uint_eq(others, 1);
+    ck_assert_uint_eq(pairs, 1);
+}
+END_TEST
+
+START_TEST(readers_without_a_file_follow_requests_only)
+{
+    reload_watch_requests(reload, count, &others);
+    look_often();
+    ck_assert_uint_eq(others, 0);
+    ck_assert_uint_eq(reload_all(reload), 2);
+    ck_assert_uint_eq(others, 1);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, new_files_are_read_once);
     tcase_add_test(tc, file_may_go);
     tcase_add_test(tc, operator_may_insist);
+    tcase_add_test(tc, a_failed_read_is_retried_once_per_request);
+    tcase_add_test(tc, readers_without_a_file_follow_requests_only);
 }

@@ -9,6 +9,7 @@ foreach name, needs : {
   'scram_shapes': [auth_dep],
   'token': [token_maker_dep],
   'token_keys': [auth_broker_dep],
+  'token_signature': [auth_broker_dep],
 }
   unit_tests += {
     'proto/auth/test_' + name + '.c': executable(

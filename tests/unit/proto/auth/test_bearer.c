@@ -54,8 +54,30 @@ START_TEST(bearers_write_what_is_read)
 }
 END_TEST
 
+START_TEST(oversized_tokens_are_refused_with_the_cause)
+{
+    struct writer w = writer_growing(), token = writer_growing();
+    struct bearer b;
+
+    write_format(&token, "%0*d", BEARER_TOKEN_MAX + 1, 0);
+    ck_assert_int_eq(bearer_write(&w, (struct bytes){token.data, token.len}),
+                     REFUSAL_TOKEN_SIZE);
+    ck_assert(!bearer_write(&w, (struct bytes){token.data, BEARER_TOKEN_MAX}));
+    ck_assert(!bearer_read((struct bytes){w.data, w.len}, &b));
+    w.len -= 2;
+    write_text(&w, "0\1\1");
+    ck_assert_int_eq(bearer_read((struct bytes){w.data, w.len}, &b), REFUSAL_TOKEN_SIZE);
+    w.len = 0;
+    write_format(&w, "n,,\1auth=Bearer a.b.c\1x=%0*d\1\1", BEARER_MESSAGE_MAX, 0);
+    ck_assert_int_eq(bearer_read((struct bytes){w.data, w.len}, &b), REFUSAL_TOKEN_SIZE);
+    writer_release(&w);
+    writer_release(&token);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, bearers_bring_one_token);
     tcase_add_test(tc, bearers_write_what_is_read);
+    tcase_add_test(tc, oversized_tokens_are_refused_with_the_cause);
 }

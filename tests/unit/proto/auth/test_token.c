@@ -202,7 +202,8 @@ START_TEST(claims)
         {"7", REFUSAL_TOKEN_MALFORMED},
     };
     static const char *const audiences[] = {"leat", "kafka", NULL};
-    const struct token_rules rules = {"us", audiences, "sub"};
+    const struct token_rules rules = {
+        .issuer = "us", .audiences = audiences, .principal = "sub"};
     struct token_user user;
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -230,6 +231,57 @@ START_TEST(long_names_are_refused)
 }
 END_TEST
 
+/* Headers with a certificate chain (x5c) have several KiB. */
+START_TEST(large_headers_are_read)
+{
+    char head[8192];
+    struct token_user user;
+
+    snprintf(head, sizeof head, "{\"alg\":\"ES256\",\"x5c\":[\"%08000d\"]}", 0);
+    ck_assert(!check_token(head, "{\"exp\":1700000001,\"sub\":\"a\"}", &any, &user));
+}
+END_TEST
+
+static enum refusal keep_mismatch(void *ctx, enum refusal r,
+                                  const struct token_mismatch *m)
+{
+    snprintf(ctx, 1024, "%s: %s / %s", m->field, m->expected, m->actual);
+    return r;
+}
+
+START_TEST(mismatches_name_expected_and_actual)
+{
+    static const struct {
+        const char *header, *claims, *said;
+    } rows[] = {
+        {"{\"alg\":\"ES256\",\"kid\":\"next\"}", "{}", "kid: test / \"next\""},
+        {"{\"alg\":\"HS256\"}", "{}",
+         "alg: RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,ES512,EdDSA / \"HS256\""},
+        {header, "{\"exp\":5}", "exp: after 1699999970 / 5"},
+        {header, "{\"exp\":2e9,\"iat\":1800000000}",
+         "iat: at most 1700000030 / 1800000000"},
+        {header, "{\"exp\":2e9,\"iss\":\"us/\"}", "iss: us / \"us/\""},
+        {header, "{\"exp\":2e9,\"iss\":\"us\",\"aud\":[\"x\",\"y\"]}",
+         "aud: leat,kafka / [\"x\",\"y\"]"},
+        {header, "{\"exp\":2e9,\"iss\":\"us\",\"aud\":\"leat\"}",
+         "sub: a string of 1 to 255 bytes / null"},
+    };
+    static const char *const audiences[] = {"leat", "kafka", NULL};
+    char said[1024], head[512];
+    const struct token_rules rules = {"us", audiences, "sub", keep_mismatch, said};
+    struct token_user user;
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        ck_assert(check_token(rows[i].header, rows[i].claims, &rules, &user));
+        ck_assert_str_eq(said, rows[i].said);
+    }
+    /* The cut would fall inside the last character. */
+    snprintf(head, sizeof head, "{\"alg\":\"ES256\",\"kid\":\"%0253d\u00fc\"}", 0);
+    ck_assert(check_token(head, "{}", &rules, &user));
+    ck_assert_uint_eq(strlen(said), strlen("kid: test / \"") + 253);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, published_tokens_are_good_and_expire);
@@ -237,4 +289,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, headers);
     tcase_add_test(tc, claims);
     tcase_add_test(tc, long_names_are_refused);
+    tcase_add_test(tc, large_headers_are_read);
+    tcase_add_test(tc, mismatches_name_expected_and_actual);
 }

@@ -4,9 +4,10 @@
 
 #include <openssl/err.h>
 
-#define X     "f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU"
-#define Y     "x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0"
-#define POINT "\"kty\":\"EC\",\"crv\":\"P-256\",\"x\":\"" X "\",\"y\":\"" Y "\""
+#define X      "f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU"
+#define Y      "x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0"
+#define POINT  "\"kty\":\"EC\",\"crv\":\"P-256\",\"x\":\"" X "\",\"y\":\"" Y "\""
+#define NO_KEY "the key set holds no RSA, EC or EdDSA key for verifying signatures"
 
 START_TEST(sets_that_hold_nothing_of_use_are_refused)
 {
@@ -18,18 +19,24 @@ START_TEST(sets_that_hold_nothing_of_use_are_refused)
          NULL},
         {"", "the key set is not JSON with an array named \"keys\""},
         {"{\"keys\":{}}", "the key set is not JSON with an array named \"keys\""},
-        {"{\"keys\":[]}", "the key set holds no key for RS256 or ES256"},
-        {"{\"keys\":[{" POINT ",\"use\":\"enc\"}]}",
-         "the key set holds no key for RS256 or ES256"},
-        {"{\"keys\":[{" POINT ",\"alg\":\"ES384\"}]}",
-         "the key set holds no key for RS256 or ES256"},
+        {"{\"keys\":[]}", NO_KEY},
+        {"{\"keys\":[{" POINT ",\"use\":\"enc\"}]}", NO_KEY},
+        {"{\"keys\":[{" POINT ",\"alg\":\"ES384\"}]}", NO_KEY},
         {"{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\",\"kid\":\"k1\",\"x\":\"" X
          "\",\"y\":\"" X "\"}]}",
-         "the key set has a damaged or weak key: k1"},
+         "the key set holds no usable key: key 'k1' is not a valid P-256 key"},
         {"{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\",\"kid\":\"k1\"}]}",
-         "the key set has a damaged or weak key: k1"},
+         "the key set holds no usable key: key 'k1' is not a valid P-256 key"},
         {"{\"keys\":[{\"kty\":\"RSA\",\"kid\":\"k2\",\"e\":\"AQAB\",\"n\":\"" X "\"}]}",
-         "the key set has a damaged or weak key: k2"},
+         "the key set holds no usable key: key 'k2' is not a valid RSA key of 2048 to "
+         "8192 bits"},
+        {"\xef\xbb\xbf{\"keys\":[{" POINT "}]}", NULL},
+        {"{\"keys\":[{" POINT ",\"key_ops\":[\"sign\",\"verify\"]}]}", NULL},
+        {"{\"keys\":[{" POINT ",\"key_ops\":[\"deriveKey\"]}]}", NO_KEY},
+        /* With padding, and in the standard alphabet. */
+        {"{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\",\"x\":\"" X "=\",\"y\":\""
+         "x/FEzRu9m36HLN/tue659LNpXW6pCyStikYjKIWI5a0=\"}]}",
+         NULL},
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -90,9 +97,31 @@ START_TEST(keys_are_found_by_name)
 }
 END_TEST
 
+START_TEST(unusable_keys_are_skipped)
+{
+    struct writer w = writer_growing();
+    struct token_keys *keys = NULL;
+    const char *first;
+    char why[160];
+
+    write_text(&w,
+               "{\"keys\":[{\"kty\":\"RSA\",\"kid\":\"weak\",\"e\":\"AQAB\",\"n\":\"" X
+               "\"},{\"kty\":\"oct\"},{\"kid\":\"a\"," POINT "},");
+    write_format(&w, "{\"kid\":\"%0255d\"," POINT "},{\"kid\":\"%0256d\"," POINT "}]}", 1,
+                 2);
+    ck_assert(!token_keys_read((struct bytes){w.data, w.len}, &keys, why));
+    ck_assert_uint_eq(token_keys_count(keys), 2);
+    ck_assert_uint_eq(token_keys_skipped(keys, &first), 2);
+    ck_assert_str_eq(first, "key 'weak' is not a valid RSA key of 2048 to 8192 bits");
+    token_keys_free(keys);
+    writer_release(&w);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, sets_that_hold_nothing_of_use_are_refused);
     tcase_add_test(tc, sets_are_bounded);
     tcase_add_test(tc, keys_are_found_by_name);
+    tcase_add_test(tc, unusable_keys_are_skipped);
 }

@@ -2,6 +2,8 @@ foreach name, needs : {
   'begins': [],
   'context': [identity_dep],
   'principal': [],
+  'source': [identity_dep],
+  'subject': [],
   'tls': [identity_dep],
 }
   unit_tests += {

@@ -9,6 +9,7 @@
 #include "tests/support/identity.h"
 #include "tests/support/suite.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -445,7 +446,7 @@ START_TEST(clients_have_a_name)
     struct writer name = writer_growing();
 
     settle(&s);
-    ck_assert(tls_subject(s.server.tls, &name));
+    ck_assert(tls_subject(s.server.tls, SUBJECT_KAFKA, &name));
     write_u8(&name, 0);
     ck_assert_str_eq((char *)name.data, "CN=app,OU=Orders\\, EU,O=J\u00fcrgen & Co,C=DE");
     name.len = 0;
@@ -453,7 +454,7 @@ START_TEST(clients_have_a_name)
 
     s = scene_of(server_settings(), showing(app));
     settle(&s);
-    ck_assert(!tls_subject(s.server.tls, &name));
+    ck_assert(!tls_subject(s.server.tls, SUBJECT_KAFKA, &name));
     scene_end(&s);
     writer_release(&name);
 }
@@ -611,7 +612,8 @@ START_TEST(tickets_are_good_for_twins)
     ck_assert(!tls_context_twin(&twin, s.client_context));
     replace(&s.client_context, twin);
     ck_assert(comes_back(&s, k, now_ms));
-    ck_assert(tls_subject(s.server.tls, &name)); /* it is still known who that is */
+    ck_assert(tls_subject(s.server.tls, SUBJECT_KAFKA,
+                          &name)); /* it is still known who that is */
     ck_assert_uint_gt(name.len, 0);
     disconnect(&s);
 
@@ -679,6 +681,87 @@ START_TEST(tickets_are_for_one_server)
 }
 END_TEST
 
+/* Whether a twin of a server with these settings accepts the client. */
+static bool accepts(struct tls_settings server, struct tls_settings client)
+{
+    struct scene s = scene_of(server, client);
+    struct tls_context *twin;
+    bool is_ready;
+
+    disconnect(&s);
+    ck_assert(!tls_context_twin(&twin, s.server_context));
+    replace(&s.server_context, twin);
+    connect_at(&s, "broker-1", NULL, now_ms);
+    settle(&s);
+    is_ready = tls_is_ready(s.server.tls);
+    scene_end(&s);
+    return is_ready;
+}
+
+START_TEST(revoked_certificates_are_refused)
+{
+    struct identity *other = identity_new(root, .cn = "other");
+    struct identity *foreign = identity_new(stranger, .cn = "foreign");
+    struct tls_settings server = asking(TLS_CLIENT_AUTH_REQUIRED);
+    char trust[8192];
+
+    /* An outdated list still revokes, and refuses nobody else. Nor does a missing one. */
+    for (int days = -1; days <= 1; days += 2) {
+        char *crl = identity_crl(root, app, IDENTITY_NOW + days * DAY_S);
+
+        snprintf(trust, sizeof trust, "%s%s%s", root->certificate, crl,
+                 stranger->certificate);
+        server.trust = trust;
+        expect_refusal(scene_of(server, showing(app)), "our certificate was revoked",
+                       "the client's certificate was revoked");
+        ck_assert(!accepts(server, showing(app)));
+        ck_assert(accepts(server, showing(other)));
+        ck_assert(accepts(server, showing(foreign)));
+        free(crl);
+    }
+    identity_free(other);
+    identity_free(foreign);
+}
+END_TEST
+
+START_TEST(revoked_issuers_and_servers_are_refused)
+{
+    struct identity *middle = identity_new(root, .cn = "middle", .is_authority = true);
+    struct identity *leaf = identity_new(middle, .cn = "leaf");
+    char *lists[] = {identity_crl(root, middle, IDENTITY_NOW + DAY_S),
+                     identity_crl(root, broker, IDENTITY_NOW + DAY_S),
+                     identity_crl(stranger, app, IDENTITY_NOW + DAY_S)};
+    struct tls_settings server = asking(TLS_CLIENT_AUTH_REQUIRED), client = showing(leaf);
+    struct tls_context *newer;
+    struct scene s;
+    char chain[4096];
+
+    snprintf(chain, sizeof chain, "%s%s", leaf->certificate, middle->certificate);
+    client.chain = chain;
+    s = scene_of(server, client);
+    settle(&s);
+    server.crl = lists[0];
+    newer = context_of(TLS_SERVER, &server);
+    ck_assert(!tls_peer_is_revoked(s.server.tls, s.server_context));
+    ck_assert(tls_peer_is_revoked(s.server.tls, newer));
+    tls_context_unref(newer);
+    scene_end(&s);
+    ck_assert(!accepts(server, client));
+
+    client = client_settings();
+    client.crl = lists[1];
+    expect_refusal(scene_of(server_settings(), client),
+                   "the server's certificate was revoked", "our certificate was revoked");
+
+    server.crl = lists[2]; /* the same serial number, but of another authority */
+    ck_assert(accepts(server, showing(app)));
+    for (size_t i = 0; i < 3; i++)
+        free(lists[i]);
+    identity_free(middle);
+    identity_free(leaf);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_unchecked_fixture(tc, set_up, tear_down);
@@ -700,4 +783,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, tickets_lead_past_no_certificate);
     tcase_add_test(tc, tickets_end_with_the_certificate);
     tcase_add_test(tc, tickets_are_for_one_server);
+    tcase_add_test(tc, revoked_certificates_are_refused);
+    tcase_add_test(tc, revoked_issuers_and_servers_are_refused);
 }

@@ -8,6 +8,7 @@
 #include "tests/unit/broker/core/kafka/scene.h"
 #include "tests/support/suite.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static void set_mode(const char *mode)
@@ -179,6 +180,40 @@ START_TEST(who_asks_hears_which_rule_decides)
 }
 END_TEST
 
+/* Filters that match nothing and have to examine every rule. */
+static const char *remove_by_wide_filters(size_t count)
+{
+    static Leat__Acl *filters[1001];
+    Leat__AlterAclsRequest q = LEAT__ALTER_ACLS_REQUEST__INIT;
+    Leat__Acl filter = LEAT__ACL__INIT;
+
+    filter.resource = ACL_GROUP;
+    filter.pattern = filter.operation = filter.permission = ACL_ANY;
+    for (size_t i = 0; i < count; i++)
+        filters[i] = &filter;
+    q.remove = filters;
+    q.n_remove = count;
+    fake_wire_ask(w, 0, RPC_ALTER_ACLS, &q.base, (struct bytes){0});
+    fake_wire_run(w);
+    return fake_wire_said(w);
+}
+
+START_TEST(filters_of_one_request_search_two_million_rules_at_most)
+{
+    char name[16];
+    const struct acl acl = {ACL_TOPIC, ACL_LITERAL, name,     "User:alice",
+                            "*",       ACL_READ,    ACL_ALLOW};
+
+    fake_wire_run(w);
+    for (int i = 0; i < 2000; i++) {
+        snprintf(name, sizeof name, "t%d", i);
+        acl_table_add(&fake_wire_node(w, 0)->image->security.acls, &acl);
+    }
+    ck_assert_ptr_null(strstr(remove_by_wide_filters(1000), "another request"));
+    ck_assert_ptr_nonnull(strstr(remove_by_wide_filters(1001), "another request"));
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
@@ -186,4 +221,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, kafka_hears_when_rules_do_not_count);
     tcase_add_test(tc, rules_wait_for_the_feature_level);
     tcase_add_test(tc, who_asks_hears_which_rule_decides);
+    tcase_add_test(tc, filters_of_one_request_search_two_million_rules_at_most);
 }

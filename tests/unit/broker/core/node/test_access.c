@@ -188,6 +188,20 @@ START_TEST(the_controller_decides_by_its_own_metadata)
 }
 END_TEST
 
+START_TEST(both_names_of_a_certificate_reach_the_controller)
+{
+    const struct acl_client both =
+        acl_client_with_alias("User:new", "User:old", alice.from, "");
+    Leat__DeleteTopicRequest q = LEAT__DELETE_TOPIC_REQUEST__INIT;
+
+    set_on_all(NULL, "acl", "enforce", false);
+    change_rule(true, "User:old", ACL_DELETE, ACL_TOPIC);
+    q.name = (char *)"t";
+    ask(2, &both, RPC_DELETE_TOPIC, &q);
+    ck_assert(!exists("t"));
+}
+END_TEST
+
 /* Rules were never enforced (0), are enforced (1), or were once (2). */
 START_TEST(a_restarted_broker_fails_closed_until_it_knows_the_rules)
 {
@@ -318,6 +332,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, the_controller_decides_by_its_own_metadata, 0, 2);
     tcase_add_loop_test(tc, a_restarted_broker_fails_closed_until_it_knows_the_rules, 0,
                         3);
+    tcase_add_test(tc, both_names_of_a_certificate_reach_the_controller);
     tcase_add_test(tc, replacing_all_settings_keeps_those_of_acls);
     tcase_add_test(tc, settings_of_acls_need_alter_unless_there_is_no_administrator);
     tcase_add_test(tc,

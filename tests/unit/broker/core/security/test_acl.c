@@ -277,6 +277,65 @@ START_TEST(what_cannot_be_a_rule_is_refused)
 }
 END_TEST
 
+/* A subject has two spellings, and rules may have been written for either. */
+START_TEST(rules_of_both_names_apply)
+{
+    const struct acl_client both =
+        acl_client_with_alias("User:new", "User:old", (struct origin){0}, "User:root");
+
+    allow("User:old", ACL_READ, "a");
+    allow("User:new", ACL_READ, "b");
+    allow("User:old", ACL_WRITE, "c");
+    deny("User:new", ACL_WRITE, "c");
+    allow("User:new", ACL_WRITE, "d");
+    deny("User:old", ACL_WRITE, "d");
+    ck_assert(acl_check(&table, &both, ACL_READ, ACL_TOPIC, bytes_of("a")).is_allowed);
+    ck_assert(acl_check(&table, &both, ACL_READ, ACL_TOPIC, bytes_of("b")).is_allowed);
+    ck_assert(!acl_check(&table, &both, ACL_WRITE, ACL_TOPIC, bytes_of("c")).is_allowed);
+    ck_assert(!acl_check(&table, &both, ACL_WRITE, ACL_TOPIC, bytes_of("d")).is_allowed);
+    ck_assert_uint_eq(acl_operations(&table, &both, ACL_TOPIC, bytes_of("d")),
+                      1U << ACL_DESCRIBE);
+    ck_assert(!acl_check_any(&table, &both, ACL_WRITE, ACL_TOPIC).is_allowed);
+    allow("User:old", ACL_WRITE, "e");
+    ck_assert(acl_check_any(&table, &both, ACL_WRITE, ACL_TOPIC).is_allowed);
+
+    ck_assert(!both.is_super);
+    ck_assert(
+        acl_client_with_alias("User:new", "User:old", both.from, "User:old").is_super);
+    ck_assert(
+        acl_client_with_alias("User:new", "User:old", both.from, "User:new").is_super);
+    ck_assert_uint_eq(acl_client_with_alias("User:new", "", both.from, ";").alias.len, 0);
+}
+END_TEST
+
+/* Deleting each of many rules by its own filter must not search all of them each time. */
+START_TEST(filters_examine_only_their_candidates)
+{
+    enum { SIDE = 30 };
+    char principal[16], name[16];
+    struct acl f = anything;
+
+    for (int i = 0; i < SIDE * SIDE; i++) {
+        snprintf(principal, sizeof principal, "User:%d", i / SIDE);
+        snprintf(name, sizeof name, "t%d", i % SIDE);
+        allow(principal, ACL_READ, name);
+    }
+    ck_assert_uint_eq(acl_table_candidates(&table, &f), (size_t)SIDE * SIDE);
+    f.name = "t7";
+    ck_assert_uint_eq(acl_table_candidates(&table, &f), SIDE);
+    f.pattern = ACL_MATCH;
+    ck_assert_uint_eq(acl_table_candidates(&table, &f), (size_t)SIDE * SIDE);
+    f.principal = "User:7";
+    ck_assert_uint_eq(acl_table_candidates(&table, &f), SIDE);
+    f.host = "10.0.0.1";
+    ck_assert_uint_eq(acl_table_candidates(&table, &f), 0);
+    f = on_topic(ACL_ALLOW, "User:7", ACL_READ, "t7");
+    ck_assert_uint_eq(acl_table_candidates(&table, &f), 1);
+    f.host = "no address";
+    ck_assert_uint_eq(found(f), 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -287,4 +346,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, some_topic_is_enough_to_begin);
     tcase_add_test(tc, filters_find_rules);
     tcase_add_test(tc, what_cannot_be_a_rule_is_refused);
+    tcase_add_test(tc, rules_of_both_names_apply);
+    tcase_add_test(tc, filters_examine_only_their_candidates);
 }

@@ -154,6 +154,31 @@ static void compare(const struct model *m, const struct acl_table *t, struct prn
                       may & acl_possible(resource));
 }
 
+/* A filter finds the same rules as a search of the whole list, in the same order. */
+static void compare_filter(const struct model *m, const struct acl_table *t,
+                           struct prng *chance, uint64_t seed)
+{
+    struct acl f =
+        m->count > 0 ? m->rules[prng_below(chance, m->count)] : any_rule(chance);
+    const struct acl *found = NULL;
+
+    if (prng_below(chance, 2))
+        f.pattern = (enum acl_pattern)(ACL_ANY + prng_below(chance, 4));
+    f.resource = prng_below(chance, 4) ? f.resource : ACL_ANY_RESOURCE;
+    f.name = prng_below(chance, 4) ? f.name : NULL;
+    f.principal = prng_below(chance, 4) ? f.principal : NULL;
+    f.host = prng_below(chance, 2) ? f.host : NULL;
+    f.operation = prng_below(chance, 4) ? ACL_ANY_OPERATION : f.operation;
+    for (size_t i = 0; i < m->count; i++) {
+        if (!acl_matches(&f, &m->rules[i]))
+            continue;
+        found = acl_table_next(t, &f, found);
+        ck_assert_msg(found != NULL && is_same(found, &m->rules[i]), "SEED=%lu",
+                      (unsigned long)seed);
+    }
+    ck_assert_msg(acl_table_next(t, &f, found) == NULL, "SEED=%lu", (unsigned long)seed);
+}
+
 START_TEST(the_table_answers_as_the_whole_list)
 {
     const char *one = getenv("SEED");
@@ -170,6 +195,7 @@ START_TEST(the_table_answers_as_the_whole_list)
         t.open = m.open = prng_below(&chance, 2);
         for (int step = 0; step < STEPS; step++) {
             change(&m, &t, &chance);
+            compare_filter(&m, &t, &chance, seed);
             for (int i = 0; i < ASKED; i++)
                 compare(&m, &t, &chance, seed);
         }
