@@ -4,9 +4,8 @@
 #include "client/error.h"
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
+#include "proto/base/units.h"
 
-#include <ctype.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -38,16 +37,15 @@ static const struct row {
 #undef CONF
 };
 
+/* For printing. */
 static const struct unit {
     const char *name;
     enum conf_type type;
     int64_t factor;
 } units[] = {
-    {"K", CONF_TYPE_BYTES, 1 << 10},    {"KiB", CONF_TYPE_BYTES, 1 << 10},
-    {"M", CONF_TYPE_BYTES, 1 << 20},    {"MiB", CONF_TYPE_BYTES, 1 << 20},
-    {"G", CONF_TYPE_BYTES, 1 << 30},    {"GiB", CONF_TYPE_BYTES, 1 << 30},
-    {"ms", CONF_TYPE_DURATION, 1},      {"s", CONF_TYPE_DURATION, 1000},
-    {"m", CONF_TYPE_DURATION, 60000},   {"min", CONF_TYPE_DURATION, 60000},
+    {"K", CONF_TYPE_BYTES, 1 << 10},    {"M", CONF_TYPE_BYTES, 1 << 20},
+    {"G", CONF_TYPE_BYTES, 1 << 30},    {"ms", CONF_TYPE_DURATION, 1},
+    {"s", CONF_TYPE_DURATION, 1000},    {"m", CONF_TYPE_DURATION, 60000},
     {"h", CONF_TYPE_DURATION, 3600000}, {"d", CONF_TYPE_DURATION, 86400000},
 };
 
@@ -58,33 +56,15 @@ static bool is_text(enum conf_key key)
 
 /* ---- values as text ---- */
 
-/* What one of `type`'s unit names multiplies by; 0 for an unknown name. */
-static int64_t unit_factor(enum conf_type type, const char *name)
-{
-    if (name[0] == '\0')
-        return 1;
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++)
-        if (units[i].type == type && strcmp(units[i].name, name) == 0)
-            return units[i].factor;
-    return 0;
-}
-
 static bool parse_number(const struct row *row, const char *text, int64_t *out)
 {
-    char *end;
-    long long n;
-    int64_t factor;
+    const bool is_plain = text[strspn(text, "-0123456789")] == '\0';
+    const bool parsed =
+        row->type == CONF_TYPE_DURATION
+            ? units_parse_duration(text, out)
+            : (row->type == CONF_TYPE_BYTES || is_plain) && units_parse_bytes(text, out);
 
-    if (!isdigit((unsigned char)text[0]) && text[0] != '-')
-        return false;
-    errno = 0;
-    n = strtoll(text, &end, 10);
-    if (errno != 0 || end == text)
-        return false;
-    factor = unit_factor(row->type, end);
-    if (factor == 0 || __builtin_mul_overflow((int64_t)n, factor, out))
-        return false;
-    return *out >= row->low && *out <= row->high;
+    return parsed && *out >= row->low && *out <= row->high;
 }
 
 static bool parse_bool(const char *text, int64_t *out)

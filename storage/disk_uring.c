@@ -89,7 +89,10 @@ static void prepare(struct uring_disk *u, struct disk_op *op, struct io_uring_sq
     } else if (op->kind == DISK_SYNC) {
         io_uring_prep_fsync(sqe, op->file, 0);
     } else if (op->kind == DISK_ALLOCATE) {
-        io_uring_prep_fallocate(sqe, op->file, 0, (off_t)op->offset, (off_t)op->length);
+        /* These parameters are signed or unsigned, depending on the liburing release. */
+        io_uring_prep_fallocate(sqe, op->file, 0, 0, 0);
+        sqe->off = op->offset;
+        sqe->addr = op->length;
     } else if (op->kind == DISK_REMOVE) {
         io_uring_prep_unlinkat(sqe, u->root, op->path, op->progress ? AT_REMOVEDIR : 0);
     } else {

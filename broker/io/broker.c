@@ -340,24 +340,11 @@ static struct uuid cluster_id(const struct broker *b, struct prng *random)
 static bool read_cluster(struct broker *b)
 {
     const char *path = config_text(b->config, CONFIG_CLUSTER_SECRET);
-    const char *id = config_text(b->config, CONFIG_CLUSTER_ID);
-    int32_t self = (int32_t)config_number(b->config, CONFIG_NODE_ID);
-    char why[256] = "";
-    struct uuid parsed;
+    char why[256];
 
-    if (id[0] != '\0' && !uuid_parse(id, strlen(id), &parsed))
-        snprintf(why, sizeof why, "cluster.id must have 32 hexadecimal digits");
-    else if (path[0] == '\0' || !secret_read(&b->secret, path, why))
-        (void)!controllers_parse(config_text(b->config, CONFIG_CONTROLLERS),
-                                 &b->bootstrap, &b->bootstrap_count, why);
-    if (why[0] == '\0' && b->secret.len == 0 &&
-        controllers_are_others(b->bootstrap, b->bootstrap_count, self))
-        snprintf(
-            why, sizeof why,
-            "'controllers' names other brokers, but there is no cluster.secret.file: "
-            "make one with 'openssl rand -hex 32' (or 'leat cluster format') and give "
-            "it to all of them");
-    if (why[0] == '\0')
+    if ((path[0] == '\0' || !secret_read(&b->secret, path, why)) &&
+        !controllers_parse(config_text(b->config, CONFIG_CONTROLLERS), &b->bootstrap,
+                           &b->bootstrap_count, why))
         return true;
     SAY(ERROR, "broker.start", why);
     return false;

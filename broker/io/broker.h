@@ -7,5 +7,6 @@
 
 #include "broker/io/options.h"
 
-/* Take over the options and run until a signal ends it. Returns the exit status. */
+/* Take over the options, which have passed preflight_check_settings, and run until a
+ * signal ends it. Returns the exit status. */
 int broker_run(struct options *o, int64_t started_us);

@@ -5,8 +5,11 @@
  * it had to stop before everything was closed. */
 #include "broker/io/broker.h"
 #include "broker/io/clock.h"
+#include "broker/io/log_sink.h"
+#include "broker/io/preflight.h"
 #include "broker/io/probe.h"
 
+#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -16,6 +19,21 @@ static int refuse(const char *why)
 {
     fprintf(stderr, "leatd: %s\nTry 'leatd --help'.\n", why);
     return EXIT_USAGE;
+}
+
+/* A start logs in its configured format; --check is read by a person. */
+static bool main_check_settings(const struct options *o)
+{
+    if (o->task == OPTIONS_CHECK)
+        sink_init(STDERR_FILENO, LOG_FORMAT_TEXT, LOG_LEVEL_WARN);
+    else
+        sink_init(STDERR_FILENO,
+                  (enum log_format)config_number(&o->config, CONFIG_LOG_FORMAT),
+                  (enum log_level)config_number(&o->config, CONFIG_LOG_LEVEL));
+    signal(SIGPIPE, SIG_IGN); /* a warning to a closed pipe must not end the start */
+    for (size_t i = 0; i < o->warning_count; i++)
+        SAY(WARN, "config.warning", o->warnings[i], TEXT("file", o->file));
+    return preflight_check_settings(&o->config);
 }
 
 static int run(struct options *o, int64_t started_us)
@@ -36,11 +54,14 @@ static int run(struct options *o, int64_t started_us)
     if (has_data && o->dev)
         return refuse(
             "--dev uses a temporary directory: give --data or --dev, not both.");
-    if (o->task == OPTIONS_CHECK) {
-        puts("the configuration is valid");
-        return 0;
-    }
-    return broker_run(o, started_us);
+    if (!main_check_settings(o))
+        return EXIT_USAGE;
+    if (o->task == OPTIONS_RUN)
+        return broker_run(o, started_us);
+    if (!preflight_check_machine(&o->config))
+        return EXIT_FAILURE;
+    puts("the configuration is valid");
+    return 0;
 }
 
 int main(int argc, char **argv)

@@ -42,6 +42,7 @@ broker_io_lib = static_library(
   'options.c',
   'output.c',
   'peers.c',
+  'preflight.c',
   'process.c',
   'probe.c',
   'processors.c',

@@ -41,7 +41,8 @@ static const struct flag flags[FLAG_COUNT] = {
     [FLAG_SET] = {"set", "KEY=VALUE", "set KEY, like --KEY VALUE"},
     [FLAG_DEV] = {"dev", NULL, "run on a temporary directory, removed at exit"},
     [FLAG_READY_FD] = {"ready-fd", "N", "write a line to file descriptor N once ready"},
-    [FLAG_CHECK] = {"check", NULL, "check the configuration and exit"},
+    [FLAG_CHECK] = {"check", NULL,
+                    "check the settings and the files that they name, and exit"},
     [FLAG_PRINT_CONFIG] = {"print-config", NULL,
                            "print the configuration in force and exit"},
     [FLAG_PROBE] = {"probe", "PAGE",
@@ -184,6 +185,13 @@ static enum status find_data(struct parse *p, struct bytes text)
     return st;
 }
 
+static void options_keep_warning(void *ctx, struct bytes section, const char *text)
+{
+    struct options *o = ctx;
+
+    o->warnings[o->warning_count++] = must_text(text);
+}
+
 static enum status read_file(struct parse *p)
 {
     const char *path = p->o->file;
@@ -212,6 +220,8 @@ static enum status read_file(struct parse *p)
         snprintf(p->why, 320, "%.140s, %s", path, reason);
     if (!st)
         st = find_data(p, (struct bytes){(uint8_t *)text, len});
+    if (!st)
+        conf_lint((struct bytes){(uint8_t *)text, len}, options_keep_warning, p->o);
     free(text);
     fclose(f);
     return st;
@@ -383,12 +393,14 @@ enum status options_read(struct options *o, int argc, char **argv, char **enviro
         st = STATUS_INVALID_CONFIG;
     }
     if (st)
-        config_release(&o->config);
+        options_release(o);
     return st;
 }
 
 void options_release(struct options *o)
 {
+    while (o->warning_count > 0)
+        free(o->warnings[--o->warning_count]);
     config_release(&o->config);
 }
 

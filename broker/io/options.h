@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/core/settings/config.h"
+#include "proto/base/conf_lint.h"
 
 #include <stdio.h>
 
@@ -24,6 +25,8 @@ struct options {
     const char *probe; /* OPTIONS_PROBE: which page, borrowed from argv */
     bool dev;          /* a temporary data directory */
     int ready_fd;      /* -1: none */
+    char *warnings[CONF_LINT_WARNINGS_MAX]; /* about lines of `file` */
+    size_t warning_count;
 };
 
 /* Read them all. INVALID_CONFIG with a sentence in `why`. The environment is a list of

@@ -7,6 +7,7 @@
 #include "broker/io/controllers.h"
 #include "broker/io/data_dir.h"
 #include "proto/base/check.h"
+#include "proto/base/conf_lint.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>
@@ -16,11 +17,18 @@ enum { FILE_TEXT, QUANTITY, ADDRESS, CONTROLLERS, IDENTITY, LISTENERS, KINDS };
 
 static char why[256];
 
+static void count_warning(void *count, struct bytes section, const char *text)
+{
+    CHECK(++*(unsigned *)count <= CONF_LINT_WARNINGS_MAX);
+}
+
 /* What a setting says can be set again, and says the same. */
 static void try_file(const char *text)
 {
     struct config c, again;
+    unsigned warnings = 0;
 
+    conf_lint(bytes_of(text), count_warning, &warnings);
     config_init(&c);
     config_init(&again);
     if (config_parse(&c, bytes_of(text), CONFIG_FROM_FILE, why) == STATUS_OK)

@@ -156,6 +156,25 @@ class Groups(Cli):
         self.leat("group", "delete", "g", "-y")
         self.leat("group", "describe", "g", code=5)
 
+    def test_a_reset_needs_no_writable_directory(self):
+        self.fill("t", 10)
+        self.leat("group", "reset", "g", "-t", "t", "--to", "7", "-y")
+        done = self.b.leat("group", "reset", "g", "--to", "earliest", "-y", "-q", cwd="/proc")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertTrue(done.stderr.endswith("--file:\nt\t0\t7\n"), done.stderr)
+        self.leat("group", "reset", "g", "-t", "t", "-t", "typo", "--to", "5", "-y", code=1)
+        self.assertEqual(self.items("group", "describe", "g")[0]["committed"], 0)
+
+    def test_the_start_of_a_new_group_comes_from_the_flag_or_else_the_setting(self):
+        self.fill("t", 1)
+        latest = ("consume", "t", "-e", "-X", "auto.offset.reset=latest")
+        self.assertEqual(self.leat(*latest, "-g", "a"), "")
+        for more, words in ((("-g", "b", "-O", "earliest"), "-X auto.offset.reset is ignored"),
+                            ((), "use -O")):
+            done = self.b.leat(*latest, *more)
+            self.assertEqual(done.stdout, "v0\n")
+            self.assertIn(words, done.stderr)
+
     def test_a_member_that_is_interrupted_leaves_in_order(self):
         self.fill("t", 50)
         member = subprocess.Popen(
@@ -376,6 +395,46 @@ class Scripts(Cli):
             self.assertIn("2 records acknowledged", process.stderr.read())
             self.assertEqual(process.wait(60), 1)
         self.assertEqual(self.leat("consume", "t", "-e"), "a\nb\n")
+
+
+class SlowFeed(Cli):
+    def test_refusals_are_printed_while_the_input_is_open(self):
+        self.leat("topic", "create", "t", "-c", "max.message.bytes=100")
+        log = pathlib.Path(self.directory) / "stderr"
+        with log.open("w") as stderr, subprocess.Popen(
+                [program("leat"), "produce", "t", "-b", self.b.address], text=True,
+                stdin=subprocess.PIPE, stderr=stderr, env=clean_environment()) as process:
+            for number in range(1, 7):  # one more than are printed without a pause
+                print("x" * 200, file=process.stdin, flush=True)
+                until(lambda n=number: f"line {n}: " in log.read_text(), 60, "the refusal")
+            print("half a line", end="", file=process.stdin, flush=True)
+            process.send_signal(signal.SIGINT)
+            self.assertEqual(process.wait(60), 130)
+        self.assertEqual(self.leat("consume", "t", "-e"), "")
+
+
+class Rules(Cli):
+    def permissions(self):
+        return sorted(row["permission"] for row in self.items("acl", "list"))
+
+    def test_removing_a_deny_rule_is_said_and_can_be_avoided(self):
+        rule = ("bob", "read", "t")
+        self.leat("acl", "add", *rule)
+        self.leat("acl", "add", *rule, "--deny")
+        self.assertIn("would remove 1 deny rule", self.b.leat("acl", "remove", *rule, "-n").stderr)
+        self.assertEqual(self.b.leat("acl", "remove", *rule, "--allow").stderr, "")
+        self.assertEqual(self.permissions(), ["deny"])
+        self.assertIn("removed 1 deny rule", self.b.leat("acl", "remove", *rule, "-q").stderr)
+        self.assertEqual(self.permissions(), [])
+
+    def test_a_principal_is_never_changed_silently(self):
+        self.leat("acl", "add", "Group:ops", "read", "t", "--deny", code=2)
+        self.leat("acl", "add", "x" * 507, "read", "t", code=2)
+        for user in ("User:Group:ops", "system:app", "x" * 506):
+            self.assertEqual(self.b.leat("acl", "add", user, "read", "t").stderr, "")
+        self.assertIn("User:Group:ops", self.b.leat("acl", "remove", "Group:ops", "-y").stderr)
+        self.assertEqual(sorted(row["principal"] for row in self.items("acl", "list")),
+                         ["User:system:app", "User:" + "x" * 506])
 
 
 class Programs(Cli):

@@ -4,6 +4,7 @@
 the systemd units and the Kubernetes manifest name is held against the program itself."""
 import pathlib
 import re
+import shlex
 import shutil
 import subprocess
 import unittest
@@ -52,6 +53,14 @@ class Units(SystemTest):
     def test_a_wrong_configuration_ends_with_the_status_that_is_not_tried_again(self):
         status = int(self.unit("leatd.service")["RestartPreventExitStatus"])
         self.assertEqual(leatd("--data", self.directory, "--no.such", "1").returncode, status)
+
+    def test_reload_reaches_the_broker(self):
+        broker = self.broker()
+        command = self.unit("leatd.service")["ExecReload"]
+        subprocess.run(shlex.split(command.replace("${MAINPID}", str(broker.process.pid))),
+                       check=True)
+        broker.event("broker.hangup")
+        self.assertEqual(broker.stop(), 0)
 
     def test_systemd_has_nothing_to_say_against_them(self):
         if shutil.which("systemd-analyze") is None:
@@ -141,8 +150,11 @@ class Kubernetes(SystemTest):
         return dict(a[2:].split("=", 1) for a in self.args(node))
 
     def test_leatd_accepts_what_each_pod_says(self):
+        secret = pathlib.Path(self.directory) / "cluster.secret"
+        secret.write_text("0123456789abcdef" * 4)
+        secret.chmod(0o600)
         for node in self.nodes():
-            checked = leatd(*self.args(node), "--check")
+            checked = leatd(*self.args(node), f"--cluster.secret.file={secret}", "--check")
             self.assertEqual(checked.returncode, 0, checked.stderr)
         refused = leatd(*self.args(0), "--check")
         self.assertEqual(refused.returncode, 2, "node ids begin with 1")

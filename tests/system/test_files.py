@@ -59,6 +59,19 @@ class Produce(SystemTest):
         marked = b"\xef\xbb\xbfa\r\nb\r\n"
         self.assertEqual(self.values(marked, "--raw"), [b"\xef\xbb\xbfa\r", b"b\r"])
 
+    def test_input_that_does_not_fit_the_flags_is_named_once(self):
+        for data, args, words, count in (
+                (b"a\rb\rc\r", (), "line 1 has a CR", 1),
+                (b"a:1\nb;2\nc;3\n", ("-K", ":"), "line 2 does not contain the separator", 3),
+                ("a\nb".encode("utf-16-le"), (), "line 1 has NUL bytes", 2),
+                (b'{\n "a": 1\n}\n', (), "line 1 begins JSON", 3),
+                (b"a\n\n\n", ("--tombstone",), "line 2 becomes a tombstone without a key", 3)):
+            records, said = self.sent(data, *args)
+            self.assertEqual((len(records), said.count("leat: line")), (count, 1), said)
+            self.assertIn(words, said)
+        for data, args in ((b"a\rb\0", ("--raw",)), (b":1\na:\n", ("-K", ":", "--tombstone"))):
+            self.assertNotIn("leat: line", self.sent(data, *args)[1])
+
     def test_utf_16_is_named(self):
         self.leat("topic", "create", "t")
         path = self.path("export.csv", "a;b\n".encode("utf-16"))
@@ -103,8 +116,26 @@ class Offsets(SystemTest):
         for n, data in enumerate((b"t 0 10\n", b"t\t0\t11\t1300\t9\n", b"\xef\xbb\xbft;0;12\r\n",
                                   b"# mine\n\nt,0,13")):
             self.assertEqual(reset(data), 10 + n)
-        for data in (b"t,0,1,200\n", b"t 0 1,200\n", b"t 0\n", "t 0 5\n".encode("utf-16")):
-            self.assertEqual(reset(data, code=2), 13, data)
+        for data in (b"t,0,1,200\n", b"t 0 1,200\n", b"t 0\n", "t 0 5\n".encode("utf-16"),
+                     b"t\t0\t1 200\n", b"t 0 5\rt 1 5\r", b"t 0 5\nt 0 6\n",
+                     b"t 0 5\n" * 100_001):
+            self.assertEqual(reset(data, code=2), 13, data[:40])
+        for data in (b"t 0 5\nT 0 5\n", b"t 0 5\nt 1 5\n"):
+            self.assertEqual(reset(data, code=1), 13, data)
+
+    def test_offsets_outside_a_partition_become_its_nearer_end(self):
+        b = self.broker()
+        b.leat("topic", "create", "t", "-p", "7")
+        b.leat("produce", "t", "-p", "0", input="x\n" * 10)
+        b.leat("topic", "trim", "t", "-p", "0", "--before", "4", "-y")
+        path = pathlib.Path(self.directory) / "offsets"
+        path.write_text("t 0 3\n" + "".join(f"t {p} 1\n" for p in range(1, 7)))
+        done = b.leat("group", "reset", "g", "--file", str(path), "-y", "-q", "-o", "json",
+                      cwd=self.directory)
+        self.assertEqual([r["after"] for r in json.loads(done.stdout)["items"]], [4] + [0] * 6)
+        self.assertIn("t/0: offset 3 is before the start of the partition; using 4", done.stderr)
+        self.assertEqual(done.stderr.count("is past the end"), 4)
+        self.assertIn("7 offsets in all", done.stderr)
 
 
 class Times(SystemTest):
@@ -171,9 +202,35 @@ class Profiles(SystemTest):
         rows = json.loads(self.leat("show", "--profile", name, "-o", "json"))["items"]
         return {r["key"]: r["value"] for r in rows if r["origin"] == "profile"}
 
-    def test_a_file_that_cannot_be_read_is_no_result(self):
-        os.makedirs(pathlib.Path(self.directory) / "leat/profiles.conf")
-        self.assertEqual(json.loads(self.leat("list", "-o", "json")), {"items": []})
+    def test_a_file_that_cannot_be_read_is_an_error_unless_brokers_are_given(self):
+        path = pathlib.Path(self.directory) / "leat/profiles.conf"
+        os.makedirs(path)
+        self.leat("list", code=2)
+        env = clean_environment(XDG_CONFIG_HOME=self.directory)
+        address = self.broker().address
+        # The wrong time-out ends the command before it connects to the built-in address.
+        for args, code, words in (
+                (["topic", "list", "--timeout", "never"], 2, "cannot read the profiles"),
+                (["topic", "list", "-b", address, "-P", "a"], 2, "cannot read the profiles"),
+                (["topic", "list", "-b", address], 0, "no profile is read"),
+                (["version"], 0, "no profile is read")):
+            done = subprocess.run([program("leat"), *args], capture_output=True, text=True,
+                                  check=False, env=env)
+            self.assertEqual(done.returncode, code, done)
+            self.assertIn(words, done.stderr)
+        path.rmdir()
+        path.symlink_to("absent")
+        self.leat("list", code=2)
+
+    def test_doubtful_lines_of_the_profile_in_use_get_a_warning(self):
+        path = pathlib.Path(self.directory) / "leat/profiles.conf"
+        os.mkdir(path.parent)
+        path.write_text("[a]\nclient.id = x\nclient.id = y\n[b]\nclient.id = z ; me\n")
+        done = subprocess.run([program("leat"), "profile", "show", "-P", "a"], text=True,
+                              capture_output=True, check=True,
+                              env=clean_environment(XDG_CONFIG_HOME=self.directory))
+        self.assertRegex(done.stderr, r"^leat: \S+, line 3: client.id is set more than once.*\n$")
+        self.assertEqual(self.settings("a"), {"client.id": "x"})
 
     def test_what_its_owner_wrote_stays(self):
         path = pathlib.Path(self.directory) / "leat/profiles.conf"

@@ -224,6 +224,65 @@ class Start(SystemTest):
             self.assertEqual(broker.stop(), 0)
 
 
+class Check(SystemTest):
+    """--check and a start agree."""
+
+    def assert_both_refuse(self, args, code, words):
+        common = ["--data", self.directory + "/broker", "--listen", "127.0.0.1:0",
+                  "--http.listen", ""]
+        for more in (["--check"], []):
+            result = run(*common, *args, *more)
+            self.assertEqual((result.returncode, result.stdout), (code, ""), args + more)
+            self.assertIn(words, result.stderr)
+
+    def test_wrong_settings_end_with_the_status_that_is_not_restarted(self):
+        for args, words in (
+                (["--listen", "9092"], "HOST:PORT"),
+                (["--listen", "PLAINTEXT://127.0.0.1:0"], "address without a name"),
+                (["--listen", "127.0.0.1:1,B://0.0.0.0:1"], "port 1 is used twice"),
+                (["--listen", "127.0.0.1:1", "--http", "127.0.0.1:1"], "port 1 is used twice"),
+                (["--http", "9644"], "http.listen must be"),
+                (["--advertise", "host"], "advertise: 'host'"),
+                (["--advertise", "B://host:1"], "no listener B"),
+                (["--cluster.id", "prod"], "32 hexadecimal digits"),
+                (["--controllers", "127.0.0.1:1"], "ID@HOST:PORT"),
+                (["--controllers", "2@127.0.0.1:1"], "no cluster.secret.file"),
+                (["--controllers", "1@127.0.0.1:1"], "node 1 is this broker")):
+            self.assert_both_refuse(args, 2, words)
+        self.assertEqual(list(pathlib.Path(self.directory).iterdir()), [])
+
+    def test_missing_files_are_found(self):
+        absent = self.directory + "/absent"
+        for args, words in (
+                (["--cluster.secret.file", absent], absent),
+                (["--first.users.file", absent], absent),
+                (["--tls", "required", "--ssl.keystore.certificate.chain", absent,
+                  "--ssl.keystore.key", absent], "ssl.keystore"),
+                (["--login", "OAUTHBEARER"], "sasl.oauthbearer")):
+            self.assert_both_refuse(args, 1, words)
+
+    def test_a_running_broker_passes_and_another_identity_does_not(self):
+        broker = self.broker()
+        result = run("--data", str(broker.data), "--listen", broker.address, "--http", "",
+                     "--advertise", "0.0.0.0:1", "--check")
+        self.assertEqual((result.returncode, result.stderr), (0, ""))
+        self.assertEqual(broker.stop(), 0)
+        self.assert_both_refuse(["--node.id", "2"], 1, "belongs to broker 1")
+        self.assert_both_refuse(["--cluster.id", "ab" * 16], 1, "cluster.id says")
+
+    def test_doubtful_lines_keep_their_meaning_and_get_a_warning(self):
+        config = pathlib.Path(self.directory) / "leatd.conf"
+        config.write_text("rack = a ; comment\nnum.partitions = 2\nnum.partitions = 3\n")
+        checked = run("--config", str(config), "--dev", "--listen", "127.0.0.1:0", "--check")
+        self.assertEqual(checked.returncode, 0)
+        self.assertRegex(checked.stderr, r"line 1: rack has ';'.*\n.*line 3: num.partitions is set")
+        broker = self.broker(args=["--config", str(config)])
+        self.assertEqual(len(broker.events("config.warning")), 2)
+        printed = run("--config", str(config), "--print-config").stdout
+        self.assertIn("\nrack = a ; comment\n", printed)
+        self.assertIn("\nnum.partitions = 3\n", printed)
+
+
 class Operators(SystemTest):
     def test_health_and_readiness(self):
         broker = self.broker()

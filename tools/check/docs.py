@@ -98,7 +98,7 @@ def config_page(config, topic, single):
            "A setting is looked for on the command line (`--name value`), in the environment",
            "(`LEAT_` and the name in capitals, `.` as `_`), in the file that `--config` names, and",
            "has a default otherwise. Bytes are written with K, M, G or T (powers of 1024), durations",
-           "with ms, s, m, h or d, several of them in a row if need be (`1h30m`), or `max`; plain",
+           "with ms, s, m, h, d or w, several of them in a row if need be (`1h30m`), or `max`; plain",
            "numbers are bytes and milliseconds.", "",
            "The file has a line `name = value` for each. `#` begins a comment, at the start of a line",
            "or behind a blank; a value that needs one, or blanks around it, stands in quotes.", "",

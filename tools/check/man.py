@@ -30,6 +30,11 @@ can be given as a flag as well.
 hand leadership over and stop. After
 .B stop.timeout.ms
 the broker ends at once, and replays its journals at the next start.
+.TP
+.B SIGHUP
+read the files with certificates, keys and secrets again, as
+.B systemctl reload
+does.
 .SH EXIT STATUS
 .TP
 .B 0
@@ -78,14 +83,21 @@ in the environment
 and the name in capitals, with an underscore for each dot), in this file, and has a default
 otherwise.
 .PP
-Bytes are written with K, M, G or T (powers of 1024), durations with ms, s, m, h or d, several
+Bytes are written with K, M, G or T (powers of 1024), durations with ms, s, m, h, d or w, several
 of them in a row if need be (1h30m), or
 .BR max ;
 plain numbers are bytes and milliseconds.
 .PP
 .B leatd \-\-check \-\-config
 .I FILE \-\-data DIR
-says whether a file is right.
+refuses what a start would refuse, with the same exit status: 2 for a wrong setting, 1 for a
+certificate, secret, host or data directory that does not fit this machine. It does not test
+whether ports are free, and reads only the identity of the data directory, so the broker may be
+running. A repeated key (the last line counts) and a
+.B ;
+or
+.B //
+comment behind a value (it is part of the value) get a warning.
 .SH SETTINGS OF THE BROKER
 Those marked * can also be changed while it runs, with
 .BR "leat config set" .

@@ -13,6 +13,7 @@ test('tools/check/layers.py', python, args: [files('layers.py'), meson.project_s
 test('tools/check/tidy.py', python, args: [files('tidy.py'), meson.project_source_root()], suite: 'check', timeout: 240)
 test('tools/check/docs.py', python, args: [files('docs.py'), '--check', meson.project_source_root()], suite: 'check', timeout: 240)
 test('tools/check/thresholds.py', python, args: [files('thresholds.py'), meson.project_source_root()], suite: 'check', timeout: 240)
+test('tools/check/tree.py', python, args: [files('tree.py'), meson.project_source_root()], suite: 'check', timeout: 240)
 test('tools/check/words.py', python, args: [files('words.py'), meson.project_source_root()], suite: 'check', timeout: 240)
 
 # Sanitizers add symbols of their own.

@@ -2,11 +2,13 @@
  *
  * leat acl: rules as people say them: alice may write to orders. */
 #include "tools/leat/run.h"
+#include "tools/leat/screen.h"
 #include "tools/leat/session.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 enum { RULES_MAX = 256, TEXT_MAX = 512 };
 
@@ -39,6 +41,31 @@ static const char *principal_of(const char *user, char out[static TEXT_MAX])
 {
     snprintf(out, TEXT_MAX, "%s%s", strncmp(user, "User:", 5) == 0 ? "" : "User:", user);
     return out;
+}
+
+/* User names may have colons, so what looks like another type of principal is taken as a
+ * name. A new rule for "Group:ops" would never apply, and is refused. */
+static int acl_check_user(const struct invocation *i, bool is_new_rule)
+{
+    const char *user = i->argument_count > 0 ? i->arguments[0] : "";
+    const size_t type_len = strncmp(user, "User:", 5) == 0 ? 5 : 0;
+    const bool is_group = strncasecmp(user, "Group:", 6) == 0;
+
+    if (strlen(user) - type_len >= TEXT_MAX - 5)
+        return fail(i->output, EXIT_USAGE, "the user name is longer than %d bytes",
+                    TEXT_MAX - 6);
+    if (is_group && is_new_rule)
+        return fail(
+            i->output, EXIT_USAGE,
+            "%s: Leat has no groups of users: add the rule for each user, or write "
+            "User:%s for a user of that name",
+            user, user);
+    if (is_group || (type_len == 0 && strncasecmp(user, "User:", 5) == 0))
+        print_error(
+            "leat: %s is taken as a user name, User:%s; the only type of principal "
+            "is 'User'",
+            user, user);
+    return EXIT_DONE;
 }
 
 /* "orders", "orders-*", "*", "group:billing", "cluster". No topic has a colon or an
@@ -182,7 +209,7 @@ int run_acl_list(struct invocation *i)
     struct table *t;
     int code;
 
-    if (client == NULL || r == NULL) {
+    if (client == NULL || r == NULL || acl_check_user(i, false) != EXIT_DONE) {
         free(r);
         return EXIT_USAGE;
     }
@@ -228,7 +255,9 @@ static int print_changes(struct invocation *i, const leat_reply *reply, const ch
 
 int run_acl_add(struct invocation *i)
 {
-    struct rules *r = read_rules(i, flag_given(i, "deny") ? "deny" : "allow");
+    struct rules *r = acl_check_user(i, true) == EXIT_DONE
+                          ? read_rules(i, flag_given(i, "deny") ? "deny" : "allow")
+                          : NULL;
     leat_client *client = r != NULL ? session_client(i->session) : NULL;
     const bool dry = flag_given(i, "dry-run");
     leat_reply *reply;
@@ -252,9 +281,35 @@ int run_acl_add(struct invocation *i)
     return code;
 }
 
+/* Removing a deny rule can grant access, so -q does not hide this. */
+static void acl_warn_of_removed_denials(const struct invocation *i,
+                                        const leat_reply *reply)
+{
+    const leat_acl_row *row;
+    size_t count = 0;
+
+    for (size_t at = 0; (row = leat_reply_acl(reply, at)) != NULL; at++)
+        count += row->code == LEAT_OK && strcmp(row->acl.permission, "deny") == 0;
+    if (count > 0)
+        print_error("leat: %s %zu deny %s, so %s may gain access; --allow removes only "
+                    "rules that allow",
+                    flag_given(i, "dry-run") ? "would remove" : "removed", count,
+                    plural(count, "rule", "rules"), i->arguments[0]);
+}
+
+/* NULL: both kinds. */
+static const char *acl_permission_filter(const struct invocation *i)
+{
+    if (flag_given(i, "deny") == flag_given(i, "allow"))
+        return NULL;
+    return flag_given(i, "deny") ? "deny" : "allow";
+}
+
 int run_acl_remove(struct invocation *i)
 {
-    struct rules *r = read_rules(i, flag_given(i, "deny") ? "deny" : NULL);
+    const char *permission = acl_permission_filter(i);
+    struct rules *r =
+        acl_check_user(i, false) == EXIT_DONE ? read_rules(i, permission) : NULL;
     leat_client *client;
     leat_reply *reply;
     leat_error error;
@@ -264,12 +319,13 @@ int run_acl_remove(struct invocation *i)
     if (r == NULL)
         return EXIT_USAGE;
     if (r->count == 0) { /* all that there are */
-        r->list[r->count++] =
-            (leat_acl){.principal = r->principal,
-                       .permission = flag_given(i, "deny") ? "deny" : NULL,
-                       .host = flag_text(i, "host", NULL)};
+        r->list[r->count++] = (leat_acl){.principal = r->principal,
+                                         .permission = permission,
+                                         .host = flag_text(i, "host", NULL)};
         if (!flag_given(i, "dry-run"))
-            code = session_confirm(i, &go, "remove all rules for %s", r->principal);
+            code = session_confirm(i, &go, "remove all %s rules for %s",
+                                   permission != NULL ? permission : "allow and deny",
+                                   r->principal);
     }
     client = go ? session_client(i->session) : NULL;
     if (client != NULL &&
@@ -278,6 +334,8 @@ int run_acl_remove(struct invocation *i)
         code = fail_error(i->output, &error);
     } else if (client != NULL) {
         code = print_changes(i, reply, NULL);
+        if (!flag_given(i, "deny"))
+            acl_warn_of_removed_denials(i, reply);
         if (code == EXIT_DONE && leat_reply_len(reply) == 0)
             code = fail(i->output, EXIT_NOT_FOUND, "there is no such rule");
         leat_reply_free(reply);
@@ -300,7 +358,7 @@ int run_acl_check(struct invocation *i)
     struct table *t;
     int code;
 
-    if (client == NULL || r == NULL) {
+    if (client == NULL || r == NULL || acl_check_user(i, false) != EXIT_DONE) {
         free(r);
         return EXIT_USAGE;
     }

@@ -283,10 +283,11 @@ leat_producer *bench_producer(struct bench *b, const char *linger,
 
     if (conf == NULL)
         return NULL;
-    if (leat_conf_set(conf, "linger.ms", linger, &error) == LEAT_OK &&
-        leat_conf_set(conf, "batch.bytes", batch, &error) == LEAT_OK &&
-        leat_conf_set(conf, "acks", acks, &error) == LEAT_OK &&
-        leat_conf_set(conf, "compression.type", codec, &error) == LEAT_OK)
+    if (session_override(b->i->session, conf, "linger.ms", linger, &error) == LEAT_OK &&
+        session_override(b->i->session, conf, "batch.bytes", batch, &error) == LEAT_OK &&
+        session_override(b->i->session, conf, "acks", acks, &error) == LEAT_OK &&
+        session_override(b->i->session, conf, "compression.type", codec, &error) ==
+            LEAT_OK)
         producer = leat_producer_open(b->client, conf, delivered, arg, &error);
     leat_conf_free(conf);
     if (producer == NULL)

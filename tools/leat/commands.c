@@ -62,7 +62,8 @@ const struct command commands[] = {
     {"produce", NULL, "TOPIC", 1, 1, "publish lines from stdin or a file",
      "Each line is one record. Ends with exit code 0 only when every line was\n"
      "acknowledged. A byte-order mark is left out, and so is the CR of each line if\n"
-     "the first one ends with CR LF, as on Windows.",
+     "the first one ends with CR LF, as on Windows. Input that does not seem to fit the\n"
+     "flags (no key separator, other CRs, NUL bytes) is sent with a warning.",
      "  echo 'a:first' | leat produce orders -K :\n"
      "  leat produce events --file events.jsonl -z lz4\n"
      "  leat produce invoices --whole invoice.pdf -k 2026-117",
@@ -189,8 +190,9 @@ const struct command commands[] = {
            WATCH_FLAG),
      run_group_lag, false},
     {"group", "reset", "GROUP", 1, 1, "move committed offsets",
-     "The group must have no members. The previous offsets are saved in a file, from\n"
-     "which --file restores them.",
+     "The group must have no members. The previous offsets are saved in a file in the\n"
+     "current directory, or else printed on stderr; --file restores them. A file with a\n"
+     "wrong row changes nothing. An offset outside its partition becomes the nearer end.",
      "  leat group reset billing --to @2026-11-22T08:00:00Z -n\n"
      "  leat group reset billing --file billing-20261123T061200Z.tsv",
      FLAGS({0, "to", "earliest|latest|OFFSET|@TIME", "the new offset", false},
@@ -392,10 +394,13 @@ const struct command commands[] = {
      "  leat acl add app --consumer orders --group billing",
      FLAGS({0, "deny", NULL, "deny it instead", false}, RULE_FLAGS), run_acl_add, false},
     {"acl", "remove", "USER [OPERATION[,...] THING...]", 1, ARGUMENTS_ANY,
-     "remove rules; without an operation all of a user", NULL,
-     "  leat acl remove alice write orders",
-     FLAGS({0, "deny", NULL, "only rules that deny", false}, RULE_FLAGS), run_acl_remove,
-     false},
+     "remove rules; without an operation all of a user",
+     "Without --allow or --deny both kinds are removed. Removing a rule that denies can\n"
+     "grant access, and gets a warning.",
+     "  leat acl remove alice write orders --allow",
+     FLAGS({0, "allow", NULL, "only rules that allow", false},
+           {0, "deny", NULL, "only rules that deny", false}, RULE_FLAGS),
+     run_acl_remove, false},
     {"acl", "check", "USER OPERATION THING", 3, 3, "may somebody do that, and why",
      "Ends with exit code 6 if not.", "  leat acl check alice write orders",
      FLAGS({0, "host", "ADDRESS", "if the user came from this address", false}),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat consume: print records, as a member of a group or on one's own. */
+#include "proto/base/memory.h"
 #include "tools/leat/format.h"
 #include "tools/leat/output.h"
 #include "tools/leat/progress.h"
@@ -30,8 +31,10 @@ struct reading {
     bool json, safe, grouped, exit_at_end;
     int64_t left; /* records that may still be printed; -1: no limit */
     int64_t idle_ms, last_ms;
-    int64_t heard_ms;   /* when of no assigned partition anything was unknown */
-    struct start start; /* without a group: the partitions and where they end */
+    int64_t heard_ms;      /* when of no assigned partition anything was unknown */
+    struct start start;    /* without a group: the partitions and where they end */
+    leat_offset *assigned; /* with a group: room for its assignment */
+    size_t assigned_max;
 };
 
 /* For the signal handler. */
@@ -68,7 +71,8 @@ static int read_flags(struct reading *r)
 static int open_consumer(struct reading *r)
 {
     const char *group = flag_text(r->i, "group", NULL);
-    const char *reset = r->grouped ? start_as_reset(r->i) : NULL;
+    const bool sets_reset = r->grouped && flag_given(r->i, "offset");
+    const char *reset = sets_reset ? start_as_reset(r->i) : NULL;
     leat_client *client = session_client(r->i->session);
     leat_conf *conf = client != NULL ? session_conf(r->i->session) : NULL;
     int code = EXIT_DONE;
@@ -76,11 +80,16 @@ static int open_consumer(struct reading *r)
 
     if (conf == NULL)
         return EXIT_REFUSED;
-    if (r->grouped && reset == NULL)
+    if (sets_reset && reset == NULL)
         code = EXIT_USAGE;
+    if (!r->grouped && !flag_given(r->i, "offset") &&
+        session_set_differs(r->i->session, "auto.offset.reset", "earliest"))
+        say(r->i->output, "leat: without -g, auto.offset.reset does not choose where to "
+                          "begin: use -O");
     if (code == EXIT_DONE && r->grouped &&
-        (leat_conf_set(conf, "group.id", group, &error) != LEAT_OK ||
-         leat_conf_set(conf, "auto.offset.reset", reset, &error) != LEAT_OK))
+        (session_override(r->i->session, conf, "group.id", group, &error) != LEAT_OK ||
+         (sets_reset && session_override(r->i->session, conf, "auto.offset.reset", reset,
+                                         &error) != LEAT_OK)))
         code = fail_error(r->i->output, &error);
     if (code == EXIT_DONE) {
         r->consumer = leat_consumer_open(client, conf, &error);
@@ -129,12 +138,24 @@ static int begin(struct reading *r)
     return code;
 }
 
+/* Into r->assigned; returns the number of partitions. */
+static size_t consume_read_assignment(struct reading *r)
+{
+    size_t count;
+
+    while ((count = leat_consumer_assignment(r->consumer, r->assigned, r->assigned_max)) >
+           r->assigned_max) {
+        r->assigned = must_realloc(r->assigned, count * sizeof *r->assigned);
+        r->assigned_max = count;
+    }
+    return count;
+}
+
 /* Whether everything that was there has been printed. `*silent` is a partition of which
  * nothing was heard yet; NULL: there is none. */
 static bool at_end(struct reading *r, const leat_offset **silent)
 {
-    enum { ASSIGNMENT_MAX = 4096 };
-    static leat_offset assigned[ASSIGNMENT_MAX];
+    const leat_offset *assigned;
     bool reached = true;
     size_t count;
     int64_t lag;
@@ -142,8 +163,9 @@ static bool at_end(struct reading *r, const leat_offset **silent)
     *silent = NULL;
     if (!r->grouped)
         return start_is_reached(&r->start, r->consumer);
-    count = leat_consumer_assignment(r->consumer, assigned, ASSIGNMENT_MAX);
-    for (size_t n = 0; n < count && n < ASSIGNMENT_MAX; n++) {
+    count = consume_read_assignment(r);
+    assigned = r->assigned;
+    for (size_t n = 0; n < count; n++) {
         int code = leat_consumer_lag(r->consumer, assigned[n].topic,
                                      assigned[n].partition, &lag);
 
@@ -313,6 +335,7 @@ int run_consume(struct invocation *i)
             code = read_on(&r);
         code = finish(&r, code);
     }
+    free(r.assigned);
     start_release(&r.start);
     format_release(&r.format);
     return code;

@@ -15,8 +15,10 @@ enum lines_result lines_next(struct lines *l, const char **line, size_t *len)
     const char *text = l->buffer;
     size_t left = (size_t)got;
 
+    if (ferror(l->from)) /* getline returns the part of a line before an error */
+        return LINES_FAILED;
     if (got < 0)
-        return ferror(l->from) ? LINES_FAILED : LINES_END;
+        return feof(l->from) ? LINES_END : LINES_FAILED;
     if (++l->count == 1 && !l->raw) {
         if (begins(text, left, "\xff\xfe") || begins(text, left, "\xfe\xff"))
             return LINES_UTF16;

@@ -2,8 +2,10 @@
  *
  * leat produce: lines in, records out. Exit code 0 only when every line was acknowledged.
  */
+#include "tools/leat/line_check.h"
 #include "tools/leat/lines.h"
 #include "tools/leat/output.h"
+#include "tools/leat/polled_input.h"
 #include "tools/leat/progress.h"
 #include "tools/leat/run.h"
 #include "tools/leat/screen.h"
@@ -15,6 +17,7 @@
 #include <string.h>
 
 enum { HEADERS_MAX = 64, ERRORS_SHOWN = 5, DISPATCH_EVERY = 1024 };
+enum { ERROR_INTERVAL_MS = 2000 }; /* between messages after the first ERRORS_SHOWN */
 
 struct publish {
     struct invocation *i;
@@ -26,7 +29,11 @@ struct publish {
     bool tombstones;
     bool given_up; /* why was said */
     uint64_t sent, acknowledged, failed, bytes;
-    leat_error first_error;
+    leat_error first_error, last_error;
+    size_t last_failed_line;
+    uint64_t failures_shown; /* singly or as a count */
+    int64_t shown_ms;
+    struct line_check check;
     struct progress progress;
 };
 
@@ -35,6 +42,28 @@ struct source {
     const char *name;
     FILE *file;
 };
+
+static void produce_show_failures(struct publish *p)
+{
+    const uint64_t earlier = p->failed - p->failures_shown - 1;
+
+    if (earlier == 0)
+        print_error("leat: line %zu: %s", p->last_failed_line, p->last_error.text);
+    else
+        print_error("leat: line %zu: %s (and %llu more failed)", p->last_failed_line,
+                    p->last_error.text, (unsigned long long)earlier);
+    p->failures_shown = p->failed;
+    p->shown_ms = monotonic_ms();
+}
+
+static void produce_show_due_failures(void *arg)
+{
+    struct publish *p = arg;
+
+    if (p->failed > p->failures_shown && !p->given_up &&
+        monotonic_ms() - p->shown_ms >= ERROR_INTERVAL_MS)
+        produce_show_failures(p);
+}
 
 static void delivered(const leat_delivery *d, void *arg)
 {
@@ -46,10 +75,14 @@ static void delivered(const leat_delivery *d, void *arg)
     }
     if (p->failed++ == 0)
         p->first_error = *d->error;
+    p->last_error = *d->error;
+    p->last_failed_line = (size_t)d->arg;
     /* Without the topic all lines fail alike. */
     if (p->failed <= (d->code == LEAT_E_UNKNOWN_TOPIC_OR_PARTITION ? 1 : ERRORS_SHOWN) &&
         !p->given_up)
-        print_error("leat: line %zu: %s", (size_t)d->arg, d->error->text);
+        produce_show_failures(p);
+    else
+        produce_show_due_failures(p);
 }
 
 static int read_headers(struct publish *p)
@@ -83,6 +116,9 @@ static int read_flags(struct publish *p)
     if (p->separator != NULL && strcmp(p->separator, "\\t") == 0)
         p->separator = "\t";
     p->tombstones = flag_given(p->i, "tombstone");
+    p->check = (struct line_check){.raw = flag_given(p->i, "raw"),
+                                   .separator = p->separator != NULL,
+                                   .tombstones = p->tombstones};
     p->record = (leat_record){.size = sizeof p->record,
                               .topic = p->i->arguments[0],
                               .partition = (int32_t)partition};
@@ -106,8 +142,8 @@ static int open_producer(struct publish *p)
     for (size_t n = 0; n < 3 && code == EXIT_DONE; n++) {
         const char *value = flag_text(p->i, settings[n].flag, NULL);
 
-        if (value != NULL &&
-            leat_conf_set(conf, settings[n].key, value, &error) != LEAT_OK)
+        if (value != NULL && session_override(p->i->session, conf, settings[n].key, value,
+                                              &error) != LEAT_OK)
             code = fail_error(p->i->output, &error);
     }
     p->client = code == EXIT_DONE ? session_idle_client(p->i->session) : NULL;
@@ -160,6 +196,8 @@ static int send_line(struct publish *p, const char *line, size_t len)
 {
     const char *split = NULL;
     leat_record r = p->record;
+    struct checked_line checked = {p->sent + 1, {(const uint8_t *)line, len}, false};
+    const char *warning;
 
     if (p->separator != NULL)
         split = memmem(line, len, p->separator, strlen(p->separator));
@@ -168,6 +206,10 @@ static int send_line(struct publish *p, const char *line, size_t len)
         len -= (size_t)(split - line) + strlen(p->separator);
         line = split + strlen(p->separator);
     }
+    checked.has_key = r.key.data != NULL;
+    while ((warning = line_check_next(&p->check, &checked)) != NULL)
+        say(p->i->output, "leat: line %llu %s", (unsigned long long)checked.number,
+            warning);
     if (len > 0 || !p->tombstones)
         r.value = (leat_bytes){line, len};
     return send_record(p, &r);
@@ -175,12 +217,18 @@ static int send_line(struct publish *p, const char *line, size_t len)
 
 static int send_lines(struct publish *p, const struct source *from)
 {
-    struct lines lines = {.from = from->file, .raw = flag_given(p->i, "raw")};
+    struct polled_input input = {.fd = fileno(from->file),
+                                 .client = p->client,
+                                 .tick = produce_show_due_failures,
+                                 .ctx = p};
+    struct lines lines = {.from = polled_input_open(&input), .raw = p->check.raw};
     enum lines_result got = LINES_NEXT;
     int code = EXIT_DONE;
     const char *line;
     size_t len;
 
+    if (lines.from == NULL)
+        return fail(p->i->output, EXIT_REFUSED, "out of memory");
     while (code == EXIT_DONE && !session_interrupted() &&
            (got = lines_next(&lines, &line, &len)) == LINES_NEXT) {
         if (lines.count == 1 && lines.windows)
@@ -200,6 +248,7 @@ static int send_lines(struct publish *p, const struct source *from)
         code = fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
                     strerror(errno));
     lines_release(&lines);
+    fclose(lines.from);
     return session_interrupted() ? EXIT_INTERRUPTED : code;
 }
 

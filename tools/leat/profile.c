@@ -2,6 +2,7 @@
 #include "tools/leat/profile.h"
 
 #include "proto/base/conf.h"
+#include "proto/base/conf_lint.h"
 #include "tools/leat/command.h"
 #include "tools/leat/password.h"
 #include "tools/leat/run.h"
@@ -25,9 +26,12 @@ static char *file_text(const char *path, size_t *len)
     size_t size = 0;
     ssize_t got = f != NULL ? getdelim(&text, &size, '\0', f) : -1;
     int cause = errno;
+    struct stat link;
+    const bool is_absent =
+        f == NULL && (cause == ENOENT || cause == ENOTDIR) && lstat(path, &link) != 0;
 
     *len = got > 0 ? (size_t)got : 0;
-    if (got < 0 && (f == NULL ? cause != ENOENT && cause != ENOTDIR : !feof(f))) {
+    if (got < 0 && (f == NULL ? !is_absent : !feof(f))) {
         free(text);
         text = NULL;
     } else if (text == NULL) {
@@ -71,6 +75,63 @@ static int wrong_row(const struct output *o, const char *path, const struct conf
     return fail(o, EXIT_USAGE, "%s:%u: %s", path, file->line, file->why);
 }
 
+/* A program that runs as another user may not be able to look into its HOME at all. Then
+ * there is no sign that a profile was meant. */
+static int profile_report_unreadable(const struct output *o, const char *path, int cause)
+{
+    char folder[600];
+    struct stat st;
+
+    snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(path, '/') - path), path);
+    if (lstat(folder, &st) == 0)
+        return fail(o, EXIT_USAGE,
+                    "cannot read the profiles in %s: %s; repair or remove the file", path,
+                    strerror(cause));
+    say(o, "leat: %s: %s; no profile is read", path, strerror(cause));
+    return EXIT_DONE;
+}
+
+bool profile_is_readable(const struct output *o)
+{
+    char path[600], *text;
+    size_t len;
+
+    if (!file_path(path, sizeof path, false))
+        return true;
+    text = file_text(path, &len);
+    if (text == NULL) {
+        say(o, "leat: %s: %s; no profile is read", path, strerror(errno));
+        return false;
+    }
+    free(text);
+    return true;
+}
+
+struct profile_lint {
+    const struct output *output;
+    const char *path, *section;
+};
+
+static void profile_warn(void *ctx, struct bytes section, const char *text)
+{
+    const struct profile_lint *lint = ctx;
+
+    if (section.len == 0 || bytes_equal(section, bytes_of(lint->section)))
+        say(lint->output, "leat: %s, %s", lint->path, text);
+}
+
+/* Warns of the lines that decide the settings of one profile. */
+static void profile_lint(const struct output *o, const char *name)
+{
+    char path[600];
+    size_t len = 0;
+    char *text = file_path(path, sizeof path, false) ? file_text(path, &len) : NULL;
+
+    conf_lint((struct bytes){(const uint8_t *)text, len}, profile_warn,
+              &(struct profile_lint){o, path, name});
+    free(text);
+}
+
 /* Hand over every section (key NULL) and setting in order; section "" is the file's
  * head. */
 static int walk(const struct output *o, profile_visit *visit, void *to)
@@ -84,11 +145,8 @@ static int walk(const struct output *o, profile_visit *visit, void *to)
     if (!file_path(path, sizeof path, false))
         return EXIT_DONE;
     text = file_text(path, &len);
-    /* Programs that run as somebody else may have no home to look in. */
-    if (text == NULL) {
-        say(o, "leat: %s: %s; no profile is read", path, strerror(errno));
-        return EXIT_DONE;
-    }
+    if (text == NULL)
+        return profile_report_unreadable(o, path, errno);
     file = conf_of((struct bytes){(const uint8_t *)text, len});
     while ((kind = conf_next(&file)) == CONF_SECTION || kind == CONF_SETTING) {
         char *name = copy_of(file.name), *value = NULL;
@@ -152,6 +210,7 @@ int profile_each(const struct output *o, const char *name,
         return EXIT_DONE;
     if (name == NULL)
         l.name = l.current;
+    profile_lint(o, l.name);
     code = walk(o, find_settings, &l);
     if (code == EXIT_DONE && !l.found)
         return fail(o, EXIT_NOT_FOUND, "no profile '%s' (see: leat profile list)",

@@ -21,6 +21,7 @@ struct setting {
     char *key;
     char *value;
     const char *origin;
+    bool override_shown;
 };
 
 struct session {
@@ -47,7 +48,7 @@ static void set(struct session *s, const char *key, const char *value, const cha
             return;
     if (s->count == SETTINGS_MAX)
         return;
-    s->settings[s->count++] = (struct setting){strdup(key), strdup(value), origin};
+    s->settings[s->count++] = (struct setting){strdup(key), strdup(value), origin, false};
 }
 
 static void set_from_profile(void *to, const char *key, const char *value)
@@ -77,6 +78,9 @@ static int set_from_flags(struct session *s, const struct invocation *i)
         if (equals == NULL || equals == pair || equals - pair >= (ptrdiff_t)sizeof key)
             return fail(i->output, EXIT_USAGE, "-X %s: write key=value", pair);
         snprintf(key, sizeof key, "%.*s", (int)(equals - pair), pair);
+        if (get(s, key) != NULL && strcmp(get(s, key), equals + 1) != 0)
+            say(i->output, "leat: -X %s is ignored: a flag or an earlier -X sets it",
+                key);
         set(s, key, equals + 1, "-X");
     }
     return EXIT_DONE;
@@ -88,6 +92,14 @@ static void set_from_environment(struct session *s)
         set(s, "bootstrap.servers", getenv("LEAT_BROKERS"), "LEAT_BROKERS");
     if (getenv("LEAT_TIMEOUT") != NULL)
         set(s, "timeout", getenv("LEAT_TIMEOUT"), "LEAT_TIMEOUT");
+}
+
+/* Without its profile a command would go to the built-in address, which may be another
+ * cluster. One that needs no broker, or was given an address, can do without. */
+static bool session_needs_profile(const struct session *s, const struct invocation *i)
+{
+    return strcmp(i->command->noun, "profile") == 0 ||
+           (!i->command->offline && get(s, "bootstrap.servers") == NULL);
 }
 
 int session_open(struct session **out, struct invocation *i)
@@ -102,7 +114,9 @@ int session_open(struct session **out, struct invocation *i)
     code = set_from_flags(s, i);
     if (code == EXIT_DONE) {
         set_from_environment(s);
-        code = profile_each(i->output, profile, set_from_profile, s);
+        if (profile != NULL || session_needs_profile(s, i) ||
+            profile_is_readable(i->output))
+            code = profile_each(i->output, profile, set_from_profile, s);
     }
     if (code != EXIT_DONE) {
         session_close(s);
@@ -181,6 +195,34 @@ leat_conf *session_conf(struct session *s)
         }
     }
     return conf;
+}
+
+static bool setting_conflicts(const struct setting *setting, const char *key,
+                              const char *value)
+{
+    return strcmp(setting->key, key) == 0 && strcmp(setting->origin, "-X") == 0 &&
+           strcmp(setting->value, value) != 0;
+}
+
+bool session_set_differs(const struct session *s, const char *key, const char *value)
+{
+    for (unsigned n = 0; n < s->count; n++)
+        if (setting_conflicts(&s->settings[n], key, value))
+            return true;
+    return false;
+}
+
+int session_override(struct session *s, leat_conf *conf, const char *key,
+                     const char *value, leat_error *error)
+{
+    for (struct setting *at = s->settings; at < s->settings + s->count; at++) {
+        if (at->override_shown || !setting_conflicts(at, key, value))
+            continue;
+        say(s->output, "leat: -X %s is ignored: the command's flags set it to %s", key,
+            value);
+        at->override_shown = true;
+    }
+    return leat_conf_set(conf, key, value, error);
 }
 
 void session_prefer(struct session *s, const char *key, const char *value)

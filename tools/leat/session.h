@@ -26,6 +26,11 @@ leat_client *session_idle_client(struct session *s);
 /* A configuration for a producer or consumer: the session's, to be set further and freed
  * by the caller; NULL with the error printed. */
 leat_conf *session_conf(struct session *s);
+/* Whether -X gave `key` another value than `value`. */
+bool session_set_differs(const struct session *s, const char *key, const char *value);
+/* leat_conf_set for a value that a flag decides; warns once if -X gave another one. */
+int session_override(struct session *s, leat_conf *conf, const char *key,
+                     const char *value, leat_error *error);
 int session_timeout_ms(const struct session *s);
 /* How long to wait for brokers that were there before and may come back: as long as
  * somebody has set with --timeout, else two minutes. */

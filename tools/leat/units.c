@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/units.h"
 
+#include "proto/base/units.h"
+
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
@@ -25,81 +27,18 @@ bool parse_number(const char *text, int64_t min, int64_t max, int64_t *out)
     return true;
 }
 
-/* Digits at `*at`, moving past them. */
-static bool leading_number(const char **at, int64_t *out)
-{
-    int64_t v = 0;
-    const char *p = *at;
-
-    if (!isdigit((unsigned char)*p))
-        return false;
-    for (; isdigit((unsigned char)*p); p++)
-        if (__builtin_mul_overflow(v, 10, &v) || __builtin_add_overflow(v, *p - '0', &v))
-            return false;
-    *at = p;
-    *out = v;
-    return true;
-}
-
 bool parse_bytes(const char *text, int64_t *out)
 {
-    static const char units[] = "KMGT";
-    int64_t v;
-    const char *unit;
-
-    if (!leading_number(&text, &v))
-        return false;
-    unit = *text != '\0' ? strchr(units, toupper((unsigned char)*text)) : NULL;
-    if (unit != NULL) {
-        for (const char *u = units; u <= unit; u++)
-            if (__builtin_mul_overflow(v, 1024, &v))
-                return false;
-        text++;
-        if (*text == 'i')
-            text++;
-    }
-    if (*text == 'B')
-        text++;
-    if (*text != '\0')
-        return false;
-    *out = v;
-    return true;
-}
-
-static int64_t unit_ms(const char **at)
-{
-    static const struct {
-        const char *name;
-        int64_t ms;
-    } units[] = {
-        {"ms", 1},      {"s", 1000},     {"m", 60000},
-        {"h", 3600000}, {"d", 86400000}, {"w", INT64_C(604800000)},
-    };
-
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        size_t len = strlen(units[i].name);
-
-        if (strncmp(*at, units[i].name, len) == 0) {
-            *at += len;
-            return units[i].ms;
-        }
-    }
-    return 0;
+    return text[0] != '-' && units_parse_bytes(text, out);
 }
 
 bool parse_duration(const char *text, int64_t *out_ms)
 {
-    int64_t total = 0, v, ms;
+    int64_t ms;
 
-    if (parse_number(text, 0, INT64_MAX, out_ms))
-        return true;
-    do {
-        if (!leading_number(&text, &v) || (ms = unit_ms(&text)) == 0)
-            return false;
-        if (__builtin_mul_overflow(v, ms, &v) || __builtin_add_overflow(total, v, &total))
-            return false;
-    } while (*text != '\0');
-    *out_ms = total;
+    if (!units_parse_duration(text, &ms) || ms < 0)
+        return false;
+    *out_ms = ms;
     return true;
 }
 

@@ -8,9 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* K, M, G, T with or without B or iB are powers of 1024. */
+/* As in proto/base/units.h, but never negative. */
 bool parse_bytes(const char *text, int64_t *out);
-/* A number is milliseconds; ms, s, m, h, d, w otherwise, also combined. */
 bool parse_duration(const char *text, int64_t *out_ms);
 #define DURATION_FORM "write a number with ms, s, m, h, d or w, as in 10s or 1h30m"
 bool parse_number(const char *text, int64_t min, int64_t max, int64_t *out);

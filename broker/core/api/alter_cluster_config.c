@@ -31,6 +31,17 @@ static int level_of(const char *key, const char *value)
     return level_of_topic_setting(topic_key, topic.value[topic_key]);
 }
 
+static const struct quantity *quantity_of(const char *key)
+{
+    enum config_key config_key;
+    enum topic_key topic_key;
+
+    if (config_find(bytes_of(key), &config_key))
+        return &config_row(config_key)->quantity;
+    CHECK(topic_key_find(bytes_of(key), &topic_key));
+    return &topic_key_row(topic_key)->quantity;
+}
+
 /* Older brokers would pass over what they do not know, and go on with something else. */
 static enum status set(struct change *c, struct config *config, int level,
                        const char *key, const char *value)
@@ -46,6 +57,8 @@ static enum status set(struct change *c, struct config *config, int level,
         return change_refuse(c, STATUS_INVALID_CONFIG,
                              "%.48s can be '%.32s' on all brokers once " LEVEL_WAY, key,
                              value);
+    value = quantity_portable(c->arena, quantity_of(key), value);
+    c->failed |= value == NULL;
     change_cluster_setting(c, key, value);
     return STATUS_OK;
 }

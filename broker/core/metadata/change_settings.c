@@ -61,6 +61,10 @@ static enum status put(struct change *c, struct settings *s, const char *key,
         return change_refuse(c, STATUS_INVALID_CONFIG, "%s is named twice", key);
     s->touched |= UINT64_C(1) << k;
     st = await_level(c, s, k, &value);
+    if (!st && value != NULL) {
+        value = quantity_portable(c->arena, &topic_key_row(k)->quantity, value);
+        c->failed |= value == NULL;
+    }
     if (!st && (value != NULL || is_set(s->topic, k)))
         change_topic_setting(c, s->id, key, value);
     return st;

@@ -2,6 +2,7 @@
 #include "broker/core/settings/units.h"
 
 #include "proto/base/check.h"
+#include "proto/base/units.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -81,62 +82,6 @@ static bool parse_int(const char *text, int64_t *out)
     return true;
 }
 
-static bool parse_bytes(const char *text, int64_t *out)
-{
-    int64_t v;
-
-    if (parse_int(text, out))
-        return true;
-    if (!take_digits(&text, &v))
-        return false;
-    for (size_t i = 0; i < BYTE_SCALES; i++) {
-        if (strncasecmp(text, byte_scales[i].suffix, 1) != 0)
-            continue;
-        text++;
-        if (__builtin_mul_overflow(v, byte_scales[i].factor, &v))
-            return false;
-        break;
-    }
-    *out = v;
-    return *text == '\0' || strcasecmp(text, "B") == 0 || strcasecmp(text, "iB") == 0;
-}
-
-static const struct scale *time_scale(const char **at)
-{
-    size_t len = strspn(*at, "dhms");
-
-    for (size_t i = 0; i < TIME_SCALES; i++) {
-        if (strlen(time_scales[i].suffix) != len ||
-            strncmp(*at, time_scales[i].suffix, len) != 0)
-            continue;
-        *at += len;
-        return &time_scales[i];
-    }
-    return NULL;
-}
-
-/* Numbers with units one after the other: 1h30m. */
-static bool parse_duration(const char *text, int64_t *out)
-{
-    int64_t sum = 0;
-
-    if (parse_int(text, out))
-        return true;
-    do {
-        const struct scale *scale;
-        int64_t v;
-
-        if (!take_digits(&text, &v))
-            return false;
-        scale = time_scale(&text);
-        if (scale == NULL || __builtin_mul_overflow(v, scale->factor, &v) ||
-            __builtin_add_overflow(sum, v, &sum))
-            return false;
-    } while (*text != '\0');
-    *out = sum;
-    return true;
-}
-
 static bool parse_bool(const char *text, int64_t *out)
 {
     *out = strcasecmp(text, "true") == 0;
@@ -202,8 +147,8 @@ static bool parse(const struct quantity *q, const char *text, int64_t *out)
         return true;
     }
     switch (q->unit) {
-    case UNIT_BYTES: return parse_bytes(text, out);
-    case UNIT_DURATION: return parse_duration(text, out);
+    case UNIT_BYTES: return units_parse_bytes(text, out);
+    case UNIT_DURATION: return units_parse_duration(text, out);
     case UNIT_INT: return parse_int(text, out);
     case UNIT_BOOL: return parse_bool(text, out);
     case UNIT_CHOICE: return parse_choice(q->choices, text, out);
@@ -240,6 +185,32 @@ enum status quantity_parse(const struct quantity *q, const char *text, int64_t *
     snprintf(why, 160, "'%.32s' is not a valid %s: use %.58s%s", text, unit_name(q->unit),
              range, is_one ? "" : notation(q->unit));
     return STATUS_INVALID_CONFIG;
+}
+
+/* For a text that parses: whether every release parses it. */
+static bool quantity_is_portable(enum unit unit, const char *text)
+{
+    const size_t len = strlen(text);
+
+    if (text[0] == '-')
+        return strspn(text + 1, "0123456789") == len - 1;
+    if (unit == UNIT_DURATION)
+        return strspn(text, "0123456789dhms") == len;
+    return strchr("0123456789KMGTBkmgtb", text[len - 1]) != NULL;
+}
+
+const char *quantity_portable(struct arena *a, const struct quantity *q, const char *text)
+{
+    char plain[32];
+    int64_t value;
+
+    if (!(q->unit == UNIT_BYTES && units_parse_bytes(text, &value)) &&
+        !(q->unit == UNIT_DURATION && units_parse_duration(text, &value)))
+        return text;
+    if (quantity_is_portable(q->unit, text))
+        return text;
+    quantity_plain(q, value, plain, sizeof plain);
+    return arena_text(a, plain, strlen(plain));
 }
 
 static bool is_blank(char c)

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * How people write quantities, and how we write them back: "64KiB", "1h30m", "true",
- * "LogAppendTime". K, M, G and T are powers of 1024, with or without "B" or "iB"; a plain
- * number is bytes or milliseconds, and "max" means no end. Settings of the
- * broker and of topics both speak so. */
+ * "LogAppendTime". Sizes and durations are those of proto/base/units.h, and "max" means
+ * no end. Settings of the broker and of topics both use these. */
 #pragma once
 
 #include "proto/base/arena.h"
@@ -39,6 +38,12 @@ const char *unit_name(enum unit unit); /* "bytes", "duration", ... */
  * quantity or lies outside of its range. Not for texts and lists. */
 STATUS_MUST_CHECK enum status quantity_parse(const struct quantity *q, const char *text,
                                              int64_t *out, char why[static 160]);
+
+/* The value to write into a replicated log. Older brokers stop at spellings that they do
+ * not know ("5min", "1w", "64Mi"), so these become plain numbers in the arena; any other
+ * text is returned as it is. NULL if the arena is full. */
+const char *quantity_portable(struct arena *a, const struct quantity *q,
+                              const char *text);
 
 /* As it was meant: without blanks around it, in memory of the arena if there are any. */
 const char *setting_trim(struct arena *a, const char *text);

@@ -30,6 +30,10 @@ START_TEST(units_are_understood)
     ck_assert_int_eq(conf_number(conf, CONF_BUFFER_BYTES), 1 << 30);
     ck_assert_int_eq(leat_conf_set(conf, "linger.ms", "2s", &error), LEAT_OK);
     ck_assert_int_eq(conf_number(conf, CONF_LINGER), 2000);
+    ck_assert_int_eq(leat_conf_set(conf, "buffer.bytes", "64mb", &error), LEAT_OK);
+    ck_assert_int_eq(conf_number(conf, CONF_BUFFER_BYTES), 64 << 20);
+    ck_assert_int_eq(leat_conf_set(conf, "linger.ms", "1m30s", &error), LEAT_OK);
+    ck_assert_int_eq(conf_number(conf, CONF_LINGER), 90000);
     ck_assert_int_eq(leat_conf_set(conf, "linger.ms", "7", &error), LEAT_OK);
     ck_assert_int_eq(conf_number(conf, CONF_LINGER), 7);
 }

@@ -24,6 +24,7 @@ foreach name, needs : {
   'pace': [],
   'skim': [],
   'snappy': [],
+  'units': [],
   'words': [],
 }
   unit_tests += {

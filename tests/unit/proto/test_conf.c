@@ -2,6 +2,7 @@
  *
  * Settings files as people type them and as their programs save them. */
 #include "proto/base/conf.h"
+#include "proto/base/conf_lint.h"
 #include "tests/support/suite.h"
 
 #include <string.h>
@@ -134,10 +135,51 @@ START_TEST(values_are_quoted_only_if_they_must_be)
 }
 END_TEST
 
+/* The section, line, key and verb of each warning. */
+static void keep_warning(void *ctx, struct bytes section, const char *text)
+{
+    const char *end =
+        strstr(text, " is set") ? strstr(text, " set") : strstr(text, " ';'");
+
+    write_format(ctx, "[%.*s] %.*s|", (int)section.len, (const char *)section.data,
+                 (int)(end - text), text);
+}
+
+static const char *warnings_of(const char *text)
+{
+    static char said[1024];
+    struct writer w = writer_fixed(said, sizeof said - 1);
+
+    conf_lint(bytes_of(text), keep_warning, &w);
+    said[w.len] = '\0';
+    return said;
+}
+
+START_TEST(repeated_keys_and_foreign_comments_get_a_warning)
+{
+    ck_assert_str_eq(warnings_of("a = 1\n[x]\na = 1\nb = 2\na = 3"), "[x] line 5: a is|");
+    ck_assert_str_eq(warnings_of("a = 1 ; one\nb = 2\t// two\nc = ; none"),
+                     "[] line 1: a has|[] line 2: b has|[] line 3: c has|");
+    ck_assert_str_eq(warnings_of("a = '1 ; one'\nb = x;y # z ; z\nc = file://d\nd = //e\n"
+                                 "e = User:a ; User:b ;User:c\nf =\n; a = 2"),
+                     "");
+}
+END_TEST
+
+START_TEST(warnings_are_limited)
+{
+    const char *said = warnings_of("a=\na=\na=\na=\na=\na=\na=\na=\na=\na=\na=\na= ;");
+
+    ck_assert_str_eq(strstr(said, "line 11"), "line 11: a is|");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, comments_end_at_the_line);
     tcase_add_test(tc, quotes_are_no_part_of_a_value);
+    tcase_add_test(tc, repeated_keys_and_foreign_comments_get_a_warning);
+    tcase_add_test(tc, warnings_are_limited);
     tcase_add_test(tc, every_program_saves_them);
     tcase_add_test(tc, what_is_no_text_is_named);
     tcase_add_test(tc, rows_and_what_is_above_them_are_the_whole_file);

@@ -24,10 +24,12 @@ foreach name, parts : {
       'test_' + name,
       sources,
       include_directories: root,
-      dependencies: [leat_dep, check] + (name in ['balance_plan', 'log_walk'] ? [proto_dep] : []),
+      dependencies: [leat_dep, check] + (name in ['balance_plan', 'command', 'log_walk', 'units'] ? [proto_dep] : []),
     ),
   }
 endforeach
+
+unit_tests += {'tools/test_tree.py': files('test_tree.py')}
 
 # The whole of leat verify, against a broker under the test's thumb.
 test(

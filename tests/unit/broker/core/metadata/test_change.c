@@ -5,6 +5,7 @@
 #include "broker/core/metadata/change.h"
 #include "broker/core/metadata/elect.h"
 #include "broker/core/settings/levels.h"
+#include "proto/rpc/metadata.pb-c.h"
 #include "tests/support/suite.h"
 
 #include <inttypes.h>
@@ -172,6 +173,39 @@ START_TEST(topics_grow_and_change_their_settings)
                      "UNKNOWN_TOPIC_OR_PARTITION: there is no topic 'u'");
     ck_assert_str_eq(alter("t", 0, "retention.ms", "1h", "retention.ms"),
                      "INVALID_CONFIG: retention.ms is named twice");
+}
+END_TEST
+
+/* Older brokers stop at a value in the metadata log that they cannot parse. */
+START_TEST(new_spellings_are_written_as_plain_numbers)
+{
+    static const char *const rows[][3] = {
+        {"retention.ms", "1w", "604800000"},   {"retention.ms", "5min", "300000"},
+        {"retention.ms", "+5", "5"},           {"retention.ms", "-1ms", "-1"},
+        {"retention.ms", "1h30m", "1h30m"},    {"retention.ms", "-1", "-1"},
+        {"retention.bytes", "1Mi", "1048576"}, {"retention.bytes", "-1B", "-1"},
+        {"retention.bytes", "1MiB", "1MiB"},   {"cleanup.policy", "delete", "delete"},
+    };
+
+    ck_assert_str_eq(create(&(struct wish){.name = "t"}), "OK");
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        Leat__AlterTopicRequest q = LEAT__ALTER_TOPIC_REQUEST__INIT;
+        Leat__ConfigEntry entry = LEAT__CONFIG_ENTRY__INIT, *set = &entry;
+        struct change c = change_of(&arena);
+        Leat__Metadata__Record *record;
+        int32_t total;
+
+        entry.key = (char *)rows[i][0];
+        entry.value = (char *)rows[i][1];
+        q.name = (char *)"t";
+        q.set = &set;
+        q.n_set = 1;
+        ck_assert(!change_alter(&c, &image, &rules, &q, &total));
+        record =
+            leat__metadata__record__unpack(NULL, c.records[0].len, c.records[0].data);
+        ck_assert_str_eq(record->topic_config->value, rows[i][2]);
+        leat__metadata__record__free_unpacked(record, NULL);
+    }
 }
 END_TEST
 
@@ -471,6 +505,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, topics_are_created_or_refused_with_a_sentence);
     tcase_add_test(tc, topics_grow_and_change_their_settings);
+    tcase_add_test(tc, new_spellings_are_written_as_plain_numbers);
     tcase_add_test(tc, lists_grow_and_shrink_by_items);
     tcase_add_test(tc, replaced_settings_are_all_that_is_left);
     tcase_add_test(tc, inherited_minimum_never_keeps_a_topic_from_being_made);

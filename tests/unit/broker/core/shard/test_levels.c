@@ -145,6 +145,21 @@ START_TEST(settings_for_all_are_known_to_all)
 }
 END_TEST
 
+START_TEST(settings_for_all_are_spelled_for_all)
+{
+    const struct image *image = fake_wire_node(w, 0)->image;
+
+    fake_wire_pose_as(w, -1);
+    set_for_all("retention.ms", "1w");
+    set_for_all("replica.fetch.bytes", "1Mi");
+    ck_assert_uint_eq(image->setting_count, 2);
+    for (size_t i = 0; i < image->setting_count; i++)
+        ck_assert_str_eq(image->settings[i].value,
+                         strcmp(image->settings[i].key, "retention.ms") == 0 ? "604800000"
+                                                                             : "1048576");
+}
+END_TEST
+
 static void upgrade(void)
 {
     Leat__UpgradeClusterRequest q = LEAT__UPGRADE_CLUSTER_REQUEST__INIT;
@@ -191,5 +206,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, restarted_process_is_let_in_each_time);
     tcase_add_test(tc, broker_keeps_no_new_setting_before_the_upgrade);
     tcase_add_test(tc, settings_for_all_are_known_to_all);
+    tcase_add_test(tc, settings_for_all_are_spelled_for_all);
     tcase_add_test(tc, retention_is_lenient_until_the_upgrade);
 }
