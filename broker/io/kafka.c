@@ -237,11 +237,15 @@ static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
     if (in.len < LENGTH)
         return 0;
     bytes = LENGTH + (size_t)load_u32(in.data);
-    if ((bytes < LENGTH + HEADER_MIN && !is_bare) || bytes - LENGTH > most(c)) {
-        connection_finish(c, c->state < CONNECTION_OPEN
-                                 ? "a request before the login is empty or too large; a "
-                                   "token may have 32 KiB"
-                                 : "a request is empty or larger than frame.bytes.max");
+    if (bytes < LENGTH + HEADER_MIN && !is_bare) {
+        connection_finish(c, "a request is shorter than a request header");
+        return 0;
+    }
+    if (bytes - LENGTH > most(c)) {
+        connection_finish(
+            c, c->state < CONNECTION_OPEN
+                   ? "a request before the login is too large; a token may have 32 KiB"
+                   : "a request is larger than frame.bytes.max");
         return 0;
     }
     if (in.len < bytes) {

@@ -55,7 +55,7 @@ DIFFERENT = {
     "kafka-configs --alter --entity-type groups": "groups have no settings of their own",
     "kafka-broker-api-versions": "shows that transactions and share groups are missing",
     "kafka-features": "shows one feature, the level of the cluster",
-    "kafka-metadata-quorum": "does not show the controllers' addresses",
+    "kafka-metadata-quorum $B describe --status": "the controllers' listener is called PLAINTEXT",
     "kafka-dump-log": "shows every record, then stumbles over the room that a running broker keeps "
                       "behind the last one",
     "kafka-transactions $B list": "there are no transactions",

@@ -22,6 +22,7 @@ struct kafka_client {
     struct arena newest; /* and the newest answer */
     const void *answer;
     unsigned asked, answered;
+    unsigned shard;
     bool is_encrypted;
     struct writer heard;
 };
@@ -47,6 +48,11 @@ void kafka_client_free(struct kafka_client *k)
 void kafka_client_encrypt(struct kafka_client *k)
 {
     k->is_encrypted = true;
+}
+
+void kafka_client_use_shard(struct kafka_client *k, unsigned shard)
+{
+    k->shard = shard;
 }
 
 struct arena *kafka_client_arena(struct kafka_client *k)
@@ -132,7 +138,7 @@ void kafka_client_ask(struct kafka_client *k, enum kafka_key key, int16_t versio
     r->arrived = fake_wire_now(k->wire);
     q->call = (struct kafka_call){
         .carrier = r, .api = api, .version = version, .body = decoded, .done = on_done};
-    kafka_request(fake_wire_node(k->wire, 0), &q->call, r->arrived);
+    kafka_request(fake_wire_node(k->wire, k->shard), &q->call, r->arrived);
 }
 
 const char *kafka_client_heard(struct kafka_client *k)

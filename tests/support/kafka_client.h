@@ -28,6 +28,9 @@ struct arena *kafka_client_arena(struct kafka_client *k);
 /* From now on nobody on the way can read what it asks. */
 void kafka_client_encrypt(struct kafka_client *k);
 
+/* The shard that its next requests arrive at; 0 at first. */
+void kafka_client_use_shard(struct kafka_client *k, unsigned shard);
+
 /* What was answered since the last call. */
 const char *kafka_client_heard(struct kafka_client *k);
 /* The newest answer, an api->response, until the next one; NULL if there was none. */

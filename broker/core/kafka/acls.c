@@ -26,12 +26,6 @@ static bool is_off(const struct kafka_call *c)
         (to)->permission = (uint8_t)(from)->permission;  \
     } while (0)
 
-static const char *sentence(const struct kafka_ask *a)
-{
-    return a->request.message != NULL ? a->request.message
-                                      : status_text(a->request.status);
-}
-
 /* ---- DescribeAcls --------------------------------------------------------------------
  */
 
@@ -75,7 +69,7 @@ static void on_described(struct kafka_call *c, struct kafka_ask *a)
 
     out->error = kafka_error(a->request.status);
     if (out->error)
-        out->error_message = sentence(a);
+        out->error_message = kafka_refusal_message(a);
     else
         tell_things(c, KAFKA_TOLD(Leat__DescribeAclsResponse, a), out);
     kafka_answer(c, out);

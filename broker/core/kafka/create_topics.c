@@ -18,9 +18,10 @@ enum { FOLLOWS_BROKER = -1 }; /* a number that the client leaves to us */
 /* ---- the question --------------------------------------------------------------------
  */
 
-/* Partitions may be named in any order, but all from 0 on must be there. */
-static bool assign(struct kafka_call *c, const struct kafka_create_topic *q,
-                   Leat__CreateTopicRequest *out)
+/* Partitions may be named in any order, but all from 0 on must be there. Returns
+ * why the assignment is refused, or NULL. */
+static const char *assign(struct kafka_call *c, const struct kafka_create_topic *q,
+                          Leat__CreateTopicRequest *out)
 {
     const size_t n = q->n_assignments;
 
@@ -30,15 +31,22 @@ static bool assign(struct kafka_call *c, const struct kafka_create_topic *q,
         const struct kafka_create_topic_assignment *a = &q->assignments[i];
         Leat__Replicas *to;
 
-        if (a->partition < 0 || (size_t)a->partition >= n || a->n_broker_ids == 0)
-            return false;
+        if (a->partition < 0 || (size_t)a->partition >= n)
+            return kafka_format(c,
+                                "the assignment names partition %d; its partitions must "
+                                "be numbered 0 to %zu",
+                                a->partition, n - 1);
+        if (a->n_broker_ids == 0)
+            return kafka_format(c, "the assignment has no broker for partition %d",
+                                a->partition);
         to = out->assignments[a->partition];
         if (to->n_brokers > 0)
-            return false;
+            return kafka_format(c, "the assignment names partition %d twice",
+                                a->partition);
         to->brokers = a->broker_ids;
         to->n_brokers = a->n_broker_ids;
     }
-    return true;
+    return NULL;
 }
 
 static enum status set_numbers(struct kafka_call *c, const struct kafka_create_topic *q,
@@ -48,13 +56,11 @@ static enum status set_numbers(struct kafka_call *c, const struct kafka_create_t
         q->partition_count != FOLLOWS_BROKER || q->replication_factor != FOLLOWS_BROKER;
 
     if (q->n_assignments > 0) {
-        *why = counted ? "give the numbers of partitions and replicas, or an assignment, "
-                         "not both"
-                       : "the assignment must name each partition from 0 on once, with "
-                         "at least one broker";
+        *why = "give the numbers of partitions and replicas, or an assignment, not both";
         if (counted)
             return STATUS_INVALID_REQUEST;
-        return assign(c, q, out) ? STATUS_OK : STATUS_INVALID_REPLICA_ASSIGNMENT;
+        *why = assign(c, q, out);
+        return *why != NULL ? STATUS_INVALID_REPLICA_ASSIGNMENT : STATUS_OK;
     }
     *why = "a topic has at least one partition";
     if (q->partition_count < 1 && q->partition_count != FOLLOWS_BROKER)
@@ -84,9 +90,10 @@ static enum status set_configs(struct kafka_call *c, const struct kafka_create_t
             &q->configs[q->n_configs - 1 - named[out->n_config].at];
         Leat__ConfigEntry *to = out->config[out->n_config];
 
-        *why = "a setting has no value";
-        if (from->value == NULL)
+        if (from->value == NULL) {
+            *why = kafka_format(c, "the setting '%.100s' has no value", from->name);
             return STATUS_INVALID_CONFIG;
+        }
         to->key = (char *)(uintptr_t)from->name;
         to->value = (char *)(uintptr_t)from->value;
     }

@@ -4,6 +4,8 @@
  * tools read everything, change one and write all back, so nothing may be missing. */
 #include "broker/core/kafka/settings.h"
 #include "broker/core/shard/node_state.h"
+#include "proto/base/check.h"
+#include "proto/base/map.h"
 #include "proto/base/name.h"
 
 #include <ctype.h>
@@ -218,22 +220,58 @@ static void describe(struct kafka_call *c,
     out->error_message = "unknown resource type";
 }
 
+/* Adds the keys of `more` to those of `to`; no keys mean all. `to` has room for
+ * `capacity` keys of its own, or 0 while it borrows those of the request. */
+static void configs_merge_keys(struct kafka_call *c,
+                               struct kafka_describe_configs_resource *to,
+                               size_t *capacity,
+                               const struct kafka_describe_configs_resource *more)
+{
+    const size_t count = to->n_keys + more->n_keys;
+
+    if (to->n_keys == 0 || more->n_keys == 0) {
+        to->n_keys = 0;
+        return;
+    }
+    if (count > *capacity) {
+        *capacity = 2 * count;
+        to->keys = memcpy(kafka_alloc(c, *capacity * sizeof *to->keys), to->keys,
+                          to->n_keys * sizeof *to->keys);
+    }
+    memcpy(to->keys + to->n_keys, more->keys, more->n_keys * sizeof *to->keys);
+    to->n_keys = count;
+}
+
+/* A resource that is named several times has one row, with the keys of all: a row for
+ * each would be far larger than the request. */
 KAFKA_HANDLER(describe_configs)
 {
     const struct kafka_describe_configs_request *q =
         KAFKA_BODY(describe_configs_request, c);
     struct kafka_describe_configs_response *a =
         KAFKA_ANSWER(describe_configs_response, c, 1);
-    const char **names = kafka_alloc(c, q->n_resources * sizeof *names);
-    const struct kafka_named *named;
-    size_t count = q->n_resources;
+    struct merged {
+        struct kafka_describe_configs_resource resource;
+        size_t capacity;
+    } *rows = kafka_alloc(c, q->n_resources * sizeof *rows);
+    struct map by_name;
 
-    for (size_t i = 0; i < count; i++)
-        names[i] = kafka_format(c, "%d %s", q->resources[i].type, q->resources[i].name);
-    named = kafka_rows_named(c, names, &count);
-    a->resources = KAFKA_ANSWER(describe_configs_result, c, count);
-    a->n_resources = count;
-    for (size_t i = 0; i < count; i++)
-        describe(c, &q->resources[named[i].at], i, &a->resources[i]);
+    map_init(&by_name);
+    for (size_t i = 0; i < q->n_resources; i++) {
+        const struct kafka_describe_configs_resource *r = &q->resources[i];
+        const struct bytes name = bytes_of(kafka_format(c, "%d %s", r->type, r->name));
+        struct merged *first = map_get(&by_name, name);
+
+        if (first != NULL) {
+            configs_merge_keys(c, &first->resource, &first->capacity, r);
+            continue;
+        }
+        rows[a->n_resources].resource = *r;
+        CHECK(map_put(&by_name, name, &rows[a->n_resources++])); /* as must_alloc */
+    }
+    map_release(&by_name);
+    a->resources = KAFKA_ANSWER(describe_configs_result, c, a->n_resources);
+    for (size_t i = 0; i < a->n_resources; i++)
+        describe(c, &rows[i].resource, i, &a->resources[i]);
     kafka_answer(c, a);
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 enum upgrade_type { UPGRADE = 1 };
+enum { WITHOUT_RESULTS = 2 }; /* from this version on there is only one error */
 
 struct updates {
     struct kafka_rows rows;
@@ -18,8 +19,13 @@ static void on_upgraded(struct kafka_call *c, struct kafka_ask *a)
 {
     struct updates *work = c->work;
     struct kafka_update_features_result *out = &work->results[a->index];
+    struct kafka_update_features_response *whole = work->rows.answer;
 
     out->error = kafka_change_error(a, &out->error_message);
+    if (c->version >= WITHOUT_RESULTS && !whole->error) {
+        whole->error = out->error;
+        whole->error_message = out->error_message;
+    }
     kafka_rows_go_on(c, &work->rows);
 }
 
@@ -28,8 +34,10 @@ static const char *objection(struct kafka_call *c, const struct kafka_feature_up
     if (strcmp(f->name, LEVEL_NAME) != 0)
         return kafka_format(c, "there is no feature %.100s here, only " LEVEL_NAME,
                             f->name);
-    if (f->max_level < LEVEL_OLDEST || (c->version >= 1 && f->upgrade_type != UPGRADE))
-        return "a feature level only rises";
+    if (f->max_level < LEVEL_OLDEST)
+        return LEVEL_NAME " cannot be disabled";
+    if (c->version >= 1 && f->upgrade_type != UPGRADE)
+        return "a feature level cannot be downgraded: the upgrade type must be 1";
     return NULL;
 }
 

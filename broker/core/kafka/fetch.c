@@ -71,8 +71,6 @@ static void tell_topic(struct kafka_call *c, const struct kafka_ask *a, size_t t
 {
     const struct kafka_fetch_topic *q =
         &((const struct fetching *)c->work)->question->topics[topic];
-    const bool is_nowhere = c->version >= KAFKA_FETCH_BY_ID &&
-                            image_topic_by_id(c->node->image, q->topic_id) == NULL;
     Leat__FetchResult refused = LEAT__FETCH_RESULT__INIT;
 
     refused.error = a->request.status;
@@ -87,8 +85,9 @@ static void tell_topic(struct kafka_call *c, const struct kafka_ask *a, size_t t
                  ? &refused
                  : KAFKA_TOLD(Leat__FetchResponse, a)->topics[topic]->partitions[i],
              loot, &out->partitions[i]);
-        if (is_nowhere && out->partitions[i].error == STATUS_UNKNOWN_TOPIC_OR_PARTITION)
-            out->partitions[i].error = STATUS_UNKNOWN_TOPIC_ID;
+        if (c->version >= KAFKA_FETCH_BY_ID)
+            out->partitions[i].error =
+                kafka_topic_id_error(c, out->partitions[i].error, q->topic_id);
         if (c->version >= TELLS_LEADER)
             out->partitions[i].current_leader =
                 kafka_leaders_tell(c, leaders, out->partitions[i].error, q->name,
@@ -161,8 +160,7 @@ static void ask_topic(struct kafka_call *c, const struct kafka_fetch_topic *in,
 {
     out->name = (char *)(uintptr_t)in->name;
     if (c->version >= KAFKA_FETCH_BY_ID)
-        out->topic_id =
-            (ProtobufCBinaryData){UUID_BYTES, (uint8_t *)(uintptr_t)in->topic_id.id};
+        out->topic_id = kafka_topic_id(&in->topic_id);
     out->partitions =
         KAFKA_NATIVES(Leat__FetchPartition, leat__fetch_partition, c, in->n_partitions);
     for (size_t i = 0; i < in->n_partitions; i++) {

@@ -3,6 +3,16 @@
  * OffsetCommit, OffsetFetch, OffsetDelete. */
 #include "broker/core/kafka/groups.h"
 
+#include "broker/core/metadata/image.h"
+#include "broker/core/shard/node_state.h"
+#include "proto/base/check.h"
+#include "proto/base/map.h"
+
+#include <string.h>
+
+/* From this version on OffsetCommit and OffsetFetch name topics by id. */
+enum { OFFSETS_BY_ID = 10 };
+
 /* ---- OffsetCommit --------------------------------------------------------------------
  */
 
@@ -32,6 +42,7 @@ static void on_committed(struct kafka_call *c, struct kafka_ask *a)
             KAFKA_ANSWER(offset_commit_partition_result, c, t->n_partitions);
 
         out->topics[i].name = t->name;
+        out->topics[i].topic_id = t->topic_id;
         out->topics[i].n_partitions = t->n_partitions;
         out->topics[i].partitions = rows;
         for (size_t k = 0; k < t->n_partitions; k++) {
@@ -39,6 +50,8 @@ static void on_committed(struct kafka_call *c, struct kafka_ask *a)
             rows[k].error = in != NULL
                                 ? kafka_group_error(in->topics[i]->partitions[k]->error)
                                 : whole_error(q, a->request.status);
+            if (c->version >= OFFSETS_BY_ID)
+                rows[k].error = kafka_topic_id_error(c, rows[k].error, t->topic_id);
         }
     }
     kafka_answer(c, out);
@@ -48,6 +61,8 @@ static void list_offsets(struct kafka_call *c, const struct kafka_offset_commit_
                          Leat__OffsetTopic *out)
 {
     out->name = kafka_text(t->name);
+    if (c->version >= OFFSETS_BY_ID)
+        out->topic_id = kafka_topic_id(&t->topic_id);
     out->n_partitions = t->n_partitions;
     out->partitions =
         KAFKA_NATIVES(Leat__OffsetPartition, leat__offset_partition, c, t->n_partitions);
@@ -89,6 +104,7 @@ struct lookup {
     struct kafka_offset_fetch_group_result *results;
     size_t count;
     size_t missing;
+    struct map names; /* copies of topic names by id, while the handler runs */
 };
 
 /* Nothing committed and no such topic are the same to Kafka: no offset. */
@@ -103,6 +119,8 @@ static void tell_offsets(struct kafka_call *c, const Leat__OffsetFetchResponse *
             KAFKA_ANSWER(offset_fetch_partition_result, c, t->n_partitions);
 
         out->topics[i].name = t->name;
+        if (t->topic_id.len == UUID_BYTES)
+            memcpy(out->topics[i].topic_id.id, t->topic_id.data, UUID_BYTES);
         out->topics[i].n_partitions = t->n_partitions;
         out->topics[i].partitions = rows;
         for (size_t k = 0; k < t->n_partitions; k++) {
@@ -114,6 +132,29 @@ static void tell_offsets(struct kafka_call *c, const Leat__OffsetFetchResponse *
             rows[k].metadata = t->partitions[k]->any_metadata.len > 0
                                    ? kafka_bytes(t->partitions[k]->any_metadata)
                                    : bytes_of(t->partitions[k]->metadata);
+        }
+    }
+}
+
+/* The coordinator was asked by name. If it found no topic with the requested id, the rows
+ * get an error: its offsets would be those of a topic that was created again, and "no
+ * offset" would reset a consumer. */
+static void offset_fetch_check_ids(const struct kafka_offset_fetch_group *q,
+                                   struct kafka_offset_fetch_group_result *out)
+{
+    for (size_t i = 0; i < q->n_topics; i++) {
+        struct kafka_offset_fetch_topic_result *t = &out->topics[i];
+
+        if (!uuid_is_zero(t->topic_id) && uuid_equal(t->topic_id, q->topics[i].topic_id))
+            continue;
+        t->topic_id = q->topics[i].topic_id;
+        for (size_t k = 0; k < t->n_partitions; k++) {
+            struct kafka_offset_fetch_partition_result *row = &t->partitions[k];
+
+            row->offset = row->leader_epoch = -1;
+            row->metadata = bytes_of("");
+            if (!row->error)
+                row->error = STATUS_UNKNOWN_TOPIC_ID;
         }
     }
 }
@@ -132,6 +173,7 @@ static void tell_none(struct kafka_call *c, const struct kafka_offset_fetch_grou
             KAFKA_ANSWER(offset_fetch_partition_result, c, t->n_partitions);
 
         out->topics[i].name = t->name;
+        out->topics[i].topic_id = t->topic_id;
         out->topics[i].n_partitions = t->n_partitions;
         out->topics[i].partitions = rows;
         for (size_t k = 0; k < t->n_partitions; k++) {
@@ -170,8 +212,33 @@ static void on_offsets(struct kafka_call *c, struct kafka_ask *a)
         tell_none(c, &l->groups[a->index], out);
     else
         tell_offsets(c, KAFKA_TOLD(Leat__OffsetFetchResponse, a), out);
+    if (!a->request.status && c->version >= OFFSETS_BY_ID)
+        offset_fetch_check_ids(&l->groups[a->index], out);
     if (--l->missing == 0)
         tell_all(c);
+}
+
+/* The name by which the coordinator is asked, and authorizes; "" for an unknown id. Each
+ * name is copied once, however often the request repeats its id. */
+static char *offset_fetch_topic_name(struct kafka_call *c,
+                                     const struct kafka_offset_fetch_topic *q)
+{
+    const struct bytes key = {q->topic_id.id, UUID_BYTES};
+    struct lookup *l = c->work;
+    const struct topic *topic;
+    char *name;
+
+    if (c->version < OFFSETS_BY_ID)
+        return kafka_text(q->name);
+    topic = image_topic_by_id(c->node->image, q->topic_id);
+    if (topic == NULL)
+        return kafka_text("");
+    name = map_get(&l->names, key);
+    if (name == NULL) {
+        name = kafka_format(c, "%s", topic->name);
+        CHECK(map_put(&l->names, key, name)); /* as must_alloc */
+    }
+    return name;
 }
 
 static void ask_offsets(struct kafka_call *c, size_t index)
@@ -186,7 +253,7 @@ static void ask_offsets(struct kafka_call *c, size_t index)
     m->topics =
         KAFKA_NATIVES(Leat__TopicPartitions, leat__topic_partitions, c, g->n_topics);
     for (size_t i = 0; i < g->n_topics; i++) {
-        m->topics[i]->topic = kafka_text(g->topics[i].name);
+        m->topics[i]->topic = offset_fetch_topic_name(c, &g->topics[i]);
         m->topics[i]->partitions = g->topics[i].partitions;
         m->topics[i]->n_partitions = g->topics[i].n_partitions;
     }
@@ -219,6 +286,7 @@ KAFKA_HANDLER(offset_fetch)
     l->count = several ? q->n_groups : 1;
     l->groups = several ? q->groups : only_group(c, q);
     l->results = KAFKA_ANSWER(offset_fetch_group_result, c, l->count);
+    map_init(&l->names);
     for (size_t i = 0; i < l->count; i++) {
         l->results[i].group_id = l->groups[i].group_id;
         /* Null asks for everything, nothing for nothing. */
@@ -227,6 +295,7 @@ KAFKA_HANDLER(offset_fetch)
             ask_offsets(c, i);
         }
     }
+    map_release(&l->names);
     if (l->missing == 0)
         tell_all(c);
 }

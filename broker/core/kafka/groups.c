@@ -306,6 +306,8 @@ static void describe_group(struct kafka_call *c, const Leat__GroupInfo *g,
         describe_member(c, g, g->members[out->n_members], &out->members[out->n_members]);
 }
 
+enum { MISSING_IS_ERROR = 6 }; /* version */
+
 /* To Kafka a group that does not exist is one that is dead, and so is one that cannot. */
 static void on_described(struct kafka_call *c, struct kafka_ask *a)
 {
@@ -323,12 +325,17 @@ static void on_described(struct kafka_call *c, struct kafka_ask *a)
         int status = in != NULL ? in->groups[i]->error : (int)a->request.status;
 
         g->group_id = q->groups[i];
-        if (status == STATUS_GROUP_NOT_FOUND || status == STATUS_INVALID_GROUP)
-            g->state = "Dead";
-        else if (status)
-            g->error = kafka_group_error(status);
+        g->error = kafka_named_group_error(status);
+        if (status)
+            g->error_message =
+                in != NULL ? status_text((enum status)status) : kafka_refusal_message(a);
         else
             describe_group(c, in->groups[i], g);
+        if (g->error == STATUS_GROUP_NOT_FOUND) {
+            g->state = "Dead";
+            if (c->version < MISSING_IS_ERROR)
+                g->error = STATUS_OK;
+        }
         if (q->include_authorized_operations && !status)
             g->authorized_operations = kafka_operations(c, ACL_GROUP, q->groups[i]);
     }
@@ -367,28 +374,33 @@ static void on_deleted(struct kafka_call *c, struct kafka_ask *a)
     struct removal *r = c->work;
 
     r->out->groups[a->index].error = kafka_named_group_error(a->request.status);
+    r->out->groups[a->index].error_message = kafka_refusal_message(a);
     if (--r->missing == 0)
         kafka_answer(c, r->out);
 }
 
+/* A group that is named twice has one row: a second one would say that it is not found.
+ */
 KAFKA_HANDLER(delete_groups)
 {
     const struct kafka_delete_groups_request *q = KAFKA_BODY(delete_groups_request, c);
     struct removal *r = c->work = kafka_alloc(c, sizeof *r);
+    const struct kafka_named *named;
+    size_t count = q->n_groups;
 
     if (q->n_groups > KAFKA_GROUP_ROWS_MAX) {
         kafka_hang_up(c, "the request names too many groups");
         return;
     }
+    named = kafka_rows_named(c, q->groups, &count);
     r->out = KAFKA_ANSWER(delete_groups_response, c, 1);
-    r->out->n_groups = r->missing = q->n_groups;
-    r->out->groups = KAFKA_ANSWER(delete_group_result, c, q->n_groups);
-    for (size_t i = 0; i < q->n_groups; i++) {
+    r->out->n_groups = r->missing = count;
+    r->out->groups = KAFKA_ANSWER(delete_group_result, c, count);
+    for (size_t i = 0; i < count; i++) {
         Leat__GroupDeleteRequest *m =
             KAFKA_NATIVE(Leat__GroupDeleteRequest, leat__group_delete_request, c);
 
-        r->out->groups[i].group_id = q->groups[i];
-        m->group = kafka_text(q->groups[i]);
+        r->out->groups[i].group_id = m->group = kafka_text(q->groups[named[i].at]);
         kafka_ask(c, RPC_GROUP_DELETE, &m->base, on_deleted)->index = i;
     }
     if (q->n_groups == 0)

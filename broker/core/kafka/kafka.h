@@ -172,6 +172,19 @@ int16_t kafka_change_error(const struct kafka_ask *a, const char **message);
  * there: Java's consumer at LEADER_NOT_AVAILABLE, old versions at STORAGE_FAILED. */
 int16_t kafka_record_error(int status, bool knows_storage);
 
+/* For a topic that was named by its id: UNKNOWN_TOPIC_OR_PARTITION becomes
+ * UNKNOWN_TOPIC_ID unless a topic has that id. Other errors are returned unchanged. */
+int16_t kafka_topic_id_error(const struct kafka_call *c, int16_t error, struct uuid id);
+
+/* A topic id as a field of a native request, which borrows it. */
+static inline ProtobufCBinaryData kafka_topic_id(const struct uuid *id)
+{
+    return (ProtobufCBinaryData){UUID_BYTES, (uint8_t *)(uintptr_t)id->id};
+}
+
+/* The message of a refused native request; NULL if it succeeded. */
+const char *kafka_refusal_message(const struct kafka_ask *a);
+
 /* By what Metadata told: is the broker up, and which of a partition's replicas are not?
  */
 bool kafka_is_up(const Leat__MetadataResponse *in, int32_t node_id);

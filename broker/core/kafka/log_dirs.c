@@ -2,6 +2,7 @@
  *
  * DescribeLogDirs: what lies on this broker's disk. It has one directory. */
 #include "broker/core/kafka/kafka.h"
+#include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/node_state.h"
 
@@ -33,6 +34,7 @@ static void on_logs(struct kafka_call *c, struct kafka_ask *a)
         KAFKA_BODY(describe_log_dirs_request, c);
     struct kafka_describe_log_dirs_response *out =
         KAFKA_ANSWER(describe_log_dirs_response, c, 1);
+    const struct image_broker *self = image_broker(c->node->image, c->node->o.node_id);
     const Leat__DescribeLogsResponse *in;
     struct kafka_log_dir *dir;
 
@@ -45,6 +47,7 @@ static void on_logs(struct kafka_call *c, struct kafka_ask *a)
     dir = out->dirs = KAFKA_ANSWER(log_dir, c, 1);
     out->n_dirs = 1;
     dir->path = config_text(c->node->o.config, CONFIG_DATA);
+    dir->is_cordoned = self != NULL && self->draining; /* it gets no new replicas */
     if (in->disk_bytes > 0) {
         dir->total_bytes = (int64_t)in->disk_bytes;
         dir->usable_bytes = (int64_t)in->free_bytes;

@@ -4,7 +4,9 @@
  * way, if the broker's settings and the client allow it: the client finds them finished,
  * where Kafka's brokers would have it ask again. */
 #include "broker/core/kafka/kafka.h"
+#include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/addresses.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/threshold.h"
 
@@ -305,6 +307,26 @@ static enum status judge_type(int8_t type)
                                  : STATUS_UNSUPPORTED_ENDPOINT_TYPE;
 }
 
+/* Metadata leaves out fenced brokers. `out` has room for all of the image's. */
+static void cluster_add_fenced(struct kafka_call *c, const Leat__MetadataResponse *in,
+                               struct kafka_describe_cluster_response *out)
+{
+    const struct image *image = c->node->image;
+
+    for (size_t i = 0; i < image->broker_count; i++) {
+        const struct image_broker *b = &image->brokers[i];
+        const struct endpoint *at = address_of(c->node, b, c->carrier->listener);
+
+        if (b->state == BROKER_FENCED && !kafka_is_up(in, b->node_id))
+            out->brokers[out->n_brokers++] = (struct kafka_cluster_broker){
+                .node_id = b->node_id,
+                .host = kafka_format(c, "%s", at->host),
+                .port = at->port,
+                .rack = b->rack[0] != '\0' ? kafka_format(c, "%s", b->rack) : NULL,
+                .is_fenced = true};
+    }
+}
+
 static void on_cluster(struct kafka_call *c, struct kafka_ask *a)
 {
     const Leat__MetadataResponse *in = told(a);
@@ -316,13 +338,16 @@ static void on_cluster(struct kafka_call *c, struct kafka_ask *a)
     out->error = kafka_error(a->request.status);
     out->cluster_id = kafka_cluster_id(c);
     out->controller_id = brokers.controller_id;
-    out->brokers = KAFKA_ANSWER(cluster_broker, c, brokers.n_brokers);
+    out->brokers =
+        KAFKA_ANSWER(cluster_broker, c, brokers.n_brokers + c->node->image->broker_count);
     for (; out->n_brokers < brokers.n_brokers; out->n_brokers++) {
         const struct kafka_metadata_broker *b = &brokers.brokers[out->n_brokers];
 
         out->brokers[out->n_brokers] =
-            (struct kafka_cluster_broker){b->node_id, b->host, b->port, b->rack};
+            (struct kafka_cluster_broker){b->node_id, b->host, b->port, b->rack, false};
     }
+    if (!out->error && KAFKA_BODY(describe_cluster_request, c)->include_fenced_brokers)
+        cluster_add_fenced(c, in, out);
     if (KAFKA_BODY(describe_cluster_request, c)->include_authorized_operations)
         out->authorized_operations = kafka_operations(c, ACL_CLUSTER, ACL_CLUSTER_NAME);
     kafka_answer(c, out);

@@ -9,39 +9,55 @@
  */
 
 enum { OLDEST_MESSAGE = 14 }; /* bytes behind the length */
+enum { PRODUCE_BY_ID = 13 };  /* from this version on topics are named by id */
+
+struct refusal {
+    int16_t error;
+    const char *message;
+};
 
 /* What is no batch, or one that does not belong here, is told as Kafka tells it: after
  * CORRUPT_MESSAGE clients try again, after the others they do not. OK for the rest, of
  * which the leader judges. */
-static int16_t refusal(const struct kafka_produce_partition *p)
+static struct refusal refusal(const struct kafka_produce_partition *p)
 {
+    static const struct refusal short_header = {
+        STATUS_INVALID_RECORD, "the records end inside the batch header"};
     const struct bytes data = p->records.in;
     int32_t length;
 
+    if (data.len == 0)
+        return (struct refusal){STATUS_INVALID_RECORD,
+                                "the request has no records for the partition"};
     if (data.len < BATCH_LENGTH_OVERHEAD)
-        return STATUS_INVALID_RECORD;
+        return short_header;
     length = (int32_t)load_u32(data.data + BATCH_AT_LENGTH);
     if (length < OLDEST_MESSAGE)
-        return STATUS_CORRUPT_MESSAGE;
+        return (struct refusal){STATUS_CORRUPT_MESSAGE,
+                                "the batch's length field is too small for a header"};
     if (data.len <= BATCH_AT_MAGIC)
-        return STATUS_INVALID_RECORD;
+        return short_header;
     if (data.data[BATCH_AT_MAGIC] > BATCH_MAGIC)
-        return STATUS_CORRUPT_MESSAGE;
-    if (data.data[BATCH_AT_MAGIC] < BATCH_MAGIC ||
-        (size_t)length + BATCH_LENGTH_OVERHEAD > data.len)
-        return STATUS_INVALID_RECORD;
-    return load_u16(data.data + BATCH_AT_ATTRIBUTES) & BATCH_TRANSACTIONAL
-               ? STATUS_TRANSACTIONS_NOT_ALLOWED
-               : STATUS_OK;
+        return (struct refusal){STATUS_CORRUPT_MESSAGE,
+                                "the batch has an unknown format version"};
+    if (data.data[BATCH_AT_MAGIC] < BATCH_MAGIC)
+        return (struct refusal){
+            STATUS_INVALID_RECORD,
+            "message formats 0 and 1 are not supported: use format version 2"};
+    if ((size_t)length + BATCH_LENGTH_OVERHEAD > data.len)
+        return (struct refusal){STATUS_INVALID_RECORD,
+                                "the batch is shorter than its length field says"};
+    if (load_u16(data.data + BATCH_AT_ATTRIBUTES) & BATCH_TRANSACTIONAL)
+        return (struct refusal){STATUS_TRANSACTIONS_NOT_ALLOWED,
+                                "transactions are not supported"};
+    return (struct refusal){STATUS_OK, NULL};
 }
 
-static void tell_refusal(int16_t error, struct kafka_produce_partition_result *out)
+static void tell_refusal(struct refusal why, struct kafka_produce_partition_result *out)
 {
-    out->error = error;
+    out->error = why.error;
     out->base_offset = -1;
-    out->error_message = error == STATUS_TRANSACTIONS_NOT_ALLOWED
-                             ? "transactions are not supported"
-                             : "the records must be one whole batch of format version 2";
+    out->error_message = why.message;
 }
 
 /* ---- the answer ----------------------------------------------------------------------
@@ -100,6 +116,7 @@ static void tell_topic(struct kafka_call *c, const struct kafka_ask *a, size_t t
     refused.error = a->request.status;
     refused.base_offset = refused.log_start = -1;
     out->name = q->name;
+    out->topic_id = q->topic_id;
     out->partitions = KAFKA_ANSWER(produce_partition_result, c, q->n_partitions);
     for (size_t i = 0; i < q->n_partitions; i++) {
         struct kafka_produce_partition_result *result = &out->partitions[i];
@@ -111,12 +128,16 @@ static void tell_topic(struct kafka_call *c, const struct kafka_ask *a, size_t t
         result->partition = q->partitions[i].partition;
         /* A partition that is not there comes first, and so does a wrong request. */
         if (a->request.status || told->error != STATUS_INVALID_RECORD ||
-            !refusal(&q->partitions[i]))
+            !refusal(&q->partitions[i]).error)
             tell(c, told, result);
         else
             tell_refusal(refusal(&q->partitions[i]), result);
-        result->current_leader = kafka_leaders_tell(c, leaders, result->error, q->name,
-                                                    NULL, q->partitions[i].partition);
+        if (c->version >= PRODUCE_BY_ID)
+            result->error = kafka_topic_id_error(c, result->error, q->topic_id);
+        if (result->error == STATUS_UNKNOWN_TOPIC_ID)
+            result->error_message = status_text(STATUS_UNKNOWN_TOPIC_ID);
+        result->current_leader = kafka_leaders_tell(
+            c, leaders, result->error, q->name, &q->topic_id, q->partitions[i].partition);
     }
     out->n_partitions = q->n_partitions;
 }
@@ -166,6 +187,8 @@ static struct bytes *ask_topic(struct kafka_call *c, const struct kafka_produce_
                                struct bytes *batches, Leat__ProduceTopic *out)
 {
     out->name = (char *)(uintptr_t)in->name;
+    if (c->version >= PRODUCE_BY_ID)
+        out->topic_id = kafka_topic_id(&in->topic_id);
     out->partitions = KAFKA_NATIVES(Leat__ProducePartition, leat__produce_partition, c,
                                     in->n_partitions);
     for (size_t i = 0; i < in->n_partitions; i++) {
@@ -174,7 +197,7 @@ static struct bytes *ask_topic(struct kafka_call *c, const struct kafka_produce_
         /* Only native clients may leave the choice to the broker. */
         out->partitions[i]->partition =
             in->partitions[i].partition >= 0 ? in->partitions[i].partition : INT32_MAX;
-        if (refusal(&in->partitions[i]))
+        if (refusal(&in->partitions[i]).error)
             continue;
         out->partitions[i]->batch_bytes = (uint32_t)records.len;
         *batches++ = records;

@@ -4,6 +4,10 @@
  * that are wanted (Alter) and under way (ListPartitionReassignments). */
 #include "broker/core/kafka/kafka.h"
 
+#include "broker/core/metadata/elect.h"
+#include "broker/core/metadata/image.h"
+#include "broker/core/shard/node_state.h"
+
 #include <string.h>
 
 /* ---- ElectLeaders --------------------------------------------------------------------
@@ -43,24 +47,14 @@ static void tell_elections(struct kafka_call *c, const Leat__ElectLeadersRespons
     }
 }
 
-static void on_elected(struct kafka_call *c, struct kafka_ask *a)
-{
-    struct kafka_elect_leaders_response *out = KAFKA_ANSWER(elect_leaders_response, c, 1);
-    const char *message;
-
-    out->error = kafka_change_error(a, &message);
-    if (!out->error)
-        tell_elections(c, KAFKA_TOLD(Leat__ElectLeadersResponse, a), out);
-    kafka_answer(c, out);
-}
-
-/* The same for each partition that was asked for. */
-static void refuse_elections(struct kafka_call *c,
+/* The error for each partition of the request, too: version 0 has no other place for it.
+ * Only the first row has the message, which is far larger than a row of the request. */
+static void refuse_elections(struct kafka_call *c, int16_t error, const char *message,
                              struct kafka_elect_leaders_response *out)
 {
     const struct kafka_elect_leaders_request *in = KAFKA_BODY(elect_leaders_request, c);
 
-    out->error = STATUS_INVALID_REQUEST;
+    out->error = error;
     out->topics = KAFKA_ANSWER(elect_leaders_topic_result, c, in->n_topics);
     for (; out->n_topics < in->n_topics; out->n_topics++) {
         const struct kafka_elect_leaders_topic *from = &in->topics[out->n_topics];
@@ -69,12 +63,26 @@ static void refuse_elections(struct kafka_call *c,
         to->name = from->name;
         to->partitions =
             KAFKA_ANSWER(elect_leaders_partition_result, c, from->n_partitions);
-        for (; to->n_partitions < from->n_partitions; to->n_partitions++)
+        for (; to->n_partitions < from->n_partitions; to->n_partitions++) {
             to->partitions[to->n_partitions] =
                 (struct kafka_elect_leaders_partition_result){
-                    from->partitions[to->n_partitions], STATUS_INVALID_REQUEST,
-                    "the election type must be 0 (preferred) or 1 (unclean)"};
+                    from->partitions[to->n_partitions], error, message};
+            message = NULL;
+        }
     }
+}
+
+static void on_elected(struct kafka_call *c, struct kafka_ask *a)
+{
+    struct kafka_elect_leaders_response *out = KAFKA_ANSWER(elect_leaders_response, c, 1);
+    const char *message = NULL;
+    const int16_t error = kafka_change_error(a, &message);
+
+    if (error)
+        refuse_elections(c, error, message, out);
+    else
+        tell_elections(c, KAFKA_TOLD(Leat__ElectLeadersResponse, a), out);
+    kafka_answer(c, out);
 }
 
 KAFKA_HANDLER(elect_leaders)
@@ -85,7 +93,8 @@ KAFKA_HANDLER(elect_leaders)
         KAFKA_NATIVE(Leat__ElectLeadersRequest, leat__elect_leaders_request, c);
 
     if (in->election_type != PREFERRED && in->election_type != UNCLEAN)
-        refuse_elections(c, out);
+        refuse_elections(c, STATUS_INVALID_REQUEST,
+                         "the election type must be 0 (preferred) or 1 (unclean)", out);
     /* Null is all topics, as an empty list is to us; an empty one is none. */
     if (out->error || (in->n_topics == 0 && !in->topics_is_null)) {
         kafka_answer(c, out);
@@ -109,39 +118,95 @@ KAFKA_HANDLER(elect_leaders)
 /* ---- AlterPartitionReassignments -----------------------------------------------------
  */
 
+/* Rows that have an error already were not sent to the controller. A refusal of the whole
+ * request replaces that error, so that an unauthorized client learns nothing from it. */
 static void on_moved(struct kafka_call *c, struct kafka_ask *a)
 {
-    const struct kafka_alter_partition_reassignments_request *q =
-        KAFKA_BODY(alter_partition_reassignments_request, c);
-    struct kafka_alter_partition_reassignments_response *out =
-        KAFKA_ANSWER(alter_partition_reassignments_response, c, 1);
-    Leat__PartitionOutcome *const *in;
+    struct kafka_alter_partition_reassignments_response *out = c->work;
+    size_t sent = 0;
 
     out->error = kafka_change_error(a, &out->error_message);
-    if (out->error) {
-        kafka_answer(c, out);
+    for (size_t t = 0; t < out->n_topics; t++)
+        for (size_t i = 0; i < out->topics[t].n_partitions; i++) {
+            struct kafka_reassign_partition_result *row = &out->topics[t].partitions[i];
+
+            if (out->error) {
+                row->error = out->error;
+                row->error_message = NULL;
+            } else if (!row->error) {
+                const Leat__PartitionOutcome *in =
+                    KAFKA_TOLD(Leat__MovePartitionsResponse, a)->outcomes[sent++];
+
+                row->error = kafka_error(in->error);
+                row->error_message = in->error ? in->error_message : NULL;
+            }
+        }
+    kafka_answer(c, out);
+}
+
+/* For a move that must not change the replication factor. This broker's metadata may lag,
+ * so the move carries the replicas that were counted, and the controller refuses it if
+ * they have changed. */
+static void reassign_keep_replication_factor(struct kafka_call *c,
+                                             Leat__PartitionMove *move,
+                                             struct kafka_reassign_partition_result *row)
+{
+    const struct topic *topic = image_topic(c->node->image, bytes_of(move->topic));
+    int32_t replicas[PARTITION_REPLICAS_MAX];
+    size_t count;
+
+    if (topic == NULL || move->partition < 0 ||
+        move->partition >= topic->partition_count) {
+        row->error = STATUS_UNKNOWN_TOPIC_OR_PARTITION;
+        row->error_message = "there is no such partition";
         return;
     }
-    in = KAFKA_TOLD(Leat__MovePartitionsResponse, a)->outcomes;
-    out->topics = KAFKA_ANSWER(reassign_topic_result, c, q->n_topics);
-    for (; out->n_topics < q->n_topics; out->n_topics++) {
-        const struct kafka_reassign_topic *topic = &q->topics[out->n_topics];
-        struct kafka_reassign_topic_result *to = &out->topics[out->n_topics];
-
-        to->name = topic->name;
-        to->partitions = KAFKA_ANSWER(reassign_partition_result, c, topic->n_partitions);
-        for (; to->n_partitions < topic->n_partitions; to->n_partitions++, in++)
-            to->partitions[to->n_partitions] = (struct kafka_reassign_partition_result){
-                (*in)->partition, kafka_error((*in)->error),
-                (*in)->error ? (*in)->error_message : NULL};
+    count = reassign_target(&topic->partitions[move->partition], replicas);
+    if (count != move->n_replicas) {
+        row->error = STATUS_INVALID_REPLICATION_FACTOR;
+        row->error_message =
+            "the move changes the replication factor, which the request disallows";
+        return;
     }
-    kafka_answer(c, out);
+    move->expected_replicas = memcpy(kafka_alloc(c, count * sizeof *replicas), replicas,
+                                     count * sizeof *replicas);
+    move->n_expected_replicas = count;
+}
+
+/* Adds the topic's moves to `q`, and its rows to the response. */
+static void reassign_add_topic(struct kafka_call *c,
+                               const struct kafka_reassign_topic *topic,
+                               Leat__MovePartitionsRequest *q,
+                               struct kafka_reassign_topic_result *out)
+{
+    const bool allows_change = KAFKA_BODY(alter_partition_reassignments_request, c)
+                                   ->allow_replication_factor_change;
+
+    out->name = topic->name;
+    out->n_partitions = topic->n_partitions;
+    out->partitions = KAFKA_ANSWER(reassign_partition_result, c, topic->n_partitions);
+    for (size_t i = 0; i < topic->n_partitions; i++) {
+        const struct kafka_reassign_partition *p = &topic->partitions[i];
+        Leat__PartitionMove *move = q->moves[q->n_moves];
+
+        move->topic = (char *)(uintptr_t)topic->name;
+        move->partition = out->partitions[i].partition = p->partition;
+        move->replicas = p->replicas;
+        move->n_replicas = p->n_replicas;
+        move->cancel = p->replicas_is_null;
+        if (!allows_change && !move->cancel)
+            reassign_keep_replication_factor(c, move, &out->partitions[i]);
+        if (!out->partitions[i].error)
+            q->n_moves++;
+    }
 }
 
 KAFKA_HANDLER(alter_partition_reassignments)
 {
     const struct kafka_alter_partition_reassignments_request *in =
         KAFKA_BODY(alter_partition_reassignments_request, c);
+    struct kafka_alter_partition_reassignments_response *out = c->work =
+        KAFKA_ANSWER(alter_partition_reassignments_response, c, 1);
     Leat__MovePartitionsRequest *q =
         KAFKA_NATIVE(Leat__MovePartitionsRequest, leat__move_partitions_request, c);
     size_t count = 0;
@@ -149,20 +214,11 @@ KAFKA_HANDLER(alter_partition_reassignments)
     for (size_t t = 0; t < in->n_topics; t++)
         count += in->topics[t].n_partitions;
     q->moves = KAFKA_NATIVES(Leat__PartitionMove, leat__partition_move, c, count);
-    for (size_t t = 0; t < in->n_topics; t++) {
-        const struct kafka_reassign_topic *topic = &in->topics[t];
-
-        for (size_t i = 0; i < topic->n_partitions; i++) {
-            const struct kafka_reassign_partition *p = &topic->partitions[i];
-            Leat__PartitionMove *move = q->moves[q->n_moves++];
-
-            move->topic = (char *)(uintptr_t)topic->name;
-            move->partition = p->partition;
-            move->replicas = p->replicas;
-            move->n_replicas = p->n_replicas;
-            move->cancel = p->replicas_is_null;
-        }
-    }
+    out->allow_replication_factor_change = in->allow_replication_factor_change;
+    out->topics = KAFKA_ANSWER(reassign_topic_result, c, in->n_topics);
+    for (; out->n_topics < in->n_topics; out->n_topics++)
+        reassign_add_topic(c, &in->topics[out->n_topics], q, &out->topics[out->n_topics]);
+    /* Even without moves: the request has to be authorized. */
     kafka_ask(c, RPC_MOVE_PARTITIONS, &q->base, on_moved);
 }
 
@@ -195,21 +251,49 @@ static void tell_moving(struct kafka_call *c, const Leat__TopicInfo *in,
     out->n_topics += topic->n_partitions > 0;
 }
 
+/* Kafka repeats the requested partitions, without replicas. */
+static void reassignments_refuse_list(struct kafka_call *c, int16_t error,
+                                      const char *message)
+{
+    const struct kafka_list_partition_reassignments_request *q =
+        KAFKA_BODY(list_partition_reassignments_request, c);
+    struct kafka_list_partition_reassignments_response *out =
+        KAFKA_ANSWER(list_partition_reassignments_response, c, 1);
+
+    out->error = error;
+    out->error_message = message;
+    out->topics = KAFKA_ANSWER(reassigning_topic, c, q->n_topics);
+    for (; out->n_topics < q->n_topics; out->n_topics++) {
+        const struct kafka_list_reassignments_topic *from = &q->topics[out->n_topics];
+        struct kafka_reassigning_topic *to = &out->topics[out->n_topics];
+
+        to->name = from->name;
+        to->partitions = KAFKA_ANSWER(reassigning_partition, c, from->n_partitions);
+        for (; to->n_partitions < from->n_partitions; to->n_partitions++)
+            to->partitions[to->n_partitions].partition =
+                from->partitions[to->n_partitions];
+    }
+    kafka_answer(c, out);
+}
+
 static void on_listed(struct kafka_call *c, struct kafka_ask *a)
 {
     const struct kafka_list_partition_reassignments_request *q =
         KAFKA_BODY(list_partition_reassignments_request, c);
     struct kafka_list_partition_reassignments_response *out =
         KAFKA_ANSWER(list_partition_reassignments_response, c, 1);
+    const char *message = NULL;
+    const int16_t error = kafka_change_error(a, &message);
     const Leat__MetadataResponse *in;
 
-    out->error = kafka_change_error(a, &out->error_message);
-    if (!out->error) {
-        in = KAFKA_TOLD(Leat__MetadataResponse, a);
-        out->topics = KAFKA_ANSWER(reassigning_topic, c, in->n_topics);
-        for (size_t i = 0; i < in->n_topics; i++)
-            tell_moving(c, in->topics[i], q->topics_is_null ? NULL : &q->topics[i], out);
+    if (error) {
+        reassignments_refuse_list(c, error, message);
+        return;
     }
+    in = KAFKA_TOLD(Leat__MetadataResponse, a);
+    out->topics = KAFKA_ANSWER(reassigning_topic, c, in->n_topics);
+    for (size_t i = 0; i < in->n_topics; i++)
+        tell_moving(c, in->topics[i], q->topics_is_null ? NULL : &q->topics[i], out);
     kafka_answer(c, out);
 }
 
@@ -220,13 +304,9 @@ KAFKA_HANDLER(list_partition_reassignments)
     Leat__MetadataRequest *q =
         KAFKA_NATIVE(Leat__MetadataRequest, leat__metadata_request, c);
     const int16_t refusal = kafka_may_cluster(c);
-    struct kafka_list_partition_reassignments_response *out;
 
     if (refusal) {
-        out = KAFKA_ANSWER(list_partition_reassignments_response, c, 1);
-        out->error = refusal;
-        out->error_message = status_text((enum status)refusal);
-        kafka_answer(c, out);
+        reassignments_refuse_list(c, refusal, status_text((enum status)refusal));
         return;
     }
     q->all_topics = in->topics_is_null;

@@ -40,8 +40,10 @@ static const char *objection(const struct deletion *d, size_t i)
 {
     const struct kafka_delete_topic_result *row = &d->answer.topics[i];
 
-    if ((row->name != NULL) == has_id(row))
-        return "a topic is named by its name or by its id, not by both or neither";
+    if (row->name != NULL && has_id(row))
+        return "the topic has both a name and an id: give only one";
+    if (row->name == NULL && !has_id(row))
+        return "the topic has neither a name nor an id";
     return d->named[i].twice ? "the topic is named twice" : NULL;
 }
 

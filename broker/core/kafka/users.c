@@ -49,6 +49,14 @@ static void on_described(struct kafka_call *c, struct kafka_ask *a)
                     .error_message = status_text(STATUS_DUPLICATE_RESOURCE)};
         }
         out->n_results = in->n_users;
+    } else {
+        const struct kafka_describe_user_scram_credentials_request *q =
+            KAFKA_BODY(describe_user_scram_credentials_request, c);
+
+        out->results = KAFKA_ANSWER(scram_user, c, q->n_users);
+        for (; out->n_results < q->n_users; out->n_results++)
+            out->results[out->n_results] = (struct kafka_scram_user){
+                .user = q->users[out->n_results].name, .error = out->error};
     }
     kafka_answer(c, out);
 }

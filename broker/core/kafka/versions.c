@@ -18,7 +18,23 @@ static bool is_software_name(const char *text)
            strchr(letters + 2, text[len - 1]);
 }
 
-static enum status judge(const struct kafka_call *c)
+/* Only Kafka's protocol has this error: the client returns to its bootstrap servers. */
+enum { REBOOTSTRAP_REQUIRED = 129 };
+
+/* A client may say which broker of which cluster it expects at this address (KIP-1242).
+ */
+static int16_t versions_check_ids(struct kafka_call *c,
+                                  const struct kafka_api_versions_request *q)
+{
+    if ((q->cluster_id == NULL) != (q->node_id == -1))
+        return STATUS_INVALID_REQUEST;
+    if (q->cluster_id != NULL && (q->node_id != c->node->o.node_id ||
+                                  strcmp(q->cluster_id, kafka_cluster_id(c)) != 0))
+        return REBOOTSTRAP_REQUIRED;
+    return STATUS_OK;
+}
+
+static int16_t judge(struct kafka_call *c)
 {
     const struct kafka_api_versions_request *q = KAFKA_BODY(api_versions_request, c);
 
@@ -27,7 +43,7 @@ static enum status judge(const struct kafka_call *c)
     if (c->version >= 3 && (!is_software_name(q->client_software_name) ||
                             !is_software_name(q->client_software_version)))
         return STATUS_INVALID_REQUEST;
-    return STATUS_OK;
+    return versions_check_ids(c, q);
 }
 
 /* To somebody from the future we say only how to ask this question again (KIP-511). */
@@ -59,8 +75,8 @@ KAFKA_HANDLER(api_versions)
 
     while (kafka_api_at(count) != NULL)
         count++;
-    a->error = kafka_error(judge(c));
-    if (a->error == STATUS_INVALID_REQUEST) {
+    a->error = judge(c);
+    if (a->error && a->error != STATUS_UNSUPPORTED_VERSION) {
         kafka_answer(c, a);
         return;
     }

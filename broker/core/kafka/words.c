@@ -2,6 +2,7 @@
  *
  * What we and Kafka have different words for. */
 #include "broker/core/kafka/kafka.h"
+#include "broker/core/metadata/image.h"
 #include "broker/core/shard/node_state.h"
 
 #include <string.h>
@@ -30,12 +31,27 @@ int16_t kafka_error(int status)
                                                                    : (int16_t)status;
 }
 
+int16_t kafka_topic_id_error(const struct kafka_call *c, int16_t error, struct uuid id)
+{
+    if (error == STATUS_UNKNOWN_TOPIC_OR_PARTITION &&
+        image_topic_by_id(c->node->image, id) == NULL)
+        return STATUS_UNKNOWN_TOPIC_ID;
+    return error;
+}
+
+const char *kafka_refusal_message(const struct kafka_ask *a)
+{
+    if (a->request.status == STATUS_OK)
+        return NULL;
+    return a->request.message ? a->request.message : status_text(a->request.status);
+}
+
 int16_t kafka_change_error(const struct kafka_ask *a, const char **message)
 {
     const enum status st = a->request.status;
 
     if (st)
-        *message = a->request.message ? a->request.message : status_text(st);
+        *message = kafka_refusal_message(a);
     if (st == STATUS_SHUTTING_DOWN || st == STATUS_NOT_READY)
         return STATUS_NOT_CONTROLLER;
     return st == STATUS_TOO_MANY ? STATUS_POLICY_VIOLATION : kafka_error(st);

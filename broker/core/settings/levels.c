@@ -50,6 +50,8 @@ int level_of_setting(enum config_key key)
                         key == CONFIG_ACL || key == CONFIG_SUPER_USERS ||
                         key == CONFIG_ACL_OPEN;
 
+    if (key == CONFIG_CLEANER_BACKOFF)
+        return 3;
     return is_new ? 2 : LEVEL_OLDEST;
 }
 

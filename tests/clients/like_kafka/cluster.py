@@ -1,12 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
 """The cluster: who is in it, what it can do, where replicas lie."""
 from scene import Scene, scene
-from wire import Message
+from wire import APIS, Message
 
 
 @scene("ApiVersions", "of the broker")
 def versions(s: Scene) -> None:
     s.odd({"client_software_name": "test", "client_software_version": "1"})
+
+
+@scene("ApiVersions", "with the expected ids")
+def versions_with_ids(s: Scene) -> None:
+    if s.version >= 5:
+        cluster = s.do("DescribeCluster", endpoint_type=1)["cluster_id"]
+        s.odd({"client_software_name": "test", "client_software_version": "1",
+               "cluster_id": cluster, "node_id": 1})
+
+
+@scene("ApiVersions", "newest version")
+def newest_versions(s: Scene) -> None:
+    """A request that stops below Kafka's version needs a reason in on_purpose.py."""
+    if s.version == 0:
+        newest = {row["key"]: row["max"] for row in s.do("ApiVersions", version=0)["apis"]}
+        for name, api in APIS.items():
+            s.answers[f"{s.title}: {name}"] = {"max": newest.get(api.key)}
 
 
 @scene("DescribeCluster", "of the broker")
@@ -57,7 +74,7 @@ def features(s: Scene) -> None:
 @scene("DescribeQuorum", "of the metadata")
 def quorum(s: Scene) -> None:
     s.by_nature = ("high_watermark", "log_end", "leader_epoch", "last_fetch_ms",
-                   "last_caught_up_ms")
+                   "last_caught_up_ms", "directory_id")
 
     def of(topic: str, partition: int) -> Message:
         return {"topics": [{"name": topic, "partitions": [{"partition": partition}]}]}

@@ -2,7 +2,7 @@
 """Groups: their members, their offsets, what is said of them."""
 from typing import Any
 
-from scene import Scene, Topic, scene
+from scene import UNKNOWN_ID, Scene, Topic, scene
 from wire import Message
 
 RANGE = b"\0\0\0\0\0\0\0\0\0\0"  # a consumer's subscription to nothing
@@ -96,6 +96,23 @@ def commit_again(s: Scene) -> None:
         message = commit(group, topic)
         message["topics"][0]["partitions"][0]["metadata"] = "x" * length
         s.ask(f"metadata of {length} bytes", message)
+
+
+@scene("OffsetCommit", "to a known and an unknown topic id")
+def commit_mixed(s: Scene) -> None:
+    if s.version >= 10:
+        group, topic = s.name("g"), s.topic()
+        message = commit(group, topic)
+        message["topics"].append({**message["topics"][0], "topic_id": UNKNOWN_ID})
+        s.ask("as it stands", message, then=lambda _: committed(s, group, topic))
+
+
+@scene("OffsetFetch", "of a known and an unknown topic id")
+def fetch_mixed(s: Scene) -> None:
+    if s.version >= 10:
+        group, topic = kept(s)
+        s.ask("as it stands", {"groups": [{"group_id": group, "topics": [
+            {"topic_id": topic_id, "partitions": [0]} for topic_id in (UNKNOWN_ID, topic.id)]}]})
 
 
 @scene("OffsetFetch", "of a group without members")

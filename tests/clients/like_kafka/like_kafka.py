@@ -142,6 +142,8 @@ def difference(kafka: Any, ours: Any) -> list[tuple[str, Any, Any]]:
     theirs, mine = dict(leaves(kafka)), dict(leaves(ours))
     rows = [(name, theirs.get(name, 0), mine.get(name, 0)) for name in {**theirs, **mine}
             if theirs.get(name, 0) != mine.get(name, 0)]
+    if not rows:  # one has an item more, all of whose fields are zero
+        return [("items", kafka, ours)]
     silent = [row for row in rows if not re.sub(r"\[\d\]", "", row[0])]
     return silent or [row for row in rows if row[0].endswith("error")] or rows
 

@@ -38,9 +38,10 @@ def old(magic: int) -> str:
     return (struct.pack(">qi", 0, len(message)) + message).decode("utf-8", "surrogateescape")
 
 
-def produce(topic: str, records: str | None, partition: int = 0, **more: Any) -> Message:
-    return {"acks": -1, "timeout_ms": 5000, "topics": [{"name": topic, "partitions": [
-        {"partition": partition, "records": records}]}], **more}
+def produce(topic: Topic, records: str | None, partition: int = 0, **more: Any) -> Message:
+    return {"acks": -1, "timeout_ms": 5000, "topics": [{
+        "name": topic, "topic_id": topic.id,
+        "partitions": [{"partition": partition, "records": records}]}], **more}
 
 
 def written(s: Scene, **configs: str) -> Topic:

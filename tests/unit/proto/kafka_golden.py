@@ -20,8 +20,9 @@ sys.path.insert(0, str(HERE.parents[2] / "proto/kafka"))
 import schema  # noqa: E402
 from kafka.protocol.schemas import BaseField, load_json  # noqa: E402
 
-NUMBERS = ("int8", "int16", "int32", "int64")
-SKIPPED = ("cluster_id", "replica_state", "snapshot_id", "zk_migration_ready")  # as tagged fields
+NUMBERS = ("int8", "int16", "uint16", "int32", "int64")
+SKIPPED = ("cluster_id", "replica_state", "snapshot_id", "zk_migration_ready",
+           "replica_directory_id", "high_watermark")  # as tagged fields
 
 
 def fill(field, version, count, rest):

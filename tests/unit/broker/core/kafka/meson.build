@@ -17,13 +17,14 @@ kafka_client = static_library(
 )
 
 foreach name : [
-  'acls', 'anything', 'configs', 'early', 'fetch_sessions', 'groups', 'leaders', 'metadata', 'partitions', 'permits', 'quotas',
-  'producers', 'records', 'topics', 'users',
+  'acls', 'anything', 'cluster', 'configs', 'early', 'fetch_sessions', 'groups', 'leaders', 'metadata', 'partitions',
+  'permits', 'quotas', 'producers', 'records', 'topic_ids', 'topics', 'users',
 ]
   unit_tests += {
     'broker/core/kafka/test_' + name + '.c': executable(
       'test_' + name,
       'test_' + name + '.c',
+      name == 'cluster' ? ['../cluster/calls.c', '../cluster/controller_scene.c'] : [],
       link_with: [kafka_client, sim_node],
       dependencies: [broker_core_dep, simdisk_dep, kafka_sample_dep, proto_dep, check],
       include_directories: root,

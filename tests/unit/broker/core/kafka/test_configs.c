@@ -386,6 +386,7 @@ START_TEST(broker_has_defaults_of_its_own_for_topics)
     edit_one(BROKER, "", SET, "log.retention.ms", "7200000");
     edit_one(BROKER, "1", SET, "log.retention.ms", "1000");
     edit_one(BROKER, "1", SET, "log.cleaner.threads", "2");
+    edit_one(BROKER, "", SET, "log.cleaner.backoff.ms", "100");
     hear();
     ck_assert_str_eq(value_of(TOPIC, "new", "retention.ms"), "1000");
     ck_assert_int_eq(logs_that_keep("new", 1000), 2);
@@ -402,6 +403,7 @@ START_TEST(broker_has_defaults_of_its_own_for_topics)
     hear();
     ck_assert_str_eq(value_of(BROKER, "1", "log.retention.ms"), "1000");
     ck_assert_str_eq(value_of(BROKER, "1", "log.cleaner.threads"), "2");
+    ck_assert_str_eq(value_of(BROKER, "1", "log.cleaner.backoff.ms"), "100");
     edit_one(BROKER, "1", DELETE, "log.retention.ms", NULL);
     hear();
     ck_assert_str_eq(value_of(TOPIC, "new", "retention.ms"), "7200000");
@@ -539,6 +541,30 @@ START_TEST(addresses_are_urls)
 }
 END_TEST
 
+START_TEST(resource_named_again_has_the_keys_of_all_its_rows)
+{
+    const char *keys[] = {"retention.ms", "segment.ms", "cleanup.policy", "flush.ms",
+                          "segment.bytes"};
+    struct kafka_describe_configs_resource rows[6];
+    struct kafka_describe_configs_request q = {.resources = rows, .n_resources = 5};
+    const struct kafka_describe_configs_response *a;
+
+    ask_create(w, "again", 1);
+    hear();
+    for (size_t i = 0; i < 6; i++)
+        rows[i] = (struct kafka_describe_configs_resource){
+            .type = TOPIC, .name = "again", .keys = &keys[i], .n_keys = i < 5};
+    kafka_client_ask(k, KAFKA_DESCRIBE_CONFIGS, 4, &q);
+    a = kafka_client_answer(k);
+    ck_assert_uint_eq(a->n_resources, 1);
+    ck_assert_uint_eq(a->resources[0].n_configs, 5);
+    q.n_resources = 6; /* the last row asks for all keys */
+    kafka_client_ask(k, KAFKA_DESCRIBE_CONFIGS, 4, &q);
+    a = kafka_client_answer(k);
+    ck_assert_uint_eq(a->resources[0].n_configs, TOPIC_KEY_COUNT);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
@@ -556,4 +582,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, what_is_not_named_goes_back_to_its_default);
     tcase_add_test(tc, all_settings_can_be_written_back);
     tcase_add_test(tc, addresses_are_urls);
+    tcase_add_test(tc, resource_named_again_has_the_keys_of_all_its_rows);
 }

@@ -485,6 +485,33 @@ START_TEST(groups_and_offsets_are_deleted)
 }
 END_TEST
 
+START_TEST(newest_versions_say_why_a_group_is_refused)
+{
+    const char *groups[] = {"unheard of", "g"};
+
+    be_a_member();
+    kafka_client_ask(
+        k, KAFKA_DESCRIBE_GROUPS, 6,
+        &(struct kafka_describe_groups_request){.groups = groups, .n_groups = 1});
+    ck_assert_str_eq(strchr(hear(), ' '),
+                     " groups={error=GROUP_NOT_FOUND error_message='there is no such "
+                     "group' group_id='unheard of' state='Dead'}\n");
+    kafka_client_ask(
+        k, KAFKA_DELETE_GROUPS, 3,
+        &(struct kafka_delete_groups_request){.groups = groups + 1, .n_groups = 1});
+    ck_assert_ptr_nonnull(strstr(hear(), "error=NON_EMPTY_GROUP error_message='"));
+}
+END_TEST
+
+START_TEST(group_named_twice_is_deleted_once)
+{
+    commit(-1, "", "t", 0, "");
+    hear();
+    remove_all((const char *const[]){"g", "g"}, 2);
+    ck_assert_str_eq(hear(), "DeleteGroups#2: groups={group_id='g'}\n");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
@@ -500,4 +527,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, tools_see_both_kinds);
     tcase_add_test(tc, other_brokers_list_nothing);
     tcase_add_test(tc, groups_and_offsets_are_deleted);
+    tcase_add_test(tc, group_named_twice_is_deleted_once);
+    tcase_add_test(tc, newest_versions_say_why_a_group_is_refused);
 }

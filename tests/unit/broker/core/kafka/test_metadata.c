@@ -32,7 +32,7 @@ static struct kafka_api_version *offered(int16_t key)
 
 START_TEST(clients_are_told_what_they_may_ask)
 {
-    struct kafka_api_versions_request q = {"leat-test", "1.0.0"};
+    struct kafka_api_versions_request q = {"leat-test", "1.0.0", NULL, -1};
     const struct kafka_api_versions_response *a;
 
     kafka_client_ask(k, KAFKA_API_VERSIONS, 3, &q);
@@ -45,20 +45,65 @@ START_TEST(clients_are_told_what_they_may_ask)
 }
 END_TEST
 
-static const char *upgrade(const char *feature, int16_t level)
+static const struct {
+    const char *cluster_id;
+    int32_t node_id;
+    int16_t error;
+} expected_ids[] = {
+    {NULL, -1, STATUS_OK},
+    {"AQIDAAAAAAAAAAAAAAAAAA", 1, STATUS_OK},
+    {"AQIDAAAAAAAAAAAAAAAAAA", 2, 129 /* REBOOTSTRAP_REQUIRED */},
+    {"BQIDAAAAAAAAAAAAAAAAAA", 1, 129},
+    {"AQIDAAAAAAAAAAAAAAAAAA", -1, STATUS_INVALID_REQUEST},
+    {NULL, 1, STATUS_INVALID_REQUEST},
+};
+
+START_TEST(client_that_expects_another_broker_is_refused)
+{
+    const struct kafka_api_versions_request q = {
+        "leat-test", "1.0.0", expected_ids[_i].cluster_id, expected_ids[_i].node_id};
+    const struct kafka_api_versions_response *a;
+
+    kafka_client_ask(k, KAFKA_API_VERSIONS, 5, &q);
+    a = kafka_client_answer(k);
+    ck_assert_int_eq(a->error, expected_ids[_i].error);
+    ck_assert_int_eq(a->n_apis > 0, a->error == STATUS_OK);
+}
+END_TEST
+
+static const char *upgrade_in(int16_t version, const char *feature, int16_t level,
+                              int8_t type)
 {
     struct kafka_feature_update update = {.name = feature, .max_level = level};
     struct kafka_update_features_request q = {.features = &update, .n_features = 1};
 
-    update.upgrade_type = 1;
-    kafka_client_ask(k, KAFKA_UPDATE_FEATURES, 1, &q);
+    update.upgrade_type = type;
+    kafka_client_ask(k, KAFKA_UPDATE_FEATURES, version, &q);
     return hear();
 }
+
+static const char *upgrade(const char *feature, int16_t level)
+{
+    return upgrade_in(1, feature, level, 1);
+}
+
+/* Version 2 has no results by feature. */
+START_TEST(failed_upgrade_is_an_error_of_the_whole_response)
+{
+    ck_assert_str_eq(upgrade_in(2, "leat.level", 3, 1), "UpdateFeatures#1: \n");
+    ck_assert_ptr_nonnull(strstr(upgrade_in(2, "leat.level", 4, 1), "#2: error="));
+    ck_assert_ptr_nonnull(strstr(upgrade_in(2, "leat.level", 4, 1), "levels up to 3"));
+    ck_assert_ptr_nonnull(
+        strstr(upgrade_in(2, "leat.level", 0, 1), "cannot be disabled"));
+    ck_assert_ptr_nonnull(
+        strstr(upgrade_in(2, "leat.level", 3, 2), "cannot be downgraded"));
+}
+END_TEST
 
 /* kafka-features.sh shows it and raises it. */
 START_TEST(feature_level_is_one_of_kafkas_features)
 {
-    struct kafka_api_versions_request q = {"leat-test", "1.0.0"};
+    struct kafka_api_versions_request q = {"leat-test", "1.0.0", NULL, -1};
     const struct kafka_api_versions_response *a;
 
     hear();
@@ -81,7 +126,7 @@ static const char *const bad_names[] = {"", "-x", "x.", "a b", "\xC3\xA4"};
 
 START_TEST(software_has_a_proper_name)
 {
-    struct kafka_api_versions_request q = {bad_names[_i], "1"};
+    struct kafka_api_versions_request q = {bad_names[_i], "1", NULL, -1};
 
     kafka_client_ask(k, KAFKA_API_VERSIONS, 3, &q);
     ck_assert_int_eq(
@@ -257,7 +302,7 @@ START_TEST(quorum_is_described)
         q->topics[i].partitions = KAFKA_ASK(k, describe_quorum_partition, 1);
         q->topics[i].n_partitions = 1;
     }
-    kafka_client_ask(k, KAFKA_DESCRIBE_QUORUM, 1, q);
+    kafka_client_ask(k, KAFKA_DESCRIBE_QUORUM, 2, q);
     hear();
     a = kafka_client_answer(k);
     ck_assert_uint_eq(a->n_topics, 2);
@@ -267,6 +312,11 @@ START_TEST(quorum_is_described)
     ck_assert_int_eq(p->voters[0].node_id, 1);
     ck_assert_int_eq(p->voters[0].log_end, p->high_watermark);
     ck_assert_int_gt(p->voters[0].last_caught_up_ms, 0);
+    ck_assert(!uuid_is_zero(p->voters[0].directory_id));
+    ck_assert_uint_eq(a->n_nodes, 1);
+    ck_assert_int_eq(a->nodes[0].node_id, 1);
+    ck_assert_str_eq(a->nodes[0].listeners[0].host, "localhost");
+    ck_assert_int_eq(a->nodes[0].listeners[0].port, 9092);
     ck_assert_int_eq(a->topics[1].partitions[0].error, STATUS_UNKNOWN_TOPIC_OR_PARTITION);
 }
 END_TEST
@@ -331,6 +381,9 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
     tcase_add_test(tc, clients_are_told_what_they_may_ask);
+    tcase_add_loop_test(tc, client_that_expects_another_broker_is_refused, 0,
+                        sizeof expected_ids / sizeof expected_ids[0]);
+    tcase_add_test(tc, failed_upgrade_is_an_error_of_the_whole_response);
     tcase_add_test(tc, feature_level_is_one_of_kafkas_features);
     tcase_add_loop_test(tc, software_has_a_proper_name, 0,
                         sizeof bad_names / sizeof bad_names[0]);

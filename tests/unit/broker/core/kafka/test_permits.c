@@ -151,11 +151,22 @@ static void make_sense(int16_t key, void *q)
     }
 }
 
+/* The newest version that has names; test_topic_ids.c covers those with ids. */
+static int16_t version_with_names(const struct kafka_api *api)
+{
+    switch (api->key) {
+    case KAFKA_PRODUCE: return 12;
+    case KAFKA_FETCH: return KAFKA_FETCH_BY_ID - 1;
+    case KAFKA_OFFSET_COMMIT:
+    case KAFKA_OFFSET_FETCH: return 9;
+    default: return api->max;
+    }
+}
+
 static void ask_kafka(const struct acl_client *who, const struct kafka_api *api,
                       const char *name, char out[static HEARD])
 {
-    const int16_t version =
-        api->key == KAFKA_FETCH ? KAFKA_FETCH_BY_ID - 1 : api->max; /* by name */
+    const int16_t version = version_with_names(api);
     void *q = named_kafka(api->request, version, name, &arena);
 
     make_sense(api->key, q);

@@ -77,8 +77,8 @@ START_TEST(batches_lie_between_the_names_of_their_partitions)
         "Produce#1: topics={name='t' partitions={partition=2 log_start_offset=0} "
         "{partition=7 error=UNKNOWN_TOPIC_OR_PARTITION base_offset=-1 "
         "error_message='there is no such topic or partition'} {log_start_offset=0} "
-        "{partition=1 error=INVALID_RECORD base_offset=-1 error_message='the records "
-        "must be one whole batch of format version 2'}}\n");
+        "{partition=1 error=INVALID_RECORD base_offset=-1 error_message='the request has "
+        "no records for the partition'}}\n");
 }
 END_TEST
 
@@ -148,28 +148,40 @@ START_TEST(bad_batches_have_kafkas_errors)
 }
 END_TEST
 
-/* Clients from before version 2 of the format learn why nothing is stored. */
-START_TEST(old_message_sets_are_refused)
-{
-    for (uint8_t magic = 0; magic < 2; magic++) {
-        uint8_t set[35] = {[11] = 23, [16] = magic, [26] = 255};
-        struct slice slice = {NULL, set, sizeof set};
-        struct kafka_produce_request *q = KAFKA_ASK(k, produce_request, 1);
-        const struct kafka_produce_response *a;
+static const struct {
+    uint8_t bytes, length, magic;
+    enum status error;
+    const char *message;
+} malformed[] = {
+    {11, 23, 2, STATUS_INVALID_RECORD, "end inside the batch header"},
+    {16, 23, 2, STATUS_INVALID_RECORD, "end inside the batch header"},
+    {35, 13, 2, STATUS_CORRUPT_MESSAGE, "length field is too small"},
+    {35, 23, 3, STATUS_CORRUPT_MESSAGE, "unknown format version"},
+    {35, 23, 0, STATUS_INVALID_RECORD, "formats 0 and 1"},
+    {35, 23, 1, STATUS_INVALID_RECORD, "formats 0 and 1"},
+    {35, 24, 2, STATUS_INVALID_RECORD, "shorter than its length field"},
+};
 
-        q->acks = 1;
-        q->topics = KAFKA_ASK(k, produce_topic, 1);
-        q->n_topics = 1;
-        q->topics[0].name = "t";
-        q->topics[0].partitions = KAFKA_ASK(k, produce_partition, 1);
-        q->topics[0].n_partitions = 1;
-        q->topics[0].partitions[0].records.slices = &slice;
-        q->topics[0].partitions[0].records.slice_count = 1;
-        kafka_client_ask(k, KAFKA_PRODUCE, 3, q);
-        fake_wire_run(w);
-        a = kafka_client_answer(k);
-        ck_assert_int_eq(a->topics[0].partitions[0].error, STATUS_INVALID_RECORD);
-    }
+START_TEST(malformed_records_are_refused_with_the_reason)
+{
+    uint8_t set[35] = {
+        [11] = malformed[_i].length, [16] = malformed[_i].magic, [26] = 255};
+    struct slice slice = {NULL, set, malformed[_i].bytes};
+    struct kafka_produce_request *q = KAFKA_ASK(k, produce_request, 1);
+    const struct kafka_produce_response *a;
+
+    q->acks = 1;
+    q->topics = KAFKA_ASK(k, produce_topic, 1);
+    q->n_topics = 1;
+    q->topics[0].name = "t";
+    q->topics[0].partitions = KAFKA_ASK(k, produce_partition, 1);
+    q->topics[0].n_partitions = 1;
+    q->topics[0].partitions[0].records.slices = &slice;
+    q->topics[0].partitions[0].records.slice_count = 1;
+    kafka_client_ask(k, KAFKA_PRODUCE, 8, q);
+    ck_assert_ptr_nonnull(strstr(hear(), malformed[_i].message));
+    a = kafka_client_answer(k);
+    ck_assert_int_eq(a->topics[0].partitions[0].error, malformed[_i].error);
 }
 END_TEST
 
@@ -567,7 +579,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, old_clients_hear_less);
     tcase_add_loop_test(tc, bad_batches_have_kafkas_errors, 0,
                         sizeof refused / sizeof refused[0]);
-    tcase_add_test(tc, old_message_sets_are_refused);
+    tcase_add_loop_test(tc, malformed_records_are_refused_with_the_reason, 0,
+                        sizeof malformed / sizeof malformed[0]);
     tcase_add_test(tc, all_records_to_blame_are_named);
     tcase_add_test(tc, acks_are_all_one_or_none);
     tcase_add_test(tc, append_time_is_told);

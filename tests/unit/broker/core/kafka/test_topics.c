@@ -81,7 +81,8 @@ START_TEST(one_topic_that_fails_does_not_keep_the_others)
         "1 to 249 of [a-zA-Z0-9._-], not '.', '..' or an internal topic'} {name='twice' "
         "error=INVALID_REQUEST error_message='the topic is named twice'} {name='odd' "
         "error=INVALID_CONFIG error_message='no topic setting is called 'colour''} "
-        "{name='null' error=INVALID_CONFIG error_message='a setting has no value'} "
+        "{name='null' error=INVALID_CONFIG error_message='the setting 'retention.ms' has "
+        "no value'} "
         "{name='short'}\n");
     create("plain", 1);
     ck_assert_str_eq(
@@ -180,11 +181,10 @@ START_TEST(replicas_may_be_placed_by_hand)
         "CreateTopics#1: topics={name='t' error=INVALID_REQUEST error_message='give the "
         "numbers of partitions and replicas, or an assignment, not both'}\n"
         "CreateTopics#2: topics={name='t' error=INVALID_REPLICA_ASSIGNMENT "
-        "error_message='the assignment must name each partition from 0 on once, with at "
-        "least one broker'}\n"
+        "error_message='the assignment names partition 2; its partitions must be "
+        "numbered 0 to 1'}\n"
         "CreateTopics#3: topics={name='t' error=INVALID_REPLICA_ASSIGNMENT "
-        "error_message='the assignment must name each partition from 0 on once, with at "
-        "least one broker'}\n"
+        "error_message='the assignment names partition 1 twice'}\n"
         "CreateTopics#4: topics={name='t' error=INVALID_REPLICA_ASSIGNMENT "
         "error_message='there is no broker 7'}\n"
         "CreateTopics#5: topics={name='t'}\n");

@@ -173,6 +173,15 @@ START_TEST(passwords_do_not_travel_openly)
 }
 END_TEST
 
+START_TEST(refused_description_has_a_row_for_each_user)
+{
+    node_stop(fake_wire_node(w, 0), fake_wire_now(w));
+    ck_assert_str_eq(describe("ann", 1),
+                     "error=NOT_CONTROLLER error_message='the broker is stopping' "
+                     "results={user='ann' error=NOT_CONTROLLER}\n");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
@@ -181,4 +190,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, what_makes_no_sense_is_refused);
     tcase_add_test(tc, a_users_rows_stand_together);
     tcase_add_test(tc, passwords_do_not_travel_openly);
+    tcase_add_test(tc, refused_description_has_a_row_for_each_user);
 }
