@@ -36,7 +36,7 @@ class Page:
         block = self.blocks.pop(0)
         folders = [os.path.dirname(program(name)) for name in ("leat", "leatd")]
         given = {key: str(value) for key, value in {**self.variables, **variables}.items()}
-        environment = clean_environment(XDG_CONFIG_HOME=self.test.directory, **given)
+        environment = clean_environment(**{"XDG_CONFIG_HOME": self.test.directory, **given})
         environment["PATH"] = os.pathsep.join([*folders, environment["PATH"]])
         with subprocess.Popen(["bash", "-eu", "-o", "pipefail", "-c", block], env=environment,
                               cwd=self.test.directory, text=True, stdin=subprocess.DEVNULL,

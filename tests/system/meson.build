@@ -26,6 +26,7 @@ system_shards = {'none': {}, 'thread': {'LEAT_TEST_SHARDS': '2'}}.get(
 # Suites, and into how many parts a test is cut that would be waited for. Most of their time all
 # of them wait, so tests/run has many at once, and the longest first.
 foreach name, how : {
+  'audit_log': [['system', 'threads'], 1],
   'backup': [['cluster'], 2],
   'bad_frames': [['system', 'threads'], 1],
   'churn': [['system', 'threads'], 1],

@@ -83,10 +83,10 @@ class Permissions(SystemTest):
             "may create topic orders (create_topic): super user",
             "asks to set a password of user alice",
             "asks to add the rule: allow User:alice read on topic orders",
-            "asks to remove the rule: allow User:alice read on topic orders",
+            "removed the rule: allow User:alice read on topic orders",
             "asks to set the quota producer_byte_rate of user alice to 10000000",
             "asks to remove user alice")}
-        until(lambda: wanted <= {event["message"] for name in ("allowed", "change_requested")
+        until(lambda: wanted <= {event["message"] for name in ("allowed", "change_requested", "rule_removed")
                                  for event in self.events(name)}, what="a line for each change")
 
     def test_quotas_hold(self):

@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""docs/audit-log.md and docs/acls.md on a secured broker."""
+import json
+import os
+import pathlib
+import re
+import signal
+
+from leat_cluster import free_port
+from leat_pages import Page
+from leat_secure import Secured
+from leat_system import ROOT, SystemTest, main, until
+
+
+def events(path):
+    return [json.loads(line) for line in pathlib.Path(path).read_text("utf-8").split("\n")[:-1]]
+
+
+class AuditLog(SystemTest):
+    def start(self, path):
+        cluster = Secured(self, size=1)
+        cluster.nodes[0].args += ["--audit.log.file", path, "--log.level", "info"]
+        return cluster.start()
+
+    def test_a_file_gets_every_line_and_is_rotated(self):
+        path = os.path.join(self.directory, "audit.log")
+        cluster = self.start(path)
+        cluster.ask("config", "set", "log.level=error")
+        names = [f"topic{number}" for number in range(40)]
+        cluster.ask("topic", "create", *names)
+        cluster.user("Über", "pencil")
+        until(lambda: "user Über" in pathlib.Path(path).read_text("utf-8"))
+        said = [event["message"] for event in events(path) if event["event"] == "change_requested"]
+        for name in names:
+            self.assertIn(f"User:admin from 127.0.0.1 asks to create topic {name}", said)
+        self.assertIn("admin", [event.get("user") for event in events(path)
+                                if event["event"] == "login.accepted"])
+        self.assertEqual(cluster.nodes[0].events("change_requested"), [])
+        self.assertEqual(os.stat(path).st_mode & 0o777, 0o600)
+
+        os.rename(path, path + ".1")
+        cluster.nodes[0].process.send_signal(signal.SIGHUP)
+        until(lambda: os.path.exists(path) and cluster.ask("topic", "list") and events(path))
+
+    def test_lines_that_the_disk_refuses_are_reported(self):
+        cluster = self.start("/dev/full")
+        cluster.ask("topic", "create", "orders")
+        until(lambda: cluster.nodes[0].events("audit.dropped"))
+
+
+class Acls(SystemTest):
+    def test_the_page(self):
+        cluster = Secured(self, size=1).start()
+        node = cluster.nodes[0]
+        page = Page(self, "acls.md")
+        page.run(LEAT_PROFILE="secure", XDG_CONFIG_HOME=cluster.env["XDG_CONFIG_HOME"])
+
+        rescue = f"127.0.0.1:{free_port()}"
+        lines = re.search(r"```ini\n(.*?)```", (ROOT / "docs/acls.md").read_text(), re.DOTALL)[1]
+        lines = lines.replace("0.0.0.0:9092", cluster.addresses).replace("127.0.0.1:9099", rescue)
+        node.stop()
+        for line in lines.splitlines():
+            key, value = line.split("=", 1)
+            node.args += ["--" + key.strip(), value.strip()]
+        node.start()
+        page.run(PASSWORD="another one", RESCUE=rescue)
+        self.assertEqual(cluster.leat("topic", "list").returncode, 4)
+        self.assertIn("User:admin", cluster.ask("acl", "list", "-X", "sasl.password=another one"))
+
+
+if __name__ == "__main__":
+    main()
