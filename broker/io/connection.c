@@ -246,6 +246,7 @@ void connection_free_when_done(struct connection *c)
     if (c->state != CONNECTION_GONE || c->calls > 0 || c->running)
         return;
     TAILQ_REMOVE(&c->set->all, c, all_link);
+    quotas_forget(c);
     secure_free(c->out.secure);
     free(c->acquaintance);
     forget_name(c);
@@ -266,8 +267,8 @@ void connection_drop(struct connection *c)
     close(c->fd);
     c->fd = -1;
     leave_lists(c);
-    quotas_forget(c);
     c->state = CONNECTION_GONE;
+    quotas_closed(c);
     c->closing_ms = c->set->now.mono_ms + CONNECTION_CLOSING_MS;
     connection_release_input(c);
     intake_drop(&c->set->intake, &c->claim);
@@ -288,6 +289,10 @@ static void tell(const struct connection *c, const char *why)
         return;
     }
     metric_add(c->set->o.metrics, METRIC_CONNECTIONS_REFUSED, 1);
+    if (c->out.secure != NULL && c->protocol == NULL &&
+        why == tls_why(c->out.secure->tls))
+        AUDIT(WARN, "login.refused", why, TEXT("mechanism", "certificate"),
+              TEXT("peer", c->host));
     if (why == idle_reason)
         SAY(INFO, "connection.idle", why, TEXT("peer", c->host),
             TEXT("client", c->client_id));
@@ -315,6 +320,7 @@ void connection_finish(struct connection *c, const char *why)
     event_del(&c->read);
     connection_release_input(c);
     intake_drop(&c->set->intake, &c->claim);
+    quotas_closed(c);
     connection_touch(c);
 }
 
@@ -415,9 +421,10 @@ struct call *connection_call(struct connection *c)
         SLIST_REMOVE_HEAD(&s->spare_calls, link);
         s->spare_call_count--;
     } else {
-        call = must_alloc(sizeof *call);
+        call = must_alloc(sizeof(struct quota_call));
     }
-    *call = (struct call){.connection = c, .claim = {.seat = &c->seat}};
+    *quota_call_of(call) =
+        (struct quota_call){.call = {.connection = c, .claim = {.seat = &c->seat}}};
     call->request.client_id = c->client_id;
     call->request.host = c->host;
     call->request.is_encrypted = connection_is_encrypted(c);
@@ -448,15 +455,14 @@ void connection_forget(struct connection *c, struct call *call)
 
 void connection_keep(struct connection *c, struct call *call, size_t message_bytes)
 {
-    call->cost = sizeof *call + message_bytes + call->request.arena.used;
+    call->cost = sizeof(struct quota_call) + message_bytes + call->request.arena.used;
     c->calls++;
     c->calls_cost += call->cost;
     c->set->calls++;
 }
 
-void connection_ask(struct connection *c, struct call *call, size_t message_bytes)
+void connection_dispatch(struct connection *c, struct call *call)
 {
-    connection_keep(c, call, message_bytes);
     if (c->protocol->ask != NULL)
         turns_add(c, call);
     else {
@@ -467,19 +473,26 @@ void connection_ask(struct connection *c, struct call *call, size_t message_byte
     }
 }
 
+void connection_ask(struct connection *c, struct call *call, size_t message_bytes)
+{
+    connection_keep(c, call, message_bytes);
+    quotas_submit(c, call, message_bytes);
+}
+
 void connection_end_call(struct connection *c, struct call *call)
 {
     CHECK(c->calls > 0 && c->set->calls > 0);
     c->calls--;
     c->calls_cost -= call->cost;
     c->set->calls--;
+    quotas_call_ended(c, call);
     connection_forget(c, call);
 }
 
 void connection_put_answer(struct connection *c, struct call *call)
 {
     if (c->state != CONNECTION_GONE && !c->mute) {
-        call->throttle_ms = quotas_charge(c, call);
+        call->throttle_ms = quotas_throttle_ms(c, call);
         c->protocol->answer(c, call);
         if (call->is_last)
             connection_finish(c, NULL);
@@ -495,6 +508,7 @@ void connection_answer(struct request *r)
 
     intake_drop(&c->set->intake, &call->claim);
     moves_note(c, r->shards);
+    quotas_charge(c, call);
     if (c->protocol->ask != NULL)
         turns_done(c, call);
     else
@@ -505,24 +519,33 @@ void connection_answer(struct request *r)
 
 /* A reader may have some times what it has taken before: who stops at once holds little.
  */
-bool connection_allow(struct connections *s, struct allowance *a)
+bool connection_claim_answer(struct call *call, size_t most)
 {
-    struct call *call = container_of(a->request, struct call, request);
+    struct connections *s = call->connection->set;
     struct seat *seat = &call->connection->seat;
-    size_t most = a->most;
+    struct allowance *a = call->allowance;
+    const size_t least = a->least < most ? a->least : most;
 
-    call->allowance = a;
-    seat->first = comes_first(call->connection);
-    if (most == 0) {
-        intake_drop(&s->intake, &call->claim);
-        return true;
-    }
     if (!seat->first && most / GROWTH > seat->finished)
-        most = GROWTH * seat->finished > a->least ? GROWTH * seat->finished : a->least;
-    if (!intake_claim(&s->intake, &call->claim, a->least, most, s->now.mono_ms))
+        most = GROWTH * seat->finished > least ? GROWTH * seat->finished : least;
+    if (!intake_claim(&s->intake, &call->claim, least, most, s->now.mono_ms))
         return false;
     a->bytes = call->claim.bytes;
     return true;
+}
+
+bool connection_allow(struct connections *s, struct allowance *a)
+{
+    struct call *call = container_of(a->request, struct call, request);
+    size_t most;
+
+    call->allowance = a;
+    call->connection->seat.first = comes_first(call->connection);
+    most = a->most > 0 ? quotas_allow_fetch(call) : 0;
+    if (most > 0)
+        return connection_claim_answer(call, most);
+    intake_drop(&s->intake, &call->claim);
+    return a->most == 0;
 }
 
 static void let_in(struct claim *claim)

@@ -107,7 +107,9 @@ struct connections {
     struct connection_list dirty; /* have something to send or to decide */
     struct connection_list due;   /* have a request whose turn it is (turns.h) */
     struct connection_list held;  /* are to go to another shard (moves.h) */
-    TAILQ_HEAD(, ration) throttled;
+    TAILQ_HEAD(, quota_client) throttled; /* something of theirs waits (quotas.h) */
+    int64_t throttled_due_ms;             /* nothing of them is due before */
+    size_t throttled_bytes;               /* of their requests that wait in memory */
     bool has_quotas;
     SLIST_HEAD(, call) spare_calls;
     size_t spare_call_count;
@@ -133,8 +135,8 @@ struct connection {
     size_t calls_cost;  /* memory that these hold */
     struct turns turns; /* whose turn it is, where there is an order */
     struct move move;
-    struct ration *ration; /* what limits it has; or NULL */
-    size_t sent;           /* bytes since there was nothing to send */
+    struct quota_client *quota; /* its limits; or NULL */
+    size_t sent;                /* bytes since there was nothing to send */
 
     int64_t opened_ms, traffic_ms; /* last byte in or out */
     int64_t frame_ms;   /* when the unfinished message began; 0: there is none */
@@ -145,6 +147,7 @@ struct connection {
     bool readable, writing, eof, running;
     bool mute; /* it is closing, and what is still under way is not answered */
     bool is_dirty, is_paused;
+    bool has_asked;                /* its first request was taken */
     struct connection_list *queue; /* runnable, bulky or NULL */
     char host[CONNECTION_HOST];
     char client_id[CONNECTION_CLIENT_ID];

@@ -66,7 +66,7 @@ void connections_release(struct connections *s)
 void connections_add(struct connections *s, int fd, const char *host,
                      const struct door *door)
 {
-    if (s->stopping || !quotas_admit(s, host)) {
+    if (s->stopping) {
         close(fd);
         atomic_fetch_sub(s->o.total, 1);
         return;
@@ -224,6 +224,10 @@ static void sweep_one(struct connection *c, struct instant now, int64_t idle_ms)
         return;
     }
     if (connection_certificate_is_revoked(c)) {
+        AUDIT(INFO, "login.revoked",
+              "the certificate was revoked, so the connection is closed",
+              TEXT("user", (const char *)c->who.principal.data + strlen("User:")),
+              TEXT("mechanism", "certificate"), TEXT("peer", c->host));
         connection_abort(c, "the client's certificate was revoked");
         return;
     }
@@ -288,6 +292,7 @@ void connections_stop(struct connections *s, struct instant now)
         connection_finish(c, NULL);
     if (s->sessions != NULL)
         sessions_end_waits(s);
+    quotas_end_waits(s);
     connections_end_waits(s);
 }
 

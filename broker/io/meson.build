@@ -46,6 +46,8 @@ broker_io_lib = static_library(
   'process.c',
   'probe.c',
   'processors.c',
+  'quota_account.c',
+  'quota_demand.c',
   'quotas.c',
   'recognise.c',
   'reload.c',

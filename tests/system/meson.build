@@ -56,6 +56,7 @@ foreach name, how : {
   'permissions': [['cluster'], 1],
   'problems': [['cluster'], 1],
   'promises': [['system', 'threads'], 1],
+  'quotas': [['system', 'threads'], 1],
   'readme': [['cluster'], 1],
   'real_size_small': [['cluster'], 2],
   'recover': [['cluster'], 1],

@@ -92,7 +92,7 @@ class Permissions(SystemTest):
     def test_quotas_hold(self):
         self.cluster.ask("acl", "add", "alice", "--producer", "orders")
         self.cluster.ask("quota", "set", "--user", "alice", "producer_byte_rate=10000")
-        text = "".join(f"{random.randbytes(500).hex()}\n" for _ in range(400))
+        text = "".join(f"{random.randbytes(500).hex()}\n" for _ in range(120))
         self.alice("produce", "orders", input=text)  # 100 kB are saved up
         throttled = sum(node.metrics()["leat_connections_throttled_total"]
                         for node in self.cluster.nodes)

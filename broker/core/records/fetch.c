@@ -72,11 +72,19 @@ static void read_group(struct fetch *f, struct fetch_group *g, size_t budget)
 static void read_all(struct fetch *f)
 {
     uint64_t turn = f->node->records->fetches++;
+    size_t slots = 0, slot = 0;
 
+    for (size_t i = 0; i < f->group_count; i++)
+        slots += f->groups[i].count;
+    f->first_slot = slots > 0 ? first_of(turn, slots) : 0;
     f->away = 1; /* so that the last one is the end of this loop */
     for (size_t i = 0; i < f->group_count; i++) {
-        f->groups[i].first = first_of(turn, f->groups[i].count);
-        read_group(f, &f->groups[i], f->allowance.bytes / f->group_count);
+        struct fetch_group *g = &f->groups[i];
+        const bool has_first = f->first_slot >= slot && f->first_slot < slot + g->count;
+
+        g->first = has_first ? f->first_slot - slot : first_of(turn, g->count);
+        slot += g->count;
+        read_group(f, g, f->allowance.bytes / f->group_count);
     }
     one_done(f);
 }
@@ -137,9 +145,15 @@ static bool is_allowed(struct fetch *f, size_t most)
     return w->allow == NULL || f->allowance.request == NULL || w->allow(w, &f->allowance);
 }
 
+/* A fetch of 0 bytes is given one batch, so it needs an allowance, too. */
+static size_t fetch_room_wanted(const struct fetch *f)
+{
+    return f->bytes_max > 0 ? f->bytes_max : 1;
+}
+
 void fetch_round(struct fetch *f)
 {
-    if (is_allowed(f, f->bytes_max))
+    if (is_allowed(f, fetch_room_wanted(f)))
         read_all(f);
 }
 
@@ -153,15 +167,44 @@ static bool is_enough(const struct fetch *f)
         failed |= f->groups[i].failed;
     }
     return failed || found >= f->bytes_min || found >= f->bytes_max ||
-           (found > 0 && f->allowance.bytes < f->bytes_max);
+           fetch_is_over_quota(f);
 }
 
-/* There is more than the answer may hold: waiting would not help. */
+/* The partitions have enough, but the answer has no room for it: waiting would not help.
+ */
 static bool is_cut(const struct fetch *f)
 {
+    size_t pending = 0;
+    bool cut = false;
+
+    for (size_t i = 0; i < f->group_count; i++) {
+        pending += f->groups[i].pending;
+        cut |= f->groups[i].cut;
+    }
+    return cut &&
+           (f->bytes_min <= 1 || pending >= f->bytes_min || pending >= f->bytes_max);
+}
+
+static void fetch_release_all(struct fetch *f)
+{
     for (size_t i = 0; i < f->group_count; i++)
-        if (f->groups[i].cut)
-            return true;
+        fetch_read_release(&f->groups[i]);
+}
+
+/* Trim a consumer's records and charge them to its quota. False: the quota does not cover
+ * them yet; they are released, and on_allowed starts another round. */
+static bool fetch_charge(struct fetch *f)
+{
+    struct request *carrier = request_carrier(f->request);
+    const size_t bytes = fetch_trim(f, f->allowance.bytes);
+
+    if (carrier == NULL || bytes == 0)
+        return true;
+    carrier->used.fetched = bytes;
+    if (is_allowed(f, fetch_room_wanted(f)))
+        return true;
+    carrier->used.fetched = 0;
+    fetch_release_all(f);
     return false;
 }
 
@@ -187,6 +230,8 @@ static void round_over(struct fetch *f)
     if (!enough && read_again(f))
         return;
     if (enough || is_cut(f)) {
+        if (!f->replica && !fetch_charge(f))
+            return;
         timer_stop(n, &f->deadline);
         note_shards(f);
         if (f->replica)
@@ -195,8 +240,7 @@ static void round_over(struct fetch *f)
             fetch_answer(f);
         return;
     }
-    for (size_t i = 0; i < f->group_count; i++)
-        fetch_read_release(&f->groups[i]);
+    fetch_release_all(f);
     is_allowed(f, 0);
     fetch_park(f);
 }

@@ -7,7 +7,12 @@
  * time is over, it becomes the answer; else what it found is let go (so that waiting pins
  * no memory), the fetch registers with its partitions and sleeps until one of them has
  * more. How much a round may read is the wire's to say, which knows what the client has
- * taken so far; when memory is short the round waits for its turn. */
+ * taken so far; when memory is short the round waits for its turn.
+ *
+ * Before records go to a client, the wire is asked once more, with their size in the
+ * carrier's `used.fetched`. If the client's quota does not cover them yet, the wire makes
+ * the fetch wait, the records are released, and a new round follows. An allowance of 0
+ * bytes means that the time was over first: the answer then has no records. */
 #pragma once
 
 #include "broker/core/metadata/image.h"
@@ -60,6 +65,7 @@ struct fetch_group {
     size_t budget;  /* bytes */
     size_t reading; /* cold reads under way */
     size_t found;   /* bytes */
+    size_t pending; /* about how many bytes its parts have, if bytes_min is above 1 */
     bool cut;       /* there is more than its bytes had room for */
     bool failed;    /* a part has something to say other than records */
     void (*done)(struct fetch_group *g);
@@ -75,6 +81,7 @@ struct fetch {
     size_t group_count;
     struct fetch_part **slots; /* the parts by group */
     size_t away;               /* groups whose round is not over */
+    size_t first_slot;         /* whose batch is sent whatever its size, in this round */
     size_t bytes_min, bytes_max;
     struct allowance allowance; /* for what this round reads */
     bool refused;               /* some part was, at the door */
@@ -114,7 +121,13 @@ struct fetch_part *fetch_plan_add(struct node *n, struct fetch *f,
                                   const struct topic *topic, int32_t partition);
 void fetch_plan_end(struct fetch *f);
 
-/* fetch_answer.c: make the last round the answer. */
+/* fetch_answer.c: shards read at the same time, and each reads its first batch whole.
+ * Release what does not fit, so that only one batch of the answer exceeds a limit
+ * (KIP-74), and none other is sent with a batch above `bytes_max`. Returns the bytes that
+ * remain. */
+size_t fetch_trim(struct fetch *f, size_t bytes_max);
+
+/* Make the last round the answer. */
 void fetch_answer(struct fetch *f);
 /* The slices of all parts, in order, become the request's; false without memory. */
 bool fetch_take_slices(struct fetch *f);
@@ -126,6 +139,12 @@ void fetch_answer_replica(struct fetch *f);
 struct fetch *fetch_new(struct node *n, struct request *r, uint32_t bytes_max);
 void fetch_start(struct fetch *f, int64_t wait_ms);
 void fetch_round(struct fetch *f);
+
+/* The wire has allowed no records for this round. */
+static inline bool fetch_is_over_quota(const struct fetch *f)
+{
+    return f->allowance.bytes == 0;
+}
 
 /* A consumer's fetch that another broker sends, for a damaged replica
  * (replication/repair_link.h). */

@@ -2,6 +2,26 @@
 #include "broker/core/records/fetch.h"
 #include "broker/core/shard/metrics.h"
 
+size_t fetch_trim(struct fetch *f, size_t bytes_max)
+{
+    size_t slots = 0, kept = 0;
+
+    for (size_t i = 0; i < f->group_count; i++)
+        slots += f->groups[i].count;
+    for (size_t i = 0; i < slots; i++) {
+        struct fetch_part *part = f->slots[(f->first_slot + i) % slots];
+        const size_t bytes = part->read.bytes;
+
+        if (kept == 0 || (bytes <= part->bytes_max && kept + bytes <= bytes_max)) {
+            kept += bytes;
+        } else if (bytes > 0) {
+            log_read_release(&part->read);
+            part->read = (struct log_read){0};
+        }
+    }
+    return kept;
+}
+
 /* The slices' references move from the reads to the answer. */
 bool fetch_take_slices(struct fetch *f)
 {
@@ -80,7 +100,6 @@ static void count(struct fetch *f)
     for (size_t i = 0; i < f->request->slice_count; i++)
         bytes += f->request->slices[i].len;
     metric_add(f->node->o.metrics, METRIC_FETCHED_BYTES, bytes);
-    request_used(f->request, (struct request_use){.fetched = bytes});
 }
 
 void fetch_answer(struct fetch *f)

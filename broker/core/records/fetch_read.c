@@ -145,6 +145,22 @@ static void read_part(struct fetch_group *g, struct fetch_part *part, size_t beh
     *left -= limit < *left ? limit : *left;
 }
 
+/* An upper bound of what the parts could give if there were room for all of it. */
+static size_t fetch_pending_bytes(struct fetch_group *g)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < g->count; i++) {
+        const struct fetch_part *part = g->parts[i];
+
+        if (is_behind(part))
+            bytes += log_bytes_from(
+                node_partition(g->node, part->topic_id, part->partition)->log,
+                part->offset, g->fetch->bytes_min);
+    }
+    return bytes;
+}
+
 bool fetch_read(struct node *n, struct fetch_group *g)
 {
     size_t left, behind;
@@ -156,6 +172,9 @@ bool fetch_read(struct node *n, struct fetch_group *g)
     g->failed = false;
     g->reading = 0;
     behind = look_at_all(g);
+    if (fetch_is_over_quota(g->fetch))
+        return true;
+    g->pending = g->fetch->bytes_min > 1 ? fetch_pending_bytes(g) : 0;
     left = g->found < g->budget ? g->budget - g->found : 0;
     for (size_t i = 0; behind > 0; i++) {
         struct fetch_part *part = g->parts[(g->first + i) % g->count];
@@ -170,7 +189,12 @@ bool fetch_read(struct node *n, struct fetch_group *g)
 
 void fetch_read_release(struct fetch_group *g)
 {
-    for (size_t i = 0; i < g->count; i++)
-        if (g->parts[i]->read.slices != NULL) /* of thousands, a few */
-            log_read_release(&g->parts[i]->read);
+    for (size_t i = 0; i < g->count; i++) {
+        struct log_read *read = &g->parts[i]->read;
+
+        if (read->slices == NULL) /* of thousands, all but a few */
+            continue;
+        log_read_release(read);
+        *read = (struct log_read){0};
+    }
 }

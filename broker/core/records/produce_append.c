@@ -60,6 +60,8 @@ static enum status admit(const struct node *n, struct produce_part *part,
     if (size > part->limit)
         return STATUS_RECORD_LIST_TOO_LARGE;
     st = produce_verify(part);
+    if (!st && (part->head.attributes & BATCH_TRANSACTIONAL))
+        return STATUS_TRANSACTIONS_NOT_ALLOWED;
     if (!st)
         st = produce_apply_rules(part, topic, defaults, node_stamp_time(n).wall_ms);
     return st ? st : is_too_large_to_copy(n, part) ? STATUS_MESSAGE_TOO_LARGE : STATUS_OK;

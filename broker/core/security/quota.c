@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { US_PER_S = 1000000 };
+enum { MS_PER_S = 1000 };
 
 /* All limits of one who. */
 struct entry {
@@ -234,16 +234,44 @@ bool quota_find(const struct quota_table *t, const struct quota_who *connection,
     return true;
 }
 
-int64_t quota_spend(struct quota_use *use, double rate, double amount, int64_t now_us)
+void quota_refill(struct quota_bucket *b, double rate, int64_t now_ms)
 {
-    const double cost_us =
-        amount > 0 ? amount / rate * US_PER_S : 0; /* may be infinite */
+    const double burst = rate * QUOTA_BURST_S;
 
-    if (use->paid_us < now_us - QUOTA_BURST_US)
-        use->paid_us = now_us - QUOTA_BURST_US;
-    if (cost_us < (double)(now_us + QUOTA_BURST_US - use->paid_us))
-        use->paid_us += (int64_t)cost_us;
-    else
-        use->paid_us = now_us + QUOTA_BURST_US;
-    return use->paid_us > now_us ? use->paid_us - now_us : 0;
+    if (!b->is_started) {
+        *b = (struct quota_bucket){burst, rate, now_ms, true};
+        return;
+    }
+    if (now_ms > b->refilled_ms) {
+        b->balance += b->rate * ((double)(now_ms - b->refilled_ms) / MS_PER_S);
+        b->refilled_ms = now_ms;
+    }
+    b->rate = rate;
+    if (b->balance > burst)
+        b->balance = burst;
+}
+
+static int64_t quota_covered_in_ms(const struct quota_bucket *b, double amount)
+{
+    double ms;
+
+    if (b->rate <= 0)
+        return QUOTA_DELAY_MAX_MS;
+    if (b->balance >= amount)
+        return 0;
+    ms = (amount - b->balance) * MS_PER_S / b->rate; /* may be infinite */
+    if (ms >= QUOTA_DELAY_MAX_MS)
+        return QUOTA_DELAY_MAX_MS;
+    return (int64_t)ms + ((double)(int64_t)ms < ms);
+}
+
+int64_t quota_delay_ms(const struct quota_bucket *b, double amount, int64_t patience_ms)
+{
+    const double burst = b->rate * QUOTA_BURST_S;
+    const int64_t whole_ms = quota_covered_in_ms(b, amount);
+    const int64_t least_ms = amount > burst ? quota_covered_in_ms(b, burst) : whole_ms;
+
+    if (whole_ms <= patience_ms)
+        return whole_ms;
+    return least_ms > patience_ms ? least_ms : patience_ms;
 }

@@ -2,8 +2,8 @@
  *
  * Who may use how much of a broker: Kafka's quotas. A limit is set for a user, a client
  * id, both together, or an address; it may also be the default for all that have none of
- * their own. Here is decided which limit holds for a connection, and for how long nothing
- * more is read from it once it has used too much. */
+ * their own. Here is decided which limit holds for a connection, and how long a request
+ * waits until the limit allows it. */
 #pragma once
 
 #include "proto/base/map.h"
@@ -70,17 +70,25 @@ bool quota_find(const struct quota_table *t, const struct quota_who *connection,
 /* Whether a limit names this connection's user, rather than the default user. */
 bool quota_names_user(const struct quota_table *t, const struct quota_who *connection);
 
-/* What was used, as the time by which it is paid for at the limit's rate. Zero is a new
- * one. Ten seconds may be used at once after a pause, as with Kafka's ten windows of a
- * second; nobody waits longer than that either, however much it was or however low a new
- * rate is. */
-struct quota_use {
-    int64_t paid_us;
+/* A token bucket, in the unit of its key: bytes, partitions, connections, percent of a
+ * second. It holds QUOTA_BURST_S seconds of its rate, as Kafka's ten windows do. Users
+ * subtract from `balance`; a debt is repaid at the rate, however large it is. A zeroed
+ * bucket is full after its first refill. */
+struct quota_bucket {
+    double balance;
+    double rate; /* per second; 0 allows nothing */
+    int64_t refilled_ms;
+    bool is_started;
 };
 
-enum { QUOTA_BURST_US = 10000000 };
+enum { QUOTA_BURST_S = 10, QUOTA_DELAY_MAX_MS = 86400000 };
 
-/* `amount` was used, in the key's unit: bytes, partitions, connections, percent of a
- * second. For how long nothing is to be read from the connection, in microseconds; 0: go
- * on. */
-int64_t quota_spend(struct quota_use *use, double rate, double amount, int64_t now_us);
+/* Add what the previous rate has earned until `now_ms`, then go on at `rate`. A time
+ * before the last refill adds nothing. */
+void quota_refill(struct quota_bucket *b, double rate, int64_t now_ms);
+
+/* Milliseconds until the bucket covers `amount`, QUOTA_DELAY_MAX_MS at most. An amount
+ * above the burst must not wait for ever: it is due after `patience_ms` if a whole burst
+ * is covered by then. A result above `patience_ms` means that it cannot be had in time.
+ */
+int64_t quota_delay_ms(const struct quota_bucket *b, double amount, int64_t patience_ms);

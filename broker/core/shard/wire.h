@@ -35,7 +35,8 @@ struct wire {
     /* An answer is about to be read into memory, where it will stay until the client has
      * taken it. True: a->bytes says how much it may hold. False: memory is short, and
      * a->ready runs as soon as there is some. Without `most` the room is given back;
-     * with the answer it is in any case. NULL: there is room for everything. */
+     * with the answer it is in any case. NULL: there is room for everything. A fetch
+     * also asks here for its client's quota, and may get 0 bytes (records/fetch.h). */
     bool (*allow)(struct wire *w, struct allowance *a);
 
     /* request_inspect, in tests and in builds for finding faults; else NULL. */

@@ -3,6 +3,7 @@
  * A consumer asks for what is new and waits when there is nothing: it hears of records
  * once they are safe, at the latest when its time is over, and it is never polled for. */
 #include "broker/core/shard/metrics.h"
+#include "broker/core/shard/node_state.h"
 #include "tests/unit/broker/core/asks.h"
 #include "tests/support/suite.h"
 
@@ -243,6 +244,113 @@ START_TEST(answers_wait_for_room)
 }
 END_TEST
 
+/* The room for an answer is mostly less than max_bytes. That is no reason to answer. */
+START_TEST(min_bytes_hold_when_the_room_is_small)
+{
+    const size_t rooms[] = {100, 100000};
+
+    fill(0, 2);
+    fake_wire_allow(w, rooms[_i]);
+    ask_fetch(w, &(struct ask_fetch){.topic = "t",
+                                     .count = 1,
+                                     .min_bytes = 250,
+                                     .max_bytes = 50 << 20,
+                                     .max_wait_ms = 500});
+    fake_wire_pass_ms(w, 499);
+    ck_assert_uint_eq(parked(), 1);
+    fill(0, 1);
+    ck_assert_uint_eq(fake_wire_open_requests(w), 0);
+}
+END_TEST
+
+/* Eight partitions with one batch of 1,070 bytes each, on `shards` shards. */
+static void fill_shards(unsigned shards)
+{
+    fake_wire_free(w);
+    w = fake_wire_new(shards);
+    ask_create(w, "t", 8);
+    fake_wire_run(w);
+    for (int32_t p = 0; p < 8; p++) {
+        const struct ask_batch batch = {.partition = p, .records = 1, .bytes = 1000};
+
+        ask_produce(w, &(struct ask_produce){
+                           .topic = "t", .acks = -1, .batches = &batch, .count = 1});
+        fake_wire_run(w);
+    }
+}
+
+/* KIP-74, from memory and from disk, for the limit of the answer and that of a partition.
+ * No partition is passed over for ever. */
+START_TEST(one_batch_of_an_answer_may_exceed_a_limit)
+{
+    static const struct {
+        uint32_t max_bytes, partition_bytes, batches_max;
+    } rows[] = {{0, 0, 1}, {500, 0, 1}, {1500, 0, 1}, {2500, 0, 2}, {1 << 20, 500, 1}};
+
+    fill_shards(1u << (_i / 2));
+    mood()->cold = _i % 2;
+    for (size_t row = 0; row < sizeof rows / sizeof rows[0]; row++) {
+        unsigned served = 0;
+
+        for (int round = 0; round < 60; round++) {
+            const Leat__FetchResponse *a;
+            unsigned batches = 0;
+
+            ask_fetch(w, &(struct ask_fetch){.topic = "t",
+                                             .partitions = {0, 1, 2, 3, 4, 5, 6, 7},
+                                             .count = 8,
+                                             .partition_bytes = rows[row].partition_bytes,
+                                             .max_bytes = rows[row].max_bytes});
+            fake_wire_run(w);
+            a = (const Leat__FetchResponse *)(const void *)fake_wire_answer(w);
+            for (unsigned p = 0; p < 8; p++) {
+                const unsigned has_batch = a->topics[0]->partitions[p]->batch_bytes > 0;
+
+                batches += has_batch;
+                served |= has_batch << p;
+            }
+            ck_assert(batches >= 1 && batches <= rows[row].batches_max);
+            fake_wire_said(w);
+        }
+        ck_assert_uint_eq(served, 0xff);
+    }
+}
+END_TEST
+
+static struct allowance *over_quota;
+static uint64_t charged_bytes;
+
+/* A quota that refuses the first records that it is asked for. */
+static bool allow_second_charge(struct wire *wire, struct allowance *a)
+{
+    charged_bytes = a->request->used.fetched;
+    if (charged_bytes == 0 || over_quota != NULL)
+        return true;
+    over_quota = a;
+    return false;
+}
+
+/* The wire lets the fetch go on with room for one batch, or with none. */
+START_TEST(records_wait_until_the_quota_covers_them)
+{
+    fill(0, 2);
+    over_quota = NULL;
+    fake_wire_node(w, 0)->o.wire->allow = allow_second_charge;
+    ask_fetch_from(w, "t", 0, 0);
+    ck_assert_uint_eq(charged_bytes, 190);
+    ck_assert_str_eq(fake_wire_said(w), "");
+    ck_assert_uint_eq(over_quota->request->used.fetched, 0);
+    over_quota->bytes = _i == 0 ? 100 : 0;
+    over_quota->ready(over_quota);
+    ck_assert_str_eq(fake_wire_said(w),
+                     _i == 0 ? "fetch#4: topics={name='t' partitions={high_watermark=4 "
+                               "batch_bytes=95}} [0..1]\n"
+                             : "fetch#4: topics={name='t' "
+                               "partitions={high_watermark=4}}\n");
+    ck_assert_uint_eq(charged_bytes, _i == 0 ? 95 : 190);
+}
+END_TEST
+
 /* Much may happen between two rounds, also to partitions that had nothing new when the
  * fetch was woken. */
 START_TEST(topic_goes_while_there_is_no_room)
@@ -414,6 +522,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, partitions_take_turns);
     tcase_add_test(tc, cold_records_come_from_the_disk);
     tcase_add_test(tc, answers_wait_for_room);
+    tcase_add_loop_test(tc, min_bytes_hold_when_the_room_is_small, 0, 2);
+    tcase_add_loop_test(tc, one_batch_of_an_answer_may_exceed_a_limit, 0, 6);
+    tcase_add_loop_test(tc, records_wait_until_the_quota_covers_them, 0, 2);
     tcase_add_test(tc, topic_goes_while_there_is_no_room);
     tcase_add_test(tc, stop_ends_who_waits_for_room);
     tcase_add_test(tc, cold_partitions_take_turns);

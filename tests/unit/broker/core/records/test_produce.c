@@ -106,6 +106,10 @@ START_TEST(bad_batches_are_refused)
     } rows[] = {
         {{.records = 1, .bytes = 9, .damaged = true}, "CORRUPT_MESSAGE"},
         {{.records = 1, .attributes = 0x20}, "INVALID_RECORD"},
+        {{.records = 1, .attributes = 0x20, .codec = CODEC_LZ4}, "INVALID_RECORD"},
+        {{.records = 1, .attributes = 0x10, .producer = 7}, "TRANSACTIONS_NOT_ALLOWED"},
+        {{.records = 1, .attributes = 0x10, .codec = CODEC_LZ4},
+         "TRANSACTIONS_NOT_ALLOWED"},
         {{.records = 1, .attributes = 0x08}, "INVALID_TIMESTAMP"},
         {{.records = 1, .bytes = 3000},
          "MESSAGE_TOO_LARGE error_message='the batch has 3070 bytes; the topic takes "
@@ -128,7 +132,7 @@ START_TEST(bad_batches_are_refused)
         fake_wire_run(w);
         ck_assert_str_eq(fake_wire_said(w), wanted);
     }
-    ck_assert_uint_eq(metric_get(fake_wire_metrics(w, 0), METRIC_BATCHES_REFUSED), 4);
+    ck_assert_uint_eq(metric_get(fake_wire_metrics(w, 0), METRIC_BATCHES_REFUSED), 7);
 }
 END_TEST
 

@@ -131,47 +131,83 @@ START_TEST(what_cannot_be_a_limit_is_refused)
 }
 END_TEST
 
-enum { S = 1000000, START = 1000 * S };
+enum { START_MS = 1000000, PATIENCE_MS = 25000 };
+
+static struct quota_bucket full_bucket(double rate)
+{
+    struct quota_bucket b = {0};
+
+    quota_refill(&b, rate, START_MS);
+    return b;
+}
 
 /* 100 a second: ten seconds' worth at once, then each piece is waited for. */
 START_TEST(a_burst_is_free_and_then_the_rate_is_kept)
 {
-    struct quota_use use = {0};
+    struct quota_bucket b = full_bucket(100);
 
-    ck_assert_int_eq(quota_spend(&use, 100, 1000, START), 0);
-    ck_assert_int_eq(quota_spend(&use, 100, 50, START), S / 2);
-    ck_assert_int_eq(quota_spend(&use, 100, 0, START + S / 4), S / 4);
-    ck_assert_int_eq(quota_spend(&use, 100, 0, START + S / 2), 0);
-    ck_assert_int_eq(quota_spend(&use, 100, 100, START + S), S / 2);
+    ck_assert_int_eq(quota_delay_ms(&b, 1000, PATIENCE_MS), 0);
+    b.balance -= 1000;
+    ck_assert_int_eq(quota_delay_ms(&b, 50, PATIENCE_MS), 500);
+    quota_refill(&b, 100, START_MS + 250);
+    ck_assert_int_eq(quota_delay_ms(&b, 50, PATIENCE_MS), 250);
+    quota_refill(&b, 100, START_MS); /* the clock of another shard */
+    ck_assert_int_eq(quota_delay_ms(&b, 50, PATIENCE_MS), 250);
     /* After a pause there is as much again, not more. */
-    ck_assert_int_eq(quota_spend(&use, 100, 1001, START + 100 * S), S / 100);
+    quota_refill(&b, 100, START_MS + 100000);
+    ck_assert_int_eq(quota_delay_ms(&b, 1001, PATIENCE_MS), 10);
 }
 END_TEST
 
-/* Whoever does as told gets the rate over any long time. */
-START_TEST(an_obedient_client_gets_its_rate)
+START_TEST(a_client_that_waits_gets_its_rate)
 {
-    struct quota_use use = {0};
-    int64_t now = START;
+    struct quota_bucket b = full_bucket(5000);
+    int64_t now_ms = START_MS;
     double sent = 0;
 
-    while (now < START + 1000LL * S) {
+    while (now_ms < START_MS + 1000000) {
+        now_ms += quota_delay_ms(&b, 700, PATIENCE_MS);
+        b.balance -= 700;
         sent += 700;
-        now += 1000 + quota_spend(&use, 5000, 700, now);
+        quota_refill(&b, 5000, now_ms);
     }
-    ck_assert_double_ge(sent, 5000.0 * 1000);
-    ck_assert_double_le(sent, 5000.0 * (1000 + 10) + 700);
+    ck_assert_double_eq_tol(sent, 5000.0 * (1000 + 10), 1000);
 }
 END_TEST
 
-START_TEST(no_wait_is_endless)
+START_TEST(debt_is_repaid_in_full_at_the_current_rate)
 {
-    struct quota_use use = {0};
+    struct quota_bucket b = full_bucket(1);
 
-    ck_assert_int_eq(quota_spend(&use, 1, 1e18, START), QUOTA_BURST_US);
-    ck_assert_int_eq(quota_spend(&use, 1e-300, 1e300, START + S), QUOTA_BURST_US);
-    ck_assert_int_eq(quota_spend(&use, 0, 1, START + 2 * S), QUOTA_BURST_US);
-    ck_assert_int_eq(quota_spend(&use, 0, 0, START + 12 * S), 0);
+    b.balance -= 200;
+    ck_assert_int_eq(quota_delay_ms(&b, 0, 0), 190000);
+    quota_refill(&b, 10, START_MS + 90000);
+    ck_assert_int_eq(quota_delay_ms(&b, 0, 0), 10000);
+}
+END_TEST
+
+START_TEST(an_amount_above_the_burst_is_due_within_the_patience)
+{
+    struct quota_bucket b = full_bucket(100);
+
+    ck_assert_int_eq(quota_delay_ms(&b, 3000, PATIENCE_MS), 20000);
+    ck_assert_int_eq(quota_delay_ms(&b, 1e9, PATIENCE_MS), PATIENCE_MS);
+    b.balance = -2000; /* a burst is covered in 30 s */
+    ck_assert_int_eq(quota_delay_ms(&b, 1e9, PATIENCE_MS), 30000);
+}
+END_TEST
+
+START_TEST(extreme_rates_give_finite_delays)
+{
+    struct quota_bucket b = full_bucket(0);
+
+    ck_assert_int_eq(quota_delay_ms(&b, 1, PATIENCE_MS), QUOTA_DELAY_MAX_MS);
+    b = full_bucket(1e-300);
+    b.balance -= 1e300;
+    ck_assert_int_eq(quota_delay_ms(&b, 1, PATIENCE_MS), QUOTA_DELAY_MAX_MS);
+    b = full_bucket(1e308);
+    quota_refill(&b, 1e308, START_MS + 5000);
+    ck_assert_int_eq(quota_delay_ms(&b, 1e18, PATIENCE_MS), 0);
 }
 END_TEST
 
@@ -182,6 +218,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, others_have_limits_of_their_own);
     tcase_add_test(tc, what_cannot_be_a_limit_is_refused);
     tcase_add_test(tc, a_burst_is_free_and_then_the_rate_is_kept);
-    tcase_add_test(tc, an_obedient_client_gets_its_rate);
-    tcase_add_test(tc, no_wait_is_endless);
+    tcase_add_test(tc, a_client_that_waits_gets_its_rate);
+    tcase_add_test(tc, debt_is_repaid_in_full_at_the_current_rate);
+    tcase_add_test(tc, an_amount_above_the_burst_is_due_within_the_patience);
+    tcase_add_test(tc, extreme_rates_give_finite_delays);
 }
