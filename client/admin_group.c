@@ -267,22 +267,35 @@ static enum status take_reset(struct admin *a, const ProtobufCMessage *message)
     return STATUS_OK;
 }
 
-/* Rows of one topic need not stand together: each row becomes an entry of its own. */
+/* The end of the run of rows that name partitions of one topic. Each run becomes one
+ * entry of a request, so that the name is not repeated for each partition. */
+static size_t reset_run_end(const leat_offset *rows, size_t first, size_t count)
+{
+    size_t end = first + 1;
+
+    while (end < count && rows[first].partition >= 0 && rows[end].partition >= 0 &&
+           strcmp(rows[end].topic, rows[first].topic) == 0)
+        end++;
+    return end;
+}
+
 static void ask_partitions(struct admin *a, Leat__GroupResetRequest *m,
                            const leat_offset *rows, size_t count)
 {
     m->topics = admin_alloc(a, count, sizeof m->topics[0]);
-    for (size_t i = 0; i < count && !a->out_of_memory; i++) {
+    for (size_t i = 0; i < count && !a->out_of_memory;) {
+        const size_t end = reset_run_end(rows, i, count);
         Leat__TopicPartitions *t = admin_alloc(a, 1, sizeof *t);
-        int32_t *partition = admin_alloc(a, 1, sizeof *partition);
+        int32_t *partitions = admin_alloc(a, end - i, sizeof *partitions);
 
-        if (t == NULL || partition == NULL)
+        if (t == NULL || partitions == NULL)
             return;
         *t = (Leat__TopicPartitions)LEAT__TOPIC_PARTITIONS__INIT;
         t->topic = (char *)rows[i].topic;
-        *partition = rows[i].partition;
-        t->partitions = partition;
-        t->n_partitions = rows[i].partition >= 0;
+        t->partitions = partitions;
+        for (; i < end; i++)
+            if (rows[i].partition >= 0)
+                partitions[t->n_partitions++] = rows[i].partition;
         m->topics[m->n_topics++] = t;
     }
 }
@@ -291,24 +304,26 @@ static void ask_offsets(struct admin *a, Leat__GroupResetRequest *m,
                         const leat_offset *rows, size_t count)
 {
     m->offsets = admin_alloc(a, count, sizeof m->offsets[0]);
-    for (size_t i = 0; i < count && !a->out_of_memory; i++) {
+    for (size_t i = 0; i < count && !a->out_of_memory;) {
+        const size_t end = reset_run_end(rows, i, count);
         Leat__OffsetTopic *t = admin_alloc(a, 1, sizeof *t);
-        Leat__OffsetPartition *p = admin_alloc(a, 1, sizeof *p);
-        Leat__OffsetPartition **list = admin_alloc(a, 1, sizeof *list);
+        Leat__OffsetPartition *p = admin_alloc(a, end - i, sizeof *p);
+        Leat__OffsetPartition **list = admin_alloc(a, end - i, sizeof *list);
 
         if (t == NULL || p == NULL || list == NULL)
             return;
         *t = (Leat__OffsetTopic)LEAT__OFFSET_TOPIC__INIT;
-        *p = (Leat__OffsetPartition)LEAT__OFFSET_PARTITION__INIT;
-        *list = p;
         t->name = (char *)rows[i].topic;
         t->partitions = list;
-        t->n_partitions = 1;
-        p->partition = rows[i].partition;
-        p->offset = rows[i].offset;
-        p->leader_epoch = -1;
-        if (rows[i].metadata != NULL)
-            p->metadata = (char *)rows[i].metadata;
+        for (; i < end; i++, p++) {
+            *p = (Leat__OffsetPartition)LEAT__OFFSET_PARTITION__INIT;
+            p->partition = rows[i].partition;
+            p->offset = rows[i].offset;
+            p->leader_epoch = -1;
+            if (rows[i].metadata != NULL)
+                p->metadata = (char *)rows[i].metadata;
+            list[t->n_partitions++] = p;
+        }
         m->offsets[m->n_offsets++] = t;
     }
 }

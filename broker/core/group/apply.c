@@ -93,7 +93,8 @@ static enum status apply_member(struct groups *gs, const Leat__Group__Member *r)
     if (m == NULL)
         m = group_add_member(gs, g, r->member_id);
     take_wishes(gs, m, r);
-    number_anew(m);
+    if (r->n_protocols == 0) /* classic members do not number their commits */
+        number_anew(m);
     /* A classic member is in the group's generation, until the next one begins. */
     m->epoch = group_is_classic(g) ? g->generation.number : r->epoch;
     m->previous_epoch = m->epoch; /* who joins again is not its former self */
@@ -179,6 +180,10 @@ static enum status apply_assignment(struct groups *gs, const Leat__Group__Assign
      * it may have come with that. */
     if (r->epoch > m->epoch || !share_equal(&assigned, &m->assigned))
         note_gained(m, &assigned);
+    partition_set_remove(&g->held, &m->assigned);
+    partition_set_remove(&g->held, &m->revoking);
+    partition_set_add(&g->held, &assigned);
+    partition_set_add(&g->held, &revoking);
     share_replace(&m->assigned, assigned);
     share_replace(&m->revoking, revoking);
     m->epoch = r->epoch;
@@ -250,18 +255,22 @@ static enum status apply_remove_offset(struct groups *gs,
     return STATUS_OK;
 }
 
+static void group_drop_held(struct group *g, struct share *s, struct uuid topic)
+{
+    const struct share dropped = share_of_topic(s, topic);
+
+    partition_set_remove(&g->held, &dropped);
+    share_drop_topic(s, topic);
+}
+
 static void group_drop_topic(struct groups *gs, struct group *g, struct uuid topic)
 {
-    struct committed *o;
     struct member *m;
 
-    for (size_t i = 0; (o = map_next(&g->offsets, &i)) != NULL;) {
-        if (uuid_equal(o->at.topic, topic))
-            offset_free(offset_remove(gs, g, &o->at));
-    }
+    offsets_remove_topic(gs, g, topic);
     for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;) {
-        share_drop_topic(&m->assigned, topic);
-        share_drop_topic(&m->revoking, topic);
+        group_drop_held(g, &m->assigned, topic);
+        group_drop_held(g, &m->revoking, topic);
         share_drop_topic(&m->gained, topic);
         if (m->revoking.count == 0)
             heap_remove(&gs->releases, &m->release);

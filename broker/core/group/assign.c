@@ -2,6 +2,7 @@
 #include "broker/core/group/assign.h"
 
 #include "proto/base/check.h"
+#include "proto/base/heap.h"
 #include "proto/base/memory.h"
 
 #include <stdlib.h>
@@ -13,6 +14,13 @@ enum { NOBODY = -1 };
 struct named {
     struct uuid id; /* first, for the comparison */
     uint32_t topic;
+};
+
+/* A member's places in the heaps of a plan. */
+struct ranked {
+    struct heap_node by_load;
+    struct heap_node giver;
+    size_t last_owned; /* its highest partition of the topic, or SIZE_MAX */
 };
 
 /* The question turned by topic, and the answer while it is being found. */
@@ -27,6 +35,11 @@ struct plan {
     int32_t *owner;      /* per partition: a member or NOBODY */
     size_t *load;        /* per member: partitions that it owns */
     struct named *by_id; /* topics in the order of their ids */
+    /* The sticky assignor's, for the topic that it works on. */
+    struct heap by_load;    /* subscribers, the least loaded first */
+    struct heap givers;     /* owners, the most loaded first */
+    struct ranked *ranked;  /* per member */
+    size_t *previous_owned; /* per partition: its owner's next lower one, or SIZE_MAX */
 };
 
 struct assignor {
@@ -102,58 +115,132 @@ static void keep_previous(struct plan *p)
 {
     for (uint32_t m = 0; m < p->member_count; m++) {
         const struct share *previous = p->members[m].previous;
+        bool is_subscribed = false;
+        size_t t = 0;
 
         for (size_t i = 0; i < previous->count; i++) {
-            size_t t = topic_place(p, previous->items[i].topic);
-            int32_t partition = previous->items[i].partition;
+            const struct topic_partition *had = &previous->items[i];
 
-            if (t == p->topic_count || partition >= p->topics[t].partitions ||
-                !subscribes(&p->members[m], t))
-                continue;
-            if (p->owner[p->first[t] + (size_t)partition] == NOBODY)
-                own(p, p->first[t] + (size_t)partition, m);
+            if (i == 0 || !uuid_equal(had->topic, previous->items[i - 1].topic)) {
+                t = topic_place(p, had->topic);
+                is_subscribed = t < p->topic_count && subscribes(&p->members[m], t);
+            }
+            if (is_subscribed && had->partition < p->topics[t].partitions &&
+                p->owner[p->first[t] + (size_t)had->partition] == NOBODY)
+                own(p, p->first[t] + (size_t)had->partition, m);
         }
     }
 }
 
-static uint32_t least_loaded(const struct plan *p, size_t topic)
+/* Heaps are ordered by load, and equal loads by `tie`. */
+static int64_t sticky_key(const struct plan *p, uint32_t member, size_t tie)
 {
-    const uint32_t *subs = p->subs + p->first_sub[topic];
-    uint32_t least = subs[0];
-
-    for (size_t i = 1; i < sub_count(p, topic); i++)
-        if (p->load[subs[i]] < p->load[least])
-            least = subs[i];
-    return least;
+    return (int64_t)(p->load[member] << 32 | tie);
 }
 
-/* The partition of that topic whose owner carries most; the last such one, so that low
- * numbers stay where they are. */
-static size_t heaviest(const struct plan *p, size_t topic)
+static void sticky_rank(struct plan *p, uint32_t member)
 {
-    size_t found = p->first[topic];
+    CHECK(
+        heap_set(&p->by_load, &p->ranked[member].by_load, sticky_key(p, member, member)));
+}
 
-    for (size_t at = found; at < p->first[topic + 1]; at++)
-        if (p->load[p->owner[at]] >= p->load[p->owner[found]])
-            found = at;
-    return found;
+/* The topic's subscriber with the lowest load; the first such one. The heap is built at
+ * the first call for a topic. Members that give are not ranked again: they stay too
+ * loaded to receive. */
+static uint32_t least_loaded(struct plan *p, size_t topic)
+{
+    if (heap_first(&p->by_load) == NULL)
+        for (size_t i = p->first_sub[topic]; i < p->first_sub[topic + 1]; i++)
+            sticky_rank(p, p->subs[i]);
+    return (uint32_t)(container_of(heap_first(&p->by_load), struct ranked, by_load) -
+                      p->ranked);
+}
+
+static void sticky_give(struct plan *p, size_t at, uint32_t to)
+{
+    own(p, at, to);
+    sticky_rank(p, to);
+}
+
+static void sticky_end_topic(struct plan *p, size_t topic)
+{
+    if (heap_first(&p->by_load) == NULL)
+        return;
+    for (size_t i = p->first_sub[topic]; i < p->first_sub[topic + 1]; i++) {
+        heap_remove(&p->by_load, &p->ranked[p->subs[i]].by_load);
+        heap_remove(&p->givers, &p->ranked[p->subs[i]].giver);
+    }
+}
+
+static void sticky_fill_unowned(struct plan *p, size_t topic)
+{
+    for (size_t at = p->first[topic]; at < p->first[topic + 1]; at++)
+        if (p->owner[at] == NOBODY)
+            sticky_give(p, at, least_loaded(p, topic));
+    sticky_end_topic(p, topic);
+}
+
+/* Among equally loaded owners the one with the last partition gives first, so that low
+ * numbers stay where they are. */
+static void sticky_rank_giver(struct plan *p, uint32_t member)
+{
+    struct ranked *r = &p->ranked[member];
+
+    if (r->last_owned == SIZE_MAX)
+        heap_remove(&p->givers, &r->giver);
+    else
+        CHECK(heap_set(&p->givers, &r->giver, -sticky_key(p, member, r->last_owned)));
+}
+
+static void sticky_rank_givers(struct plan *p, size_t topic)
+{
+    for (size_t i = p->first_sub[topic]; i < p->first_sub[topic + 1]; i++)
+        p->ranked[p->subs[i]].last_owned = SIZE_MAX;
+    for (size_t at = p->first[topic]; at < p->first[topic + 1]; at++) {
+        p->previous_owned[at] = p->ranked[p->owner[at]].last_owned;
+        p->ranked[p->owner[at]].last_owned = at;
+    }
+    for (size_t i = p->first_sub[topic]; i < p->first_sub[topic + 1]; i++)
+        sticky_rank_giver(p, p->subs[i]);
+}
+
+/* No owner has two partitions more than any subscriber. */
+static bool sticky_is_even(const struct plan *p, size_t topic)
+{
+    size_t least = SIZE_MAX;
+
+    for (size_t i = p->first_sub[topic]; i < p->first_sub[topic + 1]; i++)
+        if (p->load[p->subs[i]] < least)
+            least = p->load[p->subs[i]];
+    for (size_t at = p->first[topic]; at < p->first[topic + 1]; at++)
+        if (p->load[p->owner[at]] > least + 1)
+            return false;
+    return true;
 }
 
 /* One move takes from a member that has at least two more than the one that gets it, so
- * the sum of the squared loads falls with each and this comes to an end. */
+ * the sum of the squared loads falls with each and this comes to an end. A member that
+ * has received is never loaded enough to give within the same call. */
 static bool even_out(struct plan *p, size_t topic)
 {
-    bool moved = false;
+    struct heap_node *first;
 
-    for (;;) {
-        size_t at = heaviest(p, topic);
-        uint32_t to = least_loaded(p, topic);
+    if (sticky_is_even(p, topic))
+        return false;
+    sticky_rank_givers(p, topic);
+    while ((first = heap_first(&p->givers)) != NULL) {
+        struct ranked *giver = container_of(first, struct ranked, giver);
+        const uint32_t from = (uint32_t)(giver - p->ranked);
+        const uint32_t to = least_loaded(p, topic);
 
-        if (p->load[p->owner[at]] <= p->load[to] + 1)
-            return moved;
-        own(p, at, to);
-        moved = true;
+        if (p->load[from] <= p->load[to] + 1)
+            break;
+        sticky_give(p, giver->last_owned, to);
+        giver->last_owned = p->previous_owned[giver->last_owned];
+        sticky_rank_giver(p, from);
     }
+    sticky_end_topic(p, topic);
+    return true;
 }
 
 /* What nobody can keep whatever else moves: everything above the mean, in one walk. The
@@ -172,8 +259,9 @@ static void skim(struct plan *p, size_t topic)
             continue;
         to = least_loaded(p, topic);
         if (p->load[p->owner[at - 1]] > p->load[to] + 1)
-            own(p, at - 1, to);
+            sticky_give(p, at - 1, to);
     }
+    sticky_end_topic(p, topic);
 }
 
 static bool is_wanted(const struct plan *p, size_t topic)
@@ -185,11 +273,15 @@ static void sticky_fill(struct plan *p)
 {
     bool moved = true;
 
+    p->ranked = must_zalloc(p->member_count * sizeof *p->ranked);
+    p->previous_owned =
+        must_alloc((p->first[p->topic_count] + 1) * sizeof *p->previous_owned);
+    heap_init(&p->by_load);
+    heap_init(&p->givers);
     keep_previous(p);
     for (size_t t = 0; t < p->topic_count; t++)
-        for (size_t at = p->first[t]; is_wanted(p, t) && at < p->first[t + 1]; at++)
-            if (p->owner[at] == NOBODY)
-                own(p, at, least_loaded(p, t));
+        if (is_wanted(p, t))
+            sticky_fill_unowned(p, t);
     for (size_t t = 0; t < p->topic_count; t++)
         if (is_wanted(p, t))
             skim(p, t);
@@ -199,6 +291,10 @@ static void sticky_fill(struct plan *p)
             if (is_wanted(p, t))
                 moved |= even_out(p, t);
     }
+    heap_release(&p->givers);
+    heap_release(&p->by_load);
+    free(p->previous_owned);
+    free(p->ranked);
 }
 
 /* ---- the frame around both -------------------------------------------------------- */

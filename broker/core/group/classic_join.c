@@ -4,6 +4,7 @@
  * from now on, or one that was away and comes back. Most wait in the lobby until the
  * generation begins. */
 #include "broker/core/group/consumer_protocol.h"
+#include "broker/core/group/limits.h"
 #include "broker/core/group/lobby.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/memory.h"
@@ -45,9 +46,9 @@ static void add(struct others *o, const struct protocols *protocols, const char 
 }
 
 /* Whether it can share with the others, and all of them fit into one batch of the log.
- * `self` is what the group knows of it, or NULL. */
-static enum status against(const struct operation *op, const struct group *g,
-                           const struct lobby *l, const struct member *self)
+ * `self` is what the group knows of it, or NULL. False: it was refused. */
+static bool against(struct operation *op, const struct group *g, const struct lobby *l,
+                    const struct member *self)
 {
     size_t room =
         1 + (l != NULL ? l->joins.count : 0) + (g != NULL ? g->members.count : 0);
@@ -70,33 +71,34 @@ static enum status against(const struct operation *op, const struct group *g,
             add(&o, &m->protocols, g->generation.type, type);
     fits = o.same_type && protocols_choose(o.protocols, o.count) != NULL;
     free(o.protocols);
-    if (!fits)
-        return STATUS_INCONSISTENT_GROUP_PROTOCOL;
-    return o.bytes > GROUP_CLASSIC_BYTES_MAX ? STATUS_GROUP_FULL : STATUS_OK;
+    if (fits)
+        return limits_admit_classic(op, "join metadata", o.bytes, STATUS_GROUP_FULL);
+    operation_refuse(op, STATUS_INCONSISTENT_GROUP_PROTOCOL,
+                     o.same_type ? NULL
+                                 : "the group's members have another protocol type");
+    return false;
 }
 
 /* Of those who are to join again some will not, so while that is under way only those
- * count who have. Who is only given a name waits among others of its kind. */
-static bool is_full(const struct operation *op, const struct group *g,
-                    const struct lobby *l)
+ * count who have. Who is only given a name waits among others of its kind. NULL: the
+ * group is not full. */
+static const char *classic_join_why_full(const struct operation *op,
+                                         const struct group *g, const struct lobby *l)
 {
     const struct coordinator *c = op->c;
     size_t max = (size_t)config_number(c->o.config, CONFIG_GROUP_SIZE_MAX);
     size_t there = lobby_gathers(l) ? l->joins.count : g != NULL ? g->members.count : 0;
 
     if (l != NULL && map_get(&l->joins, bytes_of(op->member_id)) != NULL)
-        return false; /* it is here already, and comes over another connection */
-    return there >= max || (is_nameless(op) && l != NULL && l->expected.count >= max) ||
-           c->groups.classic_bytes > GROUPS_CLASSIC_BYTES_MAX;
-}
-
-static bool has_room(const struct coordinator *c, const struct group *g,
-                     const struct lobby *l)
-{
-    int64_t max = config_number(c->o.config, CONFIG_GROUPS_MAX);
-
-    return (g != NULL || coordinator_has_room(c)) &&
-           (l != NULL || (int64_t)c->lobbies.count < max);
+        return NULL; /* it is here already, and comes over another connection */
+    if (there >= max)
+        return status_text(STATUS_GROUP_FULL);
+    if (is_nameless(op) && l != NULL && l->expected.count >= max)
+        return "group.max.size new members were given an id and have not joined yet";
+    return c->groups.classic_bytes > LIMITS_CLASSIC_TOTAL_BYTES
+               ? "the join metadata and assignments of all groups take more than 256 "
+                 "MiB; stop some of their members"
+               : NULL;
 }
 
 /* ---- the ways to come ------------------------------------------------------------- */
@@ -135,17 +137,15 @@ static void give_name(struct operation *op)
 static void come(struct operation *op, const struct group *g, struct lobby *l)
 {
     const Leat__ClassicJoinRequest *q = wishes(op);
+    const char *why_full = classic_join_why_full(op, g, l);
     struct joiner *j = op->work;
 
-    if (!has_room(op->c, g, l)) {
-        operation_refuse(op, STATUS_TOO_MANY,
-                         "there are groups.max consumer groups already");
+    if (g == NULL && !limits_admit_group(op))
         return;
-    }
     if (!operation_admit(op, 0, GROWTH_MEMBERS))
         return;
-    if (is_full(op, g, l)) {
-        operation_refuse(op, STATUS_GROUP_FULL, NULL);
+    if (why_full != NULL) {
+        operation_refuse(op, STATUS_GROUP_FULL, "%s", why_full);
         return;
     }
     if (is_nameless(op)) {
@@ -235,16 +235,14 @@ static void welcome(struct operation *op, const struct group *g, struct lobby *l
     bool is_new = q->member_id[0] == '\0' || lobby_knows(l, q->member_id);
     struct member *self;
     enum status st = classic_identify(g, q->member_id, q->instance_id, &self);
-    enum status why;
 
     if (st == STATUS_FENCED_INSTANCE || (st != STATUS_OK && !is_new)) {
         operation_refuse(op, st, NULL);
         return;
     }
-    why = against(op, g, l, self);
-    if (why != STATUS_OK)
-        operation_refuse(op, why, NULL);
-    else if (self == NULL)
+    if (!against(op, g, l, self))
+        return;
+    if (self == NULL)
         come(op, g, l);
     else if (q->member_id[0] != '\0')
         come_again(op, self, l);
@@ -285,31 +283,35 @@ static void start(struct operation *op)
         welcome(op, g, lobby_find(op->c, op->line->group));
 }
 
-static bool names_are_short(const Leat__ClassicJoinRequest *q)
+static bool classic_join_admit_names(struct request *r, const Leat__ClassicJoinRequest *q)
 {
-    bool all = strlen(q->client_id) <= GROUP_CLIENT_ID_MAX &&
-               strlen(q->instance_id) <= GROUP_CLIENT_ID_MAX &&
-               strlen(q->protocol_type) <= GROUP_CLIENT_ID_MAX;
+    bool fits =
+        limits_admit_text(r, "client id", q->client_id, GROUP_CLIENT_ID_MAX) &&
+        limits_admit_text(r, "instance id", q->instance_id, GROUP_CLIENT_ID_MAX) &&
+        limits_admit_text(r, "protocol type", q->protocol_type, GROUP_CLIENT_ID_MAX);
 
-    for (size_t i = 0; i < q->n_protocols; i++)
-        all &= strlen(q->protocols[i]->name) <= GROUP_CLIENT_ID_MAX;
-    return all;
+    for (size_t i = 0; fits && i < q->n_protocols; i++)
+        fits = limits_admit_text(r, "name of a protocol", q->protocols[i]->name,
+                                 GROUP_CLIENT_ID_MAX);
+    return fits;
 }
 
-static enum status validate(const struct coordinator *c,
-                            const Leat__ClassicJoinRequest *q)
+static bool classic_join_admit_protocols(struct request *r,
+                                         const Leat__ClassicJoinRequest *q)
 {
-    const struct config *config = c->o.config;
-
-    if (q->session_timeout_ms < config_number(config, CONFIG_GROUP_SESSION_MIN) ||
-        q->session_timeout_ms > config_number(config, CONFIG_GROUP_SESSION_MAX))
-        return STATUS_INVALID_SESSION_TIMEOUT;
-    if (q->protocol_type[0] == '\0' || q->n_protocols == 0)
-        return STATUS_INCONSISTENT_GROUP_PROTOCOL;
-    if (q->rebalance_timeout_ms < 0 || q->n_protocols > PROTOCOLS_MAX ||
-        !names_are_short(q))
-        return STATUS_INVALID_REQUEST;
-    return STATUS_OK;
+    if (q->protocol_type[0] == '\0')
+        request_refuse(r, STATUS_INCONSISTENT_GROUP_PROTOCOL,
+                       "the protocol type is empty");
+    else if (q->n_protocols == 0)
+        request_refuse(r, STATUS_INCONSISTENT_GROUP_PROTOCOL,
+                       "the member names no protocol");
+    else if (q->n_protocols > PROTOCOLS_MAX)
+        request_refuse(r, STATUS_INVALID_REQUEST,
+                       "the member names %zu protocols, and may name %d", q->n_protocols,
+                       PROTOCOLS_MAX);
+    else
+        return true;
+    return false;
 }
 
 /* With a name that people recognize. */
@@ -327,14 +329,12 @@ static void request_named(struct coordinator *c, struct request *r,
 void request_classic_join(struct coordinator *c, struct request *r)
 {
     const Leat__ClassicJoinRequest *q = (const Leat__ClassicJoinRequest *)r->header;
-    enum status st;
 
-    if (!coordinator_takes_name(c, r, q->group))
+    if (!coordinator_takes_name(c, r, q->group) ||
+        !limits_admit_timeouts(c, r, q->session_timeout_ms, q->rebalance_timeout_ms) ||
+        !classic_join_admit_protocols(r, q) || !classic_join_admit_names(r, q))
         return;
-    st = validate(c, q);
-    if (st != STATUS_OK)
-        request_refuse(r, st, NULL);
-    else if (q->member_id[0] == '\0')
+    if (q->member_id[0] == '\0')
         request_named(c, r, q);
     else
         operation_begin(c, q->group, r, false, q->member_id, start);

@@ -11,8 +11,10 @@ bool classic_finds_group(const struct coordinator *c, struct request *r,
 {
     if (coordinator_knows(c, group))
         return true;
-    request_refuse(r, group[0] != '\0' ? STATUS_UNKNOWN_MEMBER : STATUS_INVALID_GROUP,
-                   NULL);
+    if (group[0] == '\0')
+        request_refuse(r, STATUS_INVALID_GROUP, "the group name is empty");
+    else
+        request_refuse(r, STATUS_UNKNOWN_MEMBER, NULL);
     return false;
 }
 
@@ -141,10 +143,12 @@ void request_classic_leave(struct coordinator *c, struct request *r)
     int64_t max = config_number(c->o.config, CONFIG_GROUP_SIZE_MAX);
 
     if (q->group[0] == '\0')
-        request_refuse(r, STATUS_INVALID_GROUP, NULL);
+        request_refuse(r, STATUS_INVALID_GROUP, "the group name is empty");
     else if ((int64_t)q->n_members > max)
-        request_refuse(r, STATUS_TOO_MANY,
-                       "the group has group.max.size members already");
+        request_refuse(
+            r, STATUS_TOO_MANY,
+            "the request names %zu members, more than a group can have (group.max.size)",
+            q->n_members);
     else
         operation_begin(c, q->group, r, true, NULL, start_leave);
 }

@@ -2,6 +2,7 @@
  *
  * SyncGroup: the leader says who gets what, which makes the generation whole; the others
  * wait for that, and hear what is theirs once it is durable. */
+#include "broker/core/group/limits.h"
 #include "broker/core/group/lobby.h"
 
 #include <string.h>
@@ -61,12 +62,8 @@ static void decide(struct operation *op, const struct group *g)
             (struct given){s->member_id, {s->assignment.data, s->assignment.len}};
         bytes += s->assignment.len + strlen(s->member_id) + GROUP_SHARE_BYTES;
     }
-    if (bytes > GROUP_CLASSIC_BYTES_MAX) {
-        operation_refuse(op, STATUS_TOO_MANY,
-                         "the assignments of a group have at most %d bytes",
-                         GROUP_CLASSIC_BYTES_MAX);
+    if (!limits_admit_classic(op, "assignments", bytes, STATUS_TOO_MANY))
         return;
-    }
     records_init(&records);
     records_shares(&records, g->name, g->generation.number, items, count);
     operation_propose(op, &records, decided);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Commit: offsets of partitions that the member works on, answered once they are durable.
- * Commits of one group share its line, so many of them ride in one group commit. Kafka's
- * clients forget an offset by committing one below 0. */
+ * Commits of one group share its line, so many of them ride in one group commit. A large
+ * one stands alone, and is written a batch at a time. Kafka's clients commit -2 to read
+ * from the earliest record, and any other negative offset to remove the committed one. */
+#include "broker/core/group/limits.h"
 #include "broker/core/group/lobby.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/levels.h"
@@ -11,6 +13,14 @@
 #include "proto/base/mark.h"
 
 #include <string.h>
+
+enum { OFFSET_RECORD_BYTES = 96 }; /* at most, without names and metadata */
+
+struct commit {
+    Leat__OffsetCommitResponse *answer;
+    bool by_member;    /* whose partitions the broker has assigned, and checks */
+    size_t topic, row; /* the next one to judge */
+};
 
 static const Leat__OffsetCommitRequest *rows(const struct operation *op)
 {
@@ -92,6 +102,10 @@ static void add_row(struct operation *op, const struct topic *t,
     offset.committed_ms = op->c->now.wall_ms;
     offset.committer = rows(op)->member_id;
     offset.sequence = rows(op)->sequence;
+    if (row->offset == OFFSET_QUERY_EARLIEST) {
+        offset.offset = 0;
+        offset.committer = (char *)COMMITTER_EARLIEST;
+    }
     records_offset(records, &offset, t->id);
 }
 
@@ -115,11 +129,24 @@ static bool commit_row_grows(const struct group *g, const struct topic_partition
     return o == NULL || metadata_of(row).len > o->metadata.len;
 }
 
-static void judge_topic(struct operation *op, const struct member *m,
-                        const Leat__OffsetTopic *q, Leat__OffsetCommitTopicResult *a,
-                        struct records *records, enum machine_growth *growth)
+/* Only a commit that stands alone is split: another one could come between its batches.
+ */
+static bool commit_batch_is_full(const struct operation *op,
+                                 const struct records *records)
 {
+    return op->alone && records->arena.used >= GROUP_BATCH_BYTES;
+}
+
+/* Goes on in the current topic until it ends or the batch is full. The topic is looked up
+ * for each batch, so that no offset follows the record of its removal. */
+static void judge_topic(struct operation *op, struct records *records,
+                        enum machine_growth *growth)
+{
+    struct commit *commit = op->work;
+    const Leat__OffsetTopic *q = rows(op)->topics[commit->topic];
+    Leat__OffsetCommitTopicResult *a = commit->answer->topics[commit->topic];
     const struct group *g = operation_group(op);
+    const struct member *m = commit->by_member ? operation_member(op) : NULL;
     const struct bytes id = {q->topic_id.data, q->topic_id.len};
     enum claim claim =
         m != NULL ? member_claim(m, rows(op)->member_epoch) : CLAIM_CURRENT;
@@ -127,63 +154,104 @@ static void judge_topic(struct operation *op, const struct member *m,
     const enum status found =
         permit_topic(op->request, op->c->o.image, bytes_of(q->name), id, &t);
 
-    for (size_t i = 0; i < q->n_partitions; i++) {
-        enum status st =
-            found ? found
-                  : judge(t, m, claim, q->partitions[i], m == NULL && rows(op)->classic);
-        int32_t partition = q->partitions[i]->partition;
+    while (commit->row < q->n_partitions) {
+        const Leat__OffsetPartition *row = q->partitions[commit->row];
+        const enum status st =
+            found ? found : judge(t, m, claim, row, m == NULL && rows(op)->classic);
+        struct topic_partition at;
 
-        a->partitions[i]->error = st;
-        if (st != STATUS_OK ||
-            is_overtaken(op, m, &(struct topic_partition){t->id, partition}))
+        a->partitions[commit->row++]->error = st;
+        if (st != STATUS_OK)
             continue;
-        if (q->partitions[i]->offset < 0) {
-            records_remove_offset(records, op->line->group, t->id, partition);
+        at = (struct topic_partition){t->id, row->partition};
+        if (is_overtaken(op, m, &at))
             continue;
+        if (row->offset < 0 && row->offset != OFFSET_QUERY_EARLIEST) {
+            records_remove_offset(records, op->line->group, t->id, row->partition);
+        } else {
+            add_row(op, t, row, records);
+            if (commit_row_grows(g, &at, row))
+                *growth = GROWTH_STORED;
         }
-        add_row(op, t, q->partitions[i], records);
-        if (commit_row_grows(g, &(struct topic_partition){t->id, partition},
-                             q->partitions[i]))
-            *growth = GROWTH_STORED;
+        if (commit_batch_is_full(op, records))
+            return;
     }
+    commit->topic++;
+    commit->row = 0;
 }
 
-static void committed(struct operation *op)
+static void commit_next_batch(struct operation *op)
 {
-    operation_answer(op, op->request->work);
+    const struct commit *commit = op->work;
+    const bool is_new = operation_group(op) == NULL;
+    enum machine_growth growth = GROWTH_NONE;
+    struct records records;
+    size_t accepted = 0;
+
+    records_init(&records);
+    if (is_new)
+        decide_group(op->line->group, "", op->c->now.wall_ms, &records);
+    while (commit->topic < rows(op)->n_topics &&
+           (accepted == 0 || !commit_batch_is_full(op, &records))) {
+        judge_topic(op, &records, &growth);
+        accepted = records.count - is_new;
+    }
+    if (accepted == 0) {
+        records_release(&records);
+        operation_answer(op, &commit->answer->base);
+    } else if (operation_admit(op, machine_batch_bytes(records.items, records.count),
+                               growth)) {
+        metric_add(op->c->o.metrics, METRIC_COMMITS, accepted);
+        operation_propose(op, &records, commit_next_batch);
+    } else {
+        records_release(&records);
+    }
 }
 
 static void accept_rows(struct operation *op, const struct member *m)
 {
-    const Leat__OffsetCommitRequest *q = rows(op);
-    Leat__OffsetCommitResponse *a = blank(op->request, q);
-    bool is_new = operation_group(op) == NULL;
-    struct records records;
-    enum machine_growth growth = GROWTH_NONE;
-    size_t accepted;
+    struct commit *commit = request_alloc(op->request, sizeof *commit);
 
-    if (a == NULL) {
+    if (commit != NULL)
+        commit->answer = blank(op->request, rows(op));
+    if (commit == NULL || commit->answer == NULL) {
         operation_answer(op, NULL);
         return;
     }
-    records_init(&records);
-    if (is_new)
-        decide_group(op->line->group, "", op->c->now.wall_ms, &records);
-    for (size_t i = 0; i < q->n_topics; i++)
-        judge_topic(op, m, q->topics[i], a->topics[i], &records, &growth);
-    op->request->work = a;
-    accepted = records.count - is_new;
-    if (!operation_admit(op, machine_batch_bytes(records.items, records.count), growth)) {
-        records_release(&records);
-        return;
+    commit->by_member = m != NULL;
+    op->work = commit;
+    commit_next_batch(op);
+}
+
+/* The committer is refused for `status`. Kafka checks topics and partitions before the
+ * committer, so its clients are told of a missing or forbidden one in that row. */
+static void commit_refuse(struct operation *op, enum status status, const char *why)
+{
+    const Leat__OffsetCommitRequest *q = rows(op);
+    Leat__OffsetCommitResponse *a = q->classic ? blank(op->request, q) : NULL;
+    bool has_row_error = false;
+
+    for (size_t i = 0; a != NULL && i < q->n_topics; i++) {
+        const Leat__OffsetTopic *topic = q->topics[i];
+        const struct bytes id = {topic->topic_id.data, topic->topic_id.len};
+        struct topic *t = NULL;
+        const enum status found =
+            permit_topic(op->request, op->c->o.image, bytes_of(topic->name), id, &t);
+
+        for (size_t k = 0; k < topic->n_partitions; k++) {
+            Leat__OffsetCommitResult *row = a->topics[i]->partitions[k];
+            enum status st = found;
+
+            if (!st && (row->partition < 0 || row->partition >= t->partition_count))
+                st = STATUS_UNKNOWN_TOPIC_OR_PARTITION;
+            has_row_error |= st != STATUS_OK;
+            row->error = st ? st : status;
+        }
     }
-    metric_add(op->c->o.metrics, METRIC_COMMITS, accepted);
-    if (accepted > 0) {
-        operation_propose(op, &records, committed);
-        return;
-    }
-    records_release(&records);
-    committed(op);
+    if (has_row_error)
+        operation_answer(op, &a->base);
+    else
+        operation_refuse(op, status, why != NULL ? "%s" : NULL, why);
 }
 
 /* Classic groups: the broker does not check that the member owns the partition. A commit
@@ -198,7 +266,7 @@ static void start_classic(struct operation *op, const struct group *g)
         &(struct claimant){q->member_id, q->instance_id, q->member_epoch}, &m);
 
     if (st != STATUS_OK) {
-        operation_refuse(op, st, NULL);
+        commit_refuse(op, st, NULL);
         return;
     }
     member_heard(op->c, m);
@@ -231,52 +299,43 @@ static void start_member(struct operation *op)
     else if (g != NULL && group_is_classic(g))
         start_classic(op, g);
     else if (m == NULL)
-        operation_refuse(op,
-                         g == NULL && rows(op)->classic ? STATUS_ILLEGAL_GENERATION
-                                                        : STATUS_UNKNOWN_MEMBER,
-                         NULL);
+        commit_refuse(op,
+                      g == NULL && rows(op)->classic ? STATUS_ILLEGAL_GENERATION
+                                                     : STATUS_UNKNOWN_MEMBER,
+                      NULL);
     else if (member_claim(m, rows(op)->member_epoch) == CLAIM_FENCED)
-        operation_refuse(op, STATUS_FENCED_MEMBER_EPOCH, NULL);
+        commit_refuse(op, STATUS_FENCED_MEMBER_EPOCH, NULL);
     else
         accept_in_order(op, m);
 }
 
 static void start_outside(struct operation *op)
 {
-    const struct group *g = operation_group(op);
-
-    if (lobby_is_attended(op->c, op->line->group))
-        operation_refuse(op, STATUS_NON_EMPTY_GROUP, NULL);
-    else if (g == NULL && !coordinator_has_room(op->c))
-        operation_refuse(op, STATUS_TOO_MANY,
-                         "there are groups.max consumer groups already");
-    else
+    if (rows(op)->member_epoch != -1)
+        commit_refuse(op, STATUS_UNKNOWN_MEMBER,
+                      "a commit from outside of the group has member epoch -1");
+    else if (lobby_is_attended(op->c, op->line->group))
+        commit_refuse(op, STATUS_NON_EMPTY_GROUP, NULL);
+    else if (operation_group(op) != NULL || limits_admit_group(op))
         accept_rows(op, NULL);
-}
-
-static size_t count_rows(const Leat__OffsetCommitRequest *q)
-{
-    size_t n = 0;
-
-    for (size_t i = 0; i < q->n_topics; i++)
-        n += q->topics[i]->n_partitions;
-    return n;
 }
 
 void request_commit(struct coordinator *c, struct request *r)
 {
     const Leat__OffsetCommitRequest *q = (const Leat__OffsetCommitRequest *)r->header;
-    bool outside = q->member_id[0] == '\0';
+    const size_t row_bytes =
+        OFFSET_RECORD_BYTES + strlen(q->group) + strlen(q->member_id);
+    size_t count = 0, bytes = 0;
 
-    if (!coordinator_takes_name(c, r, q->group))
+    for (size_t i = 0; i < q->n_topics; i++) {
+        count += q->topics[i]->n_partitions;
+        for (size_t k = 0; k < q->topics[i]->n_partitions; k++)
+            bytes += row_bytes + metadata_of(q->topics[i]->partitions[k]).len;
+    }
+    if (!coordinator_takes_name(c, r, q->group) ||
+        !limits_admit_partitions(c, r, q->group, count))
         return;
-    if (outside && q->member_epoch != -1)
-        request_refuse(r, STATUS_UNKNOWN_MEMBER,
-                       "a commit from outside of the group has member epoch -1");
-    else if (count_rows(q) > (size_t)group_rows_max(q->group))
-        request_refuse(r, STATUS_TOO_MANY, "a commit has at most %d partitions",
-                       group_rows_max(q->group));
-    else
-        operation_begin(c, q->group, r, false, q->member_id,
-                        outside ? start_outside : start_member);
+    limits_reserve_rows(r, count);
+    operation_begin(c, q->group, r, bytes > GROUP_BATCH_BYTES, q->member_id,
+                    q->member_id[0] == '\0' ? start_outside : start_member);
 }

@@ -70,14 +70,17 @@ static void assign_anew(const struct member *m, bool told, const struct share *a
 
 bool decide_step(const struct member *m, const struct share *owned, struct records *out)
 {
-    struct step step = reconcile_step(&(struct reconcile){.assigned = &m->assigned,
-                                                          .revoking = &m->revoking,
-                                                          .target = &m->target,
-                                                          .owned = owned,
-                                                          .is_held = held_by_another,
-                                                          .ctx = m});
+    struct step step;
 
     CHECK(!m->group->stale);
+    if (member_is_settled(m))
+        return false;
+    step = reconcile_step(&(struct reconcile){.assigned = &m->assigned,
+                                              .revoking = &m->revoking,
+                                              .target = &m->target,
+                                              .owned = owned,
+                                              .is_held = held_by_another,
+                                              .ctx = m});
     if (!step.changed)
         return false;
     assign_anew(m, step.told, &step.assigned, &step.revoking, out);

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What operators ask: which groups there are, who is in them; and to remove one. */
+#include "broker/core/group/limits.h"
 #include "broker/core/group/lobby.h"
+#include "broker/core/metadata/image.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/check.h"
 
 #include <string.h>
 
-static void reply(struct request *r, void *answer)
+static void reply(struct request *r, void *answer, const char *advice)
 {
     if (answer != NULL)
         request_answer(r, answer);
     else
-        request_refuse(r, STATUS_THROTTLED, NULL);
+        limits_refuse_answer(r, advice);
 }
 
 static const char *state_of(const struct coordinator *c, const struct group *g)
@@ -67,7 +69,8 @@ static Leat__GroupListResponse *list(struct coordinator *c, struct request *r)
 
 void request_group_list(struct coordinator *c, struct request *r)
 {
-    reply(r, list(c, r));
+    limits_reserve_rows(r, c->groups.by_name.count);
+    reply(r, list(c, r), "delete groups with long names");
 }
 
 /* ---- describe --------------------------------------------------------------------- */
@@ -183,7 +186,9 @@ static Leat__GroupDescribeResponse *describe_all(struct coordinator *c, struct r
 
 void request_group_describe(struct coordinator *c, struct request *r)
 {
-    reply(r, describe_all(c, r));
+    /* A member's topics are listed three times: subscribed, assigned and target. */
+    limits_reserve_rows(r, 3 * c->o.image->by_name.count);
+    reply(r, describe_all(c, r), "describe fewer or smaller groups");
 }
 
 /* ---- delete ----------------------------------------------------------------------- */
@@ -225,9 +230,7 @@ void request_group_delete(struct coordinator *c, struct request *r)
 {
     const Leat__GroupDeleteRequest *q = (const Leat__GroupDeleteRequest *)r->header;
 
-    if (!group_name_is_valid(q->group))
-        request_refuse(r, STATUS_INVALID_GROUP, NULL);
-    else
+    if (coordinator_admit_name(r, q->group))
         operation_begin(c, q->group, r, true, NULL, start_delete);
 }
 
@@ -241,8 +244,19 @@ void operation_expire_group(struct operation *op)
         return;
     }
     CHECK(g->members.count == 0);
-    idle_log_expiry(op->c, g->name, g->offsets.count,
-                    "the group has had no member and no commit for offsets.retention.ms, "
-                    "and is removed too");
+    if (!g->is_unused)
+        idle_log_expiry(op->c, g->name, g->offsets.count,
+                        "the group has had no member and no commit for "
+                        "offsets.retention.ms, and is removed too");
     remove_group(op);
+}
+
+void operation_evict_group(struct operation *op)
+{
+    const struct group *g = operation_group(op);
+
+    if (g != NULL && g->is_unused && !lobby_is_attended(op->c, g->name))
+        remove_group(op);
+    else
+        operation_finish(op);
 }

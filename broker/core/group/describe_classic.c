@@ -3,21 +3,35 @@
  * What people see of a classic member: the bytes that only the members read and, where
  * these are Kafka's consumers, what they mean. */
 #include "broker/core/group/consumer_protocol.h"
-#include "broker/core/group/operation.h"
+#include "broker/core/group/limits.h"
 #include "broker/core/metadata/image.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-static bool topics(struct request *r, struct bytes metadata, Leat__MemberInfo *info)
+/* The list is a client's: it is shown up to the number of topics that can exist. */
+static size_t describe_count_topics(const struct coordinator *c, struct consumer_list l)
+{
+    const size_t max = limits_topics_max(c);
+    struct consumer_topic t;
+    size_t count = 0;
+
+    while (count < max && consumer_next(&l, &t))
+        count++;
+    return count;
+}
+
+static bool topics(const struct coordinator *c, struct request *r, struct bytes metadata,
+                   Leat__MemberInfo *info)
 {
     struct consumer_list l = consumer_subscription(metadata);
+    const size_t max = describe_count_topics(c, l);
     struct consumer_topic t;
 
-    info->topics = request_alloc(r, GROUP_TOPICS_MAX * sizeof(char *));
+    info->topics = request_alloc(r, (max + 1) * sizeof(char *));
     if (info->topics == NULL)
         return false;
-    while (info->n_topics < GROUP_TOPICS_MAX && consumer_next(&l, &t)) {
+    while (info->n_topics < max && consumer_next(&l, &t)) {
         info->topics[info->n_topics] = arena_text(&r->arena, t.name.data, t.name.len);
         if (info->topics[info->n_topics++] == NULL)
             return false;
@@ -60,12 +74,13 @@ static bool assigned(const struct coordinator *c, struct request *r, struct byte
                      Leat__MemberInfo *info)
 {
     struct consumer_list l = consumer_assignment(given);
+    const size_t max = describe_count_topics(c, l);
     struct consumer_topic t;
 
-    info->assigned = request_alloc(r, GROUP_TOPICS_MAX * sizeof(void *));
+    info->assigned = request_alloc(r, (max + 1) * sizeof(void *));
     if (info->assigned == NULL)
         return false;
-    while (info->n_assigned < GROUP_TOPICS_MAX && consumer_next(&l, &t)) {
+    while (info->n_assigned < max && consumer_next(&l, &t)) {
         const struct topic *topic = image_topic(c->o.image, t.name);
 
         if (topic == NULL)
@@ -89,5 +104,5 @@ bool describe_classic(const struct coordinator *c, struct request *r,
     return answer_bytes(r, metadata, &info->metadata) &&
            answer_bytes(r, m->given, &info->assignment) &&
            (strcmp(now->type, CONSUMER_PROTOCOL) != 0 ||
-            (topics(r, metadata, info) && assigned(c, r, m->given, info)));
+            (topics(c, r, metadata, info) && assigned(c, r, m->given, info)));
 }

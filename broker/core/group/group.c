@@ -7,7 +7,31 @@
 #include <stdlib.h>
 #include <string.h>
 
+struct topic_offsets {
+    struct uuid topic;
+    LIST_HEAD(, committed) list; /* never empty */
+};
+
 /* ---- life -------------------------------------------------------------------------- */
+
+static void group_set_unused(struct groups *gs, struct group *g, bool is_unused)
+{
+    if (g->is_unused == is_unused)
+        return;
+    g->is_unused = is_unused;
+    if (is_unused) {
+        TAILQ_INSERT_TAIL(&gs->unused, g, unused);
+        gs->unused_count++;
+    } else {
+        TAILQ_REMOVE(&gs->unused, g, unused);
+        gs->unused_count--;
+    }
+}
+
+static void group_update_unused(struct groups *gs, struct group *g)
+{
+    group_set_unused(gs, g, g->members.count == 0 && g->offsets.count == 0);
+}
 
 void member_forget_wishes(struct groups *gs, struct member *m)
 {
@@ -32,6 +56,9 @@ void member_free(struct groups *gs, struct member *m)
     member_forget_wishes(gs, m);
     gs->classic_bytes -= m->given.len;
     free((void *)m->given.data);
+    partition_set_remove(&m->group->held, &m->assigned);
+    partition_set_remove(&m->group->held, &m->revoking);
+    group_update_unused(gs, m->group);
     share_release(&m->assigned);
     share_release(&m->revoking);
     share_release(&m->target);
@@ -49,6 +76,7 @@ struct member *group_add_member(struct groups *gs, struct group *g, const char *
     m->group = g;
     CHECK(map_put(&g->members, bytes_of(m->id), m));
     gs->member_count++;
+    group_update_unused(gs, g);
     return m;
 }
 
@@ -59,6 +87,7 @@ struct group *group_new(struct groups *gs, const char *name)
     g->name = must_text(name);
     g->assignor = must_text("");
     CHECK(map_put(&gs->by_name, bytes_of(g->name), g));
+    group_update_unused(gs, g);
     return g;
 }
 
@@ -74,12 +103,18 @@ void group_free(struct groups *gs, struct group *g)
 {
     struct member *m;
     struct committed *o;
+    struct topic_offsets *t;
 
     for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;)
         member_free(gs, m);
     for (size_t i = 0; (o = map_next(&g->offsets, &i)) != NULL;)
         offset_free(o);
+    for (size_t i = 0; (t = map_next(&g->offsets_by_topic, &i)) != NULL;)
+        free(t);
     gs->offset_count -= g->offsets.count;
+    group_set_unused(gs, g, false);
+    partition_set_release(&g->held);
+    map_release(&g->offsets_by_topic);
     map_release(&g->members);
     map_release(&g->offsets);
     group_forget_generation(g);
@@ -93,6 +128,7 @@ void groups_init(struct groups *gs)
 {
     *gs = (struct groups){0};
     map_init(&gs->by_name);
+    TAILQ_INIT(&gs->unused);
     heap_init(&gs->sessions);
     heap_init(&gs->releases);
 }
@@ -131,14 +167,21 @@ struct member *group_instance(const struct group *g, const char *instance_id)
     return NULL;
 }
 
-bool group_name_is_valid(const char *name)
+const char *group_name_fault(const char *name)
 {
     size_t len = 0;
 
     for (; name[len] != '\0' && len <= GROUP_NAME_MAX; len++)
         if ((unsigned char)name[len] < ' ' || name[len] == 0x7F)
-            return false;
-    return len > 0 && len <= GROUP_NAME_MAX;
+            return "has a control character";
+    if (len > GROUP_NAME_MAX)
+        return "is longer than 32767 bytes";
+    return len == 0 ? "is empty" : NULL;
+}
+
+bool group_name_is_valid(const char *name)
+{
+    return group_name_fault(name) == NULL;
 }
 
 bool group_is_classic(const struct group *g)
@@ -164,15 +207,28 @@ const struct committed *group_offset(const struct group *g,
     return map_get(&g->offsets, (struct bytes){key, sizeof key});
 }
 
+static struct topic_offsets *offsets_of_topic(const struct group *g, struct uuid topic)
+{
+    return map_get(&g->offsets_by_topic, (struct bytes){topic.id, UUID_BYTES});
+}
+
 struct committed *offset_new(struct groups *gs, struct group *g,
                              const struct topic_partition *at)
 {
     struct committed *o = must_zalloc(sizeof *o);
+    struct topic_offsets *t = offsets_of_topic(g, at->topic);
 
+    if (t == NULL) {
+        t = must_zalloc(sizeof *t);
+        t->topic = at->topic;
+        CHECK(map_put(&g->offsets_by_topic, (struct bytes){t->topic.id, UUID_BYTES}, t));
+    }
     o->at = *at;
     offset_key(at, o->key);
     CHECK(map_put(&g->offsets, (struct bytes){o->key, sizeof o->key}, o));
+    LIST_INSERT_HEAD(&t->list, o, of_topic);
     gs->offset_count++;
+    group_update_unused(gs, g);
     return o;
 }
 
@@ -184,8 +240,22 @@ struct committed *offset_remove(struct groups *gs, struct group *g,
 
     offset_key(at, key);
     o = map_remove(&g->offsets, (struct bytes){key, sizeof key});
-    gs->offset_count -= o != NULL;
+    if (o == NULL)
+        return NULL;
+    LIST_REMOVE(o, of_topic);
+    if (LIST_EMPTY(&offsets_of_topic(g, at->topic)->list))
+        free(map_remove(&g->offsets_by_topic, (struct bytes){at->topic.id, UUID_BYTES}));
+    gs->offset_count--;
+    group_update_unused(gs, g);
     return o;
+}
+
+void offsets_remove_topic(struct groups *gs, struct group *g, struct uuid topic)
+{
+    const struct topic_offsets *t;
+
+    while ((t = offsets_of_topic(g, topic)) != NULL)
+        offset_free(offset_remove(gs, g, &LIST_FIRST(&t->list)->at));
 }
 
 void offset_free(struct committed *o)
@@ -200,12 +270,9 @@ void offset_free(struct committed *o)
 bool group_holds(const struct group *g, const struct member *except,
                  const struct topic_partition *at)
 {
-    const struct member *m;
-
-    for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;)
-        if (m != except && (share_has(&m->assigned, at) || share_has(&m->revoking, at)))
-            return true;
-    return false;
+    return partition_set_has(&g->held, at) &&
+           (except == NULL ||
+            !(share_has(&except->assigned, at) || share_has(&except->revoking, at)));
 }
 
 bool member_is_settled(const struct member *m)

@@ -10,12 +10,15 @@
  * themselves in words that the broker does not read. */
 #pragma once
 
+#include "broker/core/group/partition_set.h"
 #include "broker/core/group/protocols.h"
 #include "broker/core/group/share.h"
 #include "broker/core/group/unrest.h"
 #include "proto/base/heap.h"
 #include "proto/base/map.h"
 #include "storage/epochs.h"
+
+#include <sys/queue.h>
 
 enum {
     GROUP_NAME_MAX = 32767, /* bytes, as in Kafka's protocol */
@@ -55,6 +58,11 @@ struct member {
     struct heap_node release; /* in groups.releases: out if still revoking then */
 };
 
+/* The committer of an offset that a Kafka client has set to -2, "earliest". It is stored
+ * as 0, because older brokers and the native protocol know no negative offsets. No member
+ * has this id. */
+#define COMMITTER_EARLIEST "reset to earliest"
+
 struct committed {
     uint8_t key[UUID_BYTES + 4];
     struct topic_partition at;
@@ -65,6 +73,7 @@ struct committed {
     int64_t sequence; /* of the committer's commits; 0: it does not number them */
     int64_t committed_ms;
     int64_t left_ms; /* soft, mono: nobody wants its topic since; 0: somebody does */
+    LIST_ENTRY(committed) of_topic; /* in group.offsets_by_topic */
 };
 
 /* What the members of a classic group have agreed on. */
@@ -86,6 +95,12 @@ struct group {
     struct map members; /* struct member by id, in the order of joining */
     struct map offsets; /* struct committed by key */
 
+    /* Indexes of the above. */
+    struct partition_set held;   /* what members are assigned or are giving up */
+    struct map offsets_by_topic; /* lists of struct committed, by topic id */
+    bool is_unused;              /* it has neither members nor offsets */
+    TAILQ_ENTRY(group) unused;   /* in groups.unused, if so */
+
     /* Soft. */
     bool stale; /* members, subscriptions or topics changed: targets are out of date */
     struct unrest unrest;
@@ -95,6 +110,8 @@ struct groups {
     struct map by_name;
     size_t member_count;
     size_t offset_count;
+    TAILQ_HEAD(, group) unused; /* oldest first */
+    size_t unused_count;
     size_t classic_bytes; /* what classic members said and were given */
     struct heap sessions; /* soft; a member that is removed leaves both */
     struct heap releases;
@@ -132,6 +149,8 @@ const struct committed *group_offset(const struct group *g,
 /* 1 to GROUP_NAME_MAX bytes without control characters (that they are UTF-8 was checked
  * at the door): Kafka's users call theirs all sorts of things. */
 bool group_name_is_valid(const char *name);
+/* Why it is not, as in "is empty"; NULL if it is valid. */
+const char *group_name_fault(const char *name);
 bool group_is_classic(const struct group *g); /* also after its last member has gone */
 
 /* "empty", "reconciling" (somebody has not yet what it should have) or "stable"; of a

@@ -19,6 +19,7 @@ struct committed *offset_new(struct groups *gs, struct group *g,
 struct committed *offset_remove(struct groups *gs, struct group *g,
                                 const struct topic_partition *at);
 void offset_free(struct committed *o);
+void offsets_remove_topic(struct groups *gs, struct group *g, struct uuid topic);
 
 /* Every record about a member carries an epoch that the group has not seen; a snapshot's
  * carry older ones, after the group's own. */

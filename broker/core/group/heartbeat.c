@@ -51,7 +51,10 @@ static void note_release(struct coordinator *c, struct member *m,
 static void step(struct operation *op, struct member *m)
 {
     const Leat__GroupHeartbeatRequest *q = report(op);
-    struct share owned = share_of_wire(op->c, q->owned, q->n_owned);
+    /* The list matters only as a confirmation, and may be long. */
+    struct share owned = m->revoking.count > 0
+                             ? share_of_wire(op->c, q->owned, q->n_owned)
+                             : (struct share){0};
     struct records records;
     bool changed;
 

@@ -3,7 +3,10 @@
  * Groups without members are kept for offsets.retention.ms, then removed with their
  * offsets. Only time counts in which their members could have come back: not a stop of
  * all brokers, nor what a clock that is set right leaps over. What was idle already is
- * written down as idle for so much less. */
+ * written down as idle for so much less.
+ *
+ * An unused group, one without members and offsets, has nothing to lose: it is removed
+ * after GROUP_UNUSED_MS, or when a new group needs its place. */
 #include "broker/core/group/lobby.h"
 
 #include "broker/core/settings/choices.h"
@@ -97,8 +100,23 @@ bool idle_clock_is_trusted(const struct coordinator *c)
 
 bool group_is_idle(const struct coordinator *c, const struct group *g)
 {
+    const int64_t idle_ms = c->now.wall_ms - g->active_ms;
+
     return c->idle_waits == 0 && idle_clock_is_trusted(c) &&
-           !lobby_is_attended(c, g->name) && c->now.wall_ms - g->active_ms > kept_ms(c);
+           !lobby_is_attended(c, g->name) &&
+           (idle_ms > kept_ms(c) || (g->is_unused && idle_ms > GROUP_UNUSED_MS));
+}
+
+/* The group goes to the end of the list, so that the next call takes another one while
+ * this removal is under way. */
+void idle_evict_unused(struct coordinator *c)
+{
+    struct group *g = TAILQ_FIRST(&c->groups.unused);
+
+    CHECK(g != NULL);
+    TAILQ_REMOVE(&c->groups.unused, g, unused);
+    TAILQ_INSERT_TAIL(&c->groups.unused, g, unused);
+    operation_begin(c, g->name, NULL, true, NULL, operation_evict_group);
 }
 
 void idle_log_expiry(const struct coordinator *c, const char *group, size_t offsets,

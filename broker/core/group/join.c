@@ -3,6 +3,7 @@
  * Join: be a member first (a record), then hear what is free for it at once (a second
  * one), so that nobody waits a heartbeat to begin. */
 #include "broker/core/group/assign.h"
+#include "broker/core/group/limits.h"
 #include "broker/core/group/lobby.h"
 #include "broker/core/settings/config.h"
 
@@ -145,11 +146,8 @@ static void start(struct operation *op)
                          op->line->group);
         return;
     }
-    if (g == NULL && !coordinator_has_room(c)) {
-        operation_refuse(op, STATUS_TOO_MANY,
-                         "there are groups.max consumer groups already");
+    if (g == NULL && !limits_admit_group(op))
         return;
-    }
     if (self != NULL && is_in_use(op, self)) {
         operation_refuse(op, STATUS_UNRELEASED_INSTANCE,
                          "instance '%.100s' is in the group already, as member '%.64s'",
@@ -178,70 +176,68 @@ static void start(struct operation *op)
     operation_propose_checked(op, &records, GROWTH_MEMBERS, joined);
 }
 
-static bool member_id_is_valid(const char *id)
+static bool join_admit_ids(struct request *r, const Leat__GroupJoinRequest *w)
 {
-    size_t len = strlen(id);
-
-    for (size_t i = 0; i < len; i++)
-        if (id[i] <= ' ' || id[i] > '~')
+    if (!limits_admit_text(r, "member id", w->member_id, GROUP_MEMBER_ID_MAX) ||
+        !limits_admit_text(r, "instance id", w->instance_id, GROUP_CLIENT_ID_MAX) ||
+        !limits_admit_text(r, "client id", w->client_id, GROUP_CLIENT_ID_MAX))
+        return false;
+    for (const char *at = w->member_id; *at != '\0'; at++)
+        if (*at <= ' ' || *at > '~') {
+            request_refuse(r, STATUS_INVALID_REQUEST,
+                           "the member id has the byte 0x%02x; use printable ASCII "
+                           "without spaces",
+                           (unsigned char)*at);
             return false;
-    return len <= GROUP_MEMBER_ID_MAX;
+        }
+    if (w->instance_id[0] == '\0' || group_name_is_valid(w->instance_id))
+        return true;
+    request_refuse(r, STATUS_INVALID_REQUEST, "the instance id %s",
+                   group_name_fault(w->instance_id));
+    return false;
 }
 
-/* Defaults filled in. */
-static bool times_are_valid(const struct config *config, Leat__GroupJoinRequest *w)
+/* Of a name that topic_name_is_valid refuses. */
+static const char *join_topic_fault(const char *name)
 {
-    if (w->session_timeout_ms == 0)
-        w->session_timeout_ms =
-            (int32_t)config_number(config, CONFIG_GROUP_SESSION_DEFAULT);
-    if (w->rebalance_timeout_ms == 0)
-        w->rebalance_timeout_ms = (int32_t)config_number(config, CONFIG_GROUP_REBALANCE);
-    return w->session_timeout_ms >= config_number(config, CONFIG_GROUP_SESSION_MIN) &&
-           w->session_timeout_ms <= config_number(config, CONFIG_GROUP_SESSION_MAX);
+    if (name[0] == '\0')
+        return "is empty";
+    if (strlen(name) > TOPIC_NAME_MAX)
+        return "is longer than 249 bytes";
+    return strspn(name, ".") == strlen(name) ? "is '.' or '..'"
+                                             : "has a character outside [a-zA-Z0-9._-]";
 }
 
-static bool names_are_valid(char *const *topics, size_t n)
+static bool join_admit_topics(const struct coordinator *c, struct request *r,
+                              const Leat__GroupJoinRequest *w)
 {
-    for (size_t i = 0; i < n; i++)
-        if (!topic_name_is_valid(topics[i]))
+    if (w->n_topics > limits_topics_max(c)) {
+        request_refuse(r, STATUS_TOO_MANY,
+                       "the member subscribes to %zu topics, more than the cluster can "
+                       "hold (topics.max); subscribe to at most %zu",
+                       w->n_topics, limits_topics_max(c));
+        return false;
+    }
+    for (size_t i = 0; i < w->n_topics; i++)
+        if (!topic_name_is_valid(w->topics[i])) {
+            request_refuse(r, STATUS_INVALID_TOPIC, "the name of subscribed topic %zu %s",
+                           i + 1, join_topic_fault(w->topics[i]));
             return false;
+        }
     return true;
 }
 
-static enum status validate(const struct coordinator *c, Leat__GroupJoinRequest *w,
-                            const char **why)
+/* Fills in the defaults. */
+static bool join_admit_times(const struct coordinator *c, struct request *r,
+                             Leat__GroupJoinRequest *w)
 {
-    *why = NULL;
-    if (!member_id_is_valid(w->member_id)) {
-        *why = "a member id is at most 64 printable characters without spaces";
-        return STATUS_INVALID_REQUEST;
-    }
-    if (w->instance_id[0] != '\0' && (strlen(w->instance_id) > GROUP_CLIENT_ID_MAX ||
-                                      !group_name_is_valid(w->instance_id))) {
-        *why = "an instance id is at most 249 bytes without control characters";
-        return STATUS_INVALID_REQUEST;
-    }
-    if (strlen(w->client_id) > GROUP_CLIENT_ID_MAX) {
-        *why = "a client id is at most 249 bytes";
-        return STATUS_INVALID_REQUEST;
-    }
-    if (w->n_topics > GROUP_TOPICS_MAX) {
-        *why = "a member subscribes to at most 1000 topics";
-        return STATUS_TOO_MANY;
-    }
-    if (!names_are_valid(w->topics, w->n_topics))
-        return STATUS_INVALID_TOPIC;
-    if (assignor_find(w->assignor) == NULL) {
-        *why = "the assignors are 'sticky' and 'range'";
-        return STATUS_UNSUPPORTED_ASSIGNOR;
-    }
-    if (!times_are_valid(c->o.config, w))
-        return STATUS_INVALID_SESSION_TIMEOUT;
-    if (w->rebalance_timeout_ms < 0) {
-        *why = "the rebalance timeout must not be negative";
-        return STATUS_INVALID_REQUEST;
-    }
-    return STATUS_OK;
+    if (w->session_timeout_ms == 0)
+        w->session_timeout_ms =
+            (int32_t)config_number(c->o.config, CONFIG_GROUP_SESSION_DEFAULT);
+    if (w->rebalance_timeout_ms == 0)
+        w->rebalance_timeout_ms =
+            (int32_t)config_number(c->o.config, CONFIG_GROUP_REBALANCE);
+    return limits_admit_timeouts(c, r, w->session_timeout_ms, w->rebalance_timeout_ms);
 }
 
 void request_join(struct coordinator *c, struct request *r)
@@ -249,16 +245,17 @@ void request_join(struct coordinator *c, struct request *r)
     /* The request is ours while it is here: defaults are written into it. */
     Leat__GroupJoinRequest *w = (Leat__GroupJoinRequest *)r->header;
     char name[UUID_TEXT];
-    const char *why;
-    enum status st;
 
-    if (!coordinator_takes_name(c, r, w->group))
+    if (!coordinator_takes_name(c, r, w->group) || !join_admit_ids(r, w) ||
+        !join_admit_topics(c, r, w))
         return;
-    st = validate(c, w, &why);
-    if (st != STATUS_OK) {
-        request_refuse(r, st, why != NULL ? "%s" : NULL, why);
+    if (assignor_find(w->assignor) == NULL) {
+        request_refuse(r, STATUS_UNSUPPORTED_ASSIGNOR,
+                       "the assignors are 'sticky' and 'range'");
         return;
     }
+    if (!join_admit_times(c, r, w))
+        return;
     w->n_topics = sort_topics(w->topics, w->n_topics);
     uuid_format(uuid_random(&c->random), name);
     operation_begin(c, w->group, r, true, w->member_id[0] != '\0' ? w->member_id : name,

@@ -195,6 +195,8 @@ void lobby_lose(struct coordinator *c, const char *group, const char *id)
     lobby_refuse(l, id, STATUS_UNKNOWN_MEMBER);
     if (classic_phase(g, false) == PHASE_JOINING)
         lobby_gather(c, l);
+    else if (classic_phase(g, false) == PHASE_EMPTY)
+        l->sync_until_ms = INT64_MAX; /* lobbies count against groups.max */
     lobby_look(c, l);
 }
 
@@ -328,7 +330,7 @@ void lobbies_end(struct coordinator *c, enum status why)
     struct operation *op;
     struct lobby *l;
 
-    while ((l = map_next(&c->lobbies, &(size_t){0})) != NULL) {
+    for (size_t i = 0; (l = map_next(&c->lobbies, &i)) != NULL;) {
         while ((op = lobby_take_first(&l->joins)) != NULL)
             operation_refuse(op, why, NULL);
         while ((op = lobby_take_first(&l->syncs)) != NULL)
@@ -341,7 +343,7 @@ void lobbies_release(struct coordinator *c)
 {
     struct lobby *l;
 
-    while ((l = map_next(&c->lobbies, &(size_t){0})) != NULL)
+    for (size_t i = 0; (l = map_next(&c->lobbies, &i)) != NULL;)
         lobby_free(c, l);
     map_release(&c->lobbies);
     heap_release(&c->alarms);

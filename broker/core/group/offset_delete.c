@@ -2,6 +2,7 @@
  *
  * Offset delete: forget what was committed for some partitions. Members keep what they
  * subscribe to. */
+#include "broker/core/group/limits.h"
 #include "broker/core/group/lobby.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/permit.h"
@@ -46,14 +47,17 @@ static Leat__OffsetDeleteResponse *blank(struct request *r,
 
 /* ---- doing it --------------------------------------------------------------------- */
 
-static void deleted(struct operation *op)
-{
-    operation_answer(op, op->request->work);
-}
+struct offset_deletion {
+    Leat__OffsetDeleteResponse *answer;
+    struct topic_partition *partitions; /* that have an offset to remove */
+    size_t count, next;
+};
 
 static void judge_topic(struct operation *op, const struct map *keep,
-                        Leat__OffsetCommitTopicResult *rows, struct records *records)
+                        Leat__OffsetCommitTopicResult *rows)
 {
+    const struct group *g = operation_group(op);
+    struct offset_deletion *d = op->work;
     struct topic *t = NULL;
     const enum status found = permit_topic(op->request, op->c->o.image,
                                            bytes_of(rows->name), (struct bytes){0}, &t);
@@ -68,33 +72,55 @@ static void judge_topic(struct operation *op, const struct map *keep,
             row->error = STATUS_UNKNOWN_TOPIC_OR_PARTITION;
         else if (kept)
             row->error = STATUS_GROUP_SUBSCRIBED;
-        else
-            records_remove_offset(records, op->line->group, t->id, row->partition);
+        else if (group_offset(g, &(struct topic_partition){t->id, row->partition}))
+            d->partitions[d->count++] = (struct topic_partition){t->id, row->partition};
     }
+}
+
+static void offset_delete_next_batch(struct operation *op)
+{
+    struct offset_deletion *d = op->work;
+    struct records records;
+
+    if (d->next == d->count) {
+        operation_answer(op, &d->answer->base);
+        return;
+    }
+    records_init(&records);
+    for (; d->next < d->count && records.arena.used < GROUP_BATCH_BYTES; d->next++)
+        records_remove_offset(&records, op->line->group, d->partitions[d->next].topic,
+                              d->partitions[d->next].partition);
+    operation_propose(op, &records, offset_delete_next_batch);
+}
+
+static size_t offset_delete_count(const Leat__OffsetDeleteRequest *q)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < q->n_topics; i++)
+        count += q->topics[i]->n_partitions;
+    return count;
 }
 
 static void forget(struct operation *op, struct group *g)
 {
-    Leat__OffsetDeleteResponse *a = blank(op->request, wishes(op));
+    const size_t count = offset_delete_count(wishes(op));
+    struct offset_deletion *d = operation_alloc(op, sizeof *d);
     struct map keep;
-    struct records records;
 
-    if (a == NULL) {
+    limits_reserve_rows(op->request, count);
+    d->answer = blank(op->request, wishes(op));
+    if (d->answer == NULL) {
         operation_answer(op, NULL);
         return;
     }
+    d->partitions = operation_alloc(op, (count + 1) * sizeof *d->partitions);
+    op->work = d;
     keep = group_wants(g, lobby_find(op->c, g->name));
-    records_init(&records);
-    for (size_t i = 0; i < a->n_topics; i++)
-        judge_topic(op, &keep, a->topics[i], &records);
+    for (size_t i = 0; i < d->answer->n_topics; i++)
+        judge_topic(op, &keep, d->answer->topics[i]);
     map_release(&keep);
-    op->request->work = a;
-    if (records.count > 0) {
-        operation_propose(op, &records, deleted);
-        return;
-    }
-    records_release(&records);
-    deleted(op);
+    offset_delete_next_batch(op);
 }
 
 static void start(struct operation *op)
@@ -112,15 +138,8 @@ static void start(struct operation *op)
 void request_offset_delete(struct coordinator *c, struct request *r)
 {
     const Leat__OffsetDeleteRequest *q = (const Leat__OffsetDeleteRequest *)r->header;
-    size_t count = 0;
 
-    for (size_t i = 0; i < q->n_topics; i++)
-        count += q->topics[i]->n_partitions;
-    if (!group_name_is_valid(q->group))
-        request_refuse(r, STATUS_INVALID_GROUP, NULL);
-    else if (count > (size_t)group_rows_max(q->group))
-        request_refuse(r, STATUS_TOO_MANY, "delete at most %d offsets at a time",
-                       group_rows_max(q->group));
-    else
+    if (coordinator_admit_name(r, q->group) &&
+        limits_admit_partitions(c, r, q->group, offset_delete_count(q)))
         operation_begin(c, q->group, r, true, NULL, start);
 }

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Offset fetch: what is committed and applied, hence durable; answered at once. */
-#include "broker/core/group/operation.h"
+#include "broker/core/group/limits.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/permit.h"
+
+#include <string.h>
 
 static bool tell_metadata(struct request *r, struct bytes metadata,
                           Leat__OffsetFetchResult *row)
@@ -29,6 +31,9 @@ static Leat__OffsetFetchResult *row_of(struct request *r, int32_t partition,
     if (o == NULL)
         return row;
     row->offset = o->offset;
+    /* Only Kafka's requests have a carrier. */
+    if (r->carrier != NULL && strcmp(o->committer, COMMITTER_EARLIEST) == 0)
+        row->offset = OFFSET_QUERY_EARLIEST;
     row->leader_epoch = o->leader_epoch;
     row->committed_at_ms = o->committed_ms;
     return tell_metadata(r, o->metadata, row) ? row : NULL;
@@ -97,26 +102,29 @@ static bool fill_all(const struct coordinator *c, struct request *r,
                      const struct group *g, Leat__OffsetFetchResponse *a)
 {
     const struct committed **list = committed_sorted(r, g);
-    size_t n = g->offsets.count;
-    Leat__OffsetFetchTopic *t = NULL;
+    const size_t n = g->offsets.count;
 
-    a->topics = request_alloc(r, (n + 1) * sizeof(Leat__OffsetFetchTopic *));
+    a->topics = request_alloc(r, (g->offsets_by_topic.count + 1) *
+                                     sizeof(Leat__OffsetFetchTopic *));
     if (list == NULL || a->topics == NULL)
         return false;
-    for (size_t i = 0; i < n; i++) {
-        const struct topic *topic = image_topic_by_id(c->o.image, list[i]->at.topic);
+    for (size_t first = 0, end = 0; first < n; first = end) {
+        const struct topic *topic = image_topic_by_id(c->o.image, list[first]->at.topic);
+        Leat__OffsetFetchTopic *t;
 
+        while (end < n && uuid_equal(list[end]->at.topic, list[first]->at.topic))
+            end++;
         if (topic == NULL || !permit_shows(r, ACL_TOPIC, bytes_of(topic->name)))
             continue;
-        if (i == 0 || !uuid_equal(list[i - 1]->at.topic, list[i]->at.topic)) {
-            t = topic_of(r, topic->name, topic, n - i);
-            if (t == NULL)
-                return false;
-            a->topics[a->n_topics++] = t;
-        }
-        t->partitions[t->n_partitions] = row_of(r, list[i]->at.partition, list[i]);
-        if (t->partitions[t->n_partitions++] == NULL)
+        t = topic_of(r, topic->name, topic, end - first);
+        if (t == NULL)
             return false;
+        a->topics[a->n_topics++] = t;
+        for (size_t i = first; i < end; i++) {
+            t->partitions[t->n_partitions] = row_of(r, list[i]->at.partition, list[i]);
+            if (t->partitions[t->n_partitions++] == NULL)
+                return false;
+        }
     }
     return true;
 }
@@ -134,18 +142,18 @@ void request_offsets(struct coordinator *c, struct request *r)
 {
     const Leat__OffsetFetchRequest *q = (const Leat__OffsetFetchRequest *)r->header;
     const struct group *g = groups_find(&c->groups, q->group);
+    const size_t asked_count = count_asked(q);
     Leat__OffsetFetchResponse *a;
     bool filled = true;
 
-    if (!group_name_is_valid(q->group)) {
-        request_refuse(r, STATUS_INVALID_GROUP, NULL);
+    if (!coordinator_admit_name(r, q->group) ||
+        !limits_admit_partitions(c, r, NULL, asked_count))
         return;
-    }
-    if (count_asked(q) > GROUP_ROWS_MAX) {
-        request_refuse(r, STATUS_TOO_MANY, "ask for at most %d partitions at a time",
-                       GROUP_ROWS_MAX);
-        return;
-    }
+    if (q->n_topics > 0)
+        limits_reserve_rows(
+            r, asked_count + (q->n_topics < asked_count ? q->n_topics : asked_count));
+    else if (g != NULL)
+        limits_reserve_rows(r, g->offsets.count + g->offsets_by_topic.count);
     a = request_alloc(r, sizeof *a);
     if (a != NULL) {
         leat__offset_fetch_response__init(a);
@@ -157,5 +165,5 @@ void request_offsets(struct coordinator *c, struct request *r)
     if (a != NULL && filled)
         request_answer(r, (ProtobufCMessage *)a);
     else
-        request_refuse(r, STATUS_THROTTLED, NULL);
+        limits_refuse_answer(r, "ask for the offsets of fewer partitions at a time");
 }

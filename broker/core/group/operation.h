@@ -58,7 +58,8 @@ struct coordinator {
     TAILQ_HEAD(, operation) operations;
     struct prng random;
     struct instant now;
-    int64_t next_sweep_ms; /* mono */
+    int64_t next_sweep_ms;       /* mono */
+    int64_t next_refusal_log_ms; /* mono; limits_admit_group */
     uint64_t rebalances;
     size_t idle_waits;        /* batches under way that put off the removal of groups */
     struct instant idle_seen; /* when groups were last looked at for that */
@@ -73,16 +74,11 @@ struct coordinator {
 enum {
     GROUP_MEMBER_ID_MAX = 64,
     GROUP_CLIENT_ID_MAX = 249,
-    GROUP_TOPICS_MAX = 1000,   /* a member subscribes to */
-    GROUP_METADATA_MAX = 4096, /* bytes beside an offset */
-    GROUP_ROWS_MAX = 10000,    /* partitions in one request; see group_rows_max */
-    /* What the members of one classic group say about themselves, and what its leader
-     * gives them: each is one batch of the log. Kafka's limit is 1 MB for both. */
-    GROUP_CLASSIC_BYTES_MAX = 3 * 1024 * 1024,
-    GROUP_CLASSIC_NAMES = 1200, /* of these, for a member's names and address */
+    GROUP_METADATA_MAX = 4096,  /* bytes beside an offset */
+    GROUP_CLASSIC_NAMES = 1200, /* bytes for a member's names and address in its record */
     GROUP_SHARE_BYTES = 16,     /* and for what surrounds a share */
-    GROUPS_CLASSIC_BYTES_MAX = 256 * 1024 * 1024, /* of all groups */
-    GROUP_SWEEP_MS = 10000, /* how often idle groups and snapshots are looked at */
+    GROUP_UNUSED_MS = 600000,   /* how long a group without members and offsets is kept */
+    GROUP_SWEEP_MS = 10000,     /* how often idle groups and snapshots are looked at */
 };
 
 /* The time is now, whatever comes (standstill.c). */
@@ -144,13 +140,10 @@ int32_t coordinator_heartbeat_ms(const struct coordinator *c, const struct membe
  * told so. */
 bool coordinator_takes_name(const struct coordinator *c, struct request *r,
                             const char *group);
-/* Each record of a commit, a reset or a deletion names the group, and all of them are one
- * batch of the log: so many partitions at a time. */
-int group_rows_max(const char *group);
+/* The same for a request that creates no group: whatever the level. */
+bool coordinator_admit_name(struct request *r, const char *group);
 /* There is such a group, or somebody is about to make it one. */
 bool coordinator_knows(const struct coordinator *c, const char *group);
-/* Whether one more group may exist. */
-bool coordinator_has_room(const struct coordinator *c);
 
 /* Shares as requests and answers write them. In the request's arena; false or NULL when
  * that ran out. Unknown topics are left out. */
@@ -190,7 +183,10 @@ void idle_log_expiry(const struct coordinator *c, const char *group, size_t offs
                      const char *why);
 void idle_sweep(struct coordinator *c); /* now and then */
 bool idle_clock_is_trusted(const struct coordinator *c);
-/* Nobody is there or on the way in, and nothing has happened for offsets.retention.ms. */
+/* Begin to remove the oldest unused group; there is one. */
+void idle_evict_unused(struct coordinator *c);
+/* Nobody is there or on the way in, and nothing has happened for offsets.retention.ms, or
+ * for GROUP_UNUSED_MS if the group has no offsets. */
 bool group_is_idle(const struct coordinator *c, const struct group *g);
 
 /* ---- what members read (wanted.c) ---------------------------------------------------
@@ -210,3 +206,4 @@ void wanted_sweep(struct coordinator *c);
 void operation_expire_session(struct operation *op);
 void operation_expire_release(struct operation *op);
 void operation_expire_group(struct operation *op);
+void operation_evict_group(struct operation *op);

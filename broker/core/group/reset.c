@@ -4,6 +4,7 @@
  * partitions, what is committed there, where they shall stand; for that the partitions
  * are asked what they hold. Then, unless only the plan was wanted, it is carried out as
  * one batch. The group stands still meanwhile: the operation is alone in its line. */
+#include "broker/core/group/limits.h"
 #include "broker/core/group/lobby.h"
 #include "broker/core/shard/permit.h"
 
@@ -30,7 +31,7 @@ struct reset {
     bool validate_only;
     struct reset_row *rows;
     struct offset_question *questions; /* one per row */
-    size_t count, max;
+    size_t count, capacity;
 };
 
 static const Leat__GroupResetRequest *wishes(const struct operation *op)
@@ -48,7 +49,7 @@ static bool add_row(struct reset *reset, char *name, enum status found,
     const struct committed *o = NULL;
     struct reset_row *row;
 
-    if (reset->count == reset->max)
+    if (reset->count == reset->capacity)
         return false;
     row = &reset->rows[reset->count++];
     *row = (struct reset_row){.topic = name, .before = -1, .after = after};
@@ -131,6 +132,27 @@ static enum status add_committed(struct reset *reset)
             return STATUS_TOO_MANY;
     }
     return STATUS_OK;
+}
+
+/* An upper bound of the rows that choose_rows makes. */
+static size_t reset_count_rows(const struct operation *op,
+                               const Leat__GroupResetRequest *q)
+{
+    size_t count = 0;
+
+    if (q->n_offsets == 0 && q->n_topics == 0)
+        return operation_group(op)->offsets.count;
+    for (size_t i = 0; i < q->n_offsets; i++)
+        count += q->offsets[i]->n_partitions;
+    for (size_t i = 0; i < q->n_topics; i++) {
+        const Leat__TopicPartitions *named = q->topics[i];
+        const struct topic *t = image_topic(op->c->o.image, bytes_of(named->topic));
+
+        count += named->n_partitions > 0 ? named->n_partitions
+                 : t != NULL             ? (size_t)t->partition_count + 1
+                                         : 1;
+    }
+    return count;
 }
 
 static enum status choose_rows(struct reset *reset, const Leat__GroupResetRequest *q)
@@ -232,7 +254,11 @@ static Leat__GroupResetResponse *response(struct request *r, const struct reset 
         const struct reset_row *row = &reset->rows[i];
 
         if (i == 0 || strcmp(reset->rows[i - 1].topic, row->topic) != 0) {
-            t = begin_topic(r, row->topic, reset->count - i);
+            size_t end = i + 1;
+
+            while (end < reset->count && strcmp(reset->rows[end].topic, row->topic) == 0)
+                end++;
+            t = begin_topic(r, row->topic, end - i);
             if (t == NULL)
                 return NULL;
             a->topics[a->n_topics++] = t;
@@ -364,24 +390,35 @@ static void start_plan(struct operation *op)
 {
     const Leat__GroupResetRequest *q = wishes(op);
     struct reset *reset = operation_alloc(op, sizeof *reset);
+    const size_t max = limits_partitions_max(op->c, op->line->group);
+    const size_t wanted = reset_count_rows(op, q);
     enum status st;
 
     reset->op = op;
     reset->target = q->target;
     reset->value = q->value;
     reset->validate_only = q->validate_only;
-    reset->max = (size_t)group_rows_max(op->line->group);
-    reset->rows = operation_alloc(op, reset->max * sizeof *reset->rows);
+    reset->capacity = wanted < max ? wanted : max;
+    reset->rows = operation_alloc(op, (reset->capacity + 1) * sizeof *reset->rows);
     op->work = reset;
+    /* Each row may be the only one of its topic. */
+    limits_reserve_rows(op->request, 2 * reset->capacity);
     st = choose_rows(reset, q);
     if (st == STATUS_TOO_MANY) {
-        operation_refuse(op, st, "reset at most %zu partitions at a time", reset->max);
+        operation_refuse(op, st,
+                         "the reset covers more than the %zu partitions that one request "
+                         "of this group may name; reset fewer topics at a time",
+                         max);
         return;
     }
     if (st != STATUS_OK) {
         operation_refuse(op, st, NULL);
         return;
     }
+    /* What certainly exceeds one batch is refused before any partition is asked. */
+    if (!operation_admit(op, reset->count * (strlen(op->line->group) + UUID_BYTES),
+                         GROWTH_NONE))
+        return;
     keep_names(reset);
     reset->questions = operation_alloc(op, (reset->count + 1) * sizeof *reset->questions);
     if (reset->target == LEAT__GROUP_RESET_REQUEST__TARGET__EXPLICIT)
@@ -400,10 +437,7 @@ static void start(struct operation *op)
         operation_refuse(op, STATUS_NON_EMPTY_GROUP, NULL);
     else if (g == NULL && !names_partitions)
         operation_refuse(op, STATUS_GROUP_NOT_FOUND, NULL);
-    else if (g == NULL && !q->validate_only && !coordinator_has_room(op->c))
-        operation_refuse(op, STATUS_TOO_MANY,
-                         "there are groups.max consumer groups already");
-    else
+    else if (g != NULL || q->validate_only || limits_admit_group(op))
         start_plan(op);
 }
 
@@ -426,10 +460,11 @@ void request_reset(struct coordinator *c, struct request *r)
         return;
     if (target < 0 || target > LEAT__GROUP_RESET_REQUEST__TARGET__EXPLICIT)
         request_refuse(r, STATUS_INVALID_REQUEST, "unknown reset target %d", target);
-    else if (is_explicit != (q->n_offsets > 0))
-        request_refuse(
-            r, STATUS_INVALID_REQUEST,
-            "offsets must be given with the explicit target, and only with it");
+    else if (is_explicit && q->n_offsets == 0)
+        request_refuse(r, STATUS_INVALID_REQUEST, "the explicit target needs offsets");
+    else if (!is_explicit && q->n_offsets > 0)
+        request_refuse(r, STATUS_INVALID_REQUEST,
+                       "offsets may be given only with the explicit target");
     else if (target == LEAT__GROUP_RESET_REQUEST__TARGET__TIMESTAMP && q->value < 0)
         request_refuse(r, STATUS_INVALID_TIMESTAMP,
                        "the time to reset to must not be negative");

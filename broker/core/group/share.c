@@ -30,6 +30,14 @@ static struct share with_room(size_t count)
     return s;
 }
 
+static bool share_is_sorted(const struct topic_partition *items, size_t count)
+{
+    for (size_t i = 1; i < count; i++)
+        if (topic_partition_compare(&items[i - 1], &items[i]) > 0)
+            return false;
+    return true;
+}
+
 struct share share_of(const struct topic_partition *items, size_t count)
 {
     struct share s = with_room(count);
@@ -37,7 +45,8 @@ struct share share_of(const struct topic_partition *items, size_t count)
     if (count == 0)
         return s;
     memcpy(s.items, items, count * sizeof *items);
-    qsort(s.items, count, sizeof *items, compare_items);
+    if (!share_is_sorted(items, count))
+        qsort(s.items, count, sizeof *items, compare_items);
     for (size_t i = 0; i < count; i++)
         if (s.count == 0 ||
             topic_partition_compare(&s.items[s.count - 1], &s.items[i]) != 0)
@@ -131,13 +140,31 @@ struct share share_without(const struct share *a, const struct share *b)
     return merge(a, b, ONLY_A);
 }
 
+struct share share_of_topic(const struct share *s, struct uuid topic)
+{
+    size_t first = 0, end = s->count;
+
+    while (first < end) {
+        const size_t middle = first + (end - first) / 2;
+
+        if (memcmp(s->items[middle].topic.id, topic.id, UUID_BYTES) < 0)
+            first = middle + 1;
+        else
+            end = middle;
+    }
+    while (end < s->count && uuid_equal(s->items[end].topic, topic))
+        end++;
+    return (struct share){end > first ? &s->items[first] : NULL, end - first};
+}
+
 bool share_drop_topic(struct share *s, struct uuid topic)
 {
-    size_t kept = 0, before = s->count;
+    const struct share dropped = share_of_topic(s, topic);
 
-    for (size_t i = 0; i < s->count; i++)
-        if (!uuid_equal(s->items[i].topic, topic))
-            s->items[kept++] = s->items[i];
-    s->count = kept;
-    return kept < before;
+    if (dropped.count == 0)
+        return false;
+    s->count -= dropped.count;
+    memmove(dropped.items, dropped.items + dropped.count,
+            (s->count - (size_t)(dropped.items - s->items)) * sizeof *s->items);
+    return true;
 }

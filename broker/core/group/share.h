@@ -35,5 +35,7 @@ struct share share_both(const struct share *a, const struct share *b);
 struct share share_either(const struct share *a, const struct share *b);
 struct share share_without(const struct share *a, const struct share *b);
 
+/* The partitions of one topic: a view into `s`, not to be released. */
+struct share share_of_topic(const struct share *s, struct uuid topic);
 /* Drop every partition of one topic. True if there was one. */
 bool share_drop_topic(struct share *s, struct uuid topic);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 THRESHOLD(EPOCHS_KEPT, 1024, 2);
+THRESHOLD(FLUSH_BYTES, 64 * 1024, 1);
 
 static void emit_assignment(struct records *r, const struct member *m, int32_t epoch,
                             const struct share *assigned, const struct share *revoking)
@@ -95,26 +96,46 @@ void record_committed(struct records *r, const struct group *g, const struct com
     records_offset(r, &is, o->at.topic);
 }
 
-static void emit_group(struct records *r, const struct group *g)
+/* The records of a large group are passed on in parts, not kept until its last one. */
+static void snapshot_flush(struct records *r, size_t bytes_min,
+                           void (*emit)(void *to, struct bytes record), void *to)
+{
+    if (r->arena.used < bytes_min)
+        return;
+    for (size_t i = 0; i < r->count; i++)
+        emit(to, r->items[i]);
+    records_release(r);
+    records_init(r);
+}
+
+static void emit_group(const struct group *g, void (*emit)(void *to, struct bytes record),
+                       void *to)
 {
     Leat__Group__Group is = LEAT__GROUP__GROUP__INIT;
     const struct member *m;
     const struct committed *o;
+    struct records r;
 
     is.name = g->name;
     is.epoch = g->epoch;
     is.assignor = g->assignor;
     is.active_ms = g->active_ms;
-    records_group(r, &is);
-    for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;)
+    records_init(&r);
+    records_group(&r, &is);
+    for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;) {
         if (m->protocols.count > 0)
-            emit_wishes(r, m, m->epoch);
+            emit_wishes(&r, m, m->epoch);
         else
-            emit_member(r, m);
+            emit_member(&r, m);
+        snapshot_flush(&r, FLUSH_BYTES, emit, to);
+    }
     if (group_is_classic(g))
-        emit_generation(r, g);
-    for (size_t i = 0; (o = map_next(&g->offsets, &i)) != NULL;)
-        record_committed(r, g, o);
+        emit_generation(&r, g);
+    for (size_t i = 0; (o = map_next(&g->offsets, &i)) != NULL;) {
+        record_committed(&r, g, o);
+        snapshot_flush(&r, FLUSH_BYTES, emit, to);
+    }
+    snapshot_flush(&r, 0, emit, to);
 }
 
 void groups_note_epochs(struct groups *gs, const struct epochs *of_log, int64_t end)
@@ -146,15 +167,8 @@ void groups_snapshot(const struct groups *gs, void (*emit)(void *to, struct byte
 {
     const struct group *g;
 
-    for (size_t i = 0; (g = map_next(&gs->by_name, &i)) != NULL;) {
-        struct records r;
-
-        records_init(&r);
-        emit_group(&r, g);
-        for (size_t j = 0; j < r.count; j++)
-            emit(to, r.items[j]);
-        records_release(&r);
-    }
+    for (size_t i = 0; (g = map_next(&gs->by_name, &i)) != NULL;)
+        emit_group(g, emit, to);
     for (uint32_t i = 0; i < gs->epochs.count; i++)
         snapshot_emit_epoch(gs->epochs.list[i], emit, to);
 }

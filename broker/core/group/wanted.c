@@ -6,6 +6,7 @@
  * written; so the topic must have been left for a good part of that time, too, as this
  * coordinator has seen it. */
 #include "broker/core/group/consumer_protocol.h"
+#include "broker/core/group/limits.h"
 #include "broker/core/group/lobby.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
@@ -137,7 +138,6 @@ static void note(const struct coordinator *c, const struct map *wants,
 static void expire(struct operation *op)
 {
     const struct group *g = operation_group(op);
-    const size_t max = (size_t)group_rows_max(op->line->group);
     struct records records;
     struct committed *o;
     struct map wants;
@@ -148,7 +148,8 @@ static void expire(struct operation *op)
     }
     records_init(&records);
     wants = group_wants(g, lobby_find(op->c, g->name));
-    for (size_t i = 0; records.count < max && (o = map_next(&g->offsets, &i)) != NULL;) {
+    for (size_t i = 0; records.arena.used < GROUP_BATCH_BYTES &&
+                       (o = map_next(&g->offsets, &i)) != NULL;) {
         note(op->c, &wants, o);
         if (is_over(op->c, o))
             records_remove_offset(&records, g->name, o->at.topic, o->at.partition);

@@ -61,33 +61,25 @@ bool coordinator_knows(const struct coordinator *c, const char *group)
            map_get(&c->lobbies, bytes_of(group)) != NULL;
 }
 
+bool coordinator_admit_name(struct request *r, const char *group)
+{
+    const char *fault = group_name_fault(group);
+
+    if (fault != NULL)
+        request_refuse(r, STATUS_INVALID_GROUP, "the group name %s", fault);
+    return fault == NULL;
+}
+
 bool coordinator_takes_name(const struct coordinator *c, struct request *r,
                             const char *group)
 {
-    if (!group_name_is_valid(group))
-        request_refuse(r, STATUS_INVALID_GROUP, NULL);
-    else if (strlen(group) > GROUP_NAME_FIRST && c->o.image->level == LEVEL_OLDEST)
-        request_refuse(r, STATUS_INVALID_GROUP,
-                       "a group's name can be longer than %d bytes once " LEVEL_WAY,
-                       GROUP_NAME_FIRST);
-    else
-        return true;
+    if (strlen(group) <= GROUP_NAME_FIRST || c->o.image->level > LEVEL_OLDEST ||
+        !group_name_is_valid(group))
+        return coordinator_admit_name(r, group);
+    request_refuse(r, STATUS_INVALID_GROUP,
+                   "a group's name can be longer than %d bytes once " LEVEL_WAY,
+                   GROUP_NAME_FIRST);
     return false;
-}
-
-int group_rows_max(const char *group)
-{
-    int len = (int)strlen(group);
-
-    return len <= GROUP_NAME_FIRST ? GROUP_ROWS_MAX
-                                   : GROUP_ROWS_MAX * GROUP_NAME_FIRST / len;
-}
-
-bool coordinator_has_room(const struct coordinator *c)
-{
-    int64_t max = config_number(c->o.config, CONFIG_GROUPS_MAX);
-
-    return (int64_t)c->groups.by_name.count < max;
 }
 
 struct share share_of_wire(const struct coordinator *c, Leat__TopicPartitions **list,
@@ -133,8 +125,12 @@ static bool topic_to_wire(const struct topic *t, struct request *r,
 bool share_to_wire(const struct coordinator *c, struct request *r, const struct share *s,
                    Leat__TopicPartitions ***list, size_t *n)
 {
+    size_t topics = 1;
+
+    for (size_t i = 1; i < s->count; i++)
+        topics += !uuid_equal(s->items[i].topic, s->items[i - 1].topic);
     *n = 0;
-    *list = request_alloc(r, (s->count + 1) * sizeof(Leat__TopicPartitions *));
+    *list = request_alloc(r, topics * sizeof(Leat__TopicPartitions *));
     if (*list == NULL)
         return false;
     for (size_t i = 0, end; i < s->count; i = end) {

@@ -48,7 +48,7 @@ static void on_committed(struct kafka_call *c, struct kafka_ask *a)
         for (size_t k = 0; k < t->n_partitions; k++) {
             rows[k].partition = t->partitions[k].partition;
             rows[k].error = in != NULL
-                                ? kafka_group_error(in->topics[i]->partitions[k]->error)
+                                ? whole_error(q, in->topics[i]->partitions[k]->error)
                                 : whole_error(q, a->request.status);
             if (c->version >= OFFSETS_BY_ID)
                 rows[k].error = kafka_topic_id_error(c, rows[k].error, t->topic_id);

@@ -21,6 +21,7 @@ int16_t kafka_group_error(int status)
     case STATUS_STORAGE_FAILED:
     case STATUS_DISK_FULL: return STATUS_COORDINATOR_NOT_AVAILABLE;
     case STATUS_THROTTLED: return STATUS_COORDINATOR_LOADING; /* wait, then try again */
+    case STATUS_TOO_MANY: return STATUS_POLICY_VIOLATION;
     default: return kafka_error(status);
     }
 }

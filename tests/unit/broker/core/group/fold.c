@@ -80,6 +80,17 @@ static void check_generation(const struct generation *a, const struct generation
     ck_assert_str_eq(a->leader, b->leader);
 }
 
+bool fold_holds(const struct group *g, const struct member *except,
+                const struct topic_partition *at)
+{
+    const struct member *m;
+
+    for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;)
+        if (m != except && (share_has(&m->assigned, at) || share_has(&m->revoking, at)))
+            return true;
+    return false;
+}
+
 static void check_group(const struct group *a, const struct group *b)
 {
     const struct member *m;
@@ -89,6 +100,9 @@ static void check_group(const struct group *a, const struct group *b)
     ck_assert_str_eq(a->assignor, b->assignor);
     ck_assert_int_eq(a->epoch, b->epoch);
     ck_assert_int_eq(a->active_ms, b->active_ms);
+    ck_assert_uint_eq(a->held.blocks.count, b->held.blocks.count);
+    ck_assert_uint_eq(a->offsets_by_topic.count, b->offsets_by_topic.count);
+    ck_assert_int_eq(a->is_unused, a->members.count + a->offsets.count == 0);
     check_generation(&a->generation, &b->generation);
     ck_assert_uint_eq(a->members.count, b->members.count);
     for (size_t i = 0, j = 0; (m = map_next(&a->members, &i)) != NULL;)
@@ -105,6 +119,7 @@ void fold_check_same(const struct groups *a, const struct groups *b)
     ck_assert_uint_eq(a->by_name.count, b->by_name.count);
     ck_assert_uint_eq(a->member_count, b->member_count);
     ck_assert_uint_eq(a->offset_count, b->offset_count);
+    ck_assert_uint_eq(a->unused_count, b->unused_count);
     ck_assert_uint_eq(a->classic_bytes, b->classic_bytes);
     for (size_t i = 0, j = 0; (g = map_next(&a->by_name, &i)) != NULL;)
         check_group(g, map_next(&b->by_name, &j));

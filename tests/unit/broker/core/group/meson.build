@@ -11,7 +11,7 @@ group_scene = static_library(
 )
 foreach name : [
   'assign', 'classic', 'classic_storm', 'commits', 'coordinator', 'group', 'instance',
-  'protocols', 'reconcile', 'storm', 'unrest',
+  'limits', 'protocols', 'reconcile', 'storm', 'unrest', 'unused',
 ]
   unit_tests += {
     'broker/core/group/test_' + name + '.c': executable(

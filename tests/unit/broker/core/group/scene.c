@@ -144,13 +144,12 @@ void request_answer(struct request *r, ProtobufCMessage *answer)
 void request_refuse(struct request *r, enum status status, const char *format, ...)
 {
     struct call *call = container_of(r, struct call, r);
-    char why[512] = "";
     va_list args;
 
     CHECK(!call->answered && status != STATUS_OK);
     if (format != NULL) {
         va_start(args, format);
-        vsnprintf(why, sizeof why, format, args);
+        vsnprintf(call->why, sizeof call->why, format, args);
         va_end(args);
     }
     call->answered = true;
@@ -273,9 +272,10 @@ static void metadata(struct scene *s, const Leat__Metadata__Record *r)
 
 static struct uuid id_of(const char *name)
 {
-    static uint8_t births;
-    struct uuid id = {{(uint8_t)name[0], ++births}};
+    static uint32_t births;
+    struct uuid id = {{(uint8_t)name[0]}};
 
+    store_u32(id.id + 1, ++births);
     return id;
 }
 
@@ -415,11 +415,12 @@ struct call *scene_send(struct scene *s, uint16_t api, const void *header)
 
     CHECK(s->call_count < SCENE_CALLS);
     s->calls[s->call_count++] = call;
-    arena_init(&call->r.arena, 16 << 20);
+    arena_init(&call->r.arena, 64 << 20); /* as the broker's */
     call->r.row = rpc_api_row(api);
     call->r.header = carry(&call->r.arena, call->r.row, header);
     call->r.host = "10.0.0.7:51312";
     call->r.arrived = s->now;
+    call->r.carrier = s->is_kafka ? &call->r : NULL;
     coordinator_request(s->c, &call->r, s->now);
     return call;
 }
@@ -549,6 +550,7 @@ struct call *scene_send_commit(struct scene *s, const struct worker *w, const ch
     q.member_id = w != NULL ? (char *)w->id : q.member_id;
     q.member_epoch = w != NULL ? w->epoch : -1;
     q.sequence = w != NULL ? w->sequence : 0;
+    q.classic = s->is_kafka;
     q.topics = &topics;
     q.n_topics = 1;
     t.name = (char *)topic;

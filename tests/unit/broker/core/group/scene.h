@@ -19,6 +19,7 @@ struct call {
     struct request r;
     bool answered;
     char text[SCENE_TEXT];
+    char why[256]; /* the sentence of a refusal */
 };
 
 /* The group log: each entry one proposal. Outlives the coordinator. */
@@ -42,6 +43,7 @@ struct scene {
     size_t call_count;
     struct offset_query *asked; /* waits for scene_answer_query */
     int64_t log_start, high_watermark, by_time;
+    bool is_kafka;     /* requests come as parts of a Kafka request */
     char logged[300];  /* the newest line, as "event: text" */
     char unstable[64]; /* what was last said: a group, and how many have left it */
 };

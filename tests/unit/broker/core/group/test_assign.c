@@ -308,6 +308,25 @@ START_TEST(large_topics_are_skimmed)
 }
 END_TEST
 
+/* The first member's own topic raises the mean, so that skimming leaves thousands of
+ * moves to the exact search. */
+START_TEST(large_topic_is_evened_out_beside_a_loaded_member)
+{
+    struct scene s = scene_of(2, 2, (int32_t[]){50000, 50000}, (unsigned[]){3, 2});
+
+    scene_assign(&s, "sticky");
+    scene_turn(&s);
+    s.member_count = 3;
+    scene_subscribe(&s, 2, 2);
+    scene_assign(&s, "sticky");
+    ck_assert_uint_eq(s.members[0].target.count, 50000);
+    ck_assert_uint_eq(s.members[1].target.count, 25000);
+    ck_assert_uint_eq(s.members[2].target.count, 25000);
+    ck_assert_int_eq(s.members[1].target.items[24999].partition, 24999);
+    scene_release(&s);
+}
+END_TEST
+
 START_TEST(assignors_are_found_by_name)
 {
     ck_assert_str_eq(assignor_name(assignor_find("")), "sticky");
@@ -324,5 +343,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, sticky_leaves_no_single_move_that_helps);
     tcase_add_test(tc, both_are_stable);
     tcase_add_test(tc, large_topics_are_skimmed);
+    tcase_add_test(tc, large_topic_is_evened_out_beside_a_loaded_member);
     tcase_add_test(tc, assignors_are_found_by_name);
 }

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/group/limits.h"
 #include "broker/core/group/protocols.h"
 #include "broker/core/settings/levels.h"
 #include "tests/unit/broker/core/group/scene_classic.h"
@@ -638,7 +639,7 @@ END_TEST
 START_TEST(classic_groups_are_bounded)
 {
     struct fellow a = {.name = "a"}, b = {.name = "b"}, big = {.name = "big"};
-    static uint8_t much[2 * 1024 * 1024];
+    static uint8_t much[LIMITS_CLASSIC_GROUP_BYTES / 2];
     struct call *ja;
 
     s.config.values[CONFIG_GROUP_SIZE_MAX].number = 1;
@@ -648,6 +649,7 @@ START_TEST(classic_groups_are_bounded)
     ck_assert_str_eq(fellow_hear(&a, ja), "generation 1 range: a leads a");
     ck_assert_str_eq(said(fellow_join(&s, &b, "g")), "GROUP_FULL");
     s.config.values[CONFIG_GROUP_SIZE_MAX].number = 10;
+    s.image.level = LEVEL_NEWEST;
     a.says = big.says = (struct bytes){much, sizeof much};
     ck_assert_str_eq(said(fellow_join(&s, &big, "g")), "(waits)");
     ck_assert_str_eq(said(fellow_join(&s, &a, "g")), "GROUP_FULL");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Commits: whose count, which come too late, and in which order. */
-#include "broker/core/group/operation.h"
+#include "broker/core/group/limits.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/levels.h"
 #include "tests/unit/broker/core/group/scene.h"
@@ -255,6 +255,44 @@ START_TEST(outside_commit_needs_an_empty_group)
 }
 END_TEST
 
+/* kafkajs resets to the earliest record this way, and takes -1 for the latest. */
+START_TEST(kafka_commit_of_earliest_is_kept_at_every_level)
+{
+    s.image.level = LEVEL_OLDEST;
+    s.is_kafka = true;
+    scene_commit(&s, NULL, "g", "orders", 0, 50);
+    scene_commit(&s, NULL, "g", "orders", 1, 50);
+    ck_assert_str_eq(scene_commit(&s, NULL, "g", "orders", 0, -2), "OK");
+    ck_assert_str_eq(scene_commit(&s, NULL, "g", "orders", 1, -1), "OK");
+    scene_begin_from_snapshot(&s);
+    ck_assert_str_eq(scene_committed(&s, "g"), "orders/0=-2");
+    s.is_kafka = false;
+    ck_assert_str_eq(scene_committed(&s, "g"), "orders/0=0");
+    s.is_kafka = true;
+    scene_commit(&s, NULL, "g", "orders", 0, 0);
+    ck_assert_str_eq(scene_committed(&s, "g"), "orders/0=0");
+}
+END_TEST
+
+/* libleat learns from the refusal of the whole request that it must join again. */
+START_TEST(kafka_commit_names_the_unknown_partition_before_the_member)
+{
+    struct worker a = {.name = "a"}, stranger = {.id = "m", .epoch = 7};
+
+    s.is_kafka = true;
+    ck_assert_str_eq(scene_commit(&s, &stranger, "g", "orders", 0, 1),
+                     "ILLEGAL_GENERATION");
+    ck_assert_str_eq(scene_commit(&s, &stranger, "g", "orders", 4, 1),
+                     "UNKNOWN_TOPIC_OR_PARTITION");
+    scene_join(&s, &a, "g", "orders");
+    ck_assert_str_eq(scene_commit(&s, NULL, "g", "nothing", 0, 1),
+                     "UNKNOWN_TOPIC_OR_PARTITION");
+    s.is_kafka = false;
+    ck_assert_str_eq(scene_commit(&s, &stranger, "g", "orders", 4, 1), "UNKNOWN_MEMBER");
+    ck_assert_str_eq(scene_committed(&s, "g"), "");
+}
+END_TEST
+
 static void keep_offsets(const char *time)
 {
     char why[160];
@@ -340,8 +378,8 @@ START_TEST(long_names_come_with_the_level)
     s.image.level = LEVEL_NEWEST;
     ck_assert_str_eq(scene_commit(&s, NULL, name, "orders", 0, 5), "OK");
     ck_assert_str_eq(scene_committed(&s, name), "orders/0=5");
-    ck_assert_int_eq(group_rows_max("g"), 10000);
-    ck_assert_int_eq(group_rows_max(name), 75);
+    ck_assert_uint_eq(limits_partitions_max(s.c, "g"), 100000);
+    ck_assert_uint_eq(limits_partitions_max(s.c, name), 759);
     name[GROUP_NAME_MAX] = 'g';
     ck_assert_str_eq(scene_commit(&s, NULL, name, "orders", 0, 5), "INVALID_GROUP");
 }
@@ -360,6 +398,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, idle_heartbeat_does_not_wait_for_commits);
     tcase_add_test(tc, late_commit_does_not_reach_a_topic_made_again);
     tcase_add_test(tc, outside_commit_needs_an_empty_group);
+    tcase_add_test(tc, kafka_commit_of_earliest_is_kept_at_every_level);
+    tcase_add_test(tc, kafka_commit_names_the_unknown_partition_before_the_member);
     tcase_add_test(tc, offsets_expire_where_a_living_group_has_left);
     tcase_add_test(tc, who_is_away_for_a_moment_loses_no_offset);
     tcase_add_test(tc, long_names_come_with_the_level);

@@ -313,7 +313,7 @@ static void check_safe(struct world *w)
                 continue;
             ck_assert_msg(member_may_commit(m, CLAIM_CURRENT, p),
                           "works on what it does not have");
-            ck_assert_msg(!group_holds(g, m, p), "two members have one partition");
+            ck_assert_msg(!fold_holds(g, m, p), "two members have one partition");
         }
     }
 }

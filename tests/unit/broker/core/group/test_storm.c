@@ -148,7 +148,7 @@ static void check_owners(const struct storm *t)
             struct topic_partition at = {topic->id, w->owned[k]};
 
             ck_assert(member_may_commit(m, CLAIM_CURRENT, &at));
-            ck_assert(!group_holds(g, m, &at));
+            ck_assert(!fold_holds(g, m, &at));
         }
     }
 }

@@ -336,6 +336,26 @@ START_TEST(metadata_are_anything)
 }
 END_TEST
 
+START_TEST(refused_commit_has_an_error_for_each_row)
+{
+    struct kafka_offset_commit_request *q = commit_of(0, 7, BYTES(""));
+
+    q->topics->partitions = KAFKA_ASK(k, offset_commit_partition, 2);
+    q->topics->n_partitions = 2;
+    q->topics->partitions[1].partition = 99;
+    be_a_member();
+    kafka_client_ask(k, KAFKA_OFFSET_COMMIT, 8, q);
+    ck_assert_ptr_nonnull(
+        strstr(hear(),
+               "{error=UNKNOWN_MEMBER} {partition=99 error=UNKNOWN_TOPIC_OR_PARTITION}"));
+    fake_wire_config(w)->values[CONFIG_GROUPS_MAX].number = 1;
+    q = commit_of(0, 7, BYTES(""));
+    q->group_id = "another";
+    kafka_client_ask(k, KAFKA_OFFSET_COMMIT, 8, q);
+    ck_assert_ptr_nonnull(strstr(hear(), "error=POLICY_VIOLATION"));
+}
+END_TEST
+
 /* kafkajs does so when the offset that it had is no longer there. */
 START_TEST(commit_below_zero_forgets)
 {
@@ -523,6 +543,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, offsets_are_committed);
     tcase_add_test(tc, offsets_are_fetched);
     tcase_add_test(tc, metadata_are_anything);
+    tcase_add_test(tc, refused_commit_has_an_error_for_each_row);
     tcase_add_test(tc, commit_below_zero_forgets);
     tcase_add_test(tc, tools_see_both_kinds);
     tcase_add_test(tc, other_brokers_list_nothing);

@@ -54,10 +54,13 @@ static void pass_snapshot_time(void)
         fake_wire_pass_ms(w, 500);
 }
 
-static const char *commit(int group, size_t partitions, size_t metadata_bytes)
+/* By a commit, or by a reset, which is always one batch. */
+static const char *set_offsets(enum rpc_api api, int group, size_t partitions,
+                               size_t metadata_bytes)
 {
     static Leat__OffsetPartition rows[ROWS_MAX], *list[ROWS_MAX];
     Leat__OffsetCommitRequest q = LEAT__OFFSET_COMMIT_REQUEST__INIT;
+    Leat__GroupResetRequest reset = LEAT__GROUP_RESET_REQUEST__INIT;
     Leat__OffsetTopic t = LEAT__OFFSET_TOPIC__INIT, *topics[] = {&t};
     char name[16], metadata[METADATA_BYTES + 1] = {0};
 
@@ -75,8 +78,18 @@ static const char *commit(int group, size_t partitions, size_t metadata_bytes)
     t.name = "t";
     t.partitions = list;
     t.n_partitions = partitions;
-    fake_wire_ask(w, 0, RPC_OFFSET_COMMIT, &q.base, (struct bytes){0});
+    reset.group = name;
+    reset.target = LEAT__GROUP_RESET_REQUEST__TARGET__EXPLICIT;
+    reset.offsets = topics;
+    reset.n_offsets = 1;
+    fake_wire_ask(w, 0, api, api == RPC_GROUP_RESET ? &reset.base : &q.base,
+                  (struct bytes){0});
     return said();
+}
+
+static const char *commit(int group, size_t partitions, size_t metadata_bytes)
+{
+    return set_offsets(RPC_OFFSET_COMMIT, group, partitions, metadata_bytes);
 }
 
 static bool is_committed(const char *answer)
@@ -159,9 +172,11 @@ START_TEST(at_level_1_a_change_must_fit_into_a_journal_file)
     assert_contains(said(), "metadata_offset");
     ck_assert(!config_set(fake_wire_config(w), bytes_of("journal.file.bytes"), "4MiB",
                           CONFIG_FROM_FILE, why));
-    assert_contains(commit(0, ROWS_MAX, METADATA_BYTES), "may take 4186112; split");
-    fake_wire_node(w, 0)->image->level = 2;
+    assert_contains(set_offsets(RPC_GROUP_RESET, 0, ROWS_MAX, METADATA_BYTES),
+                    "may take 4186112; split");
     ck_assert(is_committed(commit(0, ROWS_MAX, METADATA_BYTES)));
+    fake_wire_node(w, 0)->image->level = 2;
+    ck_assert(is_committed(set_offsets(RPC_GROUP_RESET, 0, ROWS_MAX, METADATA_BYTES)));
 }
 END_TEST
 
