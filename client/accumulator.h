@@ -83,6 +83,7 @@ struct lane {
     int32_t partition;
     struct parcels parcels;
     bool sending;      /* a request with its first parcels is on its way */
+    bool is_unknown;   /* its leader's last answer was that there is no such topic */
     int64_t retry_ms;  /* not before */
     size_t parcel_max; /* a parcel grows no further, */
     size_t link_max;   /* nor beyond what the link carries at a time */

@@ -50,23 +50,10 @@ void assignment_release(struct assignment *a)
     assignment_init(a);
 }
 
-/* Partitions of a topic lie side by side, so a neighbour may have the name already. */
-static const char *name_at(struct assignment *a, size_t at, const char *topic)
-{
-    if (at < a->count && strcmp(a->items[at].topic, topic) == 0)
-        return a->items[at].topic;
-    if (at > 0 && strcmp(a->items[at - 1].topic, topic) == 0)
-        return a->items[at - 1].topic;
-    return arena_text(&a->names, topic, strlen(topic));
-}
-
 enum status assignment_add(struct assignment *a, const char *topic, int32_t partition)
 {
-    const size_t at = lower_bound(a, topic, partition);
-    const char *name;
+    const char *name = a->count > 0 ? a->items[a->count - 1].topic : NULL;
 
-    if (is_at(a, at, topic, partition))
-        return STATUS_OK;
     if (a->count == a->capacity) {
         const size_t capacity = a->capacity ? 2 * a->capacity : 8;
         leat_partition *grown = realloc(a->items, capacity * sizeof *grown);
@@ -76,13 +63,32 @@ enum status assignment_add(struct assignment *a, const char *topic, int32_t part
         a->items = grown;
         a->capacity = capacity;
     }
-    name = name_at(a, at, topic);
+    if (!name || strcmp(name, topic) != 0)
+        name = arena_text(&a->names, topic, strlen(topic));
     if (!name)
         return STATUS_NO_MEMORY;
-    memmove(a->items + at + 1, a->items + at, (a->count - at) * sizeof *a->items);
-    a->items[at] = (leat_partition){.topic = name, .partition = partition};
-    a->count++;
+    a->items[a->count++] = (leat_partition){.topic = name, .partition = partition};
     return STATUS_OK;
+}
+
+static int assignment_order(const void *a, const void *b)
+{
+    const leat_partition *other = b;
+
+    return partition_compare(a, other->topic, other->partition);
+}
+
+void assignment_sort(struct assignment *a)
+{
+    size_t kept = 1;
+
+    if (a->count == 0)
+        return;
+    qsort(a->items, a->count, sizeof *a->items, assignment_order);
+    for (size_t i = 1; i < a->count; i++)
+        if (assignment_order(&a->items[kept - 1], &a->items[i]) != 0)
+            a->items[kept++] = a->items[i];
+    a->count = kept;
 }
 
 bool assignment_contains(const struct assignment *a, const char *topic, int32_t partition)

@@ -18,9 +18,11 @@ struct assignment {
 void assignment_init(struct assignment *a);
 void assignment_release(struct assignment *a);
 
-/* Add one partition; no harm if it is there already. NO_MEMORY leaves the set as it was.
- */
+/* Append one partition; the set is in order again after assignment_sort. NO_MEMORY leaves
+ * the set as it was. */
 STATUS_MUST_CHECK enum status assignment_add(struct assignment *a, const char *topic,
                                              int32_t partition);
+/* Sort, and drop partitions that were added twice. */
+void assignment_sort(struct assignment *a);
 bool assignment_contains(const struct assignment *a, const char *topic,
                          int32_t partition);

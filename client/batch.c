@@ -73,7 +73,7 @@ struct haul *haul_new(struct budget *budget, struct buf *buf, size_t bytes)
     return h;
 }
 
-static struct haul *haul_ref(struct haul *h)
+struct haul *haul_ref(struct haul *h)
 {
     atomic_fetch_add_explicit(&h->refs, 1, memory_order_relaxed);
     return h;
@@ -87,6 +87,25 @@ void haul_unref(struct haul *h)
     budget_give_back(h->budget, h->bytes);
     budget_unref(h->budget);
     free(h);
+}
+
+struct haul *haul_from_answer(struct budget *budget, struct slice *payload,
+                              size_t overhead)
+{
+    struct haul *h;
+    struct buf *copy;
+
+    if (payload->buf->capacity - payload->len <= payload->len / 8)
+        return haul_new(budget, payload->buf, payload->buf->capacity + overhead);
+    copy = buf_new(payload->len);
+    if (!copy)
+        return NULL;
+    memcpy(copy->data, payload->data, payload->len);
+    h = haul_new(budget, copy, payload->len + overhead);
+    if (h)
+        *payload = (struct slice){copy, copy->data, payload->len};
+    buf_unref(copy);
+    return h;
 }
 
 /* How far whole batches that a reader at `from` can use go; `next` is the offset after
@@ -142,8 +161,17 @@ enum status chunk_new(struct haul *haul, struct bytes data, int64_t from,
     return STATUS_OK;
 }
 
+static void chunk_close_reader(struct chunk *c)
+{
+    if (c->reader)
+        record_reader_release(c->reader);
+    free(c->reader);
+    c->reader = NULL;
+}
+
 void chunk_free(struct chunk *c)
 {
+    chunk_close_reader(c);
     haul_unref(c->haul);
     free(c);
 }
@@ -168,11 +196,9 @@ void leat_batch_free(leat_batch *batch)
 {
     if (!batch)
         return;
-    for (size_t i = 0; i < batch->unfolded_count; i++)
-        iterate_end(&batch->unfolded[i]);
-    if (batch->unfolded_bytes > 0)
-        budget_give_back(batch->haul->budget, batch->unfolded_bytes);
-    free(batch->unfolded);
+    for (size_t i = 0; i < batch->window_count; i++)
+        haul_unref(batch->windows[i]);
+    free(batch->windows);
     arena_release(&batch->headers);
     free(batch->records);
     haul_unref(batch->haul);
@@ -205,6 +231,7 @@ static enum status headers_decode(struct leat_batch *b, const struct record *in,
         headers[count].value = (leat_bytes){h.value.data, h.value.len};
         count++;
     }
+    b->decoded_bytes += count * sizeof *headers;
     out->headers = headers;
     out->header_count = count;
     return STATUS_OK;
@@ -225,13 +252,11 @@ static enum status record_decode(struct leat_batch *b, const struct record *in,
     return in->header_count > 0 ? headers_decode(b, in, out) : STATUS_OK;
 }
 
-/* Room for the records of one more batch. What a header claims is believed only as far as
- * the bytes can hold: a record has at least seven. */
+/* Room for the records that are left in a record batch, up to BATCH_RECORDS_MAX. */
 static enum status records_reserve(struct leat_batch *b, const struct iterate *it)
 {
-    const size_t possible = reader_left(&it->reader) / 7 + 1;
-    const size_t claimed = it->batch.count < 0 ? 0 : (size_t)it->batch.count;
-    const size_t need = b->count + (claimed < possible ? claimed : possible);
+    const size_t claimed = b->count + (size_t)(it->batch.count - it->done);
+    const size_t need = claimed < BATCH_RECORDS_MAX ? claimed : BATCH_RECORDS_MAX;
     leat_record *grown;
 
     if (need <= b->capacity)
@@ -246,68 +271,90 @@ static enum status records_reserve(struct leat_batch *b, const struct iterate *i
     return STATUS_OK;
 }
 
-static enum status records_decode(struct leat_batch *b, struct iterate *it, int64_t from)
+/* `window` may be NULL, or the one that was kept last. */
+static enum status batch_keep_window(struct leat_batch *b, struct haul *window)
 {
-    const int64_t end = batch_next_offset(&it->batch);
-    int64_t low = it->batch.base_offset;
-    struct record r;
-    enum status st;
+    struct haul **grown;
 
-    while ((st = iterate_next(it, &r)) == STATUS_OK) {
-        if (r.offset < low || r.offset >= end || b->count == b->capacity)
-            return STATUS_CORRUPT_MESSAGE;
-        low = r.offset + 1;
-        if (r.offset < from)
-            continue;
-        st = record_decode(b, &r, &b->records[b->count]);
-        if (st)
-            return st;
-        b->count++;
-    }
-    return st == STATUS_AGAIN ? STATUS_OK : st;
-}
-
-/* Records of a compressed batch live in the iterator's memory: keep it. */
-static enum status unfolded_keep(struct leat_batch *b, const struct iterate *it)
-{
-    const size_t bytes = (size_t)(it->reader.end - it->memory);
-    struct iterate *grown =
-        realloc(b->unfolded, (b->unfolded_count + 1) * sizeof *b->unfolded);
-
+    if (!window || (b->window_count > 0 && b->windows[b->window_count - 1] == window))
+        return STATUS_OK;
+    grown = realloc(b->windows, (b->window_count + 1) * sizeof(struct haul *));
     if (!grown)
         return STATUS_NO_MEMORY;
-    b->unfolded = grown;
-    b->unfolded[b->unfolded_count++] = *it;
-    b->unfolded_bytes += bytes;
-    atomic_fetch_add(&b->haul->budget->used, bytes);
+    b->windows = grown;
+    b->windows[b->window_count++] = haul_ref(window);
+    b->decoded_bytes += window->bytes;
     return STATUS_OK;
 }
 
-/* The records of one record batch, all or none of them. */
-static enum status one_decode(struct leat_batch *b, struct bytes data,
-                              const struct batch *header, int64_t from)
+/* A window that is kept already is used up, unless headers take as much again. */
+static bool batch_is_full(const struct leat_batch *b, const struct record_reader *r)
+{
+    if (b->count == 0 || r->it.done == r->it.batch.count)
+        return false;
+    return b->count == BATCH_RECORDS_MAX || b->headers.used >= BATCH_DECODED_WANTED ||
+           (b->decoded_bytes >= BATCH_DECODED_WANTED && !record_reader_is_buffered(r));
+}
+
+/* OK at the end of the record batch, AGAIN if `b` is full before that. */
+static enum status records_decode(struct leat_batch *b, struct record_reader *reader,
+                                  int64_t from)
+{
+    enum status st = records_reserve(b, &reader->it);
+    struct record r;
+
+    while (!st) {
+        if (batch_is_full(b, reader))
+            return STATUS_AGAIN;
+        st = record_reader_next(reader, &r);
+        if (st == STATUS_AGAIN)
+            return STATUS_OK;
+        if (st || r.offset < from)
+            continue;
+        CHECK(b->count < b->capacity);
+        st = batch_keep_window(b, reader->window);
+        if (!st)
+            st = record_decode(b, &r, &b->records[b->count]);
+        b->count += !st;
+    }
+    return st;
+}
+
+static enum status chunk_open_reader(struct chunk *c)
+{
+    struct record_reader *reader = malloc(sizeof *reader);
+    const enum status st =
+        reader ? record_reader_init(reader, c->data, c->haul->budget) : STATUS_NO_MEMORY;
+
+    if (st)
+        free(reader);
+    else
+        c->reader = reader;
+    return st;
+}
+
+/* Records of the chunk's first record batch: as records_decode, and none of them after an
+ * error. */
+static enum status chunk_decode_first(struct chunk *c, const struct batch *header,
+                                      int64_t from, struct leat_batch *b)
 {
     const size_t before = b->count;
-    struct iterate it;
-    enum status st;
+    enum status st = STATUS_OK;
 
-    if (!batch_checksum_ok(header, data))
-        return STATUS_CORRUPT_MESSAGE;
-    if (header->attributes & BATCH_CONTROL || batch_next_offset(header) <= from)
-        return STATUS_OK;
-    st = iterate_begin(&it, (struct bytes){data.data, header->size},
-                       BATCH_DECOMPRESSED_MAX);
-    if (st)
-        return st;
-    st = records_reserve(b, &it);
-    if (!st)
-        st = records_decode(b, &it, from);
-    if (!st && it.memory) {
-        st = unfolded_keep(b, &it);
-        if (!st)
+    if (!c->reader) {
+        if (!batch_checksum_ok(header, c->data))
+            return STATUS_CORRUPT_MESSAGE;
+        if (header->attributes & BATCH_CONTROL || batch_next_offset(header) <= from)
             return STATUS_OK;
+        st = chunk_open_reader(c);
     }
-    iterate_end(&it);
+    if (!st)
+        st = records_decode(b, c->reader, from);
+    if (st == STATUS_AGAIN) {
+        b->next = b->records[b->count - 1].offset + 1;
+        return st;
+    }
+    chunk_close_reader(c);
     if (st)
         b->count = before;
     return st;
@@ -321,19 +368,20 @@ enum status chunk_decode(struct chunk *c, int64_t from, const char *topic,
 
     if (!b)
         return STATUS_NO_MEMORY;
-    while (c->data.len > 0 && b->count < BATCH_RECORDS_WANTED &&
-           b->unfolded_bytes < BATCH_UNFOLDED_WANTED) {
+    while (c->data.len > 0) {
         struct batch header;
 
         st = batch_parse(c->data, &header);
         CHECK(!st); /* chunk_new has walked over it */
-        if (b->count > 0 && header.leader_epoch != b->epoch)
+        if (b->count > 0 &&
+            (b->count >= BATCH_RECORDS_WANTED ||
+             b->decoded_bytes >= BATCH_DECODED_WANTED || header.leader_epoch != b->epoch))
             break;
-        st = one_decode(b, c->data, &header, from);
+        b->epoch = header.leader_epoch;
+        st = chunk_decode_first(c, &header, from, b);
         if (st)
             break;
         b->next = batch_next_offset(&header);
-        b->epoch = header.leader_epoch;
         c->data.data += header.size;
         c->data.len -= header.size;
     }

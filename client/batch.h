@@ -9,9 +9,9 @@
 #pragma once
 
 #include "client/include/leat/leat.h"
+#include "client/record_reader.h"
 #include "proto/base/arena.h"
 #include "proto/base/buf.h"
-#include "proto/record/iterate.h"
 
 #include <pthread.h>
 #include <sys/queue.h>
@@ -46,7 +46,15 @@ struct haul {
 
 /* Shares the buffer; one reference. NULL without memory. */
 struct haul *haul_new(struct budget *budget, struct buf *buf, size_t bytes);
+struct haul *haul_ref(struct haul *h);
 void haul_unref(struct haul *h);
+
+/* A haul with the records of an answer, and `overhead` bytes more on the budget. Records
+ * that fill most of their buffer share it; others are copied, so that a small answer does
+ * not keep a large receive buffer alive. `*payload` is moved to where they are then. NULL
+ * without memory. */
+struct haul *haul_from_answer(struct budget *budget, struct slice *payload,
+                              size_t overhead);
 
 struct chunk {
     STAILQ_ENTRY(chunk) link;
@@ -54,6 +62,8 @@ struct chunk {
     struct bytes data; /* record batches that were not read yet */
     int64_t next;      /* the offset after its last batch, */
     int32_t epoch;     /* whose leader epoch this is */
+    /* Of the first batch in `data`, if that was read in part; else NULL. */
+    struct record_reader *reader;
 };
 
 /* The whole batches at the front of `data`, for a reader that asked for `from`: in order,
@@ -66,9 +76,9 @@ void chunk_free(struct chunk *c);
 /* ---- batch ---- */
 
 enum {
-    BATCH_RECORDS_WANTED = 1000,                /* small batches are joined up to this, */
-    BATCH_UNFOLDED_WANTED = 4 * 1024 * 1024,    /* or so many decompressed bytes */
-    BATCH_DECOMPRESSED_MAX = 256 * 1024 * 1024, /* bytes that one may unfold into */
+    BATCH_RECORDS_WANTED = 1000,       /* small record batches are joined up to this */
+    BATCH_RECORDS_MAX = 4096,          /* large ones are split at this, */
+    BATCH_DECODED_WANTED = 512 * 1024, /* or at so many decompressed and header bytes */
 };
 
 struct leat_batch {
@@ -77,20 +87,21 @@ struct leat_batch {
     size_t first; /* records before it were handed out one by one */
     size_t count;
     size_t capacity;
-    int64_t next;             /* the offset after the last record batch in it */
-    int32_t epoch;            /* the leader epoch of all of them */
-    struct arena headers;     /* arrays of leat_header */
-    struct iterate *unfolded; /* the decompressed ones */
-    size_t unfolded_count;
-    size_t unfolded_bytes;
+    int64_t next;          /* the offset at which reading goes on after it */
+    int32_t epoch;         /* the leader epoch of all of them */
+    struct arena headers;  /* arrays of leat_header */
+    struct haul **windows; /* the decompressed bytes that records point into */
+    size_t window_count;
+    size_t decoded_bytes; /* of windows and headers */
     int32_t partition;
     char topic[]; /* its own copy: it may outlive everything else */
 };
 
 /* Take record batches off the front of `c`, verify them, and decode the records from
- * offset `from` on. `*out` is NULL if there were none. CORRUPT_MESSAGE, NO_MEMORY,
- * UNSUPPORTED_COMPRESSION, MESSAGE_TOO_LARGE: the chunk is left before the batch that
- * could not be read; the ones before it come out first. */
+ * offset `from` on; a large batch takes several calls. `*out` is NULL if the whole chunk
+ * has none. CORRUPT_MESSAGE, NO_MEMORY, UNSUPPORTED_COMPRESSION, MESSAGE_TOO_LARGE (see
+ * record_reader_next): the chunk is left before the batch that could not be read; the
+ * ones before it come out first. */
 STATUS_MUST_CHECK enum status chunk_decode(struct chunk *c, int64_t from,
                                            const char *topic, int32_t partition,
                                            struct leat_batch **out);

@@ -164,6 +164,18 @@ struct connection *cluster_connection(const struct cluster *c, size_t *at)
     return x;
 }
 
+size_t cluster_frame_bytes_max(const struct cluster *c)
+{
+    const struct connection *x;
+    struct walk w = {0};
+    size_t least = 0;
+
+    while ((x = walk_next(c, &w)) != NULL)
+        if (x->frame_bytes_max > 0 && (least == 0 || x->frame_bytes_max < least))
+            least = x->frame_bytes_max;
+    return least;
+}
+
 /* The next one that does not pause, after `last`. */
 static struct connection *next_in_turn(const struct cluster *c,
                                        const struct connection *last)

@@ -65,6 +65,7 @@ struct cluster {
     struct request *request; /* METADATA in flight */
     bool wanted;             /* another one is needed after it */
     bool stale;              /* it shall name all topics */
+    bool listing;            /* the last one had no room for all topics that were due */
     bool closed;
     int64_t asked_ms; /* when the last one began */
     unsigned failures;
@@ -109,6 +110,9 @@ struct connection *cluster_any(struct cluster *c);
 struct connection *cluster_another(struct cluster *c, const struct connection *silent);
 /* All connections, in some order; `*at` 0 first, NULL past the last. */
 struct connection *cluster_connection(const struct cluster *c, size_t *at);
+
+/* The lowest frame.bytes.max that a broker has told; 0 before the first handshake. */
+size_t cluster_frame_bytes_max(const struct cluster *c);
 
 /* The leader's node id; -1 if there is none or nobody knows. */
 int32_t cluster_leader(struct cluster *c, const char *topic, int32_t partition);

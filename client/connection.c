@@ -350,6 +350,11 @@ static void on_hello(void *owner, const struct answer *answer)
     snprintf(c->version, sizeof c->version, "%s", hello->software_version);
     if (hello->n_login > 0)
         sign_in_begin(c, hello->login, hello->n_login);
+    else if (c->security != NULL && c->security->logs_in)
+        connection_lose(c, STATUS_ILLEGAL_SASL_STATE,
+                        "%s:%u offers no login, so the client would be anonymous: use a "
+                        "listener that has one, or set security.protocol to %s",
+                        c->host, c->port, c->tls != NULL ? "ssl" : "plaintext");
     else
         connection_welcome(c, 0);
 }

@@ -41,7 +41,10 @@ struct answer {
     const ProtobufCMessage *message; /* the response; NULL unless status is OK, and for
                                         requests without an answer */
     struct slice payload;            /* borrowed */
-    int32_t node_id;                 /* who answered; -1 unknown */
+    /* The frame was above CONNECTION_FRAME_MAX: `message` is there, `payload` is empty.
+     */
+    bool payload_dropped;
+    int32_t node_id; /* who answered; -1 unknown */
 };
 
 /* One request on its way, created by connection_send. It owns its bytes. */

@@ -4,8 +4,6 @@
 #include "proto/base/check.h"
 #include "proto/base/name.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -140,6 +138,8 @@ void consumer_remove(leat_consumer *c, struct share *s)
         c->out = NULL;
         c->out_since_ms = 0;
     }
+    if (s->lost_to != 0)
+        TAILQ_REMOVE(&c->losses, s, lost_link);
     map_remove(&c->shares, s->key);
     topic_hold(s->source.topic);
     fetcher_remove(&c->fetcher, &s->source);
@@ -157,63 +157,11 @@ static void forget_former(leat_consumer *c)
     }
 }
 
-static void read_failed(struct fetcher *f, struct source *source, enum status why)
+static void consumer_patterns_failed(struct patterns *p, enum status why,
+                                     const char *text)
 {
-    leat_consumer *c = container_of(f, leat_consumer, fetcher);
-    struct share *s = container_of(source, struct share, source);
-
-    if (why == STATUS_OFFSET_OUT_OF_RANGE)
-        share_reset(c, s);
-    else if (why == STATUS_UNKNOWN_TOPIC_OR_PARTITION || why == STATUS_NO_MEMORY ||
-             why == STATUS_CORRUPT_MESSAGE || !status_is_retriable(why))
-        consumer_report(c, why, NULL, "read", source->topic->name);
-}
-
-void consumer_report_losses(leat_consumer *c)
-{
-    char text[sizeof c->error.text];
-    struct share *s;
-
-    for (size_t i = 0; !c->failed && (s = map_next(&c->shares, &i));) {
-        if (s->lost_to == 0)
-            continue;
-        snprintf(text, sizeof text,
-                 "records from %" PRId64 " up to %" PRId64
-                 " were read and then lost in an unclean election; the consumer goes "
-                 "back to the first of them",
-                 s->lost_from, s->lost_to - 1);
-        s->lost_to = 0;
-        c->reported_code = 0; /* each of them counts */
-        consumer_report(c, STATUS_OFFSET_OUT_OF_RANGE, text, "read",
-                        s->source.topic->name);
-        c->error.retriable = true;
-    }
-}
-
-/* The log is another one than what was read. If the question was about records that the
- * program has not seen, it is asked again about the last one that it has; and if that is
- * not there, though nothing is known to be lost, there is nothing more to compare. */
-static void diverged(struct fetcher *f, struct source *source, int32_t epoch, int64_t end)
-{
-    leat_consumer *c = container_of(f, leat_consumer, fetcher);
-    struct share *s = container_of(source, struct share, source);
-    const int64_t position = s->progress.position;
-    const int64_t common = progress_common(&s->progress, epoch, end);
-
-    if (source->offset != position || source->last_epoch != s->progress.epoch) {
-        fetcher_seek(f, source, position, s->progress.epoch);
-        return;
-    }
-    if (common == position) {
-        s->progress.epoch = 0;
-        fetcher_seek(f, source, position, 0);
-        return;
-    }
-    s->lost_from = s->lost_to == 0 || common < s->lost_from ? common : s->lost_from;
-    s->lost_to = position > s->lost_to ? position : s->lost_to;
-    progress_start(&s->progress, -1, -1);
-    share_read_from(c, s, common, common == end ? epoch : 0);
-    consumer_report_losses(c);
+    consumer_report(container_of(p, leat_consumer, patterns), why, text, "list topics",
+                    "");
 }
 
 /* ---- life ---- */
@@ -258,7 +206,9 @@ static void parts_init(leat_consumer *c)
     c->attachment.close = close_attached;
     c->attachment.bury = bury;
     map_init(&c->shares);
+    map_init(&c->known);
     SLIST_INIT(&c->former);
+    TAILQ_INIT(&c->losses);
     TAILQ_INIT(&c->commits);
     TAILQ_INIT(&c->lookups);
     atomic_init(&c->woken, false);
@@ -291,8 +241,8 @@ static enum status consumer_init(leat_consumer *c)
         goto fail_patterns;
     consumer_membership(c);
     c->fetcher.arrived = consumer_arrived;
-    c->fetcher.failed = read_failed;
-    c->fetcher.diverged = diverged;
+    consumer_watch_fetcher(c);
+    c->patterns.failed = consumer_patterns_failed;
     cluster_listen(cluster, &c->listener);
     client_attach(c->client, &c->attachment);
     if (consumer_commits_by_itself(c))
@@ -411,6 +361,7 @@ void consumer_forget_topics(leat_consumer *c)
     free(c->topics);
     free(c->wishes);
     patterns_clear(&c->patterns);
+    consumer_known_clear(c);
     c->wishes = NULL;
     c->topics = NULL;
     c->topic_count = 0;
@@ -465,7 +416,7 @@ static void consumer_free(leat_consumer *c)
     lookup_cancel_all(c);
     timers_release(c);
     TAILQ_FOREACH (commit, &c->commits, link)
-        call_cancel(&commit->call);
+        commit_cancel(commit);
     task_cancel(e, &c->lookup_task);
     notice_cancel(e, &c->rebalance);
     notice_cancel(e, &c->arrived);

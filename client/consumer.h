@@ -5,7 +5,9 @@
  * program's side (consumer_rebalance.c runs as a notice, from dispatch); reading,
  * heartbeats, commits and lookups go on by the engine. consumer.c opens and closes,
  * consumer_assign.c says what is read, consumer_poll.c hands it out, consumer_commit.c
- * commits, consumer_lookup.c finds out where to begin.
+ * commits (its requests are in consumer_commit_send.c), consumer_lookup.c finds out where
+ * to begin, consumer_known.c notes which partitions are new, and consumer_read_errors.c
+ * handles what keeps a partition from being read.
  *
  * Everything here is called with the engine's lock held, unless it says otherwise. */
 #pragma once
@@ -29,16 +31,31 @@ struct share {
     struct uuid topic_id; /* of the topic that it is a part of; zero: not known yet */
     struct progress progress;
     enum share_stage stage;
-    int64_t time_ms;               /* of LIST_OFFSETS: -2, -1, or a time */
-    bool committed_known;          /* before that, nothing is committed automatically */
+    int64_t time_ms;          /* of LIST_OFFSETS: -2, -1, or a time */
+    bool keeps_start;         /* the offset that is being looked up is to be committed */
+    int64_t lookup_since_ms;  /* when that lookup began */
+    enum status lookup_error; /* why its last attempt failed */
+    bool is_new;              /* its topic was made again while it was read */
+    int64_t rewound_sequence; /* commits up to this one are of records that were lost */
+    bool committed_known;     /* before that, nothing is committed automatically */
     struct lookup *asks_committed; /* who is asking */
     struct lookup *asks_time;
     bool leaving; /* to be given up; nothing is read any more */
     /* What the program has read of these is lost, and it does not know yet; `lost_to` 0:
      * nothing. */
     int64_t lost_from, lost_to;
+    bool lost_is_bound; /* the loss begins at `lost_from` or anywhere after it */
+    TAILQ_ENTRY(share) lost_link;
     struct bytes key; /* in the map: see share_key */
     uint8_t key_bytes[];
+};
+
+/* One request of a commit, for its offsets from `begin` to `end`. */
+struct commit_part {
+    struct call call;
+    struct commit *commit;
+    size_t begin, end;
+    int32_t member_epoch; /* it was sent under */
 };
 
 /* A commit. Owned by the consumer, or by who waits for it. Of one partition only one is
@@ -47,13 +64,14 @@ struct share {
 struct commit {
     TAILQ_ENTRY(commit) link;
     struct leat_consumer *consumer;
-    struct call call;
+    struct commit_part *parts; /* under way together */
+    size_t part_count;
     leat_offset *offsets;
-    struct uuid *topic_ids; /* one per offset; zero: whatever topic bears the name */
-    int32_t *epochs;        /* of the records before them; -1: unknown */
+    const leat_offset **sorted; /* the same, by topic and partition */
+    struct uuid *topic_ids;     /* one per offset; zero: whatever topic bears the name */
+    int32_t *epochs;            /* of the records before them; -1: unknown */
     size_t count;
-    struct arena memory;  /* of all that, and of its texts */
-    int32_t member_epoch; /* it was sent under */
+    struct arena memory; /* of all that, and of its texts */
     int64_t sequence;
     int64_t deadline_ms;
     bool started, sent;
@@ -101,7 +119,9 @@ struct leat_consumer {
     struct patterns patterns;
     const char **wishes; /* the topics that it means now; NULL: not known yet */
     size_t wish_count;
-    bool lost; /* the shares are gone, and the program does not know yet */
+    struct map known;   /* what existed when the subscription began: consumer_known.c */
+    bool known_matched; /* the patterns' first matches are in it */
+    bool lost;          /* the shares are gone, and the program does not know yet */
     enum leat_rebalance parting; /* what it is to be told while we close; or 0 */
     enum rebalance_step step;
     struct notice rebalance;
@@ -124,6 +144,7 @@ struct leat_consumer {
     size_t commit_count;
     int64_t commit_sequence;  /* of the newest one */
     struct commit *automatic; /* at most one of these at a time */
+    bool commit_is_urgent;    /* the next one follows it at once */
     struct notice committed;  /* commits that the program is to hear of */
     struct engine_timer commit_timer;
 
@@ -136,7 +157,10 @@ struct leat_consumer {
     /* What the next poll reports. */
     leat_error error;
     bool failed;
-    int reported_code; /* the same one is not told again within some seconds */
+    TAILQ_HEAD(, share) losses; /* those with a `lost_to` */
+    char reset_warning[400];    /* for the log: the first offset out of range, */
+    size_t reset_count;         /* and how many there were */
+    int reported_code;          /* the same one is not told again within some seconds */
     int64_t reported_ms;
 };
 
@@ -164,8 +188,27 @@ void consumer_forget_topics(leat_consumer *c);
 void consumer_report(leat_consumer *c, enum status status, const char *text,
                      const char *where, const char *what);
 
+/* ---- consumer_read_errors.c ---- */
+
+/* Set the fetcher's callbacks for all that is not a record. */
+void consumer_watch_fetcher(leat_consumer *c);
+/* consumer_report for a share that cannot be read; `text` may be empty. */
+void share_report(leat_consumer *c, const struct share *s, enum status why,
+                  const char *text);
 /* The next of the shares' losses, if there is room for an error. */
 void consumer_report_losses(leat_consumer *c);
+/* Log the offsets that were out of range. Lets go of the lock meanwhile. */
+void consumer_log_resets(leat_consumer *c);
+
+/* ---- consumer_known.c ---- */
+
+/* The subscription has changed, or its patterns match other topics. NO_MEMORY. */
+STATUS_MUST_CHECK enum status consumer_known_add(leat_consumer *c);
+/* The metadata are new. */
+void consumer_known_update(leat_consumer *c);
+void consumer_known_clear(leat_consumer *c);
+/* With auto.offset.reset=latest: the partition was made after the subscription began. */
+bool share_is_new(const leat_consumer *c, const struct share *s);
 
 /* ---- consumer_assign.c ---- */
 
@@ -208,13 +251,30 @@ void consumer_await_commits(leat_consumer *c, int64_t deadline_ms);
  * meanwhile. */
 void consumer_end_commits(leat_consumer *c, int64_t deadline_ms);
 bool consumer_commits_by_itself(const leat_consumer *c);
+/* An automatic commit is due now rather than at the end of its interval. */
+void consumer_commit_soon(leat_consumer *c);
+/* Where the commit speaks of this partition; its `count` if it does not. */
+size_t commit_index(const struct commit *commit, const char *topic, int32_t partition);
+/* It is over, with `status` for all offsets, or with OK the code that each one has. */
+void commit_end(struct commit *commit, enum status status, const char *text);
+
+/* ---- consumer_commit_send.c ---- */
+
+/* Split the offsets into requests. NO_MEMORY. */
+STATUS_MUST_CHECK enum status commit_parts_init(struct commit *commit);
+void commit_parts_release(struct commit *commit);
+/* Send all parts; commit_end follows when they are answered. After a failure none is
+ * under way. */
+STATUS_MUST_CHECK enum status commit_send(struct commit *commit);
+/* No part is under way afterwards. */
+void commit_cancel(struct commit *commit);
+/* As call_cause, of a part that is under way. */
+const char *commit_cause(const struct commit *commit);
 
 /* ---- consumer_lookup.c ---- */
 
 /* Where the share goes on: an offset, or one of the LEAT_OFFSET_ constants. */
 void share_begin(leat_consumer *c, struct share *s, int64_t offset);
-/* From an offset that is known, after a record of `epoch` (0: unknown). */
-void share_read_from(leat_consumer *c, struct share *s, int64_t offset, int32_t epoch);
 /* What auto.offset.reset says. */
 void share_reset(leat_consumer *c, struct share *s);
 /* Metadata may have told of another topic under the old name: then the share is a part of

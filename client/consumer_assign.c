@@ -89,7 +89,7 @@ static enum status wish(leat_consumer *c)
 {
     const char **before = c->wishes;
     size_t count;
-    const char **wishes = wishes_new(c, &count);
+    const char **wishes = consumer_known_add(c) ? NULL : wishes_new(c, &count);
 
     if (!wishes)
         return STATUS_NO_MEMORY;

@@ -23,7 +23,9 @@ static enum status offset_copy(struct commit *commit, const struct share *s,
     int32_t epoch;
 
     *o = (leat_offset){.partition = partition, .offset = offset};
-    o->topic = arena_text(&commit->memory, topic, strlen(topic));
+    o->topic = commit->count > 0 && strcmp(o[-1].topic, topic) == 0
+                   ? o[-1].topic
+                   : arena_text(&commit->memory, topic, strlen(topic));
     if (!o->topic)
         return STATUS_NO_MEMORY;
     if (metadata) {
@@ -55,15 +57,33 @@ static enum status given_copy(struct commit *commit, const leat_offset *offsets,
     return STATUS_OK;
 }
 
+/* What is to be committed of a share; -1: nothing. */
+static int64_t share_to_commit(const struct share *s, bool automatic, bool leaving)
+{
+    if ((leaving && !s->leaving) || (automatic && !s->committed_known))
+        return -1;
+    return progress_to_commit(&s->progress, automatic);
+}
+
+static size_t done_count(const leat_consumer *c, bool automatic, bool leaving)
+{
+    const struct share *s;
+    size_t count = 0;
+
+    for (size_t i = 0; (s = map_next(&c->shares, &i));)
+        count += share_to_commit(s, automatic, leaving) >= 0;
+    return count;
+}
+
 static enum status done_copy(struct commit *commit, bool automatic, bool leaving)
 {
     const struct map *shares = &commit->consumer->shares;
     struct share *s;
 
     for (size_t i = 0; (s = map_next(shares, &i));) {
-        const int64_t offset = progress_to_commit(&s->progress, automatic);
+        const int64_t offset = share_to_commit(s, automatic, leaving);
 
-        if (offset < 0 || (leaving && !s->leaving) || (automatic && !s->committed_known))
+        if (offset < 0)
             continue;
         if (offset_copy(commit, s, s->source.topic->name, s->source.partition, offset,
                         NULL))
@@ -72,22 +92,42 @@ static enum status done_copy(struct commit *commit, bool automatic, bool leaving
     return STATUS_OK;
 }
 
-static void commit_ended(struct call *call, const struct answer *answer);
+static int offset_order(const void *a, const void *b)
+{
+    const leat_offset *x = *(const leat_offset *const *)a;
+    const leat_offset *y = *(const leat_offset *const *)b;
+    const int names = x->topic == y->topic ? 0 : strcmp(x->topic, y->topic);
+
+    return names ? names : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static enum status commit_sort(struct commit *commit)
+{
+    commit->sorted = arena_alloc(&commit->memory, commit->count * sizeof(leat_offset *));
+    if (!commit->sorted)
+        return STATUS_NO_MEMORY;
+    for (size_t i = 0; i < commit->count; i++)
+        commit->sorted[i] = &commit->offsets[i];
+    qsort(commit->sorted, commit->count, sizeof(leat_offset *), offset_order);
+    return STATUS_OK;
+}
+
+size_t commit_index(const struct commit *commit, const char *topic, int32_t partition)
+{
+    const leat_offset wanted = {.topic = topic, .partition = partition}, *key = &wanted;
+    const leat_offset *const *found =
+        bsearch(&key, commit->sorted, commit->count, sizeof(leat_offset *), offset_order);
+
+    return found ? (size_t)(*found - commit->offsets) : commit->count;
+}
 
 static enum status commit_alloc(leat_consumer *c, size_t most, struct commit **out)
 {
     struct commit *commit = calloc(1, sizeof *commit);
-    enum status st;
 
     if (!commit)
         return STATUS_NO_MEMORY;
-    st = call_init(&commit->call, &c->client->cluster, commit_ended);
-    if (st) {
-        free(commit);
-        return st;
-    }
     commit->consumer = c;
-    commit->member_epoch = -1;
     arena_init(&commit->memory, 0);
     TAILQ_INSERT_TAIL(&c->commits, commit, link);
     c->commit_count++;
@@ -119,7 +159,7 @@ void commit_free(struct commit *commit)
         c->automatic = NULL;
     TAILQ_REMOVE(&c->commits, commit, link);
     c->commit_count--;
-    call_release(&commit->call);
+    commit_parts_release(commit);
     arena_release(&commit->memory);
     free(commit);
 }
@@ -130,11 +170,15 @@ enum status commit_new(leat_consumer *c, const leat_offset *offsets, size_t coun
     struct commit *commit;
     enum status st;
 
-    st = commit_alloc(c, offsets ? count : c->shares.count, &commit);
+    st = commit_alloc(c, offsets ? count : done_count(c, automatic, leaving), &commit);
     if (st)
         return st;
     st = offsets ? given_copy(commit, offsets, count)
                  : done_copy(commit, automatic, leaving);
+    if (!st && commit->count > 0)
+        st = commit_sort(commit);
+    if (!st)
+        st = commit_parts_init(commit);
     if (st || commit->count == 0) {
         commit_free(commit);
         *out = NULL;
@@ -142,65 +186,6 @@ enum status commit_new(leat_consumer *c, const leat_offset *offsets, size_t coun
     }
     *out = commit;
     return STATUS_OK;
-}
-
-/* ---- the request ---- */
-
-static Leat__OffsetTopic *offset_topic(const struct commit *commit, size_t i,
-                                       struct arena *arena)
-{
-    const leat_offset *o = &commit->offsets[i];
-    struct uuid *id = &commit->topic_ids[i];
-    Leat__OffsetTopic *t = arena_alloc(arena, sizeof *t);
-    Leat__OffsetPartition *p = arena_alloc(arena, sizeof *p);
-
-    if (!t || !p)
-        return NULL;
-    leat__offset_topic__init(t);
-    leat__offset_partition__init(p);
-    t->name = (char *)o->topic;
-    if (!uuid_is_zero(*id))
-        t->topic_id = (ProtobufCBinaryData){UUID_BYTES, id->id};
-    t->partitions = arena_alloc(arena, sizeof(void *));
-    if (!t->partitions)
-        return NULL;
-    p->partition = o->partition;
-    p->offset = o->offset;
-    p->leader_epoch = commit->epochs[i];
-    if (o->metadata)
-        p->metadata = (char *)o->metadata;
-    t->partitions[t->n_partitions++] = p;
-    return t;
-}
-
-static enum status commit_send(struct commit *commit, int64_t deadline_ms)
-{
-    Leat__OffsetCommitRequest m = LEAT__OFFSET_COMMIT_REQUEST__INIT;
-    const struct membership *member = &commit->consumer->membership;
-    struct arena arena;
-    enum status st = STATUS_OK;
-
-    arena_init(&arena, 0);
-    m.group = (char *)conf_text(commit->consumer->conf, CONF_GROUP_ID);
-    m.member_epoch = commit->member_epoch = member->epoch;
-    m.sequence = member->epoch >= 0 ? commit->sequence : 0;
-    if (member->epoch >= 0)
-        m.member_id = (char *)member->member_id;
-    m.topics = arena_alloc(&arena, commit->count * sizeof(void *));
-    if (!m.topics)
-        st = STATUS_NO_MEMORY;
-    for (size_t i = 0; i < commit->count && !st; i++) {
-        m.topics[m.n_topics] = offset_topic(commit, i, &arena);
-        if (!m.topics[m.n_topics++])
-            st = STATUS_NO_MEMORY;
-    }
-    commit->call.target = CALL_COORDINATOR;
-    commit->call.group = m.group;
-    commit->call.repeat = true; /* the same offset twice is the same offset */
-    if (!st)
-        st = call_start(&commit->call, RPC_OFFSET_COMMIT, &m.base, deadline_ms);
-    arena_release(&arena);
-    return st;
 }
 
 /* ---- the end ---- */
@@ -217,29 +202,23 @@ static void progress_follow(struct commit *commit, bool begin)
         const leat_offset *o = &commit->offsets[i];
         struct share *s = consumer_share(commit->consumer, o->topic, o->partition);
 
-        if (!s || !is_of_topic(s, commit->topic_ids[i]))
+        if (!s || !is_of_topic(s, commit->topic_ids[i]) ||
+            commit->sequence <= s->rewound_sequence)
             continue;
         if (begin)
             progress_commit_begin(&s->progress, o->offset);
         else
-            progress_commit_end(&s->progress, o->offset, o->code == 0);
+            progress_commit_end(&s->progress, o->offset, commit->epochs[i], o->code == 0);
     }
 }
 
 /* Where `b` speaks of the partition that is the `i`th of `a`; `b->count` if it does not.
  */
-static size_t commit_find(const struct commit *b, size_t from, const struct commit *a,
-                          size_t i)
+static size_t commit_find(const struct commit *b, const struct commit *a, size_t i)
 {
-    for (size_t n = 0; n < b->count; n++) {
-        const size_t k = (from + n) % b->count;
+    const size_t k = commit_index(b, a->offsets[i].topic, a->offsets[i].partition);
 
-        if (a->offsets[i].partition == b->offsets[k].partition &&
-            uuid_equal(a->topic_ids[i], b->topic_ids[k]) &&
-            strcmp(a->offsets[i].topic, b->offsets[k].topic) == 0)
-            return k;
-    }
-    return b->count;
+    return k < b->count && uuid_equal(a->topic_ids[i], b->topic_ids[k]) ? k : b->count;
 }
 
 static void commit_finish(struct commit *commit, enum status status, const char *text)
@@ -251,7 +230,8 @@ static void commit_finish(struct commit *commit, enum status status, const char 
     for (size_t i = 0; !status && i < commit->count; i++)
         status = (enum status)commit->offsets[i].code;
     commit->code = (int)status;
-    snprintf(commit->text, sizeof commit->text, "%s", text);
+    if (text != commit->text)
+        snprintf(commit->text, sizeof commit->text, "%s", text);
     commit->finished = true;
     progress_follow(commit, false);
     if (commit->done)
@@ -263,31 +243,20 @@ static void commit_finish(struct commit *commit, enum status status, const char 
     engine_changed(e);
 }
 
-/* How many of the partitions of `older` the newer one speaks of, too. Both have them in
- * the same order as a rule. */
+/* How many of the partitions of `older` the newer one speaks of, too. */
 static size_t commits_overlap(const struct commit *newer, const struct commit *older)
 {
-    size_t at = 0, common = 0;
+    size_t common = 0;
 
-    for (size_t i = 0; i < older->count; i++) {
-        size_t k = commit_find(newer, at, older, i);
-
-        if (k == newer->count)
-            continue;
-        common++;
-        at = k + 1;
-    }
+    for (size_t i = 0; i < older->count; i++)
+        common += commit_find(newer, older, i) < newer->count;
     return common;
 }
 
 static void share_outcome(const struct commit *newer, struct commit *older)
 {
-    size_t at = 0;
-
-    for (size_t i = 0; i < older->count; i++) {
-        at = commit_find(newer, at, older, i);
-        older->offsets[i].code = newer->offsets[at++].code;
-    }
+    for (size_t i = 0; i < older->count; i++)
+        older->offsets[i].code = newer->offsets[commit_find(newer, older, i)].code;
 }
 
 static bool has_heritage(const struct commit *commit)
@@ -301,7 +270,7 @@ static bool has_heritage(const struct commit *commit)
 }
 
 /* It is through, and with it those whose place it has taken. */
-static void commit_end(struct commit *commit, enum status status, const char *text)
+void commit_end(struct commit *commit, enum status status, const char *text)
 {
     leat_consumer *c = commit->consumer;
     struct commit *older, *next;
@@ -316,49 +285,6 @@ static void commit_end(struct commit *commit, enum status status, const char *te
     }
     commit_finish(commit, status, text);
     consumer_commits_go_on(c);
-}
-
-static void results_read(struct commit *commit, const Leat__OffsetCommitResponse *m)
-{
-    for (size_t i = 0; i < m->n_topics; i++) {
-        const Leat__OffsetCommitTopicResult *t = m->topics[i];
-
-        for (size_t k = 0; k < t->n_partitions; k++)
-            for (size_t n = 0; n < commit->count; n++)
-                if (commit->offsets[n].partition == t->partitions[k]->partition &&
-                    strcmp(commit->offsets[n].topic, t->name) == 0)
-                    commit->offsets[n].code = t->partitions[k]->error;
-    }
-}
-
-/* The group may have given us a new epoch while the commit was under way with the old
- * one: then it is sent again. */
-static bool overtaken(const struct commit *commit, enum status st)
-{
-    const struct membership *m = &commit->consumer->membership;
-
-    return (st == STATUS_FENCED_MEMBER_EPOCH || st == STATUS_ILLEGAL_GENERATION) &&
-           m->state == MEMBER_IN && m->epoch != commit->member_epoch;
-}
-
-static void commit_ended(struct call *call, const struct answer *answer)
-{
-    struct commit *commit = container_of(call, struct commit, call);
-    enum status st = answer->status;
-
-    if (!st)
-        results_read(commit, (const Leat__OffsetCommitResponse *)answer->message);
-    for (size_t i = 0; !st && i < commit->count; i++)
-        st = (enum status)commit->offsets[i].code;
-    if (overtaken(commit, st)) {
-        for (size_t i = 0; i < commit->count; i++)
-            commit->offsets[i].code = 0;
-        if (!commit_send(commit, call->deadline_ms))
-            return;
-    }
-    if (status_retry(st) == STATUS_RETRY_FATAL)
-        membership_beat(&commit->consumer->membership);
-    commit_end(commit, answer->status, answer->text);
 }
 
 /* ---- one after the other ---- */
@@ -401,7 +327,7 @@ void consumer_commits_go_on(leat_consumer *c)
 
         commit->sent = true;
         if (engine_now_ms() < commit->deadline_ms)
-            st = commit_send(commit, commit->deadline_ms);
+            st = commit_send(commit);
         if (st)
             commit_end(commit, st, "");
     }
@@ -418,7 +344,7 @@ static void inherit(struct commit *commit)
             return;
         if (!is_open(older) || commits_overlap(commit, older) < older->count)
             continue;
-        call_cancel(&older->call);
+        commit_cancel(older);
         older->heir = commit;
         if (older->deadline_ms > commit->deadline_ms)
             commit->deadline_ms = older->deadline_ms;
@@ -427,8 +353,8 @@ static void inherit(struct commit *commit)
 
 void commit_start(struct commit *commit, int64_t deadline_ms)
 {
-    progress_follow(commit, true);
     commit->sequence = ++commit->consumer->commit_sequence;
+    progress_follow(commit, true);
     commit->deadline_ms = deadline_ms;
     commit->started = true;
     inherit(commit);
@@ -512,7 +438,7 @@ void consumer_end_commits(leat_consumer *c, int64_t deadline_ms)
     TAILQ_FOREACH (commit, &c->commits, link) {
         if (commit->finished || !commit->fn)
             continue;
-        call_cancel(&commit->call);
+        commit_cancel(commit);
         commit->finished = true;
         commit->code = LEAT_E_CLOSED;
     }
@@ -534,11 +460,23 @@ bool consumer_commits_by_itself(const leat_consumer *c)
 /* Nobody asked for it, so a failure is only told when it is not just a matter of time. */
 static void automatic_done(struct commit *commit)
 {
+    leat_consumer *c = commit->consumer;
+
+    if (c->commit_is_urgent)
+        consumer_commit_soon(c);
     if (commit->code && !status_is_retriable(commit->code) &&
         status_retry(commit->code) != STATUS_RETRY_FATAL)
         consumer_report(commit->consumer, (enum status)commit->code, commit->text,
                         "commit", conf_text(commit->consumer->conf, CONF_GROUP_ID));
     commit_free(commit);
+}
+
+void consumer_commit_soon(leat_consumer *c)
+{
+    if (!consumer_commits_by_itself(c))
+        return;
+    c->commit_is_urgent = true;
+    timer_set_at(consumer_engine(c), &c->commit_timer, engine_now_ms());
 }
 
 void consumer_commit_timer(struct engine_timer *t)
@@ -550,6 +488,7 @@ void consumer_commit_timer(struct engine_timer *t)
                  engine_now_ms() + conf_number(c->conf, CONF_AUTO_COMMIT_INTERVAL));
     if (c->automatic || c->step != REBALANCE_NONE || !member || c->lost || c->closing)
         return;
+    c->commit_is_urgent = false;
     if (commit_new(c, NULL, 0, true, false, &c->automatic) || !c->automatic)
         return;
     c->automatic->done = automatic_done;
@@ -571,7 +510,7 @@ static int commit_outcome(const struct commit *commit, leat_error *error)
     const char *group = conf_text(commit->consumer->conf, CONF_GROUP_ID);
 
     if (!commit->finished)
-        return error_set(error, LEAT_E_TIMED_OUT, call_cause(&commit->call), "commit %s",
+        return error_set(error, LEAT_E_TIMED_OUT, commit_cause(commit), "commit %s",
                          group);
     if (commit->code)
         return error_set(error, commit->code, commit->text, "commit %s", group);
@@ -624,7 +563,7 @@ int leat_consumer_commit(leat_consumer *c, const leat_offset *offsets, size_t co
         if (commit->finished) {
             commit_free(commit);
         } else if (!has_heritage(commit)) {
-            call_cancel(&commit->call);
+            commit_cancel(commit);
             commit_end(commit, STATUS_TIMED_OUT, "");
         }
     }

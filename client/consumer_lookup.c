@@ -4,6 +4,7 @@
  * auto.offset.reset says. Shares that need the same are asked for together. */
 #include "client/consumer.h"
 
+#include "client/request_space.h"
 #include "proto/base/check.h"
 
 #include <stdlib.h>
@@ -40,11 +41,11 @@ void share_ask_nothing(struct share *s)
     s->asks_time = NULL;
 }
 
-void share_read_from(leat_consumer *c, struct share *s, int64_t offset, int32_t epoch)
+/* From the position, which is known now. */
+static void share_read(leat_consumer *c, struct share *s)
 {
-    progress_seek(&s->progress, offset, epoch);
     s->stage = SHARE_READING;
-    fetcher_seek(&c->fetcher, &s->source, offset, epoch);
+    fetcher_seek(&c->fetcher, &s->source, s->progress.position, s->progress.epoch);
 }
 
 static void share_look(leat_consumer *c, struct share *s, enum share_stage stage,
@@ -52,26 +53,38 @@ static void share_look(leat_consumer *c, struct share *s, enum share_stage stage
 {
     s->stage = stage;
     s->time_ms = time_ms;
+    s->lookup_since_ms = engine_now_ms();
+    s->lookup_error = STATUS_OK;
     look_later(c);
+}
+
+/* `is_first`: nothing was committed or read before. */
+static void share_look_as_configured(leat_consumer *c, struct share *s, bool is_first)
+{
+    const char *reset = conf_text(c->conf, CONF_AUTO_OFFSET_RESET);
+    const bool is_latest = strcmp(reset, "latest") == 0;
+    int64_t time_ms = LEAT_OFFSET_EARLIEST;
+
+    if (is_latest && !(is_first && share_is_new(c, s)))
+        time_ms = LEAT_OFFSET_LATEST;
+    else if (reset[0] == '@')
+        time_ms = strtoll(reset + 1, NULL, 10);
+    progress_seek(&s->progress, -1);
+    fetcher_seek(&c->fetcher, &s->source, -1, 0);
+    s->keeps_start = is_latest || reset[0] == '@';
+    share_look(c, s, SHARE_TIME, time_ms);
 }
 
 void share_reset(leat_consumer *c, struct share *s)
 {
-    const char *reset = conf_text(c->conf, CONF_AUTO_OFFSET_RESET);
-
-    progress_seek(&s->progress, -1, 0);
-    if (strcmp(reset, "latest") == 0)
-        share_look(c, s, SHARE_TIME, LEAT_OFFSET_LATEST);
-    else if (reset[0] == '@')
-        share_look(c, s, SHARE_TIME, strtoll(reset + 1, NULL, 10));
-    else
-        share_look(c, s, SHARE_TIME, LEAT_OFFSET_EARLIEST);
+    share_look_as_configured(c, s, false);
 }
 
 void share_begin(leat_consumer *c, struct share *s, int64_t offset)
 {
     s->asks_time = NULL;
-    progress_seek(&s->progress, offset >= 0 ? offset : -1, 0);
+    s->keeps_start = false;
+    progress_seek(&s->progress, offset >= 0 ? offset : -1);
     fetcher_seek(&c->fetcher, &s->source, offset >= 0 ? offset : -1, 0);
     if (offset >= 0) {
         s->stage = SHARE_READING;
@@ -83,7 +96,7 @@ void share_begin(leat_consumer *c, struct share *s, int64_t offset)
         s->asks_committed = NULL;
         share_look(c, s, SHARE_COMMITTED, 0);
     } else {
-        share_reset(c, s);
+        share_look_as_configured(c, s, true);
     }
 }
 
@@ -97,6 +110,7 @@ void share_follow_topic(leat_consumer *c, struct share *s)
     s->topic_id = s->source.topic->id;
     if (!known || s->stage == SHARE_ARRIVED)
         return;
+    s->is_new = true;
     progress_start(&s->progress, -1, -1);
     share_begin(c, s, LEAT_OFFSET_COMMITTED);
 }
@@ -104,12 +118,13 @@ void share_follow_topic(leat_consumer *c, struct share *s)
 /* ---- answers ---- */
 
 /* What a share was told: true if that was an answer to its question. */
-static bool result_ok(struct lookup *l, const struct share *s, int32_t error)
+static bool result_ok(struct lookup *l, struct share *s, int32_t error)
 {
     struct leat_consumer *c = l->consumer;
 
     if (!error)
         return true;
+    s->lookup_error = (enum status)error;
     if (status_retry(error) == STATUS_RETRY_REFRESH)
         cluster_refresh(&c->client->cluster);
     if (error == STATUS_UNKNOWN_TOPIC_OR_PARTITION || !status_is_retriable(error))
@@ -121,12 +136,34 @@ static void committed_is(leat_consumer *c, struct share *s, int64_t offset, int3
 {
     s->committed_known = true;
     s->progress.committed = offset >= 0 ? offset : -1;
+    s->progress.committed_epoch = epoch;
     if (s->stage != SHARE_COMMITTED)
         return; /* sought meanwhile */
-    if (offset >= 0)
-        share_read_from(c, s, offset, epoch > 0 ? epoch : 0);
-    else
-        share_reset(c, s);
+    if (offset < 0) {
+        share_look_as_configured(c, s, true);
+        return;
+    }
+    progress_resume(&s->progress, offset, epoch > 0 ? epoch : 0);
+    share_read(c, s);
+}
+
+static void share_start_at(leat_consumer *c, struct share *s,
+                           const Leat__ListOffsetsResult *r)
+{
+    s->asks_time = NULL;
+    progress_seek(&s->progress, r->offset);
+    share_read(c, s);
+    /* Without an epoch, a log that is cut below the position and grows again before the
+     * first record is read would pass for the same one. */
+    if (s->time_ms != LEAT_OFFSET_EARLIEST && r->leader_epoch > 0 &&
+        r->offset > r->log_start) {
+        s->source.last_epoch = r->leader_epoch;
+        s->source.unconfirmed = true;
+    }
+    if (s->keeps_start) {
+        progress_keep_position(&s->progress);
+        consumer_commit_soon(c);
+    }
 }
 
 /* A coordinator that is ahead of our metadata, or behind it, may speak of another topic
@@ -171,8 +208,7 @@ static void times_apply(struct lookup *l, const Leat__ListOffsetsResponse *m)
 
             if (!s || s->asks_time != l || !result_ok(l, s, r->error) || r->offset < 0)
                 continue;
-            s->asks_time = NULL;
-            share_read_from(l->consumer, s, r->offset, 0);
+            share_start_at(l->consumer, s, r);
         }
     }
 }
@@ -185,7 +221,7 @@ static void lookup_free(struct lookup *l)
 }
 
 /* Whoever got no answer asks again, after a pause. */
-static void lookup_end(struct lookup *l)
+static void lookup_end(struct lookup *l, enum status why)
 {
     struct leat_consumer *c = l->consumer;
     struct share *s;
@@ -197,6 +233,8 @@ static void lookup_end(struct lookup *l)
             s->asks_committed = NULL;
         else
             s->asks_time = NULL;
+        if (why)
+            s->lookup_error = why;
         look_after_pause(c);
     }
     lookup_free(l);
@@ -208,7 +246,9 @@ static void lookup_done(struct call *call, const struct answer *answer)
 
     if (answer->status) {
         cluster_refresh(&l->consumer->client->cluster);
-        if (!status_is_retriable(answer->status))
+        /* FRAME_TOO_LARGE: the next request knows the broker's limit. */
+        if (!status_is_retriable(answer->status) &&
+            answer->status != STATUS_FRAME_TOO_LARGE)
             consumer_report(l->consumer, answer->status, answer->text, "look up offsets",
                             "");
     } else if (call->target == CALL_COORDINATOR) {
@@ -216,7 +256,7 @@ static void lookup_done(struct call *call, const struct answer *answer)
     } else {
         times_apply(l, (const Leat__ListOffsetsResponse *)answer->message);
     }
-    lookup_end(l);
+    lookup_end(l, answer->status);
 }
 
 /* ---- questions ---- */
@@ -276,6 +316,7 @@ static enum status committed_ask(struct lookup *l, struct arena *arena,
 {
     Leat__OffsetFetchRequest m = LEAT__OFFSET_FETCH_REQUEST__INIT;
     struct leat_consumer *c = l->consumer;
+    struct request_space space = request_space_of(&c->client->cluster, REQUEST_ROWS_MAX);
     struct share *s;
 
     m.group = (char *)conf_text(c->conf, CONF_GROUP_ID);
@@ -285,6 +326,8 @@ static enum status committed_ask(struct lookup *l, struct arena *arena,
     for (size_t i = 0; (s = map_next(&c->shares, &i));) {
         if (!needs_committed(c, s))
             continue;
+        if (!request_space_take(&space, request_row_bytes(s->source.topic->name)))
+            break;
         m.topics[m.n_topics] = committed_topic(s, arena);
         if (!m.topics[m.n_topics++])
             return STATUS_NO_MEMORY;
@@ -322,6 +365,7 @@ static enum status times_ask(struct lookup *l, int32_t leader, struct arena *are
 {
     Leat__ListOffsetsRequest m = LEAT__LIST_OFFSETS_REQUEST__INIT;
     struct leat_consumer *c = l->consumer;
+    struct request_space space = request_space_of(&c->client->cluster, REQUEST_ROWS_MAX);
     struct share *s;
 
     m.topics = arena_alloc(arena, c->shares.count * sizeof(void *));
@@ -330,6 +374,8 @@ static enum status times_ask(struct lookup *l, int32_t leader, struct arena *are
     for (size_t i = 0; (s = map_next(&c->shares, &i));) {
         if (!needs_time(s) || share_leader(s) != leader)
             continue;
+        if (!request_space_take(&space, request_row_bytes(s->source.topic->name)))
+            break;
         m.topics[m.n_topics] = time_topic(s, arena);
         if (!m.topics[m.n_topics++])
             return STATUS_NO_MEMORY;
@@ -341,8 +387,8 @@ static enum status times_ask(struct lookup *l, int32_t leader, struct arena *are
     return call_start(&l->call, RPC_LIST_OFFSETS, &m.base, deadline_ms);
 }
 
-/* Ask for all shares that need the same: what is committed (`leader` -1), or offsets that
- * this leader knows. */
+/* Ask for the shares that need the same, as many as fit: what is committed (`leader` -1),
+ * or offsets that this leader knows. */
 static void ask(leat_consumer *c, int32_t leader)
 {
     const int64_t deadline_ms =
@@ -361,7 +407,7 @@ static void ask(leat_consumer *c, int32_t leader)
     arena_release(&arena);
     if (st) {
         look_after_pause(c);
-        lookup_end(l);
+        lookup_end(l, st);
     }
 }
 
@@ -383,9 +429,26 @@ static bool topics_missing(leat_consumer *c)
     return missing;
 }
 
+/* A start position that is still unknown after request.timeout.ms is an error. */
+static void share_watch_lookup(leat_consumer *c, const struct share *s, int64_t now_ms)
+{
+    const struct topic *t = s->source.topic;
+    enum status why = s->lookup_error ? s->lookup_error : STATUS_TIMED_OUT;
+
+    if (s->leaving || (s->stage != SHARE_COMMITTED && s->stage != SHARE_TIME) ||
+        now_ms - s->lookup_since_ms < conf_number(c->conf, CONF_REQUEST_TIMEOUT))
+        return;
+    if (s->stage == SHARE_TIME && t->known && share_leader(s) < 0)
+        why = s->source.partition < t->partition_count
+                  ? STATUS_LEADER_NOT_AVAILABLE
+                  : STATUS_UNKNOWN_TOPIC_OR_PARTITION;
+    share_report(c, s, why, "");
+}
+
 void consumer_lookup_task(struct engine_task *t)
 {
     leat_consumer *c = container_of(t, leat_consumer, lookup_task);
+    const int64_t now_ms = engine_now_ms();
     bool waiting = topics_missing(c);
     struct share *s;
 
@@ -395,6 +458,7 @@ void consumer_lookup_task(struct engine_task *t)
             consumer_report(c, s->source.topic->status, NULL, "read",
                             s->source.topic->name);
         }
+        share_watch_lookup(c, s, now_ms);
         if (needs_committed(c, s))
             ask(c, -1);
         if (needs_time(s) && share_leader(s) < 0)
@@ -404,6 +468,7 @@ void consumer_lookup_task(struct engine_task *t)
     }
     if (waiting)
         look_again(c, CONF_RETRY_BACKOFF_MAX);
+    consumer_log_resets(c);
 }
 
 void consumer_lookup_timer(struct engine_timer *t)
@@ -426,6 +491,8 @@ void consumer_metadata(struct cluster_listener *l, enum status status)
 
     if (status)
         consumer_report(c, status, c->client->cluster.last_text, "metadata", "");
+    else
+        consumer_known_update(c);
     for (size_t i = 0; (s = map_next(&c->shares, &i));)
         share_follow_topic(c, s);
     patterns_look(&c->patterns);
@@ -438,6 +505,6 @@ void lookup_cancel_all(leat_consumer *c)
         struct lookup *l = TAILQ_FIRST(&c->lookups);
 
         call_cancel(&l->call);
-        lookup_end(l);
+        lookup_end(l, STATUS_OK);
     }
 }

@@ -123,7 +123,7 @@ void consumer_arrived(struct fetcher *f)
 static void read_failed(leat_consumer *c, struct share *s, enum status why)
 {
     source_retry(&c->fetcher, &s->source, s->progress.position, s->progress.epoch);
-    consumer_report(c, why, NULL, "read", s->source.topic->name);
+    share_report(c, s, why, "");
 }
 
 /* The chunk was decoded without the lock, so much may have happened. True if the batch
@@ -148,7 +148,7 @@ static bool decoded(leat_consumer *c, const struct topic *topic, int32_t partiti
     next = batch ? batch->next : chunk->next;
     last_epoch = chunk->epoch;
     source_give_back(&c->fetcher, &s->source, chunk);
-    if (!batch) {
+    if (!batch && next > s->progress.position) {
         /* Nothing for the program in it, so nothing that it could leave undone. */
         hand_out(c, s, next, last_epoch);
         finish(c);

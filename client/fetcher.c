@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/fetcher.h"
 
+#include "client/fetch.h"
 #include "proto/base/check.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 enum {
     FETCHES_PER_NODE = 3,
@@ -12,23 +12,9 @@ enum {
     SILENT_MS = 1000, /* beyond the time that the broker was given */
 };
 
-/* One request under way. Sources that lost their interest leave a hole. */
-struct fetch {
-    TAILQ_ENTRY(fetch) link;
-    struct fetcher *fetcher;
-    int32_t node_id;
-    struct request *request; /* NULL: being put together, or being answered */
-    int64_t silent_ms;       /* from then on the broker is silent */
-    size_t reserved;
-    size_t live; /* sources without the holes */
-    size_t count;
-    size_t capacity;
-    struct source **sources;
-};
-
 /* ---- membership of sources in fetches ---- */
 
-static void fetch_free(struct fetch *x)
+void fetch_free(struct fetch *x)
 {
     TAILQ_REMOVE(&x->fetcher->fetches, x, link);
     x->fetcher->reserved -= x->reserved;
@@ -44,6 +30,7 @@ static struct fetch *fetch_new(struct fetcher *f, int32_t node_id)
         return NULL;
     x->fetcher = f;
     x->node_id = node_id;
+    x->space = request_space_of(f->cluster, SIZE_MAX);
     TAILQ_INSERT_TAIL(&f->fetches, x, link);
     return x;
 }
@@ -66,7 +53,7 @@ static enum status fetch_add(struct fetch *x, struct source *s)
     return STATUS_OK;
 }
 
-static void source_leave_fetch(struct source *s)
+void source_leave_fetch(struct source *s)
 {
     struct fetch *x = s->asked;
 
@@ -83,30 +70,73 @@ static void source_leave_fetch(struct source *s)
 
 /* ---- asking ---- */
 
-static void pump_later(struct fetcher *f)
+void fetcher_pump_later(struct fetcher *f)
 {
     task_queue(f->cluster->engine, &f->task);
 }
 
-static bool source_wants(const struct fetcher *f, const struct source *s)
+static int32_t source_leader(const struct source *s)
 {
-    return s->offset >= 0 && !s->paused && !s->asked &&
-           s->buffered < (size_t)conf_number(f->conf, CONF_PARTITION_FETCH_BYTES);
+    return s->partition < s->topic->partition_count
+               ? s->topic->partitions[s->partition].leader
+               : -1;
+}
+
+static bool source_is_full(const struct fetcher *f, const struct source *s)
+{
+    return s->buffered >= (size_t)conf_number(f->conf, CONF_PARTITION_FETCH_BYTES);
+}
+
+static bool source_is_idle(const struct source *s)
+{
+    return s->offset >= 0 && !s->paused && !s->asked;
+}
+
+/* The bytes of `s` in a request, behind `before` (NULL: as the first one). */
+static size_t source_request_bytes(const struct source *s, const struct source *before)
+{
+    return request_row_bytes(before && before->topic == s->topic ? NULL : s->topic->name);
+}
+
+/* One request for each leader, and more where its sources do not fit into one. */
+static size_t fetcher_count_lanes(const struct fetcher *f)
+{
+    enum { LEADERS_MAX = 256 };
+    const struct source *s, *before = NULL;
+    int32_t leaders[LEADERS_MAX];
+    size_t count = 0, bytes = 0;
+
+    TAILQ_FOREACH (s, &f->sources, link) {
+        const int32_t leader = source_leader(s);
+        size_t at = 0;
+
+        while (at < count && leaders[at] != leader)
+            at++;
+        if (at == count && count < LEADERS_MAX && leader >= 0)
+            leaders[count++] = leader;
+        bytes += source_request_bytes(s, before);
+        before = s;
+    }
+    return (count > 0 ? count : 1) + bytes / request_space_of(f->cluster, 1).bytes_max;
 }
 
 /* How much a new request may bring; 0: none now. */
 static size_t room(struct fetcher *f)
 {
     const size_t limit = (size_t)conf_number(f->conf, CONF_FETCH_BUFFER_BYTES);
-    const size_t most = (size_t)conf_number(f->conf, CONF_FETCH_MAX_BYTES);
+    const size_t part = limit > f->lanes ? limit / f->lanes : 1;
+    size_t most = (size_t)conf_number(f->conf, CONF_FETCH_MAX_BYTES);
     size_t used, left;
 
+    if (most > part)
+        most = part;
     /* Ask first, look second: what is given back in between is not missed. */
     atomic_store(&f->budget->wanted, true);
     used = atomic_load(&f->budget->used) + f->reserved;
     left = used < limit ? limit - used : 0;
     /* Many tiny requests would serve nobody. */
-    if (used > 0 && left < limit / 8)
+    f->lacks_room = used > 0 && left < limit / 8 && left < part;
+    if (f->lacks_room)
         return 0;
     atomic_store(&f->budget->wanted, false);
     return left < most ? left : most;
@@ -123,9 +153,21 @@ static size_t piece(const struct fetcher *f, int32_t node_id, size_t under_way)
     return bytes < ANSWER_BYTES ? bytes : ANSWER_BYTES;
 }
 
-/* The request to `node_id` that is being put together, or a new one. AGAIN if there must
- * be none now: then whatever ends that also pumps. */
-static enum status draft(struct fetcher *f, int32_t node_id, struct fetch **out)
+/* Whether `s` goes into the request that is being put together. */
+static bool fetch_admits(struct fetch *x, const struct source *s)
+{
+    if (x->request || x->is_full || x->is_single || s->oversized_bytes > 0)
+        return false;
+    x->is_full = !request_space_take(
+        &x->space,
+        source_request_bytes(s, x->count > 0 ? x->sources[x->count - 1] : NULL));
+    return !x->is_full;
+}
+
+/* The request to `node_id` that has space for `s`, or a new one. AGAIN if there must be
+ * none now: then whatever ends that also pumps. */
+static enum status draft(struct fetcher *f, const struct source *s, int32_t node_id,
+                         struct fetch **out)
 {
     struct fetch *x;
     size_t under_way = 0, bytes;
@@ -133,11 +175,11 @@ static enum status draft(struct fetcher *f, int32_t node_id, struct fetch **out)
     TAILQ_FOREACH (x, &f->fetches, link) {
         if (x->node_id != node_id)
             continue;
-        if (!x->request) {
+        if (fetch_admits(x, s)) {
             *out = x;
             return STATUS_OK;
         }
-        under_way++;
+        under_way += !x->is_full;
     }
     bytes = under_way < FETCHES_PER_NODE ? room(f) : 0;
     if (bytes == 0)
@@ -147,8 +189,11 @@ static enum status draft(struct fetcher *f, int32_t node_id, struct fetch **out)
     x = fetch_new(f, node_id);
     if (!x)
         return STATUS_NO_MEMORY;
-    x->reserved = bytes;
-    f->reserved += bytes;
+    request_space_take(&x->space, source_request_bytes(s, NULL));
+    x->is_single = s->oversized_bytes > 0;
+    x->max_bytes = bytes;
+    x->reserved = bytes > s->oversized_bytes ? bytes : s->oversized_bytes;
+    f->reserved += x->reserved;
     *out = x;
     return STATUS_OK;
 }
@@ -159,7 +204,7 @@ static void pause_at(struct fetcher *f, int64_t at_ms)
         timer_set_at(f->cluster->engine, &f->timer, at_ms);
 }
 
-static void source_pause(struct fetcher *f, struct source *s)
+void source_pause(struct fetcher *f, struct source *s)
 {
     const int64_t most = conf_number(f->conf, CONF_RETRY_BACKOFF_MAX);
     int64_t pause = conf_number(f->conf, CONF_RETRY_BACKOFF)
@@ -172,11 +217,18 @@ static void source_pause(struct fetcher *f, struct source *s)
     pause_at(f, s->not_before_ms);
 }
 
-static int32_t source_leader(const struct source *s)
+static void source_lacks_leader(struct fetcher *f, struct source *s, int64_t now_ms)
 {
-    return s->partition < s->topic->partition_count
-               ? s->topic->partitions[s->partition].leader
-               : -1;
+    const bool is_missing = s->topic->known && s->partition >= s->topic->partition_count;
+
+    /* Our metadata may lag behind a new partition, so this waits as a retry does. */
+    if (s->failing_since_ms == 0)
+        s->failing_since_ms = now_ms;
+    if (now_ms - s->failing_since_ms >= conf_number(f->conf, CONF_REQUEST_TIMEOUT))
+        f->failed(f, s,
+                  is_missing ? STATUS_UNKNOWN_TOPIC_OR_PARTITION
+                             : STATUS_LEADER_NOT_AVAILABLE,
+                  "");
 }
 
 static void draft_all(struct fetcher *f)
@@ -186,21 +238,26 @@ static void draft_all(struct fetcher *f)
     struct source *s;
 
     TAILQ_FOREACH (s, &f->sources, link) {
-        const int32_t leader = source_leader(s);
         struct fetch *x;
+        int32_t leader;
         enum status st;
 
-        if (!source_wants(f, s))
+        if (!source_is_idle(s))
+            continue;
+        s->is_full = source_is_full(f, s);
+        if (s->is_full)
             continue;
         if (s->not_before_ms > now_ms) {
             pause_at(f, s->not_before_ms);
             continue;
         }
+        leader = source_leader(s);
         if (leader < 0 || !cluster_node(f->cluster, leader)) {
             leaderless = true;
+            source_lacks_leader(f, s, now_ms);
             continue;
         }
-        st = draft(f, leader, &x);
+        st = draft(f, s, leader, &x);
         if (!st)
             st = fetch_add(x, s);
         if (st == STATUS_NO_MEMORY)
@@ -209,8 +266,6 @@ static void draft_all(struct fetcher *f)
     if (leaderless)
         cluster_refresh(f->cluster);
 }
-
-static void fetch_done(void *owner, const struct answer *answer);
 
 static enum status fetch_send(struct fetch *x)
 {
@@ -221,12 +276,14 @@ static enum status fetch_send(struct fetch *x)
     struct writer header = writer_growing();
     enum status st;
 
-    st = fetch_request_pack(conf, x->sources, x->count, x->reserved, &header);
+    st = fetch_request_pack(conf, x->sources, x->count, x->max_bytes, !x->is_single,
+                            &header);
     if (!st)
         st = connection_send(connection, RPC_FETCH, 0,
                              (struct bytes){header.data, header.len}, NULL, 0, expires_ms,
                              x, fetch_done, &x->request);
     writer_release(&header);
+    x->due_ms = due_ms;
     x->silent_ms = due_ms + SILENT_MS;
     return st;
 }
@@ -243,18 +300,32 @@ static void watch_silence(struct fetcher *f, struct fetch *x)
     pause_at(f, x->silent_ms);
 }
 
-/* All sources are free again, and wait a little. */
-static void fetch_give_up(struct fetch *x)
+static bool fetcher_has_idle_source(const struct fetcher *f)
 {
-    for (size_t i = 0; i < x->count; i++) {
-        struct source *s = x->sources[i];
+    const struct source *s;
 
-        if (!s)
-            continue;
-        s->asked = NULL;
-        source_pause(x->fetcher, s);
+    TAILQ_FOREACH (s, &f->sources, link)
+        if (source_is_idle(s))
+            return true;
+    return false;
+}
+
+/* Without room, requests and buffered records, only the program can end the wait. */
+static void fetcher_watch_held(struct fetcher *f)
+{
+    const int64_t timeout_ms = conf_number(f->conf, CONF_REQUEST_TIMEOUT);
+    const int64_t now_ms = engine_now_ms();
+
+    if (!f->lacks_room || !TAILQ_EMPTY(&f->fetches) || !TAILQ_EMPTY(&f->ready) ||
+        !fetcher_has_idle_source(f)) {
+        f->held_since_ms = 0;
+        return;
     }
-    fetch_free(x);
+    if (f->held_since_ms == 0)
+        f->held_since_ms = now_ms;
+    if (now_ms - f->held_since_ms >= timeout_ms)
+        f->blocked(f);
+    pause_at(f, now_ms + (timeout_ms < SILENT_MS ? timeout_ms : SILENT_MS));
 }
 
 static void pump(struct engine_task *t)
@@ -262,148 +333,31 @@ static void pump(struct engine_task *t)
     struct fetcher *f = container_of(t, struct fetcher, task);
     struct fetch *x, *next;
 
-    draft_all(f);
+    if (f->lanes == 0)
+        f->lanes = fetcher_count_lanes(f);
+    if (room(f) > 0) {
+        f->held_since_ms = 0;
+        draft_all(f);
+    }
     for (x = TAILQ_FIRST(&f->fetches); x; x = next) {
+        enum status st = STATUS_OK;
+
         next = TAILQ_NEXT(x, link);
-        if (!x->request && (x->count == 0 || fetch_send(x)))
-            fetch_give_up(x);
+        if (!x->request)
+            st = x->count > 0 ? fetch_send(x) : STATUS_NO_MEMORY;
+        if (st)
+            fetch_fail(x, st, "");
         else
             watch_silence(f, x);
     }
-}
-
-/* ---- answers ---- */
-
-static void source_rotate(struct fetcher *f, struct source *s)
-{
-    TAILQ_REMOVE(&f->sources, s, link);
-    TAILQ_INSERT_TAIL(&f->sources, s, link);
-}
-
-static enum status source_fill(struct fetcher *f, struct source *s, struct haul *haul,
-                               struct bytes data)
-{
-    struct chunk *c;
-    enum status st;
-
-    st = chunk_new(haul, data, s->offset, &c);
-    if (st)
-        return st;
-    STAILQ_INSERT_TAIL(&s->chunks, c, link);
-    s->buffered += c->data.len;
-    s->offset = c->next;
-    s->last_epoch = c->epoch;
-    source_rotate(f, s);
-    if (!s->ready) {
-        s->ready = true;
-        TAILQ_INSERT_TAIL(&f->ready, s, ready_link);
-    }
-    return STATUS_OK;
-}
-
-static void source_fail(struct fetcher *f, struct source *s, enum status why)
-{
-    if (why == STATUS_OFFSET_OUT_OF_RANGE)
-        s->offset = -1;
-    else
-        source_pause(f, s);
-    if (status_retry(why) == STATUS_RETRY_REFRESH)
-        cluster_refresh(f->cluster);
-    f->failed(f, s, why);
-}
-
-/* The fetch's source that a result speaks of: usually the one at `*cursor`. */
-static struct source *fetch_find(struct fetch *x, const char *topic, int32_t partition,
-                                 size_t *cursor)
-{
-    for (size_t i = 0; i < x->count; i++) {
-        const size_t at = (*cursor + i) % x->count;
-        struct source *s = x->sources[at];
-
-        if (s && s->partition == partition && strcmp(s->topic->name, topic) == 0) {
-            *cursor = at + 1;
-            return s;
-        }
-    }
-    return NULL;
-}
-
-static void result_apply(struct fetch *x, const char *topic, const Leat__FetchResult *r,
-                         struct haul *haul, struct bytes data, size_t *cursor)
-{
-    struct source *s = fetch_find(x, topic, r->partition, cursor);
-    enum status st = (enum status)r->error;
-
-    if (!s)
-        return;
-    source_leave_fetch(s);
-    if (!st && r->diverging_epoch != 0) {
-        x->fetcher->diverged(x->fetcher, s,
-                             r->diverging_epoch > 0 ? r->diverging_epoch : 0,
-                             r->diverging_epoch > 0 ? r->diverging_end : r->log_start);
-        return;
-    }
-    if (!st) {
-        s->high_watermark = r->high_watermark;
-        if (data.len > 0)
-            st = haul ? source_fill(x->fetcher, s, haul, data) : STATUS_NO_MEMORY;
-    }
-    if (st)
-        source_fail(x->fetcher, s, st);
-    else
-        s->failures = 0;
-}
-
-static void answer_apply(struct fetch *x, const struct answer *answer, struct haul *haul)
-{
-    const Leat__FetchResponse *m = (const Leat__FetchResponse *)answer->message;
-    size_t at = 0, cursor = 0;
-
-    for (size_t i = 0; i < m->n_topics; i++) {
-        const Leat__FetchTopicResult *t = m->topics[i];
-
-        for (size_t k = 0; k < t->n_partitions; k++) {
-            const Leat__FetchResult *r = t->partitions[k];
-            struct bytes data;
-
-            /* A peer that contradicts itself: what is left is asked for again. */
-            if (r->batch_bytes > answer->payload.len - at)
-                return;
-            data = (struct bytes){answer->payload.data + at, r->batch_bytes};
-            at += r->batch_bytes;
-            result_apply(x, t->name, r, haul, data, &cursor);
-        }
-    }
-}
-
-static void fetch_done(void *owner, const struct answer *answer)
-{
-    struct fetch *x = owner;
-    struct fetcher *f = x->fetcher;
-    struct haul *haul = NULL;
-
-    x->request = NULL;
-    if (!answer->status) {
-        if (answer->payload.len > 0)
-            haul = haul_new(f->budget, answer->payload.buf, answer->payload.len);
-        answer_apply(x, answer, haul);
-    } else if (status_retry(answer->status) != STATUS_RETRY_NEVER) {
-        cluster_refresh(f->cluster);
-    }
-    fetch_give_up(x);
-    budget_hush(f->budget);
-    if (haul)
-        haul_unref(haul);
-    if (!TAILQ_EMPTY(&f->ready))
-        f->arrived(f);
-    pump_later(f);
+    fetcher_watch_held(f);
 }
 
 /* ---- life ---- */
 
 static void on_timer(struct engine_timer *t)
 {
-    pump_later(container_of(t, struct fetcher, timer));
+    fetcher_pump_later(container_of(t, struct fetcher, timer));
 }
 
 static void leave_former_leaders(struct fetcher *f)
@@ -424,8 +378,9 @@ static void on_metadata(struct cluster_listener *l, enum status status)
 
     if (status)
         return;
+    f->lanes = 0;
     leave_former_leaders(f);
-    pump_later(f);
+    fetcher_pump_later(f);
 }
 
 static void on_room(void *owner)
@@ -436,7 +391,7 @@ static void on_room(void *owner)
     if (engine_forked(e))
         return;
     engine_lock(e);
-    pump_later(f);
+    fetcher_pump_later(f);
     engine_unlock(e);
 }
 
@@ -487,7 +442,9 @@ void fetcher_add(struct fetcher *f, struct source *s, struct topic *topic,
         .epoch = ++f->epoch,
         .offset = -1,
         .high_watermark = -1,
+        .log_start = -1,
     };
+    f->lanes = 0;
     STAILQ_INIT(&s->chunks);
     topic_hold(topic);
     TAILQ_INSERT_TAIL(&f->sources, s, link);
@@ -521,7 +478,8 @@ void fetcher_remove(struct fetcher *f, struct source *s)
     source_forget(f, s);
     TAILQ_REMOVE(&f->sources, s, link);
     topic_release(s->topic);
-    pump_later(f);
+    f->lanes = 0;
+    fetcher_pump_later(f);
 }
 
 void fetcher_seek(struct fetcher *f, struct source *s, int64_t offset, int32_t epoch)
@@ -529,9 +487,11 @@ void fetcher_seek(struct fetcher *f, struct source *s, int64_t offset, int32_t e
     source_forget(f, s);
     s->offset = offset;
     s->last_epoch = epoch;
+    s->unconfirmed = false;
     s->failures = 0;
+    s->failing_since_ms = 0;
     s->not_before_ms = 0;
-    pump_later(f);
+    fetcher_pump_later(f);
 }
 
 struct source *fetcher_next(struct fetcher *f)
@@ -550,26 +510,38 @@ struct chunk *source_take(struct fetcher *f, struct source *s)
     return c;
 }
 
+/* A pump looks at every source, so it runs only when it may find something to do. */
 void fetcher_drop(struct fetcher *f, struct chunk *rest)
 {
     budget_hush(f->budget);
     chunk_free(rest);
-    pump_later(f);
+    if (f->lacks_room)
+        fetcher_pump_later(f);
 }
 
 void source_give_back(struct fetcher *f, struct source *s, struct chunk *rest)
 {
+    /* A decompressor takes much memory: its batch is read to the end before any other. */
+    const bool goes_on = rest->reader != NULL;
+
     if (rest->data.len > 0) {
         STAILQ_INSERT_HEAD(&s->chunks, rest, link);
         s->buffered += rest->data.len;
     } else {
         fetcher_drop(f, rest);
     }
-    if (!STAILQ_EMPTY(&s->chunks)) {
-        source_unready(f, s);
-        s->ready = true;
-        TAILQ_INSERT_TAIL(&f->ready, s, ready_link);
+    if (s->is_full && !source_is_full(f, s)) {
+        s->is_full = false;
+        fetcher_pump_later(f);
     }
+    if (STAILQ_EMPTY(&s->chunks))
+        return;
+    source_unready(f, s);
+    s->ready = true;
+    if (goes_on)
+        TAILQ_INSERT_HEAD(&f->ready, s, ready_link);
+    else
+        TAILQ_INSERT_TAIL(&f->ready, s, ready_link);
 }
 
 void source_retry(struct fetcher *f, struct source *s, int64_t offset, int32_t epoch)
@@ -578,4 +550,5 @@ void source_retry(struct fetcher *f, struct source *s, int64_t offset, int32_t e
     s->offset = offset;
     s->last_epoch = epoch;
     source_pause(f, s);
+    fetcher_pump_later(f);
 }

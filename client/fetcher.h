@@ -7,7 +7,9 @@
  *
  * A source is in at most one request. A few requests may be under way to one broker, so
  * that a source that has just found room does not wait for idle ones to hear something.
- * Sources take turns: who brought something goes to the end of both queues.
+ * Sources take turns: who was answered goes to the end of both queues. The buffer is
+ * divided among the leaders, so that requests which wait at idle brokers leave room for
+ * the others. fetcher.c sends requests, fetcher_answer.c applies their answers.
  *
  * Everything here is called with the engine's lock held. */
 #pragma once
@@ -24,9 +26,12 @@ struct source {
     /* Another one makes buffered records stale: seek, pause, the end. No two sources ever
      * have the same. */
     uint32_t epoch;
-    int64_t offset;         /* the next to ask for; -1: not known, so it rests */
-    int32_t last_epoch;     /* of the record before it; 0: unknown */
+    int64_t offset;     /* the next to ask for; -1: not known, so it rests */
+    int32_t last_epoch; /* of the record before it; 0: unknown */
+    bool unconfirmed; /* `last_epoch` is a guess; set after fetcher_seek, see `confirmed`
+                       */
     int64_t high_watermark; /* of the last answer; -1 before */
+    int64_t log_start;      /* likewise */
 
     /* Private. */
     TAILQ_ENTRY(source) link;
@@ -38,6 +43,11 @@ struct source {
     size_t asked_at;
     int64_t not_before_ms;
     unsigned failures;
+    int64_t failing_since_ms; /* 0: the last attempt succeeded */
+    bool is_full;             /* it was passed over for its `buffered` */
+    /* Its last answer had so many bytes, more than a whole one should have: it is fetched
+     * alone, so that an answer has only one such batch. 0: it had not. */
+    size_t oversized_bytes;
 };
 
 struct fetcher {
@@ -46,6 +56,10 @@ struct fetcher {
     struct budget *budget;
     uint32_t epoch;  /* the last one that was given out */
     size_t reserved; /* bytes that requests under way may bring */
+    size_t lanes;    /* requests that it takes to ask for all sources; 0: to be counted */
+    bool lacks_room;
+    int64_t
+        held_since_ms; /* only the program's batches fill the buffer; 0: they do not */
     TAILQ_HEAD(sources, source) sources;
     struct sources ready; /* by ready_link */
     TAILQ_HEAD(, fetch) fetches;
@@ -55,13 +69,22 @@ struct fetcher {
 
     /* Something can be taken. */
     void (*arrived)(struct fetcher *f);
-    /* A source could not be read. After OFFSET_OUT_OF_RANGE it rests until it is told
-     * where to go on; everything else is tried again by itself. */
-    void (*failed)(struct fetcher *f, struct source *s, enum status why);
+    /* A source cannot be read: for a reason that retries do not remove, or for
+     * request.timeout.ms by now. Runs again after each further attempt. `text` may be
+     * empty. */
+    void (*failed)(struct fetcher *f, struct source *s, enum status why,
+                   const char *text);
+    /* The log has no `offset`. It is asked for again unless this says where to go on. */
+    void (*out_of_range)(struct fetcher *f, struct source *s);
     /* The log does not hold the record before `offset` that was read: up to `end` it has
      * `epoch`, or older ones; 0, and the log's start, if it has nothing of that age. Must
      * say where to go on. */
     void (*diverged)(struct fetcher *f, struct source *s, int32_t epoch, int64_t end);
+    /* The log agrees with a `last_epoch` that was `unconfirmed`. */
+    void (*confirmed)(struct fetcher *f, struct source *s);
+    /* For request.timeout.ms nothing was fetched, because batches that the program has
+     * not freed fill the buffer. Runs again while that lasts. */
+    void (*blocked)(struct fetcher *f);
 };
 
 /* Set the callbacks afterwards. Nothing to release after NO_MEMORY. */
@@ -93,8 +116,9 @@ void fetcher_drop(struct fetcher *f, struct chunk *rest);
  * pause. */
 void source_retry(struct fetcher *f, struct source *s, int64_t offset, int32_t epoch);
 
-/* Append the header of a request for these sources (fetcher_request.c). NO_MEMORY. */
+/* Append the header of a request for these sources (fetcher_request.c); unless it `waits`
+ * it is answered at once. NO_MEMORY. */
 STATUS_MUST_CHECK enum status fetch_request_pack(const struct leat_conf *conf,
                                                  struct source *const *sources,
                                                  size_t count, size_t max_bytes,
-                                                 struct writer *out);
+                                                 bool waits, struct writer *out);

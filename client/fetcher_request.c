@@ -78,14 +78,14 @@ static enum status topics_message(const struct leat_conf *conf,
 
 enum status fetch_request_pack(const struct leat_conf *conf,
                                struct source *const *sources, size_t count,
-                               size_t max_bytes, struct writer *out)
+                               size_t max_bytes, bool waits, struct writer *out)
 {
     Leat__FetchRequest m = LEAT__FETCH_REQUEST__INIT;
     struct arena arena;
     enum status st;
 
     arena_init(&arena, 0);
-    m.max_wait_ms = (int32_t)conf_number(conf, CONF_FETCH_MAX_WAIT);
+    m.max_wait_ms = waits ? (int32_t)conf_number(conf, CONF_FETCH_MAX_WAIT) : 0;
     m.min_bytes = (uint32_t)conf_number(conf, CONF_FETCH_MIN_BYTES);
     m.max_bytes = (uint32_t)max_bytes;
     st = topics_message(conf, sources, count, &m, &arena);

@@ -42,6 +42,7 @@ static enum status target_set(struct membership *m, Leat__TopicPartitions **in,
         assignment_release(&target);
         return st;
     }
+    assignment_sort(&target);
     assignment_release(&m->target);
     m->target = target;
     return STATUS_OK;
@@ -149,6 +150,7 @@ static enum status beat_start(struct membership *m)
     request.member_id = m->member_id;
     request.member_epoch = m->epoch;
     st = m->owned(m, &owned);
+    assignment_sort(&owned);
     if (!st)
         st = owned_write(&owned, &request, &arena);
     m->call.once = false;

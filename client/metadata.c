@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/metadata.h"
 
+#include "client/request_space.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,33 +10,36 @@ enum {
     PARTITIONS_MAX = 1 << 20,
     /* Of one request: its answer must be read in one piece. */
     TOPICS_MAX = 10000,
-    NAME_BYTES_MAX = 1024 * 1024,
+    NAME_OVERHEAD = 3, /* bytes of a name's tag and length */
 };
 
 enum status metadata_request(struct cluster *c, struct writer *out)
 {
     Leat__MetadataRequest m = LEAT__METADATA_REQUEST__INIT;
     const size_t most = c->topics.count < TOPICS_MAX ? c->topics.count : TOPICS_MAX;
-    size_t bytes = 0;
+    struct request_space space = request_space_of(c, TOPICS_MAX);
+    const bool all = c->stale && !c->listing;
     struct topic *t;
 
     m.topics = calloc(most + 1, sizeof m.topics[0]);
     if (m.topics == NULL)
         return STATUS_NO_MEMORY;
-    c->wanted = false;
+    /* A list that takes several requests is finished before it is begun again: otherwise
+     * repeated refreshes would never reach its end. */
+    c->wanted = c->stale && c->listing;
+    c->stale = c->wanted;
+    c->listing = false;
     for (size_t i = 0; (t = map_next(&c->topics, &i)) != NULL;) {
-        t->due = t->due || c->stale;
+        t->due = t->due || all;
         if (!t->due)
             continue;
-        if (m.n_topics == most || bytes >= NAME_BYTES_MAX) {
-            c->wanted = true;
+        if (!request_space_take(&space, NAME_OVERHEAD + strlen(t->name))) {
+            c->wanted = c->listing = true;
             continue;
         }
         t->due = false;
-        bytes += strlen(t->name);
         m.topics[m.n_topics++] = t->name;
     }
-    c->stale = false;
     rpc_pack(&m.base, out);
     free(m.topics);
     return writer_status(out);

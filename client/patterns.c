@@ -86,6 +86,8 @@ static void on_names(struct call *call, const struct answer *answer)
     const size_t count_before = p->name_count;
     bool changed = !p->known;
 
+    if (answer->status)
+        p->failed(p, answer->status, answer->text);
     if (answer->status || !names_read(p, (const Leat__MetadataResponse *)answer->message,
                                       &p->names, &p->name_count)) {
         try_again(p);

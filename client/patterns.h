@@ -23,6 +23,8 @@ struct patterns {
     /* Other names match than before, or it is known for the first time which. NO_MEMORY:
      * it will be called again. */
     enum status (*matched)(struct patterns *p);
+    /* The topics could not be listed; it is tried again. Set after patterns_init. */
+    void (*failed)(struct patterns *p, enum status why, const char *text);
 };
 
 STATUS_MUST_CHECK enum status patterns_init(struct patterns *p, struct cluster *cluster,

@@ -6,7 +6,16 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
+
+enum { PROGRESS_EPOCHS_MAX = 6 };
+
+/* Up to `end`, the log that was read has `epoch` or older ones; epoch 0: unknown. */
+struct progress_epoch {
+    int64_t end;
+    int32_t epoch;
+};
 
 /* All are offsets of "the next one", so "done 7" says that 0 to 6 are done. -1: none. */
 struct progress {
@@ -14,10 +23,18 @@ struct progress {
     int64_t done;       /* records below are done; -1: none since the start or a seek */
     int64_t committed;  /* what the group holds, as far as we know */
     int64_t committing; /* the highest one on its way to the group */
-    /* The leader epoch of the record before `position`, and of the one before `done`; 0:
-     * unknown. A log that has another one there is not the one that was read. */
-    int32_t epoch, done_epoch;
-    int64_t epoch_since; /* what was read from there to `position` is of `epoch` */
+    /* The leader epoch of the record before `position`, and of the one before
+     * `committed`; 0: unknown. A log that has another one there is not the one that was
+     * read. */
+    int32_t epoch, committed_epoch;
+
+    /* The epochs before `epoch`, oldest first, for offsets from `known_from` on. */
+    struct progress_epoch older[PROGRESS_EPOCHS_MAX];
+    size_t older_count;
+    int64_t known_from;
+    int64_t origin; /* the program wants no record that was written before this one */
+    struct progress_epoch
+        lost; /* position and epoch before a rewind, until reading goes on */
 };
 
 /* Begin at `position`; the group has `committed`, or -1. */
@@ -33,17 +50,32 @@ void progress_finish(struct progress *p);
  * that lie beyond the position were read before a seek: they say nothing any more. */
 void progress_ack(struct progress *p, int64_t offset);
 
-/* Go on from elsewhere (-1: to be looked up), after a record of `epoch`. What was done
- * there stays committed, but nothing is done here yet. */
-void progress_seek(struct progress *p, int64_t offset, int32_t epoch);
+/* Go on from elsewhere (-1: to be looked up). What was done there stays committed, but
+ * nothing is done here yet. */
+void progress_seek(struct progress *p, int64_t offset);
 
-/* The epoch of the record before `offset`, if that lies where the program works; else 0.
- */
+/* Go on from the group's offset, after a record of `epoch` (0: unknown). */
+void progress_resume(struct progress *p, int64_t committed, int32_t epoch);
+
+/* The position is to be committed although nothing was read: a lookup after a restart
+ * would find a later one, and skip what was written in between. */
+void progress_keep_position(struct progress *p);
+
+/* Nothing was read since the seek; the log has `epoch` before the position. */
+void progress_set_epoch(struct progress *p, int32_t epoch);
+
+/* The group's offset is not in the log: an automatic commit may take the group back. */
+void progress_void_committed(struct progress *p);
+
+/* The epoch of the record before `offset`; 0 if that is not known. */
 int32_t progress_epoch_at(const struct progress *p, int64_t offset);
 
-/* A log that is not the one that was read has `epoch`, or an older one, before `end`. Up
- * to where what was read is surely in it? */
-int64_t progress_common(const struct progress *p, int32_t epoch, int64_t end);
+/* The log, which begins at `log_start`, is not the one that was read: it has `epoch`, or
+ * older ones, before `end` (epoch 0: nothing of that age). Go back to where the two may
+ * be the same. The next fetch, with the new `p->epoch`, confirms that or leads further
+ * back. False if the epochs that were read do not reach back far enough to compare: the
+ * position is then the first record that the program may have missed. */
+bool progress_rewind(struct progress *p, int32_t epoch, int64_t end, int64_t log_start);
 
 /* What should be committed now, or -1 for nothing. An automatic commit never takes the
  * group back; one that the program asks for may, after a seek. What is merely on its way
@@ -52,4 +84,5 @@ int64_t progress_to_commit(const struct progress *p, bool automatic);
 
 /* A commit of `offset` goes out; comes back, accepted or not. */
 void progress_commit_begin(struct progress *p, int64_t offset);
-void progress_commit_end(struct progress *p, int64_t offset, bool accepted);
+void progress_commit_end(struct progress *p, int64_t offset, int32_t epoch,
+                         bool accepted);

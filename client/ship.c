@@ -122,6 +122,8 @@ static void judge(struct leat_producer *p, struct parcel *parcel, int code,
     bool too_large =
         code == STATUS_MESSAGE_TOO_LARGE || code == STATUS_RECORD_LIST_TOO_LARGE;
 
+    lane->is_unknown =
+        code == STATUS_UNKNOWN_TOPIC_OR_PARTITION || code == STATUS_UNKNOWN_TOPIC_ID;
     if (producer_leaves_doubt(code))
         doubt(parcel);
     /* One before it stays, and so does this one: the broker has refused it, too, or

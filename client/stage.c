@@ -11,6 +11,8 @@
 
 /* The cluster may be told of a new topic a moment before its brokers are. */
 enum { MISSES_MAX = 3, TOPIC_IDLE_MS = 60 * 1000 };
+/* A batch that may be stored waits longer, for its leader to confirm a deletion. */
+enum { MISSES_IN_DOUBT_MAX = 15 };
 
 /* ---- topics ---- */
 
@@ -253,6 +255,31 @@ static void topic_is_known(struct leat_producer *p, struct lanes *t,
         unstage(p, t);
 }
 
+/* Where the metadata and the leader agree that the topic is gone, no record is stored,
+ * whatever became of earlier attempts. */
+static void lane_fail_missed(struct leat_producer *p, struct lane *lane,
+                             enum status status)
+{
+    const bool is_missing = status == STATUS_UNKNOWN_TOPIC_OR_PARTITION;
+
+    while (lane->active && !lane->sending) {
+        struct parcel *first = lane_first(lane);
+
+        if (is_missing && lane->is_unknown)
+            first->maybe_sent = false;
+        if (is_missing && first->maybe_sent &&
+            lane->topic->misses < MISSES_IN_DOUBT_MAX) {
+            cluster_ask(&p->client->cluster, lane->topic->name);
+            return;
+        }
+        producer_fail_first(p, lane, (int)status,
+                            is_missing && first->maybe_sent
+                                ? "there is no such topic now; the record may have been "
+                                  "stored before it was deleted"
+                                : "");
+    }
+}
+
 static void topic_is_missed(struct leat_producer *p, struct lanes *t, enum status status)
 {
     bool waits = !TAILQ_EMPTY(&t->stage);
@@ -267,8 +294,7 @@ static void topic_is_missed(struct leat_producer *p, struct lanes *t, enum statu
     }
     producer_fail_staged(p, t, INT64_MAX, (int)status);
     for (int32_t i = 0; i < t->count; i++)
-        while (t->at[i]->active && !t->at[i]->sending)
-            producer_fail_first(p, t->at[i], (int)status, "");
+        lane_fail_missed(p, t->at[i], status);
 }
 
 static bool is_idle(struct lanes *t, int64_t now_ms)

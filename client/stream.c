@@ -16,7 +16,9 @@ enum {
     ROUNDS_MAX = 16,                 /* of one handler, so that all have their turn */
     READ_BYTES = 128 * 1024,         /* size of a receive buffer */
     READ_ROOM_MIN = 8 * 1024,        /* below this it is replaced */
-    UNPACKED_MAX = 64 * 1024 * 1024, /* memory of one unpacked header */
+    UNPACKED_MAX = 64 * 1024 * 1024, /* memory of one unpacked header, */
+    UNPACKED_FACTOR = 16,            /* and so much more for each of its bytes */
+    HEADER_MAX = 64 * 1024 * 1024,   /* of a response, which may list a whole cluster */
 };
 
 /* ---- out ---- */
@@ -272,6 +274,11 @@ void stream_write(struct connection *c)
 
 /* ---- in ---- */
 
+static bool frame_is_oversized(const struct frame *f)
+{
+    return (size_t)f->length + 4 > CONNECTION_FRAME_MAX;
+}
+
 static void take_answer(struct connection *c, struct request *r, const struct frame *f,
                         const uint8_t *data)
 {
@@ -284,7 +291,7 @@ static void take_answer(struct connection *c, struct request *r, const struct fr
     struct arena arena;
     enum status st;
 
-    arena_init(&arena, UNPACKED_MAX);
+    arena_init(&arena, UNPACKED_MAX + UNPACKED_FACTOR * (size_t)f->header_bytes);
     r->busy = true;
     engine_unlock(c->engine);
     st = rpc_unpack(type, header, &arena, &message);
@@ -307,7 +314,8 @@ static void take_answer(struct connection *c, struct request *r, const struct fr
         note_answer(c, r);
         answer.payload.buf = c->in;
         answer.payload.data = data + f->header_bytes;
-        answer.payload.len = frame_payload_bytes(f);
+        answer.payload_dropped = frame_is_oversized(f);
+        answer.payload.len = answer.payload_dropped ? 0 : frame_payload_bytes(f);
         request_finish(c, r, &answer);
     }
     arena_release(&arena);
@@ -347,6 +355,27 @@ static bool take_preface(struct connection *c)
     return !c->lost_pending;
 }
 
+/* As frame_read, with the limits of responses. Only a fetch may bring more than
+ * CONNECTION_FRAME_MAX: released brokers send one whole batch for each of their shards.
+ */
+static enum status stream_read_head(const uint8_t *at, struct frame *f)
+{
+    enum { AT_HEADER_BYTES = FRAME_HEAD - 4 };
+    uint8_t head[FRAME_HEAD] = {0};
+    enum status st;
+
+    memcpy(head, at, AT_HEADER_BYTES);
+    st = frame_read(head, SIZE_MAX, f);
+    if (st)
+        return st;
+    f->header_bytes = load_u32(at + AT_HEADER_BYTES);
+    if (f->header_bytes > f->length - (FRAME_HEAD - 4))
+        return STATUS_PROTOCOL;
+    if (f->header_bytes > HEADER_MAX || (frame_is_oversized(f) && f->api != RPC_FETCH))
+        return STATUS_FRAME_TOO_LARGE;
+    return STATUS_OK;
+}
+
 /* All whole frames that are there. Returns how many bytes the next one has in all as far
  * as is known, 0 if the connection is lost. */
 static size_t take_frames(struct connection *c)
@@ -356,22 +385,36 @@ static size_t take_frames(struct connection *c)
     while (c->in_end - c->in_begin >= FRAME_HEAD) {
         const uint8_t *at = c->in->data + c->in_begin;
         struct frame f;
-        enum status st = frame_read(at, CONNECTION_FRAME_MAX, &f);
+        enum status st = stream_read_head(at, &f);
         size_t total;
 
         if (st) {
             connection_lose(c, STATUS_PROTOCOL, "%s:%u: malformed response: %s", c->host,
-                            c->port, status_text(st));
+                            c->port,
+                            st == STATUS_FRAME_TOO_LARGE
+                                ? "the frame is larger than the client accepts"
+                                : status_text(st));
             return 0;
         }
-        total = (size_t)f.length + 4;
+        total = frame_is_oversized(&f) ? FRAME_HEAD + (size_t)f.header_bytes
+                                       : (size_t)f.length + 4;
         if (c->in_end - c->in_begin < total)
             return total;
         c->in_begin += total;
         c->fetch_piece = pace_piece(c->fetch_piece, total, pace_ended(&c->coming));
         take_frame(c, &f, at + FRAME_HEAD);
+        if (frame_is_oversized(&f))
+            connection_lose(c, STATUS_UNREACHABLE,
+                            "%s:%u: reconnecting to drop a fetch response of %u bytes",
+                            c->host, c->port, f.length);
         if (c->lost_pending)
             return 0;
+    }
+    /* A buffer that was made for one large frame is not kept for the small ones. */
+    if (c->in_begin == c->in_end && c->in->capacity > READ_BYTES) {
+        buf_unref(c->in);
+        c->in = NULL;
+        c->in_begin = c->in_end = 0;
     }
     return FRAME_HEAD;
 }

@@ -497,7 +497,8 @@ static void answer_list_offsets(struct fake_topics *t, struct fake_request *r,
             x->error = p == NULL ? STATUS_UNKNOWN_TOPIC_OR_PARTITION : 0;
             x->offset = p != NULL ? lookup(p, f->timestamp_ms) : -1;
             x->timestamp_ms = -1;
-            x->leader_epoch = 1;
+            x->leader_epoch = p != NULL ? p->elections + 1 : -1;
+            x->log_start = p != NULL ? p->start : -1;
             to->partitions[to->n_partitions++] = x;
         }
         m.topics[m.n_topics++] = to;

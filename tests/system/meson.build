@@ -88,7 +88,9 @@ foreach name, how : {
 endforeach
 
 if get_option('b_sanitize') == 'none'
-  foreach name : ['archive', 'backup_releases', 'debian', 'fault_reports', 'hour', 'large_group', 'real_size', 'releases']
+  foreach name : [
+    'archive', 'backup_releases', 'consumer_model', 'debian', 'fault_reports', 'hour', 'large_group', 'real_size', 'releases',
+  ]
     test(
       'tests/system/test_' + name + '.py',
       python,

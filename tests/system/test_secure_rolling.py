@@ -70,7 +70,8 @@ class Rolling(ClusterTest):
         self.roll(both, *openly)
         password = re.search("^sasl.password=(.*)", (self.files / "admin.properties").read_text(),
                              re.M)[1]
-        self.leat("user", "add", "admin", "-P", "secure", input=password + "\n")
+        self.leat("user", "add", "admin", "-P", "secure", "-X", "security.protocol=ssl",
+                  input=password + "\n")
         load.verdict()
         spread(lambda *words: self.leat(*words, *openly))
         warned = [event["message"] for node in self.all.nodes for event in
@@ -86,7 +87,7 @@ class Rolling(ClusterTest):
                    "sasl.password=pencil", "-X", f"ssl.ca.location={self.files / 'ca.crt'}"]
         load = Verifier(self, ",".join(self.doors.values()), "load", 15, 1000,
                         ["--calm", *secured])
-        self.roll(both | settings_of("closed"), "-P", "secure")
+        self.roll(both | settings_of("closed"), *by_login)
         load.verdict()
 
         self.leat("topic", "list", *openly, "--timeout", "2s", code=UNREACHABLE)

@@ -91,8 +91,7 @@ enum leat_code {
     LEAT_E_GROUP_AUTHORIZATION_FAILED = 30,
     LEAT_E_CLUSTER_AUTHORIZATION_FAILED = 31,
     LEAT_E_UNSUPPORTED_SASL_MECHANISM = 33,
-    LEAT_E_ILLEGAL_SASL_STATE =
-        34, /* the broker wants a login, and there are no settings */
+    LEAT_E_ILLEGAL_SASL_STATE = 34, /* only one of broker and client wants a login */
     LEAT_E_TOPIC_EXISTS = 36,
     LEAT_E_INVALID_CONFIG = 40,
     LEAT_E_SECURITY_DISABLED = 54,
@@ -327,7 +326,8 @@ LEAT_API size_t leat_producer_close(leat_producer *producer, int timeout_ms);
 /* At least once is the automatic mode: a record counts as done when the program asks for
  * the next one (leat_consumer_poll, leat_consumer_next) or says so (leat_consumer_ack),
  * and only what is done is ever committed: every auto.commit.interval.ms, before
- * partitions are given up, and on close. */
+ * partitions are given up, and on close. A start that auto.offset.reset finds at `latest`
+ * or by time counts as done, so that a restart skips nothing. */
 typedef struct leat_consumer leat_consumer;
 typedef struct leat_batch leat_batch;
 
@@ -374,7 +374,9 @@ LEAT_API LEAT_MUST_CHECK int leat_consumer_assign(leat_consumer *consumer,
  * filled; unless error.fatal just poll again. Polling is what keeps a group member alive:
  * one that works on records, or lets them wait, for longer than max.poll.interval.ms
  * leaves. LEAT_E_OFFSET_OUT_OF_RANGE: records that were read here were lost since, in an
- * unclean election; what is in their place comes next. */
+ * unclean election; what is in their place comes next. A partition that cannot be read
+ * for request.timeout.ms is an error, and so is a buffer full of batches that were not
+ * freed (LEAT_E_QUEUE_FULL). A large record batch takes several polls. */
 LEAT_API LEAT_MUST_CHECK int leat_consumer_poll(leat_consumer *consumer,
                                                 leat_batch **batch, int timeout_ms,
                                                 leat_error *error);

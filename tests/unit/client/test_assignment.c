@@ -20,6 +20,7 @@ static struct assignment set_of(const char *text)
         ck_assert_int_eq(assignment_add(&a, topic, partition), STATUS_OK);
         text += used;
     }
+    assignment_sort(&a);
     return a;
 }
 

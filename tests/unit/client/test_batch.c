@@ -3,6 +3,7 @@
  * From received bytes to records, and back to the budget. */
 #include "client/batch.h"
 
+#include "proto/base/crc32c.h"
 #include "proto/record/build.h"
 #include "tests/support/suite.h"
 
@@ -230,6 +231,156 @@ START_TEST(what_was_well_compressed_comes_in_portions)
 }
 END_TEST
 
+/* One batch of `count` records with `bytes` each, the first byte of a value its number.
+ */
+static void scene_add_large(struct scene *s, int count, size_t bytes, enum codec codec)
+{
+    uint8_t *value = calloc(1, bytes);
+    struct build build;
+    struct bytes out;
+
+    build_init(&build);
+    build_begin(&build);
+    for (int i = 0; i < count; i++) {
+        value[0] = (uint8_t)i;
+        build_add(&build, 1000, (struct bytes){0}, (struct bytes){value, bytes}, NULL, 0);
+    }
+    ck_assert(!build_finish(&build, codec, (struct build_producer){-1, -1, -1}, &out));
+    write_bytes(&s->bytes, out.data, out.len);
+    build_release(&build);
+    free(value);
+}
+
+/* Records smaller and larger than a window, and more than one poll returns. */
+static const struct {
+    int count;
+    size_t bytes;
+} large[] = {{400, 10007}, {5, RECORD_WINDOW_BYTES + 99}, {2 * BATCH_RECORDS_MAX + 1, 1}};
+
+START_TEST(a_large_batch_is_read_in_bounded_portions)
+{
+    for (size_t i = 0; i < sizeof large / sizeof *large; i++) {
+        struct scene s = scene_new();
+        int64_t next = 1;
+        struct chunk *c;
+
+        scene_add_large(&s, large[i].count, large[i].bytes, (enum codec)_i);
+        const struct bytes data = scene_receive(&s);
+        ck_assert_int_eq(chunk_new(s.haul, data, next, &c), STATUS_OK);
+        while (c->data.len > 0) {
+            struct leat_batch *b;
+
+            ck_assert_int_eq(chunk_decode(c, next, "orders", 3, &b), STATUS_OK);
+            ck_assert_uint_le(leat_batch_len(b), BATCH_RECORDS_MAX);
+            ck_assert_uint_le(atomic_load(&s.budget->used) - data.len,
+                              (size_t)3 * RECORD_WINDOW_BYTES);
+            for (size_t k = 0; k < leat_batch_len(b); k++, next++) {
+                const leat_record *r = leat_batch_at(b, k);
+
+                if (r->offset != next || r->value.len != large[i].bytes ||
+                    *(const uint8_t *)r->value.data != (uint8_t)next)
+                    ck_abort_msg("row %zu: wrong record at %d", i, (int)next);
+            }
+            ck_assert_int_eq(b->next, next);
+            leat_batch_free(b);
+        }
+        ck_assert_int_eq(next, large[i].count);
+        chunk_free(c);
+        scene_end(&s);
+    }
+}
+END_TEST
+
+static void scene_seal(struct scene *s)
+{
+    store_u32(s->bytes.data + BATCH_AT_LENGTH,
+              (uint32_t)(s->bytes.len - BATCH_AT_LENGTH - 4));
+    store_u32(s->bytes.data + BATCH_AT_CRC, crc32c(0, s->bytes.data + BATCH_AT_ATTRIBUTES,
+                                                   s->bytes.len - BATCH_AT_ATTRIBUTES));
+}
+
+/* Compaction has removed the end of a large batch, where the reader stands. */
+START_TEST(a_batch_without_a_wanted_record_hides_none_behind_it)
+{
+    struct scene s = scene_new();
+    struct leat_batch *b;
+    struct chunk *c;
+
+    scene_add_large(&s, 5, 1000000, CODEC_ZSTD);
+    store_u32(s.bytes.data + BATCH_AT_LAST_OFFSET_DELTA, 9);
+    scene_seal(&s);
+    scene_add(&s, 10, 3, CODEC_NONE);
+    const struct bytes data = scene_receive(&s);
+    ck_assert_int_eq(chunk_new(s.haul, data, 7, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_decode(c, 7, "orders", 3, &b), STATUS_OK);
+    ck_assert_ptr_nonnull(b);
+    assert_record(leat_batch_at(b, 0), 10);
+    leat_batch_free(b);
+    chunk_free(c);
+    scene_end(&s);
+}
+END_TEST
+
+/* What is compressed in a batch that claims one record. */
+static const struct {
+    const char *bytes;
+    size_t len;
+    enum status outcome;
+} contents[] = {
+    {"\x0c\0\0\0\x01\x01\0", 7, STATUS_OK},
+    {"\x0c\0\0\0\x01\x01\0\0", 8, STATUS_CORRUPT_MESSAGE}, /* a byte too many */
+    {"\x0c\0\0\0\x01\x01", 6, STATUS_CORRUPT_MESSAGE},
+    {"\xff\xff\xff\xff\xff\xff", 6, STATUS_CORRUPT_MESSAGE},
+    {"\xfe\xff\xff\xff\x07", 5, STATUS_MESSAGE_TOO_LARGE}, /* 2^30 - 1 and its length */
+};
+
+START_TEST(a_compressed_batch_must_hold_exactly_its_records)
+{
+    const size_t padding = contents[_i].outcome == STATUS_MESSAGE_TOO_LARGE ? 200000 : 0;
+    uint8_t *plain = calloc(1, contents[_i].len + padding);
+    struct scene s = scene_new();
+    struct leat_batch *b = NULL;
+    struct chunk *c;
+
+    memcpy(plain, contents[_i].bytes, contents[_i].len);
+    scene_add_large(&s, 1, 10000, CODEC_LZ4);
+    s.bytes.len = BATCH_HEADER;
+    ck_assert(!compress(CODEC_LZ4, (struct bytes){plain, contents[_i].len + padding},
+                        &s.bytes));
+    scene_seal(&s);
+    const struct bytes data = scene_receive(&s);
+    ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_decode(c, 0, "orders", 3, &b), contents[_i].outcome);
+    leat_batch_free(b);
+    chunk_free(c);
+    free(plain);
+    scene_end(&s);
+}
+END_TEST
+
+/* The budget counts what is really kept. */
+START_TEST(a_small_answer_does_not_keep_its_receive_buffer)
+{
+    struct scene s = scene_new();
+    struct buf *in = buf_new(100000);
+    struct slice small = {in, in->data + 500, 70}, most = {in, in->data, 95000};
+    struct haul *h;
+
+    memset(in->data, 7, in->capacity);
+    h = haul_from_answer(s.budget, &small, 10);
+    ck_assert(buf_is_unique(in));
+    ck_assert_mem_eq(small.data, in->data, 70);
+    ck_assert_uint_eq(atomic_load(&s.budget->used), 80);
+    haul_unref(h);
+    h = haul_from_answer(s.budget, &most, 10);
+    ck_assert_ptr_eq(most.data, in->data);
+    ck_assert_uint_eq(atomic_load(&s.budget->used), 100010);
+    haul_unref(h);
+    buf_unref(in);
+    scene_end(&s);
+}
+END_TEST
+
 /* A bit flips on the way. What came before it is good, and is given out first. */
 START_TEST(a_damaged_batch_stops_what_comes_after_it)
 {
@@ -352,6 +503,11 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(tc, a_large_batch_is_read_in_bounded_portions, 0, CODEC_COUNT);
+    tcase_add_test(tc, a_batch_without_a_wanted_record_hides_none_behind_it);
+    tcase_add_loop_test(tc, a_compressed_batch_must_hold_exactly_its_records, 0,
+                        sizeof contents / sizeof *contents);
+    tcase_add_test(tc, a_small_answer_does_not_keep_its_receive_buffer);
     tcase_add_test(tc, records_come_out_as_they_went_in);
     tcase_add_test(tc, records_before_the_offset_are_skipped);
     tcase_add_test(tc, compressed_records_live_as_long_as_their_batch);

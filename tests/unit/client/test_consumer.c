@@ -494,9 +494,8 @@ static bool answer_committed(struct fake_request *r, void *arg)
 }
 
 /* The group has committed 5 after a record of epoch 7; this log has another record there,
- * of an older epoch that goes on beyond. Nothing says what is lost, and reading goes on.
- */
-START_TEST(a_log_that_cannot_be_compared_is_read_on)
+ * of an older epoch that goes on beyond. Any of its records may be unread. */
+START_TEST(a_log_that_cannot_be_compared_is_read_from_its_start)
 {
     leat_consumer *c = open_with(NULL);
 
@@ -505,7 +504,8 @@ START_TEST(a_log_that_cannot_be_compared_is_read_on)
     fake_broker_handle(broker, RPC_OFFSET_FETCH, answer_committed, NULL);
     fake_broker_handle(broker, RPC_FETCH, answer_otherwise, NULL);
     subscribe(c, "orders");
-    ck_assert_int_eq(next_offset(c), 5);
+    expect_loss(c, "from 0 up to 4");
+    ck_assert_int_eq(next_offset(c), 0);
     ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
 }
 END_TEST
@@ -635,7 +635,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, what_makes_no_sense_is_refused);
     tcase_add_test(tc, a_consumer_can_change_its_mind);
     tcase_add_test(tc, an_unclean_election_is_told_and_not_skipped);
-    tcase_add_test(tc, a_log_that_cannot_be_compared_is_read_on);
+    tcase_add_test(tc, a_log_that_cannot_be_compared_is_read_from_its_start);
     tcase_add_test(tc, what_nobody_has_read_is_no_loss);
     tcase_add_loop_test(tc, closing_the_client_ends_a_poll, 0, 2);
     tcase_add_loop_test(tc, closing_the_client_leaves_a_callback_behind, 0, 2);

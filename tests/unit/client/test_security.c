@@ -413,9 +413,20 @@ START_TEST(passwords_are_not_shown)
 }
 END_TEST
 
+START_TEST(a_client_that_is_to_log_in_does_not_go_on_anonymously)
+{
+    set("security.protocol", "sasl_plaintext");
+    set("sasl.username", "alice");
+    set("sasl.password", "secret");
+    is_refused(LEAT_E_ILLEGAL_SASL_STATE, "offers no login");
+    ck_assert_int_eq(fake_broker_seen(broker, RPC_METADATA), 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_add_test(tc, a_client_that_is_to_log_in_does_not_go_on_anonymously);
     tcase_add_test(tc, records_go_encrypted);
     tcase_add_test(tc, a_refused_certificate_is_final);
     tcase_add_test(tc, an_expired_certificate_is_named);
