@@ -161,7 +161,7 @@ static void forget_name(struct connection *c)
 {
     if (c->who.principal.data != (const uint8_t *)anonymous)
         free((void *)(uintptr_t)c->who.principal.data);
-    free((void *)(uintptr_t)c->who.alias.data);
+    free((void *)(uintptr_t)c->who.alias);
 }
 
 void connection_name_with_alias(struct connection *c, const char *principal,

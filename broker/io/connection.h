@@ -131,7 +131,8 @@ struct connection {
     struct seat seat;
     struct claim claim; /* for the rest of that message, or for the next read */
 
-    size_t calls;       /* at the node, or answered and waiting for those before them */
+    unsigned calls;     /* at the node, or answered and waiting for those before them */
+    int32_t peer;       /* what has proved to be a broker: its id; else -1 */
     size_t calls_cost;  /* memory that these hold */
     struct turns turns; /* whose turn it is, where there is an order */
     struct move move;
@@ -154,7 +155,6 @@ struct connection {
     struct acl_client who;   /* User:ANONYMOUS until a login or a certificate tells */
     struct session *session; /* its login; NULL: it needs none */
     struct acquaintance *acquaintance; /* with what says that it is a broker; or NULL */
-    int32_t peer;                      /* what has proved to be one: its id; else -1 */
     TAILQ_ENTRY(connection) all_link, runnable_link, dirty_link;
 };
 

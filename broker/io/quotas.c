@@ -105,9 +105,9 @@ static const char *quota_user(const struct connection *c)
     const struct quota_who own = quota_who_of(c, c->who.principal);
     struct quota_who alias;
 
-    if (c->who.alias.len == 0 || quota_names_user(t, &own))
+    if (c->who.alias == NULL || quota_names_user(t, &own))
         return own.user;
-    alias = quota_who_of(c, c->who.alias);
+    alias = quota_who_of(c, bytes_of(c->who.alias));
     return quota_names_user(t, &alias) ? alias.user : own.user;
 }
 

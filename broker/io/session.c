@@ -143,7 +143,7 @@ static void name(struct connection *c, const char *user)
     char principal[sizeof "User:" + USER_NAME_MAX];
 
     snprintf(principal, sizeof principal, "User:%s", user);
-    if (c->who.alias.len > 0 || !bytes_equal(c->who.principal, bytes_of(principal)))
+    if (c->who.alias != NULL || !bytes_equal(c->who.principal, bytes_of(principal)))
         connection_name(c, principal);
 }
 

@@ -146,7 +146,7 @@ static void guest_on_next(struct event *e)
 {
     struct guest *g = container_of(e, struct guest, next);
 
-    if (g->client.town->settled && g->step <= GUEST_CREATE)
+    if ((g->client.town->resting || g->client.town->settled) && g->step <= GUEST_CREATE)
         g->step = GUEST_DONE;
     switch (g->step) {
     case GUEST_ENFORCE: guest_send_mode(g, "enforce"); break;

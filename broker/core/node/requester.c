@@ -27,8 +27,7 @@ void requester_attach(const struct request *r, Leat__Requester *requester,
     if (r->who != NULL) {
         requester->principal = answer_constant((const char *)r->who->principal.data);
         requester->host = answer_constant(r->host != NULL ? r->host : "");
-        requester->alias = answer_constant(
-            r->who->alias.len > 0 ? (const char *)r->who->alias.data : "");
+        requester->alias = answer_constant(r->who->alias != NULL ? r->who->alias : "");
         requester->is_super = r->who->is_super;
     }
     memcpy((char *)header + field->offset, (const void *)&attached, sizeof attached);

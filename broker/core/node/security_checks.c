@@ -41,10 +41,10 @@ static const char *security_checks_listener(const struct config *c, const char *
         tls != ENCRYPTION_REQUIRED && !has_login)
         return "client.auth is required, but tls is not, so clients need no certificate";
     if (strstr(upper, "SASL") != NULL && !has_login)
-        return "its name says SASL, but 'login' is empty";
+        return "the listener's name says SASL, but 'login' is empty";
     if ((strstr(upper, "SSL") != NULL || strstr(upper, "TLS") != NULL) &&
         tls == ENCRYPTION_OFF)
-        return "its name says TLS, but 'tls' is off";
+        return "the listener's name says TLS, but 'tls' is off";
     return NULL;
 }
 

@@ -489,9 +489,8 @@ struct acl_client acl_client_with_alias(const char *principal, const char *alias
     c.hash = hash_principal(c.principal);
     c.is_super = acl_is_super_user(c.principal, super_users);
     if (alias != NULL && alias[0] != '\0') {
-        c.alias = bytes_of(alias);
-        c.alias_hash = hash_principal(c.alias);
-        c.is_super |= acl_is_super_user(c.alias, super_users);
+        c.alias = alias;
+        c.is_super |= acl_is_super_user(bytes_of(alias), super_users);
     }
     return c;
 }
@@ -546,8 +545,9 @@ static struct holders holders_of(const struct acl_table *t,
     /* Most of the time goes into waiting for memory, so this comes meanwhile. */
     acl_index_expect(&t->scopes, acl_hash(client->hash + resource + ACL_LITERAL, name));
     h.of[h.count++] = find_holder(t, client->hash, client->principal, resource);
-    if (client->alias.len > 0)
-        h.of[h.count++] = find_holder(t, client->alias_hash, client->alias, resource);
+    if (client->alias != NULL)
+        h.of[h.count++] = find_holder(t, hash_principal(bytes_of(client->alias)),
+                                      bytes_of(client->alias), resource);
     h.of[h.count++] = t->everybody[resource];
     return h;
 }

@@ -54,10 +54,10 @@ size_t acl_table_candidates(const struct acl_table *t, const struct acl *filter)
  * both names are borrowed. */
 struct acl_client {
     struct bytes principal; /* "User:alice" */
-    struct bytes alias;     /* another spelling of the principal; empty: none */
+    const char *alias;      /* another spelling of the principal, or NULL */
     struct origin from;
     bool is_super;
-    uint64_t hash, alias_hash; /* private */
+    uint64_t hash; /* private */
 };
 
 /* `super_users` is the setting: "User:admin;User:CN=ops,O=x". */

@@ -304,7 +304,7 @@ START_TEST(rules_of_both_names_apply)
         acl_client_with_alias("User:new", "User:old", both.from, "User:old").is_super);
     ck_assert(
         acl_client_with_alias("User:new", "User:old", both.from, "User:new").is_super);
-    ck_assert_uint_eq(acl_client_with_alias("User:new", "", both.from, ";").alias.len, 0);
+    ck_assert_ptr_null(acl_client_with_alias("User:new", "", both.from, ";").alias);
 }
 END_TEST
 
