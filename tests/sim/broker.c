@@ -369,6 +369,8 @@ static void configure(struct sim_broker *b)
                    : b->swarm->replication);
     set_number(c, CONFIG_LEADER_BALANCE, b->swarm->calm ? 3600000 : 7000);
     set_number(c, CONFIG_GROUP_SESSION_MIN, 100);
+    c->values[CONFIG_SUPER_USERS].text = c->base[CONFIG_SUPER_USERS].text =
+        "User:ANONYMOUS";
     if (s->guest == GUEST_ACL_IN_FILES)
         set_number(c, CONFIG_ACL, ACL_MODE_ENFORCE);
     b->config = c;
