@@ -15,7 +15,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <string.h>
 
 enum { RECORD_HEAD = 5 };
 

@@ -86,8 +86,9 @@ class Permissions(SystemTest):
             "removed the rule: allow User:alice read on topic orders",
             "asks to set the quota producer_byte_rate of user alice to 10000000",
             "asks to remove user alice")}
-        until(lambda: wanted <= {event["message"] for name in ("allowed", "change_requested", "rule_removed")
-                                 for event in self.events(name)}, what="a line for each change")
+        names = ("allowed", "change_requested", "rule_removed")
+        until(lambda: wanted <= {event["message"] for name in names for event in self.events(name)},
+              what="a line for each change")
 
     def test_quotas_hold(self):
         self.cluster.ask("acl", "add", "alice", "--producer", "orders")

@@ -102,7 +102,8 @@ class Problems(ClusterTest):
         self.brokers.extend(apart.nodes)
         isolated = apart.nodes[0]
         isolated.launch()
-        until(lambda: cluster.leat("cluster", "status", "-b", isolated.public).returncode == UNMET, 20)
+        alone = ("cluster", "status", "-b", isolated.public)
+        until(lambda: cluster.leat(*alone).returncode == UNMET, 20)
         addresses = f"{isolated.public},{cluster.addresses}"
         status = cluster.ask("cluster", "status", "-b", addresses)
         self.assertIn("no contact with the controller", status)
@@ -151,14 +152,14 @@ class Problems(ClusterTest):
         for node in cluster.nodes:
             node.kill()
         cluster.nodes[0].launch()
-        until(lambda: "has not joined its cluster" in cluster.leat(
-            "cluster", "check", "-b", cluster.addresses.split(",")[0], "--timeout", "2s").stderr, 30)
-        self.assertEqual(cluster.leat("cluster", "check", "-b", cluster.addresses.split(",")[0],
-                                      "--timeout", "2s").returncode, 3)
+        check = ("cluster", "check", "-b", cluster.addresses.split(",")[0], "--timeout", "2s")
+        until(lambda: "has not joined its cluster" in cluster.leat(*check).stderr, 30)
+        self.assertEqual(cluster.leat(*check).returncode, 3)
         cluster.nodes[2].args += ["--cluster.secret.file", self.other_secret()]
         cluster.nodes[1].launch()
         cluster.nodes[2].launch()
-        until(lambda: "has not joined the cluster" in cluster.leat("cluster", "problems").stdout, 40)
+        text = "has not joined the cluster"
+        until(lambda: text in cluster.leat("cluster", "problems").stdout, 40)
 
     def other_secret(self):
         path = os.path.join(self.directory, "other.secret")

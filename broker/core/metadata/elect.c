@@ -404,9 +404,9 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
         return -1;
     if (unheard)
         MARK("nobody leads until all were heard who could");
-    else if (*wait)
+    if (!unheard && *wait)
         MARK("nobody leads until a doubt is settled");
-    else if (best != NULL)
+    if (!*wait && best != NULL)
         MARK("the best of the doubtful leads");
     return *wait ? -1 : id;
 }
