@@ -107,7 +107,7 @@ class Volumes(DiskTest):
         self.wait_healthy(cluster)
         self.assertEqual(cluster.node(1).events("replica_conflict"), [])
 
-    def test_a_restored_leader_is_stopped_until_the_operator_decides(self):
+    def start_conflict(self, adds_follower):
         """Only broker 1 is in sync when its volume is exchanged, and it returns first."""
         cluster = self.start_cluster(5)
         first, second = cluster.nodes[:2]
@@ -128,6 +128,9 @@ class Volumes(DiskTest):
         shutil.move(f"{self.directory}/copy", first.data)
         first.start()
         cluster.ask("produce", "t", "--timeout", "50s", input="of the old copy\n")
+        if adds_follower:
+            cluster.ask("partition", "move", "t/0", "--to", "1,2,3")
+            until(lambda: 3 in cluster.partitions("t")[0]["in_sync"], 30, "the follower")
         second.launch()
 
         def problems():
@@ -136,9 +139,23 @@ class Volumes(DiskTest):
         until(lambda: any(row["kind"] == "replica_conflict" for row in problems()),
               60, "the conflict")
         until(lambda: cluster.leaders("t") == {0: -1}, 30, "the stopped leader")
+        return cluster
+
+    def test_a_restored_leader_is_stopped_until_the_operator_decides(self):
+        cluster = self.start_conflict(adds_follower=False)
         cluster.ask("partition", "elect", "t/0", "--unclean", "--yes")
         self.wait_healthy(cluster)
         self.assertEqual(len(self.read(cluster)), 201)
+
+    def test_the_operator_can_keep_the_restored_leaders_records(self):
+        cluster = self.start_conflict(adds_follower=True)
+        cluster.node(2).stop()
+        cluster.ask("partition", "elect", "t/0", "--unclean", "--yes")
+        cluster.node(2).start()
+        self.wait_healthy(cluster)
+        records = self.read(cluster)
+        self.assertEqual(len(records), 101)
+        self.assertIn("of the old copy", records)
 
 
 class UnwritableDisks(DiskTest):

@@ -178,52 +178,10 @@ static bool tail_continues(const struct replica_tail *longer,
              longer->previous_end >= shorter->end));
 }
 
-/* A log without an epoch may be from before an unclean election; one with this epoch is
- * not.
- */
+/* A log without an epoch may be from before an unclean election, but not this one. */
 static bool epoch_follows_unclean(int32_t epoch, const struct image_partition *p)
 {
     return p->unclean_epoch > 0 && epoch >= p->unclean_epoch;
-}
-
-static const struct doubt *doubt_about(const struct elect_rules *r, int32_t id)
-{
-    for (size_t i = 0; i < r->doubt_count; i++)
-        if (r->doubts[i].node_id == id)
-            return &r->doubts[i];
-    return NULL;
-}
-
-static bool tail_was_in_sync(const struct replica_tail *tail,
-                             const struct image_partition *p, const struct elect_rules *r)
-{
-    return tail->node_id == r->recently_in_sync ||
-           image_has(p->eligible, p->eligible_count, tail->node_id);
-}
-
-/* Replicas that were in sync, are not known to be old, and were emptied beyond `end`. */
-static size_t rules_count_emptied_beyond(const struct elect_rules *r,
-                                         const struct image_partition *p, int64_t end)
-{
-    size_t count = 0;
-
-    for (size_t i = 0; i < r->tail_count; i++) {
-        const struct replica_tail *tail = &r->tails[i];
-        const struct doubt *doubt = doubt_about(r, tail->node_id);
-
-        count += tail->last_epoch < 0 && tail->committed > end &&
-                 tail_was_in_sync(tail, p, r) && (doubt == NULL || doubt->is_restart);
-    }
-    return count;
-}
-
-/* Either this log is an old copy, or two others are copies from before an unclean
- * election. Emptied logs have no epoch that would tell. */
-static bool tail_is_disputed(const struct replica_tail *tail,
-                             const struct image_partition *p, const struct elect_rules *r)
-{
-    return tail != NULL && epoch_follows_unclean(tail->last_epoch, p) &&
-           rules_count_emptied_beyond(r, p, tail->end) >= 2;
 }
 
 /* `old` lacks committed records, and no unclean election has given them up. */
@@ -231,6 +189,8 @@ static bool tail_proves_old(const struct replica_tail *proof,
                             const struct replica_tail *old,
                             const struct image_partition *p, const struct elect_rules *r)
 {
+    const bool was_in_sync = proof->node_id == r->recently_in_sync ||
+                             image_has(p->eligible, p->eligible_count, proof->node_id);
     const bool is_current =
         p->unclean_epoch == 0 || proof->last_epoch >= p->unclean_epoch;
 
@@ -240,9 +200,8 @@ static bool tail_proves_old(const struct replica_tail *proof,
     /* A log that a trim or retention has emptied has no epoch to compare. */
     if (old->last_epoch < 0)
         return proof->end > old->end && proof->committed >= old->end && is_current;
-    /* It may itself be a copy from before the unclean election. */
     if (proof->last_epoch < 0)
-        return proof->committed > old->end && tail_was_in_sync(proof, p, r) &&
+        return proof->committed > old->end && was_in_sync &&
                !epoch_follows_unclean(old->last_epoch, p);
     return proof->committed > old->end && proof->last_epoch > old->last_epoch &&
            is_current;
@@ -267,10 +226,6 @@ static int32_t draft_choose_continuation(const struct draft *d,
         const int32_t other = d->p.replicas[i];
         const struct replica_tail *tail = rules_find_tail(r, other);
 
-        /* A second emptied log would leave the choice to the operator. */
-        *wait |= best != NULL && !is_active(r, other) &&
-                 epoch_follows_unclean(best->last_epoch, &d->p) &&
-                 rules_count_emptied_beyond(r, &d->p, best->end) == 1;
         if (other == r->gone || image_has(r->faulty, r->faulty_count, other))
             continue;
         *wait |= rules_await_tail(r, other);
@@ -329,6 +284,14 @@ static int32_t draft_choose_unclean(struct draft *d, const struct elect_rules *r
     }
     d->awaits_tails = lacks_report && active > 1;
     return d->awaits_tails ? -1 : id;
+}
+
+static const struct doubt *doubt_about(const struct elect_rules *r, int32_t id)
+{
+    for (size_t i = 0; i < r->doubt_count; i++)
+        if (r->doubts[i].node_id == id)
+            return &r->doubts[i];
+    return NULL;
 }
 
 static bool goes_further(const struct doubt *a, const struct doubt *b,
@@ -400,8 +363,6 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
     id = best == NULL ? -1 : best->node_id;
     if (id >= 0 && !*wait && !PLANT(30))
         id = draft_choose_continuation(d, r, id, wait);
-    if (!*wait && tail_is_disputed(rules_find_tail(r, id), p, r))
-        return -1;
     if (unheard)
         MARK("nobody leads until all were heard who could");
     if (!unheard && *wait)

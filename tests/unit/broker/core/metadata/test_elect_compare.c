@@ -91,41 +91,6 @@ START_TEST(an_emptied_copy_does_not_beat_records_that_follow_an_unclean_election
 }
 END_TEST
 
-START_TEST(the_operator_decides_between_two_emptied_logs_and_a_shorter_one)
-{
-    struct elect_rules r;
-
-    begin(1);
-    set_record(0, 2, -1);
-    record.p.unclean_epoch = 3;
-    r = rules();
-    r.doubts[r.doubt_count++] = (struct doubt){1, 3, 100, true};
-    r.doubts[r.doubt_count++] = (struct doubt){2, -1, 1000, true};
-    add_tail(&r, 1, 3, 100);
-    add_tail(&r, 2, -1, 1000);
-    add_tail(&r, 3, -1, 1000);
-    r.tails[1].committed = r.tails[2].committed = 1000;
-    ck_assert_int_eq(elect_with(&r), 1); /* broker 3 may have been down for long */
-    r.recently_in_sync = 3;
-    ck_assert_int_eq(elect_with(&r), -1);
-    r.unclean = true;
-    ck_assert_int_eq(elect_with(&r), 2);
-    r.unclean = false;
-    r.doubts[1].is_restart = false;
-    ck_assert_int_eq(elect_with(&r), 1);
-
-    r.doubts[1].is_restart = true;
-    r.tail_count = 2;
-    brokers[2].state = BROKER_FENCED;
-    ck_assert_int_eq(elect_with(&r), 1);
-    r.patient = true;
-    ck_assert_int_eq(elect_with(&r), -1);
-    brokers[2].state = BROKER_ACTIVE;
-    r.gone = 3;
-    ck_assert_int_eq(elect_with(&r), -1);
-}
-END_TEST
-
 START_TEST(a_log_that_retention_has_emptied_leads_instead_of_a_shorter_copy)
 {
     struct elect_rules r;
@@ -345,7 +310,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_log_that_continues_a_restarted_replica_leads);
     tcase_add_test(tc, an_unclean_election_takes_the_log_that_goes_furthest);
     tcase_add_test(tc, a_full_leader_hands_over_only_to_a_replica_with_room);
-    tcase_add_test(tc, the_operator_decides_between_two_emptied_logs_and_a_shorter_one);
     tcase_add_test(tc, the_newest_epoch_decides_between_the_doubtful);
     tcase_add_test(tc, nobody_leads_who_may_still_say_that_he_is_in_doubt);
     tcase_add_test(tc, a_restarted_replica_leads_once_its_log_was_compared_with_another);
