@@ -13,6 +13,7 @@ struct admin {
     struct event step;
     bool made[TOPICS_MAX + 1]; /* the last is the crowd's, which no client uses */
     int making;                /* topic of the request under way, -1: none */
+    bool has_upgraded;
     bool drained[BROKERS_MAX];
     int undraining; /* broker whose draining is being undone, -1: none */
     enum status last;
@@ -338,6 +339,12 @@ static void on_step(struct event *e)
             drain(a, i, true);
             return;
         }
+    /* Damage in compacted logs is repaired only from level 3 on. */
+    a->has_upgraded |= a->ask.api == RPC_UPGRADE_CLUSTER && a->last == STATUS_OK;
+    if (t->swarm->admins && t->swarm->old && t->swarm->compacted && !a->has_upgraded) {
+        upgrade(a);
+        return;
+    }
     step_later(a, 500 * MILLISECOND);
 }
 

@@ -25,6 +25,9 @@ struct due_log {
     bool is_due;
     moment since;
     int64_t clean_end;
+    /* Whose counters `stats` are: a topic that is created again may be on another shard.
+     */
+    unsigned life, shard;
     struct store_stats stats; /* of its store, at `since` */
 };
 
@@ -115,10 +118,13 @@ static void progress_look_at_log(struct broker_progress *bp, const struct node *
     struct store_stats stats;
 
     store_stats(node_store(n), &stats);
-    if (!d->is_due || d->clean_end != log->compacted.clean_end)
+    if (!d->is_due || d->clean_end != log->compacted.clean_end ||
+        d->life != bp->broker->lives || d->shard != n->o.shard)
         *d = (struct due_log){.is_due = true,
                               .since = bp->progress->world->now,
                               .clean_end = log->compacted.clean_end,
+                              .life = bp->broker->lives,
+                              .shard = n->o.shard,
                               .stats = stats};
     bp->progress->awaits_compaction = true;
     progress_judge_wait(bp, d, &stats, partition);

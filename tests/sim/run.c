@@ -384,7 +384,9 @@ static bool become_well(struct run *r)
 
     r->town.resting = true;
     while (!is_well(r, why)) {
-        if (memcmp(why, "L4", 2) == 0 && strcmp(why, before) != 0)
+        /* Members that work off a backlog keep the groups' log growing. */
+        if ((memcmp(why, "L4", 2) == 0 || strstr(why, "L3 __groups/0: broker") == why) &&
+            strcmp(why, before) != 0)
             end = r->world.now + patience < last ? r->world.now + patience : last;
         memcpy(before, why, sizeof before);
         if (r->world.now > end) {
