@@ -37,11 +37,16 @@ void budget_hush(struct budget *b)
     atomic_store(&b->wanted, false);
 }
 
-void budget_leave(struct budget *b)
+void budget_detach(struct budget *b)
 {
     pthread_mutex_lock(&b->lock);
     b->owner = NULL;
     pthread_mutex_unlock(&b->lock);
+}
+
+void budget_leave(struct budget *b)
+{
+    budget_detach(b);
     budget_unref(b);
 }
 

@@ -34,6 +34,8 @@ struct budget *budget_new(void *owner, void (*freed)(void *owner));
 void budget_hush(struct budget *b);
 /* The owner goes: `freed` is not running and will not run. Gives back its reference. */
 void budget_leave(struct budget *b);
+/* The owner is not called any more, but keeps its reference until budget_leave. */
+void budget_detach(struct budget *b);
 
 /* ---- haul and chunk ---- */
 

@@ -420,15 +420,18 @@ void fetcher_release(struct fetcher *f)
     struct engine *e = f->cluster->engine;
 
     CHECK(TAILQ_EMPTY(&f->sources));
-    budget_leave(f->budget);
-    if (engine_forked(e))
+    if (engine_forked(e)) {
+        budget_leave(f->budget);
         return;
+    }
+    budget_detach(f->budget); /* a queued task still reads it */
     engine_lock(e);
     CHECK(TAILQ_EMPTY(&f->fetches));
     cluster_unlisten(f->cluster, &f->listener);
     task_cancel(e, &f->task);
     timer_release(e, &f->timer);
     engine_unlock(e);
+    budget_leave(f->budget);
 }
 
 /* ---- sources ---- */
