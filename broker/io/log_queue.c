@@ -13,6 +13,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -106,7 +107,10 @@ struct log_queue *log_queue_new(int fd, size_t capacity_bytes, void (*on_drained
     q->fd = fd;
     q->on_drained = on_drained;
     q->capacity = capacity_bytes;
-    q->ring = must_alloc(capacity_bytes);
+    /* Mapped, so that only pages that lines have used take memory. */
+    q->ring = mmap(NULL, capacity_bytes, PROT_READ | PROT_WRITE,
+                   MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    CHECK(q->ring != MAP_FAILED);
     q->budget_second = -1;
     pthread_mutex_init(&q->lock, NULL);
     pthread_cond_init(&q->filled, NULL);
@@ -120,7 +124,7 @@ struct log_queue *log_queue_new(int fd, size_t capacity_bytes, void (*on_drained
     error = pthread_create(&thread, NULL, log_queue_run, q);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (error != 0) {
-        free(q->ring);
+        munmap(q->ring, capacity_bytes);
         free(q);
         return NULL;
     }
