@@ -82,9 +82,7 @@ static void put_back(struct leat_producer *p, struct parcel *parcel, int code,
              text[0] != '\0' ? text : status_text(code));
     unload(parcel);
     lane->retry_ms = engine_now_ms() + backoff_ms(p, parcel->tries);
-    /* A broker with a full disk hands its partitions over. */
-    if (status_retry(code) == STATUS_RETRY_REFRESH || code == STATUS_UNREACHABLE ||
-        code == STATUS_DISK_FULL)
+    if (status_retry(code) == STATUS_RETRY_REFRESH || code == STATUS_UNREACHABLE)
         cluster_refresh(&p->client->cluster);
 }
 

@@ -244,12 +244,26 @@ static bool follows_refused(const struct produce_group *g, size_t i)
            uuid_equal(before->topic_id, part->topic_id);
 }
 
+/* A broker with a full disk hands its partitions over. Clients look for the new leader
+ * after NOT_LEADER, but retry DISK_FULL at the same broker. */
+static enum status part_refusal(struct node *n, const struct produce_part *part,
+                                enum status refused)
+{
+    const struct partition *p = node_partition(n, part->topic_id, part->partition);
+
+    if (refused != STATUS_DISK_FULL)
+        return refused;
+    if (p == NULL)
+        return node_absent(n, part->topic_id, part->partition);
+    return p->role == ROLE_LEADER ? refused : STATUS_NOT_LEADER;
+}
+
 bool produce_append(struct node *n, struct produce_group *g, enum status refused)
 {
     for (size_t i = 0; i < g->count; i++) {
         struct produce_part *part = g->parts[i];
 
-        part->status = refused                 ? refused
+        part->status = refused                 ? part_refusal(n, part, refused)
                        : follows_refused(g, i) ? STATUS_AFTER_REFUSED
                                                : append(n, g, part);
         part->refused = part->status != STATUS_OK;
