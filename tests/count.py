@@ -28,6 +28,16 @@ def cases(text):
     return (run, failed, skipped) if run else None
 
 
+def first_failure(text):
+    """The line that says best why a program failed: unittest's exception, check's assertion,
+    a sanitizer's summary, or else the program's first line."""
+    for pattern in (r"^(?:FAIL|ERROR): \w+ .*?^([\w.]+(?:Error|Expired)\b[^\n]*(?:\n[^\n]*){0,3})",
+                    r"^(\S+:\d+:[FE]:[^\n]*)", r"^(SUMMARY: [^\n]*)", r"(\S[^\n]*)"):
+        if found := re.search(pattern, text, re.M | re.S):
+            return " ".join(found[1].split())[:600]
+    return "no output"
+
+
 def main(path, build):
     try:
         lines = open(path, encoding="utf-8", errors="replace").read().splitlines()
@@ -46,9 +56,10 @@ def main(path, build):
         run, failed, skipped = cases(text) or (1, 0 if good else 1, 0)
         if not good and failed == 0:
             failed = 1  # it crashed, or ran out of time, after its last word
-        for outcome, number in (("pass", run - failed - skipped), ("fail", failed)):
-            for _ in range(max(number, 0)):
-                print(f"{outcome} {name}")
+        for _ in range(run - failed - skipped):
+            print(f"pass {name}")
+        for _ in range(failed):
+            print(f"fail {name}: {test['result']}: {first_failure(text)}")
         reasons = re.findall(r"\.\.\. skipped ['\"](.+)['\"]$", text, re.M)
         for i in range(skipped):
             print(f"skip {name}" + (f": {reasons[i]}" if i < len(reasons) else ""))

@@ -9,7 +9,6 @@ behind them. The only broker is killed under each and comes back.
 import json
 import pathlib
 import shutil
-import socket
 import subprocess
 import sys
 import unittest
@@ -18,7 +17,7 @@ import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
 from leat_cluster import ClusterTest
-from leat_system import clean_environment, until
+from leat_system import clean_environment, free_port, until
 from programs import HERE, Missing, installed, run
 
 VERSION = "4.1.0"
@@ -35,12 +34,6 @@ def ready():
         run("javac", "-nowarn", "-d", folder, "-cp", f"{folder}/jars/*", source / "WordCount.java")
 
     return installed("processors", VERSION + (source / "WordCount.java").read_text(), install)
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
 
 
 class Processors(ClusterTest):

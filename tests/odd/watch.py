@@ -4,13 +4,14 @@ waits who asks small questions beside all others, and how much it holds."""
 from __future__ import annotations
 
 import contextlib
+import multiprocessing
+import os
 import pathlib
 import re
 import shutil
 import socket
 import struct
 import tempfile
-import threading
 import time
 from types import TracebackType
 
@@ -44,16 +45,23 @@ def queued_s(pid: int) -> float:
     return max(waited)
 
 
-class Neighbour(threading.Thread):
+class Neighbour:
     """Asks one small question after the other, on some connections in turn, so that each
-    shard is asked. What the machine itself takes from the broker does not count."""
+    shard is asked. It is a process of its own, because a thread would also measure its wait for
+    the interpreter. Time in which it or the broker waits for a processor does not count."""
 
     def __init__(self, address: tuple[str, int], pid: int, count: int) -> None:
-        super().__init__(daemon=True)
         self.address, self.pid, self.count = address, pid, count
-        self.longest, self.trouble, self.done = 0.0, "", False
+        self.longest = multiprocessing.RawValue("d", 0.0)
+        self.trouble = multiprocessing.RawArray("c", 200)
         api = next(a for a in native.APIS if a.name == "Metadata")
         self.question = native.frame(api, 1, {"topics": ["t0"]}, {})
+        self.process = multiprocessing.get_context("fork").Process(target=self.run, daemon=True)
+        self.process.start()
+
+    def stop(self) -> None:
+        self.process.kill()
+        self.process.join()
 
     def exactly(self, peer: socket.socket, size: int) -> bytes:
         data = b""
@@ -75,24 +83,24 @@ class Neighbour(threading.Thread):
                 peer.sendall(native.hello())
                 self.exactly(peer, len(native.PREFACE))
                 self.answer(peer)
-            while not self.done:
+            while True:
                 for peer in peers:
                     self.ask(peer)
                 time.sleep(0.01)
         except OSError as e:
-            if not self.done:
-                self.trouble = f"a small question: {e}"
+            self.trouble.value = f"a small question: {e}".encode()[:199]
 
     def ask(self, peer: socket.socket) -> None:
-        began, queued = time.monotonic(), queued_s(self.pid)
+        queued = queued_s(self.pid) + queued_s(os.getpid())
+        began = time.monotonic()
         peer.sendall(self.question)
         self.answer(peer)
         waited = time.monotonic() - began
         if waited > WAIT_S / 2:
-            waited -= queued_s(self.pid) - queued
-        self.longest = max(self.longest, waited)
+            waited -= queued_s(self.pid) + queued_s(os.getpid()) - queued
+        self.longest.value = max(self.longest.value, waited)
         if waited > WAIT_S:
-            self.trouble = f"a small question waits too long: {waited:.1f} s"
+            self.trouble.value = f"a small question waits too long: {waited:.1f} s".encode()
 
 
 class Watched:
@@ -109,7 +117,6 @@ class Watched:
         host, port = self.broker.address.rsplit(":", 1)
         self.address = host, int(port)
         self.neighbour = Neighbour(self.address, self.broker.process.pid, 2 * shards)
-        self.neighbour.start()
         self.most_mb = 0
 
     def __enter__(self) -> Watched:
@@ -117,14 +124,14 @@ class Watched:
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
                  trace: TracebackType | None) -> None:
-        self.neighbour.done = True
+        self.neighbour.stop()
         if self.broker.running():
             self.broker.kill()
         shutil.rmtree(self.directory, ignore_errors=True)
 
     @property
     def longest(self) -> float:
-        return self.neighbour.longest
+        return float(self.neighbour.longest.value)
 
     def said(self) -> str:
         """What a sanitizer or a broken invariant told, from its first line on."""
@@ -135,8 +142,8 @@ class Watched:
     def check(self, thorough: bool = False) -> None:
         if not self.broker.running():
             raise Failure(f"the broker ended ({self.broker.process.wait()}): {self.said()}")
-        if self.neighbour.trouble:
-            raise Failure(self.neighbour.trouble)
+        if self.neighbour.trouble.value:
+            raise Failure(self.neighbour.trouble.value.decode(errors="replace"))
         if thorough and (said := self.said()):
             raise Failure(f"a sanitizer speaks: {said}")
         if thorough:
@@ -167,7 +174,7 @@ class Watched:
                 self.neighbour.answer(peer)
 
     def end(self) -> None:
-        self.neighbour.done = True
+        self.neighbour.stop()
         code = self.broker.stop()
         if code != 0 or self.said():
             raise Failure(f"it ends with {code}: {self.said()}")

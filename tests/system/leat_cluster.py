@@ -16,7 +16,6 @@ own on a bridge, can be cut off wholly (`isolate`) or in one direction (`deafen`
 heals again. Without, brokers listen on loopback ports and tests that need more are
 skipped, loudly.
 """
-import collections
 import itertools
 import json
 import os
@@ -24,13 +23,12 @@ import random
 import secrets
 import shutil
 import signal
-import socket
 import subprocess
 import time
 import unittest
 import urllib.request
 
-from leat_system import Broker, SystemTest, clean_environment, program, until
+from leat_system import Broker, SystemTest, clean_environment, free_port, program, until
 from leat_verify import Verifier
 
 PORT, HTTP_PORT = 9092, 9644
@@ -113,24 +111,6 @@ class Network:
         for node in self.made:
             run("ip", "netns", "del", self.name(node), check=False)
         run("ip", "link", "del", self.bridge, check=False)
-
-
-GIVEN = collections.deque(maxlen=32)  # ports on which somebody will listen soon
-
-
-def free_port():
-    """LEAT_TEST_PORTS=33000-33999 has all of them from there; it must be some hundred."""
-    low, high = map(int, os.environ.get("LEAT_TEST_PORTS", "0-0").split("-"))
-    while True:
-        with socket.socket() as s:
-            try:
-                s.bind(("127.0.0.1", random.randint(low, high)))
-            except OSError:
-                continue
-            port = s.getsockname()[1]
-        if port not in GIVEN:
-            GIVEN.append(port)
-            return port
 
 
 class Node(Broker):

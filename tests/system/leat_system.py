@@ -14,10 +14,12 @@ condition with a deadline. Whatever a test starts is ended with it; when it fail
 logs of its brokers are printed. leat_build.py knows where the programs are.
 LEAT_SHARDS is handed on to every broker: the same tests hold for any number.
 """
+import collections
 import http.client
 import json
 import os
 import pathlib
+import random
 import select
 import shutil
 import signal
@@ -51,6 +53,29 @@ def has_ipv6():
     return interfaces.exists() and f"{1:032x}" in interfaces.read_text()
 
 
+RESERVED = collections.deque()  # bound sockets, the newest last
+RESERVED_MAX = 200
+
+
+def free_port():
+    """A port that stays reserved, also while its server restarts: the kernel gives it to nobody
+    else, and only a server that names it and sets SO_REUSEADDR can listen on it.
+    LEAT_TEST_PORTS=33000-33999 takes all ports from that range, which must hold some hundred."""
+    low, high = map(int, os.environ.get("LEAT_TEST_PORTS", "0-0").split("-"))
+    if len(RESERVED) == RESERVED_MAX:
+        RESERVED.popleft().close()
+    holder = socket.socket()
+    while True:
+        try:
+            holder.bind(("127.0.0.1", random.randint(low, high)))
+            break
+        except OSError:
+            continue
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    RESERVED.append(holder)
+    return holder.getsockname()[1]
+
+
 def until(condition, seconds=10, what="the condition"):
     """Call `condition` until it returns something true; that is the result."""
     deadline = time.monotonic() + seconds
@@ -76,7 +101,7 @@ class Broker:
         self.env = env or {}
         self.leatd = None     # another release's program
         self.process = None
-        self.listen = "127.0.0.1:0"
+        self.listen = f"127.0.0.1:{free_port()}"
         self.address = None   # "127.0.0.1:41234" once it was ready
         self.ready_s = None   # from exec to ready
 
