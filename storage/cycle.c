@@ -122,6 +122,13 @@ void cycle_log_flushed(struct log *log)
 /* ---- syncing ------------------------------------------------------------------------
  */
 
+/* The checkpoint may name a segment that was dropped before its sync. It is valid
+ * only together with the journal's frame for that trim or deletion. */
+static void cycle_skip_sync(struct store *s)
+{
+    s->cycle.notes = s->last_seq;
+}
+
 static void sync_finished(struct sync *y)
 {
     struct store *s = y->store;
@@ -151,6 +158,7 @@ static void on_segment_ready(struct segment_wait *w, enum status status)
 
     if (status != STATUS_OK) {
         y->status = y->segment->dropped ? STATUS_OK : status;
+        cycle_skip_sync(y->store);
         segment_unref(y->segment);
         sync_finished(y);
         return;
@@ -238,6 +246,7 @@ static struct sync *next_sync(struct store *s)
             y->segment = segment;
             return y;
         }
+        cycle_skip_sync(s);
         segment_unref(segment);
     }
     return NULL;

@@ -540,5 +540,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, nothing_promised_is_lost_wherever_it_crashes);
     tcase_add_test(another_case("bulk"), what_only_a_segment_has_is_lost_nowhere_either);
     tcase_add_test(tc, a_compaction_may_be_cut_short_anywhere);
-    tcase_add_test(tc, nothing_is_trusted_that_another_process_left);
+    tcase_add_test(another_case("processes"),
+                   nothing_is_trusted_that_another_process_left);
 }

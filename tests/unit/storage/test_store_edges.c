@@ -6,6 +6,7 @@
 #include "storage/hot_buffer.h"
 #include "storage/store_inner.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 #include "tests/unit/storage/store_scene.h"
 
 enum { KIB = 1024, BULK_RECORD = 20000, POOLS_MAX = 32 };
@@ -189,6 +190,38 @@ START_TEST(a_segment_that_cannot_be_opened_for_its_sync_stops_the_store)
     simdisk_release(s.sim);
     drain(&s);
     end_failed(&s);
+}
+END_TEST
+
+/* A trim or a deletion drops segments that wait for their sync. If the checkpoint came
+ * first, a power cut would bring them back without their records. */
+START_TEST(a_checkpoint_waits_for_the_frame_that_drops_an_unsynced_segment)
+{
+    struct scene s;
+    struct log *log;
+
+    thresholds_set("storage/cycle.c", "SYNCS_IN_FLIGHT", 1);
+    scene_begin(&s, 1);
+    for (int i = 0; i < 150; i++)
+        scene_append(&s, 0, 1, 1000);
+    scene_settle(&s);
+    log = s.logs[0].log;
+    s.store->wants_cycle = true;
+    simdisk_hold(s.sim, DISK_SYNC, "logs", 1);
+    drain(&s);
+    ck_assert_int_eq(s.store->cycle.step, CYCLE_SYNC);
+    if (_i == 0)
+        scene_trim(&s, 0, log->flushing->base);
+    else
+        scene_delete(&s, 0);
+    simdisk_release(s.sim);
+    while (simdisk_pending(s.sim) > 0) /* no turn ends, so the journal writes nothing */
+        disk_poll(s.disk, false);
+    ck_assert_int_eq(s.store->cycle.step, CYCLE_SYNC);
+    drain(&s);
+    ck_assert_int_eq(s.store->cycle.step, CYCLE_IDLE);
+    scene_end(&s);
+    thresholds_draw(0);
 }
 END_TEST
 
@@ -594,6 +627,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_direct_write_waits_for_the_note_that_explains_it);
     tcase_add_test(tc, a_truncation_takes_direct_writes_off_the_count);
     tcase_add_test(tc, a_segment_that_cannot_be_opened_for_its_sync_stops_the_store);
+    tcase_add_loop_test(
+        tc, a_checkpoint_waits_for_the_frame_that_drops_an_unsynced_segment, 0, 2);
     tcase_add_test(tc, a_cut_behind_a_damaged_batch_falls_back_to_the_index);
     tcase_add_test(tc, a_cut_keeps_only_the_gaps_that_lie_wholly_before_it);
     tcase_add_loop_test(tc, a_checkpoint_with_an_impossible_log_is_refused, 1, 3);
