@@ -7,6 +7,7 @@
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
 #include "proto/base/map.h"
+#include "proto/base/threshold.h"
 
 #include <string.h>
 
@@ -99,11 +100,14 @@ KAFKA_HANDLER(offset_commit)
 
 enum { SEVERAL_GROUPS = 8, WHOLE_ERROR = 2 }; /* versions */
 
+/* Groups are looked up one after the other, and refused once the call holds this much. */
+THRESHOLD(OFFSET_FETCH_BYTES_MAX, 256 * 1024 * 1024, 1);
+
 struct lookup {
     const struct kafka_offset_fetch_group *groups;
     struct kafka_offset_fetch_group_result *results;
     size_t count;
-    size_t missing;
+    Leat__OffsetFetchRequest **requests; /* NULL where nothing is asked for */
     struct map names; /* copies of topic names by id, while the handler runs */
 };
 
@@ -200,6 +204,25 @@ static void tell_all(struct kafka_call *c)
     kafka_answer(c, out);
 }
 
+static void on_offsets(struct kafka_call *c, struct kafka_ask *a);
+
+static void offset_fetch_continue(struct kafka_call *c, size_t index)
+{
+    struct lookup *l = c->work;
+
+    for (; index < l->count; index++) {
+        if (l->requests[index] == NULL)
+            continue;
+        if (index == 0 || c->carrier->arena.used <= OFFSET_FETCH_BYTES_MAX) {
+            kafka_ask(c, RPC_OFFSET_FETCH, &l->requests[index]->base, on_offsets)->index =
+                index;
+            return;
+        }
+        l->results[index].error = kafka_group_error(STATUS_TOO_MANY);
+    }
+    tell_all(c);
+}
+
 static void on_offsets(struct kafka_call *c, struct kafka_ask *a)
 {
     struct lookup *l = c->work;
@@ -214,8 +237,7 @@ static void on_offsets(struct kafka_call *c, struct kafka_ask *a)
         tell_offsets(c, KAFKA_TOLD(Leat__OffsetFetchResponse, a), out);
     if (!a->request.status && c->version >= OFFSETS_BY_ID)
         offset_fetch_check_ids(&l->groups[a->index], out);
-    if (--l->missing == 0)
-        tell_all(c);
+    offset_fetch_continue(c, a->index + 1);
 }
 
 /* The name by which the coordinator is asked, and authorizes; "" for an unknown id. Each
@@ -241,10 +263,9 @@ static char *offset_fetch_topic_name(struct kafka_call *c,
     return name;
 }
 
-static void ask_offsets(struct kafka_call *c, size_t index)
+static Leat__OffsetFetchRequest *offset_fetch_translate(
+    struct kafka_call *c, const struct kafka_offset_fetch_group *g)
 {
-    const struct kafka_offset_fetch_group *g =
-        &((const struct lookup *)c->work)->groups[index];
     Leat__OffsetFetchRequest *m =
         KAFKA_NATIVE(Leat__OffsetFetchRequest, leat__offset_fetch_request, c);
 
@@ -257,7 +278,7 @@ static void ask_offsets(struct kafka_call *c, size_t index)
         m->topics[i]->partitions = g->topics[i].partitions;
         m->topics[i]->n_partitions = g->topics[i].n_partitions;
     }
-    kafka_ask(c, RPC_OFFSET_FETCH, &m->base, on_offsets)->index = index;
+    return m;
 }
 
 /* One group, as older versions ask for it. */
@@ -286,18 +307,16 @@ KAFKA_HANDLER(offset_fetch)
     l->count = several ? q->n_groups : 1;
     l->groups = several ? q->groups : only_group(c, q);
     l->results = KAFKA_ANSWER(offset_fetch_group_result, c, l->count);
+    l->requests = kafka_alloc(c, l->count * sizeof(Leat__OffsetFetchRequest *));
     map_init(&l->names);
     for (size_t i = 0; i < l->count; i++) {
         l->results[i].group_id = l->groups[i].group_id;
         /* Null asks for everything, nothing for nothing. */
-        if (l->groups[i].n_topics > 0 || l->groups[i].topics_is_null) {
-            l->missing++;
-            ask_offsets(c, i);
-        }
+        if (l->groups[i].n_topics > 0 || l->groups[i].topics_is_null)
+            l->requests[i] = offset_fetch_translate(c, &l->groups[i]);
     }
     map_release(&l->names);
-    if (l->missing == 0)
-        tell_all(c);
+    offset_fetch_continue(c, 0);
 }
 
 /* ---- OffsetDelete --------------------------------------------------------------------

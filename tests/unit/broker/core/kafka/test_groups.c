@@ -9,6 +9,7 @@
 #include "broker/core/shard/node_state.h"
 #include "tests/unit/broker/core/kafka/scene.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -282,6 +283,19 @@ static void fetch(int16_t version, const char *group, const char *topic)
     kafka_client_ask(k, KAFKA_OFFSET_FETCH, version, q);
 }
 
+START_TEST(groups_beyond_the_memory_of_one_answer_are_refused)
+{
+    commit(-1, "", "t", 0, "");
+    hear();
+    thresholds_set("broker/core/kafka/group_offsets.c", "OFFSET_FETCH_BYTES_MAX", 1);
+    fetch(8, "g", NULL);
+    ck_assert_str_eq(hear(), "OffsetFetch#2: groups={group_id='g' topics={name='t' "
+                             "partitions={offset=7}}} {group_id='unheard of' "
+                             "error=POLICY_VIOLATION}\n");
+    thresholds_draw(0);
+}
+END_TEST
+
 /* Null asks for all, an empty list for none; what is not there has the offset -1. */
 START_TEST(offsets_are_fetched)
 {
@@ -542,6 +556,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, old_versions_join_at_once);
     tcase_add_test(tc, offsets_are_committed);
     tcase_add_test(tc, offsets_are_fetched);
+    tcase_add_test(tc, groups_beyond_the_memory_of_one_answer_are_refused);
     tcase_add_test(tc, metadata_are_anything);
     tcase_add_test(tc, refused_commit_has_an_error_for_each_row);
     tcase_add_test(tc, commit_below_zero_forgets);
