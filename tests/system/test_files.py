@@ -232,6 +232,13 @@ class Profiles(SystemTest):
         self.assertRegex(done.stderr, r"^leat: \S+, line 3: client.id is set more than once.*\n$")
         self.assertEqual(self.settings("a"), {"client.id": "x"})
 
+    def test_a_key_that_was_pasted_in_place_of_its_path_is_not_shown(self):
+        path = pathlib.Path(self.directory) / "leat/profiles.conf"
+        os.mkdir(path.parent)
+        path.write_text(f"[a]\nssl.ca.location = ca.pem\nssl.key.location = {'MIIE' * 40}\n")
+        self.assertEqual(self.settings("a"),
+                         {"ssl.ca.location": "ca.pem", "ssl.key.location": "(hidden)"})
+
     def test_what_its_owner_wrote_stays(self):
         path = pathlib.Path(self.directory) / "leat/profiles.conf"
         os.mkdir(path.parent)

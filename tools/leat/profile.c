@@ -4,6 +4,7 @@
 #include "proto/base/conf.h"
 #include "proto/base/conf_lint.h"
 #include "tools/leat/command.h"
+#include "proto/tls/setting_value.h"
 #include "tools/leat/password.h"
 #include "tools/leat/run.h"
 #include "tools/leat/session.h"
@@ -449,8 +450,11 @@ static bool is_secret(const char *key)
 
 static void show_setting(void *to, const char *key, const char *value, const char *origin)
 {
+    const bool is_pasted_key =
+        strncmp(key, "ssl.", 4) == 0 && tls_value_may_hold_key(value);
+
     table_text(to, key);
-    table_text(to, is_secret(key) ? "(hidden)" : value);
+    table_text(to, is_secret(key) || is_pasted_key ? "(hidden)" : value);
     table_text(to, origin);
 }
 
