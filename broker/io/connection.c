@@ -190,6 +190,7 @@ struct connection *connection_new(struct connections *s, int fd, const char *hos
     c->door = door;
     c->chunk_bytes = CHUNK_SMALL;
     c->peer = -1;
+    c->client_id = "";
     c->opened_ms = c->traffic_ms = s->now.mono_ms;
     snprintf(c->host, sizeof c->host, "%s", host);
     c->who = client_of(s, anonymous, NULL, origin_of_host(host));
@@ -241,6 +242,19 @@ void connection_leave(struct connection *c)
     count_less(s);
 }
 
+void connection_set_client_id(struct connection *c, struct bytes sent, const char *shown)
+{
+    const size_t len =
+        sent.len < CONNECTION_QUOTA_ID_MAX ? sent.len : CONNECTION_QUOTA_ID_MAX;
+    const size_t shown_len = strnlen(shown, CONNECTION_CLIENT_ID - 1);
+
+    if (c->quota_id != NULL || len == 0)
+        return;
+    c->quota_id = must_zalloc(len + shown_len + 2);
+    memcpy(c->quota_id, sent.data, len);
+    c->client_id = memcpy(c->quota_id + len + 1, shown, shown_len);
+}
+
 void connection_free_when_done(struct connection *c)
 {
     if (c->state != CONNECTION_GONE || c->calls > 0 || c->running)
@@ -249,6 +263,7 @@ void connection_free_when_done(struct connection *c)
     quotas_forget(c);
     secure_free(c->out.secure);
     free(c->acquaintance);
+    free(c->quota_id);
     forget_name(c);
     session_free(c->session);
     free(c);

@@ -37,8 +37,9 @@ struct session;
 struct sessions;
 
 enum {
-    CONNECTION_HOST = 56,      /* "[2001:db8::1]:51312", the longest has 54 */
-    CONNECTION_CLIENT_ID = 64, /* what logs and handlers see of it */
+    CONNECTION_HOST = 56,           /* "[2001:db8::1]:51312", the longest has 54 */
+    CONNECTION_CLIENT_ID = 64,      /* what logs and handlers see of it */
+    CONNECTION_QUOTA_ID_MAX = 1024, /* what quotas see of it */
     CONNECTION_GREETING_BYTES = 16 * 1024,
     CONNECTION_GREETING_MS = 10000,
     CONNECTION_FRAME_MS = 30000,
@@ -151,7 +152,8 @@ struct connection {
     bool has_asked;                /* its first request was taken */
     struct connection_list *queue; /* runnable, bulky or NULL */
     char host[CONNECTION_HOST];
-    char client_id[CONNECTION_CLIENT_ID];
+    const char *client_id;   /* "" until it is known; lies behind `quota_id` */
+    char *quota_id;          /* owned: the client id as it was sent; or NULL */
     struct acl_client who;   /* User:ANONYMOUS until a login or a certificate tells */
     struct session *session; /* its login; NULL: it needs none */
     struct acquaintance *acquaintance; /* with what says that it is a broker; or NULL */
@@ -222,3 +224,7 @@ void connection_abort(struct connection *c, const char *why);
 /* Pure: what the peer has kept us waiting for too long, or NULL. */
 const char *connection_overdue(const struct connection *c, int64_t now_ms,
                                int64_t idle_ms);
+
+/* Keeps the first client id that is not empty. `shown` is its form for logs and groups.
+ */
+void connection_set_client_id(struct connection *c, struct bytes sent, const char *shown);

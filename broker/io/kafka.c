@@ -82,13 +82,14 @@ static void read_header(struct reader *r, struct header *h)
 static void take_name(struct connection *c, struct bytes name)
 {
     size_t len = name.len < CONNECTION_CLIENT_ID ? name.len : CONNECTION_CLIENT_ID - 1;
+    char shown[CONNECTION_CLIENT_ID];
 
     if (c->client_id[0] != '\0')
         return;
     for (size_t i = 0; i < len; i++)
-        c->client_id[i] =
-            name.data[i] >= ' ' && name.data[i] < 0x7F ? (char)name.data[i] : '?';
-    c->client_id[len] = '\0';
+        shown[i] = name.data[i] >= ' ' && name.data[i] < 0x7F ? (char)name.data[i] : '?';
+    shown[len] = '\0';
+    connection_set_client_id(c, name, shown);
 }
 
 static void on_done(struct kafka_call *k)

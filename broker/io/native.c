@@ -274,7 +274,7 @@ static bool greet(struct connection *c, const struct frame *f,
 {
     const Leat__HelloRequest *hello = (const Leat__HelloRequest *)(const void *)header;
 
-    snprintf(c->client_id, sizeof c->client_id, "%s", hello->client_id);
+    connection_set_client_id(c, bytes_of(hello->client_id), hello->client_id);
     if (hello->nonce.len > 0)
         return meet(c, f, hello);
     if (!has_place(c, f))

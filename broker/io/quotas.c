@@ -86,6 +86,11 @@ static bool quota_memory_is_short(const struct connections *s)
 
 /* ---- limits ---- */
 
+static const char *quota_client_id(const struct connection *c)
+{
+    return c->quota_id != NULL ? c->quota_id : "";
+}
+
 /* Quotas know users by their names alone. */
 static struct quota_who quota_who_of(const struct connection *c, struct bytes principal)
 {
@@ -94,7 +99,7 @@ static struct quota_who quota_who_of(const struct connection *c, struct bytes pr
 
     if (strncmp(name, type, sizeof type - 1) == 0)
         name += sizeof type - 1;
-    return (struct quota_who){name, c->client_id, NULL};
+    return (struct quota_who){name, quota_client_id(c), NULL};
 }
 
 /* A limit for the other spelling of a certificate's subject applies if the principal has
@@ -135,7 +140,7 @@ static void quota_refund_fetch(struct quota_client *q)
 static void quota_look_up(struct quota_client *q)
 {
     const struct connection *c = q->connection;
-    const struct quota_who who = {quota_user(c), c->client_id, NULL};
+    const struct quota_who who = {quota_user(c), quota_client_id(c), NULL};
 
     if (quota_now_ms(q) < q->lookup_ms)
         return;

@@ -78,6 +78,21 @@ class Quotas(SystemTest):
             self.leat(broker, "quota", "unset", "--user", "*", "consumer_byte_rate")
             until(lambda: sum(fetch(peer, 50 << 20)[1]) > 0, what="records")
 
+    def test_a_client_id_counts_as_it_was_sent(self):
+        broker = self.filled(1)
+        long, longest = "streams-" + "x" * 100, "y" * 1024
+        for name in long, longest, "Zähler":
+            self.leat(broker, "quota", "set", "--client-id", name, "consumer_byte_rate=0")
+        for name, is_limited in ((long, True), (long + "2", False), ("Zähler", True),
+                                 ("Zöhler", False), (longest + "z", True)):
+            with self.subTest(name), Peer(broker, greet=False) as peer:
+                hello = struct.pack(">HHIh", 18, 0, 1, len(name.encode())) + name.encode()
+                peer.send(struct.pack(">I", len(hello)) + hello)
+                peer.kafka_answer()
+                self.assertEqual(sum(fetch(peer, 1 << 20)[1]) == 0, is_limited)
+        held = broker.leat("consume", "t", "-c", "1", "-X", f"client.id={long}", "--idle", "1s")
+        self.assertEqual(held.stdout, "")
+
     def test_mutations_are_refused_until_the_debt_is_repaid(self):
         broker = self.broker(args=["--auto.create.topics.enable", "true"])
         self.leat(broker, "quota", "set", "--user", "*", "controller_mutation_rate=0.01")
