@@ -122,13 +122,6 @@ void cycle_log_flushed(struct log *log)
 /* ---- syncing ------------------------------------------------------------------------
  */
 
-/* The checkpoint may name a segment that was dropped before its sync. It is valid
- * only together with the journal's frame for that trim or deletion. */
-static void cycle_skip_sync(struct store *s)
-{
-    s->cycle.notes = s->last_seq;
-}
-
 static void sync_finished(struct sync *y)
 {
     struct store *s = y->store;
@@ -157,8 +150,8 @@ static void on_segment_ready(struct segment_wait *w, enum status status)
     struct sync *y = container_of(w, struct sync, wait);
 
     if (status != STATUS_OK) {
-        y->status = y->segment->dropped ? STATUS_OK : status;
-        cycle_skip_sync(y->store);
+        y->status =
+            y->segment->dropped && status == STATUS_NOT_FOUND ? STATUS_OK : status;
         segment_unref(y->segment);
         sync_finished(y);
         return;
@@ -238,18 +231,15 @@ static struct sync *next_sync(struct store *s)
         TAILQ_REMOVE(&c->syncs_left, y, link);
         return y;
     }
-    while ((segment = TAILQ_FIRST(&c->unsynced)) != NULL) {
-        TAILQ_REMOVE(&c->unsynced, segment, sync_link);
-        segment->unsynced = false;
-        if (!segment->dropped) {
-            y = sync_new(s);
-            y->segment = segment;
-            return y;
-        }
-        cycle_skip_sync(s);
-        segment_unref(segment);
-    }
-    return NULL;
+    segment = TAILQ_FIRST(&c->unsynced);
+    if (segment == NULL)
+        return NULL;
+    /* Also a dropped one: its file stays until the frame that drops it is durable. */
+    TAILQ_REMOVE(&c->unsynced, segment, sync_link);
+    segment->unsynced = false;
+    y = sync_new(s);
+    y->segment = segment;
+    return y;
 }
 
 static void plan_directory(struct store *s, const struct log *log)
@@ -276,8 +266,11 @@ static void write_down(struct store *s)
     for (size_t i = 0; (log = map_next(&s->logs, &i));) {
         struct log_state state;
 
-        if (!log->has_dir)
+        if (!log->has_dir) { /* an older checkpoint may name a deleted log of this id */
+            if (log->recovered)
+                checkpoint_add_deleted(w, &log->id);
             continue;
+        }
         state = log_file_state(log);
         checkpoint_add(w, &log->id, &state, &log->epochs, log->producers);
     }

@@ -15,10 +15,8 @@ static void cut_free(struct flush *f)
     struct cut *cut = f->cut;
 
     segment_unref(cut->keep);
-    for (uint32_t i = f->gone; i < cut->gone_count; i++) {
-        cut->gone[i]->dropped = true;
+    for (uint32_t i = f->gone; i < cut->gone_count; i++)
         segment_unref(cut->gone[i]);
-    }
     free(cut->gone);
     free(cut);
     f->cut = NULL;
@@ -98,7 +96,6 @@ static void cut_step(struct flush *f)
         else
             path_segment(f->path, &s->id, s->base);
         if (f->gone_index) {
-            s->dropped = true;
             segment_unref(s);
             f->gone++;
         }
@@ -129,6 +126,8 @@ void flush_begin_cut(struct flush *f)
     f->log->cut = NULL;
     f->gone = 0;
     f->gone_index = false;
+    for (uint32_t i = 0; i < f->cut->gone_count; i++)
+        f->cut->gone[i]->dropped = true;
     f->store->stats.segments_deleted += f->cut->gone_count;
     cut_step(f);
 }

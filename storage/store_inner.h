@@ -60,7 +60,7 @@ enum cycle_step {
 struct cycle {
     enum cycle_step step;
     journal_seq target; /* groups up to it are released at the end */
-    journal_seq notes;  /* must be durable before the checkpoint is written */
+    journal_seq notes;  /* must be durable before the checkpoint is written (bulk.h) */
     unsigned logs_left; /* that must be flushed */
     unsigned syncs;     /* in flight */
     struct segment_list unsynced;
