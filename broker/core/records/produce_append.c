@@ -255,7 +255,7 @@ static enum status part_refusal(struct node *n, const struct produce_part *part,
         return refused;
     if (p == NULL)
         return node_absent(n, part->topic_id, part->partition);
-    return p->role == ROLE_LEADER ? refused : STATUS_NOT_LEADER;
+    return p->role == ROLE_LEADER && node_is_heard(n) ? refused : STATUS_NOT_LEADER;
 }
 
 bool produce_append(struct node *n, struct produce_group *g, enum status refused)

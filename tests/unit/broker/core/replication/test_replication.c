@@ -244,6 +244,13 @@ START_TEST(only_a_leader_answers_that_its_disk_is_full)
     ck_assert_ptr_nonnull(strstr(said(1), "error=NOT_LEADER"));
     ck_assert_ptr_nonnull(strstr(said(2), "error=DISK_FULL"));
     ck_assert_ptr_nonnull(strstr(said(3), "error=NOT_LEADER"));
+    fleet_cut(f, 2, 1);
+    fleet_cut(f, 2, 3);
+    fleet_cut(f, 2, 4);
+    fleet_pass_ms(f, 2500);
+    fleet_produce(f, 2, "t", 1);
+    fleet_pass_ms(f, 10);
+    ck_assert_ptr_nonnull(strstr(said(2), "error=NOT_LEADER"));
 }
 END_TEST
 
