@@ -6,11 +6,12 @@ import os
 import pathlib
 import re
 import signal
+import struct
 
 from leat_cluster import free_port
 from leat_pages import Page
 from leat_secure import Secured
-from leat_system import ROOT, SystemTest, main, until
+from leat_system import Peer, kafka_frame, ROOT, SystemTest, main, until
 
 
 def events(path):
@@ -42,6 +43,18 @@ class AuditLog(SystemTest):
         os.rename(path, path + ".1")
         cluster.nodes[0].process.send_signal(signal.SIGHUP)
         until(lambda: os.path.exists(path) and cluster.ask("topic", "list") and events(path))
+
+    def test_one_request_cannot_flood_the_log(self):
+        broker = self.broker(args=["--acl", "enforce", "--super.users", "User:admin"])
+        topics = b"".join(b"\0\5%05d\0\0\0\0" % number for number in range(1500))
+        with Peer(broker, greet=False) as peer:
+            for _ in range(2):
+                peer.send(kafka_frame(2, 1, struct.pack(">ii", -1, 1500) + topics))
+                peer.kafka_answer()
+        self.assertEqual(sum(value for name, value in broker.metrics().items()
+                             if name.startswith("leat_requests_denied_total")), 3000)
+        self.assertEqual(broker.stop(), 0)
+        self.assertEqual(len(broker.events("denied")), 2 * 1001)
 
     def test_lines_that_the_disk_refuses_are_reported(self):
         cluster = self.start("/dev/full")

@@ -137,7 +137,8 @@ static void run_on_controller(struct node *n, struct request *r)
     const struct route *route = &routes[r->row->api];
     struct endpoint at;
 
-    if (quorum_is_active(n->quorum) ||
+    /* An older controller would not authorize it. */
+    if (quorum_is_active(n->quorum) || dispatch_lacks_rules(n, r) ||
         (r->row->api == RPC_DESCRIBE_CLUSTER &&
          REQUEST_AS(Leat__DescribeClusterRequest, r)->local) ||
         (route->where == ANYWHERE && (r->peer >= 0 || quorum_leader(n->quorum, &at) < 0 ||

@@ -7,6 +7,9 @@
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
 
+/* Of one request, which needs no right to name hundreds of thousands of topics. */
+enum { DENIAL_LINES_MAX = 1000 };
+
 static enum acl_mode mode_of(const struct request *r)
 {
     return r->who == NULL ? ACL_MODE_OFF
@@ -47,9 +50,19 @@ static void write_line(struct request *r, const struct permit_question *q,
 static void write_denial(struct request *r, const struct permit_question *q,
                          const struct needs_answer *a, bool is_enforced)
 {
+    const char *event = is_enforced ? "denied" : "would_deny";
+    struct request *whole = r->carrier != NULL ? r->carrier : r;
+    const uint32_t before = __atomic_fetch_add(&whole->denials, 1, __ATOMIC_RELAXED);
+
     metric_add(r->node->o.metrics, METRIC_DENIED, 1);
-    write_line(r, q, a, is_enforced ? "denied" : "would_deny",
-               is_enforced ? "may not" : "would not be allowed to");
+    if (before < DENIAL_LINES_MAX)
+        write_line(r, q, a, event, is_enforced ? "may not" : "would not be allowed to");
+    else if (before == DENIAL_LINES_MAX)
+        audit_write(
+            r, LOG_LEVEL_WARN, event, q->request,
+            "lacks the right for more than %d items of one request; the others are "
+            "only counted in leat_requests_denied_total",
+            DENIAL_LINES_MAX);
 }
 
 static bool is_change(const struct need *need)

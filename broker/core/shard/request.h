@@ -67,7 +67,8 @@ struct request {
     void *work;                              /* the handler's state, in the arena */
     uint64_t audit_id;                       /* 0: the audit log has no line about it */
     void (*audit_result)(struct request *r); /* runs before the answer leaves; or NULL */
-    bool is_confirming;                      /* inside permit_confirm */
+    uint32_t denials;   /* counted at the carrier, if there is one; atomic */
+    bool is_confirming; /* inside permit_confirm */
     struct acl_client forwarded_for;
     TAILQ_ENTRY(request) link;
     bool away; /* at another shard, to which `errand` carried it */
