@@ -101,7 +101,7 @@ KAFKA_HANDLER(offset_commit)
 enum { SEVERAL_GROUPS = 8, WHOLE_ERROR = 2 }; /* versions */
 
 /* Groups are looked up one after the other, and refused once the call holds this much. */
-THRESHOLD(OFFSET_FETCH_BYTES_MAX, 256 * 1024 * 1024, 1);
+THRESHOLD(OFFSET_FETCH_BYTES_MAX, 64 * 1024 * 1024, 1);
 
 struct lookup {
     const struct kafka_offset_fetch_group *groups;
