@@ -360,9 +360,32 @@ START_TEST(a_follower_refuses_a_compressed_batch)
 }
 END_TEST
 
+/* Broker 3 follows, and broker 1 has no replica. */
+START_TEST(only_a_leader_answers_that_its_disk_is_full)
+{
+    fake_wire_said(fleet_wire(f, 2));
+    for (int32_t id = 1; id <= 3; id++) {
+        fake_media_mood(fake_wire_media(fleet_wire(f, id)))->full = true;
+        fleet_produce(f, id, "t", 1);
+    }
+    fleet_pass_ms(f, 10);
+    ck_assert_ptr_nonnull(strstr(fake_wire_said(fleet_wire(f, 1)), "error=NOT_LEADER"));
+    ck_assert_ptr_nonnull(strstr(fake_wire_said(fleet_wire(f, 2)), "error=DISK_FULL"));
+    ck_assert_ptr_nonnull(strstr(fake_wire_said(fleet_wire(f, 3)), "error=NOT_LEADER"));
+    fleet_cut(f, 2, 1);
+    fleet_cut(f, 2, 3);
+    fleet_cut(f, 2, 4);
+    fleet_pass_ms(f, 2500);
+    fleet_produce(f, 2, "t", 1);
+    fleet_pass_ms(f, 10);
+    ck_assert_ptr_nonnull(strstr(fake_wire_said(fleet_wire(f, 2)), "error=NOT_LEADER"));
+}
+END_TEST
+
 static void add(TCase *c, void (*setup)(void))
 {
     tcase_add_checked_fixture(c, setup, end);
+    tcase_add_test(c, only_a_leader_answers_that_its_disk_is_full);
     tcase_add_test(c, a_damaged_replica_is_copied_anew);
     tcase_add_test(c, who_comes_back_with_a_damaged_log_does_not_lead);
     tcase_add_test(c, the_last_whole_replica_waits_for_its_files);

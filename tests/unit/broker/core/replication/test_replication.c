@@ -233,27 +233,6 @@ START_TEST(what_a_lost_leader_wrote_is_cut)
 }
 END_TEST
 
-/* Broker 3 follows, and broker 1 has no replica. */
-START_TEST(only_a_leader_answers_that_its_disk_is_full)
-{
-    for (int32_t id = 1; id <= 3; id++) {
-        fake_media_mood(fake_wire_media(fleet_wire(f, id)))->full = true;
-        fleet_produce(f, id, "t", 1);
-    }
-    fleet_pass_ms(f, 10);
-    ck_assert_ptr_nonnull(strstr(said(1), "error=NOT_LEADER"));
-    ck_assert_ptr_nonnull(strstr(said(2), "error=DISK_FULL"));
-    ck_assert_ptr_nonnull(strstr(said(3), "error=NOT_LEADER"));
-    fleet_cut(f, 2, 1);
-    fleet_cut(f, 2, 3);
-    fleet_cut(f, 2, 4);
-    fleet_pass_ms(f, 2500);
-    fleet_produce(f, 2, "t", 1);
-    fleet_pass_ms(f, 10);
-    ck_assert_ptr_nonnull(strstr(said(2), "error=NOT_LEADER"));
-}
-END_TEST
-
 static unsigned times(const char *text, const char *word)
 {
     unsigned count = 0;
@@ -776,7 +755,6 @@ static void add(TCase *c, void (*setup)(void))
     tcase_add_test(c, records_reach_all_disks_before_they_are_safe);
     tcase_add_test(c, who_follows_anew_hears_at_once_where_it_stands);
     tcase_add_test(c, leader_waits_for_its_own_disk);
-    tcase_add_test(c, only_a_leader_answers_that_its_disk_is_full);
     tcase_add_test(c, a_topic_may_go_while_its_set_is_about_to_change);
     tcase_add_test(c, followers_learn_the_watermark);
     tcase_add_test(c, whoever_stays_away_is_not_waited_for_and_comes_back);
