@@ -82,8 +82,15 @@ void share_reset(leat_consumer *c, struct share *s)
 
 void share_begin(leat_consumer *c, struct share *s, int64_t offset)
 {
+    /* Automatic commits never go back, but a start is no record that was worked on. */
+    if (s->kept_start > 0 && s->progress.committed <= s->kept_start &&
+        s->progress.committing <= s->kept_start) {
+        progress_void_committed(&s->progress);
+        s->rewound_sequence = c->commit_sequence;
+    }
     s->asks_time = NULL;
     s->keeps_start = false;
+    s->kept_start = 0;
     progress_seek(&s->progress, offset >= 0 ? offset : -1);
     fetcher_seek(&c->fetcher, &s->source, offset >= 0 ? offset : -1, 0);
     if (offset >= 0) {
@@ -132,8 +139,12 @@ static bool result_ok(struct lookup *l, struct share *s, int32_t error)
     return false;
 }
 
-static void committed_is(leat_consumer *c, struct share *s, int64_t offset, int32_t epoch)
+static void committed_is(leat_consumer *c, struct share *s,
+                         const Leat__OffsetFetchResult *r)
 {
+    const int64_t offset = r->offset;
+    const int32_t epoch = r->leader_epoch;
+
     s->committed_known = true;
     s->progress.committed = offset >= 0 ? offset : -1;
     s->progress.committed_epoch = epoch;
@@ -141,6 +152,10 @@ static void committed_is(leat_consumer *c, struct share *s, int64_t offset, int3
         return; /* sought meanwhile */
     if (offset < 0) {
         share_look_as_configured(c, s, true);
+        return;
+    }
+    if (r->is_earliest) {
+        share_look(c, s, SHARE_TIME, LEAT_OFFSET_EARLIEST);
         return;
     }
     progress_resume(&s->progress, offset, epoch > 0 ? epoch : 0);
@@ -152,15 +167,12 @@ static void share_start_at(leat_consumer *c, struct share *s,
 {
     s->asks_time = NULL;
     progress_seek(&s->progress, r->offset);
-    share_read(c, s);
     /* Without an epoch, a log that is cut below the position and grows again before the
      * first record is read would pass for the same one. */
-    if (s->time_ms != LEAT_OFFSET_EARLIEST && r->leader_epoch > 0 &&
-        r->offset > r->log_start) {
-        s->source.last_epoch = r->leader_epoch;
-        s->source.unconfirmed = true;
-    }
+    progress_set_epoch(&s->progress, r->previous_epoch > 0 ? r->previous_epoch : 0);
+    share_read(c, s);
     if (s->keeps_start) {
+        s->kept_start = r->offset;
         progress_keep_position(&s->progress);
         consumer_commit_soon(c);
     }
@@ -192,7 +204,7 @@ static void committed_apply(struct lookup *l, const Leat__OffsetFetchResponse *m
                 continue;
             }
             s->asks_committed = NULL;
-            committed_is(l->consumer, s, r->offset, r->leader_epoch);
+            committed_is(l->consumer, s, r);
         }
     }
 }

@@ -142,14 +142,6 @@ static void share_note_loss(leat_consumer *c, struct share *s, int64_t to, bool 
     consumer_report_losses(c);
 }
 
-/* The start position gets its epoch; the next commit stores it. */
-static void consumer_on_confirmed(struct fetcher *f, struct source *source)
-{
-    struct share *s = share_of_source(source);
-
-    progress_set_epoch(&s->progress, source->last_epoch);
-}
-
 static void consumer_on_diverged(struct fetcher *f, struct source *source, int32_t epoch,
                                  int64_t end)
 {
@@ -159,18 +151,9 @@ static void consumer_on_diverged(struct fetcher *f, struct source *source, int32
     const int64_t position = p->position;
     bool is_exact;
 
-    /* The guess was the leader's epoch, which need not have a record yet. */
-    if (source->unconfirmed && end >= position) {
-        const bool is_older = epoch > 0 && epoch < source->last_epoch;
-
-        fetcher_seek(f, source, position, is_older ? epoch : 0);
-        source->unconfirmed = is_older;
-        return;
-    }
     /* If the question was about records that the program has not seen, it is asked again
      * about the last one that it has. */
-    if (!source->unconfirmed &&
-        (source->offset != position || source->last_epoch != p->epoch)) {
+    if (source->offset != position || source->last_epoch != p->epoch) {
         fetcher_seek(f, source, position, p->epoch);
         return;
     }
@@ -187,6 +170,5 @@ void consumer_watch_fetcher(leat_consumer *c)
     c->fetcher.failed = consumer_on_failed;
     c->fetcher.out_of_range = consumer_on_out_of_range;
     c->fetcher.diverged = consumer_on_diverged;
-    c->fetcher.confirmed = consumer_on_confirmed;
     c->fetcher.blocked = consumer_on_blocked;
 }

@@ -490,7 +490,6 @@ void fetcher_seek(struct fetcher *f, struct source *s, int64_t offset, int32_t e
     source_forget(f, s);
     s->offset = offset;
     s->last_epoch = epoch;
-    s->unconfirmed = false;
     s->failures = 0;
     s->failing_since_ms = 0;
     s->not_before_ms = 0;

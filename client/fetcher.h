@@ -26,10 +26,8 @@ struct source {
     /* Another one makes buffered records stale: seek, pause, the end. No two sources ever
      * have the same. */
     uint32_t epoch;
-    int64_t offset;     /* the next to ask for; -1: not known, so it rests */
-    int32_t last_epoch; /* of the record before it; 0: unknown */
-    bool unconfirmed; /* `last_epoch` is a guess; set after fetcher_seek, see `confirmed`
-                       */
+    int64_t offset;         /* the next to ask for; -1: not known, so it rests */
+    int32_t last_epoch;     /* of the record before it; 0: unknown */
     int64_t high_watermark; /* of the last answer; -1 before */
     int64_t log_start;      /* likewise */
 
@@ -80,8 +78,6 @@ struct fetcher {
      * `epoch`, or older ones; 0, and the log's start, if it has nothing of that age. Must
      * say where to go on. */
     void (*diverged)(struct fetcher *f, struct source *s, int32_t epoch, int64_t end);
-    /* The log agrees with a `last_epoch` that was `unconfirmed`. */
-    void (*confirmed)(struct fetcher *f, struct source *s);
     /* For request.timeout.ms nothing was fetched, because batches that the program has
      * not freed fill the buffer. Runs again while that lasts. */
     void (*blocked)(struct fetcher *f);

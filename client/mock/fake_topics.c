@@ -472,6 +472,16 @@ static int64_t lookup(const struct fake_partition *p, int64_t timestamp_ms)
     return p->end;
 }
 
+static int32_t fake_epoch_before(const struct fake_partition *p, int64_t offset)
+{
+    int32_t epoch = 0;
+
+    for (size_t i = 0; offset > p->start && i < p->len && p->batches[i].base < offset;
+         i++)
+        epoch = (int32_t)load_u32(p->batches[i].data + BATCH_AT_LEADER_EPOCH);
+    return epoch;
+}
+
 static void answer_list_offsets(struct fake_topics *t, struct fake_request *r,
                                 struct arena *a)
 {
@@ -498,6 +508,7 @@ static void answer_list_offsets(struct fake_topics *t, struct fake_request *r,
             x->offset = p != NULL ? lookup(p, f->timestamp_ms) : -1;
             x->timestamp_ms = -1;
             x->leader_epoch = p != NULL ? p->elections + 1 : -1;
+            x->previous_epoch = p != NULL ? fake_epoch_before(p, x->offset) : 0;
             x->log_start = p != NULL ? p->start : -1;
             to->partitions[to->n_partitions++] = x;
         }

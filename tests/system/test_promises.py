@@ -43,6 +43,31 @@ class Promises(SystemTest):
         self.leat(broker, "produce", "brief", "-q", input="three\n")
         self.assertEqual(self.leat(broker, "consume", "brief", "-e", "-f", "%o %v\\n"), "2 three\n")
 
+    def test_a_start_at_the_end_survives_leaders_that_wrote_nothing(self):
+        broker = self.broker()
+        self.leat(broker, "topic", "create", "t", "-p", "1")
+        self.leat(broker, "produce", "t", input="old\n" * 10)
+        broker.restart()
+        latest = ("consume", "t", "-g", "g", "-O", "latest")
+        until(lambda: broker.leat(*latest, "--idle", "500ms")
+              and "\t10\t" in broker.leat("group", "describe", "g", "-o", "tsv").stdout, 60)
+        broker.restart()
+        self.leat(broker, "produce", "t", input="new\n")
+        self.assertEqual(broker.leat(*latest, "-c", "1").stdout, "new\n")
+
+    def test_a_commit_of_earliest_holds_in_a_trimmed_log(self):
+        broker = self.broker()
+        self.leat(broker, "topic", "create", "t", "-p", "1")
+        self.leat(broker, "produce", "t", input="a\nb\nc\n")
+        self.leat(broker, "topic", "trim", "t", "--before", "1", "-y")
+        request = (text("g") + struct.pack(">i", -1) + text("") + struct.pack(">qi", -1, 1)
+                   + text("t") + struct.pack(">iiq", 1, 0, -2) + text(""))
+        with Peer(broker, greet=False) as peer:
+            until(lambda: peer.send(kafka_frame(8, 2, request))
+                  or peer.kafka_answer()[-2:] == b"\0\0")
+        read = broker.leat("consume", "t", "-g", "g", "-O", "latest", "-c", "1")
+        self.assertEqual(read.stdout, "b\n")
+
     def test_question_behind_a_commit_sees_it(self):
         broker = self.broker()
         self.leat(broker, "topic", "create", "t")

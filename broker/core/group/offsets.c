@@ -31,8 +31,8 @@ static Leat__OffsetFetchResult *row_of(struct request *r, int32_t partition,
     if (o == NULL)
         return row;
     row->offset = o->offset;
-    /* Only Kafka's requests have a carrier. */
-    if (r->carrier != NULL && strcmp(o->committer, COMMITTER_EARLIEST) == 0)
+    row->is_earliest = strcmp(o->committer, COMMITTER_EARLIEST) == 0;
+    if (row->is_earliest && r->carrier != NULL) /* only Kafka's requests have one */
         row->offset = OFFSET_QUERY_EARLIEST;
     row->leader_epoch = o->leader_epoch;
     row->committed_at_ms = o->committed_ms;

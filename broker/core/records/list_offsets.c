@@ -28,6 +28,7 @@ static void on_answered(struct offset_query *query)
         result->offset = q->status ? -1 : q->offset;
         result->timestamp_ms = q->status ? -1 : q->found_timestamp_ms;
         result->leader_epoch = q->status ? -1 : q->leader_epoch;
+        result->previous_epoch = q->previous_epoch;
         result->log_start = q->status ? -1 : q->log_start;
         result->high_watermark = q->status ? -1 : q->high_watermark;
     }

@@ -12,6 +12,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "proto/record/skim.h"
+#include "storage/epochs.h"
 
 #include <stdlib.h>
 
@@ -42,8 +43,21 @@ struct lookup {
     size_t unfold_max; /* what may still be unfolded */
 };
 
+static int32_t lookup_previous_epoch(const struct lookup *l)
+{
+    const struct offset_question *q = l->question;
+    const struct partition *p = node_partition(l->node, q->topic_id, q->partition);
+    int32_t epoch = 0;
+    int64_t until;
+
+    if (p != NULL && !partition_ready(p) && q->of_epoch == 0 && q->offset > 0)
+        epoch = epochs_at(log_epochs(p->log), q->offset - 1, &until);
+    return epoch > 0 ? epoch : 0;
+}
+
 static void answer(struct lookup *l, enum status status)
 {
+    l->question->previous_epoch = status ? 0 : lookup_previous_epoch(l);
     /* Statuses below UNKNOWN are internal to storage. */
     l->question->status = status < STATUS_UNKNOWN ? STATUS_STORAGE_FAILED : status;
     errand_return(l->node, &l->errand);

@@ -28,6 +28,7 @@ struct offset_question {
     int64_t offset;             /* high watermark if nothing is so late */
     int64_t found_timestamp_ms; /* -1: not looked up by time, or nothing so late */
     int32_t leader_epoch;       /* of what was found, else the partition's */
+    int32_t previous_epoch;     /* of the record before `offset`; 0: not known */
     int64_t log_start;
     int64_t high_watermark;
 };

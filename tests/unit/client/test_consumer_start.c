@@ -61,6 +61,22 @@ START_TEST(a_manual_commit_includes_the_start)
 }
 END_TEST
 
+START_TEST(a_seek_back_from_the_start_is_committed)
+{
+    leat_consumer *c = open_with(CONF(LATEST));
+
+    topic_of("orders", 1);
+    append("orders", 0, 10);
+    subscribe(c, "orders");
+    await_commit(10);
+    ck_assert_int_eq(leat_consumer_seek(c, "orders", 0, 2, &error), LEAT_OK);
+    ck_assert_int_eq(next_offset(c), 2);
+    ck_assert_int_eq(next_offset(c), 3);
+    ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
+    ck_assert_int_le(committed("orders", 0), 4);
+}
+END_TEST
+
 static const leat_record *next_in_spite(leat_consumer *c)
 {
     const leat_record *r;
@@ -105,7 +121,7 @@ static bool has_fetched(void *c)
     return leat_consumer_lag(c, "orders", 0, &lag) == LEAT_OK;
 }
 
-/* The leader's epoch has no record yet, so the start's epoch takes a second question. */
+/* The leader's epoch has no record yet, so the start has an older one. */
 START_TEST(an_election_before_the_first_record_is_noticed)
 {
     leat_consumer *c = open_with(CONF(LATEST, "fetch.max.wait.ms", "10"));
@@ -184,6 +200,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, scene_setup, scene_teardown);
     tcase_add_loop_test(tc, a_quiet_partition_commits_where_it_started, 0, 2);
     tcase_add_test(tc, a_manual_commit_includes_the_start);
+    tcase_add_test(tc, a_seek_back_from_the_start_is_committed);
     tcase_add_loop_test(tc, a_topic_made_after_the_subscription_is_read_from_its_start, 0,
                         2);
     tcase_add_test(tc, an_election_before_the_first_record_is_noticed);
