@@ -3,6 +3,9 @@
  * The list of problems: the whole cluster's from the controller, or one broker's own. */
 #include "client/admin.h"
 
+#include "proto/base/check.h"
+#include "proto/rpc/optional_id.h"
+
 #include <string.h>
 
 /* Releases up to 0.8.0 send no severity. */
@@ -19,6 +22,8 @@ static const char *problem_severity(const Leat__Problem *p)
     return "warning";
 }
 
+STATIC_CHECK((int)LEAT_BROKER_ZERO == (int)OPTIONAL_ID_ZERO);
+
 static size_t problems_count(const Leat__Problems *problems)
 {
     return problems != NULL ? problems->n_list : 0;
@@ -30,9 +35,10 @@ static bool problems_take_list(struct leat_reply *r, const Leat__Problems *probl
 {
     for (size_t i = 0; i < problems_count(problems); i++) {
         const Leat__Problem *p = problems->list[i];
+        const int32_t named = optional_id_decode(p->node_id);
         leat_problem_row *row = reply_row(r);
 
-        *row = (leat_problem_row){.node_id = p->node_id > 0 ? p->node_id : reporter,
+        *row = (leat_problem_row){.node_id = named >= 0 ? named : reporter,
                                   .kind = reply_text(r, p->kind),
                                   .place = reply_text(r, p->place),
                                   .since_ms = p->since_ms,
@@ -70,7 +76,7 @@ static enum status problems_take(struct admin *a, const ProtobufCMessage *messag
     if (unlisted != NULL)
         *unlisted = more;
     if (node_id != NULL)
-        *node_id = m->local_problems != NULL ? m->node_id : 0;
+        *node_id = m->local_problems != NULL ? optional_id_encode(m->node_id) : 0;
     return STATUS_OK;
 }
 

@@ -21,7 +21,7 @@ static enum status parse_one(const char *text, struct voter *out, char why[stati
     long id = strtol(text, &end, 10);
     struct endpoint address;
 
-    if (end == text || *end != '@' || id < 1 || id > INT32_MAX)
+    if (end == text || *end != '@' || id < 0 || id > INT32_MAX)
         return bad(why, text, "is not of the form ID@HOST:PORT");
     if (endpoint_parse(end + 1, &address) || address.host[0] == '\0' || address.port == 0)
         return bad(why, text, "names no host and port after the '@'");

@@ -51,7 +51,8 @@ static void take_refusal(struct link *l, struct bytes header)
     arena_init(&arena, ARENA_BYTES);
     if (!rpc_unpack(&leat__error_response__descriptor, header, &arena, &m)) {
         e = (const Leat__ErrorResponse *)(const void *)m;
-        snprintf(why, sizeof why, "the broker refused the connection: %s",
+        snprintf(why, sizeof why, "the broker refused the connection%s: %s",
+                 l->acquaintance.caller == 0 ? " (0.8.0 and older refuse node.id 0)" : "",
                  e->error_message);
     }
     arena_release(&arena);

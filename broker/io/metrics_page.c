@@ -2,6 +2,7 @@
 #include "broker/io/metrics_page.h"
 
 #include "proto/rpc/codec.h"
+#include "proto/rpc/optional_id.h"
 
 enum metric_kind { KIND_COUNTER, KIND_GAUGE };
 
@@ -136,7 +137,7 @@ static void metrics_page_write_problem(struct writer *w,
     metrics_page_write_label(w, "place", p->place);
     metrics_page_write_label(w, "advice",
                              problem_expand(row->advice, p->node_id, advice));
-    write_format(w, ",node_id=\"%d\"", p->node_id);
+    write_format(w, ",node_id=\"%d\"", optional_id_decode(p->node_id));
     /* Two shards may have a problem at the same place; series must differ. */
     write_format(w, ",shard=\"%u\"} %lld\n", shard, (long long)(p->since_ms / 1000));
 }

@@ -78,7 +78,7 @@ static bool meet(struct connection *c, const struct frame *f,
     struct acquaintance *a;
 
     if (c->set->o.secret->len == 0 || hello->nonce.len != NONCE_BYTES ||
-        hello->node_id <= 0 || hello->node_id == c->set->o.node_id) {
+        hello->node_id < 0 || hello->node_id == c->set->o.node_id) {
         put_error(
             c, f, STATUS_CLUSTER_AUTHORIZATION_FAILED,
             c->set->o.secret->len == 0

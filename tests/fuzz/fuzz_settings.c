@@ -108,7 +108,7 @@ static void try_identity(const char *text)
 
     if (identity_parse(text, strlen(text), &version, &cluster_id, &directory, &node_id,
                        why) == STATUS_OK)
-        CHECK(node_id > 0);
+        CHECK(node_id >= 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -41,7 +41,7 @@ void brokers_print(const struct output *o, const leat_reply *reply, int32_t only
     for (size_t at = 0; (row = leat_reply_broker_state(reply, at)) != NULL; at++) {
         char address[300];
 
-        if (only > 0 && row->node_id != only)
+        if (only >= 0 && row->node_id != only)
             continue;
         snprintf(address, sizeof address, "%s:%u", row->host, row->port);
         table_number(t, row->node_id);
@@ -69,7 +69,7 @@ static bool parse_node(struct invocation *i, int32_t *node)
     char *end;
     long id = strtol(i->arguments[0], &end, 10);
 
-    if (*end == '\0' && id > 0 && id <= INT32_MAX) {
+    if (end != i->arguments[0] && *end == '\0' && id >= 0 && id <= INT32_MAX) {
         *node = (int32_t)id;
         return true;
     }
@@ -85,7 +85,7 @@ int run_broker_list(struct invocation *i)
 
     if (code != EXIT_DONE)
         return code;
-    brokers_print(i->output, reply, 0);
+    brokers_print(i->output, reply, -1);
     leat_reply_free(reply);
     return EXIT_DONE;
 }

@@ -4,6 +4,7 @@
  * makes voters of them while the quorum has fewer than three. Each step is skipped if it
  * was done before, so the command can be repeated. */
 #include "proto/base/bytes.h"
+#include "proto/rpc/optional_id.h"
 #include "tools/leat/broker_config.h"
 #include "tools/leat/new_file.h"
 #include "tools/leat/run.h"
@@ -225,31 +226,31 @@ static int addition_write(struct invocation *i, const struct addition *a)
 
 /* ---- joining ---- */
 
-/* The next voter; 0 if there are enough, or too few brokers for three. Two voters would
+/* The next voter; -1 if there are enough, or too few brokers for three. Two voters would
  * stop the cluster when either fails. */
 static int32_t addition_choose_voter(const struct addition *a)
 {
     const leat_broker_row *row;
     size_t candidates = 0;
-    int32_t chosen = 0;
+    int32_t chosen = -1;
 
     for (size_t at = 0; (row = leat_reply_broker_state(a->brokers, at)) != NULL; at++) {
         if (row->voter || row->draining || !addition_is_active(row))
             continue;
         candidates++;
         for (size_t n = 0; n < a->count; n++)
-            if (chosen == 0 || a->members[n].id == row->node_id)
+            if (chosen < 0 || a->members[n].id == row->node_id)
                 chosen = row->node_id;
     }
     return a->voters < VOTERS_WANTED && a->voters + candidates >= VOTERS_WANTED ? chosen
-                                                                                : 0;
+                                                                                : -1;
 }
 
 static int addition_add_voter(struct invocation *i, int32_t id, bool *over)
 {
     leat_error error;
 
-    if (leat_quorum_alter(session_client(i->session), id, 0,
+    if (leat_quorum_alter(session_client(i->session), optional_id_encode(id), 0,
                           session_timeout_ms(i->session), &error) == LEAT_OK)
         return EXIT_DONE;
     *over = exit_code_of(error.code) == EXIT_FORBIDDEN;
@@ -273,7 +274,7 @@ static int addition_look(struct invocation *i, bool *over)
              "broker %ld has not joined yet: start it%s", a.members[n].id,
              flag_given(i, "watch") ? "" : ", then repeat this command");
     }
-    while (code == EXIT_DONE && have_joined && (voter = addition_choose_voter(&a)) != 0) {
+    while (code == EXIT_DONE && have_joined && (voter = addition_choose_voter(&a)) >= 0) {
         code = addition_add_voter(i, voter, over);
         leat_reply_free(a.brokers);
         a.brokers = NULL;

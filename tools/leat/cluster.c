@@ -2,6 +2,7 @@
  *
  * leat cluster and leat config: the brokers and their settings. */
 #include "tools/leat/output.h"
+#include "proto/rpc/optional_id.h"
 #include "tools/leat/progress.h"
 #include "tools/leat/run.h"
 #include "tools/leat/screen.h"
@@ -69,7 +70,7 @@ static int look_at_status(struct invocation *i, bool *over)
 
     if (code != EXIT_DONE)
         return code;
-    brokers_print(i->output, s.brokers, 0);
+    brokers_print(i->output, s.brokers, -1);
     if (i->output->format == OUTPUT_TEXT) {
         if (leat_reply_len(s.brokers) > 0)
             levels_print(i);
@@ -283,19 +284,20 @@ int run_cluster_quorum(struct invocation *i)
     int64_t add, remove;
     leat_error error;
 
-    if (!flag_number(i, "add", 0, 1, INT32_MAX, &add) ||
-        !flag_number(i, "remove", 0, 1, INT32_MAX, &remove))
+    if (!flag_number(i, "add", -1, 0, INT32_MAX, &add) ||
+        !flag_number(i, "remove", -1, 0, INT32_MAX, &remove))
         return EXIT_USAGE;
     client = session_client(i->session);
     if (client == NULL)
         return EXIT_REFUSED;
-    if (add == 0 && remove == 0)
+    if (add < 0 && remove < 0)
         return print_quorum(i, client);
-    if (leat_quorum_alter(client, (int32_t)add, (int32_t)remove,
+    if (leat_quorum_alter(client, optional_id_encode((int32_t)add),
+                          optional_id_encode((int32_t)remove),
                           session_timeout_ms(i->session), &error) != LEAT_OK)
         return fail_error(i->output, &error);
     done(i->output, "changed", "quorum", "broker %" PRId64 " is %s",
-         add > 0 ? add : remove, add > 0 ? "a voter now" : "no longer a voter");
+         add >= 0 ? add : remove, add >= 0 ? "a voter now" : "no longer a voter");
     return EXIT_DONE;
 }
 

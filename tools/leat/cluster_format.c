@@ -37,8 +37,9 @@ bool member_parse(struct invocation *i, const char *text, struct member *m)
     m->id = strtol(text, &end, 10);
     len = colon && *end == '@' && colon > end ? (size_t)(colon - end - 1) : 0;
     m->port = colon ? strtol(colon + 1, NULL, 10) : 0;
-    if (m->id < 1 || m->id > INT32_MAX || len == 0 || len >= MEMBER_HOST_BYTES ||
-        m->port < 1 || m->port > 65535 || strpbrk(text, " ,\t\r\n") != NULL) {
+    if (end == text || m->id < 0 || m->id > INT32_MAX || len == 0 ||
+        len >= MEMBER_HOST_BYTES || m->port < 1 || m->port > 65535 ||
+        strpbrk(text, " ,\t\r\n") != NULL) {
         fail(i->output, EXIT_USAGE, "'%s': write ID@HOST:PORT, as in 1@10.0.0.1:9092",
              text);
         return false;
@@ -102,7 +103,8 @@ struct plan {
     bool is_here; /* brokers use the files where they are written */
 };
 
-/* Several brokers of one machine cannot share a directory, or the port of their pages. */
+/* Several brokers of one machine cannot share a directory, or the port of their pages.
+ * 'leat broker add' gives HTTP_PORT to id 1, and counts on from there. */
 static void write_place(const struct plan *p, const struct member *m, struct writer *to)
 {
     if (!p->is_here) {
@@ -112,7 +114,7 @@ static void write_place(const struct plan *p, const struct member *m, struct wri
     write_format(to, "data = %s/data-%ld\n", p->home, m->id);
     if (p->count > 1)
         write_format(to, "http.listen = 127.0.0.1:%d\n",
-                     HTTP_PORT + (int)(m - p->members));
+                     HTTP_PORT + (int)(m - p->members) - (p->members[0].id == 0));
 }
 
 static bool write_node(struct invocation *i, const struct plan *p, const struct member *m,
@@ -270,6 +272,12 @@ int run_cluster_format(struct invocation *i)
         return fail(i->output, EXIT_USAGE,
                     "users and rules need feature level 2 or later: either --secure or "
                     "--level 1");
+    for (size_t n = 0; n < p.count; n++)
+        if (p.members[n].id == 0 && p.id[0] != '\0' && strncmp(p.id, "00000003", 8) < 0)
+            return fail(
+                i->output, EXIT_USAGE,
+                "the id 0 needs feature level 3 or later: number the brokers from 1, "
+                "or leave --level out");
     if (choose_places(i, &p) && write_files(i, &p, &how)) {
         explain(i, &p, &how);
         code = EXIT_DONE;

@@ -111,7 +111,7 @@ static int recover_list_survivors(struct recover_run *run, int32_t *ids)
         char *end;
         const long long id = strtoll(text, &end, 10);
 
-        if (*end != '\0' || id <= 0 || id > INT32_MAX)
+        if (end == text || *end != '\0' || id < 0 || id > INT32_MAX)
             return fail(
                 i->output, EXIT_USAGE,
                 "--survivor takes one broker's id, not '%s'; repeat it for several",

@@ -255,14 +255,14 @@ int move_plan_send(struct invocation *i, const struct move_plan *plan)
     return code;
 }
 
-/* A broker that the partition is moving to and that is not up; 0 if there is none. */
+/* A broker that the partition is moving to and that is not up; -1 if there is none. */
 static int32_t move_plan_find_absent(const struct move_plan *plan,
                                      const leat_partition_row *row)
 {
     for (size_t k = 0; k < row->adding_count; k++)
         if (!move_plan_has_broker(plan, row->adding[k]))
             return row->adding[k];
-    return 0;
+    return -1;
 }
 
 /* The controller would do this within leader.balance.interval.ms. */
@@ -285,7 +285,7 @@ static int move_plan_look(struct invocation *i, bool *over)
     int code = move_plan_read(i, &plan, NULL, 0, true);
     size_t moving = 0;
     uint64_t bytes = 0;
-    int32_t absent = 0;
+    int32_t absent = -1;
     char text[32];
 
     for (size_t at = 0; code == EXIT_DONE && at < plan.count; at++) {
@@ -294,7 +294,7 @@ static int move_plan_look(struct invocation *i, bool *over)
 
         moving += partition_is_moving(row);
         bytes += left > 0 ? (uint64_t)left * row->adding_count : 0;
-        absent = absent != 0 ? absent : move_plan_find_absent(&plan, row);
+        absent = absent >= 0 ? absent : move_plan_find_absent(&plan, row);
     }
     move_plan_release(&plan);
     if (code != EXIT_DONE)
@@ -303,7 +303,7 @@ static int move_plan_look(struct invocation *i, bool *over)
         *over = true;
         return move_plan_elect_leaders(i);
     }
-    if (absent != 0)
+    if (absent >= 0)
         done(
             i->output, "waiting", "moves",
             "moves wait for broker %d: start it, or 'leat broker drain %d' if it is lost",

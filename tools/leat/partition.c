@@ -102,7 +102,7 @@ static bool parse_replicas(struct invocation *i, int32_t *out, size_t *count)
         char *end;
         long id = strtol(text, &end, 10);
 
-        if (end == text || id < 1 || id > INT32_MAX || (*end != ',' && *end != '\0'))
+        if (end == text || id < 0 || id > INT32_MAX || (*end != ',' && *end != '\0'))
             break;
         out[(*count)++] = (int32_t)id;
         text = *end == ',' ? end + 1 : end;

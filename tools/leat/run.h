@@ -9,7 +9,7 @@
 struct invocation;
 struct output;
 
-/* broker.c: the table of brokers, or of one of them. */
+/* broker.c: the table of brokers, or of one of them; `only` is -1 for all. */
 void brokers_print(const struct output *o, const leat_reply *reply, int32_t only);
 
 /* group.c: all groups. */

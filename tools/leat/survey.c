@@ -3,6 +3,7 @@
 
 #include "proto/base/memory.h"
 #include "proto/base/status.h"
+#include "proto/rpc/optional_id.h"
 #include "tools/leat/screen.h"
 
 #include <pthread.h>
@@ -18,7 +19,7 @@ static const char address_kind[] = "address_unreachable";
 /* A question to one address, with a client of its own. */
 struct survey_probe {
     char address[ADDRESS_MAX];
-    int32_t advertised_by; /* the active broker of which clients are told it; 0: none */
+    int32_t advertised_by; /* the active broker of which clients are told it; -1: none */
     int timeout_ms;
     leat_client *client;
     pthread_t thread;
@@ -27,7 +28,7 @@ struct survey_probe {
 
     leat_error error;
     int code;
-    int32_t answered_by; /* 0: nobody, or a release that does not say */
+    int32_t answered_by; /* -1: nobody, or a release that does not say */
     leat_reply *problems;
     uint64_t unlisted;
     struct survey view; /* with seeks_controller: the cluster as seen from there */
@@ -155,12 +156,13 @@ static void survey_add_probe(struct survey *s, const char *address, int32_t adve
 {
     struct survey_probe *p;
 
-    for (size_t i = 0; advertised_by == 0 && i < s->probe_count; i++)
+    for (size_t i = 0; advertised_by < 0 && i < s->probe_count; i++)
         if (strcmp(s->probes[i].address, address) == 0)
             return;
     s->probes = must_realloc(s->probes, (s->probe_count + 1) * sizeof *s->probes);
     p = &s->probes[s->probe_count++];
     *p = (struct survey_probe){.advertised_by = advertised_by,
+                               .answered_by = -1,
                                .seeks_controller = s->health.controller_id < 0};
     snprintf(p->address, sizeof p->address, "%s", address);
 }
@@ -211,12 +213,12 @@ static void survey_add_others(struct survey *s, const char *list, bool has_adver
 
     for (size_t at = 0; (row = leat_reply_broker_state(s->brokers, at)) != NULL; at++)
         if (!has_advertised || strcmp(row->state, "active") != 0)
-            survey_add_broker_probe(s, row->host, row->port, 0);
+            survey_add_broker_probe(s, row->host, row->port, -1);
     while (list != NULL && *(list += strspn(list, ", \t\r\n")) != '\0') {
         const size_t len = strcspn(list, ", \t\r\n");
 
         snprintf(address, sizeof address, "%.*s", (int)len, list);
-        survey_add_probe(s, address, 0);
+        survey_add_probe(s, address, -1);
         list += len;
     }
 }
@@ -232,10 +234,12 @@ static void survey_ignore_log(int level, const char *message, void *arg)
 static void *survey_probe_run(void *arg)
 {
     struct survey_probe *p = arg;
+    int32_t answered_by = 0;
     leat_error ignored;
 
     p->code = leat_problems_describe_local(p->client, &p->problems, &p->unlisted,
-                                           &p->answered_by, p->timeout_ms, &p->error);
+                                           &answered_by, p->timeout_ms, &p->error);
+    p->answered_by = optional_id_decode(answered_by);
     if (p->code == LEAT_OK && p->seeks_controller)
         (void)survey_open(&p->view, p->client, p->timeout_ms, &ignored);
     leat_client_close(p->client, 0);
@@ -279,7 +283,7 @@ bool survey_has_reached(const struct survey *s, int32_t node_id)
         const struct survey_probe *p = &s->probes[i];
 
         if (p->problems != NULL &&
-            (p->answered_by != 0 ? p->answered_by : p->advertised_by) == node_id)
+            (p->answered_by >= 0 ? p->answered_by : p->advertised_by) == node_id)
             return true;
     }
     return false;
@@ -337,8 +341,8 @@ static void survey_merge_probe(struct survey *s, const struct survey_probe *p)
 /* A broker's own refusal, such as of the login, proves that the address is reachable. */
 static bool survey_probe_has_failed(const struct survey_probe *p)
 {
-    return p->advertised_by != 0 &&
-           (p->code < 0 || (p->answered_by != 0 && p->answered_by != p->advertised_by));
+    return p->advertised_by >= 0 &&
+           (p->code < 0 || (p->answered_by >= 0 && p->answered_by != p->advertised_by));
 }
 
 /* For the cluster it is a warning, as the fault may be one client's. This client cannot
@@ -372,6 +376,7 @@ static void survey_add_unreachable(struct survey *s, struct survey_probe *p)
 static void survey_add_unjoined(struct survey *s, const struct survey_probe *p)
 {
     survey_append(s, &(leat_problem_row){
+                         .node_id = -1,
                          .kind = "controller_lost",
                          .severity = "degraded",
                          .place = p->address,
@@ -426,7 +431,7 @@ void survey_probe_brokers(struct survey *s, struct session *session, int timeout
     leat_conf_free(conf);
     survey_adopt_view_with_controller(s);
     for (size_t i = 0; i < s->probe_count; i++)
-        if (s->probes[i].answered_by != 0)
+        if (s->probes[i].answered_by >= 0)
             survey_merge_probe(s, &s->probes[i]);
         else if (s->probes[i].code == STATUS_NOT_READY)
             survey_add_unjoined(s, &s->probes[i]);

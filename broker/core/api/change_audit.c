@@ -4,6 +4,7 @@
 #include "broker/core/api/acls.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/audit.h"
+#include "proto/rpc/optional_id.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -197,9 +198,10 @@ static void change_audit_cluster_config(struct request *r,
 static void change_audit_quorum(struct request *r, const Leat__AlterQuorumRequest *q)
 {
     if (q->add != 0)
-        change_audit_item(r, "add broker %d to the voters", q->add);
+        change_audit_item(r, "add broker %d to the voters", optional_id_decode(q->add));
     if (q->remove != 0)
-        change_audit_item(r, "remove broker %d from the voters", q->remove);
+        change_audit_item(r, "remove broker %d from the voters",
+                          optional_id_decode(q->remove));
 }
 
 static void change_audit_broker(struct request *r, const Leat__AlterBrokerRequest *q)

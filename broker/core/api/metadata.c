@@ -134,11 +134,14 @@ static bool describe_brokers(const struct node *n, struct request *r,
                                            address_here(n, r->listener), n->o.rack);
 }
 
+/* Clients look the id up among the brokers, so "nobody" is 0 unless that is one. */
 static int32_t coordinator_of(const struct node *n)
 {
     const struct topic *t = image_topic_by_id(n->image, groups_topic_id);
 
-    return t != NULL && t->partitions[0].leader > 0 ? t->partitions[0].leader : 0;
+    if (t != NULL && t->partitions[0].leader >= 0)
+        return t->partitions[0].leader;
+    return image_broker(n->image, 0) != NULL ? -1 : 0;
 }
 
 void handle_metadata(struct node *n, struct request *r)

@@ -107,7 +107,7 @@ void task_start(struct controller *c, struct request *r, struct task *t)
     t->request = r;
     /* What a broker's coming and going changes is as large as the cluster, not as its
      * words. */
-    if (r->peer > 0)
+    if (r->peer >= 0)
         arena_lift(&r->arena);
     start(c, t, &r->arena);
 }
@@ -163,6 +163,8 @@ struct elect_rules controller_elect_rules(const struct controller *c,
     struct elect_rules r = {
         .image = c->o.image,
         .min_in_sync = partition_min_in_sync(topic, p),
+        .gone = -1,
+        .come = -1,
         .unclean = topic_config_get(&topic->config, &c->o.config->topic_defaults,
                                     TOPIC_KEY_UNCLEAN_ELECTION) != 0,
     };

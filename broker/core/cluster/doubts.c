@@ -6,6 +6,7 @@
 
 #include "broker/core/settings/choices.h"
 #include "proto/base/memory.h"
+#include "proto/rpc/optional_id.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -163,10 +164,11 @@ static int32_t controller_recently_in_sync(const struct controller *c,
                                            const struct image_partition *p)
 {
     const struct terms *terms = &c->o.image->terms;
-    const struct session *left = session_of(c, p->last_left);
+    const int32_t id = optional_id_decode(p->last_left);
+    const struct session *left = session_of(c, id);
 
-    if (p->last_left == 0 || p->last_left_at <= terms->list[terms->count - 1].offset)
-        return 0; /* this controller does not know who applied it */
+    if (id < 0 || p->last_left_at <= terms->list[terms->count - 1].offset)
+        return -1; /* this controller does not know who applied it */
     for (size_t i = 0; i < p->eligible_count; i++) {
         const struct session *s = session_of(c, p->eligible[i]);
         const bool is_restarted =
@@ -174,9 +176,9 @@ static int32_t controller_recently_in_sync(const struct controller *c,
 
         if (s != NULL &&
             (is_restarted ? s->former_applied : s->applied) > p->last_left_at)
-            return 0;
+            return -1;
     }
-    return left != NULL && !left->is_stale ? p->last_left : 0;
+    return left != NULL && !left->is_stale ? id : -1;
 }
 
 void controller_add_faults(const struct controller *c, const struct topic *topic,

@@ -5,6 +5,7 @@
 #include "broker/core/metadata/placement.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "proto/rpc/optional_id.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -27,7 +28,8 @@ static struct problem *findings_append(struct findings *f, enum problem_kind kin
         f->capacity = 2 * f->capacity + 4;
         f->rows = must_realloc(f->rows, f->capacity * sizeof *f->rows);
     }
-    f->rows[f->count] = (struct problem){.kind = kind, .node_id = node_id};
+    f->rows[f->count] =
+        (struct problem){.kind = kind, .node_id = optional_id_encode(node_id)};
     return &f->rows[f->count++];
 }
 
@@ -93,7 +95,7 @@ static bool voter_has_other_directory(const struct image *image, const struct vo
            !uuid_equal(v->directory, b->directory);
 }
 
-/* The first active broker that could become a voter; 0 if there is none. */
+/* The first active broker that could become a voter; -1 if there is none. */
 static int32_t voter_candidate(const struct image *image, const struct voter *voters,
                                size_t count)
 {
@@ -106,7 +108,7 @@ static int32_t voter_candidate(const struct image *image, const struct voter *vo
         if (is_free)
             return b->node_id;
     }
-    return 0;
+    return -1;
 }
 
 /* Three brokers that stay, and a user's topic with several replicas. The groups' log is
@@ -133,16 +135,16 @@ static void findings_add_voter_count(struct findings *f, const struct image *ima
 {
     const int32_t candidate = voter_candidate(image, voters, count);
     const bool could_be_better =
-        count == 2 || (candidate > 0 && (count == 1 || count == 4));
+        count == 2 || (candidate >= 0 && (count == 1 || count == 4));
 
     if (count == 1 && image_promises_failover(image))
         findings_add(f, PROBLEM_VOTER_SINGLE, candidate, "metadata quorum", "broker %d",
                      voters[0].node_id);
     else if (could_be_better)
         findings_add(
-            f, count == 2 && candidate > 0 ? PROBLEM_VOTER_MISSING : PROBLEM_VOTERS_FEW,
+            f, count == 2 && candidate >= 0 ? PROBLEM_VOTER_MISSING : PROBLEM_VOTERS_FEW,
             candidate, "metadata quorum", "%zu of %zu must be up%s", count / 2 + 1, count,
-            candidate > 0 ? "" : "; there is no further broker to add yet");
+            candidate >= 0 ? "" : "; there is no further broker to add yet");
 }
 
 /* With fewer than three racks, one of them must have the majority. */
@@ -270,12 +272,12 @@ static void findings_add_topics(struct findings *f, const struct image *image,
             continue;
         }
         snprintf(place, sizeof place, "topic %s", topic->name);
-        findings_add(f, kind, 0, place, "%d of %d, first partition %d%s", count,
+        findings_add(f, kind, -1, place, "%d of %d, first partition %d%s", count,
                      topic->partition_count, first,
                      topic_is_internal(topic) ? "; it stores all groups' offsets" : "");
     }
     if (topics > TOPICS_NAMED)
-        findings_add(f, kind, 0, "other topics", "%" PRIu64 " in %" PRIu64 " topics",
+        findings_add(f, kind, -1, "other topics", "%" PRIu64 " in %" PRIu64 " topics",
                      other_partitions, topics - TOPICS_NAMED);
 }
 

@@ -15,7 +15,7 @@ struct findings {
 };
 
 void findings_release(struct findings *f);
-/* `node_id` replaces the word ID in the kind's sentence and advice; 0: none. */
+/* `node_id` replaces the word ID in the kind's sentence and advice; -1: none. */
 void findings_add(struct findings *f, enum problem_kind kind, int32_t node_id,
                   const char *place, const char *format, ...)
     __attribute__((format(printf, 5, 6)));

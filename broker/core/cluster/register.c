@@ -9,6 +9,7 @@
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "proto/rpc/optional_id.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,9 +45,9 @@ static bool registration_proves_empty(const struct controller *c,
                                       const struct image_partition *p)
 {
     const int32_t id = reg->wish->node_id;
-    const bool was_only_leader = p->leader < 0
-                                     ? p->last_leader == id && p->leader_epoch == 2
-                                     : p->leader == id && p->leader_epoch == 1;
+    const bool was_only_leader =
+        p->leader < 0 ? optional_id_decode(p->last_leader) == id && p->leader_epoch == 2
+                      : p->leader == id && p->leader_epoch == 1;
 
     return reg->lost && was_only_leader &&
            quorum_was_unseen(c->o.quorum, id, reg->directory, p->created_at);
@@ -148,6 +149,15 @@ static enum status decide_registration(struct task *t, struct change *change)
 
     if (level < c->o.image->level)
         return refuse_old(c, reg, change);
+    /* The registration follows the level in the log, so that need not be committed. */
+    if (reg->wish->node_id == 0 && quorum_log_level(c->o.quorum) < LEVEL_OF_BROKER_ZERO) {
+        snprintf(
+            change->why, sizeof change->why,
+            "broker 0 cannot join at feature level %d: give it another node.id and an "
+            "empty data directory; 0 is possible once " LEVEL_WAY,
+            c->o.image->level);
+        return keep_out(c, reg, change, STATUS_UNSUPPORTED_VERSION);
+    }
     if (b != NULL && uuid_equal(b->incarnation, reg->incarnation)) {
         MARK("registration repeated");
         reg->is_stale = controller_session(c, b->node_id)->is_stale;
@@ -207,7 +217,7 @@ static void finish_registration(struct task *t)
 
 static bool is_valid(const Leat__RegisterBrokerRequest *q, struct registration *reg)
 {
-    return q->node_id > 0 && q->host[0] != '\0' && strlen(q->host) < ENDPOINT_HOST &&
+    return q->node_id >= 0 && q->host[0] != '\0' && strlen(q->host) < ENDPOINT_HOST &&
            q->port > 0 && q->port <= UINT16_MAX && strlen(q->rack) < 256 &&
            strlen(q->software_version) < 256 &&
            uuid_from((struct bytes){q->incarnation.data, q->incarnation.len},
@@ -280,7 +290,7 @@ static void welcome(const struct controller *c, struct change *change,
     if (p->leader >= 0 && f == NULL && !has_conflict)
         return;
     rules = controller_elect_rules(c, topic, p);
-    rules.come = w->comes ? w->node_id : 0;
+    rules.come = w->comes ? w->node_id : -1;
     draft_init(&d, p);
     if (f != NULL)
         draft_fail(&d, w->node_id, f->damaged, &rules);

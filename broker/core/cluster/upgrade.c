@@ -14,7 +14,7 @@ static enum status check(const struct controller *c, int level, char why[static 
     int32_t id = quorum_who_lacks(c->o.quorum, level);
     const struct image_broker *b = image_broker(c->o.image, id);
 
-    if (id == 0)
+    if (id < 0)
         return STATUS_OK;
     if (quorum_level_of(c->o.quorum, id) == 0 && image_is_active(c->o.image, id)) {
         snprintf(why, 256,

@@ -112,7 +112,7 @@ static enum status decide_growth(struct task *t, struct change *change)
         target[count] = d.p.replicas[count];
     while ((int32_t)count < controller_internal_replication(c)) {
         target[count] = placement_replace(c->o.image, NULL, target, count, -1);
-        CHECK(target[count] > 0); /* more brokers are free than there are replicas */
+        CHECK(target[count] >= 0); /* more brokers are free than there are replicas */
         count++;
     }
     CHECK(draft_move(&d, target, count, &rules));

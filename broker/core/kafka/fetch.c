@@ -8,6 +8,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
+#include "proto/rpc/optional_id.h"
 
 enum {
     SESSIONS = 7,     /* from this version on there may be some */
@@ -54,8 +55,8 @@ static void tell(struct kafka_call *c, const Leat__FetchResult *in, struct loot 
     out->high_watermark = in->high_watermark;
     out->last_stable_offset = in->high_watermark;
     out->log_start_offset = in->log_start;
-    if (in->preferred_replica > 0)
-        out->preferred_read_replica = in->preferred_replica;
+    if (in->preferred_replica != 0)
+        out->preferred_read_replica = optional_id_decode(in->preferred_replica);
     if (in->diverging_epoch != 0) {
         out->diverging_epoch = KAFKA_ANSWER(fetch_epoch_end, c, 1);
         out->diverging_epoch->epoch = in->diverging_epoch;

@@ -4,6 +4,7 @@
 #include "broker/core/metadata/id_set.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
+#include "proto/rpc/optional_id.h"
 
 /* ---- drafts --------------------------------------------------------------------------
  */
@@ -61,7 +62,7 @@ static void set_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
 void draft_clear_leader(struct draft *d)
 {
     if (d->p.leader >= 0)
-        d->p.last_leader = d->p.leader;
+        d->p.last_leader = optional_id_encode(d->p.leader);
     d->p.leader = -1;
 }
 
@@ -121,7 +122,7 @@ void draft_conflict(struct draft *d, int32_t holder)
     CHECK(p->leader >= 0 && p->leader != holder);
     MARK("a leader lacks committed records");
     set_keep(p->in_sync, &p->in_sync_count, &holder, 1);
-    p->conflict_holder = holder;
+    p->conflict_holder = optional_id_encode(holder);
     draft_clear_leader(d);
 }
 
@@ -256,7 +257,8 @@ static bool tail_goes_further(const struct replica_tail *a, const struct replica
 static int32_t draft_choose_unclean(struct draft *d, const struct elect_rules *r)
 {
     const struct image_partition *p = &d->p;
-    const int32_t holder = first_active(d, &p->conflict_holder, 1, r);
+    const int32_t named = optional_id_decode(p->conflict_holder);
+    const int32_t holder = first_active(d, &named, 1, r);
     int32_t id = holder >= 0 ? holder : first_active(d, p->replicas, p->replica_count, r);
     const struct replica_tail *best = rules_find_tail(r, id);
     bool lacks_report = false;

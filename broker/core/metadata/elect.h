@@ -40,7 +40,7 @@ struct replica_tail {
 struct elect_rules {
     const struct image *image; /* who is active */
     int32_t min_in_sync;       /* of the topic, not above its replicas */
-    int32_t gone;              /* a broker to be taken as not active; 0: none */
+    int32_t gone;              /* a broker to be taken as not active; -1: none */
     int32_t come;              /* and one to be taken as active */
     bool unclean;              /* accept loss if nothing else leads */
     int32_t faulty[PARTITION_REPLICAS_MAX]; /* active, but their logs do not open */
@@ -57,7 +57,7 @@ struct elect_rules {
     int32_t full[PARTITION_REPLICAS_MAX]; /* their disks are full */
     size_t full_count;
     /* Not eligible, but nothing is known to have been committed since it left the in-sync
-     * set, so its log reveals an old copy as well as an eligible one's; 0: none. */
+     * set, so its log reveals an old copy as well as an eligible one's; -1: none. */
     int32_t recently_in_sync;
     bool patient; /* rather nobody than somebody in doubt, while a better one may come */
 };

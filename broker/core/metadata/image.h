@@ -32,8 +32,9 @@ struct image_partition {
     size_t adding_count;
     int32_t *removing; /* and those that it takes away */
     size_t removing_count;
-    int64_t move_rate;     /* bytes per second at which these are copied; 0: any */
-    bool recovering;       /* led uncleanly: nobody may come in sync */
+    int64_t move_rate; /* bytes per second at which these are copied; 0: any */
+    bool recovering;   /* led uncleanly: nobody may come in sync */
+    /* This, `conflict_holder` and `last_left` are encoded (proto/rpc/optional_id.h). */
     int32_t last_leader;   /* when there is none: who it was; 0 if nobody */
     int32_t unclean_epoch; /* leader epoch of the last unclean election; 0: none known */
     /* Without a leader: who has committed records that the last one lacked; 0: nobody. */

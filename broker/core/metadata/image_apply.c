@@ -9,6 +9,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/name.h"
+#include "proto/rpc/optional_id.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -118,7 +119,7 @@ static void partition_note_departure(struct image_partition *p, int64_t offset,
     for (size_t i = 0; i < p->in_sync_count; i++)
         if (!image_has(r->in_sync, r->n_in_sync, p->in_sync[i]) &&
             !image_has(r->eligible, r->n_eligible, p->in_sync[i])) {
-            p->last_left = p->in_sync[i];
+            p->last_left = optional_id_encode(p->in_sync[i]);
             p->last_left_at = offset;
         }
 }

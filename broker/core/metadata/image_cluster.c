@@ -113,7 +113,7 @@ enum status image_apply_broker(struct image *image, int64_t offset,
     struct uuid incarnation, directory;
     struct endpoint at;
 
-    if (r->node_id <= 0 || !uuid_of(&r->incarnation, &incarnation) ||
+    if (r->node_id < 0 || !uuid_of(&r->incarnation, &incarnation) ||
         !uuid_of(&r->directory_id, &directory) || !endpoint_from(r->host, r->port, &at) ||
         strlen(r->rack) >= TEXT_BYTES || strlen(r->software_version) >= TEXT_BYTES ||
         (b != NULL && epoch <= b->epoch))
@@ -209,7 +209,7 @@ enum status image_apply_voters(struct image *image, const Leat__Metadata__Voters
         const Leat__Metadata__Voter *v = r->voters[i];
 
         voters[i].node_id = v->node_id;
-        if (v->node_id <= 0 || !endpoint_from(v->host, v->port, &voters[i].at) ||
+        if (v->node_id < 0 || !endpoint_from(v->host, v->port, &voters[i].at) ||
             (v->directory_id.len > 0 &&
              !uuid_of(&v->directory_id, &voters[i].directory))) {
             free(voters);

@@ -8,6 +8,7 @@
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/rpc/optional_id.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -20,13 +21,15 @@ enum {
     LOG_DELAY_AT_START_MS = 4000,
 };
 
+enum { PROBE_NO_ANSWER = -2 };
+
 /* Calls to one other broker, while there is no controller. */
 struct probe {
     struct peer_call call;
     struct health *health;
     bool is_calling;
     enum status failure; /* of the last call */
-    int32_t leader_id;   /* by its last answer; 0 or less: none */
+    int32_t leader_id;   /* by its last answer; -1: none; or PROBE_NO_ANSWER */
     int64_t log_end;     /* of its metadata log; 0: empty or unknown */
 };
 
@@ -115,7 +118,7 @@ static void probe_on_answer(struct peer_call *c)
     CHECK(p->is_calling);
     p->is_calling = false;
     p->failure = c->status;
-    p->leader_id = 0;
+    p->leader_id = PROBE_NO_ANSWER;
     p->log_end = 0;
     arena_init(&arena, 0);
     if (c->status == STATUS_OK && rpc_unpack(&leat__describe_quorum_response__descriptor,
@@ -142,6 +145,7 @@ static void health_probe(struct health *h, int32_t node_id, const struct endpoin
     if (p == NULL) {
         p = must_zalloc(sizeof *p);
         p->health = h;
+        p->leader_id = PROBE_NO_ANSWER;
         p->call.to = node_id;
         CHECK(map_put(&h->probes, probe_key(&p->call.to), p));
     }
@@ -184,7 +188,7 @@ static bool health_is_unreachable(const struct health *h, int32_t node_id)
     return p != NULL && p->failure != STATUS_OK && !health_has_controller(h);
 }
 
-/* The controller by the other voters' answers, or 0. A follower names its leader for a
+/* The controller by the other voters' answers, or -1. A follower names its leader for a
  * moment after that has failed, so it is believed only where an election could follow. */
 static int32_t health_controller_of_others(const struct health *h, bool has_majority)
 {
@@ -194,11 +198,11 @@ static int32_t health_controller_of_others(const struct health *h, bool has_majo
     for (size_t i = 0; i < count; i++) {
         const struct probe *p = map_get(&h->probes, probe_key(&voters[i].node_id));
 
-        if (p != NULL && p->leader_id > 0 && p->leader_id != h->node->o.node_id &&
+        if (p != NULL && p->leader_id >= 0 && p->leader_id != h->node->o.node_id &&
             (has_majority || p->leader_id == voters[i].node_id))
             return p->leader_id;
     }
-    return 0;
+    return -1;
 }
 
 static void health_find_restored_voters(const struct health *h, struct findings *f)
@@ -227,14 +231,14 @@ static void health_find_quorum_cause(const struct health *h, struct findings *f)
     for (size_t i = 0; i < count; i++)
         answering += !health_is_unreachable(h, voters[i].node_id);
     controller = health_controller_of_others(h, answering > count / 2);
-    if (controller > 0) {
+    if (controller >= 0) {
         findings_add_broker(f, PROBLEM_CONTROLLER_LOST, self, "broker %d", controller);
     } else if (answering <= count / 2) {
-        findings_add(f, PROBLEM_NO_CONTROLLER, 0, "metadata quorum",
+        findings_add(f, PROBLEM_NO_CONTROLLER, -1, "metadata quorum",
                      "no majority: broker %d reaches %zu of %zu voters, %zu are needed",
                      self, answering, count, count / 2 + 1);
     } else {
-        findings_add(f, PROBLEM_NO_CONTROLLER, 0, "metadata quorum",
+        findings_add(f, PROBLEM_NO_CONTROLLER, -1, "metadata quorum",
                      "broker %d reaches %zu of %zu voters, but they have elected nobody; "
                      "if this lasts, see their own problems and logs",
                      self, answering, count);
@@ -333,7 +337,8 @@ static void health_find_partitions(struct health *h, struct findings *f)
     for (size_t i = 0; i < h->partitions.count; i++) {
         const struct problem *p = &h->partitions.rows[i];
 
-        findings_add(f, p->kind, p->node_id, p->place, "%s", p->detail);
+        findings_add(f, p->kind, optional_id_decode(p->node_id), p->place, "%s",
+                     p->detail);
     }
 }
 

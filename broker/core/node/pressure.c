@@ -159,7 +159,7 @@ void node_watch_disk(struct node *n, const struct store_stats *now)
     watch_space(n, now);
     watch_writes(n, now);
     if (node_yields_for_hung_disk(n))
-        quorum_step_down(n->quorum, 0, n->now);
+        quorum_step_down(n->quorum, -1, n->now);
     else if (node_is_full(n))
         controller_yield_for_full_disk(n->controller, n->now);
 }

@@ -8,6 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "proto/rpc/optional_id.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -302,7 +303,8 @@ static void problems_publish(struct node *n, const struct problem_list *own)
         rows[count] = (struct problem_board_row){
             .since_ms = problem_since_ms(n, p),
             .kind = (int32_t)p->kind,
-            .node_id = lists[turn % 2] == own ? n->o.node_id : p->node_id};
+            .node_id =
+                lists[turn % 2] == own ? optional_id_encode(n->o.node_id) : p->node_id};
         problem_copy_text(rows[count++].place, PROBLEM_PLACE, p->place);
     }
     problem_board_write(&n->o.metrics->problem_board, rows, count);

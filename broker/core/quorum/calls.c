@@ -95,7 +95,7 @@ Leat__QuorumView *view_for(const struct quorum *q, struct request *r)
     leat__quorum_view__init(view);
     view->epoch = q->raft.state.epoch;
     view->leader_id = q->raft.leader;
-    if (q->raft.leader > 0) {
+    if (q->raft.leader >= 0) {
         view->leader_host = answer_text(r, at->host);
         view->leader_port = at->port;
     }
@@ -105,7 +105,7 @@ Leat__QuorumView *view_for(const struct quorum *q, struct request *r)
 void view_hear(struct quorum *q, const Leat__QuorumView *view)
 {
     struct endpoint at = {0};
-    bool known = view != NULL && view->leader_id > 0 &&
+    bool known = view != NULL && view->leader_id >= 0 &&
                  endpoint_from(view->leader_host, view->leader_port, &at);
 
     if (view != NULL && view->epoch > 0)
@@ -124,11 +124,12 @@ Leat__QuorumNode node_of(const struct raft_key *key)
 
 bool key_from(const Leat__QuorumNode *node, struct raft_key *out)
 {
-    if (node == NULL || node->node_id <= 0)
+    if (node == NULL || node->node_id < 0)
         return false;
     out->node_id = node->node_id;
     return uuid_from((struct bytes){node->directory_id.data, node->directory_id.len},
-                     &out->directory);
+                     &out->directory) &&
+           !raft_key_is_none(out);
 }
 
 /* ---- nothing is said before what it rests on is on disk ------------------------------

@@ -87,12 +87,12 @@ void quorum_leave(struct quorum *q, struct instant now)
     if (q->raft.role != RAFT_LEADER)
         return;
     q->left_ms = now.mono_ms + q->o.times.election_timeout;
-    leader_end(q, 0);
+    leader_end(q, -1);
 }
 
 bool quorum_has_left(const struct quorum *q)
 {
     return q->raft.peer_count <= 1 ||
            (q->raft.role != RAFT_LEADER &&
-            (q->raft.leader > 0 || q->now.mono_ms >= q->left_ms));
+            (q->raft.leader >= 0 || q->now.mono_ms >= q->left_ms));
 }

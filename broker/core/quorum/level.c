@@ -62,7 +62,30 @@ int32_t quorum_who_lacks(const struct quorum *q, int level)
     for (size_t i = 0; i < newest->count; i++)
         if (quorum_level_of(q, newest->voters[i].node_id) < level)
             return newest->voters[i].node_id;
-    return 0;
+    return -1;
+}
+
+int quorum_log_level(const struct quorum *q)
+{
+    return q->level;
+}
+
+static void level_find_broker(void *has_broker, int64_t offset, int32_t epoch,
+                              struct bytes record)
+{
+    struct broker_event event;
+
+    *(bool *)has_broker |= broker_event_unpack(record, &event);
+}
+
+bool level_is_founded_with_zero(const struct quorum *q)
+{
+    bool has_broker = q->o.image->broker_count > 0;
+
+    if (!voters_are_configured(&q->voters) || !quorum_is_voter(q, 0))
+        return false;
+    machine_each_pending(q->machine, level_find_broker, &has_broker);
+    return !has_broker;
 }
 
 /* Nobody has made anything yet. */
@@ -81,8 +104,10 @@ void level_begin(struct quorum *q)
 
     if (q->level > LEVEL_OLDEST)
         return;
-    while (level > q->level && quorum_who_lacks(q, level) > 0)
+    while (level > q->level && quorum_who_lacks(q, level) >= 0)
         level--;
+    if (level < LEVEL_OF_BROKER_ZERO && level_is_founded_with_zero(q))
+        level = LEVEL_OF_BROKER_ZERO;
     if (level <= q->level || (!q->began && image_topic_count(q->o.image) > 0))
         return;
     record = writer_growing();

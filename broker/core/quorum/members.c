@@ -6,10 +6,12 @@
 
 #include "broker/core/metadata/change_inner.h"
 #include "broker/core/quorum/records.h"
+#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "proto/rpc/optional_id.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -182,6 +184,8 @@ void voters_write(struct quorum *q)
         return;
     if (voters_are_configured(&q->voters))
         level_begin(q);
+    if (quorum_is_voter(q, 0) && q->level < LEVEL_OF_BROKER_ZERO)
+        return;
     record = writer_growing();
     voters_pack(&record, set, voters_newest(&q->voters)->count);
     append_own(q, &record);
@@ -336,8 +340,9 @@ static enum status decide(struct proposal *p, struct change *c)
                 ? "some brokers named in 'controllers' have not been heard of yet; start "
                   "them first"
                 : "another change of the voters is under way; try again");
-    st = wish->add != 0 ? add_voter(q, c, wish->add, set, &count)
-                        : remove_voter(q, c, wish->remove, set, &count);
+    st = wish->add != 0
+             ? add_voter(q, c, optional_id_decode(wish->add), set, &count)
+             : remove_voter(q, c, optional_id_decode(wish->remove), set, &count);
     if (!st)
         st = check_alive(q, c, set, count);
     return st ? st : put_voters(a, c, set, count);
@@ -363,7 +368,8 @@ void on_alter(struct quorum *q, struct request *r)
         request_refuse(r, STATUS_THROTTLED, NULL);
         return;
     }
-    if (wish->add < 0 || wish->remove < 0 || (wish->add != 0) == (wish->remove != 0)) {
+    if ((wish->add != 0) == (wish->remove != 0) ||
+        optional_id_decode(wish->add != 0 ? wish->add : wish->remove) < 0) {
         request_refuse(r, STATUS_INVALID_REQUEST,
                        "name one broker, either to be added or to be removed");
         return;

@@ -448,7 +448,7 @@ static void begin_to_lead(struct quorum *q)
     leader_change_pack(&record, q->o.node_id, q->raft.state.epoch,
                        prng_next(&q->o.random) | 1);
     append_own(q, &record);
-    if (q->began && q->o.bootstrap_count == 0)
+    if ((q->began && q->o.bootstrap_count == 0) || level_is_founded_with_zero(q))
         level_begin(q);
     tell(q, LOG_LEVEL_INFO, "broker %d leads the metadata quorum in epoch %d",
          q->o.node_id, q->raft.state.epoch);
@@ -464,7 +464,7 @@ static void lead(struct quorum *q)
     /* It has taken itself out, and the others know. */
     if (!raft_is_voter(&q->raft) &&
         voters_newest(&q->voters)->offset < q->raft.high_watermark)
-        leader_end(q, 0);
+        leader_end(q, -1);
     else
         voters_write(q);
 }
@@ -576,7 +576,7 @@ void quorum_stop(struct quorum *q, struct instant now)
 {
     q->now = now;
     if (q->raft.role == RAFT_LEADER && q->raft.peer_count > 1 && !q->failed)
-        leader_end(q, 0);
+        leader_end(q, -1);
     if (q->raft.role != RAFT_LEADER)
         parked_run(q); /* with the names of the successors */
     /* Half a snapshot would leave the node with an image that is not the one it uses. */
@@ -661,7 +661,7 @@ void quorum_moved(struct quorum *q, const struct endpoint *at)
 
 int32_t quorum_leader(const struct quorum *q, struct endpoint *at)
 {
-    if (q->raft.leader <= 0)
+    if (q->raft.leader < 0)
         return -1;
     *at = q->raft.leader == q->o.node_id ? q->o.at : q->raft.leader_at;
     return q->raft.leader;

@@ -117,7 +117,7 @@ void quorum_turn(struct quorum *q, struct instant now);
 void quorum_tick(struct quorum *q, struct instant now);
 int64_t quorum_deadline(const struct quorum *q);
 /* This node cannot write: if it leads and another active broker could, it resigns.
- * `successor` is asked first; 0: any active broker. */
+ * `successor` is asked first; -1: any active broker. */
 void quorum_step_down(struct quorum *q, int32_t successor, struct instant now);
 /* Before a stop: find out, and keep finding out, which voters are there. */
 void quorum_look_around(struct quorum *q, struct instant now);
@@ -166,9 +166,11 @@ int64_t quorum_high_watermark(const struct quorum *q);
 /* This node is the only voter, by the newest set in its log, committed or not. */
 bool quorum_is_alone(const struct quorum *q);
 /* The highest feature level that a node knows, by its last fetch from this leader; 0: not
- * heard. And a voter or registered broker that is not known to know `level`; 0: all do.
+ * heard. And a voter or registered broker that is not known to know `level`; -1: all do.
  */
 int quorum_level_of(const struct quorum *q, int32_t node_id);
 int32_t quorum_who_lacks(const struct quorum *q, int level);
+/* The feature level by this node's log, committed or not. */
+int quorum_log_level(const struct quorum *q);
 /* Whether this node votes, by the newest set in its log, committed or not. */
 bool quorum_is_voter(const struct quorum *q, int32_t node_id);

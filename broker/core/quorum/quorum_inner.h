@@ -188,7 +188,7 @@ void held_release(struct quorum *q);
 void votes_ask(struct quorum *q);
 bool leader_is_unknown(const struct quorum *q); /* to some voter, as far as we hear */
 void leader_announce(struct quorum *q);
-/* Resigns in good order. `successor` is the voter that should stand first; 0: any. */
+/* Resigns in good order. `successor` is the voter that should stand first; -1: any. */
 void leader_end(struct quorum *q, int32_t successor);
 /* At which place of a list of successors this node is, -1 if at none. */
 int successor_rank(const struct quorum *q, const int32_t *list, size_t count);
@@ -248,6 +248,9 @@ void level_cut(struct quorum *q, int64_t end);
 bool level_is_old(const struct quorum *q, int level);
 /* As the leader of a cluster that has nothing yet. */
 void level_begin(struct quorum *q);
+/* Broker 0 is a configured voter, and no broker has registered yet. Older releases refuse
+ * that list of voters, so all of them know LEVEL_OF_BROKER_ZERO without being asked. */
+bool level_is_founded_with_zero(const struct quorum *q);
 /* Records of ours that count together. */
 void append_all(struct quorum *q, const struct bytes *records, size_t count);
 

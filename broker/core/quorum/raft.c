@@ -236,6 +236,7 @@ static void back_off(struct raft *r, struct instant now)
 
 void raft_init(struct raft *r, const struct raft_options *o, struct instant now)
 {
+    CHECK(!raft_key_is_none(&o->self));
     *r = (struct raft){.self = o->self,
                        .times = o->times,
                        .random = o->random,
@@ -359,6 +360,7 @@ bool raft_vote(struct raft *r, const struct raft_vote *v, struct instant now)
 {
     static const struct endpoint nowhere;
 
+    CHECK(!raft_key_is_none(&v->candidate));
     raft_hear(r, v->epoch, -1, &nowhere, now);
     if (v->epoch < r->state.epoch || !is_up_to_date(r, v) || r->role == RAFT_LEADER)
         return false;
@@ -368,9 +370,9 @@ bool raft_vote(struct raft *r, const struct raft_vote *v, struct instant now)
         return !hears_leader(r, now);
     if (r->role == RAFT_FOLLOWER)
         return false;
-    if (r->state.voted.node_id != 0)
+    if (!raft_key_is_none(&r->state.voted))
         MARK("asked for a vote that is given already");
-    if (r->state.voted.node_id != 0)
+    if (!raft_key_is_none(&r->state.voted))
         return key_equal(&r->state.voted, &v->candidate);
     r->state.voted = v->candidate;
     r->version++;

@@ -35,9 +35,16 @@ enum raft_role {
 };
 
 struct raft_key {
-    int32_t node_id; /* 0: nobody */
+    int32_t node_id;
     struct uuid directory;
 };
+
+/* A key that is all zero names nobody, in memory and in the vote file. Broker 0 differs
+ * from it by its directory. */
+static inline bool raft_key_is_none(const struct raft_key *key)
+{
+    return key->node_id == 0 && uuid_is_zero(key->directory);
+}
 
 struct raft_times {
     /* Without a leader's answer for so long: stand. Half of it, which is longer than a

@@ -21,7 +21,7 @@ static bool voter_from(const Leat__Metadata__Voter *v, struct voter *out)
     struct bytes directory = {v->directory_id.data, v->directory_id.len};
 
     *out = (struct voter){.node_id = v->node_id};
-    return v->node_id > 0 && uuid_from(directory, &out->directory) &&
+    return v->node_id >= 0 && uuid_from(directory, &out->directory) &&
            !uuid_is_zero(out->directory) && endpoint_from(v->host, v->port, &out->at);
 }
 
@@ -117,7 +117,7 @@ bool broker_event_unpack(struct bytes record, struct broker_event *out)
 {
     Leat__Metadata__Record *r = record_unpack_tagged(record, BROKER_TAG);
 
-    *out = (struct broker_event){0};
+    *out = (struct broker_event){.node_id = -1};
     if (r == NULL)
         r = record_unpack_tagged(record, BROKER_STATE_TAG);
     if (r != NULL && r->kind_case == LEAT__METADATA__RECORD__KIND_BROKER) {
@@ -132,7 +132,7 @@ bool broker_event_unpack(struct bytes record, struct broker_event *out)
             r->broker_state->state == LEAT__METADATA__BROKER_STATE__STATE__ACTIVE;
     }
     leat__metadata__record__free_unpacked(r, NULL);
-    return out->node_id > 0;
+    return out->node_id >= 0;
 }
 
 int level_unpack(struct bytes record)

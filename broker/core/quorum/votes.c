@@ -86,12 +86,15 @@ static bool is_stranger(struct quorum *q, const struct request *r,
     return true;
 }
 
+/* A configured voter has no directory yet, so key_from would refuse broker 0. */
 static bool is_for_us(const struct quorum *q, const Leat__QuorumNode *voter)
 {
-    struct raft_key key;
+    struct uuid directory;
 
-    return key_from(voter, &key) && key.node_id == q->o.node_id &&
-           (uuid_is_zero(key.directory) || uuid_equal(key.directory, q->o.directory));
+    return voter != NULL && voter->node_id == q->o.node_id &&
+           uuid_from((struct bytes){voter->directory_id.data, voter->directory_id.len},
+                     &directory) &&
+           (uuid_is_zero(directory) || uuid_equal(directory, q->o.directory));
 }
 
 void on_vote(struct quorum *q, struct request *r)
@@ -200,7 +203,7 @@ static void leader_prefer_active_successor(struct quorum *q, int32_t wanted)
     for (size_t i = 0; i < q->successor_count; i++) {
         const int32_t id = q->successors[i];
 
-        if (!image_is_active(q->o.image, id) || (wanted != 0 && id != wanted))
+        if (!image_is_active(q->o.image, id) || (wanted >= 0 && id != wanted))
             continue;
         memmove(q->successors + 1, q->successors, i * sizeof *q->successors);
         q->successors[0] = id;

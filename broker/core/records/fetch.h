@@ -49,7 +49,7 @@ struct fetch_part {
     int64_t diverging_end;
     int64_t snapshot_offset;        /* a replica of a state machine: begin there */
     int64_t sparse_end, buried_end; /* a replica: what compaction took (storage/log.h) */
-    int32_t preferred_replica;      /* a consumer should read there; 0: here */
+    int32_t preferred_replica;      /* read there (optional_id.h); 0: here */
     struct log_read read;
 };
 

@@ -8,6 +8,7 @@
 #include "broker/core/records/leader.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
+#include "proto/rpc/optional_id.h"
 #include "storage/epochs.h"
 #include "storage/machine.h"
 
@@ -198,7 +199,7 @@ static int32_t nearer(const struct node *n, const struct fetch *f,
 
         if (b != NULL && b->state == BROKER_ACTIVE && !strcmp(b->rack, f->rack) &&
             leader_replica_end(p->leader, b->node_id) >= part->offset)
-            return b->node_id;
+            return optional_id_encode(b->node_id);
     }
     return 0;
 }

@@ -25,7 +25,8 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                      "cannot mistake the content of a record for journal structure; a "
                      "partition whose leader lacks acknowledged records, as after its "
                      "volume was restored from a copy, stops until a replica that has "
-                     "them is elected; 'leat restore' can be used",
+                     "them is elected; 'leat restore' can be used; a broker may "
+                     "have node.id 0",
            .format = 3},
 };
 

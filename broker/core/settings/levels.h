@@ -30,6 +30,8 @@ enum { LEVEL_OF_CONFLICTS = 3 };
 enum { LEVEL_OF_REQUESTERS = 3 };
 /* Older brokers do not know the topic setting restore.started.ms. */
 enum { LEVEL_OF_RESTORE = 3 };
+/* Older brokers take metadata that names broker 0 for damaged. */
+enum { LEVEL_OF_BROKER_ZERO = 3 };
 
 /* How a refusal ends: "... is possible once" */
 #define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' was called"

@@ -14,7 +14,7 @@ enum { PROBLEM_BOARD_ROWS = 64 };
 struct problem_board_row {
     int64_t since_ms; /* wall */
     int32_t kind;     /* enum problem_kind */
-    int32_t node_id;
+    int32_t node_id;  /* as in struct problem */
     char place[PROBLEM_PLACE];
 };
 

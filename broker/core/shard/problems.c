@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/rpc/optional_id.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,7 +34,7 @@ const char *problem_expand(const char *text, int32_t node_id,
     const char *id;
 
     for (; node_id != 0 && (id = strstr(text, " ID")) != NULL; text = id + strlen(" ID"))
-        write_format(&w, "%.*s %d", (int)(id - text), text, node_id);
+        write_format(&w, "%.*s %d", (int)(id - text), text, optional_id_decode(node_id));
     write_text(&w, text);
     write_u8(&w, 0);
     CHECK(!writer_status(&w)); /* rows have 200 characters at most (words.py) */

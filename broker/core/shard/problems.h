@@ -72,11 +72,12 @@ struct problem {
     char detail[PROBLEM_DETAIL];
     bool has_own_words; /* in the log (problem_note) */
     /* Of a problem of the cluster. */
-    int32_t node_id; /* the broker that it names; 0: none */
+    int32_t node_id; /* the broker that it names (proto/rpc/optional_id.h); 0: none */
     bool is_logged;
 };
 
-/* A row's sentence or advice with `node_id`, unless that is 0, for the word ID. */
+/* A row's sentence or advice with a problem's `node_id`, unless that is 0, for the word
+ * ID. */
 const char *problem_expand(const char *text, int32_t node_id,
                            char out[static PROBLEM_TEXT]);
 

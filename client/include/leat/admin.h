@@ -286,6 +286,10 @@ LEAT_API LEAT_MUST_CHECK int leat_brokers_describe(leat_client *client,
 LEAT_API const leat_broker_row *leat_reply_broker_state(const leat_reply *reply,
                                                         size_t index);
 
+/* Stands for broker 0 where 0 means "none": in leat_problems_describe_local and
+ * leat_quorum_alter. Everywhere else its id is 0. */
+enum { LEAT_BROKER_ZERO = -2 };
+
 typedef struct leat_problem_row { /* something that is wrong, in one place */
     int32_t node_id;    /* the broker that it concerns, else the one that reports it */
     const char *kind;   /* "disk_full": as in the log and the metric leat_problems */
@@ -306,8 +310,8 @@ LEAT_API LEAT_MUST_CHECK int leat_problems_describe(leat_client *client,
                                                     leat_error *error);
 /* What the broker that receives the request knows by itself, also if it cannot reach a
  * controller. One attempt is made; to choose the broker, use a new client with only its
- * address. `node_id` (may be NULL) is that broker's; 0 if it runs 0.8.0 or older, and
- * then the rows are those of leat_problems_describe. */
+ * address. `node_id` (may be NULL) is that broker's, or LEAT_BROKER_ZERO; 0 if it runs
+ * 0.8.0 or older, and then the rows are those of leat_problems_describe. */
 LEAT_API LEAT_MUST_CHECK int leat_problems_describe_local(
     leat_client *client, leat_reply **reply, uint64_t *unlisted, int32_t *node_id,
     int timeout_ms, leat_error *error);
@@ -355,7 +359,8 @@ typedef struct leat_quorum_row { /* one row per node that follows the metadata *
 LEAT_API LEAT_MUST_CHECK int leat_quorum_describe(leat_client *client, leat_reply **reply,
                                                   int timeout_ms, leat_error *error);
 LEAT_API const leat_quorum_row *leat_reply_quorum(const leat_reply *reply, size_t index);
-/* Add a broker to the voters, or take one out; 0: none. One at a time. */
+/* Add a broker to the voters, or take one out; 0: none; LEAT_BROKER_ZERO: broker 0. One
+ * at a time. */
 LEAT_API LEAT_MUST_CHECK int leat_quorum_alter(leat_client *client, int32_t add,
                                                int32_t remove, int timeout_ms,
                                                leat_error *error);

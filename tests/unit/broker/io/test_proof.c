@@ -251,7 +251,7 @@ static const struct {
     size_t nonce_bytes;
 } strange[] = {{CALLER, 31},
                {CALLER, 1},
-               {0, NONCE_BYTES},
+               {-1, NONCE_BYTES},
                {-3, NONCE_BYTES},
                {SCENE_NODE, NONCE_BYTES}};
 

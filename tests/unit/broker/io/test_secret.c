@@ -243,7 +243,7 @@ static const struct {
 } bad_lists[] = {
     {"one:9092", "ID@HOST:PORT"},
     {"1", "ID@HOST:PORT"},
-    {"0@one:1", "ID@HOST:PORT"},
+    {"-1@one:1", "ID@HOST:PORT"},
     {"-1@one:1", "ID@HOST:PORT"},
     {"99999999999@one:1", "ID@HOST:PORT"},
     {"1@one", "no host and port"},

@@ -2,6 +2,7 @@
 #include "tests/unit/broker/core/cluster/calls.h"
 
 #include "proto/base/check.h"
+#include "proto/rpc/optional_id.h"
 #include "tests/support/message_text.h"
 
 #include <check.h>
@@ -19,7 +20,7 @@ void call_send(struct call *c, struct fake_wire *w)
                                   .header = c->header,
                                   .client_id = "test",
                                   .host = "127.0.0.1:1",
-                                  .peer = c->peer > 0 ? c->peer : -1,
+                                  .peer = optional_id_decode(c->peer),
                                   .arrived = fake_wire_now(w),
                                   .is_patient = c->is_patient,
                                   .finished = call_on_finished};

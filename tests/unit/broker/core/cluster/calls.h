@@ -9,7 +9,7 @@ struct call {
     /* Set by the caller. */
     enum rpc_api api;
     const void *header; /* borrowed until the call has finished */
-    int32_t peer;       /* the broker that asks; 0: a client */
+    int32_t peer;       /* the broker that asks (optional_id.h); 0: a client */
     size_t arena_bytes; /* the request's memory; 0: no limit */
     bool is_patient;    /* as in struct request */
 

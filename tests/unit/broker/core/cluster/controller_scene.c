@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/broker/core/cluster/controller_scene.h"
 
+#include "proto/rpc/optional_id.h"
+
 #include <check.h>
 #include <stdio.h>
 
@@ -100,9 +102,10 @@ void scene_join(int32_t id)
     const Leat__RegisterBrokerRequest registration = scene_registration(id);
     Leat__BrokerHeartbeatRequest heartbeat;
 
-    ASSERT_CONTAINS(scene_ask(id, RPC_REGISTER_BROKER, &registration), "broker_epoch=");
+    ASSERT_CONTAINS(scene_ask(optional_id_encode(id), RPC_REGISTER_BROKER, &registration),
+                    "broker_epoch=");
     heartbeat = scene_heartbeat(id);
-    scene_ask(id, RPC_BROKER_HEARTBEAT, &heartbeat);
+    scene_ask(optional_id_encode(id), RPC_BROKER_HEARTBEAT, &heartbeat);
     ck_assert(image_is_active(scene_image(), id));
 }
 
@@ -111,7 +114,8 @@ void scene_fence(int32_t id)
     Leat__BrokerHeartbeatRequest q = scene_heartbeat(id);
 
     q.want_fence = true;
-    ASSERT_CONTAINS(scene_ask(id, RPC_BROKER_HEARTBEAT, &q), "fenced");
+    ASSERT_CONTAINS(scene_ask(optional_id_encode(id), RPC_BROKER_HEARTBEAT, &q),
+                    "fenced");
 }
 
 void scene_create(const char *name, int32_t partitions, int32_t *replicas, size_t count)

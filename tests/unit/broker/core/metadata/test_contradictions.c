@@ -243,7 +243,7 @@ START_TEST(an_empty_or_malformed_set_of_voters_is_corrupt)
     r.kind_case = LEAT__METADATA__RECORD__KIND_VOTERS;
     r.voters = &voters;
     ck_assert_int_eq(image_apply(&image, image.applied, pack(&r), NULL), STATUS_OK);
-    voter.node_id = 0;
+    voter.node_id = -1;
     expect_corrupt_bytes(pack(&r));
     voters.n_voters = 0;
     expect_corrupt_bytes(pack(&r));

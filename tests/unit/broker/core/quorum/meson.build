@@ -15,7 +15,7 @@ foreach name, how : {
 endforeach
 
 # One member, whose peers the test plays.
-foreach name : ['follow', 'history', 'members', 'serve']
+foreach name : ['broker_zero', 'follow', 'history', 'members', 'serve']
   unit_tests += {
     'broker/core/quorum/test_' + name + '.c': executable(
       'test_' + name,

@@ -80,7 +80,7 @@ struct raft_key scripted_key(int32_t node_id)
 {
     struct raft_key key = {.node_id = node_id};
 
-    store_u32(key.directory.id, (uint32_t)node_id);
+    store_u32(key.directory.id, node_id != 0 ? (uint32_t)node_id : UINT32_MAX);
     return key;
 }
 

@@ -144,7 +144,7 @@ START_TEST(a_registered_observer_holds_the_level_back_until_it_reports_it)
     fetch_as(4, 1);
     ck_assert_int_eq(quorum_who_lacks(s->quorum, 2), 4);
     fetch_as(4, 2);
-    ck_assert_int_eq(quorum_who_lacks(s->quorum, 2), 0);
+    ck_assert_int_eq(quorum_who_lacks(s->quorum, 2), -1);
 }
 END_TEST
 
