@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/rpc/optional_id.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -206,7 +207,7 @@ static void move(struct admin *a, int topic)
 
     topic_name(topic, name);
     for (int64_t i = 0; i < s->replication; i++)
-        replicas[i] = (int32_t)((first + i) % s->brokers) + 1;
+        replicas[i] = sim_id((first + i) % s->brokers);
     m.topic = name;
     m.partition = (int32_t)chance_range(&a->client.random, 0, s->partitions - 1);
     m.cancel = chance_one_in(&a->client.random, 5);
@@ -242,7 +243,7 @@ static void drain(struct admin *a, int broker, bool undo)
 {
     Leat__AlterBrokerRequest q = LEAT__ALTER_BROKER_REQUEST__INIT;
 
-    q.node_id = broker + 1;
+    q.node_id = sim_id(broker);
     q.action = undo ? LEAT__ALTER_BROKER_REQUEST__ACTION__UNDRAIN
                     : LEAT__ALTER_BROKER_REQUEST__ACTION__DRAIN;
     if (!undo)
@@ -255,7 +256,8 @@ static void change_voters(struct admin *a)
 {
     const struct swarm *s = a->client.town->swarm;
     Leat__AlterQuorumRequest q = LEAT__ALTER_QUORUM_REQUEST__INIT;
-    const int32_t who = (int32_t)chance_range(&a->client.random, 1, s->brokers);
+    const int32_t who =
+        optional_id_encode(sim_id(chance_range(&a->client.random, 0, s->brokers - 1)));
 
     if (chance_one_in(&a->client.random, 3) &&
         oracle_voter_may_go(a->client.town->oracle))

@@ -91,7 +91,8 @@ void ballots_started(struct ballots *l, const struct sim_broker *b)
 
         if (uuid_equal(v->directory, b->directory) &&
             (s->epoch < v->epoch ||
-             (s->epoch == v->epoch && s->voted.node_id != v->candidate)))
+             (s->epoch == v->epoch &&
+              (raft_key_is_none(&s->voted) || s->voted.node_id != v->candidate))))
             oracle_violation(l->oracle, "S14",
                              "broker %d voted for %d in quorum epoch %d and comes back "
                              "in epoch %d with a vote for %d",
@@ -116,7 +117,7 @@ static size_t copies_of(const struct voter_set *set, int64_t watermark,
     size_t copies = 0;
 
     for (size_t i = 0; i < set->count; i++) {
-        const struct metadata_replica *m = &all[set->voters[i].node_id - 1];
+        const struct metadata_replica *m = &all[sim_number(set->voters[i].node_id)];
 
         copies += m->lost || m->durable >= watermark;
     }
@@ -207,7 +208,7 @@ void ballots_turned(struct ballots *l, const struct sim_broker *b)
 
     if (q->raft.role == RAFT_LEADER && !q->failed)
         keep(l, &(struct ballot){b->directory, b->number + 1, quorum_epoch(q),
-                                 b->number + 1});
+                                 sim_id(b->number)});
     if (!is_installing(q))
         check_voters(l, b);
     check_image(l, b);

@@ -130,7 +130,7 @@ static void call(struct wire *wire, struct peer_call *c)
 {
     struct sim_shard *s = container_of(wire, struct sim_shard, wire);
     struct question *q = must_zalloc(sizeof *q);
-    int32_t to = c->to > 0 ? c->to : c->at.port - 9000;
+    int32_t to = c->to >= 0 ? sim_number(c->to) + 1 : c->at.port - 9000;
 
     CHECK(to >= 1 && to <= BROKERS_MAX);
     q->call = c;
@@ -351,7 +351,7 @@ static void configure(struct sim_broker *b)
     struct config *c = must_zalloc(sizeof *c);
 
     config_init(c);
-    set_number(c, CONFIG_NODE_ID, b->number + 1);
+    set_number(c, CONFIG_NODE_ID, sim_id(b->number));
     set_number(c, CONFIG_JOURNAL_FILE_BYTES,
                (s->journal_kb > 0 ? s->journal_kb : 1024) << 10);
     set_number(c, CONFIG_JOURNAL_FILES, s->journal_files > 0 ? s->journal_files : 4);
@@ -379,7 +379,7 @@ static void configure(struct sim_broker *b)
 static size_t first_voters(const struct sim_broker *b, struct voter *voters)
 {
     for (int64_t i = 0; i < b->swarm->voters; i++) {
-        voters[i] = (struct voter){.node_id = (int32_t)i + 1};
+        voters[i] = (struct voter){.node_id = sim_id(i)};
         snprintf(voters[i].at.host, sizeof voters[i].at.host, "broker-%d", (int)i + 1);
         voters[i].at.port = (uint16_t)(9001 + i);
     }
@@ -400,7 +400,7 @@ static enum status open_nodes(struct sim_broker *b, bool doubtful, char why[stat
         struct node_options o = {
             .config = b->config,
             .cluster_id = b->swarm->old ? old : young,
-            .node_id = b->number + 1,
+            .node_id = sim_id(b->number),
             .shard = (unsigned)i,
             .shards = (unsigned)b->swarm->shards,
             .directory = b->directory,

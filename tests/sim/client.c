@@ -31,7 +31,7 @@ int client_leader(const struct client *c, int topic, int32_t partition)
 {
     if (!c->topics[topic].known || partition >= c->topics[topic].count)
         return -1;
-    return c->topics[topic].leader[partition] - 1;
+    return sim_number(c->topics[topic].leader[partition]);
 }
 
 moment client_think(struct client *c)

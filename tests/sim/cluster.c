@@ -52,6 +52,7 @@ void sim_cluster_start(struct sim_cluster *c, const struct swarm *swarm, uint64_
                                     .is_paused = cluster_is_paused,
                                     .ctx = c};
 
+    sim_first_id = !swarm->zero;
     world_init(&c->world, seed);
     c->swarm = *swarm;
     c->net = net_new(&c->world, seed, &net);

@@ -331,7 +331,7 @@ static bool quorum_can_lose(const struct trouble *t)
             return false;
         for (size_t k = 0; t->has_wiped && k < set->count; k++)
             if (!uuid_equal(set->voters[k].directory,
-                            t->brokers[set->voters[k].node_id - 1].directory))
+                            t->brokers[sim_number(set->voters[k].node_id)].directory))
                 return false;
     }
     return true;
@@ -345,7 +345,7 @@ static bool broker_may_hold_groups_alone(const struct sim_broker *b)
 
     return groups != NULL && groups->partition_count > 0 &&
            groups->partitions[0].replica_count == 2 &&
-           image_has(groups->partitions[0].replicas, 2, b->number + 1);
+           image_has(groups->partitions[0].replicas, 2, sim_id(b->number));
 }
 
 /* A voter's disk may go when others hold the metadata as well. Where one replica in

@@ -61,7 +61,7 @@ static void on_found(struct ask *a)
     if (!a->status) {
         const Leat__FindCoordinatorResponse *r = answer_unpack(a, &arena);
 
-        k->coordinator = r->node_id - 1;
+        k->coordinator = sim_number(r->node_id);
         arena_release(&arena);
     }
     step_later(k, chance_range(&k->client.random, 1, 100) * MILLISECOND);

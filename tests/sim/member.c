@@ -149,7 +149,7 @@ static void on_found(struct ask *a)
         return;
     }
     r = answer_unpack(a, &arena);
-    m->coordinator = r->node_id - 1;
+    m->coordinator = sim_number(r->node_id);
     arena_release(&arena);
     member_speak_in(m, chance_range(&m->client.random, 1, 50) * MILLISECOND);
 }

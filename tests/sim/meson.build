@@ -74,6 +74,7 @@ disasters = executable(
 foreach suite, seeds : sanitized ? {'sim': '1..4', 'search': '1..40'} : {'sim': '1..40', 'search': '41..1000'}
   test('tests/sim/disasters/days.c', disasters, args: seeds, suite: suite, timeout: suite == 'sim' ? 600 : 0)
 endforeach
+test('tests/sim/disasters/days.c', disasters, args: ['1..4', '--first-id', '0'], suite: 'sim', timeout: 600)
 test(
   'tests/sim/smoke',
   find_program('smoke'),

@@ -430,7 +430,7 @@ void net_ask(struct net *n, int from, int to, unsigned way, struct ask *a,
     c->payload = copy_payload(payload);
     r->row = rpc_api_row((uint16_t)a->api);
     r->client_id = from < BROKERS_MAX ? "broker" : "client";
-    r->peer = from < BROKERS_MAX ? from + 1 : -1;
+    r->peer = from < BROKERS_MAX ? sim_id(from) : -1;
     r->host = "10.0.0.9:9";
     r->who = a->who;
     c->bought_ms = c->conn->pace.bought_ms;

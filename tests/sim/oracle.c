@@ -146,20 +146,21 @@ static void check_complete(struct oracle *o, const struct sim_partition *p)
         int32_t r =
             i < p->in_sync_count ? p->in_sync[i] : p->eligible[i - p->in_sync_count];
 
-        if (p->replicas[r - 1].durable < end && !is_excused(&p->replicas[r - 1]))
+        if (p->replicas[sim_number(r)].durable < end &&
+            !is_excused(&p->replicas[sim_number(r)]))
             oracle_violation(
                 o, "S7",
                 "%s: %s broker %d has %" PRId64 " on disk, but %" PRId64 " are committed",
                 oracle_name(p), i < p->in_sync_count ? "in-sync" : "eligible", (int)r,
-                p->replicas[r - 1].durable, end);
+                p->replicas[sim_number(r)].durable, end);
     }
 }
 
 /* It has a leader who was neither in sync nor eligible. */
 static bool is_unclean(const struct sim_partition *p, const struct image_partition *news)
 {
-    return news->recovering && news->leader > 0 && news->leader_epoch > p->leader_epoch &&
-           !must_hold(p, news->leader);
+    return news->recovering && news->leader >= 0 &&
+           news->leader_epoch > p->leader_epoch && !must_hold(p, news->leader);
 }
 
 static void learn(struct oracle *o, struct sim_partition *p,
@@ -216,15 +217,16 @@ static void check_strong(struct oracle *o, const struct sim_partition *p, int br
 
         /* A broker that starts from a metadata snapshot opens a removed topic's log anew.
          */
-        if (p->removed && p->replicas[r - 1].durable == 0)
+        if (p->removed && p->replicas[sim_number(r)].durable == 0)
             continue;
-        if (p->replicas[r - 1].durable < watermark && !is_excused(&p->replicas[r - 1]))
+        if (p->replicas[sim_number(r)].durable < watermark &&
+            !is_excused(&p->replicas[sim_number(r)]))
             oracle_violation(o, "S7",
                              "%s: broker %d's watermark is %" PRId64
                              ", but %s broker %d has %" PRId64 " on disk",
                              oracle_name(p), broker + 1, watermark,
                              i < p->in_sync_count ? "in-sync" : "eligible", (int)r,
-                             p->replicas[r - 1].durable);
+                             p->replicas[sim_number(r)].durable);
     }
 }
 
@@ -328,7 +330,7 @@ static void follow_log(struct oracle *o, struct sim_partition *p, struct sim_bro
                        struct log *log)
 {
     struct replica *r = &p->replicas[b->number];
-    const int64_t readable = oracle_readable_start(p, b->number + 1, log);
+    const int64_t readable = oracle_readable_start(p, sim_id(b->number), log);
     struct cold_read *c;
 
     history_cut(&r->log, log_end(log));
@@ -370,7 +372,7 @@ static void compare(struct oracle *o, struct sim_partition *p, struct sim_broker
     struct replica *r = &p->replicas[b->number];
     const struct entry *e;
 
-    while (r->compared < r->watermark && counts(p, b->number + 1)) {
+    while (r->compared < r->watermark && counts(p, sim_id(b->number))) {
         int64_t end = history_end(&p->committed);
 
         if (r->compared < r->log.start)
@@ -433,13 +435,13 @@ static void watch(struct oracle *o, struct sim_partition *p, struct sim_broker *
         epoch == r->epoch && (o->amid || watermark == r->judged))
         return;
     if (r->life == b->lives && watermark < r->watermark && !p->recovering &&
-        must_hold(p, b->number + 1))
+        must_hold(p, sim_id(b->number)))
         oracle_violation(
             o, "S6", "%s: broker %d's watermark goes from %" PRId64 " back to %" PRId64,
             oracle_name(p), b->number + 1, r->watermark, watermark);
     /* A broker that starts from a metadata snapshot opens a removed topic's log anew. */
     if (r->life != 0 && r->life != b->lives && log_end(log) < r->durable && !r->torn &&
-        !p->removed && must_hold(p, b->number + 1))
+        !p->removed && must_hold(p, sim_id(b->number)))
         oracle_violation(o, "S1",
                          "%s: broker %d comes back with %" PRId64
                          " records, but had %" PRId64 " on disk",
@@ -449,7 +451,7 @@ static void watch(struct oracle *o, struct sim_partition *p, struct sim_broker *
             o, "S6", "%s: broker %d's watermark %" PRId64 " is above its disk's %" PRId64,
             oracle_name(p), b->number + 1, watermark, log_durable(log));
     if (log_end(log) < r->watermark && r->life == b->lives && !p->recovering &&
-        must_hold(p, b->number + 1))
+        must_hold(p, sim_id(b->number)))
         oracle_violation(o, "S15",
                          "%s: broker %d cuts its log at %" PRId64
                          ", below its watermark %" PRId64,
@@ -473,11 +475,11 @@ static void watch(struct oracle *o, struct sim_partition *p, struct sim_broker *
     compare(o, p, b);
     if (o->amid)
         return;
-    if (watermark > r->judged && role == ROLE_LEADER && counts(p, b->number + 1))
+    if (watermark > r->judged && role == ROLE_LEADER && counts(p, sim_id(b->number)))
         check_strong(o, p, b->number, watermark);
     r->judged = watermark;
     r->torn &= r->durable < history_end(&p->committed);
-    if (r->torn && role == ROLE_LEADER && p->leader == b->number + 1)
+    if (r->torn && role == ROLE_LEADER && p->leader == sim_id(b->number))
         oracle_violation(
             o, "S7",
             "%s: broker %d leads with %" PRId64
@@ -544,7 +546,7 @@ static void look_at_brokers(struct oracle *o, const struct image *image)
     struct uuid topic;
 
     for (int b = 0; b < (int)o->swarm->brokers; b++) {
-        const struct image_broker *ib = image_broker(image, b + 1);
+        const struct image_broker *ib = image_broker(image, sim_id(b));
 
         if (!o->wiped[b] || ib == NULL ||
             !uuid_equal(ib->directory, o->brokers[b].directory))
@@ -598,7 +600,7 @@ static void look_at(struct oracle *o, struct sim_broker *b, struct node *n, bool
                       topic_config_get(&topic->config, &n->o.config->topic_defaults,
                                        TOPIC_KEY_UNCLEAN_ELECTION) != 0);
             if (local == NULL && learned && oracle_image_is_current(n) &&
-                !image_has(ip->replicas, ip->replica_count, b->number + 1))
+                !image_has(ip->replicas, ip->replica_count, sim_id(b->number)))
                 forget_replica(&p->replicas[b->number]);
             if (local != NULL && local->log != NULL)
                 watch(o, p, b, local->log, local->role, local->leader_epoch,

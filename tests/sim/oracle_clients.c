@@ -35,7 +35,7 @@ static bool is_reading(const struct sim_partition *p)
 static bool is_safe(const struct sim_partition *p, const struct entry *e)
 {
     for (size_t i = 0; i < p->in_sync_count; i++) {
-        const struct replica *r = &p->replicas[p->in_sync[i] - 1];
+        const struct replica *r = &p->replicas[sim_number(p->in_sync[i])];
         const struct entry *copy = history_at(&r->log, e->base);
 
         if (r->durable < e->next || copy == NULL || !entry_same(copy, e))
@@ -67,8 +67,8 @@ void oracle_acked(struct oracle *o, struct uuid topic, int32_t partition, int64_
     for (int i = 0; i < BROKERS_MAX; i++)
         copies += p->replicas[i].durable > base || is_excused(&p->replicas[i]);
     for (size_t i = 0; i < p->in_sync_count; i++)
-        if (p->replicas[p->in_sync[i] - 1].durable < base + sent->count &&
-            !is_excused(&p->replicas[p->in_sync[i] - 1]))
+        if (p->replicas[sim_number(p->in_sync[i])].durable < base + sent->count &&
+            !is_excused(&p->replicas[sim_number(p->in_sync[i])]))
             oracle_violation(o, "S1",
                              "%s: %" PRId64 " is acknowledged and not on the "
                              "disk of broker %d, which is in sync",

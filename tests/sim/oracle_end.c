@@ -34,7 +34,7 @@ static bool settled(struct oracle *o, const struct topic *topic, int32_t number,
     size_t present = 0;
 
     for (size_t i = 0; i < ip->replica_count; i++)
-        present += !o->brokers[ip->replicas[i] - 1].absent;
+        present += !o->brokers[sim_number(ip->replicas[i])].absent;
 
     if (ip->leader < 0)
         return snprintf(why, 200, "L2 %s/%d has no leader", topic->name, (int)number) < 0;
@@ -46,16 +46,18 @@ static bool settled(struct oracle *o, const struct topic *topic, int32_t number,
                         topic->name, (int)number, ip->in_sync_count, present,
                         ip->eligible_count) < 0;
     for (size_t i = 0; i < ip->replica_count; i++) {
-        const struct replica *r = &p->replicas[ip->replicas[i] - 1];
+        const struct replica *r = &p->replicas[sim_number(ip->replicas[i])];
 
-        if (o->brokers[ip->replicas[i] - 1].absent)
+        if (o->brokers[sim_number(ip->replicas[i])].absent)
             continue;
-        if (r->watermark != p->replicas[ip->leader - 1].end || r->end != r->watermark)
+        if (r->watermark != p->replicas[sim_number(ip->leader)].end ||
+            r->end != r->watermark)
             return snprintf(why, 200,
                             "L3 %s/%d: broker %d has watermark %" PRId64 ", end %" PRId64
                             "; the leader %d ends at %" PRId64,
                             topic->name, (int)number, (int)ip->replicas[i], r->watermark,
-                            r->end, (int)ip->leader, p->replicas[ip->leader - 1].end) < 0;
+                            r->end, (int)ip->leader,
+                            p->replicas[sim_number(ip->leader)].end) < 0;
         if (r->reading != NULL || history_end(&r->log) < r->end)
             return snprintf(why, 200,
                             "L4 %s/%d: broker %d's log cannot be read up to its end",
@@ -92,12 +94,14 @@ static void oracle_scatter_in(struct oracle *o, const struct sim_partition *p)
     const struct history *h = &p->committed;
     size_t at = 0;
 
-    while (at < h->count && h->entries[at].base < p->replicas[p->leader - 1].start)
+    while (at < h->count &&
+           h->entries[at].base < p->replicas[sim_number(p->leader)].start)
         at++;
     for (size_t i = 0; i < p->in_sync_count; i++) {
         at += APART + o->world->event_count % 16;
         if (at < h->count)
-            rot_batch(&o->brokers[p->in_sync[i] - 1], &p->id, h->entries[at].base);
+            rot_batch(&o->brokers[sim_number(p->in_sync[i])], &p->id,
+                      h->entries[at].base);
     }
 }
 
@@ -106,7 +110,7 @@ void oracle_scatter_damage(struct oracle *o)
     const struct sim_partition *p;
 
     for (size_t i = 0; (p = map_next(&o->partitions, &i)) != NULL;)
-        if (p->topic >= 0 && !p->removed && !p->compacted && p->leader > 0 &&
+        if (p->topic >= 0 && !p->removed && !p->compacted && p->leader >= 0 &&
             p->in_sync_count > 1)
             oracle_scatter_in(o, p);
 }
@@ -140,9 +144,9 @@ void oracle_finish(struct oracle *o)
         const struct replica *leader;
         const struct entry *e;
 
-        if (p->removed || p->leader < 1 || p->compacted)
+        if (p->removed || p->leader < 0 || p->compacted)
             continue;
-        leader = &p->replicas[p->leader - 1];
+        leader = &p->replicas[sim_number(p->leader)];
         if (s->base < leader->start || s->base < leader->skipped_to) /* it was trimmed */
             continue;
         e = history_at(&leader->log, s->base);
@@ -171,7 +175,7 @@ static bool others_are_whole(const struct sim_partition *p, int32_t broker)
     for (size_t i = 0; i < p->in_sync_count; i++) {
         if (p->in_sync[i] == broker)
             continue;
-        if (is_excused(&p->replicas[p->in_sync[i] - 1]))
+        if (is_excused(&p->replicas[sim_number(p->in_sync[i])]))
             return false;
         others++;
     }
@@ -191,7 +195,7 @@ bool oracle_can_lose(const struct oracle *o, const struct sim_broker *b)
     for (size_t i = 0; (p = map_next(&o->partitions, &i)) != NULL;) {
         memcpy(topic.id, p->id.topic, sizeof topic.id);
         if (image_topic_by_id(image, topic) != NULL &&
-            !others_are_whole(p, b->number + 1))
+            !others_are_whole(p, sim_id(b->number)))
             return false;
     }
     return true;

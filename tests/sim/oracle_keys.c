@@ -129,7 +129,7 @@ void keys_read(struct replica *r, struct bytes batch)
  * with nothing that was deleted. */
 void keys_finish(struct oracle *o, const struct sim_partition *p, int32_t broker)
 {
-    const struct replica *r = &p->replicas[broker - 1];
+    const struct replica *r = &p->replicas[sim_number(broker)];
 
     for (int k = 0; k < SIM_KEYS; k++) {
         const struct key_state *want = &p->newest[k], *has = &r->newest[k];

@@ -45,7 +45,7 @@ static void forget_promises(struct oracle *o, const struct sim_partition *p, int
 
 void oracle_lose(struct oracle *o, struct sim_partition *p, int32_t leader, int32_t epoch)
 {
-    const int64_t from = agrees_until(&p->committed, &p->replicas[leader - 1]);
+    const int64_t from = agrees_until(&p->committed, &p->replicas[sim_number(leader)]);
 
     CHECK(p->loss_count < LOSSES_MAX);
     note(o->world, 0, "unclean election", leader, from, history_end(&p->committed));
@@ -108,7 +108,7 @@ int64_t oracle_readable_start(const struct sim_partition *p, int32_t broker,
     if (p->topic < 0 || !log_first_gap(log, &from, &next))
         return log_start(log);
     for (size_t i = 0; i < p->member_count; i++) {
-        const int64_t start = p->replicas[p->members[i] - 1].start;
+        const int64_t start = p->replicas[sim_number(p->members[i])].start;
 
         if (p->members[i] != broker && start < others)
             others = start;

@@ -69,7 +69,7 @@ static void print_quorum(const struct sim_broker *b)
            raft_is_saved(&q->raft) ? "" : ", not saved", (int)quorum_epoch(q),
            (int)quorum_leader(q, &at), quorum_high_watermark(q), log_start(quorum_log(q)),
            log_end(quorum_log(q)));
-    for (int32_t i = 1; i <= (int32_t)b->swarm->brokers; i++)
+    for (int32_t i = sim_id(0); i < sim_id(b->swarm->brokers); i++)
         if (quorum_is_voter(q, i))
             printf(" %d", (int)i);
     printf("\n");
@@ -285,6 +285,7 @@ static void build_cluster(struct run *r)
                                     .overwritten = run_on_overwritten,
                                     .ctx = r};
 
+    sim_first_id = !r->o->swarm.zero;
     world_init(&r->world, r->o->seed);
     r->world.until = r->o->until;
     r->world.halt = r->o->halt;
@@ -407,7 +408,7 @@ static int true_voters(const struct run *r)
 
     for (int64_t i = 0; i < r->o->swarm.brokers; i++) {
         const struct sim_broker *b = &r->brokers[i];
-        const struct raft_key key = {b->number + 1, b->directory};
+        const struct raft_key key = {sim_id(b->number), b->directory};
 
         n += voter_find(voters_newest(&q->voters), key) != NULL;
     }

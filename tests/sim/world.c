@@ -21,6 +21,8 @@ struct prng world_stream(uint64_t seed, const char *component, int number)
     return p;
 }
 
+int32_t sim_first_id = 1;
+
 void world_init(struct world *w, uint64_t seed)
 {
     memset(w, 0, sizeof *w);

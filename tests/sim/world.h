@@ -62,6 +62,20 @@ struct world {
     bool faults; /* print those of the world and the brokers' lives */
 };
 
+/* The id of the first broker: 1, or 0. Set before a world begins. */
+extern int32_t sim_first_id;
+
+/* From a broker's number, which counts from 0, to its id, and back; -1 has no number. */
+static inline int32_t sim_id(int64_t number)
+{
+    return (int32_t)number + sim_first_id;
+}
+
+static inline int sim_number(int32_t id)
+{
+    return id < 0 ? -1 : id - sim_first_id;
+}
+
 void world_init(struct world *w, uint64_t seed);
 struct prng world_stream(uint64_t seed, const char *component, int number);
 

@@ -40,7 +40,7 @@ static int32_t lane_error(const struct ask *a, int64_t *offset)
 void lane_note_replicas(struct lane *l, const struct image_partition *p)
 {
     for (int i = 0; p != NULL && i < scene_brokers(l->scene); i++)
-        if (!image_has(p->replicas, p->replica_count, i + 1))
+        if (!image_has(p->replicas, p->replica_count, sim_id(i)))
             l->assigned[i] = l->scene->cluster.world.now;
 }
 
@@ -122,9 +122,9 @@ static void lane_on_tick(struct event *e)
     s->entries[l->entry].lane = l->number;
     marker_format(l->entry, marker);
     if (l->number == GROUPS_LANE)
-        lane_commit(l, p->leader - 1, marker);
+        lane_commit(l, sim_number(p->leader), marker);
     else
-        lane_produce(l, p->leader - 1, marker);
+        lane_produce(l, sim_number(p->leader), marker);
 }
 
 void clients_start(struct scene *s)

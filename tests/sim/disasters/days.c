@@ -257,7 +257,7 @@ static void day_expect_handover(struct scene *s, int broker)
         const struct image_partition *p =
             lane_partition(node_image(controller->shards[0].node), i);
 
-        if (p->leader < 0 || p->leader == broker + 1)
+        if (p->leader < 0 || p->leader == sim_id(broker))
             scene_violation(s, "D4", "nobody has taken over lane %d", i);
     }
     sim_cluster_pass(&s->cluster, 4 * SECOND);
@@ -288,7 +288,7 @@ static void day_of_unwritable_disk(struct scene *s)
     bool has_replica = false;
 
     for (int i = 0; i < LANES; i++)
-        has_replica |= image_has(lane_partition(image, i)->replicas, 3, broker + 1);
+        has_replica |= image_has(lane_partition(image, i)->replicas, 3, sim_id(broker));
     if (has_replica && chance_one_in(&s->random, 2)) {
         note(&s->cluster.world, 0, "hang", broker + 1, 0, 0);
         simdisk_hold(b->disk, DISK_WRITE, "", UINT32_MAX);

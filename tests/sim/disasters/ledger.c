@@ -89,7 +89,7 @@ static bool ledger_is_on_replica(const struct scene *s, const struct image *imag
     const struct image_partition *p = lane_partition(image, GROUPS_LANE);
 
     for (size_t i = 0; i < p->replica_count; i++)
-        if (survey->on_disk[p->replicas[i] - 1][entry] & IN_LOG)
+        if (survey->on_disk[sim_number(p->replicas[i])][entry] & IN_LOG)
             return true;
     return s->entries[entry].lane != GROUPS_LANE;
 }
@@ -107,7 +107,7 @@ void ledger_note_recovery(struct scene *s, int source)
 static bool ledger_is_before_start(const struct scene *s, int32_t leader,
                                    const struct entry *e)
 {
-    const struct sim_broker *b = &s->cluster.brokers[leader - 1];
+    const struct sim_broker *b = &s->cluster.brokers[sim_number(leader)];
 
     for (int64_t i = 0; e->lane < PARTITIONS && i < s->cluster.swarm.shards; i++) {
         const struct partition *p =
@@ -129,12 +129,12 @@ void ledger_check_served(struct scene *s)
     for (size_t i = 0; i < s->entry_count; i++) {
         struct entry *e = &s->entries[i];
         const int32_t leader = e->lane == METADATA_LANE
-                                   ? controller->number + 1
+                                   ? sim_id(controller->number)
                                    : lane_partition(image, e->lane)->leader;
 
         if (e->acked == 0)
             continue;
-        if (survey->on_disk[leader - 1][i] & IN_LOG) {
+        if (survey->on_disk[sim_number(leader)][i] & IN_LOG) {
             if (ledger_is_before_start(s, leader, e))
                 ledger_fail(s, "D1", i, "was deleted by an earlier trim");
             continue;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * leat-disasters FIRST..LAST [--log faults|full] [--plant Mn]: each seed in a process of
- * its own. The exit status is 1 if one of them violates an invariant. */
+ * leat-disasters FIRST..LAST [--log faults|full] [--first-id 0] [--plant Mn]: each seed
+ * in a process of its own. The exit status is 1 if one of them violates an invariant. */
 #include "tests/sim/disasters/scene.h"
 
 #include "broker/core/metadata/image.h"
@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 static const char *log_mode = "";
+static bool has_broker_zero;
 
 static void scene_print_ids(const char *name, const int32_t *ids, size_t count)
 {
@@ -68,7 +69,8 @@ static void scene_print_log(void *ctx, struct sim_broker *b, int level, const ch
 static _Noreturn void scene_run_seed(uint64_t seed)
 {
     struct scene *s = must_zalloc(sizeof *s);
-    struct swarm swarm = {.replication = 3, .patience = 1, .calm = 1};
+    struct swarm swarm = {
+        .replication = 3, .patience = 1, .calm = 1, .zero = has_broker_zero};
 
     s->seed = seed;
     s->random = world_stream(seed, "disasters", 0);
@@ -93,6 +95,10 @@ static bool main_take_option(const char *name, const char *value)
         log_mode = value;
         return true;
     }
+    if (strcmp(name, "--first-id") == 0) {
+        has_broker_zero = strcmp(value, "0") == 0;
+        return has_broker_zero || strcmp(value, "1") == 0;
+    }
 #ifdef LEAT_PLANTS
     if (strcmp(name, "--plant") == 0) {
         plant_chosen = (int)strtol(value + 1, NULL, 10);
@@ -111,7 +117,8 @@ int main(int argc, char **argv)
     for (int i = 2; is_valid && i < argc; i += 2)
         is_valid = main_take_option(argv[i], argv[i + 1]);
     if (!is_valid) {
-        fputs("usage: leat-disasters FIRST..LAST [--log faults|full] [--plant Mn]\n",
+        fputs("usage: leat-disasters FIRST..LAST [--log faults|full] [--first-id 0] "
+              "[--plant Mn]\n",
               stderr);
         return 2;
     }

@@ -5,6 +5,7 @@
 #include "broker/core/quorum/quorum_inner.h"
 #include "broker/core/recovery/recovery.h"
 #include "proto/base/check.h"
+#include "proto/rpc/optional_id.h"
 #include "tools/leat/balance_plan.h"
 
 static const struct quorum *operator_quorum(const struct sim_broker *b)
@@ -30,8 +31,9 @@ struct sim_broker *operator_find_controller(struct scene *s)
 static bool operator_sees_all_voters(const struct scene *s, const struct image *image)
 {
     for (size_t i = 0; i < image->voter_count; i++)
-        if (!uuid_equal(image->voters[i].directory,
-                        s->cluster.brokers[image->voters[i].node_id - 1].directory))
+        if (!uuid_equal(
+                image->voters[i].directory,
+                s->cluster.brokers[sim_number(image->voters[i].node_id)].directory))
             return false;
     return (int64_t)image->voter_count == s->cluster.swarm.voters;
 }
@@ -48,7 +50,7 @@ static bool operator_sees_health(struct scene *s)
         const struct sim_broker *b = &s->cluster.brokers[i];
 
         if (b->life != BROKER_UP || !b->shards[0].node->view.knows ||
-            !image_is_active(image, i + 1))
+            !image_is_active(image, sim_id(i)))
             return false;
     }
     for (int lane = 0; lane < LANES; lane++) {
@@ -157,7 +159,7 @@ static void operator_move(struct scene *s, int first)
     int32_t replicas[3];
 
     for (int i = 0; i < 3; i++)
-        replicas[i] = (first + i) % scene_brokers(s) + 1;
+        replicas[i] = sim_id((first + i) % scene_brokers(s));
     m.topic = (char *)"t";
     m.partition = (int32_t)prng_below(&s->random, PARTITIONS);
     m.replicas = replicas;
@@ -181,7 +183,7 @@ static void operator_balance(struct scene *s)
     if (controller == NULL)
         return;
     for (int i = 0; i < scene_brokers(s); i++)
-        brokers[i] = (struct balance_broker){i + 1, ""};
+        brokers[i] = (struct balance_broker){sim_id(i), ""};
     for (int i = 0; i < PARTITIONS; i++) {
         plan[i].replicas = replicas[i];
         plan[i].count = reassign_target(
@@ -237,7 +239,8 @@ void operator_change_something(struct scene *s)
         operator_balance(s);
         break;
     default:
-        operator_alter_broker(s, broker + 1, LEAT__ALTER_BROKER_REQUEST__ACTION__DRAIN);
+        operator_alter_broker(s, sim_id(broker),
+                              LEAT__ALTER_BROKER_REQUEST__ACTION__DRAIN);
         break;
     }
 }
@@ -245,7 +248,7 @@ void operator_change_something(struct scene *s)
 void operator_undrain(struct scene *s)
 {
     for (int i = 0; i < scene_brokers(s); i++)
-        operator_alter_broker(s, i + 1, LEAT__ALTER_BROKER_REQUEST__ACTION__UNDRAIN);
+        operator_alter_broker(s, sim_id(i), LEAT__ALTER_BROKER_REQUEST__ACTION__UNDRAIN);
 }
 
 /* ---- docs/lost-quorum.md -------------------------------------------------------------
@@ -256,7 +259,7 @@ static struct recovery_directory operator_directory(struct scene *s, int broker)
     struct sim_broker *b = &s->cluster.brokers[broker];
 
     return (struct recovery_directory){.disk = simdisk_disk(b->disk),
-                                       .node_id = broker + 1,
+                                       .node_id = sim_id(broker),
                                        .id = b->directory,
                                        .format = b->format > 0 ? b->format : 1,
                                        .seed = prng_next(&s->random),
@@ -307,7 +310,7 @@ static void operator_rebuild_quorum(struct scene *s)
     r = operator_choose_survivor(s, &chosen);
     for (int i = 0; i < scene_brokers(s); i++)
         if (!s->is_damaged[i] && i != chosen)
-            others[count++] = i + 1;
+            others[count++] = sim_id(i);
     ledger_note_recovery(s, chosen);
     note(&s->cluster.world, 0, "recover", chosen + 1, 0, 0);
     if (recovery_rebuild(r, (struct recovery_survivors){others, count}, prefix, why))
@@ -366,8 +369,10 @@ void operator_repair(struct scene *s)
         if (operator_sees_conflict(s, i))
             operator_join(s, i, has_diverged);
     sim_cluster_pass(&s->cluster, 3 * SECOND);
-    for (add.add = 1; add.add <= s->cluster.swarm.voters; add.add++)
+    for (int i = 0; i < s->cluster.swarm.voters; i++) {
+        add.add = optional_id_encode(sim_id(i));
         operator_ask(s, RPC_ALTER_QUORUM, &add.base);
+    }
     elect.kind = LEAT__ELECT_LEADERS_REQUEST__KIND__UNCLEAN;
     operator_ask(s, RPC_ELECT_LEADERS, &elect.base);
     operator_undrain(s);
