@@ -29,6 +29,7 @@ foreach name, how : {
   'audit_log': [['system', 'threads'], 1],
   'backup': [['cluster'], 2],
   'bad_frames': [['system', 'threads'], 1],
+  'broker_zero': [['cluster'], 1],
   'churn': [['system', 'threads'], 1],
   'cli': [['system', 'threads'], 2],
   'client_certificates': [['system'], 1],
