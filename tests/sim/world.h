@@ -65,7 +65,7 @@ struct world {
 /* The id of the first broker: 1, or 0. Set before a world begins. */
 extern int32_t sim_first_id;
 
-/* From a broker's number, which counts from 0, to its id, and back; -1 has no number. */
+/* From a broker's number, which counts from 0, to its id, and back; none is negative. */
 static inline int32_t sim_id(int64_t number)
 {
     return (int32_t)number + sim_first_id;
@@ -73,7 +73,7 @@ static inline int32_t sim_id(int64_t number)
 
 static inline int sim_number(int32_t id)
 {
-    return id < 0 ? -1 : id - sim_first_id;
+    return id - sim_first_id;
 }
 
 void world_init(struct world *w, uint64_t seed);
