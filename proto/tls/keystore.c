@@ -217,10 +217,11 @@ static enum status keystore_refuse_unset(const struct source *unset,
 
 /* Also the key, if the file is PKCS#12 and has one. */
 static enum status keystore_read_chain(struct keystore *k, struct source *chain,
-                                       char why[static TLS_WHY])
+                                       bool *has_pem_key, char why[static TLS_WHY])
 {
     enum status st = source_read(chain, why);
 
+    *has_pem_key = !st && source_holds(chain, "PRIVATE KEY-----");
     if (!st)
         st = certificates_of(chain, &k->chain, &k->key, why);
     if (!st && k->key != NULL)
@@ -237,13 +238,14 @@ static enum status read_own(struct keystore *k, const struct tls_settings *s,
                            .password_name = "ssl.key.password",
                            .password = s->key_password};
     struct source key = chain;
+    bool has_pem_key;
     enum status st;
 
     key.name = "ssl.keystore.key";
     key.value = s->key;
     if (!is_set(s->chain))
         return keystore_refuse_unset(&chain, &key, why);
-    st = keystore_read_chain(k, &chain, why);
+    st = keystore_read_chain(k, &chain, &has_pem_key, why);
     if (st)
         return st;
     if (is_set(s->key)) {
@@ -252,6 +254,9 @@ static enum status read_own(struct keystore *k, const struct tls_settings *s,
         st = key_of(&key, &k->key, why);
     } else if (k->key != NULL) {
         key = chain;
+    } else if (has_pem_key) {
+        key = chain;
+        st = key_of(&key, &k->key, why);
     } else {
         st = keystore_refuse_unset(&key, &chain, why);
     }

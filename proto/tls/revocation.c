@@ -3,6 +3,7 @@
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <string.h>
 
 /* Takes `list` over. */
 static enum status revocation_add(STACK_OF(X509_CRL) * *lists, X509_CRL *list)
@@ -18,29 +19,62 @@ static enum status revocation_add(STACK_OF(X509_CRL) * *lists, X509_CRL *list)
     return STATUS_OK;
 }
 
+/* A SEQUENCE with a long length, which no text holds. */
+static bool revocation_is_der(const uint8_t *at, size_t len)
+{
+    return len >= 2 && at[0] == 0x30 && at[1] >= 0x81 && at[1] <= 0x84;
+}
+
+static bool revocation_is_pem(const uint8_t *at, size_t len)
+{
+    static const char begin[] = "-----BEGIN X509 CRL-----";
+
+    return len >= sizeof begin - 1 && memcmp(at, begin, sizeof begin - 1) == 0;
+}
+
+/* Reads the list that begins at `*at`, and moves past it. NULL if it is damaged. */
+static X509_CRL *revocation_read_pem(const uint8_t **at, const uint8_t *end)
+{
+    BIO *in = BIO_new_mem_buf(*at, (int)(end - *at));
+    X509_CRL *list = in != NULL ? PEM_read_bio_X509_CRL(in, NULL, NULL, NULL) : NULL;
+
+    if (list != NULL)
+        *at = end - BIO_ctrl_pending(in);
+    BIO_free(in);
+    return list;
+}
+
+/* Files are joined with `cat`, so PEM and DER may follow each other in any order. */
 enum status revocation_read(const struct source *s, STACK_OF(X509_CRL) * *lists,
                             char why[static TLS_WHY])
 {
-    BIO *in = source_open(s);
+    const uint8_t *at = s->data.data, *end = at;
     enum status st = STATUS_OK;
-    X509_CRL *list;
     int count = 0;
 
-    if (in == NULL)
-        return STATUS_NO_MEMORY;
-    ERR_clear_error();
-    if (s->format == SOURCE_DER_CRL) {
-        list = d2i_X509_CRL_bio(in, NULL);
-        st = list != NULL ? revocation_add(lists, list) : STATUS_NO_MEMORY;
-    } else if (s->format == SOURCE_PEM) {
-        for (; !st && (list = PEM_read_bio_X509_CRL(in, NULL, NULL, NULL)) != NULL;
-             count++)
+    if (s->data.len > 0 && (s->format == SOURCE_PEM || s->format == SOURCE_DER_CRL))
+        end += s->data.len;
+    while (!st && at != end) {
+        const size_t len = (size_t)(end - at);
+        const bool is_der = revocation_is_der(at, len);
+        X509_CRL *list;
+
+        if (!is_der && !revocation_is_pem(at, len)) {
+            at++;
+            continue;
+        }
+        count++;
+        list =
+            is_der ? d2i_X509_CRL(NULL, &at, (long)len) : revocation_read_pem(&at, end);
+        if (list != NULL)
             st = revocation_add(lists, list);
-        if (!st && !source_pem_has_ended())
+        else if (is_der && source_holds(s, "-----BEGIN CERTIFICATE-----"))
+            at++; /* a truststore may hold other binary data */
+        else
             st = source_refuse(s, why, "is damaged: revocation list %d cannot be read",
-                               count + 1);
+                               count);
     }
-    BIO_free(in);
+    ERR_clear_error();
     return st;
 }
 

@@ -72,6 +72,8 @@ START_TEST(good_settings_make_a_context)
                      "");
     ck_assert_str_eq(SAID(TLS_CLIENT, .trust = root->certificate), "");
     ck_assert_str_eq(SAID(TLS_CLIENT, .chain = "", .key = ""), "");
+    ck_assert_str_eq(SAID(TLS_SERVER, .chain = joined(other->key, other->certificate)),
+                     "");
 }
 END_TEST
 

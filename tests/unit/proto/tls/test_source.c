@@ -3,6 +3,7 @@
  * Certificates and keys in formats other than PEM, and keys in the wrong place. */
 #include "proto/tls/context.h"
 #include "proto/tls/setting_value.h"
+#include "proto/tls/inner.h"
 #include "tests/support/identity.h"
 #include "tests/support/suite.h"
 
@@ -186,6 +187,27 @@ START_TEST(pasted_keys_are_not_shown)
 }
 END_TEST
 
+START_TEST(revocation_lists_of_either_format_follow_each_other)
+{
+    int (*const put[])(FILE *, const X509_CRL *) = {PEM_write_X509_CRL, i2d_X509_CRL_fp};
+    char *pem = identity_crl(root, middle, IDENTITY_NOW + DAY_S);
+    BIO *in = BIO_new_mem_buf(pem, -1);
+    X509_CRL *list = PEM_read_bio_X509_CRL(in, NULL, NULL, NULL);
+    struct tls_settings settings = {.trust = root->certificate, .crl = path};
+    struct tls_context *c;
+
+    WRITE_FILE(put[_i % 2](f, list) && put[_i / 2](f, list));
+    ck_assert(!tls_context_new(&c, TLS_CLIENT, &settings, IDENTITY_NOW * 1000LL, why));
+    ck_assert_int_eq(sk_X509_CRL_num(c->crls), 2);
+    tls_context_unref(c);
+    WRITE_FILE(put[_i % 2](f, list) && fputs("\x30\x82\x01", f) >= 0);
+    SAYS("revocation list 2 cannot be read", .crl = path);
+    X509_CRL_free(list);
+    BIO_free(in);
+    free(pem);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, set_up, tear_down);
@@ -195,4 +217,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, other_formats_are_named_with_their_conversion);
     tcase_add_test(tc, revocation_lists_are_pem_or_der);
     tcase_add_test(tc, pasted_keys_are_not_shown);
+    tcase_add_loop_test(tc, revocation_lists_of_either_format_follow_each_other, 0, 4);
 }
