@@ -13,6 +13,7 @@
 #include "broker/io/small_file.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -220,8 +221,25 @@ static bool preflight_check_security(const struct config *config)
     return valid;
 }
 
+/* Permissions are not tested: the broker may run as another user. A start creates the
+ * data directory first. */
+static bool preflight_check_audit_file(const struct config *config)
+{
+    const char *path = config_text(config, CONFIG_AUDIT_FILE);
+    const char *slash = strrchr(path, '/');
+    char directory[PATH_MAX];
+
+    if (slash == NULL || slash == path)
+        return true;
+    snprintf(directory, sizeof directory, "%.*s", (int)(slash - path), path);
+    return access(directory, F_OK) == 0 || errno == EACCES ||
+           strcmp(directory, config_text(config, CONFIG_DATA)) == 0 ||
+           preflight_refuse(CONFIG_AUDIT_FILE,
+                            "the directory of audit.log.file does not exist");
+}
+
 bool preflight_check_machine(const struct config *config)
 {
     return preflight_check_identity(config) && preflight_check_security(config) &&
-           preflight_check_hosts(config);
+           preflight_check_audit_file(config) && preflight_check_hosts(config);
 }

@@ -256,6 +256,7 @@ class Check(SystemTest):
         for args, words in (
                 (["--cluster.secret.file", absent], absent),
                 (["--first.users.file", absent], absent),
+                (["--audit.log.file", absent + "/audit.log"], "audit.log.file"),
                 (["--tls", "required", "--ssl.keystore.certificate.chain", absent,
                   "--ssl.keystore.key", absent], "ssl.keystore"),
                 (["--login", "OAUTHBEARER"], "sasl.oauthbearer")):

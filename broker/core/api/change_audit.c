@@ -311,6 +311,21 @@ static void change_audit_offset_delete(struct request *r,
                           q->topics[i]->topic);
 }
 
+static void change_audit_reset(struct request *r, const Leat__GroupResetRequest *q)
+{
+    const ProtobufCEnumValue *target = protobuf_c_enum_descriptor_get_value(
+        &leat__group_reset_request__target__descriptor, (int)q->target);
+
+    change_audit_item(r, "reset the offsets of group %.256s: target %s, value %" PRId64,
+                      q->group, target != NULL ? target->name : "unknown", q->value);
+    for (size_t i = 0; i < q->n_topics; i++)
+        change_audit_item(r, "reset group %.256s in topic %.256s", q->group,
+                          q->topics[i]->topic);
+    for (size_t i = 0; i < q->n_offsets; i++)
+        change_audit_item(r, "reset group %.256s to %zu given offsets in topic %.256s",
+                          q->group, q->offsets[i]->n_partitions, q->offsets[i]->name);
+}
+
 static bool change_audit_is_dry_run(const ProtobufCMessage *m)
 {
     const ProtobufCFieldDescriptor *f =
@@ -350,10 +365,7 @@ void change_audit_begin(struct request *r)
         change_audit_item(r, "delete group %.256s",
                           REQUEST_AS(Leat__GroupDeleteRequest, r)->group);
         break;
-    case RPC_GROUP_RESET:
-        change_audit_item(r, "reset the offsets of group %.256s",
-                          REQUEST_AS(Leat__GroupResetRequest, r)->group);
-        break;
+    case RPC_GROUP_RESET: change_audit_reset(r, q); break;
     default: break; /* test_audit.c fails for a request that needs a right to change */
     }
 }
