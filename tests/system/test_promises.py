@@ -67,6 +67,11 @@ class Promises(SystemTest):
                   or peer.kafka_answer()[-2:] == b"\0\0")
         read = broker.leat("consume", "t", "-g", "g", "-O", "latest", "-c", "1")
         self.assertEqual(read.stdout, "b\n")
+        self.leat(broker, "topic", "trim", "t", "--before", "3", "-y")
+        self.leat(broker, "produce", "t", input="d\n")
+        read = broker.leat("consume", "t", "-g", "g", "-c", "1")
+        self.assertEqual(read.stdout, "d\n")
+        self.assertIn("offset 2 is before the start of the log", read.stderr)
 
     def test_question_behind_a_commit_sees_it(self):
         broker = self.broker()

@@ -93,7 +93,8 @@ static int offsets_file_read_line(const struct output *o, const char *path,
     else if (*start == '#' || *start == '\0')
         return EXIT_DONE;
     else if (!offsets_file_parse_row(start, &partition, &offset))
-        problem = "write topic, partition, offset, as in: orders 0 1200";
+        problem = "write topic, partition, offset, as in: orders 0 1200; the file has no "
+                  "header line, quotes or empty cells";
     if (problem != NULL)
         return fail(o, EXIT_USAGE, "%s:%llu: %s", path, (unsigned long long)number,
                     problem);

@@ -146,7 +146,9 @@ void reach_hear(int level, const char *message, void *reach)
         return;
     pthread_mutex_lock(&r->lock);
     snprintf(r->cause, sizeof r->cause, "%s", message);
-    if (!r->watching && (level == ERROR || !r->output->quiet))
+    /* Failed connections are reported by the watcher; skipped records never are. */
+    if ((!r->watching || strstr(message, "auto.offset.reset") != NULL) &&
+        (level == ERROR || !r->output->quiet))
         print_error("libleat: %s", message);
     pthread_mutex_unlock(&r->lock);
 }
