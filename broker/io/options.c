@@ -464,7 +464,7 @@ void options_print_config(const struct config *c, FILE *out)
     for (unsigned origin = CONFIG_FROM_DYNAMIC + 1; origin-- > 0;) {
         bool first = true;
 
-        for (unsigned i = 0; i < CONFIG_COUNT + TOPIC_KEY_COUNT; i++) {
+        for (unsigned i = 0; i < (unsigned)CONFIG_COUNT + TOPIC_KEY_COUNT; i++) {
             bool topic = i >= CONFIG_COUNT;
             enum config_key key = (enum config_key)(topic ? 0 : i);
             enum topic_key topic_key = (enum topic_key)(topic ? i - CONFIG_COUNT : 0);

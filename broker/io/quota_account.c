@@ -73,7 +73,7 @@ static void quota_accounts_expire(struct quotas *q, int64_t now_ms)
             return;
         TAILQ_REMOVE(&q->idle, a, link);
         quota_refill(&a->bucket, a->bucket.rate, now_ms);
-        if (too_many || (a->bucket.balance >= a->bucket.rate * QUOTA_BURST_S &&
+        if (too_many || (a->bucket.balance >= a->bucket.rate * (double)QUOTA_BURST_S &&
                          now_ms >= a->report_ms)) {
             q->idle_count--;
             map_remove(&q->accounts, a->name);

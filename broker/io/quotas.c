@@ -465,8 +465,8 @@ static size_t quota_fetch_budget(struct quota_client *q, size_t most)
         return most;
     bytes = quota_account_charge(share, 0, quota_now_ms(q));
     bytes = (bytes > 0 ? bytes : 0) + (double)q->fetch_reserved;
-    if (bytes < share.rate / FETCHES_PER_S)
-        bytes = share.rate / FETCHES_PER_S;
+    if (bytes < share.rate / (double)FETCHES_PER_S)
+        bytes = share.rate / (double)FETCHES_PER_S;
     if (bytes >= (double)most)
         return most;
     return bytes >= 1 ? (size_t)bytes : 1;
@@ -653,7 +653,8 @@ void quotas_work_ends(struct connection *c, int64_t began_ns)
 {
     if (began_ns > 0 && c->quota->limits[QUOTA_TIME].account != NULL)
         quota_account_charge(c->quota->limits[QUOTA_TIME],
-                             (double)(quota_clock_ns() - began_ns) / NS_PER_PERCENT,
+                             (double)(quota_clock_ns() - began_ns) /
+                                 (double)NS_PER_PERCENT,
                              c->set->now.mono_ms);
 }
 

@@ -98,10 +98,11 @@ static void measure(const char *what, const struct acl_table *t)
             allowed += acl_check(t, &questions[i].client, questions[i].operation,
                                  ACL_TOPIC, questions[i].name)
                            .is_allowed;
-        took = (now_ns() - start) / CHECKS;
+        took = (now_ns() - start) / (double)CHECKS;
         best = took < best ? took : best;
     }
-    printf("%-28s %6.1f ns   %3.0f %% allowed\n", what, best, 100.0 * allowed / CHECKS);
+    printf("%-28s %6.1f ns   %3.0f %% allowed\n", what, best,
+           100.0 * allowed / (double)CHECKS);
 }
 
 int main(int argc, char **argv)

@@ -123,8 +123,8 @@ static void bench_run(struct bench *b)
     }
     CHECK(b->report.status == STATUS_OK);
     printf("cpu_s %.3f wall_s %.3f ticks %u mib_before %.1f mib_after %.1f\n", cpu_s,
-           wall_s, ticks, (double)b->report.bytes_before / MIB,
-           (double)b->report.bytes_after / MIB);
+           wall_s, ticks, (double)b->report.bytes_before / (double)MIB,
+           (double)b->report.bytes_after / (double)MIB);
 }
 
 int main(int argc, char **argv)

@@ -115,7 +115,7 @@ static void measure_bytes(void)
         out_s += between - from;
     }
     printf("%-10s encrypt %5.2f GB/s   decrypt %5.2f GB/s\n", tls_version(ends[0]),
-           (double)PIECE * PIECES / out_s / 1e9, (double)PIECE * PIECES / in_s / 1e9);
+           (double)(PIECE * PIECES) / out_s / 1e9, (double)(PIECE * PIECES) / in_s / 1e9);
     tls_free(ends[0]);
     tls_free(ends[1]);
 }
@@ -131,7 +131,8 @@ static void measure_handshakes(void)
         tls_free(ends[0]);
         tls_free(ends[1]);
     }
-    printf("handshake  %.0f us for both sides\n", (now_s() - from) / HANDSHAKES * 1e6);
+    printf("handshake  %.0f us for both sides\n",
+           (now_s() - from) / (double)HANDSHAKES * 1e6);
 }
 
 static void tell_memory(const char *when, const struct tls *t, size_t before)

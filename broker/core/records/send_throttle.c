@@ -72,7 +72,8 @@ void send_throttle_admit(struct node *n, int32_t follower, struct fetch_part *pa
         t->rate = part->send_rate;
     }
     part->is_throttled = t->paid_us > now_us;
-    credit_bytes = (double)(now_us - t->paid_us) * (double)part->send_rate / US_PER_S;
+    credit_bytes =
+        (double)(now_us - t->paid_us) * (double)part->send_rate / (double)US_PER_S;
     if (!part->is_throttled && credit_bytes < (double)part->bytes_max)
         part->bytes_max = (size_t)credit_bytes + 1; /* the first batch is read whole */
 }

@@ -236,14 +236,14 @@ bool quota_find(const struct quota_table *t, const struct quota_who *connection,
 
 void quota_refill(struct quota_bucket *b, double rate, int64_t now_ms)
 {
-    const double burst = rate * QUOTA_BURST_S;
+    const double burst = rate * (double)QUOTA_BURST_S;
 
     if (!b->is_started) {
         *b = (struct quota_bucket){burst, rate, now_ms, true};
         return;
     }
     if (now_ms > b->refilled_ms) {
-        b->balance += b->rate * ((double)(now_ms - b->refilled_ms) / MS_PER_S);
+        b->balance += b->rate * ((double)(now_ms - b->refilled_ms) / (double)MS_PER_S);
         b->refilled_ms = now_ms;
     }
     b->rate = rate;
@@ -259,15 +259,15 @@ static int64_t quota_covered_in_ms(const struct quota_bucket *b, double amount)
         return QUOTA_DELAY_MAX_MS;
     if (b->balance >= amount)
         return 0;
-    ms = (amount - b->balance) * MS_PER_S / b->rate; /* may be infinite */
-    if (ms >= QUOTA_DELAY_MAX_MS)
+    ms = (amount - b->balance) * (double)MS_PER_S / b->rate; /* may be infinite */
+    if (ms >= (double)QUOTA_DELAY_MAX_MS)
         return QUOTA_DELAY_MAX_MS;
     return (int64_t)ms + ((double)(int64_t)ms < ms);
 }
 
 int64_t quota_delay_ms(const struct quota_bucket *b, double amount, int64_t patience_ms)
 {
-    const double burst = b->rate * QUOTA_BURST_S;
+    const double burst = b->rate * (double)QUOTA_BURST_S;
     const int64_t whole_ms = quota_covered_in_ms(b, amount);
     const int64_t least_ms = amount > burst ? quota_covered_in_ms(b, burst) : whole_ms;
 

@@ -182,7 +182,7 @@ const char *config_nearest(struct bytes key, const char **hint)
     *hint = scale > 1 ? " with a unit (168h)" : "";
     if (nearest != NULL)
         return nearest;
-    for (unsigned i = 0; i < CONFIG_COUNT + TOPIC_KEY_COUNT; i++) {
+    for (unsigned i = 0; i < (unsigned)CONFIG_COUNT + TOPIC_KEY_COUNT; i++) {
         const char *name = i < CONFIG_COUNT
                                ? rows[i].name
                                : topic_key_row((enum topic_key)(i - CONFIG_COUNT))->name;

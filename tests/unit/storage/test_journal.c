@@ -186,7 +186,7 @@ START_TEST(flushed_groups_need_no_memory_but_their_files)
 
     begin(&s, 13);
     ck_assert_int_eq(journal_scene_boot(&s), STATUS_OK);
-    for (int n = 0; journal_has_room(s.journal); n++) {
+    while (journal_has_room(s.journal)) {
         journal_scene_append(&s, NULL);
         journal_scene_settle(&s);
     }

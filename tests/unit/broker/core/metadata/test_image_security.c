@@ -34,7 +34,7 @@ static enum status put_keys(const char *user, int32_t hash, size_t digest, bool 
 {
     Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
     Leat__Metadata__UserKeys k = LEAT__METADATA__USER_KEYS__INIT;
-    uint8_t salt[16] = "sixteen bytes ..", key[64] = {7};
+    uint8_t salt[16] = "a salt", key[64] = {7};
 
     k.user = (char *)(uintptr_t)user;
     k.hash = hash;
