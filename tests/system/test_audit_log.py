@@ -56,6 +56,20 @@ class AuditLog(SystemTest):
         self.assertEqual(broker.stop(), 0)
         self.assertEqual(len(broker.events("denied")), 2 * 1001)
 
+    def test_a_reset_names_its_target_and_first_topics(self):
+        broker = self.broker()
+        topics = [f"t{number}" for number in range(1001)]
+        broker.leat("topic", "create", *topics, "-p", "1")
+        offsets = pathlib.Path(self.directory) / "offsets"
+        offsets.write_text("".join(f"{topic} 0 0\n" for topic in topics))
+        done = broker.leat("group", "reset", "g", "--file", offsets, "-y", cwd=self.directory)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(broker.stop(), 0)
+        said = [event["message"] for event in broker.events("change_requested")
+                if event["request"] == "group_reset"]
+        self.assertRegex(said[0], r"reset the offsets of group g: target EXPLICIT")
+        self.assertEqual(len(said), 1001)
+
     def test_lines_that_the_disk_refuses_are_reported(self):
         cluster = self.start("/dev/full")
         cluster.ask("topic", "create", "orders")

@@ -318,10 +318,10 @@ static void change_audit_reset(struct request *r, const Leat__GroupResetRequest 
 
     change_audit_item(r, "reset the offsets of group %.256s: target %s, value %" PRId64,
                       q->group, target != NULL ? target->name : "unknown", q->value);
-    for (size_t i = 0; i < q->n_topics; i++)
+    for (size_t i = 0; i < q->n_topics && i < AUDIT_ITEMS_MAX; i++)
         change_audit_item(r, "reset group %.256s in topic %.256s", q->group,
                           q->topics[i]->topic);
-    for (size_t i = 0; i < q->n_offsets; i++)
+    for (size_t i = 0; i < q->n_offsets && i < AUDIT_ITEMS_MAX; i++)
         change_audit_item(r, "reset group %.256s to %zu given offsets in topic %.256s",
                           q->group, q->offsets[i]->n_partitions, q->offsets[i]->name);
 }

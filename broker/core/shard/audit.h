@@ -8,6 +8,8 @@
 #include "broker/core/shard/request.h"
 
 enum { AUDIT_NAME_MAX = 256 }; /* bytes of a name that a client chose, in one line */
+/* Lines for the items of one request that a client with few rights can make long. */
+enum { AUDIT_ITEMS_MAX = 1000 };
 
 /* Valid during the call that receives it. */
 struct audit_line {

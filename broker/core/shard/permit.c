@@ -7,9 +7,6 @@
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
 
-/* Of one request, which needs no right to name hundreds of thousands of topics. */
-enum { DENIAL_LINES_MAX = 1000 };
-
 static enum acl_mode mode_of(const struct request *r)
 {
     return r->who == NULL ? ACL_MODE_OFF
@@ -55,14 +52,14 @@ static void write_denial(struct request *r, const struct permit_question *q,
     const uint32_t before = __atomic_fetch_add(&whole->denials, 1, __ATOMIC_RELAXED);
 
     metric_add(r->node->o.metrics, METRIC_DENIED, 1);
-    if (before < DENIAL_LINES_MAX)
+    if (before < AUDIT_ITEMS_MAX)
         write_line(r, q, a, event, is_enforced ? "may not" : "would not be allowed to");
-    else if (before == DENIAL_LINES_MAX)
+    else if (before == AUDIT_ITEMS_MAX)
         audit_write(
             r, LOG_LEVEL_WARN, event, q->request,
             "lacks the right for more than %d items of one request; the others are "
             "only counted in leat_requests_denied_total",
-            DENIAL_LINES_MAX);
+            AUDIT_ITEMS_MAX);
 }
 
 static bool is_change(const struct need *need)
