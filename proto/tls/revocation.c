@@ -25,21 +25,31 @@ static bool revocation_is_der(const uint8_t *at, size_t len)
     return len >= 2 && at[0] == 0x30 && at[1] >= 0x81 && at[1] <= 0x84;
 }
 
-static bool revocation_is_pem(const uint8_t *at, size_t len)
+static bool revocation_is_at(const uint8_t *at, const uint8_t *end, const char *text)
 {
-    static const char begin[] = "-----BEGIN X509 CRL-----";
+    return (size_t)(end - at) >= strlen(text) && memcmp(at, text, strlen(text)) == 0;
+}
 
-    return len >= sizeof begin - 1 && memcmp(at, begin, sizeof begin - 1) == 0;
+/* A truststore may hold certificates in DER, which are not used. */
+static bool revocation_skip_certificate(const uint8_t **at, const uint8_t *end)
+{
+    X509 *certificate = d2i_X509(NULL, at, end - *at);
+
+    X509_free(certificate);
+    return certificate != NULL;
 }
 
 /* Reads the list that begins at `*at`, and moves past it. NULL if it is damaged. */
 static X509_CRL *revocation_read_pem(const uint8_t **at, const uint8_t *end)
 {
-    BIO *in = BIO_new_mem_buf(*at, (int)(end - *at));
+    /* OpenSSL would pass over a damaged first line, and return the next list. */
+    const uint8_t *next = memmem(*at + 1, (size_t)(end - *at - 1), "-----BEGIN ", 11);
+    const uint8_t *stop = next != NULL ? next : end;
+    BIO *in = BIO_new_mem_buf(*at, (int)(stop - *at));
     X509_CRL *list = in != NULL ? PEM_read_bio_X509_CRL(in, NULL, NULL, NULL) : NULL;
 
     if (list != NULL)
-        *at = end - BIO_ctrl_pending(in);
+        *at = stop - BIO_ctrl_pending(in);
     BIO_free(in);
     return list;
 }
@@ -59,19 +69,25 @@ enum status revocation_read(const struct source *s, STACK_OF(X509_CRL) * *lists,
         const bool is_der = revocation_is_der(at, len);
         X509_CRL *list;
 
-        if (!is_der && !revocation_is_pem(at, len)) {
+        if (!is_der && !revocation_is_at(at, end, "-----BEGIN X509 CRL-----")) {
             at++;
             continue;
         }
+        if (is_der && revocation_skip_certificate(&at, end))
+            continue;
         count++;
         list =
             is_der ? d2i_X509_CRL(NULL, &at, (long)len) : revocation_read_pem(&at, end);
         if (list != NULL)
             st = revocation_add(lists, list);
-        else if (is_der && source_holds(s, "-----BEGIN CERTIFICATE-----"))
-            at++; /* a truststore may hold other binary data */
         else
             st = source_refuse(s, why, "is damaged: revocation list %d cannot be read",
+                               count);
+        /* OpenSSL finds a certificate only at the start of a line. */
+        if (!st && is_der && revocation_is_at(at, end, "-----BEGIN CERTIFICATE-----"))
+            st = source_refuse(s, why,
+                               "has a certificate right after revocation list %d, which "
+                               "is in DER: put the certificates first",
                                count);
     }
     ERR_clear_error();

@@ -202,6 +202,13 @@ START_TEST(revocation_lists_of_either_format_follow_each_other)
     tls_context_unref(c);
     WRITE_FILE(put[_i % 2](f, list) && fputs("\x30\x82\x01", f) >= 0);
     SAYS("revocation list 2 cannot be read", .crl = path);
+    WRITE_FILE(fprintf(f, "%s\x30\x82\x01", root->certificate));
+    SAYS("revocation list 1 cannot be read", .trust = path);
+    WRITE_FILE(fprintf(f, "-----BEGIN X509 CRL-----\\nMII\n%s", pem));
+    SAYS("revocation list 1 cannot be read", .crl = path);
+    WRITE_FILE(fputs(root->certificate, f) >= 0 && i2d_X509_CRL_fp(f, list) &&
+               fputs(middle->certificate, f) >= 0);
+    SAYS("put the certificates first", .trust = path);
     X509_CRL_free(list);
     BIO_free(in);
     free(pem);
