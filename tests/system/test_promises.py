@@ -65,8 +65,12 @@ class Promises(SystemTest):
         with Peer(broker, greet=False) as peer:
             until(lambda: peer.send(kafka_frame(8, 2, request))
                   or peer.kafka_answer()[-2:] == b"\0\0")
-        read = broker.leat("consume", "t", "-g", "g", "-O", "latest", "-c", "1")
-        self.assertEqual(read.stdout, "b\n")
+        restored, backup = self.broker("restored"), f"{self.directory}/backup"
+        self.leat(broker, "backup", "t", "-f", backup)
+        self.leat(restored, "restore", "-f", backup)
+        for source in broker, restored:
+            read = source.leat("consume", "t", "-g", "g", "-O", "latest", "-c", "1")
+            self.assertEqual(read.stdout, "b\n")
         self.leat(broker, "topic", "trim", "t", "--before", "3", "-y")
         self.leat(broker, "produce", "t", input="d\n")
         read = broker.leat("consume", "t", "-g", "g", "-c", "1")

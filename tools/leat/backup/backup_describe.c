@@ -179,6 +179,18 @@ static int backup_describe_topics(struct backup *b)
 
 /* ---- committed offsets ---- */
 
+enum { COMMIT_EARLIEST = -2 }; /* until the partition's start is known */
+
+/* Offset 0 could be out of range, and a consumer at `latest` would then skip all. */
+static void backup_resolve_earliest(struct backup *b)
+{
+    for (struct source_commits *c = b->commits; c != NULL; c = c->next)
+        for (struct backup_commit *o = c->commits; o < c->commits + c->count; o++)
+            if (o->offset == COMMIT_EARLIEST)
+                o->offset =
+                    b->topics[c->topic].topic.partitions[o->partition].range.start;
+}
+
 static void backup_add_commits(struct backup *b, const char *group, uint32_t topic,
                                const struct backup_commit *commits, size_t count)
 {
@@ -211,7 +223,8 @@ static void backup_take_commits(struct backup *b, const char *group,
             continue;
         if (metadata.len > 0)
             metadata.data = (const uint8_t *)backup_copy_text(b, metadata);
-        commits[count++] = (struct backup_commit){row->partition, row->offset, metadata};
+        commits[count++] = (struct backup_commit){
+            row->partition, row->is_earliest ? COMMIT_EARLIEST : row->offset, metadata};
         bytes += metadata.len;
         if (count == BACKUP_COMMITS_MAX || bytes >= COMMITS_BYTES_MAX) {
             backup_add_commits(b, group, t->index, commits, count);
@@ -290,5 +303,9 @@ int backup_describe(struct backup *b)
 
         code = calls_list_offsets(&b->calls, t->topic.name, &t->id, &t->topic, false);
     }
-    return code == EXIT_DONE ? calls_await_offsets(&b->calls, 0) : code;
+    if (code == EXIT_DONE)
+        code = calls_await_offsets(&b->calls, 0);
+    if (code == EXIT_DONE)
+        backup_resolve_earliest(b);
+    return code;
 }
