@@ -142,6 +142,18 @@ static void share_note_loss(leat_consumer *c, struct share *s, int64_t to, bool 
     consumer_report_losses(c);
 }
 
+/* A position that was given as a number has no epoch until its first fetch. */
+static void consumer_on_epoch_found(struct fetcher *f, struct source *source,
+                                    int32_t epoch)
+{
+    struct progress *p = &share_of_source(source)->progress;
+
+    if (p->position != source->offset || p->older_count > 0)
+        return;
+    progress_set_epoch(p, epoch);
+    source->last_epoch = epoch;
+}
+
 static void consumer_on_diverged(struct fetcher *f, struct source *source, int32_t epoch,
                                  int64_t end)
 {
@@ -170,5 +182,6 @@ void consumer_watch_fetcher(leat_consumer *c)
     c->fetcher.failed = consumer_on_failed;
     c->fetcher.out_of_range = consumer_on_out_of_range;
     c->fetcher.diverged = consumer_on_diverged;
+    c->fetcher.epoch_found = consumer_on_epoch_found;
     c->fetcher.blocked = consumer_on_blocked;
 }

@@ -78,6 +78,8 @@ struct fetcher {
      * `epoch`, or older ones; 0, and the log's start, if it has nothing of that age. Must
      * say where to go on. */
     void (*diverged)(struct fetcher *f, struct source *s, int32_t epoch, int64_t end);
+    /* `last_epoch` was unknown, and the log has `epoch` there. */
+    void (*epoch_found)(struct fetcher *f, struct source *s, int32_t epoch);
     /* For request.timeout.ms nothing was fetched, because batches that the program has
      * not freed fill the buffer. Runs again while that lasts. */
     void (*blocked)(struct fetcher *f);

@@ -129,6 +129,8 @@ static enum status result_take_records(const struct fetch_walk *w, struct source
 
     s->high_watermark = r->high_watermark;
     s->oversized_bytes = is_oversized ? r->batch_bytes : 0;
+    if (s->last_epoch == 0 && r->previous_epoch > 0)
+        f->epoch_found(f, s, r->previous_epoch);
     if (w->payload_dropped)
         return w->fetch->count == 1 ? STATUS_MESSAGE_TOO_LARGE : STATUS_OK;
     if (data.len == 0)

@@ -144,6 +144,16 @@ static int32_t epoch_end(const struct fake_partition *p, int32_t epoch, int64_t 
     return found;
 }
 
+static int32_t fake_epoch_before(const struct fake_partition *p, int64_t offset)
+{
+    int32_t epoch = 0;
+
+    for (size_t i = 0; offset > p->start && i < p->len && p->batches[i].base < offset;
+         i++)
+        epoch = (int32_t)load_u32(p->batches[i].data + BATCH_AT_LEADER_EPOCH);
+    return epoch;
+}
+
 /* The record before the offset is not the one that was read (KIP-320). */
 static bool diverges(const struct fake_partition *p, const Leat__FetchPartition *q,
                      Leat__FetchResult *out)
@@ -452,6 +462,8 @@ static void answer_fetch(struct fake_topics *t, struct fake_request *r, struct a
                 x->error = 0;
             else if (x->error == 0)
                 x->batch_bytes = read_batches(p, f->offset, f->max_bytes, &payload);
+            if (x->error == 0 && f->last_epoch == 0)
+                x->previous_epoch = fake_epoch_before(p, f->offset);
             to->partitions[to->n_partitions++] = x;
         }
         m.topics[m.n_topics++] = to;
@@ -470,16 +482,6 @@ static int64_t lookup(const struct fake_partition *p, int64_t timestamp_ms)
             timestamp_ms)
             return p->batches[i].base;
     return p->end;
-}
-
-static int32_t fake_epoch_before(const struct fake_partition *p, int64_t offset)
-{
-    int32_t epoch = 0;
-
-    for (size_t i = 0; offset > p->start && i < p->len && p->batches[i].base < offset;
-         i++)
-        epoch = (int32_t)load_u32(p->batches[i].data + BATCH_AT_LEADER_EPOCH);
-    return epoch;
 }
 
 static void answer_list_offsets(struct fake_topics *t, struct fake_request *r,

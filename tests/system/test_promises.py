@@ -55,6 +55,18 @@ class Promises(SystemTest):
         self.leat(broker, "produce", "t", input="new\n")
         self.assertEqual(broker.leat(*latest, "-c", "1").stdout, "new\n")
 
+    def test_a_reset_to_the_end_commits_the_epoch_of_the_last_record(self):
+        broker = self.broker()
+        self.leat(broker, "topic", "create", "t", "-p", "1")
+        self.leat(broker, "produce", "t", input="a\nb\n")
+        broker.restart()
+        self.leat(broker, "group", "reset", "g", "-t", "t", "--to", "latest", "-y",
+                  cwd=self.directory)
+        with Peer(broker, greet=False) as peer:
+            peer.send(kafka_frame(OFFSET_FETCH, 5, text("g") + struct.pack(">i", 1) + text("t")
+                                  + struct.pack(">ii", 1, 0)))
+            self.assertIn(text("t") + struct.pack(">iiqi", 1, 0, 2, 1), peer.kafka_answer())
+
     def test_a_commit_of_earliest_holds_in_a_trimmed_log(self):
         broker = self.broker()
         self.leat(broker, "topic", "create", "t", "-p", "1")

@@ -217,6 +217,7 @@ static void note_trouble(struct reading *r, const leat_error *error)
     int64_t now = monotonic_ms();
 
     if (r->trouble.said_ms == 0 || r->trouble.error.code != error->code ||
+        error->code == LEAT_E_OFFSET_OUT_OF_RANGE || /* each loss comes only once */
         now - r->trouble.said_ms >= AGAIN_MS) {
         say(r->i->output, "leat: %s: %s; trying again", error->where, error->text);
         r->trouble.said_ms = now;

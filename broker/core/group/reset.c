@@ -19,6 +19,7 @@ struct reset_row {
     enum status status;
     int64_t before; /* -1: nothing was committed */
     int64_t after;  /* -1: nothing shall be */
+    int32_t epoch;  /* of the record before `after`; 0: not known */
     /* Explicit only, and only until the records are made: the request's. */
     const Leat__OffsetPartition *explicit;
 };
@@ -208,6 +209,7 @@ static void decide_row(const struct reset *reset, struct reset_row *row,
         row->after = shifted(reset, row, q);
         break;
     }
+    row->epoch = row->after == q->offset ? q->previous_epoch : 0;
 }
 
 /* ---- answering -------------------------------------------------------------------- */
@@ -289,7 +291,9 @@ static void record_row(const struct operation *op, const struct reset_row *row,
     offset.group = op->line->group;
     offset.partition = row->at.partition;
     offset.offset = row->after;
-    offset.leader_epoch = row->explicit != NULL ? row->explicit->leader_epoch : -1;
+    offset.leader_epoch = row->explicit != NULL ? row->explicit->leader_epoch
+                          : row->epoch > 0      ? row->epoch
+                                                : -1;
     if (row->explicit != NULL)
         offset.metadata = records_bytes(bytes_of(row->explicit->metadata));
     offset.committed_ms = op->c->now.wall_ms;

@@ -49,6 +49,7 @@ struct fetch_part {
     int64_t diverging_end;
     int64_t snapshot_offset;        /* a replica of a state machine: begin there */
     int64_t sparse_end, buried_end; /* a replica: what compaction took (storage/log.h) */
+    int32_t previous_epoch;         /* a consumer: the `last_epoch` that it lacks; or 0 */
     int32_t preferred_replica;      /* read there (optional_id.h); 0: here */
     struct log_read read;
 };
@@ -88,6 +89,7 @@ struct fetch {
     bool replica;               /* a follower asks, */
     int32_t node_id;            /* this one, */
     int64_t broker_epoch;       /* as this process */
+    bool wants_previous_epoch;
     const char *rack; /* a consumer: where it stands; "": reads from leaders only */
     bool parked;      /* waits in the room (records_inner.h) */
     bool ready;       /* woken: look again at the end of the turn */

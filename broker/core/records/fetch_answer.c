@@ -50,6 +50,7 @@ static void add_result(const struct fetch_part *part, Leat__FetchResult *out)
     out->high_watermark = part->high_watermark;
     out->log_start = part->log_start;
     out->preferred_replica = part->preferred_replica;
+    out->previous_epoch = part->previous_epoch;
     if (part->status)
         return;
     if (part->diverges) {

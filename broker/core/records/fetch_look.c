@@ -230,6 +230,8 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
     }
     if (part->last_epoch > 0)
         check_history(part, p->log);
+    else if (f->wants_previous_epoch && part->offset <= part->upto)
+        part->previous_epoch = partition_epoch_before(p, part->offset);
     if (part->diverges)
         return;
     /* With too few in sync a new leader's watermark does not catch up, and consumers
@@ -248,7 +250,7 @@ void fetch_look(struct node *n, struct fetch_group *g, struct fetch_part *part,
                 struct partition *p)
 {
     part->diverges = part->is_unsettled = false;
-    part->preferred_replica = 0;
+    part->preferred_replica = part->previous_epoch = 0;
     if (p == NULL) {
         part->status = node_absent(n, part->topic_id, part->partition);
         return;

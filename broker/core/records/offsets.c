@@ -12,7 +12,6 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "proto/record/skim.h"
-#include "storage/epochs.h"
 
 #include <stdlib.h>
 
@@ -47,12 +46,10 @@ static int32_t lookup_previous_epoch(const struct lookup *l)
 {
     const struct offset_question *q = l->question;
     const struct partition *p = node_partition(l->node, q->topic_id, q->partition);
-    int32_t epoch = 0;
-    int64_t until;
 
-    if (p != NULL && !partition_ready(p) && q->of_epoch == 0 && q->offset > 0)
-        epoch = epochs_at(log_epochs(p->log), q->offset - 1, &until);
-    return epoch > 0 ? epoch : 0;
+    return p != NULL && !partition_ready(p) && q->of_epoch == 0
+               ? partition_epoch_before(p, q->offset)
+               : 0;
 }
 
 static void answer(struct lookup *l, enum status status)

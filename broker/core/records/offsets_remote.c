@@ -34,6 +34,7 @@ static enum status read_answer(const struct peer_call *c, struct arena *arena,
     q->offset = result->offset;
     q->found_timestamp_ms = result->timestamp_ms;
     q->leader_epoch = result->leader_epoch;
+    q->previous_epoch = result->previous_epoch;
     q->log_start = result->log_start;
     q->high_watermark = result->high_watermark;
     return (enum status)result->error;

@@ -6,6 +6,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "storage/epochs.h"
 #include "storage/machine.h"
 
 #include <stdlib.h>
@@ -136,6 +137,14 @@ static void partition_set_conflict(struct partition *p, int32_t epoch)
 int32_t partition_tail_epoch(const struct partition *p)
 {
     return p->machine != NULL ? machine_tail_epoch(p->machine) : log_tail_epoch(p->log);
+}
+
+int32_t partition_epoch_before(const struct partition *p, int64_t offset)
+{
+    int64_t until;
+    const int32_t epoch = epochs_at(log_epochs(p->log), offset - 1, &until);
+
+    return epoch > 0 ? epoch : 0;
 }
 
 int64_t partition_committed(const struct partition *p)

@@ -175,6 +175,8 @@ void partition_matches(struct partition *p);
 void partition_conflicts(struct partition *p);
 /* The epoch of the newest record, or of the snapshot that replaces it; -1: unknown. */
 int32_t partition_tail_epoch(const struct partition *p);
+/* The leader epoch of the record before `offset`; 0 if the log does not tell. */
+int32_t partition_epoch_before(const struct partition *p, int64_t offset);
 /* The records before this offset are known to be committed, those that were deleted or
  * replaced by a snapshot included. */
 int64_t partition_committed(const struct partition *p);

@@ -142,6 +142,24 @@ START_TEST(an_election_before_the_first_record_is_noticed)
 }
 END_TEST
 
+START_TEST(an_election_after_an_assignment_by_number_is_noticed)
+{
+    const leat_offset at = {.topic = "orders", .partition = 0, .offset = 20};
+    leat_consumer *c = open_with(CONF("fetch.max.wait.ms", "10"));
+
+    topic_of("orders", 1);
+    append("orders", 0, 10);
+    append("orders", 0, 10);
+    ck_assert_int_eq(leat_consumer_assign(c, &at, 1, &error), LEAT_OK);
+    dispatch_until(has_fetched, c);
+    ck_assert_int_eq(leat_consumer_pause(c, "orders", 0, true), LEAT_OK);
+    fake_broker_lose(broker, "orders", 0, 10);
+    append("orders", 0, 30);
+    ck_assert_int_eq(leat_consumer_pause(c, "orders", 0, false), LEAT_OK);
+    ck_assert_int_eq(next_in_spite(c)->offset, 10);
+}
+END_TEST
+
 /* Left alone, the offset would be valid again once the log has grown. */
 START_TEST(an_offset_past_the_end_is_replaced)
 {
@@ -204,6 +222,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_topic_made_after_the_subscription_is_read_from_its_start, 0,
                         2);
     tcase_add_test(tc, an_election_before_the_first_record_is_noticed);
+    tcase_add_test(tc, an_election_after_an_assignment_by_number_is_noticed);
     tcase_add_test(tc, an_offset_past_the_end_is_replaced);
     tcase_add_test(tc, fetched_records_outlast_their_deletion_and_the_gap_is_logged);
 }
