@@ -46,6 +46,6 @@ bool audit_file_open(const char *path, struct reload *reload)
     if (audit_file.fd < 0)
         return false;
     sink_set_audit_fd(audit_file.fd);
-    reload_watch(reload, path, audit_file_reopen, NULL);
+    reload_watch_output(reload, path, audit_file_reopen, NULL);
     return true;
 }

@@ -20,6 +20,7 @@ struct watched {
     char *path; /* "": reload_watch_requests */
     reload_again *again;
     reload_again *retry; /* NULL: none is due */
+    bool is_output;      /* its removal is a change */
     bool has_settled;    /* the last two looks agree */
     void *ctx;
     struct look read, seen; /* when it was read, and lately */
@@ -31,13 +32,13 @@ struct reload {
     size_t count;
 };
 
-/* One that is not there just now has not changed. */
+/* An input that is not there just now has not changed. */
 static struct look look_at(const struct watched *w)
 {
     struct stat st;
 
     if (stat(w->path, &st) != 0)
-        return w->read;
+        return w->is_output ? (struct look){0} : w->read;
     return (struct look){st.st_ino, st.st_size, st.st_mtim};
 }
 
@@ -90,7 +91,8 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
     for (size_t i = 0; i < r->count; i++) {
         const struct watched *w = &r->list[i];
 
-        if (w->has_settled && !is_same(&w->seen, &w->read))
+        if (w->has_settled &&
+            (!is_same(&w->seen, &w->read) || (w->is_output && w->seen.inode == 0)))
             read_again(r, w, w->again);
     }
     for (size_t i = 0; i < r->count; i++) {
@@ -136,6 +138,13 @@ void reload_watch(struct reload *r, const char *path, reload_again *again, void 
 {
     if (path[0] != '\0')
         reload_add(r, path, again, ctx);
+}
+
+void reload_watch_output(struct reload *r, const char *path, reload_again *again,
+                         void *ctx)
+{
+    reload_add(r, path, again, ctx);
+    r->list[r->count - 1].is_output = true;
 }
 
 void reload_watch_requests(struct reload *r, reload_again *again, void *ctx)

@@ -25,6 +25,10 @@ void reload_free(struct reload *r); /* NULL is fine */
  * all. */
 void reload_watch(struct reload *r, const char *path, reload_again *again, void *ctx);
 
+/* For a file that the broker writes: `again` is also called when it was removed. */
+void reload_watch_output(struct reload *r, const char *path, reload_again *again,
+                         void *ctx);
+
 /* For what is not read from a file: `again` is called by reload_all only. */
 void reload_watch_requests(struct reload *r, reload_again *again, void *ctx);
 /* Reading the files of `ctx` failed for a reason that may pass, such as permissions or a

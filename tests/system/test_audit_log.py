@@ -43,6 +43,8 @@ class AuditLog(SystemTest):
         os.rename(path, path + ".1")
         cluster.nodes[0].process.send_signal(signal.SIGHUP)
         until(lambda: os.path.exists(path) and cluster.ask("topic", "list") and events(path))
+        os.remove(path)
+        until(lambda: os.path.exists(path) and cluster.ask("topic", "list") and events(path), 30)
 
     def test_one_request_cannot_flood_the_log(self):
         broker = self.broker(args=["--acl", "enforce", "--super.users", "User:admin"])
