@@ -188,11 +188,17 @@ static void certificates_retry(void *ctx);
 static void certificates_reread(struct certificates *c, int64_t wall_ms, bool is_retry)
 {
     char why[TLS_WHY] = "";
+    const int crls_before = c->state.report.crl_count;
     const enum status st = read_all(c, wall_ms, why);
     const char *error = why[0] != '\0' ? why : status_text(st);
 
     if (!st) {
         mind_key_file(c->config);
+        if (c->state.report.crl_count < crls_before)
+            SAY(WARN, "tls.crl_missing",
+                "the files hold fewer revocation lists than before; revoked certificates "
+                "may be accepted again",
+                NUM("before", crls_before), NUM("lists", c->state.report.crl_count));
         SAY(INFO, "tls.renewed", "new connections use the certificates as they are now",
             NUM("days_left", certificates_days_left(c, wall_ms)));
         return;

@@ -117,6 +117,7 @@ void tls_context_report(const struct tls_context *c, int64_t since_s,
         .is_for_clients = X509_check_purpose(own, X509_PURPOSE_SSL_CLIENT, 0) == 1,
         .authority.at_s = INT64_MAX,
         .crl.at_s = INT64_MAX,
+        .crl_count = c->crls != NULL ? sk_X509_CRL_num(c->crls) : 0,
     };
     if (sk_X509_num(trust) > 0)
         report_trust(c, own, rest, out);

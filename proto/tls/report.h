@@ -21,7 +21,8 @@ struct tls_report {
     const char *untrusted; /* why the truststore rejects our own chain; NULL: it does not,
                               or there is none. A constant. */
     struct tls_deadline authority; /* the first to expire that has no successor */
-    struct tls_deadline crl;       /* the first next update of an issuer's newest list */
+    int crl_count;
+    struct tls_deadline crl; /* the first next update of an issuer's newest list */
 };
 
 /* Of a server's context. Authorities that expired before `since_s` are left out:

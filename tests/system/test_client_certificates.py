@@ -54,6 +54,15 @@ class Certificates(SystemTest):
         self.assertIn("revoked", broker.leat(*self.showing(stolen), "topic", "list").stderr)
         self.assertEqual(broker.leat(*self.showing(app), "topic", "list").returncode, DONE)
 
+    def test_a_list_that_disappears_is_logged(self):
+        lists = self.root.revoke()
+        one = lists.read_bytes()
+        lists.write_bytes(one + one)
+        broker = self.broker(args=self.root.broker_args("required", ssl_crl_location=str(lists)))
+        lists.write_bytes(one + b"<html>Not Found</html>")
+        broker.signal(signal.SIGHUP)
+        self.assertEqual(broker.event("tls.crl_missing")["lists"], 1)
+
     def test_both_spellings_of_a_subject(self):
         """Super users, rules and quotas match in Kafka's spelling and in that of 0.8.0."""
         admin = self.showing(self.root.issue("admin", subject="/serialNumber=1/CN=admin"))
