@@ -90,6 +90,8 @@ class Quotas(SystemTest):
                 peer.send(struct.pack(">I", len(hello)) + hello)
                 peer.kafka_answer()
                 self.assertEqual(sum(fetch(peer, 1 << 20)[1]) == 0, is_limited)
+        self.assertEqual(broker.leat("quota", "set", "--client-id", "", "consumer_byte_rate=0")
+                         .returncode, 2)
         held = broker.leat("consume", "t", "-c", "1", "-X", f"client.id={long}", "--idle", "1s")
         self.assertEqual(held.stdout, "")
 

@@ -69,6 +69,11 @@ static const char *part(const struct invocation *i, const char *flag)
     return name != NULL && strcmp(name, "*") == 0 ? "" : name;
 }
 
+static bool quota_flag_is_empty(const struct invocation *i, const char *flag)
+{
+    return flag_text(i, flag, "*")[0] == '\0';
+}
+
 static int alter(struct invocation *i, const leat_quota *quotas, size_t count)
 {
     leat_client *client = session_client(i->session);
@@ -102,6 +107,10 @@ static int change(struct invocation *i, bool sets)
         return fail(i->output, EXIT_USAGE,
                     "for whom? Say --user, --client-id or --address; '*' is everybody "
                     "without a quota of their own");
+    if (sets && (quota_flag_is_empty(i, "user") || quota_flag_is_empty(i, "client-id") ||
+                 quota_flag_is_empty(i, "address")))
+        return fail(i->output, EXIT_USAGE,
+                    "a name is empty; the default for everybody is '*'");
     for (; count < i->argument_count && code == EXIT_DONE; count++) {
         const char *text = i->arguments[count];
         const size_t len = strcspn(text, "=");
