@@ -14,13 +14,4 @@ if sanitized
       timeout: suite == 'long' ? 0 : 300,
     )
   endforeach
-  test(
-    'tests/odd/logins.py',
-    python,
-    args: files('logins.py'),
-    env: system_env,
-    depends: [leatd, leat_tool],
-    suite: 'system',
-    timeout: 300,
-  )
 endif

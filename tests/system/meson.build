@@ -51,6 +51,7 @@ foreach name, how : {
   'listeners': [['cluster'], 1],
   'load': [['system', 'threads'], 1],
   'login': [['cluster'], 1],
+  'login_order': [['system'], 1],
   'matrix': [['cluster'], 4],
   'matrix_faults': [['cluster'], 3],
   'moves': [['system', 'threads'], 1],

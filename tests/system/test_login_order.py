@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Logins in any order, in both protocols, against a real broker: right and wrong passwords,
 handshakes, parts of SCRAM and ordinary requests, sent in bursts without waiting for answers.
