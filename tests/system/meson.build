@@ -91,7 +91,8 @@ endforeach
 
 if get_option('b_sanitize') == 'none'
   foreach name : [
-    'archive', 'backup_releases', 'consumer_model', 'debian', 'fault_reports', 'hour', 'large_group', 'real_size', 'releases',
+    'archive', 'backup_releases', 'clean_debian', 'compilers', 'consumer_model', 'debian',
+    'fault_reports', 'hour', 'large_group', 'real_size', 'releases',
   ]
     test(
       'tests/system/test_' + name + '.py',
