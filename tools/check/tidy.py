@@ -9,6 +9,8 @@ import sys
 
 LINES_MAX = 800      # of a file; past that look for the missing noun
 FUNCTION_MAX = 100   # lines of a function
+FORMATTER = 14       # other versions of clang-format lay out some of our files differently
+SKIPPED = 77         # meson's exit code for it
 BANNED = re.compile(r"(?<![\w.>])(strcpy|strcat|sprintf|vsprintf|strtok|gets|alloca|atoi|atol)\s*\(")
 LEFTOVER = re.compile(r"\b(TODO|FIXME|XXX|HACK|not implemented|unimplemented|placeholder)\b")
 
@@ -22,6 +24,15 @@ def functions(lines):
         elif line == "}" and start is not None:
             yield start, number - start
             start = None
+
+
+def find_formatter():
+    """The clang-format whose layout the tree has, or None."""
+    for name in filter(shutil.which, (f"clang-format-{FORMATTER}", "clang-format")):
+        told = subprocess.run([name, "--version"], text=True, capture_output=True).stdout
+        if f"version {FORMATTER}." in told:
+            return name
+    return None
 
 
 def main(root):
@@ -51,14 +62,20 @@ def main(root):
         for number, length in functions(lines):
             if length > FUNCTION_MAX:
                 bad.append(f"{name}:{number}: a function of {length} lines")
-    if shutil.which("clang-format"):
-        run = subprocess.run(["clang-format", "--dry-run", "-Werror", *names], cwd=root,
+    formatter = find_formatter()
+    if formatter:
+        run = subprocess.run([formatter, "--dry-run", "-Werror", *names], cwd=root,
                              text=True, capture_output=True)
         bad += sorted({line.split(": error")[0] + ": not formatted"
                        for line in run.stderr.splitlines() if ": error" in line})
     print("\n".join(bad[:60]))
     print(f"{len(names)} files, {len(bad)} findings")
-    return 1 if bad or not names else 0
+    if bad or not names:
+        return 1
+    if not formatter:
+        print(f"NOT RUN: the layout is checked only with clang-format {FORMATTER}")
+        return SKIPPED
+    return 0
 
 
 if __name__ == "__main__":
