@@ -8,6 +8,7 @@
 import collections
 import pathlib
 import subprocess
+import time
 
 Pair = collections.namedtuple("Pair", "chain key")
 
@@ -41,17 +42,28 @@ class Authority:
             self.new_key(pair.key)
         subject = subject or f"/O=Shop/CN={name}"
         openssl("req", "-new", "-key", pair.key, "-subj", subject, "-out", request)
-        openssl("x509", "-req", "-in", request, "-CA", self.chain, "-CAkey", self.key,
-                "-CAcreateserial", "-days", days, "-extfile", names, "-out", pair.chain)
+        if days < 0:  # `openssl x509` of OpenSSL 3.5 refuses an end in the past
+            start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + n * 86400))
+                          for n in (days - 1, days))
+            openssl(*self.signer(), "-batch", "-notext", "-preserveDN",
+                    "-outdir", self.directory, "-startdate", start, "-enddate", end,
+                    "-in", request, "-extfile", names, "-out", pair.chain)
+        else:
+            openssl("x509", "-req", "-in", request, "-CA", self.chain, "-CAkey", self.key,
+                    "-CAcreateserial", "-days", days, "-extfile", names, "-out", pair.chain)
         return pair
+
+    def signer(self):
+        """The arguments of `openssl ca` for this authority."""
+        index, config = self.directory / "index.txt", self.directory / "ca.cnf"
+        index.touch()
+        config.write_text(f"[ca]\ndefault_ca=own\n[own]\ndatabase={index}\ndefault_md=sha256\n"
+                          "rand_serial=yes\npolicy=any\n[any]\ncommonName=optional\n")
+        return ["ca", "-config", config, "-cert", self.chain, "-keyfile", self.key]
 
     def revoke(self, *pairs):
         """The path of its revocation list, which now has these certificates too."""
-        index, config = self.directory / "index.txt", self.directory / "ca.cnf"
-        crl = self.directory / "ca.crl"
-        index.touch()
-        config.write_text(f"[ca]\ndefault_ca=own\n[own]\ndatabase={index}\ndefault_md=sha256\n")
-        signer = ["ca", "-config", config, "-cert", self.chain, "-keyfile", self.key]
+        crl, signer = self.directory / "ca.crl", self.signer()
         for pair in pairs:
             openssl(*signer, "-revoke", pair.chain)
         openssl(*signer, "-gencrl", "-crldays", 7, "-out", crl)
