@@ -284,6 +284,7 @@ void ask_fetch(struct fake_wire *w, const struct ask_fetch *q)
         parts[i].max_bytes = q->partition_bytes ? q->partition_bytes : 1 << 20;
     }
     m.max_wait_ms = q->max_wait_ms;
+    m.wants_previous_epoch = q->wants_previous_epoch;
     m.min_bytes = q->min_bytes;
     m.max_bytes = q->max_bytes;
     m.topics = topics;

@@ -71,6 +71,7 @@ struct ask_fetch {
     uint32_t partition_bytes; /* 0: 1 MiB */
     uint32_t min_bytes, max_bytes;
     int32_t max_wait_ms;
+    bool wants_previous_epoch;
 };
 
 void ask_fetch(struct fake_wire *w, const struct ask_fetch *q);

@@ -332,6 +332,29 @@ START_TEST(a_fetch_does_not_wait_for_more_than_fits)
 }
 END_TEST
 
+START_TEST(a_fetch_tells_the_previous_epoch_if_asked_and_known)
+{
+    static const struct {
+        int64_t offset;
+        bool is_wanted, is_told;
+    } cases[] = {{0, true, false},
+                 {1, true, true},
+                 {6, true, true},
+                 {7, true, false},
+                 {1, false, false}};
+
+    fill(0, 3);
+    ask_fetch(w, &(struct ask_fetch){.topic = "t",
+                                     .count = 1,
+                                     .offsets = {cases[_i].offset},
+                                     .max_bytes = 1024,
+                                     .wants_previous_epoch = cases[_i].is_wanted});
+    fake_wire_run(w);
+    ck_assert_int_eq(strstr(fake_wire_said(w), "previous_epoch=1") != NULL,
+                     cases[_i].is_told);
+}
+END_TEST
+
 /* The other shard's answer is under way when the record becomes visible here. */
 START_TEST(a_record_committed_during_a_round_wakes_the_fetch)
 {
@@ -612,6 +635,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc,
                    a_batch_that_cannot_be_built_fails_the_request_but_not_the_next_one);
     tcase_add_test(tc, a_fetch_does_not_wait_for_more_than_fits);
+    tcase_add_loop_test(tc, a_fetch_tells_the_previous_epoch_if_asked_and_known, 0, 5);
     tcase_add_test(tc, a_record_committed_during_a_round_wakes_the_fetch);
     tcase_add_test(tc, a_replica_with_only_trimmed_epochs_begins_anew);
     tcase_add_test(tc, a_broker_cannot_acknowledge_for_another);
