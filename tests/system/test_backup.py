@@ -5,7 +5,9 @@ import json
 import os
 import pathlib
 import random
+import re
 import signal
+import struct
 import subprocess
 import time
 
@@ -13,10 +15,11 @@ from leat_backup import GZIP, LOG_APPEND_TIME, Partition, Topic, batch, comparab
 from leat_cluster import ClusterTest, spread
 from leat_pages import Page
 from leat_secure import Secured
-from leat_system import clean_environment, main, program, until
+from leat_system import Peer, clean_environment, kafka_frame, main, program, until
 
 DONE, REFUSED, USAGE, UNREACHABLE, FORBIDDEN, NOT_FOUND, INTERRUPTED = 0, 1, 2, 3, 4, 5, 130
 NOW_MS, DAY_MS, MIB = int(time.time() * 1000), 86400000, 1 << 20
+OFFSET_COMMIT = 8
 EVERYTHING = "%t %p %o %d %k %h %v\\n"
 
 
@@ -191,6 +194,26 @@ class LiveSource(BackupTest):
         """It has begun, and is blocked on its pipe with two responses fetched at most."""
         process = self.start(source, "backup", bufsize=0)
         return process, process.stdout.read(4096)
+
+    def test_commits_after_lost_records_are_lowered(self):
+        """As unclean elections leave them: past the end of their epoch, or of an unknown one."""
+        source = self.broker()
+        self.leat(source, "topic", "create", "t", "-p", "1")
+        self.leat(source, "produce", "t", data=b"a\nb\n")
+        source.restart()
+        self.leat(source, "produce", "t", data=b"c\nd\n")
+        cases = {"intact": (2, 1, 2), "ahead": (3, 1, 2), "unknown": (3, 99, 0),
+                 "no-epoch": (3, -1, 3)}
+        with Peer(source, greet=False) as peer:
+            for group, (offset, epoch, _) in cases.items():
+                commit = kafka_frame(OFFSET_COMMIT, 6, struct.pack(
+                    f">h{len(group)}sihih1siiqih", len(group), group.encode(), -1, 0,
+                    1, 1, b"t", 1, 0, offset, epoch, 0))
+                until(lambda frame=commit: peer.send(frame) or peer.kafka_answer()[-2:] == b"\0\0")
+        self.assertEqual(decode(self.leat(source, "backup"))["t"].commits,
+                         {(group, 0): (case[2], b"") for group, case in cases.items()})
+        self.assertEqual(sorted(re.findall(r"group (\S+): offset 3 of t/0", self.said)),
+                         ["ahead", "unknown"])
 
     def test_a_trim_overtakes_the_backup(self):
         source = self.broker()

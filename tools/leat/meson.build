@@ -3,6 +3,7 @@ leat_tool = executable(
   'acl.c',
   'authority.c',
   'backup/backup.c',
+  'backup/backup_commits.c',
   'backup/backup_describe.c',
   'backup/backup_records.c',
   'backup/calls.c',

@@ -43,6 +43,11 @@ struct backup {
  * partitions, so that no consumer's progress is ahead of the records in the backup. */
 int backup_describe(struct backup *b);
 
+/* backup_commits.c: lower each commit that comes after records that the log has lost, as
+ * in an unclean election. A consumer of the source notices that by the commit's leader
+ * epoch, which means nothing in a restored topic. */
+int backup_check_commits(struct backup *b);
+
 /* backup_records.c: write the batches and the end of each partition. Stops with EXIT_DONE
  * if the writer fails: the caller reports that. */
 int backup_copy_records(struct backup *b);

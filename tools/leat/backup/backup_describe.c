@@ -224,7 +224,8 @@ static void backup_take_commits(struct backup *b, const char *group,
         if (metadata.len > 0)
             metadata.data = (const uint8_t *)backup_copy_text(b, metadata);
         commits[count++] = (struct backup_commit){
-            row->partition, row->is_earliest ? COMMIT_EARLIEST : row->offset, metadata};
+            row->partition, row->is_earliest ? COMMIT_EARLIEST : row->offset, metadata,
+            row->leader_epoch};
         bytes += metadata.len;
         if (count == BACKUP_COMMITS_MAX || bytes >= COMMITS_BYTES_MAX) {
             backup_add_commits(b, group, t->index, commits, count);
@@ -305,7 +306,8 @@ int backup_describe(struct backup *b)
     }
     if (code == EXIT_DONE)
         code = calls_await_offsets(&b->calls, 0);
-    if (code == EXIT_DONE)
-        backup_resolve_earliest(b);
-    return code;
+    if (code != EXIT_DONE)
+        return code;
+    backup_resolve_earliest(b);
+    return backup_check_commits(b);
 }

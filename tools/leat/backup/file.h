@@ -69,6 +69,7 @@ struct backup_commit {
     int32_t partition;
     int64_t offset;
     struct bytes metadata;
+    int32_t source_epoch; /* not stored: the leader epoch of the commit; 0 or -1: none */
 };
 
 /* NULL if the topic has no such setting. */

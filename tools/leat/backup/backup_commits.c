@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Asks the leaders where the epoch of each commit ended (KIP-320). */
+#include "tools/leat/backup/backup.h"
+
+#include <inttypes.h>
+
+static const Leat__ListOffsetsResult *commit_epoch_end(const struct backup_call *call)
+{
+    const Leat__ListOffsetsResponse *a = (const void *)call->response;
+
+    return a->n_topics == 1 && a->topics[0]->n_partitions == 1
+               ? a->topics[0]->partitions[0]
+               : NULL;
+}
+
+static enum status commit_check_response(struct backup_call *call)
+{
+    const Leat__ListOffsetsResult *r = commit_epoch_end(call);
+
+    return r == NULL ? STATUS_PROTOCOL : (enum status)r->error;
+}
+
+/* If the log has nothing of the commit's epoch, any of its records may be unread. */
+static void commit_lower(struct backup *b, const struct backup_call *call)
+{
+    struct backup_commit *c = call->spec.owner;
+    const Leat__ListOffsetsResult *r = commit_epoch_end(call);
+    const int64_t intact = r->leader_epoch == c->source_epoch && r->offset > r->log_start
+                               ? r->offset
+                               : r->log_start;
+
+    if (c->offset <= intact || intact < 0)
+        return;
+    say(b->invocation->output,
+        "group %s: offset %" PRId64 " of %s/%" PRId32 " may come after records that were "
+        "lost, as in an unclean election; %" PRId64 " is backed up instead",
+        call->spec.group, c->offset, call->spec.topic, c->partition, intact);
+    c->offset = intact;
+}
+
+static int commits_await(struct backup *b, size_t left)
+{
+    while (b->calls.count > left) {
+        struct backup_call *call = calls_next(&b->calls, true);
+
+        if (backup_call_shows_deleted_topic(&b->calls, call))
+            b->calls.on_topic_deleted(&b->calls, call->spec.topic);
+        else if (call->status)
+            return calls_fail(&b->calls, call, "leader epochs of %s/%d", call->spec.topic,
+                              call->spec.partition);
+        else
+            commit_lower(b, call);
+        backup_call_free(call);
+    }
+    return EXIT_DONE;
+}
+
+static void commit_ask(struct backup *b, const char *group, struct source_topic *topic,
+                       struct backup_commit *c)
+{
+    Leat__ListOffsetsPartition row = LEAT__LIST_OFFSETS_PARTITION__INIT, *rows = &row;
+    Leat__ListOffsetsTopic t = LEAT__LIST_OFFSETS_TOPIC__INIT, *topics = &t;
+    Leat__ListOffsetsRequest q = LEAT__LIST_OFFSETS_REQUEST__INIT;
+    struct backup_call_spec spec = {.api = RPC_LIST_OFFSETS,
+                                    .message = &q.base,
+                                    .target = LEAT_RAW_LEADER,
+                                    .topic = topic->topic.name,
+                                    .partition = c->partition,
+                                    .check = commit_check_response,
+                                    .owner = c};
+
+    row.partition = c->partition;
+    row.of_epoch = c->source_epoch;
+    t.name = (char *)topic->topic.name;
+    t.topic_id = (ProtobufCBinaryData){UUID_BYTES, topic->id.id};
+    t.partitions = &rows;
+    t.n_partitions = 1;
+    q.topics = &topics;
+    q.n_topics = 1;
+    snprintf(spec.group, sizeof spec.group, "%s", group);
+    calls_start(&b->calls, &spec);
+}
+
+int backup_check_commits(struct backup *b)
+{
+    for (struct source_commits *s = b->commits; s != NULL; s = s->next) {
+        struct source_topic *topic = &b->topics[s->topic];
+
+        for (size_t i = 0; i < s->count; i++) {
+            const int code = commits_await(b, CALLS_MAX - 1);
+
+            if (code != EXIT_DONE)
+                return code;
+            if (s->commits[i].source_epoch > 0 && !topic->is_deleted)
+                commit_ask(b, s->group, topic, &s->commits[i]);
+        }
+    }
+    return commits_await(b, 0);
+}
