@@ -70,7 +70,8 @@ class AuditLog(SystemTest):
         said = [event["message"] for event in broker.events("change_requested")
                 if event["request"] == "group_reset"]
         self.assertRegex(said[0], r"reset the offsets of group g: target EXPLICIT")
-        self.assertEqual(len(said), 1001)
+        self.assertEqual(len(said), 1002)
+        self.assertIn("in 1 more topics", said[-1])
 
     def test_lines_that_the_disk_refuses_are_reported(self):
         cluster = self.start("/dev/full")
