@@ -90,8 +90,10 @@ class Quotas(SystemTest):
                 peer.send(struct.pack(">I", len(hello)) + hello)
                 peer.kafka_answer()
                 self.assertEqual(sum(fetch(peer, 1 << 20)[1]) == 0, is_limited)
-        self.assertEqual(broker.leat("quota", "set", "--client-id", "", "consumer_byte_rate=0")
-                         .returncode, 2)
+        for verb, quota in ("set", "consumer_byte_rate=0"), ("unset", "consumer_byte_rate"):
+            self.assertEqual(broker.leat("quota", verb, "--client-id", "", quota).returncode, 2)
+        self.assertIn("without 'User:'", broker.leat(
+            "quota", "set", "--user", "User:app", "consumer_byte_rate=0").stderr)
         held = broker.leat("consume", "t", "-c", "1", "-X", f"client.id={long}", "--idle", "1s")
         self.assertEqual(held.stdout, "")
 

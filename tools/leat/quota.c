@@ -107,10 +107,13 @@ static int change(struct invocation *i, bool sets)
         return fail(i->output, EXIT_USAGE,
                     "for whom? Say --user, --client-id or --address; '*' is everybody "
                     "without a quota of their own");
-    if (sets && (quota_flag_is_empty(i, "user") || quota_flag_is_empty(i, "client-id") ||
-                 quota_flag_is_empty(i, "address")))
+    if (quota_flag_is_empty(i, "user") || quota_flag_is_empty(i, "client-id") ||
+        quota_flag_is_empty(i, "address"))
         return fail(i->output, EXIT_USAGE,
                     "a name is empty; the default for everybody is '*'");
+    if (sets && strncmp(flag_text(i, "user", ""), "User:", 5) == 0)
+        say(i->output, "warning: a quota names its user without 'User:'; this one only "
+                       "applies to a user whose name begins with that");
     for (; count < i->argument_count && code == EXIT_DONE; count++) {
         const char *text = i->arguments[count];
         const size_t len = strcspn(text, "=");
