@@ -175,6 +175,18 @@ START_TEST(without_a_controller_the_status_comes_from_the_asked_broker)
 }
 END_TEST
 
+START_TEST(with_a_controller_the_status_comes_from_there)
+{
+    const Leat__DescribeClusterRequest q = LEAT__DESCRIBE_CLUSTER_REQUEST__INIT;
+
+    fleet_calls(f, RPC_DESCRIBE_CLUSTER);
+    ask(RPC_DESCRIBE_CLUSTER, &q.base);
+    run();
+    ASSERT_CONTAINS(said(), "controller_id=1");
+    ck_assert_uint_eq(fleet_calls(f, RPC_DESCRIBE_CLUSTER), 1);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -184,5 +196,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_controller_that_does_not_answer_leaves_the_outcome_open);
     tcase_add_test(tc, a_deletion_does_not_hit_a_new_topic_of_the_same_name);
     tcase_add_test(tc, a_request_that_lacks_memory_is_refused_at_each_stage);
+    tcase_add_test(tc, with_a_controller_the_status_comes_from_there);
     tcase_add_test(tc, without_a_controller_the_status_comes_from_the_asked_broker);
 }

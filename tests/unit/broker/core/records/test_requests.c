@@ -431,6 +431,16 @@ START_TEST(more_partitions_than_are_looked_up_at_once_all_get_their_offset)
 }
 END_TEST
 
+START_TEST(a_lookup_with_a_newer_leader_epoch_is_refused)
+{
+    const Leat__ListOffsetsRequest *q = list_request(1, -1);
+
+    q->topics[0]->partitions[0]->leader_epoch = partition_of("t", 0)->leader_epoch + 1;
+    fake_wire_ask(w, 0, RPC_LIST_OFFSETS, &q->base, (struct bytes){0});
+    expect_said("error=UNKNOWN_LEADER_EPOCH");
+}
+END_TEST
+
 START_TEST(a_stop_ends_a_lookup_in_the_middle_of_a_batch)
 {
     enum { RECORDS = 2000 };
@@ -640,6 +650,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_replica_with_only_trimmed_epochs_begins_anew);
     tcase_add_test(tc, a_broker_cannot_acknowledge_for_another);
     tcase_add_test(tc, more_partitions_than_are_looked_up_at_once_all_get_their_offset);
+    tcase_add_test(tc, a_lookup_with_a_newer_leader_epoch_is_refused);
     tcase_add_test(tc, a_stop_ends_a_lookup_in_the_middle_of_a_batch);
     tcase_add_test(tc, a_produce_is_answered_whole_or_refused_at_every_memory_limit);
     tcase_add_test(tc, a_refusal_names_all_records_or_is_retried_at_every_memory_limit);
