@@ -97,7 +97,7 @@ static void fuzz_write_backup(FILE *file)
 {
     struct backup_setting setting = {"retention.ms", "7d", true};
     struct backup_partition partitions[] = {{.range = {0, 1}}, {.range = {5, 5}}};
-    const struct backup_commit commit = {1, 5, bytes_of("metadata")};
+    const struct backup_commit commit = {1, 5, bytes_of("metadata"), 0};
     struct backup_writer w = {.file = file};
     struct bytes batch;
     struct build build;

@@ -27,6 +27,7 @@ static bool describe(const struct topic *topic, struct request *r, Leat__TopicIn
         out->leader_epoch = p->leader_epoch;
         out->partition_epoch = p->partition_epoch;
         out->min_in_sync = partition_min_in_sync(topic, p);
+        out->unclean_epoch = p->unclean_epoch;
         out->n_replicas = p->replica_count;
         out->n_in_sync = p->in_sync_count;
         out->n_eligible = p->eligible_count;

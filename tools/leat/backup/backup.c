@@ -89,6 +89,7 @@ static int backup_write_all(struct backup *b)
     progress_end(&b->progress);
     if (code != EXIT_DONE)
         return code;
+    backup_raise_commits(b);
     backup_write_end(w);
     if (w->error == 0 &&
         (fflush(w->file) != 0 || (b->is_regular_file && fsync(fileno(w->file)) != 0)))

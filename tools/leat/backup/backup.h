@@ -6,8 +6,14 @@
 #include "tools/leat/backup/calls.h"
 #include "tools/leat/progress.h"
 
+struct source_partition {
+    int32_t unclean_epoch; /* of its last unclean election; 0: none known */
+    int64_t moved_start;   /* its start, if that was raised during the backup; or 0 */
+};
+
 struct source_topic {
     struct backup_topic topic;
+    struct source_partition *partitions;
     struct uuid id;
     uint32_t index;
     size_t batch_bytes_max; /* its max.message.bytes */
@@ -43,10 +49,12 @@ struct backup {
  * partitions, so that no consumer's progress is ahead of the records in the backup. */
 int backup_describe(struct backup *b);
 
-/* backup_commits.c: lower each commit that comes after records that the log has lost, as
+/* backup_commits.c: lower each commit that comes after records that the log has lost
  * in an unclean election. A consumer of the source notices that by the commit's leader
  * epoch, which means nothing in a restored topic. */
 int backup_check_commits(struct backup *b);
+/* After the records: write the commits again that a moved start has overtaken. */
+void backup_raise_commits(struct backup *b);
 
 /* backup_records.c: write the batches and the end of each partition. Stops with EXIT_DONE
  * if the writer fails: the caller reports that. */

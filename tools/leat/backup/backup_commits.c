@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Asks the leaders where the epoch of each commit ended (KIP-320). */
+ * Corrects the commits with which a restored group would skip records. */
 #include "tools/leat/backup/backup.h"
 
 #include <inttypes.h>
@@ -34,7 +34,7 @@ static void commit_lower(struct backup *b, const struct backup_call *call)
         return;
     say(b->invocation->output,
         "group %s: offset %" PRId64 " of %s/%" PRId32 " may come after records that were "
-        "lost, as in an unclean election; %" PRId64 " is backed up instead",
+        "lost in an unclean election; %" PRId64 " is backed up instead",
         call->spec.group, c->offset, call->spec.topic, c->partition, intact);
     c->offset = intact;
 }
@@ -82,6 +82,14 @@ static void commit_ask(struct backup *b, const char *group, struct source_topic 
     calls_start(&b->calls, &spec);
 }
 
+/* The epoch alone proves no loss: some clients keep committing an old one. */
+static bool commit_precedes_election(const struct source_topic *topic,
+                                     const struct backup_commit *c)
+{
+    return c->source_epoch > 0 &&
+           c->source_epoch < topic->partitions[c->partition].unclean_epoch;
+}
+
 int backup_check_commits(struct backup *b)
 {
     for (struct source_commits *s = b->commits; s != NULL; s = s->next) {
@@ -92,9 +100,29 @@ int backup_check_commits(struct backup *b)
 
             if (code != EXIT_DONE)
                 return code;
-            if (s->commits[i].source_epoch > 0 && !topic->is_deleted)
+            if (commit_precedes_election(topic, &s->commits[i]) && !topic->is_deleted)
                 commit_ask(b, s->group, topic, &s->commits[i]);
         }
     }
     return commits_await(b, 0);
+}
+
+void backup_raise_commits(struct backup *b)
+{
+    for (struct source_commits *s = b->commits; s != NULL; s = s->next) {
+        const struct source_partition *partitions = b->topics[s->topic].partitions;
+        size_t count = 0;
+
+        for (size_t i = 0; i < s->count; i++) {
+            const int64_t start = partitions[s->commits[i].partition].moved_start;
+
+            if (s->commits[i].offset >= start)
+                continue;
+            s->commits[count] = s->commits[i];
+            s->commits[count++].offset = start;
+        }
+        s->count = count;
+        if (count > 0)
+            backup_write_commits(&b->writer, s->group, s->topic, s->commits, count);
+    }
 }

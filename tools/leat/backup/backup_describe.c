@@ -133,6 +133,9 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
     t->topic.partition_count = (int32_t)info->n_partitions;
     t->topic.partitions =
         backup_alloc(b, info->n_partitions * sizeof *t->topic.partitions);
+    t->partitions = backup_alloc(b, info->n_partitions * sizeof *t->partitions);
+    for (size_t i = 0; i < info->n_partitions; i++)
+        t->partitions[i].unclean_epoch = info->partitions[i]->unclean_epoch;
     CHECK(map_put(&b->by_name, bytes_of(t->topic.name), t));
     return EXIT_DONE;
 }

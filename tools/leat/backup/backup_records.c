@@ -132,7 +132,7 @@ static void copy_skip_deleted(struct backup *b, struct partition_copy *c, int64_
         "%s/%d: offsets %" PRId64 " to %" PRId64 " were deleted during the backup; the "
         "partition will be restored from offset %" PRId64,
         c->topic->topic.name, c->number, c->position, start - 1, start);
-    c->position = c->range.start = start;
+    c->position = c->range.start = c->topic->partitions[c->number].moved_start = start;
     c->last_epoch = 0;
     if (c->range.end < start)
         c->range.end = start;

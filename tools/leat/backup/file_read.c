@@ -208,7 +208,7 @@ static bool backup_parse_partition_end(struct backup_reader *r, struct reader *i
     return true;
 }
 
-/* Kinds come in the order of their numbers, but that batches follow partition ends. */
+/* The order of frames is that of FORMAT.md. */
 static bool backup_parse_body(struct backup_reader *r, struct reader *in,
                               struct backup_frame *f)
 {
@@ -218,7 +218,8 @@ static bool backup_parse_body(struct backup_reader *r, struct reader *in,
     case BACKUP_HEADER: return backup_parse_header(r, in);
     case BACKUP_TOPIC: return r->last <= BACKUP_TOPIC && backup_parse_topic(r, in, f);
     case BACKUP_COMMITS:
-        return r->last <= BACKUP_COMMITS && backup_parse_commits(r, in, f);
+        return (r->last <= BACKUP_COMMITS || r->complete_count == r->partition_count) &&
+               backup_parse_commits(r, in, f);
     case BACKUP_BATCHES: return backup_parse_batches(r, in, f);
     case BACKUP_PARTITION_END: return backup_parse_partition_end(r, in, f);
     case BACKUP_END:

@@ -318,12 +318,18 @@ static void restore_drop_chunks(struct restore *r)
 int restore_copy_records(struct restore *r, struct backup_frame *f)
 {
     const bool has_groups = !flag_given(r->invocation, "no-groups");
+    enum backup_kind last = BACKUP_TOPIC;
     int code = EXIT_DONE;
 
     progress_start(&r->progress, r->invocation->output, "restored");
     while (f->kind != BACKUP_END) {
         const bool is_selected = r->topics[f->topic].state != TARGET_SKIPPED;
 
+        /* A commit that replaces an earlier one must not overtake it. */
+        if (f->kind == BACKUP_COMMITS && last != BACKUP_COMMITS &&
+            (code = restore_take_responses(r, true)) != EXIT_DONE)
+            break;
+        last = f->kind;
         if (is_selected && f->kind != BACKUP_COMMITS)
             restore_queue_frame(r, f);
         else if (is_selected && has_groups)
