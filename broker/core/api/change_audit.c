@@ -306,17 +306,16 @@ static void change_audit_quotas(struct request *r, const Leat__AlterQuotasReques
 static void change_audit_more_topics(struct request *r, const char *group, size_t count)
 {
     if (count > AUDIT_ITEMS_MAX)
-        change_audit_item(r, "the same for group %.256s in %zu more topics", group,
+        change_audit_item(r, "reset group %.256s in %zu more topics", group,
                           count - AUDIT_ITEMS_MAX);
 }
 
 static void change_audit_offset_delete(struct request *r,
                                        const Leat__OffsetDeleteRequest *q)
 {
-    for (size_t i = 0; i < q->n_topics && i < AUDIT_ITEMS_MAX; i++)
+    for (size_t i = 0; i < q->n_topics; i++)
         change_audit_item(r, "delete offsets of group %.256s in topic %.256s", q->group,
                           q->topics[i]->topic);
-    change_audit_more_topics(r, q->group, q->n_topics);
 }
 
 static void change_audit_reset(struct request *r, const Leat__GroupResetRequest *q)
