@@ -38,8 +38,10 @@ def mirror() -> list[str]:
     """The address from which apt gets this machine's release; none if it is no Debian mirror."""
     targets = run("apt-get", "indextargets", "--no-release-info", "--format",
                   "$(RELEASE) $(REPO_URI)")
-    codename = platform.freedesktop_os_release()["VERSION_CODENAME"]
-    return re.findall(rf"^{codename} (https?://\S+)", targets, re.M)[:1]
+    system = platform.freedesktop_os_release()
+    if system["ID"] != "debian":
+        return []
+    return re.findall(rf"^{system['VERSION_CODENAME']} (https?://\S+)", targets, re.M)[:1]
 
 
 def bootstrap(version: int) -> pathlib.Path:
