@@ -71,7 +71,7 @@ class AuditLog(SystemTest):
                 if event["request"] == "group_reset"]
         self.assertRegex(said[0], r"reset the offsets of group g: target EXPLICIT")
         self.assertEqual(len(said), 1002)
-        self.assertIn("in 1 more topics", said[-1])
+        self.assertIn("reset group g in 1 more topics", said[-1])
 
     def test_lines_that_the_disk_refuses_are_reported(self):
         cluster = self.start("/dev/full")

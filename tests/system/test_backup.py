@@ -5,7 +5,6 @@ import json
 import os
 import pathlib
 import random
-import re
 import signal
 import struct
 import subprocess
@@ -195,30 +194,55 @@ class LiveSource(BackupTest):
         process = self.start(source, "backup", bufsize=0)
         return process, process.stdout.read(4096)
 
-    def test_commits_after_lost_records_are_lowered(self):
-        """As unclean elections leave them: past the end of their epoch, or of an unknown one."""
-        source = self.broker()
-        self.leat(source, "topic", "create", "t", "-p", "1")
-        self.leat(source, "produce", "t", data=b"a\nb\n")
-        source.restart()
-        self.leat(source, "produce", "t", data=b"c\nd\n")
-        cases = {"intact": (2, 1, 2), "ahead": (3, 1, 2), "unknown": (3, 99, 0),
-                 "no-epoch": (3, -1, 3)}
-        with Peer(source, greet=False) as peer:
-            for group, (offset, epoch, _) in cases.items():
-                commit = kafka_frame(OFFSET_COMMIT, 6, struct.pack(
-                    f">h{len(group)}sihih1siiqih", len(group), group.encode(), -1, 0,
-                    1, 1, b"t", 1, 0, offset, epoch, 0))
-                until(lambda frame=commit: peer.send(frame) or peer.kafka_answer()[-2:] == b"\0\0")
-        self.assertEqual(decode(self.leat(source, "backup"))["t"].commits,
-                         {(group, 0): (case[2], b"") for group, case in cases.items()})
-        self.assertEqual(sorted(re.findall(r"group (\S+): offset 3 of t/0", self.said)),
-                         ["ahead", "unknown"])
+    def commit(self, cluster, group, offset, epoch):
+        """For t/0, at whichever broker coordinates the group."""
+        request = kafka_frame(OFFSET_COMMIT, 6, struct.pack(
+            f">h{len(group)}sihih1siiqih", len(group), group.encode(), -1, 0,
+            1, 1, b"t", 1, 0, offset, epoch, 0))
+
+        def accepts(node):
+            with Peer(node, greet=False) as peer:
+                peer.send(request)
+                return peer.kafka_answer()[-2:] == b"\0\0"
+        until(lambda: any(accepts(node) for node in cluster.nodes if node.running()), 60)
+
+    def test_commits_are_lowered_after_an_unclean_election_only(self):
+        cluster = self.cluster(3)
+        first, second = cluster.node(1), cluster.node(2)
+        cluster.ask("topic", "create", "t", "-r", "2", "-c", "min.insync.replicas=1")
+        cluster.ask("partition", "move", "t/0", "--to", "1,2", "-y")
+        until(lambda: sorted(cluster.partitions("t")[0]["in_sync"]) == [1, 2], 60)
+        until(lambda: cluster.leat("partition", "elect") and cluster.leaders("t") == {0: 1}, 60)
+        cluster.ask("produce", "t", input="a\nb\n")
+        epoch = cluster.partitions("t")[0]["epoch"]
+        second.stop()
+        cluster.ask("produce", "t", input="lost\n")
+        cluster.ask("consume", "t", "-g", "reader", "-c", "3")
+        self.commit(cluster, "old-epoch", 3, epoch)
+        self.commit(cluster, "no-epoch", 3, -1)
+        self.commit(cluster, "intact", 1, epoch)
+
+        def commits():
+            found = decode(self.leat(cluster, "backup"))["t"].commits
+            return {group: offset for (group, _), (offset, _) in found.items()}
+        self.assertEqual(commits(), {"reader": 3, "old-epoch": 3, "no-epoch": 3, "intact": 1})
+        first.kill()
+        second.start()
+        until(lambda: cluster.leat("partition", "elect", "t/0", "--unclean", "-y")
+              and cluster.leaders("t") == {0: 2}, 60)
+        first.start()
+        cluster.ask("produce", "t", input="c\nd\n")
+        after = commits()
+        self.assertIn(after.pop("reader"), (0, 2))  # 0 if the lost record had an epoch of its own
+        self.assertEqual(after, {"old-epoch": 2, "no-epoch": 3, "intact": 1})
+        self.assertIn("group old-epoch: offset 3 of t/0", self.said)
 
     def test_a_trim_overtakes_the_backup(self):
         source = self.broker()
         self.leat(source, "topic", "create", "t")
         self.fill(source, "t", 8)
+        for group, offset in ("behind", "10"), ("ahead", "2010"):
+            self.leat(source, "group", "reset", group, "-t", "t", "--to", offset, "-y")
         process, first = self.paused_backup(source)
         self.leat(source, "topic", "trim", "t", "--before", "2000", "-y")
         data = first + self.finish(process)
@@ -226,6 +250,8 @@ class LiveSource(BackupTest):
         self.leat(source, "restore", "--prefix", "x", data=data)
         self.assertEqual([line[1:] for line in self.records(source, "xt")],
                          self.records(source, "t"))
+        self.assertEqual(decode(self.leat(source, "backup", "xt"))["xt"].commits,
+                         {("behind", 0): (2000, b""), ("ahead", 0): (2010, b"")})
 
     def test_a_deleted_topic_fails_only_a_backup_that_names_it(self):
         source = self.broker()
