@@ -156,8 +156,8 @@ class Kubernetes(SystemTest):
         for node in self.nodes():
             checked = leatd(*self.args(node), f"--cluster.secret.file={secret}", "--check")
             self.assertEqual(checked.returncode, 0, checked.stderr)
-        refused = leatd(*self.args(0), "--check")
-        self.assertEqual(refused.returncode, 2, "node ids begin with 1")
+        refused = leatd(*self.args(-1), f"--cluster.secret.file={secret}", "--check")
+        self.assertEqual(refused.returncode, 2, "node ids begin with 0")
 
     def test_the_controllers_are_the_pods_under_their_names(self):
         name = self.objects["StatefulSet"]["metadata"]["name"]
