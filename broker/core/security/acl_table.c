@@ -264,15 +264,21 @@ static void group_remove(struct acl_table *t, enum acl_field field, struct acl_r
 void acl_table_init(struct acl_table *t)
 {
     *t = (struct acl_table){0};
-    TAILQ_INIT(&t->rules);
+}
+
+static struct acl_rule *acl_table_first(const struct acl_table *t)
+{
+    return t->rules != NULL ? TAILQ_FIRST(t->rules) : NULL;
 }
 
 void acl_table_release(struct acl_table *t)
 {
     struct acl_rule *rule;
 
-    while ((rule = TAILQ_FIRST(&t->rules)) != NULL)
+    while ((rule = acl_table_first(t)) != NULL)
         acl_table_remove(t, &rule->acl);
+    free(t->rules);
+    t->rules = NULL;
     acl_index_release(&t->holders);
     acl_index_release(&t->scopes);
     for (enum acl_field field = 0; field < ACL_FIELDS; field++)
@@ -333,7 +339,11 @@ bool acl_table_add(struct acl_table *t, const struct acl *acl)
     s->operations |= (*at)->operations;
     s->uses++;
     need_scope(t, nobody, acl)->uses++;
-    TAILQ_INSERT_TAIL(&t->rules, *at, order);
+    if (t->rules == NULL) {
+        t->rules = must_alloc(sizeof *t->rules);
+        TAILQ_INIT(t->rules);
+    }
+    TAILQ_INSERT_TAIL(t->rules, *at, order);
     for (enum acl_field field = 0; field < ACL_FIELDS; field++)
         group_add(t, field, *at);
     t->count++;
@@ -369,7 +379,7 @@ bool acl_table_remove(struct acl_table *t, const struct acl *acl)
     *at = rule->next;
     scope_update_operations(s);
     drop_scope(t, s);
-    TAILQ_REMOVE(&t->rules, rule, order);
+    TAILQ_REMOVE(t->rules, rule, order);
     for (enum acl_field field = 0; field < ACL_FIELDS; field++)
         group_remove(t, field, rule);
     t->count--;
@@ -416,7 +426,7 @@ static struct candidates candidates_of(const struct acl_table *t,
                                        const struct acl *filter)
 {
     struct candidates c = {
-        .list = IN_TABLE, .first = TAILQ_FIRST(&t->rules), .count = t->count};
+        .list = IN_TABLE, .first = acl_table_first(t), .count = t->count};
     struct network from;
 
     if (filter->principal != NULL)

@@ -25,7 +25,10 @@ struct acl_table {
     bool open;
     size_t count;
     /* private */
-    TAILQ_HEAD(, acl_rule) rules; /* in the order in which they were added */
+    /* In the order in which they were added; NULL before the first. Nothing may point
+     * into the table itself: it is moved by assignment when a snapshot replaces the
+     * image. */
+    TAILQ_HEAD(acl_rules, acl_rule) * rules;
     struct acl_index holders;
     struct acl_index scopes;
     struct acl_index groups[ACL_FIELDS]; /* rules that have the same value in a field */

@@ -201,6 +201,23 @@ static unsigned found(struct acl filter)
 }
 
 /* Kafka's filters: MATCH finds what applies to a topic, the others what is written so. */
+/* As when a snapshot replaces the image; empty, or with a rule. */
+START_TEST(a_table_can_be_moved_by_assignment)
+{
+    const struct acl rule = on_topic(ACL_ALLOW, "User:ann", ACL_READ, "first");
+    struct acl_table other;
+
+    acl_table_init(&other);
+    if (_i == 1)
+        acl_table_add(&other, &rule);
+    table = other;
+    ck_assert(acl_table_remove(&table, &rule) == (_i == 1));
+    deny("User:ann", ACL_READ, "second");
+    ck_assert_uint_eq(found(anything), 1);
+    ck_assert_str_eq(acl_table_next(&table, &anything, NULL)->name, "second");
+}
+END_TEST
+
 START_TEST(filters_find_rules)
 {
     struct acl f = anything;
@@ -344,6 +361,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, what_no_rule_covers_may_be_open);
     tcase_add_test(tc, a_rule_counts_where_it_says);
     tcase_add_test(tc, some_topic_is_enough_to_begin);
+    tcase_add_loop_test(tc, a_table_can_be_moved_by_assignment, 0, 2);
     tcase_add_test(tc, filters_find_rules);
     tcase_add_test(tc, what_cannot_be_a_rule_is_refused);
     tcase_add_test(tc, rules_of_both_names_apply);
