@@ -89,6 +89,8 @@ class RoundTrip(BackupTest):
         before = decode(pathlib.Path(self.directory, "all.leat").read_bytes())
         self.assertEqual(before["plain"].partitions[0].start, 7)
         self.assertTrue(before["plain"].commits)
+        for (_, number), (offset, _) in before["plain"].commits.items():
+            self.assertGreaterEqual(offset, before["plain"].partitions[number].start)
 
         target = self.cluster(3, args=["--default.replication.factor", "3"])
         self.leat(target, "restore", "-f", "all.leat")
@@ -194,7 +196,7 @@ class LiveSource(BackupTest):
         process = self.start(source, "backup", bufsize=0)
         return process, process.stdout.read(4096)
 
-    def commit(self, cluster, group, offset, epoch):
+    def commit(self, nodes, group, offset, epoch):
         """For t/0, at whichever broker coordinates the group."""
         request = kafka_frame(OFFSET_COMMIT, 6, struct.pack(
             f">h{len(group)}sihih1siiqih", len(group), group.encode(), -1, 0,
@@ -204,7 +206,7 @@ class LiveSource(BackupTest):
             with Peer(node, greet=False) as peer:
                 peer.send(request)
                 return peer.kafka_answer()[-2:] == b"\0\0"
-        until(lambda: any(accepts(node) for node in cluster.nodes if node.running()), 60)
+        until(lambda: any(accepts(node) for node in nodes if node.running()), 60)
 
     def test_commits_are_lowered_after_an_unclean_election_only(self):
         cluster = self.cluster(3)
@@ -218,14 +220,17 @@ class LiveSource(BackupTest):
         second.stop()
         cluster.ask("produce", "t", input="lost\n")
         cluster.ask("consume", "t", "-g", "reader", "-c", "3")
-        self.commit(cluster, "old-epoch", 3, epoch)
-        self.commit(cluster, "no-epoch", 3, -1)
-        self.commit(cluster, "intact", 1, epoch)
+        self.commit(cluster.nodes, "old-epoch", 3, epoch)
+        self.commit(cluster.nodes, "no-epoch", 3, -1)
+        self.commit(cluster.nodes, "intact", 1, epoch)
 
         def commits():
             found = decode(self.leat(cluster, "backup"))["t"].commits
             return {group: offset for (group, _), (offset, _) in found.items()}
-        self.assertEqual(commits(), {"reader": 3, "old-epoch": 3, "no-epoch": 3, "intact": 1})
+        self.commit(cluster.nodes, "unknown-epoch", 2, 99)
+        self.assertEqual(commits(), {"reader": 3, "old-epoch": 3, "no-epoch": 3, "intact": 1,
+                                     "unknown-epoch": 2})
+        self.assertIn("warning: group unknown-epoch: offset 2 of t/0", self.said)
         first.kill()
         second.start()
         until(lambda: cluster.leat("partition", "elect", "t/0", "--unclean", "-y")
@@ -234,7 +239,7 @@ class LiveSource(BackupTest):
         cluster.ask("produce", "t", input="c\nd\n")
         after = commits()
         self.assertIn(after.pop("reader"), (0, 2))  # 0 if the lost record had an epoch of its own
-        self.assertEqual(after, {"old-epoch": 2, "no-epoch": 3, "intact": 1})
+        self.assertEqual(after, {"old-epoch": 2, "no-epoch": 3, "intact": 1, "unknown-epoch": 2})
         self.assertIn("group old-epoch: offset 3 of t/0", self.said)
 
     def test_a_trim_overtakes_the_backup(self):
@@ -252,6 +257,18 @@ class LiveSource(BackupTest):
                          self.records(source, "t"))
         self.assertEqual(decode(self.leat(source, "backup", "xt"))["xt"].commits,
                          {("behind", 0): (2000, b""), ("ahead", 0): (2010, b"")})
+
+    def test_a_trim_past_the_first_end_leaves_commits_in_the_log(self):
+        source = self.broker()
+        self.leat(source, "topic", "create", "t")
+        self.fill(source, "t", 8)
+        self.commit([source], "ahead", 3000, -1)
+        process, first = self.paused_backup(source)
+        self.fill(source, "t", 4)
+        self.leat(source, "topic", "trim", "t", "--before", "2500", "-y")
+        self.leat(source, "restore", "--prefix", "x", data=first + self.finish(process))
+        self.assertEqual(decode(self.leat(source, "backup", "xt"))["xt"].commits,
+                         {("ahead", 0): (2500, b"")})
 
     def test_a_deleted_topic_fails_only_a_backup_that_names_it(self):
         source = self.broker()

@@ -25,6 +25,7 @@ static enum status commit_check_response(struct backup_call *call)
 static void commit_lower(struct backup *b, const struct backup_call *call)
 {
     struct backup_commit *c = call->spec.owner;
+    const struct source_topic *t = map_get(&b->by_name, bytes_of(call->spec.topic));
     const Leat__ListOffsetsResult *r = commit_epoch_end(call);
     const int64_t intact = r->leader_epoch == c->source_epoch && r->offset > r->log_start
                                ? r->offset
@@ -32,6 +33,15 @@ static void commit_lower(struct backup *b, const struct backup_call *call)
 
     if (c->offset <= intact || intact < 0)
         return;
+    /* The epoch alone proves no loss: some clients keep committing an old one. */
+    if (c->source_epoch >= t->partitions[c->partition].unclean_epoch) {
+        say(b->invocation->output,
+            "warning: group %s: offset %" PRId64 " of %s/%" PRId32 " is past the end of "
+            "its leader epoch. If the partition has lost records, reset the restored "
+            "group to %" PRId64,
+            call->spec.group, c->offset, call->spec.topic, c->partition, intact);
+        return;
+    }
     say(b->invocation->output,
         "group %s: offset %" PRId64 " of %s/%" PRId32 " may come after records that were "
         "lost in an unclean election; %" PRId64 " is backed up instead",
@@ -82,14 +92,6 @@ static void commit_ask(struct backup *b, const char *group, struct source_topic 
     calls_start(&b->calls, &spec);
 }
 
-/* The epoch alone proves no loss: some clients keep committing an old one. */
-static bool commit_precedes_election(const struct source_topic *topic,
-                                     const struct backup_commit *c)
-{
-    return c->source_epoch > 0 &&
-           c->source_epoch < topic->partitions[c->partition].unclean_epoch;
-}
-
 int backup_check_commits(struct backup *b)
 {
     for (struct source_commits *s = b->commits; s != NULL; s = s->next) {
@@ -100,7 +102,7 @@ int backup_check_commits(struct backup *b)
 
             if (code != EXIT_DONE)
                 return code;
-            if (commit_precedes_election(topic, &s->commits[i]) && !topic->is_deleted)
+            if (s->commits[i].source_epoch > 0 && !topic->is_deleted)
                 commit_ask(b, s->group, topic, &s->commits[i]);
         }
     }
@@ -110,16 +112,19 @@ int backup_check_commits(struct backup *b)
 void backup_raise_commits(struct backup *b)
 {
     for (struct source_commits *s = b->commits; s != NULL; s = s->next) {
-        const struct source_partition *partitions = b->topics[s->topic].partitions;
+        const struct source_topic *t = &b->topics[s->topic];
         size_t count = 0;
 
         for (size_t i = 0; i < s->count; i++) {
-            const int64_t start = partitions[s->commits[i].partition].moved_start;
+            struct backup_commit c = s->commits[i];
+            const int64_t start = t->partitions[c.partition].moved_start;
+            const int64_t first_end = t->topic.partitions[c.partition].range.end;
 
-            if (s->commits[i].offset >= start)
+            /* A restore has lowered the first commit to `first_end` at most. */
+            if (c.offset >= start && first_end >= start)
                 continue;
-            s->commits[count] = s->commits[i];
-            s->commits[count++].offset = start;
+            c.offset = c.offset > start ? c.offset : start;
+            s->commits[count++] = c;
         }
         s->count = count;
         if (count > 0)

@@ -182,16 +182,17 @@ static int backup_describe_topics(struct backup *b)
 
 /* ---- committed offsets ---- */
 
-enum { COMMIT_EARLIEST = -2 }; /* until the partition's start is known */
-
-/* Offset 0 could be out of range, and a consumer at `latest` would then skip all. */
-static void backup_resolve_earliest(struct backup *b)
+/* Out of range, a consumer at `latest` would skip all. The start may have passed a commit
+ * since that was read, and a commit of -2 is reported as 0. */
+static void backup_clamp_commits(struct backup *b)
 {
-    for (struct source_commits *c = b->commits; c != NULL; c = c->next)
+    for (struct source_commits *c = b->commits; c != NULL; c = c->next) {
+        const struct backup_partition *partitions = b->topics[c->topic].topic.partitions;
+
         for (struct backup_commit *o = c->commits; o < c->commits + c->count; o++)
-            if (o->offset == COMMIT_EARLIEST)
-                o->offset =
-                    b->topics[c->topic].topic.partitions[o->partition].range.start;
+            if (o->offset < partitions[o->partition].range.start)
+                o->offset = partitions[o->partition].range.start;
+    }
 }
 
 static void backup_add_commits(struct backup *b, const char *group, uint32_t topic,
@@ -226,9 +227,8 @@ static void backup_take_commits(struct backup *b, const char *group,
             continue;
         if (metadata.len > 0)
             metadata.data = (const uint8_t *)backup_copy_text(b, metadata);
-        commits[count++] = (struct backup_commit){
-            row->partition, row->is_earliest ? COMMIT_EARLIEST : row->offset, metadata,
-            row->leader_epoch};
+        commits[count++] = (struct backup_commit){row->partition, row->offset, metadata,
+                                                  row->leader_epoch};
         bytes += metadata.len;
         if (count == BACKUP_COMMITS_MAX || bytes >= COMMITS_BYTES_MAX) {
             backup_add_commits(b, group, t->index, commits, count);
@@ -311,6 +311,6 @@ int backup_describe(struct backup *b)
         code = calls_await_offsets(&b->calls, 0);
     if (code != EXIT_DONE)
         return code;
-    backup_resolve_earliest(b);
+    backup_clamp_commits(b);
     return backup_check_commits(b);
 }

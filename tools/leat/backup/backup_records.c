@@ -132,7 +132,7 @@ static void copy_skip_deleted(struct backup *b, struct partition_copy *c, int64_
         "%s/%d: offsets %" PRId64 " to %" PRId64 " were deleted during the backup; the "
         "partition will be restored from offset %" PRId64,
         c->topic->topic.name, c->number, c->position, start - 1, start);
-    c->position = c->range.start = c->topic->partitions[c->number].moved_start = start;
+    c->position = c->range.start = start;
     c->last_epoch = 0;
     if (c->range.end < start)
         c->range.end = start;
@@ -207,6 +207,8 @@ static int copy_end_partition(struct backup *b, const struct partition_copy *c)
         return fail(b->invocation->output, EXIT_REFUSED,
                     "%s/%d has offsets above %" PRId64 ", which a backup cannot hold",
                     c->topic->topic.name, c->number, BACKUP_OFFSET_MAX);
+    if (c->range.start > c->topic->topic.partitions[c->number].range.start)
+        c->topic->partitions[c->number].moved_start = c->range.start;
     backup_write_partition_end(&b->writer, c->topic->index, c->number, c->range);
     return EXIT_DONE;
 }
