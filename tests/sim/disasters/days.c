@@ -215,6 +215,8 @@ static void day_of_lost_volumes(struct scene *s)
         /* Any two of three brokers have an intact replica, whatever the minimum. */
         s->is_survivable |=
             d.count == 1 && d.copies[0].disk != NULL && scene_brokers(s) == 3;
+        s->has_hidden_copy = d.count == 1 && d.copies[0].disk != NULL &&
+                             d.copies[0].lives == s->cluster.brokers[d.brokers[0]].lives;
         s->spares_records |= s->is_survivable;
         day_cut_all_power(s);
     } else if (stops_all) {
@@ -319,6 +321,7 @@ void days_run(struct scene *s)
         operator_undrain(s);
         day_expect_health(s, "D3");
         s->has_consented = s->is_survivable = s->spares_records = false;
+        s->has_hidden_copy = false;
         for (int i = 0; i < scene_brokers(s); i++) {
             s->is_damaged[i] = false;
             s->cluster.brokers[i].wall_offset = 0;

@@ -38,11 +38,13 @@ void ledger_note_damage(struct scene *s)
         if (!(survey->anywhere[i] & IN_LOG))
             e->acked = 0;
         e->is_protected = false;
+        e->copies = 0;
         for (int b = 0; e->acked > 0 && b < scene_brokers(s); b++) {
             moment known = e->acked > s->up_since[b] ? e->acked : s->up_since[b];
 
             if (e->lane != METADATA_LANE && s->lanes[e->lane].assigned[b] > known)
                 known = s->lanes[e->lane].assigned[b];
+            e->copies += (survey->on_disk[b][i] & IN_LOG) != 0;
             e->is_protected |= survey->on_disk[b][i] & IN_LOG &&
                                s->frozen_at[b] - known >= PROTECTION_DELAY;
         }
@@ -51,8 +53,10 @@ void ledger_note_damage(struct scene *s)
 
 static bool ledger_allows_quarantine(const struct scene *s, const struct entry *e)
 {
+    /* The old volume and the voter that had not stored the entry yet are a majority. */
+    const bool is_outvoted = s->has_hidden_copy && e->copies == 1;
     const bool is_promised =
-        e->lane == METADATA_LANE ? s->is_survivable : s->spares_records;
+        e->lane == METADATA_LANE ? s->is_survivable && !is_outvoted : s->spares_records;
 
     return s->has_consented || (!e->is_protected && !is_promised);
 }

@@ -48,6 +48,7 @@ struct entry {
     moment acked;      /* 0: not acknowledged, or no longer on any disk */
     int64_t offset;    /* of a record */
     bool is_trimmed;   /* an operator may have trimmed it */
+    int copies;        /* logs that had it right after the last damage */
     bool is_protected; /* a surviving disk had time to record that it is committed */
 };
 
@@ -74,9 +75,10 @@ struct scene {
     moment up_since[BROKERS_MAX], frozen_at[BROKERS_MAX];
     bool is_damaged[BROKERS_MAX]; /* emptied or restored, since the cluster was healthy */
     moment damaged_at;
-    bool has_consented;  /* to a loss, by a command, since then */
-    bool is_survivable;  /* the damage is within the promise of the replication */
-    bool spares_records; /* that holds for the partitions, if not for the metadata */
+    bool has_consented;   /* to a loss, by a command, since then */
+    bool has_hidden_copy; /* an old volume that no broker can recognise has a vote */
+    bool is_survivable;   /* the damage is within the promise of the replication */
+    bool spares_records;  /* that holds for the partitions, if not for the metadata */
 };
 
 static inline int scene_brokers(const struct scene *s)
