@@ -49,9 +49,9 @@ struct backup {
  * partitions, so that no consumer's progress is ahead of the records in the backup. */
 int backup_describe(struct backup *b);
 
-/* backup_commits.c: lower each commit that comes after records that the log has lost
- * in an unclean election. A consumer of the source notices that by the commit's leader
- * epoch, which means nothing in a restored topic. */
+/* backup_commits.c: raise each commit to its partition's start. One that is past the end
+ * of its leader epoch is lowered after a known unclean election, and otherwise gets a
+ * warning: the epoch means nothing in a restored topic. */
 int backup_check_commits(struct backup *b);
 /* After the records: write the commits again that a moved start has overtaken. */
 void backup_raise_commits(struct backup *b);

@@ -5,18 +5,9 @@
 
 #include <inttypes.h>
 
-static const Leat__ListOffsetsResult *commit_epoch_end(const struct backup_call *call)
-{
-    const Leat__ListOffsetsResponse *a = (const void *)call->response;
-
-    return a->n_topics == 1 && a->topics[0]->n_partitions == 1
-               ? a->topics[0]->partitions[0]
-               : NULL;
-}
-
 static enum status commit_check_response(struct backup_call *call)
 {
-    const Leat__ListOffsetsResult *r = commit_epoch_end(call);
+    const Leat__ListOffsetsResult *r = backup_call_offsets_row(call);
 
     return r == NULL ? STATUS_PROTOCOL : (enum status)r->error;
 }
@@ -26,7 +17,7 @@ static void commit_lower(struct backup *b, const struct backup_call *call)
 {
     struct backup_commit *c = call->spec.owner;
     const struct source_topic *t = map_get(&b->by_name, bytes_of(call->spec.topic));
-    const Leat__ListOffsetsResult *r = commit_epoch_end(call);
+    const Leat__ListOffsetsResult *r = backup_call_offsets_row(call);
     const int64_t intact = r->leader_epoch == c->source_epoch && r->offset > r->log_start
                                ? r->offset
                                : r->log_start;
@@ -98,12 +89,18 @@ int backup_check_commits(struct backup *b)
         struct source_topic *topic = &b->topics[s->topic];
 
         for (size_t i = 0; i < s->count; i++) {
+            struct backup_commit *c = &s->commits[i];
+            const int64_t start = topic->topic.partitions[c->partition].range.start;
             const int code = commits_await(b, CALLS_MAX - 1);
 
             if (code != EXIT_DONE)
                 return code;
-            if (s->commits[i].source_epoch > 0 && !topic->is_deleted)
-                commit_ask(b, s->group, topic, &s->commits[i]);
+            /* Out of range, a consumer at `latest` would skip all. The start may have
+             * passed the commit since that was read, and -2 is reported as 0. */
+            if (c->offset < start)
+                c->offset = start;
+            if (c->source_epoch > 0 && !topic->is_deleted)
+                commit_ask(b, s->group, topic, c);
         }
     }
     return commits_await(b, 0);

@@ -182,19 +182,6 @@ static int backup_describe_topics(struct backup *b)
 
 /* ---- committed offsets ---- */
 
-/* Out of range, a consumer at `latest` would skip all. The start may have passed a commit
- * since that was read, and a commit of -2 is reported as 0. */
-static void backup_clamp_commits(struct backup *b)
-{
-    for (struct source_commits *c = b->commits; c != NULL; c = c->next) {
-        const struct backup_partition *partitions = b->topics[c->topic].topic.partitions;
-
-        for (struct backup_commit *o = c->commits; o < c->commits + c->count; o++)
-            if (o->offset < partitions[o->partition].range.start)
-                o->offset = partitions[o->partition].range.start;
-    }
-}
-
 static void backup_add_commits(struct backup *b, const char *group, uint32_t topic,
                                const struct backup_commit *commits, size_t count)
 {
@@ -309,8 +296,5 @@ int backup_describe(struct backup *b)
     }
     if (code == EXIT_DONE)
         code = calls_await_offsets(&b->calls, 0);
-    if (code != EXIT_DONE)
-        return code;
-    backup_clamp_commits(b);
-    return backup_check_commits(b);
+    return code == EXIT_DONE ? backup_check_commits(b) : code;
 }

@@ -283,14 +283,21 @@ int64_t settings_restore_started_ms(const struct backup_call *settings)
     return 0;
 }
 
-static enum status calls_check_offsets(struct backup_call *call, struct backup_range *out)
+const Leat__ListOffsetsResult *backup_call_offsets_row(const struct backup_call *call)
 {
     const Leat__ListOffsetsResponse *a = (const void *)call->response;
-    const Leat__ListOffsetsResult *row;
 
-    if (a->n_topics != 1 || a->topics[0]->n_partitions != 1)
+    return a->n_topics == 1 && a->topics[0]->n_partitions == 1
+               ? a->topics[0]->partitions[0]
+               : NULL;
+}
+
+static enum status calls_check_offsets(struct backup_call *call, struct backup_range *out)
+{
+    const Leat__ListOffsetsResult *row = backup_call_offsets_row(call);
+
+    if (row == NULL)
         return STATUS_PROTOCOL;
-    row = a->topics[0]->partitions[0];
     if (row->error)
         return (enum status)row->error;
     *out = (struct backup_range){row->log_start, row->high_watermark};

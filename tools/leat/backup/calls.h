@@ -90,6 +90,9 @@ struct backup_call *calls_ask_metadata(struct calls *c, const char *topic);
 /* A topic's settings from this broker; -1: from any. */
 struct backup_call *calls_ask_settings(struct calls *c, const char *topic, int32_t node);
 
+/* The only row of a ListOffsets response; NULL if it has none, or several. */
+const Leat__ListOffsetsResult *backup_call_offsets_row(const struct backup_call *call);
+
 /* Asks the leaders for start and end of each partition. With `verifies` they must equal
  * the topic's ranges; otherwise they become these. Calls are still under way when it
  * returns, so that many topics overlap. Both functions return an exit code. */
