@@ -58,8 +58,8 @@ RESERVED_MAX = 200
 
 
 def free_port():
-    """A port that stays reserved, also while its server restarts: the kernel gives it to nobody
-    else, and only a server that names it and sets SO_REUSEADDR can listen on it.
+    """A port that stays reserved, also while its server restarts: the kernel assigns it to no
+    other socket, and only a server that names it and sets SO_REUSEADDR can listen on it.
     LEAT_TEST_PORTS=33000-33999 takes all ports from that range, which must hold some hundred."""
     low, high = map(int, os.environ.get("LEAT_TEST_PORTS", "0-0").split("-"))
     if len(RESERVED) == RESERVED_MAX:

@@ -28,7 +28,7 @@ struct survey_probe {
 
     leat_error error;
     int code;
-    int32_t answered_by; /* -1: nobody, or a release that does not say */
+    int32_t answered_by; /* -1: no answer, or one without the id */
     leat_reply *problems;
     uint64_t unlisted;
     struct survey view; /* with seeks_controller: the cluster as seen from there */

@@ -135,7 +135,7 @@ static bool describe_brokers(const struct node *n, struct request *r,
                                            address_here(n, r->listener), n->o.rack);
 }
 
-/* Clients look the id up among the brokers, so "nobody" is 0 unless that is one. */
+/* Without a coordinator 0, or -1 if broker 0 exists: clients look the id up. */
 static int32_t coordinator_of(const struct node *n)
 {
     const struct topic *t = image_topic_by_id(n->image, groups_topic_id);

@@ -39,7 +39,7 @@ struct raft_key {
     struct uuid directory;
 };
 
-/* A key that is all zero names nobody, in memory and in the vote file. Broker 0 differs
+/* An all-zero key means "no vote", in memory and in the vote file. Broker 0's key differs
  * from it by its directory. */
 static inline bool raft_key_is_none(const struct raft_key *key)
 {

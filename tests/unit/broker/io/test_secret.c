@@ -244,7 +244,6 @@ static const struct {
     {"one:9092", "ID@HOST:PORT"},
     {"1", "ID@HOST:PORT"},
     {"-1@one:1", "ID@HOST:PORT"},
-    {"-1@one:1", "ID@HOST:PORT"},
     {"99999999999@one:1", "ID@HOST:PORT"},
     {"1@one", "no host and port"},
     {"1@:9092", "no host and port"},

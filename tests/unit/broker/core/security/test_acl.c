@@ -200,7 +200,6 @@ static unsigned found(struct acl filter)
     return count;
 }
 
-/* Kafka's filters: MATCH finds what applies to a topic, the others what is written so. */
 /* As when a snapshot replaces the image; empty, or with a rule. */
 START_TEST(a_table_can_be_moved_by_assignment)
 {
@@ -218,6 +217,7 @@ START_TEST(a_table_can_be_moved_by_assignment)
 }
 END_TEST
 
+/* Kafka's filters: MATCH finds what applies to a topic, the others what is written so. */
 START_TEST(filters_find_rules)
 {
     struct acl f = anything;
