@@ -103,6 +103,22 @@ static void nothing_in_common(struct fetch_group *g, struct fetch_part *part,
     }
 }
 
+/* What the replica has trimmed, or has below our start, is known to be our history. */
+static bool fetch_replica_has_followed(const struct node *n, const struct fetch *f,
+                                       const struct fetch_part *part,
+                                       const struct partition *p)
+{
+    const struct image_partition *ip =
+        &image_topic_by_id(n->image, p->topic_id)->partitions[p->number];
+    const bool has_one_history =
+        ip->unclean_epoch == 0 ||
+        (ip->start_epoch >= ip->unclean_epoch && part->offset <= ip->start);
+
+    return image_has(ip->in_sync, ip->in_sync_count, f->node_id) ||
+           (image_has(ip->eligible, ip->eligible_count, f->node_id) && has_one_history) ||
+           leader_replica_end(p->leader, f->node_id) >= part->offset;
+}
+
 /* A replica without records goes on where it is, if that is our start or if it has
  * followed us up to there. Otherwise it may have trimmed another history, and would lack
  * our records before its offset. A machine has a state besides, which ours could
@@ -110,18 +126,24 @@ static void nothing_in_common(struct fetch_group *g, struct fetch_part *part,
 static bool is_empty(const struct node *n, const struct fetch *f,
                      const struct fetch_part *part, const struct partition *p)
 {
-    const struct image_partition *ip;
-    bool has_one_history; /* below its offset */
+    return part->last_epoch < 0 && p->machine == NULL &&
+           part->offset <= log_end(p->log) &&
+           (part->offset == part->log_start || fetch_replica_has_followed(n, f, part, p));
+}
 
-    if (part->last_epoch >= 0 || p->machine != NULL || part->offset > log_end(p->log))
-        return false;
-    ip = &image_topic_by_id(n->image, p->topic_id)->partitions[p->number];
-    has_one_history = ip->unclean_epoch == 0 ||
-                      (ip->start_epoch >= ip->unclean_epoch && part->offset <= ip->start);
-    return part->offset == part->log_start ||
-           image_has(ip->in_sync, ip->in_sync_count, f->node_id) ||
-           (image_has(ip->eligible, ip->eligible_count, f->node_id) && has_one_history) ||
-           leader_replica_end(p->leader, f->node_id) >= part->offset;
+/* The replica's log ends at our start. Its records would only be trimmed, but if they are
+ * not ours, its producer table would take their retries for duplicates. */
+static bool fetch_may_diverge_before_start(const struct node *n, const struct fetch *f,
+                                           struct fetch_part *part,
+                                           const struct partition *p)
+{
+    int32_t epoch;
+    int64_t end;
+
+    if (p->machine != NULL || part->last_epoch < 0)
+        return fetch_diverges_from_snapshot(part, p);
+    log_end_for_epoch(p->log, part->last_epoch, &epoch, &end);
+    return epoch != part->last_epoch && !fetch_replica_has_followed(n, f, part, p);
 }
 
 static void look_for_replica(struct node *n, struct fetch_group *g,
@@ -136,7 +158,7 @@ static void look_for_replica(struct node *n, struct fetch_group *g,
         part->high_watermark = p->high_watermark;
     if (part->offset < part->log_start ||
         (part->offset == part->log_start && part->offset > 0 &&
-         fetch_diverges_from_snapshot(part, p)) ||
+         fetch_may_diverge_before_start(n, g->fetch, part, p)) ||
         (part->last_epoch < 0 && part->offset > part->log_start &&
          !is_empty(n, g->fetch, part, p))) {
         out_of_range(g, part, p);

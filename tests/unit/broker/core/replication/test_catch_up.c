@@ -125,6 +125,42 @@ START_TEST(what_a_move_brings_is_not_waited_for)
 }
 END_TEST
 
+static void produce_idempotently(int32_t node_id)
+{
+    const struct ask_batch batch = {.records = 3, .bytes = 8, .producer = 7};
+
+    ask_produce(
+        fleet_wire(f, node_id),
+        &(struct ask_produce){
+            .topic = "t", .acks = -1, .timeout_ms = 500, .batches = &batch, .count = 1});
+    fleet_pass_ms(f, 600);
+}
+
+/* Broker 2 has a batch that was never committed, and its log ends where its leader's
+ * begins. The producer's retry must not count as a duplicate of that batch. */
+START_TEST(a_diverged_log_that_ends_at_the_leaders_start_is_replaced)
+{
+    fleet_cut(f, 2, 3);
+    fleet_cut(f, 2, 4);
+    produce_idempotently(2);
+    ck_assert_str_eq(fleet_log(f, 2, "t"), "0..0/3");
+    fleet_cut(f, 2, 1);
+    fleet_pass_ms(f, 4000);
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader 3"));
+    fleet_produce(f, 3, "t", 3);
+    fleet_pass_ms(f, 600);
+    ask_trim(fleet_wire(f, 3), "t", 0, 3);
+    fleet_pass_ms(f, 600);
+    fleet_heal(f);
+    fleet_pass_ms(f, 4000);
+    fleet_elect(f, "t", false);
+    fleet_pass_ms(f, 600);
+    ck_assert_str_eq(fleet_tell(f, "t"), "leader 2 epoch 5 in-sync 2,3,4");
+    produce_idempotently(2);
+    ck_assert_str_eq(fleet_log(f, 2, "t"), "3..6/6");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -133,4 +169,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, each_broker_counts_what_is_missing);
     tcase_add_test(tc, a_follower_counts_what_it_does_not_have_yet);
     tcase_add_test(tc, what_a_move_brings_is_not_waited_for);
+    tcase_add_test(tc, a_diverged_log_that_ends_at_the_leaders_start_is_replaced);
 }
