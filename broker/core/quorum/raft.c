@@ -356,12 +356,24 @@ static bool hears_leader(const struct raft *r, struct instant now)
            now.mono_ms - r->heard_ms < r->times.fetch_timeout / 2;
 }
 
+/* Another candidate stands in our epoch. If the remaining voters are down, nobody wins.
+ * Only the first attempt is cut short, so that slow voters can decide the next. */
+static void raft_shorten_split_vote(struct raft *r, struct instant now)
+{
+    const int64_t wait_ms = r->times.election_timeout / 4;
+
+    if (r->failures == 0 && now.mono_ms + wait_ms < r->deadline_ms)
+        set_timer(r, wait_ms, now);
+}
+
 bool raft_vote(struct raft *r, const struct raft_vote *v, struct instant now)
 {
     static const struct endpoint nowhere;
 
     CHECK(!raft_key_is_none(&v->candidate));
     raft_hear(r, v->epoch, -1, &nowhere, now);
+    if (r->role == RAFT_CANDIDATE && !v->pre && v->epoch == r->state.epoch)
+        raft_shorten_split_vote(r, now);
     if (v->epoch < r->state.epoch || !is_up_to_date(r, v) || r->role == RAFT_LEADER)
         return false;
     if (v->pre && hears_leader(r, now))

@@ -144,6 +144,33 @@ START_TEST(a_dead_leader_is_replaced_soon)
 }
 END_TEST
 
+/* Two voters stand at the same moment, and the third is dead: neither can win. */
+START_TEST(a_split_vote_is_repeated_soon)
+{
+    struct rafts *s = rafts_new(3, 3, 6);
+    const struct instant now = {.mono_ms = 100000};
+    struct raft a, b;
+    unsigned leader;
+
+    rafts_run_ms(s, 2000);
+    leader = rafts_leader(s);
+    a = *rafts_node(s, leader % 3 + 1);
+    b = *rafts_node(s, (leader + 1) % 3 + 1);
+    raft_tick(&a, now);
+    raft_vote_answered(&a, b.self.node_id, a.state.epoch, true, true, now);
+    ck_assert_int_eq(a.role, RAFT_CANDIDATE);
+    ck_assert_int_ge(raft_deadline(&a), now.mono_ms + a.times.election_timeout);
+    ck_assert(!raft_vote(&a,
+                         &(struct raft_vote){.candidate = b.self,
+                                             .epoch = a.state.epoch,
+                                             .last_epoch = b.tail_epoch,
+                                             .last_offset = b.end},
+                         now));
+    ck_assert_int_le(raft_deadline(&a), now.mono_ms + a.times.election_timeout / 4);
+    rafts_free(s);
+}
+END_TEST
+
 /* A set counts while it is in the log and no longer. */
 START_TEST(cutting_off_a_set_restores_the_one_before)
 {
@@ -349,6 +376,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, deaf_leader_resigns);
     tcase_add_test(tc, handing_over_takes_a_moment);
     tcase_add_test(tc, a_dead_leader_is_replaced_soon);
+    tcase_add_test(tc, a_split_vote_is_repeated_soon);
     tcase_add_test(tc, cutting_off_a_set_restores_the_one_before);
     tcase_add_test(tc, a_leader_takes_itself_out);
     tcase_add_test(tc, a_newcomer_that_has_more_than_all_others_leads);
