@@ -401,7 +401,20 @@ static bool fault_decay(struct trouble *t, const struct fault *f)
     return t->spent;
 }
 
-/* The older data in a ruined sector is damaged like any other. */
+struct tearing {
+    struct trouble *trouble;
+    struct sim_broker *broker;
+};
+
+static void on_lost(void *ctx, const struct log_id *id)
+{
+    const struct tearing *x = ctx;
+
+    oracle_torn(x->trouble->oracle, x->broker, id);
+}
+
+/* The older data in a ruined sector is damaged like any other, or lost like a torn end.
+ */
 static bool fault_scorch(struct trouble *t, const struct fault *f)
 {
     struct sim_broker *b = &t->brokers[f->a];
@@ -418,6 +431,7 @@ static bool fault_scorch(struct trouble *t, const struct fault *f)
         return false;
     if (t->world->faults)
         printf("%*s%s\n", 33, "", simdisk_ruined(b->disk));
+    rot_each_ruined_tail(b, on_lost, &(struct tearing){t, b});
     t->spent = b->rotten = b->was_damaged = true;
     return true;
 }
@@ -437,18 +451,6 @@ static void blackout(struct trouble *t, const struct fault *f)
     for (int64_t i = 0; i < t->swarm->brokers; i++)
         sim_broker_kill(&t->brokers[i], SIMDISK_POWER,
                         f->length + (f->b >> i) % 7 * 100 * MILLISECOND);
-}
-
-struct tearing {
-    struct trouble *trouble;
-    struct sim_broker *broker;
-};
-
-static void on_lost(void *ctx, const struct log_id *id)
-{
-    const struct tearing *x = ctx;
-
-    oracle_torn(x->trouble->oracle, x->broker, id);
 }
 
 /* What only its disk has lost others have: whoever decides must find that out. */

@@ -94,9 +94,11 @@ static void oracle_scatter_in(struct oracle *o, const struct sim_partition *p)
     const struct history *h = &p->committed;
     size_t at = 0;
 
-    while (at < h->count &&
-           h->entries[at].base < p->replicas[sim_number(p->leader)].start)
-        at++;
+    /* What another replica has deleted by retention could not be repaired. */
+    for (size_t i = 0; i < p->in_sync_count; i++)
+        while (at < h->count &&
+               h->entries[at].base < p->replicas[sim_number(p->in_sync[i])].start)
+            at++;
     for (size_t i = 0; i < p->in_sync_count; i++) {
         at += APART + o->world->event_count % 16;
         if (at < h->count)

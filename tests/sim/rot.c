@@ -258,6 +258,34 @@ bool rot_batch(struct sim_broker *b, const struct log_id *id, int64_t offset)
     return found;
 }
 
+static bool rot_tail_is_ruined(struct sim_broker *b, const struct log_id *id)
+{
+    struct spots files = {0};
+    const char *newest = "";
+    bool is_ruined;
+
+    find_files_of(b, id, false, &files);
+    for (size_t i = 0; i < files.count; i++)
+        if (strcmp(files.all[i].path, newest) > 0)
+            newest = files.all[i].path;
+    is_ruined = files.count > 0 && simdisk_is_ruined(b->disk, newest);
+    free(files.all);
+    return is_ruined;
+}
+
+void rot_each_ruined_tail(struct sim_broker *b,
+                          void (*lost)(void *ctx, const struct log_id *id), void *ctx)
+{
+    char *names = simdisk_peek_names(b->disk, PATH_LOGS);
+    struct log_id id;
+
+    for (const char *n = names; n != NULL && *n != '\0'; n += strlen(n) + 1)
+        if (path_parse_log(n, &id) && !log_id_equal(&id, &metadata_log_id) &&
+            rot_tail_is_ruined(b, &id))
+            lost(ctx, &id);
+    free(names);
+}
+
 /* ---- the newest group ---------------------------------------------------------------
  */
 

@@ -22,6 +22,11 @@ bool rot_segment(struct sim_broker *b, int64_t what);
 /* Turns a bit of the batch that begins at `offset`, if a segment file has it. */
 bool rot_batch(struct sim_broker *b, const struct log_id *id, int64_t offset);
 
+/* Reports each partition of which the last power cut ruined a sector in its newest
+ * segment. Recovery cannot tell that from a torn write, and may cut the segment there. */
+void rot_each_ruined_tail(struct sim_broker *b,
+                          void (*lost)(void *ctx, const struct log_id *id), void *ctx);
+
 /* Damage the very newest group of a shard's journal, for which there is no witness: it
  * will look torn, and be cut. `lost` hears of each log that had records in it. False if
  * there was something in it that only a majority can make good: the metadata, or a cut.

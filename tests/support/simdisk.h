@@ -66,6 +66,8 @@ struct simdisk_behaviour *simdisk_behaviour(struct simdisk *s);
 const struct simdisk_counts *simdisk_counts(const struct simdisk *s);
 /* The files and positions of the sectors that the last power cut ruined, for a report. */
 const char *simdisk_ruined(const struct simdisk *s);
+/* Whether the last power cut ruined a sector of this file. */
+bool simdisk_is_ruined(const struct simdisk *s, const char *path);
 /* Open files, and files that have loans. */
 unsigned simdisk_descriptors(const struct simdisk *s);
 

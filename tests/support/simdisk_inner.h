@@ -28,6 +28,7 @@ struct inode {
     uint64_t cached_count;
     unsigned loans; /* they share one descriptor */
     bool damaged;   /* by simdisk_flip */
+    bool is_ruined; /* by the last power cut */
 
     /* A contiguous copy of `view`, kept from the first simdisk_peek on. */
     uint8_t *mirror;

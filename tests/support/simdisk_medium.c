@@ -99,6 +99,13 @@ void medium_extend(struct inode *n, uint64_t len)
     medium_update_mirror(n, before, len - before);
 }
 
+static void medium_commit_cut(struct inode *n)
+{
+    if (n->cut < n->durable.len)
+        content_resize(&n->durable, n->cut);
+    n->cut = UINT64_MAX;
+}
+
 void medium_write(struct simdisk *s, struct inode *n, uint64_t position,
                   const uint8_t *data, uint64_t len, bool durable)
 {
@@ -110,6 +117,9 @@ void medium_write(struct simdisk *s, struct inode *n, uint64_t position,
     content_write(&n->view, position, data, len);
     medium_update_mirror(n, position, len);
     if (durable) {
+        /* O_DSYNC covers the length that is needed to read the bytes back. */
+        if (position + len > n->cut)
+            medium_commit_cut(n);
         medium_supersede(n, position, len);
         content_copy(&n->durable, &n->view, position, len);
         return;
@@ -145,9 +155,7 @@ void medium_tear(struct simdisk *s, const struct disk_op *op)
 
 void medium_sync(struct inode *n, uint64_t write_id)
 {
-    if (n->cut < n->durable.len)
-        content_resize(&n->durable, n->cut);
-    n->cut = UINT64_MAX;
+    medium_commit_cut(n);
     for (struct unsynced_write *w = TAILQ_FIRST(&n->unsynced), *next; w; w = next) {
         next = TAILQ_NEXT(w, link);
         if (w->id > write_id)
@@ -280,6 +288,7 @@ static void medium_ruin(struct simdisk *s, struct inode *n, uint64_t position)
     content_write(&n->durable, position, noise,
                   medium_min(sizeof noise, n->durable.len - position));
     s->counts.ruined_sectors++;
+    n->is_ruined = true;
     TAILQ_FOREACH (name, &s->names.view, link)
         if (name->inode == n)
             snprintf(s->ruined + used, sizeof s->ruined - used, "%s at %" PRIu64 "; ",
@@ -291,6 +300,7 @@ void medium_lose_power(struct simdisk *s, struct inode *n)
     uint64_t ruined;
 
     cache_release(n);
+    n->is_ruined = false;
     if (TAILQ_EMPTY(&n->unsynced) && n->cut == UINT64_MAX &&
         n->view.len == n->durable.len)
         return;
@@ -320,6 +330,13 @@ static void medium_flip(struct content *c, uint64_t position, uint8_t mask)
     content_read(c, position, &byte, 1);
     byte ^= mask;
     content_write(c, position, &byte, 1);
+}
+
+bool simdisk_is_ruined(const struct simdisk *s, const char *path)
+{
+    const struct name *n = names_find(&s->names, path);
+
+    return n != NULL && n->inode->is_ruined;
 }
 
 bool simdisk_flip(struct simdisk *s, const char *path, uint64_t offset, uint8_t mask)

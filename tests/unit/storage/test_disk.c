@@ -165,6 +165,29 @@ START_TEST(written_bytes_are_read_back)
 }
 END_TEST
 
+START_TEST(a_durable_write_outlasts_an_earlier_truncation)
+{
+    struct scene s;
+    char text[] = "0123456789", back[sizeof text];
+
+    ck_assert(begin(&s, SIMULATED));
+    for (int round = 0; round < 16; round++) {
+        disk_file file = open_file(&s, "file", DISK_CREATE);
+
+        ck_assert_int_eq(disk_sync_dir(s.disk, "."), STATUS_OK);
+        ck_assert_int_eq(
+            call(&s, (struct disk_op){.kind = DISK_TRUNCATE, .file = file, .offset = 4}),
+            STATUS_OK);
+        write_at(&s, file, 0, text, sizeof text, true);
+        simdisk_crash(s.sim, SIMDISK_POWER);
+        file = open_file(&s, "file", 0);
+        ck_assert_uint_eq(read_at(&s, file, 0, back, sizeof back), sizeof text);
+        close_file(&s, file);
+    }
+    end(&s);
+}
+END_TEST
+
 /* Direct files take aligned blocks, durable one by one, and can be preallocated and cut.
  */
 START_TEST(direct_files_take_aligned_blocks)
@@ -474,6 +497,7 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, written_bytes_are_read_back, 0, KINDS);
+    tcase_add_test(tc, a_durable_write_outlasts_an_earlier_truncation);
     tcase_add_loop_test(tc, direct_files_take_aligned_blocks, 0, KINDS);
     tcase_add_loop_test(tc, what_was_read_can_be_lent, 0, KINDS);
     tcase_add_loop_test(tc, names_come_move_and_go, 0, KINDS);
