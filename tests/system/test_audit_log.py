@@ -58,7 +58,22 @@ class AuditLog(SystemTest):
         self.assertEqual(broker.stop(), 0)
         self.assertEqual(len(broker.events("denied")), 2 * 1001)
 
-    def test_a_reset_names_its_target_and_first_topics(self):
+    def test_made_up_topics_hide_no_deletion_of_offsets(self):
+        broker = self.broker()
+        broker.leat("topic", "create", "known")
+        names = [b"%05d" % number for number in range(1500)] + [b"known"] * 2
+        topics = b"".join(b"\0\5%s\0\0\0\0" % name for name in names)
+        with Peer(broker, greet=False) as peer:
+            peer.send(kafka_frame(47, 0, b"\0\1g" + struct.pack(">i", len(names)) + topics))
+            peer.kafka_answer()
+        self.assertEqual(broker.stop(), 0)
+        said = [event["message"] for event in broker.events("change_requested")
+                if event["request"] == "offset_delete"]
+        self.assertEqual(len(said), 1002)
+        self.assertIn("delete offsets of group g in topic known", said[-2])
+        self.assertIn("501 more names", said[-1])
+
+    def test_a_reset_names_its_target_and_all_existing_topics(self):
         broker = self.broker()
         topics = [f"t{number}" for number in range(1001)]
         broker.leat("topic", "create", *topics, "-p", "1")
@@ -71,7 +86,7 @@ class AuditLog(SystemTest):
                 if event["request"] == "group_reset"]
         self.assertRegex(said[0], r"reset the offsets of group g: target EXPLICIT")
         self.assertEqual(len(said), 1002)
-        self.assertIn("reset group g in 1 more topics", said[-1])
+        self.assertIn("reset group g to 1 given offsets in topic t", said[-1])
 
     def test_lines_that_the_disk_refuses_are_reported(self):
         cluster = self.start("/dev/full")

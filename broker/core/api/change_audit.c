@@ -2,8 +2,11 @@
 #include "broker/core/api/change_audit.h"
 
 #include "broker/core/api/acls.h"
+#include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/audit.h"
+#include "proto/base/check.h"
+#include "proto/base/map.h"
 #include "proto/rpc/optional_id.h"
 
 #include <inttypes.h>
@@ -303,36 +306,71 @@ static void change_audit_quotas(struct request *r, const Leat__AlterQuotasReques
         change_audit_quota(r, q->changes[i]);
 }
 
-static void change_audit_more_topics(struct request *r, const char *group, size_t count)
+/* Limits the lines of a request about a group. After the first AUDIT_ITEMS_MAX names only
+ * existing topics get one, once each, so that made-up names hide no change. */
+struct audited_topics {
+    const struct image *image;
+    struct map named;
+    size_t count, omitted;
+};
+
+static bool change_audit_admit_topic(struct audited_topics *topics, const char *name)
 {
-    if (count > AUDIT_ITEMS_MAX)
-        change_audit_item(r, "reset group %.256s in %zu more topics", group,
-                          count - AUDIT_ITEMS_MAX);
+    const struct bytes key = bytes_of(name);
+    struct topic *topic;
+
+    if (topics->count++ < AUDIT_ITEMS_MAX)
+        return true;
+    topic = image_topic(topics->image, key);
+    if (topic != NULL && map_get(&topics->named, key) == NULL) {
+        CHECK(map_put(&topics->named, key, topic));
+        return true;
+    }
+    topics->omitted++;
+    return false;
 }
 
-static void change_audit_offset_delete(struct request *r,
+static void change_audit_end_topics(struct request *r, struct audited_topics *topics)
+{
+    if (topics->omitted > 0)
+        change_audit_item(r, "do the same for %zu more names, unknown or repeated",
+                          topics->omitted);
+    map_release(&topics->named);
+}
+
+static void change_audit_offset_delete(struct request *r, const struct image *image,
                                        const Leat__OffsetDeleteRequest *q)
 {
+    struct audited_topics topics = {.image = image};
+
+    map_init(&topics.named);
     for (size_t i = 0; i < q->n_topics; i++)
-        change_audit_item(r, "delete offsets of group %.256s in topic %.256s", q->group,
-                          q->topics[i]->topic);
+        if (change_audit_admit_topic(&topics, q->topics[i]->topic))
+            change_audit_item(r, "delete offsets of group %.256s in topic %.256s",
+                              q->group, q->topics[i]->topic);
+    change_audit_end_topics(r, &topics);
 }
 
-static void change_audit_reset(struct request *r, const Leat__GroupResetRequest *q)
+static void change_audit_reset(struct request *r, const struct image *image,
+                               const Leat__GroupResetRequest *q)
 {
     const ProtobufCEnumValue *target = protobuf_c_enum_descriptor_get_value(
         &leat__group_reset_request__target__descriptor, (int)q->target);
+    struct audited_topics topics = {.image = image};
 
     change_audit_item(r, "reset the offsets of group %.256s: target %s, value %" PRId64,
                       q->group, target != NULL ? target->name : "unknown", q->value);
-    for (size_t i = 0; i < q->n_topics && i < AUDIT_ITEMS_MAX; i++)
-        change_audit_item(r, "reset group %.256s in topic %.256s", q->group,
-                          q->topics[i]->topic);
-    change_audit_more_topics(r, q->group, q->n_topics);
-    for (size_t i = 0; i < q->n_offsets && i < AUDIT_ITEMS_MAX; i++)
-        change_audit_item(r, "reset group %.256s to %zu given offsets in topic %.256s",
-                          q->group, q->offsets[i]->n_partitions, q->offsets[i]->name);
-    change_audit_more_topics(r, q->group, q->n_offsets);
+    map_init(&topics.named);
+    for (size_t i = 0; i < q->n_topics; i++)
+        if (change_audit_admit_topic(&topics, q->topics[i]->topic))
+            change_audit_item(r, "reset group %.256s in topic %.256s", q->group,
+                              q->topics[i]->topic);
+    for (size_t i = 0; i < q->n_offsets; i++)
+        if (change_audit_admit_topic(&topics, q->offsets[i]->name))
+            change_audit_item(r,
+                              "reset group %.256s to %zu given offsets in topic %.256s",
+                              q->group, q->offsets[i]->n_partitions, q->offsets[i]->name);
+    change_audit_end_topics(r, &topics);
 }
 
 static bool change_audit_is_dry_run(const ProtobufCMessage *m)
@@ -346,7 +384,7 @@ static bool change_audit_is_dry_run(const ProtobufCMessage *m)
     return value;
 }
 
-void change_audit_begin(struct request *r)
+void change_audit_begin(struct request *r, const struct image *image)
 {
     const enum rpc_api api = (enum rpc_api)r->row->api;
     const void *q = r->header;
@@ -369,12 +407,12 @@ void change_audit_begin(struct request *r)
     case RPC_ALTER_USERS: change_audit_users(r, q); break;
     case RPC_ALTER_ACLS: change_audit_rules(r, q); break;
     case RPC_ALTER_QUOTAS: change_audit_quotas(r, q); break;
-    case RPC_OFFSET_DELETE: change_audit_offset_delete(r, q); break;
+    case RPC_OFFSET_DELETE: change_audit_offset_delete(r, image, q); break;
     case RPC_GROUP_DELETE:
         change_audit_item(r, "delete group %.256s",
                           REQUEST_AS(Leat__GroupDeleteRequest, r)->group);
         break;
-    case RPC_GROUP_RESET: change_audit_reset(r, q); break;
+    case RPC_GROUP_RESET: change_audit_reset(r, image, q); break;
     default: break; /* test_audit.c fails for a request that needs a right to change */
     }
 }

@@ -7,6 +7,8 @@
 
 #include "broker/core/shard/request.h"
 
+struct image;
+
 /* For a request that was authorized, on the shard where it arrived. Does nothing for
  * brokers' requests, dry runs, and requests that change nothing. */
-void change_audit_begin(struct request *r);
+void change_audit_begin(struct request *r, const struct image *image);

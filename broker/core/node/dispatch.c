@@ -157,7 +157,7 @@ static bool is_for_operators(uint16_t api)
 
 static void send_on(struct node *n, struct request *r, const struct route *route)
 {
-    change_audit_begin(r);
+    change_audit_begin(r, n->image);
     if (route->where != HERE)
         requester_adopt(r);
     if (route->where == HERE)
