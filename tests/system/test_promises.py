@@ -55,28 +55,32 @@ class Promises(SystemTest):
         self.leat(broker, "produce", "t", input="new\n")
         self.assertEqual(broker.leat(*latest, "-c", "1").stdout, "new\n")
 
-    def test_a_reset_to_the_end_commits_the_epoch_of_the_last_record(self):
+    def test_a_reset_commits_the_epoch_of_the_record_before(self):
         broker = self.broker()
         self.leat(broker, "topic", "create", "t", "-p", "1")
         self.leat(broker, "produce", "t", input="a\nb\n")
         broker.restart()
-        self.leat(broker, "group", "reset", "g", "-t", "t", "--to", "latest", "-y",
-                  cwd=self.directory)
-        with Peer(broker, greet=False) as peer:
-            peer.send(kafka_frame(OFFSET_FETCH, 5, text("g") + struct.pack(">i", 1) + text("t")
-                                  + struct.pack(">ii", 1, 0)))
-            self.assertIn(text("t") + struct.pack(">iiqi", 1, 0, 2, 1), peer.kafka_answer())
+
+        def assert_reset(how, offset, epoch):
+            self.leat(broker, "group", "reset", "g", "-t", "t", *how, "-y", cwd=self.directory)
+            with Peer(broker, greet=False) as peer:
+                peer.send(kafka_frame(OFFSET_FETCH, 5, text("g") + struct.pack(">i", 1)
+                                      + text("t") + struct.pack(">ii", 1, 0)))
+                self.assertIn(text("t") + struct.pack(">iiqi", 1, 0, offset, epoch),
+                              peer.kafka_answer())
+
+        assert_reset(("--to", "latest"), 2, 1)
+        self.leat(broker, "produce", "t", input="c\nd\n")
+        assert_reset(("--to", "1"), 1, 1)
+        assert_reset(("--shift", "1"), 2, 1)
 
     def test_a_commit_of_earliest_holds_in_a_trimmed_log(self):
         broker = self.broker()
         self.leat(broker, "topic", "create", "t", "-p", "1")
         self.leat(broker, "produce", "t", input="a\nb\nc\n")
         self.leat(broker, "topic", "trim", "t", "--before", "1", "-y")
-        request = (text("g") + struct.pack(">i", -1) + text("") + struct.pack(">qi", -1, 1)
-                   + text("t") + struct.pack(">iiq", 1, 0, -2) + text(""))
         with Peer(broker, greet=False) as peer:
-            until(lambda: peer.send(kafka_frame(8, 2, request))
-                  or peer.kafka_answer()[-2:] == b"\0\0")
+            until(lambda: peer.send(commit("g", "t", -2)) or peer.kafka_answer()[-2:] == b"\0\0")
         restored, backup = self.broker("restored"), f"{self.directory}/backup"
         self.leat(broker, "backup", "t", "-f", backup)
         self.leat(restored, "restore", "-f", backup)

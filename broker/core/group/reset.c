@@ -351,6 +351,19 @@ static int64_t time_to_ask(const struct reset *reset)
     }
 }
 
+/* The offset whose epoch the commit needs, if it is known before the answer; else 0. */
+static int64_t reset_offset_to_ask(const struct reset *reset, const struct reset_row *row)
+{
+    int64_t sum;
+
+    if (reset->target == LEAT__GROUP_RESET_REQUEST__TARGET__OFFSET)
+        return reset->value;
+    return reset->target == LEAT__GROUP_RESET_REQUEST__TARGET__SHIFT &&
+                   !__builtin_add_overflow(row->before, reset->value, &sum)
+               ? sum
+               : 0;
+}
+
 /* Only rows without an error are asked; `answered` walks them in the same order. */
 static void ask(struct reset *reset)
 {
@@ -359,10 +372,11 @@ static void ask(struct reset *reset)
 
     for (size_t i = 0; i < reset->count; i++)
         if (reset->rows[i].status == STATUS_OK)
-            reset->questions[n++] =
-                (struct offset_question){.topic_id = reset->rows[i].at.topic,
-                                         .partition = reset->rows[i].at.partition,
-                                         .timestamp_ms = time_to_ask(reset)};
+            reset->questions[n++] = (struct offset_question){
+                .topic_id = reset->rows[i].at.topic,
+                .partition = reset->rows[i].at.partition,
+                .timestamp_ms = time_to_ask(reset),
+                .at_most = reset_offset_to_ask(reset, &reset->rows[i])};
     if (n == 0) {
         finish(op);
         return;

@@ -73,7 +73,8 @@ static bool add_topic(struct node *n, struct listing *l, const Leat__ListOffsets
                                      .partition = p->partition,
                                      .timestamp_ms = p->timestamp_ms,
                                      .of_epoch = p->of_epoch,
-                                     .known_epoch = p->leader_epoch};
+                                     .known_epoch = p->leader_epoch,
+                                     .at_most = p->at_most};
     }
     return true;
 }

@@ -322,6 +322,8 @@ static void ask(struct node *n, struct errand *e)
         look_for(l, p->log, q->timestamp_ms);
         start_reading(l);
     } else {
+        if (q->at_most > 0 && q->at_most < q->offset)
+            q->offset = q->at_most > q->log_start ? q->at_most : q->log_start;
         answer(l, STATUS_OK);
     }
 }

@@ -23,6 +23,7 @@ struct offset_question {
     int64_t timestamp_ms; /* or a constant above */
     int32_t of_epoch;     /* not 0: instead, where this leader epoch ended */
     int32_t known_epoch;  /* the partition's, as far as the asker knows; 0: unknown */
+    int64_t at_most;      /* above 0: LATEST gives this offset, if the log has more */
     /* The answer. */
     enum status status;
     int64_t offset;             /* high watermark if nothing is so late */

@@ -74,6 +74,7 @@ void offset_ask_leader(struct node *n, struct offset_query *q,
     }
     partition.partition = question->partition;
     partition.timestamp_ms = question->timestamp_ms;
+    partition.at_most = question->at_most;
     topic.name = (char *)(uintptr_t)t->name; /* packed inside this call */
     topic.partitions = partitions;
     topic.n_partitions = 1;
