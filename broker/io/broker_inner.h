@@ -4,10 +4,10 @@
 #pragma once
 
 #include "broker/io/broker.h"
-#include "broker/io/data_dir.h"
-#include "broker/io/door.h"
-#include "broker/io/first_users.h"
-#include "broker/io/secret.h"
+#include "broker/io/datadir/data_dir.h"
+#include "broker/io/net/door.h"
+#include "broker/io/auth/first_users.h"
+#include "broker/io/auth/secret.h"
 
 #include <event2/event.h>
 #include <stdatomic.h>

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/core/metadata/voter.h"
-#include "broker/io/listener.h"
+#include "broker/io/net/listener.h"
 
 /* "1@host:9092,2@host:9092" as voters, `*out` is the caller's to free. INVALID_CONFIG
  * with a sentence. */

@@ -4,10 +4,10 @@
  * it cannot start or its disk fails, 2 for a wrong command line or configuration, 3 when
  * it had to stop before everything was closed. */
 #include "broker/io/broker.h"
-#include "broker/io/clock.h"
-#include "broker/io/log_sink.h"
+#include "broker/io/sys/clock.h"
+#include "broker/io/sys/log_sink.h"
 #include "broker/io/preflight.h"
-#include "broker/io/probe.h"
+#include "broker/io/http/probe.h"
 
 #include <signal.h>
 #include <stdlib.h>

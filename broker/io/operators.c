@@ -3,13 +3,13 @@
  * What operators ask the broker as a whole, by way of http.listen. */
 #include "broker/io/broker_inner.h"
 
-#include "broker/io/certificates.h"
-#include "broker/io/clock.h"
-#include "broker/io/http.h"
-#include "broker/io/listener.h"
-#include "broker/io/log_sink.h"
-#include "broker/io/metrics_page.h"
-#include "broker/io/process.h"
+#include "broker/io/net/certificates.h"
+#include "broker/io/sys/clock.h"
+#include "broker/io/http/http.h"
+#include "broker/io/net/listener.h"
+#include "broker/io/sys/log_sink.h"
+#include "broker/io/http/metrics_page.h"
+#include "broker/io/sys/process.h"
 #include "broker/io/shard.h"
 
 #include <unistd.h>

@@ -2,15 +2,15 @@
 #include "broker/io/preflight.h"
 
 #include "broker/core/settings/listeners.h"
-#include "broker/io/certificates.h"
-#include "broker/io/clock.h"
+#include "broker/io/net/certificates.h"
+#include "broker/io/sys/clock.h"
 #include "broker/io/controllers.h"
-#include "broker/io/data_dir.h"
-#include "broker/io/first_users.h"
-#include "broker/io/log_sink.h"
-#include "broker/io/logins.h"
-#include "broker/io/secret.h"
-#include "broker/io/small_file.h"
+#include "broker/io/datadir/data_dir.h"
+#include "broker/io/auth/first_users.h"
+#include "broker/io/sys/log_sink.h"
+#include "broker/io/auth/logins.h"
+#include "broker/io/auth/secret.h"
+#include "broker/io/sys/small_file.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -12,15 +12,15 @@
 
 #include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
-#include "broker/io/connection.h"
-#include "broker/io/door.h"
-#include "broker/io/effort.h"
-#include "broker/io/hold.h"
-#include "broker/io/listener.h"
-#include "broker/io/loop.h"
+#include "broker/io/server/connection.h"
+#include "broker/io/net/door.h"
+#include "broker/io/server/effort.h"
+#include "broker/io/server/hold.h"
+#include "broker/io/net/listener.h"
+#include "broker/io/sys/loop.h"
 #include "broker/io/mailbox.h"
-#include "broker/io/peers.h"
-#include "storage/store.h"
+#include "broker/io/peer/peers.h"
+#include "storage/store/store.h"
 
 #include <pthread.h>
 

@@ -39,5 +39,5 @@ executable(
   # The linker warns of host names and plug-ins; names.c has settled that.
   link_args: ['-static'] + cc.get_supported_link_arguments('-Wl,--no-warnings'),
   dependencies: [static_libraries, threads],
-  build_by_default: check.found(), # for tests/system/test_image.py
+  build_by_default: check.found(), # for tests/system/deploy/test_image.py
 )

@@ -33,7 +33,7 @@ static enum status walk(const struct filter *f, struct iterate *it, struct rest 
 
 /* The header that was, with what is new about it. Without records there is nothing that
  * its largest timestamp could be taken from: it keeps it. An empty batch with base
- * timestamp -1 is reserved for lost records (storage/damage.h). */
+ * timestamp -1 is reserved for lost records (storage/segment/damage.h). */
 static void write_header(uint8_t *batch, size_t size, const uint8_t *before,
                          const struct rest *rest, enum codec codec)
 {

@@ -12,9 +12,9 @@
 #include "proto/base/memory.h"
 #include "proto/base/prng.h"
 #include "proto/record/build.h"
-#include "storage/disk_posix.h"
-#include "storage/disk_uring.h"
-#include "storage/store_inner.h"
+#include "storage/disk/disk_posix.h"
+#include "storage/disk/disk_uring.h"
+#include "storage/store/store_inner.h"
 
 #include <stdio.h>
 #include <stdlib.h>

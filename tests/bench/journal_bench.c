@@ -10,10 +10,10 @@
  * both meet the same disk. DIR must exist; 128 MiB of journal and 64 MiB of probe are
  * left behind in it. */
 #include "proto/base/memory.h"
-#include "storage/disk_posix.h"
-#include "storage/disk_uring.h"
-#include "storage/journal.h"
-#include "storage/journal_format.h"
+#include "storage/disk/disk_posix.h"
+#include "storage/disk/disk_uring.h"
+#include "storage/journal/journal.h"
+#include "storage/journal/journal_format.h"
 
 #include <fcntl.h>
 #include <stdio.h>

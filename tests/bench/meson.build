@@ -8,7 +8,7 @@ executable('compaction_bench', 'compaction_bench.c', dependencies: [disk_dep, st
 executable('journal_bench', 'journal_bench.c', dependencies: [disk_dep, storage_dep, proto_dep], include_directories: root)
 
 # How `leat bench` counts times and tries the machine.
-measuring = files('../../tools/leat/histogram.c', '../../tools/leat/probe.c')
+measuring = files('../../tools/leat/bench/histogram.c', '../../tools/leat/bench/probe.c')
 subdir('load')
 
 # Where librdkafka is installed.

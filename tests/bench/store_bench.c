@@ -10,9 +10,9 @@
  * with the data of the last run. */
 #include "proto/base/memory.h"
 #include "proto/record/build.h"
-#include "storage/disk_posix.h"
-#include "storage/disk_uring.h"
-#include "storage/store.h"
+#include "storage/disk/disk_posix.h"
+#include "storage/disk/disk_uring.h"
+#include "storage/store/store.h"
 
 #include <stdio.h>
 #include <stdlib.h>

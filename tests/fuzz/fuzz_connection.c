@@ -7,7 +7,7 @@
  * has its second bit, whoever wants to be served has to log in. With its third bit the
  * port speaks TLS, and the rest changes what an honest client says first: a 0 leaves its
  * byte as it is. */
-#include "broker/io/certificates.h"
+#include "broker/io/net/certificates.h"
 #include "proto/base/check.h"
 #include "proto/kafka/messages.h"
 #include "tests/fuzz/fuzz.h"

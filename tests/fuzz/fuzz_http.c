@@ -2,7 +2,7 @@
  *
  * What anybody may say to the port for operators, by a visitor who then listens for a
  * moment and goes away. Whatever he hears begins as an answer does. */
-#include "broker/io/http.h"
+#include "broker/io/http/http.h"
 #include "proto/base/check.h"
 #include "tests/fuzz/fuzz.h"
 

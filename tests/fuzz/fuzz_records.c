@@ -4,9 +4,9 @@
  * two bytes. The first byte says which log. Whatever could be applied can be told as a
  * snapshot, and that makes the same again. Between them: what Kafka's consumers tell each
  * other. */
-#include "broker/core/group/consumer_protocol.h"
-#include "broker/core/group/group.h"
-#include "broker/core/group/records.h"
+#include "broker/core/group/state/consumer_protocol.h"
+#include "broker/core/group/state/group.h"
+#include "broker/core/group/state/records.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/quorum/records.h"
 #include "proto/base/check.h"

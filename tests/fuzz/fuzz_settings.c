@@ -5,7 +5,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/listeners.h"
 #include "broker/io/controllers.h"
-#include "broker/io/data_dir.h"
+#include "broker/io/datadir/data_dir.h"
 #include "proto/base/check.h"
 #include "proto/base/conf_lint.h"
 #include "tests/fuzz/fuzz.h"

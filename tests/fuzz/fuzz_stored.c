@@ -5,11 +5,11 @@
  * or a bug of ours could have written is read to its end. */
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
-#include "storage/checkpoint.h"
-#include "storage/index.h"
-#include "storage/journal_format.h"
-#include "storage/paths.h"
-#include "storage/snapshot.h"
+#include "storage/store/checkpoint.h"
+#include "storage/segment/index.h"
+#include "storage/journal/journal_format.h"
+#include "storage/segment/paths.h"
+#include "storage/machine/snapshot.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>

@@ -4,11 +4,11 @@
  * settings, and their file of profiles. The first byte says which. */
 #include "proto/base/check.h"
 #include "tests/fuzz/fuzz.h"
-#include "tools/leat/format.h"
-#include "tools/leat/password.h"
-#include "tools/leat/profile.h"
-#include "tools/leat/session.h"
-#include "tools/leat/units.h"
+#include "tools/leat/output/format.h"
+#include "tools/leat/cli/password.h"
+#include "tools/leat/cli/profile.h"
+#include "tools/leat/cli/session.h"
+#include "tools/leat/cli/units.h"
 
 #include <stdio.h>
 #include <stdlib.h>

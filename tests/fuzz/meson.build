@@ -23,14 +23,14 @@ fuzz_targets = {
 fuzz_extra = {
   'backup': files('../../tools/leat/backup/file_read.c', '../../tools/leat/backup/file_write.c'),
   'typed': files(
-    '../../tools/leat/format.c',
-    '../../tools/leat/json_bytes.c',
-    '../../tools/leat/layout.c',
-    '../../tools/leat/output.c',
-    '../../tools/leat/profile.c',
-    '../../tools/leat/screen.c',
-    '../../tools/leat/table.c',
-    '../../tools/leat/units.c',
+    '../../tools/leat/output/format.c',
+    '../../tools/leat/output/json_bytes.c',
+    '../../tools/leat/output/layout.c',
+    '../../tools/leat/output/output.c',
+    '../../tools/leat/cli/profile.c',
+    '../../tools/leat/output/screen.c',
+    '../../tools/leat/output/table.c',
+    '../../tools/leat/cli/units.c',
   ),
 }
 # Some take milliseconds: keys are exchanged, passwords checked.

@@ -172,8 +172,8 @@ def parse_options() -> argparse.Namespace:
 
 def main() -> int:
     options = parse_options()
-    sources = {f"storage/{path.name}": path.read_text()
-               for path in sorted((ROOT / "storage").glob("*.c"))}
+    sources = {str(path.relative_to(ROOT)): path.read_text()
+               for path in sorted((ROOT / "storage").rglob("*.c"))}
     sites = [site for file, text in sources.items() for site in mutants.find_sites(file, text)]
     if options.only:
         named = [m for site in sites for m in site if m.name in options.only]

@@ -2,7 +2,7 @@
 #include "tests/sim/bounds.h"
 
 #include "broker/core/settings/config.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 #include "tests/sim/client.h"
 
 #include <inttypes.h>

@@ -7,7 +7,7 @@
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -119,7 +119,7 @@ static void on_answered(struct ask *a)
     wake_soon(b);
 }
 
-/* As broker/io/peers.c has it: such calls have a connection of their own. */
+/* As broker/io/peer/peers.c has it: such calls have a connection of their own. */
 static bool moves_much(enum rpc_api api)
 {
     return api == RPC_REPLICA_FETCH || api == RPC_FETCH_SNAPSHOT;

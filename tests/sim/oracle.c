@@ -6,7 +6,7 @@
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "storage/paths.h"
+#include "storage/segment/paths.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

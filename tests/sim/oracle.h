@@ -9,7 +9,7 @@
  * not in a node's memory any more it reads them as a consumer of the log would. */
 #pragma once
 
-#include "storage/store.h"
+#include "storage/store/store.h"
 #include "tests/sim/broker.h"
 
 #include <string.h>

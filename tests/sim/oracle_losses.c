@@ -6,7 +6,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "proto/base/check.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 #include <string.h>
 

@@ -3,9 +3,9 @@
 
 #include "broker/core/quorum/quorum_inner.h"
 #include "proto/base/memory.h"
-#include "storage/checkpoint.h"
-#include "storage/journal_format.h"
-#include "storage/paths.h"
+#include "storage/store/checkpoint.h"
+#include "storage/journal/journal_format.h"
+#include "storage/segment/paths.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -12,7 +12,7 @@
  * come back shorter than it was. */
 #pragma once
 
-#include "storage/store.h"
+#include "storage/store/store.h"
 #include "tests/sim/broker.h"
 
 /* `what` chooses the place. False if nothing there could rot. */

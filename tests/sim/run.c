@@ -522,8 +522,8 @@ static void run_draw_thresholds(const struct swarm *s)
     const uint32_t least = 16 * (uint32_t)swarm_records(s);
 
     thresholds_draw((uint64_t)s->thresholds);
-    if (thresholds_get("storage/log.c", "SEGMENT_OFFSETS_MAX") < least)
-        thresholds_set("storage/log.c", "SEGMENT_OFFSETS_MAX", least);
+    if (thresholds_get("storage/store/log.c", "SEGMENT_OFFSETS_MAX") < least)
+        thresholds_set("storage/store/log.c", "SEGMENT_OFFSETS_MAX", least);
 }
 
 bool run_once(const struct run_options *o, struct run_result *result)

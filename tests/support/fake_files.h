@@ -3,7 +3,7 @@
  * A few small files in memory: what the fake store's disk does with an operation. */
 #pragma once
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 #include <sys/queue.h>
 

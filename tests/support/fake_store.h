@@ -6,7 +6,7 @@
  * against this; what storage keeps is tested with storage. */
 #pragma once
 
-#include "storage/machine.h"
+#include "storage/machine/machine.h"
 
 /* What all shards' disks are made of; outlives the broker. */
 struct fake_media;

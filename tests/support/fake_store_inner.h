@@ -3,8 +3,8 @@
  * The state of the fake store (fake_store.h). */
 #pragma once
 
-#include "storage/epochs.h"
-#include "storage/producers.h"
+#include "storage/segment/epochs.h"
+#include "storage/segment/producers.h"
 #include "tests/support/fake_files.h"
 #include "tests/support/fake_store.h"
 

@@ -7,7 +7,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 #include <stdlib.h>
 

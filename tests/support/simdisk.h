@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A disk that forgets. It behaves like the real ones behind storage/disk.h, from one seed
- * and without a clock: operations complete in a random order, a few per poll, and what
- * was not synced may be gone, whole, or in pieces after a crash. The same simdisk lives
- * through any number of crashes; what is opened on it afterwards finds what survived.
+ * A disk that forgets. It behaves like the real ones behind storage/disk/disk.h, from one
+ * seed and without a clock: operations complete in a random order, a few per poll, and
+ * what was not synced may be gone, whole, or in pieces after a crash. The same simdisk
+ * lives through any number of crashes; what is opened on it afterwards finds what
+ * survived.
  *
  * After a power cut, synced bytes and names survive. Of every other write nothing, all or
  * some sectors do; of the other name changes a prefix (or any, if chaotic). A length that
@@ -15,7 +16,7 @@
  * what survived, and the disk is alive again. */
 #pragma once
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 struct simdisk;
 

@@ -29,13 +29,25 @@ static uint64_t threshold_hash(uint64_t seed, const char *text)
     return siphash(seed, 0, (struct bytes){(const uint8_t *)text, strlen(text)}).low;
 }
 
+/* The file's name and its module: "storage/log.c", "broker/core/group/idle.c". A move
+ * between the folders of a module then changes no seed. */
+static uint64_t threshold_hash_file(uint64_t seed, const char *file)
+{
+    const char *module = file[0] == 'b' ? file + strlen("broker/core/") : file;
+    char name[128];
+
+    snprintf(name, sizeof name, "%.*s%s", (int)(strchr(module, '/') - file), file,
+             strrchr(file, '/'));
+    return threshold_hash(seed, name);
+}
+
 static uint32_t threshold_draw(const struct threshold *t, uint64_t seed)
 {
     static const unsigned percent_lowered[] = {10, 50, 90};
     unsigned halvings_max = 0;
     struct prng p;
 
-    prng_init(&p, threshold_hash(threshold_hash(seed, threshold_file(t)), t->name));
+    prng_init(&p, threshold_hash(threshold_hash_file(seed, threshold_file(t)), t->name));
     CHECK(t->least > 0 && t->least <= t->value);
     while ((t->value >> halvings_max) / 2 >= t->least)
         halvings_max++;

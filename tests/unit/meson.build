@@ -1,4 +1,4 @@
-# Mirrors the source tree: tests/unit/storage/test_log.c tests storage/log.c. Each layer's tests
+# Mirrors the source tree: tests/unit/storage/store/test_log.c tests storage/store/log.c. Each layer's tests
 # link that layer and those below, whole, so an upward call does not link. Each folder adds
 # its programs by their paths below this one.
 unit_tests = {}

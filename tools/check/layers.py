@@ -22,7 +22,7 @@ MAY = {
 }
 
 # What `leat cluster recover` needs of the broker. These headers include no others of it.
-TOOL_HEADERS = ["broker/core/recovery/recovery.h", "broker/io/data_dir.h"]
+TOOL_HEADERS = ["broker/core/recovery/recovery.h", "broker/io/datadir/data_dir.h"]
 
 # The rooms of broker/core, from the ground up: what each may include besides itself.
 ROOMS = {
@@ -53,7 +53,7 @@ PURE = ("proto", "storage", "broker/core")
 SECURITY = re.compile(r"proto/(auth|tls)/")
 SECURE = re.compile(r"openssl/\w+\.h$|jansson\.h$")
 # What drives a disk, and what a process says when it dies, cannot do without others.
-BACK_ENDS = re.compile(r"storage/disk_(uring|posix|files|loan)\.[ch]$|proto/base/(report|symbols)\.c$")
+BACK_ENDS = re.compile(r"storage/disk/disk_(uring|posix|files|loan)\.[ch]$|proto/base/(report|symbols)\.c$")
 
 
 def folder_of(path):

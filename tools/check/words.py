@@ -27,8 +27,8 @@ TABLES = (  # file, macro, how many sentences end its rows
     ("broker/core/shard/problems.def", "PROBLEM", 2),
     ("proto/base/status.def", "STATUS", 1),
     ("proto/auth/refusal.def", "REFUSAL", 1),
-    ("client/conf.def", "CONF", 1),
-    ("tools/leat/verify_tally.def", "TALLY", 1),
+    ("client/runtime/conf.def", "CONF", 1),
+    ("tools/leat/verify/verify_tally.def", "TALLY", 1),
 )
 COMMENT = re.compile(r"/\*.*?\*/|//[^\n]*", re.S)
 LITERALS = re.compile(r'(?:"(?:[^"\\\n]|\\.)*"\s*)+')

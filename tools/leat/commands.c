@@ -2,8 +2,8 @@
  *
  * The command table. Letters mean the same everywhere: -g group, -c count or
  * configuration, -p partitions, -O offset, -K separator, -H header, -f format or file. */
-#include "tools/leat/command.h"
-#include "tools/leat/run.h"
+#include "tools/leat/cli/command.h"
+#include "tools/leat/cli/run.h"
 
 #define FLAGS(...)        \
     (const struct flag[]) \

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Everything that is read from the command table for people and shells. */
-#include "tools/leat/command.h"
-#include "tools/leat/output.h"
+#include "tools/leat/cli/command.h"
+#include "tools/leat/output/output.h"
 
 #include <stdio.h>
 #include <string.h>

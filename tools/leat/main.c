@@ -3,10 +3,10 @@
  * leat NOUN VERB: find the command, read its flags, run it. */
 #include "proto/base/check.h"
 #include "proto/base/report.h"
-#include "tools/leat/command.h"
-#include "tools/leat/output.h"
-#include "tools/leat/screen.h"
-#include "tools/leat/session.h"
+#include "tools/leat/cli/command.h"
+#include "tools/leat/output/output.h"
+#include "tools/leat/output/screen.h"
+#include "tools/leat/cli/session.h"
 
 #include <fcntl.h>
 #include <signal.h>

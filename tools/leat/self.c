@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What the tool says about itself: help, man page, completion, version. */
-#include "tools/leat/output.h"
-#include "tools/leat/run.h"
-#include "tools/leat/session.h"
+#include "tools/leat/output/output.h"
+#include "tools/leat/cli/run.h"
+#include "tools/leat/cli/session.h"
 
 #include <stdio.h>
 #include <string.h>

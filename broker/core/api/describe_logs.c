@@ -12,7 +12,7 @@
 #include "broker/core/shard/permit.h"
 #include "broker/core/shard/tour.h"
 #include "proto/base/map.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 #include "proto/base/check.h"
 

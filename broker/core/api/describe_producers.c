@@ -8,12 +8,12 @@
 #include "broker/core/records/records.h"
 #include "broker/core/shard/permit.h"
 #include "broker/core/shard/tour.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/name.h"
-#include "storage/producers.h"
+#include "storage/segment/producers.h"
 #include "proto/base/threshold.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/api/api.h"
 #include "broker/core/group/coordinator.h"
-#include "broker/core/group/group.h"
+#include "broker/core/group/state/group.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/addresses.h"
 

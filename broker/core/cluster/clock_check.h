@@ -9,7 +9,7 @@
 #pragma once
 
 #include "proto/base/time.h"
-#include "storage/clock_steps.h"
+#include "storage/segment/clock_steps.h"
 
 enum {
     /* With too few brokers up for a majority, those that are up decide once comparisons

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "broker/core/group/lobby.h"
+#include "broker/core/group/operation/lobby.h"
 
 #include "broker/core/group/coordinator.h"
 #include "broker/core/metadata/image.h"
@@ -8,7 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
-#include "storage/log.h"
+#include "storage/store/log.h"
 
 #include <stdlib.h>
 #include <string.h>

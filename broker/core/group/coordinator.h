@@ -18,7 +18,7 @@
 #pragma once
 
 #include "broker/core/shard/request.h"
-#include "storage/machine.h"
+#include "storage/machine/machine.h"
 
 struct config;
 struct coordinator;

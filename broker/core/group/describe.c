@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What operators ask: which groups there are, who is in them; and to remove one. */
-#include "broker/core/group/limits.h"
-#include "broker/core/group/lobby.h"
+#include "broker/core/group/operation/limits.h"
+#include "broker/core/group/operation/lobby.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/check.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/group/lag_monitor.h"
 
-#include "broker/core/group/operation.h"
+#include "broker/core/group/operation/operation.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/node_state.h"

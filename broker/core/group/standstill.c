@@ -4,7 +4,7 @@
  * its loop held up, has heard nobody meanwhile; what members sent lies in its sockets. So
  * that time counts for nobody: whatever would have run out is put off by it. All but a
  * moment, so that one that is late in each of its turns puts out the silent, too. */
-#include "broker/core/group/lobby.h"
+#include "broker/core/group/operation/lobby.h"
 
 #include "proto/base/check.h"
 

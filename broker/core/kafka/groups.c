@@ -5,7 +5,7 @@
  * Kafka's consumers, so that Kafka's tools show who works on what. */
 #include "broker/core/kafka/groups.h"
 
-#include "broker/core/group/consumer_protocol.h"
+#include "broker/core/group/state/consumer_protocol.h"
 #include "broker/core/group/coordinator.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/node_state.h"

@@ -2,7 +2,7 @@
  *
  * SaslHandshake, SaslAuthenticate: a client that was told to log in finds a port where
  * nobody has to. Where somebody does, these never come as far as here
- * (broker/io/session_kafka.h). */
+ * (broker/io/server/session_kafka.h). */
 #include "broker/core/kafka/kafka.h"
 
 KAFKA_HANDLER(sasl_handshake)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Replicas whose logs are open, but lack records: their files were damaged
- * (storage/damage.h). What becomes of one depends on the others:
+ * (storage/segment/damage.h). What becomes of one depends on the others:
  *
  * - another replica has the damaged range: it is fetched and written in place
  *   (replication/repair_link.h). This replica goes on leading or following.
@@ -19,7 +19,7 @@
 #include "broker/core/replication/repair_link.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/mark.h"
-#include "storage/machine.h"
+#include "storage/machine/machine.h"
 
 #include <inttypes.h>
 #include <stdio.h>

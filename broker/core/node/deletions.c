@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The log line for each deletion of stored records (storage/deletion.h). */
+ * The log line for each deletion of stored records (storage/segment/deletion.h). */
 #include "broker/core/node/inner.h"
 
 #include "broker/core/shard/metrics.h"
-#include "storage/paths.h"
+#include "storage/segment/paths.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "broker/core/node/health.h"
 #include "broker/core/group/coordinator.h"
 #include "broker/core/group/lag_monitor.h"
-#include "broker/core/group/unrest.h"
+#include "broker/core/group/state/unrest.h"
 #include "broker/core/records/leader.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/node/security_checks.h"

@@ -13,7 +13,7 @@
 #include "broker/core/shard/node_state.h"
 #include "broker/core/shard/problems.h"
 #include "proto/base/check.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 struct fetchers;
 struct health;

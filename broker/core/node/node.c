@@ -17,7 +17,7 @@
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "storage/producers.h"
+#include "storage/segment/producers.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -5,8 +5,8 @@
 #include "broker/core/node/inner.h"
 
 #include "proto/base/mark.h"
-#include "storage/paths.h"
-#include "storage/quarantine.h"
+#include "storage/segment/paths.h"
+#include "storage/store/quarantine.h"
 
 #include <stdlib.h>
 #include <string.h>

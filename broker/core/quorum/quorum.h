@@ -20,7 +20,7 @@
 #include "broker/core/metadata/change.h"
 #include "broker/core/shard/request.h"
 #include "proto/base/prng.h"
-#include "storage/machine.h"
+#include "storage/machine/machine.h"
 
 struct quorum;
 

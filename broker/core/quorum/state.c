@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The metadata image as the state of a machine (storage/machine.h). */
+ * The metadata image as the state of a machine (storage/machine/machine.h). */
 #include "broker/core/quorum/quorum_inner.h"
 
 #include "broker/core/quorum/records.h"

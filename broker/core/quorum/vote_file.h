@@ -7,7 +7,7 @@
 #pragma once
 
 #include "broker/core/quorum/raft.h"
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 #define VOTE_FILE "quorum-state"
 

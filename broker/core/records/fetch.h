@@ -47,10 +47,11 @@ struct fetch_part {
     bool diverges;
     int32_t diverging_epoch;
     int64_t diverging_end;
-    int64_t snapshot_offset;        /* a replica of a state machine: begin there */
-    int64_t sparse_end, buried_end; /* a replica: what compaction took (storage/log.h) */
-    int32_t previous_epoch;         /* a consumer: the `last_epoch` that it lacks; or 0 */
-    int32_t preferred_replica;      /* read there (optional_id.h); 0: here */
+    int64_t snapshot_offset; /* a replica of a state machine: begin there */
+    int64_t sparse_end,
+        buried_end;            /* a replica: what compaction took (storage/store/log.h) */
+    int32_t previous_epoch;    /* a consumer: the `last_epoch` that it lacks; or 0 */
+    int32_t preferred_replica; /* read there (optional_id.h); 0: here */
     struct log_read read;
 };
 

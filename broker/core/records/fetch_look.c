@@ -9,8 +9,8 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/rpc/optional_id.h"
-#include "storage/epochs.h"
-#include "storage/machine.h"
+#include "storage/segment/epochs.h"
+#include "storage/machine/machine.h"
 
 #include <string.h>
 

@@ -6,8 +6,8 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
-#include "storage/epochs.h"
-#include "storage/machine.h"
+#include "storage/segment/epochs.h"
+#include "storage/machine/machine.h"
 
 #include <stdlib.h>
 

@@ -15,7 +15,7 @@
 #include "broker/core/metadata/watermark.h"
 #include "broker/core/records/strangers.h"
 #include "proto/base/uuid.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 struct image;
 struct image_partition;

@@ -11,7 +11,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/topic_config.h"
 #include "proto/base/check.h"
-#include "storage/compact.h"
+#include "storage/store/compact.h"
 #include "proto/base/threshold.h"
 
 #include <string.h>

@@ -3,7 +3,7 @@
 
 #include "broker/core/records/produce.h"
 #include "proto/base/check.h"
-#include "storage/damage.h"
+#include "storage/segment/damage.h"
 
 enum status restore_check_topic(struct produce_part *part, const struct topic *topic)
 {
@@ -26,7 +26,7 @@ static bool restore_header_is_valid(const struct batch *b)
         b->last_offset_delta < 0 || b->count < 0 || b->count - 1 > b->last_offset_delta)
         return false;
     if (b->count == 0 && b->base_timestamp == -1)
-        return false; /* reserved for lost records: storage/damage.h */
+        return false; /* reserved for lost records: storage/segment/damage.h */
     return (b->attributes & ~allowed) == 0 && b->producer_id == -1;
 }
 

@@ -7,7 +7,7 @@
 #include "broker/core/records/send_throttle.h"
 #include "broker/core/shard/room.h"
 #include "proto/record/build.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 struct fetch;
 struct produce_group;

@@ -5,7 +5,7 @@
  * Its memory is what was written, in blocks, and the names of the directories visited. */
 #pragma once
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 /* `lower` is borrowed until disk_close, and must not change meanwhile. */
 struct disk *overlay_open(struct disk *lower);

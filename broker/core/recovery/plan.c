@@ -7,8 +7,8 @@
 #include "broker/core/metadata/image_topic.h"
 #include "broker/core/quorum/records.h"
 #include "proto/base/mark.h"
-#include "storage/paths.h"
-#include "storage/snapshot.h"
+#include "storage/segment/paths.h"
+#include "storage/machine/snapshot.h"
 
 /* The lost metadata may have handed out epochs and ids above the known ones. These gaps
  * exceed any plausible number of them, and leave room for 2,000 recoveries. A broker's

@@ -7,8 +7,8 @@
 #include "broker/core/recovery/overlay.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "storage/machine.h"
-#include "storage/paths.h"
+#include "storage/machine/machine.h"
+#include "storage/segment/paths.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "proto/base/uuid.h"
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 /* A data directory and what its file `identity` says. */
 struct recovery_directory {

@@ -5,7 +5,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/recovery/recovery.h"
-#include "storage/store.h"
+#include "storage/store/store.h"
 
 /* A replicated state machine's log, and the name of its snapshots. */
 struct recovery_machine {

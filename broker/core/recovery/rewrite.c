@@ -6,9 +6,9 @@
 
 #include "broker/core/quorum/vote_file.h"
 #include "proto/base/check.h"
-#include "storage/paths.h"
-#include "storage/quarantine.h"
-#include "storage/snapshot.h"
+#include "storage/segment/paths.h"
+#include "storage/store/quarantine.h"
+#include "storage/machine/snapshot.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -9,7 +9,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/pace.h"
 #include "proto/base/threshold.h"
-#include "storage/machine.h"
+#include "storage/machine/machine.h"
 #include "proto/rpc/frame.h"
 
 #include <stdlib.h>

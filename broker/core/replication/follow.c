@@ -10,9 +10,9 @@
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
-#include "storage/machine.h"
-#include "storage/producers.h"
-#include "storage/quarantine.h"
+#include "storage/machine/machine.h"
+#include "storage/segment/producers.h"
+#include "storage/store/quarantine.h"
 
 enum { ASK_AGAIN_LEAST_MS = 2, ASK_AGAIN_MOST_MS = 128 };
 

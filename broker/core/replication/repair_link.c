@@ -8,8 +8,8 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
-#include "storage/damage.h"
-#include "storage/repair.h"
+#include "storage/segment/damage.h"
+#include "storage/store/repair.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
-#include "storage/machine.h"
+#include "storage/machine/machine.h"
 
 #include <stdlib.h>
 

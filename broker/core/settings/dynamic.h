@@ -6,7 +6,7 @@
 #pragma once
 
 #include "broker/core/settings/config.h"
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 struct dynamic;
 

@@ -42,7 +42,7 @@ enum { LEVEL_OF_BROKER_ZERO = 3 };
 /* What a level brings. */
 struct level_row {
     const char *brings; /* for the operator who is about to raise it; not of the oldest */
-    unsigned format;    /* of data directories from then on (storage/store.h) */
+    unsigned format;    /* of data directories from then on (storage/store/store.h) */
     /* It corrects what the release before kept by mistake: records that should have
      * expired are deleted. */
     bool deletes_overdue;

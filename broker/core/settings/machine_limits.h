@@ -4,7 +4,7 @@
  * the feature level admits can read it. storage/LIMITS.md lists all such limits. */
 #pragma once
 
-#include "storage/machine.h"
+#include "storage/machine/machine.h"
 
 enum { LEVEL_OF_LARGE_SNAPSHOTS = 3 };
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "proto/base/bytes.h"
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 struct replace_file {
     /* Set by the caller. */

@@ -12,7 +12,7 @@
 #include "broker/core/shard/slices.h"
 #include "proto/base/heap.h"
 #include "proto/base/prng.h"
-#include "storage/clock_steps.h"
+#include "storage/segment/clock_steps.h"
 
 struct controller;
 struct coordinator;

@@ -76,7 +76,7 @@ struct request {
     void (*run)(struct node *n, struct request *r); /* there */
 };
 
-/* What this thread is working on, or NULL: told if it fails (broker/io/fatal.h). The
+/* What this thread is working on, or NULL: told if it fails (broker/io/sys/fatal.h). The
  * model is the cheap one, for programs. */
 extern _Thread_local const struct request *request_at_work
     __attribute__((tls_model("initial-exec")));

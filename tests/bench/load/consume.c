@@ -5,7 +5,7 @@
  * broker that falls behind cannot hide it. */
 #include "tests/bench/load/protocol.h"
 #include "proto/base/memory.h"
-#include "tools/leat/probe.h"
+#include "tools/leat/bench/probe.h"
 
 #include <poll.h>
 #include <pthread.h>

@@ -7,9 +7,9 @@
  * do nothing but look at the clock are held up, which no broker can help. One line of
  * JSON. */
 #include "proto/base/memory.h"
-#include "storage/disk_uring.h"
-#include "tools/leat/histogram.h"
-#include "tools/leat/probe.h"
+#include "storage/disk/disk_uring.h"
+#include "tools/leat/bench/histogram.h"
+#include "tools/leat/bench/probe.h"
 
 #include <netinet/in.h>
 #include <poll.h>

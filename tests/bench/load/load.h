@@ -17,7 +17,7 @@
  * Each prints one line of JSON. main.c has the names with their defaults. */
 #pragma once
 
-#include "tools/leat/histogram.h"
+#include "tools/leat/bench/histogram.h"
 
 #include <stddef.h>
 #include <stdint.h>

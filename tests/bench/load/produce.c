@@ -3,7 +3,7 @@
  * As many requests are always on their way: whoever is answered sends the next one. */
 #include "tests/bench/load/protocol.h"
 #include "proto/base/memory.h"
-#include "tools/leat/probe.h"
+#include "tools/leat/bench/probe.h"
 
 #include <errno.h>
 #include <stdio.h>

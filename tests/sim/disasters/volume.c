@@ -2,9 +2,9 @@
 #include "tests/sim/disasters/scene.h"
 
 #include "proto/base/check.h"
-#include "storage/paths.h"
-#include "storage/quarantine.h"
-#include "storage/snapshot.h"
+#include "storage/segment/paths.h"
+#include "storage/store/quarantine.h"
+#include "storage/machine/snapshot.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,8 +5,8 @@ client_whole_dep = declare_dependency(
 
 secured_scene = static_library(
   'securedscene',
-  'login_door.c',
-  'tls_front.c',
+  'net/login_door.c',
+  'net/tls_front.c',
   dependencies: [
     token_maker_dep,
     identity_dep,
@@ -22,57 +22,57 @@ secured_dep = declare_dependency(
 
 consumer_scene = static_library(
   'consumerscene',
-  'consumer_scene.c',
+  'consumer/consumer_scene.c',
   dependencies: [proto_dep, fake_broker_dep.partial_dependency(includes: true), check],
   include_directories: root,
 )
 
 foreach name, more : {
-  'access': [],
-  'accumulator': [],
-  'admin': [],
-  'assignment': [],
-  'batch': [],
-  'closing': [consumer_scene],
-  'conf': [],
-  'consumer': [consumer_scene],
-  'consumer_groups': [consumer_scene],
-  'consumer_memory': [consumer_scene],
-  'consumer_stall': [consumer_scene],
-  'consumer_start': [consumer_scene],
-  'deleted_topic': [consumer_scene],
-  'engine': [],
-  'lookup': [],
-  'many_partitions': [consumer_scene],
-  'memory': [],
-  'names': [],
-  'patience': [],
-  'producer': [],
-  'progress': [],
-  'silence': [consumer_scene],
-  'storm': [],
+  'admin/test_access': [],
+  'producer/test_accumulator': [],
+  'admin/test_admin': [],
+  'consumer/test_assignment': [],
+  'consumer/test_batch': [],
+  'test_closing': [consumer_scene],
+  'runtime/test_conf': [],
+  'consumer/test_consumer': [consumer_scene],
+  'consumer/test_consumer_groups': [consumer_scene],
+  'consumer/test_consumer_memory': [consumer_scene],
+  'consumer/test_consumer_stall': [consumer_scene],
+  'consumer/test_consumer_start': [consumer_scene],
+  'consumer/test_deleted_topic': [consumer_scene],
+  'runtime/test_engine': [],
+  'net/test_lookup': [],
+  'consumer/test_many_partitions': [consumer_scene],
+  'test_memory': [],
+  'test_names': [],
+  'net/test_patience': [],
+  'producer/test_producer': [],
+  'consumer/test_progress': [],
+  'test_silence': [consumer_scene],
+  'test_storm': [],
 }
   unit_tests += {
-    'client/test_' + name + '.c': executable(
-      'test_' + name,
-      'test_' + name + '.c',
-      name == 'storm' ? 'lies.c' : [],
+    'client/' + name + '.c': executable(
+      name.split('/')[-1],
+      name + '.c',
+      name == 'test_storm' ? 'lies.c' : [],
       link_with: more,
       dependencies: [
         client_whole_dep,
-        name == 'memory' ? secured_dep : [],
+        name == 'test_memory' ? secured_dep : [],
         name.endswith('memory') ? fail_alloc_dep : [],
         check,
       ],
-      link_args: name == 'lookup' ? '-Wl,--wrap=getaddrinfo' : [],
+      link_args: name == 'net/test_lookup' ? '-Wl,--wrap=getaddrinfo' : [],
     ),
   }
 endforeach
 
 unit_tests += {
-  'client/test_security.c': executable(
+  'client/net/test_security.c': executable(
     'test_client_security',
-    'test_security.c',
+    'net/test_security.c',
     dependencies: [client_whole_dep, secured_dep, check],
   ),
 }
@@ -87,10 +87,10 @@ unit_tests += {
 }
 
 test(
-  'tests/unit/client/test_consume_examples.c',
+  'tests/unit/client/consumer/test_consume_examples.c',
   executable(
     'test_consume_examples',
-    'test_consume_examples.c',
+    'consumer/test_consume_examples.c',
     c_args: [
       '-DCONSUME="@0@"'.format(examples[0].full_path()),
       '-DCONSUME_LOOP="@0@"'.format(examples[1].full_path()),

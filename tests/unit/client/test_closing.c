@@ -2,8 +2,8 @@
  *
  * Callbacks and the end: what they may still do while somebody closes, and what closing
  * does when a callback asks for it. */
-#include "client/client.h"
-#include "tests/unit/client/consumer_scene.h"
+#include "client/handle/client.h"
+#include "tests/unit/client/consumer/consumer_scene.h"
 #include "tests/support/suite.h"
 
 #include <pthread.h>

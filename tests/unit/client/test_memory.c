@@ -7,8 +7,8 @@
 #include "client/mock/fake_broker.h"
 #include "tests/support/fail_alloc.h"
 #include "tests/support/suite.h"
-#include "tests/unit/client/login_door.h"
-#include "tests/unit/client/tls_front.h"
+#include "tests/unit/client/net/login_door.h"
+#include "tests/unit/client/net/tls_front.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * Names of topics and others: what can be none is refused at the door, wherever it is
  * given, and what nobody uses any more is forgotten. */
 #include "client/mock/fake_broker.h"
-#include "client/producer.h"
+#include "client/producer/producer.h"
 #include "proto/base/name.h"
 #include "tests/support/suite.h"
 

@@ -3,7 +3,7 @@
  * A broker falls silent, as one does behind a broken network: no answer, no end of the
  * connection. Who may ask again goes on at the broker that the metadata names instead,
  * long before the request's time is over. */
-#include "tests/unit/client/consumer_scene.h"
+#include "tests/unit/client/consumer/consumer_scene.h"
 #include "tests/support/suite.h"
 
 #include <stdatomic.h>

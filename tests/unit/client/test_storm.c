@@ -3,7 +3,7 @@
  * Several threads use one client at random while its broker comes, goes, refuses, falls
  * silent and, in a second storm, lies; then it is closed under them. Nothing breaks or
  * hangs, every record that was taken is told once, and the close ends by its time. */
-#include "client/consumer.h"
+#include "client/consumer/consumer.h"
 #include "client/mock/fake_groups.h"
 #include "tests/unit/client/lies.h"
 #include "tests/support/suite.h"

@@ -1,53 +1,86 @@
 # `storage` is linked whole, so an upward call would not link.
 storage_scenes = static_library(
   'storagescenes',
-  'journal_scene.c',
-  'machine_scene.c',
-  'start_scene.c',
-  'store_scene.c',
-  'table_scene.c',
+  'journal/journal_scene.c',
+  'machine/machine_scene.c',
+  'recovery/start_scene.c',
+  'store/store_scene.c',
+  'store/table_scene.c',
   dependencies: [simdisk_dep, proto_dep, check],
   include_directories: root,
 )
 # Calls that a test intercepts.
 wrapped = {
-  'store_boundaries': ['-Wl,--wrap=journal_small_us'],
-  'store_edges': ['-Wl,--wrap=hot_pool_trim'],
-  'compaction_faults': [
+  'store/test_store_boundaries': ['-Wl,--wrap=journal_small_us'],
+  'store/test_store_edges': ['-Wl,--wrap=hot_pool_trim'],
+  'store/test_compaction_faults': [
     '-Wl,--wrap=compact_keeps,--wrap=key_map_put,--wrap=key_map_get',
     '-Wl,--wrap=filter_batch,--wrap=log_read_cold,--wrap=store_submit',
     '-Wl,--wrap=skim_begin,--wrap=segment_use',
   ],
 }
 foreach name : [
-  'store_boundaries',
-  'compaction_edges', 'journal_edges', 'start_edges', 'store_edges',
-  'quarantine', 'reaper', 'repair',
-  'bulk', 'compact', 'compaction_faults', 'compaction_sizes', 'compaction_turns', 'compactor',
-  'damage', 'damaged_offsets', 'disk', 'epochs', 'expiry', 'hot_buffer', 'index',
-  'journal', 'journal_crash', 'journal_forged',
-  'checkpoint', 'large_files', 'machine_snapshot', 'producer_budget',
-  'log_load', 'recover',
-  'log', 'log_cached', 'log_committed', 'log_read', 'log_replica', 'machine', 'marks', 'piece', 'producers', 'retention', 'store', 'store_crash',
+  'disk/test_disk',
+  'journal/test_hot_buffer',
+  'journal/test_journal',
+  'journal/test_journal_crash',
+  'journal/test_journal_edges',
+  'journal/test_journal_forged',
+  'machine/test_machine',
+  'machine/test_machine_snapshot',
+  'recovery/test_recover',
+  'recovery/test_start_edges',
+  'segment/test_damage',
+  'segment/test_epochs',
+  'segment/test_index',
+  'segment/test_marks',
+  'segment/test_piece',
+  'segment/test_producers',
+  'segment/test_retention',
+  'store/test_bulk',
+  'store/test_checkpoint',
+  'store/test_compact',
+  'store/test_compaction_edges',
+  'store/test_compaction_faults',
+  'store/test_compaction_sizes',
+  'store/test_compaction_turns',
+  'store/test_compactor',
+  'store/test_damaged_offsets',
+  'store/test_expiry',
+  'store/test_large_files',
+  'store/test_log',
+  'store/test_log_cached',
+  'store/test_log_committed',
+  'store/test_log_load',
+  'store/test_log_read',
+  'store/test_log_replica',
+  'store/test_producer_budget',
+  'store/test_quarantine',
+  'store/test_reaper',
+  'store/test_repair',
+  'store/test_store',
+  'store/test_store_boundaries',
+  'store/test_store_crash',
+  'store/test_store_edges',
 ]
   program = executable(
-    'test_' + name,
-    'test_' + name + '.c',
+    name.split('/')[-1],
+    name + '.c',
     include_directories: root,
     link_with: storage_scenes,
     link_whole: storage_lib,
     link_args: wrapped.get(name, []),
     dependencies: [simdisk_dep, disk_dep, proto_dep, check],
   )
-  if name == 'large_files' # 1 GiB of memory
-    test('tests/unit/storage/test_large_files.c', program, suite: 'search', timeout: 600)
-  elif name != 'store_crash'
-    unit_tests += {'storage/test_' + name + '.c': program}
+  if name == 'store/test_large_files' # 1 GiB of memory
+    test('tests/unit/storage/store/test_large_files.c', program, suite: 'search', timeout: 600)
+  elif name != 'store/test_store_crash'
+    unit_tests += {'storage/' + name + '.c': program}
   else
     # Half of the seeds each: SWEEP_SEED is the first.
     foreach first, last : sanitized ? {'1': '3', '4': '6'} : {'1': '6', '7': '12'}
       test(
-        'tests/unit/storage/test_store_crash.c',
+        'tests/unit/storage/store/test_store_crash.c',
         program,
         suite: 'unit',
         timeout: 400,
@@ -60,7 +93,7 @@ foreach name : [
       )
     endforeach
     test(
-      'tests/unit/storage/test_store_crash.c',
+      'tests/unit/storage/store/test_store_crash.c',
       program,
       suite: 'search',
       timeout: 0,
@@ -69,11 +102,15 @@ foreach name : [
   endif
 endforeach
 
-foreach name : ['disk_edges', 'disk_faults', 'disk_loan']
+foreach name : [
+  'disk/test_disk_edges',
+  'disk/test_disk_faults',
+  'disk/test_disk_loan',
+]
   unit_tests += {
-    'storage/test_' + name + '.c': executable(
-      'test_' + name,
-      'test_' + name + '.c',
+    'storage/' + name + '.c': executable(
+      name.split('/')[-1],
+      name + '.c',
       include_directories: root,
       dependencies: [syscall_faults_dep, simdisk_dep, disk_dep, proto_dep, check],
     ),

@@ -1,30 +1,30 @@
 # Parts of the command-line tool that need no broker; the rest is told in tests/system.
 foreach name, parts : {
-  'balance_plan': ['balance_flow', 'balance_plan'],
-  'bench_use': ['bench_use', 'histogram', 'probe'],
-  'command': ['command', 'units', 'words'],
-  'format': ['format', 'json_bytes', 'layout', 'output', 'screen', 'table'],
-  'histogram': ['histogram'],
-  'layout': ['layout', 'screen'],
-  'log_walk': ['log_walk'],
-  'pace': ['layout', 'output', 'pace', 'screen', 'table'],
-  'screen': ['screen'],
-  'units': ['units'],
-  'verify_hands': ['verify_hands', 'verify_tally'],
-  'verify_ledger': ['verify_ledger', 'verify_tally'],
-  'verify_model': ['verify_model', 'verify_tally', 'verify_value'],
-  'verify_stamp': ['verify_stamp'],
+  'balance/test_balance_plan': ['balance/balance_flow', 'balance/balance_plan'],
+  'bench/test_bench_use': ['bench/bench_use', 'bench/histogram', 'bench/probe'],
+  'cli/test_command': ['cli/command', 'cli/units', 'cli/words'],
+  'output/test_format': ['output/format', 'output/json_bytes', 'output/layout', 'output/output', 'output/screen', 'output/table'],
+  'bench/test_histogram': ['bench/histogram'],
+  'output/test_layout': ['output/layout', 'output/screen'],
+  'cmd/test_log_walk': ['cmd/log_walk'],
+  'output/test_pace': ['output/layout', 'output/output', 'output/pace', 'output/screen', 'output/table'],
+  'output/test_screen': ['output/screen'],
+  'cli/test_units': ['cli/units'],
+  'verify/test_verify_hands': ['verify/verify_hands', 'verify/verify_tally'],
+  'verify/test_verify_ledger': ['verify/verify_ledger', 'verify/verify_tally'],
+  'verify/test_verify_model': ['verify/verify_model', 'verify/verify_tally', 'verify/verify_value'],
+  'verify/test_verify_stamp': ['verify/verify_stamp'],
 }
-  sources = ['test_' + name + '.c']
+  sources = [name + '.c']
   foreach part : parts
     sources += '../../../tools/leat' / part + '.c'
   endforeach
   unit_tests += {
-    'tools/test_' + name + '.c': executable(
-      'test_' + name,
+    'tools/' + name + '.c': executable(
+      name.split('/')[-1],
       sources,
       include_directories: root,
-      dependencies: [leat_dep, check] + (name in ['balance_plan', 'command', 'log_walk', 'units'] ? [proto_dep] : []),
+      dependencies: [leat_dep, check] + (name in ['balance/test_balance_plan', 'cli/test_command', 'cmd/test_log_walk', 'cli/test_units'] ? [proto_dep] : []),
     ),
   }
 endforeach
@@ -33,10 +33,10 @@ unit_tests += {'tools/test_tree.py': files('test_tree.py')}
 
 # The whole of leat verify, against a broker under the test's thumb.
 test(
-  'tests/unit/tools/test_verify.c',
+  'tests/unit/tools/verify/test_verify.c',
   executable(
     'test_verify',
-    'test_verify.c',
+    'verify/test_verify.c',
     c_args: '-DLEAT="@0@"'.format(leat_tool.full_path()),
     include_directories: root,
     dependencies: [fake_broker_dep, check],

@@ -4,9 +4,9 @@
 #include "tools/leat/backup/backup.h"
 
 #include "proto/base/check.h"
-#include "tools/leat/run.h"
-#include "tools/leat/screen.h"
-#include "tools/leat/session.h"
+#include "tools/leat/cli/run.h"
+#include "tools/leat/output/screen.h"
+#include "tools/leat/cli/session.h"
 
 #include <errno.h>
 #include <fcntl.h>

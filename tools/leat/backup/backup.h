@@ -4,7 +4,7 @@
 #pragma once
 
 #include "tools/leat/backup/calls.h"
-#include "tools/leat/progress.h"
+#include "tools/leat/output/progress.h"
 
 struct source_partition {
     int32_t unclean_epoch; /* of its last unclean election; 0: none known */

@@ -5,7 +5,7 @@
 
 #include "proto/base/check.h"
 #include "proto/record/batch.h"
-#include "storage/damage.h"
+#include "storage/segment/damage.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -3,9 +3,9 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "tools/leat/progress.h"
-#include "tools/leat/session.h"
-#include "tools/leat/units.h"
+#include "tools/leat/output/progress.h"
+#include "tools/leat/cli/session.h"
+#include "tools/leat/cli/units.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

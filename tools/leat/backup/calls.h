@@ -9,7 +9,7 @@
 #include "proto/base/uuid.h"
 #include "proto/rpc/codec.h"
 #include "tools/leat/backup/file.h"
-#include "tools/leat/command.h"
+#include "tools/leat/cli/command.h"
 
 enum { CALLS_MAX = 64 };
 

@@ -5,8 +5,8 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "tools/leat/run.h"
-#include "tools/leat/session.h"
+#include "tools/leat/cli/run.h"
+#include "tools/leat/cli/session.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "tools/leat/backup/calls.h"
-#include "tools/leat/progress.h"
+#include "tools/leat/output/progress.h"
 
 #include <sys/queue.h>
 

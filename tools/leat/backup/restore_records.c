@@ -30,7 +30,7 @@ struct restore_request {
 
 /* An empty batch for the offsets from `from` to before `to`, or for as many as one can
  * hold. Returns the offset after it. Its base timestamp is not -1, which would mark lost
- * records (storage/damage.h). */
+ * records (storage/segment/damage.h). */
 static int64_t restore_write_empty_batch(uint8_t *out, int64_t from, int64_t to)
 {
     const int64_t count = to - from < INT32_MAX ? to - from : INT32_MAX;

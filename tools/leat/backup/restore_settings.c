@@ -2,7 +2,7 @@
 #include "tools/leat/backup/restore.h"
 
 #include "proto/base/check.h"
-#include "tools/leat/units.h"
+#include "tools/leat/cli/units.h"
 
 #include <inttypes.h>
 #include <string.h>

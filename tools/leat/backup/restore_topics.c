@@ -2,7 +2,7 @@
 #include "tools/leat/backup/restore.h"
 
 #include "proto/base/check.h"
-#include "tools/leat/session.h"
+#include "tools/leat/cli/session.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

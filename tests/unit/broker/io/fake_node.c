@@ -4,7 +4,7 @@
 #include "broker/core/kafka/kafka.h"
 #include "broker/core/metadata/change.h"
 #include "broker/core/shard/problems.h"
-#include "broker/io/connection.h"
+#include "broker/io/server/connection.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 

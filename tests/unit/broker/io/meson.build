@@ -9,14 +9,35 @@ io_scene = static_library(
   include_directories: root,
 )
 foreach name : [
-  'agreement', 'certificates', 'connection', 'data_dir', 'door', 'encrypted', 'hold', 'http', 'https_get', 'kafka', 'large', 'log_sink', 'mailbox', 'metrics_page',
-  'moves', 'options', 'output', 'peers', 'processors', 'proof', 'quotas', 'reload', 'secret',
-  'session',
+  'auth/test_secret',
+  'datadir/test_data_dir',
+  'http/test_http',
+  'http/test_metrics_page',
+  'net/test_certificates',
+  'net/test_door',
+  'net/test_https_get',
+  'net/test_output',
+  'peer/test_peers',
+  'peer/test_proof',
+  'server/test_connection',
+  'server/test_encrypted',
+  'server/test_hold',
+  'server/test_kafka',
+  'server/test_moves',
+  'server/test_quotas',
+  'server/test_session',
+  'sys/test_large',
+  'sys/test_log_sink',
+  'sys/test_processors',
+  'sys/test_reload',
+  'test_agreement',
+  'test_mailbox',
+  'test_options',
 ]
   unit_tests += {
-    'broker/io/test_' + name + '.c': executable(
-      'test_' + name,
-      'test_' + name + '.c',
+    'broker/io/' + name + '.c': executable(
+      name.split('/')[-1],
+      name + '.c',
       link_with: io_scene,
       dependencies: [broker_io_dep, identity_dep, check],
       include_directories: root,
@@ -25,9 +46,9 @@ foreach name : [
 endforeach
 
 unit_tests += {
-  'broker/io/test_logins.c': executable(
+  'broker/io/auth/test_logins.c': executable(
     'test_logins',
-    'test_logins.c',
+    'auth/test_logins.c',
     dependencies: [broker_io_dep, token_maker_dep, check],
     include_directories: root,
   ),
@@ -35,9 +56,9 @@ unit_tests += {
 
 # With the real node: it tells what that was working on.
 unit_tests += {
-  'broker/io/test_fatal.c': executable(
+  'broker/io/sys/test_fatal.c': executable(
     'test_fatal',
-    'test_fatal.c',
+    'sys/test_fatal.c',
     dependencies: [broker_io_dep, broker_core_dep, storage_dep, disk_dep, check],
     include_directories: root,
   ),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/broker/io/pair.h"
 
-#include "broker/io/log_sink.h"
+#include "broker/io/sys/log_sink.h"
 #include "proto/base/check.h"
 #include "tests/unit/broker/io/fake_node.h"
 

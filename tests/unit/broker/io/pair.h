@@ -6,9 +6,9 @@
 
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
-#include "broker/io/connection.h"
-#include "broker/io/listener.h"
-#include "broker/io/peers.h"
+#include "broker/io/server/connection.h"
+#include "broker/io/net/listener.h"
+#include "broker/io/peer/peers.h"
 
 enum { CALLER = 1, LISTENER = 2, CALLS_MAX = 300, PASSES_MAX = 20000 };
 

@@ -4,8 +4,8 @@
 #include "broker/core/settings/config.h"
 #include "tests/unit/broker/io/fake_node.h"
 
-#include "broker/io/log_sink.h"
-#include "broker/io/session.h"
+#include "broker/io/sys/log_sink.h"
+#include "broker/io/server/session.h"
 
 #include <check.h>
 #include <poll.h>

@@ -7,7 +7,7 @@
 
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
-#include "broker/io/connection.h"
+#include "broker/io/server/connection.h"
 #include "proto/rpc/frame.h"
 
 struct scene {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Two brokers that encrypt what they say to each other, or cannot agree to. */
-#include "broker/io/certificates.h"
+#include "broker/io/net/certificates.h"
 #include "tests/support/identity.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/io/fake_node.h"

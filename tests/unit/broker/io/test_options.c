@@ -2,7 +2,7 @@
  *
  * The command line and the environment: what wins, and what is said about mistakes. */
 #include "broker/core/settings/listener_config.h"
-#include "broker/io/listener.h"
+#include "broker/io/net/listener.h"
 #include "broker/io/options.h"
 #include "tests/support/suite.h"
 

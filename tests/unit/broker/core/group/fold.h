@@ -4,7 +4,7 @@
  * log tells, field by field and in the same order. */
 #pragma once
 
-#include "broker/core/group/group.h"
+#include "broker/core/group/state/group.h"
 
 /* The records of a snapshot, each with its length before it. */
 struct writer fold_snapshot(const struct groups *gs);

@@ -5,18 +5,29 @@ group_scene = static_library(
   'scene.c',
   'scene_classic.c',
   'scene_log.c',
-  meson.project_source_root() / 'storage/epochs.c',
+  meson.project_source_root() / 'storage/segment/epochs.c',
   dependencies: [broker_core_dep, proto_dep, check],
   include_directories: root,
 )
 foreach name : [
-  'assign', 'classic', 'classic_storm', 'commits', 'coordinator', 'group', 'instance',
-  'limits', 'protocols', 'reconcile', 'storm', 'unrest', 'unused',
+  'classic/test_classic',
+  'classic/test_classic_storm',
+  'consumer/test_instance',
+  'offsets/test_commits',
+  'operation/test_limits',
+  'operation/test_unused',
+  'state/test_assign',
+  'state/test_group',
+  'state/test_protocols',
+  'state/test_reconcile',
+  'test_coordinator',
+  'test_storm',
+  'test_unrest',
 ]
   unit_tests += {
-    'broker/core/group/test_' + name + '.c': executable(
-      'test_' + name,
-      'test_' + name + '.c',
+    'broker/core/group/' + name + '.c': executable(
+      name.split('/')[-1],
+      name + '.c',
       link_with: group_scene,
       kwargs: pure,
     ),

@@ -5,7 +5,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "storage/epochs.h"
+#include "storage/segment/epochs.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
  * disk that makes durable what and when it likes, and crashes: whatever the order, every
  * request has one answer, nobody works on what is another's, what was acknowledged is
  * there, and when it is quiet again everybody is in and has its share. */
-#include "broker/core/group/operation.h"
+#include "broker/core/group/operation/operation.h"
 #include "broker/core/metadata/image.h"
 #include "tests/unit/broker/core/group/fold.h"
 #include "tests/unit/broker/core/group/scene.h"

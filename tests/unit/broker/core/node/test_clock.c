@@ -3,7 +3,7 @@
  * A wrong wall clock deletes nothing. Several brokers on real storage; broker 1 is the
  * controller. Topic "t" has a replica on each broker and keeps records for an hour. */
 #include "broker/core/node/inner.h"
-#include "storage/retention.h"
+#include "storage/segment/retention.h"
 #include "tests/support/sim_media.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/replication/fleet.h"

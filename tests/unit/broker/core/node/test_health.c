@@ -4,7 +4,7 @@
 #include "broker/core/node/inner.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
-#include "storage/store_inner.h"
+#include "storage/store/store_inner.h"
 #include "tests/support/sim_media.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"

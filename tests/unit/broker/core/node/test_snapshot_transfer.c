@@ -5,9 +5,9 @@
  */
 #include "broker/core/node/inner.h"
 #include "broker/core/quorum/quorum.h"
-#include "storage/machine.h"
-#include "storage/paths.h"
-#include "storage/quarantine.h"
+#include "storage/machine/machine.h"
+#include "storage/segment/paths.h"
+#include "storage/store/quarantine.h"
 #include "tests/support/sim_media.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/cluster/calls.h"

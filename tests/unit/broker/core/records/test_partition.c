@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A follower's partition when its log is truncated or replaced. */
-#include "storage/machine.h"
+#include "storage/machine/machine.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 

@@ -5,7 +5,7 @@
 #include "broker/core/records/produce_restore.h"
 #include "proto/base/crc32c.h"
 #include "proto/record/batch.h"
-#include "storage/damage.h"
+#include "storage/segment/damage.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/asks.h"
 

@@ -9,8 +9,8 @@
 #include "broker/core/metadata/elect.h"
 #include "proto/base/crc32c.h"
 #include "proto/record/build.h"
-#include "storage/machine.h"
-#include "storage/paths.h"
+#include "storage/machine/machine.h"
+#include "storage/segment/paths.h"
 #include "tests/support/simdisk.h"
 #include "tests/support/suite.h"
 

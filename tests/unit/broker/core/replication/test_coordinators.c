@@ -2,7 +2,7 @@
  *
  * The groups' partition has a leader and followers as any other one; who leads it is the
  * coordinator. What was committed is told by whoever that is. */
-#include "storage/machine.h"
+#include "storage/machine/machine.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 #include "tests/support/suite.h"
 

@@ -4,7 +4,7 @@
 #include "broker/core/shard/node_state.h"
 #include "broker/core/metadata/image.h"
 #include "proto/record/build.h"
-#include "storage/damage.h"
+#include "storage/segment/damage.h"
 #include "tests/support/fake_quarantine.h"
 #include "tests/support/fake_store.h"
 #include "tests/support/suite.h"

@@ -2,12 +2,12 @@
  *
  * A broker that was away for longer than the logs reach back gets snapshots of the groups
  * and of the metadata, in many pieces. */
-#include "broker/core/group/operation.h"
+#include "broker/core/group/operation/operation.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/quorum/quorum_inner.h"
 #include "broker/core/replication/snapshot_link.h"
-#include "storage/machine_inner.h"
+#include "storage/machine/machine_inner.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/replication/fleet.h"
@@ -281,7 +281,7 @@ END_TEST
 
 START_TEST(snapshots_carry_the_newest_leader_epochs)
 {
-    thresholds_set("broker/core/group/snapshot.c", "EPOCHS_KEPT", 2);
+    thresholds_set("broker/core/group/state/snapshot.c", "EPOCHS_KEPT", 2);
     pass_epochs_and_trim(3);
     fleet_start(f, away);
     fleet_pass_ms(f, 6000);

@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What the coordinator's files share: the coordinator itself, and the operation, a
+ * request (or a wish of our own: somebody's session ran out) on its way through:
+ *
+ *     stand in the group's line -> start: decide on the applied state
+ *       -> propose records -> durable, applied -> then: go on, or answer and finish
+ *
+ * The line keeps a group's operations in order. Those that stand alone (membership,
+ * reset, removal) start when nothing of the group is under way; commits share, so that
+ * any number of them ride in one group commit. Whoever starts therefore finds the state
+ * complete as far as its decision depends on it. */
+#pragma once
+
+#include "broker/core/group/coordinator.h"
+#include "broker/core/group/state/decide.h"
+#include "broker/core/records/offsets.h"
+#include "broker/core/settings/machine_limits.h"
+
+struct metrics;
+struct operation;
+typedef void operation_step(struct operation *op);
+
+/* Operations of one group in the order in which they came. Exists while it has any. */
+struct line {
+    char *group;
+    TAILQ_HEAD(, operation) waiting;
+    size_t under_way;
+    bool alone;   /* what is under way tolerates nobody beside it */
+    bool running; /* line_run is at work further up the stack */
+};
+
+struct operation {
+    struct machine_entry entry;
+    struct coordinator *c;
+    struct line *line;       /* NULL: of no group in particular, or parked */
+    struct request *request; /* NULL: our own, or answered already */
+    operation_step *start;
+    operation_step *then;
+    int32_t leader_epoch; /* the coordinator's when it began */
+    int64_t since_ms;     /* mono; when that was */
+    bool alone;
+    bool is_waiting;
+    struct arena arena;          /* what must outlive the request */
+    char *member_id;             /* in `arena`; what the operation is about */
+    void *work;                  /* in `arena` */
+    TAILQ_ENTRY(operation) link; /* line.waiting */
+    TAILQ_ENTRY(operation) all;  /* coordinator.operations */
+};
+
+struct coordinator {
+    struct coordinator_options o;
+    struct machine *machine;
+    struct groups groups;
+    struct map lines;
+    struct map lobbies; /* lobby.h */
+    struct heap alarms; /* theirs */
+    TAILQ_HEAD(, operation) operations;
+    struct prng random;
+    struct instant now;
+    int64_t next_sweep_ms;       /* mono */
+    int64_t next_refusal_log_ms; /* mono; limits_admit_group */
+    uint64_t rebalances;
+    size_t idle_waits;        /* batches under way that put off the removal of groups */
+    struct instant idle_seen; /* when groups were last looked at for that */
+    int64_t leading_ms;       /* mono; since when it serves */
+    size_t wanted_next;       /* where wanted_sweep goes on */
+    struct unrest_watch unrest;
+    int32_t leader_epoch; /* under which records are proposed; -1: this broker follows */
+    bool ready;
+    bool stopped;
+};
+
+enum {
+    GROUP_MEMBER_ID_MAX = 64,
+    GROUP_CLIENT_ID_MAX = 249,
+    GROUP_METADATA_MAX = 4096,  /* bytes beside an offset */
+    GROUP_CLASSIC_NAMES = 1200, /* bytes for a member's names and address in its record */
+    GROUP_SHARE_BYTES = 16,     /* and for what surrounds a share */
+    GROUP_UNUSED_MS = 600000,   /* how long a group without members and offsets is kept */
+    GROUP_SWEEP_MS = 10000,     /* how often idle groups and snapshots are looked at */
+};
+
+/* The time is now, whatever comes (standstill.c). */
+void coordinator_wake(struct coordinator *c, struct instant now);
+
+/* ---- operations ------------------------------------------------------------------- */
+
+/* Stand in `group`'s line. `r` may be NULL. `member_id` may be NULL; it is copied. */
+void operation_begin(struct coordinator *c, const char *group, struct request *r,
+                     bool alone, const char *member_id, operation_step *start);
+/* Go back to the end of the line, to `start` again with nobody beside it. */
+void operation_stand_alone(struct operation *op, operation_step *start);
+/* Leave the line without an answer: it waits for others, who answer or refuse it. */
+void operation_park(struct operation *op);
+/* One that stands in no line. */
+struct operation *operation_new(struct coordinator *c, operation_step *start);
+/* Append records that concern no group in particular and that nobody waits for. */
+void operation_propose_only(struct coordinator *c, struct records *records);
+/* Append the records, which are released, and go on with `then` once they are applied. */
+void operation_propose(struct operation *op, struct records *records,
+                       operation_step *then);
+/* Whether records of so many bytes may be proposed (machine_limits.h). If not, the
+ * operation has been refused and is gone. */
+bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth growth);
+/* operation_propose if operation_admit agrees. The records are released either way. */
+void operation_propose_checked(struct operation *op, struct records *records,
+                               enum machine_growth growth, operation_step *then);
+/* The end of an operation. An answer of NULL means that its memory ran out. */
+void operation_answer(struct operation *op, ProtobufCMessage *answer);
+void operation_refuse(struct operation *op, enum status status, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+void operation_finish(struct operation *op);
+/* From op->arena, zeroed; never NULL. */
+void *operation_alloc(struct operation *op, size_t size);
+char *operation_text(struct operation *op, const char *text);
+/* The leadership under which it began is over: it was answered, and decides nothing. */
+bool operation_is_over(const struct operation *op);
+struct group *operation_group(const struct operation *op);
+struct member *operation_member(const struct operation *op);
+/* Answer everything with `why`; what is under way ends when it comes home. */
+void operations_end(struct coordinator *c, enum status why);
+void operations_release(struct coordinator *c);
+
+/* ---- what several requests need --------------------------------------------------- */
+
+struct catalog coordinator_catalog(const struct coordinator *c);
+/* Targets up to date; counts the rebalance. */
+void coordinator_settle(struct coordinator *c, struct group *g);
+/* A sign of life: the session begins anew. */
+void member_heard(struct coordinator *c, struct member *m);
+/* It said that it stops for a while, or had missed three heartbeats by then: another
+ * process may take its place under its instance id. */
+bool member_is_gone(const struct coordinator *c, const struct member *m, int64_t at_ms);
+/* Set or lift the time by which it must have given up its revoked partitions.
+ * `from_now`: it begins anew. */
+void member_watch_release(struct coordinator *c, struct member *m, bool from_now);
+int32_t coordinator_heartbeat_ms(const struct coordinator *c, const struct member *m);
+/* False: no group can get this name, at the cluster's feature level, and `r` has been
+ * told so. */
+bool coordinator_takes_name(const struct coordinator *c, struct request *r,
+                            const char *group);
+/* The same for a request that creates no group: whatever the level. */
+bool coordinator_admit_name(struct request *r, const char *group);
+/* There is such a group, or somebody is about to make it one. */
+bool coordinator_knows(const struct coordinator *c, const char *group);
+
+/* Shares as requests and answers write them. In the request's arena; false or NULL when
+ * that ran out. Unknown topics are left out. */
+struct share share_of_wire(const struct coordinator *c, Leat__TopicPartitions **list,
+                           size_t n);
+bool share_to_wire(const struct coordinator *c, struct request *r, const struct share *s,
+                   Leat__TopicPartitions ***list, size_t *n);
+/* The part of a description that only classic members have. False if memory ran out. */
+bool describe_classic(const struct coordinator *c, struct request *r,
+                      const struct member *m, Leat__MemberInfo *info);
+/* Committed offsets of a group, sorted by topic and partition; in the request's arena. */
+const struct committed **committed_sorted(struct request *r, const struct group *g);
+
+/* ---- one file per kind of request ------------------------------------------------- */
+
+void request_join(struct coordinator *c, struct request *r);
+void request_heartbeat(struct coordinator *c, struct request *r);
+void request_leave(struct coordinator *c, struct request *r);
+void request_commit(struct coordinator *c, struct request *r);
+void request_offsets(struct coordinator *c, struct request *r);
+void request_group_list(struct coordinator *c, struct request *r);
+void request_group_describe(struct coordinator *c, struct request *r);
+void request_group_delete(struct coordinator *c, struct request *r);
+void request_reset(struct coordinator *c, struct request *r);
+void request_offset_delete(struct coordinator *c, struct request *r);
+void request_classic_join(struct coordinator *c, struct request *r);
+void request_classic_sync(struct coordinator *c, struct request *r);
+void request_classic_heartbeat(struct coordinator *c, struct request *r);
+void request_classic_leave(struct coordinator *c, struct request *r);
+
+/* ---- groups that nobody needs any more (idle.c) ------------------------------------ */
+
+/* When it begins to lead: time in which nobody served counts for no group. */
+void idle_begin(struct coordinator *c);
+/* Log that offsets of the group are about to be removed. */
+void idle_log_expiry(const struct coordinator *c, const char *group, size_t offsets,
+                     const char *why);
+void idle_sweep(struct coordinator *c); /* now and then */
+bool idle_clock_is_trusted(const struct coordinator *c);
+/* Begin to remove the oldest unused group; there is one. */
+void idle_evict_unused(struct coordinator *c);
+/* Nobody is there or on the way in, and nothing has happened for offsets.retention.ms, or
+ * for GROUP_UNUSED_MS if the group has no offsets. */
+bool group_is_idle(const struct coordinator *c, const struct group *g);
+
+/* ---- what members read (wanted.c) ---------------------------------------------------
+ */
+
+struct lobby;
+
+/* The topics that members subscribe to, also those who wait to join, as keys. */
+struct map group_wants(const struct group *g, const struct lobby *l);
+/* Its members do not speak as Kafka's consumers do: nobody knows what they read. */
+bool group_is_opaque(const struct group *g, const struct lobby *l);
+/* Now and then: offsets of topics that a living group has left expire. */
+void wanted_sweep(struct coordinator *c);
+
+/* ---- our own wishes --------------------------------------------------------------- */
+
+void operation_expire_session(struct operation *op);
+void operation_expire_release(struct operation *op);
+void operation_expire_group(struct operation *op);
+void operation_evict_group(struct operation *op);

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The consumer groups as the group log tells them: members with their epochs and shares,
+ * committed offsets. groups_apply is the only writer of what is durable; decide.h and
+ * classic.h turn requests into records for it. What stands under "soft" is not in the
+ * log: it is worked out anew after a restart.
+ *
+ * The members of a group are all of one kind. Either the broker gives them partitions
+ * (assigned, revoking, target), or they are classic ones, Kafka's, who agree among
+ * themselves in words that the broker does not read. */
+#pragma once
+
+#include "broker/core/group/state/partition_set.h"
+#include "broker/core/group/state/protocols.h"
+#include "broker/core/group/state/share.h"
+#include "broker/core/group/state/unrest.h"
+#include "proto/base/heap.h"
+#include "proto/base/map.h"
+#include "storage/segment/epochs.h"
+
+#include <sys/queue.h>
+
+enum {
+    GROUP_NAME_MAX = 32767, /* bytes, as in Kafka's protocol */
+    GROUP_NAME_FIRST = 249, /* that the first release knows */
+};
+
+struct group;
+
+struct member {
+    char *id;
+    char *client_id;
+    char *host;
+    char **topics; /* ascending, each once */
+    size_t topic_count;
+    char *instance_id; /* "" if it has none: who comes back under it is the same one */
+    int32_t session_ms;
+    int32_t rebalance_ms;
+    int32_t epoch;          /* the newest that it was told */
+    int32_t previous_epoch; /* the one before: its answer may have been lost */
+    struct share assigned;  /* what it was told to work on */
+    struct share revoking;  /* what it was told to give up and has not confirmed */
+    struct share gained;    /* of `assigned`: came with `epoch` */
+
+    /* Of a classic member. */
+    struct protocols protocols;
+    struct bytes given; /* by the leader, in this generation */
+
+    /* Soft. */
+    struct group *group;
+    int64_t sequence;         /* the largest of its commits that was begun */
+    bool away;                /* it has stopped, and said that it will be back */
+    bool synced;              /* a classic member has asked what it was given */
+    struct share target;      /* what it should have, see group_settle */
+    int64_t joined_ms;        /* first sign of life, mono; 0: none yet */
+    int64_t heard_ms;         /* last sign of life, mono */
+    struct heap_node session; /* in groups.sessions: out if silent until then */
+    struct heap_node release; /* in groups.releases: out if still revoking then */
+};
+
+/* The committer of an offset that a Kafka client has set to -2, "earliest". It is stored
+ * as 0, because older brokers and the native protocol know no negative offsets. No member
+ * has this id. */
+#define COMMITTER_EARLIEST "reset to earliest"
+
+struct committed {
+    uint8_t key[UUID_BYTES + 4];
+    struct topic_partition at;
+    int64_t offset;
+    int32_t leader_epoch;
+    struct bytes metadata; /* the committer's own; its text, or whatever Kafka's say */
+    char *committer;
+    int64_t sequence; /* of the committer's commits; 0: it does not number them */
+    int64_t committed_ms;
+    int64_t left_ms; /* soft, mono: nobody wants its topic since; 0: somebody does */
+    LIST_ENTRY(committed) of_topic; /* in group.offsets_by_topic */
+};
+
+/* What the members of a classic group have agreed on. */
+struct generation {
+    char *type; /* of their protocols: "consumer", "connect"; NULL: not a classic group */
+    char *protocol; /* the chosen one */
+    char *leader;
+    int32_t number; /* the group's epoch when it began; if that has moved on, somebody has
+                     * gone since, and another one must begin */
+    bool given;     /* the leader has said who gets what */
+};
+
+struct group {
+    char *name;
+    char *assignor;
+    int32_t epoch; /* grows with every record about a member */
+    struct generation generation;
+    int64_t active_ms;  /* wall time of the last commit or departure; see idle.c */
+    struct map members; /* struct member by id, in the order of joining */
+    struct map offsets; /* struct committed by key */
+
+    /* Indexes of the above. */
+    struct partition_set held;   /* what members are assigned or are giving up */
+    struct map offsets_by_topic; /* lists of struct committed, by topic id */
+    bool is_unused;              /* it has neither members nor offsets */
+    TAILQ_ENTRY(group) unused;   /* in groups.unused, if so */
+
+    /* Soft. */
+    bool stale; /* members, subscriptions or topics changed: targets are out of date */
+    struct unrest unrest;
+};
+
+struct groups {
+    struct map by_name;
+    size_t member_count;
+    size_t offset_count;
+    TAILQ_HEAD(, group) unused; /* oldest first */
+    size_t unused_count;
+    size_t classic_bytes; /* what classic members said and were given */
+    struct heap sessions; /* soft; a member that is removed leaves both */
+    struct heap releases;
+    struct epochs epochs; /* the newest ones of the log that the last snapshot covers */
+};
+
+void groups_init(struct groups *gs);
+void groups_release(struct groups *gs);
+
+/* Apply one record of the log. CORRUPT if it cannot follow what was before: somebody who
+ * is not there, or a partition that another member has. UNSUPPORTED_VERSION if its kind
+ * is unknown; INVALID_RECORD if it cannot be decoded. */
+STATUS_MUST_CHECK enum status groups_apply(struct groups *gs, struct bytes record);
+/* Before a snapshot that ends at `end`: adds the log's epochs that begin before it. */
+void groups_note_epochs(struct groups *gs, const struct epochs *of_log, int64_t end);
+/* The records from which empty groups become these. */
+void groups_snapshot(const struct groups *gs, void (*emit)(void *to, struct bytes record),
+                     void *to);
+
+/* Applies a snapshot's records to scratch groups, one group at a time, and counts what
+ * they make. `source` is the state that the snapshot was just made of, or NULL; it is not
+ * kept. groups_trial_check says CORRUPT if the counts differ from its. */
+struct groups_trial;
+struct groups_trial *groups_trial_new(const struct groups *source);
+STATUS_MUST_CHECK enum status groups_trial_apply(struct groups_trial *t,
+                                                 struct bytes record);
+STATUS_MUST_CHECK enum status groups_trial_check(const struct groups_trial *t);
+void groups_trial_free(struct groups_trial *t);
+
+struct group *groups_find(const struct groups *gs, const char *name);
+struct member *group_member(const struct group *g, const char *id);
+struct member *group_instance(const struct group *g, const char *instance_id);
+const struct committed *group_offset(const struct group *g,
+                                     const struct topic_partition *at);
+/* 1 to GROUP_NAME_MAX bytes without control characters (that they are UTF-8 was checked
+ * at the door): Kafka's users call theirs all sorts of things. */
+bool group_name_is_valid(const char *name);
+/* Why it is not, as in "is empty"; NULL if it is valid. */
+const char *group_name_fault(const char *name);
+bool group_is_classic(const struct group *g); /* also after its last member has gone */
+
+/* "empty", "reconciling" (somebody has not yet what it should have) or "stable"; of a
+ * group that is not classic. */
+const char *group_state(const struct group *g);
+/* Whether anybody but `except` has the partition, or is giving it up. */
+bool group_holds(const struct group *g, const struct member *except,
+                 const struct topic_partition *at);
+bool member_subscribes(const struct member *m, const char *topic);
+bool member_is_settled(const struct member *m);
+
+/* How groups learn about topics: false if there is none of that name. */
+struct catalog {
+    bool (*find)(const void *from, const char *name, struct uuid *id,
+                 int32_t *partitions);
+    const void *from;
+};
+
+/* Bring the targets up to date if they are stale. What members have is what counts as
+ * "previous" for the assignor. True if a target changed; classic members have none. */
+bool group_settle(struct group *g, const struct catalog *catalog);

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What a connection still has to send: a queue of slices, written with writev. Small
+ * pieces are copied together, large ones are sent from where they lie, which may be a
+ * file (storage/disk/disk.h, disk_lend). An empty output holds no memory.
+ *
+ * With `secure` all of it is encrypted as it leaves; what was encrypted and not sent yet
+ * counts as unsent, and so does what the protocol itself has to say. */
+#pragma once
+
+#include "proto/base/buf.h"
+
+struct secure;
+
+enum { OUTPUT_COPY_BELOW = 1024 };
+
+struct output {
+    struct slice *slices; /* from `first`, `count` of them */
+    size_t first, count, capacity;
+    struct buf *tail; /* small pieces gather here; the last slice may end in it */
+    size_t tail_used;
+    size_t bytes;          /* unsent */
+    struct secure *secure; /* the connection's (secure.h); NULL: nothing is encrypted */
+};
+
+void output_init(struct output *o);
+void output_release(struct output *o);
+
+/* Room for `len` bytes that the caller fills before the next call. */
+uint8_t *output_reserve(struct output *o, size_t len);
+void output_bytes(struct output *o, const void *data, size_t len);
+/* Takes the slice over. */
+void output_slice(struct output *o, struct slice *s);
+
+/* Write as much as the socket takes. False when the peer is gone; `*written` counts. */
+STATUS_MUST_CHECK bool output_write(struct output *o, int fd, size_t *written);
+
+/* From now on it is encrypted; nothing waits yet. */
+void output_encrypt(struct output *o, struct secure *secure);
+/* After secure_read, which may have had something to say. */
+void output_note(struct output *o);
+/* The socket is about to be closed: tell the peer that this is the end, if it can be told
+ * at once. */
+void output_end(struct output *o, int fd);

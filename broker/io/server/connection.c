@@ -1,0 +1,617 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One connection: its states, its requests, its books. */
+#include "broker/io/server/connection_inner.h"
+
+#include "broker/core/node/node.h"
+#include "broker/core/settings/config.h"
+#include "broker/core/shard/metrics.h"
+#include "broker/io/sys/log_sink.h"
+#include "broker/io/server/session.h"
+#include "proto/base/check.h"
+#include "proto/base/memory.h"
+
+#include <stdlib.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum { SPARE_CALLS = 256, GROWTH = 4 };
+
+static const char anonymous[] = "User:ANONYMOUS";
+
+bool connection_reads(const struct connection *c)
+{
+    return c->state <= CONNECTION_OPEN;
+}
+
+/* At least this part of what its language allows at a time. */
+static bool has_many_calls(const struct connection *c, size_t part)
+{
+    size_t most = c->protocol != NULL ? c->protocol->calls_max : 0;
+
+    return most > 0 && c->calls >= most / part;
+}
+
+/* What comes behind a request that may be waiting for memory must not use that up: only
+ * a little of it is read. */
+static bool has_enough_in_line(const struct connection *c)
+{
+    return turns_are_held(&c->turns) && c->calls_cost + c->in_whole > SEAT_SMALL;
+}
+
+/* Until it is known who it is, one request at a time is enough. */
+static bool waits_for_login(const struct connection *c)
+{
+    return c->session != NULL && c->state < CONNECTION_OPEN && c->calls > 0;
+}
+
+static bool is_greeted_elsewhere(const struct connection *c)
+{
+    return c->out.secure != NULL && c->out.secure->is_away;
+}
+
+/* However much room there is. */
+static bool is_held(const struct connection *c)
+{
+    return c->move.held || waits_for_login(c) || is_greeted_elsewhere(c) ||
+           quotas_hold(c);
+}
+
+bool connection_is_full(const struct connection *c)
+{
+    return c->calls_cost + c->out.bytes > c->set->connection_max ||
+           has_many_calls(c, 1) || has_enough_in_line(c) || is_held(c);
+}
+
+void connection_make_runnable(struct connection *c)
+{
+    if (c->queue != NULL || c->state == CONNECTION_GONE)
+        return;
+    c->queue = c->in_whole > SEAT_SMALL ? &c->set->bulky : &c->set->runnable;
+    TAILQ_INSERT_TAIL(c->queue, c, runnable_link);
+}
+
+void connection_touch(struct connection *c)
+{
+    if (c->is_dirty || c->state == CONNECTION_GONE)
+        return;
+    c->is_dirty = true;
+    if (c->peer >= 0)
+        TAILQ_INSERT_HEAD(&c->set->dirty, c, dirty_link);
+    else
+        TAILQ_INSERT_TAIL(&c->set->dirty, c, dirty_link);
+}
+
+void connection_pause(struct connection *c)
+{
+    if (c->is_paused)
+        return;
+    c->is_paused = true;
+    c->paused_ms = c->set->now.mono_ms;
+    event_del(&c->read);
+}
+
+void connection_resume(struct connection *c)
+{
+    CHECK(c->is_paused);
+    c->is_paused = false;
+    if (c->frame_ms > 0)
+        c->frame_ms += c->set->now.mono_ms - c->paused_ms;
+    if (!c->eof)
+        event_add(&c->read, NULL);
+    /* Whole messages may lie in the buffer already. */
+    connection_make_runnable(c);
+}
+
+/* What takes the shard's last memory are mostly records that wait to be replicated: were
+ * the other brokers not heard either, they would wait for ever. Those who greet may be
+ * brokers too, and have but a small frame to say so. */
+static bool comes_first(const struct connection *c)
+{
+    return c->peer >= 0 || c->state < CONNECTION_OPEN;
+}
+
+void connection_account(struct connection *c)
+{
+    size_t in = 0;
+
+    if (c->in != NULL)
+        in = c->claim.state == CLAIM_GIVEN ? c->in_end - c->in_begin : c->in->capacity;
+    c->seat.first = comes_first(c);
+    intake_hold(&c->set->intake, &c->seat, c->calls_cost + c->out.bytes + in);
+}
+
+static void on_event(evutil_socket_t fd, short what, void *arg)
+{
+    struct connection *c = arg;
+
+    if (what & EV_READ) {
+        c->readable = true;
+        connection_make_runnable(c);
+    }
+    if (what & EV_WRITE) {
+        c->writing = false;
+        connection_touch(c);
+    }
+}
+
+void connection_join(struct connections *s, struct connection *c)
+{
+    c->set = s;
+    c->seat = (struct seat){.finished = c->seat.finished, .first = comes_first(c)};
+    c->claim = (struct claim){.seat = &c->seat, .by_peer = true};
+    event_assign(&c->read, s->o.base, c->fd, EV_READ | EV_PERSIST, on_event, c);
+    event_assign(&c->write, s->o.base, c->fd, EV_WRITE, on_event, c);
+    event_add(&c->read, NULL);
+    TAILQ_INSERT_TAIL(&s->all, c, all_link);
+    metric_add(s->o.metrics, METRIC_CONNECTIONS, 1);
+    quotas_join(c);
+}
+
+static struct acl_client client_of(const struct connections *s, const char *principal,
+                                   const char *alias, struct origin from)
+{
+    return acl_client_with_alias(principal, alias, from,
+                                 config_text(s->o.config, CONFIG_SUPER_USERS));
+}
+
+static void forget_name(struct connection *c)
+{
+    if (c->who.principal.data != (const uint8_t *)anonymous)
+        free((void *)(uintptr_t)c->who.principal.data);
+    free((void *)(uintptr_t)c->who.alias);
+}
+
+void connection_name_with_alias(struct connection *c, const char *principal,
+                                const char *alias)
+{
+    const char *text = must_text(principal);
+    const char *other = alias[0] != '\0' ? must_text(alias) : NULL;
+    const struct origin from = c->who.from;
+
+    forget_name(c);
+    c->who = client_of(c->set, text, other, from);
+    quotas_renamed(c);
+}
+
+void connection_name(struct connection *c, const char *principal)
+{
+    connection_name_with_alias(c, principal, "");
+}
+
+struct connection *connection_new(struct connections *s, int fd, const char *host,
+                                  const struct door *door)
+{
+    struct connection *c = must_zalloc(sizeof *c);
+
+    c->fd = fd;
+    c->door = door;
+    c->chunk_bytes = CHUNK_SMALL;
+    c->peer = -1;
+    c->client_id = "";
+    c->opened_ms = c->traffic_ms = s->now.mono_ms;
+    snprintf(c->host, sizeof c->host, "%s", host);
+    c->who = client_of(s, anonymous, NULL, origin_of_host(host));
+    if (s->o.logins != NULL && door_number(door, CONFIG_LOGIN) != 0)
+        c->session = session_new();
+    output_init(&c->out);
+    turns_init(&c->turns);
+    connection_join(s, c);
+    return c;
+}
+
+static void leave_lists(struct connection *c)
+{
+    struct connections *s = c->set;
+
+    if (c->queue != NULL)
+        TAILQ_REMOVE(c->queue, c, runnable_link);
+    if (c->is_dirty)
+        TAILQ_REMOVE(&s->dirty, c, dirty_link);
+    moves_forget(c);
+    c->is_dirty = c->is_paused = false;
+    c->queue = NULL;
+}
+
+static void count_less(const struct connections *s)
+{
+    metric_set(s->o.metrics, METRIC_CONNECTIONS,
+               metric_get(s->o.metrics, METRIC_CONNECTIONS) - 1);
+}
+
+void connection_leave(struct connection *c)
+{
+    struct connections *s = c->set;
+
+    CHECK(c->calls == 0 && c->out.bytes == 0 && !c->turns.is_due);
+    quotas_leave(c);
+    if (c->is_paused)
+        connection_resume(c);
+    event_del(&c->read);
+    event_del(&c->write);
+    leave_lists(c);
+    if (c->in_end > c->in_begin)
+        connection_shrink(c);
+    else
+        connection_release_input(c);
+    intake_drop(&s->intake, &c->claim);
+    intake_hold(&s->intake, &c->seat, 0);
+    TAILQ_REMOVE(&s->all, c, all_link);
+    count_less(s);
+}
+
+void connection_set_client_id(struct connection *c, struct bytes sent, const char *shown)
+{
+    const size_t len =
+        sent.len < CONNECTION_QUOTA_ID_MAX ? sent.len : CONNECTION_QUOTA_ID_MAX;
+    const size_t shown_len = strnlen(shown, CONNECTION_CLIENT_ID - 1);
+
+    if (c->quota_id != NULL || len == 0)
+        return;
+    c->quota_id = must_zalloc(len + shown_len + 2);
+    memcpy(c->quota_id, sent.data, len);
+    c->client_id = memcpy(c->quota_id + len + 1, shown, shown_len);
+}
+
+void connection_free_when_done(struct connection *c)
+{
+    if (c->state != CONNECTION_GONE || c->calls > 0 || c->running)
+        return;
+    TAILQ_REMOVE(&c->set->all, c, all_link);
+    quotas_forget(c);
+    secure_free(c->out.secure);
+    free(c->acquaintance);
+    free(c->quota_id);
+    forget_name(c);
+    session_free(c->session);
+    free(c);
+}
+
+void connection_drop(struct connection *c)
+{
+    if (c->state == CONNECTION_GONE)
+        return;
+    event_del(&c->read);
+    event_del(&c->write);
+    greetings_end(c->set, c->out.secure);
+    if (is_greeted_elsewhere(c))
+        c->out.secure = NULL; /* greetings_run frees it */
+    output_end(&c->out, c->fd);
+    close(c->fd);
+    c->fd = -1;
+    leave_lists(c);
+    c->state = CONNECTION_GONE;
+    quotas_closed(c);
+    c->closing_ms = c->set->now.mono_ms + CONNECTION_CLOSING_MS;
+    connection_release_input(c);
+    intake_drop(&c->set->intake, &c->claim);
+    output_release(&c->out);
+    connection_account(c);
+    atomic_fetch_sub(c->set->o.total, 1);
+    count_less(c->set);
+    connection_free_when_done(c);
+}
+
+static const char idle_reason[] = "no traffic for connections.max.idle.ms";
+
+static void tell(const struct connection *c, const char *why)
+{
+    if (why == NULL) {
+        SAY(DEBUG, "connection.closed", NULL, TEXT("peer", c->host),
+            TEXT("client", c->client_id));
+        return;
+    }
+    metric_add(c->set->o.metrics, METRIC_CONNECTIONS_REFUSED, 1);
+    if (c->out.secure != NULL && c->protocol == NULL &&
+        why == tls_why(c->out.secure->tls))
+        AUDIT(WARN, "login.refused", why, TEXT("mechanism", "certificate"),
+              TEXT("peer", c->host));
+    if (why == idle_reason)
+        SAY(INFO, "connection.idle", why, TEXT("peer", c->host),
+            TEXT("client", c->client_id));
+    else
+        SAY(WARN, "connection.refused", why, TEXT("peer", c->host),
+            TEXT("client", c->client_id));
+}
+
+void connection_abort(struct connection *c, const char *why)
+{
+    if (c->state == CONNECTION_GONE)
+        return;
+    tell(c, why);
+    connection_drop(c);
+}
+
+void connection_finish(struct connection *c, const char *why)
+{
+    if (!connection_reads(c))
+        return;
+    if (why != NULL)
+        tell(c, why);
+    c->state = CONNECTION_CLOSING;
+    c->closing_ms = c->set->now.mono_ms + CONNECTION_CLOSING_MS;
+    event_del(&c->read);
+    connection_release_input(c);
+    intake_drop(&c->set->intake, &c->claim);
+    quotas_closed(c);
+    connection_touch(c);
+}
+
+void connection_hang_up(struct connection *c, const char *why)
+{
+    connection_finish(c, why);
+    c->mute = true;
+    turns_forget(c);
+}
+
+/* Closing at once could take the last answer with it: unread input makes the kernel send
+ * a reset. So: no more from us, and a moment for the peer to close. */
+static void start_to_linger(struct connection *c)
+{
+    c->state = CONNECTION_LINGERING;
+    c->closing_ms = c->set->now.mono_ms +
+                    (c->set->stopping ? CONNECTION_STOP_LINGER_MS : CONNECTION_LINGER_MS);
+    output_end(&c->out, c->fd);
+    shutdown(c->fd, SHUT_WR);
+    if (c->eof)
+        connection_drop(c);
+    else
+        event_add(&c->read, NULL);
+}
+
+void connection_linger_on(struct connection *c)
+{
+    char waste[16384];
+    ssize_t n = recv(c->fd, waste, sizeof waste, MSG_DONTWAIT);
+
+    c->readable = false;
+    if (n == 0)
+        connection_drop(c);
+}
+
+static void send_output(struct connection *c)
+{
+    size_t written;
+
+    if (c->out.bytes == 0 || c->writing || is_greeted_elsewhere(c))
+        return;
+    if (!output_write(&c->out, c->fd, &written)) {
+        connection_abort(c, NULL);
+        return;
+    }
+    metric_add(c->set->o.metrics, METRIC_BYTES_OUT, written);
+    if (written > 0)
+        c->traffic_ms = c->set->now.mono_ms;
+    c->sent += written;
+    if (c->out.bytes == 0) {
+        intake_finished(&c->seat, c->sent);
+        intake_taken(&c->set->intake, &c->seat);
+        c->sent = 0;
+        c->stall_ms = 0;
+        return;
+    }
+    c->stall_ms = c->stall_ms == 0
+                      ? c->set->now.mono_ms
+                      : intake_pace(c->stall_ms, written, CONNECTION_TAKEN_PER_MS,
+                                    c->set->now.mono_ms);
+    c->writing = true;
+    event_add(&c->write, NULL);
+}
+
+static bool has_room_again(const struct connection *c)
+{
+    return c->calls_cost + c->out.bytes <= c->set->connection_max / 2 &&
+           !has_many_calls(c, 2) && !has_enough_in_line(c) && !is_held(c);
+}
+
+void connection_settle(struct connection *c)
+{
+    bool idle;
+
+    send_output(c);
+    if (c->state == CONNECTION_GONE)
+        return;
+    connection_account(c);
+    idle = (c->calls == 0 || c->mute) && c->out.bytes == 0;
+    if (c->state == CONNECTION_CLOSING && idle) {
+        start_to_linger(c);
+    } else if (connection_reads(c) &&
+               (connection_is_full(c) || c->claim.state == CLAIM_WAITS)) {
+        connection_pause(c);
+    } else if (c->is_paused && connection_reads(c) && has_room_again(c)) {
+        connection_resume(c);
+    } else if (connection_reads(c) && c->eof && idle && c->queue == NULL) {
+        connection_abort(c, NULL);
+    }
+}
+
+struct call *connection_call(struct connection *c)
+{
+    struct connections *s = c->set;
+    struct call *call = SLIST_FIRST(&s->spare_calls);
+
+    if (call != NULL) {
+        SLIST_REMOVE_HEAD(&s->spare_calls, link);
+        s->spare_call_count--;
+    } else {
+        call = must_alloc(sizeof(struct quota_call));
+    }
+    *quota_call_of(call) =
+        (struct quota_call){.call = {.connection = c, .claim = {.seat = &c->seat}}};
+    call->request.client_id = c->client_id;
+    call->request.host = c->host;
+    call->request.is_encrypted = connection_is_encrypted(c);
+    call->request.who = c->peer < 0 ? &c->who : NULL;
+    call->request.listener = door_listener(c->door);
+    call->request.arrived = s->now;
+    return call;
+}
+
+void connection_forget(struct connection *c, struct call *call)
+{
+    struct connections *s = c->set;
+    struct request *r = &call->request;
+
+    if (c->protocol->release != NULL)
+        c->protocol->release(call);
+    slice_release(&r->payload);
+    for (size_t i = 0; i < r->slice_count; i++)
+        slice_release(&r->slices[i]);
+    arena_release(&r->arena);
+    if (s->spare_call_count == SPARE_CALLS) {
+        free(call);
+        return;
+    }
+    SLIST_INSERT_HEAD(&s->spare_calls, call, link);
+    s->spare_call_count++;
+}
+
+void connection_keep(struct connection *c, struct call *call, size_t message_bytes)
+{
+    call->cost = sizeof(struct quota_call) + message_bytes + call->request.arena.used;
+    c->calls++;
+    c->calls_cost += call->cost;
+    c->set->calls++;
+}
+
+void connection_dispatch(struct connection *c, struct call *call)
+{
+    if (c->protocol->ask != NULL)
+        turns_add(c, call);
+    else {
+        const int64_t began_ns = quotas_work_begins(c);
+
+        node_request(c->set->o.node, &call->request, c->set->now);
+        quotas_work_ends(c, began_ns);
+    }
+}
+
+void connection_ask(struct connection *c, struct call *call, size_t message_bytes)
+{
+    connection_keep(c, call, message_bytes);
+    quotas_submit(c, call, message_bytes);
+}
+
+void connection_end_call(struct connection *c, struct call *call)
+{
+    CHECK(c->calls > 0 && c->set->calls > 0);
+    c->calls--;
+    c->calls_cost -= call->cost;
+    c->set->calls--;
+    quotas_call_ended(c, call);
+    connection_forget(c, call);
+}
+
+void connection_put_answer(struct connection *c, struct call *call)
+{
+    if (c->state != CONNECTION_GONE && !c->mute) {
+        call->throttle_ms = quotas_throttle_ms(c, call);
+        c->protocol->answer(c, call);
+        if (call->is_last)
+            connection_finish(c, NULL);
+        connection_touch(c);
+    }
+    connection_end_call(c, call);
+}
+
+void connection_answer(struct request *r)
+{
+    struct call *call = container_of(r, struct call, request);
+    struct connection *c = call->connection;
+
+    intake_drop(&c->set->intake, &call->claim);
+    moves_note(c, r->shards);
+    quotas_charge(c, call);
+    if (c->protocol->ask != NULL)
+        turns_done(c, call);
+    else
+        connection_put_answer(c, call);
+    connection_account(c);
+    connection_free_when_done(c);
+}
+
+/* A reader may have some times what it has taken before: who stops at once holds little.
+ */
+bool connection_claim_answer(struct call *call, size_t most)
+{
+    struct connections *s = call->connection->set;
+    struct seat *seat = &call->connection->seat;
+    struct allowance *a = call->allowance;
+    const size_t least = a->least < most ? a->least : most;
+
+    if (!seat->first && most / GROWTH > seat->finished)
+        most = GROWTH * seat->finished > least ? GROWTH * seat->finished : least;
+    if (!intake_claim(&s->intake, &call->claim, least, most, s->now.mono_ms))
+        return false;
+    a->bytes = call->claim.bytes;
+    return true;
+}
+
+bool connection_allow(struct connections *s, struct allowance *a)
+{
+    struct call *call = container_of(a->request, struct call, request);
+    size_t most;
+
+    call->allowance = a;
+    call->connection->seat.first = comes_first(call->connection);
+    most = a->most > 0 ? quotas_allow_fetch(call) : 0;
+    if (most > 0)
+        return connection_claim_answer(call, most);
+    intake_drop(&s->intake, &call->claim);
+    return a->most == 0;
+}
+
+static void let_in(struct claim *claim)
+{
+    if (claim->by_peer) {
+        struct connection *c = container_of(claim, struct connection, claim);
+
+        if (c->is_paused && !connection_is_full(c))
+            connection_resume(c);
+    } else {
+        struct call *call = container_of(claim, struct call, claim);
+
+        call->allowance->bytes = claim->bytes;
+        call->allowance->ready(call->allowance);
+    }
+}
+
+void connections_let_in(struct connections *s)
+{
+    struct claim *claim;
+
+    while ((claim = intake_next(&s->intake, s->now.mono_ms)) != NULL)
+        let_in(claim);
+}
+
+void connections_end_waits(struct connections *s)
+{
+    struct claim *claim = TAILQ_FIRST(&s->intake.waiting), *next;
+
+    for (; claim != NULL; claim = next) {
+        next = TAILQ_NEXT(claim, link);
+        if (!claim->by_peer)
+            let_in(claim);
+    }
+}
+
+const char *connection_overdue(const struct connection *c, int64_t now_ms,
+                               int64_t idle_ms)
+{
+    if (c->state >= CONNECTION_CLOSING)
+        return now_ms >= c->closing_ms ? "the client did not close the connection in time"
+                                       : NULL;
+    if (c->stall_ms > 0 && now_ms - c->stall_ms >= CONNECTION_STALL_MS)
+        return "the client does not read its responses";
+    if (c->state < CONNECTION_OPEN && now_ms - c->opened_ms >= CONNECTION_GREETING_MS)
+        return "the client did not finish the handshake in time";
+    if (c->frame_ms > 0 && !c->is_paused &&
+        now_ms - c->frame_ms >=
+            CONNECTION_FRAME_MS + (int64_t)(c->in_whole / CONNECTION_FRAME_BYTES_PER_MS))
+        return "the client did not finish a request in time";
+    if (c->calls == 0 && c->out.bytes == 0 && now_ms - c->traffic_ms >= idle_ms)
+        return idle_reason;
+    return NULL;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Between the files that make up connections. */
+#pragma once
+
+#include "broker/io/server/connection.h"
+
+/* connection_read.c: one read, then take whole messages until the connection is full. */
+void connection_read(struct connection *c);
+/* Hold no more memory than what was received and not taken needs. */
+void connection_shrink(struct connection *c);
+void connection_release_input(struct connection *c);
+
+/* recognise.c: sets its protocol, if the first bytes tell it already; may close it. */
+void connection_recognise(struct connection *c);
+
+/* connection.c */
+bool connection_reads(const struct connection *c); /* its state allows it */
+bool connection_is_full(const struct connection *c);
+void connection_pause(struct connection *c);
+void connection_resume(struct connection *c);
+void connection_make_runnable(struct connection *c);
+/* Bring the books up to date after anything changed. */
+void connection_account(struct connection *c);
+/* Send, and draw the conclusions: may close it and, with nothing at the node, free it. */
+void connection_settle(struct connection *c);
+void connection_drop(struct connection *c);
+/* Whoever waited for memory, and has some now, goes on. */
+void connections_let_in(struct connections *s);
+/* The node stops: whoever waits to be answered goes on, to be refused. */
+void connections_end_waits(struct connections *s);
+/* What is gone is freed once nothing of it is at the node any more. */
+void connection_free_when_done(struct connection *c);
+void connection_linger_on(struct connection *c);
+/* Hand a kept call to the node, in its turn. */
+void connection_dispatch(struct connection *c, struct call *call);
+/* Claim memory for up to `most` bytes of the call's allowance. False: its `ready` runs
+ * later. */
+bool connection_claim_answer(struct call *call, size_t most);
+/* A call is over, with an answer for the output or without. */
+void connection_put_answer(struct connection *c, struct call *call);
+void connection_end_call(struct connection *c, struct call *call);
+/* It belongs to these from now on, and is read; or to nobody, as it moves (moves.h). */
+void connection_join(struct connections *s, struct connection *c);
+void connection_leave(struct connection *c);
+struct connection *connection_new(struct connections *s, int fd, const char *host,
+                                  const struct door *door);

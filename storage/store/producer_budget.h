@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Bounds the memory of a broker's producer tables, and with it the size of its
+ * checkpoints. An entry is one producer on one partition. Each shard has an equal part of
+ * the bound. */
+#pragma once
+
+#include "storage/store/store.h"
+
+/* Once per tick: while the store's logs have more entries than its part, evicts the one
+ * that was silent for longest. Tells store_options.on_producers_evicted. */
+void producer_budget_tick(struct store *s);

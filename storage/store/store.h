@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A store is one shard's logs and the journal that they share. It is opened after
+ * recovery, lives on one thread, and is driven by that thread's loop: appends during the
+ * turn, store_turn_end at its end, disk_poll when completions wait, store_tick now and
+ * then.
+ *
+ * The life of appended bytes: journal buffer (hot tail) -> journal file (durable) ->
+ * segment file, written behind in large pieces -> synced, checkpointed, journal file
+ * recycled. The write-behind starts when a log has gathered enough, when journal space or
+ * hot memory runs short, or when the bytes have waited long enough.
+ *
+ * A failed journal write or segment sync is fail-stop: on_failed is called once, nothing
+ * is acknowledged any more, and the process must exit; the next start trusts only what it
+ * re-reads. (Rebello et al., "Can applications recover from fsync failures?", 2020.) */
+#pragma once
+
+#include "storage/segment/cleanup.h"
+#include "storage/segment/clock_steps.h"
+#include "storage/segment/deletion.h"
+#include "storage/store/log.h"
+
+struct store;
+
+/* What a compaction came to. */
+struct store_compaction {
+    enum status status; /* CORRUPT and the like: a batch in it cannot be read */
+    uint64_t bytes_before, bytes_after; /* of the segments that it went through */
+    int64_t clean_end;                  /* the log is clean up to here */
+    int64_t took_ms;
+    uint64_t records_removed;
+    /* Not NULL: a new file failed its verification for this reason, noticed at that
+     * offset, and replaced nothing. `status` is UNKNOWN then. */
+    const char *unverified;
+    int64_t unverified_offset;
+};
+
+struct store_options {
+    unsigned shard;  /* journals lie in journal-<shard>/ */
+    unsigned shards; /* of the broker, for producer_budget.h; 0: one */
+    uint64_t journal_file_bytes;
+    unsigned journal_files_max;
+    uint64_t hot_bytes;
+    uint64_t reserve_bytes; /* produce is refused when the disk has less free than this */
+    size_t compact_bytes;   /* memory for the keys of a log that is being compacted */
+    int64_t quarantine_ms;  /* how long quarantine folders are kept (quarantine.h) */
+    unsigned format;        /* of what is written; see store_raise_format */
+    uint64_t journal_seed;  /* random; see journal_options.seed */
+    /* Random and never shown: the key of the hash in compaction's key map. */
+    uint64_t compact_secret[2];
+    /* A batch with which so much of its log waits to be durable is written straight into
+     * its segment (bulk.h), from format 2 on; 0: 128 KiB. */
+    uint64_t bulk_bytes;
+    /* `log`'s durable end moved to log_durable(log). Runs inside disk_poll, once per log
+     * and group, in the order of first append. It may open, delete and append to logs. */
+    void (*on_durable)(void *ctx, struct log *log);
+    /* A log was compacted, or could not be. May be NULL. */
+    void (*on_compacted)(void *ctx, struct log *log, const struct store_compaction *c);
+    /* Records of `log` from `from` to before `next` are damaged in its files. Once for
+     * each such place; inside disk_poll. The log must stay open meanwhile. May be NULL.
+     */
+    void (*on_damaged)(void *ctx, struct log *log, int64_t from, int64_t next);
+    /* Opening a log removes a file. Runs inside store_log_open. May be NULL. */
+    void (*on_cleanup)(void *ctx, const struct cleanup *c);
+    /* Stored records are deleted (deletion.h). May be NULL. */
+    void (*on_deletion)(void *ctx, const struct deletion_report *d);
+
+    /* `count` entries of producer tables were evicted to keep the store at `max`; each
+     * had been silent for at least `silent_ms`. Inside store_tick. May be NULL. */
+    void (*on_producers_evicted)(void *ctx, size_t count, size_t max, int64_t silent_ms);
+    /* The disk failed in a way that allows no further promise. */
+    void (*on_failed)(void *ctx, enum status status, const char *what);
+    void *ctx;
+};
+
+extern const struct store_options store_options_default;
+
+/* ---- before any store is open --------------------------------------------------------
+ */
+
+struct store_recovery {
+    uint64_t journals, groups, frames, bytes; /* what was replayed */
+    uint64_t logs;
+    unsigned torn; /* journals with a torn tail: normal after a crash */
+    /* Records that were durable may be missing at the logs' ends, since this recovery or
+     * an earlier one: a torn tail looks like a damaged one. Whoever knows better, because
+     * everything was compared with other copies, removes STORE_DOUBT. */
+    bool doubtful;
+    /* A checkpoint was damaged. Lost: its copy did not serve either, so the files of logs
+     * were read, and nobody knows any more what was trimmed of them. */
+    bool checkpoint_damaged, checkpoint_lost;
+};
+
+#define STORE_DOUBT "doubt"
+
+/* Bring a data directory into order: replay every journal into the segments, sync them,
+ * write checkpoints, empty the journals. Bounded by the journals' size, not by the
+ * data's. A clean directory costs a look. Afterwards any number of stores (another number
+ * of shards than before, too) may be opened on it. CORRUPT with a sentence in `why` when
+ * something that was durable is damaged: then nothing was changed. */
+STATUS_MUST_CHECK enum status store_recover(struct disk *d, struct store_recovery *out,
+                                            char why[static 256]);
+/* The same, and `observer` is told of everything that is removed or cut. */
+STATUS_MUST_CHECK enum status store_recover_observed(struct disk *d,
+                                                     struct cleanup_observer observer,
+                                                     struct store_recovery *out,
+                                                     char why[static 256]);
+
+/* ---- one shard -----------------------------------------------------------------------
+ */
+
+STATUS_MUST_CHECK enum status store_open(struct store **out, struct disk *d,
+                                         const struct store_options *options);
+
+/* Bring everything to the segments, sync, checkpoint, close all logs. After a clean close
+ * the next recovery has nothing to replay. */
+STATUS_MUST_CHECK enum status store_close(struct store *s);
+
+/* Open the log of that identity, making it if there is none. NOT_FOUND without `create`.
+ */
+STATUS_MUST_CHECK enum status store_log_open(struct store *s, struct log_id id,
+                                             const struct log_config *config, bool create,
+                                             struct log **out);
+
+/* Delete a log: its reads end, its files go in the background. `log` is gone on return.
+ */
+void store_log_delete(struct store *s, struct log *log);
+
+/* Delete a log that does not open: it may be made anew at once. Its files go in the
+ * background. */
+void store_log_discard(struct store *s, struct log_id id);
+
+/* Delete a log and begin it anew, empty, at `offset`: for a replica that is too far
+ * behind its leader, or whose state came as a snapshot. `epoch` is that of the record
+ * before `offset` (-1: unknown) and becomes the tail epoch, in memory. `producers` is
+ * what is known of them there (NULL: there are none), and the log's from now on. The new
+ * log is returned; `log` is gone. A crash leaves the old one, an empty one at 0, or the
+ * new one. */
+struct log *store_log_restart(struct store *s, struct log *log, int64_t offset,
+                              int32_t epoch, struct producers *producers);
+
+/* Where a log ended when store_recover had brought the directory into order. */
+struct log_tail {
+    struct log_id id;
+    int32_t epoch; /* of its newest record, -1: unknown */
+    int64_t end;
+};
+
+/* Of all logs that recovery knows; before any store is open. The caller frees `tails`. */
+STATUS_MUST_CHECK enum status store_tails(struct disk *d, struct log_tail **tails,
+                                          size_t *count);
+
+/* The identities of all logs in the data directory, whoever's shard they are. The caller
+ * frees `ids`. */
+STATUS_MUST_CHECK enum status store_list(struct disk *d, struct log_id **ids,
+                                         size_t *count);
+
+/* The logs that were in the data directory at store_open and that this store has neither
+ * opened nor deleted, whoever's shard they are. Returns their number; the caller frees
+ * `*ids`. */
+size_t store_list_unopened(const struct store *s, struct log_id **ids);
+
+/* Formats of what lies in a data directory. What is read may have any of them. What is
+ * written has the store's, as a broker of the release before must be able to go on with
+ * it until the cluster was upgraded: then, and once the directory's identity says so
+ * durably, the owner raises it. It never goes down. */
+enum { STORE_FORMAT_OLDEST = 1, STORE_FORMAT_NEWEST = 3 };
+void store_raise_format(struct store *s, unsigned format);
+
+/* Whether appends are welcome now; if not, why: THROTTLED (segments must catch up: wait)
+ * or DISK_FULL. */
+STATUS_MUST_CHECK enum status store_admit(const struct store *s);
+
+/* Appends are not durable yet, or no more are taken until segments have caught up. */
+bool store_awaits_disk(const struct store *s);
+
+/* How much of the segments is read each second to see whether it is whole; 0: nothing.
+ * While others move more than that, it waits. */
+void store_scrub(struct store *s, int64_t bytes_per_second);
+/* For a start: blocks until every place where a read failed has been examined. Returns
+ * the number of damaged ranges found so far; a read can pass those. */
+uint64_t store_await_scrub(struct store *s);
+
+/* How many bytes of appends the journal takes before segments must catch up: who asks
+ * others for records asks for no more than that. */
+uint64_t store_room(const struct store *s);
+
+/* For those who share the journal among writers: what it takes besides a reserve, which
+ * is for followers and for what a turn brings unasked; the newest group that anything was
+ * put into, and the newest that segments have. */
+struct store_fill {
+    uint64_t free;
+    journal_seq written, released;
+};
+struct store_fill store_fill(const struct store *s);
+
+/* End of a loop turn: start the group commit and the write-behind. */
+void store_turn_end(struct store *s);
+
+/* Whether a commit now would soon be followed by a larger one (journal_patience_us), and
+ * for how many microseconds at most it pays to wait for that; 0: for none. Who can wait
+ * so shortly may hold the commit back, and must let it go then: turns that end meanwhile
+ * commit nothing. */
+int64_t store_patience_us(const struct store *s);
+void store_hold(struct store *s, bool holds);
+
+/* Before store_tick. While `is_suspect`, nothing is deleted by time: no segments,
+ * tombstones or producer state, and nothing within min.compaction.lag.ms. Time that
+ * `steps` skipped does not count as age. Until the first call the clock is trusted. */
+void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps *steps);
+
+/* Now and then (every second or so): roll by age, retention, write-behind of the idle,
+ * free space. */
+void store_tick(struct store *s, struct instant now);
+
+struct store_stats {
+    struct journal_stats journal;
+    journal_seq durable; /* journal.writes counts a write as it begins, this as it ends */
+    uint64_t logs, segments, log_bytes;
+    uint64_t free_bytes, disk_bytes; /* of the file system, when it was last asked */
+    uint64_t segment_bytes_written, segment_syncs, cold_reads, cold_read_bytes, hot_reads;
+    uint64_t segments_deleted, scrubbed_bytes;
+    uint64_t compactions, compaction_bytes_read, compaction_bytes_freed;
+};
+
+void store_stats(const struct store *s, struct store_stats *out);

@@ -1,0 +1,138 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Both earlier releases against this one: their data directories, a mixed cluster with 0.8.0, and
+programs that were linked against their libleat."""
+import os
+import pathlib
+import struct
+import subprocess
+
+import leat_build
+import leat_system
+from upgrade import test_upgrade
+from leat_system import SystemTest, until
+from releases import FIRST, SECOND
+from upgrade.test_upgrade import identity, make_level1
+
+
+def crc32c(data):
+    crc = 0xffffffff
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+    return crc ^ 0xffffffff
+
+
+def journal_headers():
+    """A value with a block of journal group headers for each small generation (storage/FORMAT.md).
+    It is aligned for a record that is alone in its group."""
+    def header(generation):
+        rest = struct.pack(">QQQIII20x", generation, 2, 1, 0, 64, 0)
+        return b"LGRP" + struct.pack(">I", crc32c(rest)) + rest
+    return b"\0" + b"".join(header(generation) * 64 for generation in range(1, 17))
+
+
+def journal_versions(broker):
+    return {int.from_bytes(path.read_bytes()[8:12], "big")
+            for path in broker.data.glob("journal-*/*.journal")}
+
+
+class MixedWithSecond(test_upgrade.Mixed):
+    release = SECOND
+
+
+class FirstRelease(SystemTest):
+    release = FIRST
+
+    def old_broker(self):
+        broker = self.broker(args=make_level1.ARGS, start=False)
+        broker.leatd = self.release.program("leatd")
+        return broker.start()
+
+    def switch(self, broker, leatd):
+        broker.kill()
+        broker.leatd = leatd
+        broker.start()
+
+    def leat(self, broker, *args, **options):
+        done = broker.leat(*args, **options)
+        self.assertEqual(done.returncode, 0, f"{args}: {done.stdout}{done.stderr}")
+        return done.stdout + done.stderr
+
+    def test_directory_goes_there_and_back_and_on(self):
+        broker = self.old_broker()
+        old = broker.leatd
+        make_level1.fill(broker)
+        told = make_level1.answers(broker)
+        self.switch(broker, None)
+        self.assertEqual(make_level1.answers(broker), told)
+
+        # Enough to use every journal file again.
+        self.leat(broker, "topic", "create", "filler")
+        for _ in range(150):
+            self.leat(broker, "produce", "filler", input="x" * 100_000 + "\n")
+        self.leat(broker, "produce", "orders", "-K", ":", input="new:of this release\n")
+        told = make_level1.answers(broker)
+        self.assertIn(f"version = {self.release.level}\n", identity(broker))
+        self.assertEqual(journal_versions(broker), {1})
+        self.switch(broker, old)
+        self.assertEqual(make_level1.answers(broker), told)
+
+        self.switch(broker, None)
+        self.assertIn("level 3: ", self.leat(broker, "cluster", "upgrade", "-y"))
+        until(lambda: "version = 3\n" in identity(broker), what="format 3")
+        self.switch(broker, None)
+        self.assertIn(2, journal_versions(broker))
+        self.assertEqual(make_level1.answers(broker), told)
+        broker.stop()
+        broker.leatd = old
+        broker.launch()
+        self.assertEqual(broker.wait(), 1)
+        self.assertIn("a newer broker wrote it", broker.log())
+
+    def test_directory_that_a_record_has_closed_opens(self):
+        broker = self.old_broker()
+        value = pathlib.Path(self.directory) / "value"
+        value.write_bytes(journal_headers())
+        self.leat(broker, "topic", "create", "files", "-p", "1")
+        self.leat(broker, "produce", "files", "--whole", str(value))
+        self.assertEqual(broker.stop(), 0)
+        broker.launch()
+        self.assertEqual(broker.wait(), 1)
+        self.assertIn("a group is damaged", broker.log())
+        broker.leatd = None
+        broker.start()
+        self.assertEqual(self.leat(broker, "consume", "files", "-e", "-q", "-f", "%o\\n"), "0\n")
+
+    def test_its_tool_works_with_either_libleat(self):
+        tool = self.release.program("leat")
+        broker = self.broker()
+        until(lambda: "version = 3\n" in identity(broker), what="format 3")
+        ours = leat_build.built("client")
+        for topic, libraries in (("its", ""), ("ours", ours)):
+            env = leat_system.clean_environment(LD_LIBRARY_PATH=libraries, LD_BIND_NOW="1",
+                                                XDG_CONFIG_HOME=os.fspath(self.directory))
+
+            def run(*command, env=env, **options):
+                done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=60,
+                                      **options)
+                self.assertEqual(done.returncode, 0, f"{command}: {done.stderr}")
+                return done.stdout
+
+            at = ("-b", broker.address)
+            self.assertEqual(ours + "/libleat" in run("ldd", tool), topic == "ours")
+            run(tool, "topic", "create", topic, "-p", "1", *at)
+            run(tool, "produce", topic, *at, input="one\ntwo\n")
+            self.assertEqual(run(tool, "consume", topic, "-g", topic, "-O", "earliest", "-c", "2",
+                                 "-q", *at), "one\ntwo\n")
+            self.assertIn(topic, run(tool, "group", "describe", topic, *at))
+            run(tool, "cluster", "status", *at)
+
+
+class SecondRelease(FirstRelease):
+    release = SECOND
+
+
+if __name__ == "__main__":
+    leat_system.main()

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * When a shard waits a moment for more before it writes. */
+#include "broker/io/server/hold.h"
+#include "tests/support/suite.h"
+
+enum { PATIENCE_US = 50 };
+
+/* One of many comes first, and the others within the time: one write for all. */
+START_TEST(who_comes_first_waits_for_the_others)
+{
+    struct hold h = {0};
+
+    ck_assert(hold_on(&h, PATIENCE_US, 1000));
+    ck_assert(hold_on(&h, PATIENCE_US, 1030));
+    ck_assert(!hold_on(&h, 0, 1040));
+    ck_assert(hold_on(&h, PATIENCE_US, 2000));
+}
+END_TEST
+
+/* When nobody comes, many writes start at once before it is tried again, and ever more.
+ */
+START_TEST(nobody_waits_long_or_often_in_vain)
+{
+    struct hold h = {0};
+    unsigned late = 0;
+
+    ck_assert(hold_on(&h, PATIENCE_US, 1000));
+    ck_assert(hold_on(&h, PATIENCE_US, 1049));
+    ck_assert(!hold_on(&h, PATIENCE_US, 1050));
+    for (int64_t now_us = 2000; now_us < 1002000; now_us += 1000)
+        if (hold_on(&h, PATIENCE_US, now_us)) {
+            late++;
+            ck_assert(!hold_on(&h, PATIENCE_US, now_us + PATIENCE_US));
+        }
+    ck_assert_uint_ge(late, 1);
+    ck_assert_uint_le(late, 5);
+}
+END_TEST
+
+/* A slow disk is no reason to wait long. */
+START_TEST(wait_has_a_limit)
+{
+    struct hold h = {0};
+
+    ck_assert(hold_on(&h, 100000, 1000));
+    ck_assert(!hold_on(&h, 100000, 1200));
+}
+END_TEST
+
+/* Nothing is expected: nothing is held, whatever was before. */
+START_TEST(lone_producer_never_waits)
+{
+    struct hold h = {0};
+
+    for (int64_t now_us = 0; now_us < 1000; now_us += 100)
+        ck_assert(!hold_on(&h, 0, now_us));
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_test(tc, who_comes_first_waits_for_the_others);
+    tcase_add_test(tc, nobody_waits_long_or_often_in_vain);
+    tcase_add_test(tc, wait_has_a_limit);
+    tcase_add_test(tc, lone_producer_never_waits);
+}
