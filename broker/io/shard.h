@@ -21,6 +21,7 @@
 #include "broker/io/mailbox.h"
 #include "broker/io/peer/peers.h"
 #include "storage/store/store.h"
+#include "storage/recovery/store_recover.h"
 
 #include <pthread.h>
 

@@ -6,6 +6,7 @@
 #include "proto/base/memory.h"
 #include "storage/journal/journal_format.h"
 #include "storage/segment/paths.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,6 +8,7 @@
 #include "storage/segment/paths.h"
 #include "storage/segment/scan.h"
 #include "storage/store/store.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdlib.h>
 #include <string.h>

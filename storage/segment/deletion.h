@@ -6,7 +6,7 @@
  * report their own decision first, with log_report_deletion. */
 #pragma once
 
-#include "storage/store/log.h"
+#include "storage/journal/journal.h"
 
 enum deletion_reason {
     DELETION_NONE,
@@ -41,7 +41,3 @@ struct deletion_report {
     enum status status;
     bool is_partial; /* some records could not be read, and are not in `path` */
 };
-
-/* Reports nothing if the range is empty. */
-void log_report_deletion(const struct log *log, enum deletion_reason reason, int64_t from,
-                         int64_t next);

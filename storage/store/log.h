@@ -20,6 +20,7 @@
 #include "proto/base/time.h"
 #include "proto/record/batch.h"
 #include "storage/journal/journal.h"
+#include "storage/segment/deletion.h"
 
 struct epochs;
 struct log;
@@ -257,3 +258,7 @@ size_t log_producers(const struct log *log, struct producer_seen *out, size_t ma
 
 /* An empty log gives up its table to the one that takes its place (store_log_restart). */
 struct producers *log_take_producers(struct log *log);
+
+/* Reports a deletion (deletion.h); nothing if the range is empty. */
+void log_report_deletion(const struct log *log, enum deletion_reason reason, int64_t from,
+                         int64_t next);

@@ -15,6 +15,7 @@
 #include "storage/disk/disk_posix.h"
 #include "storage/disk/disk_uring.h"
 #include "storage/store/store_inner.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

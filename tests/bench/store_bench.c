@@ -13,6 +13,7 @@
 #include "storage/disk/disk_posix.h"
 #include "storage/disk/disk_uring.h"
 #include "storage/store/store.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

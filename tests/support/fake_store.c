@@ -5,6 +5,7 @@
 #include "proto/base/map.h"
 #include "proto/base/memory.h"
 #include "tests/support/fake_store_inner.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

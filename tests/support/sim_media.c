@@ -8,6 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "storage/store/store.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdlib.h>
 

@@ -43,6 +43,56 @@ ROOMS = {
 }
 CORE = "broker/core/"
 
+# The folders of the large modules, from the ground up: what each may include besides itself.
+# A module's own files lie above all of them. A folder without a row is refused.
+FOLDERS = {
+    "broker/io": {
+        "sys": [],
+        "net": ["sys"],
+        "auth": ["sys", "net"],
+        "datadir": ["sys"],
+        "peer": ["sys", "net", "auth"],
+        "server": ["sys", "net", "auth"],
+        "http": ["sys", "net"],
+    },
+    "storage": {
+        "disk": [],
+        "journal": ["disk"],
+        "segment": ["disk", "journal"],
+        "store": ["disk", "journal", "segment"],
+        "recovery": ["disk", "journal", "segment", "store"],
+        "machine": ["disk", "journal", "segment", "store"],
+    },
+    "client": {
+        "include": [],
+        "runtime": ["include"],
+        "net": ["include", "runtime"],
+        "handle": ["include", "runtime", "net"],
+        "producer": ["include", "runtime", "net", "handle"],
+        "consumer": ["include", "runtime", "net", "handle"],
+        "admin": ["include", "runtime", "net", "handle"],
+        "mock": ["include"],
+        "examples": [],
+    },
+    "tools/leat": {
+        "output": [],
+        "cli": ["output"],
+        "balance": [],
+        "backup": ["output", "cli"],
+        "bench": ["output", "cli"],
+        "verify": ["output", "cli"],
+        "setup": ["output", "cli"],
+        "cmd": ["output", "cli", "balance", "setup"],
+    },
+    "broker/core/group": {
+        "state": [],
+        "operation": ["state"],
+        "classic": ["state", "operation"],
+        "consumer": ["state", "operation"],
+        "offsets": ["state", "operation"],
+    },
+}
+
 # The core decides; only these words of the outside may appear in it, in proto and storage.
 PLAIN = set("""assert.h ctype.h errno.h inttypes.h limits.h stdarg.h stdatomic.h stdbool.h
 stddef.h stdint.h stdio.h stdlib.h string.h strings.h sys/mman.h sys/queue.h sys/uio.h
@@ -75,6 +125,16 @@ def is_above(name, included):
             and other not in ROOMS.get(room, []))
 
 
+def leaves_its_folder(name: str, included: str) -> bool:
+    """Both lie in one module of FOLDERS, and the row of `name` does not allow the include."""
+    for module, rows in FOLDERS.items():
+        if name.startswith(module + "/") and included.startswith(module + "/"):
+            folder, other = (path[len(module) + 1:].rpartition("/")[0].partition("/")[0]
+                             for path in (name, included))
+            return folder != "" and (folder not in rows or other not in (folder, *rows[folder]))
+    return False
+
+
 def main(root, stamp=None):
     root = pathlib.Path(root)
     bad = 0
@@ -99,6 +159,9 @@ def main(root, stamp=None):
             if quoted and is_above(str(where), name):
                 print(f"{where}:{number}: {room_of(str(where))} lies below "
                       f"{room_of(name)} and may not include {name}")
+                bad += 1
+            if quoted and leaves_its_folder(str(where), name):
+                print(f"{where}:{number}: its row in FOLDERS does not allow {name}")
                 bad += 1
             if (not quoted and folder in PURE and name not in PLAIN
                     and not BACK_ENDS.search(str(where))

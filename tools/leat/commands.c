@@ -3,7 +3,13 @@
  * The command table. Letters mean the same everywhere: -g group, -c count or
  * configuration, -p partitions, -O offset, -K separator, -H header, -f format or file. */
 #include "tools/leat/cli/command.h"
+#include "tools/leat/cmd/run.h"
+#include "tools/leat/backup/run.h"
+#include "tools/leat/setup/run.h"
+#include "tools/leat/bench/run.h"
+#include "tools/leat/verify/run.h"
 #include "tools/leat/cli/run.h"
+#include "tools/leat/commands.h"
 
 #define FLAGS(...)        \
     (const struct flag[]) \
@@ -539,3 +545,5 @@ const struct command commands[] = {
      NULL, NULL, NULL, run_complete, false},
     {0},
 };
+
+const struct grammar grammar = {commands, global_flags};

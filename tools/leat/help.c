@@ -3,6 +3,7 @@
  * Everything that is read from the command table for people and shells. */
 #include "tools/leat/cli/command.h"
 #include "tools/leat/output/output.h"
+#include "tools/leat/commands.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -7,6 +7,7 @@
 #include "tools/leat/output/output.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
+#include "tools/leat/commands.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -65,7 +66,7 @@ static int run(struct invocation *i, char **words, int count)
     int code;
 
     i->output = &output;
-    if (invocation_parse(i, words, count, why) != EXIT_DONE)
+    if (invocation_parse(&grammar, i, words, count, why) != EXIT_DONE)
         return fail(&output, EXIT_USAGE, "%s", why);
     if (flag_given(i, "help")) {
         help_print(i->command);
@@ -116,12 +117,12 @@ int main(int argc, char **argv)
     keep_closed();
     /* A reader that goes away (head) is found out by the failing write. */
     signal(SIGPIPE, SIG_IGN);
-    command_bring_forward(words, count);
+    command_bring_forward(&grammar, words, count);
     if (help_without_command(words, count))
         return count == 0 ? EXIT_USAGE : finish_output(&plain, EXIT_DONE);
     if (strcmp(words[0], "--version") == 0)
         words[0] = "version";
-    invocation.command = command_find(words, count, &taken, why);
+    invocation.command = command_find(&grammar, words, count, &taken, why);
     if (invocation.command == NULL)
         return fail(&plain, EXIT_USAGE, "%s", why);
     return run(&invocation, words + taken, count - taken);

@@ -2,8 +2,8 @@
  *
  * What the tool says about itself: help, man page, completion, version. */
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
 #include "tools/leat/cli/session.h"
+#include "tools/leat/commands.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -24,7 +24,7 @@ int run_help(struct invocation *i)
     }
     for (unsigned n = 0; n < i->argument_count; n++)
         words[n] = (char *)i->arguments[n];
-    command = command_find(words, (int)i->argument_count, &taken, why);
+    command = command_find(&grammar, words, (int)i->argument_count, &taken, why);
     if (command != NULL) {
         help_print(command);
         return EXIT_DONE;

@@ -14,6 +14,7 @@
 #include "proto/base/map.h"
 #include "storage/store/store.h"
 
+#include "broker/core/group/offsets/requests.h"
 #include "proto/base/check.h"
 
 #include <string.h>

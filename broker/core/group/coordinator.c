@@ -9,6 +9,10 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "storage/store/log.h"
+#include "broker/core/group/classic/requests.h"
+#include "broker/core/group/consumer/requests.h"
+#include "broker/core/group/offsets/requests.h"
+#include "broker/core/group/coordinator_inner.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,33 +20,6 @@
 THRESHOLD(SNAPSHOT_BYTES, 8 * 1024 * 1024, 256);
 
 /* ---- topics ----------------------------------------------------------------------- */
-
-static bool find_topic(const void *from, const char *name, struct uuid *id,
-                       int32_t *partitions)
-{
-    const struct topic *t = image_topic(from, bytes_of(name));
-
-    if (t == NULL)
-        return false;
-    *id = t->id;
-    *partitions = t->partition_count;
-    return true;
-}
-
-struct catalog coordinator_catalog(const struct coordinator *c)
-{
-    return (struct catalog){find_topic, c->o.image};
-}
-
-void coordinator_settle(struct coordinator *c, struct group *g)
-{
-    struct catalog catalog = coordinator_catalog(c);
-
-    if (!group_settle(g, &catalog))
-        return;
-    c->rebalances++;
-    metric_add(c->o.metrics, METRIC_REBALANCES, 1);
-}
 
 static void group_topic_changed(struct group *g, const char *topic)
 {
@@ -249,6 +226,7 @@ enum status coordinator_open(struct coordinator **out,
 
     memcpy(options.id.topic, groups_topic_id.id, sizeof options.id.topic);
     c->o = *o;
+    c->visit_lobby = lobby_visit;
     c->leader_epoch = -1;
     c->now = now;
     c->next_sweep_ms = now.mono_ms + GROUP_SWEEP_MS;

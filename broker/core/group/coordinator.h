@@ -19,37 +19,11 @@
 
 #include "broker/core/shard/request.h"
 #include "storage/machine/machine.h"
+#include "broker/core/group/operation/coordinator_options.h"
 
-struct config;
 struct coordinator;
 struct epochs;
-struct image;
 struct topic;
-struct metrics;
-struct offset_query;
-
-struct coordinator_options {
-    const struct image *image;
-    const struct config *config;
-    struct metrics *metrics;
-    struct store *store;
-    struct disk *disk;
-    struct prng random; /* for member ids */
-    int32_t node_id;
-    /* offset_query_start on the node. */
-    void (*query)(void *ctx, struct offset_query *q);
-    /* Something was appended to the group log: followers wait for it. */
-    void (*appended)(void *ctx);
-    /* So many members in a row have left a group without a commit, though there is much
-     * to read; 0: it gets on again. */
-    void (*unstable)(void *ctx, const char *group, unsigned departures);
-    /* True while nothing may expire by the wall clock. May be NULL. */
-    bool (*is_clock_suspect)(void *ctx);
-    /* A committed record cannot be applied: stop the broker. */
-    void (*fatal)(void *ctx, enum status status, const char *why);
-    void (*on_log)(void *ctx, int level, const char *event, const char *text);
-    void *ctx;
-};
 
 STATUS_MUST_CHECK enum status coordinator_open(struct coordinator **out,
                                                const struct coordinator_options *o,
@@ -96,8 +70,7 @@ struct coordinator_stats {
     uint64_t groups, members, offsets, rebalances;
 };
 
-/* What committed offsets of topics take that living groups have left, and that are kept
- * before feature level 2 though they are older than offsets.retention.ms. */
-uint64_t coordinator_overdue_bytes(const struct coordinator *c);
+/* Reports groups whose members keep leaving (state/unrest.h); while it leads. */
+void unrest_sweep(struct coordinator *c);
 
 void coordinator_stats(const struct coordinator *c, struct coordinator_stats *out);

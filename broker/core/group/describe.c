@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What operators ask: which groups there are, who is in them; and to remove one. */
+ * What operators ask: which groups there are, and who is in them. */
 #include "broker/core/group/operation/limits.h"
 #include "broker/core/group/operation/lobby.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/permit.h"
-#include "proto/base/check.h"
+#include "broker/core/group/classic/requests.h"
+#include "broker/core/group/coordinator_inner.h"
 
 #include <string.h>
 
@@ -189,74 +190,4 @@ void request_group_describe(struct coordinator *c, struct request *r)
     /* A member's topics are listed three times: subscribed, assigned and target. */
     limits_reserve_rows(r, 3 * c->o.image->by_name.count);
     reply(r, describe_all(c, r), "describe fewer or smaller groups");
-}
-
-/* ---- delete ----------------------------------------------------------------------- */
-
-static void deleted(struct operation *op)
-{
-    Leat__GroupDeleteResponse *a;
-
-    if (op->request == NULL) {
-        operation_finish(op);
-        return;
-    }
-    a = request_alloc(op->request, sizeof *a);
-    if (a != NULL)
-        leat__group_delete_response__init(a);
-    operation_answer(op, (ProtobufCMessage *)a);
-}
-
-static void remove_group(struct operation *op)
-{
-    struct records records;
-
-    records_init(&records);
-    records_remove_group(&records, op->line->group);
-    operation_propose(op, &records, deleted);
-}
-
-static void start_delete(struct operation *op)
-{
-    if (lobby_is_attended(op->c, op->line->group))
-        operation_refuse(op, STATUS_NON_EMPTY_GROUP, NULL);
-    else if (operation_group(op) == NULL)
-        operation_refuse(op, STATUS_GROUP_NOT_FOUND, NULL);
-    else
-        remove_group(op);
-}
-
-void request_group_delete(struct coordinator *c, struct request *r)
-{
-    const Leat__GroupDeleteRequest *q = (const Leat__GroupDeleteRequest *)r->header;
-
-    if (coordinator_admit_name(r, q->group))
-        operation_begin(c, q->group, r, true, NULL, start_delete);
-}
-
-/* While this stood in line, somebody may have joined or committed. */
-void operation_expire_group(struct operation *op)
-{
-    const struct group *g = operation_group(op);
-
-    if (g == NULL || !group_is_idle(op->c, g)) {
-        operation_finish(op);
-        return;
-    }
-    CHECK(g->members.count == 0);
-    if (!g->is_unused)
-        idle_log_expiry(op->c, g->name, g->offsets.count,
-                        "the group has had no member and no commit for "
-                        "offsets.retention.ms, and is removed too");
-    remove_group(op);
-}
-
-void operation_evict_group(struct operation *op)
-{
-    const struct group *g = operation_group(op);
-
-    if (g != NULL && g->is_unused && !lobby_is_attended(op->c, g->name))
-        remove_group(op);
-    else
-        operation_finish(op);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/group/lag_monitor.h"
 
+#include "broker/core/group/coordinator.h"
 #include "broker/core/group/operation/operation.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"

@@ -7,6 +7,7 @@
 #include "broker/core/group/operation/lobby.h"
 
 #include "proto/base/check.h"
+#include "broker/core/group/coordinator_inner.h"
 
 enum {
     LATE_MS = 1000,  /* for its own deadline, before it takes that for a standstill */

@@ -12,6 +12,7 @@
 #include "broker/core/cluster/member.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -14,6 +14,7 @@
 #include "broker/core/shard/problems.h"
 #include "proto/base/check.h"
 #include "storage/store/store.h"
+#include "storage/recovery/store_recover.h"
 
 struct fetchers;
 struct health;

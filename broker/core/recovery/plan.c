@@ -9,6 +9,7 @@
 #include "proto/base/mark.h"
 #include "storage/segment/paths.h"
 #include "storage/machine/snapshot.h"
+#include "storage/recovery/store_recover.h"
 
 /* The lost metadata may have handed out epochs and ids above the known ones. These gaps
  * exceed any plausible number of them, and leave room for 2,000 recoveries. A broker's

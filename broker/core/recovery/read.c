@@ -9,6 +9,7 @@
 #include "proto/base/memory.h"
 #include "storage/machine/machine.h"
 #include "storage/segment/paths.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

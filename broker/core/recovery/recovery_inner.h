@@ -6,6 +6,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/recovery/recovery.h"
 #include "storage/store/store.h"
+#include "storage/recovery/store_recover.h"
 
 /* A replicated state machine's log, and the name of its snapshots. */
 struct recovery_machine {

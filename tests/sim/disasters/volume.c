@@ -5,6 +5,7 @@
 #include "storage/segment/paths.h"
 #include "storage/store/quarantine.h"
 #include "storage/machine/snapshot.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #include "tools/leat/backup/backup.h"
 
 #include "proto/base/check.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/backup/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
 

@@ -5,7 +5,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/backup/run.h"
 #include "tools/leat/cli/session.h"
 
 #include <errno.h>

@@ -3,7 +3,7 @@
  * leat bench produce, consume and e2e: the measured loops. */
 #include "tools/leat/bench/bench.h"
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/bench/run.h"
 #include "tools/leat/cli/units.h"
 
 #include <stdio.h>

@@ -45,16 +45,17 @@ static const char *nearest(const char *word, const char *candidate, const char *
     return candidate;
 }
 
-static bool has_verb(const char *noun, const char *verb)
+static bool has_verb(const struct grammar *g, const char *noun, const char *verb)
 {
-    for (const struct command *c = commands; c->noun != NULL; c++)
+    for (const struct command *c = g->commands; c->noun != NULL; c++)
         if (strcmp(c->noun, noun) == 0 && c->verb != NULL && strcmp(c->verb, verb) == 0)
             return true;
     return false;
 }
 
 /* "; did you mean X?", "; here that is X", or where to look. */
-static void explain(char why[static 256], const char *noun, const char *word)
+static void explain(const struct grammar *g, char why[static 256], const char *noun,
+                    const char *word)
 {
     const char *best = NULL, *here;
     size_t len = (size_t)snprintf(why, 256, "unknown command '%s%s%.100s'",
@@ -65,13 +66,13 @@ static void explain(char why[static 256], const char *noun, const char *word)
         snprintf(why + len, 256 - len, "; here: %s", here);
         return;
     }
-    for (const struct command *c = commands; c->noun != NULL; c++) {
+    for (const struct command *c = g->commands; c->noun != NULL; c++) {
         if (noun == NULL)
             best = nearest(word, c->noun, best);
         else if (strcmp(c->noun, noun) == 0 && c->verb != NULL)
             best = nearest(word, c->verb, best);
     }
-    if (here != NULL && has_verb(noun, here))
+    if (here != NULL && has_verb(g, noun, here))
         best = here;
     if (best != NULL)
         snprintf(why + len, 256 - len, "; did you mean '%s%s%s'?", noun ? noun : "",
@@ -92,10 +93,10 @@ static const struct flag *find_in(const struct flag *flags, char letter, const c
 }
 
 /* An unknown flag: what it is called here, or the nearest of a command's and ours. */
-static void explain_flag(char why[static 256], const struct flag *flags, const char *name,
-                         size_t len)
+static void explain_flag(const struct grammar *g, char why[static 256],
+                         const struct flag *flags, const char *name, size_t len)
 {
-    const struct flag *lists[] = {flags, global_flags};
+    const struct flag *lists[] = {flags, g->global_flags};
     const char *here = word_here(WORD_FLAG, name, len), *best = NULL;
     char typed[32];
 
@@ -112,7 +113,7 @@ static void explain_flag(char why[static 256], const struct flag *flags, const c
 }
 
 /* How many words the global flag at `words` takes, its value included; 0: it is none. */
-static int flag_words(char *const *words, int count)
+static int flag_words(const struct grammar *g, char *const *words, int count)
 {
     const char *word = words[0], *equals = strchr(word, '=');
     const struct flag *flag;
@@ -120,11 +121,11 @@ static int flag_words(char *const *words, int count)
     if (strncmp(word, "--", 2) == 0) {
         size_t len = equals != NULL ? (size_t)(equals - word) : strlen(word);
 
-        flag = find_in(global_flags, 0, word + 2, len - 2);
+        flag = find_in(g->global_flags, 0, word + 2, len - 2);
         return flag == NULL ? 0 : flag->argument && !equals && count > 1 ? 2 : 1;
     }
     for (const char *letter = word + 1; *letter != '\0'; letter++) {
-        flag = find_in(global_flags, *letter, NULL, 0);
+        flag = find_in(g->global_flags, *letter, NULL, 0);
         if (flag == NULL)
             return 0;
         if (flag->argument != NULL)
@@ -134,13 +135,13 @@ static int flag_words(char *const *words, int count)
 }
 
 /* Move the first word that belongs to no global flag to the front. */
-static void bring_forward(char **words, int count)
+static void bring_forward(const struct grammar *g, char **words, int count)
 {
     int at = 0, taken;
     char *word;
 
     while (at < count && words[at][0] == '-' &&
-           (taken = flag_words(words + at, count - at)) > 0)
+           (taken = flag_words(g, words + at, count - at)) > 0)
         at += taken;
     if (at == 0 || at >= count || words[at][0] == '-')
         return;
@@ -149,27 +150,27 @@ static void bring_forward(char **words, int count)
     words[0] = word;
 }
 
-void command_bring_forward(char **words, int count)
+void command_bring_forward(const struct grammar *g, char **words, int count)
 {
-    bring_forward(words, count);
-    for (const struct command *c = commands; count > 1 && c->noun != NULL; c++)
+    bring_forward(g, words, count);
+    for (const struct command *c = g->commands; count > 1 && c->noun != NULL; c++)
         if (strcmp(c->noun, words[0]) == 0 && c->verb != NULL) {
-            bring_forward(words + 1, count - 1);
+            bring_forward(g, words + 1, count - 1);
             return;
         }
 }
 
-const struct command *command_find(char *const *words, int count, int *taken,
-                                   char why[static 256])
+const struct command *command_find(const struct grammar *g, char *const *words, int count,
+                                   int *taken, char why[static 256])
 {
     const char *noun = NULL;
 
-    if (words[0][0] == '-' && flag_words(words, count) > 0) {
+    if (words[0][0] == '-' && flag_words(g, words, count) > 0) {
         snprintf(why, 256, "there are flags, but no command (see: leat help)");
         return NULL;
     }
     if (strncmp(words[0], "--", 2) == 0) {
-        explain_flag(why, NULL, words[0] + 2, strcspn(words[0] + 2, "="));
+        explain_flag(g, why, NULL, words[0] + 2, strcspn(words[0] + 2, "="));
         return NULL;
     }
     if (words[0][0] == '-') {
@@ -178,7 +179,7 @@ const struct command *command_find(char *const *words, int count, int *taken,
                  words[0]);
         return NULL;
     }
-    for (const struct command *c = commands; c->noun != NULL; c++) {
+    for (const struct command *c = g->commands; c->noun != NULL; c++) {
         if (strcmp(c->noun, words[0]) != 0)
             continue;
         noun = c->noun;
@@ -192,20 +193,20 @@ const struct command *command_find(char *const *words, int count, int *taken,
         }
     }
     if (noun == NULL)
-        explain(why, NULL, words[0]);
+        explain(g, why, NULL, words[0]);
     else if (count < 2 || words[1][0] == '-')
         snprintf(why, 256, "'%s' needs a verb (see: leat help %s)", noun, noun);
     else
-        explain(why, noun, words[1]);
+        explain(g, why, noun, words[1]);
     return NULL;
 }
 
-static const struct flag *find_flag(const struct invocation *i, char letter,
-                                    const char *name, size_t len)
+static const struct flag *find_flag(const struct grammar *g, const struct invocation *i,
+                                    char letter, const char *name, size_t len)
 {
     const struct flag *f = find_in(i->command->flags, letter, name, len);
 
-    return f != NULL ? f : find_in(global_flags, letter, name, len);
+    return f != NULL ? f : find_in(g->global_flags, letter, name, len);
 }
 
 static bool add_flag(struct invocation *i, const struct flag *flag, const char *value,
@@ -226,16 +227,16 @@ static bool add_flag(struct invocation *i, const struct flag *flag, const char *
 }
 
 /* "--name", "--name=value", "--name value". Moves `*at` over a value that is a word. */
-static bool take_long(struct invocation *i, char *const *words, int count, int *at,
-                      char why[static 256])
+static bool take_long(const struct grammar *g, struct invocation *i, char *const *words,
+                      int count, int *at, char why[static 256])
 {
     const char *name = words[*at] + 2;
     const char *equals = strchr(name, '=');
     size_t len = equals != NULL ? (size_t)(equals - name) : strlen(name);
-    const struct flag *flag = find_flag(i, 0, name, len);
+    const struct flag *flag = find_flag(g, i, 0, name, len);
 
     if (flag == NULL) {
-        explain_flag(why, i->command->flags, name, len);
+        explain_flag(g, why, i->command->flags, name, len);
         return false;
     }
     if (flag->argument == NULL) {
@@ -255,11 +256,11 @@ static bool take_long(struct invocation *i, char *const *words, int count, int *
 }
 
 /* "-x", "-xyz", "-x value", "-xvalue". */
-static bool take_short(struct invocation *i, char *const *words, int count, int *at,
-                       char why[static 256])
+static bool take_short(const struct grammar *g, struct invocation *i, char *const *words,
+                       int count, int *at, char why[static 256])
 {
     for (const char *p = words[*at] + 1; *p != '\0'; p++) {
-        const struct flag *flag = find_flag(i, *p, NULL, 0);
+        const struct flag *flag = find_flag(g, i, *p, NULL, 0);
 
         if (flag == NULL) {
             snprintf(why, 256, "unknown flag -%c", *p);
@@ -281,8 +282,8 @@ static bool take_short(struct invocation *i, char *const *words, int count, int 
     return true;
 }
 
-int invocation_parse(struct invocation *i, char *const *words, int count,
-                     char why[static 256])
+int invocation_parse(const struct grammar *g, struct invocation *i, char *const *words,
+                     int count, char why[static 256])
 {
     const struct command *c = i->command;
     bool flags_over = false;
@@ -293,10 +294,10 @@ int invocation_parse(struct invocation *i, char *const *words, int count,
         if (!flags_over && strcmp(word, "--") == 0) {
             flags_over = true;
         } else if (!flags_over && strncmp(word, "--", 2) == 0) {
-            if (!take_long(i, words, count, &at, why))
+            if (!take_long(g, i, words, count, &at, why))
                 return EXIT_USAGE;
         } else if (!flags_over && word[0] == '-' && word[1] != '\0') {
-            if (!take_short(i, words, count, &at, why))
+            if (!take_short(g, i, words, count, &at, why))
                 return EXIT_USAGE;
         } else if (i->argument_count < sizeof i->arguments / sizeof i->arguments[0]) {
             i->arguments[i->argument_count++] = word;

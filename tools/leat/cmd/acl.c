@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat acl: rules as people say them: alice may write to orders. */
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
 

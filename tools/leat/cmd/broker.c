@@ -2,7 +2,7 @@
  *
  * leat broker: who is in the cluster, and who shall leave it. */
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/watch.h"
 

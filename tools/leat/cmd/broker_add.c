@@ -7,7 +7,7 @@
 #include "proto/rpc/optional_id.h"
 #include "tools/leat/setup/broker_config.h"
 #include "tools/leat/cli/new_file.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/watch.h"
 

@@ -4,7 +4,7 @@
 #include "tools/leat/output/output.h"
 #include "proto/rpc/optional_id.h"
 #include "tools/leat/output/progress.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cmd/settings.h"

@@ -2,7 +2,7 @@
  *
  * leat cluster balance and leat topic replicate: many moves from one plan. */
 #include "tools/leat/cmd/move_plan.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 
 #include <string.h>

@@ -6,7 +6,7 @@
 
 #include "proto/base/memory.h"
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 
 #include <stdlib.h>

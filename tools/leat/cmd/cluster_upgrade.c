@@ -3,7 +3,7 @@
  * leat cluster upgrade: the last step of an upgrade, from which there is no way back; and
  * what leat cluster status says of it. */
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
 

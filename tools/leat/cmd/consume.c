@@ -5,7 +5,7 @@
 #include "tools/leat/output/format.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/output/progress.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cmd/start.h"

@@ -4,7 +4,7 @@
  * in memory, and when the command ends, or we do, it is gone without a trace. */
 #include "tools/leat/cli/command.h"
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
  *
  * leat explain: the state of a topic or group in sentences, with what to do next. */
 #include "tools/leat/cmd/lag.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/units.h"
 

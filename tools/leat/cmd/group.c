@@ -3,7 +3,7 @@
  * leat group: list, describe, lag, delete. */
 #include "tools/leat/cmd/lag.h"
 #include "tools/leat/output/progress.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/units.h"
 #include "tools/leat/cli/watch.h"
 

@@ -4,7 +4,7 @@
 #include "tools/leat/cmd/lag.h"
 #include "tools/leat/output/pace.h"
 #include "tools/leat/output/progress.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/watch.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * leat group reset: plan, ask, save what it undoes, carry out. */
 #include "tools/leat/cmd/offsets_file.h"
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/units.h"

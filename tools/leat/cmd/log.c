@@ -11,7 +11,7 @@
 #include "tools/leat/output/json_bytes.h"
 #include "tools/leat/cmd/log_walk.h"
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
 

@@ -4,7 +4,7 @@
 #include "tools/leat/cmd/partition.h"
 
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/units.h"
 

@@ -4,7 +4,7 @@
  * code for a monitor (leat cluster check). */
 #include "proto/base/status.h"
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cmd/survey.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat quota: how much of a broker somebody may use. */
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/units.h"
 

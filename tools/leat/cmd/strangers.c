@@ -3,7 +3,7 @@
  * Whether a broker serves other machines without asking who is there. That is no fault,
  * and the cluster is as healthy as before; but an operator should know. */
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
 

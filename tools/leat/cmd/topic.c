@@ -3,7 +3,7 @@
  * leat topic: list, describe, create, change, delete. */
 #include "tools/leat/output/output.h"
 #include "tools/leat/output/progress.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cmd/settings.h"
 #include "tools/leat/cli/units.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/cli/password.h"
 #include "tools/leat/output/progress.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 
 #include <string.h>

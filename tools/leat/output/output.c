@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/output/output.h"
 
-#include "tools/leat/cli/command.h"
+#include "tools/leat/output/exit_code.h"
 #include "tools/leat/output/screen.h"
 
 #include <stdarg.h>

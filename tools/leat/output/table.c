@@ -2,7 +2,7 @@
  *
  * Tables: gathered cell by cell, printed as JSON, TSV, or text, and text as wide as the
  * terminal is. */
-#include "tools/leat/cli/command.h"
+#include "tools/leat/output/exit_code.h"
 #include "tools/leat/output/layout.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/output/screen.h"

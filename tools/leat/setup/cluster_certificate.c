@@ -4,7 +4,7 @@
 #include "tools/leat/setup/authority.h"
 #include "tools/leat/cli/new_file.h"
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/setup/run.h"
 
 #include <errno.h>
 #include <stdio.h>

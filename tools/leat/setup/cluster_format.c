@@ -7,7 +7,7 @@
 #include "tools/leat/setup/cluster_secure.h"
 #include "tools/leat/cli/new_file.h"
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/setup/run.h"
 #include "tools/leat/cli/session.h"
 
 #include <errno.h>

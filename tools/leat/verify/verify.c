@@ -5,7 +5,7 @@
 #include "tools/leat/verify/verify.h"
 
 #include "tools/leat/output/output.h"
-#include "tools/leat/cli/run.h"
+#include "tools/leat/verify/run.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/units.h"
 #include "tools/leat/verify/verify_value.h"

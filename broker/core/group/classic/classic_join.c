@@ -8,6 +8,7 @@
 #include "broker/core/group/operation/lobby.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/memory.h"
+#include "broker/core/group/classic/requests.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,6 +3,7 @@
  * Heartbeat and LeaveGroup of classic members. */
 #include "broker/core/group/operation/lobby.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/group/classic/requests.h"
 
 #include <string.h>
 

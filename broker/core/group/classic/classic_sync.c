@@ -4,6 +4,7 @@
  * wait for that, and hear what is theirs once it is durable. */
 #include "broker/core/group/operation/limits.h"
 #include "broker/core/group/operation/lobby.h"
+#include "broker/core/group/classic/requests.h"
 
 #include <string.h>
 

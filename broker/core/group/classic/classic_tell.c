@@ -2,6 +2,7 @@
  *
  * What a member is told about its generation when it has joined. */
 #include "broker/core/group/operation/lobby.h"
+#include "broker/core/group/classic/requests.h"
 
 #include <string.h>
 

@@ -5,6 +5,7 @@
 #include "broker/core/group/state/consumer_protocol.h"
 #include "broker/core/group/operation/limits.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/group/classic/requests.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -6,6 +6,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "broker/core/group/classic/requests.h"
 
 #include <stdlib.h>
 #include <string.h>

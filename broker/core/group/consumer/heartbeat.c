@@ -3,6 +3,7 @@
  * Heartbeat: a sign of life, a confirmation of what the member gave up, and the occasion
  * on which it hears of its next step. One that changes nothing writes nothing. */
 #include "broker/core/group/operation/operation.h"
+#include "broker/core/group/consumer/requests.h"
 
 static const Leat__GroupHeartbeatRequest *report(const struct operation *op)
 {

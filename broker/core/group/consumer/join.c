@@ -8,6 +8,7 @@
 #include "broker/core/settings/config.h"
 
 #include "proto/base/name.h"
+#include "broker/core/group/consumer/requests.h"
 
 #include <stdlib.h>
 #include <string.h>

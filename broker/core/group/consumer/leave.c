@@ -3,6 +3,7 @@
  * The ways out of a group: by leave, by silence, by not giving up what was revoked. An
  * instance may also stop only for a while. */
 #include "broker/core/group/operation/lobby.h"
+#include "broker/core/group/consumer/requests.h"
 
 #include <string.h>
 

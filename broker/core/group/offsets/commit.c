@@ -11,6 +11,7 @@
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/mark.h"
+#include "broker/core/group/offsets/requests.h"
 
 #include <string.h>
 

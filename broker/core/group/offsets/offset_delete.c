@@ -6,6 +6,7 @@
 #include "broker/core/group/operation/lobby.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/permit.h"
+#include "broker/core/group/offsets/requests.h"
 
 static const Leat__OffsetDeleteRequest *wishes(const struct operation *op)
 {

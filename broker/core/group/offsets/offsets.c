@@ -4,6 +4,7 @@
 #include "broker/core/group/operation/limits.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/permit.h"
+#include "broker/core/group/offsets/requests.h"
 
 #include <string.h>
 

@@ -10,6 +10,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "proto/base/check.h"
+#include "broker/core/group/offsets/requests.h"
 
 #include <string.h>
 

@@ -13,6 +13,7 @@
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/threshold.h"
+#include "broker/core/group/offsets/requests.h"
 
 #include <string.h>
 

@@ -242,7 +242,7 @@ void lobby_call(struct coordinator *c, struct lobby *l)
     if (l->called)
         return;
     l->called = true;
-    operation_begin(c, l->group, NULL, true, NULL, lobby_visit);
+    operation_begin(c, l->group, NULL, true, NULL, c->visit_lobby);
 }
 
 void lobby_look(struct coordinator *c, struct lobby *l)

@@ -88,8 +88,6 @@ void lobby_gather(struct coordinator *c, struct lobby *l);
 void lobby_look(struct coordinator *c, struct lobby *l);
 struct gathering lobby_count(const struct coordinator *c, const struct lobby *l);
 
-/* Alone in the line: do what is due (generation.c). */
-void lobby_visit(struct operation *op);
 void lobby_call(struct coordinator *c, struct lobby *l);
 
 /* When the coordinator begins to lead, and when it ends. */
@@ -98,17 +96,3 @@ void lobbies_begin(struct coordinator *c);
 void lobbies_put_off(struct coordinator *c, int64_t by_ms);
 void lobbies_end(struct coordinator *c, enum status why);
 void lobbies_release(struct coordinator *c); /* nobody is answered */
-
-/* ---- what several requests need --------------------------------------------------- */
-
-/* Who speaks as a member of a group that there is not is told so. */
-bool classic_finds_group(const struct coordinator *c, struct request *r,
-                         const char *group);
-/* The record of a member as its join describes it. */
-void classic_record(const struct operation *join, const char *group, int32_t epoch,
-                    struct records *records);
-/* The answer to a join, with the member's id and nothing else so far; or NULL. */
-Leat__ClassicJoinResponse *classic_greet(struct operation *op);
-/* Answer a join: this is the generation. `former_id` is that of a member that came back
- * with another one, and NULL otherwise. */
-void classic_tell(struct operation *op, struct member *m, const char *former_id);

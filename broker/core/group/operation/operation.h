@@ -12,7 +12,9 @@
  * complete as far as its decision depends on it. */
 #pragma once
 
-#include "broker/core/group/coordinator.h"
+#include "broker/core/group/operation/coordinator_options.h"
+#include "broker/core/shard/request.h"
+#include "storage/machine/machine.h"
 #include "broker/core/group/state/decide.h"
 #include "broker/core/records/offsets.h"
 #include "broker/core/settings/machine_limits.h"
@@ -53,8 +55,9 @@ struct coordinator {
     struct machine *machine;
     struct groups groups;
     struct map lines;
-    struct map lobbies; /* lobby.h */
-    struct heap alarms; /* theirs */
+    struct map lobbies;          /* lobby.h */
+    struct heap alarms;          /* theirs */
+    operation_step *visit_lobby; /* lobby_visit, which lies in `classic` */
     TAILQ_HEAD(, operation) operations;
     struct prng random;
     struct instant now;
@@ -80,9 +83,6 @@ enum {
     GROUP_UNUSED_MS = 600000,   /* how long a group without members and offsets is kept */
     GROUP_SWEEP_MS = 10000,     /* how often idle groups and snapshots are looked at */
 };
-
-/* The time is now, whatever comes (standstill.c). */
-void coordinator_wake(struct coordinator *c, struct instant now);
 
 /* ---- operations ------------------------------------------------------------------- */
 
@@ -151,28 +151,8 @@ struct share share_of_wire(const struct coordinator *c, Leat__TopicPartitions **
                            size_t n);
 bool share_to_wire(const struct coordinator *c, struct request *r, const struct share *s,
                    Leat__TopicPartitions ***list, size_t *n);
-/* The part of a description that only classic members have. False if memory ran out. */
-bool describe_classic(const struct coordinator *c, struct request *r,
-                      const struct member *m, Leat__MemberInfo *info);
 /* Committed offsets of a group, sorted by topic and partition; in the request's arena. */
 const struct committed **committed_sorted(struct request *r, const struct group *g);
-
-/* ---- one file per kind of request ------------------------------------------------- */
-
-void request_join(struct coordinator *c, struct request *r);
-void request_heartbeat(struct coordinator *c, struct request *r);
-void request_leave(struct coordinator *c, struct request *r);
-void request_commit(struct coordinator *c, struct request *r);
-void request_offsets(struct coordinator *c, struct request *r);
-void request_group_list(struct coordinator *c, struct request *r);
-void request_group_describe(struct coordinator *c, struct request *r);
-void request_group_delete(struct coordinator *c, struct request *r);
-void request_reset(struct coordinator *c, struct request *r);
-void request_offset_delete(struct coordinator *c, struct request *r);
-void request_classic_join(struct coordinator *c, struct request *r);
-void request_classic_sync(struct coordinator *c, struct request *r);
-void request_classic_heartbeat(struct coordinator *c, struct request *r);
-void request_classic_leave(struct coordinator *c, struct request *r);
 
 /* ---- groups that nobody needs any more (idle.c) ------------------------------------ */
 
@@ -189,21 +169,8 @@ void idle_evict_unused(struct coordinator *c);
  * for GROUP_UNUSED_MS if the group has no offsets. */
 bool group_is_idle(const struct coordinator *c, const struct group *g);
 
-/* ---- what members read (wanted.c) ---------------------------------------------------
- */
+/* ---- removing a group (removal.c) ---- */
 
-struct lobby;
-
-/* The topics that members subscribe to, also those who wait to join, as keys. */
-struct map group_wants(const struct group *g, const struct lobby *l);
-/* Its members do not speak as Kafka's consumers do: nobody knows what they read. */
-bool group_is_opaque(const struct group *g, const struct lobby *l);
-/* Now and then: offsets of topics that a living group has left expire. */
-void wanted_sweep(struct coordinator *c);
-
-/* ---- our own wishes --------------------------------------------------------------- */
-
-void operation_expire_session(struct operation *op);
-void operation_expire_release(struct operation *op);
+void request_group_delete(struct coordinator *c, struct request *r);
 void operation_expire_group(struct operation *op);
 void operation_evict_group(struct operation *op);

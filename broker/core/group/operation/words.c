@@ -9,6 +9,7 @@
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "broker/core/shard/metrics.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -168,4 +169,33 @@ const struct committed **committed_sorted(struct request *r, const struct group 
     if (n > 0)
         qsort(list, n, sizeof(struct committed *), by_partition);
     return list;
+}
+
+/* ---- targets ---- */
+
+static bool find_topic(const void *from, const char *name, struct uuid *id,
+                       int32_t *partitions)
+{
+    const struct topic *t = image_topic(from, bytes_of(name));
+
+    if (t == NULL)
+        return false;
+    *id = t->id;
+    *partitions = t->partition_count;
+    return true;
+}
+
+struct catalog coordinator_catalog(const struct coordinator *c)
+{
+    return (struct catalog){find_topic, c->o.image};
+}
+
+void coordinator_settle(struct coordinator *c, struct group *g)
+{
+    struct catalog catalog = coordinator_catalog(c);
+
+    if (!group_settle(g, &catalog))
+        return;
+    c->rebalances++;
+    metric_add(c->o.metrics, METRIC_REBALANCES, 1);
 }

@@ -15,7 +15,6 @@
 #include "broker/core/group/state/share.h"
 #include "proto/base/bytes.h"
 
-struct coordinator;
 struct group;
 struct member;
 
@@ -44,8 +43,3 @@ struct unrest_watch {
     size_t count;
     bool asking;
 };
-
-/* Now and then, while it leads. */
-void unrest_sweep(struct coordinator *c);
-/* It leads no more: others report from now on. */
-void unrest_end(struct coordinator *c);

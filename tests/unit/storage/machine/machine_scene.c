@@ -2,6 +2,7 @@
 #include "tests/unit/storage/machine/machine_scene.h"
 
 #include "storage/segment/deletion.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,6 +3,7 @@
 
 #include "proto/base/crc32c.h"
 #include "storage/store/quarantine.h"
+#include "storage/recovery/store_recover.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -9,6 +9,7 @@
 #include "storage/segment/paths.h"
 #include "storage/store/store.h"
 #include "tests/support/simdisk.h"
+#include "storage/recovery/store_recover.h"
 
 struct start_scene {
     struct simdisk *sim; /* NULL on a real disk */

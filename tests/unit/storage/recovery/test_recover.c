@@ -6,6 +6,7 @@
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/storage/recovery/start_scene.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdlib.h>
 #include <string.h>

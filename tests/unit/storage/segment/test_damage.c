@@ -8,6 +8,7 @@
 #include "storage/segment/paths.h"
 #include "tests/unit/storage/store/store_scene.h"
 #include "tests/support/suite.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,6 +4,7 @@
 #include "proto/base/memory.h"
 #include "proto/record/build.h"
 #include "proto/record/iterate.h"
+#include "storage/recovery/store_recover.h"
 
 #include <check.h>
 #include <stdlib.h>

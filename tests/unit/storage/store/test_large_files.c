@@ -9,6 +9,7 @@
 #include "storage/machine/machine.h"
 #include "storage/segment/paths.h"
 #include "tests/support/suite.h"
+#include "storage/recovery/store_recover.h"
 
 #include <fcntl.h>
 #include <ftw.h>

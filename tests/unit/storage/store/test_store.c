@@ -7,6 +7,7 @@
 #include "storage/segment/paths.h"
 #include "tests/unit/storage/store/store_scene.h"
 #include "tests/support/suite.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,6 +8,7 @@
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
 #include "tests/unit/storage/store/store_scene.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 

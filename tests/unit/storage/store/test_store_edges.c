@@ -8,6 +8,7 @@
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/storage/store/store_scene.h"
+#include "storage/recovery/store_recover.h"
 
 enum { KIB = 1024, BULK_RECORD = 20000, POOLS_MAX = 32 };
 

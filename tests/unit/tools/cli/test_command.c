@@ -13,19 +13,21 @@ static const struct flag flags[] = {
     {0, NULL, NULL, NULL, false},
 };
 
-const struct command commands[] = {
+static const struct command commands[] = {
     {"topic", "list", "[GLOB]", 0, 1, "", NULL, NULL, flags, NULL, false},
     {"topic", "create", "TOPIC...", 1, ARGUMENTS_ANY, "", NULL, NULL, NULL, NULL, false},
     {"consume", NULL, "TOPIC...", 1, ARGUMENTS_ANY, "", NULL, NULL, flags, NULL, false},
     {0},
 };
 
-const struct flag global_flags[] = {
+static const struct flag global_flags[] = {
     {'q', "quiet", NULL, "", false},
     {'b', "brokers", "B", "", false},
     {'h', "help", NULL, "", false},
     {0, NULL, NULL, NULL, false},
 };
+
+static const struct grammar grammar = {commands, global_flags};
 
 static char why[256];
 
@@ -35,11 +37,12 @@ static int parse(struct invocation *i, int count, const char *const *given)
     int taken = 0;
 
     memcpy(words, given, (size_t)count * sizeof *words);
-    command_bring_forward((char **)words, count);
+    command_bring_forward(&grammar, (char **)words, count);
     memset(i, 0, sizeof *i);
-    i->command = command_find((char *const *)words, count, &taken, why);
+    i->command = command_find(&grammar, (char *const *)words, count, &taken, why);
     ck_assert_ptr_nonnull(i->command);
-    return invocation_parse(i, (char *const *)words + taken, count - taken, why);
+    return invocation_parse(&grammar, i, (char *const *)words + taken, count - taken,
+                            why);
 }
 
 #define PARSE(i, ...)                                                     \
@@ -94,11 +97,11 @@ START_TEST(unknown_commands_name_the_nearest)
     const char *noun[] = {"topc"}, *verb[] = {"topic", "lst"}, *none[] = {"topic"};
     int taken;
 
-    ck_assert_ptr_null(command_find((char *const *)noun, 1, &taken, why));
+    ck_assert_ptr_null(command_find(&grammar, (char *const *)noun, 1, &taken, why));
     ck_assert_ptr_nonnull(strstr(why, "did you mean 'topic'?"));
-    ck_assert_ptr_null(command_find((char *const *)verb, 2, &taken, why));
+    ck_assert_ptr_null(command_find(&grammar, (char *const *)verb, 2, &taken, why));
     ck_assert_ptr_nonnull(strstr(why, "did you mean 'topic list'?"));
-    ck_assert_ptr_null(command_find((char *const *)none, 1, &taken, why));
+    ck_assert_ptr_null(command_find(&grammar, (char *const *)none, 1, &taken, why));
     ck_assert_ptr_nonnull(strstr(why, "needs a verb"));
 }
 END_TEST
@@ -136,7 +139,8 @@ static void advises(const char *expected, const char *noun, const char *verb)
     const char *words[] = {noun, verb};
     int taken;
 
-    ck_assert_ptr_null(command_find((char *const *)words, verb ? 2 : 1, &taken, why));
+    ck_assert_ptr_null(
+        command_find(&grammar, (char *const *)words, verb ? 2 : 1, &taken, why));
     ck_assert_msg(strstr(why, expected) != NULL, "%s", why);
 }
 

@@ -10,6 +10,7 @@
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/cluster/calls.h"
 #include "tests/unit/broker/core/replication/fleet.h"
+#include "storage/recovery/store_recover.h"
 
 #include <limits.h>
 #include <string.h>

@@ -8,6 +8,7 @@
 #include "proto/base/memory.h"
 #include "proto/rpc/metadata.pb-c.h"
 #include "tests/support/simdisk.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

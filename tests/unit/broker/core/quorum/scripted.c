@@ -6,6 +6,7 @@
 #include "proto/base/memory.h"
 #include "proto/record/build.h"
 #include "proto/rpc/metadata.pb-c.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

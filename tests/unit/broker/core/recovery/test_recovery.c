@@ -13,6 +13,7 @@
 #include "storage/segment/paths.h"
 #include "tests/support/simdisk.h"
 #include "tests/support/suite.h"
+#include "storage/recovery/store_recover.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Commits: whose count, which come too late, and in which order. */
+#include "broker/core/group/offsets/requests.h"
 #include "broker/core/group/operation/limits.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/levels.h"

@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * This folder's commands, for the command table. They return an enum exit_code and print
+ * their own errors. */
+#pragma once
+
+struct invocation;
+
+int run_verify(struct invocation *i);
