@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The recipes of deploy/testing as they are printed, with the real Testcontainers of each
-language. leat_engine.py stands in for Docker. Also the recipe of deploy/DELETIONS.md."""
+language. leat_engine.py stands in for Docker. Also the recipe of docs/operate/deletions.md."""
 import json
 import pathlib
 import re
@@ -106,7 +106,7 @@ producer.flush()
 
 class Restore(SystemTest):
     def test_dumped_records_are_produced_again_unchanged(self):
-        page = (ROOT / "deploy/DELETIONS.md").read_text()
+        page = (ROOT / "docs/operate/deletions.md").read_text()
         try:
             interpreter, script = pip(PYTHON[1])(re.search(r"```python\n(.*?)```", page, re.S)[1])
         except Missing as reason:

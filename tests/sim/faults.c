@@ -359,7 +359,7 @@ static bool can_lose(const struct trouble *t, const struct sim_broker *b)
 }
 
 /* Below level 3 a range that the others have compacted away cannot be repaired
- * (deploy/UPGRADING.md), and only an operator raises the level. */
+ * (docs/operate/upgrade.md), and only an operator raises the level. */
 static bool segments_can_be_damaged(const struct trouble *t, const struct sim_broker *b)
 {
     return can_lose(t, b) &&

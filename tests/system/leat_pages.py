@@ -6,7 +6,7 @@ variables ($LEAT_BROKERS, $DATA), which the page explains and the test provides.
 depend on the installation, such as starting a service, stand in prose between the blocks, and
 the test does them there:
 
-    page = Page(self, "replace-disk.md", LEAT_BROKERS=cluster.bootstrap)
+    page = Page(self, "operate/replace-disk.md", LEAT_BROKERS=cluster.bootstrap)
     page.run()          # the first block
     cluster.start(2)
     said = page.run()   # the second

@@ -145,7 +145,7 @@ def metrics_page(metrics, problems):
             "were dropped because stderr was not read, and `leat_audit_lines_dropped_total` those of the audit log.", "", "## Problems", "",
             "What is wrong in the cluster or on a broker, as `leat cluster status`, `leat cluster problems`,",
             "the log (the kind is the event's name) and the gauge `leat_problems{kind=\"...\"}` tell it.",
-            "From `core/shard/problems.def`. [Monitoring](../docs/monitoring.md) explains the severities.", "",
+            "From `core/shard/problems.def`. [Monitoring](../operate/monitoring.md) explains the severities.", "",
             "| kind | severity | | what to do |", "|---|---|---|---|"]
     out += [f"| `{name}` | {severity.lower()} | {sentence} | {advice} |"
             for _, name, severity, sentence, advice in problems]
@@ -166,9 +166,9 @@ def pages(root):
              in rows(core / "settings/topic_config.def", "TOPIC_KEY")]
     names = {key: name for key, name, *_ in rows(core / "settings/config.def", "CONFIG")}
     single = ", ".join(f"`{names[key]}`" for key, in rows(core / "settings/listener_keys.def", "LISTENER_KEY"))
-    return {"broker/CONFIG.md": config_page(config, topic, single),
+    return {"docs/reference/settings.md": config_page(config, topic, single),
             "deploy/leatd.conf.example": example_page(config, topic),
-            "broker/METRICS.md": metrics_page(rows(core / "shard/metrics.def", "METRIC"),
+            "docs/reference/metrics.md": metrics_page(rows(core / "shard/metrics.def", "METRIC"),
                                                 rows(core / "shard/problems.def", "PROBLEM")),
             **man.pages(root, config, topic)}
 

@@ -248,7 +248,7 @@ const struct command commands[] = {
      "and\n"
      "says first what may be lost. Of several directories the newest is taken, and all\n"
      "are survivors. With --join a directory gives up its metadata instead. What is\n"
-     "replaced goes to the quarantine. The procedure: docs/lost-quorum.md.",
+     "replaced goes to the quarantine. The procedure: docs/operate/lost-quorum.md.",
      "  leat cluster recover /var/lib/leatd --survivor 4 --dry-run\n"
      "  leat cluster recover /var/lib/leatd --join",
      FLAGS(

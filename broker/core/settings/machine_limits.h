@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What may be proposed to the metadata log and the group log, so that every broker that
- * the feature level admits can read it. storage/LIMITS.md lists all such limits. */
+ * the feature level admits can read it. docs/reference/limits.md lists all such limits.
+ */
 #pragma once
 
 #include "storage/machine/machine.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Lines of the audit log that concern a request. None is left out or merged with another;
- * the shell writes them whatever log.level is (docs/audit-log.md). */
+ * the shell writes them whatever log.level is (docs/secure/audit-log.md). */
 #pragma once
 
 #include "broker/core/settings/choices.h"

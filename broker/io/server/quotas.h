@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Quotas of the connections of one shard (docs/quotas.md). Clients may ignore the
+ * Quotas of the connections of one shard (docs/secure/quotas.md). Clients may ignore the
  * throttle time of an answer, so a limit is enforced before the work is done:
  *
  * - The first request of a connection waits for connection_creation_rate. Before that

@@ -251,7 +251,8 @@ void operator_undrain(struct scene *s)
         operator_alter_broker(s, sim_id(i), LEAT__ALTER_BROKER_REQUEST__ACTION__UNDRAIN);
 }
 
-/* ---- docs/lost-quorum.md -------------------------------------------------------------
+/* ---- docs/operate/lost-quorum.md
+ * -------------------------------------------------------------
  */
 
 static struct recovery_directory operator_directory(struct scene *s, int broker)

@@ -195,7 +195,7 @@ class Start(SystemTest):
         self.assertEqual(broker.stop(), 0)
 
     def test_journals_may_lie_on_another_disk(self):
-        """As deploy/TUNING.md tells; without that disk the broker does not start."""
+        """As docs/operate/tuning.md tells; without that disk the broker does not start."""
         broker = self.broker(args=["--shards", "2"])
         broker.leat("topic", "create", "t", "-p", "2")
         self.assertEqual(broker.stop(), 0)

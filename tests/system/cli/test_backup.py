@@ -183,7 +183,7 @@ class RoundTrip(BackupTest):
         self.leat(source, "topic", "create", "orders", "payments")
         self.leat(source, "produce", "orders", data=b"a\nb\nc\n")
         self.leat(source, "consume", "orders", "-g", "billing", "-c", "2")
-        page = Page(self, "backup.md", SOURCE=source.address, TARGET=target.address)
+        page = Page(self, "operate/backup.md", SOURCE=source.address, TARGET=target.address)
         while page.blocks:
             page.run()
         self.assertEqual(self.leat(target, "consume", "orders", "-g", "billing", "-e"), b"c\n")

@@ -42,7 +42,7 @@ class Volumes(DiskTest):
         cluster.create("t", 3)
         cluster.ask("produce", "t", input=lines("r", 1000))
         for node in cluster.nodes:
-            page = Page(self, "replace-disk.md", LEAT_BROKERS=cluster.addresses, COUNT=3,
+            page = Page(self, "operate/replace-disk.md", LEAT_BROKERS=cluster.addresses, COUNT=3,
                         ID=node.id)
             node.stop()
             self.assertNotRegex(page.run(), r"(?m)^t\s")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The list of problems in real processes, and the commands of docs/monitoring.md."""
+"""The list of problems in real processes, and the commands of docs/operate/monitoring.md."""
 
 import fcntl
 import json
@@ -33,7 +33,7 @@ class Problems(ClusterTest):
 
     def test_a_cluster_loses_one_broker_and_then_its_quorum(self):
         cluster = self.loopback_cluster()
-        page = Page(self, "monitoring.md", LEAT_BROKERS=cluster.addresses)
+        page = Page(self, "operate/monitoring.md", LEAT_BROKERS=cluster.addresses)
         self.assertIn("healthy: ", page.run())
         survivor = cluster.controller()
         first, second = (node for node in cluster.nodes if node is not survivor)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""leat cluster recover, and docs/lost-quorum.md as printed."""
+"""leat cluster recover, and docs/operate/lost-quorum.md as printed."""
 import hashlib
 import json
 import os
@@ -102,7 +102,7 @@ class LostQuorum(RecoverTest):
         two.kill()
         two.wipe()
 
-        page = Page(self, "lost-quorum.md", LEAT_BROKERS=cluster.addresses, TOPIC="orders")
+        page = Page(self, "operate/lost-quorum.md", LEAT_BROKERS=cluster.addresses, TOPIC="orders")
         before = files(four.data)
         self.assertRegex(self.recover(four.data, "--dry-run").stdout,
                          r"No replica survives.*\n  behind/0\n  gone/0\n")

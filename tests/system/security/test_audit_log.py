@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""docs/audit-log.md and docs/acls.md on a secured broker."""
+"""docs/secure/audit-log.md and docs/secure/acls.md on a secured broker."""
 import json
 import os
 import pathlib
@@ -98,11 +98,11 @@ class Acls(SystemTest):
     def test_the_page(self):
         cluster = Secured(self, size=1).start()
         node = cluster.nodes[0]
-        page = Page(self, "acls.md")
+        page = Page(self, "secure/acls.md")
         page.run(LEAT_PROFILE="secure", XDG_CONFIG_HOME=cluster.env["XDG_CONFIG_HOME"])
 
         rescue = f"127.0.0.1:{free_port()}"
-        lines = re.search(r"```ini\n(.*?)```", (ROOT / "docs/acls.md").read_text(), re.DOTALL)[1]
+        lines = re.search(r"```ini\n(.*?)```", (ROOT / "docs/secure/acls.md").read_text(), re.DOTALL)[1]
         lines = lines.replace("0.0.0.0:9092", cluster.addresses).replace("127.0.0.1:9099", rescue)
         node.stop()
         for line in lines.splitlines():

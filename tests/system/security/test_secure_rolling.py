@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""An open cluster of the first release becomes a secured one, in the steps of deploy/SECURITY.md,
+"""An open cluster of the first release becomes a secured one, in the steps of docs/secure/overview.md,
 while records go in and out: first by the open listener, then by the one that wants a login. Nobody
 who keeps to the steps is refused anything."""
 import pathlib
@@ -18,7 +18,7 @@ DONE, UNREACHABLE = 0, 3
 
 def settings_of(step):
     """What the page says that brokers are given in this step."""
-    page = (ROOT / "deploy/SECURITY.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/secure/overview.md").read_text(encoding="utf-8")
     block = re.search(rf"```ini\n# {step}\n(.*?)```", page, re.S)
     return dict(re.split(r" = ", line, maxsplit=1) for line in block[1].splitlines())
 

@@ -120,7 +120,7 @@ static void report_print_next_steps(const struct recover_run *run)
         print("Next: start the broker once the quorum has a controller.\n");
         return;
     }
-    print("Next (docs/lost-quorum.md):\n"
+    print("Next (docs/operate/lost-quorum.md):\n"
           "  start broker %d, then the other survivors and empty brokers, one at a time\n"
           "  for each further voter: leat cluster quorum --add ID\n",
           run->source->broker.dir.node_id);

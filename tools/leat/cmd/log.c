@@ -288,11 +288,12 @@ static void check_sequence(struct scan *s, const char *path, int64_t base)
                     (long long)base, (long long)previous->next_offset - 1);
         s->damaged++;
     }
-    scan_report_missing(s, previous->dir, previous->next_offset, base,
-                        previous->unwritten
-                            ? ": the segment that held them is half written, as the "
-                              "first-compaction fault leaves it (see UPGRADING.md)"
-                            : "");
+    scan_report_missing(
+        s, previous->dir, previous->next_offset, base,
+        previous->unwritten
+            ? ": the segment that held them is half written, as the "
+              "first-compaction fault leaves it (see docs/operate/upgrade.md)"
+            : "");
 }
 
 static void scan_segment_file(struct scan *s, const char *path, struct bytes data,

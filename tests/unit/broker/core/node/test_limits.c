@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What some broker could not read is refused where it would be written
- * (storage/LIMITS.md), and what this one cannot apply stops it with the cause. */
+ * (docs/reference/limits.md), and what this one cannot apply stops it with the cause. */
 #include "broker/core/group/coordinator.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/quorum/quorum_inner.h"
