@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Results as tables: for a terminal, for README.md beside this file, and for that of the tree."""
+"""Results as tables: for a terminal, for docs/reference/benchmarks.md and for README.md."""
 import pathlib
 import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from brokers import BENCH
 from goals import verdicts
 from leat_build import ROOT
 from session import Results
@@ -24,7 +23,7 @@ RATE = Column("records/s", "per_second", 1, True, True)
 BYTES = Column("MB/s", "mb_per_second", 1, True, True)
 P50 = Column("p50 ms", "ack_p50_us", 1e-3, False)
 P99 = Column("p99 ms", "ack_p99_us", 1e-3, False)
-COST = Column("processor, µs a record", "cpu_us", 1, False)
+COST = Column("broker CPU, µs/record", "cpu_us", 1, False)
 MEMORY = Column("memory, MB", "memory_mb", 1, False)
 
 
@@ -38,85 +37,89 @@ class Section(NamedTuple):
 
 SECTIONS = [
     Section("produce", "Producing",
-            "Producers that wait for each acknowledgement, then bulk: requests of 60 KiB for those "
-            "who speak Kafka's protocol, pipelines of 128 records for Redis and 256 for NATS.",
+            "In the first three loads each producer waits for the acknowledgement of each record. "
+            "Bulk loads use requests of 60 KiB for Leat and Kafka, and pipelines of 128 records "
+            "for Redis and 256 for NATS.",
             {"produce 1": "1 producer, 100 B", "produce 16": "16 producers, 100 B",
              "produce 128": "128 producers, 100 B", "produce bulk 100": "bulk, 100 B",
              "produce bulk 1024": "bulk, 1 KiB",
-             "produce deep": f"the same, {DEEP} requests under way instead of 5"},
+             "produce deep": f"bulk, 1 KiB, {DEEP} requests in flight instead of 5"},
             (RATE, P50, P99, COST)),
-    Section("end_to_end", "From producer to consumer",
-            "Records of 1 KiB at a fixed rate; their time counts from when they were due. Who "
-            "cannot follow a rate is asked once, and for no higher one. Where it is as many as "
-            "possible, the producer sets the pace, and what it gets onto the disk.",
+    Section("end_to_end", "End-to-end latency",
+            "Records of 1 KiB at a fixed rate. Latency counts from the scheduled send time. A "
+            "broker that cannot sustain a rate is measured once at it, and not at higher rates. "
+            "At the unlimited rate, throughput is bounded by the producer and the disk.",
             {f"tail {rate or 'all'} to {consumers}":
-             f"{f'{rate:,}/s' if rate else 'as many as possible'} to {consumers}"
+             f"{f'{rate:,}/s' if rate else 'unlimited'}, {consumers} "
+             f"consumer{'s' if consumers > 1 else ''}"
              for rate, consumers in TAILS},
             (Column("received MB/s", "out_mb_per_second"),
              Column("p50 ms", "late_p50_us", 1e-3, False),
              Column("p99 ms", "late_p99_us", 1e-3, False),
              Column("p99.9 ms", "late_p999_us", 1e-3, False),
-             Column("processors", "processors"))),
+             Column("broker CPU, cores", "processors"))),
     Section("end_to_end", "Ten consumers, no producer",
-            "They read the same records of 1 KiB again and again, 1 MiB at a time: all that comes "
-            "from memory.",
+            "Ten consumers repeatedly read the same records of 1 KiB from memory, in fetches of "
+            "1 MiB.",
             {f"again {megabytes}": f"{megabytes} MB" for megabytes in MEGABYTES_AGAIN},
             (BYTES, COST)),
-    Section("reads", "Catching up",
-            "Writing 2 GB of 1 KiB records on end, then reading them from the beginning: cold, "
-            "with nothing of them in the page cache, and again at once.",
-            {"write 2 GB": "writing", **{f"read {how} {size}": f"{how}, {size} MiB at a time"
+    Section("reads", "Catch-up reads",
+            "2 GB of 1 KiB records are written without a pause and then read from the beginning "
+            "twice: cold (not in the page cache) and warm (immediately afterwards).",
+            {"write 2 GB": "writing", **{f"read {how} {size}": f"{how}, {size} MiB fetches"
                                          for size in (1, 8) for how in ("cold", "warm")}},
             (BYTES, COST)),
-    Section("reads", "After kill -9",
-            "4 GB on disk, nothing in the page cache: milliseconds from the start until the broker "
-            "accepts, takes a record, gives one.",
+    Section("reads", "Restart after kill -9",
+            "4 GB on disk and an empty page cache. Times count from the start of the process.",
             {"restart": "restart"},
-            (Column("accepts", "start_ms", 1, False), Column("produces", "produce_ms", 1, False),
-             Column("reads", "read_ms", 1, False))),
+            (Column("port open, ms", "start_ms", 1, False),
+             Column("first produce, ms", "produce_ms", 1, False),
+             Column("first fetch, ms", "read_ms", 1, False))),
     Section("partitions", "Many partitions",
-            "librdkafka spreads 1 KiB records over all of them.",
+            "librdkafka writes 1 KiB records to all partitions. The first column is their number.",
             {f"partitions {n}": f"{n:,}" for n in (1, 100, 1000, 10000)},
             (RATE, COST, MEMORY)),
-    Section("partitions", "Idle connections", "8,000 that say nothing: what each needs.",
+    Section("partitions", "Idle connections", "Memory per connection, with 8,000 idle connections.",
             {"idle connections": ""}, (Column("memory, KiB", "kib_each"),)),
-    Section("neighbours", "Busy neighbours",
-            "One producer with one record of 100 B at a time, while four others fill a topic of so "
-            "many partitions as fast as they can.",
+    Section("neighbours", "Latency under background load",
+            "One producer sends one record of 100 B at a time, while four others write to a topic "
+            "at full speed. The first column is the number of partitions of that topic.",
             {f"beside {n}": f"{n:,}" for n in (1, 1000, 10000)},
-            (RATE, P50, P99, Column("longest ms", "ack_max_us", 1e-3, False),
+            (RATE, P50, P99, Column("max ms", "ack_max_us", 1e-3, False),
              Column("refused", "refused"),
-             Column("the others, records/s", "wide_per_second"))),
+             Column("background records/s", "wide_per_second"))),
     Section("replicas", "Three replicas",
-            "Three brokers on this machine hold three replicas of everything, beside one broker "
-            "alone; by `leat bench`.",
+            "Three brokers on one machine with a replication factor of 3, compared with a single "
+            "broker. Measured with `leat bench`.",
             {"replicas one": "1 record at a time, 100 B", "replicas bulk 100": "bulk, 100 B",
              "replicas bulk 1024": "bulk, 1 KiB"},
             tuple(column._replace(more_is_better=None) for column in (RATE, P50, P99, COST))),
-    Section("clients", "Kafka's own clients",
+    Section("clients", "Kafka client libraries",
             "Records of 100 B, `acks=all`, a topic of 6 partitions.",
-            {load: load for load in ("librdkafka produces", "librdkafka produces singly",
-                                     "librdkafka consumes", "Java produces", "Java consumes")},
+            {"librdkafka produces": "librdkafka producer",
+             "librdkafka produces singly": "librdkafka producer, one record at a time",
+             "librdkafka consumes": "librdkafka consumer", "Java produces": "Java producer",
+             "Java consumes": "Java consumer"},
             (RATE, COST, MEMORY)),
-    Section("produce", "Starting", "Milliseconds until it accepts, and memory then.",
+    Section("produce", "Startup", "Time until the port is open, and memory at that point.",
             {"start": "start"}, (Column("start, ms", "start_ms", 1, False), MEMORY)),
 ]
 
 HEADLINES = {
     "1 producer, one record at a time": "produce 1",
     "128 producers, one record at a time each": "produce 128",
-    "bulk of 100 B": "produce bulk 100",
-    "bulk of 1 KiB": "produce bulk 1024",
-    "catching up on 2 GB from the disk": "read cold 1",
-    "the same again, from memory": "read warm 1",
-    "librdkafka produces": "librdkafka produces",
-    "Java's client produces": "Java produces",
-    "Java's client consumes": "Java consumes",
+    "bulk produce, 100 B records": "produce bulk 100",
+    "bulk produce, 1 KiB records": "produce bulk 1024",
+    "read 2 GB from disk": "read cold 1",
+    "read 2 GB from the page cache": "read warm 1",
+    "librdkafka producer": "librdkafka produces",
+    "Java producer": "Java produces",
+    "Java consumer": "Java consumes",
 }
 
 
 def rounded(value: float) -> str:
-    """Three digits are what such a measurement knows."""
+    """To three significant digits."""
     value = float(f"{value:.3g}")
     return f"{value:,.0f}" if abs(value) >= 100 or value == int(value) else f"{value:g}"
 
@@ -167,7 +170,7 @@ def section(results: Results, which: Section) -> str:
 def turns(results: Results) -> str:
     rounds = results.rounds()
     return (f"Medians of at least {rounds} rounds." if rounds > 1 else
-            "Some loads had one turn only: their figures tell an order of magnitude.")
+            "Some benchmarks ran only once: read their figures as orders of magnitude.")
 
 
 def machine(results: Results) -> str:
@@ -182,11 +185,11 @@ def machine(results: Results) -> str:
             f"Linux {'.'.join(about['kernel'].split('.')[:2])}.")
     text += " " + turns(results)
     if limits["write_p50_us"]:
-        text += (f" In the same run the machine itself: a durable write of 4 KiB "
+        text += (f" Baselines from the same run: a durable write of 4 KiB "
                  f"{rounded(limits['write_p50_us'])} µs, a round trip over loopback "
                  f"{rounded(limits['trip_p50_us'])} µs, durable writes of 1 MiB "
                  f"{rounded(limits['disk_bytes_per_s'] / 1e6)} MB/s, one thread to ten readers "
-                 f"{rounded(limits['fan_bytes_per_s'] / 1e6)} MB/s; busy threads are held up for "
+                 f"{rounded(limits['fan_bytes_per_s'] / 1e6)} MB/s; busy threads are stalled for "
                  f"{held}{rounded(limits['held_up_max_us'] / 1e3)} ms at most.")
     return text + "\n"
 
@@ -216,7 +219,7 @@ def headlines(results: Results) -> str:
             cells.append(f"{rate} ({cost} µs)" if rate else "")
         if any(cells):
             rows.append([title, *cells])
-    return table(["records/s (processor time of a record)", *brokers], rows) + (
+    return table(["records/s (broker CPU time per record)", *brokers], rows) + (
         f"\n{turns(results)}\n")
 
 
@@ -244,5 +247,5 @@ def put(path: pathlib.Path, name: str, text: str) -> None:
 
 
 def write(results: Results) -> None:
-    put(BENCH / "README.md", "figures", page(results))
+    put(ROOT / "docs/reference/benchmarks.md", "figures", page(results))
     put(ROOT / "README.md", "compare", headlines(results))
