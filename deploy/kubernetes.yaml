@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # A cluster of three brokers, for Kubernetes 1.28 or later (racks follow zones from 1.35 on).
-# The image is yours: it needs nothing but leatd in the path (and leat, to look around).
+# Set `image` to the Leat image in your registry. See docs/deploy/kubernetes.md.
 #
 #   kubectl create secret generic leat --from-literal=cluster.secret=$(openssl rand -hex 32)
 #   kubectl apply -f deploy/kubernetes.yaml
 #   kubectl exec leat-1 -- leat cluster wait --count 3 -b leat-1.leat:9092
 #
-# The secret is made by hand: one that is kept with manifests is none. Clients start at
-# leat:9092 and are sent on to leat-N.leat.NAMESPACE.svc:9092.
+# Keep the secret out of version control. Clients bootstrap from leat:9092, and brokers
+# advertise leat-N.leat.NAMESPACE.svc:9092.
 apiVersion: v1
 kind: Service
 metadata:
@@ -23,7 +23,7 @@ spec:
     - {name: leat, port: 9092}
     - {name: http, port: 9644}
 ---
-# One broker at a time: two of three still acknowledge, one of three does not.
+# Evict one broker at a time: writes and the metadata quorum need two of three.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -40,11 +40,11 @@ metadata:
 spec:
   serviceName: leat
   replicas: 3
-  # The pod's number is the broker's, and brokers are numbered from 1.
+  # The pod's ordinal is its node.id.
   ordinals: {start: 1}
-  # None is ready before most of the controllers are up.
+  # No pod is ready before a majority of the voters is up.
   podManagementPolicy: Parallel
-  # Ready is who has caught up; some time more for what clients have to send again.
+  # Gives clients time to finish their retries before the next broker stops.
   minReadySeconds: 10
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
@@ -57,9 +57,9 @@ spec:
         prometheus.io/port: "9644"
         prometheus.io/path: /metrics
     spec:
-      # Longer than stop.timeout.ms (30s), after which it ends by itself.
+      # Must exceed stop.timeout.ms (30s), after which leatd exits by itself.
       terminationGracePeriodSeconds: 60
-      # leatd refuses LEAT_ variables that are no settings, as those of Services would be.
+      # leatd rejects LEAT_ variables that are not settings, such as LEAT_SERVICE_HOST.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
@@ -96,7 +96,7 @@ spec:
             - --cluster.secret.file=/secret/cluster.secret
             - --default.replication.factor=3
             - --min.insync.replicas=2
-            # By default half of the node's processors, which are not all ours.
+            # Without a CPU limit, the default is half of the node's processors.
             - --shards=2
             - --log.format=json
           env:
@@ -118,7 +118,7 @@ spec:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
             failureThreshold: 2
-          # Answers while the broker recovers, and fails only if a shard is stuck.
+          # Succeeds while the broker recovers, and fails only if a shard is stuck.
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 10

@@ -95,7 +95,7 @@ class Installation(SystemTest):
 
     def test_everything_lies_where_units_and_pages_look_for_it(self):
         self.install()
-        page = (ROOT / "deploy/README.md").read_text()
+        page = (ROOT / "docs/deploy/systemd.md").read_text()
         unit, = self.root.glob("**/systemd/system/leatd.service")
         words = re.search("^ExecStart=(.*)$", unit.read_text(), re.M).group(1).split()
         at = words.index("--config") + 1
