@@ -14,7 +14,7 @@ sys.path.insert(0, str(PROTO / "kafka"))
 import schema  # noqa: E402
 
 STATUS = re.compile(r'^STATUS\((\w+), (-?\d+), (\w+),\s*"((?:[^"\\]|\\.)*)"\)', re.M)
-API = re.compile(r"^API\((\w+), (\d+), (\w+)\)", re.M)
+API = re.compile(r"^API\((\w+), (\d+), (\w+)[,)]", re.M)
 HANDLER = re.compile(r"^KAFKA_ROW\(\w+, (\w+)\)", re.M)
 
 
@@ -50,21 +50,18 @@ def kafka():
 
 
 def served():
-    """What is both described and handled, a row for each family."""
+    """The requests that are both described and handled."""
     handled = HANDLER.findall((PROTO.parent / "broker/core/kafka/handlers.def").read_text())
-    families = {}
+    yield "| key | API | versions | area |\n|---|---|---|---|\n"
     for api in schema.read()[0]:
         if api.stem in handled and not api.refused:
-            families.setdefault(api.family, []).append(f"{api.name} {span(*api.serve)}")
-    yield "| | requests and their versions |\n|---|---|\n"
-    for family, requests in families.items():
-        yield f"| {family} | {', '.join(requests)} |\n"
+            yield f"| {api.key} | {api.name} | {span(*api.serve)} | {api.family} |\n"
 
 
 PAGES = {
     "PROTOCOL.md": {"statuses": statuses, "apis": apis},
     "kafka/README.md": {"kafka": kafka},
-    "../README.md": {"kafka": served},
+    "../docs/reference/kafka-apis.md": {"kafka": served},
 }
 
 

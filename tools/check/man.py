@@ -3,6 +3,9 @@
 import pathlib
 import re
 
+import settings
+from c_source import arguments, code, value
+
 BROKER = r""".SH NAME
 leatd \- message broker with replicated logs
 .SH SYNOPSIS
@@ -13,54 +16,58 @@ leatd \- message broker with replicated logs
 .B leatd \-\-dev
 .SH DESCRIPTION
 .B leatd
-keeps topics in a directory and serves them to clients of its own protocol and of Kafka's, on one
-port.
-Alone it is a whole cluster;
+stores topics in a data directory and serves them on one port, over both the Kafka protocol and
+Leat's native protocol.
+A single broker is a complete cluster.
 .B leat cluster format
-writes the settings of one with several brokers.
+writes the configuration of a cluster with several brokers.
 .PP
-Any setting of
+Every setting of
 .BR leatd.conf (5)
-can be given as a flag as well.
+can also be given as a flag or an environment variable.
 .SH OPTIONS
 @OPTIONS@
 .SH SIGNALS
 .TP
 .BR SIGTERM ", " SIGINT
-hand leadership over and stop. After
+Transfer leadership to other brokers and stop. After
 .B stop.timeout.ms
-the broker ends at once, and replays its journals at the next start.
+or a second signal the broker exits at once, and replays its journals at the next start.
 .TP
 .B SIGHUP
-read the files with certificates, keys and secrets again, as
+Reload certificates, keys and secrets, and reopen
+.BR audit.log.file .
+The configuration file is not read again.
 .B systemctl reload
-does.
+sends this signal.
 .SH EXIT STATUS
 .TP
 .B 0
-after a stop
+Stopped cleanly.
 .TP
 .B 1
-it cannot start, or its disk fails
+The broker could not start or continue, for example because its disk failed.
 .TP
 .B 2
-wrong command line or configuration
+Invalid command line or configuration.
 .TP
 .B 3
-it had to stop before everything was closed
+The stop was cut short by
+.B stop.timeout.ms
+or a second signal.
 .SH FILES
 .TP
 .I /etc/leatd/leatd.conf
-settings of the unit
-.B leatd.service
+Configuration of
+.BR leatd.service .
 .TP
 .I /etc/leatd/NAME.conf
-settings of
+Configuration of
 .BR leatd@NAME.service ,
-for several brokers on one machine
+for several brokers on one machine.
 .TP
 .IR /var/lib/leatd ", " /var/lib/leatd/NAME
-what they keep
+Data directories of these services.
 .SH SEE ALSO
 .BR leat (1),
 .BR leatd.conf (5)
@@ -69,41 +76,41 @@ what they keep
 SETTINGS = r""".SH NAME
 leatd.conf \- settings of the message broker leatd
 .SH DESCRIPTION
-The file has a line
+The file has one
 .I name = value
-for each setting. None needs to be set.
+per line. All settings are optional.
 .B #
-begins a comment, at the start of a line or behind a blank; a value that needs one, or blanks
-around it, stands in quotes.
+starts a comment at the start of a line or after a space. Quote a value that contains such a #, or
+that begins or ends with a space.
 .PP
-A setting is looked for on the command line of
-.BR leatd (8),
-in the environment
-.RB ( LEAT_
-and the name in capitals, with an underscore for each dot), in this file, and has a default
-otherwise.
+The command line of
+.BR leatd (8)
+overrides the environment, which overrides this file. The name of an environment variable is
+.B LEAT_
+and the setting's name in upper case, with an underscore for each dot.
 .PP
-Bytes are written with K, M, G or T (powers of 1024), durations with ms, s, m, h, d or w, several
-of them in a row if need be (1h30m), or
-.BR max ;
-plain numbers are bytes and milliseconds.
+Sizes take the suffixes K, M, G and T (powers of 1024). Durations take ms, s, m, h, d and w, also
+combined (1h30m), or
+.BR max .
+Plain numbers are bytes and milliseconds.
 .PP
 .B leatd \-\-check \-\-config
 .I FILE \-\-data DIR
-refuses what a start would refuse, with the same exit status: 2 for a wrong setting, 1 for a
-certificate, secret, host or data directory that does not fit this machine. It does not test
-whether ports are free, and reads only the identity of the data directory, so the broker may be
-running. A repeated key (the last line counts) and a
+validates the configuration and exits with the status that a start would have: 2 for an invalid
+setting, 1 for a certificate, secret, host or data directory that cannot be used on this machine.
+It does not test whether ports are free and reads only the identity of the data directory, so it is
+safe while the broker runs. It warns about a repeated key (the last line wins) and about a
 .B ;
 or
 .B //
-comment behind a value (it is part of the value) get a warning.
-.SH SETTINGS OF THE BROKER
-Those marked * can also be changed while it runs, with
+comment after a value (it becomes part of the value).
+.SH BROKER SETTINGS
+Settings marked * can also be changed while the broker runs, with
 .BR "leat config set" .
+Such a change overrides all other sources.
 @CONFIG@
-.SH SETTINGS OF TOPICS
-They hold for topics on which they are not set.
+.SH TOPIC DEFAULTS
+These apply to topics that have no value of their own.
 @TOPIC@
 .SH SEE ALSO
 .BR leatd (8),
@@ -120,39 +127,30 @@ def entry(name: str, text: str) -> str:
     return f".TP\n.B {escaped(name)}\n{escaped(text)}"
 
 
-def setting(name: str, where: str, fallback: str, text: str) -> str:
-    """`where` is what the Markdown page says of the range."""
-    where = where.replace("`", "").replace(" \\|", ",")
-    known = "; ".join(part for part in (where, fallback and f"default {fallback}") if part)
-    return entry(name, text) + (f"\n.br\n({escaped(known)})" if known else "")
+def setting(s: settings.Setting) -> str:
+    parts = (s.values.replace("`", ""), s.default and f"default {s.default}")
+    known = "; ".join(part for part in parts if part)
+    return entry(s.name + "*" * s.dynamic, s.text) + (f"\n.br\n({escaped(known)})" if known else "")
 
 
 def options(root: pathlib.Path) -> str:
-    """The flags of leatd that are no settings, from its own table."""
-    source = (root / "broker/io/options.c").read_text()
-    table = source[source.index("flags[FLAG_COUNT] = {"):]
-    rows = re.findall(r'\{"([\w-]+)",\s*(?:NULL|"([^"]*)"),\s*"([^"]*)"\}',
-                      table[:table.index("};")])
-    return "\n".join(entry(f"--{name} {argument}".rstrip(), text)
-                     for name, argument, text in rows)
+    """The flags of leatd that are not settings, from its own table."""
+    source = code(root / "broker/io/options.c")
+    flags = (map(value, arguments(source, row.end()))
+             for row in re.finditer(r"\[FLAG_(?!COUNT)\w+\] =\s*\{", source))
+    return "\n".join(entry(f"--{name}" if argument == "NULL" else f"--{name} {argument}", text)
+                     for name, argument, text in flags)
 
 
-# As docs.py reads them: name, type, range, default, whether it is dynamic (brokers only), text.
-Config = list[tuple[str, str, str, str, bool, str]]
-Topic = list[tuple[str, str, str, str, str]]
-
-
-def pages(root: pathlib.Path, config: Config, topic: Topic) -> dict[str, str]:
+def pages(root: pathlib.Path) -> dict[str, str]:
     version = re.search(r"^  version: '(.*)'", (root / "meson.build").read_text(), re.M)
     assert version
 
     def head(name: str, section: int) -> str:
-        return (f'.\\" Written by tools/check/docs.py.\n'
+        return (f'.\\" Generated by tools/check/docs.py.\n'
                 f'.TH {name} {section} "" "leat {version.group(1)}" "Leat"\n')
-    broker = "\n".join(setting(name + "*" * dynamic, where, fallback, text)
-                       for name, _, where, fallback, dynamic, text in config)
-    topics = "\n".join(setting(name, where, fallback, text)
-                       for name, _, where, fallback, text in topic)
+    broker = "\n".join(map(setting, settings.broker(root)))
+    topics = "\n".join(map(setting, settings.topic(root)))
     return {"deploy/man/leatd.8": head("LEATD", 8) + BROKER.replace("@OPTIONS@", options(root)),
             "deploy/man/leatd.conf.5": head("LEATD.CONF", 5)
             + SETTINGS.replace("@CONFIG@", broker).replace("@TOPIC@", topics)}

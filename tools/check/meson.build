@@ -16,6 +16,11 @@ test('tools/check/thresholds.py', python, args: [files('thresholds.py'), meson.p
 test('tools/check/tree.py', python, args: [files('tree.py'), meson.project_source_root()], suite: 'check', timeout: 240)
 test('tools/check/words.py', python, args: [files('words.py'), meson.project_source_root()], suite: 'check', timeout: 240)
 
+if not meson.is_cross_build()
+  test('tools/check/cli_page.py', python, args: [files('cli_page.py'), leat_tool, meson.project_source_root()],
+       depends: leat_tool, suite: 'check', timeout: 240)
+endif
+
 # Sanitizers add symbols of their own.
 if get_option('b_sanitize') == 'none'
   test('tools/check/symbols.py', python, args: [files('symbols.py'), proto_lib, auth_lib, auth_broker_lib, storage_lib, broker_core_lib],
