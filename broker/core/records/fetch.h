@@ -26,14 +26,15 @@ struct fetch_part {
     struct uuid topic_id;
     int32_t partition;
     int64_t offset;
-    int32_t leader_epoch; /* that the asker knows; 0: unknown */
-    int32_t last_epoch;   /* of the record before `offset`; 0 (a replica: -1): unknown */
-    int64_t durable;      /* a replica: what it has on disk */
-    bool counted;         /* a replica: its leader has taken note of it */
-    bool is_unsettled;    /* `status` is no reason to answer before the deadline */
-    bool got_bad_batch;   /* a replica: at `offset`, and the log was not told yet */
-    bool is_throttled;    /* a replica: gets no records in this round (send_throttle.h) */
-    int64_t send_rate;    /* a replica: at which its bytes are charged; 0: not at all */
+    int32_t leader_epoch;  /* that the asker knows; 0: unknown */
+    int32_t last_epoch;    /* of the record before `offset`; 0 (a replica: -1): unknown */
+    int64_t durable;       /* a replica: what it has on disk */
+    bool counted;          /* a replica: its leader has taken note of it */
+    bool is_unsettled;     /* `status` is no reason to answer before the deadline */
+    bool doubts_producers; /* a replica: see ReplicaFetchPartition */
+    bool got_bad_batch;    /* a replica: at `offset`, and the log was not told yet */
+    bool is_throttled; /* a replica: gets no records in this round (send_throttle.h) */
+    int64_t send_rate; /* a replica: at which its bytes are charged; 0: not at all */
     size_t bytes_max;
     struct fetch_group *group; /* NULL: refused at the door, `status` says why */
     struct watcher watcher;

@@ -114,8 +114,8 @@ static bool fetch_replica_has_followed(const struct node *n, const struct fetch 
         ip->unclean_epoch == 0 ||
         (ip->start_epoch >= ip->unclean_epoch && part->offset <= ip->start);
 
-    return image_has(ip->in_sync, ip->in_sync_count, f->node_id) ||
-           (image_has(ip->eligible, ip->eligible_count, f->node_id) && has_one_history) ||
+    return leader_has_in_sync(p->leader, f->node_id) ||
+           (leader_has_eligible(p->leader, ip, f->node_id) && has_one_history) ||
            leader_replica_end(p->leader, f->node_id) >= part->offset;
 }
 
@@ -137,11 +137,17 @@ static bool fetch_may_diverge_before_start(const struct node *n, const struct fe
                                            struct fetch_part *part,
                                            const struct partition *p)
 {
+    const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
     int32_t epoch;
     int64_t end;
 
-    if (p->machine != NULL || part->last_epoch < 0)
+    if (p->machine != NULL)
         return fetch_diverges_from_snapshot(part, p);
+    /* An empty log has trimmed committed records only. */
+    if (part->last_epoch < 0)
+        return part->doubts_producers &&
+               topic->partitions[p->number].unclean_epoch != 0 &&
+               !fetch_replica_has_followed(n, f, part, p);
     log_end_for_epoch(p->log, part->last_epoch, &epoch, &end);
     return epoch != part->last_epoch && !fetch_replica_has_followed(n, f, part, p);
 }

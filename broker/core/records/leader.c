@@ -233,6 +233,18 @@ int64_t leader_shared_end(const struct leader *l)
     return end;
 }
 
+bool leader_has_in_sync(const struct leader *l, int32_t node_id)
+{
+    return is_in_sync(l, node_id);
+}
+
+bool leader_has_eligible(const struct leader *l, const struct image_partition *record,
+                         int32_t node_id)
+{
+    return record->partition_epoch == l->partition_epoch &&
+           image_has(record->eligible, record->eligible_count, node_id);
+}
+
 int64_t leader_replica_end(const struct leader *l, int32_t node_id)
 {
     for (size_t i = 0; i < l->replica_count; i++)

@@ -397,6 +397,7 @@ void partition_reset(struct partition *p, struct store *store, int64_t offset,
                      struct producers *producers)
 {
     CHECK(p->machine == NULL);
+    p->reset_epoch = p->leader_epoch;
     take_log(p, store_log_restart(store, p->log, offset, -1, producers), offset);
 }
 

@@ -113,6 +113,7 @@ struct partition {
     int32_t min_in_sync;
     bool recovering;        /* it was led uncleanly, and since then this log was not yet
                              * found to be its leader's: what was committed may be cut */
+    int32_t reset_epoch;    /* the leader epoch under which the log last began anew */
     int32_t conflict_epoch; /* > 0: that epoch's leader lacks what is committed here */
     int64_t high_watermark; /* never above log_durable; by what this replica knows */
     int64_t told_watermark; /* follower: by its leader, perhaps above what is durable */

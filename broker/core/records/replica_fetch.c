@@ -27,6 +27,7 @@ static bool plan(struct node *n, struct fetch *f, const Leat__ReplicaFetchReques
         part->offset = in->offset;
         part->durable = in->durable;
         part->got_bad_batch = in->got_bad_batch;
+        part->doubts_producers = in->doubts_producers;
         part->leader_epoch = in->leader_epoch;
         part->last_epoch = in->last_epoch;
         part->bytes_max = in->max_bytes;

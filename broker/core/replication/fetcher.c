@@ -308,6 +308,8 @@ static void name_part(struct following *g, const struct config *c,
     out->durable = PLANT(2) ? log_end(p->log) : log_durable(p->log);
     out->log_start = log_start(p->log);
     out->max_bytes = (uint32_t)config_number(c, CONFIG_REPLICA_FETCH_BYTES);
+    out->doubts_producers =
+        out->last_epoch < 0 && out->offset > 0 && p->reset_epoch != p->leader_epoch;
     out->got_bad_batch = g->got_bad_batch;
     g->got_bad_batch = false;
     g->in_fetch = true;

@@ -125,15 +125,32 @@ START_TEST(what_a_move_brings_is_not_waited_for)
 }
 END_TEST
 
-static void produce_idempotently(int32_t node_id)
+static void send_idempotently(int32_t node_id, int32_t timeout_ms)
 {
     const struct ask_batch batch = {.records = 3, .bytes = 8, .producer = 7};
 
-    ask_produce(
-        fleet_wire(f, node_id),
-        &(struct ask_produce){
-            .topic = "t", .acks = -1, .timeout_ms = 500, .batches = &batch, .count = 1});
+    ask_produce(fleet_wire(f, node_id), &(struct ask_produce){.topic = "t",
+                                                              .acks = -1,
+                                                              .timeout_ms = timeout_ms,
+                                                              .batches = &batch,
+                                                              .count = 1});
+    fleet_pass_ms(f, timeout_ms + 50);
+}
+
+static void wait_for_log(int32_t node_id, const char *log)
+{
+    for (int i = 0; i < 600 && strcmp(fleet_log(f, node_id, "t"), log) != 0; i++)
+        fleet_pass_ms(f, 100);
+    ck_assert_str_eq(fleet_log(f, node_id, "t"), log);
+}
+
+static void assert_broker_2_stores_the_retry(void)
+{
+    fleet_elect(f, "t", false);
     fleet_pass_ms(f, 600);
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader 2"));
+    send_idempotently(2, 500);
+    ck_assert_str_eq(fleet_log(f, 2, "t"), "3..6/6");
 }
 
 /* Broker 2 has a batch that was never committed, and its log ends where its leader's
@@ -142,7 +159,7 @@ START_TEST(a_diverged_log_that_ends_at_the_leaders_start_is_replaced)
 {
     fleet_cut(f, 2, 3);
     fleet_cut(f, 2, 4);
-    produce_idempotently(2);
+    send_idempotently(2, 500);
     ck_assert_str_eq(fleet_log(f, 2, "t"), "0..0/3");
     fleet_cut(f, 2, 1);
     fleet_pass_ms(f, 4000);
@@ -153,11 +170,72 @@ START_TEST(a_diverged_log_that_ends_at_the_leaders_start_is_replaced)
     fleet_pass_ms(f, 600);
     fleet_heal(f);
     fleet_pass_ms(f, 4000);
+    assert_broker_2_stores_the_retry();
+}
+END_TEST
+
+/* From its first change of the in-sync set on, broker 3 gets no metadata. */
+static enum status hold_metadata_of_3(int32_t caller, int32_t callee, ProtobufCMessage *m)
+{
+    static bool lags;
+
+    lags |= caller == 3 && m->descriptor == &leat__alter_partitions_request__descriptor;
+    return lags && caller == 3 &&
+                   (m->descriptor == &leat__quorum_fetch_request__descriptor ||
+                    m->descriptor == &leat__quorum_fetch_response__descriptor)
+               ? STATUS_TIMED_OUT
+               : STATUS_OK;
+}
+
+START_TEST(it_is_replaced_while_the_leaders_metadata_still_has_it_in_sync)
+{
+    ask_set(fleet_wire(f, 1), "replica.lag.time.max.ms", "1000");
+    fleet_pass_ms(f, 200);
+    fleet_move(f, "t", (const int32_t[]){3, 2, 4}, 3);
+    fleet_pass_ms(f, 200);
+    fleet_cut(f, 2, 3);
+    fleet_cut(f, 2, 4);
+    send_idempotently(2, 50);
     fleet_elect(f, "t", false);
+    fleet_pass_ms(f, 100);
+    fleet_filter_calls(f, hold_metadata_of_3);
+    fleet_produce(f, 3, "t", 3);
+    wait_for_log(3, "0..3/3");
+    log_trim(fleet_partition(f, 3, "t")->log, 3); /* as retention does */
+    fleet_heal(f);
+    wait_for_log(2, "3..3/3");
+    fleet_filter_calls(f, NULL);
+    fleet_pass_ms(f, 6000);
+    fleet_move(f, "t", (const int32_t[]){2, 3, 4}, 3);
     fleet_pass_ms(f, 600);
-    ck_assert_str_eq(fleet_tell(f, "t"), "leader 2 epoch 5 in-sync 2,3,4");
-    produce_idempotently(2);
-    ck_assert_str_eq(fleet_log(f, 2, "t"), "3..6/6");
+    assert_broker_2_stores_the_retry();
+}
+END_TEST
+
+/* After a restart an emptied log no longer knows the epoch of its last record. */
+START_TEST(an_emptied_log_of_a_lost_history_is_replaced)
+{
+    fleet_cut(f, 2, 3);
+    fleet_cut(f, 2, 4);
+    send_idempotently(2, 500);
+    wait_for_log(2, "0..3/3");
+    fleet_cut(f, 2, 1);
+    fleet_pass_ms(f, 4000);
+    fleet_elect(f, "t", true);
+    fleet_pass_ms(f, 2000);
+    fleet_produce(f, 3, "t", 3);
+    fleet_pass_ms(f, 600);
+    ask_trim(fleet_wire(f, 3), "t", 0, 3);
+    fleet_pass_ms(f, 600);
+    fleet_heal(f);
+    fleet_cut(f, 2, 3);
+    fleet_cut(f, 2, 4);
+    wait_for_log(2, "3..3/3");
+    fleet_stop(f, 2);
+    fleet_start(f, 2);
+    fleet_heal(f);
+    fleet_pass_ms(f, 6000);
+    assert_broker_2_stores_the_retry();
 }
 END_TEST
 
@@ -170,4 +248,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_follower_counts_what_it_does_not_have_yet);
     tcase_add_test(tc, what_a_move_brings_is_not_waited_for);
     tcase_add_test(tc, a_diverged_log_that_ends_at_the_leaders_start_is_replaced);
+    tcase_add_test(tc, it_is_replaced_while_the_leaders_metadata_still_has_it_in_sync);
+    tcase_add_test(tc, an_emptied_log_of_a_lost_history_is_replaced);
 }
