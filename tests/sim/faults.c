@@ -413,6 +413,13 @@ static void on_lost(void *ctx, const struct log_id *id)
     oracle_torn(x->trouble->oracle, x->broker, id);
 }
 
+static void fault_on_tail_ruined(void *ctx, const struct log_id *id)
+{
+    const struct tearing *x = ctx;
+
+    oracle_tail_ruined(x->trouble->oracle, x->broker, id);
+}
+
 /* The older data in a ruined sector is damaged like any other, or lost like a torn end.
  */
 static bool fault_scorch(struct trouble *t, const struct fault *f)
@@ -431,7 +438,7 @@ static bool fault_scorch(struct trouble *t, const struct fault *f)
         return false;
     if (t->world->faults)
         printf("%*s%s\n", 33, "", simdisk_ruined(b->disk));
-    rot_each_ruined_tail(b, on_lost, &(struct tearing){t, b});
+    rot_each_ruined_tail(b, fault_on_tail_ruined, &(struct tearing){t, b});
     t->spent = b->rotten = b->was_damaged = true;
     return true;
 }

@@ -7,6 +7,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "storage/segment/paths.h"
+#include "storage/store/log_inner.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -429,6 +430,8 @@ static void watch(struct oracle *o, struct sim_partition *p, struct sim_broker *
     /* Only leaders promise; a log may go and come anew before the turn is over. */
     if (o->amid && (role != ROLE_LEADER || r->life != b->lives))
         return;
+    if (r->life == b->lives)
+        r->noted = log->placed > 0 ? log->flushed : log_durable(log);
     if (r->life == b->lives && r->reading == NULL && r->compared >= r->watermark &&
         log_start(log) == r->start && log_end(log) == r->end &&
         log_durable(log) == r->durable && watermark == r->watermark && role == r->role &&
@@ -440,8 +443,9 @@ static void watch(struct oracle *o, struct sim_partition *p, struct sim_broker *
             o, "S6", "%s: broker %d's watermark goes from %" PRId64 " back to %" PRId64,
             oracle_name(p), b->number + 1, r->watermark, watermark);
     /* A broker that starts from a metadata snapshot opens a removed topic's log anew. */
-    if (r->life != 0 && r->life != b->lives && log_end(log) < r->durable && !r->torn &&
-        !p->removed && must_hold(p, sim_id(b->number)))
+    if (r->life != 0 && r->life != b->lives &&
+        log_end(log) < (r->torn ? r->noted : r->durable) && !p->removed &&
+        must_hold(p, sim_id(b->number)))
         oracle_violation(o, "S1",
                          "%s: broker %d comes back with %" PRId64
                          " records, but had %" PRId64 " on disk",

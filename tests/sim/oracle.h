@@ -33,6 +33,9 @@ void oracle_voted(struct oracle *o, struct sim_broker *b, const struct request *
 void oracle_wiped(struct oracle *o, struct sim_broker *b);
 /* Its disk damages the newest records of a log. */
 void oracle_torn(struct oracle *o, struct sim_broker *b, const struct log_id *id);
+/* A sector of the log's newest segment is ruined: it may lose what no durable note has.
+ */
+void oracle_tail_ruined(struct oracle *o, struct sim_broker *b, const struct log_id *id);
 
 /* A client was told that its batch is stored; with `all`, on all in-sync replicas. */
 void oracle_acked(struct oracle *o, struct uuid topic, int32_t partition, int64_t base,

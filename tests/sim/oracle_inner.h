@@ -23,6 +23,8 @@ enum { EPOCHS_MAX = 4096, REPLICAS_MAX = 8, LOSSES_MAX = 64 };
 struct replica {
     struct history log;
     int64_t start, durable, end, watermark;
+    int64_t
+        noted; /* what is durable beyond this, recovery finds by reading the segment */
     int64_t skipped_to; /* not read before this: oracle_readable_start */
     int64_t compared;   /* with the committed history, up to here */
     int64_t judged;     /* as a leader's: it was on all disks that count, up to here */

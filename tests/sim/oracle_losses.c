@@ -121,10 +121,26 @@ bool is_excused(const struct replica *r)
     return r->wiped || r->torn;
 }
 
-void oracle_torn(struct oracle *o, struct sim_broker *b, const struct log_id *id)
+static struct replica *oracle_replica(struct oracle *o, const struct sim_broker *b,
+                                      const struct log_id *id)
 {
     struct uuid topic;
 
     memcpy(topic.id, id->topic, sizeof topic.id);
-    oracle_partition(o, topic, id->partition)->replicas[b->number].torn = true;
+    return &oracle_partition(o, topic, id->partition)->replicas[b->number];
+}
+
+void oracle_torn(struct oracle *o, struct sim_broker *b, const struct log_id *id)
+{
+    struct replica *r = oracle_replica(o, b, id);
+
+    r->torn = true;
+    r->noted = 0;
+}
+
+void oracle_tail_ruined(struct oracle *o, struct sim_broker *b, const struct log_id *id)
+{
+    struct replica *r = oracle_replica(o, b, id);
+
+    r->torn |= r->noted < r->durable;
 }
