@@ -73,6 +73,22 @@ class Promises(SystemTest):
         self.leat(broker, "produce", "t", input="c\nd\n")
         assert_reset(("--to", "1"), 1, 1)
         assert_reset(("--shift", "1"), 2, 1)
+        # As after an unclean election: offset 4 of an epoch that ends at 2 in this log.
+        with Peer(broker, greet=False) as peer:
+            peer.send(kafka_frame(OFFSET_COMMIT, 6, text("g") + struct.pack(">i", -1) + text("")
+                                  + struct.pack(">i", 1) + text("t")
+                                  + struct.pack(">iiqi", 1, 0, 4, 1) + text("")))
+            self.assertEqual(peer.kafka_answer()[-2:], b"\0\0")
+        assert_reset(("--shift", "-1"), 3, 1)
+
+    def test_a_shift_without_a_commit_says_so_and_saves_no_undo_file(self):
+        broker = self.broker()
+        self.leat(broker, "topic", "create", "t", "-p", "1")
+        done = broker.leat("group", "reset", "g", "-t", "t", "--shift", "3", "-y",
+                           cwd=self.directory)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("no committed offset", done.stdout)
+        self.assertNotIn("undo", done.stderr)
 
     def test_a_commit_of_earliest_holds_in_a_trimmed_log(self):
         broker = self.broker()

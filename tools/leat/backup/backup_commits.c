@@ -18,11 +18,12 @@ static void commit_lower(struct backup *b, const struct backup_call *call)
     struct backup_commit *c = call->spec.owner;
     const struct source_topic *t = map_get(&b->by_name, bytes_of(call->spec.topic));
     const Leat__ListOffsetsResult *r = backup_call_offsets_row(call);
-    const int64_t intact = r->leader_epoch == c->source_epoch && r->offset > r->log_start
-                               ? r->offset
-                               : r->log_start;
+    const int64_t first = t->topic.partitions[c->partition].range.start;
+    const int64_t start = r->log_start > first ? r->log_start : first;
+    const int64_t intact =
+        r->leader_epoch == c->source_epoch && r->offset > start ? r->offset : start;
 
-    if (c->offset <= intact || intact < 0)
+    if (c->offset <= intact || r->log_start < 0)
         return;
     /* The epoch alone proves no loss: some clients keep committing an old one. */
     if (c->source_epoch >= t->partitions[c->partition].unclean_epoch) {

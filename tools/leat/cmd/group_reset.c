@@ -123,7 +123,9 @@ static int print_rows(struct invocation *i, const leat_reply *reply, bool only_f
             table_absent(t);
         } else {
             table_absent(t);
-            table_text(t, leat_code_text(row->code));
+            table_text(t, row->code == LEAT_E_OFFSET_OUT_OF_RANGE && row->before < 0
+                              ? "no committed offset to shift from"
+                              : leat_code_text(row->code));
             code = EXIT_REFUSED;
         }
     }
@@ -167,11 +169,22 @@ static int reset_make_plan(struct invocation *i, struct reset *r, leat_reply **p
     return code == EXIT_DONE ? ask_broker(i, r, true, plan) : code;
 }
 
+static bool reset_plan_changes_something(const leat_reply *plan)
+{
+    const leat_group_offset_row *row;
+
+    for (size_t at = 0; (row = leat_reply_group_offset(plan, at)) != NULL; at++)
+        if (row->code == LEAT_OK)
+            return true;
+    return false;
+}
+
 static int carry_out(struct invocation *i, const struct reset *r, const leat_reply *plan)
 {
     leat_reply *reply;
     char path[320];
-    const bool saved = offsets_file_save(i->arguments[0], plan, path);
+    const bool saved = reset_plan_changes_something(plan) &&
+                       offsets_file_save(i->arguments[0], plan, path);
     int code = ask_broker(i, r, false, &reply);
 
     if (code != EXIT_DONE)

@@ -18,9 +18,10 @@ struct reset_row {
     struct topic_partition at;
     char *topic;
     enum status status;
-    int64_t before; /* -1: nothing was committed */
-    int64_t after;  /* -1: nothing shall be */
-    int32_t epoch;  /* of the record before `after`; 0: not known */
+    int64_t before;       /* -1: nothing was committed */
+    int64_t after;        /* -1: nothing shall be */
+    int32_t epoch;        /* of the record before `after`; 0: not known */
+    int32_t before_epoch; /* that was committed with `before`; <= 0: none */
     /* Explicit only, and only until the records are made: the request's. */
     const Leat__OffsetPartition *explicit;
 };
@@ -64,8 +65,10 @@ static bool add_row(struct reset *reset, char *name, enum status found,
     row->at.topic = t->id;
     if (g != NULL)
         o = group_offset(g, &row->at);
-    if (o != NULL)
+    if (o != NULL) {
         row->before = o->offset;
+        row->before_epoch = o->leader_epoch;
+    }
     return true;
 }
 
@@ -211,6 +214,11 @@ static void decide_row(const struct reset *reset, struct reset_row *row,
         break;
     }
     row->epoch = row->after == q->offset ? q->previous_epoch : 0;
+    /* The group may stand in records that were lost: only the old epoch shows that. */
+    if (reset->target == LEAT__GROUP_RESET_REQUEST__TARGET__SHIFT &&
+        row->after <= row->before && row->before_epoch > 0 &&
+        row->before_epoch < row->epoch)
+        row->epoch = row->before_epoch;
 }
 
 /* ---- answering -------------------------------------------------------------------- */
