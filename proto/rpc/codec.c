@@ -6,9 +6,14 @@
 #include <string.h>
 
 static const struct rpc_api_row rows[] = {
-#define API(name, number, stem)                          \
-    {number, #stem, &leat__##stem##_request__descriptor, \
-     &leat__##stem##_response__descriptor},
+#define API(name, number, stem, senders, route, handler, metadata, quota, ...) \
+    {number,                                                                   \
+     #stem,                                                                    \
+     &leat__##stem##_request__descriptor,                                      \
+     &leat__##stem##_response__descriptor,                                     \
+     RPC_FROM_##senders,                                                       \
+     RPC_WAIT_##metadata,                                                      \
+     RPC_QUOTA_##quota},
 #include "proto/rpc/api.def"
 #undef API
 };

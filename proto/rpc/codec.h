@@ -14,16 +14,24 @@
 /* What can be asked; the numbers are the wire's and are never reused. The table behind
  * them is api.def. */
 enum rpc_api {
-#define API(name, number, stem) RPC_##name = (number),
+#define API(name, number, ...) RPC_##name = (number),
 #include "proto/rpc/api.def"
 #undef API
 };
+
+/* The columns of api.def that are not the broker's alone. */
+enum rpc_senders { RPC_FROM_CLIENTS, RPC_FROM_BROKERS };
+enum rpc_wait { RPC_WAIT_NEVER, RPC_WAIT_JOINED, RPC_WAIT_APPLIED };
+enum rpc_quota { RPC_QUOTA_NONE, RPC_QUOTA_PRODUCE, RPC_QUOTA_FETCH, RPC_QUOTA_MUTATION };
 
 struct rpc_api_row {
     uint16_t api;
     const char *name; /* "produce" */
     const ProtobufCMessageDescriptor *request;
     const ProtobufCMessageDescriptor *response;
+    enum rpc_senders senders;
+    enum rpc_wait metadata;
+    enum rpc_quota quota;
 };
 
 /* NULL for numbers that are not in the table. */

@@ -51,7 +51,7 @@ def camel(stem: str) -> str:
 
 
 STEMS = {int(number): stem for number, stem in re.findall(
-    r"^API\(\w+, (\d+), (\w+)\)", (RPC / "api.def").read_text(encoding="utf-8"), re.M)}
+    r"^API\(\w+, (\d+), (\w+),", (RPC / "api.def").read_text(encoding="utf-8"), re.M)}
 APIS = [Api("native", camel(stem), number, 0, SHAPES[camel(stem) + "Request"])
         for number, stem in STEMS.items() if number < FIRST_OF_BROKERS]
 PEER_APIS = [Api("peer", camel(stem), number, 0, SHAPES[camel(stem) + "Request"])

@@ -12,6 +12,7 @@ void handle_hello(struct node *n, struct request *r)
     static const struct topic_config unset;
     const Leat__HelloRequest *q = REQUEST_AS(Leat__HelloRequest, r);
     Leat__HelloResponse *a = ANSWER_NEW(Leat__HelloResponse, leat__hello_response, r);
+    const struct rpc_api_row *row;
     size_t count = 0;
 
     if (strlen(q->client_id) > CLIENT_ID_MAX) {
@@ -19,7 +20,7 @@ void handle_hello(struct node *n, struct request *r)
                        CLIENT_ID_MAX);
         return;
     }
-    while (rpc_api_at(count) != NULL && rpc_api_at(count)->api < RPC_PEER_PROOF)
+    while (rpc_api_at(count) != NULL)
         count++;
     if (a != NULL)
         a->apis = request_alloc(r, count * sizeof *a->apis);
@@ -27,8 +28,9 @@ void handle_hello(struct node *n, struct request *r)
         request_refuse_memory(r);
         return;
     }
-    for (; a->n_apis < count; a->n_apis++)
-        a->apis[a->n_apis] = rpc_api_at(a->n_apis)->api;
+    for (size_t i = 0; (row = rpc_api_at(i)) != NULL; i++)
+        if (row->senders == RPC_FROM_CLIENTS)
+            a->apis[a->n_apis++] = row->api;
     a->node_id = n->o.node_id;
     a->software_version = answer_constant(LEAT_VERSION);
     a->frame_bytes_max = (uint32_t)config_number(n->o.config, CONFIG_FRAME_BYTES_MAX);

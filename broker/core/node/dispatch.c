@@ -37,13 +37,7 @@ static void handle_quorum(struct node *n, struct request *r)
     quorum_request(n->quorum, r, n->now);
 }
 
-enum where {
-    HERE,       /* where it arrived */
-    FIRST,      /* on shard 0, to which it travels as a whole */
-    CONTROLLER, /* there, if this broker is the active controller; else it goes on to that
-                 */
-    ANYWHERE,   /* CONTROLLER, but served from shard 0's metadata when there is none */
-};
+enum where { HERE, FIRST, CONTROLLER, ANYWHERE }; /* see api.def */
 
 struct route {
     void (*run)(struct node *n, struct request *r);
@@ -51,61 +45,10 @@ struct route {
 };
 
 static const struct route routes[METRIC_API_MAX] = {
-    [RPC_HELLO] = {handle_hello, HERE},
-    [RPC_METADATA] = {handle_metadata, HERE},
-    [RPC_PRODUCE] = {handle_produce, HERE},
-    [RPC_FETCH] = {handle_fetch, HERE},
-    [RPC_LIST_OFFSETS] = {handle_list_offsets, HERE},
-    [RPC_CREATE_TOPIC] = {handle_create_topic, CONTROLLER},
-    [RPC_DELETE_TOPIC] = {handle_delete_topic, CONTROLLER},
-    [RPC_ALTER_TOPIC] = {handle_alter_topic, CONTROLLER},
-    [RPC_TRIM] = {handle_trim, CONTROLLER},
-    [RPC_DESCRIBE_LOGS] = {handle_describe_logs, HERE},
-    [RPC_DESCRIBE_CONFIG] = {handle_describe_config, FIRST},
-    [RPC_ALTER_CONFIG] = {handle_alter_config, FIRST},
-    [RPC_ALTER_CLUSTER_CONFIG] = {handle_alter_cluster_config, CONTROLLER},
-    [RPC_INIT_PRODUCER] = {handle_init_producer, FIRST},
-    [RPC_DESCRIBE_PRODUCERS] = {handle_describe_producers, HERE},
-    [RPC_GROUP_JOIN] = {handle_group, FIRST},
-    [RPC_GROUP_HEARTBEAT] = {handle_group, FIRST},
-    [RPC_GROUP_LEAVE] = {handle_group, FIRST},
-    [RPC_OFFSET_COMMIT] = {handle_group, FIRST},
-    [RPC_OFFSET_FETCH] = {handle_group, FIRST},
-    [RPC_GROUP_LIST] = {handle_group, FIRST},
-    [RPC_GROUP_DESCRIBE] = {handle_group, FIRST},
-    [RPC_GROUP_DELETE] = {handle_group, FIRST},
-    [RPC_GROUP_RESET] = {handle_group, FIRST},
-    [RPC_FIND_COORDINATOR] = {handle_find_coordinator, HERE},
-    [RPC_CLASSIC_JOIN] = {handle_group, FIRST},
-    [RPC_CLASSIC_SYNC] = {handle_group, FIRST},
-    [RPC_CLASSIC_HEARTBEAT] = {handle_group, FIRST},
-    [RPC_CLASSIC_LEAVE] = {handle_group, FIRST},
-    [RPC_OFFSET_DELETE] = {handle_group, FIRST},
-    [RPC_DESCRIBE_CLUSTER] = {handle_controller, ANYWHERE},
-    [RPC_DESCRIBE_QUORUM] = {handle_quorum, ANYWHERE},
-    [RPC_ALTER_QUORUM] = {handle_quorum, CONTROLLER},
-    [RPC_ALTER_BROKER] = {handle_controller, CONTROLLER},
-    [RPC_MOVE_PARTITIONS] = {handle_controller, CONTROLLER},
-    [RPC_ELECT_LEADERS] = {handle_controller, CONTROLLER},
-    [RPC_UPGRADE_CLUSTER] = {handle_controller, CONTROLLER},
-    [RPC_DESCRIBE_USERS] = {handle_describe_users, HERE},
-    [RPC_ALTER_USERS] = {handle_alter_users, CONTROLLER},
-    [RPC_DESCRIBE_ACLS] = {handle_describe_acls, HERE},
-    [RPC_ALTER_ACLS] = {handle_alter_acls, CONTROLLER},
-    [RPC_CHECK_ACL] = {handle_check_acl, HERE},
-    [RPC_DESCRIBE_QUOTAS] = {handle_describe_quotas, HERE},
-    [RPC_ALTER_QUOTAS] = {handle_alter_quotas, CONTROLLER},
-    [RPC_VOTE] = {handle_quorum, FIRST},
-    [RPC_BEGIN_EPOCH] = {handle_quorum, FIRST},
-    [RPC_END_EPOCH] = {handle_quorum, FIRST},
-    [RPC_QUORUM_FETCH] = {handle_quorum, FIRST},
-    [RPC_FETCH_SNAPSHOT] = {handle_fetch_snapshot, FIRST},
-    [RPC_REGISTER_BROKER] = {handle_controller, FIRST},
-    [RPC_BROKER_HEARTBEAT] = {handle_controller, FIRST},
-    [RPC_REPLICA_FETCH] = {handle_replica_fetch, HERE},
-    [RPC_REPLICA_ACK] = {handle_replica_ack, HERE},
-    [RPC_ALTER_PARTITIONS] = {handle_controller, FIRST},
-    [RPC_ALLOCATE_PRODUCER_IDS] = {handle_controller, FIRST},
+#define API(name, number, stem, senders, route, handler, ...) \
+    [RPC_##name] = {handler, route},
+#include "proto/rpc/api.def"
+#undef API
 };
 
 /* The rules are incomplete until the metadata is, and so is the setting `acl`. */
@@ -148,13 +91,6 @@ static void run_on_controller(struct node *n, struct request *r)
         request_forward(n, r);
 }
 
-/* What may be asked of a broker that does not know the cluster yet. */
-static bool is_for_operators(uint16_t api)
-{
-    return api == RPC_HELLO || api == RPC_DESCRIBE_CLUSTER ||
-           api == RPC_DESCRIBE_QUORUM || api == RPC_DESCRIBE_CONFIG;
-}
-
 static void send_on(struct node *n, struct request *r, const struct route *route)
 {
     change_audit_begin(r, n->image);
@@ -181,11 +117,11 @@ void node_request(struct node *n, struct request *r, struct instant now)
     CHECK(r->row->api < METRIC_API_MAX);
     if (route->run == NULL)
         request_refuse(r, STATUS_UNKNOWN_API, NULL);
-    else if (r->row->api >= RPC_PEER_PROOF && r->peer < 0)
+    else if (r->row->senders == RPC_FROM_BROKERS && r->peer < 0)
         request_refuse(r, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
     else if (n->stopping)
         request_refuse(r, STATUS_SHUTTING_DOWN, NULL);
-    else if (!n->view.knows && r->peer < 0 && !is_for_operators(r->row->api)) {
+    else if (!n->view.knows && r->peer < 0 && r->row->metadata != RPC_WAIT_NEVER) {
         if (!node_wait_early(n, r))
             request_refuse(r, STATUS_NOT_READY, NULL);
     } else if (n->view.knows && (refusal = permit_request(r, &why)) != STATUS_OK)

@@ -56,24 +56,20 @@ void forwards_turn(struct node *n)
     }
 }
 
-static int64_t metadata_offset(enum rpc_api api, const ProtobufCMessage *answer)
+/* What this broker must have applied before it passes the answer on; 0: nothing. */
+static int64_t forward_awaited_offset(const struct rpc_api_row *row,
+                                      const ProtobufCMessage *answer)
 {
-    const void *a = answer;
+    const ProtobufCFieldDescriptor *field;
+    int64_t offset;
 
-    switch ((int)api) {
-    case RPC_CREATE_TOPIC: return ((const Leat__CreateTopicResponse *)a)->metadata_offset;
-    case RPC_DELETE_TOPIC: return ((const Leat__DeleteTopicResponse *)a)->metadata_offset;
-    case RPC_ALTER_TOPIC: return ((const Leat__AlterTopicResponse *)a)->metadata_offset;
-    case RPC_ALTER_CLUSTER_CONFIG:
-        return ((const Leat__AlterClusterConfigResponse *)a)->metadata_offset;
-    case RPC_UPGRADE_CLUSTER:
-        return ((const Leat__UpgradeClusterResponse *)a)->metadata_offset;
-    case RPC_TRIM: return ((const Leat__TrimResponse *)a)->metadata_offset;
-    case RPC_ALTER_USERS: return ((const Leat__AlterUsersResponse *)a)->metadata_offset;
-    case RPC_ALTER_ACLS: return ((const Leat__AlterAclsResponse *)a)->metadata_offset;
-    case RPC_ALTER_QUOTAS: return ((const Leat__AlterQuotasResponse *)a)->metadata_offset;
-    default: return 0;
-    }
+    if (row->metadata != RPC_WAIT_APPLIED)
+        return 0;
+    field =
+        protobuf_c_message_descriptor_get_field_by_name(row->response, "metadata_offset");
+    CHECK(field != NULL);
+    memcpy(&offset, (const char *)answer + field->offset, sizeof offset);
+    return offset;
 }
 
 /* Where a request that takes something away from a topic says which one it means. */
@@ -149,7 +145,7 @@ static void on_forwarded(struct peer_call *c)
         request_refuse_memory(r);
         return;
     }
-    f->upto = metadata_offset(c->api, f->answer);
+    f->upto = forward_awaited_offset(r->row, f->answer);
     if (f->upto == 0) { /* nothing that a shard has to hear of first */
         request_answer(r, f->answer);
         return;

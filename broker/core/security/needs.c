@@ -30,18 +30,15 @@ enum { NEEDS_MAX = 4 }; /* of one request, its NEED_END included */
 
 static const struct need of_kafka[][NEEDS_MAX] = {
 #define KAFKA_NEEDS(request, ...) [KAFKA_##request] = {__VA_ARGS__},
-#define LEAT_NEEDS(request, ...)
 #include "broker/core/security/needs.def"
 #undef KAFKA_NEEDS
-#undef LEAT_NEEDS
 };
 
 static const struct need of_leat[][NEEDS_MAX] = {
-#define KAFKA_NEEDS(request, ...)
-#define LEAT_NEEDS(request, ...) [RPC_##request] = {__VA_ARGS__},
-#include "broker/core/security/needs.def"
-#undef KAFKA_NEEDS
-#undef LEAT_NEEDS
+#define API(name, number, stem, senders, route, handler, metadata, quota, need, ...) \
+    [RPC_##name] = {need, __VA_ARGS__},
+#include "proto/rpc/api.def"
+#undef API
 };
 
 static const struct need *row(const struct need (*rows)[NEEDS_MAX], size_t count,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What a client must be allowed to do so that its request is served: needs.def has a row
- * for every request of both protocols.
+ * for each request of Kafka's, proto/rpc/api.def a column for the native ones.
  *
  * A row lists needs, each about one type of things. All needs about a type must be met
  * for each thing of that type that the request names; the cluster stands for a request

@@ -2,7 +2,7 @@
  *
  * May they do that? Whoever handles a request asks here about each thing that the request
  * names, *before* looking whether the thing exists: then what is forbidden and what is
- * not there look the same. What a request needs stands in security/needs.def, who may do
+ * not there look the same. What a request needs stands in proto/rpc/api.def, who may do
  * what in the metadata, and whether that counts in the setting `acl`.
  *
  *     off      everybody may do everything

@@ -32,6 +32,7 @@ static uint32_t mutations(const struct request *r)
         count = ((const Leat__AlterTopicResponse *)a)->partitions -
                 ((const Leat__AlterTopicResponse *)a)->partitions_before;
         break;
+    default: CHECK(false);
     }
     return count > 0 ? (uint32_t)count : 0;
 }
@@ -46,7 +47,7 @@ static void count(struct request *r)
     metrics_add(&m->micros[api], took_ms > 0 ? (uint64_t)took_ms * 1000 : 0);
     if (r->status)
         metrics_add(&m->errors[api], 1);
-    else if (r->row->api >= RPC_CREATE_TOPIC && r->row->api <= RPC_ALTER_TOPIC)
+    else if (r->row->quota == RPC_QUOTA_MUTATION)
         request_used(r, (struct request_use){.mutations = mutations(r)});
 }
 

@@ -228,6 +228,7 @@ static bool login_is_kept(struct connection *c, const struct frame *f)
 static bool greeting_is_kept(struct connection *c, const struct frame *f)
 {
     const bool is_greeted = c->session != NULL && c->session->is_greeted;
+    const struct rpc_api_row *row = rpc_api_row(f->api);
     bool greeting = c->state == CONNECTION_GREETING && !is_greeted;
 
     if (greeting && c->acquaintance == NULL && f->api != RPC_HELLO) {
@@ -247,11 +248,10 @@ static bool greeting_is_kept(struct connection *c, const struct frame *f)
         put_error(c, f, STATUS_INVALID_REQUEST, "HELLO was sent already");
         return false;
     }
-    if (!greeting && f->api >= RPC_PEER_PROOF && c->peer < 0 &&
-        rpc_api_row(f->api) != NULL) {
+    if (!greeting && c->peer < 0 && row != NULL && row->senders == RPC_FROM_BROKERS) {
         AUDIT(WARN, "denied", "a client has sent a request that only brokers may send",
               TEXT("principal", (const char *)c->who.principal.data),
-              TEXT("peer", c->host), TEXT("request", rpc_api_row(f->api)->name));
+              TEXT("peer", c->host), TEXT("request", row->name));
         put_error(c, f, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
         return false;
     }

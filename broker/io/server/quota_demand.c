@@ -47,24 +47,32 @@ static struct quota_demand quota_demand_mutation(int32_t timeout_ms, bool is_dry
                                  .is_dry_run = is_dry_run};
 }
 
-static struct quota_demand quota_demand_native(const struct request *r, size_t bytes)
+static struct quota_demand quota_demand_native_mutation(const struct request *r)
 {
-    const Leat__ProduceRequest *produce = REQUEST_AS(Leat__ProduceRequest, r);
     const Leat__AlterTopicRequest *alter = REQUEST_AS(Leat__AlterTopicRequest, r);
 
-    /* Plain records lie in the header, which `bytes` does not include. */
-    if (r->row->api == RPC_PRODUCE)
-        return quota_demand_produce(bytes + rpc_packed_size(r->header),
-                                    produce->timeout_ms, r->one_way);
-    if (r->row->api == RPC_FETCH)
-        return quota_demand_fetch(REQUEST_AS(Leat__FetchRequest, r)->max_wait_ms);
     if (r->row->api == RPC_CREATE_TOPIC)
         return quota_demand_mutation(
             0, REQUEST_AS(Leat__CreateTopicRequest, r)->validate_only);
-    if (r->row->api == RPC_DELETE_TOPIC)
+    if (r->row->api != RPC_ALTER_TOPIC)
         return quota_demand_mutation(0, false);
-    if (r->row->api == RPC_ALTER_TOPIC && alter->partitions > 0)
-        return quota_demand_mutation(0, alter->validate_only);
+    return alter->partitions > 0 ? quota_demand_mutation(0, alter->validate_only)
+                                 : (struct quota_demand){.key = QUOTA_KEYS};
+}
+
+static struct quota_demand quota_demand_native(const struct request *r, size_t bytes)
+{
+    switch (r->row->quota) {
+    case RPC_QUOTA_PRODUCE:
+        /* Plain records lie in the header, which `bytes` does not include. */
+        return quota_demand_produce(bytes + rpc_packed_size(r->header),
+                                    REQUEST_AS(Leat__ProduceRequest, r)->timeout_ms,
+                                    r->one_way);
+    case RPC_QUOTA_FETCH:
+        return quota_demand_fetch(REQUEST_AS(Leat__FetchRequest, r)->max_wait_ms);
+    case RPC_QUOTA_MUTATION: return quota_demand_native_mutation(r);
+    case RPC_QUOTA_NONE: break;
+    }
     return (struct quota_demand){.key = QUOTA_KEYS};
 }
 

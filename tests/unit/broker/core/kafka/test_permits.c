@@ -211,7 +211,7 @@ static bool is_for_all_kafka(int16_t key)
 /* Between brokers; and PEER_PROOF, which has no handler in the core. */
 static bool is_for_clients(uint16_t api)
 {
-    return api < RPC_PEER_PROOF && api != RPC_LOGIN;
+    return rpc_api_row((uint16_t)api)->senders == RPC_FROM_CLIENTS && api != RPC_LOGIN;
 }
 
 /* Requests about the cluster need a rule for it, whatever name they have in them. */

@@ -51,11 +51,13 @@ START_TEST(every_request_that_changes_something_is_logged_with_its_result)
     unsigned count = 0;
 
     arena_init(&arena, 0);
-    for (unsigned api = 1; api < RPC_PEER_PROOF; api++) {
+    for (size_t i = 0; rpc_api_at(i) != NULL; i++) {
+        const unsigned api = rpc_api_at(i)->api;
         ProtobufCMessage *q;
         const char *text;
 
-        if (!needs_right_to_change(needs_of_leat(api)) && api != RPC_GROUP_RESET)
+        if (rpc_api_at(i)->senders == RPC_FROM_BROKERS ||
+            (!needs_right_to_change(needs_of_leat(api)) && api != RPC_GROUP_RESET))
             continue;
         q = named_native(rpc_api_row((uint16_t)api)->request, "x", &arena);
         if (api == RPC_ALTER_QUORUM)

@@ -141,8 +141,29 @@ START_TEST(requests_between_brokers_are_theirs)
 }
 END_TEST
 
+START_TEST(the_columns_of_a_request_agree)
+{
+    const struct rpc_api_row *row;
+
+    for (size_t i = 0; (row = rpc_api_at(i)) != NULL; i++) {
+        const bool tells_offset = protobuf_c_message_descriptor_get_field_by_name(
+                                      row->response, "metadata_offset") != NULL;
+        const bool needs_broker = needs_of_leat(row->api)->kind == NEED_BROKER;
+
+        /* DESCRIBE_CLUSTER reports an offset, and changes nothing. */
+        ck_assert_msg((row->metadata == RPC_WAIT_APPLIED) ==
+                          (tells_offset && row->api != RPC_DESCRIBE_CLUSTER),
+                      "%s", row->name);
+        ck_assert_msg((row->senders == RPC_FROM_BROKERS) ==
+                          (needs_broker || row->api == RPC_PEER_PROOF),
+                      "%s", row->name);
+    }
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, the_columns_of_a_request_agree);
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, every_request_has_a_row);
     tcase_add_test(tc, what_is_not_served_has_none);
