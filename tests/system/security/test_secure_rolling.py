@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""An open cluster of the first release becomes a secured one, in the steps of docs/secure/overview.md,
-while records go in and out: first by the open listener, then by the one that wants a login. Nobody
-who keeps to the steps is refused anything."""
+"""An open cluster of the first release becomes a secured one, in the steps of
+docs/secure/running-cluster.md, while records go in and out: first by the open listener, then by the
+one that wants a login. Nobody who keeps to the steps is refused anything."""
 import pathlib
 import re
 import subprocess
 
 import leat_system
 from leat_cluster import Cluster, ClusterTest, free_port, spread
+from leat_pages import Page
 from leat_system import ROOT, clean_environment, program
 from leat_verify import Verifier
 from upgrade.test_upgrade import first_release
@@ -18,7 +19,7 @@ DONE, UNREACHABLE = 0, 3
 
 def settings_of(step):
     """What the page says that brokers are given in this step."""
-    page = (ROOT / "docs/secure/overview.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/secure/running-cluster.md").read_text(encoding="utf-8")
     block = re.search(rf"```ini\n# {step}\n(.*?)```", page, re.S)
     return dict(re.split(r" = ", line, maxsplit=1) for line in block[1].splitlines())
 
@@ -64,14 +65,12 @@ class Rolling(ClusterTest):
         self.roll({}, *openly)
         self.leat("cluster", "upgrade", "-y", *openly)
 
-        self.leat("cluster", "format", "--secure", "--out", str(self.files), *(
-            word for node in self.all.nodes for word in ("--node", f"{node.id}@{node.public}")))
-        both = settings_of("both ways")
+        page = Page(self, "secure/running-cluster.md",
+                    **{f"NODE{node.id}": node.public for node in self.all.nodes})
+        page.run()
+        both = settings_of("during the migration")
         self.roll(both, *openly)
-        password = re.search("^sasl.password=(.*)", (self.files / "admin.properties").read_text(),
-                             re.M)[1]
-        self.leat("user", "add", "admin", "-P", "secure", "-X", "security.protocol=ssl",
-                  input=password + "\n")
+        page.run()
         load.verdict()
         spread(lambda *words: self.leat(*words, *openly))
         warned = [event["message"] for node in self.all.nodes for event in
@@ -87,7 +86,7 @@ class Rolling(ClusterTest):
                    "sasl.password=pencil", "-X", f"ssl.ca.location={self.files / 'ca.crt'}"]
         load = Verifier(self, ",".join(self.doors.values()), "load", 15, 1000,
                         ["--calm", *secured])
-        self.roll(both | settings_of("closed"), *by_login)
+        self.roll(both | settings_of("after the migration"), *by_login)
         load.verdict()
 
         self.leat("topic", "list", *openly, "--timeout", "2s", code=UNREACHABLE)
