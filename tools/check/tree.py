@@ -16,8 +16,8 @@ from collections.abc import Iterator
 FILE_BYTES_MAX = 256 * 1024
 TOP_LEVEL = frozenset({
     ".ci", ".clang-format", ".clang-tidy", ".gitignore", "CONTRIBUTING.md", "LICENSE",
-    "README.md", "broker", "client", "deploy", "docs", "meson.build", "meson_options.txt",
-    "proto", "ruff.toml", "storage", "tests", "tools",
+    "README.md", "SECURITY.md", "broker", "client", "deploy", "docs", "meson.build",
+    "meson_options.txt", "proto", "ruff.toml", "storage", "tests", "tools",
 })
 
 
