@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The recipes of deploy/testing as they are printed, with the real Testcontainers of each
-language. leat_engine.py stands in for Docker. Also the recipe of docs/operate/deletions.md."""
+language. leat_engine.py stands in for Docker. Also the manual's examples that need a Kafka
+client."""
 import json
 import pathlib
 import re
@@ -12,7 +13,8 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
 from leat_engine import Engine
-from leat_system import ROOT, SystemTest, clean_environment, main
+from leat_pages import Page
+from leat_system import ROOT, SystemTest, clean_environment, main, until
 from programs import DEBIAN_PYTHON, Missing, installed, pip, run
 
 RECIPES = ROOT / "deploy/testing"
@@ -88,6 +90,29 @@ class Recipes(SystemTest):
                     ["javac", "-cp", "jars/*", "-d", ".", "OrdersTest.java"],
                     ["java", "-cp", ".:jars/*", "org.junit.platform.console.ConsoleLauncher",
                      "execute", "--select-class=OrdersTest", "--fail-if-no-tests"])
+
+
+class Examples(SystemTest):
+    def test_kcat_and_kafka_python(self):
+        if not shutil.which("kcat") or subprocess.run([DEBIAN_PYTHON, "-c", "import kafka"],
+                                                      capture_output=True).returncode:
+            self.skipTest("NOT RUN: needs kcat and python3-kafka")
+        broker = self.broker(args=["--group.initial.rebalance.delay.ms", "0"])
+        page = Page(self, "develop/kafka-clients.md", BROKERS=broker.address)
+        self.assertIn("ann two oranges\n", page.run())
+
+        text = (ROOT / "docs" / page.name).read_text()
+        script = re.search(r"```python\n(.*?)```", text, re.S)[1]
+        self.assertIn("127.0.0.1:9092", script)
+        output = pathlib.Path(self.directory) / "output"
+        with output.open("w") as file:
+            reader = subprocess.Popen(
+                [DEBIAN_PYTHON, "-u", "-c", script.replace("127.0.0.1:9092", broker.address)],
+                stdout=file)
+        self.addCleanup(reader.wait)
+        self.addCleanup(reader.kill)
+        until(lambda: reader.poll() is not None or output.read_text().count("\n") == 2, 60)
+        self.assertEqual(output.read_text(), "b'ann' b'two oranges'\nb'bob' b'one pear'\n")
 
 
 AWKWARD_RECORDS = r"""

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The README by copy and paste: what stands between its ```sh lines is run as it is printed,
-in a network of its own, where its ports are free."""
+"""The pages that use fixed ports, by copy and paste: their ```sh blocks run as printed, in a
+network namespace where those ports are free."""
 import os
 import pathlib
 import re
@@ -14,8 +14,12 @@ from leat_cluster import namespaces_work
 from leat_system import ROOT, SystemTest, clean_environment, program
 
 
-PAGE = (ROOT / "README.md").read_text()
-BUILD, USE, CLUSTER = re.findall(r"```sh\n(.*?)```", PAGE, re.S)
+def blocks(page):
+    return re.findall(r"```sh\n(.*?)```", page.read_text(), re.S)
+
+
+BUILD, USE = blocks(ROOT / "README.md")
+INSTALLED = "export PATH=$PWD/build/broker/io:$PWD/build/tools/leat:$PATH"
 
 
 class Building(SystemTest):
@@ -69,8 +73,7 @@ class Readme(SystemTest):
         return said
 
     def test_the_page_in_the_archive_leads_to_a_record(self):
-        page = (ROOT / "deploy/archive/README.md").read_text()
-        script = re.findall(r"```sh\n(.*?)```", page, re.S)[0]
+        script, = blocks(ROOT / "deploy/archive/README.md")
         said = self.paste(f"ln -s build/broker/io/leatd build/tools/leat/leat .\n"
                           f"trap 'kill $!; wait' EXIT\n{script}")
         self.assertIn("\nhello\n", said)
@@ -80,8 +83,20 @@ class Readme(SystemTest):
         said = self.paste(f"{start} 2>log & broker=$!\n{USE}\nkill $broker; wait $broker\n")
         self.assertIn("\n" + USE.rsplit("# ")[-1], said)
 
+    def test_first_records(self):
+        page = ROOT / "docs" / "start/first-records.md"
+        start, *steps = blocks(page)
+        said = self.paste(f"{INSTALLED}\n{start.strip()} 2>log &\ntrap 'kill $!; wait' EXIT\n"
+                          + "echo NEXT\n".join(steps))
+        _, consumed, in_group = said.split("NEXT\n")
+        shown = re.search(r"```text\n(.*?)```", page.read_text(), re.S)[1]
+        self.assertCountEqual(consumed.splitlines(), shown.splitlines())
+        for value in ("two oranges", "one pear", "a melon", "six eggs"):
+            self.assertEqual(in_group.count(value), 1, in_group)
+
     def test_the_cluster_works(self):
-        said = self.paste(f"{CLUSTER}\nkill ${{pid[*]}}; wait\nrm -r $C\n")
+        steps = blocks(ROOT / "docs" / "start/local-cluster.md")
+        said = self.paste("\n".join([INSTALLED, *steps, "test ! -e $C"]))
         for claim in ("100 000 records acknowledged", "\n100000\n", "broker 2 is fenced",
                       "degraded: ", "0 under-replicated"):
             self.assertIn(claim, said)
