@@ -678,7 +678,8 @@ void producer_ship(struct engine_task *task)
         while (ship_some(p, now))
             ;
     }
-    schedule(p, engine_now_ms());
+    /* With a later time, a batch that became ready meanwhile would get no timer. */
+    schedule(p, now);
 }
 
 /* ---- giving up ---- */

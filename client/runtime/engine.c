@@ -315,8 +315,8 @@ static void run_timers(struct engine *e)
     e->armed_ms = INT64_MAX;
     if (n != NULL && n->at_ms < INT64_MAX / 2)
         arm(e, n->at_ms);
-    else
-        eventfd_clear(e->timer_fd); /* a timerfd is read in the same way */
+    else /* a read could come before the expiry, and leave it readable */
+        CHECK(timerfd_settime(e->timer_fd, 0, &(struct itimerspec){0}, NULL) == 0);
 }
 
 /* ---- tasks ---- */

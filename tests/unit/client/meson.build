@@ -47,6 +47,7 @@ foreach name, more : {
   'test_memory': [],
   'test_names': [],
   'net/test_patience': [],
+  'producer/test_linger': [],
   'producer/test_producer': [],
   'consumer/test_progress': [],
   'test_silence': [consumer_scene],
@@ -64,7 +65,10 @@ foreach name, more : {
         name.endswith('memory') ? fail_alloc_dep : [],
         check,
       ],
-      link_args: name == 'net/test_lookup' ? '-Wl,--wrap=getaddrinfo' : [],
+      link_args: {
+        'net/test_lookup': '-Wl,--wrap=getaddrinfo',
+        'producer/test_linger': '-Wl,--wrap=engine_now_ms',
+      }.get(name, []),
     ),
   }
 endforeach

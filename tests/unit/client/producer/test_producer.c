@@ -666,8 +666,8 @@ START_TEST(close_does_not_wait_for_a_callback)
         must_send(i % 2 ? "one" : "orders", 0, i, NULL);
     ck_assert_int_eq(pthread_create(&other, NULL, _i & 2 ? flush_long : wait_long, NULL),
                      0);
-    while (atomic_load(&stage) != 1)
-        usleep(1000);
+    for (began = engine_now_ms(); atomic_load(&stage) != 1; usleep(1000))
+        ck_assert_msg(engine_now_ms() - began < 2 * LONG_MS, "no delivery was reported");
     began = engine_now_ms();
     ck_assert_int_eq(leat_client_close(client, 50), LEAT_E_TIMED_OUT);
     ck_assert_int_lt(engine_now_ms() - began, 5000);
