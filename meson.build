@@ -4,7 +4,7 @@ project(
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=gnu17', 'buildtype=release', 'warning_level=2', 'b_lto=false',
-                    'default_library=static'], # of a subproject: client/README.md
+                    'default_library=static'], # of a subproject: docs/develop/libleat.md
 )
 
 cc = meson.get_compiler('c')

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Turn meson's test log into one line per test case: `pass NAME`, `fail NAME`, `skip NAME`.
+"""Turn meson's test log into one line per test case: `pass NAME`, `fail NAME`, `skip NAME`;
+and one per program, `cpu SECONDS NAME`. A skip for a reason that skips.txt lacks is a failure.
 
 A test program that prints a summary of its own (check's "100%: Checks: 12, Failures: 0,
 Errors: 0" or unittest's "Ran 9 tests") counts with its cases, any other as one.
 """
 import json
+import pathlib
 import re
 import sys
 
@@ -38,6 +40,14 @@ def first_failure(text):
     return "no output"
 
 
+def skip_line(name: str, reason: str) -> str:
+    listed = pathlib.Path(__file__).with_name("skips.txt").read_text().splitlines()
+    if any(re.search(line, reason.removeprefix("NOT RUN: "))
+           for line in listed if line and not line.startswith("#")):
+        return f"skip {name}: {reason}"
+    return f"fail {name}: skipped for a reason that tests/skips.txt does not allow: {reason}"
+
+
 def main(path, build):
     try:
         lines = open(path, encoding="utf-8", errors="replace").read().splitlines()
@@ -48,9 +58,11 @@ def main(path, build):
         test = json.loads(line)
         name = f"{build}: {test['name']}"
         text = (test.get("stdout") or "") + (test.get("stderr") or "")
+        for user, system in re.findall(r"^CPU: ([\d.]+) \+ ([\d.]+)$", text, re.M):
+            print(f"cpu {float(user) + float(system):6.1f} {name}")
         if test["result"] == "SKIP":
             why = re.search(r"NOT RUN: (.+)", text)
-            print(f"skip {name}" + (f": {why[1]}" if why else ""))
+            print(skip_line(name, why[1] if why else ""))
             continue
         good = test["result"] in ("OK", "EXPECTEDFAIL")
         run, failed, skipped = cases(text) or (1, 0 if good else 1, 0)
@@ -62,7 +74,7 @@ def main(path, build):
             print(f"fail {name}: {test['result']}: {first_failure(text)}")
         reasons = re.findall(r"\.\.\. skipped ['\"](.+)['\"]$", text, re.M)
         for i in range(skipped):
-            print(f"skip {name}" + (f": {reasons[i]}" if i < len(reasons) else ""))
+            print(skip_line(name, reasons[i] if i < len(reasons) else ""))
 
 
 if __name__ == "__main__":

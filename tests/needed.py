@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """What has to be built for the tests of some suites: needed.py BUILD SUITE... The linters
-(`lint`) need the headers that are generated."""
+(`lint`) need the headers that are generated, and `plain` what is installed or packed."""
 import json
 import os
 import pathlib
@@ -16,7 +16,9 @@ def main(build: str, suites: set[str]) -> None:
               for target in test["depends"]}
     for target in json.loads((info / "intro-targets.json").read_text()):
         is_header = any(file.endswith(".h") for file in target["filename"])
-        if target["id"] in needed or ("lint" in suites and is_header):
+        is_shipped = target["installed"] or target["name"] == "leat-static"
+        if (target["id"] in needed or ("lint" in suites and is_header)
+                or ("plain" in suites and is_shipped)):
             for file in target["filename"]:
                 print(os.path.relpath(file, pathlib.Path(build).resolve()))
 

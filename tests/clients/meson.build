@@ -2,10 +2,10 @@
 client_tests = []
 foreach line : run_command(python, files('programs.py'), check: true).stdout().strip().split('\n')
   words = line.split()
-  client_tests += [[words[1], [files(words[2]), words[0]]]]
+  client_tests += [[words[1], [files(words[2]), words[0]], words[3]]]
 endforeach
 foreach name : ['test_processors.py', 'test_recipes.py', 'test_habits.py', 'test_login.py', 'test_access_stays.py', 'like_kafka/like_kafka.py', 'console_tools.py']
-  client_tests += [[name, files(name)]]
+  client_tests += [[name, files(name), 'clients']]
 endforeach
 
 foreach one : client_tests
@@ -15,7 +15,7 @@ foreach one : client_tests
     args: one[1],
     env: system_env + {'LEAT_TEST_SHARDS': '4'},
     depends: [leatd, leat_tool],
-    suite: 'clients',
+    suite: one[2],
     timeout: 900,
     priority: one[0].startswith('java/') ? 50 : 25, # the longest first
   )

@@ -188,15 +188,18 @@ ACCESS = {
     "java-4": ("access/Access.java", beside_java),
 }
 
+# Their tests are in the suite `rare`, which only `tests/run long` includes.
+RARE = ("aiokafka", "java-3.9", "kafka-go", "python3-confluent-kafka", "sarama")
+
 if __name__ == "__main__":
     programs = [(name, client.program, client.install, "test_clients.py")
                 for name, client in CLIENTS.items()]
     programs += [(name, *program, "test_access.py") for name, program in ACCESS.items()]
     for name, program, install, test in programs:
-        if "--install" in sys.argv:
+        if "--install" not in sys.argv:
+            print(name, program, test, "rare" if name in RARE else "clients")
+        elif name not in RARE:
             try:
                 install(HERE / program)
             except Missing as reason:
                 print(f"{name}: {reason}")
-        else:
-            print(name, program, test)

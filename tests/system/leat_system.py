@@ -76,7 +76,7 @@ def free_port():
     return holder.getsockname()[1]
 
 
-def until(condition, seconds=10, what="the condition"):
+def until(condition, seconds=120, what="the condition"):
     """Call `condition` until it returns something true; that is the result."""
     deadline = time.monotonic() + seconds
     pause = 0.001

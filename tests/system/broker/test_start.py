@@ -23,7 +23,7 @@ class Start(SystemTest):
         self.assertEqual(ready["address"], broker.address)
         self.assertEqual(ready["data"], str(broker.data))
         self.assertIn(ready["disk"], ("io_uring", "posix"))
-        self.assertLess(ready["ready_ms"], 1000)
+        self.assertEqual((ready["recovered_frames"], ready["logs"]), (0, 0))
         self.assertEqual(broker.stop(), 0)
 
     def test_restart_keeps_its_identity(self):

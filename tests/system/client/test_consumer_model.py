@@ -22,7 +22,7 @@ TOPICS = [f"t{n}" for n in range(10)]
 LARGE = 20_000_000
 MIB = 1 << 20
 WAIT_S = 300
-# What client/README.md states.
+# What docs/develop/libleat-consumer.md states.
 PARTITION_BYTES, FIXED_BYTES = 1024, 8 * MIB
 
 

@@ -82,7 +82,7 @@ foreach name : [
       test(
         'tests/unit/storage/store/test_store_crash.c',
         program,
-        suite: 'unit',
+        suite: sanitized ? ['unit'] : ['unit', 'sim'],
         timeout: 400,
         priority: 10, # the others fit beside them
         env: {

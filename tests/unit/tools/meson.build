@@ -29,7 +29,10 @@ foreach name, parts : {
   }
 endforeach
 
-unit_tests += {'tools/test_tree.py': files('test_tree.py')}
+unit_tests += {
+  'tools/test_docs.py': files('test_docs.py'),
+  'tools/test_tree.py': files('test_tree.py'),
+}
 
 # The whole of leat verify, against a broker under the test's thumb.
 test(
