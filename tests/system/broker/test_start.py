@@ -166,6 +166,9 @@ class Start(SystemTest):
                   "echo $BOOTSTRAP_SERVERS; exit 7")
         result = dev("-c", "num.partitions=3", "--", "sh", "-c", script)
         self.assertEqual(result.returncode, 7, result.stderr)
+        self.assertNotIn("change_requested", result.stderr)
+        self.assertIn("change_requested", dev("-c", "audit.log.file=", "--", leat, "topic",
+                                              "create", "orders").stderr)
         self.assertRegex(result.stdout, r"^one\n3\n127\.0\.0\.1:\d+\n$")
         address = result.stdout.split()[-1]
         with self.assertRaises(OSError):

@@ -66,8 +66,10 @@ static void run_broker(const struct invocation *i, int ready_fd, pid_t parent)
         descriptor,
         "--set",
         "group.initial.rebalance.delay.ms=0", /* a test's first consumer is alone */
+        "--set",
+        "audit.log.file=/dev/null", /* log.level does not apply to it */
     };
-    size_t count = 13;
+    size_t count = 15;
 
     for (unsigned n = 0; flag_nth(i, "config", n) != NULL; n++) {
         arguments[count++] = "--set";
