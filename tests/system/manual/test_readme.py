@@ -72,6 +72,13 @@ class Readme(SystemTest):
         self.assertEqual(shell.returncode, 0, said)
         return said
 
+    def test_the_quickstart_reads_what_it_published(self):
+        done = subprocess.run(
+            [ROOT / "deploy/quickstart", "--port", "0"], capture_output=True, text=True,
+            timeout=300, check=False,
+            env=clean_environment(LEAT_TEST_LEATD=program("leatd"), LEAT_TEST_LEAT=program("leat")))
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
     def test_the_page_in_the_archive_leads_to_a_record(self):
         script, = blocks(ROOT / "deploy/archive/README.md")
         said = self.paste(f"ln -s build/broker/io/leatd build/tools/leat/leat .\n"
