@@ -115,7 +115,8 @@ static bool fetch_replica_has_followed(const struct node *n, const struct fetch 
         (ip->start_epoch >= ip->unclean_epoch && part->offset <= ip->start);
 
     return leader_has_in_sync(p->leader, f->node_id) ||
-           (leader_has_eligible(p->leader, ip, f->node_id) && has_one_history) ||
+           (leader_matches_record(p->leader, ip) &&
+            image_has(ip->eligible, ip->eligible_count, f->node_id) && has_one_history) ||
            leader_replica_end(p->leader, f->node_id) >= part->offset;
 }
 
@@ -152,6 +153,20 @@ static bool fetch_may_diverge_before_start(const struct node *n, const struct fe
     return epoch != part->last_epoch && !fetch_replica_has_followed(n, f, part, p);
 }
 
+/* It has to copy the log again, unless it is eligible. While our metadata is too old to
+ * say that, it asks again. */
+static void fetch_distrust_replica(const struct node *n, struct fetch_group *g,
+                                   struct fetch_part *part, const struct partition *p)
+{
+    const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
+
+    if (p->machine != NULL ||
+        leader_matches_record(p->leader, &topic->partitions[p->number]))
+        out_of_range(g, part, p);
+    else
+        part->status = STATUS_UNKNOWN_LEADER_EPOCH;
+}
+
 static void look_for_replica(struct node *n, struct fetch_group *g,
                              struct fetch_part *part, struct partition *p)
 {
@@ -162,12 +177,15 @@ static void look_for_replica(struct node *n, struct fetch_group *g,
         return;
     if (PLANT(7))
         part->high_watermark = p->high_watermark;
-    if (part->offset < part->log_start ||
-        (part->offset == part->log_start && part->offset > 0 &&
+    if (part->offset < part->log_start) {
+        out_of_range(g, part, p);
+        return;
+    }
+    if ((part->offset == part->log_start && part->offset > 0 &&
          fetch_may_diverge_before_start(n, g->fetch, part, p)) ||
         (part->last_epoch < 0 && part->offset > part->log_start &&
          !is_empty(n, g->fetch, part, p))) {
-        out_of_range(g, part, p);
+        fetch_distrust_replica(n, g, part, p);
         return;
     }
     if (PLANT(33))

@@ -238,11 +238,9 @@ bool leader_has_in_sync(const struct leader *l, int32_t node_id)
     return is_in_sync(l, node_id);
 }
 
-bool leader_has_eligible(const struct leader *l, const struct image_partition *record,
-                         int32_t node_id)
+bool leader_matches_record(const struct leader *l, const struct image_partition *record)
 {
-    return record->partition_epoch == l->partition_epoch &&
-           image_has(record->eligible, record->eligible_count, node_id);
+    return record->partition_epoch == l->partition_epoch;
 }
 
 int64_t leader_replica_end(const struct leader *l, int32_t node_id)

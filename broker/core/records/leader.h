@@ -68,11 +68,10 @@ bool leader_is_ahead(const struct leader *l, int64_t our_end);
  * proposal has to be repeated. */
 bool leader_is_unsettled(const struct leader *l, int64_t our_end);
 
-/* It is in sync or eligible, so it has all that is committed. `record` may be older than
- * the controller's last answer. */
+/* By the controller's last answer, which may be newer than the metadata. */
 bool leader_has_in_sync(const struct leader *l, int32_t node_id);
-bool leader_has_eligible(const struct leader *l, const struct image_partition *record,
-                         int32_t node_id);
+/* The metadata has caught up with that answer, so it also says who is eligible. */
+bool leader_matches_record(const struct leader *l, const struct image_partition *record);
 
 /* Some replica is not in sync. */
 bool leader_has_outsiders(const struct leader *l);

@@ -174,13 +174,15 @@ START_TEST(a_diverged_log_that_ends_at_the_leaders_start_is_replaced)
 }
 END_TEST
 
-/* From its first change of the in-sync set on, broker 3 gets no metadata. */
-static enum status hold_metadata_of_3(int32_t caller, int32_t callee, ProtobufCMessage *m)
-{
-    static bool lags;
+static int32_t laggard;
+static bool lags;
 
-    lags |= caller == 3 && m->descriptor == &leat__alter_partitions_request__descriptor;
-    return lags && caller == 3 &&
+/* From its first change of the in-sync set on, the laggard gets no metadata. */
+static enum status hold_metadata(int32_t caller, int32_t callee, ProtobufCMessage *m)
+{
+    lags |=
+        caller == laggard && m->descriptor == &leat__alter_partitions_request__descriptor;
+    return lags && caller == laggard &&
                    (m->descriptor == &leat__quorum_fetch_request__descriptor ||
                     m->descriptor == &leat__quorum_fetch_response__descriptor)
                ? STATUS_TIMED_OUT
@@ -198,17 +200,54 @@ START_TEST(it_is_replaced_while_the_leaders_metadata_still_has_it_in_sync)
     send_idempotently(2, 50);
     fleet_elect(f, "t", false);
     fleet_pass_ms(f, 100);
-    fleet_filter_calls(f, hold_metadata_of_3);
+    laggard = 3;
+    lags = false;
+    fleet_filter_calls(f, hold_metadata);
     fleet_produce(f, 3, "t", 3);
     wait_for_log(3, "0..3/3");
     log_trim(fleet_partition(f, 3, "t")->log, 3); /* as retention does */
     fleet_heal(f);
-    wait_for_log(2, "3..3/3");
+    fleet_pass_ms(f, 500);
     fleet_filter_calls(f, NULL);
     fleet_pass_ms(f, 6000);
     fleet_move(f, "t", (const int32_t[]){2, 3, 4}, 3);
     fleet_pass_ms(f, 600);
     assert_broker_2_stores_the_retry();
+}
+END_TEST
+
+START_TEST(an_eligible_replica_keeps_its_log_while_the_leaders_metadata_lags)
+{
+    fleet_create(f, "u", (const int32_t[]){2, 3, 4}, 3, "3");
+    fleet_produce(f, 2, "u", 3);
+    fleet_pass_ms(f, 600);
+    log_trim(fleet_partition(f, 3, "u")->log, 3);
+    for (int32_t id = 3; id <= 4; id++) {
+        fleet_stop(f, id);
+        fleet_pass_ms(f, 3000);
+    }
+    fleet_stop(f, 2);
+    fleet_start(f, 2);
+    fleet_pass_in_steps(f, 40000, 20);
+    fleet_cut(f, 2, 3);
+    fleet_cut(f, 2, 4);
+    fleet_start(f, 3);
+    fleet_start(f, 4);
+    fleet_pass_ms(f, 3000);
+    laggard = 2;
+    lags = false;
+    fleet_filter_calls(f, hold_metadata);
+    fleet_heal(f);
+    fleet_cut(f, 2, 3);
+    for (int i = 0; i < 5000 && strstr(fleet_tell(f, "u"), "2,4") == NULL; i++)
+        fleet_pass_ms(f, 1);
+    ck_assert(lags);
+    fleet_pass_ms(f, 20);
+    fleet_heal(f);
+    for (int i = 0; i < 1500; i++) {
+        fleet_pass_ms(f, 1);
+        ck_assert_str_eq(fleet_log(f, 3, "u"), "3..3/3");
+    }
 }
 END_TEST
 
@@ -249,5 +288,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, what_a_move_brings_is_not_waited_for);
     tcase_add_test(tc, a_diverged_log_that_ends_at_the_leaders_start_is_replaced);
     tcase_add_test(tc, it_is_replaced_while_the_leaders_metadata_still_has_it_in_sync);
+    tcase_add_test(tc, an_eligible_replica_keeps_its_log_while_the_leaders_metadata_lags);
     tcase_add_test(tc, an_emptied_log_of_a_lost_history_is_replaced);
 }
