@@ -81,7 +81,8 @@ enum status producer_append(struct leat_producer *p, struct lane *lane,
         opened->opened_ms = opened_ms > 0 ? opened_ms : engine_now_ms();
         if (lane->sending)
             return STATUS_OK; /* the answer will look at what has gathered */
-        if (p->linger_ms > 0 && opened == lane_first(lane))
+        if (p->linger_ms > 0 && opened == lane_first(lane) && !p->closing &&
+            opened->opened_ms > p->flush_ms)
             wake_by(p, opened->opened_ms + p->linger_ms);
         else
             task_queue(&p->client->engine, &p->task);

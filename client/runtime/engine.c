@@ -165,6 +165,9 @@ void engine_changed(struct engine *e)
 {
     if (e->waiting > 0)
         pthread_cond_broadcast(&e->changed);
+    /* Without an I/O thread, a waiting thread may sleep in its turn instead. */
+    if (!e->threaded && e->turning && !pthread_equal(e->turner, pthread_self()))
+        engine_kick(e);
 }
 
 /* ---- descriptors ---- */
