@@ -38,6 +38,13 @@ def run(*command, folder=None):
     return done.stdout
 
 
+def build_program(*command, folder=None):
+    """A compiler may be missing, but an error in our own program is a failure."""
+    if shutil.which(command[0]) is None:
+        raise Missing(f"{command[0]} is not installed")
+    subprocess.run(list(map(str, command)), cwd=folder, check=True, timeout=1200)
+
+
 def installed(name, version, install):
     """A folder of the cache that `install(folder)` has filled, once for each version; tests that
     run side by side wait for each other."""
@@ -86,7 +93,8 @@ def compiled(source):
     """librdkafka as Debian has it."""
     def install(folder):
         flags = run("pkg-config", "--cflags", "--libs", "rdkafka").split()
-        run("cc", "-Wall", "-Wextra", "-Werror", "-O2", source, "-o", folder / "client", *flags)
+        build_program("cc", "-Wall", "-Wextra", "-Werror", "-O2", source, "-o", folder / "client",
+                      *flags)
 
     return (installed(place(source), source.read_text(), install) / "client",)
 
@@ -107,7 +115,8 @@ def go(program):
     source = program.parent
 
     def install(folder):
-        run("go", "build", "-o", folder / "client", ".", folder=source)
+        run("go", "list", "-deps", ".", folder=source)  # downloads what the build needs
+        build_program("go", "build", "-o", folder / "client", ".", folder=source)
 
     version = (source / "go.mod").read_text() + program.read_text()
     return (installed(place(source), version, install) / "client",)
@@ -119,7 +128,7 @@ def java(version):
         def install(folder):
             run("mvn", "-q", "-B", "-f", program.parent / "pom.xml", "dependency:copy-dependencies",
                 f"-Dkafka.version={version}", f"-DoutputDirectory={folder}/jars")
-            run("javac", "-nowarn", "-d", folder, "-cp", f"{folder}/jars/*", program)
+            build_program("javac", "-nowarn", "-d", folder, "-cp", f"{folder}/jars/*", program)
 
         folder = installed(f"java-{version}", version + program.read_text(), install)
         return ("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",

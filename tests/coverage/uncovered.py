@@ -9,7 +9,8 @@ list, or an entry there is stale.
 
 With --test, --sim or --no-run only those are built and run, and uncovered lines do not fail:
 
-    tests/coverage/uncovered.py --test tests/unit/storage/store/test_log.c --show storage/store/log.c"""
+    tests/coverage/uncovered.py --test tests/unit/storage/store/test_log.c \\
+        --show storage/store/log.c"""
 import argparse
 import concurrent.futures
 import json

@@ -30,7 +30,7 @@ system_shards = {'none': {}, 'thread': {'LEAT_TEST_SHARDS': '2'}}.get(
 foreach name, how : {
   'broker/test_bad_frames': [['system', 'plain', 'threads'], 1],
   'broker/test_churn': [['system', 'threads'], 1],
-  'broker/test_fatal': [['system'], 1],
+  'broker/test_fatal': [['system', 'plain'], 1],
   'broker/test_files': [['system', 'threads'], 1],
   'broker/test_kill': [['system', 'plain', 'threads'], 4],
   'broker/test_load': [['system', 'plain', 'threads'], 1],

@@ -77,8 +77,7 @@ class BrokerZero(ClusterTest):
 
     def check_librdkafka(self, cluster):
         if shutil.which("kcat") is None:
-            print("NOT RUN: there is no kcat")
-            return
+            self.skipTest("NOT RUN: there is no kcat")
         until(lambda: cluster.leat("partition", "elect").returncode == 0
               and cluster.leaders("t") == {0: 0}, 30)
         seen = json.loads(kcat(cluster.nodes[0].public, "-L", "-J", "-t", "t"))

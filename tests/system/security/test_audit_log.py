@@ -102,7 +102,8 @@ class Acls(SystemTest):
         page.run(LEAT_PROFILE="secure", XDG_CONFIG_HOME=cluster.env["XDG_CONFIG_HOME"])
 
         rescue = f"127.0.0.1:{free_port()}"
-        lines = re.search(r"```ini\n(.*?)```", (ROOT / "docs/secure/acls.md").read_text(), re.DOTALL)[1]
+        text = (ROOT / "docs/secure/acls.md").read_text()
+        lines = re.search(r"```ini\n(.*?)```", text, re.DOTALL)[1]
         lines = lines.replace("0.0.0.0:9092", cluster.addresses).replace("127.0.0.1:9099", rescue)
         node.stop()
         for line in lines.splitlines():

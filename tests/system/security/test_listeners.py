@@ -95,8 +95,7 @@ class Listeners(ClusterTest):
     def kafka_client_works(self, address: str) -> None:
         kcat = shutil.which("kcat")
         if kcat is None:
-            print("NOT RUN: there is no kcat")
-            return
+            self.skipTest("NOT RUN: there is no kcat")
         subprocess.run([kcat, "-P", "-b", address, "-t", "t"], input=b"y\n" * 10, check=True,
                        timeout=60)
         read = subprocess.run([kcat, "-C", "-b", address, "-t", "t", "-o", "beginning", "-e", "-q"],
