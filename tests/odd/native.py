@@ -15,7 +15,7 @@ RPC = pathlib.Path(__file__).resolve().parents[2] / "proto/rpc"
 HEAD = struct.Struct(">IHHII")
 PREFACE = b"LEAT\x00\x01\r\n"
 HELLO, RESPONSE, ERROR = 1, 1, 2
-FIRST_OF_BROKERS = 60  # from here on an api is closed to clients
+PEER_PROOF = 60
 # Who knows the secret may say who leads the quorum and what is stored, and is believed.
 BELIEVED = {"PeerProof", "Vote", "BeginEpoch", "EndEpoch", "QuorumFetch"}
 SECRET = "a secret of odd requests and of nobody else"
@@ -50,13 +50,15 @@ def camel(stem: str) -> str:
     return "".join(part.capitalize() for part in stem.split("_"))
 
 
-STEMS = {int(number): stem for number, stem in re.findall(
-    r"^API\(\w+, (\d+), (\w+),", (RPC / "api.def").read_text(encoding="utf-8"), re.M)}
+ROWS = re.findall(r"^API\(\w+, (\d+), (\w+), (\w+),",
+                  (RPC / "api.def").read_text(encoding="utf-8"), re.M)
+STEMS = {int(number): stem for number, stem, _ in ROWS}
+BROKERS_ONLY = {int(number) for number, _, senders in ROWS if senders == "BROKERS"}
 APIS = [Api("native", camel(stem), number, 0, SHAPES[camel(stem) + "Request"])
-        for number, stem in STEMS.items() if number < FIRST_OF_BROKERS]
+        for number, stem in STEMS.items() if number not in BROKERS_ONLY]
 PEER_APIS = [Api("peer", camel(stem), number, 0, SHAPES[camel(stem) + "Request"])
              for number, stem in STEMS.items()
-             if number >= FIRST_OF_BROKERS and camel(stem) not in BELIEVED]
+             if number in BROKERS_ONLY and camel(stem) not in BELIEVED]
 
 
 def varint(value: int) -> bytes:
@@ -161,7 +163,7 @@ def proof(answered: Message) -> bytes:
     made = hmac.new(SECRET.encode(), words, "sha256").digest()
     header = encode(SHAPES["PeerProofRequest"], {"proof": made.decode("latin-1")}, {},
                     bytearray())
-    return HEAD.pack(12 + len(header), FIRST_OF_BROKERS, 0, 0, len(header)) + header
+    return HEAD.pack(12 + len(header), PEER_PROOF, 0, 0, len(header)) + header
 
 
 def answer(body: bytes) -> tuple[int, Message]:

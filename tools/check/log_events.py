@@ -4,6 +4,7 @@
 A function writes events if it has the parameter `const char *event`. The names are the string
 literals that are passed there, or assigned to a variable or field called `event`.
 """
+import functools
 import pathlib
 import re
 from collections.abc import Iterator
@@ -42,11 +43,16 @@ class Event(NamedTuple):
     meaning: str
 
 
+@functools.cache
+def declarations(text: str) -> list[tuple[str, ...]]:
+    return WRITER.findall(text)
+
+
 def writers(sources: dict[str, str], path: str) -> dict[str, tuple[int, int]]:
     """Patterns of the functions that `path` can call: the event's position, least arguments."""
     found = {r"\bSAY": (1, 3), r"\bAUDIT": (1, 3)}
     for other, text in sources.items():
-        for is_static, is_pointer, name, before, after in WRITER.findall(text):
+        for is_static, is_pointer, name, before, after in declarations(text):
             if other == path or not is_static:
                 pattern = (r"[.>]" if is_pointer else r"(?<![\w.>])") + name
                 found[pattern] = before.count(","), (before + after).count(",") + 1 - ("." in after)

@@ -141,6 +141,14 @@ START_TEST(requests_between_brokers_are_theirs)
 }
 END_TEST
 
+enum { HERE, FIRST, CONTROLLER, ANYWHERE };
+
+static const bool is_forwarded[] = {
+#define API(name, number, stem, senders, route, ...) [number] = (route) >= CONTROLLER,
+#include "proto/rpc/api.def"
+#undef API
+};
+
 START_TEST(the_columns_of_a_request_agree)
 {
     const struct rpc_api_row *row;
@@ -150,6 +158,10 @@ START_TEST(the_columns_of_a_request_agree)
                                       row->response, "metadata_offset") != NULL;
         const bool needs_broker = needs_of_leat(row->api)->kind == NEED_BROKER;
 
+        ck_assert_msg(!is_forwarded[row->api] ||
+                          protobuf_c_message_descriptor_get_field_by_name(
+                              row->request, "requester") != NULL,
+                      "%s", row->name);
         /* DESCRIBE_CLUSTER reports an offset, and changes nothing. */
         ck_assert_msg((row->metadata == RPC_WAIT_APPLIED) ==
                           (tells_offset && row->api != RPC_DESCRIBE_CLUSTER),
