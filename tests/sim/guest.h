@@ -3,7 +3,7 @@
  * A principal that may only describe topics, in a cluster that enforces ACLs. In each
  * round an administrator creates a topic, perhaps grants the right to delete it and
  * revokes that again, and the guest at once sends forbidden requests to any broker, whose
- * metadata may lag. None may succeed (A1). */
+ * metadata may lag. None may succeed. */
 #pragma once
 
 #include "tests/sim/client.h"

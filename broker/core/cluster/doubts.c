@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What brokers say of replicas that should not lead, and for how long a partition waits
- * when all who could lead it are in doubt (reliability C4). */
+ * when all who could lead it are in doubt. */
 #include "broker/core/cluster/controller_inner.h"
 
 #include "broker/core/settings/choices.h"

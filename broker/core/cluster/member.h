@@ -4,7 +4,7 @@
  * is, reports by heartbeats, and leaves in good order. A registration that the controller
  * does not know any more (STALE_BROKER_EPOCH) is made anew; a broker whose heartbeats
  * have not been answered for most of a session fences itself: it stops serving what only
- * a leader may say, because another may lead by now (reliability B8). A broker that is
+ * a leader may say, because another may lead by now. A broker that is
  * the whole cluster is heard by itself, without heartbeats, until another one registers.
  */
 #pragma once

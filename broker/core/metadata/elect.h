@@ -82,7 +82,7 @@ void draft_leave(struct draft *d, int32_t node_id, bool lost,
  * what it was told of that log, so a damaged one takes a new epoch with it. As long as
  * somebody else could lead, a damaged one is lost; the last that could stays eligible
  * whatever its log is like, for what can be saved of the records is there: an operator
- * may bring the files back (reliability B4). */
+ * may bring the files back. */
 void draft_fail(struct draft *d, int32_t node_id, bool damaged,
                 const struct elect_rules *r);
 /* `holder` has committed records that the leader lacks, and so do all that follow it.

@@ -12,8 +12,7 @@
  * The set that the watermark waits for is the largest that may be in sync: the committed
  * one, and whoever we have proposed to add from the moment the proposal leaves. A
  * proposal whose outcome is unknown stays pending and is repeated; only a definite
- * refusal or newer metadata ends it (D6, D9 to D11 of the reference; KIP-497, KIP-841,
- * KIP-903). */
+ * refusal or newer metadata ends it (KIP-497, KIP-841, KIP-903). */
 #pragma once
 
 #include "proto/base/status.h"

@@ -149,7 +149,7 @@ STATUS_MUST_CHECK enum status partition_ready(const struct partition *p);
 STATUS_MUST_CHECK enum status partition_check_epoch(const struct partition *p,
                                                     int32_t known);
 /* The leader's watermark has reached what was there when it was elected: what must know
- * everything committed may be asked (reliability D8). OFFSET_NOT_AVAILABLE if not. */
+ * everything committed may be asked. OFFSET_NOT_AVAILABLE if not. */
 STATUS_MUST_CHECK enum status partition_settled(const struct partition *p);
 
 /* The log's durable end moved: move the watermark, tell those who waited. */

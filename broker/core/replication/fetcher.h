@@ -7,7 +7,7 @@
  * acknowledged by REPLICA_ACK, so replication does not wait for disk and network in
  * turns. Where nothing can come yet, the next fetch acknowledges, too (rhythm.h).
  *
- * The order in which an answer is looked at is part of the protocol (reliability 2.0):
+ * The order in which an answer is looked at is part of the protocol:
  * does it belong to what was asked, under this leader epoch, at this offset; errors;
  * divergence (cut, and ignore the rest); batches (whole, right checksum, at our end, of
  * an epoch not above ours and not below the one before); then the watermark. */
