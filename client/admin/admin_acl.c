@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define OLDER        "the broker runs an older release, which knows no access control"
+#define OLDER        "the broker runs an older release, which does not support ACLs"
 #define CLUSTER_NAME "kafka-cluster" /* the one thing of this type */
 
 enum { ANY = 1, CLUSTER = 4 };
@@ -93,7 +93,7 @@ static bool write_rule(Leat__Acl *to, const leat_acl *acl, char why[static 256])
     whole.pattern = or_else(acl->pattern, "literal");
     whole.host = or_else(acl->host, "*");
     if (acl->principal == NULL || acl->operation == NULL || acl->resource == NULL) {
-        snprintf(why, 256, "a rule needs a principal, an operation and a resource");
+        snprintf(why, 256, "an ACL needs a principal, an operation and a resource");
         return false;
     }
     if (!write_filter(to, &whole, why))
@@ -102,7 +102,7 @@ static bool write_rule(Leat__Acl *to, const leat_acl *acl, char why[static 256])
         to->name = (char *)(uintptr_t)CLUSTER_NAME;
     if (to->name[0] != '\0' && to->pattern != 2)
         return true;
-    snprintf(why, 256, "a rule needs the name of the %s, or the beginning of names",
+    snprintf(why, 256, "an ACL needs the name of the %s, or a name prefix",
              acl->resource);
     return false;
 }
@@ -185,7 +185,7 @@ int leat_acls_describe(leat_client *client, const leat_acl *filter, leat_reply *
     int code = admin_begin(&a, client, error);
 
     if (!code && filter != NULL && !write_filter(&wire, filter, why))
-        code = error_set(error, LEAT_E_INVALID_ARGUMENT, why, "describe rules");
+        code = error_set(error, LEAT_E_INVALID_ARGUMENT, why, "describe ACLs");
     if (!code) {
         a.out_of_memory = (a.reply = reply_new(REPLY_ACLS)) == NULL;
         a.call.repeat = true;
@@ -193,7 +193,7 @@ int leat_acls_describe(leat_client *client, const leat_acl *filter, leat_reply *
         a.fill[0] = mode;
         m.filter = filter != NULL ? &wire : NULL;
         code = admin_ask(&a, RPC_DESCRIBE_ACLS, &m.base, take_acls, timeout_ms, error,
-                         "describe rules");
+                         "describe ACLs");
     }
     if (!code)
         *reply = a.reply;
@@ -250,7 +250,7 @@ int leat_acls_alter(leat_client *client, const leat_acl *add, size_t add_count,
         if (m.add != NULL)
             m.remove = write_all(&a, remove, remove_count, write_filter, why);
         if (why[0] != '\0')
-            code = error_set(error, LEAT_E_INVALID_ARGUMENT, why, "alter rules");
+            code = error_set(error, LEAT_E_INVALID_ARGUMENT, why, "alter ACLs");
         else if (asked != NULL)
             *asked = (struct asked){add_count, m.add, m.remove};
     }
@@ -264,7 +264,7 @@ int leat_acls_alter(leat_client *client, const leat_acl *add, size_t add_count,
         a.call.repeat = remove_count == 0; /* twice removed says that there was none */
         a.older = OLDER;
         code = admin_ask(&a, RPC_ALTER_ACLS, &m.base, take_changes, timeout_ms, error,
-                         "alter rules");
+                         "alter ACLs");
     }
     if (!code)
         *reply = a.reply;

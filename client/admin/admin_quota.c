@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#define OLDER "the broker runs an older release, which knows no quotas"
+#define OLDER "the broker runs an older release, which does not support quotas"
 
 enum { PARTS = 3 };
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/random.h>
 
-#define OLDER "the broker runs an older release, which knows no users"
+#define OLDER "the broker runs an older release, which does not support users"
 
 static const char *mechanism_with(int32_t hash)
 {

@@ -32,7 +32,7 @@ void share_report(leat_consumer *c, const struct share *s, enum status why,
     if (!*text)
         text = why == STATUS_MESSAGE_TOO_LARGE
                    ? "the batch there has more than 128 MiB, or a record of more than 1 "
-                     "GiB; seek past it to go on"
+                     "GiB; seek past it to continue"
                    : status_text(why);
     if (s->progress.position >= 0)
         snprintf(offset, sizeof offset, ", offset %" PRId64, s->progress.position);
@@ -74,8 +74,8 @@ static void consumer_on_out_of_range(struct fetcher *f, struct source *source)
         return;
     if (c->reset_count++ == 0)
         snprintf(c->reset_warning, sizeof c->reset_warning,
-                 "%s/%d: offset %" PRId64 " is %s the log; going on from "
-                 "auto.offset.reset=%s",
+                 "%s/%d: offset %" PRId64
+                 " is %s the log; continuing from auto.offset.reset=%s",
                  source->topic->name, (int)source->partition, position,
                  is_deleted ? "before the start of" : "past the end of",
                  conf_text(c->conf, CONF_AUTO_OFFSET_RESET));
@@ -101,7 +101,7 @@ void consumer_log_resets(leat_consumer *c)
     if (count == 1)
         conf_log(c->conf, LOG_WARNING, "%s", text);
     else
-        conf_log(c->conf, LOG_WARNING, "%s; likewise %zu more partitions", text,
+        conf_log(c->conf, LOG_WARNING, "%s; the same for %zu more partitions", text,
                  count - 1);
     engine_lock(consumer_engine(c));
 }

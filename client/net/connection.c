@@ -351,10 +351,11 @@ static void on_hello(void *owner, const struct answer *answer)
     if (hello->n_login > 0)
         sign_in_begin(c, hello->login, hello->n_login);
     else if (c->security != NULL && c->security->logs_in)
-        connection_lose(c, STATUS_ILLEGAL_SASL_STATE,
-                        "%s:%u offers no login, so the client would be anonymous: use a "
-                        "listener that has one, or set security.protocol to %s",
-                        c->host, c->port, c->tls != NULL ? "ssl" : "plaintext");
+        connection_lose(
+            c, STATUS_ILLEGAL_SASL_STATE,
+            "%s:%u offers no SASL authentication, so the client would be anonymous: use "
+            "a listener that does, or set security.protocol to %s",
+            c->host, c->port, c->tls != NULL ? "ssl" : "plaintext");
     else
         connection_welcome(c, 0);
 }
@@ -448,8 +449,9 @@ static void on_timer(struct engine_timer *t)
         if (!TAILQ_EMPTY(&c->waiting))
             task_queue(c->engine, &c->task);
     } else if (c->is_greeting) {
-        connection_lose(c, STATUS_UNREACHABLE, "%s:%u did not answer the login in time",
-                        c->host, c->port);
+        connection_lose(c, STATUS_UNREACHABLE,
+                        "%s:%u did not complete authentication in time", c->host,
+                        c->port);
     } else if (c->state == CONNECTION_READY) {
         timer_set_at(c->engine, &c->timer,
                      engine_now_ms() + conf_number(c->conf, CONF_CONNECT_TIMEOUT));
@@ -495,7 +497,7 @@ static void on_expiry(struct engine_timer *t)
 
     if (late != NULL && c->in_end > c->in_begin) {
         connection_lose(c, STATUS_TIMED_OUT,
-                        "%s:%u sends less than 16 KiB per second, or nothing any more",
+                        "%s:%u sends less than 16 KiB per second, or has stopped sending",
                         c->host, c->port);
         return;
     }

@@ -265,7 +265,7 @@ static void go_on(struct sign_in *s, struct bytes message)
         s->step = STEP_REFUSED;
         say(s, false, &farewell);
     } else {
-        fail(s, STATUS_PROTOCOL, "the broker does not come to an end");
+        fail(s, STATUS_PROTOCOL, "the broker does not finish the SASL exchange");
     }
 }
 
@@ -385,16 +385,17 @@ static void explain_choice(struct connection *c, char *const *offered, size_t co
     join(offered, count, names, sizeof names);
     if (c->security == NULL || !c->security->logs_in)
         connection_lose(c, STATUS_ILLEGAL_SASL_STATE,
-                        "%s:%u wants a login (%s): set security.protocol to %s, "
-                        "sasl.username and sasl.password",
+                        "%s:%u requires authentication (%s): set security.protocol to "
+                        "%s, sasl.username and sasl.password",
                         c->host, c->port, names,
                         c->tls != NULL ? "sasl_ssl" : "sasl_plaintext");
     else if (missing != NULL)
-        connection_lose(c, STATUS_ILLEGAL_SASL_STATE, "%s:%u wants a login (%s): set %s",
-                        c->host, c->port, names, missing);
+        connection_lose(c, STATUS_ILLEGAL_SASL_STATE,
+                        "%s:%u requires authentication (%s): set %s", c->host, c->port,
+                        names, missing);
     else
         connection_lose(c, STATUS_UNSUPPORTED_SASL_MECHANISM,
-                        "%s:%u offers other logins than these settings allow: %s%s",
+                        "%s:%u offers no SASL mechanism that these settings allow: %s%s",
                         c->host, c->port, names,
                         c->tls == NULL ? " (without TLS, sasl.mechanism must ask for "
                                          "PLAIN and OAUTHBEARER by name)"

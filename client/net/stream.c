@@ -189,8 +189,8 @@ void stream_encrypt(struct connection *c)
     tls_ticket_free(c->ticket);
     c->ticket = NULL;
     if (st)
-        connection_lose(c, st, "%s:%u: no encrypted connection can be made: %s", c->host,
-                        c->port, status_text(st));
+        connection_lose(c, st, "%s:%u: cannot set up TLS: %s", c->host, c->port,
+                        status_text(st));
 }
 
 void stream_end(struct connection *c)
@@ -463,12 +463,13 @@ static ssize_t take(struct connection *c, size_t room, bool *is_drained)
 /* Brokers that want TLS end a connection without it, and cannot say why. */
 static void lose_closed(struct connection *c)
 {
-    connection_lose(c, STATUS_UNREACHABLE, "%s:%u: the broker closed the connection%s",
-                    c->host, c->port,
-                    c->state == CONNECTION_READY || c->preface_in ? ""
-                    : c->tls == NULL ? " at once: it may want TLS (security.protocol=ssl)"
-                                     : " at once: it may want a certificate "
-                                       "(ssl.certificate.location)");
+    connection_lose(
+        c, STATUS_UNREACHABLE, "%s:%u: the broker closed the connection%s", c->host,
+        c->port,
+        c->state == CONNECTION_READY || c->preface_in ? ""
+        : c->tls == NULL
+            ? " at once: it may require TLS (security.protocol=ssl)"
+            : " at once: it may require a certificate (ssl.certificate.location)");
 }
 
 void stream_read(struct connection *c)

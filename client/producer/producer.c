@@ -301,7 +301,7 @@ static void take_back(struct leat_producer *p, struct ticket *t)
         return;
     }
     t->code = LEAT_E_MAYBE_PERSISTED;
-    snprintf(t->text, sizeof t->text, "the record is still on its way");
+    snprintf(t->text, sizeof t->text, "the record is still in flight");
     if (s == NULL) {
         LIST_REMOVE(t, link);
     } else {

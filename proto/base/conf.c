@@ -116,9 +116,8 @@ static enum conf_kind read_quoted(struct conf *c, struct bytes b, const struct q
     c->value.len = (size_t)(b.data + at - c->value.data);
     behind = trim(past(b, at + close));
     if (behind.len > 0 && behind.data[0] != '#')
-        return wrong(c,
-                     "something stands behind the closing quote: quote the whole value "
-                     "or nothing");
+        return wrong(
+            c, "there is text after the closing quote: quote the whole value or nothing");
     return CONF_SETTING;
 }
 

@@ -165,7 +165,7 @@ static enum status fill(struct tls_context *c, const struct tls_settings *s,
     if (k->trust != NULL && !use_trust(c->ssl, c->side, k->trust))
         return refuse(why, "ssl.truststore.certificates");
     if (k->trust == NULL && c->side == TLS_CLIENT && !use_system_trust(c->ssl, s, k))
-        return refuse(why, "the system's list of authorities");
+        return refuse(why, "the system's list of CAs");
     return context_use_crls(c, k->crls) ? STATUS_OK : STATUS_NO_MEMORY;
 }
 

@@ -13,12 +13,12 @@ struct row {
     const char *text;
 };
 
-#define UNTRUSTED "was not signed by an authority in ssl.truststore.certificates"
+#define UNTRUSTED "was not signed by a CA in ssl.truststore.certificates"
 
 /* "the server's certificate ..." */
 static const struct row certificate_rows[] = {
     {X509_V_ERR_CERT_HAS_EXPIRED, "has expired"},
-    {X509_V_ERR_CERT_REVOKED, "was revoked, or that of its issuer was"},
+    {X509_V_ERR_CERT_REVOKED, "was revoked, or its issuer's was"},
     {X509_V_ERR_CERT_NOT_YET_VALID, "is not valid yet: one of the clocks is wrong"},
     {X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, UNTRUSTED},
     {X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, UNTRUSTED},
@@ -27,7 +27,7 @@ static const struct row certificate_rows[] = {
     {X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE, UNTRUSTED},
     {X509_V_ERR_CERT_SIGNATURE_FAILURE, UNTRUSTED},
     {X509_V_ERR_INVALID_PURPOSE,
-     "is not made for this side of a connection: see its extendedKeyUsage"},
+     "is not valid for this side of a connection: see its extendedKeyUsage"},
 };
 
 #define VERSIONS     "no TLS version in common: this side speaks 1.2 and 1.3"
@@ -40,15 +40,15 @@ static const struct row reason_rows[] = {
     {SSL_R_TLSV1_ALERT_PROTOCOL_VERSION, VERSIONS},
     {SSL_R_NO_SHARED_CIPHER, "no cipher in common"},
     {SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE,
-     "the peer refused the handshake: there is no cipher in common, or it demands a "
+     "the peer refused the handshake: there is no cipher in common, or it requires a "
      "certificate (ssl.keystore.certificate.chain)"},
     {SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE,
-     "the client has no certificate, and ssl.client.auth demands one"},
+     "the client has no certificate, and ssl.client.auth requires one"},
     {SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED,
-     "the server demands a certificate: set ssl.keystore.certificate.chain and "
+     "the server requires a certificate: set ssl.keystore.certificate.chain and "
      "ssl.keystore.key"},
     {SSL_R_TLSV1_ALERT_UNKNOWN_CA,
-     "the peer does not trust the authority that signed our certificate"},
+     "the peer does not trust the CA that signed our certificate"},
     {SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED,
      "the peer says that our certificate has expired"},
     {SSL_R_SSLV3_ALERT_BAD_CERTIFICATE, NOT_ACCEPTED},
@@ -56,8 +56,8 @@ static const struct row reason_rows[] = {
     {SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED,
      "the peer says that our certificate was revoked"},
     {SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE, NOT_ACCEPTED},
-    {SSL_R_DECRYPTION_FAILED_OR_BAD_RECORD_MAC, "a record was damaged on its way"},
-    {SSL_R_SSLV3_ALERT_BAD_RECORD_MAC, "a record was damaged on its way"},
+    {SSL_R_DECRYPTION_FAILED_OR_BAD_RECORD_MAC, "a TLS record was corrupted in transit"},
+    {SSL_R_SSLV3_ALERT_BAD_RECORD_MAC, "a TLS record was corrupted in transit"},
 };
 
 static const char *find(const struct row *rows, size_t count, long code)

@@ -182,8 +182,7 @@ static enum status check_order(const struct keystore *k, const struct source *s,
             continue;
         return source_refuse(
             s, why,
-            "is in the wrong order: certificate %d is not that of who signed "
-            "certificate %d",
+            "is in the wrong order: certificate %d is not the issuer of certificate %d",
             i + 1, i);
     }
     return STATUS_OK;
@@ -211,7 +210,8 @@ static enum status keystore_refuse_unset(const struct source *unset,
                                          const struct source *set,
                                          char why[static TLS_WHY])
 {
-    snprintf(why, TLS_WHY, "%s is not set, %s is: both or none", unset->name, set->name);
+    snprintf(why, TLS_WHY, "%s is not set, but %s is: set both or neither", unset->name,
+             set->name);
     return STATUS_INVALID_CONFIG;
 }
 
@@ -326,8 +326,8 @@ static enum status read_all(struct keystore *k, enum tls_side side,
         return keystore_read_trust(k, s, why);
     if (side == TLS_SERVER && s->client_auth != TLS_CLIENT_AUTH_NONE) {
         snprintf(why, TLS_WHY,
-                 "client.auth needs the authorities that sign clients' "
-                 "certificates: set ssl.truststore.certificates");
+                 "client.auth needs the CAs that sign clients' certificates: set "
+                 "ssl.truststore.certificates");
         return STATUS_INVALID_CONFIG;
     }
     return STATUS_OK;

@@ -183,7 +183,7 @@ static bool set_item(struct compiler *c, struct set *set, uint8_t *first)
         return !is_class;
     }
     if (next_is(c, '[') || next_is(c, '&') || *c->at >= 0x80)
-        refuse(c, "within [ ] may not stand [, & or letters beyond ASCII");
+        refuse(c, "[, & and non-ASCII letters are not allowed within [ ]");
     *first = c->at < c->end ? *c->at++ : 0;
     set_add(set, *first, *first);
     return true;
@@ -203,7 +203,7 @@ static void compile_set(struct compiler *c)
             continue;
         c->at++;
         if (!set_item(c, &set, &to) || to < from)
-            refuse(c, "a range within [ ] is the wrong way round");
+            refuse(c, "a range within [ ] is reversed");
         else
             set_add(&set, from, to);
     } while (!next_is(c, ']'));
@@ -222,7 +222,7 @@ static void compile_group(struct compiler *c)
     const int group = (int)c->groups + 1;
 
     if (is_silent && !take(c, ':'))
-        refuse(c, "behind (? only : is known");
+        refuse(c, "only : is supported after (?");
     if (!is_silent && ++c->groups >= PATTERN_GROUPS)
         refuse(c, "it has more than 9 groups");
     if (!is_silent)
@@ -256,7 +256,7 @@ static void compile_atom(struct compiler *c)
     case '+':
     case '?': refuse(c, "there is nothing before a *, + or ? to repeat"); break;
     case '{':
-    case '}': refuse(c, "{ } is not known: write what is repeated, or \\{"); break;
+    case '}': refuse(c, "{ } is not supported: write the repetition out, or \\{"); break;
     default:
         emit_byte(c, first);
         while (first >= 0xc0 && c->at < c->end && (*c->at & 0xc0) == 0x80)
@@ -303,7 +303,7 @@ static void compile_ways(struct compiler *c)
     int jump;
 
     if (++c->depth > DEPTH_MAX)
-        refuse(c, "it has too many | or groups within groups");
+        refuse(c, "it has too many | or nested groups");
     compile_way(c);
     if (take(c, '|')) {
         insert(c, from, (struct step){.op = OP_SPLIT, .a = 1, .b = c->count - from + 2});

@@ -52,8 +52,8 @@ static enum status take_pattern(struct rule *r, const char **at, char why[static
     *at += strlen("RULE:");
     if (!take_part(at, &pattern) || !take_part(at, &r->replacement))
         return refuse(why, rule,
-                      "a rule has the form RULE:pattern/replacement/, with L or U "
-                      "behind it if need be");
+                      "a rule has the form RULE:pattern/replacement/, optionally "
+                      "followed by L or U");
     st = pattern_new(&r->pattern, pattern, wrong);
     if (st == STATUS_INVALID_ARGUMENT) {
         snprintf(what, sizeof what, "the pattern is not valid: %s", wrong);

@@ -279,13 +279,13 @@ static const char *judge_client(const uint8_t *first, size_t len)
     case BEGINS_TOO_SHORT: return NULL;
     case BEGINS_TLS: break;
     case BEGINS_HTTP: return "this is not TLS: the client speaks HTTP";
-    case BEGINS_PLAIN: return "this is not TLS: the client does not encrypt";
+    case BEGINS_PLAIN: return "this is not TLS: the client uses plaintext";
     }
     if (len < HELLO_HEAD)
         return NULL;
     if (load_u16(first + 3) < HELLO_HEAD - 5 || first[5] != 1 ||
         (load_u32(first + 5) & 0xffffff) > TLS_HELLO_MAX)
-        return "this is not TLS: it begins with no client's hello";
+        return "this is not TLS: it does not begin with a ClientHello";
     return NULL;
 }
 
@@ -294,7 +294,7 @@ static const char *judge_server(const uint8_t *first, size_t len)
     const bool is_tls =
         (first[0] == 0x15 || first[0] == 0x16) && (len < 2 || first[1] == 3);
 
-    return is_tls ? NULL : "this is not TLS: the server does not encrypt on this port";
+    return is_tls ? NULL : "this is not TLS: the server uses plaintext on this port";
 }
 
 static enum status greet(struct tls *t, struct bytes in)

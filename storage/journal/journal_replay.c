@@ -49,7 +49,7 @@ static enum status corrupt(struct replay *r, const char *what,
 {
     snprintf(r->why, 256,
              "%s: generation %llu at byte %llu: %s; the records there were durable. "
-             "Restore the file or the data directory from a backup",
+             "Restore the file or the data directory from a copy of the files",
              r->dir, (unsigned long long)f->header.generation,
              (unsigned long long)position, what);
     return STATUS_CORRUPT;

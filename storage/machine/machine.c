@@ -244,7 +244,7 @@ static enum status machine_load_snapshot(struct machine *m, char why[static 256]
     if (m->applied < log_start(m->log)) {
         snprintf(why, 256,
                  "the %s log begins at offset %" PRId64
-                 ", and no whole snapshot in " SNAPSHOT_DIR "/ reaches that far",
+                 ", and no complete snapshot in " SNAPSHOT_DIR "/ reaches that far",
                  name, log_start(m->log));
         return STATUS_CORRUPT;
     }
@@ -252,7 +252,7 @@ static enum status machine_load_snapshot(struct machine *m, char why[static 256]
         machine_report(
             m, MACHINE_WARN, "snapshot_damaged",
             "the newest %s snapshot is damaged; using the one at offset %" PRId64
-            " and the log behind it",
+            " and the log after it",
             name, m->snapshot.offset);
     return STATUS_OK;
 }
@@ -275,9 +275,8 @@ static void machine_explain_log(const struct machine *m, enum status st,
     snprintf(why, 256, "the %s log cannot be opened: %.60s: %s%s", m->options.name, path,
              disk_why(m->disk, st),
              st == STATUS_CORRUPT
-                 ? "; keep the data directory, and follow 'A damaged metadata or "
-                   "groups log' in deploy/README.md: copy anew from the cluster, or "
-                   "restore a backup"
+                 ? "; keep the data directory; see 'Damaged metadata or groups log' in "
+                   "docs/troubleshoot/storage.md: resync, or restore a copy of the files"
                  : "");
 }
 

@@ -95,7 +95,7 @@ static enum status find_journals(struct disk *d, const struct inventory *v,
     }
     if (st || has)
         return st;
-    snprintf(why, 256, "%s holds no journal, and there was one: is its disk mounted?",
+    snprintf(why, 256, "%s holds no journal, but it had one before: is its disk mounted?",
              dir);
     return STATUS_CORRUPT;
 }

@@ -47,7 +47,7 @@ static void on_cut_step(struct disk_op *op)
 
     store_done(f->store);
     if (op->status != STATUS_OK && op->status != STATUS_NOT_FOUND) {
-        store_fail(f->store, op->status, "cut a segment");
+        store_fail(f->store, op->status, "truncate a segment");
         cut_free(f);
         flush_finish(f);
         return;
@@ -71,7 +71,7 @@ static void on_cut_opened(struct segment_wait *w, enum status status)
     if (status != STATUS_OK) {
         segment_unref(f->segment);
         f->segment = NULL;
-        store_fail(f->store, status, "open a segment to cut it");
+        store_fail(f->store, status, "open a segment to truncate it");
         cut_free(f);
         flush_finish(f);
         return;
@@ -151,7 +151,7 @@ static void on_found(struct log_read *read)
                 .position;
         segment_cut(cut->keep, cut->offset, cut->position);
     } else if (read->status == STATUS_STORAGE_FAILED) {
-        store_fail(f->store, read->status, "find where to cut a segment");
+        store_fail(f->store, read->status, "find where to truncate a segment");
     }
     log_read_release(read);
     flush_next_step(f);

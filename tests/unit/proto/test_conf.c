@@ -50,7 +50,8 @@ START_TEST(quotes_are_no_part_of_a_value)
     ck_assert_str_eq(read_text("data = \"\""), "data=|");
     ck_assert_str_eq(read_text("data = /it's"), "data=/it's|");
     ck_assert_ptr_nonnull(strstr(read_text("a = b\ndata = \"/x"), "2!the value begins"));
-    ck_assert_ptr_nonnull(strstr(read_text("list = \"a\",\"b\""), "1!something stands"));
+    ck_assert_ptr_nonnull(
+        strstr(read_text("list = \"a\",\"b\""), "1!there is text after"));
 }
 END_TEST
 

@@ -418,7 +418,7 @@ START_TEST(a_client_that_is_to_log_in_does_not_go_on_anonymously)
     set("security.protocol", "sasl_plaintext");
     set("sasl.username", "alice");
     set("sasl.password", "secret");
-    is_refused(LEAT_E_ILLEGAL_SASL_STATE, "offers no login");
+    is_refused(LEAT_E_ILLEGAL_SASL_STATE, "offers no SASL authentication");
     ck_assert_int_eq(fake_broker_seen(broker, RPC_METADATA), 0);
 }
 END_TEST

@@ -89,7 +89,7 @@ START_TEST(what_is_wrong_is_said)
          .chain = broker->certificate, .key = other->key);
     SAYS("certificate of ssl.keystore.key must be the first",
          .chain = joined(middle->certificate, broker->certificate), .key = broker->key);
-    SAYS("wrong order: certificate 2 is not that of who signed certificate 1",
+    SAYS("wrong order: certificate 2 is not the issuer of certificate 1",
          .chain = joined(broker->certificate, root->certificate), .key = broker->key);
     SAYS("holds a certificate (/CN=old) that expired on 2027-01-15",
          .chain = old->certificate, .key = old->key);

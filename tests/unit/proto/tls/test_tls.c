@@ -346,9 +346,9 @@ START_TEST(servers_are_checked)
     struct scene s;
 
     expect_refusal(scene_of(server_settings(), trusts_others),
-                   "the server's certificate was not signed by an authority in "
+                   "the server's certificate was not signed by a CA in "
                    "ssl.truststore.certificates",
-                   "does not trust the authority that signed our certificate");
+                   "does not trust the CA that signed our certificate");
 
     s = scene_of(server_settings(), client_settings());
     for (size_t i = 0; i < sizeof right / sizeof right[0]; i++) {
@@ -419,17 +419,17 @@ START_TEST(clients_are_checked)
     struct scene s;
 
     expect_refusal(scene_of(asking(TLS_CLIENT_AUTH_REQUIRED), client_settings()),
-                   "the server demands a certificate: set ssl.keystore",
+                   "the server requires a certificate: set ssl.keystore",
                    "the client has no certificate");
     expect_refusal(scene_of(asking(TLS_CLIENT_AUTH_REQUIRED), showing(other)),
-                   "does not trust the authority that signed our certificate",
-                   "the client's certificate was not signed by an authority");
+                   "does not trust the CA that signed our certificate",
+                   "the client's certificate was not signed by a CA");
     expect_refusal(scene_of(asking(TLS_CLIENT_AUTH_REQUESTED), showing(other)),
-                   "does not trust the authority that signed our certificate",
-                   "the client's certificate was not signed by an authority");
+                   "does not trust the CA that signed our certificate",
+                   "the client's certificate was not signed by a CA");
     expect_refusal(scene_of(asking(TLS_CLIENT_AUTH_REQUIRED), showing(server)),
                    "the peer does not accept our certificate",
-                   "the client's certificate is not made for this side");
+                   "the client's certificate is not valid for this side");
 
     s = scene_of(asking(TLS_CLIENT_AUTH_REQUESTED), client_settings());
     settle(&s);
@@ -480,13 +480,16 @@ START_TEST(what_is_not_tls_is_named)
         const char *why;
     } rows[] = {
         {"GET / HTTP/", TLS_SERVER, "the client speaks HTTP"},
-        {"\0\0\0\x20\0\x12\0\x03\0\0\0", TLS_SERVER, "the client does not encrypt"},
-        {"LEAT\0\x01\r\n\0\0\0", TLS_SERVER, "the client does not encrypt"},
-        {"\x16\x03\x01\x02\x00\x02\0\0\x10\0\0", TLS_SERVER, "no client's hello"},
-        {"\x16\x03\x01\x02\x00\x01\x01\0\0\0\0", TLS_SERVER, "no client's hello"},
-        {"\x16\x03\x01\x00\x01\x01\x16\x03\x01\0\0", TLS_SERVER, "no client's hello"},
-        {"HTTP/1.1 40", TLS_CLIENT, "the server does not encrypt"},
-        {"\0\0\0\x20\0\0\0\0\0\0\0", TLS_CLIENT, "the server does not encrypt"},
+        {"\0\0\0\x20\0\x12\0\x03\0\0\0", TLS_SERVER, "the client uses plaintext"},
+        {"LEAT\0\x01\r\n\0\0\0", TLS_SERVER, "the client uses plaintext"},
+        {"\x16\x03\x01\x02\x00\x02\0\0\x10\0\0", TLS_SERVER,
+         "not begin with a ClientHello"},
+        {"\x16\x03\x01\x02\x00\x01\x01\0\0\0\0", TLS_SERVER,
+         "not begin with a ClientHello"},
+        {"\x16\x03\x01\x00\x01\x01\x16\x03\x01\0\0", TLS_SERVER,
+         "not begin with a ClientHello"},
+        {"HTTP/1.1 40", TLS_CLIENT, "the server uses plaintext"},
+        {"\0\0\0\x20\0\0\0\0\0\0\0", TLS_CLIENT, "the server uses plaintext"},
     };
 
     struct scene s = scene_of(server_settings(), client_settings());
@@ -519,11 +522,11 @@ START_TEST(damage_ends_the_connection)
     memcpy(record, out.data, out.len);
     record[out.len - 1] ^= 1;
     hear(&s.server, (struct bytes){record, out.len});
-    expect_end(&s.server, "a record was damaged on its way");
+    expect_end(&s.server, "a TLS record was corrupted in transit");
     ck_assert_uint_eq(s.server.heard.len, 0);
     tls_sent(s.client.tls, out.len);
     settle(&s);
-    expect_end(&s.client, "a record was damaged on its way");
+    expect_end(&s.client, "a TLS record was corrupted in transit");
     scene_end(&s);
 }
 END_TEST
@@ -567,7 +570,7 @@ START_TEST(live_connections_keep_their_certificate)
                           .client_context = tls_context_ref(s.client_context)};
     connect_at(&late, "broker-1", NULL, now_ms);
     settle(&late);
-    expect_end(&late.client, "was not signed by an authority");
+    expect_end(&late.client, "was not signed by a CA");
     scene_end(&late);
     scene_end(&s);
     identity_free(renewed);

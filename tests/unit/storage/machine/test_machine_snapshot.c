@@ -320,7 +320,7 @@ START_TEST(a_damaged_snapshot_is_reported_at_the_start)
     ck_assert_int_eq(store_close(c.store), STATUS_OK);
     ck_assert_int_eq(disk_remove(c.disk, SNAPSHOT_DIR "/" SNAPSHOT_AT(2)), STATUS_OK);
     ck_assert_int_eq(counter_open(&c), STATUS_CORRUPT);
-    assert_contains(c.why, "the sum log begins at offset 1, and no whole snapshot");
+    assert_contains(c.why, "the sum log begins at offset 1, and no complete snapshot");
     ck_assert_int_eq(store_close(c.store), STATUS_OK);
     simdisk_free(c.sim);
     thresholds_draw(0);
@@ -434,7 +434,8 @@ START_TEST(a_damaged_log_behind_the_snapshot_is_named_at_the_start)
     assert_contains(c.why,
                     "the sum log cannot be opened: "
                     "logs/00000000000000000000000000000000-0: stored data is damaged");
-    assert_contains(c.why, "or restore a backup"); /* the end of the advice fits */
+    assert_contains(c.why,
+                    "or restore a copy of the files"); /* the end of the advice fits */
     ck_assert_int_eq(store_close(c.store), STATUS_OK);
     simdisk_free(c.sim);
 }

@@ -370,7 +370,7 @@ START_TEST(every_removed_file_is_reported)
     ck_assert_str_eq(start.last_cleanup,
                      "discarding data in "
                      "logs/07000000000000000000000000000000-0/00000000000000000080.log: "
-                     "the segment lies behind the log's end");
+                     "the segment starts after the log's end");
     ck_assert_uint_eq(start_quarantined_bytes("beyond-end", 80), 200);
     start_end();
 }
