@@ -58,7 +58,8 @@ static void announce(struct broker *b, const char *address)
         close(fd);
     }
     if (b->temporary != NULL) {
-        printf("leatd serves on %s; its data is deleted when it ends (^C)\n", address);
+        printf("leatd is listening on %s; its data is deleted when it exits (^C)\n",
+               address);
         fflush(stdout);
     }
     process_notify("READY=1\nSTATUS=serving");
@@ -149,7 +150,7 @@ static void go_on_starting(struct broker *b)
             return;
         }
         if (state == SHARD_OPENING && s->thread == 0 && shard_start(s)) {
-            snprintf(s->why, sizeof s->why, "no thread can be started");
+            snprintf(s->why, sizeof s->why, "cannot start a thread");
             give_up(b, s);
             return;
         }
@@ -254,7 +255,7 @@ static void stop(struct broker *b, const char *reason)
     const struct timeval late = {limit_ms / 1000, limit_ms % 1000 * 1000};
     const struct timeval left = {leave_ms / 1000, leave_ms % 1000 * 1000};
 
-    SAY(INFO, "broker.stopping", "stopping: answering the requests under way",
+    SAY(INFO, "broker.stopping", "stopping: finishing the requests in progress",
         TEXT("reason", reason));
     process_notify("STOPPING=1\nSTATUS=stopping");
     b->stage = LEAVING;
@@ -268,8 +269,8 @@ static void on_late(evutil_socket_t fd, short what, void *arg)
     struct broker *b = arg;
 
     SAY(WARN, "broker.stopped",
-        "stopped without finishing, as stop.timeout.ms is over; the next start replays "
-        "the journals");
+        "stopped before finishing, as stop.timeout.ms has expired; the next start "
+        "replays the journals");
     if (b->temporary != NULL)
         temporary_remove(b->temporary);
     sink_flush();
@@ -299,8 +300,8 @@ static void on_hangup(evutil_socket_t fd, short what, void *arg)
     const struct broker *b = arg;
 
     SAY(INFO, "broker.hangup",
-        "files with certificates, keys and secrets are read again; settings change with "
-        "'leat config set', or by a restart",
+        "reloading certificate, key and secret files; settings change with 'leat config "
+        "set', or by a restart",
         NUM("files", reload_all(b->reload)));
 }
 
@@ -377,9 +378,9 @@ static bool is_our_cluster(const struct broker *b, struct uuid told)
     snprintf(text, sizeof text,
              is_set
                  ? "the data directory belongs to cluster %s, but cluster.id says %s"
-                 : "the data directory belongs to cluster %s (%s would follow from the "
-                   "secret): to join another cluster, use an empty directory; to keep "
-                   "this one, give new brokers its id as cluster.id",
+                 : "the data directory belongs to cluster %s (%s would be derived from "
+                   "the secret): to join another cluster, use an empty directory; to "
+                   "keep this one, give new brokers its id as cluster.id",
              theirs, ours);
     if (is_set)
         SAY(ERROR, "broker.start", text, TEXT("data", b->dir.path));
@@ -424,8 +425,8 @@ static void settle_advertised(struct broker *b)
         if (endpoint_is_every(&b->doors.list[i].at) &&
             strcmp(told->host, b->machine) == 0)
             SAY(INFO, "broker.advertise",
-                "'listen' means every address, so clients are told the host's name; "
-                "'advertise' sets another",
+                "'listen' is a wildcard address, so the host name is advertised; set "
+                "'advertise' to override it",
                 TEXT("host", told->host));
     }
 }

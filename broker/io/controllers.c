@@ -34,9 +34,9 @@ static enum status compare(const struct voter *a, const struct voter *b, const c
                            char why[static 256])
 {
     if (a->node_id == b->node_id)
-        return bad(why, text, "has the id of another one");
+        return bad(why, text, "has the same id as another entry");
     if (a->at.port == b->at.port && !strcmp(a->at.host, b->at.host))
-        return bad(why, text, "has the host and port of another one");
+        return bad(why, text, "has the same host and port as another entry");
     return STATUS_OK;
 }
 
@@ -46,7 +46,7 @@ static enum status add(const char *text, struct voter *list, size_t *count,
     enum status st;
 
     if (*count == VOTERS_MAX)
-        return bad(why, text, "is one too many: there may be 31");
+        return bad(why, text, "exceeds the limit of 31 entries");
     st = parse_one(text, &list[*count], why);
     for (size_t i = 0; !st && i < *count; i++)
         st = compare(&list[i], &list[*count], text, why);

@@ -81,8 +81,8 @@ static bool is_healthy(void *ctx, char why[static 160])
         if (shard_state(&b->shards[i]) == SHARD_SERVING && turned_ms > 0 &&
             now_ms - turned_ms > HEALTHY_MS) {
             snprintf(why, 160,
-                     "shard %u has been stuck for %lld ms: look at the disk and the "
-                     "processors' load; if it lasts, restart the broker",
+                     "shard %u has been stuck for %lld ms: check the disk and the CPU "
+                     "load; if this persists, restart the broker",
                      i, (long long)(now_ms - turned_ms));
             return false;
         }

@@ -40,15 +40,15 @@ static const struct flag flags[FLAG_COUNT] = {
     [FLAG_HTTP] = {"http", "HOST:PORT", "short for --http.listen"},
     [FLAG_SET] = {"set", "KEY=VALUE", "set KEY, like --KEY VALUE"},
     [FLAG_DEV] = {"dev", NULL, "run on a temporary directory, removed at exit"},
-    [FLAG_READY_FD] = {"ready-fd", "N", "write a line to file descriptor N once ready"},
+    [FLAG_READY_FD] = {"ready-fd", "N", "write a line to file descriptor N when ready"},
     [FLAG_CHECK] = {"check", NULL,
                     "check the settings and the files that they name, and exit"},
     [FLAG_PRINT_CONFIG] = {"print-config", NULL,
-                           "print the configuration in force and exit"},
+                           "print the effective configuration and exit"},
     [FLAG_PROBE] = {"probe", "PAGE",
                     "ask the running broker for healthz, readyz or metrics, and exit"},
     [FLAG_VERSION] = {"version", NULL, "print the version and exit"},
-    [FLAG_HELP] = {"help", NULL, "print this and exit"},
+    [FLAG_HELP] = {"help", NULL, "print this help and exit"},
 };
 
 /* Variables of the command-line tool and the library, which share our prefix. */
@@ -127,7 +127,7 @@ static enum status read_environment(struct parse *p, char **environment)
             continue;
         key = key_of_variable(*e, len, scratch);
         if (key == NULL) {
-            snprintf(p->why, 320, "environment: %.*s is no setting of leatd",
+            snprintf(p->why, 320, "environment: %.*s is not a setting of leatd",
                      (int)(len < 80 ? len : 80), *e);
             return STATUS_INVALID_CONFIG;
         }
@@ -266,9 +266,8 @@ static enum status unknown_flag(struct parse *p, const char *name, size_t len)
 {
     const char *hint, *near = nearest(name, len, &hint);
 
-    snprintf(p->why, 320, "there is no flag --%.*s%s%s%s%s", (int)(len < 64 ? len : 64),
-             name, near ? "; did you mean --" : "", near ? near : "", hint,
-             near ? "?" : "");
+    snprintf(p->why, 320, "unknown flag --%.*s%s%s%s%s", (int)(len < 64 ? len : 64), name,
+             near ? "; did you mean --" : "", near ? near : "", hint, near ? "?" : "");
     return STATUS_INVALID_CONFIG;
 }
 
@@ -277,7 +276,7 @@ static enum status set_pair(struct parse *p, const char *pair)
     const char *equals = strchr(pair, '=');
 
     if (equals == NULL) {
-        snprintf(p->why, 320, "--set wants KEY=VALUE, not '%.100s'", pair);
+        snprintf(p->why, 320, "--set needs KEY=VALUE, not '%.100s'", pair);
         return STATUS_INVALID_CONFIG;
     }
     return set(p, pair, (size_t)(equals - pair), equals + 1, CONFIG_FROM_FLAG);
@@ -289,7 +288,7 @@ static enum status set_ready_fd(struct parse *p, const char *value)
     long fd = strtol(value, &end, 10);
 
     if (*value == '\0' || *end != '\0' || fd < 0 || fd > 1 << 20) {
-        snprintf(p->why, 320, "--ready-fd wants the number of an open descriptor");
+        snprintf(p->why, 320, "--ready-fd needs the number of an open descriptor");
         return STATUS_INVALID_CONFIG;
     }
     p->o->ready_fd = (int)fd;
@@ -299,7 +298,7 @@ static enum status set_ready_fd(struct parse *p, const char *value)
 static enum status set_probe(struct parse *p, const char *value)
 {
     if (strcmp(value, "healthz") && strcmp(value, "readyz") && strcmp(value, "metrics")) {
-        snprintf(p->why, 320, "--probe wants healthz, readyz or metrics, not '%.100s'",
+        snprintf(p->why, 320, "--probe needs healthz, readyz or metrics, not '%.100s'",
                  value);
         return STATUS_INVALID_CONFIG;
     }
@@ -348,7 +347,7 @@ static enum status read_one(struct parse *p)
     if (!strcmp(arg, "-h"))
         return apply_flag(p, FLAG_HELP, NULL);
     if (strncmp(arg, "--", 2) != 0 || arg[2] == '\0') {
-        snprintf(p->why, 320, "'%.100s' is no flag; settings are given as --KEY VALUE",
+        snprintf(p->why, 320, "'%.100s' is not a flag; settings are given as --KEY VALUE",
                  tls_value_may_hold_key(arg) ? CONFIG_HIDDEN : arg);
         return STATUS_INVALID_CONFIG;
     }
@@ -416,10 +415,10 @@ void options_print_help(FILE *out)
     for (unsigned i = 0; i < FLAG_COUNT; i++)
         fprintf(out, "  --%-14s %-11s %s\n", flags[i].name,
                 flags[i].argument ? flags[i].argument : "", flags[i].text);
-    fputs(
-        "\nSettings, as flags, as lines of the file, or as LEAT_... in the environment\n"
-        "(a flag beats the environment, which beats the file):\n",
-        out);
+    fputs("\n"
+          "Settings, as flags, as lines of the file, or as LEAT_... in the environment\n"
+          "(flags override the environment, which overrides the file):\n",
+          out);
     for (unsigned i = 0; i < CONFIG_COUNT; i++) {
         const struct config_row *row = config_row((enum config_key)i);
 

@@ -176,7 +176,7 @@ static bool preflight_compare_identity(const struct config *config,
         !uuid_equal(configured, dir.cluster_id))
         return preflight_refuse(
             CONFIG_CLUSTER_ID,
-            "the data directory belongs to another cluster than cluster.id says");
+            "the data directory belongs to a different cluster than cluster.id says");
     return true;
 }
 

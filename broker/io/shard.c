@@ -291,14 +291,15 @@ static void on_failed(void *ctx, enum status status, const char *what)
     if (status != STATUS_IO && status != STATUS_NO_SPACE &&
         status != STATUS_STORAGE_FAILED) {
         SAY(ERROR, "broker.failed",
-            "the broker cannot go on; it stops at once and acknowledges nothing more",
+            "the broker cannot continue; it stops immediately and acknowledges nothing "
+            "more",
             TEXT("what", what), TEXT("error", status_name(status)),
             NUM("shard", s->index));
         sink_flush();
         _exit(1);
     }
     SAY(ERROR, "disk.failed",
-        "the disk failed; the broker stops at once and acknowledges nothing more",
+        "the disk failed; the broker stops immediately and acknowledges nothing more",
         TEXT("what", what), TEXT("error", disk_why(s->loop.disk, status)),
         NUM("shard", s->index));
     sink_flush();

@@ -18,7 +18,7 @@ from programs import CLIENTS, Missing
 
 LONG = 90  # seconds
 WRONG = "the user name or the password is wrong"
-TOKEN_WRONG = "the token was made for another audience than this broker"
+TOKEN_WRONG = "the token's audience does not match this broker's"
 
 
 def program(client: str) -> list[str]:

@@ -124,7 +124,8 @@ void handle_check_acl(struct node *n, struct request *r)
         return;
     }
     if (q->host[0] != '\0' && !origin_parse(q->host, &from)) {
-        request_refuse(r, STATUS_INVALID_REQUEST, "'%.64s' is no address", q->host);
+        request_refuse(r, STATUS_INVALID_REQUEST, "'%.64s' is not an IP address",
+                       q->host);
         return;
     }
     client = acl_client(q->principal, from, config_text(n->o.config, CONFIG_SUPER_USERS));

@@ -29,7 +29,7 @@ static enum status add(struct change *c, const struct acl_table *t, const struct
     if (acl_judge(acl, why))
         return change_refuse(c, STATUS_INVALID_REQUEST, "%s", why);
     if (t->count + c->count >= RULES_MAX)
-        return change_refuse(c, STATUS_TOO_MANY, "a cluster has at most %u rules",
+        return change_refuse(c, STATUS_TOO_MANY, "a cluster has at most %u ACLs",
                              RULES_MAX);
     change_acl(c, acl, false);
     return STATUS_OK;
@@ -50,8 +50,8 @@ static enum status remove_all(struct acl_change *a, struct change *c,
     if (candidates > FILTER_RULES_FREE) {
         if (a->examined + candidates > EXAMINED_MAX)
             return change_refuse(c, STATUS_INVALID_REQUEST,
-                                 "the filters of one request may search %d rules in all: "
-                                 "send this filter in another request",
+                                 "the filters of one request may search %d ACLs in "
+                                 "total: send this filter in another request",
                                  EXAMINED_MAX);
         a->examined += candidates;
     }

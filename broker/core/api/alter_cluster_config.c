@@ -70,8 +70,7 @@ static enum status unset(struct change *c, const struct image *image, const char
 
     if (!config_find(bytes_of(key), &config_key) &&
         !topic_key_find(bytes_of(key), &topic_key))
-        return change_refuse(c, STATUS_INVALID_CONFIG, "no setting is called '%.48s'",
-                             key);
+        return change_refuse(c, STATUS_INVALID_CONFIG, "unknown setting '%.48s'", key);
     for (size_t i = 0; i < image->setting_count; i++)
         if (strcmp(image->settings[i].key, key) == 0)
             change_cluster_setting(c, key, NULL);

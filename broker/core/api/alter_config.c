@@ -70,7 +70,7 @@ static enum status judge_text(struct alteration *s, const Leat__ConfigEntry *ent
     writer_release(&line);
     if (!fits) {
         snprintf(s->why, sizeof s->why,
-                 "%.40s: the value has line ends, or quotes of both kinds", entry->key);
+                 "%.40s: the value has line breaks, or quotes of both kinds", entry->key);
         return STATUS_INVALID_CONFIG;
     }
     if (config_find(bytes_of(entry->key), &key) && key == CONFIG_ADVERTISE)

@@ -56,7 +56,7 @@ static void change_audit_removed_rules(struct request *r,
             const struct acl acl = acl_from(a->outcomes[i]->removed[k]);
 
             acl_format(&acl, rule, sizeof rule);
-            audit_write(r, LOG_LEVEL_INFO, "rule_removed", NULL, "removed the rule: %s",
+            audit_write(r, LOG_LEVEL_INFO, "rule_removed", NULL, "removed the ACL: %s",
                         rule);
         }
 }
@@ -268,15 +268,15 @@ static void change_audit_rules(struct request *r, const Leat__AlterAclsRequest *
         const struct acl acl = acl_from(q->add[i]);
 
         if (acl_judge(&acl, rule)) {
-            change_audit_item(r, "add a rule that is not valid: %s", rule);
+            change_audit_item(r, "add an ACL that is not valid: %s", rule);
             continue;
         }
         acl_format(&acl, rule, sizeof rule);
-        change_audit_item(r, "add the rule: %s", rule);
+        change_audit_item(r, "add the ACL: %s", rule);
     }
     for (size_t i = 0; i < q->n_remove; i++)
         change_audit_item(
-            r, "remove rules by a filter with principal '%.256s' and name '%.256s'",
+            r, "remove ACLs by a filter with principal '%.256s' and name '%.256s'",
             q->remove[i]->principal, q->remove[i]->name);
 }
 

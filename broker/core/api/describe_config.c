@@ -167,7 +167,7 @@ void handle_describe_config(struct node *n, struct request *r)
     else if (q->resource > LEAT__DESCRIBE_CONFIG_REQUEST__RESOURCE__TOPIC_OPTIONS)
         request_refuse(r, STATUS_INVALID_REQUEST, "unknown resource type");
     else if (unknown_key(n, q) != NULL)
-        request_refuse(r, STATUS_INVALID_CONFIG, "no setting is called '%.48s'",
+        request_refuse(r, STATUS_INVALID_CONFIG, "unknown setting '%.48s'",
                        unknown_key(n, q));
     else if (a == NULL || !add_keys(n, r, topic, a))
         request_refuse_memory(r);

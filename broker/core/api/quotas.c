@@ -187,7 +187,7 @@ static enum status judge(struct security_change *s, struct change *c, size_t i,
         char why[160];
 
         if (!quota_key_of(v->key, &key))
-            return change_refuse(c, STATUS_INVALID_REQUEST, "no quota is called '%.48s'",
+            return change_refuse(c, STATUS_INVALID_REQUEST, "unknown quota '%.48s'",
                                  v->key);
         st = quota_judge(&who, key, rate, why);
         if (st)

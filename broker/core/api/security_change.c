@@ -28,7 +28,7 @@ static enum status decide(struct proposal *p, struct change *c)
 
     if (s->change.request->node->image->level < LEVEL_SECURITY)
         return change_refuse(c, STATUS_UNSUPPORTED_VERSION,
-                             "users, rules and quotas are possible once " LEVEL_WAY);
+                             "users, ACLs and quotas are possible once " LEVEL_WAY);
     for (size_t i = 0; i < s->count; i++)
         judge(s, c, i);
     c->why[0] = '\0';

@@ -192,7 +192,7 @@ static enum status put(struct change *c, const struct image_security *s,
 
     if (len == 0 || len > USER_NAME_MAX)
         return change_refuse(c, STATUS_UNACCEPTABLE_CREDENTIAL,
-                             "a user's name has 1 to %d bytes", USER_NAME_MAX);
+                             "a user name must have 1 to %d bytes", USER_NAME_MAX);
     if (s->users.count + c->count >= USERS_MAX)
         return change_refuse(c, STATUS_TOO_MANY, "a cluster has at most %u users",
                              USERS_MAX);

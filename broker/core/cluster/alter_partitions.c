@@ -54,7 +54,7 @@ static bool is_eligible(const struct controller *c, const Leat__AlterPartition *
     return b->state == BROKER_ACTIVE && a->broker_epochs[i] == b->epoch;
 }
 
-/* In this order (D11): what cannot be told from a stale controller's view first. */
+/* In this order: what cannot be told from a stale controller's view first. */
 static enum status check(const struct controller *c, const Leat__AlterPartition *a,
                          const struct image_partition *p, int32_t sender)
 {
@@ -178,7 +178,7 @@ void handle_alter_partitions(struct controller *c, struct request *r)
     }
     if (q->node_id != r->peer) {
         request_refuse(r, STATUS_INVALID_REQUEST,
-                       "the request names another broker than its sender");
+                       "the broker id in the request is not the sender's");
         return;
     }
     alter->q = q;

@@ -144,7 +144,7 @@ static void findings_add_voter_count(struct findings *f, const struct image *ima
         findings_add(
             f, count == 2 && candidate >= 0 ? PROBLEM_VOTER_MISSING : PROBLEM_VOTERS_FEW,
             candidate, "metadata quorum", "%zu of %zu must be up%s", count / 2 + 1, count,
-            candidate >= 0 ? "" : "; there is no further broker to add yet");
+            candidate >= 0 ? "" : "; there is no other broker to add yet");
 }
 
 /* With fewer than three racks, one of them must have the majority. */

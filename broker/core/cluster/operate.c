@@ -253,7 +253,7 @@ static enum status elect(struct draft *d, struct elect_rules *rules,
     rules->patient = false;
     draft_elect(d, rules);
     *text =
-        "no replica of the partition is up; if all are lost for good, 'leat partition "
+        "no replica of the partition is up; if all are permanently lost, 'leat partition "
         "move' it to a running broker and elect again, which leaves it empty";
     if (d->awaits_tails)
         return STATUS_LEADER_NOT_AVAILABLE;
@@ -378,7 +378,7 @@ static enum status decide_broker(struct task *t, struct change *change)
 
     if (b == NULL)
         return change_refuse(change, STATUS_BROKER_UNKNOWN,
-                             "no broker of that id has registered");
+                             "no broker with that id has registered");
     load = tally_load(&c->o.image->tally, b->node_id);
     bc->answer.replicas_left = (uint64_t)load.replicas;
     bc->answer.leaders_left = (uint64_t)load.leaders;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Brokers come, are heard, fall silent and leave (reliability 2.B, KIP-631, KIP-841). */
+ * Brokers come, are heard, fall silent and leave (KIP-631, KIP-841). */
 #include "broker/core/cluster/controller_inner.h"
 
 #include "broker/core/settings/levels.h"
@@ -136,7 +136,7 @@ static enum status refuse_second(struct controller *c, const struct image_broker
              b->at.host, b->at.port,
              uuid_equal(b->directory, reg->directory)
                  ? ", on a copy of the same data directory: stop one of them"
-                 : ": give one of them another node.id");
+                 : ": give one of them a different node.id");
     return keep_out(c, reg, change, STATUS_DUPLICATE_BROKER);
 }
 

@@ -23,8 +23,8 @@ static enum status check(const struct controller *c, int level, char why[static 
     }
     if (quorum_level_of(c->o.quorum, id) == 0)
         snprintf(why, 256,
-                 "broker %d is down and may not support it: start it; if it is gone for "
-                 "good, remove it ('leat broker remove %d')",
+                 "broker %d is down and may not support it: start it; if it is "
+                 "permanently lost, remove it ('leat broker remove %d')",
                  id, id);
     else
         snprintf(why, 256,
@@ -53,7 +53,7 @@ static enum status decide_upgrade(struct task *t, struct change *change)
 
     if (to < now || to > LEVEL_NEWEST) {
         snprintf(change->why, sizeof change->why,
-                 to < now ? "the cluster has feature level %d, and there is no way back"
+                 to < now ? "the cluster has feature level %d, and it cannot be lowered"
                           : "the controller's release supports feature levels up to %d",
                  to < now ? now : LEVEL_NEWEST);
         return STATUS_INVALID_REQUEST;
@@ -62,8 +62,8 @@ static enum status decide_upgrade(struct task *t, struct change *change)
         return STATUS_OK;
     st = check(c, to, why);
     if (st)
-        snprintf(change->why, sizeof change->why, "not yet feature level %d: %.220s", to,
-                 why);
+        snprintf(change->why, sizeof change->why,
+                 "feature level %d is not possible yet: %.205s", to, why);
     else if (!u->q->validate_only)
         change_level(change, to);
     return st;

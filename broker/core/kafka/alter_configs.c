@@ -81,7 +81,7 @@ static enum status sort(struct kafka_call *c, const struct resource *r, struct l
         const char *name = config->name, *value = config->value;
         Leat__ConfigEntry *to;
 
-        *why = "an operation is 0 to 3, and all but 1 (delete) have a value";
+        *why = "the operation must be 0 to 3, and all but 1 (delete) need a value";
         if (config->operation < OPERATION_SET || config->operation > OPERATION_SUBTRACT ||
             (config->operation != OPERATION_DELETE && value == NULL))
             return STATUS_INVALID_REQUEST;
@@ -203,7 +203,7 @@ static enum status check(struct kafka_call *c, size_t i, struct lists *l,
     st = check_name(c, r, work->replace, why);
     if (!st)
         st = sort(c, r, l, why);
-    *why = st ? *why : "a broker has no lists that could change while it runs";
+    *why = st ? *why : "no list setting of a broker can be changed at runtime";
     return !st && r->type != KAFKA_RESOURCE_TOPIC &&
                    l->n[OPERATION_APPEND] + l->n[OPERATION_SUBTRACT] > 0
                ? STATUS_INVALID_CONFIG

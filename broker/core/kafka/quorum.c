@@ -95,7 +95,7 @@ static void on_described(struct kafka_call *c, struct kafka_ask *a)
                 quorum_add_nodes(c, KAFKA_TOLD(Leat__DescribeQuorumResponse, a), out);
             } else {
                 p->error = STATUS_INVALID_REQUEST;
-                p->error_message = "the metadata log must be the request's first row";
+                p->error_message = "the metadata log must be the request's first entry";
             }
         }
     }

@@ -54,7 +54,8 @@ static void refuse(struct kafka_call *c)
         KAFKA_ANSWER(describe_client_quotas_response, c, 1);
 
     out->error = STATUS_INVALID_REQUEST;
-    out->error_message = "a match type is 0 (this name), 1 (the default) or 2 (any)";
+    out->error_message =
+        "the match type must be 0 (this name), 1 (the default) or 2 (any)";
     out->entries_is_null = true;
     kafka_answer(c, out);
 }

@@ -203,8 +203,8 @@ static void put(struct kafka_call *c, const struct kafka_scram_upsertion *from,
 
     if (is_readable(c))
         refuse(user, STATUS_INVALID_REQUEST,
-               "passwords are changed over TLS, or by 'leat user'; "
-               "login.plain.without.tls allows it without");
+               "changing passwords requires TLS or 'leat user'; login.plain.without.tls "
+               "lifts this restriction");
     if (st) {
         refuse(user, st, NULL);
         return;

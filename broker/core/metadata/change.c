@@ -304,7 +304,7 @@ static enum status grow(struct change *c, const struct image *image,
     enum status st;
 
     if (topic_is_internal(topic) && wish->partitions != topic->partition_count)
-        return refuse_internal(c, topic, "have another number of partitions");
+        return refuse_internal(c, topic, "change its number of partitions");
     if (wish->partitions < topic->partition_count)
         return change_refuse(
             c, STATUS_INVALID_PARTITIONS,

@@ -155,7 +155,8 @@ static enum status edit(struct change *c, struct settings *s, const char *key,
         topic_key_row(k)->quantity.unit != UNIT_CHOICES)
         return change_refuse(
             c, STATUS_INVALID_CONFIG,
-            "%s is not a list: it can be set, but nothing added or taken away", key);
+            "%s is not a list: it can be set, but not appended to or subtracted from",
+            key);
     now = topic_setting(s->topic, s->rules->topic_defaults, k, scratch);
     room = strlen(now) + strlen(items) + 2;
     text = arena_alloc(c->arena, room);
@@ -214,11 +215,10 @@ static enum status renew_partitions(struct change *c, const struct topic *topic)
         struct image_partition p = topic->partitions[i];
 
         if (p.eligible_count > 0)
-            return change_refuse(
-                c, STATUS_NOT_ENOUGH_REPLICAS,
-                "%.64s/%d has replicas that are not in sync but may have to "
-                "lead; change min.insync.replicas when they are back",
-                topic->name, i);
+            return change_refuse(c, STATUS_NOT_ENOUGH_REPLICAS,
+                                 "%.64s/%d has out-of-sync replicas that are eligible as "
+                                 "leader; change min.insync.replicas when they are back",
+                                 topic->name, i);
         p.partition_epoch++;
         change_partition(c, topic->id, i, &p);
     }
@@ -245,11 +245,11 @@ static enum status follow_in_sync(struct change *c, const struct settings *s,
     int64_t wanted = get(s, key), before = 1;
 
     if (is_impossible(s, wanted, replication))
-        return change_refuse(c, STATUS_INVALID_CONFIG,
-                             "min.insync.replicas is %" PRId64
-                             " but the topic has %d: nothing could "
-                             "be published with acks=all",
-                             wanted, replication);
+        return change_refuse(
+            c, STATUS_INVALID_CONFIG,
+            "min.insync.replicas is %" PRId64
+            " but the topic has %d: every write with acks=all would fail",
+            wanted, replication);
     if (!(s->config.set >> key & 1)) {
         const struct min_in_sync copy =
             min_in_sync_default(s->cluster_min_in_sync, (int32_t)wanted);

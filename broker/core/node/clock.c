@@ -184,12 +184,12 @@ static void clock_monitor_begin_problem(struct clock_monitor *m)
 
     if (c->has_majority)
         problem_begin(m->node, PROBLEM_CLOCK_DISAGREES, "",
-                      "the clock is %" PRId64 " s %s the majority's",
+                      "the clock is %" PRId64 " s %s most brokers' clocks",
                       clock_seconds(c->ahead_ms),
                       c->ahead_ms > 0 ? "ahead of" : "behind");
     else if (c->differing > 0)
         problem_begin(m->node, PROBLEM_CLOCK_DISAGREES, "",
-                      "%u of %u brokers have another time, and none has a majority",
+                      "%u of %u brokers have a different time, and none has a majority",
                       c->differing, c->brokers);
     else
         problem_begin(m->node, PROBLEM_CLOCK_DISAGREES, "",
@@ -226,7 +226,7 @@ static void clock_monitor_observe(struct clock_monitor *m)
     m->latest = (struct clock_comparison){0};
     node_log(m->node, LOG_LEVEL_WARN, "clock_jumped",
              "the wall clock jumped %s by %" PRId64
-             " s; unless that corrected it, set it right and check its "
+             " s; unless that was a correction, fix the time and check its "
              "synchronisation (timedatectl)",
              step_ms > 0 ? "forward" : "back", clock_seconds(step_ms));
 }

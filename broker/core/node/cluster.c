@@ -40,9 +40,10 @@ static void tell_listeners(struct node *n)
         return;
     inner(n)->has_checked_listeners = true;
     if (n->told.count > 1 && node_level(n) < LEVEL_OF_ADDRESSES)
-        node_log(n, LOG_LEVEL_WARN, "listeners",
-                 "clients that come by a listener with a name are told its address of "
-                 "this broker only; that of the others is known once " LEVEL_WAY);
+        node_log(
+            n, LOG_LEVEL_WARN, "listeners",
+            "clients of a named listener get that listener's address for this broker "
+            "only; the other brokers' addresses are available once " LEVEL_WAY);
 }
 
 static void look(struct node *n)

@@ -153,7 +153,7 @@ static void damage_warn_if_kept(struct node *n, const struct topic *topic, int32
         return;
     h->checked_ms = n->now.mono_ms;
     node_log(n, LOG_LEVEL_WARN, "replica_kept",
-             "%.100s/%d is damaged and out of sync, but is not copied anew: the leader "
+             "%.100s/%d is damaged and out of sync, but is not re-replicated: the leader "
              "cannot serve offset %" PRId64 ", and this log may be its last copy",
              topic->name, number, h->checked_upto);
 }

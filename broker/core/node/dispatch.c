@@ -67,7 +67,7 @@ static void dispatch_confirm_and_run(struct node *n, struct request *r)
     if (dispatch_lacks_rules(n, r) && !PLANT(37))
         request_refuse(r, STATUS_NOT_READY,
                        "the broker has not joined its cluster, so it knows no ACLs and "
-                       "answers only super.users; its log and /metrics say why");
+                       "serves only super.users; its log and /metrics say why");
     else if (!(PLANT(36) && r->peer >= 0) &&
              (refusal = permit_confirm(r, &why)) != STATUS_OK)
         request_refuse(r, refusal, why != NULL ? "%s" : NULL, why);

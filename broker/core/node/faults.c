@@ -2,7 +2,7 @@
  *
  * Replicas whose logs do not open. They exist all the same: requests for them are told,
  * the controller is told and lets others lead, and they are tried again. A damaged one
- * whose partition others hold whole is given up and copied anew (reliability B4). */
+ * whose partition others hold whole is given up and copied anew. */
 #include "broker/core/cluster/member.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/shard/metrics.h"
@@ -22,8 +22,8 @@ static void complain(struct node *n, const struct topic *topic, int32_t number,
 {
     if (why == STATUS_CORRUPT)
         node_log(n, LOG_LEVEL_ERROR, "replica_damaged",
-                 "the log of %s/%d is damaged: it is copied anew if another replica "
-                 "holds it whole; otherwise restore its files from a backup, opening is "
+                 "the log of %s/%d is damaged: it is re-replicated if another replica is "
+                 "complete; otherwise restore it from a copy of the files; opening is "
                  "retried every minute",
                  topic->name, number);
     else

@@ -239,8 +239,8 @@ static void health_find_quorum_cause(const struct health *h, struct findings *f)
                      self, answering, count, count / 2 + 1);
     } else {
         findings_add(f, PROBLEM_NO_CONTROLLER, -1, "metadata quorum",
-                     "broker %d reaches %zu of %zu voters, but they have elected nobody; "
-                     "if this lasts, see their own problems and logs",
+                     "broker %d reaches %zu of %zu voters, but no controller is elected; "
+                     "if this persists, see their own problems and logs",
                      self, answering, count);
         health_find_restored_voters(h, f);
     }

@@ -132,10 +132,11 @@ static void tell_recovery(struct node *n)
         return;
     if (inner(n)->recovered_ms == 0) {
         inner(n)->recovered_ms = n->now.mono_ms + 1;
-        problem_begin(n, PROBLEM_CHECKPOINT_DAMAGED, "", "%s",
-                      n->o.checkpoint_lost
-                          ? "so was the second copy: the log files were read instead"
-                          : "the second copy was used");
+        problem_begin(
+            n, PROBLEM_CHECKPOINT_DAMAGED, "", "%s",
+            n->o.checkpoint_lost
+                ? "the second copy was damaged too: the log files were read instead"
+                : "the second copy was used");
     } else if (n->now.mono_ms - inner(n)->recovered_ms >= TOLD_MS) {
         problem_end(n, PROBLEM_CHECKPOINT_DAMAGED, "");
     }

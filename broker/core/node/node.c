@@ -102,14 +102,14 @@ static void node_on_producers_evicted(void *ctx, size_t count, size_t max,
 {
     const bool may_retry = silent_ms < PRODUCER_RETRY_MS;
 
-    node_log(ctx, may_retry ? LOG_LEVEL_WARN : LOG_LEVEL_DEBUG, "producers_evicted",
-             "a shard remembers %zu pairs of idempotent producer and partition at most, "
-             "and has forgotten %zu that "
-             "were silent for %" PRId64 " s or more%s",
-             max, count, silent_ms / 1000,
-             may_retry ? ": a retry of theirs would be stored twice; use fewer, "
-                         "longer-lived producers"
-                       : "");
+    node_log(
+        ctx, may_retry ? LOG_LEVEL_WARN : LOG_LEVEL_DEBUG, "producers_evicted",
+        "a shard tracks at most %zu pairs of idempotent producer and partition, and has "
+        "evicted %zu that were idle for %" PRId64 " s or more%s",
+        max, count, silent_ms / 1000,
+        may_retry
+            ? ": their retries would be stored twice; use fewer, longer-lived producers"
+            : "");
 }
 
 static enum status open_store(struct node *n)

@@ -48,8 +48,8 @@ void node_remove_orphans(struct node *n)
             continue;
         MARK("a log that a snapshot has passed over is removed");
         path_log(path, &ids[i]);
-        node_log(n, LOG_LEVEL_WARN, "records_deleted", "%s goes to the quarantine: %s",
-                 path, deletion_row(reason)->sentence);
+        node_log(n, LOG_LEVEL_WARN, "records_deleted", "%s is quarantined: %s", path,
+                 deletion_row(reason)->sentence);
         quarantine_unopened_log(n->store, ids[i], reason);
     }
     free(ids);

@@ -129,7 +129,7 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
     if (log == NULL) {
         node_forget_fault(n, topic, number);
         node_log(n, LOG_LEVEL_WARN, "records_deleted",
-                 "%s/%d: the log, which does not open, is deleted: %s", topic->name,
+                 "%s/%d: the log cannot be opened and is deleted: %s", topic->name,
                  number, deletion_row(reason)->sentence);
         if (is_kept)
             quarantine_unopened_log(n->store, id, reason);
@@ -164,8 +164,7 @@ static void give_up(struct node *n, struct topic *topic, int32_t number)
         return;
     MARK("damaged replica copied anew");
     node_log(n, LOG_LEVEL_WARN, "replica_copied_anew",
-             "the damaged log of %s/%d goes to the quarantine and is copied anew from "
-             "broker %d",
+             "the damaged log of %s/%d is quarantined and re-replicated from broker %d",
              topic->name, number, ip->leader);
     drop_partition(n, topic, number, DELETION_DAMAGED);
 }

@@ -58,7 +58,7 @@ static void problem_log_end(struct node *n, const struct problem *p)
 {
     char sentence[PROBLEM_TEXT];
 
-    node_log(n, LOG_LEVEL_INFO, "problem_over", "%s: over after %" PRId64 " s: %s",
+    node_log(n, LOG_LEVEL_INFO, "problem_over", "%s: resolved after %" PRId64 " s: %s",
              p->place[0] != '\0' ? p->place : "this broker",
              (n->now.mono_ms - p->since_mono_ms) / 1000,
              problem_expand(problem_rows[p->kind].sentence, p->node_id, sentence));

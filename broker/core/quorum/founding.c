@@ -60,7 +60,7 @@ static void founding_on_answer(struct quorum *q, struct call *c,
         if (f->has_cluster == 0 && a->leader_id < 0 && founding_is_open(q))
             tell(q, LOG_LEVEL_WARN,
                  "this data directory is empty and broker %d holds the cluster's "
-                 "metadata, so no new cluster is founded; start the other voters, or see "
+                 "metadata, so no new cluster is created; start the other voters, or see "
                  "'leat cluster recover' if most of them have lost their disks",
                  c->peer.to);
         MARK("an empty voter finds a cluster");

@@ -83,8 +83,8 @@ void history_enter_conflict(struct quorum *q)
     CHECK(q->raft.role == RAFT_FOLLOWER && !q->has_conflict);
     MARK("metadata conflicts with the leader's");
     snprintf(text, sizeof text,
-             "broker %d leads epoch %d with another history; this broker has committed "
-             "metadata up to offset %lld",
+             "broker %d leads epoch %d with a different history; this broker has "
+             "committed metadata up to offset %lld",
              q->raft.leader, q->raft.state.epoch, (long long)history_committed_end(q));
     q->has_conflict = true;
     raft_forget_leader(&q->raft, q->now);

@@ -214,8 +214,8 @@ static enum status find_new_voter(const struct quorum *q, struct change *c,
             return change_refuse(
                 c, STATUS_VOTER_EXISTS,
                 b != NULL && !uuid_equal(newest->voters[i].directory, b->directory)
-                    ? "broker %d is a voter with another data directory; the new "
-                      "one gets its vote once it has caught up"
+                    ? "broker %d is a voter with a previous data directory; the new one "
+                      "becomes the voter once it has caught up"
                     : "broker %d is a voter already",
                 node_id);
     if (b == NULL)
@@ -291,11 +291,10 @@ static enum status check_alive(const struct quorum *q, struct change *c,
         alive += is_alive(q, &set[i]);
     if (2 * alive > count)
         return STATUS_OK;
-    return change_refuse(
-        c, STATUS_INELIGIBLE_REPLICA,
-        "only %zu of the %zu voters that there would be are up; start the "
-        "others, or remove those first that are gone",
-        alive, count);
+    return change_refuse(c, STATUS_INELIGIBLE_REPLICA,
+                         "only %zu of the resulting %zu voters are up; start the others, "
+                         "or first remove those that are lost",
+                         alive, count);
 }
 
 static enum status put_voters(struct alteration *a, struct change *c,
@@ -330,16 +329,16 @@ static enum status decide(struct proposal *p, struct change *c)
     if (voters_are_configured(&q->voters) && q->o.bootstrap_count == 0)
         return change_refuse(
             c, STATUS_THROTTLED,
-            "broker %d was started without 'controllers', as a cluster of "
-            "its own; restart it with controllers = %d@%.100s:%u first",
+            "broker %d was started without 'controllers', as a single-broker cluster; "
+            "restart it with controllers = %d@%.100s:%u first",
             q->o.node_id, q->o.node_id, q->o.at.host, q->o.at.port);
     if (!may_change(q) || voters_are_configured(&q->voters))
         return change_refuse(
             c, STATUS_THROTTLED, "%s",
             voters_are_configured(&q->voters)
-                ? "some brokers named in 'controllers' have not been heard of yet; start "
+                ? "some brokers named in 'controllers' have not connected yet; start "
                   "them first"
-                : "another change of the voters is under way; try again");
+                : "another change of the voters is in progress; try again");
     st = wish->add != 0
              ? add_voter(q, c, optional_id_decode(wish->add), set, &count)
              : remove_voter(q, c, optional_id_decode(wish->remove), set, &count);

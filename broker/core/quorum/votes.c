@@ -78,10 +78,11 @@ static bool is_stranger(struct quorum *q, const struct request *r,
         return false;
     if (q->now.mono_ms >= q->warned_ms) {
         q->warned_ms = q->now.mono_ms + WARN_MS;
-        tell(q, LOG_LEVEL_WARN,
-             "broker %d (%s) was started with another list of 'controllers' than this "
-             "broker and gets no vote; give all brokers the same list and restart them",
-             v->candidate->node_id, r->host);
+        tell(
+            q, LOG_LEVEL_WARN,
+            "broker %d (%s) was started with a different list of 'controllers' than this "
+            "broker and gets no vote; give all brokers the same list and restart them",
+            v->candidate->node_id, r->host);
     }
     return true;
 }
@@ -113,7 +114,7 @@ void on_vote(struct quorum *q, struct request *r)
     if (v->epoch < 0 || !key_from(v->candidate, &vote.candidate) ||
         vote.candidate.node_id == q->o.node_id || !is_for_us(q, v->voter)) {
         request_refuse(r, STATUS_INVALID_REQUEST,
-                       "the vote is asked of another node or data directory than %d's",
+                       "the vote request is for a node or data directory other than %d's",
                        q->o.node_id);
         return;
     }
@@ -225,8 +226,7 @@ void quorum_step_down(struct quorum *q, int32_t successor, struct instant now)
     if (q->raft.role != RAFT_LEADER || !has_successor || q->stopped || q->failed)
         return;
     tell(q, LOG_LEVEL_WARN,
-         "broker %d cannot write to its disk and gives up the controller's role",
-         q->o.node_id);
+         "broker %d cannot write to its disk and resigns as controller", q->o.node_id);
     leader_end(q, successor);
 }
 

@@ -31,11 +31,11 @@ static char *explain_blame(struct arena *arena, const struct produce_part *part)
             (int)first->record, others);
     if (first->status == STATUS_MESSAGE_TOO_LARGE)
         return arena_format(arena,
-                            "record %d of the batch%s unpacks to more than the topic's "
-                            "max.decompressed.message.bytes",
+                            "record %d of the batch%s decompresses to more than the "
+                            "topic's max.decompressed.message.bytes",
                             (int)first->record, others);
     return arena_format(arena,
-                        "record %d of the batch%s has the time %" PRId64
+                        "record %d of the batch%s has timestamp %" PRId64
                         ", which is further from the broker's clock than the topic's "
                         "message.timestamp.before.max.ms and after.max.ms allow",
                         (int)first->record, others, first->timestamp);
@@ -49,13 +49,12 @@ static char *explain(struct arena *arena, const struct produce_part *part)
         return arena_format(
             arena,
             "the batch has %zu bytes; more than %" PRId64
-            ", which is what journal.file.bytes has room for, is possible "
-            "once " LEVEL_WAY,
+            ", the limit set by journal.file.bytes, is possible once " LEVEL_WAY,
             part->batch_bytes, part->limit);
     if (part->status == STATUS_MESSAGE_TOO_LARGE)
         return arena_format(arena,
-                            "the batch has %zu bytes; the topic takes %" PRId64
-                            " at most (max.message.bytes)",
+                            "the batch has %zu bytes; the topic accepts at most %" PRId64
+                            " (max.message.bytes)",
                             part->batch_bytes, part->limit);
     if (part->status == STATUS_RECORD_LIST_TOO_LARGE)
         return arena_format(

@@ -31,9 +31,9 @@ static size_t parts_bound(struct node *n, const Leat__ProduceRequest *q)
 static const char *check(const Leat__ProducePartition *in)
 {
     if (in->batch_bytes > 0 && in->n_records > 0)
-        return "a partition has either a ready batch or plain records, not both";
+        return "a partition has either a prebuilt batch or plain records, not both";
     if (in->partition < -1 || (in->partition == -1 && in->batch_bytes > 0))
-        return "only plain records may leave the partition to the broker";
+        return "only plain records may let the broker choose the partition";
     return NULL;
 }
 

@@ -54,7 +54,7 @@ void handle_replica_ack(struct node *n, struct request *r)
 
     if (q->node_id != r->peer) {
         request_refuse(r, STATUS_INVALID_REQUEST,
-                       "the request names another broker than its sender");
+                       "the broker id in the request is not the sender's");
         return;
     }
     acks = request_alloc(r, sizeof *acks);

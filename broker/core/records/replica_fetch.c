@@ -80,7 +80,7 @@ void handle_replica_fetch(struct node *n, struct request *r)
 
     if (q->node_id != r->peer) {
         request_refuse(r, STATUS_INVALID_REQUEST,
-                       "the request names another broker than its sender");
+                       "the broker id in the request is not the sender's");
         return;
     }
     if (f != NULL) {

@@ -124,13 +124,13 @@ enum status acl_judge(const struct acl *acl, char why[static 160])
 
     why[0] = '\0';
     refuse(why, !is_between((int)acl->resource, ACL_ANY + 1, ACL_RESOURCE_COUNT - 1),
-           "the resource type of a rule must be one that Kafka knows, and not ANY");
+           "the resource type of an ACL must be one that Kafka knows, and not ANY");
     refuse(why, !is_between((int)acl->pattern, ACL_LITERAL, ACL_PREFIXED),
-           "the pattern of a rule must be LITERAL or PREFIXED");
+           "the pattern of an ACL must be LITERAL or PREFIXED");
     refuse(why, !is_between((int)acl->operation, ACL_ANY + 1, ACL_OPERATION_COUNT - 1),
-           "the operation of a rule must be one that Kafka knows, and not ANY");
+           "the operation of an ACL must be one that Kafka knows, and not ANY");
     refuse(why, !is_between((int)acl->permission, ACL_DENY, ACL_ALLOW),
-           "a rule must either ALLOW or DENY");
+           "an ACL must either ALLOW or DENY");
     refuse(why, acl->name == NULL || acl->name[0] == '\0', "the resource name is empty");
     refuse(why, acl->principal == NULL || !is_principal(acl->principal),
            "the principal must be a type and a name, such as User:alice");

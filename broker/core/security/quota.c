@@ -54,12 +54,13 @@ enum status quota_judge(const struct quota_who *who, enum quota_key key, double 
     if (is_address == is_client)
         wrong = "a quota is for a user, a client id, both, or an address alone";
     else if (is_address != (key == QUOTA_CONNECTIONS))
-        wrong = "connection_creation_rate is for addresses, and nothing else is";
+        wrong = "connection_creation_rate is the only quota for addresses, and applies "
+                "only to them";
     else if (is_address && strcmp(who->address, QUOTA_DEFAULT) != 0 &&
              !origin_parse(who->address, &address))
-        wrong = "the address is none";
+        wrong = "the address is not valid";
     else if (!isfinite(rate) || rate < 0)
-        wrong = "a quota is a number, and not below 0";
+        wrong = "a quota must be a number, 0 or more";
     if (wrong == NULL)
         return STATUS_OK;
     snprintf(why, 160, "%s", wrong);

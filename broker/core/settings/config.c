@@ -200,7 +200,7 @@ static enum status unknown_key(struct bytes key, char why[static 160])
 {
     const char *hint, *nearest = config_nearest(key, &hint);
 
-    snprintf(why, 160, "no setting is called '%.*s'%s%s%s%s%s",
+    snprintf(why, 160, "unknown setting '%.*s'%s%s%s%s%s",
              (int)(key.len < 48 ? key.len : 48), (const char *)key.data,
              nearest ? "; did you mean '" : "", nearest ? nearest : "",
              nearest ? "'" : "", hint, nearest ? "?" : "");
@@ -217,7 +217,7 @@ static enum status not_dynamic(const char *name, char why[static 160])
 
 static enum status not_common(const char *name, char why[static 160])
 {
-    snprintf(why, 160, "%s is another one on each broker: set it on one at a time", name);
+    snprintf(why, 160, "%s differs per broker: set it on one broker at a time", name);
     return STATUS_INVALID_CONFIG;
 }
 

@@ -9,15 +9,14 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
     [1] = {.format = 1},
     [2] = {.brings =
                "data directories get format 2, which older releases cannot open; topic "
-               "settings take more of Kafka's names and values; record batches may be "
+               "settings accept more of Kafka's names and values; record batches may be "
                "larger than journal.file.bytes; retention.ms and retention.bytes apply "
                "to a partition's newest records, too, and to records with a timestamp "
                "ahead of the clock; committed offsets expire in topics to which no "
                "member of the group subscribes any more; group names may have 32767 "
                "bytes, and the metadata of a committed offset may be any bytes; users, "
-               "rules of access control and quotas can be kept; clients are told the "
-               "address "
-               "of every broker for the listener that they came by",
+               "ACLs and quotas can be stored; clients get every broker's address for "
+               "the listener that they connected to",
            .format = 2,
            .deletes_overdue = true},
     [3] = {.brings = "data directories get format 3, which 0.8.0 and older releases "

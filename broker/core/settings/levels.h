@@ -34,7 +34,7 @@ enum { LEVEL_OF_RESTORE = 3 };
 enum { LEVEL_OF_BROKER_ZERO = 3 };
 
 /* How a refusal ends: "... is possible once" */
-#define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' was called"
+#define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' has been run"
 
 /* The level's name among Kafka's features. */
 #define LEVEL_NAME "leat.level"

@@ -95,7 +95,7 @@ static enum status unknown(struct bytes name, struct bytes rest, char why[static
     enum config_key general;
 
     if (config_find(rest, &general)) {
-        snprintf(why, 160, "%s holds for all listeners: there is no %.*s",
+        snprintf(why, 160, "%s applies to all listeners: there is no %.*s",
                  config_row(general)->name, (int)(name.len < 60 ? name.len : 60),
                  (const char *)name.data);
         return STATUS_INVALID_CONFIG;
@@ -109,7 +109,7 @@ static enum status unknown(struct bytes name, struct bytes rest, char why[static
         best = distance;
         nearest = config_row(keys[i])->name;
     }
-    snprintf(why, 160, "no setting is called '%.*s'; did you mean 'listener.NAME.%s'?",
+    snprintf(why, 160, "unknown setting '%.*s'; did you mean 'listener.NAME.%s'?",
              (int)(name.len < 60 ? name.len : 60), (const char *)name.data, nearest);
     return STATUS_INVALID_CONFIG;
 }

@@ -91,20 +91,20 @@ static enum status add(struct listeners *l, const char *setting, const char *ent
     struct listener_at one = {0};
 
     if (l->count == LISTENERS_MAX)
-        return refuse(setting, entry, "is one too many: there may be 16", why);
+        return refuse(setting, entry, "exceeds the limit of 16 listeners", why);
     if (end != NULL && !is_name(entry, len))
-        return refuse(setting, entry,
-                      "begins with a name that has other characters than letters, "
-                      "digits, '_' and '-'",
-                      why);
+        return refuse(
+            setting, entry,
+            "has a name with characters other than letters, digits, '_' and '-'", why);
     if (endpoint_parse(at, &one.at))
         return refuse(setting, entry, "is not of the form HOST:PORT or NAME://HOST:PORT",
                       why);
     memcpy(one.name, entry, len);
     if (listeners_find(l, bytes_of(one.name)) != NULL)
         return refuse(setting, entry,
-                      len > 0 ? "has the name of another one"
-                              : "has no name, like another one: NAME://HOST:PORT",
+                      len > 0
+                          ? "has the same name as another listener"
+                          : "is a second listener without a name: use NAME://HOST:PORT",
                       why);
     l->list[l->count++] = one;
     return STATUS_OK;
@@ -193,8 +193,8 @@ enum status listeners_advertise(struct listeners *l, const char *advertise,
         if (ours == NULL)
             st = listeners_refuse(l, "advertise", bytes_of(one->name), why);
         else if (one->at.port == 0)
-            st = refuse("advertise", one->at.host, "has port 0, which nobody can reach",
-                        why);
+            st = refuse("advertise", one->at.host,
+                        "has port 0, which clients cannot connect to", why);
         else
             changed.list[ours - l->list].at = one->at;
     }

@@ -34,7 +34,7 @@ enum status machine_limits_admit(struct machine *m, const struct machine_proposa
     if (p->bytes > machine_limits_batch_bytes(p)) {
         snprintf(why, 256,
                  "the change of %s takes %" PRIu64
-                 " bytes, and one change may take %" PRIu64 "; split the request",
+                 " bytes, but the limit for one change is %" PRIu64 "; split the request",
                  p->what, p->bytes, machine_limits_batch_bytes(p));
         return STATUS_TOO_MANY;
     }

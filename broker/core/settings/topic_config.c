@@ -57,7 +57,7 @@ static enum status unknown_key(struct bytes key, char why[static 160])
             nearest = rows[i].name;
         }
     }
-    snprintf(why, 160, "no topic setting is called '%.*s'%s%s%s",
+    snprintf(why, 160, "unknown topic setting '%.*s'%s%s%s",
              (int)(key.len < 48 ? key.len : 48), (const char *)key.data,
              nearest ? "; did you mean '" : "", nearest ? nearest : "",
              nearest ? "'?" : "");

@@ -182,8 +182,9 @@ enum status quantity_parse(const struct quantity *q, const char *text, int64_t *
         return STATUS_OK;
     }
     quantity_range(q, range, sizeof range);
-    snprintf(why, 160, "'%.32s' is not a valid %s: use %.58s%s", text, unit_name(q->unit),
-             range, is_one ? "" : notation(q->unit));
+    snprintf(why, 160, "'%.32s' is not a valid %s: use %.58s%s", text,
+             q->unit == UNIT_BYTES ? "size" : unit_name(q->unit), range,
+             is_one ? "" : notation(q->unit));
     return STATUS_INVALID_CONFIG;
 }
 

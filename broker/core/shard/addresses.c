@@ -15,7 +15,7 @@ bool addresses_settle(struct node *n)
     n->told = n->o.listeners;
     if (listeners_advertise(&n->told, advertise, n->o.machine, why)) {
         node_log(n, LOG_LEVEL_WARN, "advertise",
-                 "clients are told the addresses of 'listen': %s", why);
+                 "advertising the addresses of 'listen': %s", why);
         (void)!listeners_advertise(&n->told, "", n->o.machine, why);
     }
     return !listeners_equal(&before, &n->told);

@@ -55,11 +55,10 @@ static void write_denial(struct request *r, const struct permit_question *q,
     if (before < AUDIT_ITEMS_MAX)
         write_line(r, q, a, event, is_enforced ? "may not" : "would not be allowed to");
     else if (before == AUDIT_ITEMS_MAX)
-        audit_write(
-            r, LOG_LEVEL_WARN, event, q->request,
-            "lacks the right for more than %d items of one request; the others are "
-            "only counted in leat_requests_denied_total",
-            AUDIT_ITEMS_MAX);
+        audit_write(r, LOG_LEVEL_WARN, event, q->request,
+                    "is not authorized for more than %d items of one request; the others "
+                    "are only counted in leat_requests_denied_total",
+                    AUDIT_ITEMS_MAX);
 }
 
 static bool is_change(const struct need *need)

@@ -81,8 +81,8 @@ enum status permit_settings(struct request *r, const struct settings_change *c,
         (permit_settings_would(r, ACL_ALTER_CONFIGS, is_open != 0) &&
          (!needs_alter || permit_settings_would(r, ACL_ALTER, is_open != 0))))
         return st;
-    *why = "with acl = enforce you could not change settings any more: be one of "
-           "super.users, or get a rule first (leat acl add USER all cluster)";
+    *why = "with acl = enforce you could not change settings any more: join super.users, "
+           "or add an ACL first (leat acl add USER all cluster)";
     audit_write(r, LOG_LEVEL_WARN, "denied", NULL,
                 "may not enforce ACLs that would lock this user out (%s)", r->row->name);
     return STATUS_POLICY_VIOLATION;

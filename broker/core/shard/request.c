@@ -101,7 +101,8 @@ void request_refuse(struct request *r, enum status status, const char *format, .
 
 void request_refuse_memory(struct request *r)
 {
-    request_refuse(r, STATUS_THROTTLED, "the request needs more memory than one may use");
+    request_refuse(r, STATUS_THROTTLED,
+                   "the request exceeds the memory limit for one request");
 }
 
 void request_used(struct request *r, struct request_use use)

@@ -45,7 +45,7 @@ static void jwks_log_keys(const struct jwks *j)
 
     token_keys_write_ids(j->keys, &ids);
     write_u8(&ids, 0);
-    SAY(INFO, "login.keys", "new keys for tokens are in use", jwks_location_field(j),
+    SAY(INFO, "login.keys", "new token signing keys are in use", jwks_location_field(j),
         TEXT("kids", ids.failed ? "" : (const char *)ids.data));
     writer_release(&ids);
     if (skipped > 0)
@@ -82,8 +82,8 @@ static void jwks_fail(struct jwks *j, const char *error, bool is_retry)
     if (!is_retry || strncmp(error, j->error, sizeof j->error - 1) != 0)
         SAY(ERROR, "login.keys",
             token_keys_count(j->keys) > 0
-                ? "the old keys for tokens stay in use: the new ones cannot be loaded"
-                : "tokens are refused: their keys cannot be loaded",
+                ? "the old token signing keys stay in use: the new ones cannot be loaded"
+                : "tokens are refused: the signing keys cannot be loaded",
             jwks_location_field(j), TEXT("error", error));
     pthread_rwlock_wrlock(&j->lock);
     snprintf(j->error, sizeof j->error, "%s", error);

@@ -238,7 +238,7 @@ struct jwks_refresh *jwks_refresh_new(const struct config *config,
     else if (!jwks_refresh_read_trust(r, reason))
         snprintf(why, 256, "%.255s", reason);
     else if (!jwks_refresh_start_thread(r))
-        snprintf(why, 256, "no thread can be started to fetch the keys for tokens");
+        snprintf(why, 256, "cannot start a thread to fetch the token signing keys");
     else
         return r;
     jwks_refresh_release(r);

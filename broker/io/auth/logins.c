@@ -315,7 +315,7 @@ struct logins *logins_new(const struct config *config, struct bytes secret,
         return NULL;
     }
     if (!start(l)) {
-        snprintf(why, 256, "no thread can be started to check passwords");
+        snprintf(why, 256, "cannot start a thread to check passwords");
         release(l);
         return NULL;
     }

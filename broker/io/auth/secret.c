@@ -51,7 +51,7 @@ static enum status read_all(struct secret *s, int fd, const char *path,
         return refuse(why, path, strerror(errno));
     if (!is_private(&st))
         return refuse(why, path,
-                      "may be read by others than its owner: 'chmod 600' it first");
+                      "is readable by users other than its owner: 'chmod 600' it first");
     n = read(fd, s->bytes, sizeof s->bytes);
     if (n < 0)
         return refuse(why, path, strerror(errno));

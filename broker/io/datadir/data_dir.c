@@ -40,7 +40,8 @@ size_t identity_format(int version, struct uuid cluster_id, struct uuid director
 static enum status damaged(char why[static 256])
 {
     snprintf(why, 256,
-             "the data directory's identity file is damaged; restore it from a backup");
+             "the data directory's identity file is damaged; restore it from a copy of "
+             "the files");
     return STATUS_CORRUPT;
 }
 
@@ -281,7 +282,7 @@ static enum status sync_parent(const char *path, char why[static 256])
     enum status st = STATUS_OK;
 
     if (fd >= 0 && fsync(fd) != 0 && (errno == EIO || errno == ENOSPC))
-        st = trouble("the directory above the data directory cannot be synced", why);
+        st = trouble("the parent of the data directory cannot be synced", why);
     if (fd >= 0)
         close(fd);
     free(parent);

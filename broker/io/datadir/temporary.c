@@ -141,7 +141,7 @@ char *temporary_new(bool in_memory, char why[static 160])
 
     if (path == NULL || leave_somebody(path))
         return path;
-    snprintf(why, 160, "no process can be started: %s", strerror(errno));
+    snprintf(why, 160, "cannot start a process: %s", strerror(errno));
     temporary_remove(path);
     free(path);
     return NULL;

@@ -138,10 +138,9 @@ static void answer(struct visitor *v, const struct question *q)
     const struct http_pages *pages = &v->http->pages;
 
     if (v->is_turned_away)
-        reply_text(v, q, "403 Forbidden", "this port encrypts: ask with https://\n");
+        reply_text(v, q, "403 Forbidden", "this port requires TLS: use https://\n");
     else if (strcmp(q->method, "GET") != 0 && strcmp(q->method, "HEAD") != 0)
-        reply_text(v, q, "405 Method Not Allowed",
-                   "only GET and HEAD are answered here\n");
+        reply_text(v, q, "405 Method Not Allowed", "only GET and HEAD are supported\n");
     else if (strcmp(q->path, "/metrics") == 0)
         show_metrics(v, q);
     else if (strcmp(q->path, "/healthz") == 0)
@@ -151,7 +150,7 @@ static void answer(struct visitor *v, const struct question *q)
     else
         reply_text(
             v, q, "404 Not Found",
-            "there are /metrics, /healthz and /readyz; clients use another port\n");
+            "the paths are /metrics, /healthz and /readyz; clients use another port\n");
 }
 
 /* ---- questions -----------------------------------------------------------------------

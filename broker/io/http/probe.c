@@ -70,12 +70,12 @@ int probe_run(const struct config *c, const char *page)
     int fd;
 
     if (text[0] == '\0' || endpoint_parse(text, &at)) {
-        fprintf(stderr, "leatd: --probe asks at http.listen, which is not set\n");
+        fprintf(stderr, "leatd: --probe needs http.listen, which is not set\n");
         return EXIT_USAGE;
     }
     fd = connect_to(&at);
     if (fd < 0) {
-        fprintf(stderr, "leatd: nobody answers at %s (http.listen): %s\n", text,
+        fprintf(stderr, "leatd: no response from %s (http.listen): %s\n", text,
                 strerror(errno));
         return EXIT_BAD;
     }

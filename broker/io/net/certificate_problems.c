@@ -95,7 +95,7 @@ static void certificate_update_validity(const struct certificate_state *s, struc
 
     if (s->expires_s - now_s < SOON_S)
         problem_begin(n, PROBLEM_CERTIFICATE_EXPIRES, "",
-                      "the first of its chain expires on %s",
+                      "the earliest expiry in its chain is on %s",
                       certificate_date(s->expires_s, date));
     else
         problem_end(n, PROBLEM_CERTIFICATE_EXPIRES, "");

@@ -48,8 +48,8 @@ static void mind_key_file(const struct config *config)
 
     if (tls_value_is_path(path) && stat(path, &st) == 0 && (st.st_mode & S_IROTH) != 0)
         SAY(WARN, "tls.key_readable",
-            "everybody on this machine can read the broker's private key: take the "
-            "right away with 'chmod o-r'",
+            "every user on this machine can read the broker's private key: fix that with "
+            "'chmod o-r'",
             TEXT("file", path));
 }
 
@@ -199,7 +199,8 @@ static void certificates_reread(struct certificates *c, int64_t wall_ms, bool is
                 "the files hold fewer revocation lists than before; revoked certificates "
                 "may be accepted again",
                 NUM("before", crls_before), NUM("lists", c->state.report.crl_count));
-        SAY(INFO, "tls.renewed", "new connections use the certificates as they are now",
+        SAY(INFO, "tls.renewed",
+            "new connections use the certificates that were just reloaded",
             NUM("days_left", certificates_days_left(c, wall_ms)));
         return;
     }

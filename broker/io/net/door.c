@@ -78,8 +78,8 @@ void doors_warn(const struct doors *d)
             continue;
         endpoint_format(&door->at, at);
         SAY(WARN, "broker.open",
-            "other machines can connect, and need no login: whoever does can read and "
-            "change everything; the setting 'login' asks for one",
+            "other machines can connect without authentication, and can read and change "
+            "everything; the setting 'login' turns authentication on",
             TEXT("address", at));
     }
 }

@@ -149,7 +149,7 @@ static bool is_welcome(struct listener *l, int fd, const char *host)
         return true;
     atomic_fetch_sub(l->o.total, 1);
     metric_add(l->o.metrics, METRIC_CONNECTIONS_REFUSED, 1);
-    SAY(WARN, "connection.limit", "connection refused: there are connections.max already",
+    SAY(WARN, "connection.limit", "connection refused: connections.max is reached",
         TEXT("peer", host), NUM("max", max));
     close(fd);
     return false;

@@ -27,9 +27,9 @@ static const char *check_hello(struct link *l, const Leat__HelloResponse *h)
     if (h->cluster_id.len != UUID_BYTES ||
         memcmp(h->cluster_id.data, a->cluster_id.id, UUID_BYTES) != 0)
         return "the broker belongs to another cluster: one of the two data directories "
-               "is from an earlier cluster or ran alone, or the secrets differ";
+               "is from an earlier cluster or ran standalone, or the secrets differ";
     if (l->to >= 0 && h->node_id != l->to)
-        return "a broker with another node.id responds there: is the id right in "
+        return "a broker with a different node.id responds there: is the id right in "
                "'controllers'?";
     if (h->nonce.len != NONCE_BYTES)
         return "the broker has no cluster secret and accepts no other brokers";
@@ -37,7 +37,7 @@ static const char *check_hello(struct link *l, const Leat__HelloResponse *h)
     a->listener = h->node_id;
     if (!secret_check(l->peers->o.secret, a, SPEAKER_LISTENER, h->proof.data,
                       h->proof.len))
-        return "the broker has another cluster secret";
+        return "the broker has a different cluster secret";
     return NULL;
 }
 

@@ -145,8 +145,9 @@ void greetings_begin(struct connections *s, struct connection *c)
     struct secure *oldest = TAILQ_FIRST(&s->greetings);
 
     if (s->greeting_count == GREETINGS_MAX)
-        connection_abort(oldest->greets, "there are too many unfinished TLS handshakes, "
-                                         "and this one has taken longest");
+        connection_abort(
+            oldest->greets,
+            "too many TLS handshakes are in progress, and this one is the oldest");
     c->out.secure->greets = c;
     TAILQ_INSERT_TAIL(&s->greetings, c->out.secure, greeting_link);
     s->greeting_count++;

@@ -230,7 +230,7 @@ static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
 
     /* The last places are kept for the brokers, which speak the other language. */
     if (c->state == CONNECTION_NEW && !connection_has_place(c)) {
-        connection_finish(c, "there are connections.max already");
+        connection_finish(c, "connections.max is reached");
         return 0;
     }
     if (c->state == CONNECTION_NEW)
@@ -244,9 +244,10 @@ static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
     }
     if (bytes - LENGTH > most(c)) {
         connection_finish(
-            c, c->state < CONNECTION_OPEN
-                   ? "a request before the login is too large; a token may have 32 KiB"
-                   : "a request is larger than frame.bytes.max");
+            c,
+            c->state < CONNECTION_OPEN
+                ? "a request before authentication is too large; a token may have 32 KiB"
+                : "a request is larger than frame.bytes.max");
         return 0;
     }
     if (in.len < bytes) {

@@ -123,11 +123,12 @@ static void take_proof(struct connection *c, const struct frame *f,
 
     if (a == NULL ||
         !secret_check(c->set->o.secret, a, SPEAKER_CALLER, q->proof.data, q->proof.len)) {
-        put_error(c, f, STATUS_CLUSTER_AUTHORIZATION_FAILED,
-                  "the proof is wrong: do all brokers have the same cluster secret?");
-        AUDIT(WARN, "login.refused", "a broker with another cluster secret",
+        put_error(
+            c, f, STATUS_CLUSTER_AUTHORIZATION_FAILED,
+            "broker authentication failed: do all brokers have the same cluster secret?");
+        AUDIT(WARN, "login.refused", "a broker with a different cluster secret",
               TEXT("peer", c->host));
-        connection_finish(c, "a broker with another cluster secret");
+        connection_finish(c, "a broker with a different cluster secret");
         return;
     }
     c->peer = a->caller;
@@ -196,8 +197,8 @@ static bool read_head(struct connection *c, struct input in, struct frame *f)
         /* Its head can be believed, so the peer may learn why. */
         *f = (struct frame){.api = load_u16(in.data + 4),
                             .correlation = load_u32(in.data + 8)};
-        snprintf(text, sizeof text, "a frame may have %zu bytes, this one has %u", limit,
-                 load_u32(in.data));
+        snprintf(text, sizeof text, "the frame limit is %zu bytes, this one has %u",
+                 limit, load_u32(in.data));
         put_error(c, f, st, text);
         connection_finish(c, "a request is larger than allowed");
     } else {
@@ -263,8 +264,8 @@ static bool has_place(struct connection *c, const struct frame *f)
 {
     if (connection_has_place(c))
         return true;
-    put_error(c, f, STATUS_THROTTLED, "there are connections.max already");
-    connection_finish(c, "there are connections.max already");
+    put_error(c, f, STATUS_THROTTLED, "connections.max is reached");
+    connection_finish(c, "connections.max is reached");
     return false;
 }
 
@@ -307,7 +308,7 @@ static void ask(struct connection *c, const struct frame *f, struct input in)
     arena_init(&r->arena, ARENA_BYTES + ARENA_FACTOR * (size_t)f->header_bytes);
     if (rpc_unpack(row->request, header, &r->arena, &m)) {
         put_error(c, f, STATUS_INVALID_REQUEST,
-                  "the header is not this request's message");
+                  "the request header does not match the request type");
         connection_forget(c, call);
         return;
     }

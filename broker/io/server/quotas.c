@@ -222,7 +222,7 @@ static void quota_report(struct quota_call *m, enum quota_key key,
     m->is_delayed = true;
     metric_add(c->set->o.metrics, METRIC_THROTTLED, 1);
     if (quota_account_should_report(share.account, c->set->now.mono_ms))
-        SAY(INFO, "quota.exceeded", "a client has reached its quota and is slowed down",
+        SAY(INFO, "quota.exceeded", "a client has reached its quota and is throttled",
             TEXT("quota", quota_name(key)), TEXT("user", quota_user(c)),
             TEXT("client", c->client_id), TEXT("peer", c->host));
 }

@@ -97,7 +97,7 @@ static bool is_in_clear(struct connection *c, struct bytes first)
     }
     if (wanted != ENCRYPTION_REQUIRED)
         return true;
-    connection_abort(c, "TLS required, and the client does not encrypt: it needs "
+    connection_abort(c, "TLS required, and the client uses plaintext: it needs "
                         "security.protocol=ssl, or sasl_ssl");
     return false;
 }
@@ -156,14 +156,14 @@ static const char *name_client(struct connection *c)
         if (kafka.failed || openssl.failed)
             refusal = "no memory for the subject of the client's certificate";
         else if (principal == NULL && alias == NULL)
-            refusal = "no rule of ssl.principal.mapping.rules fits the subject of the "
+            refusal = "no rule of ssl.principal.mapping.rules matches the subject of the "
                       "client's certificate";
         else if (principal == NULL || alias == NULL || strcmp(principal, alias) == 0)
             connection_name(c, principal != NULL ? principal : alias);
         else
             connection_name_with_alias(c, principal, alias);
         if (refusal == NULL)
-            AUDIT(INFO, "login.accepted", "a client has logged in",
+            AUDIT(INFO, "login.accepted", "a client has authenticated",
                   TEXT("user", (const char *)c->who.principal.data + strlen("User:")),
                   TEXT("mechanism", "certificate"), TEXT("peer", c->host));
         else

@@ -161,7 +161,7 @@ static void welcome(struct connection *c, struct attempt *a)
     }
     end_exchange(s);
     name(c, s->login.user);
-    session_audit(c, LOG_LEVEL_INFO, "login.accepted", "a client has logged in");
+    session_audit(c, LOG_LEVEL_INFO, "login.accepted", "a client has authenticated");
     metric_add(c->set->o.metrics, METRIC_LOGINS, 1);
     if (c->state == CONNECTION_GREETING)
         c->state = CONNECTION_OPEN;

@@ -107,7 +107,7 @@ static void tell_signal(int number, const siginfo_t *info, const ucontext_t *at)
         if (signals[i].number == number)
             report_text(&r, signals[i].name);
     if (was_sent && info->si_pid == getpid()) {
-        report_text(&r, ", as it decided itself");
+        report_text(&r, ", raised by the process itself");
     } else if (was_sent) {
         report_text(&r, ", sent by process ");
         report_number(&r, info->si_pid);

@@ -48,7 +48,8 @@ static enum status open_disk(struct loop *l, const char *data, enum disk_io io, 
     if (io != DISK_IO_POSIX)
         st = disk_uring_open(data, &l->disk);
     if (!st) {
-        l->disk_reason = io == DISK_IO_URING ? "disk.io says so" : "the kernel offers it";
+        l->disk_reason =
+            io == DISK_IO_URING ? "set by disk.io" : "the kernel supports it";
         *fd = disk_uring_fd(l->disk);
         return STATUS_OK;
     }
@@ -57,7 +58,7 @@ static enum status open_disk(struct loop *l, const char *data, enum disk_io io, 
     st = disk_posix_open(data, &l->disk);
     if (st)
         return st;
-    l->disk_reason = io == DISK_IO_POSIX ? "disk.io says so" : "io_uring is refused here";
+    l->disk_reason = io == DISK_IO_POSIX ? "set by disk.io" : "io_uring is not available";
     *fd = disk_posix_fd(l->disk);
     return STATUS_OK;
 }
@@ -97,7 +98,7 @@ enum status loop_open(struct loop *l, const char *data, enum disk_io io, int wak
     }
     l->nap_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     if (l->nap_fd < 0) {
-        snprintf(why, 256, "no timer can be made: %s", strerror(errno));
+        snprintf(why, 256, "cannot create a timer: %s", strerror(errno));
         disk_close(l->disk);
         event_base_free(l->base);
         return STATUS_NO_FILES;

@@ -145,8 +145,8 @@ class Start(SystemTest):
                     stdout=to, stderr=to, env=clean_environment(TMPDIR=self.directory))
                 self.addCleanup(process.wait)
                 self.addCleanup(process.kill)
-                until(lambda: "leatd serves on" in log.read_text(), 20, "the broker serves")
-                address, = re.findall(r"serves on ([\d.:]+);", log.read_text())
+                until(lambda: "leatd is listening on" in log.read_text(), 20, "the broker serves")
+                address, = re.findall(r"is listening on ([\d.:]+);", log.read_text())
                 where = pathlib.Path(re.findall(r'"data":"([^"]+)"', log.read_text())[0])
                 self.assertEqual(str(where.parent), place)
                 subprocess.run([program("leat"), "-b", address, "topic", "create", "orders"],

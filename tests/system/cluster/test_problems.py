@@ -88,7 +88,7 @@ class Problems(ClusterTest):
         addresses = ",".join(n.public for n in cluster.nodes if n is not node)
         until(
             lambda: (
-                f"broker {node.id}: the data directory is from a broker that ran alone"
+                f"broker {node.id}: the data directory is from a broker that ran standalone"
                 in cluster.leat("cluster", "status", "-b", addresses).stdout
             ),
             20,

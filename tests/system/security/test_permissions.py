@@ -57,7 +57,7 @@ class Permissions(SystemTest):
             until(is_refused, what="a refusal on a connection that is open")
             said = producer.communicate()[1]
             self.assertEqual(producer.returncode, FORBIDDEN, said)
-            self.assertIn("no permission for the topic", said)
+            self.assertIn("not authorized for the topic", said)
 
     def test_every_broker_knows_who_asks_for_a_change(self):
         for node, address in enumerate(self.cluster.addresses.split(","), 1):
@@ -82,8 +82,8 @@ class Permissions(SystemTest):
         wanted = {f"User:admin from 127.0.0.1 {what}" for what in (
             "may create topic orders (create_topic): super user",
             "asks to set a password of user alice",
-            "asks to add the rule: allow User:alice read on topic orders",
-            "removed the rule: allow User:alice read on topic orders",
+            "asks to add the ACL: allow User:alice read on topic orders",
+            "removed the ACL: allow User:alice read on topic orders",
             "asks to set the quota producer_byte_rate of user alice to 10000000",
             "asks to remove user alice")}
         names = ("allowed", "change_requested", "rule_removed")

@@ -214,7 +214,7 @@ class TokenKeys(SystemTest):
         self.b.event("login.keys")
         self.accepted(self.old.token(groups="g" * 24000))
         self.assertIn("larger than 32 KiB", log_in(self.b, self.old.token(groups="g" * 25000)))
-        self.assertIn("another audience", log_in(self.b, self.old.token(aud=["web", "api"])))
+        self.assertIn("audience does not match", log_in(self.b, self.old.token(aud=["web", "api"])))
         event = self.b.event("login.token_refused")
         self.assertEqual((event["field"], event["expected"], event["actual"]),
                          ("aud", "leat", '["web","api"]'))

@@ -76,7 +76,7 @@ static bool against(struct operation *op, const struct group *g, const struct lo
         return limits_admit_classic(op, "join metadata", o.bytes, STATUS_GROUP_FULL);
     operation_refuse(op, STATUS_INCONSISTENT_GROUP_PROTOCOL,
                      o.same_type ? NULL
-                                 : "the group's members have another protocol type");
+                                 : "the group's members have a different protocol type");
     return false;
 }
 
@@ -308,8 +308,8 @@ static bool classic_join_admit_protocols(struct request *r,
                        "the member names no protocol");
     else if (q->n_protocols > PROTOCOLS_MAX)
         request_refuse(r, STATUS_INVALID_REQUEST,
-                       "the member names %zu protocols, and may name %d", q->n_protocols,
-                       PROTOCOLS_MAX);
+                       "the member names %zu protocols, but the limit is %d",
+                       q->n_protocols, PROTOCOLS_MAX);
     else
         return true;
     return false;

@@ -59,8 +59,8 @@ bool limits_admit_partitions(const struct coordinator *c, struct request *r,
                        count, max);
     else
         request_refuse(r, STATUS_TOO_MANY,
-                       "the request names %zu partitions, and a group whose name has %zu "
-                       "bytes may name %zu; split the request, or use a shorter name",
+                       "the request names %zu partitions, but the limit for a group name "
+                       "of %zu bytes is %zu; split the request, or use a shorter name",
                        count, strlen(writer), max);
     return false;
 }
@@ -108,8 +108,8 @@ bool limits_admit_classic(struct operation *op, const char *what, size_t bytes,
         return true;
     if (bytes > LIMITS_CLASSIC_GROUP_BYTES)
         operation_refuse(op, refusal,
-                         "the %s of the group's members would take %zu bytes, and may "
-                         "take %d; use fewer members or topics",
+                         "the %s of the group's members would take %zu bytes, but the "
+                         "limit is %d; use fewer members or topics",
                          what, bytes, LIMITS_CLASSIC_GROUP_BYTES);
     else if (op->c->groups.classic_bytes > LIMITS_CLASSIC_TOTAL_BYTES)
         operation_refuse(op, refusal,
@@ -150,7 +150,8 @@ bool limits_admit_text(struct request *r, const char *field, const char *text,
 
     if (len > bytes_max)
         request_refuse(r, STATUS_INVALID_REQUEST,
-                       "the %s has %zu bytes, and may have %zu", field, len, bytes_max);
+                       "the %s has %zu bytes, but the limit is %zu", field, len,
+                       bytes_max);
     return len <= bytes_max;
 }
 
@@ -170,6 +171,6 @@ void limits_refuse_answer(struct request *r, const char *advice)
     }
     arena_lift(&r->arena); /* for the message */
     request_refuse(r, STATUS_TOO_MANY,
-                   "the answer would take more than %zu MiB of memory; %s", limit >> 20,
+                   "the response would take more than %zu MiB of memory; %s", limit >> 20,
                    advice);
 }

@@ -73,8 +73,8 @@ static const struct {
     {"--set shards=x", "shards"},
     {"--ready-fd abc", "--ready-fd"},
     {"--probe livez", "healthz, readyz or metrics"},
-    {"broker", "'broker' is no flag"},
-    {"--", "is no flag"},
+    {"broker", "'broker' is not a flag"},
+    {"--", "is not a flag"},
     {"--config /nowhere/at/all", "/nowhere/at/all"},
 };
 
@@ -240,9 +240,9 @@ static const struct {
     {"--listener.out.tls off",
      "listener.out.tls: 'listen' has no listener out: give it one (NAME://HOST:PORT)"},
     {"--listener.out.tsl off",
-     "no setting is called 'listener.out.tsl'; did you mean 'listener.NAME.tls'?"},
+     "unknown setting 'listener.out.tsl'; did you mean 'listener.NAME.tls'?"},
     {"--listener.out.num.partitions 2",
-     "num.partitions holds for all listeners: there is no listener.out.num.partitions"},
+     "num.partitions applies to all listeners: there is no listener.out.num.partitions"},
     {"--listener.out.tls maybe",
      "listener.out.tls: 'maybe' is not a valid choice: use off|optional|required"},
 };

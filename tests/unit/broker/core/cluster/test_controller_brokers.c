@@ -200,7 +200,8 @@ START_TEST(a_proposal_of_another_broker_or_registration_is_refused)
 {
     Leat__AlterPartitionsRequest q = scene_proposal("t", IDS(2));
 
-    expect_refusal(3, RPC_ALTER_PARTITIONS, &q, "names another broker than its sender");
+    expect_refusal(3, RPC_ALTER_PARTITIONS, &q,
+                   "broker id in the request is not the sender's");
     q.broker_epoch--;
     expect_refusal(2, RPC_ALTER_PARTITIONS, &q, "STALE_BROKER_EPOCH");
     q = scene_proposal("t", IDS(3));

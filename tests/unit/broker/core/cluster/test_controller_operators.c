@@ -298,7 +298,7 @@ START_TEST(an_upgrade_names_the_broker_that_it_waits_for)
 
     scene_begin(2, begin_at_level_1);
     ASSERT_CONTAINS(scene_ask(0, RPC_UPGRADE_CLUSTER, &q),
-                    "THROTTLED, not yet feature level");
+                    "THROTTLED, feature level 3 is not possible yet");
     ASSERT_CONTAINS(scene_ask(0, RPC_DESCRIBE_CLUSTER, &describe),
                     "broker 2 has not reported yet");
     scene_fence(2);
@@ -393,7 +393,7 @@ START_TEST(a_feature_level_is_neither_lowered_nor_raised_beyond_the_release)
 
     scene_begin(1, NULL);
     q.level = LEVEL_NEWEST - 1;
-    ASSERT_CONTAINS(scene_ask(0, RPC_UPGRADE_CLUSTER, &q), "there is no way back");
+    ASSERT_CONTAINS(scene_ask(0, RPC_UPGRADE_CLUSTER, &q), "it cannot be lowered");
     q.level = LEVEL_NEWEST + 1;
     ASSERT_CONTAINS(scene_ask(0, RPC_UPGRADE_CLUSTER, &q),
                     "supports feature levels up to");

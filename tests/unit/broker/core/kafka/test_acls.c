@@ -176,7 +176,8 @@ START_TEST(who_asks_hears_which_rule_decides)
                      ": allowed=true reason='allow User:alice write on topic prefix "
                      "orders'\n");
     ck_assert(strstr(check("alice", "", ACL_WRITE), "INVALID_REQUEST") != NULL);
-    ck_assert(strstr(check("User:alice", "here", ACL_WRITE), "is no address") != NULL);
+    ck_assert(strstr(check("User:alice", "here", ACL_WRITE), "is not an IP address") !=
+              NULL);
 }
 END_TEST
 

@@ -161,14 +161,14 @@ START_TEST(refused_requests_have_a_row_for_each_partition)
         &(struct kafka_elect_leaders_request){.topics = &elect, .n_topics = 1});
     ck_assert_str_eq(hear(),
                      "ElectLeaders#1: topics={name='t' partitions={partition=1 "
-                     "error=CLUSTER_AUTHORIZATION_FAILED error_message='no permission "
+                     "error=CLUSTER_AUTHORIZATION_FAILED error_message='not authorized "
                      "for this request, which only brokers or administrators may send'} "
                      "{partition=7 error=CLUSTER_AUTHORIZATION_FAILED}}\n");
     reassign(false, moves, 2);
     ck_assert_str_eq(
         hear(),
         "AlterPartitionReassignments#2: allow_replication_factor_change=false "
-        "error=CLUSTER_AUTHORIZATION_FAILED error_message='no permission for this "
+        "error=CLUSTER_AUTHORIZATION_FAILED error_message='not authorized for this "
         "request, which only brokers or administrators may send' "
         "topics={name='t' partitions={partition=1 error=CLUSTER_AUTHORIZATION_FAILED} "
         "{partition=7 error=CLUSTER_AUTHORIZATION_FAILED}}\n");
@@ -177,7 +177,7 @@ START_TEST(refused_requests_have_a_row_for_each_partition)
                                                                           .n_topics = 1});
     ck_assert_str_eq(hear(),
                      "ListPartitionReassignments#3: error=CLUSTER_AUTHORIZATION_FAILED "
-                     "error_message='no permission for this request, which only brokers "
+                     "error_message='not authorized for this request, which only brokers "
                      "or administrators may send' topics={name='t' "
                      "partitions={partition=1} {partition=7}}\n");
 }

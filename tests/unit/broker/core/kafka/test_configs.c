@@ -252,8 +252,8 @@ START_TEST(one_setting_is_changed_and_the_others_stay)
         "topic name is not valid: use 1 to 249 of [a-zA-Z0-9._-], not '.', '..' or an "
         "internal topic' type=2 name='u/v'}\n"
         "IncrementalAlterConfigs#4: resources={error=INVALID_CONFIG "
-        "error_message='flush.ms is not a list: it can be set, but nothing added or "
-        "taken away' type=2 name='t'}\n"
+        "error_message='flush.ms is not a list: it can be set, but not appended to or "
+        "subtracted from' type=2 name='t'}\n"
         "IncrementalAlterConfigs#5: resources={error=INVALID_CONFIG "
         "error_message='flush.ms: 'soon' is not a valid duration: use 0 or more, with "
         "ms, s, m, h or d (7d, 1h30m)' type=2 name='t'}\n"
@@ -315,8 +315,8 @@ START_TEST(broker_changes_what_can_change_while_it_runs)
     edit_one(BROKER, "2", SET, "num.partitions", "3");
     ck_assert_str_eq(
         hear(),
-        "IncrementalAlterConfigs#4: resources={error=INVALID_CONFIG error_message='a "
-        "broker has no lists that could change while it runs' type=4 name='1'}\n"
+        "IncrementalAlterConfigs#4: resources={error=INVALID_CONFIG error_message='no "
+        "list setting of a broker can be changed at runtime' type=4 name='1'}\n"
         "IncrementalAlterConfigs#6: resources={error=INVALID_REQUEST "
         "error_message='this is broker 1: ask broker '2' itself' type=4 name='2'}\n"
         "IncrementalAlterConfigs#1: resources={type=4 name='1'}\n"
@@ -324,8 +324,8 @@ START_TEST(broker_changes_what_can_change_while_it_runs)
         "IncrementalAlterConfigs#3: resources={error=INVALID_CONFIG "
         "error_message='node.id cannot change while the broker runs: set it in the "
         "file and restart' type=4 name='1'}\n"
-        "IncrementalAlterConfigs#5: resources={error=INVALID_CONFIG error_message='no "
-        "setting is called 'delete.topic.enable'' type=4 name='1'}\n");
+        "IncrementalAlterConfigs#5: resources={error=INVALID_CONFIG "
+        "error_message='unknown setting 'delete.topic.enable'' type=4 name='1'}\n");
     ck_assert_str_eq(value_of(BROKER, "1", "offsets.retention.ms"), "3600000");
     ck_assert_str_eq(value_of(BROKER, "1", "num.partitions"), "3");
     c = described("num.partitions");
@@ -452,8 +452,8 @@ START_TEST(settings_of_all_brokers_are_kept_in_the_metadata)
         "IncrementalAlterConfigs#4: resources={error=INVALID_CONFIG "
         "error_message='node.id cannot change while the broker runs: set it in the "
         "file and restart' type=4}\n"
-        "IncrementalAlterConfigs#5: resources={error=INVALID_CONFIG error_message='no "
-        "setting is called 'no.such.key'' type=4}\n");
+        "IncrementalAlterConfigs#5: resources={error=INVALID_CONFIG "
+        "error_message='unknown setting 'no.such.key'' type=4}\n");
     describe(BROKER, "", NULL);
     ck_assert_str_eq(
         hear(), "DescribeConfigs#6: resources={type=4 configs={name='num.partitions' "

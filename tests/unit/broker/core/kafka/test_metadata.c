@@ -116,7 +116,7 @@ START_TEST(feature_level_is_one_of_kafkas_features)
     hear();
     ck_assert_str_eq(upgrade("leat.level", 3),
                      "UpdateFeatures#2: results={name='leat.level'}\n");
-    ck_assert_ptr_nonnull(strstr(upgrade("leat.level", 1), "there is no way back"));
+    ck_assert_ptr_nonnull(strstr(upgrade("leat.level", 1), "it cannot be lowered"));
     ck_assert_ptr_nonnull(strstr(upgrade("leat.level", 4), "levels up to 3"));
     ck_assert_ptr_nonnull(strstr(upgrade("metadata.version", 7), "only leat.level"));
 }
@@ -361,7 +361,7 @@ START_TEST(nobody_logs_in_here)
     ck_assert_str_eq(hear(),
                      "SaslHandshake#1: error=ILLEGAL_SASL_STATE\n"
                      "DescribeAcls#2: error=SECURITY_DISABLED error_message='the broker "
-                     "has no access control: every client may do everything'\n");
+                     "has ACLs turned off: every client may do everything'\n");
     create->acls = KAFKA_ASK(k, new_acl, 2);
     create->n_acls = 2;
     kafka_client_ask(k, KAFKA_CREATE_ACLS, 2, create);

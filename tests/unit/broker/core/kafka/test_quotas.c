@@ -75,15 +75,15 @@ END_TEST
 
 START_TEST(what_makes_no_sense_is_refused_with_a_reason)
 {
-    ck_assert(strstr(alter("alice", NULL, "speed", 1, false), "no quota is called") !=
-              NULL);
+    ck_assert(strstr(alter("alice", NULL, "speed", 1, false), "unknown quota") != NULL);
     ck_assert(strstr(alter("alice", NULL, "producer_byte_rate", -1, false),
                      "INVALID_REQUEST") != NULL);
     ck_assert(strstr(alter(NULL, NULL, "producer_byte_rate", 1, false),
                      "INVALID_REQUEST") != NULL);
     ck_assert(strstr(describe("colour", 0, "red", false),
                      "a user, a client-id or an ip") != NULL);
-    ck_assert(strstr(describe("user", 7, "red", false), "a match type is") != NULL);
+    ck_assert(strstr(describe("user", 7, "red", false), "the match type must be") !=
+              NULL);
 }
 END_TEST
 

@@ -80,7 +80,7 @@ START_TEST(one_topic_that_fails_does_not_keep_the_others)
         "{name='a/b' error=INVALID_TOPIC error_message='the topic name is not valid: use "
         "1 to 249 of [a-zA-Z0-9._-], not '.', '..' or an internal topic'} {name='twice' "
         "error=INVALID_REQUEST error_message='the topic is named twice'} {name='odd' "
-        "error=INVALID_CONFIG error_message='no topic setting is called 'colour''} "
+        "error=INVALID_CONFIG error_message='unknown topic setting 'colour''} "
         "{name='null' error=INVALID_CONFIG error_message='the setting 'retention.ms' has "
         "no value'} "
         "{name='short'}\n");

@@ -108,8 +108,8 @@ START_TEST(topics_are_created_or_refused_with_a_sentence)
         {{"p", 1, 1, {"retention.ms", "1d", "retention.ms", "2d"}},
          "INVALID_CONFIG: retention.ms is named twice"},
         {{"p", 1, 1, {"min.insync.replicas", "2"}},
-         "INVALID_CONFIG: min.insync.replicas is 2 but the topic has 1: nothing could be "
-         "published with acks=all"},
+         "INVALID_CONFIG: min.insync.replicas is 2 but the topic has 1: every write with "
+         "acks=all would fail"},
         {{"clicks", 3, 1, {"retention.ms", "1d", "segment.bytes", "1M"}}, "OK"},
         {{"third", 1, 1, {0}}, "OK"},
         {{"fourth", 1, 1, {0}}, "TOO_MANY: there are 3 topics and topics.max is 3"},
@@ -248,15 +248,15 @@ START_TEST(lists_grow_and_shrink_by_items)
     ck_assert_str_eq(setting(TOPIC_KEY_CLEANUP_POLICY), "compact");
     ck_assert_str_eq(edit_list("cleanup.policy", NULL, "compact", false),
                      "INVALID_CONFIG: cleanup.policy can be '' once all brokers run this "
-                     "release and 'leat cluster upgrade' was called");
+                     "release and 'leat cluster upgrade' has been run");
     ck_assert_str_eq(edit_list(throttled, "0:1, 1:2", NULL, false), "OK");
     ck_assert_str_eq(edit_list(throttled, "1:2,2:3", NULL, false), "OK");
     ck_assert_str_eq(setting(TOPIC_KEY_LEADER_THROTTLED), "0:1,1:2,2:3");
     ck_assert_str_eq(edit_list(throttled, NULL, "1:2", false), "OK");
     ck_assert_str_eq(setting(TOPIC_KEY_LEADER_THROTTLED), "0:1,2:3");
     ck_assert_str_eq(edit_list("retention.ms", "1", NULL, false),
-                     "INVALID_CONFIG: retention.ms is not a list: it can be set, but "
-                     "nothing added or taken away");
+                     "INVALID_CONFIG: retention.ms is not a list: it can be set, but not "
+                     "appended to or subtracted from");
 }
 END_TEST
 
@@ -284,7 +284,7 @@ START_TEST(inherited_minimum_never_keeps_a_topic_from_being_made)
     ck_assert_str_eq(edit_list("cleanup.policy", "compact", NULL, true), "OK");
     ck_assert_str_eq(alter("t", 0, "min.insync.replicas", "3", NULL),
                      "INVALID_CONFIG: min.insync.replicas is 3 but the topic has 1: "
-                     "nothing could be published with acks=all");
+                     "every write with acks=all would fail");
 }
 END_TEST
 
@@ -309,7 +309,7 @@ START_TEST(new_values_wait_for_the_upgrade)
     for (size_t i = 0; i < sizeof news / sizeof news[0]; i++) {
         snprintf(expected, sizeof expected,
                  "INVALID_CONFIG: %s can be '%s' once all brokers run this release and "
-                 "'leat cluster upgrade' was called",
+                 "'leat cluster upgrade' has been run",
                  news[i][0], news[i][1]);
         image.level = LEVEL_OLDEST;
         ck_assert_str_eq(alter("t", 0, news[i][0], news[i][1], NULL), expected);

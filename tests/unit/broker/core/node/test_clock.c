@@ -140,7 +140,7 @@ START_TEST(a_clock_that_jumps_ahead_deletes_nothing)
     fleet_set_clock(f, _i, 0);
     pass(SECOND);
     ck_assert_uint_eq(problems(), 0);
-    expect_logged(_i, "over after 30"); /* seconds, by the cluster's time */
+    expect_logged(_i, "resolved after 30"); /* seconds, by the cluster's time */
 }
 END_TEST
 
@@ -236,7 +236,7 @@ START_TEST(two_brokers_that_disagree_both_wait)
     fleet_set_clock(f, 2, NINE_DAYS);
     pass(40 * SECOND);
     ck_assert_uint_eq(problems(), 1u << 1 | 1u << 2);
-    expect_logged(1, "1 of 2 brokers have another time");
+    expect_logged(1, "1 of 2 brokers have a different time");
     ck_assert_str_eq(fleet_log(f, 1, "short"), "0..3/3");
     fleet_stop(f, 2); /* the other's clock has not moved since they agreed */
     pass(5 * SECOND);
@@ -266,7 +266,7 @@ START_TEST(the_duration_of_a_problem_does_not_include_a_jump)
     ck_assert_int_eq((n->now.wall_ms - told->list[0]->since_ms + 500) / 1000, 12);
     arena_release(&arena);
     problem_end(n, PROBLEM_DISK_SLOW, "journal-0");
-    expect_logged(1, "journal-0: over after 12 s");
+    expect_logged(1, "journal-0: resolved after 12 s");
 }
 END_TEST
 

@@ -233,7 +233,7 @@ START_TEST(groups_topic_is_the_brokers_own)
         "delete_topic#2: INVALID_TOPIC, '__groups' is the internal topic of consumer "
         "groups and their offsets: it cannot be deleted\n"
         "alter_topic#3: INVALID_TOPIC, '__groups' is the internal topic of consumer "
-        "groups and their offsets: it cannot have another number of partitions\n");
+        "groups and their offsets: it cannot change its number of partitions\n");
     ask_alter(w, "__groups", 1, "min.insync.replicas", "1");
     ck_assert_ptr_nonnull(strstr(said(), "alter_topic#6: partitions=1"));
 }

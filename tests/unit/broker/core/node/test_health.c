@@ -213,7 +213,7 @@ static void with_named_listener_at_level_1(struct node_options *o)
 START_TEST(named_listeners_before_an_upgrade_cause_a_warning)
 {
     begin_alone(with_named_listener_at_level_1);
-    ASSERT_CONTAINS(fake_wire_logged(w), "listeners: clients that come by a listener");
+    ASSERT_CONTAINS(fake_wire_logged(w), "listeners: clients of a named listener");
 }
 END_TEST
 
@@ -380,9 +380,9 @@ START_TEST(forgetting_producers_warns_of_duplicates_only_if_they_may_still_retry
     begin_alone(NULL);
     store_callbacks()->on_producers_evicted(fake_wire_node(w, 0), 3, 100, 2000);
     ASSERT_CONTAINS(fake_wire_logged(w),
-                    "forgotten 3 that were silent for 2 s or more: a retry");
+                    "evicted 3 that were idle for 2 s or more: their retries");
     store_callbacks()->on_producers_evicted(fake_wire_node(w, 0), 3, 100, 86400000);
-    ASSERT_CONTAINS(fake_wire_logged(w), "silent for 86400 s or more\n");
+    ASSERT_CONTAINS(fake_wire_logged(w), "idle for 86400 s or more\n");
 }
 END_TEST
 

@@ -156,7 +156,8 @@ START_TEST(a_change_must_fit_into_one_batch)
 {
     thresholds_set(LIMITS, "BATCH_BYTES_MAX", MIB);
     begin_at_level(3);
-    assert_contains(commit(0, PARTITIONS, METADATA_BYTES), "may take 1048576; split");
+    assert_contains(commit(0, PARTITIONS, METADATA_BYTES),
+                    "one change is 1048576; split");
     ck_assert(is_committed(commit(0, 250, METADATA_BYTES)));
     ask_create(w, "large", 30000);
     assert_contains(said(), "the change of metadata takes");
@@ -173,7 +174,7 @@ START_TEST(at_level_1_a_change_must_fit_into_a_journal_file)
     ck_assert(!config_set(fake_wire_config(w), bytes_of("journal.file.bytes"), "4MiB",
                           CONFIG_FROM_FILE, why));
     assert_contains(set_offsets(RPC_GROUP_RESET, 0, ROWS_MAX, METADATA_BYTES),
-                    "may take 4186112; split");
+                    "one change is 4186112; split");
     ck_assert(is_committed(commit(0, ROWS_MAX, METADATA_BYTES)));
     fake_wire_node(w, 0)->image->level = 2;
     ck_assert(is_committed(set_offsets(RPC_GROUP_RESET, 0, ROWS_MAX, METADATA_BYTES)));

@@ -101,7 +101,7 @@ START_TEST(a_broker_that_alone_lacks_the_controller_is_not_advised_a_recovery)
     begin_three_voters();
     fleet_cut(f, 1, 2);
     fleet_pass_ms(f, 6000);
-    ASSERT_CONTAINS(status(true), "broker 2 is not in contact with the controller");
+    ASSERT_CONTAINS(status(true), "broker 2 has no contact with the controller");
     ck_assert_ptr_null(strstr(status(true), "leat cluster recover"));
     ck_assert_uint_eq(problems(PROBLEM_NO_CONTROLLER), 0);
 }
@@ -126,7 +126,7 @@ START_TEST(a_restored_voter_is_named_when_a_majority_elects_nobody)
     fleet_cut(f, 1, 2);
     fleet_cut(f, 1, 3);
     fleet_pass_ms(f, 8000);
-    ASSERT_CONTAINS(status(true), "reaches 2 of 3 voters, but they have elected nobody");
+    ASSERT_CONTAINS(status(true), "reaches 2 of 3 voters, but no controller is elected");
     ASSERT_CONTAINS(fake_wire_logged(w), "voter_restored: broker 3 started on an older");
     fleet_heal(f);
     fleet_pass_ms(f, 6000);
@@ -151,7 +151,7 @@ START_TEST(each_broker_reports_a_silent_one_within_five_seconds)
     ck_assert_int_eq(published_since_ms(PROBLEM_BROKER_DOWN, "broker 3"), since_ms);
     fleet_freeze(f, 3, false);
     fleet_pass_ms(f, 4000);
-    ASSERT_CONTAINS(fake_wire_logged(w), "problem_over: broker 3: over after");
+    ASSERT_CONTAINS(fake_wire_logged(w), "problem_over: broker 3: resolved after");
     ck_assert_uint_eq(problems(PROBLEM_BROKER_DOWN), 0);
     ck_assert_int_eq(published_since_ms(PROBLEM_BROKER_DOWN, "broker 3"), 0);
 }

@@ -273,10 +273,9 @@ START_TEST(logs_that_were_deleted_or_moved_within_a_snapshot_are_quarantined)
     fleet_start(f, 3);
     pass(5000);
     logged = fake_wire_logged(fleet_wire(f, 3));
-    snprintf(line, sizeof line, "%s goes to the quarantine: the metadata has no", gone);
+    snprintf(line, sizeof line, "%s is quarantined: the metadata has no", gone);
     ASSERT_CONTAINS(logged, line);
-    snprintf(line, sizeof line, "%s goes to the quarantine: the replica was moved",
-             moved);
+    snprintf(line, sizeof line, "%s is quarantined: the replica was moved", moved);
     ASSERT_CONTAINS(logged, line);
     ck_assert(!simdisk_is_directory(disk_of(3), gone));
     ck_assert(!simdisk_is_directory(disk_of(3), moved));
@@ -308,8 +307,7 @@ START_TEST(an_assigned_log_that_does_not_open_is_no_orphan)
     pass(5000);
     ck_assert_uint_gt(fleet_calls(f, RPC_FETCH_SNAPSHOT), 0);
     ck_assert_str_eq(fleet_log(f, 3, "t"), "none");
-    ck_assert_ptr_null(
-        strstr(fake_wire_logged(fleet_wire(f, 3)), "goes to the quarantine"));
+    ck_assert_ptr_null(strstr(fake_wire_logged(fleet_wire(f, 3)), "is quarantined"));
     rename_on_broker_3("away", path);
     fleet_pass_in_steps(f, 65000, 50);
     ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");

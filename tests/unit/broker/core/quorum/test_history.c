@@ -101,7 +101,7 @@ START_TEST(an_empty_voter_stands_only_when_no_other_holds_a_cluster)
     history_answer_probes(7);
     scripted_run_ms(s, 2000);
     ck_assert_ptr_null(scripted_asked(s, RPC_VOTE));
-    ck_assert(scripted_logged(s, "no new cluster is founded"));
+    ck_assert(scripted_logged(s, "no new cluster is created"));
     history_answer_probes(0); /* they were emptied too */
     scripted_await(s, RPC_VOTE);
 }

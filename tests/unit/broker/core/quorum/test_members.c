@@ -92,7 +92,7 @@ START_TEST(a_change_is_refused_while_the_newest_set_is_uncommitted)
     moved->port = 7000;
     scripted_ask(s, 2, RPC_QUORUM_FETCH, &moved->base);
     scripted_run_ms(s, 1);
-    expect_refusal(0, 3, STATUS_THROTTLED, "another change of the voters is under way");
+    expect_refusal(0, 3, STATUS_THROTTLED, "another change of the voters is in progress");
 }
 END_TEST
 
@@ -104,7 +104,7 @@ START_TEST(until_all_controllers_were_heard_the_set_is_described_but_not_changed
     s = scripted_new(3);
     scripted_elect(s);
     scripted_replicate(s, 2);
-    expect_refusal(0, 3, STATUS_THROTTLED, "have not been heard of yet");
+    expect_refusal(0, 3, STATUS_THROTTLED, "have not connected yet");
     a = ANSWER_AS(Leat__DescribeQuorumResponse,
                   scripted_ask(s, -1, RPC_DESCRIBE_QUORUM, &d.base)->answer);
     ck_assert_uint_eq(a->n_members, 3);

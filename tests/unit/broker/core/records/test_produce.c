@@ -112,8 +112,8 @@ START_TEST(bad_batches_are_refused)
          "TRANSACTIONS_NOT_ALLOWED"},
         {{.records = 1, .attributes = 0x08}, "INVALID_TIMESTAMP"},
         {{.records = 1, .bytes = 3000},
-         "MESSAGE_TOO_LARGE error_message='the batch has 3070 bytes; the topic takes "
-         "2048 at most (max.message.bytes)'"},
+         "MESSAGE_TOO_LARGE error_message='the batch has 3070 bytes; the topic accepts "
+         "at most 2048 (max.message.bytes)'"},
     };
 
     ask_create_with(w, "small", "max.message.bytes", "2048");
@@ -157,8 +157,8 @@ START_TEST(large_batches_wait_for_the_upgrade)
     ck_assert_str_eq(
         fake_wire_said(w),
         "produce#3: topics={name='large' partitions={error=MESSAGE_TOO_LARGE "
-        "error_message='the batch has 5243006 bytes; more than 4186112, which is what "
-        "journal.file.bytes has room for, is possible once " LEVEL_WAY "' base_offset=-1"
+        "error_message='the batch has 5243006 bytes; more than 4186112, the limit set by "
+        "journal.file.bytes, is possible once " LEVEL_WAY "' base_offset=-1"
         "}}\n"
         "produce#4: topics={name='large' partitions={}}\n");
 }
@@ -236,8 +236,8 @@ START_TEST(requests_that_contradict_themselves_are_refused)
         fake_wire_said(w),
         "produce#2: INVALID_REQUIRED_ACKS, acks must be -1, 0 or 1, not 2\n"
         "produce#3: INVALID_REQUEST, the payload is longer than its batches\n"
-        "produce#4: INVALID_REQUEST, only plain records may leave the partition to the "
-        "broker\n");
+        "produce#4: INVALID_REQUEST, only plain records may let the broker choose the "
+        "partition\n");
 }
 END_TEST
 
@@ -500,7 +500,8 @@ START_TEST(records_unpack_to_so_much)
     ck_assert_str_eq(
         fake_wire_said(w),
         "produce#4: topics={name='narrow' partitions={error=INVALID_RECORD "
-        "error_message='record 0 of the batch (of 2 records that are refused) unpacks to "
+        "error_message='record 0 of the batch (of 2 records that are refused) "
+        "decompresses to "
         "more than the topic's max.decompressed.message.bytes' base_offset=-1 blamed=1 "
         "all_blamed={error=MESSAGE_TOO_LARGE} {record=1 error=MESSAGE_TOO_LARGE}}}\n"
         "produce#3: topics={name='narrow' partitions={}}\n"

@@ -217,7 +217,8 @@ START_TEST(a_batch_must_be_in_the_payload_and_without_plain_records)
 
     p->partition.batch_bytes = 4;
     plain_send(p, "four");
-    expect_said("INVALID_REQUEST, a partition has either a ready batch or plain records");
+    expect_said(
+        "INVALID_REQUEST, a partition has either a prebuilt batch or plain records");
     p->partition.n_records = 0;
     plain_send(p, "two");
     expect_said("INVALID_REQUEST, the payload is shorter than its batches");
@@ -276,7 +277,7 @@ START_TEST(the_message_names_a_record_that_has_the_reported_error)
     ask_alter(w, "compacted", 0, "message.timestamp.after.max.ms", "1h");
     fake_wire_run(w);
     plain_send(p, "");
-    expect_said("record 1 of the batch (of 2 records that are refused) has the time");
+    expect_said("record 1 of the batch (of 2 records that are refused) has timestamp");
 }
 END_TEST
 
@@ -409,7 +410,7 @@ START_TEST(a_broker_cannot_acknowledge_for_another)
     ack.node_id = 3;
     fake_wire_pose_as(w, 2);
     fake_wire_ask(w, 0, RPC_REPLICA_ACK, &ack.base, (struct bytes){0});
-    expect_said("INVALID_REQUEST, the request names another broker than its sender");
+    expect_said("INVALID_REQUEST, the broker id in the request is not the sender's");
 }
 END_TEST
 

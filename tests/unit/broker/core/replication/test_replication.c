@@ -685,7 +685,7 @@ START_TEST(leader_serves_only_its_replicas_and_only_of_its_epoch)
 {
     static const struct replica_ask asks[] = {
         {-1, 3, 3, 3, 0, "replica_fetch"}, /* a client */
-        {4, 3, 3, 3, 0, "the request names another broker than its sender"},
+        {4, 3, 3, 3, 0, "the broker id in the request is not the sender's"},
         {1, 1, 3, 3, 3, "error=NOT_LEADER"}, /* none of the replicas */
         {3, 3, 0, 3, 0, "error=FENCED_LEADER_EPOCH"},
         {3, 3, 2, 3, 0, "error=FENCED_LEADER_EPOCH"},

@@ -100,10 +100,9 @@ END_TEST
 START_TEST(refusals_say_what_to_write_instead)
 {
     ck_assert(set("topics.mux", "5", CONFIG_FROM_FILE) == STATUS_INVALID_CONFIG);
-    ck_assert_str_eq(why,
-                     "no setting is called 'topics.mux'; did you mean 'topics.max'?");
+    ck_assert_str_eq(why, "unknown setting 'topics.mux'; did you mean 'topics.max'?");
     ck_assert(set("qwertyuiop", "5", CONFIG_FROM_FILE) == STATUS_INVALID_CONFIG);
-    ck_assert_str_eq(why, "no setting is called 'qwertyuiop'");
+    ck_assert_str_eq(why, "unknown setting 'qwertyuiop'");
     ck_assert(set("group.max.size", "0", CONFIG_FROM_FILE) == STATUS_INVALID_CONFIG);
     ck_assert_str_eq(why, "group.max.size: '0' is not a valid int: use 1 .. 100000");
     ck_assert(set("disk.io", "uring", CONFIG_FROM_FILE) == STATUS_INVALID_CONFIG);

@@ -38,12 +38,14 @@ static const struct {
     {"", "", "listen: 'HOST:PORT' is missing: brokers use the address without a name"},
     {"PLAINTEXT://:9092", "",
      "listen: 'HOST:PORT' is missing: brokers use the address without a name"},
-    {"h:1,h:2", "", "listen: 'h:2' has no name, like another one: NAME://HOST:PORT"},
-    {"h:1,a-b://h:2,A_B://h:3", "", "listen: 'A_B://h:3' has the name of another one"},
+    {"h:1,h:2", "",
+     "listen: 'h:2' is a second listener without a name: use NAME://HOST:PORT"},
+    {"h:1,a-b://h:2,A_B://h:3", "",
+     "listen: 'A_B://h:3' has the same name as another listener"},
     {"h:1,ext://h", "",
      "listen: 'ext://h' is not of the form HOST:PORT or NAME://HOST:PORT"},
     {"h:1,a.b://h:2", "",
-     "listen: 'a.b://h:2' begins with a name that has other characters than letters, "
+     "listen: 'a.b://h:2' has a name with characters other than letters, "
      "digits, '_' and '-'"},
 };
 
@@ -72,7 +74,7 @@ START_TEST(there_is_an_end_to_it)
     ck_assert_uint_eq(l.count, LISTENERS_MAX);
     snprintf(text + len, sizeof text - len, ",ONE_MORE://h:1");
     ck_assert(listeners_parse(text, &l, why));
-    ck_assert_str_eq(why, "listen: 'ONE_MORE://h:1' is one too many: there may be 16");
+    ck_assert_str_eq(why, "listen: 'ONE_MORE://h:1' exceeds the limit of 16 listeners");
 }
 END_TEST
 

@@ -115,7 +115,7 @@ START_TEST(mistyped_key_is_told_the_nearest)
 
     ck_assert(topic_config_set(&topic, bytes_of("retention.m"), "1", why) ==
               STATUS_INVALID_CONFIG);
-    ck_assert_str_eq(why, "no topic setting is called 'retention.m'; did you mean "
+    ck_assert_str_eq(why, "unknown topic setting 'retention.m'; did you mean "
                           "'retention.ms'?");
 }
 END_TEST

@@ -103,7 +103,7 @@ START_TEST(broker_keeps_no_new_setting_before_the_upgrade)
         said,
         "alter_config#1: INVALID_CONFIG, scrub.bytes.per.second can be "
         "set on one broker while it runs once all brokers run this release and 'leat "
-        "cluster upgrade' was called\n"
+        "cluster upgrade' has been run\n"
         "alter_config#2: \n");
     fake_wire_node(w, 0)->image->level = LEVEL_NEWEST;
     ask_set(w, "scrub.bytes.per.second", "1MiB");

@@ -82,7 +82,7 @@ static const char *describe(void)
 
 START_TEST(level_waits_for_every_broker)
 {
-    expect_words(upgrade(false), "not yet feature level 3: broker 2 is down");
+    expect_words(upgrade(false), "feature level 3 is not possible yet: broker 2 is down");
     report_level(2);
     expect_words(upgrade(false), "broker 2 (version 0.8.0) does not support it");
     expect_words(describe(), "missing='broker 2 (version 0.8.0)");
@@ -105,8 +105,9 @@ START_TEST(active_broker_that_has_not_reported_is_waited_for)
     q.applied_offset = node->image->applied;
     ask_as(2, RPC_BROKER_HEARTBEAT, &q.base);
     ck_assert(image_is_active(node->image, 2));
-    expect_words(upgrade(false),
-                 "THROTTLED, not yet feature level 3: broker 2 has not reported");
+    expect_words(
+        upgrade(false),
+        "THROTTLED, feature level 3 is not possible yet: broker 2 has not reported");
     ck_assert_int_eq(node->image->level, 2);
 }
 END_TEST

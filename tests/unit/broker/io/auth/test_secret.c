@@ -249,8 +249,8 @@ static const struct {
     {"1@:9092", "no host and port"},
     {"1@one:0", "no host and port"},
     {"1@one:65536", "no host and port"},
-    {"1@one:1,1@two:2", "'1@two:2' has the id"},
-    {"1@one:1,2@one:1", "'2@one:1' has the host and port"},
+    {"1@one:1,1@two:2", "'1@two:2' has the same id"},
+    {"1@one:1,2@one:1", "'2@one:1' has the same host and port"},
 };
 
 START_TEST(bad_controllers_are_named)

@@ -219,7 +219,8 @@ static const struct {
     {run_nonsense, SIGILL, "leat: stopped by SIGILL at address 0x", "    run_nonsense"},
     {read_behind_end, SIGBUS, "leat: stopped by SIGBUS at address 0x",
      " read_behind_end+"},
-    {give_up, SIGABRT, "leat: stopped by SIGABRT, as it decided itself\n", "    give_up"},
+    {give_up, SIGABRT, "leat: stopped by SIGABRT, raised by the process itself\n",
+     "    give_up"},
     {fill_stack, SIGSEGV, "leat: stopped by SIGSEGV at address 0x", NULL},
     {call_nothing, SIGSEGV, "leat: stopped by SIGSEGV at address 0x0\n", NULL},
 };

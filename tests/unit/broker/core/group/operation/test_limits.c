@@ -266,7 +266,7 @@ START_TEST(large_deletion_is_written_in_batches)
     answer_of(ask(RPC_OFFSET_DELETE, &q));
     ck_assert_uint_gt(s.log.count, batches + 1);
     ck_assert_uint_eq(s.c->groups.offset_count, 0);
-    assert_refused(send_commit(group, -1, 200), "TOO_MANY", "name has 3999 bytes");
+    assert_refused(send_commit(group, -1, 200), "TOO_MANY", "name of 3999 bytes");
 }
 END_TEST
 
@@ -332,7 +332,7 @@ START_TEST(classic_member_may_have_all_topics_within_one_batch)
 
     create_topics(TOPICS);
     /* Brokers of the first release could not copy that batch. */
-    assert_refused(fellow_join(&s, &f, "g"), "TOO_MANY", "one change may take");
+    assert_refused(fellow_join(&s, &f, "g"), "TOO_MANY", "the limit for one change is");
     s.image.level = LEVEL_OLDEST + 1;
     call = fellow_join(&s, &f, "g");
     scene_durable(&s);
