@@ -28,31 +28,30 @@
     {                                                  \
         0, "watch", NULL, "repeat every second", false \
     }
-#define PASSWORD_FLAG                                                              \
-    {                                                                              \
-        0, "password-file", "PATH",                                                \
-            "the first line of this file, or of stdin (-), is the password", false \
+#define PASSWORD_FLAG                                                                    \
+    {                                                                                    \
+        0, "password-file", "PATH",                                                      \
+            "read the password from the first line of this file, or of stdin (-)", false \
     }
-#define RULE_FLAGS                                                                   \
-    {0, "producer", "TOPIC", "what a producer needs: write and create", true},       \
-        {0, "consumer", "TOPIC", "what a consumer needs: read", true},               \
-        {'g', "group", "GROUP", "and the group that it reads in", true},             \
-    {                                                                                \
-        0, "host", "ADDRESS", "only from this address or network, as in 10.0.0.0/8", \
-            false                                                                    \
+#define RULE_FLAGS                                                                       \
+    {0, "producer", "TOPIC", "the operations a producer needs: write and create", true}, \
+        {0, "consumer", "TOPIC", "the operation a consumer needs: read", true},          \
+        {'g', "group", "GROUP", "the group that a consumer needs: read", true},          \
+    {                                                                                    \
+        0, "host", "ADDRESS", "only from this address or network, as in 10.0.0.0/8",     \
+            false                                                                        \
     }
-#define QUOTA_FLAGS                                                                     \
-    {0, "user", "USER", "for this user; '*': all without a quota of their own", false}, \
-        {0, "client-id", "ID", "for clients with this client.id", false},               \
-    {                                                                                   \
-        0, "address", "ADDRESS", "for this address (connection_creation_rate)", false   \
+#define QUOTA_FLAGS                                                                   \
+    {0, "user", "USER", "for this user; '*': the default for all users", false},      \
+        {0, "client-id", "ID", "for clients with this client.id", false},             \
+    {                                                                                 \
+        0, "address", "ADDRESS", "for this address (connection_creation_rate)", false \
     }
-#define PLAN_FLAGS                                                                   \
-    {0, "rate", "BYTES",                                                             \
-     "bytes per second that a broker sends or receives; default 50MiB, 0: no limit", \
-     false},                                                                         \
-    {                                                                                \
-        0, "watch", NULL, "show progress until no partition is being moved", false   \
+#define PLAN_FLAGS                                                                  \
+    {0, "rate", "BYTES",                                                            \
+     "throttle in bytes per second per broker; default 50MiB, 0: no limit", false}, \
+    {                                                                               \
+        0, "watch", NULL, "show progress until no partition is being moved", false  \
     }
 #define BENCH_FLAGS                                                                      \
     {0, "topic", "TOPIC", "topic to use (default: a temporary one)", false},             \
@@ -65,11 +64,11 @@
     }
 
 const struct command commands[] = {
-    {"produce", NULL, "TOPIC", 1, 1, "publish lines from stdin or a file",
-     "Each line is one record. Ends with exit code 0 only when every line was\n"
-     "acknowledged. A byte-order mark is left out, and so is the CR of each line if\n"
-     "the first one ends with CR LF, as on Windows. Input that does not seem to fit the\n"
-     "flags (no key separator, other CRs, NUL bytes) is sent with a warning.",
+    {"produce", NULL, "TOPIC", 1, 1, "produce lines from stdin or a file",
+     "Each line is one record. Exits with 0 only when every line was acknowledged.\n"
+     "A byte-order mark is removed, and so is the CR of each line if the first one\n"
+     "ends with CR LF, as on Windows. Input that does not seem to match the flags\n"
+     "(no key separator, other CRs, NUL bytes) is sent with a warning.",
      "  echo 'a:first' | leat produce orders -K :\n"
      "  leat produce events --file events.jsonl -z lz4\n"
      "  leat produce invoices --whole invoice.pdf -k 2026-117",
@@ -89,33 +88,34 @@ const struct command commands[] = {
             "how long a batch waits for more records, default 5ms", false}),
      run_produce, false},
     {"consume", NULL, "TOPIC...", 1, ARGUMENTS_ANY, "print records",
-     "Prints one value a line. With -g the offsets of what was printed are committed "
+     "Prints one value per line. With -g the offsets of what was printed are committed "
      "before\n"
-     "it ends. Format: %t topic, %p partition, %o offset, %k key, %v value, %h headers,\n"
+     "it exits. Format: %t topic, %p partition, %o offset, %k key, %v value, %h "
+     "headers,\n"
      "%T time (RFC 3339), %d time (ms), %s size of the value, %% a percent sign, \\n "
      "\\t.\n"
-     "With -o json, a value that is no UTF-8 text stands beside it as value_base64.\n"
+     "With -o json, a value that is not UTF-8 is also given as value_base64.\n"
      "@TIME is 2026-11-22T08:00:00Z, '2026-11-22 08:00' (local time), yesterday or 2h "
      "(ago).",
      "  leat consume orders -e -f '%p %o %k=%v\\n'\n"
      "  leat consume orders -O @-1h -c 10\n"
      "  leat consume orders -g billing",
-     FLAGS({'g', "group", "GROUP", "join this consumer group", false},
-           {'p', "partition", "N", "only this partition", true},
-           {'O', "offset", "WHERE",
-            "earliest, latest, OFFSET, +N, -N (from the start, before the end), @TIME",
-            false},
-           {'c', "count", "N", "end after N records", false},
-           {'e', "exit", NULL, "end at the end of the topic", false},
-           {'f', "format", "FORMAT", "how a record is printed", false},
-           {0, "idle", "DURATION", "end when no record has come for this long", false}),
+     FLAGS(
+         {'g', "group", "GROUP", "join this consumer group", false},
+         {'p', "partition", "N", "only this partition", true},
+         {'O', "offset", "WHERE",
+          "earliest, latest, OFFSET, +N, -N (from the start, before the end), @TIME",
+          false},
+         {'c', "count", "N", "exit after N records", false},
+         {'e', "exit", NULL, "exit at the end of the topic", false},
+         {'f', "format", "FORMAT", "output format of a record", false},
+         {0, "idle", "DURATION", "exit when no record has arrived for this long", false}),
      run_consume, false},
     {"backup", NULL, "[TOPIC...]", 0, ARGUMENTS_ANY, "write topics to a file or stdout",
      "Saves records with their offsets, topic settings and the groups' committed "
      "offsets\n"
-     "from a running cluster, with checksums. Without TOPIC: all topics. Users, rules "
-     "of\n"
-     "access control and quotas are not included.",
+     "from a running cluster, with checksums. Without TOPIC: all topics. Users, ACLs\n"
+     "and quotas are not included.",
      "  leat backup -f all.leat\n"
      "  leat backup orders payments | zstd > shop.leat.zst",
      FLAGS({'f', "file", "PATH", "write this new file instead of stdout", false},
@@ -132,7 +132,7 @@ const struct command commands[] = {
      FLAGS({'f', "file", "PATH", "read this file instead of stdin", false},
            {0, "verify", NULL,
             "only check the backup and list its topics; needs no broker", false},
-           {0, "prefix", "TEXT", "put this before the name of each topic", false},
+           {0, "prefix", "TEXT", "prefix for the name of each topic", false},
            {'r', "replication", "N",
             "replicas of each partition; default: as in the backup", false},
            {0, "no-groups", NULL, "leave out committed offsets", false},
@@ -141,12 +141,13 @@ const struct command commands[] = {
      run_restore, false},
 
     {"topic", "list", "[GLOB]", 0, 1, "list topics", NULL, NULL,
-     FLAGS({0, "internal", NULL, "include internal topics", false},
-           {0, "ids", NULL, "add each topic's id, which names its folders", false}),
+     FLAGS(
+         {0, "internal", NULL, "include internal topics", false},
+         {0, "ids", NULL, "add each topic's id, as used in its directory names", false}),
      run_topic_list, false},
-    {"topic", "describe", "TOPIC...", 1, ARGUMENTS_ANY, "partitions, sizes and settings",
-     NULL, NULL,
-     FLAGS({'c', "config", NULL, "the settings instead of the partitions", false}),
+    {"topic", "describe", "TOPIC...", 1, ARGUMENTS_ANY,
+     "show partitions, sizes and settings", NULL, NULL,
+     FLAGS({'c', "config", NULL, "show the settings instead of the partitions", false}),
      run_topic_describe, false},
     {"topic", "create", "TOPIC...", 1, ARGUMENTS_ANY, "create topics", NULL,
      "  leat topic create payments -p 12 -c retention.ms=7d",
@@ -160,13 +161,14 @@ const struct command commands[] = {
     {"topic", "unset", "TOPIC KEY...", 2, ARGUMENTS_ANY,
      "reset settings to their defaults", NULL, NULL, NULL, run_topic_unset, false},
     {"topic", "grow", "TOPIC [N]", 1, 2, "add partitions",
-     "Records with a key may then go to another partition than before.",
+     "Records with a key may then go to a different partition than before.",
      "  leat topic grow payments -p 24",
      FLAGS({'p', "partitions", "N", "new total number of partitions", false}),
      run_topic_grow, false},
     {"topic", "replicate", "[TOPIC...]", 0, ARGUMENTS_ANY,
      "change the replication factor",
-     "Shows the plan and asks. Replicas are only added, or only deleted.",
+     "Shows the plan and asks for confirmation. Replicas are either added or deleted,\n"
+     "never moved.",
      "  leat topic replicate payments -r 3 --watch",
      FLAGS({'r', "replication", "N", "new number of replicas", false},
            {0, "all", NULL, "all topics", false}, PLAN_FLAGS),
@@ -181,98 +183,104 @@ const struct command commands[] = {
             false},
            {'p', "partition", "N", "only this partition", true}),
      run_topic_trim, false},
-    {"topic", "options", "[KEY]", 0, 1, "settings that a topic can have", NULL, NULL,
-     NULL, run_topic_options, false},
+    {"topic", "options", "[KEY]", 0, 1, "list the settings that a topic can have", NULL,
+     NULL, NULL, run_topic_options, false},
 
     {"group", "list", "[GLOB]", 0, 1, "list consumer groups", NULL, NULL, NULL,
      run_group_list, false},
-    {"group", "describe", "GROUP", 1, 1, "members, or offsets and lag", NULL, NULL,
-     FLAGS({'m', "members", NULL, "the members instead of the offsets", false},
+    {"group", "describe", "GROUP", 1, 1, "show members, or offsets and lag", NULL, NULL,
+     FLAGS({'m', "members", NULL, "show the members instead of the offsets", false},
            WATCH_FLAG),
      run_group_describe, false},
-    {"group", "lag", "[GROUP]", 0, 1, "lag of consumer groups by topic",
+    {"group", "lag", "[GROUP]", 0, 1, "show the lag of consumer groups by topic",
      "With --watch it also shows how fast the lag grows, or when it will be gone.", NULL,
      FLAGS({0, "over", "N", "only topics with a lag of more than N records", false},
            WATCH_FLAG),
      run_group_lag, false},
-    {"group", "reset", "GROUP", 1, 1, "move committed offsets",
-     "The group must have no members. The previous offsets are saved in a file in the\n"
-     "current directory, or else printed on stderr; --file restores them. A file with a\n"
-     "wrong row changes nothing. An offset outside its partition becomes the nearer end.",
+    {"group", "reset", "GROUP", 1, 1, "reset committed offsets",
+     "The group must have no members. The previous offsets are saved in an undo file in\n"
+     "the current directory, or else printed on stderr; --file restores them. The undo\n"
+     "file holds no leader epochs. A file with an invalid row changes nothing. An "
+     "offset\n"
+     "that is out of range is set to the partition's start or end, whichever is nearer.",
      "  leat group reset billing --to @2026-11-22T08:00:00Z -n\n"
      "  leat group reset billing --file billing-20261123T061200Z.tsv",
      FLAGS({0, "to", "earliest|latest|OFFSET|@TIME", "the new offset", false},
-           {0, "shift", "N", "move by N records; negative: back", false},
-           {'f', "file", "PATH", "set the offsets in this file", false}, TOPIC_FLAG),
+           {0, "shift", "N", "move by N records; negative: backwards", false},
+           {'f', "file", "PATH", "read the new offsets from this file", false},
+           TOPIC_FLAG),
      run_group_reset, false},
     {"group", "delete", "GROUP...", 1, ARGUMENTS_ANY, "delete groups and their offsets",
      NULL, NULL, NULL, run_group_delete, false},
 
-    {"cluster", "status", "", 0, 0,
-     "state of the brokers, problems, and what to do about them",
-     "Ends with exit code 6 when partitions have no leader or there is no controller.",
+    {"cluster", "status", "", 0, 0, "show brokers, problems, and what to do about them",
+     "Empty columns are left out. UNMOVABLE counts replicas of a draining broker that "
+     "no\n"
+     "other broker can take, OFFLINE those whose logs are damaged or cannot be opened.\n"
+     "Exits with 6 when partitions have no leader or there is no controller.",
      "  leat cluster status --watch --exit-when healthy",
-     FLAGS(WATCH_FLAG,
-           {0, "exit-when", "healthy", "end --watch once the cluster is healthy", false}),
+     FLAGS(WATCH_FLAG, {0, "exit-when", "healthy",
+                        "stop --watch once the cluster is healthy", false}),
      run_cluster_status, false},
-    {"cluster", "problems", "", 0, 0, "problems of the cluster and its brokers",
-     "Each with its broker, place, beginning, severity, and what to do about it. 'leat\n"
-     "cluster status' shows the same list.",
+    {"cluster", "problems", "", 0, 0, "list problems of the cluster and its brokers",
+     "Shows each problem's broker, location, start time, severity and remedy.\n"
+     "'leat cluster status' shows the same list.",
      NULL, NULL, run_cluster_problems, false},
-    {"cluster", "check", "", 0, 0, "the cluster's health as an exit code, for monitors",
-     "Ends with exit code 0 when there is no problem, 7 when there are only warnings,\n"
+    {"cluster", "check", "", 0, 0,
+     "report the cluster's health as an exit code, for monitoring",
+     "Exits with 0 when there is no problem, 7 when there are only warnings,\n"
      "6 when the cluster is not healthy, and 3 when no broker answers.",
      "  leat cluster check --timeout 5s", NULL, run_cluster_check, false},
     {"cluster", "wait", "", 0, 0, "wait until brokers are up",
-     "Ends with exit code 6 when --timeout is over.",
+     "Exits with 6 when --timeout expires.",
      "  leat cluster wait --count 3 --healthy --timeout 30s",
      FLAGS({0, "count", "N", "wait for N active brokers, default 1", false},
-           {0, "healthy", NULL, "and until all replicas and voters are in sync", false}),
+           {0, "healthy", NULL, "also wait until all replicas and voters are in sync",
+            false}),
      run_cluster_wait, false},
-    {"cluster", "balance", "", 0, 0, "even out replicas and leaders over the brokers",
-     "Shows a plan that respects racks and copies the fewest replicas, and asks. The\n"
-     "moves go on when the command ends. While there are moves it shows their progress\n"
-     "instead, and --rate changes their rate. Ends with exit code 6 when a broker that\n"
-     "has replicas is down or draining.",
+    {"cluster", "balance", "", 0, 0, "balance replicas and leaders across the brokers",
+     "Shows a rack-aware plan that copies the fewest replicas, and asks for\n"
+     "confirmation. The moves continue after the command exits. While moves are in\n"
+     "progress it shows them instead, and --rate changes their throttle. Exits with 6\n"
+     "when a broker that has replicas is down or draining.",
      "  leat cluster balance --dry-run\n  leat cluster balance --rate 100MiB --watch",
      FLAGS(PLAN_FLAGS, {0, "cancel", NULL, "cancel all moves", false}),
      run_cluster_balance, false},
-    {"cluster", "quorum", "", 0, 0, "the voters of the metadata quorum", NULL,
-     "  leat cluster quorum\n  leat cluster quorum --add 4",
+    {"cluster", "quorum", "", 0, 0, "show or change the voters of the metadata quorum",
+     NULL, "  leat cluster quorum\n  leat cluster quorum --add 4",
      FLAGS({0, "add", "ID", "make this broker a voter", false},
            {0, "remove", "ID", "remove this broker from the voters", false}),
      run_cluster_quorum, false},
     {"cluster", "recover", "DATADIR...", 1, ARGUMENTS_ANY,
      "rebuild a lost metadata quorum from a stopped broker's data directory",
-     "Makes the metadata in DATADIR the cluster's, with its broker as the only voter, "
-     "and\n"
-     "says first what may be lost. Of several directories the newest is taken, and all\n"
-     "are survivors. With --join a directory gives up its metadata instead. What is\n"
-     "replaced goes to the quarantine. The procedure: docs/operate/lost-quorum.md.",
+     "Makes the metadata in DATADIR the cluster's metadata, with that broker as the "
+     "only\n"
+     "voter, after showing what may be lost. Given several directories, it uses the\n"
+     "newest and counts all as survivors. With --join, the directory's metadata is\n"
+     "discarded instead. Replaced files are quarantined. See "
+     "docs/operate/lost-quorum.md.",
      "  leat cluster recover /var/lib/leatd --survivor 4 --dry-run\n"
      "  leat cluster recover /var/lib/leatd --join",
-     FLAGS(
-         {0, "survivor", "ID", "another broker whose data directory is intact", true},
-         {0, "join", NULL, "give up this metadata, and follow the running quorum", false},
-         {0, "keep-groups", NULL, "with --join: keep this copy of the committed offsets",
-          false}),
+     FLAGS({0, "survivor", "ID", "another broker whose data directory is intact", true},
+           {0, "join", NULL, "discard this metadata, and join the running quorum", false},
+           {0, "keep-groups", NULL,
+            "with --join: keep this copy of the committed offsets", false}),
      run_cluster_recover, true},
     {"cluster", "upgrade", "", 0, 0,
      "raise the feature level once all brokers are upgraded",
-     "The last step of an upgrade: turns on what the new release brings. Afterwards no\n"
-     "broker can go back to the old release. 'leat cluster status' says when it is\n"
-     "possible.",
+     "The last step of an upgrade: enables the new release's features. Afterwards no\n"
+     "broker can be downgraded. 'leat cluster status' shows when this step is possible.",
      "  leat cluster upgrade --dry-run", NULL, run_cluster_upgrade, false},
     {"cluster", "format", "", 0, 0, "write the secret and settings of a new cluster",
-     "With --secure its connections are encrypted, and clients log in. It then also "
-     "writes\n"
-     "certificates, a first user, admin, and a profile with which leat connects.",
+     "With --secure the cluster uses TLS, authentication and ACLs. The command then "
+     "also\n"
+     "writes certificates, a first user (admin), and a profile for leat.",
      "  leat cluster format --node 1@a:9092 --node 2@b:9092 --node 3@c:9092 --out "
      "cluster\n"
      "  leat cluster format --secure --out cluster",
      FLAGS(
          {0, "secure", NULL,
-          "encrypt, and let only users in who may; default: one broker here", false},
+          "enable TLS, authentication and ACLs; default: one local broker", false},
          {0, "save-as", "NAME", "the profile to write with --secure, default secure",
           false},
 
@@ -285,23 +293,23 @@ const struct command commands[] = {
           false}),
      run_cluster_format, true},
     {"cluster", "certificate", "HOST...", 1, ARGUMENTS_ANY,
-     "write certificates for further brokers, or new ones",
-     "Signed by the authority that 'leat cluster format --secure' wrote: ca.crt, "
-     "ca.key.\n"
-     "Brokers take over changed files while they run.",
+     "write certificates for new brokers, or renew them",
+     "Signs with the CA that 'leat cluster format --secure' wrote: ca.crt and ca.key.\n"
+     "Running brokers reload changed files.",
      "  leat cluster certificate d.example --authority cluster --out cluster",
-     FLAGS({0, "authority", "DIR", "directory of the authority, default the current one",
-            false},
+     FLAGS({0, "authority", "DIR", "directory of the CA, default the current one", false},
            {0, "out", "DIR", "directory to write to, default the current one", false}),
      run_cluster_certificate, true},
-    {"broker", "list", "", 0, 0, "the brokers of the cluster", NULL, NULL, NULL,
+    {"broker", "list", "", 0, 0, "list the brokers of the cluster", NULL, NULL, NULL,
      run_broker_list, false},
-    {"broker", "describe", "ID", 1, 1, "state of one broker", NULL, NULL, NULL,
+    {"broker", "describe", "ID", 1, 1, "show the state of one broker", NULL, NULL, NULL,
      run_broker_describe, false},
     {"broker", "add", "ID@HOST:PORT...", 1, ARGUMENTS_ANY, "add brokers to the cluster",
-     "Writes each new broker's configuration, with the settings of a running one, and\n"
-     "its certificate if the cluster encrypts. Once the brokers have joined, it makes\n"
-     "voters of them until the quorum has three. Without --watch, repeat it for that.",
+     "Writes each new broker's configuration, with the settings of a running broker, "
+     "and\n"
+     "its certificate if the cluster uses TLS. Once the brokers have joined, it adds "
+     "them\n"
+     "as voters until the quorum has three. Without --watch, run it again for that step.",
      "  leat broker add 4@d.example:9092 --out cluster --watch",
      FLAGS(
          {0, "out", "DIR", "directory to write to, default the current one", false},
@@ -314,11 +322,11 @@ const struct command commands[] = {
      run_broker_add, false},
     {"broker", "drain", "ID", 1, 1, "move all replicas away from a broker",
      "Its replicas move to other brokers, a few at a time, and it gets no new ones.\n"
-     "Ends with exit code 6 when no other broker can take some of them.",
+     "Exits with 6 when no other broker can take some of them.",
      "  leat broker drain 3 --watch",
      FLAGS({0, "watch", NULL, "wait until no replica is left on it", false}),
      run_broker_drain, false},
-    {"broker", "undrain", "ID", 1, 1, "end a drain: the broker may get replicas again",
+    {"broker", "undrain", "ID", 1, 1, "cancel a drain: the broker may get replicas again",
      NULL, NULL, NULL, run_broker_undrain, false},
     {"broker", "remove", "ID", 1, 1, "remove a broker that is down and has no replicas",
      "Drain it first, remove it from the quorum's voters ('leat cluster quorum'), and\n"
@@ -328,21 +336,23 @@ const struct command commands[] = {
      FLAGS({0, "watch", NULL,
             "wait until it can be removed, and show what is still missing", false}),
      run_broker_remove, false},
-    {"partition", "list", "", 0, 0, "leaders and replicas of all partitions", NULL, NULL,
+    {"partition", "list", "", 0, 0, "list leaders and replicas of all partitions", NULL,
+     NULL,
      FLAGS({0, "leaderless", NULL, "only those without a leader", false},
            {0, "under-replicated", NULL, "only those with replicas out of sync", false},
            {0, "under-min-isr", NULL, "only those that refuse acks=all", false}),
      run_partition_list, false},
     {"partition", "move", "TOPIC/P", 1, 1, "move a partition to other brokers",
-     "The first broker named is the preferred leader. --rate limits how much each new\n"
-     "broker copies per second; to change the rate, repeat the command with another\n"
-     "one. It must be more than producers write, or the move never ends.",
+     "The first broker named is the preferred leader. --rate throttles how much each "
+     "new\n"
+     "broker copies per second; to change it, repeat the command with a new rate. The\n"
+     "rate must exceed what producers write, or the move never finishes.",
      "  leat partition move orders/3 --to 2,3,4 --rate 50MiB",
-     FLAGS({0, "to", "ID,ID,...", "brokers that shall have the replicas", false},
-           {0, "rate", "BYTES", "bytes per second that each new broker copies at most",
-            false}),
+     FLAGS(
+         {0, "to", "ID,ID,...", "brokers that will hold the replicas", false},
+         {0, "rate", "BYTES", "throttle in bytes per second for each new broker", false}),
      run_partition_move, false},
-    {"partition", "moves", "", 0, 0, "partitions that are being moved", NULL, NULL,
+    {"partition", "moves", "", 0, 0, "list partitions that are being moved", NULL, NULL,
      FLAGS({0, "watch", NULL, "wait until no partition is being moved", false}),
      run_partition_moves, false},
     {"partition", "cancel", "[TOPIC/P]", 0, 1, "cancel the move of a partition", NULL,
@@ -355,12 +365,13 @@ const struct command commands[] = {
      FLAGS({0, "preferred", NULL, "the first replica, if it is in sync (default)", false},
            {0, "unclean", NULL, "any replica that is up", false}),
      run_partition_elect, false},
-    {"config", "list", "[GLOB]", 0, 1, "the broker's settings", NULL, NULL,
+    {"config", "list", "[GLOB]", 0, 1, "list the broker's settings", NULL, NULL,
      FLAGS({0, "changed", NULL, "only those that differ from their default", false}),
      run_config_list, false},
-    {"config", "get", "KEY", 1, 1, "one setting, its origin and meaning", NULL, NULL,
-     NULL, run_config_get, false},
-    {"config", "set", "KEY=VALUE...", 1, ARGUMENTS_ANY, "change settings while running",
+    {"config", "get", "KEY", 1, 1, "show one setting, its source and its description",
+     NULL, NULL, NULL, run_config_get, false},
+    {"config", "set", "KEY=VALUE...", 1, ARGUMENTS_ANY,
+     "change settings without a restart",
      "Changes the broker that responds; with --all, every broker. Topic settings can\n"
      "be given, too: they apply to topics that do not set them.",
      "  leat config set --all retention.ms=3d",
@@ -371,55 +382,57 @@ const struct command commands[] = {
      FLAGS({0, "all", NULL, "undo changes made with --all", false}), run_config_unset,
      false},
 
-    {"user", "list", "[USER...]", 0, ARGUMENTS_ANY, "users who can log in", NULL, NULL,
-     NULL, run_user_list, false},
+    {"user", "list", "[USER...]", 0, ARGUMENTS_ANY, "list SASL users", NULL, NULL, NULL,
+     run_user_list, false},
     {"user", "add", "USER", 1, 1, "add a user with a password",
-     "Asks for the password; elsewhere than on a terminal it is the first line of "
-     "stdin.\n"
-     "The password stays here: brokers get keys that are made from it.",
+     "Prompts for the password; without a terminal, reads the first line of stdin.\n"
+     "The password is not sent: brokers get SCRAM keys derived from it.",
      "  leat user add alice\n  leat user add app --password-file app.password",
      FLAGS(PASSWORD_FLAG), run_user_add, false},
     {"user", "password", "USER", 1, 1, "change a user's password",
-     "Connections that stand go on until their login ends.", NULL, FLAGS(PASSWORD_FLAG),
-     run_user_password, false},
+     "Existing connections stay open until they have to re-authenticate.", NULL,
+     FLAGS(PASSWORD_FLAG), run_user_password, false},
     {"user", "remove", "USER...", 1, ARGUMENTS_ANY, "remove users", NULL, NULL, NULL,
      run_user_remove, false},
-    {"acl", "list", "[USER]", 0, 1, "rules: who may do what", NULL,
+    {"acl", "list", "[USER]", 0, 1, "list ACLs", NULL,
      "  leat acl list alice\n  leat acl list --on orders",
-     FLAGS({0, "on", "THING", "only rules that apply to this (see: leat acl add -h)",
-            false}),
+     FLAGS({0, "on", "RESOURCE",
+            "only ACLs that apply to this resource (see: leat acl add -h)", false}),
      run_acl_list, false},
-    {"acl", "add", "USER [OPERATION[,...] THING...]", 1, ARGUMENTS_ANY,
-     "allow somebody something, or deny it",
-     "THING is a topic, group:NAME, transactional-id:NAME or cluster. A name that ends\n"
-     "with * stands for all that begin so. USER '*' is everybody. What is denied stays\n"
-     "denied, whatever else is allowed. Operations: read, write, create, delete, alter,\n"
-     "describe, describe-configs, alter-configs, cluster-action, idempotent-write, all.",
+    {"acl", "add", "USER [OPERATION[,...] RESOURCE...]", 1, ARGUMENTS_ANY,
+     "add an ACL that allows or denies access",
+     "RESOURCE is a topic, group:NAME, transactional-id:NAME or cluster. A name that "
+     "ends\n"
+     "with * matches by prefix. USER '*' matches all users. A deny ACL overrides every\n"
+     "allow ACL. Operations: read, write, create, delete, alter, describe,\n"
+     "describe-configs, alter-configs, cluster-action, idempotent-write, all.",
      "  leat acl add alice read,write orders 'audit-*'\n"
      "  leat acl add app --producer orders\n"
      "  leat acl add app --consumer orders --group billing",
-     FLAGS({0, "deny", NULL, "deny it instead", false}, RULE_FLAGS), run_acl_add, false},
-    {"acl", "remove", "USER [OPERATION[,...] THING...]", 1, ARGUMENTS_ANY,
-     "remove rules; without an operation all of a user",
-     "Without --allow or --deny both kinds are removed. Removing a rule that denies can\n"
-     "grant access, and gets a warning.",
+     FLAGS({0, "deny", NULL, "deny instead of allow", false}, RULE_FLAGS), run_acl_add,
+     false},
+    {"acl", "remove", "USER [OPERATION[,...] RESOURCE...]", 1, ARGUMENTS_ANY,
+     "remove ACLs; without an operation, all of a user's",
+     "Without --allow or --deny both kinds are removed. Removing a deny ACL can\n"
+     "grant access, and prints a warning.",
      "  leat acl remove alice write orders --allow",
-     FLAGS({0, "allow", NULL, "only rules that allow", false},
-           {0, "deny", NULL, "only rules that deny", false}, RULE_FLAGS),
+     FLAGS({0, "allow", NULL, "only allow ACLs", false},
+           {0, "deny", NULL, "only deny ACLs", false}, RULE_FLAGS),
      run_acl_remove, false},
-    {"acl", "check", "USER OPERATION THING", 3, 3, "may somebody do that, and why",
-     "Ends with exit code 6 if not.", "  leat acl check alice write orders",
-     FLAGS({0, "host", "ADDRESS", "if the user came from this address", false}),
+    {"acl", "check", "USER OPERATION RESOURCE", 3, 3,
+     "check whether an operation is allowed, and why", "Exits with 6 if it is denied.",
+     "  leat acl check alice write orders",
+     FLAGS({0, "host", "ADDRESS", "check for a client at this address", false}),
      run_acl_check, false},
-    {"quota", "list", "", 0, 0, "limits of what clients may use", NULL, NULL, NULL,
-     run_quota_list, false},
+    {"quota", "list", "", 0, 0, "list client quotas", NULL, NULL, NULL, run_quota_list,
+     false},
     {"quota", "set", "KEY=VALUE...", 1, ARGUMENTS_ANY,
-     "limit what somebody may use of each broker",
+     "set client quotas, which apply per broker",
      "Keys: producer_byte_rate, consumer_byte_rate, request_percentage,\n"
      "controller_mutation_rate; for an address connection_creation_rate.",
      "  leat quota set --user alice producer_byte_rate=10M", FLAGS(QUOTA_FLAGS),
      run_quota_set, false},
-    {"quota", "unset", "KEY...", 1, ARGUMENTS_ANY, "remove limits", NULL, NULL,
+    {"quota", "unset", "KEY...", 1, ARGUMENTS_ANY, "remove client quotas", NULL, NULL,
      FLAGS(QUOTA_FLAGS), run_quota_unset, false},
 
     {"explain", "topic", "TOPIC[/P]", 1, 1, "describe the state of a topic in sentences",
@@ -428,15 +441,14 @@ const struct command commands[] = {
      NULL, NULL, NULL, run_explain_group, false},
 
     {"bench", "produce", "", 0, 0, "measure producer throughput and latency",
-     "Also measures what disk and loopback can do at best, and prints the ratio to "
-     "that.\n"
-     "At full speed it tells what is used up: the disk, the network, a shard of the\n"
-     "broker, the client, or the processors of this machine.",
+     "Also measures the limits of the disk and of loopback, and prints the ratio to "
+     "them.\n"
+     "At full speed it reports the bottleneck: the disk, the network, a shard of the\n"
+     "broker, the client, or this machine's CPUs.",
      "  leat bench produce --in-flight 1\n  leat bench produce -s 1K -p 100",
      FLAGS(BENCH_FLAGS,
            {0, "in-flight", "N",
-            "records under way at a time; 1 measures latency; default: as many as fit",
-            false},
+            "records in flight; 1 measures latency; default: as many as fit", false},
            {0, "batch", "BYTES", "bytes in a batch, default 64K", false},
            {'z', "compression", "none|gzip|snappy|lz4|zstd", "compress batches", false},
            {0, "acks", "all|leader|none", "what counts as acknowledged, default all",
@@ -469,21 +481,20 @@ const struct command commands[] = {
      "  leat verify -r 3 -c min.insync.replicas=2 --rate 20000 -o json\n"
      "  leat verify --compact -p 1 --bytes 5G --rate 5000",
      FLAGS({'d', "duration", "DURATION", "how long to write records, default 1m", false},
-           {0, "bytes", "BYTES",
-            "write until values of this size in all are acknowledged", false},
+           {0, "bytes", "BYTES", "write until the acknowledged values total this size",
+            false},
            {0, "largest", "BYTES", "write values from 30 bytes to this size, at most 16M",
             false},
            {0, "compact", NULL,
             "check a compacted topic; --largest is then 4M by default", false},
            {0, "keys", "N", "with --compact: number of keys, default 100000", false},
-           {0, "rate", "N", "records per second, default 2000; 0: as many as it can",
-            false},
+           {0, "rate", "N", "records per second, default 2000; 0: no limit", false},
            {'p', "partitions", "N", "partitions of the topic, default 6", false},
            {'r', "replication", "N", "number of replicas; default: the broker's", false},
            {'c', "config", "KEY=VALUE", "a setting of the topic (leat topic options)",
             true},
            {0, "topic", "TOPIC",
-            "use this topic and keep it; nobody else may write to it", false},
+            "use this topic and keep it; no other client may write to it", false},
            {0, "every", "DURATION",
             "about how often a member is disturbed or a scan begins, default 15s", false},
            {0, "slow", "DURATION",
@@ -493,9 +504,9 @@ const struct command commands[] = {
      run_verify, false},
 
     {"dev", NULL, "[-- COMMAND [ARG...]]", 0, ARGUMENTS_ANY,
-     "run a command, or a shell, with a broker of its own",
-     "The broker keeps everything in memory and ends with the command, whose exit code\n"
-     "is returned. Programs find it by LEAT_BROKERS, BOOTSTRAP_SERVERS and\n"
+     "run a command, or a shell, with a temporary broker",
+     "The broker keeps everything in memory and exits with the command, whose exit code\n"
+     "is returned. Programs find it through LEAT_BROKERS, BOOTSTRAP_SERVERS and\n"
      "KAFKA_BOOTSTRAP_SERVERS.",
      "  leat dev -- pytest\n  leat dev -c num.partitions=6",
      FLAGS({'c', "config", "KEY=VALUE", "a setting of the broker (leatd --help)", true}),
@@ -504,12 +515,12 @@ const struct command commands[] = {
     {"log", "dump", "PATH...", 1, ARGUMENTS_ANY,
      "print what a segment, a log directory or the quarantine holds",
      "Reads files, not a broker; changes nothing. A damaged batch is reported, the "
-     "whole\n"
-     "batches behind it are printed, and the exit code is 1. The quarantine of a data\n"
-     "directory is read when it, or a folder in it, is named.",
+     "intact\n"
+     "batches after it are printed, and the exit code is 1. To read the quarantine of a\n"
+     "data directory, name it or a directory in it.",
      "  leat log dump --records /var/lib/leatd/quarantine",
      FLAGS({0, "records", NULL, "every record, not only the batches", false},
-           {'c', "count", "N", "end after N batches", false}),
+           {'c', "count", "N", "exit after N batches", false}),
      run_log_dump, true},
     {"log", "verify", "PATH...", 1, ARGUMENTS_ANY,
      "check every batch of segments or a data directory",
@@ -527,7 +538,7 @@ const struct command commands[] = {
      run_profile_create, true},
     {"profile", "use", "NAME", 1, 1, "use a profile from now on", NULL, NULL, NULL,
      run_profile_use, true},
-    {"profile", "show", "", 0, 0, "the settings in force and where they come from", NULL,
+    {"profile", "show", "", 0, 0, "show the effective settings and their sources", NULL,
      NULL, NULL, run_profile_show, true},
     {"profile", "delete", "NAME", 1, 1, "delete a profile", NULL, NULL, NULL,
      run_profile_delete, true},
@@ -536,11 +547,11 @@ const struct command commands[] = {
      "  source <(leat completion bash)", NULL, run_completion, true},
     {"man", NULL, "", 0, 0, "print the man page (leat man | man -l -)", NULL, NULL, NULL,
      run_man, true},
-    {"help", NULL, "[NOUN [VERB]]", 0, 2, "this help, or a command's", NULL, NULL,
-     FLAGS({0, "json", NULL, "the whole command table, for programs", false}), run_help,
-     true},
-    {"version", NULL, "", 0, 0, "the version of this tool", NULL, NULL, NULL, run_version,
-     true},
+    {"help", NULL, "[NOUN [VERB]]", 0, 2, "show this help, or a command's", NULL, NULL,
+     FLAGS({0, "json", NULL, "print the whole command table, for programs", false}),
+     run_help, true},
+    {"version", NULL, "", 0, 0, "print the version of this tool", NULL, NULL, NULL,
+     run_version, true},
     {"__complete", NULL, "topics|groups|users", 1, 1, "names for the shell's completion",
      NULL, NULL, NULL, run_complete, false},
     {0},

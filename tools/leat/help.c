@@ -47,7 +47,8 @@ static void print_overview(void)
 {
     const char *noun = "";
 
-    puts("leat: publish to, read from and manage a Leat cluster\n\n"
+    puts("leat: produce to, consume from and manage a Leat cluster\n"
+         "\n"
          "usage: leat NOUN VERB [ARGUMENTS] [FLAGS]");
     for (const struct command *c = shown_after(NULL); c->noun != NULL;
          c = shown_after(c)) {
@@ -56,11 +57,13 @@ static void print_overview(void)
         noun = c->noun;
         print_row(c);
     }
-    puts("\nflags of every command, before or behind it:");
+    puts("\nflags of every command, before or after it:");
     print_flags(global_flags);
-    puts("\nexit codes: 0 done, 1 refused or at least one item failed, 2 wrong usage,\n"
+    puts("\n"
+         "exit codes: 0 done, 1 refused or at least one item failed, 2 wrong usage,\n"
          "  3 not reachable or timed out, 4 not allowed, 5 not found, 6 condition not "
-         "met\n"
+         "met,\n"
+         "  7 only warnings (cluster check), 130 interrupted\n"
          "more: leat help NOUN [VERB]; a reference for programs: leat help --json");
 }
 
@@ -183,8 +186,12 @@ static void man_flags(const struct flag *flags)
 void help_man(void)
 {
     printf(".TH LEAT 1 \"\" \"leat %s\" \"Leat\"\n", LEAT_VERSION);
-    puts(".SH NAME\nleat \\- publish to, read from and manage a Leat cluster\n"
-         ".SH SYNOPSIS\n.B leat\n.I NOUN VERB\n[\\fIARGUMENTS\\fR] [\\fIFLAGS\\fR]\n"
+    puts(".SH NAME\n"
+         "leat \\- produce to, consume from and manage a Leat cluster\n"
+         ".SH SYNOPSIS\n"
+         ".B leat\n"
+         ".I NOUN VERB\n"
+         "[\\fIARGUMENTS\\fR] [\\fIFLAGS\\fR]\n"
          ".SH COMMANDS");
     for (const struct command *c = shown_after(NULL); c->noun != NULL;
          c = shown_after(c)) {
@@ -212,9 +219,17 @@ void help_man(void)
          "or\n"
          "timed out, 4 not allowed, 5 not found, 6 condition not met,\n"
          "7 only warnings (cluster check), 130 interrupted.\n"
-         ".SH ENVIRONMENT\nLEAT_BROKERS, LEAT_OUTPUT, LEAT_TIMEOUT, LEAT_PROFILE, "
-         "NO_COLOR.\n"
-         ".SH SEE ALSO\n.BR leatd (8)");
+         ".SH ENVIRONMENT\n"
+         "LEAT_BROKERS, LEAT_OUTPUT, LEAT_TIMEOUT, LEAT_PROFILE, NO_COLOR.\n"
+         ".SH FILES\n"
+         ".TP\n"
+         ".I $XDG_CONFIG_HOME/leat/profiles.conf\n"
+         "The profiles (leat profile).\n"
+         ".TP\n"
+         ".I ~/.config/leat/profiles.conf\n"
+         "Used instead if XDG_CONFIG_HOME is not set.\n"
+         ".SH SEE ALSO\n"
+         ".BR leatd (8)");
 }
 
 static void completion_flags(const struct flag *flags)

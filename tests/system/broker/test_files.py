@@ -157,7 +157,7 @@ class Times(SystemTest):
                         "--before", "@1.2.2020"), ("group", "reset", "g", "--to", "@1.2.2020")):
             done = b.leat(*command)
             self.assertEqual(done.returncode, 2)
-            self.assertIn("'1.2.2020' is no time: write 20", done.stderr)
+            self.assertIn("'1.2.2020' is not a valid time: write 20", done.stderr)
 
 
 class Settings(SystemTest):

@@ -421,10 +421,10 @@ class Rules(Cli):
         rule = ("bob", "read", "t")
         self.leat("acl", "add", *rule)
         self.leat("acl", "add", *rule, "--deny")
-        self.assertIn("would remove 1 deny rule", self.b.leat("acl", "remove", *rule, "-n").stderr)
+        self.assertIn("would remove 1 deny ACL", self.b.leat("acl", "remove", *rule, "-n").stderr)
         self.assertEqual(self.b.leat("acl", "remove", *rule, "--allow").stderr, "")
         self.assertEqual(self.permissions(), ["deny"])
-        self.assertIn("removed 1 deny rule", self.b.leat("acl", "remove", *rule, "-q").stderr)
+        self.assertIn("removed 1 deny ACL", self.b.leat("acl", "remove", *rule, "-q").stderr)
         self.assertEqual(self.permissions(), [])
 
     def test_a_principal_is_never_changed_silently(self):

@@ -39,6 +39,12 @@ class Operator(ClusterTest):
             self.assertIn(says, " ".join((done.stdout + done.stderr).split()))
         return done.stdout
 
+    def status_table(self):
+        """The lines of the table of `leat cluster status`, which must fit 80 columns."""
+        lines = self.c.leat("cluster", "status").stdout.partition("\nfeature level")[0].splitlines()
+        self.assertLessEqual(max(map(len, lines)), 80, lines)
+        return lines
+
     def items(self, *args, code=DONE):
         return json.loads(self.leat(*args, "-o", "json", code=code))["items"]
 
@@ -87,7 +93,14 @@ class Looking(Operator):
         until(lambda: {r["out_of_sync"] for r in self.items("broker", "list")} == {0}, 20)
         self.leat("cluster", "status", says="healthy: ")
         if self.c.network:  # else they listen on loopback
-            self.leat("cluster", "status", says="clients need no login")
+            self.leat("cluster", "status", says="authentication is off")
+        self.assertEqual(self.status_table()[0].split()[:6],
+                         ["NODE", "ADDRESS", "STATE", "ROLE", "LEADERS", "REPLICAS"])
+        self.assertNotRegex(self.status_table()[0], "RACK|OUT-OF-SYNC|UNMOVABLE|OFFLINE")
+        self.assertEqual(
+            self.c.leat("cluster", "status", "-o", "tsv").stdout.splitlines()[0].split("\t"),
+            ["node", "address", "rack", "state", "draining", "voter", "controller", "leaders",
+             "replicas", "out_of_sync", "version", "homeless", "faulty"])
         rows = self.items("cluster", "status")
         self.assertEqual([r["node"] for r in rows], [1, 2, 3])
         self.assertEqual(sum(r["controller"] for r in rows), 1)
@@ -124,11 +137,11 @@ class Looking(Operator):
             (USAGE, "not a broker id", "broker describe one"),
             (NOT_FOUND, "no broker 9", "broker describe 9"),
             (USAGE, "not a broker id", "broker drain 2147483648"),
-            (REFUSED, "no broker of that id", "broker drain 0"),
-            (REFUSED, "no broker of that id", "broker drain 9"),
-            (REFUSED, "no broker of that id", "broker undrain 9"),
-            (REFUSED, "no broker of that id", "broker remove 9 -n"),
-            (USAGE, "without -y", "broker remove 3"),
+            (REFUSED, "no broker with that id", "broker drain 0"),
+            (REFUSED, "no broker with that id", "broker drain 9"),
+            (REFUSED, "no broker with that id", "broker undrain 9"),
+            (REFUSED, "no broker with that id", "broker remove 9 -n"),
+            (USAGE, "pass -y", "broker remove 3"),
             (REFUSED, "still holds replicas", "broker remove 3 -y"),
             (USAGE, "TOPIC/PARTITION", "partition move t --to 1"),
             (USAGE, "--to", "partition move t/0"),
@@ -141,7 +154,7 @@ class Looking(Operator):
             (DONE, "nothing to do", "partition cancel --all"),
             (REFUSED, "leads already", "partition elect t/0"),
             (REFUSED, "no such partition", "partition elect none/0"),
-            (USAGE, "without -y", "partition elect t/0 --unclean"),
+            (USAGE, "pass -y", "partition elect t/0 --unclean"),
             (REFUSED, "has a leader", "partition elect t/0 --unclean -y"),
             (USAGE, "--node", "cluster format"),
             (USAGE, "two nodes", "cluster format --node 1@a:1 --node 1@b:1"),
@@ -150,7 +163,7 @@ class Looking(Operator):
             with self.subTest(line):
                 self.leat(*line.split(), code=code, says=words)
         answer = json.loads(self.leat("broker", "drain", "9", "-o", "json", code=REFUSED))
-        self.assertIn("no broker of that id", answer["error"]["message"])
+        self.assertIn("no broker with that id", answer["error"]["message"])
 
     def test_a_new_cluster_is_written_once(self):
         self.begin()
@@ -216,12 +229,14 @@ class Leaving(Operator):
     def test_a_drain_without_room_says_so(self):
         self.begin()
         self.c.create("t", partitions=2)
-        why = "have nowhere to go"
+        why = "cannot be moved"
         self.leat("broker", "drain", "3", "-n", code=UNMET, says=why)
         self.assertFalse(self.items("broker", "describe", "3")[0]["draining"])
         self.leat("broker", "drain", "3", code=UNMET, says="3 of them " + why)
         self.leat("broker", "drain", "3", "--watch", code=UNMET, says="leat broker undrain 3")
-        self.leat("cluster", "status", says="broker 3 is being drained, but replicas have nowhere to go (3 of its")
+        self.leat("cluster", "status", says="broker 3 is being drained, but no other broker can take "
+                                            "some replicas (3 of its")
+        self.assertRegex(" ".join(self.status_table()), "UNMOVABLE.*draining")
         row = self.items("broker", "describe", "3")[0]
         self.assertEqual((row["draining"], row["homeless"]), (True, 3))
         self.leat("broker", "undrain", "3", says="undrained broker 3")

@@ -180,7 +180,7 @@ class Grow(SystemTest):
             os.close(theirs)
             try:
                 said = b""
-                while b"Go on?" not in said:
+                while b"Continue?" not in said:
                     said += os.read(ours, 4096)
                 self.leat("partition move t/0 --to 1,2,3")
                 os.write(ours, b"y\n")
@@ -210,7 +210,7 @@ class Grow(SystemTest):
         for _ in range(10):
             self.leat("produce orders -K :", text=RECORDS)
         before = self.rows("partition list")
-        self.assertIn("refused without -y", self.leat("cluster balance", 2))
+        self.assertIn("not a terminal: pass -y", self.leat("cluster balance", 2))
         self.assertEqual(sum(row["copies"] for row in self.rows("cluster balance -n")), 4)
         page = Page(self, "operate/balance.md", **self.variables)
         page.run()

@@ -147,7 +147,7 @@ static enum status backup_check_controller(struct backup_call *call)
 
     if (a->controller_id >= 0)
         return STATUS_OK;
-    snprintf(call->text, sizeof call->text, "no broker that answers has a controller");
+    snprintf(call->text, sizeof call->text, "no reachable broker has a controller");
     return STATUS_NOT_CONTROLLER;
 }
 

@@ -439,7 +439,7 @@ void restore_roll_back(struct restore *r)
                     "%s is incomplete, and could not be deleted (%s): if it exists, run "
                     "'leat topic delete %s'",
                     t->name,
-                    st == STATUS_TOPIC_EXISTS ? "somebody else has changed it"
+                    st == STATUS_TOPIC_EXISTS ? "another client has changed it"
                                               : status_text(st),
                     t->name);
             break;

@@ -98,7 +98,7 @@ int bench_open(struct bench *b, struct invocation *i)
         return code;
     b->broker = broker_pid(first_port(session_brokers(i->session)));
     choose_data(b);
-    say(i->output, "measuring what disk and loopback can do at best ...");
+    say(i->output, "measuring the limits of disk and loopback ...");
     probe_run(&b->probe, b->data, PROBE_MS);
     if (!b->probe.disk)
         say(i->output, "no disk probe: %s (choose a directory with --data)",
@@ -241,7 +241,7 @@ void bench_print(const struct bench *b, const struct bench_result *r)
                time_of(histogram_at(r->latency, 99.9), size),
                time_of(r->latency->max_us, most));
     if (b->broker != 0)
-        printf("broker: %.3f us of processor per record, %.0f %% of one, %s resident\n",
+        printf("broker: %.3f us of CPU per record, %.0f %% of one core, %s resident\n",
                (double)b->cpu_us / (double)(r->records ? r->records : 1),
                (double)b->cpu_us / (double)r->elapsed_us * 100,
                bytes_text(b->resident, text));

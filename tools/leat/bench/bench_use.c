@@ -134,14 +134,14 @@ static const struct {
     const char *name, *advice;
 } limits[] = {
     [USE_NOTHING] = {"nothing",
-                     "more records under way, or more clients, would bring more"},
-    [USE_DISK] = {"disk", "a faster one would bring more"},
-    [USE_LOOPBACK] = {"loopback", "clients on other machines would bring more"},
-    [USE_SHARD] = {"shard", "more partitions would bring more, and more shards if all of "
-                            "them are busy"},
+                     "more records in flight, or more clients, would raise throughput"},
+    [USE_DISK] = {"disk", "a faster one would raise throughput"},
+    [USE_LOOPBACK] = {"loopback", "clients on other machines would raise throughput"},
+    [USE_SHARD] = {"shard", "more partitions would raise throughput, as would more "
+                            "shards if all of them are busy"},
     [USE_CLIENT] = {"client", "the broker can do more: start several at a time"},
     [USE_PROCESSORS] = {"processors", "client and broker share them, so clients on other "
-                                      "machines would bring more"},
+                                      "machines would raise throughput"},
     [USE_OTHERS] = {"others", "other programs use the processors of this machine"},
 };
 

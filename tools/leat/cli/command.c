@@ -175,7 +175,7 @@ const struct command *command_find(const struct grammar *g, char *const *words, 
     }
     if (words[0][0] == '-') {
         snprintf(why, 256,
-                 "%.40s stands before the command: a command's own flags follow it",
+                 "%.40s comes before the command: put a command's own flags after it",
                  words[0]);
         return NULL;
     }

@@ -84,7 +84,7 @@ static int ask_twice(struct invocation *i, FILE *terminal, const char *user, cha
     bool same;
 
     if (!prompt(terminal, "New password of", user, out) ||
-        !prompt(terminal, "Once more, the password of", user, again))
+        !prompt(terminal, "Repeat the password of", user, again))
         return fail(i->output, EXIT_USAGE, "no password, nothing was done");
     same = strcmp(out, again) == 0;
     explicit_bzero(again, sizeof again);

@@ -435,8 +435,9 @@ int run_profile_list(struct invocation *i)
 
     if (code == EXIT_DONE)
         code = walk(i->output, list_section, &l);
-    table_print(l.table, "no profiles (make one: leat profile create NAME "
-                         "bootstrap.servers=HOST:PORT)");
+    table_print(
+        l.table,
+        "no profiles (create one: leat profile create NAME bootstrap.servers=HOST:PORT)");
     return code;
 }
 

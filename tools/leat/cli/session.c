@@ -275,7 +275,7 @@ bool session_goes_on(const struct invocation *i, unsigned next, int code,
     if (code == EXIT_DONE || next >= i->argument_count ||
         monotonic_ms() - began_ms < i->session->timeout_ms)
         return true;
-    say(i->output, "leat: time is over; not tried: %s%s", i->arguments[next],
+    say(i->output, "leat: timed out; not tried: %s%s", i->arguments[next],
         next + 1 < i->argument_count ? " and the rest" : "");
     return false;
 }
@@ -352,10 +352,10 @@ int session_confirm(const struct invocation *i, bool *go, const char *plan, ...)
     if (*go)
         return EXIT_DONE;
     if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
-        return fail(i->output, EXIT_USAGE,
-                    "%s: refused without -y, as this is no terminal to ask at", text);
+        return fail(i->output, EXIT_USAGE, "%s: not a terminal: pass -y to confirm",
+                    text);
     safe = screen_text(text);
-    fprintf(stderr, "%s. Go on? [y/N] ", safe != NULL ? safe : "");
+    fprintf(stderr, "%s. Continue? [y/N] ", safe != NULL ? safe : "");
     free(safe);
     if (fgets(answer, sizeof answer, stdin) != NULL &&
         (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0)) {

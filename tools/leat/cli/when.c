@@ -26,9 +26,9 @@ bool when_read(const struct output *o, const char *text, int64_t *out_ms)
     switch (parse_time(text, (int64_t)time(NULL) * 1000, out_ms)) {
     case WHEN_WRONG:
         fail(o, EXIT_USAGE,
-             "'%s' is no time: write 2026-11-22T08:00:00Z, '2026-11-22 08:00' (local "
-             "time), "
-             "2026-11-22, yesterday, 2h or 7d (that long ago), or unix seconds",
+             "'%s' is not a valid time: write 2026-11-22T08:00:00Z, '2026-11-22 08:00' "
+             "(local time), 2026-11-22, yesterday, 2h or 7d (that long ago), or unix "
+             "seconds",
              text);
         return false;
     case WHEN_EXACT: break;

@@ -55,11 +55,10 @@ static int acl_check_user(const struct invocation *i, bool is_new_rule)
         return fail(i->output, EXIT_USAGE, "the user name is longer than %d bytes",
                     TEXT_MAX - 6);
     if (is_group && is_new_rule)
-        return fail(
-            i->output, EXIT_USAGE,
-            "%s: Leat has no groups of users: add the rule for each user, or write "
-            "User:%s for a user of that name",
-            user, user);
+        return fail(i->output, EXIT_USAGE,
+                    "%s: Leat has no user groups: add the ACL for each user, or write "
+                    "User:%s for a user of that name",
+                    user, user);
     if (is_group || (type_len == 0 && strncasecmp(user, "User:", 5) == 0))
         print_error(
             "leat: %s is taken as a user name, User:%s; the only type of principal "
@@ -128,7 +127,7 @@ static bool add_groups(struct invocation *i, struct rules *r, const leat_acl *li
     return fits;
 }
 
-/* USER OPERATION[,OPERATION...] THING... */
+/* USER OPERATION[,OPERATION...] RESOURCE... */
 static bool add_spoken(struct invocation *i, struct rules *r, const leat_acl *like)
 {
     for (unsigned n = 2; n < i->argument_count; n++)
@@ -159,11 +158,12 @@ static struct rules *read_rules(struct invocation *i, const char *permission)
         return NULL;
     }
     if (i->argument_count == 2)
-        fail(i->output, EXIT_USAGE, "%s what? As in: leat acl add %s %s orders",
-             i->arguments[1], i->arguments[0], i->arguments[1]);
+        fail(i->output, EXIT_USAGE,
+             "%s needs a resource, as in: leat acl add %s %s orders", i->arguments[1],
+             i->arguments[0], i->arguments[1]);
     else if (!add_spoken(i, r, &like) || !add_role(i, r, &like, "producer", produce) ||
              !add_role(i, r, &like, "consumer", consume) || !add_groups(i, r, &like))
-        fail(i->output, EXIT_USAGE, "more than %d rules at a time", RULES_MAX / 2);
+        fail(i->output, EXIT_USAGE, "more than %d ACLs at a time", RULES_MAX / 2);
     else
         return r;
     release(r);
@@ -192,9 +192,9 @@ static void print_rule(struct table *t, const leat_acl *a)
 static void warn_about(const struct output *o, const char *mode)
 {
     if (strcmp(mode, "off") == 0)
-        say(o, "leat: rules are not obeyed: the broker has acl = off");
+        say(o, "leat: ACLs are not enforced: the broker has acl = off");
     else if (strcmp(mode, "log") == 0)
-        say(o, "leat: rules refuse nobody yet: the broker has acl = log");
+        say(o, "leat: ACLs are only logged, not enforced: the broker has acl = log");
 }
 
 int run_acl_list(struct invocation *i)
@@ -227,7 +227,7 @@ int run_acl_list(struct invocation *i)
     t = table_new(i->output, columns, ACL_COLUMNS);
     for (size_t at = 0; (row = leat_reply_acl(reply, at)) != NULL; at++)
         print_rule(t, &row->acl);
-    table_print(t, "no rules (as in: leat acl add alice write orders)");
+    table_print(t, "no ACLs (as in: leat acl add alice write orders)");
     warn_about(i->output, mode);
     leat_reply_free(reply);
     return EXIT_DONE;
@@ -266,7 +266,8 @@ int run_acl_add(struct invocation *i)
 
     if (client != NULL && r->count == 0)
         fail(i->output, EXIT_USAGE,
-             "may do what? As in: leat acl add %s write orders, or --producer orders",
+             "an operation is missing, as in: leat acl add %s write orders, or "
+             "--producer orders",
              i->arguments[0]);
     else if (client != NULL &&
              leat_acls_alter(client, r->list, r->count, NULL, 0, dry, &reply,
@@ -292,9 +293,9 @@ static void acl_warn_of_removed_denials(const struct invocation *i,
         count += row->code == LEAT_OK && strcmp(row->acl.permission, "deny") == 0;
     if (count > 0)
         print_error("leat: %s %zu deny %s, so %s may gain access; --allow removes only "
-                    "rules that allow",
+                    "allow ACLs",
                     flag_given(i, "dry-run") ? "would remove" : "removed", count,
-                    plural(count, "rule", "rules"), i->arguments[0]);
+                    plural(count, "ACL", "ACLs"), i->arguments[0]);
 }
 
 /* NULL: both kinds. */
@@ -323,7 +324,7 @@ int run_acl_remove(struct invocation *i)
                                          .permission = permission,
                                          .host = flag_text(i, "host", NULL)};
         if (!flag_given(i, "dry-run"))
-            code = session_confirm(i, &go, "remove all %s rules for %s",
+            code = session_confirm(i, &go, "remove all %s ACLs for %s",
                                    permission != NULL ? permission : "allow and deny",
                                    r->principal);
     }
@@ -337,7 +338,7 @@ int run_acl_remove(struct invocation *i)
         if (!flag_given(i, "deny"))
             acl_warn_of_removed_denials(i, reply);
         if (code == EXIT_DONE && leat_reply_len(reply) == 0)
-            code = fail(i->output, EXIT_NOT_FOUND, "there is no such rule");
+            code = fail(i->output, EXIT_NOT_FOUND, "there is no such ACL");
         leat_reply_free(reply);
     }
     release(r);

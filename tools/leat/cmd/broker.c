@@ -203,8 +203,8 @@ static int drain_tell_leaderless(struct invocation *i, const leat_broker_row *ro
         done(i->output, flag_given(i, "dry-run") ? "valid" : "draining", i->arguments[0],
              "broker %d holds %" PRIu64 " replicas; %" PRIu64
              " of them, such as %s, move only once they have a leader. If no broker with "
-             "all records returns, 'leat partition elect %s --unclean' goes on with the "
-             "records that are left",
+             "all records returns, 'leat partition elect %s --unclean' continues with "
+             "the records that are left",
              row->node_id, row->replicas, l->count, l->example, l->example);
         return EXIT_DONE;
     }
@@ -247,9 +247,9 @@ static int tell_progress(struct invocation *i, const leat_reply *brokers,
     *over = row->homeless == row->replicas;
     done(i->output, "stuck", i->arguments[0],
          "broker %d holds %" PRIu64 " replicas, and %" PRIu64
-         " of them have nowhere to go: every other broker that is up and not being "
-         "drained has a replica of the same partition. Add a broker, start those that "
-         "are down, or 'leat broker undrain %d'",
+         " of them cannot be moved: every other broker that is up and not being drained "
+         "has a replica of the same partition. Add a broker, start those that are down, "
+         "or 'leat broker undrain %d'",
          row->node_id, row->replicas, row->homeless, row->node_id);
     return EXIT_UNMET;
 }
@@ -314,8 +314,8 @@ static bool tell_obstacle(const struct invocation *i, const leat_broker_row *row
              row->node_id, row->node_id);
     else if (strcmp(row->state, "fenced") != 0)
         done(i->output, "waiting", i->arguments[0],
-             "broker %d is %s: stop it, then its session has to end", row->node_id,
-             row->state);
+             "broker %d is %s: stop it, then wait for its session to expire",
+             row->node_id, row->state);
     else
         return false;
     return true;

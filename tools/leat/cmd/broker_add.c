@@ -208,8 +208,8 @@ static int addition_write(struct invocation *i, const struct addition *a)
         code = fail(i->output, EXIT_UNMET,
                     "no voter of the quorum has registered: see 'leat cluster status'");
     } else if ((mkdir(out, 0755) != 0 && errno != EEXIST) || !realpath(out, absolute)) {
-        code =
-            fail(i->output, EXIT_REFUSED, "%s cannot be made: %s", out, strerror(errno));
+        code = fail(i->output, EXIT_REFUSED, "%s cannot be created: %s", out,
+                    strerror(errno));
     } else {
         struct broker_template t = {
             settings,       topics, leat_reply_broker(cluster, 0)->cluster_id,

@@ -63,6 +63,41 @@ static void status_print_unlisted_causes(const struct survey *s)
         print("  stop no broker; see 'leat partition list --under-replicated'\n");
 }
 
+/* For people; programs get the columns of 'leat broker list'. */
+static void status_print_brokers(const struct output *o, const leat_reply *brokers)
+{
+    static const struct column columns[] = {
+        {"node", COLUMN_NUMBER},       {"address", COLUMN_TEXT},
+        {"rack", COLUMN_TEXT},         {"state", COLUMN_TEXT},
+        {"role", COLUMN_TEXT},         {"leaders", COLUMN_NUMBER},
+        {"replicas", COLUMN_NUMBER},   {"out_of_sync", COLUMN_TROUBLE},
+        {"unmovable", COLUMN_TROUBLE}, {"offline", COLUMN_TROUBLE},
+        {"version", COLUMN_FINE_TEXT},
+    };
+    struct table *t = table_new(o, columns, sizeof columns / sizeof *columns);
+    const leat_broker_row *row;
+
+    for (size_t at = 0; (row = leat_reply_broker_state(brokers, at)) != NULL; at++) {
+        char address[300], state[64];
+
+        snprintf(address, sizeof address, "%s:%u", row->host, row->port);
+        snprintf(state, sizeof state, "%s%s", row->state,
+                 row->draining ? ", draining" : "");
+        table_number(t, row->node_id);
+        table_text(t, address);
+        table_text(t, row->rack);
+        table_text(t, state);
+        table_text(t, row->controller ? "controller" : row->voter ? "voter" : NULL);
+        table_number(t, (int64_t)row->leaders);
+        table_number(t, (int64_t)row->replicas);
+        table_number(t, (int64_t)row->out_of_sync);
+        table_number(t, row->draining ? (int64_t)row->homeless : 0);
+        table_number(t, (int64_t)row->faulty);
+        table_text(t, row->version);
+    }
+    table_print_compact(t, "no broker is known yet");
+}
+
 static int look_at_status(struct invocation *i, bool *over)
 {
     struct survey s;
@@ -70,8 +105,10 @@ static int look_at_status(struct invocation *i, bool *over)
 
     if (code != EXIT_DONE)
         return code;
-    brokers_print(i->output, s.brokers, -1);
-    if (i->output->format == OUTPUT_TEXT) {
+    if (i->output->format != OUTPUT_TEXT) {
+        brokers_print(i->output, s.brokers, -1);
+    } else {
+        status_print_brokers(i->output, s.brokers);
         if (leat_reply_len(s.brokers) > 0)
             levels_print(i);
         survey_print_verdict(&s);
@@ -95,7 +132,7 @@ int run_cluster_status(struct invocation *i)
     const char *when = flag_text(i, "exit-when", "healthy");
 
     if (strcmp(when, "healthy") != 0)
-        return fail(i->output, EXIT_USAGE, "--exit-when has one condition: healthy");
+        return fail(i->output, EXIT_USAGE, "--exit-when supports only healthy");
     if (flag_given(i, "exit-when") && !flag_given(i, "watch"))
         return fail(i->output, EXIT_USAGE, "--exit-when needs --watch");
     return watch(i, look_at_status);

@@ -23,7 +23,7 @@ static int balance_follow_moves(struct invocation *i, const struct move_plan *pl
 
     if (flag_given(i, "dry-run"))
         return move_plan_check(i, plan);
-    say(i->output, "moves are under way, so nothing new is planned");
+    say(i->output, "moves are in progress, so nothing new is planned");
     if (flag_given(i, "rate"))
         code = move_plan_send(i, plan);
     return code == EXIT_DONE ? move_plan_watch(i) : code;
@@ -60,7 +60,8 @@ static int replicate_check(struct invocation *i, const struct move_plan *plan,
 
         if (row->internal)
             return fail(i->output, EXIT_REFUSED,
-                        "%s follows the setting internal.replication.factor", row->topic);
+                        "%s is controlled by the setting internal.replication.factor",
+                        row->topic);
         if (factor < row->min_in_sync)
             return fail(i->output, EXIT_REFUSED,
                         "%s needs %d replicas in sync; lower that first: 'leat topic set "

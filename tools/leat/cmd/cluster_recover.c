@@ -22,7 +22,7 @@ static int recover_fail(const struct recover_run *run, const char *path, enum st
 static int recover_check_flags(const struct invocation *i)
 {
     if (flag_given(i, "join") && flag_given(i, "survivor"))
-        return fail(i->output, EXIT_USAGE, "--survivor does not go with --join");
+        return fail(i->output, EXIT_USAGE, "--survivor cannot be combined with --join");
     if (!flag_given(i, "join") && flag_given(i, "keep-groups"))
         return fail(i->output, EXIT_USAGE, "--keep-groups needs --join");
     return EXIT_DONE;
@@ -64,7 +64,7 @@ static int recover_open_target(struct recover_run *run, const char *path)
     if (!st && flag_given(i, "join") && recovery_is_only_voter(t->metadata))
         return recover_fail(run, path, STATUS_INVALID_ARGUMENT,
                             "this broker is the only voter, so there is no quorum to "
-                            "join, and it would found an empty cluster. Start it as it "
+                            "join, and it would create an empty cluster. Start it as it "
                             "is; to join another cluster, give it an empty directory");
     return recover_check_distinct(run, &t->broker);
 }

@@ -21,9 +21,9 @@ static const struct {
         {"below_min_insync", "Fewer replicas survive than min.insync.replicas. Reading "
                              "and writing wait for new brokers, or for 'leat topic set "
                              "TOPIC min.insync.replicas=1':"},
-    [RECOVERY_UNKNOWN_LOG] =
-        {"unknown_log", "Logs that this metadata does not place on this broker go to "
-                        "the quarantine, and stay until you remove them:"},
+    [RECOVERY_UNKNOWN_LOG] = {"unknown_log",
+                              "Logs that this metadata does not place on this broker are "
+                              "quarantined, and stay until you remove them:"},
 };
 
 static const char *report_role(const struct recover_run *run,
@@ -102,9 +102,9 @@ void recover_print_plan(const struct recover_run *run)
             findings += risk <= RECOVERY_OUT_OF_SYNC ? section.count : 0;
         }
         if (findings == 0)
-            print(
-                "\nBy this metadata, every partition has a surviving replica that was in "
-                "sync.\n");
+            print("\n"
+                  "According to this metadata, every partition has a surviving replica "
+                  "that was in sync.\n");
     }
     fflush(stdout);
 }

@@ -39,8 +39,8 @@ void levels_print(struct invocation *i)
         print("feature level %d; all brokers support level %d: 'leat cluster upgrade'\n",
               now->level, next->level);
     else
-        print("feature level %d; not yet level %d: %s\n", now->level, next->level,
-              next->missing);
+        print("feature level %d; level %d is not possible yet: %s\n", now->level,
+              next->level, next->missing);
     leat_reply_free(levels);
 }
 

@@ -44,7 +44,7 @@ static void become_broker(char *const *arguments)
         }
     }
     execvp("leatd", arguments);
-    fprintf(stderr, "leat: leatd was not found, neither near leat nor in PATH\n");
+    fprintf(stderr, "leat: leatd was not found, neither next to leat nor in PATH\n");
     _exit(NOT_FOUND);
 }
 
@@ -133,7 +133,7 @@ static int run_command(const struct invocation *i, const char *address)
 
     memcpy(arguments, i->arguments, i->argument_count * sizeof *arguments);
     if (i->argument_count == 0)
-        say(i->output, "a broker listens on %s until this shell ends", address);
+        say(i->output, "a broker listens on %s until this shell exits", address);
     for (size_t n = 0; n < sizeof variables / sizeof variables[0]; n++)
         setenv(variables[n], address, 1);
     pid = fork();
@@ -147,7 +147,7 @@ static int run_command(const struct invocation *i, const char *address)
     signal(SIGINT, SIG_IGN);
     signal(SIGQUIT, SIG_IGN);
     return pid > 0 ? wait_for(pid)
-                   : fail(i->output, EXIT_REFUSED, "no process can be started");
+                   : fail(i->output, EXIT_REFUSED, "cannot start a process");
 }
 
 int run_dev(struct invocation *i)
@@ -157,7 +157,7 @@ int run_dev(struct invocation *i)
     int code;
 
     if (broker < 0)
-        return fail(i->output, EXIT_REFUSED, "no process can be started");
+        return fail(i->output, EXIT_REFUSED, "cannot start a process");
     if (address[0] == '\0') {
         wait_for(broker);
         return fail(i->output, EXIT_REFUSED, "the broker did not start");

@@ -182,7 +182,7 @@ int run_explain_group(struct invocation *i)
     else if (members == 0)
         puts("  the group has no members, and no lag where it has committed offsets");
     else if (members > lag.count && lag.count > 0)
-        print("  %zu %s nothing to do: a partition is read by one member at a time (leat "
+        print("  %zu %s no partition: a partition is read by one member at a time (leat "
               "topic grow)\n",
               members - lag.count,
               plural(members - lag.count, "member has", "members have"));

@@ -59,7 +59,7 @@ int run_group_list(struct invocation *i)
         table_text(t, row->assignor);
         text_or_absent(t, row->protocol_type);
     }
-    table_print(t, "no groups (make one by joining: leat consume TOPIC -g GROUP)");
+    table_print(t, "no groups (create one by joining: leat consume TOPIC -g GROUP)");
     leat_reply_free(reply);
     return EXIT_DONE;
 }

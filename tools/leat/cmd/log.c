@@ -291,8 +291,8 @@ static void check_sequence(struct scan *s, const char *path, int64_t base)
     scan_report_missing(
         s, previous->dir, previous->next_offset, base,
         previous->unwritten
-            ? ": the segment that held them is half written, as the "
-              "first-compaction fault leaves it (see docs/operate/upgrade.md)"
+            ? ": the segment that held them is half written, as the first-compaction "
+              "fault leaves it (see docs/troubleshoot/first-compaction.md)"
             : "");
 }
 
@@ -402,7 +402,7 @@ static int scan_journal(struct scan *s, const char *parent, const char *name)
     } else if (!s->i->output->quiet && s->i->output->format == OUTPUT_TEXT) {
         print("%s/%s: ok, %llu entries to replay%s\n", parent, name,
               (unsigned long long)frames,
-              result.torn ? ", a torn write at the end (leatd will cut it)" : "");
+              result.torn ? ", a torn write at the end (leatd will truncate it)" : "");
     }
     return EXIT_DONE;
 }
@@ -434,8 +434,8 @@ static int scan_mention_quarantine(struct scan *s, const char *path)
     s->quarantined += entries;
     if (entries > 0)
         scan_report(s,
-                    "%s: %llu %s that the broker has set aside, not checked; "
-                    "'leat log dump --records %s' prints the content",
+                    "%s: %llu %s that the broker has quarantined, not checked; 'leat log "
+                    "dump --records %s' prints the content",
                     path, (unsigned long long)entries,
                     plural(entries, "folder", "folders"), path);
     return EXIT_DONE;
@@ -540,13 +540,14 @@ int run_log_verify(struct invocation *i)
     /* Also with --quiet: the exit code does not tell. */
     if (s.damaged == 0 && s.unclean)
         print_error(
-            "the broker runs or did not stop cleanly, so records that are only in its "
-            "journal were not checked; check again after a start and a clean stop");
+            "the broker is running or did not stop cleanly, so records that are only in "
+            "its journal were not checked; check again after a start and a clean stop");
     else if (s.files == 0)
         print_error("no segment was found, so no log was checked; is the path right, and "
                     "is its disk mounted?");
     if (s.damaged > 0 && s.unclean)
-        say(i->output, "the broker runs or did not stop cleanly, so the newest files may "
-                       "be incomplete; check again after a start and a clean stop");
+        say(i->output,
+            "the broker is running or did not stop cleanly, so the newest files may be "
+            "incomplete; check again after a start and a clean stop");
     return s.damaged == 0 ? EXIT_DONE : EXIT_REFUSED;
 }

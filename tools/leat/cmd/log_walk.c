@@ -95,7 +95,7 @@ bool log_walk_next(struct log_walk *w, struct log_step *step)
     }
     step->has_batch = true;
     if (step->batch.base_offset < w->expected)
-        step->fault = "a batch whose offset goes back";
+        step->fault = "a batch whose offset goes backwards";
     w->position += step->batch.size;
     w->expected = batch_next_offset(&step->batch);
     return true;

@@ -100,7 +100,7 @@ int move_plan_read(struct invocation *i, struct move_plan *plan,
     if (flag_given(i, "rate") &&
         (!parse_bytes(flag_text(i, "rate", ""), &plan->rate) || plan->rate < 0))
         return fail(i->output, EXIT_USAGE,
-                    "--rate wants bytes per second, as in --rate 50MiB; 0: no limit");
+                    "--rate needs bytes per second, as in --rate 50MiB; 0: no limit");
     client = session_client(i->session);
     if (client == NULL)
         return EXIT_REFUSED;
@@ -250,8 +250,8 @@ int move_plan_send(struct invocation *i, const struct move_plan *plan)
         }
     }
     if (code == EXIT_DONE && refused > 0)
-        return fail(i->output, EXIT_REFUSED, "%zu moves were refused; the others go on",
-                    refused);
+        return fail(i->output, EXIT_REFUSED,
+                    "%zu moves were refused; the others continue", refused);
     return code;
 }
 

@@ -109,7 +109,7 @@ static bool parse_replicas(struct invocation *i, int32_t *out, size_t *count)
     }
     if (*count > 0 && *text == '\0')
         return true;
-    fail(i->output, EXIT_USAGE, "--to wants node ids, as in --to 1,2,3");
+    fail(i->output, EXIT_USAGE, "--to needs node ids, as in --to 1,2,3");
     return false;
 }
 
@@ -175,7 +175,7 @@ int run_partition_move(struct invocation *i)
     if (flag_given(i, "rate") &&
         (!parse_bytes(flag_text(i, "rate", ""), &m.rate) || m.rate < 1))
         return fail(i->output, EXIT_USAGE,
-                    "--rate wants bytes per second, as in --rate 50MiB");
+                    "--rate needs bytes per second, as in --rate 50MiB");
     return move(i, &m, 1, "moving", "moving");
 }
 
@@ -209,7 +209,7 @@ int run_partition_cancel(struct invocation *i)
     if (flag_given(i, "all"))
         return partition_cancel_all(i);
     if (i->argument_count == 0)
-        return fail(i->output, EXIT_USAGE, "which one? name TOPIC/PARTITION, or --all");
+        return fail(i->output, EXIT_USAGE, "name TOPIC/PARTITION, or --all");
     if (!parse_partition(i, i->arguments[0], topic, &m.partition))
         return EXIT_USAGE;
     return move(i, &m, 1, "cancelled", "cancelled the move of");
@@ -225,10 +225,9 @@ int run_partition_elect(struct invocation *i)
     leat_error error;
 
     if (unclean) {
-        int code = session_confirm(
-            i, &go,
-            "let any replica that is up lead: records that only the others have "
-            "are lost for good");
+        int code = session_confirm(i, &go,
+                                   "elect any running replica: records that only the "
+                                   "others have are permanently lost");
 
         if (!go)
             return code;

@@ -112,7 +112,7 @@ static int read_flags(struct publish *p)
     p->separator = flag_text(p->i, "key-separator", NULL);
     if (p->separator != NULL && (p->separator[0] == '\0' || key != NULL))
         return fail(p->i->output, EXIT_USAGE,
-                    "-K needs a separator, and no -k beside it");
+                    "-K needs a separator, and cannot be combined with -k");
     if (p->separator != NULL && strcmp(p->separator, "\\t") == 0)
         p->separator = "\t";
     p->tombstones = flag_given(p->i, "tombstone");
@@ -239,11 +239,10 @@ static int send_lines(struct publish *p, const struct source *from)
         code = send_line(p, line, len);
     }
     if (got == LINES_UTF16)
-        code =
-            fail(p->i->output, EXIT_USAGE,
-                 "%s is saved as UTF-16: send what 'iconv -f UTF-16 -t UTF-8' makes of "
-                 "it, or its bytes as they are with --raw",
-                 from->name);
+        code = fail(p->i->output, EXIT_USAGE,
+                    "%s is saved as UTF-16: convert it with 'iconv -f UTF-16 -t UTF-8', "
+                    "or send it unchanged with --raw",
+                    from->name);
     else if (got == LINES_FAILED && !session_interrupted())
         code = fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
                     strerror(errno));
@@ -269,7 +268,7 @@ static int send_whole(struct publish *p, const struct source *from)
     else if (r.value.len > WHOLE_MAX)
         code =
             fail(p->i->output, EXIT_USAGE,
-                 "%s is larger than 64 MiB, the most that a topic can take", from->name);
+                 "%s is larger than 64 MiB, the most that a topic accepts", from->name);
     else
         code = send_record(p, &r);
     free(text);
@@ -328,8 +327,8 @@ static int open_source(const struct invocation *i, struct source *s)
 
     if (whole != NULL && (flag_given(i, "file") || flag_given(i, "key-separator")))
         return fail(i->output, EXIT_USAGE,
-                    "--whole takes one file as one record: no -f "
-                    "beside it, and -k for its key");
+                    "--whole sends one file as one record: do not combine it with -f, "
+                    "and use -k for the key");
     if (path == NULL || strcmp(path, "-") == 0)
         return EXIT_DONE;
     *s = (struct source){path, fopen(path, "r")};

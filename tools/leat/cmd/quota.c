@@ -105,12 +105,11 @@ static int change(struct invocation *i, bool sets)
     if (!flag_given(i, "user") && !flag_given(i, "client-id") &&
         !flag_given(i, "address"))
         return fail(i->output, EXIT_USAGE,
-                    "for whom? Say --user, --client-id or --address; '*' is everybody "
-                    "without a quota of their own");
+                    "give --user, --client-id or --address; '*' sets the default quota");
     if (quota_flag_is_empty(i, "user") || quota_flag_is_empty(i, "client-id") ||
         quota_flag_is_empty(i, "address"))
         return fail(i->output, EXIT_USAGE,
-                    "a name is empty; the default for everybody is '*'");
+                    "a name is empty; use '*' for the default quota");
     if (sets && strncmp(flag_text(i, "user", ""), "User:", 5) == 0)
         say(i->output, "warning: a quota names its user without 'User:'; this one only "
                        "applies to a user whose name begins with that");

@@ -147,10 +147,9 @@ const char *start_as_reset(const struct invocation *i)
     if (strcmp(where, "earliest") == 0 || strcmp(where, "latest") == 0)
         return where;
     if (when_in(where) == NULL) {
-        fail(
-            i->output, EXIT_USAGE,
-            "with -g, -O says where to begin when nothing is committed: earliest, latest "
-            "or @TIME");
+        fail(i->output, EXIT_USAGE,
+             "with -g, -O sets where to begin when nothing is committed: earliest, "
+             "latest or @TIME");
         return NULL;
     }
     if (!when_read(i->output, when_in(where), &when))

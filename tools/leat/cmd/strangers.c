@@ -95,8 +95,8 @@ void strangers_tell(struct invocation *i)
                              session_timeout_ms(i->session), &error) != LEAT_OK)
         return;
     if (strangers_may_come(settings, where, sizeof where))
-        print("  whoever reaches %s can read and change everything, as clients need no "
-              "login ('leat cluster format --secure', or the setting 'login')\n",
+        print("  anyone who can reach %s can read and change everything: authentication "
+              "is off ('leat cluster format --secure', or the setting 'login')\n",
               where);
     leat_reply_free(settings);
 }

@@ -88,7 +88,7 @@ int run_topic_list(struct invocation *i)
     }
     table_print(t, i->argument_count > 0
                        ? "no topic matches"
-                       : "no topics (make one: leat topic create NAME)");
+                       : "no topics (create one: leat topic create NAME)");
     if (silent > 0)
         say(i->output,
             "the records of %d %s are not counted, as the leader does not respond (leat "
@@ -197,8 +197,9 @@ int run_topic_create(struct invocation *i)
         return EXIT_USAGE;
     for (unsigned n = 0; n < i->argument_count; n++)
         if (strchr(i->arguments[n], '=') != NULL)
-            return fail(i->output, EXIT_REFUSED, "'%s' is no topic: a setting is -c %s",
-                        i->arguments[n], i->arguments[n]);
+            return fail(i->output, EXIT_REFUSED,
+                        "'%s' is not a topic: give a setting as -c %s", i->arguments[n],
+                        i->arguments[n]);
     settings_init(&settings);
     for (unsigned n = 0; flag_nth(i, "config", n) != NULL; n++)
         if (!settings_add(&settings, flag_nth(i, "config", n)))
@@ -289,7 +290,7 @@ int run_topic_grow(struct invocation *i)
         return EXIT_USAGE;
     if (i->argument_count > 1 &&
         (partitions != 0 || !parse_number(i->arguments[1], 1, 1000000, &partitions)))
-        return fail(i->output, EXIT_USAGE, "'%s': one new total, as in -p 6",
+        return fail(i->output, EXIT_USAGE, "'%s': give one new total, as in -p 6",
                     i->arguments[1]);
     if (partitions == 0)
         return fail(i->output, EXIT_USAGE, "give the new total with -p N");

@@ -27,7 +27,7 @@ int run_user_list(struct invocation *i)
         table_text(t, row->mechanism);
         table_number(t, row->iterations);
     }
-    table_print(t, "no users (make one: leat user add NAME)");
+    table_print(t, "no users (create one: leat user add NAME)");
     leat_reply_free(reply);
     return EXIT_DONE;
 }
@@ -76,9 +76,10 @@ int run_user_add(struct invocation *i)
         return EXIT_USAGE;
     switch (find(i, user, &error)) {
     case LEAT_OK:
-        return fail(i->output, EXIT_REFUSED,
-                    "there is a user %s (another password: leat user password %s)", user,
-                    user);
+        return fail(
+            i->output, EXIT_REFUSED,
+            "user %s exists already (to change the password: leat user password %s)",
+            user, user);
     case LEAT_E_RESOURCE_NOT_FOUND: return set_password(i, "added", "added user");
     default: return fail_error(i->output, &error);
     }

@@ -58,6 +58,8 @@ size_t table_rows(const struct table *t);
 /* Print and free. `empty` (may be NULL) is said on stderr in text format when there is no
  * row. */
 void table_print(struct table *t, const char *empty);
+/* The same, but text in a file or a pipe is laid out as on a terminal of 80 columns. */
+void table_print_compact(struct table *t, const char *empty);
 
 /* One line of talk to stderr, unless quiet. */
 void say(const struct output *o, const char *format, ...)

@@ -427,9 +427,8 @@ static void leave_out_fine_print(struct view *v, size_t stride, size_t room)
             remove_column(v, stride, c);
 }
 
-static void print_screen(const struct table *t)
+static void print_screen(const struct table *t, size_t room)
 {
-    size_t room = screen_columns();
     struct view v = view_of(t);
 
     leave_out_fine_print(&v, t->columns_count, room);
@@ -444,14 +443,17 @@ static void print_screen(const struct table *t)
     free(v.columns);
 }
 
-void table_print(struct table *t, const char *empty)
+/* `pipe_room`: the width of text that goes to no terminal; 0 for every column. */
+static void print_and_free(struct table *t, const char *empty, size_t pipe_room)
 {
     switch (t->output->format) {
     case OUTPUT_JSON: print_json(t); break;
     case OUTPUT_TSV: print_tsv(t); break;
     case OUTPUT_TEXT:
         if (t->len > 0 && screen_is(STDOUT_FILENO))
-            print_screen(t);
+            print_screen(t, screen_columns());
+        else if (t->len > 0 && pipe_room > 0)
+            print_screen(t, pipe_room);
         else if (t->len > 0)
             print_text(t);
         else if (empty != NULL)
@@ -464,4 +466,16 @@ void table_print(struct table *t, const char *empty)
     }
     free(t->cells);
     free(t);
+}
+
+void table_print(struct table *t, const char *empty)
+{
+    print_and_free(t, empty, 0);
+}
+
+void table_print_compact(struct table *t, const char *empty)
+{
+    enum { COMPACT_COLUMNS = 80 };
+
+    print_and_free(t, empty, COMPACT_COLUMNS);
 }

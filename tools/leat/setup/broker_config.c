@@ -121,12 +121,12 @@ static bool broker_config_sign(struct invocation *i, const struct broker_templat
     written = a != NULL && authority_sign(a, m->host, &p);
     if (a == NULL)
         fail(i->output, EXIT_REFUSED,
-             "the cluster encrypts, and %s holds no ca.crt with its ca.key: say where "
+             "the cluster uses TLS, and %s lacks ca.crt or ca.key: give their directory "
              "with --authority, or name the broker's own files with -c " CHAIN_KEY
              "=PATH -c ssl.keystore.key=PATH",
              from);
     else if (!written)
-        fail(i->output, EXIT_REFUSED, "no certificate can be made for '%s'", m->host);
+        fail(i->output, EXIT_REFUSED, "cannot create a certificate for '%s'", m->host);
     authority_free(a);
     if (!written)
         return false;

@@ -30,7 +30,7 @@ static int sign(struct invocation *i, const struct authority *a, const char *hos
     bool written;
 
     if (strchr(host, '/') != NULL || !authority_sign(a, host, &p))
-        return fail(i->output, EXIT_USAGE, "no certificate can be made for '%s'", host);
+        return fail(i->output, EXIT_USAGE, "cannot create a certificate for '%s'", host);
     written = write_one(i, host, "key", 0600, p.key) &&
               write_one(i, host, "crt", 0644, p.certificate);
     pair_release(&p);
@@ -52,11 +52,11 @@ int run_cluster_certificate(struct invocation *i)
     a = authority_open(certificate, key);
     if (a == NULL)
         return fail(i->output, EXIT_NOT_FOUND,
-                    "%s holds no ca.crt with its ca.key: say where with --authority",
+                    "%s lacks ca.crt or ca.key: give their directory with --authority",
                     from);
     if (mkdir(out, 0755) != 0 && errno != EEXIST)
-        code =
-            fail(i->output, EXIT_REFUSED, "%s cannot be made: %s", out, strerror(errno));
+        code = fail(i->output, EXIT_REFUSED, "%s cannot be created: %s", out,
+                    strerror(errno));
     for (unsigned n = 0; n < i->argument_count && code == EXIT_DONE; n++)
         code = sign(i, a, i->arguments[n]);
     authority_free(a);

@@ -196,7 +196,7 @@ static bool choose_places(struct invocation *i, struct plan *p)
     char whole[PATH_MAX];
 
     if (mkdir(out, 0755) != 0 && errno != EEXIST) {
-        fail(i->output, EXIT_REFUSED, "%s cannot be made: %s", out, strerror(errno));
+        fail(i->output, EXIT_REFUSED, "%s cannot be created: %s", out, strerror(errno));
         return false;
     }
     if (flag_given(i, "secure") && realpath(out, whole) != NULL)
@@ -269,9 +269,9 @@ int run_cluster_format(struct invocation *i)
     if (!list_members(i, &p) || !choose_id(i, p.id))
         return EXIT_USAGE;
     if (flag_given(i, "secure") && strncmp(p.id, "00000001", 8) == 0)
-        return fail(i->output, EXIT_USAGE,
-                    "users and rules need feature level 2 or later: either --secure or "
-                    "--level 1");
+        return fail(
+            i->output, EXIT_USAGE,
+            "users and ACLs need feature level 2 or later: either --secure or --level 1");
     for (size_t n = 0; n < p.count; n++)
         if (p.members[n].id == 0 && p.id[0] != '\0' && strncmp(p.id, "00000003", 8) < 0)
             return fail(

@@ -93,9 +93,8 @@ static bool write_keys(const struct secure *s, enum scram_hash hash, struct writ
 
 static bool write_first_user(const struct secure *s)
 {
-    struct writer w =
-        text_of("# Users that a new cluster begins with. Once it has begun, "
-                "nobody reads this any more.\n");
+    struct writer w = text_of("# Initial users of a new cluster. Not read again once the "
+                              "cluster has metadata.\n");
 
     if (write_keys(s, SCRAM_SHA_256, &w) && write_keys(s, SCRAM_SHA_512, &w))
         return write_to(s, "first.users", 0600, &w);
@@ -140,8 +139,7 @@ struct secure *secure_begin(struct invocation *i, const char *out, const char *h
                          .profile = flag_text(i, "save-as", "secure")};
     if (profile_is_there(i->output, s->profile))
         fail(i->output, EXIT_REFUSED,
-             "there is a profile %s already: choose another name with --save-as",
-             s->profile);
+             "profile %s exists already: choose another name with --save-as", s->profile);
     else if (write_shared(s))
         return s;
     secure_free(s);
@@ -155,7 +153,7 @@ bool secure_add_node(struct secure *s, long id, const char *host, struct writer 
 
     snprintf(name, sizeof name, "node-%ld", id);
     if (!authority_sign(s->authority, host, &p)) {
-        fail(s->i->output, EXIT_REFUSED, "no certificate can be made for '%s'", host);
+        fail(s->i->output, EXIT_REFUSED, "cannot create a certificate for '%s'", host);
         return false;
     }
     write_format(settings,
@@ -225,7 +223,7 @@ bool secure_end(struct secure *s, struct writer *how)
                  "%s/admin-java.properties --list\n"
                  "  Python  Producer(dict(line.strip().split('=', 1) for line in "
                  "open('%s/admin.properties')))\n"
-                 "Others get a user and rules:\n"
+                 "To add a user and ACLs:\n"
                  "  leat -P %s user add app\n"
                  "  leat -P %s acl add app --producer orders\n"
                  "ca.key signs certificates for further brokers, and no broker needs it: "

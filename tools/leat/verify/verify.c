@@ -169,12 +169,12 @@ static void turn(struct verify *v, enum phase phase)
 
     verify_hear(v, TURN_MS);
     verify_tend(v, phase);
-    progress_tell(&v->progress, "%s written, %s read, %llu killed, %llu stopped; %s",
-                  count_text(counts[TALLY_WRITTEN], written),
-                  count_text(counts[TALLY_FINISHED], finished),
-                  (unsigned long long)counts[TALLY_KILLS],
-                  (unsigned long long)counts[TALLY_STOPS],
-                  tally_is_clean(&v->tally) ? "all promises held" : "PROMISES BROKEN");
+    progress_tell(
+        &v->progress, "%s written, %s read, %llu killed, %llu stopped; %s",
+        count_text(counts[TALLY_WRITTEN], written),
+        count_text(counts[TALLY_FINISHED], finished),
+        (unsigned long long)counts[TALLY_KILLS], (unsigned long long)counts[TALLY_STOPS],
+        tally_is_clean(&v->tally) ? "all guarantees held" : "GUARANTEES VIOLATED");
 }
 
 static void enter(struct verify *v, enum phase phase)
@@ -194,7 +194,7 @@ static bool any_runs(const struct verify *v, unsigned from, unsigned to)
 static int begin(struct verify *v)
 {
     if (!crew_start(&v->crew, KEEPER))
-        return fail(v->i->output, EXIT_REFUSED, "no other process can be started");
+        return fail(v->i->output, EXIT_REFUSED, "cannot start another process");
     while (!v->ready && v->keeper_code < 0 && !session_interrupted())
         turn(v, PHASE_WRITE);
     if (v->ready && (v->ledger == NULL || v->hands == NULL))
@@ -279,7 +279,7 @@ static void clean(struct verify *v)
     while (crew_runs(&v->crew, KEEPER) && monotonic_ms() < end)
         turn(v, PHASE_CLEAN);
     if (v->keeper_code != EXIT_DONE)
-        say(v->i->output, "not everything was taken away; %s",
+        say(v->i->output, "cleanup is incomplete; %s",
             v->said[0] != '\0' ? v->said : "look for topics and groups leat-verify-*");
 }
 
@@ -322,12 +322,12 @@ static int conclude(struct verify *v)
     progress_end(&v->progress);
     print(v);
     if (!tally_is_clean(&v->tally)) {
-        say(o, "promises were broken%s",
-            v->plan.keep ? "" : "; --keep leaves all in place");
+        say(o, "guarantees were violated%s",
+            v->plan.keep ? "" : "; --keep skips the cleanup");
         return EXIT_REFUSED;
     }
     if (session_interrupted()) {
-        say(o, "interrupted; up to then all promises held");
+        say(o, "interrupted; up to then all guarantees held");
         return EXIT_INTERRUPTED;
     }
     if (v->tally.counts[TALLY_ACKNOWLEDGED] == 0) {
@@ -335,14 +335,14 @@ static int conclude(struct verify *v)
         return EXIT_UNREACHABLE;
     }
     if (v->stalled) {
-        say(o, "writing got no further; up to then all promises held; %s", v->said);
+        say(o, "writing stalled; up to then all guarantees held; %s", v->said);
         return EXIT_UNREACHABLE;
     }
     if (v->plan.compacts && v->tally.counts[TALLY_COMPACTED] == 0)
-        say(o, "all promises held, but compaction removed nothing, so it was not tested; "
-               "write more than segment.bytes to each partition");
+        say(o, "all guarantees held, but compaction removed nothing, so it was not "
+               "tested; write more than segment.bytes to each partition");
     else
-        say(o, "all promises held");
+        say(o, "all guarantees held");
     return EXIT_DONE;
 }
 

@@ -207,7 +207,7 @@ static void compact_turn(struct compact_run *r)
                   bytes_text(tally->counts[TALLY_BYTES], written),
                   count_text(tally->counts[TALLY_SCANNED], scanned),
                   count_text(tally->counts[TALLY_COMPACTED], removed),
-                  tally_is_clean(tally) ? "all promises held" : "PROMISES BROKEN");
+                  tally_is_clean(tally) ? "all guarantees held" : "GUARANTEES VIOLATED");
 }
 
 static void compact_write(struct compact_run *r)
@@ -294,7 +294,7 @@ static int compact_read_retention(struct compact_run *r, int64_t *out_ms)
     leat_reply_free(reply);
     return found ? EXIT_DONE
                  : fail(i->output, EXIT_REFUSED,
-                        "topic %s: the broker does not give its delete.retention.ms",
+                        "topic %s: the broker does not report its delete.retention.ms",
                         r->v->plan.topic);
 }
 
@@ -377,7 +377,7 @@ int verify_compact(struct verify *v)
         if (plan->made && !plan->keep &&
             leat_topic_delete(r.client, plan->topic, session_timeout_ms(v->i->session),
                               &error) != LEAT_OK)
-            say(v->i->output, "topic %s stays: %s", plan->topic, error.text);
+            say(v->i->output, "topic %s was not deleted: %s", plan->topic, error.text);
     }
     if (r.client != NULL)
         leat_client_close(r.client, CLOSE_MS);

@@ -114,7 +114,7 @@ int crew_open(struct crew *c, const struct crew_plan *plan)
                     MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (c->board == MAP_FAILED || socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends) != 0)
         return fail(plan->i->output, EXIT_REFUSED,
-                    "no way to speak to other processes: %s", strerror(errno));
+                    "cannot communicate with other processes: %s", strerror(errno));
     c->ear = ends[0];
     c->mouth = ends[1];
     return EXIT_DONE;

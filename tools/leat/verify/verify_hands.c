@@ -137,8 +137,8 @@ static void overtake(struct hands *h, unsigned member, unsigned other, int32_t p
         spot_of(h, member, partition)->ended = TALLY_AFTER_STOP;
     else if (!hold->overtaken)
         tally_note(h->tally, TALLY_TWO_HANDS, 1,
-                   "partition %d was given to '%s' of group '%s' while '%s' had it, for "
-                   "%lld ms then",
+                   "partition %d was given to '%s' of group '%s' while '%s' had owned it "
+                   "for %lld ms",
                    (int)partition, h->plan.members[member].name,
                    h->plan.groups[h->plan.members[member].group],
                    h->plan.members[other].name, (long long)(ms - hold->since_ms));
@@ -209,12 +209,12 @@ void hands_committed(struct hands *h, unsigned member, int32_t partition, int64_
     struct spot *spot = spot_of(h, member, partition);
 
     if (spot->owner >= 0 && spot->owner != (int)member && asked_ms > spot->since_ms)
-        tally_note(
-            h->tally, TALLY_LATE_COMMIT, 1,
-            "offset %lld of partition %d, committed by '%s' %lld ms after '%s' had "
-            "got it",
-            (long long)offset, (int)partition, h->plan.members[member].name,
-            (long long)(asked_ms - spot->since_ms), h->plan.members[spot->owner].name);
+        tally_note(h->tally, TALLY_LATE_COMMIT, 1,
+                   "offset %lld of partition %d, committed by '%s' %lld ms after '%s' "
+                   "was assigned it",
+                   (long long)offset, (int)partition, h->plan.members[member].name,
+                   (long long)(asked_ms - spot->since_ms),
+                   h->plan.members[spot->owner].name);
     raise(spot, offset, ms);
 }
 

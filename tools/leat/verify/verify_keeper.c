@@ -122,7 +122,7 @@ int keeper_count_partitions(const struct crew_plan *plan, leat_client *client,
                     leat_code_text(row ? row->code : LEAT_E_UNKNOWN_TOPIC_OR_PARTITION));
     else if (*out > PARTITIONS_MAX)
         code = fail(plan->i->output, EXIT_USAGE,
-                    "topic %s has %d partitions: at most %d can be followed", topics[0],
+                    "topic %s has %d partitions: at most %d can be checked", topics[0],
                     (int)*out, PARTITIONS_MAX);
     leat_reply_free(reply);
     return code;
@@ -252,7 +252,7 @@ static int forget_group(struct keeper *k, const char *group)
         nap(RETRY_MS);
     if (code == LEAT_OK || code == LEAT_E_GROUP_NOT_FOUND)
         return EXIT_DONE;
-    crew_say_text(k->c, "group %s stays: %s", group, error.text);
+    crew_say_text(k->c, "group %s was not deleted: %s", group, error.text);
     return EXIT_REFUSED;
 }
 
@@ -269,7 +269,7 @@ static int clean(struct keeper *k)
             code = EXIT_REFUSED;
     if (plan->made &&
         leat_topic_delete(k->client, plan->topic, k->timeout_ms, &error) != LEAT_OK) {
-        crew_say_text(k->c, "topic %s stays: %s", plan->topic, error.text);
+        crew_say_text(k->c, "topic %s was not deleted: %s", plan->topic, error.text);
         code = EXIT_REFUSED;
     }
     return code;

@@ -180,8 +180,8 @@ void ledger_failed(struct ledger *l, unsigned writer, uint64_t number, bool sure
     tally_add(l->tally, surely ? TALLY_REFUSED : TALLY_UNKNOWN, 1);
     if (surely && (*mark & THERE) != 0)
         tally_note(l->tally, TALLY_STORED_REFUSED, 1,
-                   "record %llu of '%s' was there, and its producer heard later that it "
-                   "was refused",
+                   "record %llu of '%s' was stored, but its producer was later told that "
+                   "it was refused",
                    (unsigned long long)number, w->name);
     add_mark(l, writer, number, (surely ? REFUSED : DOUBTFUL) | OVER);
 }
@@ -219,15 +219,14 @@ static void displace(struct ledger *l, int32_t partition, int64_t offset,
                      struct place *place, const char *member)
 {
     if (place->finished != 0)
-        tally_note(
-            l->tally, TALLY_CHANGED, 1,
-            "offset %lld of partition %d was record %llu of '%s', and is another one "
-            "for '%s'",
-            (long long)offset, (int)partition, (unsigned long long)place->number,
-            l->plan.writers[place->writer].name, member);
+        tally_note(l->tally, TALLY_CHANGED, 1,
+                   "offset %lld of partition %d was record %llu of '%s', and is a "
+                   "different one for '%s'",
+                   (long long)offset, (int)partition, (unsigned long long)place->number,
+                   l->plan.writers[place->writer].name, member);
     else
         lose(l, place->writer, place->number, partition, offset,
-             "another record stands there");
+             "a different record is there");
     *place = (struct place){0};
 }
 
@@ -250,7 +249,7 @@ void ledger_acknowledged(struct ledger *l, unsigned writer, uint64_t number,
     if (offset - part->floor >= l->window) {
         add_mark(l, writer, number, OVER);
         tally_note(l->tally, TALLY_FOREIGN, 1,
-                   "offset %lld of partition %d is further than what was written here",
+                   "offset %lld of partition %d is beyond what was written here",
                    (long long)offset, (int)partition);
         return;
     }
@@ -258,7 +257,7 @@ void ledger_acknowledged(struct ledger *l, unsigned writer, uint64_t number,
     if (place->taken && (place->writer != writer || place->number != number)) {
         /* Of two that were acknowledged there, the one that only a leader had is gone. */
         if (place->finished != 0 || !l->plan.writers[place->writer].leader_only) {
-            lose(l, writer, number, partition, offset, "another record stands there");
+            lose(l, writer, number, partition, offset, "a different record is there");
             return;
         }
         displace(l, partition, offset, place, "");
@@ -305,7 +304,7 @@ static void judge_order(struct ledger *l, const struct place *place, int32_t par
 
     if (mark == NULL || (*mark & THERE) != 0) { /* what is long over was there, too */
         tally_note(l->tally, w->numbered ? TALLY_STORED_TWICE : TALLY_STORED_AGAIN, 1,
-                   "record %llu of '%s' stands again at offset %lld of partition %d",
+                   "record %llu of '%s' appears again at offset %lld of partition %d",
                    number, w->name, (long long)offset, (int)partition);
         return;
     }
@@ -319,7 +318,7 @@ static void judge_order(struct ledger *l, const struct place *place, int32_t par
         *last = place->number + 1;
     else if (w->numbered || (*mark & DOUBTFUL) == 0)
         tally_note(l->tally, TALLY_DISORDER, 1,
-                   "record %llu of '%s' is at offset %lld of partition %d, behind %llu",
+                   "record %llu of '%s' is at offset %lld of partition %d, after %llu",
                    number, w->name, (long long)offset, (int)partition,
                    (unsigned long long)*last - 1);
 }
@@ -340,7 +339,7 @@ static void judge(struct ledger *l, int32_t partition, int64_t offset)
     for (unsigned g = 0; g < l->plan.group_count; g++)
         if ((place.finished >> g & 1) == 0)
             tally_note(l->tally, TALLY_SKIPPED, 1,
-                       "group '%s' went past offset %lld of partition %d, record %llu of "
+                       "group '%s' skipped offset %lld of partition %d, record %llu of "
                        "'%s'; its member there was '%s'",
                        l->plan.groups[g], (long long)offset, (int)partition,
                        (unsigned long long)place.number,
@@ -437,8 +436,7 @@ static void close_part(struct ledger *l, int32_t partition, int64_t end)
     for (unsigned g = 0; g < l->plan.group_count; g++)
         if (part->passed[g] < end)
             tally_note(l->tally, TALLY_UNREAD, (uint64_t)(end - part->passed[g]),
-                       "group '%s' stands at offset %lld of partition %d, which ends at "
-                       "%lld",
+                       "group '%s' is at offset %lld of partition %d, which ends at %lld",
                        l->plan.groups[g], (long long)part->passed[g], (int)partition,
                        (long long)end);
     for (int64_t at = end > part->floor ? end : part->floor; at < part->end; at++) {

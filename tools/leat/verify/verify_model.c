@@ -395,8 +395,8 @@ static void model_judge_found(struct model *m, const leat_record *r)
     if (is_acknowledged &&
         (!is_ours || number != s->number + (uint64_t)(r->offset - s->offset))) {
         model_report_record(m, TALLY_CHANGED, r->offset,
-                            is_ours ? "another record than was acknowledged there"
-                                    : "other bytes than were acknowledged there");
+                            is_ours ? "a different record than was acknowledged there"
+                                    : "different bytes than were acknowledged there");
         return;
     }
     if (!is_ours) {
@@ -473,7 +473,7 @@ void model_scan_record(struct model *m, const leat_record *record, int64_t now_m
     tally_add(m->tally, TALLY_SCANNED, 1);
     if (record->offset < m->position) {
         tally_note(m->tally, TALLY_DISORDER, 1,
-                   "offset %lld of partition %d was read behind offset %lld",
+                   "offset %lld of partition %d was read after offset %lld",
                    (long long)record->offset, (int)m->plan.partition,
                    (long long)m->position - 1);
         return;
@@ -494,8 +494,7 @@ void model_scan_give_up(struct model *m, int64_t log_end)
     }
     if (m->position < m->scan_end)
         tally_note(m->tally, TALLY_UNREAD, (uint64_t)(m->scan_end - m->position),
-                   "the last scan stands at offset %lld of partition %d, which ends at "
-                   "%lld",
+                   "the last scan is at offset %lld of partition %d, which ends at %lld",
                    (long long)m->position, (int)m->plan.partition,
                    (long long)m->scan_end);
     m->scan_end = m->position;

@@ -102,7 +102,7 @@ static void report(struct verify *v, unsigned who, int status)
         tally_note(&v->tally, TALLY_ENDED, 1, "%s was ended by signal %d",
                    cast_name(who, name), WTERMSIG(status));
     else
-        tally_note(&v->tally, TALLY_ENDED, 1, "%s gave up; last heard: %s",
+        tally_note(&v->tally, TALLY_ENDED, 1, "%s gave up; last error: %s",
                    cast_name(who, name), v->said[0] != '\0' ? v->said : "nothing");
 }
 

@@ -56,7 +56,7 @@ START_TEST(two_members_do_not_have_one_partition)
     hands_take(h, SLOW, 0, 10);
     hands_take(h, KILLED, 0, 20);
     ck_assert_uint_eq(tally.counts[TALLY_TWO_HANDS], 1);
-    ck_assert_ptr_nonnull(strstr(tally.first[TALLY_TWO_HANDS], "'slow' had it"));
+    ck_assert_ptr_nonnull(strstr(tally.first[TALLY_TWO_HANDS], "'slow' had owned it"));
 }
 END_TEST
 
