@@ -97,10 +97,8 @@ class Looking(Operator):
         self.assertEqual(self.status_table()[0].split()[:6],
                          ["NODE", "ADDRESS", "STATE", "ROLE", "LEADERS", "REPLICAS"])
         self.assertNotRegex(self.status_table()[0], "RACK|OUT-OF-SYNC|UNMOVABLE|OFFLINE")
-        self.assertEqual(
-            self.c.leat("cluster", "status", "-o", "tsv").stdout.splitlines()[0].split("\t"),
-            ["node", "address", "rack", "state", "draining", "voter", "controller", "leaders",
-             "replicas", "out_of_sync", "version", "homeless", "faulty"])
+        self.assertEqual(self.leat("cluster", "status", "-o", "tsv"),
+                         self.leat("broker", "list", "-o", "tsv"))
         rows = self.items("cluster", "status")
         self.assertEqual([r["node"] for r in rows], [1, 2, 3])
         self.assertEqual(sum(r["controller"] for r in rows), 1)

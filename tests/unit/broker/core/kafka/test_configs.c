@@ -244,10 +244,12 @@ START_TEST(one_setting_is_changed_and_the_others_stay)
     edit_one(TOPIC, "u/v", SET, "flush.ms", "1");
     ck_assert_str_eq(
         hear(),
-        "IncrementalAlterConfigs#6: resources={error=INVALID_REQUEST error_message='an "
-        "operation is 0 to 3, and all but 1 (delete) have a value' type=2 name='t'}\n"
-        "IncrementalAlterConfigs#7: resources={error=INVALID_REQUEST error_message='an "
-        "operation is 0 to 3, and all but 1 (delete) have a value' type=2 name='t'}\n"
+        "IncrementalAlterConfigs#6: resources={error=INVALID_REQUEST error_message='the "
+        "operation must be 0 to 3, and all but 1 (delete) need a value' type=2 "
+        "name='t'}\n"
+        "IncrementalAlterConfigs#7: resources={error=INVALID_REQUEST error_message='the "
+        "operation must be 0 to 3, and all but 1 (delete) need a value' type=2 "
+        "name='t'}\n"
         "IncrementalAlterConfigs#10: resources={error=INVALID_TOPIC error_message='the "
         "topic name is not valid: use 1 to 249 of [a-zA-Z0-9._-], not '.', '..' or an "
         "internal topic' type=2 name='u/v'}\n"

@@ -135,8 +135,9 @@ START_TEST(a_clock_that_jumps_ahead_deletes_nothing)
     expect_logged(_i, "clock_jumped: the wall clock jumped forward by 777600 s");
     fake_wire_ask(fleet_wire(f, 1), 0, RPC_DESCRIBE_CLUSTER, &q.base, (struct bytes){0});
     pass(SECOND);
-    ck_assert_ptr_nonnull(strstr(fake_wire_said(fleet_wire(f, 1)),
-                                 "(the clock is 777600 s ahead of the majority's)"));
+    ck_assert_ptr_nonnull(
+        strstr(fake_wire_said(fleet_wire(f, 1)),
+               "(the clock is 777600 s ahead of most brokers' clocks)"));
     fleet_set_clock(f, _i, 0);
     pass(SECOND);
     ck_assert_uint_eq(problems(), 0);
@@ -188,7 +189,7 @@ START_TEST(records_written_while_a_clock_was_behind_do_not_look_old)
     begin(3);
     fleet_set_clock(f, 2, -NINE_DAYS);
     pass(5 * SECOND);
-    expect_logged(2, "the clock is 777600 s behind the majority's");
+    expect_logged(2, "the clock is 777600 s behind most brokers' clocks");
     produce(2, "t");
     if (_i < 2) {
         restart_with_clock(2, -NINE_DAYS); /* the segment file gets its time */
