@@ -134,8 +134,9 @@ class Full(ClusterTest):
         for node in cluster.nodes:
             self.assertTrue(node.running())
             self.assertEqual(len(node.events("broker_registered")), 1, node.log())
-        until(lambda: node_metric(cluster.controller(), "leat_brokers_active") == 3, 5,
-              "three active brokers")
+        until(lambda: any(node_metric(node, "leat_controller_active") == 1
+                          and node_metric(node, "leat_brokers_active") == 3
+                          for node in cluster.nodes), what="three active brokers")
         self.assertEqual(len(cluster.ask("consume", topic, "-O", "earliest", "-c", "100").splitlines()), 100)
 
     def end_of(self, cluster, topic):
