@@ -300,8 +300,10 @@ const struct command commands[] = {
      FLAGS({0, "authority", "DIR", "directory of the CA, default the current one", false},
            {0, "out", "DIR", "directory to write to, default the current one", false}),
      run_cluster_certificate, true},
-    {"broker", "list", "", 0, 0, "list the brokers of the cluster", NULL, NULL, NULL,
-     run_broker_list, false},
+    {"broker", "list", "", 0, 0, "list the brokers of the cluster",
+     "HOMELESS counts replicas of a draining broker that no other broker can take,\n"
+     "FAULTY those whose logs are damaged or cannot be opened.",
+     NULL, NULL, run_broker_list, false},
     {"broker", "describe", "ID", 1, 1, "show the state of one broker", NULL, NULL, NULL,
      run_broker_describe, false},
     {"broker", "add", "ID@HOST:PORT...", 1, ARGUMENTS_ANY, "add brokers to the cluster",

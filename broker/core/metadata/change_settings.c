@@ -245,11 +245,10 @@ static enum status follow_in_sync(struct change *c, const struct settings *s,
     int64_t wanted = get(s, key), before = 1;
 
     if (is_impossible(s, wanted, replication))
-        return change_refuse(
-            c, STATUS_INVALID_CONFIG,
-            "min.insync.replicas is %" PRId64
-            " but the topic has %d: every write with acks=all would fail",
-            wanted, replication);
+        return change_refuse(c, STATUS_INVALID_CONFIG,
+                             "min.insync.replicas is %" PRId64
+                             " but the topic has %d replicas; set at most that",
+                             wanted, replication);
     if (!(s->config.set >> key & 1)) {
         const struct min_in_sync copy =
             min_in_sync_default(s->cluster_min_in_sync, (int32_t)wanted);

@@ -159,27 +159,29 @@ START_TEST(refused_requests_have_a_row_for_each_partition)
     kafka_client_ask(
         k, KAFKA_ELECT_LEADERS, 0,
         &(struct kafka_elect_leaders_request){.topics = &elect, .n_topics = 1});
-    ck_assert_str_eq(hear(),
-                     "ElectLeaders#1: topics={name='t' partitions={partition=1 "
-                     "error=CLUSTER_AUTHORIZATION_FAILED error_message='not authorized "
-                     "for this request, which only brokers or administrators may send'} "
-                     "{partition=7 error=CLUSTER_AUTHORIZATION_FAILED}}\n");
+    ck_assert_str_eq(hear(), "ElectLeaders#1: topics={name='t' partitions={partition=1 "
+                             "error=CLUSTER_AUTHORIZATION_FAILED error_message='not "
+                             "authorized: the request needs a permission on the cluster, "
+                             "or write on a topic for an idempotent producer'} "
+                             "{partition=7 error=CLUSTER_AUTHORIZATION_FAILED}}\n");
     reassign(false, moves, 2);
     ck_assert_str_eq(
         hear(),
         "AlterPartitionReassignments#2: allow_replication_factor_change=false "
-        "error=CLUSTER_AUTHORIZATION_FAILED error_message='not authorized for this "
-        "request, which only brokers or administrators may send' "
+        "error=CLUSTER_AUTHORIZATION_FAILED error_message='not authorized: the request "
+        "needs a permission on the cluster, or write on a topic for an idempotent "
+        "producer' "
         "topics={name='t' partitions={partition=1 error=CLUSTER_AUTHORIZATION_FAILED} "
         "{partition=7 error=CLUSTER_AUTHORIZATION_FAILED}}\n");
     kafka_client_ask(k, KAFKA_LIST_PARTITION_REASSIGNMENTS, 0,
                      &(struct kafka_list_partition_reassignments_request){.topics = &list,
                                                                           .n_topics = 1});
-    ck_assert_str_eq(hear(),
-                     "ListPartitionReassignments#3: error=CLUSTER_AUTHORIZATION_FAILED "
-                     "error_message='not authorized for this request, which only brokers "
-                     "or administrators may send' topics={name='t' "
-                     "partitions={partition=1} {partition=7}}\n");
+    ck_assert_str_eq(
+        hear(),
+        "ListPartitionReassignments#3: error=CLUSTER_AUTHORIZATION_FAILED "
+        "error_message='not authorized: the request needs a permission on the cluster, "
+        "or write on a topic for an idempotent producer' topics={name='t' "
+        "partitions={partition=1} {partition=7}}\n");
 }
 END_TEST
 

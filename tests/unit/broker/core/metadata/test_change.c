@@ -108,8 +108,8 @@ START_TEST(topics_are_created_or_refused_with_a_sentence)
         {{"p", 1, 1, {"retention.ms", "1d", "retention.ms", "2d"}},
          "INVALID_CONFIG: retention.ms is named twice"},
         {{"p", 1, 1, {"min.insync.replicas", "2"}},
-         "INVALID_CONFIG: min.insync.replicas is 2 but the topic has 1: every write with "
-         "acks=all would fail"},
+         "INVALID_CONFIG: min.insync.replicas is 2 but the topic has 1 replicas; set at "
+         "most that"},
         {{"clicks", 3, 1, {"retention.ms", "1d", "segment.bytes", "1M"}}, "OK"},
         {{"third", 1, 1, {0}}, "OK"},
         {{"fourth", 1, 1, {0}}, "TOO_MANY: there are 3 topics and topics.max is 3"},
@@ -283,8 +283,8 @@ START_TEST(inherited_minimum_never_keeps_a_topic_from_being_made)
     ck_assert_str_eq(alter("t", 0, "min.insync.replicas", "2", NULL), "OK");
     ck_assert_str_eq(edit_list("cleanup.policy", "compact", NULL, true), "OK");
     ck_assert_str_eq(alter("t", 0, "min.insync.replicas", "3", NULL),
-                     "INVALID_CONFIG: min.insync.replicas is 3 but the topic has 1: "
-                     "every write with acks=all would fail");
+                     "INVALID_CONFIG: min.insync.replicas is 3 but the topic has 1 "
+                     "replicas; set at most that");
 }
 END_TEST
 
