@@ -82,7 +82,8 @@ class Clients(SystemTest):
         self.assertEqual(knock(app).returncode, 0, knock(app).stderr)
         self.assertNotEqual(knock(app, stranger.chain).returncode, 0)
         self.refused(broker, "does not trust")
-        for pair, sentence in ((None, "no certificate"), (old, "expired"), (forged, "authority")):
+        for pair, sentence in ((None, "no certificate"), (old, "expired"),
+                               (forged, "not signed by a CA")):
             self.assertNotEqual(knock(pair).returncode, 0, sentence)
             self.refused(broker, sentence)
         self.assertNotEqual(knock(None, security_protocol="plaintext").returncode, 0)
