@@ -97,7 +97,7 @@ struct inner {
     int64_t looked;                 /* up to where the membership has seen the image */
     bool caught_up;                 /* once, since the start */
     size_t behind; /* replicas here that were not in sync at the last look */
-    char behind_first[BEHIND_NAME + 12];
+    char behind_first[BEHIND_NAME + 13];
     struct log *metadata_log;
     bool topic_changed_pending;
     struct uuid topic_changed;

@@ -173,10 +173,14 @@ enum status listeners_refuse(const struct listeners *l, const char *setting,
         best = distance;
         nearest = l->list[i].name;
     }
-    snprintf(why, 160, "%.50s: 'listen' has no listener %.*s%s%s%s", setting,
-             (int)(name.len < 40 ? name.len : 40), (const char *)name.data,
-             nearest ? "; did you mean " : "", nearest ? nearest : "",
-             nearest ? "?" : ": give it one (NAME://HOST:PORT)");
+    const size_t used =
+        (size_t)snprintf(why, 160, "%.50s: 'listen' has no listener %.*s", setting,
+                         (int)(name.len < 40 ? name.len : 40), (const char *)name.data);
+
+    if (nearest != NULL)
+        snprintf(why + used, 160 - used, "; did you mean %s?", nearest);
+    else
+        snprintf(why + used, 160 - used, ": give it one (NAME://HOST:PORT)");
     return STATUS_INVALID_CONFIG;
 }
 
