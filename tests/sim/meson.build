@@ -87,7 +87,7 @@ test(
   find_program('gate'),
   args: [leat_sim],
   suite: 'sim',
-  timeout: 1800, # it runs at idle priority, beside the system tests
+  timeout: 1800, # it runs at low priority, beside the system tests
 )
 test(
   'tests/sim/fresh',
