@@ -432,6 +432,27 @@ START_TEST(more_partitions_than_are_looked_up_at_once_all_get_their_offset)
 }
 END_TEST
 
+START_TEST(the_latest_offset_is_capped_within_the_log)
+{
+    static const int64_t asked_and_given[][2] = {{1, 2}, {2, 2}, {4, 4}, {5, 5}, {6, 5}};
+
+    ask_produce_to(w, "t", 0, 5);
+    fake_wire_run(w);
+    ask_trim(w, "t", 0, 2);
+    fake_wire_run(w);
+    for (size_t i = 0; i < sizeof asked_and_given / sizeof *asked_and_given; i++) {
+        const Leat__ListOffsetsRequest *q = list_request(1, -1);
+        const Leat__ListOffsetsResponse *a;
+
+        q->topics[0]->partitions[0]->at_most = asked_and_given[i][0];
+        fake_wire_ask(w, 0, RPC_LIST_OFFSETS, &q->base, (struct bytes){0});
+        fake_wire_run(w);
+        a = (const void *)fake_wire_answer(w);
+        ck_assert_int_eq(a->topics[0]->partitions[0]->offset, asked_and_given[i][1]);
+    }
+}
+END_TEST
+
 START_TEST(a_lookup_with_a_newer_leader_epoch_is_refused)
 {
     const Leat__ListOffsetsRequest *q = list_request(1, -1);
@@ -651,6 +672,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_replica_with_only_trimmed_epochs_begins_anew);
     tcase_add_test(tc, a_broker_cannot_acknowledge_for_another);
     tcase_add_test(tc, more_partitions_than_are_looked_up_at_once_all_get_their_offset);
+    tcase_add_test(tc, the_latest_offset_is_capped_within_the_log);
     tcase_add_test(tc, a_lookup_with_a_newer_leader_epoch_is_refused);
     tcase_add_test(tc, a_stop_ends_a_lookup_in_the_middle_of_a_batch);
     tcase_add_test(tc, a_produce_is_answered_whole_or_refused_at_every_memory_limit);

@@ -176,10 +176,19 @@ END_TEST
 
 static int32_t laggard;
 static bool lags;
+static unsigned deferred_fetches; /* which the laggard answered with "ask again" */
 
 /* From its first change of the in-sync set on, the laggard gets no metadata. */
 static enum status hold_metadata(int32_t caller, int32_t callee, ProtobufCMessage *m)
 {
+    if (lags && callee == laggard &&
+        m->descriptor == &leat__replica_fetch_response__descriptor) {
+        const Leat__ReplicaFetchResponse *answer = (const void *)m;
+
+        for (size_t i = 0; i < answer->n_partitions; i++)
+            deferred_fetches +=
+                answer->partitions[i]->error == STATUS_UNKNOWN_LEADER_EPOCH;
+    }
     lags |=
         caller == laggard && m->descriptor == &leat__alter_partitions_request__descriptor;
     return lags && caller == laggard &&
@@ -187,6 +196,14 @@ static enum status hold_metadata(int32_t caller, int32_t callee, ProtobufCMessag
                     m->descriptor == &leat__quorum_fetch_response__descriptor)
                ? STATUS_TIMED_OUT
                : STATUS_OK;
+}
+
+static void wait_for_deferred_fetch(void)
+{
+    deferred_fetches = 0;
+    for (int i = 0; i < 10000 && deferred_fetches == 0; i++)
+        fleet_pass_ms(f, 1);
+    ck_assert_uint_gt(deferred_fetches, 0);
 }
 
 START_TEST(it_is_replaced_while_the_leaders_metadata_still_has_it_in_sync)
@@ -207,7 +224,7 @@ START_TEST(it_is_replaced_while_the_leaders_metadata_still_has_it_in_sync)
     wait_for_log(3, "0..3/3");
     log_trim(fleet_partition(f, 3, "t")->log, 3); /* as retention does */
     fleet_heal(f);
-    fleet_pass_ms(f, 500);
+    wait_for_deferred_fetch();
     fleet_filter_calls(f, NULL);
     fleet_pass_ms(f, 6000);
     fleet_move(f, "t", (const int32_t[]){2, 3, 4}, 3);
@@ -244,7 +261,10 @@ START_TEST(an_eligible_replica_keeps_its_log_while_the_leaders_metadata_lags)
     ck_assert(lags);
     fleet_pass_ms(f, 20);
     fleet_heal(f);
-    for (int i = 0; i < 1500; i++) {
+    wait_for_deferred_fetch();
+    ck_assert_str_eq(fleet_log(f, 3, "u"), "3..3/3");
+    fleet_filter_calls(f, NULL);
+    for (int i = 0; i < 6000; i++) {
         fleet_pass_ms(f, 1);
         ck_assert_str_eq(fleet_log(f, 3, "u"), "3..3/3");
     }
