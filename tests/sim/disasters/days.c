@@ -5,6 +5,7 @@
 #include "tests/sim/disasters/scene.h"
 
 #include "broker/core/metadata/image.h"
+#include "broker/core/quorum/quorum.h"
 
 enum { DAYS = 2, HANDOVER_SECONDS = 10, HEALING_SECONDS = 50 };
 
@@ -188,10 +189,34 @@ static bool damage_is_survivable(const struct scene *s, const struct damage *d,
             d->copies[0].lives != s->cluster.brokers[d->brokers[0]].lives);
 }
 
+/* A voter's copy from its current run cannot be recognised. If a running voter has not
+ * stored the newest metadata yet, these two are a majority without it. */
+static bool damage_can_outvote(const struct scene *s, const struct damage *d)
+{
+    const int restored = d->brokers[0];
+    int64_t shortest = INT64_MAX, longest = 0;
+
+    if (restored >= s->cluster.swarm.voters || d->copies[0].disk == NULL ||
+        d->copies[0].lives != s->cluster.brokers[restored].lives)
+        return false;
+    for (int i = 0; i < s->cluster.swarm.voters; i++) {
+        const struct sim_broker *b = &s->cluster.brokers[i];
+        int64_t end;
+
+        if (b->life != BROKER_UP)
+            continue;
+        end = log_durable(quorum_log(b->shards[0].node->quorum));
+        shortest = end < shortest ? end : shortest;
+        longest = end > longest ? end : longest;
+    }
+    return shortest < longest;
+}
+
 static void day_of_lost_volumes(struct scene *s)
 {
     const bool stops_all = !chance_one_in(&s->random, 4);
     struct damage d = {0};
+    bool must_heal;
 
     damage_draw(s, &d);
     if (chance_one_in(&s->random, 3)) {
@@ -224,6 +249,7 @@ static void day_of_lost_volumes(struct scene *s)
     }
     for (int i = 0; i < d.count; i++)
         day_stop_broker(s, d.brokers[i]);
+    must_heal = s->is_survivable && !damage_can_outvote(s, &d);
     damage_apply(s, &d);
     day_resume_lanes(s);
     if (chance_one_in(&s->random, 3))
@@ -232,7 +258,7 @@ static void day_of_lost_volumes(struct scene *s)
         day_start_damaged_first(s, &d);
     day_start_all(s);
     operator_undrain(s);
-    if (s->is_survivable) {
+    if (must_heal) {
         day_expect_health(s, "D3");
     } else if (!operator_await_health(s, HEALING_SECONDS * SECOND)) {
         ledger_check_kept(s);
