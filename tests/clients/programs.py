@@ -131,7 +131,8 @@ def java(version):
             build_program("javac", "-nowarn", "-d", folder, "-cp", f"{folder}/jars/*", program)
 
         folder = installed(f"java-{version}", version + program.read_text(), install)
-        return ("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
+        return ("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
+                "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote", "-cp",
                 f"{folder}:{folder}/jars/*", "Client")
     return ready
 
@@ -143,8 +144,11 @@ def beside_kafkajs(program):
 
 
 def beside_java(program):
-    """Java compiles a single file by itself."""
-    return *java("4.4.0")(HERE / "java/Client.java")[:-1], program
+    """With the libraries that the larger program has."""
+    *command, libraries, _ = java("4.4.0")(HERE / "java/Client.java")
+    folder = installed(place(program), libraries + program.read_text(), lambda folder:
+                       build_program("javac", "-nowarn", "-d", folder, "-cp", libraries, program))
+    return *command, f"{folder}:{libraries}", program.stem
 
 
 @dataclasses.dataclass

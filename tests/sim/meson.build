@@ -89,6 +89,9 @@ test(
   suite: 'sim',
   timeout: 1800, # it runs at low priority, beside the system tests
 )
+if not sanitized
+  test('tests/sim/gate', find_program('gate'), args: [leat_sim, '160'], suite: 'search', timeout: 0)
+endif
 test(
   'tests/sim/fresh',
   find_program('fresh'),

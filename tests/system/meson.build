@@ -41,9 +41,8 @@ foreach name, how : {
   'cli/test_backup': [['cluster'], 2],
   'cli/test_cli': [['system', 'threads'], 2],
   'cli/test_cluster_cli': [['cluster'], 2],
-  'cli/test_every_command': [['system'], 1],
+  'cli/test_every_command': [[sanitized ? 'long' : 'plain'], 1],
   'cli/test_verify': [['system', 'threads'], 2],
-  'client/test_embed': [['plain'], 2],
   'client/test_examples': [['system'], 1],
   'cluster/test_broker_zero': [['cluster'], 1],
   'cluster/test_cluster': [['cluster'], 4],
@@ -97,6 +96,7 @@ endforeach
 if get_option('b_sanitize') == 'none'
   foreach name : [
     'client/test_consumer_model',
+    'client/test_embed',
     'client/test_large_group',
     'cluster/test_fault_reports',
     'cluster/test_hour',

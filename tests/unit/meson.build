@@ -10,7 +10,17 @@ subdir('tools')
 subdir('bench')
 
 threaded = ['broker/io/test_mailbox.c']
+# Half a minute each with sanitizers: tests/run has them in the release build, `long` in both.
+expensive = [
+  'broker/core/quorum/test_raft.c',
+  'broker/core/recovery/test_recovery.c',
+  'storage/journal/test_journal_crash.c',
+  'storage/store/test_damaged_offsets.c',
+]
 foreach path, program : unit_tests
   suites = path in threaded ? ['unit', 'threads'] : ['unit']
+  if path in expensive
+    suites = sanitized ? ['search'] : ['unit', 'sim']
+  endif
   test('tests/unit/' + path, program, suite: suites, timeout: 400)
 endforeach

@@ -9,7 +9,7 @@ import shutil
 from leat_cluster import Cluster, ClusterTest, spread
 from leat_pages import Page
 from leat_system import main, until
-from releases import FIRST, SECOND
+from releases import FIRST
 
 REFUSED, USAGE, NOT_FOUND = 1, 2, 5
 PATIENCE_S = 60
@@ -218,9 +218,11 @@ class LostQuorum(RecoverTest):
 
 
 class Releases(RecoverTest):
-    def check(self, release):
+    release = FIRST
+
+    def test_directory_of_the_release(self):
         """The old broker starts on the result too: the recovery raises no format."""
-        cluster = self.begin(leatd=release.program("leatd"))
+        cluster = self.begin(leatd=self.release.program("leatd"))
         one = cluster.node(1)
         self.kill_all()
         identity = (one.data / "identity").read_text()
@@ -234,12 +236,6 @@ class Releases(RecoverTest):
         one.leatd = None
         one.start()
         self.assert_records_and_offsets_are_there()
-
-    def test_first(self):
-        self.check(FIRST)
-
-    def test_second(self):
-        self.check(SECOND)
 
 
 class Refusals(RecoverTest):

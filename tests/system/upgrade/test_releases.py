@@ -9,6 +9,7 @@ import subprocess
 
 import leat_build
 import leat_system
+from cluster import test_recover
 from upgrade import test_upgrade
 from leat_system import SystemTest, until
 from releases import FIRST, SECOND
@@ -39,6 +40,10 @@ def journal_versions(broker):
 
 
 class MixedWithSecond(test_upgrade.Mixed):
+    release = SECOND
+
+
+class RecoverSecond(test_recover.Releases):
     release = SECOND
 
 

@@ -77,8 +77,8 @@ foreach name : [
   elif name != 'store/test_store_crash'
     unit_tests += {'storage/' + name + '.c': program}
   else
-    # Half of the seeds each: SWEEP_SEED is the first.
-    foreach first, last : sanitized ? {'1': '3', '4': '6'} : {'1': '6', '7': '12'}
+    # SWEEP_SEED is the first seed, SWEEP_SEEDS the last.
+    foreach first, last : sanitized ? {'1': '3'} : {'1': '6', '7': '12'}
       test(
         'tests/unit/storage/store/test_store_crash.c',
         program,
@@ -97,7 +97,7 @@ foreach name : [
       program,
       suite: 'search',
       timeout: 0,
-      env: {'SWEEP_SEED': sanitized ? '7' : '13', 'SWEEP_SEEDS': sanitized ? '40' : '300'},
+      env: {'SWEEP_SEED': sanitized ? '4' : '13', 'SWEEP_SEEDS': sanitized ? '40' : '300'},
     )
   endif
 endforeach
