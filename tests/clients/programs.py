@@ -131,8 +131,7 @@ def java(version):
             build_program("javac", "-nowarn", "-d", folder, "-cp", f"{folder}/jars/*", program)
 
         folder = installed(f"java-{version}", version + program.read_text(), install)
-        return ("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-                "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote", "-cp",
+        return ("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
                 f"{folder}:{folder}/jars/*", "Client")
     return ready
 
