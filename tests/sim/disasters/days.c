@@ -179,25 +179,29 @@ static void day_stop_all(struct scene *s)
     }
 }
 
+/* The first damaged broker gets a copy from its current run. */
+static bool damage_is_unrecognisable(const struct scene *s, const struct damage *d)
+{
+    return d->copies[0].disk != NULL &&
+           d->copies[0].lives == s->cluster.brokers[d->brokers[0]].lives;
+}
+
 /* One lost disk is within the promise of two replicas in sync. So is one old copy, if it
  * can be recognised or if the others never stopped. */
 static bool damage_is_survivable(const struct scene *s, const struct damage *d,
                                  bool stops_all)
 {
     return d->count == 1 && s->min_in_sync == 2 &&
-           (!stops_all || d->copies[0].disk == NULL ||
-            d->copies[0].lives != s->cluster.brokers[d->brokers[0]].lives);
+           (!stops_all || !damage_is_unrecognisable(s, d));
 }
 
 /* A voter's copy from its current run cannot be recognised. If a running voter has not
  * stored the newest metadata yet, these two are a majority without it. */
 static bool damage_can_outvote(const struct scene *s, const struct damage *d)
 {
-    const int restored = d->brokers[0];
     int64_t shortest = INT64_MAX, longest = 0;
 
-    if (restored >= s->cluster.swarm.voters || d->copies[0].disk == NULL ||
-        d->copies[0].lives != s->cluster.brokers[restored].lives)
+    if (d->brokers[0] >= s->cluster.swarm.voters || !damage_is_unrecognisable(s, d))
         return false;
     for (int i = 0; i < s->cluster.swarm.voters; i++) {
         const struct sim_broker *b = &s->cluster.brokers[i];
