@@ -85,7 +85,7 @@ def java(patience_s: int) -> list[str]:
     def install(folder: pathlib.Path) -> None:
         run("javac", "-nowarn", "-d", folder, "-cp", classes, source)
     tools = installed("java-tools", source.read_text(), install)
-    return [*command, f"{tools}:{classes}", "Tools", str(patience_s * 1000)]
+    return [*command, f"{classes}:{tools}", "Tools", str(patience_s * 1000)]
 
 
 def line(words: str, text: str, address: str, folder: pathlib.Path, log: pathlib.Path) -> str:

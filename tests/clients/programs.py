@@ -13,11 +13,13 @@ import pathlib
 import shutil
 import subprocess
 import sys
+import zipfile
 
 HERE = pathlib.Path(__file__).resolve().parent
 CACHE = HERE.parents[1] / "build/clients"
 ALL_CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 DEBIAN_PYTHON = "/usr/bin/python3"  # Debian's modules are for Debian's interpreter
+JAVA = ("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
 
 
 class Missing(Exception):
@@ -122,6 +124,17 @@ def go(program):
     return (installed(place(source), version, install) / "client",)
 
 
+def archive_classes(folder, version):
+    """Class data sharing halves the CPU time of each start. It needs the jars at the front of the
+    class path."""
+    home = pathlib.Path(shutil.which("java")).resolve().parents[1]
+    with zipfile.ZipFile(folder / f"jars/kafka-clients-{version}.jar") as jar:
+        names = [name.removesuffix(".class") for name in jar.namelist() if name.endswith(".class")]
+    (folder / "classlist").write_text((home / "lib/classlist").read_text() + "\n".join(names))
+    run(*JAVA, "-Xshare:dump", f"-XX:SharedClassListFile={folder}/classlist",
+        f"-XX:SharedArchiveFile={folder}/classes.jsa", "-cp", f"{folder}/jars/*")
+
+
 def java(version):
     """The command's last word is the class to run: Kafka's tools lie beside it."""
     def ready(program):
@@ -129,10 +142,11 @@ def java(version):
             run("mvn", "-q", "-B", "-f", program.parent / "pom.xml", "dependency:copy-dependencies",
                 f"-Dkafka.version={version}", f"-DoutputDirectory={folder}/jars")
             build_program("javac", "-nowarn", "-d", folder, "-cp", f"{folder}/jars/*", program)
+            archive_classes(folder, version)
 
         folder = installed(f"java-{version}", version + program.read_text(), install)
-        return ("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
-                f"{folder}:{folder}/jars/*", "Client")
+        return (*JAVA, f"-XX:SharedArchiveFile={folder}/classes.jsa", "-cp",
+                f"{folder}/jars/*:{folder}", "Client")
     return ready
 
 
@@ -147,7 +161,7 @@ def beside_java(program):
     *command, libraries, _ = java("4.4.0")(HERE / "java/Client.java")
     folder = installed(place(program), libraries + program.read_text(), lambda folder:
                        build_program("javac", "-nowarn", "-d", folder, "-cp", libraries, program))
-    return *command, f"{folder}:{libraries}", program.stem
+    return *command, f"{libraries}:{folder}", program.stem
 
 
 @dataclasses.dataclass

@@ -67,7 +67,7 @@ class Habits(SystemTest):
             run("javac", "-nowarn", "-d", folder, "-cp", classes, source)
         habits = installed("java-habits", source.read_text(), install)
         broker = self.start()
-        self.assertEqual(self.said(*java, f"{habits}:{classes}", "Habits", broker.address), JAVA)
+        self.assertEqual(self.said(*java, f"{classes}:{habits}", "Habits", broker.address), JAVA)
 
     def test_kafkajs_finds_its_way_when_records_are_gone(self) -> None:
         """It commits an offset of -1 then, and asks where that is."""
