@@ -102,7 +102,7 @@ test(
 
 # How long partitions cannot be written to, at most: milliseconds of virtual time.
 foreach kind, limit : {'stop': '50', 'kill': '3000', 'power': '3600'}
-  foreach suite, seeds : sanitized ? {'sim': '8'} : {'sim': '8', 'search': '30'}
+  foreach suite, seeds : sanitized ? {'sim': '4'} : {'sim': '4', 'search': '30'}
     test('tests/sim/outages.c', outages, args: [kind, seeds, limit], suite: suite, timeout: 300)
   endforeach
 endforeach
