@@ -63,6 +63,7 @@ event = dependency('libevent_core')
 event_extra = dependency('libevent_extra')
 event_pthreads = dependency('libevent_pthreads')
 event_openssl = dependency('libevent_openssl')
+http_parser = cc.find_library('http_parser', has_headers: 'http_parser.h') # it has no .pc file
 uring = dependency('liburing')
 check = dependency('check', required: get_option('tests'))
 

@@ -13,6 +13,8 @@
 #include "broker/io/datadir/data_dir.h"
 #include "broker/io/sys/fatal.h"
 #include "broker/io/auth/first_users.h"
+#include "broker/core/settings/listener_config.h"
+#include "broker/io/gateway/mqtt_connection.h"
 #include "broker/io/http/http.h"
 #include "broker/io/sys/large.h"
 #include "broker/io/sys/log_sink.h"
@@ -68,14 +70,19 @@ static void announce(struct broker *b, const char *address)
 static void tell_ready(struct broker *b)
 {
     const struct shard *first = &b->shards[0];
-    char address[ENDPOINT_TEXT], http[ENDPOINT_TEXT] = "none";
+    const struct door *last = &b->doors.list[b->doors.count - 1];
+    char address[ENDPOINT_TEXT], http[ENDPOINT_TEXT] = "none",
+                                 mqtt[ENDPOINT_TEXT] = "none";
 
     endpoint_format(&b->doors.list[0].at, address);
     if (b->http != NULL)
         endpoint_format(&b->http_address, http);
+    if (last->protocol == &mqtt_protocol)
+        endpoint_format(&last->at, mqtt);
     SAY(INFO, "broker.ready", "accepting connections", TEXT("address", address),
-        TEXT("http", http), TEXT("data", b->dir.path), NUM("shards", b->count),
-        TEXT("disk", first->disk_kind), TEXT("disk_reason", first->disk_reason),
+        TEXT("http", http), TEXT("mqtt", mqtt), TEXT("data", b->dir.path),
+        NUM("shards", b->count), TEXT("disk", first->disk_kind),
+        TEXT("disk_reason", first->disk_reason),
         NUM("recovered_frames", first->recovery.frames),
         NUM("recovered_bytes", first->recovery.bytes),
         NUM("torn_journals", first->recovery.torn), NUM("logs", first->recovery.logs),
@@ -419,7 +426,7 @@ static bool open_data(struct broker *b)
 /* What clients are told must be something they can connect to. */
 static void settle_advertised(struct broker *b)
 {
-    for (size_t i = 0; i < b->doors.count; i++) {
+    for (size_t i = 0; i < b->advertised.count; i++) {
         const struct endpoint *told = &b->advertised.list[i].at;
 
         if (endpoint_is_every(&b->doors.list[i].at) &&
@@ -429,6 +436,23 @@ static void settle_advertised(struct broker *b)
                 "'advertise' to override it",
                 TEXT("host", told->host));
     }
+}
+
+/* False: all ports are closed again. */
+static bool open_mqtt_port(struct broker *b)
+{
+    const char *address = config_text(b->config, CONFIG_MQTT_LISTEN);
+    struct door door = door_for_protocol(b->config, LISTENER_MQTT, &mqtt_protocol);
+    char why[256];
+
+    if (address[0] == '\0')
+        return true;
+    CHECK(!endpoint_parse(address, &door.at)); /* preflight.h */
+    if (!doors_add(&b->doors, &door, why))
+        return true;
+    SAY(ERROR, "broker.start", why, TEXT("setting", "mqtt.listen"));
+    doors_close(&b->doors);
+    return false;
 }
 
 static bool open_ports(struct broker *b)
@@ -443,6 +467,8 @@ static bool open_ports(struct broker *b)
         SAY(ERROR, "broker.start", why, TEXT("setting", "listen"));
         return false;
     }
+    if (!open_mqtt_port(b))
+        return false;
     b->advertised = doors_addresses(&b->doors);
     if (listeners_advertise(&b->advertised, advertise, b->machine, reason))
         SAY(ERROR, "broker.start", reason, TEXT("setting", "advertise"));

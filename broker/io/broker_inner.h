@@ -5,6 +5,7 @@
 
 #include "broker/io/broker.h"
 #include "broker/io/datadir/data_dir.h"
+#include "broker/io/gateway/http_api.h"
 #include "broker/io/net/door.h"
 #include "broker/io/auth/first_users.h"
 #include "broker/io/auth/secret.h"
@@ -33,6 +34,9 @@ struct broker {
     struct event *news, *interrupt, *terminate, *hangup, *waiting, *left, *drained, *late,
         *format;
     struct http *http;
+    struct http_pages pages;
+    struct http_api api;
+    unsigned next_api_shard;
     struct reload *reload;
     struct endpoint http_address;
     struct doors doors;
@@ -43,7 +47,7 @@ struct broker {
     unsigned count;
     atomic_uint total;
     struct quotas *quotas;
-    enum stage stage;
+    _Atomic enum stage stage; /* shards read it for the pages */
     bool told_ready;
     bool told_format; /* that it cannot be raised */
     int64_t started_us, started_ms;

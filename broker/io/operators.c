@@ -90,23 +90,43 @@ static bool is_healthy(void *ctx, char why[static 160])
     return true;
 }
 
-static struct ssl_st *encrypt(void *ctx)
+static struct tls *operators_start_tls(void *ctx)
+{
+    struct broker *b = ctx;
+    struct tls *tls = NULL;
+
+    if (!tls_new(&tls, certificates_of(b->certificates, b->count, TLS_SERVER), NULL, NULL,
+                 clock_now().wall_ms) &&
+        tls_ask_client(tls, (enum tls_client_auth)b->api.door.client_auth))
+        return tls;
+    tls_free(tls);
+    return NULL;
+}
+
+static const char *operators_hand_over(void *ctx, const struct handover *h)
 {
     struct broker *b = ctx;
 
-    return tls_context_session(certificates_of(b->certificates, b->count, TLS_SERVER));
+    if (b->stage != SERVING && b->stage != LEAVING)
+        return stage_reasons[b->stage];
+    if (atomic_fetch_add(&b->total, 1) >=
+        listener_clients_max(b->config, b->secret.len > 0)) {
+        atomic_fetch_sub(&b->total, 1);
+        return "connections.max is reached";
+    }
+    shard_hand_over(&b->shards[b->next_api_shard++ % b->count], h, &b->api.door);
+    return NULL;
 }
 
 bool operators_open(struct broker *b)
 {
     const int64_t wanted = config_number(b->config, CONFIG_HTTP_TLS);
     const bool can_encrypt = b->certificates != NULL && wanted != ENCRYPTION_OFF;
-    const struct http_pages pages = {
-        .metrics = show_metrics,
-        .healthy = is_healthy,
-        .ready = broker_is_ready,
-        .encrypt = can_encrypt ? encrypt : NULL,
-        .encrypted_only = wanted == ENCRYPTION_REQUIRED,
+    const struct http_options options = {
+        .pages = &b->pages,
+        .encrypt = can_encrypt ? operators_start_tls : NULL,
+        .hand_over =
+            config_number(b->config, CONFIG_HTTP_API) ? operators_hand_over : NULL,
         .ctx = b,
     };
     const char *text = config_text(b->config, CONFIG_HTTP_LISTEN);
@@ -124,7 +144,13 @@ bool operators_open(struct broker *b)
         SAY(ERROR, "broker.start", why, TEXT("setting", "http.listen"));
         return false;
     }
-    b->http = http_new(b->base, fd, &pages);
+    b->pages = (struct http_pages){.metrics = show_metrics,
+                                   .healthy = is_healthy,
+                                   .ready = broker_is_ready,
+                                   .encrypted_only = wanted == ENCRYPTION_REQUIRED,
+                                   .ctx = b};
+    http_api_init(&b->api, b->config, &b->pages, can_encrypt, b->machine, &b->advertised);
+    b->http = http_new(b->base, fd, &options);
     if (b->http != NULL)
         return true;
     SAY(ERROR, "broker.start", "cannot listen on the address of http.listen",

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/preflight.h"
 
+#include "broker/core/mqtt/rules.h"
+#include "broker/io/gateway/http_access.h"
 #include "broker/core/settings/listeners.h"
 #include "broker/io/net/certificates.h"
 #include "broker/io/sys/clock.h"
@@ -23,7 +25,8 @@
 /* What a start binds: the listeners, then the HTTP port if there is one. */
 struct addresses {
     struct listeners listeners;
-    struct endpoint all[LISTENERS_MAX + 1];
+    struct endpoint all[LISTENERS_MAX + 2];
+    enum config_key keys[LISTENERS_MAX + 2];
     size_t count;
 };
 
@@ -33,24 +36,32 @@ static bool preflight_refuse(enum config_key key, const char *why)
     return false;
 }
 
-static enum config_key preflight_address_key(const struct addresses *a, size_t index)
+static bool preflight_add_address(const struct config *config, enum config_key key,
+                                  struct addresses *a)
 {
-    return index < a->listeners.count ? CONFIG_LISTEN : CONFIG_HTTP_LISTEN;
+    const char *text = config_text(config, key);
+    char why[64];
+
+    a->keys[a->count] = key;
+    if (text[0] == '\0' || !endpoint_parse(text, &a->all[a->count++]))
+        return true;
+    snprintf(why, sizeof why, "%s must be HOST:PORT", config_row(key)->name);
+    SAY(ERROR, "broker.start", why, TEXT("value", text));
+    return false;
 }
 
 static bool preflight_parse_addresses(const struct config *config, struct addresses *a)
 {
-    const char *http = config_text(config, CONFIG_HTTP_LISTEN);
     char why[160];
 
     if (listeners_parse(config_text(config, CONFIG_LISTEN), &a->listeners, why))
         return preflight_refuse(CONFIG_LISTEN, why);
-    for (a->count = 0; a->count < a->listeners.count; a->count++)
+    for (a->count = 0; a->count < a->listeners.count; a->count++) {
         a->all[a->count] = a->listeners.list[a->count].at;
-    if (http[0] == '\0' || !endpoint_parse(http, &a->all[a->count++]))
-        return true;
-    SAY(ERROR, "broker.start", "http.listen must be HOST:PORT", TEXT("value", http));
-    return false;
+        a->keys[a->count] = CONFIG_LISTEN;
+    }
+    return preflight_add_address(config, CONFIG_HTTP_LISTEN, a) &&
+           preflight_add_address(config, CONFIG_MQTT_LISTEN, a);
 }
 
 static bool preflight_wildcard_covers(const char *wildcard, const char *host)
@@ -79,10 +90,10 @@ static bool preflight_check_ports_differ(const struct addresses *a)
             if (!preflight_addresses_conflict(&a->all[i], &a->all[j]))
                 continue;
             snprintf(why, sizeof why,
-                     "port %u is used twice in listen and http.listen: give each "
-                     "address a port of its own",
+                     "port %u is used twice in listen, http.listen and mqtt.listen: give "
+                     "each address a port of its own",
                      a->all[i].port);
-            return preflight_refuse(preflight_address_key(a, i), why);
+            return preflight_refuse(a->keys[i], why);
         }
     }
     return true;
@@ -128,6 +139,10 @@ bool preflight_check_settings(const struct config *config)
     if (!preflight_parse_addresses(config, &addresses) ||
         !preflight_check_ports_differ(&addresses))
         return false;
+    if (!mqtt_rules_check(config_text(config, CONFIG_MQTT_RULES), why))
+        return preflight_refuse(CONFIG_MQTT_RULES, why);
+    if (!http_origins_check(config_text(config, CONFIG_HTTP_ORIGINS), why))
+        return preflight_refuse(CONFIG_HTTP_ORIGINS, why);
     advertised = addresses.listeners;
     if (listeners_advertise(&advertised, config_text(config, CONFIG_ADVERTISE),
                             "localhost", why))
@@ -149,7 +164,7 @@ static bool preflight_check_hosts(const struct config *config)
         addresses.all[i].port = 0;
         fd = address_bind(&addresses.all[i], why);
         if (fd < 0)
-            return preflight_refuse(preflight_address_key(&addresses, i), why);
+            return preflight_refuse(addresses.keys[i], why);
         close(fd);
     }
     return true;

@@ -212,6 +212,39 @@ static void on_accepted(void *ctx, int fd, const char *host)
     wire_post(&s->wire, to, &n->errand);
 }
 
+void shard_hand_over(struct shard *s, const struct handover *h, const struct door *door)
+{
+    struct handover *copy = must_alloc(sizeof *copy);
+
+    *copy = *h;
+    pthread_mutex_lock(&s->handovers_lock);
+    STAILQ_INSERT_TAIL(&s->handovers, copy, link);
+    s->handovers_door = door;
+    atomic_store(&s->has_handovers, true);
+    pthread_mutex_unlock(&s->handovers_lock);
+    nudge(s);
+}
+
+static void shard_adopt_connections(struct shard *s)
+{
+    struct handovers taken = STAILQ_HEAD_INITIALIZER(taken);
+    const struct door *door;
+    struct handover *h;
+
+    if (!atomic_load(&s->has_handovers))
+        return;
+    pthread_mutex_lock(&s->handovers_lock);
+    STAILQ_CONCAT(&taken, &s->handovers);
+    door = s->handovers_door;
+    atomic_store(&s->has_handovers, false);
+    pthread_mutex_unlock(&s->handovers_lock);
+    while ((h = STAILQ_FIRST(&taken)) != NULL) {
+        STAILQ_REMOVE_HEAD(&taken, link);
+        connections_adopt(&s->connections, h, door);
+        free(h);
+    }
+}
+
 /* ---- connections that move -----------------------------------------------------------
  */
 
@@ -491,7 +524,7 @@ static void open_entrance(struct shard *s, size_t i)
 
 static void close_entrances(struct shard *s)
 {
-    for (size_t i = 0; i < LISTENERS_MAX; i++) {
+    for (size_t i = 0; i < DOORS_MAX; i++) {
         listener_free(s->entrances[i].listener);
         s->entrances[i].listener = NULL;
     }
@@ -619,6 +652,7 @@ static void turn(struct shard *s)
     node_clock(s->node, s->now);
     disk_poll(s->loop.disk, false);
     take_mail(s);
+    shard_adopt_connections(s);
     peers_run(s->peers, s->now);
     connections_run(&s->connections, s->now);
     let_time_pass(s);
@@ -726,6 +760,8 @@ void shard_init(struct shard *s)
     CHECK(s->mail != NULL && s->doorbell != NULL);
     doorbell_init(s->doorbell);
     pthread_mutex_init(&s->why_lock, NULL);
+    pthread_mutex_init(&s->handovers_lock, NULL);
+    STAILQ_INIT(&s->handovers);
     for (unsigned i = 0; i < s->count; i++)
         mailbox_init(&s->mail[i]);
 }
@@ -735,6 +771,7 @@ void shard_release(struct shard *s)
     free(s->mail);
     free(s->doorbell);
     pthread_mutex_destroy(&s->why_lock);
+    pthread_mutex_destroy(&s->handovers_lock);
     close(s->wake_fd);
 }
 

@@ -85,6 +85,12 @@ struct shard {
     pthread_mutex_t why_lock;
     char not_ready[160]; /* under why_lock: what is missing */
 
+    /* Connections from the main thread. */
+    atomic_bool has_handovers;
+    pthread_mutex_t handovers_lock;
+    STAILQ_HEAD(handovers, handover) handovers;
+    const struct door *handovers_door;
+
     /* Readable by others once `state` says OPENED or FAILED. */
     char why[256];
     enum status status;
@@ -98,7 +104,7 @@ struct shard {
     struct wire wire;
     struct metrics metrics;
     struct connections connections;
-    struct entrance entrances[LISTENERS_MAX]; /* shard 0 */
+    struct entrance entrances[DOORS_MAX]; /* shard 0 */
     struct peers *peers;
     struct mailbox *mail; /* one per sender, filled by that shard */
     struct doorbell *doorbell;
@@ -120,4 +126,6 @@ void shard_release(struct shard *s);
 STATUS_MUST_CHECK enum status shard_start(struct shard *s);
 void shard_command(struct shard *s, enum shard_order order);
 void shard_raise_format(struct shard *s, unsigned format);
+/* Takes the connection over. It is counted in `total`, and SHARD_STOP was not ordered. */
+void shard_hand_over(struct shard *s, const struct handover *h, const struct door *door);
 enum shard_state shard_state(const struct shard *s);

@@ -259,20 +259,6 @@ void tls_context_unref(struct tls_context *c)
     free(c);
 }
 
-SSL *tls_context_session(const struct tls_context *c)
-{
-    SSL *ssl = SSL_new(c->ssl);
-
-    if (ssl != NULL) {
-        /* Tickets say who the client is; nobody is asked for that here. */
-        SSL_set_options(ssl, SSL_OP_NO_TICKET);
-        SSL_set_num_tickets(ssl, 0);
-        SSL_set_verify(ssl, SSL_VERIFY_NONE, NULL);
-    }
-    ERR_clear_error();
-    return ssl;
-}
-
 SSL *tls_context_client_session(const struct tls_context *c, const char *host)
 {
     SSL *ssl = SSL_new(c->ssl);

@@ -68,12 +68,9 @@ STATUS_MUST_CHECK enum status tls_context_twin(struct tls_context **out,
 struct tls_context *tls_context_ref(struct tls_context *c);
 void tls_context_unref(struct tls_context *c); /* NULL is fine */
 
-/* A server's session for those who know OpenSSL, as libevent does. It asks nobody for a
- * certificate, and outlives the context. NULL without memory. */
-struct ssl_st *tls_context_session(const struct tls_context *c);
-
-/* The same for a client of `host`. It verifies the server as of the system's clock, and
- * must be freed before the context. NULL without memory, or if `host` cannot be one. */
+/* A session for those who know OpenSSL, as libevent does, of a client of `host`. It
+ * verifies the server as of the system's clock, and must be freed before the context.
+ * NULL without memory, or if `host` cannot be one. */
 struct ssl_st *tls_context_client_session(const struct tls_context *c, const char *host);
 
 /* Until the first certificate of our own chain expires; negative: since. INT64_MAX

@@ -4,13 +4,14 @@ foreach line : run_command(python, files('programs.py'), check: true).stdout().s
   words = line.split()
   client_tests += [[words[1], [files(words[2]), words[0]], words[3]]]
 endforeach
-foreach name : ['test_habits.py', 'test_login.py', 'test_access_stays.py', 'like_kafka/like_kafka.py', 'console_tools.py']
+foreach name : ['test_habits.py', 'test_mqtt.py', 'test_login.py', 'test_access_stays.py', 'like_kafka/like_kafka.py', 'console_tools.py']
   client_tests += [[name, files(name), 'clients']]
 endforeach
 
 # The Testcontainers recipes take minutes to build, Streams and Connect to run.
 client_tests += [
   ['test_processors.py', files('test_processors.py'), 'rare'],
+  ['test_openapi.py', files('test_openapi.py'), 'rare'],
   ['test_recipes.py', [files('test_recipes.py'), 'Examples', 'Restore'], 'clients'],
   ['test_recipes.py', [files('test_recipes.py'), 'Recipes'], 'rare'],
 ]

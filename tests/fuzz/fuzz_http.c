@@ -35,7 +35,7 @@ static bool is_bad(void *ctx, char why[static 160])
 /* On a socket whose name the kernel chooses: no port is used up. */
 static void begin(void)
 {
-    const struct http_pages pages = {
+    static const struct http_pages pages = {
         .metrics = metrics, .healthy = is_good, .ready = is_bad};
     int fd;
 
@@ -46,7 +46,7 @@ static void begin(void)
     CHECK(base != NULL && fd >= 0);
     CHECK(bind(fd, (struct sockaddr *)&at, sizeof at.sun_family) == 0);
     CHECK(getsockname(fd, (struct sockaddr *)&at, &at_len) == 0);
-    CHECK(http_new(base, fd, &pages) != NULL);
+    CHECK(http_new(base, fd, &(struct http_options){.pages = &pages}) != NULL);
 }
 
 static void settle(void)

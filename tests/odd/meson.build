@@ -13,5 +13,14 @@ if sanitized
       suite: suite,
       timeout: suite == 'long' ? 0 : 300,
     )
+    test(
+      'tests/odd/gateway.py',
+      python,
+      args: [files('gateway.py'), suite == 'long' ? ['--requests', '100000', '--fresh'] : []],
+      env: system_env,
+      depends: leatd,
+      suite: suite,
+      timeout: suite == 'long' ? 0 : 300,
+    )
   endforeach
 endif

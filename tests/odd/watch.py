@@ -104,14 +104,14 @@ class Neighbour:
 
 
 class Watched:
-    def __init__(self, shards: int) -> None:
+    def __init__(self, shards: int, more: tuple[str, ...] = ()) -> None:
         self.directory = tempfile.mkdtemp(prefix="leat-odd-", dir="/var/tmp")
         secret = pathlib.Path(self.directory) / "secret"
         secret.write_text(native.SECRET)
         secret.chmod(0o600)
         args = [word for key, value in SETTINGS.items() for word in ("--" + key, value)]
         self.broker = Broker(self.directory, args=["--shards", str(shards), "--cluster.secret.file",
-                                                   str(secret), *args],
+                                                   str(secret), *args, *more],
                              env=SANITIZERS)
         self.broker.start()
         host, port = self.broker.address.rsplit(":", 1)

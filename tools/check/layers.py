@@ -40,6 +40,9 @@ ROOMS = {
     "node": ["settings", "security", "metadata", "shard", "quorum", "records", "group", "replication",
              "cluster", "api"],
     "kafka": ["settings", "security", "metadata", "shard", "records", "group", "node"],
+    "gateway": ["settings", "security", "metadata", "shard", "node"],
+    "rest": ["settings", "security", "metadata", "shard", "gateway"],
+    "mqtt": ["settings", "security", "metadata", "shard", "gateway"],
 }
 CORE = "broker/core/"
 
@@ -54,6 +57,7 @@ FOLDERS = {
         "peer": ["sys", "net", "auth"],
         "server": ["sys", "net", "auth"],
         "http": ["sys", "net"],
+        "gateway": ["sys", "net", "auth", "server", "http"],
     },
     "storage": {
         "disk": [],
@@ -165,6 +169,7 @@ def main(root, stamp=None):
                 bad += 1
             if (not quoted and folder in PURE and name not in PLAIN
                     and not BACK_ENDS.search(str(where))
+                    and not (room_of(str(where)) == "rest" and name == "jansson.h")
                     and not (SECURITY.match(str(where)) and SECURE.match(name))):
                 print(f"{where}:{number}: {folder} is deterministic and may not use <{name}>")
                 bad += 1

@@ -5,6 +5,7 @@
 #include "broker/core/api/api.h"
 #include "broker/core/api/change_audit.h"
 #include "broker/core/node/inner.h"
+#include "broker/core/node/relay.h"
 #include "broker/core/node/requester.h"
 #include "broker/core/shard/metrics.h"
 

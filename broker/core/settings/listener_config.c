@@ -45,6 +45,26 @@ int64_t listener_number_anywhere(const struct config *c, enum config_key key)
     return all;
 }
 
+int64_t listener_number_strictest(const struct config *c, const char *listener,
+                                  enum config_key key)
+{
+    int64_t strictest = config_number(c, key);
+
+    for (size_t i = 0; i < c->own_count; i++) {
+        const struct listener_value *v = &c->own[i];
+
+        if (v->key != key)
+            continue;
+        if (listener_is_called(listener, listener_of(v)))
+            return v->number;
+        if (key == CONFIG_LOGIN)
+            strictest |= v->number;
+        else if (v->number > strictest)
+            strictest = v->number;
+    }
+    return strictest;
+}
+
 enum status listener_config_check(const struct config *c, char why[static 160])
 {
     struct listeners l;
@@ -52,7 +72,9 @@ enum status listener_config_check(const struct config *c, char why[static 160])
     if (c->own_count == 0 || listeners_parse(config_text(c, CONFIG_LISTEN), &l, why))
         return STATUS_OK; /* who binds the addresses says what is wrong with them */
     for (size_t i = 0; i < c->own_count; i++)
-        if (listeners_find(&l, listener_of(&c->own[i])) == NULL)
+        if (listeners_find(&l, listener_of(&c->own[i])) == NULL &&
+            !listener_is_called(LISTENER_HTTP, listener_of(&c->own[i])) &&
+            !listener_is_called(LISTENER_MQTT, listener_of(&c->own[i])))
             return listeners_refuse(&l, c->own[i].name, listener_of(&c->own[i]), why);
     return STATUS_OK;
 }

@@ -29,6 +29,14 @@ int64_t listener_number(const struct config *c, const char *listener,
 /* What any listener has, or all: every bit that is set somewhere. 0: it is off. */
 int64_t listener_number_anywhere(const struct config *c, enum config_key key);
 
+/* The listeners of http.listen and mqtt.listen have these names. */
+#define LISTENER_HTTP "http"
+#define LISTENER_MQTT "mqtt"
+/* For these two: its own value, else the highest of all other listeners, or all their
+ * mechanisms. */
+int64_t listener_number_strictest(const struct config *c, const char *listener,
+                                  enum config_key key);
+
 /* INVALID_CONFIG with a sentence: a setting speaks of a listener that `listen` does not
  * have. Once all settings are read. */
 STATUS_MUST_CHECK enum status listener_config_check(const struct config *c,

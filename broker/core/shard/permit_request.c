@@ -169,7 +169,8 @@ enum status permit_request(struct request *r, const char **why)
     case RPC_REPLICA_FETCH:
     case RPC_REPLICA_ACK:
     case RPC_ALTER_PARTITIONS:
-    case RPC_ALLOCATE_PRODUCER_IDS: return STATUS_CLUSTER_AUTHORIZATION_FAILED;
+    case RPC_ALLOCATE_PRODUCER_IDS:
+    case RPC_RELAY: return STATUS_CLUSTER_AUTHORIZATION_FAILED;
     }
     return STATUS_UNKNOWN_API;
 }

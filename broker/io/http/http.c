@@ -1,330 +1,300 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * As much of HTTP/1.1 as three pages need: requests without a body, answers of known
- * length, one after the other on a connection. */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/http/http.h"
 
-#include "broker/io/http/http_socket.h"
+#include "broker/core/rest/rest.h"
 #include "broker/io/net/listener.h"
+#include "broker/io/net/secure.h"
+#include "proto/base/check.h"
 #include "proto/base/memory.h"
 
-#include <event2/buffer.h>
-#include <event2/bufferevent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
-#include <sys/queue.h>
-#include <unistd.h>
+#include <sys/socket.h>
 
-enum { HEAD_MAX = 8192 };
+enum {
+    HEAD_MAX = 8192,    /* of a request for a page */
+    TLS_HANDSHAKE = 22, /* the first byte of TLS; no method of HTTP begins so */
+};
 
 struct visitor {
     struct http *http;
-    int fd;
-    struct event *first;    /* it has begun to speak; until then `io` is NULL */
-    struct bufferevent *io; /* owns `fd` */
-    struct event *over;     /* its time is */
-    size_t unsent;          /* bytes, when the clock was started */
-    bool is_turned_away;    /* it has to encrypt, and does not */
-    bool leaving;           /* heard the last answer; what it still says is not read */
-    bool ended;             /* says nothing more */
+    struct handover io;
+    struct event *ready, *expiry;
+    size_t scanned; /* for http_head_length */
+    size_t unsent;  /* bytes, when the timer was started */
+    bool has_spoken;
+    bool is_leaving;   /* it has its last response; what it still sends is dropped */
+    bool is_shut_down; /* and that has been sent */
+    bool has_ended;    /* it sends nothing more */
     TAILQ_ENTRY(visitor) link;
 };
 
 struct http {
     struct event_base *base;
     struct listener *listener;
-    struct http_pages pages;
-    TAILQ_HEAD(, visitor) visitors; /* whose last request is longest ago comes first */
+    struct http_options o;
+    TAILQ_HEAD(, visitor) visitors; /* the one whose last request is oldest comes first */
     unsigned count;
 };
 
-/* What was asked. */
-struct question {
-    char method[16], path[64];
-    bool last; /* of its connection */
-};
-
-static const char plain[] = "text/plain; charset=utf-8";
-
-static void visitor_free(struct visitor *v)
+static void visitor_forget(struct visitor *v)
 {
     TAILQ_REMOVE(&v->http->visitors, v, link);
     v->http->count--;
-    event_free(v->over);
-    if (v->first != NULL)
-        event_free(v->first);
-    if (v->io != NULL)
-        bufferevent_free(v->io);
-    else if (v->fd >= 0)
-        close(v->fd);
+    event_free(v->expiry);
+    event_free(v->ready);
     free(v);
 }
 
-static size_t unsent(const struct visitor *v)
+static void visitor_close(struct visitor *v)
 {
-    return v->io == NULL ? 0 : evbuffer_get_length(bufferevent_get_output(v->io));
+    event_del(v->ready);
+    handover_close(&v->io);
+    visitor_forget(v);
 }
 
-static void start_clock(struct visitor *v)
+/* NULL: a shard has it now. Else why not. */
+static const char *visitor_hand_over(struct visitor *v)
+{
+    const char *refusal;
+
+    event_del(v->ready);
+    refusal = v->http->o.hand_over(v->http->o.ctx, &v->io);
+    if (refusal == NULL)
+        visitor_forget(v);
+    return refusal;
+}
+
+static void visitor_start_timer(struct visitor *v)
 {
     const struct timeval patience = {HTTP_VISIT_S, 0};
 
-    v->unsent = unsent(v);
-    evtimer_add(v->over, &patience);
+    v->unsent = v->io.out.bytes;
+    evtimer_add(v->expiry, &patience);
 }
 
-/* Whoever still takes a long answer may go on. */
-static void on_over(evutil_socket_t fd, short what, void *arg)
+/* A client that is still reading a long response may go on. */
+static void visitor_on_expiry(evutil_socket_t fd, short what, void *arg)
 {
     struct visitor *v = arg;
 
-    if (unsent(v) < v->unsent && unsent(v) > 0)
-        start_clock(v);
+    if (v->io.out.bytes < v->unsent && v->io.out.bytes > 0)
+        visitor_start_timer(v);
     else
-        visitor_free(v);
+        visitor_close(v);
 }
 
-/* ---- answers -------------------------------------------------------------------------
- */
+static void visitor_on_ready(evutil_socket_t fd, short what, void *arg);
 
-static void reply(struct visitor *v, const struct question *q, const char *status,
-                  const char *type, struct bytes body)
+static void visitor_await(struct visitor *v, short what)
 {
-    struct evbuffer *out = bufferevent_get_output(v->io);
-
-    evbuffer_add_printf(out,
-                        "HTTP/1.1 %s\r\nContent-Type: %s\r\nCache-Control: no-store\r\n"
-                        "%s%sContent-Length: %zu\r\n\r\n",
-                        status, type,
-                        strncmp(status, "405", 3) == 0 ? "Allow: GET, HEAD\r\n" : "",
-                        q->last ? "Connection: close\r\n" : "", body.len);
-    if (strcmp(q->method, "HEAD") != 0)
-        evbuffer_add(out, body.data, body.len);
+    event_del(v->ready);
+    event_assign(v->ready, v->http->base, v->io.fd, what, visitor_on_ready, v);
+    event_add(v->ready, NULL);
 }
 
-static void reply_text(struct visitor *v, const struct question *q, const char *status,
-                       const char *text)
+/* ---- input ---- */
+
+static struct bytes visitor_received(const struct visitor *v)
 {
-    reply(v, q, status, plain, bytes_of(text));
+    return (struct bytes){v->io.received.data, v->io.received.len};
 }
 
-static void show_metrics(struct visitor *v, const struct question *q)
+/* False without memory. */
+static bool visitor_start_tls(struct visitor *v)
 {
-    struct writer page = writer_growing();
+    struct tls *tls = v->http->o.encrypt(v->http->o.ctx);
 
-    v->http->pages.metrics(v->http->pages.ctx, &page);
-    if (page.failed)
-        reply_text(v, q, "503 Service Unavailable", "no memory\n");
-    else
-        reply(v, q, "200 OK", "text/plain; version=0.0.4; charset=utf-8",
-              (struct bytes){page.data, page.len});
-    writer_release(&page);
-}
-
-static void tell(struct visitor *v, const struct question *q,
-                 bool (*is_good)(void *ctx, char why[static 160]))
-{
-    char why[160] = "", text[192];
-    bool good = is_good(v->http->pages.ctx, why);
-
-    snprintf(text, sizeof text, "%s\n", good ? "ok" : why);
-    reply_text(v, q, good ? "200 OK" : "503 Service Unavailable", text);
-}
-
-static void answer(struct visitor *v, const struct question *q)
-{
-    const struct http_pages *pages = &v->http->pages;
-
-    if (v->is_turned_away)
-        reply_text(v, q, "403 Forbidden", "this port requires TLS: use https://\n");
-    else if (strcmp(q->method, "GET") != 0 && strcmp(q->method, "HEAD") != 0)
-        reply_text(v, q, "405 Method Not Allowed", "only GET and HEAD are supported\n");
-    else if (strcmp(q->path, "/metrics") == 0)
-        show_metrics(v, q);
-    else if (strcmp(q->path, "/healthz") == 0)
-        tell(v, q, pages->healthy);
-    else if (strcmp(q->path, "/readyz") == 0)
-        tell(v, q, pages->ready);
-    else
-        reply_text(
-            v, q, "404 Not Found",
-            "the paths are /metrics, /healthz and /readyz; clients use another port\n");
-}
-
-/* ---- questions -----------------------------------------------------------------------
- */
-
-/* The value of a header, up to the end of its line; NULL: it is not there. */
-static const char *header(const char *head, const char *name)
-{
-    const size_t len = strlen(name);
-    const char *line = strstr(head, "\r\n");
-
-    for (; line != NULL; line = strstr(line + 2, "\r\n"))
-        if (strncasecmp(line + 2, name, len) == 0 && line[2 + len] == ':')
-            return line + 2 + len + 1 + strspn(line + 2 + len + 1, " \t");
-    return NULL;
-}
-
-/* What is too long is none of ours. */
-static void copy(char *to, size_t size, const char *from, size_t len)
-{
-    snprintf(to, size, "%.*s", len < size ? (int)len : 0, from);
-}
-
-static bool question_parse(const char *head, struct question *q)
-{
-    const char *path = head + strcspn(head, " \r\n");
-    const char *version = path + (*path == ' ') + strcspn(path + (*path == ' '), " \r\n");
-    const char *connection = header(head, "Connection");
-    const char *length = header(head, "Content-Length");
-
-    if (strncmp(version, " HTTP/1.", 8) != 0)
+    if (tls == NULL)
         return false;
-    copy(q->method, sizeof q->method, head, (size_t)(path - head));
-    copy(q->path, sizeof q->path, path + 1, strcspn(path + 1, " ?"));
-    q->last = version[8] == '0' ||
-              (connection != NULL && strncasecmp(connection, "close", 5) == 0) ||
-              (length != NULL && strtoul(length, NULL, 10) > 0) ||
-              header(head, "Transfer-Encoding") != NULL;
+    output_encrypt(&v->io.out, secure_new(tls, visitor_received(v)));
+    v->io.received.len = 0;
     return true;
 }
 
-/* One request out of the input; false: none is whole. */
-static bool take(struct visitor *v)
+/* One read. False: the connection has failed. */
+static bool visitor_receive(struct visitor *v)
 {
-    struct evbuffer *in = bufferevent_get_input(v->io);
-    const struct evbuffer_ptr end = evbuffer_search(in, "\r\n\r\n", 4, NULL);
-    struct question q = {.method = "GET", .last = true};
-    char head[HEAD_MAX + 1];
-    size_t len = end.pos < 0 ? 0 : (size_t)end.pos;
+    struct handover *io = &v->io;
+    const size_t before = io->received.len;
+    uint8_t *to = write_reserve(&io->received, HEAD_MAX);
+    enum status status;
+    size_t len;
 
-    if (end.pos < 0 && evbuffer_get_length(in) <= HEAD_MAX)
+    if (to == NULL)
         return false;
-    if (end.pos < 0 || len > HEAD_MAX) {
-        reply_text(v, &q, "431 Request Header Fields Too Large", "too many headers\n");
-    } else {
-        evbuffer_remove(in, head, len);
-        evbuffer_drain(in, 4);
-        head[len] = '\0';
-        if (question_parse(head, &q))
-            answer(v, &q);
-        else
-            reply_text(v, &q, "400 Bad Request", "this port speaks HTTP/1.1\n");
+    status = io->out.secure != NULL
+                 ? secure_read(io->out.secure, io->fd, to, HEAD_MAX, &len)
+                 : socket_read(io->fd, to, HEAD_MAX, &len);
+    io->received.len = before + len;
+    if (io->out.secure != NULL)
+        output_note(&io->out);
+    v->has_ended = status != STATUS_OK;
+    if (len == 0 || v->has_spoken)
+        return status != STATUS_UNREACHABLE;
+    v->has_spoken = true;
+    return to[0] != TLS_HANDSHAKE || v->http->o.encrypt == NULL ||
+           (visitor_start_tls(v) && visitor_receive(v));
+}
+
+/* ---- requests ---- */
+
+static void visitor_refuse(struct visitor *v, int status, const char *why)
+{
+    char text[160];
+
+    snprintf(text, sizeof text, "%s\n", why);
+    http_respond_last(&v->io.out, status, "text/plain; charset=utf-8", bytes_of(text));
+    v->is_leaving = true;
+}
+
+static void visitor_refuse_api(struct visitor *v, struct bytes path, const char *why)
+{
+    const struct rest_error e = {503, status_name(STATUS_NOT_READY), why,
+                                 "try again, or use another broker"};
+    struct writer body = writer_growing();
+
+    rest_error_write(&body, path, &e);
+    http_respond_last(&v->io.out, e.status, REST_JSON_TYPE,
+                      (struct bytes){body.data, body.len});
+    writer_release(&body);
+    v->is_leaving = true;
+}
+
+/* Answers the request at the front; false if its head is incomplete. */
+static bool visitor_answer_page(struct visitor *v)
+{
+    struct writer *in = &v->io.received;
+    const size_t len =
+        in->len > 0 ? http_head_length(visitor_received(v), &v->scanned) : 0;
+    struct http_head head;
+    const char *problem;
+
+    if (len == 0 && in->len <= HEAD_MAX)
+        return false;
+    if (len == 0 || len > HEAD_MAX) {
+        visitor_refuse(v, 431, "too many headers");
+        return true;
     }
-    v->leaving = q.last;
+    problem = http_head_parse((struct bytes){in->data, len}, &head);
+    if (problem != NULL)
+        visitor_refuse(v, 400, problem);
+    else
+        v->is_leaving =
+            http_pages_respond(v->http->o.pages, &head, v->io.host, &v->io.out);
+    in->len -= len;
+    memmove(in->data, in->data + len, in->len);
+    v->scanned = 0;
     return true;
 }
 
-/* One answer after the other: whoever asks on and on, and takes nothing, costs one page.
- */
-static void go_on(struct visitor *v)
+enum visitor_step { VISITOR_NEEDS_INPUT, VISITOR_ANSWERED, VISITOR_HANDED_OVER };
+
+static enum visitor_step visitor_take_request(struct visitor *v)
 {
-    if (!v->leaving && unsent(v) == 0 && take(v)) {
-        start_clock(v);
-        TAILQ_REMOVE(&v->http->visitors, v, link);
-        TAILQ_INSERT_TAIL(&v->http->visitors, v, link);
+    const struct bytes path = http_peek_path(visitor_received(v));
+    struct http *h = v->http;
+
+    if (h->o.hand_over != NULL && path.len > 0 && rest_owns_path(path)) {
+        const char *refusal = visitor_hand_over(v);
+
+        if (refusal == NULL)
+            return VISITOR_HANDED_OVER;
+        visitor_refuse_api(v, path, refusal);
+    } else if (!visitor_answer_page(v)) {
+        return VISITOR_NEEDS_INPUT;
     }
-    if (v->leaving)
-        evbuffer_drain(bufferevent_get_input(v->io), SIZE_MAX);
+    visitor_start_timer(v);
+    TAILQ_REMOVE(&h->visitors, v, link);
+    TAILQ_INSERT_TAIL(&h->visitors, v, link);
+    return VISITOR_ANSWERED;
 }
 
-static void on_read(struct bufferevent *io, void *arg)
+/* Closing at once could discard the response, if there is unread input. So the client
+ * closes, or its time ends. */
+static void visitor_linger(struct visitor *v)
 {
-    go_on(arg);
-}
+    uint8_t dropped[HEAD_MAX];
+    size_t len;
 
-/* All is sent. Closing at once could take the answer with it, if there is more to read:
- * the visitor closes, or its time ends. */
-static void on_sent(struct bufferevent *io, void *arg)
-{
-    struct visitor *v = arg;
-
-    if (v->leaving)
-        http_socket_finish(io);
+    if (!v->is_shut_down) {
+        output_end(&v->io.out, v->io.fd);
+        shutdown(v->io.fd, SHUT_WR);
+        v->is_shut_down = true;
+    }
+    if (v->has_ended || socket_read(v->io.fd, dropped, sizeof dropped, &len))
+        visitor_close(v);
     else
-        go_on(v);
-    if (v->ended && unsent(v) == 0)
-        visitor_free(v);
+        visitor_await(v, EV_READ);
 }
 
-/* Some close their side once they have asked, and still want to hear. */
-static void on_end(struct bufferevent *io, short what, void *arg)
+/* One response at a time, so a client that does not read costs one page. */
+static void visitor_on_ready(evutil_socket_t fd, short what, void *arg)
 {
     struct visitor *v = arg;
+    struct output *out = &v->io.out;
+    size_t written;
 
-    if ((what & BEV_EVENT_CONNECTED) != 0)
-        return; /* encrypted from now on */
-    v->ended = true;
-    if ((what & BEV_EVENT_EOF) == 0 || unsent(v) == 0)
-        visitor_free(v);
-}
-
-/* ---- visitors ------------------------------------------------------------------------
- */
-
-static void talk(struct visitor *v, struct ssl_st *ssl)
-{
-    v->io = http_socket_new(v->http->base, v->fd, ssl);
-    if (v->io == NULL) {
-        v->fd = -1;
-        visitor_free(v);
-        return;
-    }
-    bufferevent_setcb(v->io, on_read, on_sent, on_end, v);
-    bufferevent_setwatermark(v->io, EV_READ, 0, 2 * HEAD_MAX);
-    bufferevent_enable(v->io, EV_READ | EV_WRITE);
-}
-
-static void on_first(evutil_socket_t fd, short what, void *arg)
-{
-    struct visitor *v = arg;
-    const struct http_pages *pages = &v->http->pages;
-    const enum http_speech speech = http_listen_in(v->fd);
-    struct ssl_st *ssl = speech == HTTP_ENCRYPTED ? pages->encrypt(pages->ctx) : NULL;
-
-    if (speech == HTTP_SAYS_NOTHING) {
-        event_add(v->first, NULL);
-    } else if (speech == HTTP_HAS_GONE || (speech == HTTP_ENCRYPTED && ssl == NULL)) {
-        visitor_free(v);
+    if ((!v->is_shut_down && !output_write(out, fd, &written)) ||
+        ((what & EV_READ) && !v->is_leaving && !visitor_receive(v))) {
+        visitor_close(v);
+    } else if (out->bytes > 0 && !v->is_shut_down) {
+        visitor_await(v, EV_WRITE);
+    } else if (v->is_leaving) {
+        visitor_linger(v);
     } else {
-        v->is_turned_away = v->is_turned_away && ssl == NULL;
-        talk(v, ssl);
+        const enum visitor_step step = visitor_take_request(v);
+
+        if (step == VISITOR_ANSWERED)
+            visitor_await(v, EV_WRITE);
+        else if (step == VISITOR_NEEDS_INPUT && v->has_ended)
+            visitor_close(v);
+        else if (step == VISITOR_NEEDS_INPUT && out->secure != NULL && out->secure->more)
+            event_active(v->ready, EV_READ, 0);
+        else if (step == VISITOR_NEEDS_INPUT)
+            visitor_await(v, EV_READ);
     }
 }
 
-static void on_accepted(void *ctx, int fd, const char *host)
+/* ---- the listener ---- */
+
+static void http_evict_oldest(struct http *h)
+{
+    struct visitor *v = TAILQ_FIRST(&h->visitors);
+
+    if (h->o.hand_over == NULL || v->is_leaving || v->io.out.bytes > HEAD_MAX ||
+        visitor_hand_over(v) != NULL)
+        visitor_close(v);
+}
+
+static void http_on_accepted(void *ctx, int fd, const char *host)
 {
     struct http *h = ctx;
     struct visitor *v = must_zalloc(sizeof *v);
 
     if (h->count == HTTP_VISITORS_MAX)
-        visitor_free(TAILQ_FIRST(&h->visitors));
+        http_evict_oldest(h);
     v->http = h;
-    v->fd = fd;
-    v->is_turned_away = h->pages.encrypted_only && !http_is_near(host);
-    v->over = evtimer_new(h->base, on_over, v);
+    v->io = (struct handover){.fd = fd, .received = writer_growing()};
+    snprintf(v->io.host, sizeof v->io.host, "%s", host);
+    v->expiry = evtimer_new(h->base, visitor_on_expiry, v);
+    v->ready = event_new(h->base, fd, EV_READ, visitor_on_ready, v);
+    CHECK(v->expiry != NULL && v->ready != NULL);
     TAILQ_INSERT_TAIL(&h->visitors, v, link);
     h->count++;
-    start_clock(v);
-    if (h->pages.encrypt == NULL) {
-        talk(v, NULL);
-        return;
-    }
-    v->first = event_new(h->base, fd, EV_READ, on_first, v);
-    event_add(v->first, NULL);
+    visitor_start_timer(v);
+    event_add(v->ready, NULL);
 }
 
-struct http *http_new(struct event_base *base, int fd, const struct http_pages *pages)
+struct http *http_new(struct event_base *base, int fd, const struct http_options *o)
 {
     struct http *h = must_zalloc(sizeof *h);
     const struct listener_options options = {
-        .base = base, .fd = fd, .accepted = on_accepted, .ctx = h};
+        .base = base, .fd = fd, .accepted = http_on_accepted, .ctx = h};
 
     h->base = base;
-    h->pages = *pages;
+    h->o = *o;
     TAILQ_INIT(&h->visitors);
     h->listener = listener_new(&options);
     if (h->listener == NULL) {
@@ -340,6 +310,6 @@ void http_free(struct http *h)
         return;
     listener_free(h->listener);
     while (!TAILQ_EMPTY(&h->visitors))
-        visitor_free(TAILQ_FIRST(&h->visitors));
+        visitor_close(TAILQ_FIRST(&h->visitors));
     free(h);
 }

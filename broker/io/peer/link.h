@@ -14,7 +14,7 @@
 
 #include <event2/event_struct.h>
 
-enum lane { LANE_QUICK, LANE_BULK };
+enum lane { LANE_QUICK, LANE_BULK, LANE_RELAY, LANE_RELAY_FETCH };
 
 enum {
     LINK_LOOKUP_MS = 10000, /* until its name must be known */

@@ -35,15 +35,22 @@ void peers_free(struct peers *p)
 /* ---- calls ---------------------------------------------------------------------------
  */
 
-/* A poll of the quorum may wait as long as it likes, its answers are small. */
-static enum lane lane_of(enum rpc_api api)
+/* A poll of the quorum may wait as long as it likes, its answers are small. Clients'
+ * requests never delay the cluster's own, and waiting fetches not the other ones. */
+static enum lane lane_of(const struct peer_call *c)
 {
+    const enum rpc_api api = c->api;
+
+    if (api == RPC_RELAY)
+        return ((const Leat__RelayRequest *)(const void *)c->header)->api == RPC_FETCH
+                   ? LANE_RELAY_FETCH
+                   : LANE_RELAY;
     return api == RPC_REPLICA_FETCH || api == RPC_FETCH_SNAPSHOT ? LANE_BULK : LANE_QUICK;
 }
 
 static struct link *link_for(struct peers *p, const struct peer_call *c)
 {
-    enum lane lane = lane_of(c->api);
+    enum lane lane = lane_of(c);
     struct link *l;
 
     TAILQ_FOREACH (l, &p->links, link)

@@ -52,11 +52,18 @@ static bool is_greeted_elsewhere(const struct connection *c)
     return c->out.secure != NULL && c->out.secure->is_away;
 }
 
+/* It stays readable until a message waits, which saves two system calls per request. */
+static bool waits_for_call(const struct connection *c)
+{
+    return c->in_end > c->in_begin && c->protocol_state != NULL &&
+           c->protocol->is_busy(c);
+}
+
 /* However much room there is. */
 static bool is_held(const struct connection *c)
 {
     return c->move.held || waits_for_login(c) || is_greeted_elsewhere(c) ||
-           quotas_hold(c);
+           quotas_hold(c) || waits_for_call(c);
 }
 
 bool connection_is_full(const struct connection *c)
@@ -261,6 +268,8 @@ void connection_free_when_done(struct connection *c)
         return;
     TAILQ_REMOVE(&c->set->all, c, all_link);
     quotas_forget(c);
+    if (c->protocol_state != NULL)
+        c->protocol->free_state(c);
     secure_free(c->out.secure);
     free(c->acquaintance);
     free(c->quota_id);
@@ -291,10 +300,13 @@ void connection_drop(struct connection *c)
     connection_account(c);
     atomic_fetch_sub(c->set->o.total, 1);
     count_less(c->set);
+    if (c->protocol_state != NULL)
+        c->protocol->closed(c);
     connection_free_when_done(c);
 }
 
-static const char idle_reason[] = "no traffic for connections.max.idle.ms";
+static const char idle_reason[] =
+    "no traffic for connections.max.idle.ms, or an MQTT keep-alive";
 
 static void tell(const struct connection *c, const char *why)
 {
@@ -483,7 +495,10 @@ void connection_dispatch(struct connection *c, struct call *call)
     else {
         const int64_t began_ns = quotas_work_begins(c);
 
-        node_request(c->set->o.node, &call->request, c->set->now);
+        if (c->protocol->start != NULL)
+            c->protocol->start(c, call);
+        else
+            node_request(c->set->o.node, &call->request, c->set->now);
         quotas_work_ends(c, began_ns);
     }
 }
@@ -611,6 +626,8 @@ const char *connection_overdue(const struct connection *c, int64_t now_ms,
         now_ms - c->frame_ms >=
             CONNECTION_FRAME_MS + (int64_t)(c->in_whole / CONNECTION_FRAME_BYTES_PER_MS))
         return "the client did not finish a request in time";
+    if (c->protocol_state != NULL)
+        idle_ms = c->protocol->idle_ms(c, idle_ms);
     if (c->calls == 0 && c->out.bytes == 0 && now_ms - c->traffic_ms >= idle_ms)
         return idle_reason;
     return NULL;

@@ -16,6 +16,7 @@
 #include "broker/io/net/chunk.h"
 #include "broker/io/server/greeter.h"
 #include "broker/io/net/door.h"
+#include "broker/io/net/handover.h"
 #include "broker/io/server/moves.h"
 #include "broker/io/net/output.h"
 #include "broker/io/server/protocol.h"
@@ -122,6 +123,7 @@ struct connection {
     int fd;
     enum connection_state state;
     const struct protocol *protocol;
+    void *protocol_state; /* the protocol's own, or NULL */
     struct event read, write;
     struct output out;
 
@@ -149,6 +151,8 @@ struct connection {
     bool readable, writing, eof, running;
     bool mute; /* it is closing, and what is still under way is not answered */
     bool is_dirty, is_paused;
+    bool is_revoked;               /* its user was removed, or its certificate revoked */
+    bool has_certificate;          /* the client has shown one, and it is trusted */
     bool has_asked;                /* its first request was taken */
     struct connection_list *queue; /* runnable, bulky or NULL */
     char host[CONNECTION_HOST];
@@ -167,6 +171,10 @@ void connections_release(struct connections *s);
 /* Take over an accepted socket. `host` says whose it is, `door` where it came in. */
 void connections_add(struct connections *s, int fd, const char *host,
                      const struct door *door);
+
+/* The same for one that has been read from; `h` is empty afterwards. */
+void connections_adopt(struct connections *s, struct handover *h,
+                       const struct door *door);
 
 /* Read what arrived, ask the node. */
 void connections_run(struct connections *s, struct instant now);
@@ -210,6 +218,8 @@ struct call *connection_call(struct connection *c);
 void connection_ask(struct connection *c, struct call *call, size_t message_bytes);
 /* The same for one that the node is not asked: it ends in connection_answer, too. */
 void connection_keep(struct connection *c, struct call *call, size_t message_bytes);
+/* Start a kept call at once, whatever the quotas say. */
+void connection_dispatch(struct connection *c, struct call *call);
 /* Not to be asked after all. */
 void connection_forget(struct connection *c, struct call *call);
 /* Something was put into c->out. */

@@ -32,8 +32,6 @@ void connections_end_waits(struct connections *s);
 /* What is gone is freed once nothing of it is at the node any more. */
 void connection_free_when_done(struct connection *c);
 void connection_linger_on(struct connection *c);
-/* Hand a kept call to the node, in its turn. */
-void connection_dispatch(struct connection *c, struct call *call);
 /* Claim memory for up to `most` bytes of the call's allowance. False: its `ready` runs
  * later. */
 bool connection_claim_answer(struct call *call, size_t most);

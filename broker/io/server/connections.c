@@ -76,6 +76,31 @@ void connections_add(struct connections *s, int fd, const char *host,
     metric_add(s->o.metrics, METRIC_CONNECTIONS_TOTAL, 1);
 }
 
+void connections_adopt(struct connections *s, struct handover *h, const struct door *door)
+{
+    struct connection *c;
+
+    if (s->stopping) {
+        handover_close(h);
+        atomic_fetch_sub(s->o.total, 1);
+        return;
+    }
+    c = connection_new(s, h->fd, h->host, door);
+    metric_add(s->o.metrics, METRIC_CONNECTIONS_TOTAL, 1);
+    c->out = h->out;
+    if (c->out.secure != NULL && !tls_is_ready(c->out.secure->tls))
+        greetings_begin(s, c);
+    if (h->received.len > 0) {
+        c->in = buf_new(h->received.len);
+        CHECK(c->in != NULL);
+        memcpy(c->in->data, h->received.data, h->received.len);
+        c->in_end = h->received.len;
+    }
+    writer_release(&h->received);
+    c->readable = true;
+    connection_make_runnable(c);
+}
+
 bool connection_has_place(const struct connection *c)
 {
     const struct connections_options *o = &c->set->o;
@@ -229,6 +254,7 @@ static void sweep_one(struct connection *c, struct instant now, int64_t idle_ms)
               "the certificate was revoked, so the connection is closed",
               TEXT("user", (const char *)c->who.principal.data + strlen("User:")),
               TEXT("mechanism", "certificate"), TEXT("peer", c->host));
+        c->is_revoked = true;
         connection_abort(c, "the client's certificate was revoked");
         return;
     }

@@ -10,6 +10,7 @@
 #include "broker/core/shard/request.h"
 
 struct connection;
+struct quota_demand;
 
 /* A request on its way, with what is needed to answer it. */
 struct call {
@@ -21,6 +22,7 @@ struct call {
     struct allowance *allowance; /* and who wants to know */
     bool answered;               /* and waits for those before it */
     bool is_last;                /* the connection ends with its answer */
+    bool may_not_create;         /* its client is over the quota for creating topics */
     int32_t throttle_ms;         /* how long its client is to wait (quotas.h) */
     SLIST_ENTRY(call) link;
     STAILQ_ENTRY(call) turn;
@@ -64,6 +66,20 @@ struct protocol {
 
     /* So many requests of a connection are taken at most; 0: no limit but memory. */
     size_t calls_max;
+
+    /* The rest is for protocols with a listener of their own (../gateway), which set all
+     * of it, and neither `match` nor `ask`. */
+
+    /* Start a call; it ends in connection_answer. */
+    void (*start)(struct connection *c, struct call *call);
+    struct quota_demand (*demand)(const struct call *call);
+    /* The next message has to wait for a call. */
+    bool (*is_busy)(const struct connection *c);
+    /* How long the connection may be without traffic, instead of `usual_ms`. */
+    int64_t (*idle_ms)(const struct connection *c, int64_t usual_ms);
+    /* Its socket has been closed; calls may still be started. */
+    void (*closed)(struct connection *c);
+    void (*free_state)(struct connection *c);
 };
 
 extern const struct protocol native_protocol;

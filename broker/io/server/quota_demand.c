@@ -5,12 +5,12 @@
 #include "broker/io/server/connection_inner.h"
 #include "proto/base/check.h"
 
-/* NULL: a native request, or a bare message of a login. */
+/* NULL: another protocol, or a bare message of a login. */
 static struct kafka_call *quota_kafka_call(const struct call *call)
 {
     struct kafka_call *k = call->request.work;
 
-    return call->request.row == NULL && k->body != NULL ? k : NULL;
+    return call->connection->protocol == &kafka_protocol && k->body != NULL ? k : NULL;
 }
 
 /* A sixth of the time-out is left for carrying the request out. */
@@ -102,6 +102,8 @@ struct quota_demand quota_demand_of(const struct call *call, size_t message_byte
 {
     const struct kafka_call *k = quota_kafka_call(call);
 
+    if (call->connection->protocol->demand != NULL)
+        return call->connection->protocol->demand(call);
     if (call->request.row != NULL)
         return quota_demand_native(&call->request, message_bytes);
     return k != NULL ? quota_demand_kafka(k, message_bytes)

@@ -445,6 +445,16 @@ void quotas_charge(struct connection *c, struct call *call)
     }
 }
 
+void quotas_charge_published(struct connection *c, struct call *call, size_t bytes)
+{
+    const struct quota_call *m = quota_call_of(call);
+
+    if (c->quota != NULL && m->is_metered && bytes > m->demand.bytes &&
+        c->quota->limits[QUOTA_PRODUCE].account != NULL)
+        quota_account_charge(c->quota->limits[QUOTA_PRODUCE],
+                             (double)(bytes - m->demand.bytes), c->set->now.mono_ms);
+}
+
 void quotas_call_ended(struct connection *c, struct call *call)
 {
     if (c->quota == NULL || c->quota->mutation != call)
@@ -551,6 +561,10 @@ static void quota_enqueue(struct quota_client *q, struct quota_call *m)
     const bool is_produce = m->demand.key == QUOTA_PRODUCE;
     struct quota_queue *queue = is_produce ? &q->produces : &q->mutations;
 
+    if (q->connection->protocol->start != NULL &&
+        q->limits[QUOTA_MUTATIONS].account != NULL)
+        m->call.may_not_create =
+            quota_account_debt_ms(q->limits[QUOTA_MUTATIONS], quota_now_ms(q)) > 0;
     if (!is_produce && m->demand.key != QUOTA_MUTATIONS) {
         quota_limit_auto_creation(q, &m->call);
         connection_dispatch(q->connection, &m->call);

@@ -88,7 +88,10 @@ static bool is_in_clear(struct connection *c, struct bytes first)
         return true;
     switch (tls_begins(first)) {
     case BEGINS_TOO_SHORT: return false;
-    case BEGINS_HTTP: return true;
+    case BEGINS_HTTP:
+        if (c->door->protocol == NULL)
+            return true;
+        break;
     case BEGINS_TLS:
         if (has_whole_hello(c, first))
             start_tls(c, first);
@@ -97,8 +100,10 @@ static bool is_in_clear(struct connection *c, struct bytes first)
     }
     if (wanted != ENCRYPTION_REQUIRED)
         return true;
-    connection_abort(c, "TLS required, and the client uses plaintext: it needs "
-                        "security.protocol=ssl, or sasl_ssl");
+    connection_abort(c, c->door->protocol != NULL
+                            ? "TLS required, and the client uses plaintext"
+                            : "TLS required, and the client uses plaintext: it needs "
+                              "security.protocol=ssl, or sasl_ssl");
     return false;
 }
 
@@ -143,16 +148,15 @@ static bool recognise_principal(const struct connection *c,
     return has_one;
 }
 
-/* The handshake is over: whose certificate is it? Returns why the client is refused, or
- * NULL. */
-static const char *name_client(struct connection *c)
+const char *connection_name_by_certificate(struct connection *c)
 {
     struct writer kafka = writer_growing(), openssl = writer_growing();
     const char *principal, *alias, *refusal = NULL;
 
     greetings_end(c->set, c->out.secure);
-    if (recognise_principal(c, SUBJECT_KAFKA, &kafka, &principal) &&
-        recognise_principal(c, SUBJECT_OPENSSL, &openssl, &alias)) {
+    c->has_certificate = recognise_principal(c, SUBJECT_KAFKA, &kafka, &principal) &&
+                         recognise_principal(c, SUBJECT_OPENSSL, &openssl, &alias);
+    if (c->has_certificate) {
         if (kafka.failed || openssl.failed)
             refusal = "no memory for the subject of the client's certificate";
         else if (principal == NULL && alias == NULL)
@@ -186,6 +190,17 @@ size_t connection_greeting_bytes_max(const struct connection *c)
 /* ---- languages -----------------------------------------------------------------------
  */
 
+static void recognise_as(struct connection *c, const struct protocol *protocol)
+{
+    const char *refusal =
+        c->out.secure != NULL ? connection_name_by_certificate(c) : NULL;
+
+    if (refusal != NULL)
+        connection_abort(c, refusal);
+    else
+        c->protocol = protocol;
+}
+
 void connection_recognise(struct connection *c)
 {
     const struct bytes first = first_bytes(c);
@@ -193,16 +208,15 @@ void connection_recognise(struct connection *c)
 
     if (!is_in_clear(c, first))
         return;
+    if (c->door->protocol != NULL) {
+        recognise_as(c, c->door->protocol);
+        return;
+    }
     for (size_t i = 0; i < sizeof protocols / sizeof protocols[0]; i++) {
         enum protocol_match match = protocols[i]->match(first.data, first.len);
 
         if (match == MATCH_YES) {
-            const char *refusal = c->out.secure != NULL ? name_client(c) : NULL;
-
-            if (refusal != NULL)
-                connection_abort(c, refusal);
-            else
-                c->protocol = protocols[i];
+            recognise_as(c, protocols[i]);
             return;
         }
         maybe |= match == MATCH_MAYBE;

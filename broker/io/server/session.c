@@ -331,6 +331,7 @@ static void sessions_close_removed_users(struct connections *s)
             continue;
         session_audit(c, LOG_LEVEL_INFO, "login.revoked",
                       "the user was removed, so the connection is closed");
+        c->is_revoked = true;
         connection_hang_up(c, NULL);
     }
 }

@@ -3,8 +3,10 @@
 """The commands of docs/start, docs/concepts and docs/develop that need at most one broker.
 test_readme.py has the pages with fixed ports."""
 import json
+import pathlib
 import re
 
+from leat_login import PASSWORD, USER, secured
 from leat_pages import Page
 from leat_system import ROOT, SystemTest, main
 
@@ -40,6 +42,22 @@ class WithBroker(SystemTest):
         for expected in ({"payments": 6}, {"payments": 12}, {}):
             page.run()
             self.assertEqual(self.partitions(), expected)
+
+    def test_http(self):
+        page = Page(self, "develop/http.md", API="http://" + self.server.event("broker.ready")["http"])
+        self.assertIn('"count":2', page.run())
+        page.run()
+        self.assertIn('"value":{"celsius": 21.5}', page.run())
+        self.assertIn('"lag":0}', page.run())
+        self.assertIn('"before":', page.run())
+        self.assertIn('"error_code":null', page.run())
+        self.assertEqual(set(self.partitions()), {"readings", "orders"})
+
+    def test_http_with_a_password(self):
+        server = self.broker("secured", secured(pathlib.Path(self.directory)))
+        page = Page(self, "secure/http-mqtt.md", USER_NAME=USER, PASSWORD=PASSWORD,
+                    API="http://" + server.event("broker.ready")["http"])
+        self.assertEqual(page.run(), '{"topics":[]}\n')
 
     def test_quorum(self):
         self.assertIn(self.server.address, self.page("concepts/quorum.md").run())

@@ -34,7 +34,7 @@ static bool is_fine(void *ctx, char why[static 160])
 
 static void setup(void)
 {
-    const struct http_pages pages = {
+    static const struct http_pages pages = {
         .metrics = write_page, .healthy = is_fine, .ready = is_fine};
     struct endpoint at = {.host = "127.0.0.1"};
     struct sockaddr_storage to;
@@ -46,7 +46,7 @@ static void setup(void)
     ck_assert_int_eq(getsockname(fd, (struct sockaddr *)&to, &len), 0);
     pages_made = 0;
     base = event_base_new();
-    http = http_new(base, fd, &pages);
+    http = http_new(base, fd, &(struct http_options){.pages = &pages});
     ck_assert_ptr_nonnull(http);
     visitor = socket(to.ss_family, SOCK_STREAM, 0);
     ck_assert_int_eq(connect(visitor, (struct sockaddr *)&to, len), 0);

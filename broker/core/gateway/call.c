@@ -1,0 +1,423 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/gateway/call.h"
+
+#include "broker/core/metadata/image.h"
+#include "broker/core/node/node.h"
+#include "broker/core/node/requester.h"
+#include "broker/core/shard/metrics.h"
+#include "proto/base/check.h"
+#include "proto/base/memory.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    STEP_ARENA_BYTES = 64 * 1024 * 1024, /* the metadata of a large cluster */
+    TO_COORDINATOR = -2,
+};
+
+/* ---- memory ---- */
+
+void *gateway_alloc(struct gateway_call *c, size_t size)
+{
+    void *memory = request_alloc(c->carrier, size > 0 ? size : 1);
+
+    CHECK(memory != NULL);
+    return memory;
+}
+
+char *gateway_text(struct gateway_call *c, struct bytes text)
+{
+    char *copy = gateway_alloc(c, text.len + 1);
+
+    if (text.len > 0)
+        memcpy(copy, text.data, text.len);
+    return copy;
+}
+
+char *gateway_format(struct gateway_call *c, const char *format, ...)
+{
+    char text[1024];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    return gateway_text(c, bytes_of(text));
+}
+
+void *gateway_messages(struct arena *arena, const ProtobufCMessageDescriptor *type,
+                       size_t count)
+{
+    void **list =
+        (void **)arena_alloc(arena, count * (sizeof *list + type->sizeof_message) + 1);
+
+    CHECK(list != NULL);
+    for (size_t i = 0; i < count; i++) {
+        list[i] = (char *)(list + count) + i * type->sizeof_message;
+        protobuf_c_message_init(type, list[i]);
+    }
+    return (void *)list;
+}
+
+/* ---- steps ---- */
+
+static struct gateway_step *gateway_step_new(struct gateway_call *c, gateway_then *then)
+{
+    struct gateway_step *s = must_zalloc(sizeof *s);
+
+    CHECK(c->is_running && !c->is_finished);
+    s->call = c;
+    s->then = then;
+    c->steps++;
+    return s;
+}
+
+static void gateway_step_free(struct gateway_step *s)
+{
+    for (size_t i = 0; i < s->request.slice_count; i++)
+        slice_release(&s->request.slices[i]);
+    slice_release(&s->received);
+    arena_release(&s->request.arena);
+    s->call->steps--;
+    free(s);
+}
+
+/* May free the call. */
+static void gateway_run_completed(struct gateway_call *c)
+{
+    struct gateway_step *s;
+
+    while ((s = STAILQ_FIRST(&c->completed)) != NULL) {
+        STAILQ_REMOVE_HEAD(&c->completed, link);
+        if (!c->is_finished)
+            s->then(c, s);
+        gateway_step_free(s);
+    }
+    CHECK(c->is_finished || c->steps > 0);
+    c->is_running = false;
+    if (c->is_finished && c->steps == 0)
+        c->done(c);
+}
+
+void gateway_wake(struct gateway_step *s)
+{
+    struct gateway_call *c = s->call;
+
+    STAILQ_INSERT_TAIL(&c->completed, s, link);
+    if (c->is_running)
+        return;
+    c->is_running = true;
+    gateway_run_completed(c);
+}
+
+void gateway_begin(struct node *n, struct gateway_call *c, struct instant now,
+                   void (*handler)(struct gateway_call *c))
+{
+    const struct acl_client *who = c->carrier->who;
+
+    CHECK(c->node == NULL && who != NULL);
+    n->now = now;
+    c->node = c->carrier->node = n;
+    c->who = *who;
+    c->who.principal.data = (const uint8_t *)gateway_text(c, who->principal);
+    c->who.alias = who->alias != NULL ? gateway_text(c, bytes_of(who->alias)) : NULL;
+    c->carrier->who = &c->who;
+    c->carrier->arrived = now;
+    STAILQ_INIT(&c->completed);
+    LIST_INIT(&c->timers);
+    c->is_running = true;
+    handler(c);
+    gateway_run_completed(c);
+}
+
+void gateway_finish(struct gateway_call *c)
+{
+    struct gateway_step *s;
+
+    CHECK(c->is_running && !c->is_finished);
+    c->is_finished = true;
+    while ((s = LIST_FIRST(&c->timers)) != NULL) {
+        LIST_REMOVE(s, timer_link);
+        timer_stop(c->node, &s->timer);
+        STAILQ_INSERT_TAIL(&c->completed, s, link);
+    }
+    c->respond(c);
+}
+
+struct gateway_step *gateway_wait(struct gateway_call *c, gateway_then *then)
+{
+    return gateway_step_new(c, then);
+}
+
+static void gateway_attempt(struct gateway_step *s);
+
+static void gateway_on_timer(struct node *n, struct timer *t)
+{
+    struct gateway_step *s = container_of(t, struct gateway_step, timer);
+
+    LIST_REMOVE(s, timer_link);
+    if (s->is_retried)
+        gateway_attempt(s);
+    else
+        gateway_wake(s);
+}
+
+static void gateway_set_timer(struct gateway_step *s, int64_t ms)
+{
+    struct node *n = s->call->node;
+
+    s->timer.fire = gateway_on_timer;
+    LIST_INSERT_HEAD(&s->call->timers, s, timer_link);
+    timer_set(n, &s->timer, n->now.mono_ms + (ms > 0 ? ms : 1));
+}
+
+struct gateway_step *gateway_delay(struct gateway_call *c, int64_t ms, gateway_then *then)
+{
+    struct gateway_step *s = gateway_step_new(c, then);
+
+    gateway_set_timer(s, ms);
+    return s;
+}
+
+/* Parsing is slower than the work that slices are sized for: one slice per turn. */
+static bool gateway_on_slice(struct node *n, struct work *w, int64_t *bytes)
+{
+    *bytes = INT32_MIN;
+    gateway_wake(container_of(w, struct gateway_step, work));
+    return false;
+}
+
+struct gateway_step *gateway_yield(struct gateway_call *c, gateway_then *then)
+{
+    struct gateway_step *s = gateway_step_new(c, then);
+
+    s->work.run = gateway_on_slice;
+    work_start(c->node, &s->work);
+    return s;
+}
+
+/* ---- native requests ---- */
+
+bool gateway_may_retry(const struct gateway_call *c, enum status status,
+                       int64_t deadline_ms)
+{
+    return status_is_retriable(status) && !c->node->stopping &&
+           c->node->now.mono_ms + GATEWAY_RETRY_MS < deadline_ms;
+}
+
+static bool gateway_is_misdirected(enum status status)
+{
+    return status == STATUS_NOT_READY || status == STATUS_NOT_CONTROLLER ||
+           status == STATUS_NOT_COORDINATOR || status == STATUS_COORDINATOR_LOADING ||
+           status == STATUS_COORDINATOR_NOT_AVAILABLE || status == STATUS_SHUTTING_DOWN;
+}
+
+static void gateway_on_attempt_ended(struct request *r)
+{
+    struct gateway_step *s = container_of(r, struct gateway_step, request);
+
+    if (s->is_retried && !s->call->is_finished && gateway_is_misdirected(r->status) &&
+        gateway_may_retry(s->call, r->status, s->deadline_ms))
+        gateway_set_timer(s, GATEWAY_RETRY_MS);
+    else
+        gateway_wake(s);
+}
+
+static void gateway_fail_unreachable(struct gateway_step *s)
+{
+    s->request.status = s->to == TO_COORDINATOR ? STATUS_COORDINATOR_NOT_AVAILABLE
+                                                : STATUS_LEADER_NOT_AVAILABLE;
+    s->request.message = NULL;
+}
+
+static enum status gateway_unpack_relayed(struct gateway_step *s, struct bytes packed)
+{
+    struct request *r = &s->request;
+    const ProtobufCBinaryData *header;
+    ProtobufCMessage *response;
+
+    if (rpc_unpack(&leat__relay_response__descriptor, packed, &r->arena, &response))
+        return STATUS_UNKNOWN;
+    header = &((const Leat__RelayResponse *)(const void *)response)->header;
+    return rpc_unpack(r->row->response, (struct bytes){header->data, header->len},
+                      &r->arena, &r->answer)
+               ? STATUS_UNKNOWN
+               : STATUS_OK;
+}
+
+static void gateway_on_relayed(struct peer_call *call)
+{
+    struct gateway_step *s = container_of(call, struct gateway_step, relay);
+    struct request *r = &s->request;
+
+    r->status = call->status ? call->status : gateway_unpack_relayed(s, call->answer);
+    r->message = call->status && call->message[0] != '\0'
+                     ? arena_format(&r->arena, "%s", call->message)
+                     : NULL;
+    if (call->status == STATUS_UNKNOWN_API)
+        r->message = arena_format(&r->arena,
+                                  "broker %d runs an older release, which serves no HTTP "
+                                  "or MQTT clients: upgrade it",
+                                  call->to);
+    else if (call->status < STATUS_UNKNOWN)
+        gateway_fail_unreachable(s);
+    if (!r->status && call->payload.len > 0)
+        s->received = slice_of(call->payload.buf, call->payload.data, call->payload.len);
+    gateway_on_attempt_ended(r);
+}
+
+static void gateway_relay(struct gateway_step *s, const struct image_broker *to)
+{
+    struct node *n = s->call->node;
+    const struct request *r = &s->request;
+    Leat__RelayRequest header = LEAT__RELAY_REQUEST__INIT;
+    Leat__Requester requester;
+
+    header.api = r->row->api;
+    header.header =
+        (ProtobufCBinaryData){s->packed.len, (uint8_t *)(uintptr_t)s->packed.data};
+    header.payload =
+        (ProtobufCBinaryData){r->payload.len, (uint8_t *)(uintptr_t)r->payload.data};
+    requester_attach(r, &requester, &header.base);
+    s->relay = (struct peer_call){.to = to->node_id,
+                                  .at = to->at,
+                                  .api = RPC_RELAY,
+                                  .header = &header.base,
+                                  .timeout_ms = s->deadline_ms - n->now.mono_ms,
+                                  .done = gateway_on_relayed};
+    metric_add(n->o.metrics, METRIC_RELAYED, 1);
+    n->o.wire->call(n->o.wire, &s->relay);
+    s->relay.header = NULL;
+}
+
+/* The node gets a copy of the message, as an answer may point only into the arena of its
+ * request. A fetch has no carrier, so that its records are read into memory; whoever
+ * reads them asks for the allowance. */
+static void gateway_run_here(struct gateway_step *s)
+{
+    struct request *r = &s->request;
+    struct node *n = s->call->node;
+    ProtobufCMessage *header;
+
+    if (rpc_unpack(r->row->request, s->packed, &r->arena, &header)) {
+        r->status = STATUS_INVALID_REQUEST;
+        gateway_on_attempt_ended(r);
+        return;
+    }
+    r->header = header;
+    r->finished = gateway_on_attempt_ended;
+    r->carrier = r->row->api != RPC_FETCH ? s->call->carrier : NULL;
+    node_request(n, r, n->now);
+}
+
+static void gateway_attempt(struct gateway_step *s)
+{
+    const struct request *carrier = s->call->carrier;
+    const struct node *n = s->call->node;
+    const struct topic *groups = image_topic_by_id(n->image, groups_topic_id);
+    const int32_t to = s->to != TO_COORDINATOR ? s->to
+                       : groups != NULL        ? groups->partitions[0].leader
+                                               : -1;
+    const struct image_broker *broker = image_broker(n->image, to);
+    struct request *r = &s->request;
+
+    *r = (struct request){.row = r->row,
+                          .payload = r->payload,
+                          .arena = r->arena,
+                          .client_id = carrier->client_id,
+                          .host = carrier->host,
+                          .who = carrier->who,
+                          .is_encrypted = carrier->is_encrypted,
+                          .peer = -1,
+                          .arrived = n->now};
+    if (to == n->o.node_id) {
+        gateway_run_here(s);
+    } else if (broker != NULL) {
+        gateway_relay(s, broker);
+    } else {
+        gateway_fail_unreachable(s);
+        gateway_on_attempt_ended(r);
+    }
+}
+
+static struct gateway_step *gateway_prepare(struct gateway_call *c,
+                                            const struct gateway_message *m,
+                                            gateway_then *then)
+{
+    struct gateway_step *s = gateway_step_new(c, then);
+    struct request *r = &s->request;
+    const size_t size = rpc_packed_size(m->header);
+    struct writer packed;
+
+    if (m->memory != NULL)
+        arena_join(&r->arena, m->memory);
+    packed = writer_fixed(arena_alloc(&r->arena, size + 1), size);
+    CHECK(packed.data != NULL);
+    rpc_pack(m->header, &packed);
+    r->arena.limit = r->arena.used + STEP_ARENA_BYTES;
+    r->row = rpc_api_row((uint16_t)m->api);
+    r->payload = (struct slice){.data = m->payload.data, .len = m->payload.len};
+    s->packed = (struct bytes){packed.data, packed.len};
+    s->to = m->to;
+    s->deadline_ms = c->node->now.mono_ms + m->timeout_ms;
+    return s;
+}
+
+struct gateway_step *gateway_send(struct gateway_call *c, const struct gateway_message *m,
+                                  gateway_then *then)
+{
+    struct gateway_step *s = gateway_prepare(c, m, then);
+
+    CHECK(m->to != TO_COORDINATOR);
+    gateway_attempt(s);
+    return s;
+}
+
+static bool gateway_is_for_coordinator(enum rpc_api api)
+{
+    return api == RPC_OFFSET_COMMIT || api == RPC_OFFSET_FETCH || api == RPC_GROUP_LIST ||
+           api == RPC_GROUP_DESCRIBE || api == RPC_GROUP_DELETE || api == RPC_GROUP_RESET;
+}
+
+struct gateway_step *gateway_request(struct gateway_call *c, enum rpc_api api,
+                                     const ProtobufCMessage *header, gateway_then *then)
+{
+    const struct gateway_message m = {
+        .to = gateway_is_for_coordinator(api) ? TO_COORDINATOR : c->node->o.node_id,
+        .api = api,
+        .header = header,
+        .timeout_ms = GATEWAY_TIMEOUT_MS};
+    struct gateway_step *s = gateway_prepare(c, &m, then);
+
+    s->is_retried = true;
+    gateway_attempt(s);
+    return s;
+}
+
+struct bytes gateway_payload(struct gateway_step *s)
+{
+    struct request *r = &s->request;
+    struct writer joined;
+    size_t size = 0;
+
+    if (r->slice_count == 0)
+        return (struct bytes){s->received.data, s->received.len};
+    if (r->slice_count == 1)
+        return (struct bytes){r->slices[0].data, r->slices[0].len};
+    for (size_t i = 0; i < r->slice_count; i++)
+        size += r->slices[i].len;
+    arena_lift(&r->arena);
+    joined = writer_fixed(arena_alloc(&r->arena, size + 1), size);
+    CHECK(joined.data != NULL);
+    for (size_t i = 0; i < r->slice_count; i++)
+        write_bytes(&joined, r->slices[i].data, r->slices[i].len);
+    return (struct bytes){joined.data, joined.len};
+}
+
+void gateway_keep_answer(struct gateway_step *s)
+{
+    arena_join(&s->call->carrier->arena, &s->request.arena);
+}

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/gateway/publish_plan.h"
+
+#include "broker/core/metadata/image.h"
+#include "broker/core/settings/config.h"
+#include "proto/base/check.h"
+#include "proto/base/murmur2.h"
+#include "proto/record/build.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { BATCH_BYTES_MAX = 1024 * 1024 }; /* of a batch with more than one record */
+
+/* The controller allocates producer ids from 0 upwards, so it never reaches these. */
+#define DERIVED_PRODUCER_IDS (INT64_C(1) << 62)
+
+/* A retry must choose the same partition; others choose one that can be written to. */
+static int32_t plan_keyless_partition(const struct publish *p, const struct topic *topic)
+{
+    const uint64_t count = (uint64_t)topic->partition_count;
+    uint64_t first;
+
+    if (p->identity != NULL)
+        return (int32_t)(p->identity->high % count);
+    first = prng_next(&p->call->node->random) % count;
+    for (uint64_t i = 0; i < count; i++)
+        if (topic->partitions[(first + i) % count].leader >= 0)
+            return (int32_t)((first + i) % count);
+    return (int32_t)first;
+}
+
+static size_t plan_record_bytes_min(const struct publish_record *r)
+{
+    size_t bytes = BATCH_HEADER + r->key.len + r->value.len;
+
+    for (uint32_t i = 0; i < r->header_count; i++)
+        bytes += r->headers[i].name.len + r->headers[i].value.len;
+    return bytes;
+}
+
+static bool plan_check_record(struct publish *p, uint32_t number, int64_t bytes_max)
+{
+    const struct publish_record *r = &p->records[number];
+
+    if (r->partition >= p->partition_count) {
+        p->status = STATUS_UNKNOWN_TOPIC_OR_PARTITION;
+        p->message =
+            gateway_format(p->call, "topic %s has no partition %d, but %d in all",
+                           p->topic, r->partition, p->partition_count);
+    } else if ((int64_t)plan_record_bytes_min(r) > bytes_max) {
+        p->status = STATUS_MESSAGE_TOO_LARGE;
+        p->message = gateway_format(p->call,
+                                    "record %u has more than the %" PRId64
+                                    " bytes that topic %s accepts",
+                                    number + 1, bytes_max, p->topic);
+    }
+    return p->status == STATUS_OK;
+}
+
+static int plan_compare(const void *a, const void *b)
+{
+    const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+static void plan_order(struct publish *p)
+{
+    uint64_t *keys;
+    bool is_sorted = true;
+
+    p->order = gateway_alloc(p->call, p->count * sizeof *p->order);
+    for (uint32_t i = 0; i < p->count; i++) {
+        p->order[i] = i;
+        is_sorted &= i == 0 || p->records[i - 1].partition <= p->records[i].partition;
+    }
+    if (is_sorted)
+        return;
+    keys = gateway_alloc(p->call, p->count * sizeof *keys);
+    for (uint32_t i = 0; i < p->count; i++)
+        keys[i] = (uint64_t)p->records[i].partition << 32 | i;
+    qsort(keys, p->count, sizeof *keys, plan_compare);
+    for (uint32_t i = 0; i < p->count; i++)
+        p->order[i] = (uint32_t)keys[i];
+}
+
+/* Returns the number of batches, and describes them if `batches` is not NULL. */
+static uint32_t plan_split(struct publish *p, size_t bytes_max,
+                           struct publish_batch *batches)
+{
+    struct publish_batch last = {.partition = -1};
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < p->count; i++) {
+        struct publish_record *r = &p->records[p->order[i]];
+        const size_t bytes =
+            build_record_bound(r->key, r->value, r->headers, r->header_count);
+
+        if (r->partition != last.partition || last.bytes_max + bytes > bytes_max) {
+            last = (struct publish_batch){
+                .partition = r->partition, .first = i, .bytes_max = BATCH_HEADER};
+            count++;
+        }
+        r->offset_delta = last.count++;
+        last.bytes_max += bytes;
+        if (batches != NULL) {
+            batches[count - 1] = last;
+            r->batch = &batches[count - 1];
+        }
+    }
+    return count;
+}
+
+bool publish_plan(struct publish *p, const struct topic *topic)
+{
+    const struct node *n = p->call->node;
+    const int64_t now_ms = node_stamp_time(n).wall_ms;
+    const int64_t accepted =
+        topic_batch_bytes_max(&topic->config, &n->o.config->topic_defaults);
+    const size_t bytes_max =
+        accepted < BATCH_BYTES_MAX ? (size_t)accepted : BATCH_BYTES_MAX;
+    int32_t keyless = -1;
+
+    p->topic_id = topic->id;
+    p->partition_count = topic->partition_count;
+    for (uint32_t i = 0; i < p->count; i++) {
+        struct publish_record *r = &p->records[i];
+
+        if (p->checks_all_first && !plan_check_record(p, i, accepted))
+            return false;
+        p->call->published_bytes += plan_record_bytes_min(r) - BATCH_HEADER;
+        if (r->timestamp_ms < 0)
+            r->timestamp_ms = now_ms;
+        if (r->partition >= 0)
+            continue;
+        if (r->key.data == NULL && keyless < 0)
+            keyless = plan_keyless_partition(p, topic);
+        r->partition = r->key.data == NULL ? keyless
+                                           : murmur2_partition(r->key.data, r->key.len,
+                                                               p->partition_count);
+    }
+    plan_order(p);
+    p->batch_count = plan_split(p, bytes_max, NULL);
+    p->batches = gateway_alloc(p->call, p->batch_count * sizeof *p->batches);
+    plan_split(p, bytes_max, p->batches);
+    return true;
+}
+
+/* Each batch is the only one of a producer of its own. The id covers all that decides
+ * which records the batch has: after a change of the topic a retry is stored twice, but
+ * never taken for other records. */
+static struct build_producer plan_producer(const struct publish *p,
+                                           const struct publish_batch *b)
+{
+    uint8_t place[12];
+    struct siphash hash;
+
+    if (p->identity == NULL)
+        return (struct build_producer){-1, -1, -1};
+    store_u32(place, (uint32_t)p->partition_count);
+    store_u32(place + 4, b->first);
+    store_u32(place + 8, b->count);
+    hash =
+        siphash(p->identity->low, p->identity->high, (struct bytes){place, sizeof place});
+    return (struct build_producer){.id = DERIVED_PRODUCER_IDS | (int64_t)(hash.low >> 2)};
+}
+
+size_t publish_encode(const struct publish *p, const struct publish_batch *b, uint8_t *to)
+{
+    struct build build = {.out = writer_fixed(to, b->bytes_max)};
+    struct bytes batch;
+
+    build_begin(&build);
+    for (uint32_t i = 0; i < b->count; i++) {
+        const struct publish_record *r = &p->records[p->order[b->first + i]];
+
+        build_add(&build, r->timestamp_ms, r->key, r->value, r->headers, r->header_count);
+    }
+    CHECK(!build_finish(&build, CODEC_NONE, plan_producer(p, b), &batch));
+    CHECK(batch.data == to);
+    return batch.len;
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Which records of a publish form which batch, and the bytes of such a batch. */
+#pragma once
+
+#include "broker/core/gateway/publish.h"
+
+struct topic;
+
+/* Chooses partitions and sets `order` and `batches`. False with `status` and `message`
+ * if `checks_all_first` refuses a record. */
+bool publish_plan(struct publish *p, const struct topic *topic);
+
+/* Writes the batch to `to`, which has room for `bytes_max`; returns its size. */
+size_t publish_encode(const struct publish *p, const struct publish_batch *b,
+                      uint8_t *to);

@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The receiving side of RelayRequest (leat.proto). The sending side is gateway/call.h. */
+#pragma once
+
+#include "broker/core/shard/request.h"
+
+/* Carries out the enclosed request with the rights of the client that it names. */
+void handle_relay(struct node *n, struct request *r);

@@ -1,0 +1,308 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/rest/body.h"
+
+#include "broker/core/rest/handler.h"
+#include "proto/auth/base64.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void *body_alloc(const struct body *b, size_t size)
+{
+    void *memory = arena_alloc(b->arena, size + 1);
+
+    CHECK(memory != NULL);
+    return memory;
+}
+
+static struct bytes body_copy(const struct body *b, struct bytes from)
+{
+    return (struct bytes){memcpy(body_alloc(b, from.len), from.data, from.len), from.len};
+}
+
+/* NULL if there are too many. */
+static struct publish_record *body_add_record(struct body *b, struct json_scan *s)
+{
+    if (b->count == BODY_RECORDS_MAX) {
+        s->is_too_large = true;
+        json_scan_fail(s, "a request may have at most %d records", BODY_RECORDS_MAX);
+        return NULL;
+    }
+    if (b->count == b->capacity) {
+        const struct publish_record *old = b->records;
+
+        b->capacity = b->capacity == 0                     ? 1
+                      : b->capacity > BODY_RECORDS_MAX / 8 ? BODY_RECORDS_MAX
+                                                           : 8 * b->capacity;
+        b->records = body_alloc(b, b->capacity * sizeof *old);
+        if (b->count > 0)
+            memcpy(b->records, old, b->count * sizeof *old);
+    }
+    b->records[b->count] = b->defaults;
+    return &b->records[b->count++];
+}
+
+/* ---- values as they were sent ---- */
+
+/* A string stands for its text, null for nothing, and other JSON for itself. */
+static struct bytes body_scanned_bytes(const struct body *b, const struct json_scan *s)
+{
+    if (json_is_null(s->value))
+        return (struct bytes){0};
+    return json_is_string(s->value) ? body_copy(b, json_bytes_of(s->value)) : s->raw;
+}
+
+static bool body_scan_key_field(const struct body *b, struct json_scan *s,
+                                struct bytes *key)
+{
+    *key = (struct bytes){0};
+    if (!json_scan_enter(s, '{'))
+        return json_scan_fail(s, "key_field needs a JSON object");
+    while (json_scan_member(s) && json_scan_value(s))
+        if (json_scan_name_is(s, b->key_field))
+            *key = body_scanned_bytes(b, s);
+    return key->data != NULL ||
+           json_scan_fail(s, "the field '%.100s' is missing or null", b->key_field);
+}
+
+static bool body_add_value(struct body *b, struct json_scan *s, struct bytes value)
+{
+    const bool is_json = b->format == BODY_JSON || b->format == BODY_JSON_LINES;
+    struct publish_record *r;
+
+    if (is_json)
+        json_scan_begin(s, value);
+    if (b->format == BODY_JSON_LINES && json_scan_is_at_end(s))
+        return true;
+    r = body_add_record(b, s);
+    if (r == NULL)
+        return false;
+    r->value = value.data != NULL ? value : bytes_of("");
+    if (!is_json)
+        return true;
+    return (b->key_field != NULL ? body_scan_key_field(b, s, &r->key)
+                                 : json_scan_value(s)) &&
+           json_scan_end(s);
+}
+
+static bool body_parse_lines(struct body *b, struct json_scan *s, size_t until)
+{
+    while (b->at < b->text.len && b->at < until) {
+        const uint8_t *from = b->text.data + b->at;
+        const uint8_t *end = memchr(from, '\n', b->text.len - b->at);
+        struct bytes line = {from,
+                             end != NULL ? (size_t)(end - from) : b->text.len - b->at};
+
+        b->at += line.len + (end != NULL);
+        b->line++;
+        if (line.len > 0 && line.data[line.len - 1] == '\r')
+            line.len--;
+        if (!body_add_value(b, s, line))
+            return false;
+    }
+    return b->at < b->text.len;
+}
+
+/* ---- envelopes ---- */
+
+static bool body_scan_base64(const struct body *b, struct json_scan *s, struct bytes *out)
+{
+    struct writer decoded;
+
+    *out = (struct bytes){0};
+    if (!json_scan_value(s) || json_is_null(s->value))
+        return s->error[0] == '\0';
+    decoded = writer_fixed(body_alloc(b, s->raw.len), s->raw.len);
+    if (!json_is_string(s->value) ||
+        !base64_read(&decoded, BASE64_PADDED, json_bytes_of(s->value)))
+        return json_scan_fail(s, "'%.40s' is not base64", json_string_value(s->name));
+    *out = (struct bytes){decoded.data, decoded.len};
+    return true;
+}
+
+/* A key or a value, which an envelope may have in both forms; base64 is the exact one. */
+struct body_field {
+    struct bytes *bytes;
+    bool has_base64;
+};
+
+static bool body_scan_field(const struct body *b, struct json_scan *s,
+                            struct body_field *f, bool is_base64)
+{
+    if (is_base64 || b->format == BODY_PROXY_BINARY) {
+        f->has_base64 = true;
+        return body_scan_base64(b, s, f->bytes);
+    }
+    if (!json_scan_value(s))
+        return false;
+    if (b->format == BODY_PROXY_JSON && !json_is_null(s->value))
+        *f->bytes = s->raw;
+    else if (!f->has_base64)
+        *f->bytes = body_scanned_bytes(b, s);
+    return true;
+}
+
+static bool body_scan_header(const struct body *b, struct json_scan *s,
+                             struct record_header *h)
+{
+    struct body_field name = {.bytes = &h->name}, value = {.bytes = &h->value};
+
+    if (!json_scan_enter(s, '{'))
+        return json_scan_fail(s, "a header must be an object with a name and a value");
+    while (json_scan_member(s)) {
+        if (json_scan_name_is(s, "value") || json_scan_name_is(s, "value_base64"))
+            body_scan_field(b, s, &value, json_scan_name_is(s, "value_base64"));
+        else if (!(json_scan_name_is(s, "name") || json_scan_name_is(s, "name_base64")) ||
+                 !body_scan_field(b, s, &name, json_scan_name_is(s, "name_base64")) ||
+                 !json_is_string(s->value))
+            return json_scan_fail(s,
+                                  "a header has a name, which is a string, and a value");
+    }
+    return h->name.data != NULL || json_scan_fail(s, "a header has no name");
+}
+
+static bool body_scan_headers(const struct body *b, struct json_scan *s,
+                              struct publish_record *r)
+{
+    struct record_header headers[PUBLISH_HEADERS_MAX];
+    uint32_t count = 0;
+
+    if (!json_scan_enter(s, '['))
+        return json_scan_fail(s, "'headers' must be an array");
+    while (json_scan_element(s)) {
+        if (count == PUBLISH_HEADERS_MAX)
+            return json_scan_fail(s, "a record may have at most %d headers",
+                                  PUBLISH_HEADERS_MAX);
+        headers[count] = (struct record_header){0};
+        body_scan_header(b, s, &headers[count++]);
+    }
+    r->headers =
+        memcpy(body_alloc(b, count * sizeof *headers), headers, count * sizeof *headers);
+    r->header_count = count;
+    return s->error[0] == '\0';
+}
+
+/* null and -1 leave the default. */
+static bool body_scan_number(struct json_scan *s, int64_t max, int64_t *out)
+{
+    int64_t value = -1;
+
+    if (!json_scan_value(s))
+        return false;
+    if (!json_is_null(s->value) && !rest_parse_number(s->raw, -1, max, &value))
+        return json_scan_fail(s, "'%.40s' must be an integer from 0 to %lld",
+                              json_string_value(s->name), (long long)max);
+    *out = value >= 0 ? value : *out;
+    return true;
+}
+
+static bool body_scan_envelope(struct body *b, struct json_scan *s)
+{
+    struct publish_record *r = body_add_record(b, s);
+    const bool is_ours = b->format == BODY_ENVELOPES;
+    struct body_field key, value;
+    int64_t partition;
+
+    if (r == NULL || !json_scan_enter(s, '{'))
+        return json_scan_fail(s, "a record must be an object");
+    key = (struct body_field){.bytes = &r->key};
+    value = (struct body_field){.bytes = &r->value};
+    partition = r->partition;
+    while (json_scan_member(s)) {
+        if (json_scan_name_is(s, "value") ||
+            (is_ours && json_scan_name_is(s, "value_base64")))
+            body_scan_field(b, s, &value, !json_scan_name_is(s, "value"));
+        else if (json_scan_name_is(s, "key") ||
+                 (is_ours && json_scan_name_is(s, "key_base64")))
+            body_scan_field(b, s, &key, !json_scan_name_is(s, "key"));
+        else if (json_scan_name_is(s, "partition"))
+            body_scan_number(s, INT32_MAX, &partition);
+        else if (is_ours && json_scan_name_is(s, "timestamp_ms"))
+            body_scan_number(s, INT64_MAX, &r->timestamp_ms);
+        else if (is_ours && json_scan_name_is(s, "headers"))
+            body_scan_headers(b, s, r);
+        else if (json_scan_name_is(s, "topic") || json_scan_name_is(s, "offset"))
+            json_scan_value(s);
+        else
+            json_scan_fail(s, "unknown member '%.60s'", json_string_value(s->name));
+    }
+    r->partition = (int32_t)partition;
+    return s->error[0] == '\0';
+}
+
+/* Skips members up to "records", or up to the end of the object. */
+static bool body_find_proxy_records(struct json_scan *s)
+{
+    while (json_scan_member(s))
+        if (json_scan_name_is(s, "records") || !json_scan_value(s))
+            return s->error[0] == '\0';
+    return false;
+}
+
+static void body_open_envelopes(struct body *b, struct json_scan *s)
+{
+    const bool is_ours = b->format == BODY_ENVELOPES;
+
+    b->is_array = (is_ours || (json_scan_enter(s, '{') && body_find_proxy_records(s))) &&
+                  json_scan_enter(s, '[');
+    if (!is_ours && !b->is_array)
+        json_scan_fail(s, "the body must be an object with the array 'records'");
+}
+
+static bool body_parse_envelopes(struct body *b, struct json_scan *s, size_t until)
+{
+    json_scan_begin(s, b->text);
+    s->at = b->at;
+    if (b->count == 0)
+        body_open_envelopes(b, s);
+    while (b->is_array ? json_scan_element(s) : !json_scan_is_at_end(s)) {
+        b->line = b->count + 1;
+        if (!body_scan_envelope(b, s))
+            return false;
+        b->at = s->at;
+        b->line = 0;
+        if (s->at >= until)
+            return true;
+    }
+    if (b->format != BODY_ENVELOPES && body_find_proxy_records(s))
+        json_scan_fail(s, "'records' is given twice");
+    json_scan_end(s);
+    return false;
+}
+
+/* ---- all formats ---- */
+
+static void body_skip_bom(struct body *b)
+{
+    if (b->format != BODY_BYTES && b->text.len >= 3 &&
+        memcmp(b->text.data, "\xEF\xBB\xBF", 3) == 0)
+        b->text = (struct bytes){b->text.data + 3, b->text.len - 3};
+}
+
+enum body_result body_parse(struct body *b, size_t bytes)
+{
+    const bool has_lines = b->format == BODY_LINES || b->format == BODY_JSON_LINES;
+    struct json_scan s = {0};
+    bool has_more = false;
+
+    if (!b->has_begun)
+        body_skip_bom(b);
+    b->has_begun = true;
+    if (has_lines)
+        has_more = body_parse_lines(b, &s, b->at + bytes);
+    else if (b->format == BODY_BYTES || b->format == BODY_JSON)
+        body_add_value(b, &s, b->text);
+    else
+        has_more = body_parse_envelopes(b, &s, b->at + bytes);
+    json_scan_release(&s);
+    if (s.error[0] == '\0' && (has_more || b->count > 0))
+        return has_more ? BODY_MORE : BODY_DONE;
+    if (s.error[0] == '\0')
+        snprintf(b->error, sizeof b->error, "the body has no records");
+    else if (b->line > 0)
+        snprintf(b->error, sizeof b->error, "%s %u: %s", has_lines ? "line" : "record",
+                 b->line, s.error);
+    else
+        snprintf(b->error, sizeof b->error, "%s", s.error);
+    return s.is_too_large ? BODY_TOO_LARGE : BODY_INVALID;
+}

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Brokers, problems, and the description of the API itself. */
+#include "broker/core/rest/handler.h"
+
+#include "proto/rpc/optional_id.h"
+
+/* Generated from openapi.json. */
+extern const uint8_t rest_openapi[];
+extern const size_t rest_openapi_bytes;
+
+void rest_get_openapi(struct rest_call *c)
+{
+    write_bytes(&c->out, rest_openapi, rest_openapi_bytes);
+    rest_respond(c, 200);
+}
+
+static void cluster_on_brokers(struct gateway_call *g, struct gateway_step *s)
+{
+    const Leat__DescribeClusterResponse *answer =
+        GATEWAY_ANSWER(Leat__DescribeClusterResponse, s);
+    struct rest_call *c = rest_of(g);
+    struct writer *out = &c->out;
+
+    if (rest_step_failed(c, s))
+        return;
+    json_put_open(out, NULL, '{');
+    json_put_optional(out, "controller", answer->controller_id);
+    json_put_open(out, "brokers", '[');
+    for (size_t i = 0; i < answer->n_brokers; i++) {
+        const Leat__BrokerStatus *b = answer->brokers[i];
+
+        json_put_open(out, NULL, '{');
+        json_put_number(out, "id", b->node_id);
+        json_put_text(out, "host", b->host);
+        json_put_number(out, "port", b->port);
+        json_put_text(out, "rack", b->rack);
+        json_put_text(out, "state", b->state);
+        json_put_bool(out, "draining", b->draining);
+        json_put_bool(out, "voter", b->voter);
+        json_put_number(out, "replicas", (int64_t)b->replicas);
+        json_put_number(out, "leaders", (int64_t)b->leaders);
+        json_put_number(out, "out_of_sync", (int64_t)b->out_of_sync);
+        json_put_text(out, "version", b->software_version);
+        json_put_close(out, '}');
+    }
+    write_text(out, "]}");
+    rest_respond(c, 200);
+}
+
+void rest_list_brokers(struct rest_call *c)
+{
+    const Leat__DescribeClusterRequest header = LEAT__DESCRIBE_CLUSTER_REQUEST__INIT;
+
+    gateway_request(&c->gateway, RPC_DESCRIBE_CLUSTER, &header.base, cluster_on_brokers);
+}
+
+/* `broker` -1: each problem says which one it names. Returns how many are not listed. */
+static uint64_t cluster_put_problems(struct writer *out, const Leat__Problems *problems,
+                                     int32_t broker)
+{
+    for (size_t i = 0; problems != NULL && i < problems->n_list; i++) {
+        const Leat__Problem *p = problems->list[i];
+
+        json_put_open(out, NULL, '{');
+        json_put_text(out, "kind", p->kind);
+        json_put_text(out, "severity", p->severity);
+        json_put_optional(out, "broker",
+                          broker >= 0 ? broker : optional_id_decode(p->node_id));
+        json_put_text(out, "place", p->place);
+        json_put_number(out, "since_ms", p->since_ms);
+        json_put_text(out, "message", p->text);
+        json_put_text(out, "hint", p->advice);
+        json_put_close(out, '}');
+    }
+    return problems != NULL ? problems->unlisted : 0;
+}
+
+static void cluster_on_problems(struct gateway_call *g, struct gateway_step *s)
+{
+    const Leat__DescribeClusterResponse *answer =
+        GATEWAY_ANSWER(Leat__DescribeClusterResponse, s);
+    struct rest_call *c = rest_of(g);
+    uint64_t unlisted;
+
+    if (rest_step_failed(c, s))
+        return;
+    json_put_open(&c->out, NULL, '{');
+    json_put_open(&c->out, "problems", '[');
+    unlisted = cluster_put_problems(&c->out, answer->cluster_problems, -1);
+    for (size_t i = 0; i < answer->n_brokers; i++)
+        unlisted += cluster_put_problems(&c->out, answer->brokers[i]->problems,
+                                         answer->brokers[i]->node_id);
+    json_put_close(&c->out, ']');
+    json_put_number(&c->out, "unlisted", (int64_t)unlisted);
+    json_put_close(&c->out, '}');
+    rest_respond(c, 200);
+}
+
+void rest_list_problems(struct rest_call *c)
+{
+    const Leat__DescribeClusterRequest header = LEAT__DESCRIBE_CLUSTER_REQUEST__INIT;
+
+    gateway_request(&c->gateway, RPC_DESCRIBE_CLUSTER, &header.base, cluster_on_problems);
+}

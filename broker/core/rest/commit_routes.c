@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Changes a group's offsets: commit and reset. Both are refused while it has members. */
+#include "broker/core/rest/cursor.h"
+#include "broker/core/rest/document.h"
+
+#include <string.h>
+
+static void commit_fail(struct rest_call *c, const char *topic, int32_t partition,
+                        int32_t error)
+{
+    rest_fail_status(c, (enum status)error,
+                     gateway_format(&c->gateway, "%.249s/%d: %s", topic, partition,
+                                    status_text(error)));
+}
+
+static void commit_on_answer(struct gateway_call *g, struct gateway_step *s)
+{
+    const Leat__OffsetCommitResponse *answer =
+        GATEWAY_ANSWER(Leat__OffsetCommitResponse, s);
+    struct rest_call *c = rest_of(g);
+
+    if (rest_step_failed(c, s))
+        return;
+    for (size_t t = 0; t < answer->n_topics; t++) {
+        for (size_t i = 0; i < answer->topics[t]->n_partitions; i++) {
+            const Leat__OffsetCommitResult *result = answer->topics[t]->partitions[i];
+
+            if (result->error) {
+                commit_fail(c, answer->topics[t]->name, result->partition, result->error);
+                return;
+            }
+        }
+    }
+    rest_respond(c, 204);
+}
+
+static Leat__OffsetCommitRequest *commit_new(struct rest_call *c, size_t count)
+{
+    struct arena *arena = &c->gateway.carrier->arena;
+    Leat__OffsetCommitRequest *header = gateway_alloc(&c->gateway, sizeof *header);
+    Leat__OffsetPartition **partitions =
+        gateway_messages(arena, &leat__offset_partition__descriptor, count);
+
+    leat__offset_commit_request__init(header);
+    header->group = answer_constant(c->names[0]);
+    header->member_epoch = -1;
+    header->topics = gateway_messages(arena, &leat__offset_topic__descriptor, count);
+    for (; header->n_topics < count; header->n_topics++) {
+        partitions[header->n_topics]->leader_epoch = -1;
+        header->topics[header->n_topics]->partitions = &partitions[header->n_topics];
+        header->topics[header->n_topics]->n_partitions = 1;
+    }
+    return header;
+}
+
+static void commit_list(struct rest_call *c, json_t *list)
+{
+    Leat__OffsetCommitRequest *header = commit_new(c, json_array_size(list));
+
+    if (header->n_topics == 0) {
+        rest_fail_invalid(c, "'offsets' must be an array with at least one element");
+        return;
+    }
+    for (size_t i = 0; i < header->n_topics; i++) {
+        Leat__OffsetTopic *topic = header->topics[i];
+        json_int_t partition, offset;
+
+        if (!document_unpack(c, json_array_get(list, i), "{s:s, s:I, s:I}", "topic",
+                             &topic->name, "partition", &partition, "offset", &offset) ||
+            !document_check_range(c, "partition", partition, 0, INT32_MAX) ||
+            !document_check_range(c, "offset", offset, 0, INT64_MAX))
+            return;
+        topic->partitions[0]->partition = (int32_t)partition;
+        topic->partitions[0]->offset = offset;
+    }
+    gateway_request(&c->gateway, RPC_OFFSET_COMMIT, &header->base, commit_on_answer);
+}
+
+/* The commit names the topic's id, so that it cannot apply to a new one of the same name.
+ */
+static void commit_on_topic(struct gateway_call *g, struct gateway_step *s)
+{
+    struct rest_call *c = rest_of(g);
+    const struct cursor *cursor = c->work;
+    const Leat__TopicInfo *topic = rest_answered_topic(c, s);
+    Leat__OffsetCommitRequest *header;
+
+    if (topic == NULL)
+        return;
+    if (load_u32(topic->topic_id.data) != cursor->topic) {
+        rest_fail(c, &cursor_is_stale);
+        return;
+    }
+    header = commit_new(c, cursor->count);
+    for (size_t i = 0; i < cursor->count; i++) {
+        header->topics[i]->name = topic->name;
+        header->topics[i]->topic_id = topic->topic_id;
+        header->topics[i]->partitions[0]->partition = cursor->positions[i].partition;
+        header->topics[i]->partitions[0]->offset = cursor->positions[i].offset;
+    }
+    gateway_request(g, RPC_OFFSET_COMMIT, &header->base, commit_on_answer);
+}
+
+static void commit_cursor(struct rest_call *c, const char *topic, const char *text)
+{
+    struct cursor *cursor = gateway_alloc(&c->gateway, sizeof *cursor);
+
+    if (!cursor_parse(bytes_of(text), cursor)) {
+        rest_fail_invalid(c, "the cursor is not one that Leat has sent");
+        return;
+    }
+    c->work = cursor;
+    rest_request_topic(c, topic, commit_on_topic);
+}
+
+void rest_commit_offsets(struct rest_call *c)
+{
+    json_t *document = document_load(c), *list;
+    const char *topic, *cursor;
+
+    if (document == NULL)
+        return;
+    if (json_object_get(document, "cursor") == NULL) {
+        if (document_unpack(c, document, "{s:o}", "offsets", &list))
+            commit_list(c, list);
+    } else if (document_unpack(c, document, "{s:s, s:s}", "topic", &topic, "cursor",
+                               &cursor)) {
+        commit_cursor(c, topic, cursor);
+    }
+    json_decref(document);
+}
+
+/* ---- reset ---- */
+
+static void reset_on_answer(struct gateway_call *g, struct gateway_step *s)
+{
+    const Leat__GroupResetResponse *answer = GATEWAY_ANSWER(Leat__GroupResetResponse, s);
+    struct rest_call *c = rest_of(g);
+    struct writer *out = &c->out;
+
+    if (rest_step_failed(c, s))
+        return;
+    json_put_open(out, NULL, '{');
+    json_put_open(out, "offsets", '[');
+    for (size_t t = 0; t < answer->n_topics; t++) {
+        for (size_t i = 0; i < answer->topics[t]->n_partitions; i++) {
+            const Leat__GroupResetResult *result = answer->topics[t]->partitions[i];
+
+            if (result->error) {
+                commit_fail(c, answer->topics[t]->name, result->partition, result->error);
+                return;
+            }
+            json_put_open(out, NULL, '{');
+            json_put_text(out, "topic", answer->topics[t]->name);
+            json_put_number(out, "partition", result->partition);
+            json_put_optional(out, "before", result->before);
+            json_put_number(out, "offset", result->after);
+            json_put_close(out, '}');
+        }
+    }
+    write_text(out, "]}");
+    rest_respond(c, 200);
+}
+
+static bool reset_read_target(struct rest_call *c, json_t *offset, json_t *time,
+                              Leat__GroupResetRequest *header)
+{
+    const char *word = json_is_string(offset) ? json_string_value(offset) : "";
+    const json_t *number = offset != NULL ? offset : time;
+
+    header->value = json_integer_value(number);
+    header->target =
+        time != NULL                    ? LEAT__GROUP_RESET_REQUEST__TARGET__TIMESTAMP
+        : strcmp(word, "earliest") == 0 ? LEAT__GROUP_RESET_REQUEST__TARGET__EARLIEST
+        : strcmp(word, "latest") == 0   ? LEAT__GROUP_RESET_REQUEST__TARGET__LATEST
+                                        : LEAT__GROUP_RESET_REQUEST__TARGET__OFFSET;
+    if ((offset == NULL) != (time == NULL) &&
+        (header->target <= LEAT__GROUP_RESET_REQUEST__TARGET__LATEST ||
+         (json_is_integer(number) && header->value >= 0)))
+        return true;
+    rest_fail_invalid(
+        c, "give either 'offset' (earliest, latest or a number) or 'timestamp_ms'");
+    return false;
+}
+
+static bool reset_read_topics(struct rest_call *c, json_t *list,
+                              Leat__GroupResetRequest *header)
+{
+    header->topics =
+        gateway_messages(&c->gateway.carrier->arena, &leat__topic_partitions__descriptor,
+                         json_array_size(list));
+    for (; header->n_topics < json_array_size(list); header->n_topics++)
+        if (!document_unpack(c, json_array_get(list, header->n_topics), "s",
+                             &header->topics[header->n_topics]->topic))
+            return false;
+    if (list != NULL && header->n_topics == 0)
+        rest_fail_invalid(c, "'topics' must be an array with at least one name");
+    return list == NULL || header->n_topics > 0;
+}
+
+void rest_reset_offsets(struct rest_call *c)
+{
+    Leat__GroupResetRequest header = LEAT__GROUP_RESET_REQUEST__INIT;
+    json_t *document = document_load(c), *offset = NULL, *time = NULL, *topics = NULL;
+
+    header.group = answer_constant(c->names[0]);
+    if (document != NULL &&
+        document_unpack(c, document, "{s?o, s?o, s?o, s?b}", "offset", &offset,
+                        "timestamp_ms", &time, "topics", &topics, "dry_run",
+                        &header.validate_only) &&
+        reset_read_target(c, offset, time, &header) &&
+        reset_read_topics(c, topics, &header))
+        gateway_request(&c->gateway, RPC_GROUP_RESET, &header.base, reset_on_answer);
+    json_decref(document);
+}

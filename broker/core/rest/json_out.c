@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/rest/json_out.h"
+
+#include "proto/auth/base64.h"
+
+#include <string.h>
+
+static void json_put_prefix(struct writer *w, const char *name)
+{
+    const uint8_t last = w->len > 0 && !w->failed ? w->data[w->len - 1] : ':';
+
+    /* A space or a line break precedes a document in a stream of events. */
+    if (last != '{' && last != '[' && last != ':' && last != ' ' && last != '\n')
+        write_u8(w, ',');
+    if (name == NULL)
+        return;
+    write_u8(w, '"');
+    write_text(w, name);
+    write_bytes(w, "\":", 2);
+}
+
+void json_put_open(struct writer *w, const char *name, char bracket)
+{
+    json_put_prefix(w, name);
+    write_u8(w, (uint8_t)bracket);
+}
+
+void json_put_close(struct writer *w, char bracket)
+{
+    write_u8(w, (uint8_t)bracket);
+}
+
+void json_put_digits(struct writer *w, const char *before, int64_t value)
+{
+    uint64_t rest = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
+    char digits[21], *at = digits + sizeof digits;
+
+    do {
+        *--at = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (value < 0)
+        *--at = '-';
+    write_text(w, before);
+    write_bytes(w, at, (size_t)(digits + sizeof digits - at));
+}
+
+void json_put_number(struct writer *w, const char *name, int64_t value)
+{
+    json_put_prefix(w, name);
+    json_put_digits(w, "", value);
+}
+
+void json_put_optional(struct writer *w, const char *name, int64_t value)
+{
+    if (value < 0)
+        json_put_text(w, name, NULL);
+    else
+        json_put_number(w, name, value);
+}
+
+void json_put_numbers(struct writer *w, const char *name, const int32_t *values,
+                      size_t count)
+{
+    json_put_open(w, name, '[');
+    for (size_t i = 0; i < count; i++)
+        json_put_number(w, NULL, values[i]);
+    json_put_close(w, ']');
+}
+
+void json_put_bool(struct writer *w, const char *name, bool value)
+{
+    json_put_prefix(w, name);
+    write_text(w, value ? "true" : "false");
+}
+
+static void json_put_escape(struct writer *w, uint8_t byte)
+{
+    static const char plain[] = "\"\\\n\r\t", escaped[] = "\"\\nrt",
+                      hex[] = "0123456789abcdef";
+    const char *found = memchr(plain, byte, sizeof plain - 1);
+
+    if (found != NULL) {
+        write_u8(w, '\\');
+        write_u8(w, (uint8_t)escaped[found - plain]);
+    } else {
+        write_bytes(w, "\\u00", 4);
+        write_u8(w, (uint8_t)hex[byte >> 4]);
+        write_u8(w, (uint8_t)hex[byte & 15]);
+    }
+}
+
+static void json_put_escaped(struct writer *w, struct bytes text)
+{
+    size_t from = 0;
+
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.data[i] >= ' ' && text.data[i] != '"' && text.data[i] != '\\')
+            continue;
+        write_bytes(w, text.data + from, i - from);
+        json_put_escape(w, text.data[i]);
+        from = i + 1;
+    }
+    write_bytes(w, text.data + from, text.len - from);
+}
+
+bool json_put_bytes(struct writer *w, const char *name, struct bytes text)
+{
+    bool is_exact = true;
+
+    json_put_prefix(w, name);
+    if (text.data == NULL) {
+        write_text(w, "null");
+        return true;
+    }
+    write_u8(w, '"');
+    while (text.len > 0) {
+        size_t len = bytes_text_len(text);
+
+        if (len > 0) {
+            json_put_escaped(w, (struct bytes){text.data, len});
+        } else {
+            is_exact &= text.data[0] == 0;
+            write_text(w, text.data[0] == 0 ? "\\u0000" : "\xEF\xBF\xBD");
+            len = 1;
+        }
+        text = (struct bytes){text.data + len, text.len - len};
+    }
+    write_u8(w, '"');
+    return is_exact;
+}
+
+void json_put_text(struct writer *w, const char *name, const char *text)
+{
+    json_put_bytes(w, name, text != NULL ? bytes_of(text) : (struct bytes){0});
+}
+
+void json_put_base64(struct writer *w, const char *name, struct bytes data)
+{
+    json_put_prefix(w, name);
+    write_u8(w, '"');
+    base64_write(w, BASE64_PADDED, data);
+    write_u8(w, '"');
+}
+
+/* In valid JSON a line break can only be white space. */
+void json_put_raw(struct writer *w, const char *name, struct bytes json)
+{
+    uint8_t *to;
+
+    json_put_prefix(w, name);
+    to = write_reserve(w, json.len);
+    for (size_t i = 0; to != NULL && i < json.len; i++)
+        to[i] = json.data[i] == '\n' || json.data[i] == '\r' ? ' ' : json.data[i];
+}
+
+void json_put_name(struct writer *w, const char *name)
+{
+    json_put_text(w, NULL, name);
+    write_u8(w, ':');
+}

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * GET /v1/topics/TOPIC/records. The first rounds take what there is from all leaders.
+ * Only if that is nothing, fetches wait, and the first one with records ends the call. */
+#include "broker/core/rest/reading.h"
+
+enum {
+    LIMIT_DEFAULT = 100,
+    LIMIT_MAX = 10000,
+    WAIT_MAX_MS = 30000,
+    ROUNDS_MAX = 8, /* once there are records */
+};
+
+struct page {
+    struct reading reading;
+    int64_t limit;
+    int64_t wait_until_ms, deadline_ms;
+    enum status error; /* of the current round */
+    uint64_t advances; /* at its beginning */
+    unsigned rounds;
+    bool is_waiting;
+};
+
+static struct page *page_of(struct reading *r)
+{
+    return container_of(r, struct page, reading);
+}
+
+static bool page_has_records(const struct page *page)
+{
+    return page->reading.records_left < page->limit;
+}
+
+static void page_open(struct writer *out)
+{
+    if (out->len > 0)
+        return;
+    json_put_open(out, NULL, '{');
+    json_put_open(out, "records", '[');
+}
+
+static void page_put(struct reading *r, int32_t partition, const struct record *record)
+{
+    page_open(&r->call->out);
+    reading_put_record(r, partition, record);
+}
+
+static void page_respond(struct reading *r)
+{
+    struct writer *out = &r->call->out;
+
+    page_open(out);
+    json_put_close(out, ']');
+    json_put_open(out, "skipped", '[');
+    for (size_t i = 0; i < r->count; i++)
+        if (r->partitions[i].skipped_from >= 0)
+            reading_put_skipped(r, &r->partitions[i]);
+    json_put_close(out, ']');
+    write_text(out, ",\"cursor\":\"");
+    reading_put_cursor(r);
+    write_text(out, "\"}");
+    rest_respond(r->call, 200);
+}
+
+static void page_fail(struct reading *r, const struct rest_error *e)
+{
+    rest_fail(r->call, e);
+}
+
+static void page_resume(struct reading *r)
+{
+    struct page *page = page_of(r);
+    const int64_t left_ms = page->wait_until_ms - r->call->gateway.node->now.mono_ms;
+
+    if (page_has_records(page)) {
+        page_respond(r);
+        return;
+    }
+    page->error = STATUS_OK;
+    page->advances = r->advances;
+    reading_fetch(r, page->is_waiting && left_ms > 0 ? left_ms : 0, false);
+}
+
+static bool page_wants_more(const struct page *page)
+{
+    const struct reading *r = &page->reading;
+    bool has_more = false;
+
+    for (size_t i = 0; i < r->count; i++)
+        has_more |= r->partitions[i].has_more;
+    return has_more && !page->is_waiting && !page->error && page->rounds < ROUNDS_MAX &&
+           r->records_left > 0 && r->call->out.len < READING_BYTES;
+}
+
+static void page_fetched(struct reading *r, enum status status)
+{
+    struct page *page = page_of(r);
+    const int64_t now_ms = r->call->gateway.node->now.mono_ms;
+
+    page->error = status ? status : page->error;
+    if (r->fetches > 0 && !page->is_waiting)
+        return;
+    if (page_has_records(page)) {
+        page->rounds++;
+        if (page_wants_more(page))
+            reading_fetch(r, 0, true);
+        else
+            page_respond(r);
+    } else if (page->error) {
+        if (gateway_may_retry(&r->call->gateway, page->error, page->deadline_ms))
+            reading_resume_later(r);
+        else
+            rest_fail_status(r->call, page->error, NULL);
+    } else if (r->advances != page->advances && now_ms < page->deadline_ms) {
+        page_resume(r); /* it has passed over deleted records */
+    } else if (now_ms < page->wait_until_ms && !r->call->gateway.node->stopping) {
+        const bool was_waiting = page->is_waiting;
+
+        page->is_waiting = true;
+        (was_waiting ? reading_resume_later : page_resume)(r);
+    } else {
+        page_respond(r);
+    }
+}
+
+void rest_read_records(struct rest_call *c)
+{
+    static const struct reading_mode mode = {"earliest", page_resume, page_put,
+                                             page_fetched, page_fail};
+    struct page *page = gateway_alloc(&c->gateway, sizeof *page);
+    const int64_t now_ms = c->gateway.node->now.mono_ms;
+    int64_t wait_ms = 0;
+
+    page->limit = LIMIT_DEFAULT;
+    if (!rest_number(c, "limit", 1, LIMIT_MAX, &page->limit) ||
+        !rest_number(c, "wait_ms", 0, WAIT_MAX_MS, &wait_ms))
+        return;
+    page->wait_until_ms = now_ms + wait_ms;
+    page->deadline_ms =
+        now_ms + (wait_ms > GATEWAY_TIMEOUT_MS ? wait_ms : GATEWAY_TIMEOUT_MS);
+    page->reading =
+        (struct reading){.call = c, .mode = &mode, .records_left = page->limit};
+    reading_start(&page->reading);
+}

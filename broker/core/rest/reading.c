@@ -1,0 +1,373 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/rest/reading.h"
+
+#include "broker/core/metadata/image.h"
+#include "broker/core/rest/cursor.h"
+#include "broker/core/rest/json_scan.h"
+
+#include <inttypes.h>
+
+enum {
+    DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024, /* of one batch */
+    DECODED_BYTES_MAX = 8 * 1024 * 1024,       /* no further batch of a fetch is opened */
+    OUTPUT_BYTES_MAX = 2 * READING_BYTES,      /* no further record is added */
+    RELAY_MARGIN_MS = 3000,
+};
+
+/* ---- output ---- */
+
+static void reading_put_field(struct writer *out, const char *name,
+                              const char *exact_name, struct bytes bytes)
+{
+    if (!json_put_bytes(out, name, bytes))
+        json_put_base64(out, exact_name, bytes);
+}
+
+static bool reading_is_json(struct bytes text)
+{
+    struct json_scan s = {0};
+    bool is_json;
+
+    json_scan_begin(&s, text);
+    is_json = json_scan_value(&s) && json_scan_end(&s);
+    json_scan_release(&s);
+    return is_json;
+}
+
+void reading_put_record(struct reading *r, int32_t partition, const struct record *record)
+{
+    struct writer *out = &r->call->out;
+    struct bytes headers = record->headers;
+    struct record_header header;
+
+    json_put_open(out, NULL, '{');
+    json_put_text(out, "topic", r->call->names[0]);
+    json_put_number(out, "partition", partition);
+    json_put_number(out, "offset", record->offset);
+    json_put_number(out, "timestamp_ms", record->timestamp);
+    reading_put_field(out, "key", "key_base64", record->key);
+    if (r->embeds_json && reading_is_json(record->value))
+        json_put_raw(out, "value", record->value);
+    else
+        reading_put_field(out, "value", "value_base64", record->value);
+    if (record->header_count > 0) {
+        json_put_open(out, "headers", '[');
+        while (record_header_next(&headers, &header)) {
+            json_put_open(out, NULL, '{');
+            reading_put_field(out, "name", "name_base64", header.name);
+            reading_put_field(out, "value", "value_base64", header.value);
+            json_put_close(out, '}');
+        }
+        json_put_close(out, ']');
+    }
+    json_put_close(out, '}');
+}
+
+void reading_put_skipped(struct reading *r, struct reading_partition *p)
+{
+    struct writer *out = &r->call->out;
+
+    json_put_open(out, NULL, '{');
+    json_put_number(out, "partition", p->partition);
+    json_put_number(out, "offset", p->skipped_from);
+    json_put_number(out, "count", p->skipped_to - p->skipped_from);
+    json_put_close(out, '}');
+    p->skipped_from = -1;
+}
+
+void reading_put_cursor(const struct reading *r)
+{
+    cursor_write_topic(&r->call->out, &r->topic_id);
+    for (size_t i = 0; i < r->count; i++)
+        cursor_write_position(&r->call->out, r->partitions[i].partition,
+                              r->partitions[i].offset);
+}
+
+/* ---- memory and quota ---- */
+
+static void reading_on_delay(struct gateway_call *g, struct gateway_step *s)
+{
+    struct reading *r = s->ctx;
+
+    r->is_delayed = false;
+    if (!r->is_blocked)
+        r->mode->resume(r);
+}
+
+void reading_resume_later(struct reading *r)
+{
+    if (!r->is_delayed)
+        gateway_delay(&r->call->gateway, GATEWAY_RETRY_MS, reading_on_delay)->ctx = r;
+    r->is_delayed = true;
+}
+
+static void reading_on_allowed(struct gateway_call *g, struct gateway_step *s)
+{
+    struct reading *r = s->ctx;
+
+    r->is_blocked = false;
+    if (r->allowance.bytes > 0 && !g->node->stopping)
+        r->mode->resume(r);
+    else
+        r->mode->fetched(r, g->node->stopping ? STATUS_SHUTTING_DOWN : STATUS_THROTTLED);
+}
+
+static void reading_on_allowance_ready(struct allowance *a)
+{
+    gateway_wake(container_of(a, struct reading, allowance)->allowance_wait);
+}
+
+/* As a native fetch does (records/fetch.h): asks the connection for room for `most`
+ * bytes, and charges `found` to the client's quota. False: the reading is blocked. With
+ * `most` 0 the room is given back. */
+static bool reading_allow(struct reading *r, size_t most, size_t found)
+{
+    struct gateway_call *g = &r->call->gateway;
+    struct wire *wire = g->node->o.wire;
+
+    CHECK(!r->is_blocked);
+    g->carrier->used.fetched = found;
+    r->allowance = (struct allowance){.request = g->carrier,
+                                      .least = found > 0 ? most : most / 16,
+                                      .most = most,
+                                      .bytes = most,
+                                      .ready = reading_on_allowance_ready};
+    if (wire->allow == NULL || wire->allow(wire, &r->allowance))
+        return true;
+    r->is_blocked = true;
+    r->allowance_wait = gateway_wait(g, reading_on_allowed);
+    r->allowance_wait->ctx = r;
+    return false;
+}
+
+/* ---- fetching ---- */
+
+struct partition_share {
+    int64_t records;
+    size_t until_bytes; /* of the output */
+};
+
+static bool reading_has_room(const struct reading *r, const struct partition_share *share)
+{
+    return r->records_left > 0 && share->records > 0 &&
+           r->call->out.len < share->until_bytes && r->call->out.len < OUTPUT_BYTES_MAX;
+}
+
+/* AGAIN: there was no room for all of it. */
+static enum status reading_take_batch(struct reading *r, struct reading_partition *p,
+                                      struct bytes data, struct partition_share *share)
+{
+    struct iterate it;
+    struct record record;
+    enum status status = iterate_begin(&it, data, DECOMPRESSED_BYTES_MAX);
+
+    if (status)
+        return status;
+    r->decoded_bytes += reader_left(&it.reader);
+    while (!(status = iterate_next(&it, &record))) {
+        if (record.offset < p->offset || (it.batch.attributes & BATCH_CONTROL))
+            continue;
+        if (!reading_has_room(r, share))
+            break;
+        p->offset = record.offset + 1;
+        share->records--;
+        r->records_left--;
+        r->mode->put(r, p->partition, &record);
+    }
+    if (status == STATUS_AGAIN && p->offset < batch_next_offset(&it.batch))
+        p->offset = batch_next_offset(&it.batch); /* compaction has left gaps */
+    iterate_end(&it);
+    return status == STATUS_AGAIN ? STATUS_OK : status ? status : STATUS_AGAIN;
+}
+
+static enum status reading_take_batches(struct reading *r, struct reading_partition *p,
+                                        struct bytes data)
+{
+    struct partition_share share = {(int64_t)r->share_count,
+                                    r->call->out.len + r->share_bytes};
+    enum status status = STATUS_OK;
+    struct batch batch;
+
+    while (!status && data.len > 0 && reading_has_room(r, &share) &&
+           r->decoded_bytes < DECODED_BYTES_MAX) {
+        if (batch_parse(data, &batch) || !batch_checksum_ok(&batch, data))
+            return STATUS_CORRUPT_MESSAGE;
+        status = reading_take_batch(r, p, (struct bytes){data.data, batch.size}, &share);
+        data = (struct bytes){data.data + batch.size, data.len - batch.size};
+    }
+    return status == STATUS_AGAIN ? STATUS_OK : status;
+}
+
+static enum status reading_take_result(struct reading *r, struct reading_partition *p,
+                                       const Leat__FetchResult *result, struct bytes data)
+{
+    const int64_t before = p->offset;
+    enum status status = (enum status)result->error;
+
+    if (status == STATUS_OFFSET_OUT_OF_RANGE && p->offset < result->log_start) {
+        p->skipped_from = p->skipped_from < 0 ? p->offset : p->skipped_from;
+        p->offset = p->skipped_to = result->log_start;
+        status = STATUS_OK;
+    } else if (!status) {
+        status = reading_take_batches(r, p, data);
+    }
+    r->advances += p->offset != before;
+    p->has_more = !status && p->offset < result->high_watermark;
+    return status;
+}
+
+static bool reading_is_final(const struct reading *r, enum status status)
+{
+    const struct node *n = r->call->gateway.node;
+
+    if (status == STATUS_UNKNOWN_TOPIC_OR_PARTITION)
+        return image_topic_by_id(n->image, r->topic_id) == NULL;
+    return status != STATUS_OK && !status_is_retriable(status);
+}
+
+static void reading_fail(struct reading *r, const struct reading_partition *p,
+                         enum status status)
+{
+    const struct rest_error e = rest_error_of(
+        status, gateway_format(&r->call->gateway, "%s/%d at offset %" PRId64 ": %s",
+                               r->call->names[0], p->partition, p->offset,
+                               status == STATUS_MESSAGE_TOO_LARGE
+                                   ? "a batch decompresses to more than 64 MiB"
+                                   : status_text(status)));
+
+    r->mode->fail(r, &e);
+}
+
+static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
+{
+    const Leat__FetchResponse *answer = GATEWAY_ANSWER(Leat__FetchResponse, s);
+    const Leat__FetchTopicResult *topic =
+        !s->request.status && answer->n_topics == 1 ? answer->topics[0] : NULL;
+    struct reading *r = s->ctx;
+    struct bytes payload = topic != NULL ? gateway_payload(s) : (struct bytes){0};
+    const bool is_taken =
+        !r->is_paused && !r->is_blocked &&
+        (payload.len == 0 || reading_allow(r, payload.len, payload.len));
+    enum status status = s->request.status;
+
+    r->fetches--;
+    r->decoded_bytes = 0;
+    for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++)
+        p->fetch = p->fetch != s ? p->fetch : NULL;
+    if (reading_is_final(r, status)) {
+        const struct rest_error e = rest_error_of(status, s->request.message);
+
+        r->mode->fail(r, &e);
+        return;
+    }
+    for (size_t i = 0; is_taken && topic != NULL && i < topic->n_partitions; i++) {
+        const Leat__FetchResult *result = topic->partitions[i];
+        const size_t at = (size_t)result->partition - (size_t)r->partitions[0].partition;
+        const struct bytes data = {payload.data, result->batch_bytes};
+        enum status taken;
+
+        if (at >= r->count || data.len > payload.len)
+            break;
+        if (data.len > 0)
+            payload = (struct bytes){payload.data + data.len, payload.len - data.len};
+        taken = reading_take_result(r, &r->partitions[at], result, data);
+        if (reading_is_final(r, taken)) {
+            reading_fail(r, &r->partitions[at], taken);
+            return;
+        }
+        status = taken ? taken : status;
+    }
+    if (!r->is_blocked) {
+        reading_allow(r, 0, 0);
+        r->mode->fetched(r, status);
+    }
+}
+
+/* Without a leader this broker is asked, and tells the error. */
+static int32_t reading_leader(const struct reading *r, const struct reading_partition *p)
+{
+    const struct node *n = r->call->gateway.node;
+    const struct topic *topic = image_topic_by_id(n->image, r->topic_id);
+    const int32_t leader = topic != NULL && p->partition < topic->partition_count
+                               ? topic->partitions[p->partition].leader
+                               : -1;
+
+    return leader >= 0 ? leader : n->o.node_id;
+}
+
+static bool reading_is_due(const struct reading_partition *p, bool only_with_more)
+{
+    return p->fetch == NULL && (p->has_more || !only_with_more);
+}
+
+/* The first partition of a fetch is served best, so that place goes to any of them. */
+static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
+                         bool only_with_more)
+{
+    struct gateway_call *g = &r->call->gateway;
+    const size_t first = (size_t)prng_below(&g->node->random, r->count);
+    Leat__FetchRequest header = LEAT__FETCH_REQUEST__INIT;
+    Leat__FetchTopic topic = LEAT__FETCH_TOPIC__INIT, *topics = &topic;
+    struct arena scratch = {0};
+    struct gateway_step *s;
+
+    topic.name = answer_constant(r->call->names[0]);
+    topic.topic_id = (ProtobufCBinaryData){UUID_BYTES, r->topic_id.id};
+    topic.partitions =
+        gateway_messages(&scratch, &leat__fetch_partition__descriptor, r->count);
+    for (size_t i = 0; i < r->count; i++) {
+        const struct reading_partition *p = &r->partitions[(first + i) % r->count];
+        Leat__FetchPartition *partition = topic.partitions[topic.n_partitions];
+
+        if (!reading_is_due(p, only_with_more) || reading_leader(r, p) != leader)
+            continue;
+        partition->partition = p->partition;
+        partition->offset = p->offset;
+        partition->max_bytes = (uint32_t)r->share_bytes;
+        topic.n_partitions++;
+    }
+    header.max_wait_ms = (int32_t)wait_ms;
+    header.min_bytes = 1;
+    header.max_bytes = (uint32_t)r->budget;
+    header.topics = &topics;
+    header.n_topics = 1;
+    s = gateway_send(g,
+                     &(struct gateway_message){.to = leader,
+                                               .api = RPC_FETCH,
+                                               .header = &header.base,
+                                               .timeout_ms = wait_ms + RELAY_MARGIN_MS},
+                     reading_on_fetched);
+    s->ctx = r;
+    r->fetches++;
+    for (size_t i = 0; i < topic.n_partitions; i++)
+        r->partitions[topic.partitions[i]->partition - r->partitions[0].partition].fetch =
+            s;
+    arena_release(&scratch);
+}
+
+void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
+{
+    const bool has_waited = r->allowance_wait != NULL;
+    size_t due = 0, active = 0;
+
+    for (size_t i = 0; i < r->count; i++) {
+        due += reading_is_due(&r->partitions[i], only_with_more);
+        active += r->partitions[i].has_more;
+    }
+    if (r->is_blocked || due == 0)
+        return;
+    r->allowance_wait = NULL;
+    if (!reading_allow(r, READING_BYTES, 0))
+        return;
+    r->budget = r->allowance.bytes < READING_BYTES ? r->allowance.bytes : READING_BYTES;
+    /* A fetch may wait for long. Room that was hard to get is kept all the same. */
+    if (!has_waited)
+        reading_allow(r, 0, 0);
+    active = active > 0 ? active : r->count;
+    r->share_bytes = r->budget / active + 1;
+    r->share_count = ((size_t)r->records_left - 1) / active + 1;
+    for (const struct reading_partition *p = r->partitions; p < r->partitions + r->count;
+         p++)
+        if (reading_is_due(p, only_with_more))
+            reading_send(r, reading_leader(r, p), wait_ms, only_with_more);
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads the partitions of one topic from their leaders, for a page of records
+ * (page_route.c) or a stream of events (stream_route.c). There is one fetch at a time for
+ * each partition, and one for all idle partitions of a leader. */
+#pragma once
+
+#include "broker/core/rest/handler.h"
+#include "proto/record/iterate.h"
+
+enum { READING_BYTES = 1024 * 1024 }; /* of one fetch, and about as much of its output */
+
+struct reading_partition {
+    int32_t partition;
+    int64_t offset; /* the next one to read */
+    int64_t
+        skipped_from; /* records from here were deleted before they were read; or -1 */
+    int64_t skipped_to;
+    bool has_more;                    /* by the last fetch */
+    const struct gateway_step *fetch; /* or NULL */
+};
+
+struct reading;
+
+struct reading_mode {
+    const char *default_offset;
+    /* The positions are known, or a wait for memory or quota is over: reading_fetch. */
+    void (*resume)(struct reading *r);
+    /* Appends a record to the response; its partition's offset is past it already. */
+    void (*put)(struct reading *r, int32_t partition, const struct record *record);
+    /* A fetch has ended. `status`: OK, or an error that may be gone at another attempt.
+     */
+    void (*fetched)(struct reading *r, enum status status);
+    /* Another attempt would not help; finishes the call. */
+    void (*fail)(struct reading *r, const struct rest_error *e);
+};
+
+struct reading {
+    struct rest_call *call;
+    const struct reading_mode *mode;
+    struct uuid topic_id;
+    struct reading_partition *partitions; /* ascending */
+    size_t count;
+    bool has_all_partitions; /* it is not limited to one */
+    bool embeds_json;        /* format=json */
+    int64_t records_left;
+    bool is_paused;  /* set by the mode: what is fetched now is dropped */
+    bool is_blocked; /* it waits for memory or quota; `resume` follows */
+    size_t fetches;
+    uint64_t advances; /* counts the times that an offset has moved */
+
+    /* private */
+    bool is_delayed;
+    size_t budget, share_count, share_bytes, decoded_bytes;
+    struct allowance allowance;
+    struct gateway_step *allowance_wait;
+};
+
+/* reading_start.c: finds the positions that the request asks for. `r` is zero but for
+ * `call`, `mode` and `records_left`. Ends in mode->resume, or the call fails. */
+void reading_start(struct reading *r);
+
+/* Fetches the idle partitions; with `only_with_more`, those known to have more. Does
+ * nothing if the reading is blocked, and may block it. */
+void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more);
+/* The same after GATEWAY_RETRY_MS, through mode->resume. */
+void reading_resume_later(struct reading *r);
+
+/* As an element or a document. */
+void reading_put_record(struct reading *r, int32_t partition,
+                        const struct record *record);
+void reading_put_skipped(struct reading *r, struct reading_partition *p);
+void reading_put_cursor(const struct reading *r);

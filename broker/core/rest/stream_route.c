@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * GET /v1/topics/TOPIC/events: server-sent events. An event's id is the cursor after it.
+ */
+#include "broker/core/metadata/image.h"
+#include "broker/core/rest/cursor.h"
+#include "broker/core/rest/reading.h"
+
+#include <string.h>
+
+enum {
+    FETCH_WAIT_MS = 2000,
+    TICK_MS = 1000,
+    KEEP_ALIVE_MS = 15000,
+    BACKLOG_BYTES_MAX = 256 * 1024,
+    /* With more partitions only the last event of each write has an id. */
+    ID_PER_EVENT_PARTITIONS_MAX = 32,
+};
+
+struct stream {
+    struct reading reading;
+    uint64_t advances; /* when the last id was written */
+    int64_t sent_ms;
+    bool has_begun;
+};
+
+static struct stream *stream_of(struct reading *r)
+{
+    return container_of(r, struct stream, reading);
+}
+
+static void stream_put_id(struct reading *r)
+{
+    write_text(&r->call->out, "id: ");
+    reading_put_cursor(r);
+    write_u8(&r->call->out, '\n');
+}
+
+static void stream_put(struct reading *r, int32_t partition, const struct record *record)
+{
+    if (r->count <= ID_PER_EVENT_PARTITIONS_MAX)
+        stream_put_id(r);
+    write_text(&r->call->out, "data: ");
+    reading_put_record(r, partition, record);
+    write_text(&r->call->out, "\n\n");
+}
+
+static void stream_fail(struct reading *r, const struct rest_error *e)
+{
+    struct rest_call *c = r->call;
+
+    if (!stream_of(r)->has_begun) {
+        rest_fail(c, e);
+        return;
+    }
+    write_text(&c->out, "event: failure\ndata: ");
+    rest_error_write(&c->out, c->request.path, e);
+    write_text(&c->out, "\n\n");
+    gateway_finish(&c->gateway);
+}
+
+/* Sends the output. False: the stream has ended. */
+static bool stream_flush(struct stream *stream)
+{
+    struct rest_call *c = stream->reading.call;
+    size_t backlog;
+
+    if (c->out.len > 0)
+        stream->sent_ms = c->gateway.node->now.mono_ms;
+    backlog = c->flush(c);
+    c->out.len = 0;
+    stream->reading.is_paused = backlog > BACKLOG_BYTES_MAX;
+    if (backlog == SIZE_MAX || c->gateway.node->stopping) {
+        gateway_finish(&c->gateway);
+        return false;
+    }
+    return true;
+}
+
+static void stream_add_partitions(struct reading *r)
+{
+    struct gateway_call *g = &r->call->gateway;
+    const struct topic *topic = image_topic_by_id(g->node->image, r->topic_id);
+    const size_t count = topic != NULL ? (size_t)topic->partition_count : 0;
+    struct reading_partition *grown;
+
+    if (!r->has_all_partitions || count <= r->count)
+        return;
+    if (count > CURSOR_PARTITIONS_MAX) {
+        const struct rest_error e =
+            rest_error_of(STATUS_INVALID_REQUEST,
+                          "the topic has grown beyond what one stream can read");
+
+        stream_fail(r, &e);
+        return;
+    }
+    grown = gateway_alloc(g, count * sizeof *grown);
+    r->partitions = memcpy(grown, r->partitions, r->count * sizeof *grown);
+    for (; r->count < count; r->count++)
+        grown[r->count] = (struct reading_partition){.partition = (int32_t)r->count,
+                                                     .skipped_from = -1};
+}
+
+static void stream_on_tick(struct gateway_call *g, struct gateway_step *s)
+{
+    struct stream *stream = s->ctx;
+
+    if (g->node->now.mono_ms - stream->sent_ms >= KEEP_ALIVE_MS)
+        write_text(&rest_of(g)->out, ":\n\n");
+    if (!stream_flush(stream))
+        return;
+    gateway_delay(g, TICK_MS, stream_on_tick)->ctx = stream;
+    stream_add_partitions(&stream->reading);
+}
+
+/* The first id lets a client that has seen no record yet resume without a gap. */
+static void stream_begin(struct stream *stream)
+{
+    struct rest_call *c = stream->reading.call;
+
+    stream->has_begun = true;
+    c->status = 200;
+    c->content_type = "text/event-stream";
+    write_text(&c->out, "retry: 1000\n");
+    stream_put_id(&stream->reading);
+    write_u8(&c->out, '\n');
+    gateway_delay(&c->gateway, TICK_MS, stream_on_tick)->ctx = stream;
+}
+
+static void stream_resume(struct reading *r)
+{
+    struct stream *stream = stream_of(r);
+
+    /* The first fetch does not wait, so that a refusal still gets its HTTP status. */
+    if (!stream->has_begun)
+        reading_fetch(r, 0, false);
+    else if (!stream_flush(stream))
+        return;
+    else if (r->is_paused)
+        reading_resume_later(r);
+    else
+        reading_fetch(r, FETCH_WAIT_MS, false);
+}
+
+static void stream_fetched(struct reading *r, enum status status)
+{
+    struct stream *stream = stream_of(r);
+    struct writer *out = &r->call->out;
+
+    for (size_t i = 0; i < r->count; i++) {
+        if (r->partitions[i].skipped_from < 0)
+            continue;
+        write_text(out, "event: skipped\ndata: ");
+        reading_put_skipped(r, &r->partitions[i]);
+        write_text(out, "\n\n");
+    }
+    if (!stream->has_begun) {
+        stream_begin(stream);
+    } else if (r->advances != stream->advances &&
+               r->count > ID_PER_EVENT_PARTITIONS_MAX) {
+        stream_put_id(r);
+        write_u8(out, '\n');
+    }
+    stream->advances = r->advances;
+    if (!stream_flush(stream))
+        return;
+    if (status || r->is_paused)
+        reading_resume_later(r);
+    else
+        reading_fetch(r, FETCH_WAIT_MS, false);
+}
+
+void rest_stream_records(struct rest_call *c)
+{
+    static const struct reading_mode mode = {"latest", stream_resume, stream_put,
+                                             stream_fetched, stream_fail};
+    struct stream *stream = gateway_alloc(&c->gateway, sizeof *stream);
+
+    stream->reading =
+        (struct reading){.call = c, .mode = &mode, .records_left = INT64_MAX};
+    reading_start(&stream->reading);
+}

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/io/http/pages.h"
+
+#include "broker/core/security/origin.h"
+
+#include <string.h>
+
+static const char plain_type[] = "text/plain; charset=utf-8";
+
+static void pages_put(struct output *out, int status, const char *content_type,
+                      struct bytes body, bool is_last, bool has_body)
+{
+    uint8_t room[512];
+    struct writer head = writer_fixed(room, sizeof room);
+
+    http_write_status(&head, status, content_type, is_last);
+    if (status == 405)
+        write_text(&head, "Allow: GET, HEAD\r\n");
+    http_write_length(&head, body.len);
+    output_bytes(out, head.data, head.len);
+    if (has_body)
+        output_bytes(out, body.data, body.len);
+}
+
+void http_respond_last(struct output *out, int status, const char *content_type,
+                       struct bytes body)
+{
+    pages_put(out, status, content_type, body, true, true);
+}
+
+static int pages_write_text(struct writer *body, int status, const char *text)
+{
+    write_format(body, "%s\n", text);
+    return status;
+}
+
+static int pages_write_probe(const struct http_pages *pages, struct writer *body,
+                             bool (*is_good)(void *ctx, char why[static 160]))
+{
+    char why[160] = "";
+
+    return is_good(pages->ctx, why) ? pages_write_text(body, 200, "ok")
+                                    : pages_write_text(body, 503, why);
+}
+
+bool http_pages_respond(const struct http_pages *pages, const struct http_head *head,
+                        const char *host, struct output *out)
+{
+    const struct origin from = origin_of_host(host);
+    const bool is_head = strcmp(head->method, "HEAD") == 0;
+    const bool is_last = head->is_last || head->content_length > 0 || head->is_chunked;
+    struct writer body = writer_growing();
+    const char *type = plain_type;
+    int status = 200;
+
+    if (pages->encrypted_only && out->secure == NULL && !origin_is_loopback(&from)) {
+        status = pages_write_text(&body, 403, "this port requires TLS: use https://");
+    } else if (!is_head && strcmp(head->method, "GET") != 0) {
+        status = pages_write_text(&body, 405, "only GET and HEAD are supported");
+    } else if (bytes_equal(head->path, bytes_of("/metrics"))) {
+        pages->metrics(pages->ctx, &body);
+        type = "text/plain; version=0.0.4; charset=utf-8";
+    } else if (bytes_equal(head->path, bytes_of("/healthz"))) {
+        status = pages_write_probe(pages, &body, pages->healthy);
+    } else if (bytes_equal(head->path, bytes_of("/readyz"))) {
+        status = pages_write_probe(pages, &body, pages->ready);
+    } else {
+        status = pages_write_text(&body, 404,
+                                  "the paths are /metrics, /healthz, /readyz and, with "
+                                  "http.api, /v1/openapi.json");
+    }
+    if (body.failed)
+        pages_put(out, 503, plain_type, bytes_of("no memory\n"), is_last, !is_head);
+    else
+        pages_put(out, status, type, (struct bytes){body.data, body.len}, is_last,
+                  !is_head);
+    writer_release(&body);
+    return is_last;
+}

@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Three brokers: any of them serves any partition, also while another one fails."""
+import concurrent.futures
+import itertools
+import json
+import threading
+
+from leat_cluster import ClusterTest, spread
+from leat_gateway import ENVELOPES, Api
+from leat_system import main, until
+
+RECORDS = "/v1/topics/t/records"
+KEYS = 12
+
+
+class Relay(ClusterTest):
+    def begin(self):
+        cluster = self.cluster(3, args=["--http.allow.anonymous", "true"])
+        cluster.create("t", **{"segment.bytes": "64M"})
+        spread(cluster.ask)
+        return cluster
+
+    def test_every_route_works_at_every_broker(self):
+        cluster = self.begin()
+        for node in cluster.nodes:
+            api, group = Api(self, node), f"/v1/groups/g{node.id}"
+            cursor = api.ok("GET", f"{RECORDS}?offset=latest")["cursor"]
+            api.ok("POST", f"{group}/offsets", {"topic": "t", "cursor": cursor})
+            # More for one leader than one relayed request takes.
+            big = [f"{n:03}" + "x" * 50000 for n in range(120)]
+            leader = next(p for p, at in cluster.leaders("t").items() if at != node.id)
+            api.ok("POST", f"{RECORDS}?lines=true&partition={leader}", "\n".join(big))
+            self.assertEqual(api.values("t", f"group=g{node.id}"), big)
+            self.assertEqual(api.ok("GET", group)["lag"], 120)
+            api.ok("POST", f"{group}/reset", {"offset": "latest"})
+            self.assertEqual(api.ok("GET", f"{group}/offsets")["lag"], 0)
+            api.ok("POST", f"/v1/topics/new{node.id}/records", "a")
+            self.assertEqual(api.values(f"new{node.id}"), ["a"])
+            self.assertGreater(node.metrics()["leat_requests_relayed_total"], 0)
+
+    def check_failover(self, fail):
+        """Each record is stored once and in order, and a stream shows each once."""
+        cluster = self.begin()
+        victim = cluster.controller()
+        writer, reader = (Api(self, node) for node in cluster.nodes if node is not victim)
+        events = reader.follow("t", "format=json")
+        acknowledged, stop = [], threading.Event()
+
+        def publish():
+            for n in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
+                writer.ok("POST", RECORDS, json.dumps([{"key": str(k), "value": n} for k in range(KEYS)]),
+                          {**ENVELOPES, "Idempotency-Key": str(n)})
+                acknowledged.append(n)
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            publisher = pool.submit(publish)
+            try:
+                until(lambda: len(acknowledged) >= 30 or publisher.done())
+                fail(victim)
+                before = len(acknowledged)
+                until(lambda: len(acknowledged) >= before + 30 or publisher.done())
+            finally:
+                stop.set()
+            publisher.result()
+        streamed = [events.next()[1] for _ in range(KEYS * len(acknowledged))]
+        for found in streamed, reader.records("t", "format=json"):
+            for key in range(KEYS):
+                self.assertEqual([r["value"] for r in found if r["key"] == str(key)], acknowledged)
+        self.assertIn(victim.id, [p["broker"] for p in reader.ok("GET", "/v1/problems")["problems"]])
+
+    def test_a_broker_is_killed(self):
+        self.check_failover(lambda node: node.kill())
+
+    def test_a_broker_stops_answering(self):
+        self.check_failover(lambda node: node.pause())
+
+
+if __name__ == "__main__":
+    main()
