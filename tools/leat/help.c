@@ -105,7 +105,7 @@ static void json_text(const char *key, const char *value, const char *after)
 {
     printf("\"%s\":", key);
     if (value != NULL)
-        json_string(value, strlen(value));
+        json_print_string(value, strlen(value));
     else
         fputs("null", stdout);
     fputs(after, stdout);

@@ -116,7 +116,7 @@ bool format_print(const struct format *f, const leat_record *r, FILE *to, bool s
 bool format_json(const leat_record *r)
 {
     fputs("{\"topic\":", stdout);
-    json_string(r->topic, strlen(r->topic));
+    json_print_string(r->topic, strlen(r->topic));
     printf(",\"partition\":%d,\"offset\":%lld,\"timestamp_ms\":%lld", r->partition,
            (long long)r->offset, (long long)r->timestamp_ms);
     json_bytes("key", r->key.data, r->key.len);
@@ -127,7 +127,7 @@ bool format_json(const leat_record *r)
             const leat_header *h = &r->headers[n];
 
             fputs(n > 0 ? ",{\"name\":" : "{\"name\":", stdout);
-            json_string(h->name.data, h->name.len);
+            json_print_string(h->name.data, h->name.len);
             json_bytes("value", h->value.data, h->value.len);
             fputc('}', stdout);
         }

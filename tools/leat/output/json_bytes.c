@@ -41,7 +41,7 @@ void json_bytes(const char *name, const void *data, size_t len)
         fputs("null", stdout);
         return;
     }
-    json_string(data, len);
+    json_print_string(data, len);
     if (!is_text(data, len)) {
         printf(",\"%s_base64\":\"", name);
         print_base64(data, len);

@@ -52,7 +52,7 @@ void json_write(FILE *to, const void *data, size_t len)
     fputc('"', to);
 }
 
-void json_string(const void *data, size_t len)
+void json_print_string(const void *data, size_t len)
 {
     json_write(stdout, data, len);
 }
@@ -75,9 +75,9 @@ void done(const struct output *o, const char *result, const char *name,
 
     if (o->format == OUTPUT_JSON) {
         fputs("{\"result\":", stdout);
-        json_string(result, strlen(result));
+        json_print_string(result, strlen(result));
         fputs(",\"name\":", stdout);
-        json_string(name, strlen(name));
+        json_print_string(name, strlen(name));
         puts("}");
     } else if (o->format == OUTPUT_TSV) {
         print("%s\t%s\n", result, name);
@@ -95,9 +95,9 @@ static void json_error(const struct output *o, const char *name, const char *mes
     if (o->format != OUTPUT_JSON)
         return;
     fputs("{\"error\":{\"code\":", stdout);
-    json_string(name, strlen(name));
+    json_print_string(name, strlen(name));
     fputs(",\"message\":", stdout);
-    json_string(message, strlen(message));
+    json_print_string(message, strlen(message));
     puts("}}");
 }
 

@@ -79,7 +79,7 @@ int exit_code_of(int leat_code);
 int exit_code_of_partition(int leat_code);
 
 /* A JSON string with quotes, escapes and all; bytes that are not UTF-8 become U+FFFD. */
-void json_string(const void *data, size_t len);
+void json_print_string(const void *data, size_t len);
 void json_write(FILE *to, const void *data, size_t len);
 
 /* "12.3 MB", "4m12s", RFC 3339: for sentences. `out` has at least 32 bytes. */
