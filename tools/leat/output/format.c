@@ -128,6 +128,7 @@ bool format_json(const leat_record *r)
 
             fputs(n > 0 ? ",{\"name\":" : "{\"name\":", stdout);
             json_print_string(h->name.data, h->name.len);
+            json_bytes_base64("name", h->name.data, h->name.len);
             json_bytes("value", h->value.data, h->value.len);
             fputc('}', stdout);
         }

@@ -34,6 +34,15 @@ static bool is_text(const unsigned char *p, size_t len)
     return true;
 }
 
+void json_bytes_base64(const char *name, const void *data, size_t len)
+{
+    if (is_text(data, len))
+        return;
+    printf(",\"%s_base64\":\"", name);
+    print_base64(data, len);
+    putchar('"');
+}
+
 void json_bytes(const char *name, const void *data, size_t len)
 {
     printf(",\"%s\":", name);
@@ -42,9 +51,5 @@ void json_bytes(const char *name, const void *data, size_t len)
         return;
     }
     json_print_string(data, len);
-    if (!is_text(data, len)) {
-        printf(",\"%s_base64\":\"", name);
-        print_base64(data, len);
-        putchar('"');
-    }
+    json_bytes_base64(name, data, len);
 }

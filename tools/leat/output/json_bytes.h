@@ -9,3 +9,5 @@
 
 /* A member of an object, with a comma before it; null for `data` NULL. */
 void json_bytes(const char *name, const void *data, size_t len);
+/* Only the member NAME_base64, with a comma before it; nothing if `data` is UTF-8. */
+void json_bytes_base64(const char *name, const void *data, size_t len);
