@@ -6,6 +6,7 @@ fuzz_targets = {
   'batch': [proto_dep],
   'connection': [declare_dependency(link_with: io_scene), broker_io_dep, identity_dep],
   'filter': [proto_dep],
+  'formats': [leat_dep, auth_dep, jansson],
   'frame': [proto_dep],
   'header': [proto_dep],
   'http': [broker_io_dep, storage_dep],
@@ -24,6 +25,15 @@ fuzz_targets = {
 }
 fuzz_extra = {
   'backup': files('../../tools/leat/backup/file_read.c', '../../tools/leat/backup/file_write.c'),
+  'formats': files(
+    '../../tools/leat/input/csv_reader.c',
+    '../../tools/leat/input/csv_table.c',
+    '../../tools/leat/input/input_error.c',
+    '../../tools/leat/input/json_line.c',
+    '../../tools/leat/input/json_record.c',
+    '../../tools/leat/input/record_reader.c',
+    '../../tools/leat/input/text_reader.c',
+  ),
   'typed': files(
     '../../tools/leat/output/format.c',
     '../../tools/leat/output/json_bytes.c',
@@ -35,8 +45,8 @@ fuzz_extra = {
     '../../tools/leat/cli/units.c',
   ),
 }
-# Some take milliseconds: keys are exchanged, passwords checked.
-fuzz_args = {'connection': ['-DMUTATIONS=200'], 'tls': ['-DMUTATIONS=100']}
+# Some take milliseconds: keys are exchanged, passwords checked, an input is read in six ways.
+fuzz_args = {'connection': ['-DMUTATIONS=200'], 'formats': ['-DMUTATIONS=300'], 'tls': ['-DMUTATIONS=100']}
 
 if get_option('fuzz') and cc.get_id() != 'clang'
   error('-Dfuzz=true needs clang')

@@ -82,11 +82,12 @@ FOLDERS = {
         "output": [],
         "cli": ["output"],
         "balance": [],
+        "input": [],
         "backup": ["output", "cli"],
         "bench": ["output", "cli"],
         "verify": ["output", "cli"],
         "setup": ["output", "cli"],
-        "cmd": ["output", "cli", "balance", "setup"],
+        "cmd": ["output", "cli", "balance", "input", "setup"],
     },
     "broker/core/group": {
         "state": [],

@@ -5,6 +5,10 @@ foreach name, parts : {
   'cli/test_command': ['cli/command', 'cli/units', 'cli/words'],
   'output/test_format': ['output/format', 'output/json_bytes', 'output/layout', 'output/output', 'output/screen', 'output/table'],
   'bench/test_histogram': ['bench/histogram'],
+  'input/test_csv_table': ['input/csv_reader', 'input/csv_table', 'input/input_error', 'input/text_reader'],
+  'input/test_json_line': ['input/input_error', 'input/json_line'],
+  'input/test_json_record': ['input/input_error', 'input/json_line', 'input/json_record'],
+  'input/test_text_reader': ['input/input_error', 'input/text_reader'],
   'output/test_layout': ['output/layout', 'output/screen'],
   'cmd/test_log_walk': ['cmd/log_walk'],
   'output/test_pace': ['output/layout', 'output/output', 'output/pace', 'output/screen', 'output/table'],
@@ -24,7 +28,8 @@ foreach name, parts : {
       name.split('/')[-1],
       sources,
       include_directories: root,
-      dependencies: [leat_dep, check] + (name in ['balance/test_balance_plan', 'cli/test_command', 'cmd/test_log_walk', 'cli/test_units'] ? [proto_dep] : []),
+      dependencies: [leat_dep, check] + (name in ['balance/test_balance_plan', 'cli/test_command', 'cmd/test_log_walk', 'cli/test_units'] ? [proto_dep] : [])
+        + (name.startswith('input/') ? [auth_dep, jansson] : []),
     ),
   }
 endforeach

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/support/suite.h"
+#include "tools/leat/input/csv_table.h"
+
+#include <string.h>
+
+static struct csv_options options;
+static const char *key_name;
+static struct writer input, result;
+
+static void scene_setup(void)
+{
+    options = (struct csv_options){0};
+    key_name = NULL;
+    input = writer_growing();
+    result = writer_growing();
+}
+
+static void scene_teardown(void)
+{
+    writer_release(&input);
+    writer_release(&result);
+}
+
+/* "LINE[KEY]VALUE " for each row, with ' for "; then the refusal, if any. */
+static const char *rows_of(const char *text)
+{
+    FILE *from = fmemopen((void *)text, strlen(text), "r");
+    struct input_error error;
+    enum input_result got;
+    struct csv_table t;
+    struct csv_row row;
+
+    result.len = 0;
+    csv_table_init(&t, from, options, key_name);
+    while ((got = csv_table_next(&t, &row, &error)) == INPUT_OK) {
+        write_format(&result, "%d", (int)row.line);
+        if (row.key.data != NULL)
+            write_format(&result, "[%.*s]", (int)row.key.len, row.key.data);
+        write_bytes(&result, row.value.data, row.value.len);
+        write_u8(&result, ' ');
+    }
+    ck_assert_int_ne(got, INPUT_FAILED);
+    if (got == INPUT_INVALID)
+        write_format(&result, "%d: %s", (int)error.line, error.text);
+    write_u8(&result, 0);
+    for (char *at = (char *)result.data; (at = strchr(at, '"')) != NULL;)
+        *at = '\'';
+    csv_table_release(&t);
+    fclose(from);
+    return (char *)result.data;
+}
+
+#define READS(text, expected) ck_assert_str_eq(rows_of(text), expected)
+#define BEGINS(text, expected)                                                       \
+    ck_assert_msg(strncmp(rows_of(text), expected, strlen(expected)) == 0, "%.300s", \
+                  result.data)
+
+START_TEST(a_row_becomes_an_object_of_strings_in_the_order_of_the_header)
+{
+    READS("z, a ,m\n007, x ,\n1.50,é\\,\t", "2{'z':'007','a':' x ','m':''} "
+                                            "3{'z':'1.50','a':'é\\\\','m':'\\t'} ");
+    READS("only\n1\n", "2{'only':'1'} ");
+    READS("a,b\n", "");
+    READS("\n", "");
+}
+END_TEST
+
+START_TEST(quoted_fields_hold_delimiters_quotes_and_line_breaks)
+{
+    READS("a,b\r\n\"1,\"\"2\"\"\",\"x\r\n\ny\"\r\n\"\",5\" disk\r\n",
+          "2{'a':'1,\\'2\\'','b':'x\\r\\n\\ny'} 5{'a':'','b':'5\\' disk'} ");
+    READS("a, \"b\" \n1, \"2, 3\" ", "2{'a':'1','b':'2, 3'} ");
+    READS("\"a\n1,2,3\";b\nx;y", "3{'a\\n1,2,3':'x','b':'y'} ");
+}
+END_TEST
+
+START_TEST(wrong_quotes_are_refused)
+{
+    BEGINS("a,b\n\"1\n\",\"2\n3,4\n", "3: the quote that opens column 2 is not closed");
+    BEGINS("a,b\n1,\"2\n\"x\n", "3: column 2 has text behind its closing quote");
+    BEGINS("a,b\n\"1\" \"2\",3\n", "2: column 1 has text behind its closing quote");
+    BEGINS("\"a,b\n1,2\n", "1: the quote that opens column 1 is not closed");
+}
+END_TEST
+
+START_TEST(the_header_row_shows_the_delimiter)
+{
+    READS("a;b, net;c\n1,5;2;3", "2{'a':'1,5','b, net':'2','c':'3'} ");
+    READS("a\tb\n1,5\t2;", "2{'a':'1,5','b':'2;'} ");
+    READS("a|b\n1|2", "2{'a':'1','b':'2'} ");
+    READS(",,\na;b\n1;2", "3{'a':'1','b':'2'} ");
+    BEGINS("a;b,c\n1;2,3", "1: the delimiter could be ',' or ';'");
+}
+END_TEST
+
+START_TEST(a_sep_line_or_the_caller_sets_the_delimiter)
+{
+    READS("sep=;\r\na;b,c\r\n1;2,3", "3{'a':'1','b,c':'2,3'} ");
+    READS("\xef\xbb\xbf\"SEP=:\"\na:b\n1:2", "3{'a':'1','b':'2'} ");
+    READS("a\nsep=:", "2{'a':'sep=:'} ");
+    options.delimiter = ',';
+    READS("sep=;\na;b,c\n1;2,3", "3{'a;b':'1;2','c':'3'} ");
+    options.delimiter = ' ';
+    READS("a b c\n\"1 2\"  \"3\"", "2{'a':'1 2','b':'','c':'3'} ");
+}
+END_TEST
+
+START_TEST(blank_rows_and_empty_unnamed_columns_are_skipped)
+{
+    READS("\n;;;\n;a;b;\n\n;1;2;\n; ;;\n;3;4\n;5;6;;;\n",
+          "5{'a':'1','b':'2'} 7{'a':'3','b':'4'} 8{'a':'5','b':'6'} ");
+}
+END_TEST
+
+START_TEST(rows_must_fit_the_header)
+{
+    BEGINS("a,b\n1,2\n3\n", "2{'a':'1','b':'2'} 3: the row ends after column 1 of 2");
+    BEGINS("a,b\n1,2,3\n", "2: column 3 has a value, but no name");
+    BEGINS(",b\n1,2\n", "2: column 1 has a value, but no name");
+    BEGINS("a,b,a \n", "1: the header row has the name 'a' twice");
+}
+END_TEST
+
+START_TEST(a_title_is_refused_unless_it_is_skipped)
+{
+    BEGINS("\"Sales\" 2026,\na,b\n1,2", "1: column 1 has text behind");
+    BEGINS("Sales,\na,b\n1,2", "2: column 2 has a value, but no name");
+    BEGINS("Sales\na;b\n1;2", "2: the row has ';', but the header row (line 1) has one");
+    options.skip_lines = 1;
+    READS("\"Sales\" 2026,\na;b\n1;2", "3{'a':'1','b':'2'} ");
+    options.skip_lines = 2;
+    READS("sep=:\nSales\na:b\n1:2", "4{'a':'1','b':'2'} ");
+}
+END_TEST
+
+START_TEST(the_key_is_a_column)
+{
+    key_name = "b";
+    READS("a, b\n1,\"x,y\"\n2,", "2[x,y]{'a':'1','b':'x,y'} 3{'a':'2','b':''} ");
+    BEGINS("a,B\n1,2", "1: the header row has no column 'b', only 'a', 'B';");
+    for (int n = 0; n < 100; n++)
+        write_format(&input, "column%d,", n);
+    write_u8(&input, 0);
+    ck_assert_ptr_nonnull(strstr(rows_of((char *)input.data), "...; if that line"));
+}
+END_TEST
+
+static void input_append(char c, size_t count)
+{
+    memset(write_reserve(&input, count), c, count);
+}
+
+static const char *input_text(const char *end)
+{
+    write_bytes(&input, end, strlen(end) + 1);
+    input.len = 0;
+    return (char *)input.data;
+}
+
+START_TEST(columns_are_limited)
+{
+    for (size_t extra = 0; extra <= 1; extra++) {
+        write_text(&input, "a\n1");
+        input_append(',', CSV_COLUMNS_MAX - 1 + extra);
+        READS(input_text(""),
+              extra == 0 ? "2{'a':'1'} " : "2: the row has more than 16384 columns");
+    }
+}
+END_TEST
+
+/* Spaces behind a quote count for the row, but cost no time in the JSON encoder. */
+START_TEST(a_row_is_limited_across_its_lines)
+{
+    for (size_t extra = 0; extra <= 1; extra++) {
+        const char *expected =
+            extra == 0 ? "2{'a':'x\\ny'} " : "2: the row is longer than 8 MiB";
+
+        write_text(&input, "a\n\"x\ny\"");
+        input_append(' ', CSV_ROW_BYTES_MAX - 5 + extra);
+        BEGINS(input_text("\n"), expected);
+    }
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_checked_fixture(tc, scene_setup, scene_teardown);
+    tcase_add_test(tc, a_row_becomes_an_object_of_strings_in_the_order_of_the_header);
+    tcase_add_test(tc, quoted_fields_hold_delimiters_quotes_and_line_breaks);
+    tcase_add_test(tc, wrong_quotes_are_refused);
+    tcase_add_test(tc, the_header_row_shows_the_delimiter);
+    tcase_add_test(tc, a_sep_line_or_the_caller_sets_the_delimiter);
+    tcase_add_test(tc, blank_rows_and_empty_unnamed_columns_are_skipped);
+    tcase_add_test(tc, rows_must_fit_the_header);
+    tcase_add_test(tc, a_title_is_refused_unless_it_is_skipped);
+    tcase_add_test(tc, the_key_is_a_column);
+    tcase_add_test(tc, columns_are_limited);
+    tcase_add_test(tc, a_row_is_limited_across_its_lines);
+}
