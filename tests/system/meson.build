@@ -42,6 +42,7 @@ foreach name, how : {
   'cli/test_cli': [['system', 'threads'], 2],
   'cli/test_cluster_cli': [['cluster'], 2],
   'cli/test_every_command': [[sanitized ? 'long' : 'plain'], 1],
+  'cli/test_formats': [[sanitized ? 'long' : 'plain'], 1],
   'cli/test_verify': [['system', 'threads'], 2],
   'client/test_examples': [['system'], 1],
   'cluster/test_broker_zero': [['cluster'], 1],

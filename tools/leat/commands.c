@@ -68,11 +68,26 @@ const struct command commands[] = {
      "Each line is one record. Exits with 0 only when every line was acknowledged.\n"
      "A byte-order mark is removed, and so is the CR of each line if the first one\n"
      "ends with CR LF, as on Windows. Input that does not seem to match the flags\n"
-     "(no key separator, other CRs, NUL bytes) is sent with a warning.",
+     "(no key separator, other CRs, NUL bytes) is sent with a warning.\n"
+     "\n"
+     "-i json reads the output of 'leat consume -o json', and keeps keys, headers,\n"
+     "timestamps and binary values. -i jsonl sends each line of JSON Lines as it is.\n"
+     "-i csv sends each row as a JSON object of strings, named by the header row.\n"
+     "With these formats, the first invalid line ends the command with exit code 2,\n"
+     "and the records before it are sent. -n checks the input and sends nothing.",
      "  echo 'a:first' | leat produce orders -K :\n"
      "  leat produce events --file events.jsonl -z lz4\n"
+     "  leat produce customers -i csv --key-field id -f customers.csv\n"
+     "  leat consume orders -e -o json | leat produce orders-copy -i json\n"
      "  leat produce invoices --whole invoice.pdf -k 2026-117",
      FLAGS({'f', "file", "PATH", "read lines from this file instead of stdin", false},
+           {'i', "input", "lines|json|jsonl|csv", "format of the input, default lines",
+            false},
+           {0, "key-field", "NAME",
+            "the key is this CSV column or JSON field, as in customer.id", false},
+           {0, "delimiter", "CHAR",
+            "separator of CSV fields, \\t for a tab; default: detected", false},
+           {0, "skip-lines", "N", "lines above the header row of CSV", false},
            {0, "whole", "PATH", "send this file as one record", false},
            {0, "raw", NULL, "send lines as they are, with byte-order mark and CR", false},
            {'K', "key-separator", "SEP",

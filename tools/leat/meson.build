@@ -55,6 +55,7 @@ leat_tool = executable(
   'cmd/partition_moves.c',
   'cmd/problems.c',
   'cmd/produce.c',
+  'cmd/produce_input.c',
   'cmd/quota.c',
   'cmd/settings.c',
   'cmd/start.c',
@@ -65,6 +66,13 @@ leat_tool = executable(
   'cmd/user.c',
   'commands.c',
   'help.c',
+  'input/csv_reader.c',
+  'input/csv_table.c',
+  'input/input_error.c',
+  'input/json_line.c',
+  'input/json_record.c',
+  'input/record_reader.c',
+  'input/text_reader.c',
   'main.c',
   'output/format.c',
   'output/json_bytes.c',
@@ -97,7 +105,7 @@ leat_tool = executable(
   'verify/verify_writer.c',
   include_directories: root,
   link_with: broker_io_lib, # data_dir.c alone
-  dependencies: [leat_dep, broker_core_dep, disk_dep, storage_dep, report_dep, auth_dep, proto_dep, threads],
+  dependencies: [leat_dep, broker_core_dep, disk_dep, storage_dep, report_dep, auth_dep, proto_dep, jansson, threads],
   install: true,
 )
 

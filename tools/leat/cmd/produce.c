@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * leat produce: lines in, records out. Exit code 0 only when every line was acknowledged.
+ * leat produce: lines, JSON or CSV in, records out. Exit code 0 only when every record
+ * was acknowledged.
  */
 #include "tools/leat/cli/line_check.h"
 #include "tools/leat/cli/lines.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cli/polled_input.h"
 #include "tools/leat/output/progress.h"
+#include "tools/leat/cmd/produce_input.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
@@ -25,8 +27,10 @@ struct publish {
     leat_producer *producer;
     leat_record record; /* what all records share */
     leat_header headers[HEADERS_MAX];
+    struct record_reader_options input;
     const char *separator;
     bool tombstones;
+    bool dry_run;  /* records are counted as sent, and dropped */
     bool given_up; /* why was said */
     uint64_t sent, acknowledged, failed, bytes;
     leat_error first_error, last_error;
@@ -109,6 +113,9 @@ static int read_flags(struct publish *p)
 
     if (!flag_number(p->i, "partition", LEAT_PARTITION_ANY, 0, INT32_MAX, &partition))
         return EXIT_USAGE;
+    if (produce_input_from_flags(p->i, &p->input) != EXIT_DONE)
+        return EXIT_USAGE;
+    p->dry_run = flag_given(p->i, "dry-run");
     p->separator = flag_text(p->i, "key-separator", NULL);
     if (p->separator != NULL && (p->separator[0] == '\0' || key != NULL))
         return fail(p->i->output, EXIT_USAGE,
@@ -168,19 +175,27 @@ static int wait_on(struct publish *p)
     return p->given_up ? EXIT_UNREACHABLE : EXIT_DONE;
 }
 
-static int send_record(struct publish *p, const leat_record *r)
+/* `line` is where the record begins in the input. */
+static int send_record(struct publish *p, const leat_record *r, uint64_t line)
 {
     leat_error error;
     int result, code;
 
+    if (p->dry_run) {
+        p->sent++;
+        p->bytes += r->value.len;
+        return EXIT_DONE;
+    }
     session_client(p->i->session); /* from now on somebody should answer */
-    while ((result = leat_producer_send(p->producer, r, (void *)(size_t)(p->sent + 1),
-                                        &error)) == LEAT_E_QUEUE_FULL) {
+    while ((result = leat_producer_send(p->producer, r, (void *)(size_t)line, &error)) ==
+           LEAT_E_QUEUE_FULL) {
         leat_client_wait(p->client, 100);
         code = wait_on(p);
         if (code != EXIT_DONE)
             return code;
     }
+    if (result != LEAT_OK && p->input.format != 0)
+        snprintf(error.where, sizeof error.where, "line %llu", (unsigned long long)line);
     if (result != LEAT_OK)
         return fail_error(p->i->output, &error);
     p->sent++;
@@ -212,23 +227,17 @@ static int send_line(struct publish *p, const char *line, size_t len)
             warning);
     if (len > 0 || !p->tombstones)
         r.value = (leat_bytes){line, len};
-    return send_record(p, &r);
+    return send_record(p, &r, checked.number);
 }
 
 static int send_lines(struct publish *p, const struct source *from)
 {
-    struct polled_input input = {.fd = fileno(from->file),
-                                 .client = p->client,
-                                 .tick = produce_show_due_failures,
-                                 .ctx = p};
-    struct lines lines = {.from = polled_input_open(&input), .raw = p->check.raw};
+    struct lines lines = {.from = from->file, .raw = p->check.raw};
     enum lines_result got = LINES_NEXT;
     int code = EXIT_DONE;
     const char *line;
     size_t len;
 
-    if (lines.from == NULL)
-        return fail(p->i->output, EXIT_REFUSED, "out of memory");
     while (code == EXIT_DONE && !session_interrupted() &&
            (got = lines_next(&lines, &line, &len)) == LINES_NEXT) {
         if (lines.count == 1 && lines.windows)
@@ -247,7 +256,50 @@ static int send_lines(struct publish *p, const struct source *from)
         code = fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
                     strerror(errno));
     lines_release(&lines);
-    fclose(lines.from);
+    return code;
+}
+
+static int produce_send_formatted(struct publish *p, const struct source *from)
+{
+    struct record_reader *reader = record_reader_new(from->file, p->input, &p->record);
+    enum input_result got = INPUT_OK;
+    struct input_error error;
+    int code = EXIT_DONE;
+    const char *warning;
+    leat_record record;
+    uint64_t line;
+
+    while (code == EXIT_DONE && !session_interrupted() &&
+           (got = record_reader_next(reader, &record, &line, &error)) == INPUT_OK) {
+        while ((warning = record_reader_warning(reader)) != NULL)
+            say(p->i->output, "leat: line %llu %s", (unsigned long long)line, warning);
+        code = send_record(p, &record, line);
+    }
+    if (got == INPUT_INVALID)
+        code = fail(p->i->output, EXIT_USAGE, "%s: line %llu: %s", from->name,
+                    (unsigned long long)error.line, error.text);
+    else if (got == INPUT_FAILED && !session_interrupted())
+        code = fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
+                    strerror(errno));
+    record_reader_free(reader);
+    return code;
+}
+
+/* Sends records as they arrive, and handles delivery reports while input is slow. */
+static int produce_send_stream(struct publish *p, const struct source *from)
+{
+    struct polled_input input = {.fd = fileno(from->file),
+                                 .client = p->client,
+                                 .tick = produce_show_due_failures,
+                                 .ctx = p};
+    const struct source polled = {from->name, polled_input_open(&input)};
+    int code;
+
+    if (polled.file == NULL)
+        return fail(p->i->output, EXIT_REFUSED, "out of memory");
+    code = p->input.format != 0 ? produce_send_formatted(p, &polled)
+                                : send_lines(p, &polled);
+    fclose(polled.file);
     return session_interrupted() ? EXIT_INTERRUPTED : code;
 }
 
@@ -270,7 +322,7 @@ static int send_whole(struct publish *p, const struct source *from)
             fail(p->i->output, EXIT_USAGE,
                  "%s is larger than 64 MiB, the most that a topic accepts", from->name);
     else
-        code = send_record(p, &r);
+        code = send_record(p, &r, 1);
     free(text);
     return session_interrupted() ? EXIT_INTERRUPTED : code;
 }
@@ -297,7 +349,10 @@ static int report(struct publish *p, int code)
     int64_t ms = progress_ms(&p->progress);
 
     progress_end(&p->progress);
-    if (p->i->output->format == OUTPUT_JSON)
+    if (p->dry_run)
+        say(p->i->output, "would: send %s %s, %s", count_text(p->sent, count),
+            plural(p->sent, "record", "records"), bytes_text(p->bytes, bytes));
+    else if (p->i->output->format == OUTPUT_JSON)
         printf("{\"sent\":%llu,\"acknowledged\":%llu,\"failed\":%llu,\"bytes\":%llu,"
                "\"milliseconds\":%lld}\n",
                (unsigned long long)p->sent, (unsigned long long)p->acknowledged,
@@ -353,7 +408,7 @@ int run_produce(struct invocation *i)
     code = open_producer(&p);
     if (p.producer != NULL) {
         code = settle(&p, flag_given(i, "whole") ? send_whole(&p, &from)
-                                                 : send_lines(&p, &from));
+                                                 : produce_send_stream(&p, &from));
         code = report(&p, code);
     }
     if (from.file != stdin)
