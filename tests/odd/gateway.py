@@ -36,6 +36,7 @@ TEXTS = [*NAMES, "", "earliest", "latest", "-1", "a:b", "é\n\"", "\0", "0000000
 NUMBERS = [0, 0, 0, 1, 1, 2, 3, -1, 40, 2**31 - 1, 2**31, 2**63 - 1, -2**63]
 SETTINGS = ["cleanup.policy", "max.message.bytes", "retention.ms", "message.timestamp.type", "x"]
 OPEN_MAX = 8
+END_SECONDS = 120
 
 
 class Draw:
@@ -116,10 +117,12 @@ class Draw:
 
 def finish(peer: socket.socket, sent: bytes) -> None:
     """Reads to the end of the connection."""
-    received = b""
+    received, deadline = b"", time.monotonic() + END_SECONDS
     try:
         while piece := peer.recv(1 << 20):
             received += piece
+            if time.monotonic() > deadline:
+                raise TimeoutError
     except TimeoutError:
         raise Failure(f"the connection does not end: {sent[:2000]!r}") from None
     except OSError:
@@ -146,7 +149,8 @@ def play(seed: int, requests: int, shards: int) -> None:
             data = draw.mqtt(count) if protocol == "mqtt" else b"".join(draw.http() for _ in range(count))
             requests -= count
             broker.check()
-            peer = socket.create_connection(("127.0.0.1", int(ready[protocol].rsplit(":", 1)[1])), 120)
+            peer = socket.create_connection(("127.0.0.1", int(ready[protocol].rsplit(":", 1)[1])),
+                                            END_SECONDS)
             with contextlib.suppress(ConnectionError):
                 peer.sendall(data[:draw.chance.choice([len(data)] * 9 + [len(data) // 2])])
             if draw.chance.random() < 0.2:

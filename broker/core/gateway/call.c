@@ -279,13 +279,12 @@ static void gateway_relay(struct gateway_step *s, const struct image_broker *to)
     header.api = r->row->api;
     header.header =
         (ProtobufCBinaryData){s->packed.len, (uint8_t *)(uintptr_t)s->packed.data};
-    header.payload =
-        (ProtobufCBinaryData){r->payload.len, (uint8_t *)(uintptr_t)r->payload.data};
     requester_attach(r, &requester, &header.base);
     s->relay = (struct peer_call){.to = to->node_id,
                                   .at = to->at,
                                   .api = RPC_RELAY,
                                   .header = &header.base,
+                                  .request_payload = {r->payload.data, r->payload.len},
                                   .timeout_ms = s->deadline_ms - n->now.mono_ms,
                                   .done = gateway_on_relayed};
     metric_add(n->o.metrics, METRIC_RELAYED, 1);

@@ -12,6 +12,7 @@
 #include "proto/base/check.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 enum {
     WATCH_MS = 250,
@@ -171,7 +172,9 @@ static void publish_send(struct publish *p, const struct topic *topic,
 {
     const struct node *n = p->call->node;
     const int32_t leader = publish_leader(topic, first);
-    const size_t bytes_max = leader == n->o.node_id ? LOCAL_BYTES_MAX : RELAY_BYTES_MAX;
+    const size_t bytes_max = leader == n->o.node_id
+                                 ? LOCAL_BYTES_MAX
+                                 : MIN(RELAY_BYTES_MAX, publish_payload_bytes_max(n));
     const int64_t left_ms = p->deadline_ms - n->now.mono_ms;
     Leat__ProduceRequest header = LEAT__PRODUCE_REQUEST__INIT;
     Leat__ProduceTopic item = LEAT__PRODUCE_TOPIC__INIT, *items = &item;
@@ -181,9 +184,13 @@ static void publish_send(struct publish *p, const struct topic *topic,
     size_t count = 0, room = 0, used = 0;
     uint8_t *payload;
 
-    for (; end < p->batches + p->batch_count && room < bytes_max; end++) {
-        count += publish_is_due(topic, end, leader);
-        room += publish_is_due(topic, end, leader) ? end->bytes_max : 0;
+    for (; end < p->batches + p->batch_count; end++) {
+        if (!publish_is_due(topic, end, leader))
+            continue;
+        if (count > 0 && room + end->bytes_max > bytes_max)
+            break;
+        count++;
+        room += end->bytes_max;
     }
     item.name = answer_constant(p->topic);
     item.topic_id = (ProtobufCBinaryData){UUID_BYTES, p->topic_id.id};
@@ -249,6 +256,8 @@ static void publish_round(struct publish *p)
             continue;
         if (topic == NULL)
             publish_note_error(p, b, STATUS_UNKNOWN_TOPIC_OR_PARTITION, NULL);
+        else if (b->bytes_max > publish_payload_bytes_max(p->call->node))
+            publish_note_error(p, b, STATUS_MESSAGE_TOO_LARGE, NULL);
         else if (leader < 0)
             publish_note_error(p, b, STATUS_LEADER_NOT_AVAILABLE, NULL);
         else if (!publish_has_request_to(p, b, leader))

@@ -9,11 +9,19 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { BATCH_BYTES_MAX = 1024 * 1024 }; /* of a batch with more than one record */
 
 /* The controller allocates producer ids from 0 upwards, so it never reaches these. */
 #define DERIVED_PRODUCER_IDS (INT64_C(1) << 62)
+
+size_t publish_payload_bytes_max(const struct node *n)
+{
+    const size_t frame = (size_t)config_number(n->o.config, CONFIG_FRAME_BYTES_MAX);
+
+    return frame - frame / 4; /* the rest is for the header: a few bytes per batch */
+}
 
 /* A retry must choose the same partition; others choose one that can be written to. */
 static int32_t plan_keyless_partition(const struct publish *p, const struct topic *topic)
@@ -117,9 +125,9 @@ bool publish_plan(struct publish *p, const struct topic *topic)
     const struct node *n = p->call->node;
     const int64_t now_ms = node_stamp_time(n).wall_ms;
     const int64_t accepted =
-        topic_batch_bytes_max(&topic->config, &n->o.config->topic_defaults);
-    const size_t bytes_max =
-        accepted < BATCH_BYTES_MAX ? (size_t)accepted : BATCH_BYTES_MAX;
+        MIN(topic_batch_bytes_max(&topic->config, &n->o.config->topic_defaults),
+            (int64_t)publish_payload_bytes_max(n));
+    const size_t bytes_max = (size_t)MIN(accepted, BATCH_BYTES_MAX);
     int32_t keyless = -1;
 
     p->topic_id = topic->id;

@@ -7,6 +7,9 @@
 
 struct topic;
 
+/* The most bytes of batches in a request that other brokers accept. */
+size_t publish_payload_bytes_max(const struct node *n);
+
 /* Chooses partitions and sets `order` and `batches`. False with `status` and `message`
  * if `checks_all_first` refuses a record. */
 bool publish_plan(struct publish *p, const struct topic *topic);

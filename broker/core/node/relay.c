@@ -60,7 +60,7 @@ void handle_relay(struct node *n, struct request *r)
     }
     enclosed->row = row;
     enclosed->header = header;
-    enclosed->payload = (struct slice){.data = q->payload.data, .len = q->payload.len};
+    enclosed->payload = r->payload; /* borrowed */
     enclosed->client_id = r->client_id;
     enclosed->host = r->host;
     enclosed->who = r->who;

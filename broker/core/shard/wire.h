@@ -63,6 +63,7 @@ struct peer_call {
     struct endpoint at;
     enum rpc_api api;
     const ProtobufCMessage *header;
+    struct bytes request_payload; /* copied, like the header; only RELAY has one */
     int64_t timeout_ms;
     void (*done)(struct peer_call *c);
 

@@ -319,6 +319,8 @@ static size_t http_take(struct connection *c, struct input in, size_t *whole)
         connection_set_client_id(c, bytes_of("http"), "http");
     }
     state = c->protocol_state;
+    if (state->has_stream)
+        return in.len;
     has_head = state->head_bytes == 0;
     if (has_head &&
         ((bytes = http_take_head(c, in, &head)) > 0 || state->head_bytes == 0))
@@ -335,9 +337,12 @@ static size_t http_take(struct connection *c, struct input in, size_t *whole)
 
 /* ---- the connection ---- */
 
+/* During a stream the connection is read, to notice when the client closes it. */
 static bool http_is_busy(const struct connection *c)
 {
-    return ((const struct http_state *)c->protocol_state)->is_busy;
+    const struct http_state *state = c->protocol_state;
+
+    return state->is_busy && !state->has_stream;
 }
 
 static int64_t http_idle_ms(const struct connection *c, int64_t usual_ms)

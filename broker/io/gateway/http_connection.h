@@ -13,6 +13,7 @@ enum { HTTP_DIGEST = 32 };
 /* connection.protocol_state */
 struct http_state {
     bool is_busy;     /* a call has not responded yet */
+    bool has_stream;  /* its last response has begun; further input is discarded */
     bool is_admitted; /* its last request to the API was */
 
     /* The request at the front of the input. */

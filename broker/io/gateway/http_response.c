@@ -145,6 +145,7 @@ size_t http_flush(struct rest_call *r)
     }
     if (!h->is_streaming) {
         h->is_streaming = h->reply.is_last = true;
+        ((struct http_state *)c->protocol_state)->has_stream = true;
         response_begin(c, &head, &h->reply, r->status, r->content_type);
         /* nginx would collect the events otherwise. */
         write_text(&head.out, "X-Accel-Buffering: no\r\n");

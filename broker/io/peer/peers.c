@@ -64,19 +64,21 @@ static struct outgoing *outgoing_new(struct peers *p, struct peer_call *c)
 {
     struct outgoing *out = must_zalloc(sizeof *out);
     size_t header = rpc_packed_size(c->header);
+    const size_t body = header + c->request_payload.len;
     struct frame f = {.api = (uint16_t)c->api,
                       .correlation = ++p->correlation,
                       .header_bytes = (uint32_t)header,
-                      .length = (uint32_t)(FRAME_HEAD - 4 + header)};
+                      .length = (uint32_t)(FRAME_HEAD - 4 + body)};
     struct writer w;
 
     out->call = c;
     out->correlation = f.correlation;
-    out->bytes = FRAME_HEAD + header;
+    out->bytes = FRAME_HEAD + body;
     out->frame = must_alloc(out->bytes);
     frame_write(out->frame, &f);
-    w = writer_fixed(out->frame + FRAME_HEAD, header);
+    w = writer_fixed(out->frame + FRAME_HEAD, body);
     rpc_pack(c->header, &w);
+    write_bytes(&w, c->request_payload.data, c->request_payload.len);
     CHECK(!writer_status(&w));
     return out;
 }

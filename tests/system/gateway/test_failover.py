@@ -15,8 +15,8 @@ KEYS = 12
 
 
 class Relay(ClusterTest):
-    def begin(self):
-        cluster = self.cluster(3, args=["--http.allow.anonymous", "true"])
+    def begin(self, *args):
+        cluster = self.cluster(3, args=["--http.allow.anonymous", "true", *args])
         cluster.create("t", **{"segment.bytes": "64M"})
         spread(cluster.ask)
         return cluster
@@ -38,6 +38,21 @@ class Relay(ClusterTest):
             api.ok("POST", f"/v1/topics/new{node.id}/records", "a")
             self.assertEqual(api.values(f"new{node.id}"), ["a"])
             self.assertGreater(node.metrics()["leat_requests_relayed_total"], 0)
+
+    def test_a_record_may_be_larger_than_a_frame_header(self):
+        cluster, value = self.begin(), "x" * 6_000_000
+        cluster.create("large", **{"max.message.bytes": "8M", "segment.bytes": "64M"})
+        for node in cluster.nodes:
+            Api(self, node).ok("POST", "/v1/topics/large/records?partition=0", value)
+        self.assertEqual(Api(self, cluster.nodes[0]).values("large"), [value] * 3)
+
+    def test_relayed_requests_fit_the_frame_limit(self):
+        cluster, lines = self.begin("--frame.bytes.max", "64K"), ["x" * 1000] * 200
+        for node in cluster.nodes:
+            api = Api(self, node)
+            api.ok("POST", f"{RECORDS}?lines=true&partition=0", "\n".join(lines))
+            self.assertEqual(api.request("POST", f"{RECORDS}?partition=0", "x" * 70000).status, 413)
+        self.assertEqual(api.values("t"), lines * 3)
 
     def check_failover(self, fail):
         """Each record is stored once and in order, and a stream shows each once."""
