@@ -210,6 +210,7 @@ broker_core_sources = files(
   'rest/cursor.c',
   'rest/document.c',
   'rest/group_routes.c',
+  'rest/json_check.c',
   'rest/json_out.c',
   'rest/json_scan.c',
   'rest/page_route.c',

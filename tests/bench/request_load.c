@@ -4,6 +4,7 @@
  *
  * Each connection to 127.0.0.1 sends the file GREETING, if that is not empty, and then
  * the file REQUEST again and again, one at a time. Prints the responses and the seconds.
+ * With mqttN in place of mqtt the file has N messages, and a response is N PUBACKs.
  * The same loop serves all three protocols, so that the client costs the same. */
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
@@ -27,6 +28,7 @@ struct client {
 };
 
 static const char *protocol;
+static size_t mqtt_packets = 1; /* of a response, 4 bytes each */
 
 static double seconds_now(void)
 {
@@ -58,7 +60,7 @@ static bool response_is_whole(const struct client *c)
     if (protocol[0] == 'n')
         return c->len >= skip + 4 && c->len == skip + 4 + load_u32(data + skip);
     if (protocol[0] == 'm')
-        return c->len >= 2 && c->len == 2U + data[1];
+        return c->len == 4 * mqtt_packets;
     CHECK(c->len < 12 || strncmp(c->received, "HTTP/1.1 200", 12) == 0);
     return c->len > 2 && strcmp(c->received + c->len - 2, "}\n") == 0;
 }
@@ -120,6 +122,8 @@ int main(int argc, char **argv)
         client_connect(&clients[i], (uint16_t)strtoul(argv[2], NULL, 10), &greeting);
         CHECK(epoll_ctl(poller, EPOLL_CTL_ADD, clients[i].fd, &wanted) == 0);
     }
+    if (protocol[0] == 'm' && protocol[4] != '\0')
+        mqtt_packets = strtoul(protocol + 4, NULL, 10);
     began = seconds_now();
     until = began + strtod(argv[4], NULL) / 1000;
     for (size_t i = 0; i < count; i++)

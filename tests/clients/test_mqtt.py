@@ -39,7 +39,8 @@ class Publisher:
 class Mosquitto(Publisher):
     def __init__(self, test, host, version):
         topic = f"mosquitto-{version}"
-        super().__init__(test, topic, ["stdbuf", "-oL", "mosquitto_pub", "-d", "-l", "-q", "1", "-h",
+        super().__init__(test, topic,
+                         ["stdbuf", "-oL", "mosquitto_pub", "-d", "-l", "-q", "1", "-h",
                                        host, "-V", version, "-t", topic])
         self.sent = 0
 
@@ -68,7 +69,8 @@ class Clients(ClusterTest):
 
         def run(program, version, *more, password=PASSWORD):
             done = subprocess.run([program, "-p", str(address_of(server, "mqtt")[1]), "--cafile",
-                                   authority.chain, "-V", version, "-u", USER, "-P", password, "-t", "a",
+                                   authority.chain, "-V", version, "-u", USER, "-P", password, "-t",
+                                   "a",
                                    *more], capture_output=True, text=True, timeout=60, check=False)
             return done.returncode, done.stderr
 
@@ -92,9 +94,11 @@ class Clients(ClusterTest):
         dead, *alive = (cluster.network.address(node.id) for node in
                         sorted(cluster.nodes, key=lambda node: node is not victim))
         clients = [Mosquitto(self, alive[0], "5"), Mosquitto(self, alive[1], "311")]
-        for n, (version, hosts) in enumerate(((4, [dead, *alive]), (5, [dead, *alive]), (5, alive))):
+        for n, (version,
+                hosts) in enumerate(((4, [dead, *alive]), (5, [dead, *alive]), (5, alive))):
             clients.append(Publisher(self, f"paho-{n}", [DEBIAN_PYTHON, HERE / "paho_publish.py",
-                                                         ",".join(hosts), str(version), f"paho-{n}"]))
+                                                         ",".join(hosts), str(version),
+                                                         f"paho-{n}"]))
 
         def publish_more():
             wanted = [len(client.acknowledged()) + MORE for client in clients]
@@ -111,11 +115,12 @@ class Clients(ClusterTest):
         publish_more()
         for client in clients:
             client.process.communicate(timeout=120)
-        stored = [line.split() for line in cluster.ask("consume", "mqtt", "-e", "-f", "%k %v\n").splitlines()]
+        stored = [line.split()
+                  for line in cluster.ask("consume", "mqtt", "-e", "-f", "%k %v\n").splitlines()]
         for client in clients:
             values = [int(value) for key, value in stored if key == client.topic and value != "-1"]
             first_copies = list(dict.fromkeys(values))
-            print(f"{client.topic}: {len(client.acknowledged())} acknowledged, {len(values)} stored")
+            print(client.topic, len(client.acknowledged()), "acknowledged,", len(values), "stored")
             self.assertEqual(first_copies, list(range(len(first_copies))))
             self.assertLessEqual(set(client.acknowledged()), set(values))
 

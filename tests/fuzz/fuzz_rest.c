@@ -6,6 +6,7 @@
  * a JSON string. */
 #include "broker/core/rest/body.h"
 #include "broker/core/rest/cursor.h"
+#include "broker/core/rest/json_check.h"
 #include "broker/core/rest/json_out.h"
 #include "broker/io/http/http_syntax.h"
 #include "proto/base/check.h"
@@ -67,6 +68,16 @@ static void check_string(struct bytes text)
     writer_release(&out);
 }
 
+static void check_recognized(struct bytes text)
+{
+    const size_t len = json_check_value(text);
+    json_t *value = json_loadb((const char *)text.data, len,
+                               JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL, NULL);
+
+    CHECK(len <= text.len && (len == 0 || value != NULL));
+    json_decref(value);
+}
+
 static void check_request(struct bytes text)
 {
     struct http_chunks *chunks = http_chunks_new();
@@ -98,6 +109,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     text = (struct bytes){data + 1, size - 1};
     check_string(text);
+    check_recognized(text);
     if (data[0] % KINDS == KIND_REQUEST)
         check_request(text);
     else
@@ -108,7 +120,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 bool fuzz_seed(unsigned n, struct writer *out)
 {
     static const char *const seeds[KINDS] = {
-        [BODY_BYTES] = "\xff bytes",
+        [BODY_BYTES] = "{\"a\\n\": [-0.5E+12, true, \"\\ud83d\\ude00\xc3\xa9\", {}]}\xff",
         [BODY_LINES] = "one\r\n\nthree",
         [BODY_JSON] = "\xEF\xBB\xBF{\"a\": [1, 2.5e3, \"\\u00e9\", null]}\n",
         [BODY_JSON_LINES] = "{\"a\":1}\n\n17\n\"x\"",

@@ -43,7 +43,8 @@ class Draw:
     def __init__(self, seed: int) -> None:
         self.chance = random.Random(seed)
         self.operations = [(method.upper(), path, operation)
-                           for path, item in API["paths"].items() for method, operation in item.items()]
+                           for path, item in API["paths"].items() for method,
+                           operation in item.items()]
         self.operations += 4 * [row for row in self.operations if "Records" in row[2]["tags"]]
 
     @staticmethod
@@ -70,7 +71,8 @@ class Draw:
             return [self.value(schema["items"]) for _ in range(pick([0, 1, 1, 2, 30]))]
         if kind == "object":
             return {pick(SETTINGS): pick(["compact", "LogAppendTime", None, *NUMBERS])}
-        return pick({"integer": NUMBERS, "boolean": [True, False], "null": [None]}.get(str(kind), TEXTS))
+        return pick({"integer": NUMBERS, "boolean": [True, False], "null": [None]}.get(str(kind),
+                                                                                       TEXTS))
 
     def http(self) -> bytes:
         method, path, operation = self.chance.choice(self.operations)
@@ -100,9 +102,11 @@ class Draw:
 
     def mqtt(self, count: int) -> bytes:
         pick = self.chance.choice
-        version, topics = pick([4, 5]), ["a", "a", "t0/x", "t1/" + "y" * 2000, "__groups/x", "$a", "/"]
+        version, topics = pick([4, 5]), ["a", "a", "t0/x", "t1/" + "y" * 2000, "__groups/x", "$a",
+                                         "/"]
         will = pick([b"", self.mqtt_properties(version) + field(pick(topics)) + field("gone")])
-        data = packet(0x10, field("MQTT") + struct.pack(">BBH", version, 6 if will else 2, pick([0, 1]))
+        data = packet(0x10, field("MQTT")
+                      + struct.pack(">BBH", version, 6 if will else 2, pick([0, 1]))
                       + (b"\0" if version == 5 else b"") + field(pick(TEXTS[:-4])) + will)
         for _ in range(count):
             qos = pick([0, 1, 1])
@@ -110,7 +114,8 @@ class Draw:
                              field(pick(topics)) + b"\0\7" * qos + self.mqtt_properties(version)
                              + b"x" * pick([0, 1, 1, 1000, 300000]))
             subscribe = packet(0x82, b"\0\1" + b"\0" * (version - 4) + (field("#") + b"\0") * 200)
-            data += self.chance.choices([publish, subscribe, packet(0xC0), packet(0xE0), packet(0x40, b"\0\1")],
+            data += self.chance.choices([publish, subscribe, packet(0xC0), packet(0xE0),
+                                         packet(0x40, b"\0\1")],
                                         [40, 2, 2, 1, 1])[0]
         return bytes(data)
 
@@ -145,8 +150,10 @@ def play(seed: int, requests: int, shards: int) -> None:
                           "t0/#=t0,t1/#=t1,__groups/#=__groups")) as broker:
         ready = broker.broker.event("broker.ready")
         while requests > 0:
-            count, protocol = draw.chance.choice([1, 1, 3, 10]), draw.chance.choice(["http", "http", "mqtt"])
-            data = draw.mqtt(count) if protocol == "mqtt" else b"".join(draw.http() for _ in range(count))
+            count, protocol = draw.chance.choice([1, 1, 3, 10]), draw.chance.choice(["http", "http",
+                                                                                     "mqtt"])
+            data = draw.mqtt(count) if protocol == "mqtt" else b"".join(draw.http()
+                                                                        for _ in range(count))
             requests -= count
             broker.check()
             peer = socket.create_connection(("127.0.0.1", int(ready[protocol].rsplit(":", 1)[1])),

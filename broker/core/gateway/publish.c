@@ -12,7 +12,6 @@
 #include "proto/base/check.h"
 
 #include <string.h>
-#include <sys/param.h>
 
 enum {
     WATCH_MS = 250,
@@ -165,6 +164,15 @@ static bool publish_is_due(const struct topic *topic, const struct publish_batch
     return !b->is_settled && publish_leader(topic, b) == leader;
 }
 
+static size_t publish_request_bytes_max(const struct node *n, int32_t leader)
+{
+    const size_t accepted = publish_payload_bytes_max(n);
+
+    if (leader == n->o.node_id)
+        return LOCAL_BYTES_MAX;
+    return accepted < RELAY_BYTES_MAX ? accepted : RELAY_BYTES_MAX;
+}
+
 /* Sends the due batches of the leader of `first`, up to a size; the rest waits for the
  * next round. */
 static void publish_send(struct publish *p, const struct topic *topic,
@@ -172,9 +180,7 @@ static void publish_send(struct publish *p, const struct topic *topic,
 {
     const struct node *n = p->call->node;
     const int32_t leader = publish_leader(topic, first);
-    const size_t bytes_max = leader == n->o.node_id
-                                 ? LOCAL_BYTES_MAX
-                                 : MIN(RELAY_BYTES_MAX, publish_payload_bytes_max(n));
+    const size_t bytes_max = publish_request_bytes_max(n, leader);
     const int64_t left_ms = p->deadline_ms - n->now.mono_ms;
     Leat__ProduceRequest header = LEAT__PRODUCE_REQUEST__INIT;
     Leat__ProduceTopic item = LEAT__PRODUCE_TOPIC__INIT, *items = &item;

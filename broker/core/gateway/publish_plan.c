@@ -9,7 +9,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { BATCH_BYTES_MAX = 1024 * 1024 }; /* of a batch with more than one record */
 
@@ -124,10 +123,12 @@ bool publish_plan(struct publish *p, const struct topic *topic)
 {
     const struct node *n = p->call->node;
     const int64_t now_ms = node_stamp_time(n).wall_ms;
-    const int64_t accepted =
-        MIN(topic_batch_bytes_max(&topic->config, &n->o.config->topic_defaults),
-            (int64_t)publish_payload_bytes_max(n));
-    const size_t bytes_max = (size_t)MIN(accepted, BATCH_BYTES_MAX);
+    const int64_t by_topic =
+        topic_batch_bytes_max(&topic->config, &n->o.config->topic_defaults);
+    const int64_t by_frame = (int64_t)publish_payload_bytes_max(n);
+    const int64_t accepted = by_topic < by_frame ? by_topic : by_frame;
+    const size_t bytes_max =
+        accepted < BATCH_BYTES_MAX ? (size_t)accepted : BATCH_BYTES_MAX;
     int32_t keyless = -1;
 
     p->topic_id = topic->id;

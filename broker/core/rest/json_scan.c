@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/rest/json_scan.h"
 
+#include "broker/core/rest/json_check.h"
+
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 void json_scan_release(struct json_scan *s)
 {
@@ -96,6 +99,21 @@ bool json_scan_name_is(const struct json_scan *s, const char *name)
     return bytes_equal(json_bytes_of(s->name), bytes_of(name));
 }
 
+/* Takes a value that needs no decoding; NULL if it is not known to be one. */
+static json_t *json_scan_ordinary(struct json_scan *s, size_t len)
+{
+    const uint8_t *from = s->text.data + s->at;
+
+    s->raw = (struct bytes){from, json_check_value((struct bytes){from, len})};
+    if (s->raw.len == 0 || s->raw.len > JSON_VALUE_BYTES_MAX)
+        return NULL;
+    if (*from != '"')
+        return *from == 'n' ? json_null() : json_true();
+    return memchr(from, '\\', s->raw.len) == NULL
+               ? json_stringn_nocheck((const char *)from + 1, s->raw.len - 2)
+               : NULL;
+}
+
 bool json_scan_value(struct json_scan *s)
 {
     const size_t flags = JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK |
@@ -109,6 +127,11 @@ bool json_scan_value(struct json_scan *s)
     if (len > JSON_VALUE_BYTES_MAX)
         len = JSON_VALUE_BYTES_MAX + 1;
     json_decref(s->value);
+    s->value = json_scan_ordinary(s, len);
+    if (s->value != NULL) {
+        s->at += s->raw.len;
+        return true;
+    }
     s->value = json_loadb((const char *)s->text.data + s->at, len, flags, &error);
     /* The cut may fall into a character of up to four bytes. */
     s->is_too_large = len > JSON_VALUE_BYTES_MAX &&

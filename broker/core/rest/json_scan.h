@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Walks through JSON one value at a time. jansson parses each value; this file only steps
- * over the brackets, commas and colons between them. So a large document can be read in
- * slices, and the caller gets the text of a value exactly as it was sent.
+ * Walks through JSON one value at a time. jansson parses each value that json_check.h
+ * does not recognize; this file only steps over the brackets, commas and colons between
+ * them. So a large document can be read in slices, and the caller gets the text of a
+ * value exactly as it was sent.
  *
  * After an error all functions return false, and `error` says what and where. */
 #pragma once
@@ -19,7 +20,7 @@ struct json_scan {
     struct bytes text;
     size_t at;
     json_t *name;     /* of the current member */
-    json_t *value;    /* the last one; all numbers are reals */
+    json_t *value;    /* the last one if it is null or a string, else not one of these */
     struct bytes raw; /* its text */
     bool is_first, is_too_large;
     char error[200]; /* empty: none */

@@ -121,7 +121,8 @@ class Logins(AccessTest):
         device = Mqtt(self, node, 4).connect(user="any", password=self.issuer.token("bob"))
         self.assertEqual([device.publish(name, b"2") for name in ("ours", "theirs")], [0, None])
         eager = Mqtt(self, node)
-        eager.exchange(eager.connect_packet(user="bob", password="x") + eager.publish_packet("ours", b"3"))
+        eager.exchange(eager.connect_packet(user="bob", password="x")
+                       + eager.publish_packet("ours", b"3"))
         self.assertEqual(Api(self, node, basic(USER, PASSWORD)).values("t"), ["1", "2"])
 
     def test_certificates(self):
@@ -160,7 +161,8 @@ class Quotas(AccessTest):
         api.create("t")
         api.ok("POST", f"{RECORDS}?lines=true", ("x" * 9999 + "\n") * 50)
         rate = 100000
-        self.assertEqual(node.leat("quota", "set", "--user", "ANONYMOUS", f"producer_byte_rate={rate}",
+        self.assertEqual(node.leat("quota", "set", "--user", "ANONYMOUS",
+                                   f"producer_byte_rate={rate}",
                                    f"consumer_byte_rate={rate}").returncode, 0)
         device = Mqtt(self, node).connect()
         for work in (lambda: self.assertTrue(api.ok("GET", RECORDS)["records"]),

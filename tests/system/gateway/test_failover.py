@@ -64,7 +64,8 @@ class Relay(ClusterTest):
 
         def publish():
             for n in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
-                writer.ok("POST", RECORDS, json.dumps([{"key": str(k), "value": n} for k in range(KEYS)]),
+                writer.ok("POST", RECORDS,
+                          json.dumps([{"key": str(k), "value": n} for k in range(KEYS)]),
                           {**ENVELOPES, "Idempotency-Key": str(n)})
                 acknowledged.append(n)
 
@@ -82,7 +83,8 @@ class Relay(ClusterTest):
         for found in streamed, reader.records("t", "format=json"):
             for key in range(KEYS):
                 self.assertEqual([r["value"] for r in found if r["key"] == str(key)], acknowledged)
-        self.assertIn(victim.id, [p["broker"] for p in reader.ok("GET", "/v1/problems")["problems"]])
+        self.assertIn(victim.id,
+                      [p["broker"] for p in reader.ok("GET", "/v1/problems")["problems"]])
 
     def test_a_broker_is_killed(self):
         self.check_failover(lambda node: node.kill())

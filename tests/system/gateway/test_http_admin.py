@@ -55,7 +55,8 @@ class Administration(HttpTest):
         api.ok("PATCH", "/v1/topics/t", {"partitions": 3, "config": {"retention.ms": None}})
         topic = api.ok("GET", "/v1/topics/t")
         self.assertEqual(topic["partitions"][1], {"partition": 1, "leader": 1, "replicas": [1],
-                                                  "in_sync": [1], "start_offset": 0, "end_offset": 1})
+                                                  "in_sync": [1], "start_offset": 0,
+                                                  "end_offset": 1})
         self.assertEqual([key for key in before if before[key] != topic["config"][key]],
                          ["retention.ms"])
         self.assertEqual(api.request("DELETE", "/v1/topics/t").status, 204)
@@ -73,7 +74,8 @@ class Administration(HttpTest):
             "name": "a/b é", "state": "empty", "members": [], "lag": 3,
             "offsets": [{"topic": "t", "partition": 0, "offset": 2, "end_offset": 5, "lag": 3}]})
         plan = api.ok("POST", f"{group}/reset", {"offset": "latest", "dry_run": True})
-        self.assertEqual(plan["offsets"], [{"topic": "t", "partition": 0, "before": 2, "offset": 5}])
+        self.assertEqual(plan["offsets"],
+                         [{"topic": "t", "partition": 0, "before": 2, "offset": 5}])
         self.assertEqual(api.ok("GET", f"{group}/offsets")["lag"], 3)
         api.ok("POST", f"{group}/reset", {"timestamp_ms": 0, "topics": ["t"]})
         self.assertEqual(api.ok("GET", f"{group}/offsets")["lag"], 5)
@@ -117,12 +119,14 @@ class Administration(HttpTest):
         self.assertEqual(api.ok("GET", "/brokers"), {"brokers": [1]})
         for code, method, path, headers in (
                 (40401, "GET", "/topics/u", {}), (40402, "GET", "/topics/t/partitions/2", {}),
-                (40402, "POST", "/topics/t/partitions/2", PROXY_JSON), (415, "POST", "/topics/t", {})):
+                (40402, "POST", "/topics/t/partitions/2", PROXY_JSON),
+            (415, "POST", "/topics/t", {})):
             body = '{"records":[{"value":1}]}' if method == "POST" else None
             self.assertEqual(api.request(method, path, body, headers).body["error_code"], code)
 
     def test_brokers_and_problems(self):
-        self.assertEqual([(b["id"], b["state"]) for b in self.api.ok("GET", "/v1/brokers")["brokers"]],
+        self.assertEqual([(b["id"], b["state"])
+                          for b in self.api.ok("GET", "/v1/brokers")["brokers"]],
                          [(1, "active")])
         self.assertEqual(self.api.ok("GET", "/v1/problems"), {"problems": [], "unlisted": 0})
 
@@ -162,7 +166,8 @@ class Transport(HttpTest):
         with peer.makefile("rb") as answers:
             self.assertEqual(answers.read().count(b"HTTP/1.1 200 OK"), 100)
         self.api.ok("POST", "/v1/topics/t/records", iter([b"x" * 1000] * 900))
-        self.assertEqual(self.api.values("t"), ["abc", *(f"{n:02}" for n in range(99)), "x" * 900000])
+        self.assertEqual(self.api.values("t"),
+                         ["abc", *(f"{n:02}" for n in range(99)), "x" * 900000])
 
     def test_what_is_malformed_or_too_large_is_refused_before_its_body(self):
         head = b"POST /v1/topics/t/records HTTP/1.1\r\n"
@@ -177,7 +182,8 @@ class Transport(HttpTest):
                 (400, b"Host: a\r\n b\r\n\r\n")):
             with self.subTest(rest[:60]):
                 response = self.exchange(head, rest)
-                self.assertEqual((response.status, response.headers["Connection"]), (status, "close"))
+                self.assertEqual((response.status, response.headers["Connection"]),
+                                 (status, "close"))
                 self.assertIn("hint", json.load(response))
         self.assertEqual(self.api.ok("GET", "/topics"), [])
 

@@ -4,6 +4,8 @@
 import base64
 import concurrent.futures
 import json
+import pathlib
+import subprocess
 
 from leat_gateway import ENVELOPES, JSON_LINES, Api
 from leat_system import SystemTest, main, until
@@ -39,14 +41,16 @@ class Publish(HttpTest):
         found = self.api.records("t")
         self.assertEqual(found[0], {
             "topic": "t", "partition": 0, "offset": 0, "timestamp_ms": 7, "key": "a b",
-            "value": pretty, "headers": [{"name": "h", "value": "1:2"}, {"name": "e", "value": ""}]})
+            "value": pretty,
+            "headers": [{"name": "h", "value": "1:2"}, {"name": "e", "value": ""}]})
         self.assertEqual(base64.b64decode(found[1]["value_base64"]), b"\xff\0\n")
         self.assertEqual([(r["key"], r["value"]) for r in found[2:]], [
             (None, ""), (None, "one"), (None, ""), (None, "three"), ("x", '{"id": "x"}'),
             ("20", '{"a": {"id": 1}, "id": 20}')])
         self.assertEqual(self.api.values("t", "format=json")[::3],
                          [json.loads(pretty), "one", {"id": "x"}])
-        printed = self.node.leat("consume", "t", "-O", "earliest", "-e", "-o", "json", check=True).stdout
+        printed = self.node.leat("consume", "t", "-O", "earliest", "-e", "-o", "json",
+                                 check=True).stdout
         self.assertEqual([json.loads(line) for line in printed.split("\n")[:-1]], found)
 
         self.api.create("copy")
@@ -73,13 +77,16 @@ class Publish(HttpTest):
             with self.subTest(text):
                 error = self.api.fails(400, "INVALID_BODY", "POST", RECORDS, body, headers)
                 self.assertIn(text, error["message"])
-        self.api.fails(413, "MESSAGE_TOO_LARGE", "POST", f"{RECORDS}?lines=true", "a\n" + "b" * 2000)
+        self.api.fails(413, "MESSAGE_TOO_LARGE", "POST", f"{RECORDS}?lines=true", "a\n"
+                       + "b" * 2000)
         self.api.fails(413, "BODY_TOO_LARGE", "POST", f"{RECORDS}?lines=true", "\n" * 100001)
         self.api.fails(413, "BODY_TOO_LARGE", "POST", RECORDS, json.dumps("x" * (2 << 20)), JSON)
         self.api.fails(404, "UNKNOWN_TOPIC_OR_PARTITION", "POST", f"{RECORDS}?partition=2", "a")
         self.api.fails(400, "INVALID_REQUEST", "POST", f"{RECORDS}?partiton=1", "a")
-        self.api.fails(400, "INVALID_REQUEST", "POST", f"{RECORDS}?lines=true&key={'k' * 1024}", "a")
-        self.api.fails(415, "UNSUPPORTED_MEDIA_TYPE", "POST", RECORDS, "a", {"Content-Encoding": "gzip"})
+        self.api.fails(400, "INVALID_REQUEST", "POST", f"{RECORDS}?lines=true&key={'k' * 1024}",
+                       "a")
+        self.api.fails(415, "UNSUPPORTED_MEDIA_TYPE", "POST", RECORDS, "a",
+                       {"Content-Encoding": "gzip"})
         self.api.fails(400, "INVALID_TOPIC", "POST", "/v1/topics/__groups/records", "a")
         self.assertEqual(self.api.records("t"), [])
 
@@ -88,7 +95,8 @@ class Publish(HttpTest):
         lines = [json.dumps({"n": n, "pad": "x" * 58}) for n in range(100000)]
         answer = self.api.ok("POST", RECORDS, "\n".join(lines), JSON_LINES)
         self.assertGreater(len(answer["offsets"]), 7)
-        self.assertEqual(self.node.leat("consume", "t", "-O", "earliest", "-e", check=True).stdout.splitlines(),
+        self.assertEqual(self.node.leat("consume", "t", "-O", "earliest", "-e",
+                                        check=True).stdout.splitlines(),
                          lines)
         self.api.ok("POST", RECORDS, "[" * 2048 + "]" * 2048, JSON)
 
@@ -134,7 +142,8 @@ class Read(HttpTest):
         self.assertEqual({r["partition"] for r in page["records"]}, {0, 1, 2, 3})
         self.assertEqual(len(page["records"]), 40)
         found = page["records"]
-        while (page := self.api.ok("GET", f"{RECORDS}?limit=33&cursor={page['cursor']}"))["records"]:
+        while (page := self.api.ok("GET",
+                                   f"{RECORDS}?limit=33&cursor={page['cursor']}"))["records"]:
             found += page["records"]
         for partition, count in enumerate((300, 1, 5, 40)):
             self.assertEqual([r["offset"] for r in found if r["partition"] == partition],
@@ -180,6 +189,42 @@ class Read(HttpTest):
         self.api.ok("PATCH", "/v1/topics/t", {"partitions": 1001})
         self.api.fails(400, "INVALID_REQUEST", "GET", RECORDS)
         self.assertEqual(self.api.values("t", "partition=999"), ["a"])
+
+
+class Sizes(HttpTest):
+    def test_a_body_of_several_requests_to_the_leader(self):
+        api = Api(self, self.broker("large", ["--http.body.bytes.max", "64M"]))
+        lines = [f"{n:02}" + "x" * 900000 for n in range(40)]
+        api.ok("POST", f"{RECORDS}?lines=true", "\n".join(lines))
+        self.assertEqual(api.values("t"), lines)
+
+    def test_batches_that_decompress_to_much(self):
+        self.api.create("t", config={"max.message.bytes": "70M"})
+        lines = [f"{n}" + "x" * 5_000_000 for n in range(4)]
+        self.node.leat("produce", "t", "-z", "zstd", input="\n".join(lines), check=True)
+        self.assertEqual(self.api.values("t"), lines)
+        largest = pathlib.Path(self.directory) / "largest"
+        largest.write_bytes(b"x" * (64 << 20))
+        subprocess.run(["kcat", "-P", "-b", self.node.address, "-t", "t", "-z", "zstd", "-X",
+                        "message.max.bytes=99000000", largest], check=True, timeout=120)
+        self.api.fails(413, "MESSAGE_TOO_LARGE", "GET", f"{RECORDS}?offset=4")
+
+    def test_a_page_ends_after_some_rounds_of_fetches(self):
+        self.api.create("t")
+        lines = [f"{n:02}" + "x" * 1000 for n in range(40)]
+        for line in lines:
+            self.api.ok("POST", RECORDS, line)
+        self.api.ok("PATCH", "/v1/topics/t", {"partitions": 1000})
+        self.assertEqual(self.api.values("t"), lines)
+
+    def test_limits_of_the_query_and_of_documents(self):
+        self.api.ok("POST", f"{RECORDS}?{'header=a:b&' * 256}", "a")
+        for count, text in (257, "256 times"), (301, "300"):
+            error = self.api.fails(400, "INVALID_REQUEST", "POST",
+                                   f"{RECORDS}?{'header=a:b&' * count}", "a")
+            self.assertIn(text, error["message"])
+        self.api.ok("POST", "/v1/topics", '{"name": "u"}'.ljust(1 << 20), JSON)
+        self.api.fails(413, "BODY_TOO_LARGE", "POST", "/v1/topics", "{}".ljust(2**20 + 1), JSON)
 
 
 class Follow(HttpTest):

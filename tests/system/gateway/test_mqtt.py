@@ -15,7 +15,8 @@ RULES = "sensors/+/temp=temperatures, alerts/#=alerts, +/a=b=alerts"
 class MqttTest(SystemTest):
     def setUp(self):
         super().setUp()
-        self.node = self.broker(args=[*MQTT, "--mqtt.rules", RULES, "--mqtt.packet.bytes.max", "64K"])
+        self.node = self.broker(args=[*MQTT, "--mqtt.rules", RULES, "--mqtt.packet.bytes.max",
+                                      "64K"])
         self.api = Api(self, self.node)
 
     def device(self, version=5, **options):
@@ -39,7 +40,8 @@ class Messages(MqttTest):
         self.assertEqual(self.device().publish("a", b"", retain=True, properties=properties), 0)
         record, = self.api.records("mqtt")
         self.assertEqual((record["value"], [tuple(h.values()) for h in record["headers"]]),
-                         ("", [("content-type", "text/csv"), ("unit", "C"), ("mqtt.retain", "true")]))
+                         ("",
+                          [("content-type", "text/csv"), ("unit", "C"), ("mqtt.retain", "true")]))
 
     def test_a_burst_is_acknowledged_and_stored_in_order(self):
         self.api.create("alerts", 4)
@@ -82,7 +84,8 @@ class Messages(MqttTest):
         self.assertEqual(self.device(will=("silent", b"gone"), keep_alive=1).receive(), CLOSED)
         until(lambda: len(self.api.records("mqtt")) >= 4)
         found = self.api.records("mqtt")
-        self.assertCountEqual([r["key"] for r in found if "headers" in r], ["asked", "cut", "silent"])
+        self.assertCountEqual([r["key"] for r in found if "headers" in r],
+                              ["asked", "cut", "silent"])
         self.assertEqual([r["value"] for r in found if r["key"] == "cut"], ["last", "gone"])
 
 
@@ -91,7 +94,8 @@ class Protocol(MqttTest):
         for version, code in (4, 0x80), (5, 0x83):
             device = self.device(version)
             head = b"\0\7" + device.properties()
-            kind, body = device.exchange(packet(0x82, head + field("a/#") + b"\1" + field("b") + b"\0"))
+            kind, body = device.exchange(packet(0x82, head + field("a/#") + b"\1" + field("b")
+                                                + b"\0"))
             self.assertEqual((kind, body[:2], body[-2:]), (SUBACK, b"\0\7", bytes([code] * 2)))
             self.assertEqual(device.exchange(packet(0xA2, head + field("b")))[0], UNSUBACK)
             self.assertEqual(device.exchange(packet(0xC0)), (PINGRESP, b""))

@@ -44,7 +44,8 @@ class WithBroker(SystemTest):
             self.assertEqual(self.partitions(), expected)
 
     def test_http(self):
-        page = Page(self, "develop/http.md", API="http://" + self.server.event("broker.ready")["http"])
+        page = Page(self, "develop/http.md", API="http://"
+                    + self.server.event("broker.ready")["http"])
         self.assertIn('"count":2', page.run())
         page.run()
         self.assertIn('"value":{"celsius": 21.5}', page.run())

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""HTTP and MQTT beside the native protocol and Mosquitto: gateway.py [--rounds N] [--ms N]
+"""HTTP and MQTT beside the native protocol and Mosquitto: http_mqtt.py [--rounds N] [--ms N]
 
 One broker with one shard and default settings. The loads take turns within each round, all through
 request_load.c, and a ratio is that of one round. A load counts only if the broker has stored as
@@ -68,10 +68,11 @@ def start_mosquitto(directory: pathlib.Path, stack: contextlib.ExitStack, *setti
     config.write_text("\n".join([
         f"listener {port} 127.0.0.1", "allow_anonymous true", "user root", "log_dest none",
         "persistence true", f"persistence_location {directory}/", f"persistence_file {port}.db",
-        "max_queued_messages 0", *settings, ""]))
+        "max_queued_messages 0", "set_tcp_nodelay true", *settings, ""]))
     stack.callback(stack.enter_context(subprocess.Popen(["mosquitto", "-c", config])).kill)
     # Mosquitto keeps a message only for a subscriber that has a session.
-    until(lambda: subprocess.run(["mosquitto_sub", "-p", str(port), "-c", "-i", "reader", "-q", "1", "-t",
+    until(lambda: subprocess.run(["mosquitto_sub", "-p", str(port), "-c", "-i", "reader", "-q", "1",
+                                  "-t",
                                   "a", "-E"], capture_output=True, check=False).returncode == 0)
     return port
 
@@ -82,7 +83,7 @@ def run(load: Load, broker: Broker, directory: pathlib.Path, ms: int, is_leat: b
     stored, cpu = broker.metrics()["leat_produced_records_total"], broker.cpu_s()
     responses, seconds = map(float, subprocess.check_output(
         [built("tests/bench/request_load"), load.protocol, str(load.port),
-         str(SMALL_CONNECTIONS if load.records == 1 else BATCH_CONNECTIONS), str(ms),
+         str(BATCH_CONNECTIONS if load.records == BATCH_RECORDS else SMALL_CONNECTIONS), str(ms),
          directory / "greeting", directory / "request"]).split())
     records = responses * load.records
     load.rates.append(records / seconds)
@@ -109,11 +110,17 @@ def compare(directory: pathlib.Path, rounds: int, ms: int) -> None:
             "Mosquitto, persistence": Load("mqtt", start_mosquitto(directory, stack), PUBLISH, 1,
                                            CONNECT, "MQTT"),
             "Mosquitto, saving each change": Load(
-                "mqtt", start_mosquitto(directory, stack, "autosave_interval 1", "autosave_on_changes true"),
+                "mqtt", start_mosquitto(directory, stack, "autosave_interval 1",
+                                        "autosave_on_changes true"),
                 PUBLISH, 1, CONNECT, "MQTT"),
+            "MQTT, 20 in flight": Load("mqtt20", mqtt, PUBLISH * 20, 20, CONNECT),
+            "Mosquitto, persistence, 20 in flight": Load(
+                "mqtt20", start_mosquitto(directory, stack), PUBLISH * 20, 20, CONNECT,
+                "MQTT, 20 in flight"),
             "native, batches": native_load(broker.port, BATCH_RECORDS),
             "HTTP, lines": http_load(http, BATCH_RECORDS, "text/plain", "native, batches"),
-            "HTTP, JSON Lines": http_load(http, BATCH_RECORDS, "application/x-ndjson", "native, batches")}
+            "HTTP, JSON Lines": http_load(http, BATCH_RECORDS, "application/x-ndjson",
+                                          "native, batches")}
         for number in range(rounds):
             for name in list(loads)[::-1 if number % 2 else 1]:
                 run(loads[name], broker, directory, ms, not name.startswith("Mosquitto"))
