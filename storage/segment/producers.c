@@ -33,6 +33,7 @@ struct producer {
 struct producers {
     bool late;         /* it does not know the log from its beginning */
     bool is_unordered; /* `heard_ms` may be unknown, or fall along `by_age` */
+    size_t single_use; /* of its entries */
     struct map by_id;
     TAILQ_HEAD(by_age, producer) by_age; /* silent for longest first */
 };
@@ -76,6 +77,7 @@ static struct producer *add(struct producers *t, int64_t id)
     struct producer *p = must_zalloc(sizeof *p);
 
     p->id = id;
+    t->single_use += id >= PRODUCER_SINGLE_USE;
     CHECK(map_put(&t->by_id, key_of(&p->id), p));
     TAILQ_INSERT_TAIL(&t->by_age, p, link);
     return p;
@@ -83,6 +85,7 @@ static struct producer *add(struct producers *t, int64_t id)
 
 static void forget(struct producers *t, struct producer *p)
 {
+    t->single_use -= p->id >= PRODUCER_SINGLE_USE;
     map_remove(&t->by_id, key_of(&p->id));
     TAILQ_REMOVE(&t->by_age, p, link);
     free(p);
@@ -190,11 +193,19 @@ void producers_evict_oldest(struct producers *t)
 static void producers_drop_surplus(struct producers *t, int64_t wall_ms)
 {
     while (t->by_id.count > PRODUCERS_KEPT) {
-        const int64_t heard_ms = producers_oldest_ms(t);
+        struct producer *oldest = TAILQ_FIRST(&t->by_age);
+        const int64_t heard_ms = oldest->heard_ms;
 
         if (wall_ms >= 0 && (heard_ms < 0 || wall_ms - heard_ms < PRODUCER_RETRY_MS))
             break;
-        producers_evict_oldest(t);
+        if (wall_ms < 0 && oldest->id < PRODUCER_SINGLE_USE &&
+            t->single_use > t->by_id.count / 2) {
+            TAILQ_REMOVE(&t->by_age, oldest, link);
+            TAILQ_INSERT_TAIL(&t->by_age, oldest, link);
+            t->is_unordered = true;
+        } else {
+            producers_evict_oldest(t);
+        }
     }
 }
 
@@ -328,30 +339,30 @@ static void write_producer(struct writer *w, const struct producer *p)
     }
 }
 
-static const struct producer *producers_first_stored(const struct producers *t)
-{
-    const struct producer *p = TAILQ_LAST(&t->by_age, by_age);
-
-    if (t->by_id.count <= PRODUCERS_KEPT)
-        return TAILQ_FIRST(&t->by_age);
-    for (uint32_t i = 1; i < PRODUCERS_KEPT; i++)
-        p = TAILQ_PREV(p, by_age, link);
-    return p;
-}
-
 void producers_write(struct writer *w, const struct producers *t, int64_t upto)
 {
     size_t at = w->len + 1;
     uint32_t count = 0;
+    size_t surplus,
+        skipped[2]; /* the oldest entries of other producers, and of single use */
     const struct producer *p;
 
     write_u8(w, t != NULL && t->late);
     write_u32(w, 0);
     if (t == NULL)
         return;
-    for (p = producers_first_stored(t); p != NULL; p = TAILQ_NEXT(p, link)) {
-        struct producer then = *p;
+    surplus = t->by_id.count > PRODUCERS_KEPT ? t->by_id.count - PRODUCERS_KEPT : 0;
+    skipped[1] = surplus < t->single_use ? surplus : t->single_use;
+    skipped[0] = surplus - skipped[1];
+    TAILQ_FOREACH (p, &t->by_age, link) {
+        size_t *to_skip = &skipped[p->id >= PRODUCER_SINGLE_USE];
+        struct producer then;
 
+        if (*to_skip > 0) {
+            --*to_skip;
+            continue;
+        }
+        then = *p;
         if (!cut_producer(&then, upto))
             continue;
         write_producer(w, &then);

@@ -30,6 +30,11 @@ enum {
     PRODUCER_RETRY_MS = 5 * 60 * 1000, /* as long as clients retry by default */
 };
 
+/* Ids from here on write one batch each, as HTTP requests with an Idempotency-Key do. The
+ * controller allocates from 0 upwards and never reaches them. At a restart they do not
+ * displace other producers. */
+#define PRODUCER_SINGLE_USE (INT64_C(1) << 62)
+
 void producers_free(struct producers *t);
 size_t producers_count(const struct producers *t);
 /* Up to `max` of them, who was heard last comes first; how many were written. */
@@ -68,7 +73,8 @@ void producers_expire(struct producers *t, int64_t silent_ms, int64_t wall_ms);
 int64_t producers_oldest_ms(const struct producers *t);
 void producers_evict_oldest(struct producers *t);
 
-/* The table as it was at `upto`: its PRODUCERS_MAX newest entries. */
+/* The table as it was at `upto`: its PRODUCERS_MAX newest entries, those of single use
+ * last. */
 void producers_write(struct writer *w, const struct producers *t, int64_t upto);
 /* The same in a buffer of its own, for a copy of the log that begins there; without
  * memory there is no buffer in it. */

@@ -242,6 +242,21 @@ START_TEST(a_producer_that_may_retry_is_not_pushed_out)
 }
 END_TEST
 
+START_TEST(single_use_ids_do_not_displace_a_producer)
+{
+    const int64_t wall_ms = _i == 0 ? 1000 : -1; /* served, or replayed at a start */
+
+    sends_at(7, 0, 0, 1, wall_ms);
+    for (int64_t n = 0; n <= PRODUCERS_MAX; n++)
+        sends_at(PRODUCER_SINGLE_USE + n, 0, 0, 1, wall_ms);
+    restarts(end);
+    ck_assert_uint_eq(producers_count(t), PRODUCERS_MAX);
+    ck_assert_int_eq(ask(7, 0, 0, 1), STATUS_DUPLICATE_SEQUENCE);
+    ck_assert_int_eq(ask(PRODUCER_SINGLE_USE + 1, 0, 0, 1), STATUS_OK);
+    ck_assert_int_eq(ask(PRODUCER_SINGLE_USE + 2, 0, 0, 1), STATUS_DUPLICATE_SEQUENCE);
+}
+END_TEST
+
 START_TEST(a_replay_keeps_no_surplus)
 {
     for (int64_t id = 0; id <= PRODUCERS_MAX; id++)
@@ -361,6 +376,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, silent_producers_are_forgotten);
     tcase_add_test(tc, too_many_producers_push_out_the_most_silent);
     tcase_add_test(tc, a_producer_that_may_retry_is_not_pushed_out);
+    tcase_add_loop_test(tc, single_use_ids_do_not_displace_a_producer, 0, 2);
     tcase_add_test(tc, a_replay_keeps_no_surplus);
     tcase_add_test(tc, expiry_finds_producers_out_of_order);
     tcase_add_test(tc, who_was_heard_last_is_told_first);
