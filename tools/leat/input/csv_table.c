@@ -39,7 +39,7 @@ static enum input_result csv_table_add_column(struct csv_table *t, size_t column
         return input_no_memory();
     if (t->key_name != NULL && strcmp(name, t->key_name) == 0)
         t->key_column = column;
-    t->columns = column + 1;
+    t->columns = column < t->columns ? t->columns : column + 1;
     return INPUT_OK;
 }
 
@@ -111,6 +111,14 @@ static enum input_result csv_table_fill_cells(struct csv_table *t,
             "the row ends after column %zu of %zu (the header row is line "
             "%" PRIu64 ", the delimiter '%c')",
             r->columns, t->columns, t->header_line, r->delimiter);
+    /* pandas and R give the column of row labels no name. */
+    if (t->columns > 1 && t->cells[0] == NULL &&
+        text_trim(csv_reader_field(r, 0)).len > 0) {
+        const enum input_result got = csv_table_add_column(t, 0, "", error);
+
+        if (got != INPUT_OK)
+            return got;
+    }
     for (size_t n = 0; n < r->columns; n++) {
         const struct bytes field = csv_reader_field(r, n);
         json_t *cell = n < t->columns ? t->cells[n] : NULL;

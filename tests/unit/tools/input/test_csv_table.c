@@ -117,7 +117,8 @@ START_TEST(rows_must_fit_the_header)
 {
     BEGINS("a,b\n1,2\n3\n", "2{'a':'1','b':'2'} 3: the row ends after column 1 of 2");
     BEGINS("a,b\n1,2,3\n", "2: column 3 has a value, but no name");
-    BEGINS(",b\n1,2\n", "2: column 1 has a value, but no name");
+    BEGINS("a,,b\n1,2,3\n", "2: column 2 has a value, but no name");
+    READS(",b\n1,2\n", "2{'b':'2','':'1'} ");
     BEGINS("a,b,a \n", "1: the header row has the name 'a' twice");
 }
 END_TEST
