@@ -150,6 +150,13 @@ bool operators_open(struct broker *b)
                                    .encrypted_only = wanted == ENCRYPTION_REQUIRED,
                                    .ctx = b};
     http_api_init(&b->api, b->config, &b->pages, can_encrypt, b->machine, &b->advertised);
+    b->api.door.at = b->http_address;
+    if (options.hand_over != NULL && config_number(b->config, CONFIG_HTTP_ANONYMOUS) &&
+        door_is_open(&b->api.door) && !b->api.needs_certificate)
+        SAY(WARN, "broker.open",
+            "http.allow.anonymous lets other machines read and change everything; the "
+            "setting 'login' turns authentication on",
+            TEXT("address", text));
     b->http = http_new(b->base, fd, &options);
     if (b->http != NULL)
         return true;

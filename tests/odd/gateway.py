@@ -102,7 +102,7 @@ class Draw:
 
     def mqtt(self, count: int) -> bytes:
         pick = self.chance.choice
-        version, topics = pick([4, 5]), ["a", "a", "t0/x", "t1/" + "y" * 2000, "__groups/x", "$a",
+        version, topics = pick([4, 5]), ["a", "a", "t0/x", "t1/" + "y" * 2000, "$a",
                                          "/"]
         will = pick([b"", self.mqtt_properties(version) + field(pick(topics)) + field("gone")])
         data = packet(0x10, field("MQTT")
@@ -147,7 +147,7 @@ def finish(peer: socket.socket, sent: bytes) -> None:
 def play(seed: int, requests: int, shards: int) -> None:
     draw, waiting = Draw(seed), list[tuple[socket.socket, bytes]]()
     with Watched(shards, ("--log.level", "info", "--mqtt.listen", "127.0.0.1:0", "--mqtt.rules",
-                          "t0/#=t0,t1/#=t1,__groups/#=__groups")) as broker:
+                          "t0/#=t0,t1/#=t1")) as broker:
         ready = broker.broker.event("broker.ready")
         while requests > 0:
             count, protocol = draw.chance.choice([1, 1, 3, 10]), draw.chance.choice(["http", "http",

@@ -88,10 +88,10 @@ class Api:
     def values(self, topic, query=""):
         return [record["value"] for record in self.records(topic, query)]
 
-    def follow(self, topic, query="", last_id=None):
+    def follow(self, topic, query="", last_id=None, headers=None):
         connection = self.new_connection()
         connection.request("GET", f"/v1/topics/{topic}/events?{query}", headers={
-            **self.headers, **({"Last-Event-ID": last_id} if last_id else {})})
+            **self.headers, **(headers or {}), **({"Last-Event-ID": last_id} if last_id else {})})
         response = connection.getresponse()
         self.test.addCleanup(response.close)
         self.test.assertEqual(response.status, 200)

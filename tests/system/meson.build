@@ -66,6 +66,7 @@ foreach name, how : {
   'gateway/test_failover': [['cluster'], 1],
   'gateway/test_http_admin': [['system'], 1],
   'gateway/test_http_records': [['system'], 1],
+  'gateway/test_memory': [[sanitized ? 'long' : 'plain'], 1],
   'gateway/test_mqtt': [['system'], 1],
   'manual/test_operate': [['cluster'], 1],
   'manual/test_readme': [['cluster'], 1],

@@ -199,6 +199,27 @@ struct gateway_step *gateway_yield(struct gateway_call *c, gateway_then *then)
     return s;
 }
 
+static void gateway_on_reserved(struct allowance *a)
+{
+    gateway_wake(container_of(a, struct gateway_step, allowance));
+}
+
+struct gateway_step *gateway_reserve(struct gateway_call *c, size_t bytes,
+                                     gateway_then *then)
+{
+    struct gateway_step *s = gateway_step_new(c, then);
+    struct wire *wire = c->node->o.wire;
+
+    s->allowance = (struct allowance){.request = c->carrier,
+                                      .least = bytes,
+                                      .most = bytes,
+                                      .is_unmetered = true,
+                                      .ready = gateway_on_reserved};
+    if (wire->allow == NULL || wire->allow(wire, &s->allowance))
+        gateway_wake(s);
+    return s;
+}
+
 /* ---- native requests ---- */
 
 bool gateway_may_retry(const struct gateway_call *c, enum status status,

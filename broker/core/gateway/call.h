@@ -37,6 +37,7 @@ struct gateway_step {
     struct slice received;
     struct timer timer;
     struct work work;
+    struct allowance allowance;
     LIST_ENTRY(gateway_step) timer_link;
     STAILQ_ENTRY(gateway_step) link;
 };
@@ -105,6 +106,9 @@ struct gateway_step *gateway_delay(struct gateway_call *c, int64_t ms,
                                    gateway_then *then);
 /* Let other connections go first; `then` does one slice of long work (slices.h). */
 struct gateway_step *gateway_yield(struct gateway_call *c, gateway_then *then);
+/* Waits until memory.requests has room for `bytes`, which the call then keeps. */
+struct gateway_step *gateway_reserve(struct gateway_call *c, size_t bytes,
+                                     gateway_then *then);
 /* Ends when gateway_wake is called, which must happen exactly once. */
 struct gateway_step *gateway_wait(struct gateway_call *c, gateway_then *then);
 void gateway_wake(struct gateway_step *s);

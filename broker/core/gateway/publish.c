@@ -54,6 +54,10 @@ static void publish_note_error(struct publish *p, struct publish_batch *b,
                                enum status status, const char *message)
 {
     CHECK(status != STATUS_OK && !b->is_settled);
+    if (status == STATUS_NOT_LEADER) { /* the client did not choose the broker */
+        status = STATUS_LEADER_NOT_AVAILABLE;
+        message = NULL;
+    }
     b->status = status;
     b->is_settled = !gateway_may_retry(p->call, status, p->deadline_ms);
     if (b->is_settled)
@@ -247,6 +251,14 @@ static bool publish_has_request_to(const struct publish *p,
     return false;
 }
 
+/* Sent now, `b` would overtake records that the client may send again. */
+static bool publish_follows_failure(const struct publish *p,
+                                    const struct publish_batch *b)
+{
+    return b > p->batches && b[-1].partition == b->partition && b[-1].is_settled &&
+           b[-1].status && (p->checks_all_first || status_is_retriable(b[-1].status));
+}
+
 static void publish_round(struct publish *p)
 {
     const struct topic *topic = publish_topic(p);
@@ -260,6 +272,12 @@ static void publish_round(struct publish *p)
 
         if (b->is_settled || b->step != NULL)
             continue;
+        if (publish_follows_failure(p, b)) {
+            b->status = b[-1].status;
+            b->message = b[-1].message;
+            b->is_settled = true;
+            continue;
+        }
         if (topic == NULL)
             publish_note_error(p, b, STATUS_UNKNOWN_TOPIC_OR_PARTITION, NULL);
         else if (b->bytes_max > publish_payload_bytes_max(p->call->node))

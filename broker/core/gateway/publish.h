@@ -43,7 +43,9 @@ struct publish {
     const char *topic;              /* a valid name; created if the settings say so */
     struct publish_record *records; /* at least one */
     uint32_t count;
-    /* Store nothing if a record is too large, or names a partition that is not there. */
+    /* Store nothing if a record is too large, lacks a key that it needs, or names a
+     * partition that is not there; and in a partition nothing behind a batch that was
+     * refused. */
     bool checks_all_first;
     /* Or NULL. Publishes with the same identity and records are stored once, for as long
      * as partitions remember idempotent producers. */

@@ -6,14 +6,12 @@
 #include "proto/base/check.h"
 #include "proto/base/murmur2.h"
 #include "proto/record/build.h"
+#include "storage/segment/producers.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
 enum { BATCH_BYTES_MAX = 1024 * 1024 }; /* of a batch with more than one record */
-
-/* The controller allocates producer ids from 0 upwards, so it never reaches these. */
-#define DERIVED_PRODUCER_IDS (INT64_C(1) << 62)
 
 size_t publish_payload_bytes_max(const struct node *n)
 {
@@ -46,7 +44,24 @@ static size_t plan_record_bytes_min(const struct publish_record *r)
     return bytes;
 }
 
-static bool plan_check_record(struct publish *p, uint32_t number, int64_t bytes_max)
+static int64_t plan_topic_setting(const struct node *n, const struct topic *topic,
+                                  enum topic_key key)
+{
+    return topic_config_get(&topic->config, &n->o.config->topic_defaults, key);
+}
+
+static int64_t plan_batch_bytes_max(const struct node *n, const struct topic *topic)
+{
+    const int64_t by_segment = plan_topic_setting(n, topic, TOPIC_KEY_SEGMENT_BYTES);
+    const int64_t by_frame = (int64_t)publish_payload_bytes_max(n);
+    int64_t most = topic_batch_bytes_max(&topic->config, &n->o.config->topic_defaults);
+
+    most = by_segment < most ? by_segment : most;
+    return by_frame < most ? by_frame : most;
+}
+
+static bool plan_check_record(struct publish *p, uint32_t number, int64_t bytes_max,
+                              bool needs_key)
 {
     const struct publish_record *r = &p->records[number];
 
@@ -57,10 +72,16 @@ static bool plan_check_record(struct publish *p, uint32_t number, int64_t bytes_
                            p->topic, r->partition, p->partition_count);
     } else if ((int64_t)plan_record_bytes_min(r) > bytes_max) {
         p->status = STATUS_MESSAGE_TOO_LARGE;
-        p->message = gateway_format(p->call,
-                                    "record %u has more than the %" PRId64
-                                    " bytes that topic %s accepts",
-                                    number + 1, bytes_max, p->topic);
+        p->message = gateway_format(
+            p->call,
+            "record %u, with up to 100 bytes of overhead, exceeds the %" PRId64
+            " bytes that topic %s accepts",
+            number + 1, bytes_max, p->topic);
+    } else if (needs_key && r->key.data == NULL) {
+        p->status = STATUS_INVALID_RECORD;
+        p->message =
+            gateway_format(p->call, "record %u has no key, and topic %s is compacted",
+                           number + 1, p->topic);
     }
     return p->status == STATUS_OK;
 }
@@ -123,12 +144,11 @@ bool publish_plan(struct publish *p, const struct topic *topic)
 {
     const struct node *n = p->call->node;
     const int64_t now_ms = node_stamp_time(n).wall_ms;
-    const int64_t by_topic =
-        topic_batch_bytes_max(&topic->config, &n->o.config->topic_defaults);
-    const int64_t by_frame = (int64_t)publish_payload_bytes_max(n);
-    const int64_t accepted = by_topic < by_frame ? by_topic : by_frame;
+    const int64_t accepted = plan_batch_bytes_max(n, topic);
     const size_t bytes_max =
         accepted < BATCH_BYTES_MAX ? (size_t)accepted : BATCH_BYTES_MAX;
+    const bool needs_keys =
+        plan_topic_setting(n, topic, TOPIC_KEY_CLEANUP_POLICY) & CLEANUP_COMPACT;
     int32_t keyless = -1;
 
     p->topic_id = topic->id;
@@ -136,7 +156,7 @@ bool publish_plan(struct publish *p, const struct topic *topic)
     for (uint32_t i = 0; i < p->count; i++) {
         struct publish_record *r = &p->records[i];
 
-        if (p->checks_all_first && !plan_check_record(p, i, accepted))
+        if (p->checks_all_first && !plan_check_record(p, i, accepted, needs_keys))
             return false;
         p->call->published_bytes += plan_record_bytes_min(r) - BATCH_HEADER;
         if (r->timestamp_ms < 0)
@@ -172,7 +192,7 @@ static struct build_producer plan_producer(const struct publish *p,
     store_u32(place + 8, b->count);
     hash =
         siphash(p->identity->low, p->identity->high, (struct bytes){place, sizeof place});
-    return (struct build_producer){.id = DERIVED_PRODUCER_IDS | (int64_t)(hash.low >> 2)};
+    return (struct build_producer){.id = PRODUCER_SINGLE_USE | (int64_t)(hash.low >> 2)};
 }
 
 size_t publish_encode(const struct publish *p, const struct publish_batch *b, uint8_t *to)

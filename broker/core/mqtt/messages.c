@@ -43,8 +43,10 @@ static struct publish_record mqtt_record_of(struct gateway_call *g,
     const size_t count = m->header_count + m->is_retained + m->is_will;
     struct record_header *headers =
         count > 0 ? gateway_alloc(g, count * sizeof *headers) : NULL;
+    /* An empty retained message deletes the one before it: a tombstone. */
+    const struct bytes empty = m->is_retained ? (struct bytes){0} : bytes_of("");
     struct publish_record r = {.key = m->topic,
-                               .value = m->payload.len > 0 ? m->payload : bytes_of(""),
+                               .value = m->payload.len > 0 ? m->payload : empty,
                                .headers = headers,
                                .timestamp_ms = -1,
                                .partition = -1};

@@ -100,6 +100,8 @@ bool mqtt_rules_check(const char *rules, char why[static 160])
             problem = "+ stands for one whole level, and # for the rest";
         else if (!topic_name_is_valid(topic))
             problem = "a topic's name has 1 to 249 of [a-zA-Z0-9._-]";
+        else if (strncmp(topic, "__", 2) == 0)
+            problem = "topics that begin with __ are internal";
         if (problem == NULL)
             continue;
         snprintf(why, 160, "mqtt.rules: the rule for '%.*s' is not valid: %s",

@@ -105,14 +105,11 @@ static bool body_parse_lines(struct body *b, struct json_scan *s, size_t until)
 
 /* ---- envelopes ---- */
 
-static bool body_scan_base64(const struct body *b, struct json_scan *s, struct bytes *out)
+static bool body_decode_base64(const struct body *b, struct json_scan *s,
+                               struct bytes *out)
 {
-    struct writer decoded;
+    struct writer decoded = writer_fixed(body_alloc(b, s->raw.len), s->raw.len);
 
-    *out = (struct bytes){0};
-    if (!json_scan_value(s) || json_is_null(s->value))
-        return s->error[0] == '\0';
-    decoded = writer_fixed(body_alloc(b, s->raw.len), s->raw.len);
     if (!json_is_string(s->value) ||
         !base64_read(&decoded, BASE64_PADDED, json_bytes_of(s->value)))
         return json_scan_fail(s, "'%.40s' is not base64", json_string_value(s->name));
@@ -123,18 +120,21 @@ static bool body_scan_base64(const struct body *b, struct json_scan *s, struct b
 /* A key or a value, which an envelope may have in both forms; base64 is the exact one. */
 struct body_field {
     struct bytes *bytes;
-    bool has_base64;
+    bool is_given, has_base64;
 };
 
 static bool body_scan_field(const struct body *b, struct json_scan *s,
                             struct body_field *f, bool is_base64)
 {
-    if (is_base64 || b->format == BODY_PROXY_BINARY) {
-        f->has_base64 = true;
-        return body_scan_base64(b, s, f->bytes);
-    }
     if (!json_scan_value(s))
         return false;
+    if (is_base64 && json_is_null(s->value))
+        return true; /* as serializers write a member that is not set */
+    f->is_given = true;
+    if ((is_base64 || b->format == BODY_PROXY_BINARY) && !json_is_null(s->value)) {
+        f->has_base64 = true;
+        return body_decode_base64(b, s, f->bytes);
+    }
     if (b->format == BODY_PROXY_JSON && !json_is_null(s->value))
         *f->bytes = s->raw;
     else if (!f->has_base64)
@@ -152,11 +152,10 @@ static bool body_scan_header(const struct body *b, struct json_scan *s,
     while (json_scan_member(s)) {
         if (json_scan_name_is(s, "value") || json_scan_name_is(s, "value_base64"))
             body_scan_field(b, s, &value, json_scan_name_is(s, "value_base64"));
-        else if (!(json_scan_name_is(s, "name") || json_scan_name_is(s, "name_base64")) ||
-                 !body_scan_field(b, s, &name, json_scan_name_is(s, "name_base64")) ||
-                 !json_is_string(s->value))
-            return json_scan_fail(s,
-                                  "a header has a name, which is a string, and a value");
+        else if (json_scan_name_is(s, "name") || json_scan_name_is(s, "name_base64"))
+            body_scan_field(b, s, &name, json_scan_name_is(s, "name_base64"));
+        else
+            json_scan_fail(s, "a header has only a name and a value");
     }
     return h->name.data != NULL || json_scan_fail(s, "a header has no name");
 }
@@ -201,6 +200,7 @@ static bool body_scan_envelope(struct body *b, struct json_scan *s)
     struct publish_record *r = body_add_record(b, s);
     const bool is_ours = b->format == BODY_ENVELOPES;
     struct body_field key, value;
+    bool is_copy = false;
     int64_t partition;
 
     if (r == NULL || !json_scan_enter(s, '{'))
@@ -221,12 +221,17 @@ static bool body_scan_envelope(struct body *b, struct json_scan *s)
             body_scan_number(s, INT64_MAX, &r->timestamp_ms);
         else if (is_ours && json_scan_name_is(s, "headers"))
             body_scan_headers(b, s, r);
-        else if (json_scan_name_is(s, "topic") || json_scan_name_is(s, "offset"))
+        else if (json_scan_name_is(s, "offset"))
+            is_copy = json_scan_value(s) && is_ours;
+        else if (json_scan_name_is(s, "topic"))
             json_scan_value(s);
         else
             json_scan_fail(s, "unknown member '%.60s'", json_string_value(s->name));
     }
-    r->partition = (int32_t)partition;
+    if (!is_copy) /* the partition of another topic would separate the records of a key */
+        r->partition = (int32_t)partition;
+    if (is_ours && !value.is_given)
+        json_scan_fail(s, "'value' is missing; a tombstone needs \"value\": null");
     return s->error[0] == '\0';
 }
 
@@ -277,6 +282,25 @@ static void body_skip_bom(struct body *b)
     if (b->format != BODY_BYTES && b->text.len >= 3 &&
         memcmp(b->text.data, "\xEF\xBB\xBF", 3) == 0)
         b->text = (struct bytes){b->text.data + 3, b->text.len - 3};
+}
+
+size_t body_memory_bound(const struct body *b, size_t shared_bytes)
+{
+    /* While the array of records grows there are two; sorting and the batch add the rest.
+     */
+    const size_t record_bytes = 2 * sizeof *b->records + 64 + shared_bytes;
+    const bool has_lines = b->format == BODY_LINES || b->format == BODY_JSON_LINES;
+    const uint8_t *at = b->text.data, *end = at + b->text.len;
+    size_t count = 1;
+
+    if (b->format == BODY_BYTES || b->format == BODY_JSON)
+        return record_bytes;
+    for (; count < BODY_RECORDS_MAX &&
+           (at = memchr(at, has_lines ? '\n' : '{', (size_t)(end - at))) != NULL;
+         at++)
+        count++;
+    return count * record_bytes +
+           (has_lines ? 0 : 3 * b->text.len); /* headers, decoded text */
 }
 
 enum body_result body_parse(struct body *b, size_t bytes)

@@ -41,6 +41,10 @@ struct body {
     bool has_begun, is_array;
 };
 
+/* What the records may take beyond the body and one copy of it, if each gets
+ * `shared_bytes` from the defaults. */
+size_t body_memory_bound(const struct body *b, size_t shared_bytes);
+
 /* Parses about `bytes` more. After BODY_DONE there is at least one record; after the two
  * errors `error` says what and where. */
 enum body_result body_parse(struct body *b, size_t bytes);

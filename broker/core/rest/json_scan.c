@@ -143,6 +143,9 @@ bool json_scan_value(struct json_scan *s)
         return json_scan_fail(s, "%.150s at byte %zu", error.text,
                               s->at + (size_t)error.position);
     s->raw = (struct bytes){s->text.data + s->at, (size_t)error.position};
+    /* jansson skips a NUL behind a number or a word. */
+    if (memchr(s->raw.data, 0, s->raw.len) != NULL)
+        return json_scan_fail(s, "the JSON value at byte %zu has a NUL byte", s->at + 1);
     s->at += s->raw.len;
     return true;
 }

@@ -9,6 +9,7 @@
 enum {
     PARSE_INLINE_BYTES = 4 * 1024, /* of JSON; more waits for its turn */
     PARSE_SLICE_BYTES = 64 * 1024,
+    RESERVE_FROM_BYTES = 16 * 1024,
     IDEMPOTENCY_KEY_MAX = 255,
 };
 
@@ -153,11 +154,23 @@ static void publish_on_slice(struct gateway_call *g, struct gateway_step *s)
     publish_parse(rest_of(g), PARSE_SLICE_BYTES);
 }
 
+static void publish_on_reserved(struct gateway_call *g, struct gateway_step *s)
+{
+    struct rest_call *c = rest_of(g);
+    const struct body *body = &((struct publish_work *)c->work)->body;
+
+    if (body->format == BODY_BYTES || body->format == BODY_LINES ||
+        body->text.len <= PARSE_INLINE_BYTES)
+        publish_parse(c, body->text.len + 1);
+    else
+        gateway_yield(g, publish_on_slice);
+}
+
 static void publish_body(struct rest_call *c, const struct body *body,
                          void (*then)(struct publish *p))
 {
-    const bool is_cheap = body->format == BODY_BYTES || body->format == BODY_LINES;
     struct publish_work *w = gateway_alloc(&c->gateway, sizeof *w);
+    size_t memory;
 
     c->work = w;
     w->body = *body;
@@ -168,13 +181,14 @@ static void publish_body(struct rest_call *c, const struct body *body,
                                   .checks_all_first = true,
                                   .then = then,
                                   .ctx = c};
+    memory = body_memory_bound(&w->body, c->request.query.len);
     if (c->request.idempotency_key.len > IDEMPOTENCY_KEY_MAX)
         rest_fail_invalid(c, "an Idempotency-Key may have at most %d bytes",
                           IDEMPOTENCY_KEY_MAX);
-    else if (is_cheap || c->request.body.len <= PARSE_INLINE_BYTES)
-        publish_parse(c, c->request.body.len + 1);
+    else if (memory >= RESERVE_FROM_BYTES)
+        gateway_reserve(&c->gateway, memory, publish_on_reserved);
     else
-        gateway_yield(&c->gateway, publish_on_slice);
+        publish_on_reserved(&c->gateway, NULL);
 }
 
 /* ---- requests ---- */
@@ -210,7 +224,8 @@ static enum body_format publish_format(const struct rest_call *c, bool has_lines
     if (rest_has_type(c, "application/vnd.leat.records+json"))
         return BODY_ENVELOPES;
     if (rest_has_type(c, "application/x-ndjson") ||
-        rest_has_type(c, "application/jsonl") ||
+        rest_has_type(c, "application/jsonl") || rest_has_type(c, "application/ndjson") ||
+        rest_has_type(c, "application/jsonlines") ||
         rest_has_type(c, "application/x-jsonlines"))
         return BODY_JSON_LINES;
     if (rest_has_type(c, REST_JSON_TYPE))

@@ -11,6 +11,7 @@ enum {
     DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024, /* of one batch */
     DECODED_BYTES_MAX = 8 * 1024 * 1024,       /* no further batch of a fetch is opened */
     OUTPUT_BYTES_MAX = 2 * READING_BYTES,      /* no further record is added */
+    LARGE_RECORD_BYTES = 256 * 1024,           /* its output needs a reservation */
     RELAY_MARGIN_MS = 3000,
 };
 
@@ -117,27 +118,59 @@ static void reading_on_allowance_ready(struct allowance *a)
     gateway_wake(container_of(a, struct reading, allowance)->allowance_wait);
 }
 
-/* As a native fetch does (records/fetch.h): asks the connection for room for `most`
- * bytes, and charges `found` to the client's quota. False: the reading is blocked. With
- * `most` 0 the room is given back. */
-static bool reading_allow(struct reading *r, size_t most, size_t found)
+/* False: the reading is blocked until r->allowance is given. */
+static bool reading_ask(struct reading *r)
 {
     struct gateway_call *g = &r->call->gateway;
     struct wire *wire = g->node->o.wire;
 
-    CHECK(!r->is_blocked);
-    g->carrier->used.fetched = found;
-    r->allowance = (struct allowance){.request = g->carrier,
-                                      .least = found > 0 ? most : most / 16,
-                                      .most = most,
-                                      .bytes = most,
-                                      .ready = reading_on_allowance_ready};
     if (wire->allow == NULL || wire->allow(wire, &r->allowance))
         return true;
     r->is_blocked = true;
     r->allowance_wait = gateway_wait(g, reading_on_allowed);
     r->allowance_wait->ctx = r;
     return false;
+}
+
+/* As a native fetch does (records/fetch.h): asks the connection for room for `most`
+ * bytes, and charges `found` to the client's quota. False: the reading is blocked. With
+ * `most` 0 the room is given back. */
+static bool reading_allow(struct reading *r, size_t most, size_t found)
+{
+    struct gateway_call *g = &r->call->gateway;
+
+    CHECK(!r->is_blocked);
+    g->carrier->used.fetched = found;
+    r->reserved_bytes = most > 0 ? r->reserved_bytes : 0;
+    r->allowance = (struct allowance){.request = g->carrier,
+                                      .least = found > 0 ? most : most / 16,
+                                      .most = most,
+                                      .bytes = most,
+                                      .ready = reading_on_allowance_ready};
+    return reading_ask(r);
+}
+
+/* A fetch claims memory only for what it brings, which may be compressed. A large record
+ * comes first in its output, and is fetched again once there is memory for it. */
+static bool reading_may_put(struct reading *r, const struct record *record)
+{
+    const size_t bytes = record->key.len + record->value.len + record->headers.len;
+    const size_t output = 8 * bytes; /* \u0001 for each byte, and base64 */
+
+    if (bytes < LARGE_RECORD_BYTES)
+        return true;
+    if (r->call->out.len >= LARGE_RECORD_BYTES)
+        return false;
+    if (r->reserved_bytes >= output)
+        return true;
+    reading_allow(r, 0, 0);
+    r->reserved_bytes = output;
+    r->allowance = (struct allowance){.request = r->call->gateway.carrier,
+                                      .least = output,
+                                      .most = output,
+                                      .is_unmetered = true,
+                                      .ready = reading_on_allowance_ready};
+    return reading_ask(r);
 }
 
 /* ---- fetching ---- */
@@ -167,7 +200,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
     while (!(status = iterate_next(&it, &record))) {
         if (record.offset < p->offset || (it.batch.attributes & BATCH_CONTROL))
             continue;
-        if (!reading_has_room(r, share))
+        if (!reading_has_room(r, share) || !reading_may_put(r, &record))
             break;
         p->offset = record.offset + 1;
         share->records--;
@@ -260,7 +293,8 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
         r->mode->fail(r, &e);
         return;
     }
-    for (size_t i = 0; is_taken && topic != NULL && i < topic->n_partitions; i++) {
+    for (size_t i = 0;
+         is_taken && !r->is_blocked && topic != NULL && i < topic->n_partitions; i++) {
         const Leat__FetchResult *result = topic->partitions[i];
         const size_t at = (size_t)result->partition - (size_t)r->partitions[0].partition;
         const struct bytes data = {payload.data, result->batch_bytes};

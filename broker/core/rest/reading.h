@@ -52,6 +52,7 @@ struct reading {
     /* private */
     bool is_delayed;
     size_t budget, share_count, share_bytes, decoded_bytes;
+    size_t reserved_bytes; /* for the output of a large record */
     struct allowance allowance;
     struct gateway_step *allowance_wait;
 };

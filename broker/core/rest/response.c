@@ -32,6 +32,9 @@ struct rest_error rest_error_of(enum status status, const char *message)
         .hint = may_retry ? "try again; if it persists, GET /v1/problems says why"
                           : "look for the cause in the broker's log"};
 
+    if (status == STATUS_NOT_LEADER && e.message == status_text(status))
+        e.message =
+            status_text(STATUS_LEADER_NOT_AVAILABLE); /* any broker may be asked */
     for (size_t i = 0; i < sizeof known_errors / sizeof known_errors[0]; i++) {
         if (known_errors[i].status != status)
             continue;

@@ -36,10 +36,23 @@ static void stream_put_id(struct reading *r)
     write_u8(&r->call->out, '\n');
 }
 
+static void stream_put_skipped(struct reading *r)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        if (r->partitions[i].skipped_from < 0)
+            continue;
+        write_text(&r->call->out, "event: skipped\ndata: ");
+        reading_put_skipped(r, &r->partitions[i]);
+        write_text(&r->call->out, "\n\n");
+    }
+}
+
 static void stream_put(struct reading *r, int32_t partition, const struct record *record)
 {
-    if (r->count <= ID_PER_EVENT_PARTITIONS_MAX)
+    if (r->count <= ID_PER_EVENT_PARTITIONS_MAX) {
+        stream_put_skipped(r); /* the id lies behind those records */
         stream_put_id(r);
+    }
     write_text(&r->call->out, "data: ");
     reading_put_record(r, partition, record);
     write_text(&r->call->out, "\n\n");
@@ -147,13 +160,7 @@ static void stream_fetched(struct reading *r, enum status status)
     struct stream *stream = stream_of(r);
     struct writer *out = &r->call->out;
 
-    for (size_t i = 0; i < r->count; i++) {
-        if (r->partitions[i].skipped_from < 0)
-            continue;
-        write_text(out, "event: skipped\ndata: ");
-        reading_put_skipped(r, &r->partitions[i]);
-        write_text(out, "\n\n");
-    }
+    stream_put_skipped(r);
     if (!stream->has_begun) {
         stream_begin(stream);
     } else if (r->advances != stream->advances &&

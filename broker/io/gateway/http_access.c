@@ -81,8 +81,8 @@ static bool access_host_is_ours(const struct http_api *api, struct bytes host)
     struct origin address;
     char text[64];
 
-    if (host.len == 0 || host.data[0] == '[')
-        return true; /* no browser, or an IPv6 address */
+    if (host.len == 0 || host.data[0] == '[' || access_list_has(list, host))
+        return true; /* no browser, an IPv6 address, or listed with its port */
     colon = memchr(host.data, ':', host.len);
     host.len = colon != NULL ? (size_t)(colon - host.data) : host.len;
     snprintf(text, sizeof text, "%.*s", (int)host.len, (const char *)host.data);
@@ -137,19 +137,29 @@ static const struct rest_error *access_check_anonymous(const struct http_api *ap
     return access_host_is_ours(api, head->host) ? NULL : &foreign_host;
 }
 
+static bool access_is_token(struct bytes authorization)
+{
+    return authorization.len > 7 &&
+           strncasecmp((const char *)authorization.data, "Bearer ", 7) == 0;
+}
+
 enum http_access http_access_decide(const struct http_api *api,
                                     const struct http_client *client,
                                     const struct http_head *head,
                                     const struct rest_error **refusal)
 {
+    const bool has_credentials = head->authorization.data != NULL && api->door.login != 0;
+
     *refusal = access_check_transport(api, client, head);
     if (*refusal != NULL)
         return HTTP_REFUSED;
-    if (head->authorization.data != NULL && api->door.login != 0)
-        return HTTP_BY_CREDENTIALS;
-    /* A browser adds a certificate to the requests of any page. */
-    if (client->has_certificate && http_origin_of(api->door.config, head) == ORIGIN_ANY)
+    /* A browser adds a stored password or certificate to the requests of any page. */
+    if (http_origin_of(api->door.config, head) == ORIGIN_ANY &&
+        (has_credentials ? !access_is_token(head->authorization)
+                         : client->has_certificate))
         *refusal = &foreign_origin;
+    else if (has_credentials)
+        return HTTP_BY_CREDENTIALS;
     else if (!client->has_certificate)
         *refusal = access_check_anonymous(api, client, head);
     if (*refusal != NULL)

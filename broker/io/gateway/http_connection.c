@@ -214,7 +214,10 @@ static enum head_verdict http_check_head(struct connection *c,
     enum head_verdict verdict;
 
     if (!rest_owns_path(head->path)) {
-        if (http_pages_respond(http_api_of(c)->pages, head, c->host, &c->out))
+        struct http_head page = *head;
+
+        page.is_last = http_reply_of(c, head).is_last;
+        if (http_pages_respond(http_api_of(c)->pages, &page, c->host, &c->out))
             connection_finish(c, NULL);
         return HEAD_ANSWERED;
     }
@@ -237,6 +240,14 @@ static enum head_verdict http_check_head(struct connection *c,
 
 /* ---- bodies ---- */
 
+/* Memory is claimed for all of a message before much of it is read, or unfinished ones
+ * could fill it (intake.h). Of heads and chunked bodies only the limit is known. */
+static void http_expect_at_most(struct input in, size_t limit, size_t *whole)
+{
+    if (in.len >= SEAT_FIRST)
+        *whole = limit;
+}
+
 /* Bytes of the whole request, and its body; 0 if it is incomplete or was refused. */
 static size_t http_find_body(struct connection *c, struct input in, size_t *whole,
                              struct bytes *body)
@@ -246,6 +257,7 @@ static size_t http_find_body(struct connection *c, struct input in, size_t *whol
         (size_t)config_number(c->set->o.config, CONFIG_HTTP_BODY_BYTES);
     uint8_t *at = (uint8_t *)(uintptr_t)in.data + state->head_bytes;
     const size_t len = in.len - state->head_bytes;
+    const size_t encoded_max = 2 * bytes_max + CHUNK_OVERHEAD_BYTES;
     struct http_chunks_progress progress;
 
     if (state->chunks == NULL) {
@@ -257,13 +269,14 @@ static size_t http_find_body(struct connection *c, struct input in, size_t *whol
     }
     progress = http_chunks_decode(state->chunks, at, len);
     *body = (struct bytes){at, progress.decoded};
-    if (progress.decoded > bytes_max ||
-        progress.taken > 2 * bytes_max + CHUNK_OVERHEAD_BYTES)
+    if (progress.decoded > bytes_max || progress.taken >= encoded_max)
         http_refuse_last(c, NULL, &body_too_large);
     else if (progress.is_malformed)
         http_refuse_malformed(c, "the chunked body is malformed");
     else if (progress.is_complete)
         return state->head_bytes + progress.taken;
+    else
+        http_expect_at_most(in, state->head_bytes + encoded_max, whole);
     return 0;
 }
 
@@ -276,7 +289,7 @@ static void http_end_request(struct http_state *state)
 
 /* Sets head_bytes if the request is admitted; else returns what take does. */
 static size_t http_take_head(struct connection *c, struct input in,
-                             struct http_head *head)
+                             struct http_head *head, size_t *whole)
 {
     struct http_state *state = c->protocol_state;
     const size_t len = http_head_length((struct bytes){in.data, in.len}, &state->scanned);
@@ -285,6 +298,8 @@ static size_t http_take_head(struct connection *c, struct input in,
 
     if ((len > 0 ? len : in.len) > HTTP_API_HEAD_MAX)
         http_refuse_last(c, NULL, &head_too_large);
+    else if (len == 0)
+        http_expect_at_most(in, HTTP_API_HEAD_MAX + 1, whole);
     if (len == 0 || len > HTTP_API_HEAD_MAX)
         return 0;
     problem = http_head_parse((struct bytes){in.data, len}, head);
@@ -319,11 +334,12 @@ static size_t http_take(struct connection *c, struct input in, size_t *whole)
         connection_set_client_id(c, bytes_of("http"), "http");
     }
     state = c->protocol_state;
+    *whole = 0;
     if (state->has_stream)
         return in.len;
     has_head = state->head_bytes == 0;
     if (has_head &&
-        ((bytes = http_take_head(c, in, &head)) > 0 || state->head_bytes == 0))
+        ((bytes = http_take_head(c, in, &head, whole)) > 0 || state->head_bytes == 0))
         return bytes;
     bytes = http_find_body(c, in, whole, &body);
     if (bytes == 0)

@@ -34,7 +34,7 @@ struct http_reply {
     struct bytes path;
     struct bytes origin; /* for CORS, or empty */
     bool allows_credentials;
-    bool is_head, is_old, is_last;
+    bool is_head, is_old, is_last, wants_events;
 };
 
 /* request.work of a call */
@@ -70,7 +70,7 @@ void http_login_end(struct connection *c);
 
 /* ---- http_response.c; nothing is written to a connection that has ended ---- */
 
-/* It borrows from `head`. */
+/* It borrows from `head`. Only a client that was admitted may keep its connection. */
 struct http_reply http_reply_of(const struct connection *c, const struct http_head *head);
 /* With is_last the connection is finished. */
 void http_respond_error(struct connection *c, const struct http_reply *reply,

@@ -114,8 +114,7 @@ static struct rest_error login_error(enum refusal refusal, bool is_token)
     return (struct rest_error){
         401, "AUTHENTICATION_FAILED",
         refusal == REFUSAL_MALFORMED
-            ? "Authorization must be Basic or Bearer, as RFC 7617 and "
-              "RFC 6750 describe"
+            ? "Authorization must be Bearer, or Basic with UTF-8 (RFC 7617)"
             : refusal_text(refusal),
         is_token ? "get a new token from its issuer"
                  : "'leat user list' shows the users"};

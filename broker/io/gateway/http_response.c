@@ -3,6 +3,7 @@
 
 #include "broker/core/shard/metrics.h"
 #include "broker/io/gateway/credentials.h"
+#include "broker/io/server/connection_inner.h"
 
 #include <string.h>
 
@@ -15,6 +16,7 @@ struct response_head {
 
 struct http_reply http_reply_of(const struct connection *c, const struct http_head *head)
 {
+    const struct http_state *state = c->protocol_state;
     const enum http_origin origin = http_origin_of(c->set->o.config, head);
     const bool is_listed =
         origin == ORIGIN_LISTED && head->origin.len <= ORIGIN_BYTES_MAX;
@@ -26,7 +28,8 @@ struct http_reply http_reply_of(const struct connection *c, const struct http_he
                                .allows_credentials = is_listed,
                                .is_head = strcmp(head->method, "HEAD") == 0,
                                .is_old = head->is_old,
-                               .is_last = head->is_last};
+                               .wants_events = head->wants_events,
+                               .is_last = head->is_last || !state->is_admitted};
 }
 
 static bool response_can_be_sent(const struct connection *c)
@@ -82,8 +85,29 @@ static void response_end(struct connection *c, struct response_head *head,
     response_send_head(c, head);
     if (body != NULL && !reply->is_head)
         output_bytes(&c->out, body->data, body->len);
+    connection_account(c);
     if (reply->is_last)
         connection_finish(c, NULL);
+}
+
+/* An error that is worth a retry, as a stream that ends at once. False if this client
+ * should get the status instead. */
+static bool response_send_failure_event(struct connection *c,
+                                        const struct http_reply *reply, int status,
+                                        const struct writer *error)
+{
+    struct writer body = writer_growing();
+    struct response_head head;
+
+    if (!reply->wants_events || (status != 429 && status != 503) || error->failed)
+        return false;
+    write_text(&body, "retry: 1000\nevent: failure\ndata: ");
+    write_bytes(&body, error->data, error->len);
+    write_u8(&body, '\n');
+    response_begin(c, &head, reply, 200, "text/event-stream");
+    response_end(c, &head, reply, &body);
+    writer_release(&body);
+    return true;
 }
 
 void http_respond_error(struct connection *c, const struct http_reply *reply,
@@ -96,8 +120,10 @@ void http_respond_error(struct connection *c, const struct http_reply *reply,
         return;
     rest_error_write(&body, reply->path, e);
     write_u8(&body, '\n');
-    response_begin(c, &head, reply, e->status, REST_JSON_TYPE);
-    response_end(c, &head, reply, &body);
+    if (!response_send_failure_event(c, reply, e->status, &body)) {
+        response_begin(c, &head, reply, e->status, REST_JSON_TYPE);
+        response_end(c, &head, reply, &body);
+    }
     writer_release(&body);
 }
 
@@ -130,6 +156,7 @@ static void response_send_chunk(struct connection *c, const struct http_call *h,
     output_bytes(&c->out, size.data, size.len);
     output_bytes(&c->out, data.data, data.len);
     output_bytes(&c->out, "\r\n", h->reply.is_old ? 0 : 2);
+    connection_account(c);
     connection_touch(c);
 }
 
@@ -177,7 +204,8 @@ void http_respond(struct gateway_call *g)
         if (!r->out.failed)
             response_send_chunk(c, h, (struct bytes){0});
         connection_finish(c, NULL);
-    } else if (response_can_be_sent(c)) {
+    } else if (response_can_be_sent(c) &&
+               !response_send_failure_event(c, &h->reply, r->status, &r->out)) {
         response_begin(c, &head, &h->reply, r->status,
                        r->status != 204 ? r->content_type : NULL);
         if (r->allow != NULL)

@@ -8,6 +8,7 @@
 #include "broker/io/sys/log_sink.h"
 #include "proto/base/memory.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,8 +22,10 @@ enum {
 /* connection.protocol_state */
 struct mqtt_state {
     struct mqtt_peer peer;
+    int64_t ping_ms; /* when the last PINGRESP was sent */
     uint16_t keep_alive_s;
-    bool is_busy; /* a call has not responded yet */
+    bool is_busy;    /* a call has not responded yet */
+    bool is_started; /* that call no longer waits for a quota */
     struct mqtt_will {
         struct mqtt_message message;
         uint8_t packet[]; /* that it points into */
@@ -46,6 +49,7 @@ static struct mqtt_work *mqtt_work_new(struct connection *c)
 
     CHECK(w != NULL && !state->is_busy);
     state->is_busy = true;
+    state->is_started = false;
     call->request.work = w;
     call->request.peer = -1;
     w->call = call;
@@ -120,6 +124,7 @@ static void mqtt_accept(struct connection *c, const struct mqtt_frame *frame)
     }
     snprintf(id, sizeof id, "leat-%s", c->host);
     c->state = CONNECTION_OPEN;
+    state->ping_ms = c->set->now.mono_ms;
     mqtt_write_accepted(
         mqtt_output_begin(c), &state->peer,
         (uint32_t)config_number(c->set->o.config, CONFIG_MQTT_PACKET_BYTES),
@@ -259,8 +264,8 @@ static struct mqtt_error mqtt_error_of(const struct mqtt_outcome *outcome)
 }
 
 /* Only version 5 can refuse a message, and a client does not send that one again. In all
- * other cases the connection is closed, with this message and the later ones
- * unacknowledged. */
+ * other cases the connection is closed, with this message unacknowledged. Those that were
+ * stored are acknowledged first, or each new connection would store them again. */
 static void mqtt_respond(struct gateway_call *g)
 {
     const struct mqtt_work *w = container_of(g, struct mqtt_work, messages.gateway);
@@ -270,7 +275,7 @@ static void mqtt_respond(struct gateway_call *g)
     struct mqtt_error fatal = {0};
 
     state->is_busy = false;
-    for (size_t i = 0; i < w->messages.count && !fatal.reason; i++) {
+    for (size_t i = 0; i < w->messages.count; i++) {
         const struct mqtt_message *m = &w->messages.messages[i];
         const struct mqtt_error e = mqtt_error_of(&w->messages.outcomes[i]);
 
@@ -279,7 +284,7 @@ static void mqtt_respond(struct gateway_call *g)
                 TEXT("client", c->client_id));
         if (e.reason &&
             (e.reason == MQTT_BUSY || m->qos == 0 || state->peer.version != MQTT_5))
-            fatal = e;
+            fatal = fatal.reason ? fatal : e;
         else if (m->qos > 0)
             mqtt_write_puback(out, &state->peer, m->packet_id, e);
     }
@@ -370,6 +375,7 @@ static struct mqtt_error mqtt_take_control(struct connection *c,
 
     if (frame->type == MQTT_PINGREQ && frame->flags == 0 && frame->body.len == 0) {
         write_u16(out, MQTT_PINGRESP << 12);
+        state->ping_ms = c->set->now.mono_ms;
         e.reason = MQTT_SUCCESS;
     } else if (frame->type == MQTT_SUBSCRIBE || frame->type == MQTT_UNSUBSCRIBE) {
         e = mqtt_read_filters(frame, state->peer.version, &packet_id, &count);
@@ -447,6 +453,7 @@ static void mqtt_start(struct connection *c, struct call *call)
 {
     struct mqtt_work *w = call->request.work;
 
+    ((struct mqtt_state *)c->protocol_state)->is_started = true;
     if (w->messages.count == 0) {
         mqtt_start_connect(c, w);
         return;
@@ -493,6 +500,32 @@ static int64_t mqtt_idle_ms(const struct connection *c, int64_t usual_ms)
     return state->keep_alive_s > 0 ? state->keep_alive_s * INT64_C(1500) : usual_ms;
 }
 
+/* The PINGREQ of a throttled client waits behind its messages. Without a PINGRESP it
+ * would reconnect, and send them all again. */
+static void mqtt_tick(struct connection *c)
+{
+    struct mqtt_state *state = c->protocol_state;
+    struct pollfd end = {.fd = c->fd, .events = POLLRDHUP};
+
+    if (!state->is_busy || state->is_started || state->keep_alive_s == 0 ||
+        c->set->now.mono_ms - state->ping_ms < state->keep_alive_s * INT64_C(250))
+        return;
+    state->ping_ms = c->set->now.mono_ms;
+    /* A client that has sent all and closed would answer with a reset. */
+    if (poll(&end, 1, 0) > 0 && end.revents == POLLRDHUP)
+        return;
+    write_u16(mqtt_output_begin(c), MQTT_PINGRESP << 12);
+    mqtt_output_end(c);
+}
+
+static void mqtt_closed(struct connection *c)
+{
+    struct mqtt_state *state = c->protocol_state;
+
+    state->is_busy &= state->is_started; /* a call that waits for a quota is dropped */
+    mqtt_publish_will(c);
+}
+
 static void mqtt_free_state(struct connection *c)
 {
     struct mqtt_state *state = c->protocol_state;
@@ -511,6 +544,7 @@ const struct protocol mqtt_protocol = {
     .demand = mqtt_demand,
     .is_busy = mqtt_is_busy,
     .idle_ms = mqtt_idle_ms,
-    .closed = mqtt_publish_will,
+    .tick = mqtt_tick,
+    .closed = mqtt_closed,
     .free_state = mqtt_free_state,
 };

@@ -156,8 +156,10 @@ static void visitor_refuse_api(struct visitor *v, struct bytes path, const char 
     struct writer body = writer_growing();
 
     rest_error_write(&body, path, &e);
-    http_respond_last(&v->io.out, e.status, REST_JSON_TYPE,
-                      (struct bytes){body.data, body.len});
+    /* An EventSource reconnects after a connection that ends without a response. */
+    if (!http_peek_wants_events(visitor_received(v)))
+        http_respond_last(&v->io.out, e.status, REST_JSON_TYPE,
+                          (struct bytes){body.data, body.len});
     writer_release(&body);
     v->is_leaving = true;
 }

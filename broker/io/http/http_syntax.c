@@ -120,6 +120,14 @@ static struct bytes head_target_part(struct bytes target,
                : bytes_of("");
 }
 
+bool http_peek_wants_events(struct bytes in)
+{
+    static const char type[] = "text/event-stream";
+
+    return in.len > 4 && memcmp(in.data, "GET ", 4) == 0 &&
+           memmem(in.data, in.len, type, sizeof type - 1) != NULL;
+}
+
 const char *http_head_parse(struct bytes head, struct http_head *out)
 {
     static const http_parser_settings settings = {.on_url = head_on_target,
@@ -145,6 +153,7 @@ const char *http_head_parse(struct bytes head, struct http_head *out)
         return "invalid URL";
     out->path = head_target_part(p.target, &url, UF_PATH);
     out->query = head_target_part(p.target, &url, UF_QUERY);
+    out->wants_events = http_peek_wants_events(head);
     return p.problem;
 }
 

@@ -14,6 +14,7 @@ struct http_head {
     struct bytes content_type, content_encoding, idempotency_key, last_event_id;
     uint64_t content_length;
     bool is_chunked;
+    bool wants_events;
     bool is_old;  /* HTTP/1.0 */
     bool is_last; /* of its connection */
 };
@@ -24,6 +25,9 @@ size_t http_head_length(struct bytes in, size_t *scanned);
 /* Pure: the path in the first line, as far as that has arrived; without the query. Empty
  * while it may still get longer. */
 struct bytes http_peek_path(struct bytes in);
+/* Pure: the request is one of an EventSource, which never comes back after a status
+ * other than 200. */
+bool http_peek_wants_events(struct bytes in);
 /* NULL, or what is wrong with it. */
 const char *http_head_parse(struct bytes head, struct http_head *out);
 

@@ -56,7 +56,9 @@ bool http_pages_respond(const struct http_pages *pages, const struct http_head *
     if (pages->encrypted_only && out->secure == NULL && !origin_is_loopback(&from)) {
         status = pages_write_text(&body, 403, "this port requires TLS: use https://");
     } else if (!is_head && strcmp(head->method, "GET") != 0) {
-        status = pages_write_text(&body, 405, "only GET and HEAD are supported");
+        status = pages_write_text(&body, 405,
+                                  "this path has only GET and HEAD; with http.api, "
+                                  "/v1/openapi.json lists the other routes");
     } else if (bytes_equal(head->path, bytes_of("/metrics"))) {
         pages->metrics(pages->ctx, &body);
         type = "text/plain; version=0.0.4; charset=utf-8";

@@ -571,7 +571,7 @@ bool connection_allow(struct connections *s, struct allowance *a)
 
     call->allowance = a;
     call->connection->seat.first = comes_first(call->connection);
-    most = a->most > 0 ? quotas_allow_fetch(call) : 0;
+    most = a->most > 0 && !a->is_unmetered ? quotas_allow_fetch(call) : a->most;
     if (most > 0)
         return connection_claim_answer(call, most);
     intake_drop(&s->intake, &call->claim);
@@ -607,8 +607,10 @@ void connections_end_waits(struct connections *s)
 
     for (; claim != NULL; claim = next) {
         next = TAILQ_NEXT(claim, link);
-        if (!claim->by_peer)
-            let_in(claim);
+        if (claim->by_peer)
+            continue;
+        intake_drop(&s->intake, claim); /* so that it is not let in twice */
+        let_in(claim);
     }
 }
 

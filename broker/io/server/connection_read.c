@@ -225,12 +225,12 @@ static bool take_one(struct connection *c)
 static bool take_next(struct connection *c)
 {
     struct intake *i = &c->set->intake;
-    const bool was_known = c->in_whole > 0;
+    const size_t whole_before = c->in_whole;
     const bool taken = take_one(c);
 
     if (!connection_reads(c))
         return false;
-    if (c->in_whole > 0 && was_known)
+    if (c->in_whole > 0 && c->in_whole == whole_before)
         intake_arrived(i, &c->claim, c->in_whole - have(c), c->set->now.mono_ms);
     else if (c->in_whole > 0 || c->claim.state == CLAIM_GIVEN)
         intake_drop(i, &c->claim);

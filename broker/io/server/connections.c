@@ -262,6 +262,8 @@ static void sweep_one(struct connection *c, struct instant now, int64_t idle_ms)
         connection_abort(c, NULL);
         return;
     }
+    if (c->state == CONNECTION_OPEN && c->protocol->tick != NULL)
+        c->protocol->tick(c);
     if (c->frame_ms > 0 && now.mono_ms - c->traffic_ms >= 1000 &&
         c->set->received < TURN_BYTES) {
         connection_shrink(c);

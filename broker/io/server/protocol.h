@@ -47,8 +47,8 @@ struct protocol {
     enum protocol_match (*match)(const uint8_t *first, size_t len);
 
     /* Take the message in front; returns its bytes, and is called again for the next. 0
-     * when it is not whole yet: then `*whole` tells how long it will be, 0 if that cannot
-     * be told either. */
+     * when it is not whole yet: then `*whole` tells how long it will be, or may be; 0 if
+     * that cannot be told either. */
     size_t (*take)(struct connection *c, struct input in, size_t *whole);
 
     /* Put the answer into the connection's output. */
@@ -77,6 +77,8 @@ struct protocol {
     bool (*is_busy)(const struct connection *c);
     /* How long the connection may be without traffic, instead of `usual_ms`. */
     int64_t (*idle_ms)(const struct connection *c, int64_t usual_ms);
+    /* About once a second while it is open; may be NULL. */
+    void (*tick)(struct connection *c);
     /* Its socket has been closed; calls may still be started. */
     void (*closed)(struct connection *c);
     void (*free_state)(struct connection *c);

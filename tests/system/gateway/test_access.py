@@ -5,13 +5,15 @@ import base64
 import contextlib
 import http.client
 import pathlib
+import socket
 import ssl
+import struct
 
 from leat_certificates import Authority
 from leat_cluster import ClusterTest
-from leat_gateway import MQTT, Api, Mqtt
+from leat_gateway import MQTT, PINGRESP, Api, Mqtt
 from leat_login import PASSWORD, USER, Issuer, login, secured
-from leat_system import main
+from leat_system import main, until
 
 RECORDS = "/v1/topics/t/records"
 
@@ -63,6 +65,20 @@ class Anonymous(AccessTest):
             response = api.request(method, RECORDS, None, more)
             self.assertEqual((response.status, response.headers["Access-Control-Allow-Origin"]),
                              (status, "https://app.test"))
+
+    def test_any_origin_may_use_a_token_but_no_password(self):
+        api = Api(self, self.start_with_logins("--http.cors.origins", "*"),
+                  {"Origin": "https://other.test"})
+        api.fails(403, "ORIGIN_NOT_ALLOWED", "GET", "/topics", None, basic("bob", "secret"))
+        self.assertEqual(api.request("GET", "/topics", None, {"Authorization": "Bearer x"}).status,
+                         401)
+
+    def test_a_client_that_was_never_admitted_keeps_no_connection(self):
+        api = Api(self, self.start_with_logins())
+        for headers, expected in ({}, "close"), (basic("bob", "wrong"),
+                                                 "close"), (basic("bob", "secret"), None):
+            self.assertEqual(api.request("GET", "/topics", None, headers).headers["Connection"],
+                             expected)
 
 
 class Logins(AccessTest):
@@ -175,6 +191,17 @@ class Quotas(AccessTest):
                     break
             else:
                 self.fail("it is not throttled")
+
+    def test_a_throttled_device_is_kept_alive_and_leaves_its_will(self):
+        node = self.broker(args=MQTT)
+        node.leat("quota", "set", "--user", "ANONYMOUS", "producer_byte_rate=1000", check=True)
+        api, device = Api(self, node), Mqtt(self, node).connect(will=("w", b"gone"), keep_alive=4)
+        api.create("mqtt")
+        device.socket.sendall(device.publish_packet("a", b"x" * 500000))
+        self.assertEqual(device.receive(), (PINGRESP, b""))
+        device.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        device.drop()
+        until(lambda: api.values("mqtt") == ["gone"])
 
 
 if __name__ == "__main__":

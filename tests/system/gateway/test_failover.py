@@ -54,6 +54,20 @@ class Relay(ClusterTest):
             self.assertEqual(api.request("POST", f"{RECORDS}?partition=0", "x" * 70000).status, 413)
         self.assertEqual(api.values("t"), lines * 3)
 
+    def test_an_event_source_gets_no_status_that_would_end_it(self):
+        cluster, accept = self.begin(), {"Accept": "text/event-stream"}
+        victim = next(node for node in cluster.nodes if node is not cluster.controller())
+        api = Api(self, cluster.controller())
+        api.ok("POST", "/v1/topics", {"name": "one", "partitions": 3, "replication_factor": 1})
+        victim.kill()
+        body = api.ok("GET", "/v1/topics/one/events", None, accept)
+        self.assertRegex(body, rb'^retry: 1000\nevent: failure\ndata: {"error":.*}\n\n$')
+
+        api = Api(self, self.broker(args=["--connections.max", "1"]))
+        api.create("t")
+        with self.assertRaises(ConnectionError):
+            api.follow("t", headers=accept)
+
     def check_failover(self, fail):
         """Each record is stored once and in order, and a stream shows each once."""
         cluster = self.begin()

@@ -57,6 +57,10 @@ class Publish(HttpTest):
         self.api.ok("POST", "/v1/topics/copy/records", printed.encode(), ENVELOPES)
         self.assertEqual([r | {"topic": "t"} for r in self.api.records("copy")], found)
 
+    def test_the_partition_of_a_copied_record_is_ignored(self):
+        self.api.ok("POST", RECORDS, {"partition": 5, "offset": 0, "value": "a"}, ENVELOPES)
+        self.assertEqual(self.api.values("t"), ["a"])
+
     def test_keys_choose_the_partitions_that_other_clients_choose(self):
         self.api.create("t", 7)
         self.api.ok("POST", RECORDS, json.dumps([{"key": f"k{n}", "value": {"n": n}}
@@ -72,6 +76,8 @@ class Publish(HttpTest):
                 ("", JSON, "value expected"), ("\n", JSON_LINES, "no records"),
                 ("[" * 2049 + "]" * 2049, JSON, "depth"),
                 ('[{"value": 1}, {"valeu": 2}]', ENVELOPES, "record 2: unknown member"),
+                ('{"key": "k", "value_base64": null}', ENVELOPES, "'value' is missing"),
+                (b'{"value": {"a": 1\0}}', ENVELOPES, "NUL"),
                 ('{"value_base64": "*"}', ENVELOPES, "base64"),
                 (json.dumps({"headers": [{"name": "h"}] * 257}), ENVELOPES, "256 headers")):
             with self.subTest(text):
@@ -89,6 +95,26 @@ class Publish(HttpTest):
                        {"Content-Encoding": "gzip"})
         self.api.fails(400, "INVALID_TOPIC", "POST", "/v1/topics/__groups/records", "a")
         self.assertEqual(self.api.records("t"), [])
+
+    def test_a_member_that_is_null_does_not_hide_the_other_form(self):
+        self.api.ok("POST", RECORDS,
+                    {"key": "k", "key_base64": None, "value": "v", "value_base64": None,
+                     "headers": [{"name": "h", "name_base64": None, "value": None,
+                                  "value_base64": "eA=="}]}, ENVELOPES)
+        record, = self.api.records("t")
+        self.assertEqual((record["key"], record["value"], record["headers"]),
+                         ("k", "v", [{"name": "h", "value": "x"}]))
+
+    def test_nothing_is_stored_behind_a_refused_record(self):
+        self.api.create("t", config={"cleanup.policy": "compact", "segment.bytes": "128K",
+                                     "message.timestamp.after.max.ms": 1000})
+        records = [{"key": "k", "value": "x" * 1000} for _ in range(500)]
+        for wrong, code, stored in (({"key": None}, "INVALID_RECORD", range(1)),
+                                    ({"timestamp_ms": 2**50}, "INVALID_TIMESTAMP", range(1, 201))):
+            body = json.dumps([*records[:200], records[0] | wrong, *records[200:]])
+            error = self.api.fails(400, code, "POST", RECORDS, body, ENVELOPES)
+            self.assertIn(sum(batch["count"] for batch in error["stored"]), stored)
+        self.api.ok("POST", RECORDS, json.dumps(records), ENVELOPES)
 
     def test_the_largest_requests_keep_their_order(self):
         self.api.create("t")

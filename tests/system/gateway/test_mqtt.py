@@ -40,7 +40,7 @@ class Messages(MqttTest):
         self.assertEqual(self.device().publish("a", b"", retain=True, properties=properties), 0)
         record, = self.api.records("mqtt")
         self.assertEqual((record["value"], [tuple(h.values()) for h in record["headers"]]),
-                         ("",
+                         (None,
                           [("content-type", "text/csv"), ("unit", "C"), ("mqtt.retain", "true")]))
 
     def test_a_burst_is_acknowledged_and_stored_in_order(self):
@@ -69,8 +69,11 @@ class Messages(MqttTest):
         acks = [device.receive()[1] for _ in range(3)]
         self.assertEqual([ack[:3] for ack in acks], [b"\0\1", b"\0\2\x83", b"\0\3"])
         self.assertIn(b"max.message.bytes", acks[1])
-        self.assertIsNone(self.device(4).publish("a", b"x" * 1000))
-        self.assertEqual(self.api.values("mqtt"), ["1", "3"])
+        device = self.device(4)
+        device.socket.sendall(device.publish_packet("a", b"x" * 1000)
+                              + device.publish_packet("a", b"4"))
+        self.assertEqual([device.receive()[1] for _ in range(2)], [b"\0\2", b""])
+        self.assertEqual(self.api.values("mqtt"), ["1", "3", "4"])
         self.assertEqual(self.node.metrics()["leat_mqtt_errors_total"], 2)
         self.node.event("mqtt.refused")
 
@@ -133,7 +136,8 @@ class Protocol(MqttTest):
 
     def test_wrong_settings_stop_the_start(self):
         for key, value in (("mqtt.rules", "a/#/b=t"), ("mqtt.rules", "a+=t"), ("mqtt.rules", "a"),
-                           ("mqtt.rules", "a=b c"), ("mqtt.listen", "x:y"),
+                           ("mqtt.rules", "a=b c"), ("mqtt.rules", "a=__groups"),
+                           ("mqtt.listen", "x:y"),
                            ("http.cors.origins", "https://a/")):
             done = subprocess.run([program("leatd"), "--data", self.directory, f"--{key}", value,
                                    "--check"], capture_output=True, text=True, check=False)
