@@ -63,7 +63,7 @@ def http_load(port: int, records: int, content_type: str, base: str) -> Load:
 
 
 def start_mosquitto(directory: pathlib.Path, stack: contextlib.ExitStack, *settings: str) -> int:
-    port = free_port()
+    port: int = free_port()
     config = directory / f"mosquitto-{port}.conf"
     config.write_text("\n".join([
         f"listener {port} 127.0.0.1", "allow_anonymous true", "user root", "log_dest none",

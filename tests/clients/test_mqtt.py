@@ -82,7 +82,7 @@ class Clients(ClusterTest):
             self.assertIn("denied", run("mosquitto_sub", version)[1])
         self.assertIn("QoS not supported", run("mosquitto_pub", "5", "-m", "1", "-q", "2")[1])
         self.assertNotEqual(run("mosquitto_pub", "311", "-m", "1", "-q", "2")[0], 0)
-        until(lambda: server.metrics()["leat_mqtt_messages_total"] == 4)
+        until(lambda: server.metrics()["leat_produced_records_total"] == 4)
 
     def test_every_acknowledged_message_survives_a_killed_broker(self):
         cluster = self.cluster(3, args=["--mqtt.listen", "0.0.0.0:1883"], needs_network=True)

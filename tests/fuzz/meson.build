@@ -11,7 +11,7 @@ fuzz_targets = {
   'header': [proto_dep],
   'http': [broker_io_dep, storage_dep],
   'kafka': [proto_dep, kafka_sample_dep],
-  'mqtt': [broker_core_dep, proto_dep],
+  'mqtt': [broker_core_dep, storage_dep],
   'principal': [tls_dep],
   'records': [broker_core_dep, storage_dep],
   'rest': [broker_io_dep, storage_dep],

@@ -71,8 +71,9 @@ class Draw:
             return [self.value(schema["items"]) for _ in range(pick([0, 1, 1, 2, 30]))]
         if kind == "object":
             return {pick(SETTINGS): pick(["compact", "LogAppendTime", None, *NUMBERS])}
-        return pick({"integer": NUMBERS, "boolean": [True, False], "null": [None]}.get(str(kind),
-                                                                                       TEXTS))
+        choices: dict[str, list[Any]] = {"integer": NUMBERS, "boolean": [True, False],
+                                         "null": [None]}
+        return pick(choices.get(str(kind), TEXTS))
 
     def http(self) -> bytes:
         method, path, operation = self.chance.choice(self.operations)

@@ -4,7 +4,6 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/node/node.h"
 #include "broker/core/node/requester.h"
-#include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -308,7 +307,6 @@ static void gateway_relay(struct gateway_step *s, const struct image_broker *to)
                                   .request_payload = {r->payload.data, r->payload.len},
                                   .timeout_ms = s->deadline_ms - n->now.mono_ms,
                                   .done = gateway_on_relayed};
-    metric_add(n->o.metrics, METRIC_RELAYED, 1);
     n->o.wire->call(n->o.wire, &s->relay);
     s->relay.header = NULL;
 }

@@ -31,8 +31,8 @@ static void mqtt_on_published(struct publish *p)
 
         *outcome = p->batch_count > 0 ? (struct mqtt_outcome){b->status, b->message}
                                       : (struct mqtt_outcome){p->status, p->message};
-        metric_add(c->gateway.node->o.metrics,
-                   outcome->status ? METRIC_MQTT_ERRORS : METRIC_MQTT_MESSAGES, 1);
+        metric_add(c->gateway.node->o.metrics, METRIC_MQTT_ERRORS,
+                   outcome->status != STATUS_OK);
     }
     mqtt_publish_ended(c);
 }

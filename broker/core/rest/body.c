@@ -60,9 +60,12 @@ static bool body_scan_key_field(const struct body *b, struct json_scan *s,
         return json_scan_fail(s, "key_field needs a JSON object");
     while (json_scan_member(s) && json_scan_value(s))
         if (json_scan_name_is(s, b->key_field))
-            *key = body_scanned_bytes(b, s);
+            *key = s->raw.data[0] != '{' && s->raw.data[0] != '['
+                       ? body_scanned_bytes(b, s)
+                       : (struct bytes){0};
     return key->data != NULL ||
-           json_scan_fail(s, "the field '%.100s' is missing or null", b->key_field);
+           json_scan_fail(s, "the field '%.100s' is missing, null, an object or an array",
+                          b->key_field);
 }
 
 static bool body_add_value(struct body *b, struct json_scan *s, struct bytes value)

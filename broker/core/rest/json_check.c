@@ -46,7 +46,9 @@ static const uint8_t *check_escape(const struct checker *c, const uint8_t *at)
     const unsigned unit = check_code_unit(c, at);
 
     if (unit == 0)
-        return c->end - at >= 2 && memchr("\"\\/bfnrt", at[1], 8) != NULL ? at + 2 : NULL;
+        return c->end - at >= 2 && at[1] != 0 && strchr("\"\\/bfnrt", at[1]) != NULL
+                   ? at + 2
+                   : NULL;
     if ((unit & 0xF800) != 0xD800)
         return at + 6;
     return unit < 0xDC00 && (check_code_unit(c, at + 6) & 0xFC00) == 0xDC00 ? at + 12

@@ -143,11 +143,14 @@ void json_put_base64(struct writer *w, const char *name, struct bytes data)
     write_u8(w, '"');
 }
 
-/* In valid JSON a line break can only be white space. */
+/* In valid JSON a line break can only be white space. json_put_prefix must not find white
+ * space at the end. */
 void json_put_raw(struct writer *w, const char *name, struct bytes json)
 {
     uint8_t *to;
 
+    while (json.len > 0 && json.data[json.len - 1] <= ' ')
+        json.len--;
     json_put_prefix(w, name);
     to = write_reserve(w, json.len);
     for (size_t i = 0; to != NULL && i < json.len; i++)

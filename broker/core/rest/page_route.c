@@ -8,7 +8,8 @@ enum {
     LIMIT_DEFAULT = 100,
     LIMIT_MAX = 10000,
     WAIT_MAX_MS = 30000,
-    ROUNDS_MAX = 8, /* once there are records */
+    MEMORY_WAIT_MS = 60000, /* beyond the deadline */
+    ROUNDS_MAX = 8,         /* once there are records */
 };
 
 struct page {
@@ -74,6 +75,11 @@ static void page_resume(struct reading *r)
 
     if (page_has_records(page)) {
         page_respond(r);
+        return;
+    }
+    if (r->call->gateway.node->now.mono_ms > page->deadline_ms + MEMORY_WAIT_MS) {
+        rest_fail_status(r->call, STATUS_REQUEST_TIMED_OUT,
+                         "memory.requests had no room for the response");
         return;
     }
     page->error = STATUS_OK;

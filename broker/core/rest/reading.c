@@ -134,14 +134,15 @@ static bool reading_ask(struct reading *r)
 
 /* As a native fetch does (records/fetch.h): asks the connection for room for `most`
  * bytes, and charges `found` to the client's quota. False: the reading is blocked. With
- * `most` 0 the room is given back. */
+ * `most` 0 the room is given back, unless a large record waits for it. */
 static bool reading_allow(struct reading *r, size_t most, size_t found)
 {
     struct gateway_call *g = &r->call->gateway;
 
     CHECK(!r->is_blocked);
+    if (most == 0 && r->reserved_bytes > 0)
+        return true;
     g->carrier->used.fetched = found;
-    r->reserved_bytes = most > 0 ? r->reserved_bytes : 0;
     r->allowance = (struct allowance){.request = g->carrier,
                                       .least = found > 0 ? most : most / 16,
                                       .most = most,
@@ -152,7 +153,8 @@ static bool reading_allow(struct reading *r, size_t most, size_t found)
 
 /* A fetch claims memory only for what it brings, which may be compressed. A large record
  * comes first in its output, and is fetched again once there is memory for it. */
-static bool reading_may_put(struct reading *r, const struct record *record)
+static bool reading_may_put(struct reading *r, const struct reading_partition *p,
+                            const struct record *record)
 {
     const size_t bytes = record->key.len + record->value.len + record->headers.len;
     const size_t output = 8 * bytes; /* \u0001 for each byte, and base64 */
@@ -163,8 +165,10 @@ static bool reading_may_put(struct reading *r, const struct record *record)
         return false;
     if (r->reserved_bytes >= output)
         return true;
+    r->reserved_bytes = 0;
     reading_allow(r, 0, 0);
     r->reserved_bytes = output;
+    r->reserved_for = (size_t)(p - r->partitions);
     r->allowance = (struct allowance){.request = r->call->gateway.carrier,
                                       .least = output,
                                       .most = output,
@@ -200,7 +204,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
     while (!(status = iterate_next(&it, &record))) {
         if (record.offset < p->offset || (it.batch.attributes & BATCH_CONTROL))
             continue;
-        if (!reading_has_room(r, share) || !reading_may_put(r, &record))
+        if (!reading_has_room(r, share) || !reading_may_put(r, p, &record))
             break;
         p->offset = record.offset + 1;
         share->records--;
@@ -312,6 +316,8 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
         status = taken ? taken : status;
     }
     if (!r->is_blocked) {
+        if (r->partitions[r->reserved_for].fetch == NULL)
+            r->reserved_bytes = 0;
         reading_allow(r, 0, 0);
         r->mode->fetched(r, status);
     }

@@ -25,16 +25,21 @@ static bool response_is_for_proxy(struct bytes path)
 struct rest_error rest_error_of(enum status status, const char *message)
 {
     const bool may_retry = status_is_retriable(status);
-    struct rest_error e = {
+    struct rest_error e;
+
+    /* The client may ask any broker, so these mean that there is none to relay to. */
+    if (status == STATUS_NOT_LEADER || status == STATUS_NOT_COORDINATOR) {
+        status = status == STATUS_NOT_LEADER ? STATUS_LEADER_NOT_AVAILABLE
+                                             : STATUS_COORDINATOR_NOT_AVAILABLE;
+        message = NULL;
+    }
+    e = (struct rest_error){
         .status = may_retry ? 503 : 500,
         .code = status_name(status),
         .message = message != NULL && message[0] != '\0' ? message : status_text(status),
         .hint = may_retry ? "try again; if it persists, GET /v1/problems says why"
                           : "look for the cause in the broker's log"};
 
-    if (status == STATUS_NOT_LEADER && e.message == status_text(status))
-        e.message =
-            status_text(STATUS_LEADER_NOT_AVAILABLE); /* any broker may be asked */
     for (size_t i = 0; i < sizeof known_errors / sizeof known_errors[0]; i++) {
         if (known_errors[i].status != status)
             continue;

@@ -49,7 +49,8 @@ bool rest_owns_path(struct bytes path)
         return false;
     first = router_cut(&path, '/');
     return bytes_equal(first, bytes_of("v1")) || bytes_equal(first, bytes_of("topics")) ||
-           bytes_equal(first, bytes_of("brokers"));
+           bytes_equal(first, bytes_of("brokers")) ||
+           bytes_equal(first, bytes_of("consumers"));
 }
 
 /* `names`: what stands for the pattern's placeholders. A trailing slash is ignored. */
@@ -186,7 +187,8 @@ static bool router_read_names(struct rest_call *c, const struct bytes names[2])
 static void router_fail_no_route(struct rest_call *c)
 {
     struct rest_error e = {404, "NO_SUCH_ROUTE", "the API has no such path",
-                           "GET /v1/openapi.json lists the routes"};
+                           "GET /v1/openapi.json lists the routes; the REST proxy's "
+                           "consumers are not among them"};
     struct bytes names[2];
 
     for (size_t i = 0; i < ROUTES; i++)

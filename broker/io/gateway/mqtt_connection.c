@@ -2,6 +2,7 @@
 #include "broker/io/gateway/mqtt_connection.h"
 
 #include "broker/core/mqtt/messages.h"
+#include "broker/core/shard/metrics.h"
 #include "broker/io/gateway/credentials.h"
 #include "broker/io/server/quota_demand.h"
 #include "broker/io/server/recognise.h"
@@ -263,6 +264,12 @@ static struct mqtt_error mqtt_error_of(const struct mqtt_outcome *outcome)
                                outcome->message};
 }
 
+static void mqtt_log_refusal(const struct connection *c, struct mqtt_error e)
+{
+    SAY(WARN, "mqtt.refused", e.message, TEXT("peer", c->host),
+        TEXT("client", c->client_id));
+}
+
 /* Only version 5 can refuse a message, and a client does not send that one again. In all
  * other cases the connection is closed, with this message unacknowledged. Those that were
  * stored are acknowledged first, or each new connection would store them again. */
@@ -280,8 +287,7 @@ static void mqtt_respond(struct gateway_call *g)
         const struct mqtt_error e = mqtt_error_of(&w->messages.outcomes[i]);
 
         if (e.reason)
-            SAY(WARN, "mqtt.refused", e.message, TEXT("peer", c->host),
-                TEXT("client", c->client_id));
+            mqtt_log_refusal(c, e);
         if (e.reason &&
             (e.reason == MQTT_BUSY || m->qos == 0 || state->peer.version != MQTT_5))
             fatal = fatal.reason ? fatal : e;
@@ -442,6 +448,10 @@ static size_t mqtt_take(struct connection *c, struct input in, size_t *whole)
         return mqtt_take_messages(c, in);
     else if (!e.reason)
         e = mqtt_take_control(c, &frame);
+    if (e.reason == MQTT_PACKET_TOO_LARGE && frame.type == MQTT_PUBLISH) {
+        metric_add(c->set->o.metrics, METRIC_MQTT_ERRORS, 1);
+        mqtt_log_refusal(c, e);
+    }
     if (e.reason)
         mqtt_fail(c, e);
     return e.reason ? 0 : frame.bytes;

@@ -23,7 +23,7 @@ struct visitor {
     struct event *ready, *expiry;
     size_t scanned; /* for http_head_length */
     size_t unsent;  /* bytes, when the timer was started */
-    bool has_spoken;
+    bool has_spoken, has_asked_for_page;
     bool is_leaving;   /* it has its last response; what it still sends is dropped */
     bool is_shut_down; /* and that has been sent */
     bool has_ended;    /* it sends nothing more */
@@ -185,6 +185,7 @@ static bool visitor_answer_page(struct visitor *v)
     else
         v->is_leaving =
             http_pages_respond(v->http->o.pages, &head, v->io.host, &v->io.out);
+    v->has_asked_for_page = true;
     in->len -= len;
     memmove(in->data, in->data + len, in->len);
     v->scanned = 0;
@@ -261,11 +262,22 @@ static void visitor_on_ready(evutil_socket_t fd, short what, void *arg)
 
 /* ---- the listener ---- */
 
+/* Clients of the API may connect in a burst, and send their requests afterwards. */
+static bool visitor_may_want_api(struct visitor *v)
+{
+    struct bytes path;
+
+    if (v->is_leaving || v->has_asked_for_page || !visitor_receive(v))
+        return false;
+    path = http_peek_path(visitor_received(v));
+    return path.len == 0 || rest_owns_path(path);
+}
+
 static void http_evict_oldest(struct http *h)
 {
     struct visitor *v = TAILQ_FIRST(&h->visitors);
 
-    if (h->o.hand_over == NULL || v->is_leaving || v->io.out.bytes > HEAD_MAX ||
+    if (h->o.hand_over == NULL || !visitor_may_want_api(v) ||
         visitor_hand_over(v) != NULL)
         visitor_close(v);
 }

@@ -5,7 +5,8 @@
  * connection is handed over to a shard.
  *
  * The main thread holds few connections, each for a limited time. When one too many
- * comes, the one that has been idle for longest is handed over too, or else closed.
+ * comes, the one that has been idle for longest is closed, or handed over too if it has
+ * not asked for a page.
  *
  * With a certificate it speaks HTTPS as well, on the same port. */
 #pragma once

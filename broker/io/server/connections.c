@@ -24,6 +24,17 @@ enum {
     TURN_BYTES = 8 * 1024 * 1024, /* so that small requests never wait long */
 };
 
+/* Of any protocol. A chunked HTTP body may have twice its size, and a head. */
+static size_t connections_message_bytes_max(const struct config *config)
+{
+    const int64_t frame = config_number(config, CONFIG_FRAME_BYTES_MAX);
+    const int64_t http = 2 * config_number(config, CONFIG_HTTP_BODY_BYTES) + CHUNK_LARGE;
+    const int64_t mqtt = config_number(config, CONFIG_MQTT_PACKET_BYTES);
+    const int64_t gateway = http > mqtt ? http : mqtt;
+
+    return (size_t)(frame > gateway ? frame : gateway);
+}
+
 void connections_init(struct connections *s, const struct connections_options *o)
 {
     *s = (struct connections){.o = *o};
@@ -31,7 +42,7 @@ void connections_init(struct connections *s, const struct connections_options *o
     s->frame_max = (size_t)config_number(o->config, CONFIG_FRAME_BYTES_MAX);
     s->connection_max = (size_t)config_number(o->config, CONFIG_CONNECTION_BYTES);
     intake_init(&s->intake, (size_t)config_number(o->config, CONFIG_MEMORY_REQUESTS),
-                s->frame_max);
+                connections_message_bytes_max(o->config));
     TAILQ_INIT(&s->all);
     TAILQ_INIT(&s->runnable);
     TAILQ_INIT(&s->bulky);

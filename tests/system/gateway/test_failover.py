@@ -37,7 +37,8 @@ class Relay(ClusterTest):
             self.assertEqual(api.ok("GET", f"{group}/offsets")["lag"], 0)
             api.ok("POST", f"/v1/topics/new{node.id}/records", "a")
             self.assertEqual(api.values(f"new{node.id}"), ["a"])
-            self.assertGreater(node.metrics()["leat_requests_relayed_total"], 0)
+        for node in cluster.nodes:
+            self.assertGreater(node.metrics()['leat_requests_total{api="relay"}'], 0)
 
     def test_a_record_may_be_larger_than_a_frame_header(self):
         cluster, value = self.begin(), "x" * 6_000_000
@@ -45,6 +46,16 @@ class Relay(ClusterTest):
         for node in cluster.nodes:
             Api(self, node).ok("POST", "/v1/topics/large/records?partition=0", value)
         self.assertEqual(Api(self, cluster.nodes[0]).values("large"), [value] * 3)
+
+    def test_a_large_record_keeps_its_memory_while_other_leaders_answer(self):
+        cluster, value = self.begin("--memory.requests", "16M"), "x" * 3_000_000
+        cluster.create("large", **{"max.message.bytes": "8M", "segment.bytes": "64M"})
+        spread(cluster.ask)
+        Api(self, cluster.nodes[0]).ok("POST", "/v1/topics/large/records?partition=0", value)
+        for node in cluster.nodes:
+            api = Api(self, node)
+            self.assertEqual(api.values("large"), [value])
+            self.assertEqual(api.follow("large", "offset=earliest").values(1), [value])
 
     def test_relayed_requests_fit_the_frame_limit(self):
         cluster, lines = self.begin("--frame.bytes.max", "64K"), ["x" * 1000] * 200

@@ -57,6 +57,16 @@ class Publish(HttpTest):
         self.api.ok("POST", "/v1/topics/copy/records", printed.encode(), ENVELOPES)
         self.assertEqual([r | {"topic": "t"} for r in self.api.records("copy")], found)
 
+    def test_json_is_accepted_on_both_sides_of_the_quick_check(self):
+        self.api.create("t")
+        valid = ["[" * 64 + "]" * 64, "[" * 65 + "]" * 65, "9" * 200, "9" * 201, "[1e99]",
+                 "[1e100]", r'["\ud83d\ude00\u0000"]', '{"é": -0.0}']
+        self.api.ok("POST", RECORDS, "\n".join(valid).encode(), JSON_LINES)
+        for wrong in (b"[01]", b"[1.]", b"[-]", b"[1e999]", b"9" * 400, b"[1,]", b'{"a":1,}',
+                      b"{1:2}", rb'["\ud83d"]', rb'["\x"]', b'["\t"]', b'["\xed\xa0\x80"]', b"tru"):
+            self.api.fails(400, "INVALID_BODY", "POST", RECORDS, wrong, JSON)
+        self.assertEqual(self.api.values("t"), valid)
+
     def test_the_partition_of_a_copied_record_is_ignored(self):
         self.api.ok("POST", RECORDS, {"partition": 5, "offset": 0, "value": "a"}, ENVELOPES)
         self.assertEqual(self.api.values("t"), ["a"])
@@ -83,6 +93,7 @@ class Publish(HttpTest):
             with self.subTest(text):
                 error = self.api.fails(400, "INVALID_BODY", "POST", RECORDS, body, headers)
                 self.assertIn(text, error["message"])
+        self.api.fails(400, "INVALID_BODY", "POST", f"{RECORDS}?key_field=id", {"id": {"a": 1}})
         self.api.fails(413, "MESSAGE_TOO_LARGE", "POST", f"{RECORDS}?lines=true", "a\n"
                        + "b" * 2000)
         self.api.fails(413, "BODY_TOO_LARGE", "POST", f"{RECORDS}?lines=true", "\n" * 100001)
@@ -273,7 +284,7 @@ class Follow(HttpTest):
         self.api.create("t")
         events = self.api.follow("t", "format=json")
         self.api.ok("POST", RECORDS, "x\n\nevent: failure\r\rdata: 1\n\n")
-        self.api.ok("POST", RECORDS, '{\n\n"a":\r\r1}\n')
+        self.api.ok("POST", f"{RECORDS}?header=a:b", '{\n\n"a":\r\r1}\n')
         self.assertEqual(events.values(2), ["x\n\nevent: failure\r\rdata: 1\n\n", {"a": 1}])
         self.api.ok("PATCH", "/v1/topics/t", {"partitions": 2})
         self.api.ok("POST", f"{RECORDS}?partition=1", "new")

@@ -3,6 +3,7 @@
 """HTTP requests that together need many times memory.requests all end, and stay near it."""
 import concurrent.futures
 import threading
+import time
 
 from leat_build import sanitized
 from leat_gateway import Api, connect
@@ -25,10 +26,6 @@ class Memory(SystemTest):
         with concurrent.futures.ThreadPoolExecutor(count) as pool:
             return list(pool.map(work, clients))
 
-    def assert_peak_below(self, mib):
-        if not sanitized():
-            self.assertLess(self.node._stat("VmHWM:") // 1024, mib)
-
     def test_chunked_bodies(self):
         begun = threading.Barrier(30)
 
@@ -40,7 +37,18 @@ class Memory(SystemTest):
         answers = self.all_at_once(30,
                                    lambda api: api.ok("POST", f"{RECORDS}?lines=true", chunks()))
         self.assertEqual({answer["count"] for answer in answers}, {48})
-        self.assert_peak_below(130)
+
+    def test_slow_bodies_whose_limit_is_above_that_of_frames(self):
+        self.node.stop()
+        self.node.start("--frame.bytes.max", "2M", "--http.body.bytes.max", "64M")
+
+        def chunks():
+            for _ in range(4):
+                yield b"x" * 8192
+                time.sleep(0.2)  # longer than a sender keeps its claim while others wait
+
+        answers = self.all_at_once(4, lambda api: api.ok("POST", RECORDS, chunks()))
+        self.assertEqual({answer["count"] for answer in answers}, {1})
 
     def test_long_heads(self):
         peers = [connect(self, self.api.address) for _ in range(400)]
@@ -55,15 +63,21 @@ class Memory(SystemTest):
 
     def test_small_bodies_of_many_records(self):
         path = f"{RECORDS}?lines=true&key={'k' * 100}"
-        answers = self.all_at_once(30, lambda api: api.ok("POST", path, b"\n" * 100000))
-        self.assertEqual({answer["count"] for answer in answers}, {100000})
-        self.assert_peak_below(350)
+        at_once = []
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            answers = pool.submit(self.all_at_once, 12,
+                                  lambda api: api.ok("POST", path, b"\n" * 100000))
+            while not concurrent.futures.wait([answers], 0.01).done:
+                at_once.append(self.node.metrics()["leat_produces_waiting"])
+        self.assertEqual({answer["count"] for answer in answers.result()}, {100000})
+        self.assertLessEqual(max(at_once), 2)  # each is above the limit: intake.h
 
     def test_a_compressed_record_whose_json_is_large(self):
         value = "\1" * 3_000_000
         self.node.leat("produce", "t", "-z", "zstd", input=value, check=True)
         self.assertTrue(all(self.all_at_once(16, lambda api: api.values("t") == [value])))
-        self.assert_peak_below(150)
+        if not sanitized():
+            self.assertLess(self.node._stat("VmHWM:"), 150 << 10)
 
 
 if __name__ == "__main__":

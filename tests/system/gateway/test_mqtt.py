@@ -118,6 +118,7 @@ class Protocol(MqttTest):
                 device = self.device()
                 kind, body = device.exchange(make(device))
                 self.assertEqual((kind, body[0], device.receive()), (DISCONNECT, reason, CLOSED))
+        self.assertEqual(self.node.metrics()["leat_mqtt_errors_total"], 1)
         old = self.device(4)
         self.assertEqual(old.exchange(old.publish_packet("a", b"", qos=2)), CLOSED)
         self.assertEqual(self.api.ok("GET", "/topics"), [])

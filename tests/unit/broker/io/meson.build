@@ -11,7 +11,6 @@ io_scene = static_library(
 foreach name : [
   'auth/test_secret',
   'datadir/test_data_dir',
-  'http/test_http',
   'http/test_metrics_page',
   'net/test_certificates',
   'net/test_door',
@@ -46,6 +45,13 @@ foreach name : [
 endforeach
 
 unit_tests += {
+  'broker/io/http/test_http.c': executable(
+    'test_http',
+    'http/test_http.c',
+    link_with: io_scene,
+    dependencies: [broker_io_dep, storage_dep, identity_dep, check],
+    include_directories: root,
+  ),
   'broker/io/auth/test_logins.c': executable(
     'test_logins',
     'auth/test_logins.c',
