@@ -9,9 +9,11 @@
 static void commit_fail(struct rest_call *c, const char *topic, int32_t partition,
                         int32_t error)
 {
+    const char *place = gateway_format(
+        &c->gateway, partition >= 0 ? "%.249s/%d" : "%.249s", topic, partition);
+
     rest_fail_status(c, (enum status)error,
-                     gateway_format(&c->gateway, "%.249s/%d: %s", topic, partition,
-                                    status_text(error)));
+                     gateway_format(&c->gateway, "%s: %s", place, status_text(error)));
 }
 
 static void commit_on_answer(struct gateway_call *g, struct gateway_step *s)
@@ -133,11 +135,18 @@ void rest_commit_offsets(struct rest_call *c)
 
 /* ---- reset ---- */
 
+/* A reset is tried without effect first, so that a wrong topic moves no other one. */
+struct reset {
+    Leat__GroupResetRequest header;
+    int is_dry_run;
+};
+
 static void reset_on_answer(struct gateway_call *g, struct gateway_step *s)
 {
     const Leat__GroupResetResponse *answer = GATEWAY_ANSWER(Leat__GroupResetResponse, s);
     struct rest_call *c = rest_of(g);
     struct writer *out = &c->out;
+    struct reset *reset = c->work;
 
     if (rest_step_failed(c, s))
         return;
@@ -160,7 +169,13 @@ static void reset_on_answer(struct gateway_call *g, struct gateway_step *s)
         }
     }
     write_text(out, "]}");
-    rest_respond(c, 200);
+    if (reset->is_dry_run || !reset->header.validate_only) {
+        rest_respond(c, 200);
+        return;
+    }
+    out->len = 0;
+    reset->header.validate_only = false;
+    gateway_request(g, RPC_GROUP_RESET, &reset->header.base, reset_on_answer);
 }
 
 static bool reset_read_target(struct rest_call *c, json_t *offset, json_t *time,
@@ -187,13 +202,24 @@ static bool reset_read_target(struct rest_call *c, json_t *offset, json_t *time,
 static bool reset_read_topics(struct rest_call *c, json_t *list,
                               Leat__GroupResetRequest *header)
 {
+    json_t *seen = json_object();
+    bool is_valid = true;
+    const char *name;
+
     header->topics =
         gateway_messages(&c->gateway.carrier->arena, &leat__topic_partitions__descriptor,
                          json_array_size(list));
-    for (; header->n_topics < json_array_size(list); header->n_topics++)
-        if (!document_unpack(c, json_array_get(list, header->n_topics), "s",
-                             &header->topics[header->n_topics]->topic))
-            return false;
+    for (size_t i = 0; is_valid && i < json_array_size(list); i++) {
+        is_valid = document_unpack(c, json_array_get(list, i), "s", &name);
+        if (!is_valid || json_object_get(seen, name) != NULL)
+            continue;
+        json_object_set_new(seen, name, json_true());
+        header->topics[header->n_topics++]->topic =
+            gateway_text(&c->gateway, bytes_of(name));
+    }
+    json_decref(seen);
+    if (!is_valid)
+        return false;
     if (list != NULL && header->n_topics == 0)
         rest_fail_invalid(c, "'topics' must be an array with at least one name");
     return list == NULL || header->n_topics > 0;
@@ -201,16 +227,19 @@ static bool reset_read_topics(struct rest_call *c, json_t *list,
 
 void rest_reset_offsets(struct rest_call *c)
 {
-    Leat__GroupResetRequest header = LEAT__GROUP_RESET_REQUEST__INIT;
+    struct reset *reset = c->work = gateway_alloc(&c->gateway, sizeof *reset);
+    Leat__GroupResetRequest *header = &reset->header;
     json_t *document = document_load(c), *offset = NULL, *time = NULL, *topics = NULL;
 
-    header.group = answer_constant(c->names[0]);
+    leat__group_reset_request__init(header);
+    header->group = answer_constant(c->names[0]);
+    header->validate_only = true;
     if (document != NULL &&
         document_unpack(c, document, "{s?o, s?o, s?o, s?b}", "offset", &offset,
                         "timestamp_ms", &time, "topics", &topics, "dry_run",
-                        &header.validate_only) &&
-        reset_read_target(c, offset, time, &header) &&
-        reset_read_topics(c, topics, &header))
-        gateway_request(&c->gateway, RPC_GROUP_RESET, &header.base, reset_on_answer);
+                        &reset->is_dry_run) &&
+        reset_read_target(c, offset, time, header) &&
+        reset_read_topics(c, topics, header))
+        gateway_request(&c->gateway, RPC_GROUP_RESET, &header->base, reset_on_answer);
     json_decref(document);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * GET /v1/topics/TOPIC/records. The first rounds take what there is from all leaders.
- * Only if that is nothing, fetches wait, and the first one with records ends the call. */
+ * GET /v1/topics/TOPIC/records. The first rounds take what there is from all leaders. A
+ * random one is asked before the others, or the quickest could fill every page. Only if
+ * that is nothing, fetches wait, and the first one with records ends the call. */
 #include "broker/core/rest/reading.h"
 
 enum {
@@ -19,7 +20,7 @@ struct page {
     enum status error; /* of the current round */
     uint64_t advances; /* at its beginning */
     unsigned rounds;
-    bool is_waiting;
+    bool is_waiting, has_first;
 };
 
 static struct page *page_of(struct reading *r)
@@ -82,6 +83,11 @@ static void page_resume(struct reading *r)
                          "memory.requests had no room for the response");
         return;
     }
+    if (!page->has_first)
+        r->first = (size_t)prng_below(&r->call->gateway.node->random, r->count);
+    if (r->asks == ASK_OTHERS)
+        r->asks = ASK_ALL;
+    page->has_first = true;
     page->error = STATUS_OK;
     page->advances = r->advances;
     reading_fetch(r, page->is_waiting && left_ms > 0 ? left_ms : 0, false);
@@ -98,6 +104,15 @@ static bool page_wants_more(const struct page *page)
            r->records_left > 0 && r->call->out.len < READING_BYTES;
 }
 
+/* False if there are none, or the page is full. */
+static bool page_ask_other_leaders(struct reading *r)
+{
+    r->asks = ASK_OTHERS;
+    if (r->records_left > 0 && r->call->out.len < READING_BYTES)
+        reading_fetch(r, 0, false);
+    return r->fetches > 0 || r->is_blocked;
+}
+
 static void page_fetched(struct reading *r, enum status status)
 {
     struct page *page = page_of(r);
@@ -106,6 +121,9 @@ static void page_fetched(struct reading *r, enum status status)
     page->error = status ? status : page->error;
     if (r->fetches > 0 && !page->is_waiting)
         return;
+    if (r->asks == ASK_FIRST && page_ask_other_leaders(r))
+        return;
+    r->asks = ASK_ALL;
     if (page_has_records(page)) {
         page->rounds++;
         if (page_wants_more(page))
@@ -144,7 +162,7 @@ void rest_read_records(struct rest_call *c)
     page->wait_until_ms = now_ms + wait_ms;
     page->deadline_ms =
         now_ms + (wait_ms > GATEWAY_TIMEOUT_MS ? wait_ms : GATEWAY_TIMEOUT_MS);
-    page->reading =
-        (struct reading){.call = c, .mode = &mode, .records_left = page->limit};
+    page->reading = (struct reading){
+        .call = c, .mode = &mode, .records_left = page->limit, .asks = ASK_FIRST};
     reading_start(&page->reading);
 }

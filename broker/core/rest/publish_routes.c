@@ -90,10 +90,11 @@ static void proxy_on_published(struct publish *p)
         json_put_optional(out, "offset",
                           status ? -1 : r->batch->base_offset + r->offset_delta);
         json_put_optional(out, "error_code",
-                          !status                       ? -1
-                          : status_is_retriable(status) ? 2
-                                                        : 1);
-        json_put_text(out, "error", status ? status_text(status) : NULL);
+                          !status ? -1
+                          : status_is_retriable(status) || status == STATUS_UNKNOWN_API
+                              ? 2
+                              : 1);
+        json_put_text(out, "error", status ? r->batch->message : NULL);
         json_put_close(out, '}');
     }
     json_put_close(out, ']');

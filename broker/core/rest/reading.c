@@ -126,6 +126,8 @@ static bool reading_ask(struct reading *r)
 
     if (wire->allow == NULL || wire->allow(wire, &r->allowance))
         return true;
+    if (!r->allowance.is_unmetered)
+        r->reserved_bytes = 0; /* a wait for the quota gives the memory back */
     r->is_blocked = true;
     r->allowance_wait = gateway_wait(g, reading_on_allowed);
     r->allowance_wait->ctx = r;
@@ -335,9 +337,14 @@ static int32_t reading_leader(const struct reading *r, const struct reading_part
     return leader >= 0 ? leader : n->o.node_id;
 }
 
-static bool reading_is_due(const struct reading_partition *p, bool only_with_more)
+static bool reading_is_due(const struct reading *r, const struct reading_partition *p,
+                           bool only_with_more)
 {
-    return p->fetch == NULL && (p->has_more || !only_with_more);
+    if (p->fetch != NULL || (only_with_more && !p->has_more))
+        return false;
+    return r->asks == ASK_ALL ||
+           (r->asks == ASK_FIRST) ==
+               (reading_leader(r, p) == reading_leader(r, &r->partitions[r->first]));
 }
 
 /* The first partition of a fetch is served best, so that place goes to any of them. */
@@ -359,7 +366,7 @@ static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
         const struct reading_partition *p = &r->partitions[(first + i) % r->count];
         Leat__FetchPartition *partition = topic.partitions[topic.n_partitions];
 
-        if (!reading_is_due(p, only_with_more) || reading_leader(r, p) != leader)
+        if (!reading_is_due(r, p, only_with_more) || reading_leader(r, p) != leader)
             continue;
         partition->partition = p->partition;
         partition->offset = p->offset;
@@ -391,7 +398,7 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     size_t due = 0, active = 0;
 
     for (size_t i = 0; i < r->count; i++) {
-        due += reading_is_due(&r->partitions[i], only_with_more);
+        due += reading_is_due(r, &r->partitions[i], only_with_more);
         active += r->partitions[i].has_more;
     }
     if (r->is_blocked || due == 0)
@@ -408,6 +415,6 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     r->share_count = ((size_t)r->records_left - 1) / active + 1;
     for (const struct reading_partition *p = r->partitions; p < r->partitions + r->count;
          p++)
-        if (reading_is_due(p, only_with_more))
+        if (reading_is_due(r, p, only_with_more))
             reading_send(r, reading_leader(r, p), wait_ms, only_with_more);
 }

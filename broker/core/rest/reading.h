@@ -44,6 +44,10 @@ struct reading {
     bool has_all_partitions; /* it is not limited to one */
     bool embeds_json;        /* format=json */
     int64_t records_left;
+    /* Set by the mode: which leaders are asked. The first is that of partitions[first].
+     */
+    enum { ASK_ALL, ASK_FIRST, ASK_OTHERS } asks;
+    size_t first;
     bool is_paused;  /* set by the mode: what is fetched now is dropped */
     bool is_blocked; /* it waits for memory or quota; `resume` follows */
     size_t fetches;

@@ -57,6 +57,14 @@ class Relay(ClusterTest):
             self.assertEqual(api.values("large"), [value])
             self.assertEqual(api.follow("large", "offset=earliest").values(1), [value])
 
+    def test_the_quickest_leader_does_not_fill_every_page(self):
+        cluster = self.begin()
+        api, leaders = Api(self, cluster.nodes[0]), cluster.leaders("t")
+        for partition in leaders:
+            api.ok("POST", f"{RECORDS}?partition={partition}", "a")
+        first = {api.ok("GET", f"{RECORDS}?limit=1")["records"][0]["partition"] for _ in range(200)}
+        self.assertEqual(first, set(leaders))
+
     def test_relayed_requests_fit_the_frame_limit(self):
         cluster, lines = self.begin("--frame.bytes.max", "64K"), ["x" * 1000] * 200
         for node in cluster.nodes:

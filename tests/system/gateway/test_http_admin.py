@@ -77,7 +77,11 @@ class Administration(HttpTest):
         self.assertEqual(plan["offsets"],
                          [{"topic": "t", "partition": 0, "before": 2, "offset": 5}])
         self.assertEqual(api.ok("GET", f"{group}/offsets")["lag"], 3)
-        api.ok("POST", f"{group}/reset", {"timestamp_ms": 0, "topics": ["t"]})
+        api.fails(404, "UNKNOWN_TOPIC_OR_PARTITION", "POST", f"{group}/reset",
+                  {"offset": "latest", "topics": ["t", "typo"]})
+        moved = api.ok("POST", f"{group}/reset", {"timestamp_ms": 0, "topics": ["t", "t"]})
+        self.assertEqual(moved["offsets"],
+                         [{"topic": "t", "partition": 0, "before": 2, "offset": 0}])
         self.assertEqual(api.ok("GET", f"{group}/offsets")["lag"], 5)
         api.fails(400, "INVALID_REQUEST", "POST", f"{group}/reset", {"offset": "first"})
         api.fails(400, "INVALID_GROUP", "GET", "/v1/groups/%FF")
