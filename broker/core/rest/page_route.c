@@ -134,7 +134,10 @@ static void page_fetched(struct reading *r, enum status status)
         if (gateway_may_retry(&r->call->gateway, page->error, page->deadline_ms))
             reading_resume_later(r);
         else
-            rest_fail_status(r->call, page->error, NULL);
+            rest_fail_status(r->call, page->error,
+                             page->error == STATUS_THROTTLED
+                                 ? "the user's consumer_byte_rate is exceeded"
+                                 : NULL);
     } else if (r->advances != page->advances && now_ms < page->deadline_ms) {
         page_resume(r); /* it has passed over deleted records */
     } else if (now_ms < page->wait_until_ms && !r->call->gateway.node->stopping) {

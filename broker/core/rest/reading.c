@@ -134,23 +134,28 @@ static bool reading_ask(struct reading *r)
     return false;
 }
 
-/* As a native fetch does (records/fetch.h): asks the connection for room for `most`
- * bytes, and charges `found` to the client's quota. False: the reading is blocked. With
- * `most` 0 the room is given back, unless a large record waits for it. */
-static bool reading_allow(struct reading *r, size_t most, size_t found)
+/* Asks the connection for room for `least` to `most` bytes, and for the client's quota.
+ * False: the reading is blocked. With `most` 0 the room is given back, unless a large
+ * record waits for it. */
+static bool reading_allow(struct reading *r, size_t least, size_t most)
 {
     struct gateway_call *g = &r->call->gateway;
 
     CHECK(!r->is_blocked);
     if (most == 0 && r->reserved_bytes > 0)
         return true;
-    g->carrier->used.fetched = found;
     r->allowance = (struct allowance){.request = g->carrier,
-                                      .least = found > 0 ? most : most / 16,
+                                      .least = least,
                                       .most = most,
                                       .bytes = most,
                                       .ready = reading_on_allowance_ready};
     return reading_ask(r);
+}
+
+static size_t reading_record_bytes(const struct record *record)
+{
+    return record->key.len + record->value.len + record->headers.len +
+           1; /* none is free */
 }
 
 /* A fetch claims memory only for what it brings, which may be compressed. A large record
@@ -158,7 +163,7 @@ static bool reading_allow(struct reading *r, size_t most, size_t found)
 static bool reading_may_put(struct reading *r, const struct reading_partition *p,
                             const struct record *record)
 {
-    const size_t bytes = record->key.len + record->value.len + record->headers.len;
+    const size_t bytes = reading_record_bytes(record);
     const size_t output = 8 * bytes; /* \u0001 for each byte, and base64 */
 
     if (bytes < LARGE_RECORD_BYTES)
@@ -211,6 +216,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
         p->offset = record.offset + 1;
         share->records--;
         r->records_left--;
+        r->call->gateway.carrier->used.fetched += reading_record_bytes(&record);
         r->mode->put(r, p->partition, &record);
     }
     if (status == STATUS_AGAIN && p->offset < batch_next_offset(&it.batch))
@@ -404,7 +410,7 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     if (r->is_blocked || due == 0)
         return;
     r->allowance_wait = NULL;
-    if (!reading_allow(r, READING_BYTES, 0))
+    if (!reading_allow(r, READING_BYTES / 16, READING_BYTES))
         return;
     r->budget = r->allowance.bytes < READING_BYTES ? r->allowance.bytes : READING_BYTES;
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */

@@ -569,6 +569,7 @@ bool connection_allow(struct connections *s, struct allowance *a)
     struct call *call = container_of(a->request, struct call, request);
     size_t most;
 
+    quotas_charge_read(call);
     call->allowance = a;
     call->connection->seat.first = comes_first(call->connection);
     most = a->most > 0 && !a->is_unmetered ? quotas_allow_fetch(call) : a->most;

@@ -49,6 +49,7 @@ struct quota_client {
     const struct call *mutation; /* has acquired the account of mutations; or NULL */
     size_t fetch_reserved;       /* bytes that are charged and not sent yet, */
     int64_t fetch_due_ms;        /* and from when they may be sent */
+    bool has_read_turn;          /* HTTP: fetch_due_ms is set for the next records */
 
     int64_t paused_until_ms;  /* 0: it is not paused */
     const char *close_reason; /* it is closed when the pause ends; or NULL */
@@ -428,6 +429,27 @@ static void quota_limit_auto_creation(struct quota_client *q, struct call *call)
         quota_demand_forbid_creation(call);
 }
 
+/* HTTP takes only some records of a batch, and may not come back on this connection. So
+ * it pays for what it was given, and waits for the debt that it finds before it gets
+ * more. */
+static void quota_charge_read(struct quota_client *q, struct call *call)
+{
+    const struct quota_share share = q->limits[QUOTA_FETCH];
+
+    if (q->connection->protocol->start == NULL || call->request.used.fetched == 0)
+        return;
+    if (share.account != NULL)
+        quota_account_charge(share, (double)call->request.used.fetched, quota_now_ms(q));
+    call->request.used.fetched = 0;
+    q->has_read_turn = false;
+}
+
+void quotas_charge_read(struct call *call)
+{
+    if (call->connection->quota != NULL && quota_call_of(call)->is_metered)
+        quota_charge_read(call->connection->quota, call);
+}
+
 void quotas_charge(struct connection *c, struct call *call)
 {
     struct quota_call *m = quota_call_of(call);
@@ -436,6 +458,7 @@ void quotas_charge(struct connection *c, struct call *call)
 
     if (c->quota == NULL || !m->is_metered)
         return;
+    quota_charge_read(c->quota, call);
     share = c->quota->limits[QUOTA_MUTATIONS];
     if (share.account != NULL && mutations > 0 && !m->demand.is_dry_run) {
         quota_account_charge(share, mutations, c->set->now.mono_ms);
@@ -511,13 +534,19 @@ size_t quotas_allow_fetch(struct call *call)
     struct connection *c = call->connection;
     const size_t most = call->allowance->most;
     const size_t found = (size_t)call->request.used.fetched;
+    const bool is_http = c->protocol->start != NULL;
     struct quota_client *q = m->is_metered ? quota_client_of(c) : NULL;
 
     if (q == NULL || q->limits[QUOTA_FETCH].account == NULL || c->set->stopping ||
         quota_is_abandoned(c))
         return most;
+    if (is_http && !q->has_read_turn) {
+        q->fetch_due_ms = quota_now_ms(q) +
+                          quota_account_debt_ms(q->limits[QUOTA_FETCH], quota_now_ms(q));
+        q->has_read_turn = true;
+    }
     if (quota_now_ms(q) >= q->fetch_due_ms) {
-        if (found == 0)
+        if (found == 0 || is_http)
             return quota_fetch_budget(q, most);
         if (quota_charge_fetch(q, found))
             return most;

@@ -70,6 +70,8 @@ size_t quotas_allow_fetch(struct call *call);
 
 /* The node has finished the call, whether or not its connection is still there. */
 void quotas_charge(struct connection *c, struct call *call);
+/* HTTP: charges request.used.fetched, which is what it has delivered, and clears it. */
+void quotas_charge_read(struct call *call);
 /* Its records have `bytes`: charges what that is more than the request had. */
 void quotas_charge_published(struct connection *c, struct call *call, size_t bytes);
 /* The answer is about to be written: the throttle time that it reports. */

@@ -192,6 +192,17 @@ class Quotas(AccessTest):
             else:
                 self.fail("it is not throttled")
 
+    def test_a_reader_pays_for_its_records_and_not_for_their_batch(self):
+        node = self.broker()
+        Api(self, node).ok("POST", f"{RECORDS}?lines=true", ("x" * 999 + "\n") * 900)
+        node.leat("quota", "set", "--user", "ANONYMOUS", "consumer_byte_rate=5000", check=True)
+        for offset in range(20):  # 20 kB: within the burst, each on a new connection
+            page = Api(self, node).ok("GET", f"{RECORDS}?limit=1&offset={offset}")
+            self.assertEqual(len(page["records"]), 1)
+        self.assertEqual(node.metrics()["leat_connections_throttled_total"], 0)
+        until(lambda: Api(self, node).ok("GET", f"{RECORDS}?limit=5")["records"]
+              and node.metrics()["leat_connections_throttled_total"] > 0)
+
     def test_a_throttled_device_is_kept_alive_and_leaves_its_will(self):
         node = self.broker(args=MQTT)
         node.leat("quota", "set", "--user", "ANONYMOUS", "producer_byte_rate=1000", check=True)
