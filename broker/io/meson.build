@@ -52,6 +52,7 @@ broker_io_lib = static_library(
   'server/native.c',
   'server/quota_account.c',
   'server/quota_demand.c',
+  'server/quota_gateway.c',
   'server/quotas.c',
   'server/recognise.c',
   'server/session.c',

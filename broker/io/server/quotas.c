@@ -5,6 +5,7 @@
 #include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/server/connection_inner.h"
+#include "broker/io/server/quota_client.h"
 #include "broker/io/sys/log_sink.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -35,38 +36,9 @@ static const char mutation_refusal[] =
 static const char connection_refusal[] =
     "connection_creation_rate is exceeded: the address opens connections too often";
 
-STAILQ_HEAD(quota_queue, quota_call);
-
-struct quota_client {
-    struct connection *connection;
-    int64_t lookup_ms; /* when the limits are looked up again */
-    struct quota_share limits[QUOTA_CONNECTIONS];
-
-    /* Calls that wait, the oldest first. */
-    struct quota_call *first; /* for the connection rate, until paused_until_ms */
-    struct quota_queue produces, mutations, fetches;
-
-    const struct call *mutation; /* has acquired the account of mutations; or NULL */
-    size_t fetch_reserved;       /* bytes that are charged and not sent yet, */
-    int64_t fetch_due_ms;        /* and from when they may be sent */
-    bool has_read_turn;          /* HTTP: fetch_due_ms is set for the next records */
-
-    int64_t paused_until_ms;  /* 0: it is not paused */
-    const char *close_reason; /* it is closed when the pause ends; or NULL */
-
-    bool is_listed; /* in connections.throttled */
-    int64_t due_ms;
-    TAILQ_ENTRY(quota_client) link;
-};
-
 static int64_t quota_min(int64_t a, int64_t b)
 {
     return a < b ? a : b;
-}
-
-static int64_t quota_now_ms(const struct quota_client *q)
-{
-    return q->connection->set->now.mono_ms;
 }
 
 /* Kafka's requests are carried out in order: one that waits keeps the rest waiting. */
@@ -429,27 +401,6 @@ static void quota_limit_auto_creation(struct quota_client *q, struct call *call)
         quota_demand_forbid_creation(call);
 }
 
-/* HTTP takes only some records of a batch, and may not come back on this connection. So
- * it pays for what it was given, and waits for the debt that it finds before it gets
- * more. */
-static void quota_charge_read(struct quota_client *q, struct call *call)
-{
-    const struct quota_share share = q->limits[QUOTA_FETCH];
-
-    if (q->connection->protocol->start == NULL || call->request.used.fetched == 0)
-        return;
-    if (share.account != NULL)
-        quota_account_charge(share, (double)call->request.used.fetched, quota_now_ms(q));
-    call->request.used.fetched = 0;
-    q->has_read_turn = false;
-}
-
-void quotas_charge_read(struct call *call)
-{
-    if (call->connection->quota != NULL && quota_call_of(call)->is_metered)
-        quota_charge_read(call->connection->quota, call);
-}
-
 void quotas_charge(struct connection *c, struct call *call)
 {
     struct quota_call *m = quota_call_of(call);
@@ -458,7 +409,7 @@ void quotas_charge(struct connection *c, struct call *call)
 
     if (c->quota == NULL || !m->is_metered)
         return;
-    quota_charge_read(c->quota, call);
+    quotas_charge_read(call);
     share = c->quota->limits[QUOTA_MUTATIONS];
     if (share.account != NULL && mutations > 0 && !m->demand.is_dry_run) {
         quota_account_charge(share, mutations, c->set->now.mono_ms);
@@ -466,16 +417,6 @@ void quotas_charge(struct connection *c, struct call *call)
             m->throttle_ms = quota_min(quota_account_debt_ms(share, c->set->now.mono_ms),
                                        DEBT_REPORTED_MAX_MS);
     }
-}
-
-void quotas_charge_published(struct connection *c, struct call *call, size_t bytes)
-{
-    const struct quota_call *m = quota_call_of(call);
-
-    if (c->quota != NULL && m->is_metered && bytes > m->demand.bytes &&
-        c->quota->limits[QUOTA_PRODUCE].account != NULL)
-        quota_account_charge(c->quota->limits[QUOTA_PRODUCE],
-                             (double)(bytes - m->demand.bytes), c->set->now.mono_ms);
 }
 
 void quotas_call_ended(struct connection *c, struct call *call)
