@@ -63,7 +63,9 @@ event = dependency('libevent_core')
 event_extra = dependency('libevent_extra')
 event_pthreads = dependency('libevent_pthreads')
 event_openssl = dependency('libevent_openssl')
-http_parser = cc.find_library('http_parser', has_headers: 'http_parser.h') # it has no .pc file
+# It has no .pc file, so a cross file says where it is.
+library_dirs = meson.get_external_property('library_dirs', [])
+http_parser = cc.find_library('http_parser', has_headers: 'http_parser.h', dirs: library_dirs)
 uring = dependency('liburing')
 check = dependency('check', required: get_option('tests'))
 

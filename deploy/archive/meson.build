@@ -10,7 +10,7 @@ foreach library : [
   complete = complete and found.found()
   static_libraries += found
 endforeach
-static_http_parser = cc.find_library('http_parser', static: true, required: false)
+static_http_parser = cc.find_library('http_parser', static: true, dirs: library_dirs, required: false)
 static_libraries += static_http_parser
 if not complete or not static_http_parser.found()
   subdir_done()
