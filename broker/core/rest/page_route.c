@@ -136,7 +136,7 @@ static void page_fetched(struct reading *r, enum status status)
         else
             rest_fail_status(r->call, page->error,
                              page->error == STATUS_THROTTLED
-                                 ? "the user's consumer_byte_rate is exceeded"
+                                 ? "the quota consumer_byte_rate is exceeded"
                                  : NULL);
     } else if (r->advances != page->advances && now_ms < page->deadline_ms) {
         page_resume(r); /* it has passed over deleted records */

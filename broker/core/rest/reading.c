@@ -12,6 +12,7 @@ enum {
     DECODED_BYTES_MAX = 8 * 1024 * 1024,       /* no further batch of a fetch is opened */
     OUTPUT_BYTES_MAX = 2 * READING_BYTES,      /* no further record is added */
     LARGE_RECORD_BYTES = 256 * 1024,           /* its output needs a reservation */
+    RECORD_FRAMING_BYTES = 7,                  /* at least, in a batch */
     RELAY_MARGIN_MS = 3000,
 };
 
@@ -134,10 +135,10 @@ static bool reading_ask(struct reading *r)
     return false;
 }
 
-/* Asks the connection for room for `least` to `most` bytes, and for the client's quota.
+/* Asks the connection for room for `most` bytes, and for the client's quota.
  * False: the reading is blocked. With `most` 0 the room is given back, unless a large
  * record waits for it. */
-static bool reading_allow(struct reading *r, size_t least, size_t most)
+static bool reading_allow(struct reading *r, size_t most, size_t arrived)
 {
     struct gateway_call *g = &r->call->gateway;
 
@@ -145,7 +146,8 @@ static bool reading_allow(struct reading *r, size_t least, size_t most)
     if (most == 0 && r->reserved_bytes > 0)
         return true;
     r->allowance = (struct allowance){.request = g->carrier,
-                                      .least = least,
+                                      .least = arrived > 0 ? most : most / 16,
+                                      .arrived = arrived,
                                       .most = most,
                                       .bytes = most,
                                       .ready = reading_on_allowance_ready};
@@ -155,7 +157,7 @@ static bool reading_allow(struct reading *r, size_t least, size_t most)
 static size_t reading_record_bytes(const struct record *record)
 {
     return record->key.len + record->value.len + record->headers.len +
-           1; /* none is free */
+           RECORD_FRAMING_BYTES;
 }
 
 /* A fetch claims memory only for what it brings, which may be compressed. A large record
@@ -256,7 +258,8 @@ static enum status reading_take_result(struct reading *r, struct reading_partiti
     } else if (!status) {
         status = reading_take_batches(r, p, data);
     }
-    r->advances += p->offset != before;
+    if (p->offset != before)
+        p->advanced_at = ++r->advances;
     p->has_more = !status && p->offset < result->high_watermark;
     return status;
 }
@@ -283,6 +286,21 @@ static void reading_fail(struct reading *r, const struct reading_partition *p,
     r->mode->fail(r, &e);
 }
 
+static void reading_note_dropped(struct reading *r, const Leat__FetchTopicResult *topic)
+{
+    for (size_t i = 0; i < topic->n_partitions; i++) {
+        const size_t at =
+            (size_t)topic->partitions[i]->partition - (size_t)r->partitions[0].partition;
+
+        if (at >= r->count || topic->partitions[i]->batch_bytes == 0)
+            continue;
+        if (!r->has_dropped ||
+            r->partitions[at].advanced_at < r->partitions[r->dropped].advanced_at)
+            r->dropped = at;
+        r->has_dropped = true;
+    }
+}
+
 static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
 {
     const Leat__FetchResponse *answer = GATEWAY_ANSWER(Leat__FetchResponse, s);
@@ -297,6 +315,9 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
 
     r->fetches--;
     r->decoded_bytes = 0;
+    r->has_dropped &= r->partitions[r->dropped].fetch != s;
+    if (!is_taken && topic != NULL)
+        reading_note_dropped(r, topic);
     for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++)
         p->fetch = p->fetch != s ? p->fetch : NULL;
     if (reading_is_final(r, status)) {
@@ -410,7 +431,7 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     if (r->is_blocked || due == 0)
         return;
     r->allowance_wait = NULL;
-    if (!reading_allow(r, READING_BYTES / 16, READING_BYTES))
+    if (!reading_allow(r, READING_BYTES, 0))
         return;
     r->budget = r->allowance.bytes < READING_BYTES ? r->allowance.bytes : READING_BYTES;
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */

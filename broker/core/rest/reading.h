@@ -17,6 +17,7 @@ struct reading_partition {
         skipped_from; /* records from here were deleted before they were read; or -1 */
     int64_t skipped_to;
     bool has_more;                    /* by the last fetch */
+    uint64_t advanced_at;             /* reading.advances when its offset last moved */
     const struct gateway_step *fetch; /* or NULL */
 };
 
@@ -48,6 +49,9 @@ struct reading {
      */
     enum { ASK_ALL, ASK_FIRST, ASK_OTHERS } asks;
     size_t first;
+    /* Of the partitions whose records were dropped, the one that has waited longest. */
+    bool has_dropped;
+    size_t dropped;
     bool is_paused;  /* set by the mode: what is fetched now is dropped */
     bool is_blocked; /* it waits for memory or quota; `resume` follows */
     size_t fetches;

@@ -140,19 +140,28 @@ static void stream_begin(struct stream *stream)
     gateway_delay(&c->gateway, TICK_MS, stream_on_tick)->ctx = stream;
 }
 
+/* A leader whose records were dropped is asked alone, or the quickest would get all of a
+ * quota or of a slow client. */
+static void stream_fetch(struct reading *r, int64_t wait_ms)
+{
+    r->asks = r->has_dropped ? ASK_FIRST : ASK_ALL;
+    r->first = r->dropped;
+    reading_fetch(r, wait_ms, false);
+}
+
 static void stream_resume(struct reading *r)
 {
     struct stream *stream = stream_of(r);
 
     /* The first fetch does not wait, so that a refusal still gets its HTTP status. */
     if (!stream->has_begun)
-        reading_fetch(r, 0, false);
+        stream_fetch(r, 0);
     else if (!stream_flush(stream))
         return;
     else if (r->is_paused)
         reading_resume_later(r);
     else
-        reading_fetch(r, FETCH_WAIT_MS, false);
+        stream_fetch(r, FETCH_WAIT_MS);
 }
 
 static void stream_fetched(struct reading *r, enum status status)
@@ -174,7 +183,7 @@ static void stream_fetched(struct reading *r, enum status status)
     if (status || r->is_paused)
         reading_resume_later(r);
     else
-        reading_fetch(r, FETCH_WAIT_MS, false);
+        stream_fetch(r, FETCH_WAIT_MS);
 }
 
 void rest_stream_records(struct rest_call *c)

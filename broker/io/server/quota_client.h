@@ -20,7 +20,7 @@ struct quota_client {
     const struct call *mutation; /* has acquired the account of mutations; or NULL */
     size_t fetch_reserved;       /* bytes that are charged and not sent yet, */
     int64_t fetch_due_ms;        /* and from when they may be sent */
-    bool has_read_turn;          /* HTTP: fetch_due_ms is set for the next records */
+    size_t read_paid;            /* HTTP: charged for records that are being delivered */
 
     int64_t paused_until_ms;  /* 0: it is not paused */
     const char *close_reason; /* it is closed when the pause ends; or NULL */

@@ -14,19 +14,18 @@ void quotas_charge_published(struct connection *c, struct call *call, size_t byt
 }
 
 /* HTTP takes only some records of a batch, and may not come back on this connection. So
- * it pays for what it was given, and waits for the debt that it finds before it gets
- * more. */
+ * it queues with other consumers for no more than its budget, and the difference to what
+ * it has delivered is settled here. */
 void quotas_charge_read(struct call *call)
 {
     const struct connection *c = call->connection;
     struct quota_client *q = c->quota;
+    double unpaid;
 
-    if (q == NULL || !quota_call_of(call)->is_metered || c->protocol->start == NULL ||
-        call->request.used.fetched == 0)
+    if (q == NULL || !quota_call_of(call)->is_metered || c->protocol->start == NULL)
         return;
-    if (q->limits[QUOTA_FETCH].account != NULL)
-        quota_account_charge(q->limits[QUOTA_FETCH], (double)call->request.used.fetched,
-                             quota_now_ms(q));
-    call->request.used.fetched = 0;
-    q->has_read_turn = false;
+    unpaid = (double)call->request.used.fetched - (double)q->read_paid;
+    if (q->limits[QUOTA_FETCH].account != NULL && unpaid != 0)
+        quota_account_charge(q->limits[QUOTA_FETCH], unpaid, quota_now_ms(q));
+    call->request.used.fetched = q->read_paid = 0;
 }

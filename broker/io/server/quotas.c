@@ -474,23 +474,22 @@ size_t quotas_allow_fetch(struct call *call)
     struct quota_call *m = quota_call_of(call);
     struct connection *c = call->connection;
     const size_t most = call->allowance->most;
-    const size_t found = (size_t)call->request.used.fetched;
+    size_t found = (size_t)call->request.used.fetched;
     const bool is_http = c->protocol->start != NULL;
     struct quota_client *q = m->is_metered ? quota_client_of(c) : NULL;
 
     if (q == NULL || q->limits[QUOTA_FETCH].account == NULL || c->set->stopping ||
         quota_is_abandoned(c))
         return most;
-    if (is_http && !q->has_read_turn) {
-        q->fetch_due_ms = quota_now_ms(q) +
-                          quota_account_debt_ms(q->limits[QUOTA_FETCH], quota_now_ms(q));
-        q->has_read_turn = true;
-    }
+    if (is_http && call->allowance->arrived > 0)
+        found = quota_fetch_budget(q, call->allowance->arrived);
     if (quota_now_ms(q) >= q->fetch_due_ms) {
-        if (found == 0 || is_http)
+        if (found == 0)
             return quota_fetch_budget(q, most);
-        if (quota_charge_fetch(q, found))
+        if (quota_charge_fetch(q, found)) {
+            q->read_paid = is_http ? found : 0;
             return most;
+        }
     }
     quota_report(m, QUOTA_FETCH, q->limits[QUOTA_FETCH]);
     quota_note_delay(m, q->fetch_due_ms - quota_now_ms(q));

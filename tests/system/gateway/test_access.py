@@ -203,6 +203,19 @@ class Quotas(AccessTest):
         until(lambda: Api(self, node).ok("GET", f"{RECORDS}?limit=5")["records"]
               and node.metrics()["leat_connections_throttled_total"] > 0)
 
+    def test_streams_and_other_consumers_share_a_quota(self):
+        node = self.broker()
+        api = Api(self, node)
+        api.ok("POST", "/v1/topics/small/records?lines=true", ("y" * 999 + "\n") * 20)
+        for _ in range(10):  # minutes of the quota for four streams
+            api.ok("POST", f"{RECORDS}?lines=true", ("x" * 999 + "\n") * 900)
+        node.leat("quota", "set", "--user", "ANONYMOUS", "consumer_byte_rate=50000", check=True)
+        streams = [api.follow("t", "offset=earliest") for _ in range(4)]
+        until(lambda: node.metrics()["leat_connections_throttled_total"] > 0)
+        self.assertEqual(len(node.leat("consume", "small", "-e", check=True).stdout), 20000)
+        for events in streams:
+            self.assertEqual(len(events.values(20)), 20)
+
     def test_a_throttled_device_is_kept_alive_and_leaves_its_will(self):
         node = self.broker(args=MQTT)
         node.leat("quota", "set", "--user", "ANONYMOUS", "producer_byte_rate=1000", check=True)

@@ -65,6 +65,16 @@ class Relay(ClusterTest):
         first = {api.ok("GET", f"{RECORDS}?limit=1")["records"][0]["partition"] for _ in range(200)}
         self.assertEqual(first, set(leaders))
 
+    def test_a_throttled_stream_serves_every_leader(self):
+        cluster = self.begin()
+        api, leaders = Api(self, cluster.nodes[0]), cluster.leaders("t")
+        for partition in leaders:
+            api.ok("POST", f"{RECORDS}?lines=true&partition={partition}",
+                   f"{partition:0999}\n" * 3000)
+        cluster.ask("quota", "set", "--user", "ANONYMOUS", "consumer_byte_rate=100000")
+        values = api.follow("t", "offset=earliest").values(1500)
+        self.assertEqual(set(map(int, values)), set(leaders))
+
     def test_relayed_requests_fit_the_frame_limit(self):
         cluster, lines = self.begin("--frame.bytes.max", "64K"), ["x" * 1000] * 200
         for node in cluster.nodes:
