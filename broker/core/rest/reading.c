@@ -138,7 +138,7 @@ static bool reading_ask(struct reading *r)
 /* Asks the connection for room for `most` bytes, and for the client's quota.
  * False: the reading is blocked. With `most` 0 the room is given back, unless a large
  * record waits for it. */
-static bool reading_allow(struct reading *r, size_t most, size_t arrived)
+static bool reading_allow(struct reading *r, size_t most, struct delivery delivery)
 {
     struct gateway_call *g = &r->call->gateway;
 
@@ -146,8 +146,8 @@ static bool reading_allow(struct reading *r, size_t most, size_t arrived)
     if (most == 0 && r->reserved_bytes > 0)
         return true;
     r->allowance = (struct allowance){.request = g->carrier,
-                                      .least = arrived > 0 ? most : most / 16,
-                                      .arrived = arrived,
+                                      .least = delivery.most > 0 ? most : most / 16,
+                                      .delivery = delivery,
                                       .most = most,
                                       .bytes = most,
                                       .ready = reading_on_allowance_ready};
@@ -175,7 +175,7 @@ static bool reading_may_put(struct reading *r, const struct reading_partition *p
     if (r->reserved_bytes >= output)
         return true;
     r->reserved_bytes = 0;
-    reading_allow(r, 0, 0);
+    reading_allow(r, 0, (struct delivery){0});
     r->reserved_bytes = output;
     r->reserved_for = (size_t)(p - r->partitions);
     r->allowance = (struct allowance){.request = r->call->gateway.carrier,
@@ -286,6 +286,32 @@ static void reading_fail(struct reading *r, const struct reading_partition *p,
     r->mode->fail(r, &e);
 }
 
+/* Each partition gives at least one record, and at most its share of the limit. A record
+ * is taken to be as large as the mean of the partition's first batch. */
+static struct delivery reading_estimate(const struct reading *r,
+                                        const Leat__FetchTopicResult *topic,
+                                        struct bytes payload)
+{
+    struct delivery d = {0};
+    struct batch batch;
+
+    for (size_t i = 0; i < topic->n_partitions; i++) {
+        const struct bytes data = {payload.data, topic->partitions[i]->batch_bytes};
+        size_t record;
+
+        if (data.len == 0 || data.len > payload.len)
+            continue;
+        payload = (struct bytes){payload.data + data.len, payload.len - data.len};
+        record = !batch_parse(data, &batch) && batch.count > 0
+                     ? batch.size / (size_t)batch.count + 1
+                     : data.len;
+        d.least += record;
+        d.most +=
+            r->share_count <= data.len / record ? r->share_count * record : data.len;
+    }
+    return d;
+}
+
 static void reading_note_dropped(struct reading *r, const Leat__FetchTopicResult *topic)
 {
     for (size_t i = 0; i < topic->n_partitions; i++) {
@@ -310,7 +336,8 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
     struct bytes payload = topic != NULL ? gateway_payload(s) : (struct bytes){0};
     const bool is_taken =
         !r->is_paused && !r->is_blocked &&
-        (payload.len == 0 || reading_allow(r, payload.len, payload.len));
+        (payload.len == 0 ||
+         reading_allow(r, payload.len, reading_estimate(r, topic, payload)));
     enum status status = s->request.status;
 
     r->fetches--;
@@ -347,7 +374,7 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
     if (!r->is_blocked) {
         if (r->partitions[r->reserved_for].fetch == NULL)
             r->reserved_bytes = 0;
-        reading_allow(r, 0, 0);
+        reading_allow(r, 0, (struct delivery){0});
         r->mode->fetched(r, status);
     }
 }
@@ -431,12 +458,12 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     if (r->is_blocked || due == 0)
         return;
     r->allowance_wait = NULL;
-    if (!reading_allow(r, READING_BYTES, 0))
+    if (!reading_allow(r, READING_BYTES, (struct delivery){0}))
         return;
     r->budget = r->allowance.bytes < READING_BYTES ? r->allowance.bytes : READING_BYTES;
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */
     if (!has_waited)
-        reading_allow(r, 0, 0);
+        reading_allow(r, 0, (struct delivery){0});
     active = active > 0 ? active : r->count;
     r->share_bytes = r->budget / active + 1;
     r->share_count = ((size_t)r->records_left - 1) / active + 1;

@@ -50,7 +50,9 @@ struct allowance {
     struct request *request; /* as it came from the wire */
     size_t least, most;      /* bytes */
     size_t bytes;
-    size_t arrived;    /* HTTP: bytes of the batches from which it is about to deliver */
+    struct delivery {
+        size_t least, most; /* HTTP: bytes of records that it is about to deliver; or 0 */
+    } delivery;
     bool is_unmetered; /* only memory is asked for, no quota */
     void (*ready)(struct allowance *a);
 };

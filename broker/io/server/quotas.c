@@ -469,6 +469,16 @@ static void quota_schedule_fetch(struct quota_client *q, const struct quota_call
         q, quota_min(quota_min(q->fetch_due_ms, quota_deadline_ms(m)), q->lookup_ms));
 }
 
+/* More than a burst would need a wait that outlasts an HTTP request. */
+static size_t quota_delivery_bytes(struct quota_client *q, struct delivery d)
+{
+    const double burst = q->limits[QUOTA_FETCH].rate * QUOTA_BURST_S;
+    const size_t least = (double)d.least < burst ? d.least : (size_t)burst;
+    const size_t budget = quota_fetch_budget(q, d.most);
+
+    return budget > least ? budget : least;
+}
+
 size_t quotas_allow_fetch(struct call *call)
 {
     struct quota_call *m = quota_call_of(call);
@@ -481,8 +491,8 @@ size_t quotas_allow_fetch(struct call *call)
     if (q == NULL || q->limits[QUOTA_FETCH].account == NULL || c->set->stopping ||
         quota_is_abandoned(c))
         return most;
-    if (is_http && call->allowance->arrived > 0)
-        found = quota_fetch_budget(q, call->allowance->arrived);
+    if (is_http && call->allowance->delivery.most > 0)
+        found = quota_delivery_bytes(q, call->allowance->delivery);
     if (quota_now_ms(q) >= q->fetch_due_ms) {
         if (found == 0)
             return quota_fetch_budget(q, most);

@@ -204,17 +204,22 @@ class Quotas(AccessTest):
               and node.metrics()["leat_connections_throttled_total"] > 0)
 
     def test_streams_and_other_consumers_share_a_quota(self):
-        node = self.broker()
+        self.check_sharing(self.broker(), 1000)
+
+    def test_so_they_do_with_records_above_the_budget_of_one_fetch(self):
+        self.check_sharing(self.broker(), 20000)
+
+    def check_sharing(self, node, size):
         api = Api(self, node)
         api.ok("POST", "/v1/topics/small/records?lines=true", ("y" * 999 + "\n") * 20)
         for _ in range(10):  # minutes of the quota for four streams
-            api.ok("POST", f"{RECORDS}?lines=true", ("x" * 999 + "\n") * 900)
+            api.ok("POST", f"{RECORDS}?lines=true", ("x" * (size - 1) + "\n") * (900000 // size))
         node.leat("quota", "set", "--user", "ANONYMOUS", "consumer_byte_rate=50000", check=True)
         streams = [api.follow("t", "offset=earliest") for _ in range(4)]
         until(lambda: node.metrics()["leat_connections_throttled_total"] > 0)
         self.assertEqual(len(node.leat("consume", "small", "-e", check=True).stdout), 20000)
         for events in streams:
-            self.assertEqual(len(events.values(20)), 20)
+            self.assertEqual(len(events.values(20000 // size)), 20000 // size)
 
     def test_a_throttled_device_is_kept_alive_and_leaves_its_will(self):
         node = self.broker(args=MQTT)
