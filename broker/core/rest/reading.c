@@ -206,10 +206,12 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
     struct iterate it;
     struct record record;
     enum status status = iterate_begin(&it, data, DECOMPRESSED_BYTES_MAX);
+    size_t decoded;
 
     if (status)
         return status;
-    r->decoded_bytes += reader_left(&it.reader);
+    decoded = reader_left(&it.reader) + BATCH_HEADER;
+    r->decoded_bytes += decoded;
     while (!(status = iterate_next(&it, &record))) {
         if (record.offset < p->offset || (it.batch.attributes & BATCH_CONTROL))
             continue;
@@ -218,7 +220,9 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
         p->offset = record.offset + 1;
         share->records--;
         r->records_left--;
-        r->call->gateway.carrier->used.fetched += reading_record_bytes(&record);
+        /* Quotas count stored bytes, as for other consumers. */
+        r->call->gateway.carrier->used.fetched +=
+            reading_record_bytes(&record) * data.len / decoded + 1;
         r->mode->put(r, p->partition, &record);
     }
     if (status == STATUS_AGAIN && p->offset < batch_next_offset(&it.batch))

@@ -469,11 +469,11 @@ static void quota_schedule_fetch(struct quota_client *q, const struct quota_call
         q, quota_min(quota_min(q->fetch_due_ms, quota_deadline_ms(m)), q->lookup_ms));
 }
 
-/* More than a burst would need a wait that outlasts an HTTP request. */
+/* The wait for a whole burst would outlast an HTTP request. */
 static size_t quota_delivery_bytes(struct quota_client *q, struct delivery d)
 {
-    const double burst = q->limits[QUOTA_FETCH].rate * QUOTA_BURST_S;
-    const size_t least = (double)d.least < burst ? d.least : (size_t)burst;
+    const double cap = q->limits[QUOTA_FETCH].rate * QUOTA_BURST_S / 4;
+    const size_t least = (double)d.least < cap ? d.least : (size_t)cap;
     const size_t budget = quota_fetch_budget(q, d.most);
 
     return budget > least ? budget : least;
