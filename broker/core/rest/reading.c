@@ -136,15 +136,12 @@ static bool reading_ask(struct reading *r)
 }
 
 /* Asks the connection for room for `most` bytes, and for the client's quota.
- * False: the reading is blocked. With `most` 0 the room is given back, unless a large
- * record waits for it. */
+ * False: the reading is blocked. */
 static bool reading_allow(struct reading *r, size_t most, struct delivery delivery)
 {
     struct gateway_call *g = &r->call->gateway;
 
     CHECK(!r->is_blocked);
-    if (most == 0 && r->reserved_bytes > 0)
-        return true;
     r->allowance = (struct allowance){.request = g->carrier,
                                       .least = delivery.most > 0 ? most : most / 16,
                                       .delivery = delivery,
@@ -152,6 +149,14 @@ static bool reading_allow(struct reading *r, size_t most, struct delivery delive
                                       .bytes = most,
                                       .ready = reading_on_allowance_ready};
     return reading_ask(r);
+}
+
+/* Gives the room back, unless a large record waits for it. */
+static void reading_release(struct reading *r)
+{
+    CHECK(!r->is_blocked);
+    if (r->reserved_bytes == 0)
+        reading_allow(r, 0, (struct delivery){0});
 }
 
 static size_t reading_record_bytes(const struct record *record)
@@ -175,7 +180,7 @@ static bool reading_may_put(struct reading *r, const struct reading_partition *p
     if (r->reserved_bytes >= output)
         return true;
     r->reserved_bytes = 0;
-    reading_allow(r, 0, (struct delivery){0});
+    reading_release(r);
     r->reserved_bytes = output;
     r->reserved_for = (size_t)(p - r->partitions);
     r->allowance = (struct allowance){.request = r->call->gateway.carrier,
@@ -290,8 +295,8 @@ static void reading_fail(struct reading *r, const struct reading_partition *p,
     r->mode->fail(r, &e);
 }
 
-/* Each partition gives at least one record, and at most its share of the limit. A record
- * is taken to be as large as the mean of the partition's first batch. */
+/* Counts for each partition at least one record, and at most its share of the limit. A
+ * record is taken to be as large as the mean of the partition's first batch. */
 static struct delivery reading_estimate(const struct reading *r,
                                         const Leat__FetchTopicResult *topic,
                                         struct bytes payload)
@@ -378,7 +383,7 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
     if (!r->is_blocked) {
         if (r->partitions[r->reserved_for].fetch == NULL)
             r->reserved_bytes = 0;
-        reading_allow(r, 0, (struct delivery){0});
+        reading_release(r);
         r->mode->fetched(r, status);
     }
 }
@@ -467,7 +472,7 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     r->budget = r->allowance.bytes < READING_BYTES ? r->allowance.bytes : READING_BYTES;
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */
     if (!has_waited)
-        reading_allow(r, 0, (struct delivery){0});
+        reading_release(r);
     active = active > 0 ? active : r->count;
     r->share_bytes = r->budget / active + 1;
     r->share_count = ((size_t)r->records_left - 1) / active + 1;

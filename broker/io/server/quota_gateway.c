@@ -14,7 +14,7 @@ void quotas_charge_published(struct connection *c, struct call *call, size_t byt
 }
 
 /* HTTP takes only some records of a batch, and may not come back on this connection. So
- * it queues with other consumers for no more than its budget, and the difference to what
+ * it queues with other consumers for an estimate, and the difference to what
  * it has delivered is settled here. */
 void quotas_charge_read(struct call *call)
 {
