@@ -522,6 +522,8 @@ static void make_shards(struct broker *b)
             .news_fd = b->news_fd,
             .total = &b->total,
             .quotas = b->quotas,
+            .write_metrics = broker_write_metrics,
+            .broker = b,
         };
         CHECK(s->wake_fd >= 0);
         CHECK(getrandom(&s->seed, sizeof s->seed, 0) == sizeof s->seed);

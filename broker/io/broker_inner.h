@@ -57,6 +57,8 @@ struct broker {
 
 /* Serve the pages of http.listen, if it is set; false: the log says why not. */
 bool operators_open(struct broker *b);
+/* The text of /metrics; from any thread. `ctx` is the broker. */
+void broker_write_metrics(void *ctx, struct writer *out);
 /* All shards serve, and this broker knows its cluster. */
 bool broker_is_serving(const struct broker *b);
 /* The same, and it has what others have: the next one may be restarted. `ctx` is the

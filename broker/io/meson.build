@@ -64,6 +64,7 @@ broker_io_lib = static_library(
   'sys/clock.c',
   'sys/fatal.c',
   'sys/large.c',
+  'sys/log_history.c',
   'sys/log_queue.c',
   'sys/log_sink.c',
   'sys/loop.c',

@@ -45,7 +45,7 @@ bool broker_is_serving(const struct broker *b)
     return b->stage == SERVING && atomic_load(&b->shards[0].is_ready);
 }
 
-static void show_metrics(void *ctx, struct writer *out)
+void broker_write_metrics(void *ctx, struct writer *out)
 {
     struct broker *b = ctx;
     const struct metrics *shards[SHARDS_MAX];
@@ -144,11 +144,14 @@ bool operators_open(struct broker *b)
         SAY(ERROR, "broker.start", why, TEXT("setting", "http.listen"));
         return false;
     }
-    b->pages = (struct http_pages){.metrics = show_metrics,
-                                   .healthy = is_healthy,
-                                   .ready = broker_is_ready,
-                                   .encrypted_only = wanted == ENCRYPTION_REQUIRED,
-                                   .ctx = b};
+    b->pages =
+        (struct http_pages){.metrics = broker_write_metrics,
+                            .healthy = is_healthy,
+                            .ready = broker_is_ready,
+                            .encrypted_only = wanted == ENCRYPTION_REQUIRED,
+                            .has_console = options.hand_over != NULL &&
+                                           config_number(b->config, CONFIG_HTTP_CONSOLE),
+                            .ctx = b};
     http_api_init(&b->api, b->config, &b->pages, can_encrypt, b->machine, &b->advertised);
     b->api.door.at = b->http_address;
     if (options.hand_over != NULL && config_number(b->config, CONFIG_HTTP_ANONYMOUS) &&

@@ -9,6 +9,7 @@
 #include "broker/io/sys/fatal.h"
 #include "broker/io/sys/large.h"
 #include "broker/core/shard/audit.h"
+#include "broker/io/sys/log_history.h"
 #include "broker/io/sys/log_sink.h"
 #include "broker/io/auth/logins.h"
 #include "broker/io/datadir/spare.h"
@@ -355,6 +356,13 @@ static void shard_on_audit(void *ctx, const struct audit_line *line)
                      sizeof fields / sizeof fields[0]);
 }
 
+static void shard_write_metrics(void *ctx, struct writer *out)
+{
+    const struct shard *s = ctx;
+
+    s->write_metrics(s->broker, out);
+}
+
 /* The directory's identity is the main thread's. */
 static void on_format(void *ctx, unsigned format)
 {
@@ -406,6 +414,8 @@ static enum status open_node(struct shard *s)
         .on_log = on_log,
         .on_audit = shard_on_audit,
         .on_format = on_format,
+        .write_metrics = shard_write_metrics,
+        .write_log_lines = log_history_write,
         .ctx = s,
     };
     const struct image *source = s->index == 0 ? NULL : node_image(s->all[0].node);

@@ -72,6 +72,8 @@ struct shard {
     int news_fd; /* eventfd of the main thread: `state` has changed */
     atomic_uint *total;
     struct quotas *quotas;
+    void (*write_metrics)(void *broker, struct writer *out);
+    void *broker;
 
     _Atomic int order;
     _Atomic int state;

@@ -66,8 +66,6 @@ disasters = executable(
   'net.c',
   'world.c',
   '../support/message_text.c',
-  '../../tools/leat/balance/balance_flow.c',
-  '../../tools/leat/balance/balance_plan.c',
   dependencies: [broker_core_dep, simdisk_dep, report_dep, proto_dep],
   include_directories: root,
 )

@@ -65,6 +65,7 @@ foreach name, how : {
   'gateway/test_access': [['system', 'threads'], 1],
   'gateway/test_failover': [['cluster'], 1],
   'gateway/test_http_admin': [['system'], 1],
+  'gateway/test_http_operate': [['system'], 1],
   'gateway/test_http_records': [['system'], 1],
   'gateway/test_memory': [[sanitized ? 'long' : 'plain'], 1],
   'gateway/test_mqtt': [['system'], 1],

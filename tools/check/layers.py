@@ -21,13 +21,15 @@ MAY = {
     "tests": ["tests", "proto", "storage", "broker", "client", "leat", "tools"],
 }
 
-# What `leat cluster recover` needs of the broker. These headers include no others of it.
-TOOL_HEADERS = ["broker/core/recovery/recovery.h", "broker/io/datadir/data_dir.h"]
+# What `leat cluster recover` and `balance` need of the broker. These include no others of it.
+TOOL_HEADERS = ["broker/core/recovery/recovery.h", "broker/io/datadir/data_dir.h",
+                "broker/core/balance/balance_plan.h"]
 
 # The rooms of broker/core, from the ground up: what each may include besides itself.
 ROOMS = {
     "settings": [],
     "security": [],
+    "balance": [],
     "metadata": ["settings", "security"],
     "shard": ["settings", "security", "metadata"],
     "quorum": ["settings", "security", "metadata", "shard"],
@@ -41,7 +43,7 @@ ROOMS = {
              "cluster", "api"],
     "kafka": ["settings", "security", "metadata", "shard", "records", "group", "node"],
     "gateway": ["settings", "security", "metadata", "shard", "node"],
-    "rest": ["settings", "security", "metadata", "shard", "gateway"],
+    "rest": ["settings", "security", "balance", "metadata", "shard", "gateway"],
     "mqtt": ["settings", "security", "metadata", "shard", "gateway"],
 }
 CORE = "broker/core/"
@@ -81,13 +83,12 @@ FOLDERS = {
     "tools/leat": {
         "output": [],
         "cli": ["output"],
-        "balance": [],
         "input": [],
         "backup": ["output", "cli"],
         "bench": ["output", "cli"],
         "verify": ["output", "cli"],
         "setup": ["output", "cli"],
-        "cmd": ["output", "cli", "balance", "input", "setup"],
+        "cmd": ["output", "cli", "input", "setup"],
     },
     "broker/core/group": {
         "state": [],

@@ -11,8 +11,6 @@ leat_tool = executable(
   'backup/restore_records.c',
   'backup/restore_settings.c',
   'backup/restore_topics.c',
-  'balance/balance_flow.c',
-  'balance/balance_plan.c',
   'bench/bench.c',
   'bench/bench_run.c',
   'bench/bench_use.c',

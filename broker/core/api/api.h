@@ -16,6 +16,7 @@ HANDLER(delete_topic);
 HANDLER(alter_topic);
 HANDLER(trim);
 HANDLER(describe_logs);
+HANDLER(describe_diagnostics);
 HANDLER(describe_config);
 HANDLER(alter_config);
 HANDLER(alter_cluster_config);

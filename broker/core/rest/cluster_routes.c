@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Brokers, problems, and the description of the API itself. */
-#include "broker/core/rest/handler.h"
+ * Brokers, problems, the client's session, and the description of the API itself. */
+#include "broker/core/rest/document.h"
 
+#include "broker/core/shard/permit.h"
 #include "proto/rpc/optional_id.h"
 
 /* Generated from openapi.json. */
@@ -14,6 +15,51 @@ void rest_get_openapi(struct rest_call *c)
     write_bytes(&c->out, rest_openapi, rest_openapi_bytes);
     rest_respond(c, 200);
 }
+
+/* ---- the session ---- */
+
+static const char *session_choice(const struct rest_call *c, enum config_key key)
+{
+    return config_row(key)
+        ->quantity.choices[config_number(c->gateway.node->o.config, key)];
+}
+
+static bool session_is_administrator(const struct rest_call *c)
+{
+    return permit_operations(c->gateway.carrier, ACL_CLUSTER,
+                             bytes_of(ACL_CLUSTER_NAME)) >>
+               ACL_ALTER &
+           1;
+}
+
+bool rest_require_administrator(struct rest_call *c, const char *request)
+{
+    const struct permit_question question = {.needs = needs_of_leat(RPC_ALTER_BROKER),
+                                             .request = request,
+                                             .type = ACL_CLUSTER,
+                                             .name = bytes_of(ACL_CLUSTER_NAME)};
+
+    if (session_is_administrator(c) || !permit_ask(c->gateway.carrier, &question))
+        return true;
+    rest_fail_status(c, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
+    return false;
+}
+
+void rest_describe_session(struct rest_call *c)
+{
+    struct writer *out = &c->out;
+
+    json_put_open(out, NULL, '{');
+    json_put_bytes(out, "principal", c->gateway.who.principal);
+    json_put_bool(out, "administrator", session_is_administrator(c));
+    json_put_text(out, "access", session_choice(c, CONFIG_HTTP_ACCESS));
+    json_put_number(out, "broker", c->gateway.node->o.node_id);
+    json_put_text(out, "version", LEAT_VERSION);
+    json_put_close(out, '}');
+    rest_respond(c, 200);
+}
+
+/* ---- brokers ---- */
 
 static void cluster_on_brokers(struct gateway_call *g, struct gateway_step *s)
 {
@@ -54,6 +100,31 @@ void rest_list_brokers(struct rest_call *c)
 
     gateway_request(&c->gateway, RPC_DESCRIBE_CLUSTER, &header.base, cluster_on_brokers);
 }
+
+void rest_alter_broker(struct rest_call *c)
+{
+    Leat__AlterBrokerRequest header = LEAT__ALTER_BROKER_REQUEST__INIT;
+    json_t *document;
+    int is_draining;
+    int64_t id;
+
+    if (!rest_parse_number(bytes_of(c->names[0]), 0, INT32_MAX, &id)) {
+        rest_fail_invalid(c, "a broker's id is a number from 0 on, not '%.100s'",
+                          c->names[0]);
+        return;
+    }
+    document = document_load(c);
+    if (document != NULL &&
+        document_unpack(c, document, "{s:b}", "draining", &is_draining)) {
+        header.node_id = (int32_t)id;
+        header.action = is_draining ? LEAT__ALTER_BROKER_REQUEST__ACTION__DRAIN
+                                    : LEAT__ALTER_BROKER_REQUEST__ACTION__UNDRAIN;
+        gateway_request(&c->gateway, RPC_ALTER_BROKER, &header.base, rest_on_changed);
+    }
+    json_decref(document);
+}
+
+/* ---- problems ---- */
 
 /* `broker` -1: each problem says which one it names. Returns how many are not listed. */
 static uint64_t cluster_put_problems(struct writer *out, const Leat__Problems *problems,

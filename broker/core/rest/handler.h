@@ -2,7 +2,8 @@
  *
  * For the handlers of routes. Each ends its call with rest_respond or one of the
  * rest_fail functions, inside the handler or in a later step. Names from the path have
- * been validated: a topic's is a valid one, a group's is text, a partition's a number. */
+ * been validated: a topic's is a valid one, a partition's a number, the others are text.
+ */
 #pragma once
 
 #include "broker/core/rest/json_out.h"
@@ -35,6 +36,10 @@ bool rest_parse_number(struct bytes text, int64_t min, int64_t max, int64_t *out
 /* Whether Content-Type is this one, with any parameters and in any case. */
 bool rest_has_type(const struct rest_call *c, const char *type);
 
+/* For work that only those may start who may alter the cluster; `request` names it in the
+ * audit log. False: the call has failed. */
+bool rest_require_administrator(struct rest_call *c, const char *request);
+
 /* ---- the response ---- */
 
 /* With the JSON in c->out. */
@@ -56,5 +61,8 @@ const Leat__TopicInfo *rest_answered_topic(struct rest_call *c, struct gateway_s
 /* Ends the open object with the settings of the path's topic, or with null if the client
  * may not see them, and responds. */
 void rest_finish_with_config(struct rest_call *c, const char *member);
+/* Fails the call with the first refusal among them, or responds with `status`. */
+void rest_respond_by_outcomes(struct rest_call *c, Leat__SecurityOutcome *const *outcomes,
+                              size_t count, int status);
 /* For a request whose success has nothing to say: 204. */
 void rest_on_changed(struct gateway_call *g, struct gateway_step *s);

@@ -4,6 +4,7 @@
  * random one is asked before the others, or the quickest could fill every page. Only if
  * that is nothing, fetches wait, and the first one with records ends the call. */
 #include "broker/core/rest/reading.h"
+#include "broker/core/rest/record_filter.h"
 
 enum {
     LIMIT_DEFAULT = 100,
@@ -15,7 +16,8 @@ enum {
 
 struct page {
     struct reading reading;
-    int64_t limit;
+    struct record_filter filter;
+    int64_t limit; /* of the records that are examined */
     int64_t wait_until_ms, deadline_ms;
     enum status error; /* of the current round */
     uint64_t advances; /* at its beginning */
@@ -43,6 +45,8 @@ static void page_open(struct writer *out)
 
 static void page_put(struct reading *r, int32_t partition, const struct record *record)
 {
+    if (!record_filter_matches(&page_of(r)->filter, record))
+        return;
     page_open(&r->call->out);
     reading_put_record(r, partition, record);
 }
@@ -58,6 +62,9 @@ static void page_respond(struct reading *r)
         if (r->partitions[i].skipped_from >= 0)
             reading_put_skipped(r, &r->partitions[i]);
     json_put_close(out, ']');
+    json_put_number(out, "examined", page_of(r)->limit - r->records_left);
+    if (!r->has_all_partitions)
+        json_put_number(out, "next_offset", r->partitions[0].offset);
     write_text(out, ",\"cursor\":\"");
     reading_put_cursor(r);
     write_text(out, "\"}");
@@ -160,7 +167,8 @@ void rest_read_records(struct rest_call *c)
 
     page->limit = LIMIT_DEFAULT;
     if (!rest_number(c, "limit", 1, LIMIT_MAX, &page->limit) ||
-        !rest_number(c, "wait_ms", 0, WAIT_MAX_MS, &wait_ms))
+        !rest_number(c, "wait_ms", 0, WAIT_MAX_MS, &wait_ms) ||
+        !record_filter_read(c, &page->filter))
         return;
     page->wait_until_ms = now_ms + wait_ms;
     page->deadline_ms =

@@ -109,6 +109,19 @@ void rest_fail_invalid(struct rest_call *c, const char *format, ...)
     rest_fail_status(c, STATUS_INVALID_REQUEST, message);
 }
 
+void rest_respond_by_outcomes(struct rest_call *c, Leat__SecurityOutcome *const *outcomes,
+                              size_t count, int status)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (outcomes[i]->error) {
+            rest_fail_status(c, (enum status)outcomes[i]->error,
+                             outcomes[i]->error_message);
+            return;
+        }
+    }
+    rest_respond(c, status);
+}
+
 bool rest_step_failed(struct rest_call *c, const struct gateway_step *s)
 {
     if (s->request.status)

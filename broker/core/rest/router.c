@@ -3,6 +3,7 @@
  * From a request's path and query to its handler. */
 #include "broker/core/rest/handler.h"
 
+#include "broker/core/settings/config.h"
 #include "proto/base/name.h"
 
 #include <inttypes.h>
@@ -16,12 +17,14 @@ struct rest_route {
     const char *method_name, *path;
     void (*handler)(struct rest_call *c);
     enum rpc_quota quota;
+    enum api_access access;
     const char *parameters;
 };
 
 static const struct rest_route routes[] = {
-#define ROUTE(method, path, handler, quota, parameters) \
-    {REST_##method, #method, path, handler, RPC_QUOTA_##quota, parameters},
+#define ROUTE(method, path, handler, quota, access, parameters)        \
+    {REST_##method,       #method,   path, handler, RPC_QUOTA_##quota, \
+     API_ACCESS_##access, parameters},
 #include "broker/core/rest/routes.def"
 #undef ROUTE
 };
@@ -172,7 +175,11 @@ static bool router_read_names(struct rest_call *c, const struct bytes names[2])
     name = router_decode(c, names[0], false);
     c->names[0] = (const char *)name.data;
     if (!bytes_are_text(name) || (is_topic && !topic_name_is_valid(c->names[0]))) {
-        rest_fail_status(c, is_topic ? STATUS_INVALID_TOPIC : STATUS_INVALID_GROUP, NULL);
+        if (is_topic || strstr(c->route->path, "{group}") != NULL)
+            rest_fail_status(c, is_topic ? STATUS_INVALID_TOPIC : STATUS_INVALID_GROUP,
+                             NULL);
+        else
+            rest_fail_invalid(c, "the name in the path is not UTF-8");
         return false;
     }
     if (names[1].len == 0)
@@ -211,6 +218,11 @@ static void router_dispatch(struct gateway_call *g)
     c->route = router_find(&c->request, names);
     if (c->route == NULL)
         router_fail_no_route(c);
+    else if (c->route->access > config_number(g->node->o.config, CONFIG_HTTP_ACCESS))
+        rest_fail(
+            c, &(struct rest_error){403, "READ_ONLY",
+                                    "the setting http.access does not allow this change",
+                                    "use the 'leat' command, or change the setting"});
     else if (encoding.len > 0 && !bytes_equal(encoding, bytes_of("identity")))
         rest_fail(c, &(struct rest_error){415, "UNSUPPORTED_MEDIA_TYPE",
                                           "Content-Encoding is not supported",

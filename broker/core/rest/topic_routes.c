@@ -102,10 +102,17 @@ static void topic_on_config(struct gateway_call *g, struct gateway_step *s)
     rest_respond(c, 200);
 }
 
-void rest_finish_with_config(struct rest_call *c, const char *member)
+static struct gateway_step *topic_request_config(struct rest_call *c, gateway_then *then)
 {
     Leat__DescribeConfigRequest header = LEAT__DESCRIBE_CONFIG_REQUEST__INIT;
 
+    header.resource = LEAT__DESCRIBE_CONFIG_REQUEST__RESOURCE__TOPIC;
+    header.name = answer_constant(c->names[0]);
+    return gateway_request(&c->gateway, RPC_DESCRIBE_CONFIG, &header.base, then);
+}
+
+void rest_finish_with_config(struct rest_call *c, const char *member)
+{
     if (!(permit_operations(c->gateway.carrier, ACL_TOPIC, bytes_of(c->names[0])) >>
               ACL_DESCRIBE_CONFIGS &
           1)) {
@@ -114,10 +121,7 @@ void rest_finish_with_config(struct rest_call *c, const char *member)
         rest_respond(c, 200);
         return;
     }
-    header.resource = LEAT__DESCRIBE_CONFIG_REQUEST__RESOURCE__TOPIC;
-    header.name = answer_constant(c->names[0]);
-    gateway_request(&c->gateway, RPC_DESCRIBE_CONFIG, &header.base, topic_on_config)
-        ->ctx = answer_constant(member);
+    topic_request_config(c, topic_on_config)->ctx = answer_constant(member);
 }
 
 static void topic_on_offsets(struct offset_lookup *l)
@@ -158,6 +162,39 @@ static void topic_on_metadata(struct gateway_call *g, struct gateway_step *s)
 void rest_describe_topic(struct rest_call *c)
 {
     rest_request_topic(c, c->names[0], topic_on_metadata);
+}
+
+static void topic_on_settings(struct gateway_call *g, struct gateway_step *s)
+{
+    const Leat__DescribeConfigResponse *answer =
+        GATEWAY_ANSWER(Leat__DescribeConfigResponse, s);
+    struct rest_call *c = rest_of(g);
+    struct writer *out = &c->out;
+
+    if (rest_step_failed(c, s))
+        return;
+    json_put_open(out, NULL, '{');
+    json_put_open(out, "settings", '[');
+    for (size_t i = 0; i < answer->n_entries; i++) {
+        const Leat__ConfigInfo *entry = answer->entries[i];
+
+        json_put_open(out, NULL, '{');
+        json_put_text(out, "name", entry->key);
+        json_put_text(out, "value", entry->value);
+        json_put_text(out, "default", entry->default_value);
+        json_put_text(out, "origin", entry->origin);
+        json_put_text(out, "type", entry->type);
+        json_put_text(out, "range", entry->range);
+        json_put_text(out, "description", entry->text);
+        json_put_close(out, '}');
+    }
+    write_text(out, "]}");
+    rest_respond(c, 200);
+}
+
+void rest_describe_settings(struct rest_call *c)
+{
+    topic_request_config(c, topic_on_settings);
 }
 
 /* ---- changes ---- */

@@ -56,5 +56,9 @@ struct node_options {
      * directory's identity says so on disk, call node_raise_format on every shard. NULL:
      * the format stays. */
     void (*on_format)(void *ctx, unsigned format);
+    /* Append the text of /metrics, and the newest `count` log lines as JSON Lines. NULL:
+     * there are none. */
+    void (*write_metrics)(void *ctx, struct writer *out);
+    void (*write_log_lines)(size_t count, struct writer *out);
     void *ctx;
 };

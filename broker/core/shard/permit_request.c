@@ -156,6 +156,7 @@ enum status permit_request(struct request *r, const char **why)
     case RPC_DESCRIBE_ACLS:
     case RPC_ALTER_ACLS:
     case RPC_CHECK_ACL:
+    case RPC_DESCRIBE_DIAGNOSTICS:
     case RPC_DESCRIBE_QUOTAS:
     case RPC_ALTER_QUOTAS: return cluster(r);
 

@@ -14,6 +14,7 @@ struct http_pages {
     bool (*healthy)(void *ctx, char why[static 160]);
     bool (*ready)(void *ctx, char why[static 160]);
     bool encrypted_only; /* but for clients on this machine */
+    bool has_console;
     void *ctx;
 };
 

@@ -3,6 +3,7 @@
 
 #include "broker/core/settings/config.h"
 #include "broker/io/sys/clock.h"
+#include "broker/io/sys/log_history.h"
 #include "broker/io/sys/log_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
@@ -356,6 +357,14 @@ uint64_t sink_audit_dropped(void)
            (sink.audit_queue != NULL ? log_queue_failed(sink.audit_queue) : 0);
 }
 
+static void sink_keep_in_history(const struct sink_line *line)
+{
+    char text[SINK_LINE_MAX];
+
+    if (line->level > LOG_LEVEL_DEBUG)
+        log_history_add(line->event, text, sink_format_json(line, text, sizeof text));
+}
+
 void sink_write_audit(enum log_level level, const char *event, const char *sentence,
                       const struct sink_field *fields, size_t count)
 {
@@ -369,6 +378,7 @@ void sink_write_audit(enum log_level level, const char *event, const char *sente
     char text[SINK_LINE_MAX];
     bool is_queued;
 
+    sink_keep_in_history(&line);
     pthread_mutex_lock(&sink.lock);
     if (sink.audit_queue != NULL)
         is_queued =
@@ -409,6 +419,8 @@ void sink_write(enum log_level level, const char *event, const char *sentence,
     if (is_admitted && !sink_emit(&line, SINK_QUEUE_BYTES))
         atomic_fetch_add(&sink.dropped, 1);
     pthread_mutex_unlock(&sink.lock);
+    if (is_admitted)
+        sink_keep_in_history(&line);
     if (is_admitted && sink.queue != NULL)
         log_queue_wait_briefly(sink.queue);
 }

@@ -6,7 +6,7 @@
 #include "broker/core/recovery/recovery.h"
 #include "proto/base/check.h"
 #include "proto/rpc/optional_id.h"
-#include "tools/leat/balance/balance_plan.h"
+#include "broker/core/balance/balance_plan.h"
 
 static const struct quorum *operator_quorum(const struct sim_broker *b)
 {

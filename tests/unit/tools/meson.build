@@ -1,6 +1,5 @@
 # Parts of the command-line tool that need no broker; the rest is told in tests/system.
 foreach name, parts : {
-  'balance/test_balance_plan': ['balance/balance_flow', 'balance/balance_plan'],
   'bench/test_bench_use': ['bench/bench_use', 'bench/histogram', 'bench/probe'],
   'cli/test_command': ['cli/command', 'cli/units', 'cli/words'],
   'output/test_format': ['output/format', 'output/json_bytes', 'output/layout', 'output/output', 'output/screen', 'output/table'],
@@ -28,7 +27,7 @@ foreach name, parts : {
       name.split('/')[-1],
       sources,
       include_directories: root,
-      dependencies: [leat_dep, check] + (name in ['balance/test_balance_plan', 'cli/test_command', 'cmd/test_log_walk', 'cli/test_units'] ? [proto_dep] : [])
+      dependencies: [leat_dep, check] + (name in ['cli/test_command', 'cmd/test_log_walk', 'cli/test_units'] ? [proto_dep] : [])
         + (name.startswith('input/') ? [auth_dep, jansson] : []),
     ),
   }

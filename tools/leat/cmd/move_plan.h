@@ -6,7 +6,7 @@
  * an exit code, and have printed the reason unless it is EXIT_DONE. */
 #pragma once
 
-#include "tools/leat/balance/balance_plan.h"
+#include "broker/core/balance/balance_plan.h"
 #include "tools/leat/cli/command.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cmd/partition.h"

@@ -41,6 +41,7 @@ sim_storage = pure + {
 
 subdir('settings')
 subdir('security')
+subdir('balance')
 subdir('metadata')
 subdir('shard')
 subdir('quorum')

@@ -26,6 +26,7 @@ foreach name : [
   'server/test_quotas',
   'server/test_session',
   'sys/test_large',
+  'sys/test_log_history',
   'sys/test_log_sink',
   'sys/test_processors',
   'sys/test_reload',

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/leat/balance/balance_plan.h"
+#include "broker/core/balance/balance_plan.h"
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "tools/leat/balance/balance_flow.h"
+#include "broker/core/balance/balance_flow.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,7 @@
  * search. The index of a failing loop test is its seed. */
 #include "proto/base/prng.h"
 #include "tests/support/suite.h"
-#include "tools/leat/balance/balance_plan.h"
+#include "broker/core/balance/balance_plan.h"
 
 #include <string.h>
 

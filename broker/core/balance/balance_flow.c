@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/leat/balance/balance_flow.h"
+#include "broker/core/balance/balance_flow.h"
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"

@@ -9,7 +9,7 @@
  * path's first broker to its last. Brokers are numbered from 0. */
 #pragma once
 
-#include "tools/leat/balance/balance_plan.h"
+#include "broker/core/balance/balance_plan.h"
 
 /* A set of distinct brokers. */
 struct flow_set {
