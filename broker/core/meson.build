@@ -16,6 +16,7 @@ broker_core_sources = files(
   'api/find_coordinator.c',
   'api/hello.c',
   'api/init_producer.c',
+  'api/log_stats.c',
   'api/metadata.c',
   'api/producer_ids.c',
   'api/quotas.c',
@@ -53,6 +54,7 @@ broker_core_sources = files(
   'group/consumer/leave.c',
   'group/coordinator.c',
   'group/describe.c',
+  'group/group_stats.c',
   'group/lag_monitor.c',
   'group/offsets/commit.c',
   'group/offsets/offset_delete.c',
@@ -191,6 +193,7 @@ broker_core_sources = files(
   'records/produce_restore.c',
   'records/produce_rules.c',
   'records/produce_wait.c',
+  'records/record_time.c',
   'records/records.c',
   'records/replica_ack.c',
   'records/replica_fetch.c',
@@ -228,6 +231,7 @@ broker_core_sources = files(
   'rest/record_filter.c',
   'rest/response.c',
   'rest/router.c',
+  'rest/stats_routes.c',
   'rest/stream_route.c',
   'rest/topic_routes.c',
   'rest/user_routes.c',
@@ -265,6 +269,10 @@ broker_core_sources = files(
   'shard/room.c',
   'shard/slices.c',
   'shard/tour.c',
+  'stats/stats.c',
+  'stats/stats_groups.c',
+  'stats/stats_logs.c',
+  'stats/stats_topics.c',
 )
 
 openapi = custom_target(

@@ -141,3 +141,14 @@ void *map_next(const struct map *m, size_t *at)
     }
     return NULL;
 }
+
+/* A rebuild moves entries only towards the beginning. */
+const struct map_entry *map_previous(const struct map *m, size_t *at)
+{
+    if (*at > m->len)
+        *at = m->len;
+    while (*at > 0)
+        if (m->entries[--*at].value != NULL)
+            return &m->entries[*at];
+    return NULL;
+}

@@ -31,3 +31,8 @@ void *map_remove(struct map *m, struct bytes key); /* the value, NULL if absent 
 /* The first live value at or after `*at`, moving `*at` past it; NULL at the end:
  *     for (size_t i = 0; (v = map_next(m, &i));) ... */
 void *map_next(const struct map *m, size_t *at);
+
+/* The last live entry before `*at`, moving `*at` to it; NULL at the beginning. Start with
+ * SIZE_MAX. The map may change between calls: the walk still visits every entry that is
+ * there throughout, but perhaps twice. */
+const struct map_entry *map_previous(const struct map *m, size_t *at);

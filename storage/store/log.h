@@ -220,6 +220,10 @@ int64_t log_offset_for_time(const struct log *log, int64_t timestamp_ms);
  * that were given up by a trim may count. */
 int64_t log_time_before(const struct log *log, int64_t offset, int64_t *from);
 
+/* A time that the timestamp of the record at `offset` does not exceed, from the index:
+ * the largest one up to the next index entry. -1 if no batch up to there has one. */
+int64_t log_time_through(const struct log *log, int64_t offset);
+
 /* ---- epochs --------------------------------------------------------------------------
  */
 

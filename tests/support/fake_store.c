@@ -759,6 +759,13 @@ int64_t log_time_before(const struct log *log, int64_t offset, int64_t *from)
     return before;
 }
 
+int64_t log_time_through(const struct log *log, int64_t offset)
+{
+    int64_t from;
+
+    return log_time_before(log, INT64_MAX, &from);
+}
+
 enum status log_check_producer(const struct log *log, const struct batch *b,
                                int64_t *base, int64_t *next)
 {

@@ -69,6 +69,7 @@ foreach name, how : {
   'gateway/test_http_records': [['system'], 1],
   'gateway/test_memory': [[sanitized ? 'long' : 'plain'], 1],
   'gateway/test_mqtt': [['system'], 1],
+  'gateway/test_stats': [['system', 'threads'], 1],
   'manual/test_operate': [['cluster'], 1],
   'manual/test_readme': [['cluster'], 1],
   'manual/test_secure': [['cluster'], 1],

@@ -43,7 +43,8 @@ ROOMS = {
              "cluster", "api"],
     "kafka": ["settings", "security", "metadata", "shard", "records", "group", "node"],
     "gateway": ["settings", "security", "metadata", "shard", "node"],
-    "rest": ["settings", "security", "balance", "metadata", "shard", "gateway"],
+    "stats": ["settings", "security", "metadata", "shard", "gateway"],
+    "rest": ["settings", "security", "balance", "metadata", "shard", "gateway", "stats"],
     "mqtt": ["settings", "security", "metadata", "shard", "gateway"],
 }
 CORE = "broker/core/"

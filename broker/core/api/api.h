@@ -17,6 +17,7 @@ HANDLER(alter_topic);
 HANDLER(trim);
 HANDLER(describe_logs);
 HANDLER(describe_diagnostics);
+HANDLER(log_stats);
 HANDLER(describe_config);
 HANDLER(alter_config);
 HANDLER(alter_cluster_config);

@@ -394,6 +394,43 @@ struct gateway_step *gateway_send(struct gateway_call *c, const struct gateway_m
     return s;
 }
 
+static void gateway_on_broker_answer(struct peer_call *call)
+{
+    struct gateway_step *s = container_of(call, struct gateway_step, relay);
+    struct request *r = &s->request;
+
+    r->status = call->status
+                    ? call->status
+                    : rpc_unpack(r->row->response, call->answer, &r->arena, &r->answer);
+    gateway_wake(s);
+}
+
+struct gateway_step *gateway_ask_broker(struct gateway_call *c,
+                                        const struct gateway_message *m,
+                                        gateway_then *then)
+{
+    const struct image_broker *to = image_broker(c->node->image, m->to);
+    struct gateway_step *s = gateway_step_new(c, then);
+
+    s->request.row = rpc_api_row((uint16_t)m->api);
+    CHECK(s->request.row->senders == RPC_FROM_BROKERS && m->payload.len == 0);
+    arena_init(&s->request.arena, STEP_ARENA_BYTES);
+    if (to == NULL) {
+        s->request.status = STATUS_UNREACHABLE;
+        gateway_wake(s);
+        return s;
+    }
+    s->relay = (struct peer_call){.to = m->to,
+                                  .at = to->at,
+                                  .api = m->api,
+                                  .header = m->header,
+                                  .timeout_ms = m->timeout_ms,
+                                  .done = gateway_on_broker_answer};
+    node_call(c->node, &s->relay);
+    s->relay.header = NULL;
+    return s;
+}
+
 static bool gateway_is_for_coordinator(enum rpc_api api)
 {
     return api == RPC_OFFSET_COMMIT || api == RPC_OFFSET_FETCH || api == RPC_GROUP_LIST ||

@@ -96,6 +96,12 @@ struct gateway_message {
 struct gateway_step *gateway_send(struct gateway_call *c, const struct gateway_message *m,
                                   gateway_then *then);
 
+/* One attempt at a request between brokers, in this broker's name: the caller has
+ * authorized the client. The status is that of a peer_call. */
+struct gateway_step *gateway_ask_broker(struct gateway_call *c,
+                                        const struct gateway_message *m,
+                                        gateway_then *then);
+
 /* Inside `then`, if the status is OK. */
 #define GATEWAY_ANSWER(type, s) ((const type *)(const void *)(s)->request.answer)
 struct bytes gateway_payload(struct gateway_step *s);

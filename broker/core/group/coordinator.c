@@ -335,6 +335,7 @@ void coordinator_request(struct coordinator *c, struct request *r, struct instan
     case RPC_OFFSET_FETCH: request_offsets(c, r); return;
     case RPC_GROUP_LIST: request_group_list(c, r); return;
     case RPC_GROUP_DESCRIBE: request_group_describe(c, r); return;
+    case RPC_GROUP_STATS: request_group_stats(c, r); return;
     case RPC_GROUP_DELETE: request_group_delete(c, r); return;
     case RPC_GROUP_RESET: request_reset(c, r); return;
     case RPC_OFFSET_DELETE: request_offset_delete(c, r); return;

@@ -11,6 +11,9 @@ void coordinator_wake(struct coordinator *c, struct instant now);
 
 void request_group_list(struct coordinator *c, struct request *r);
 void request_group_describe(struct coordinator *c, struct request *r);
+void request_group_stats(struct coordinator *c, struct request *r);
+/* As in GroupSummary; a constant. The group has been settled. */
+const char *coordinator_group_state(const struct coordinator *c, const struct group *g);
 
 /* It leads no more: others report from now on. */
 void unrest_end(struct coordinator *c);

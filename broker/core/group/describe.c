@@ -18,7 +18,7 @@ static void reply(struct request *r, void *answer, const char *advice)
         limits_refuse_answer(r, advice);
 }
 
-static const char *state_of(const struct coordinator *c, const struct group *g)
+const char *coordinator_group_state(const struct coordinator *c, const struct group *g)
 {
     bool gathers = lobby_gathers(lobby_find(c, g->name));
 
@@ -38,7 +38,7 @@ static Leat__GroupSummary *summary(const struct coordinator *c, struct request *
         return NULL;
     leat__group_summary__init(s);
     s->name = answer_text(r, g->name);
-    s->state = answer_text(r, state_of(c, g));
+    s->state = answer_text(r, coordinator_group_state(c, g));
     s->members = (uint32_t)g->members.count;
     s->epoch = classic ? g->generation.number : g->epoch;
     s->assignor = answer_text(r, classic ? g->generation.protocol : g->assignor);
@@ -130,7 +130,7 @@ static bool describe(struct coordinator *c, struct request *r, struct group *g,
     const struct member *m;
 
     coordinator_settle(c, g);
-    info->state = answer_text(r, state_of(c, g));
+    info->state = answer_text(r, coordinator_group_state(c, g));
     info->epoch = classic ? g->generation.number : g->epoch;
     info->assignor = answer_text(r, classic ? g->generation.protocol : g->assignor);
     info->protocol_type = answer_text(r, classic ? g->generation.type : "");

@@ -80,6 +80,10 @@ enum min_in_sync_origin {
     MIN_IN_SYNC_FROM_CLUSTER,
 };
 
+struct traffic {
+    uint64_t produced_records, produced_bytes, fetched_bytes;
+};
+
 struct topic {
     struct uuid id;
     const char *name;
@@ -89,6 +93,7 @@ struct topic {
     struct image_partition *partitions;
     int32_t partition_count;
     enum min_in_sync_origin min_in_sync_origin; /* if `config` has the key */
+    struct traffic traffic; /* no metadata: counted by the shard whose image this is */
 };
 
 struct image {

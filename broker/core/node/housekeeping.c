@@ -61,6 +61,7 @@ static void look_at_store(struct node *n)
     metric_set(m, METRIC_SCRUBBED, s.scrubbed_bytes);
     /* Facts of the whole process are told by one shard, for the reader adds them up. */
     if (n->o.shard == 0) {
+        metric_set(m, METRIC_DISK_SIZE, s.disk_bytes);
         metric_set(m, METRIC_DISK_FREE, s.free_bytes);
         metric_set(m, METRIC_TOPICS, image_topic_count(n->image));
         metric_set(m, METRIC_PARTITIONS, (uint64_t)n->image->partition_count);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/records/fetch.h"
+#include "broker/core/metadata/image.h"
 #include "broker/core/shard/metrics.h"
 
 size_t fetch_trim(struct fetch *f, size_t bytes_max)
@@ -101,6 +102,15 @@ static void count(struct fetch *f)
     for (size_t i = 0; i < f->request->slice_count; i++)
         bytes += f->request->slices[i].len;
     metric_add(f->node->o.metrics, METRIC_FETCHED_BYTES, bytes);
+    for (size_t i = 0; bytes > 0 && i < f->count; i++) {
+        const struct fetch_part *part = &f->parts[i];
+        struct topic *topic = part->read.bytes > 0
+                                  ? image_topic_by_id(f->node->image, part->topic_id)
+                                  : NULL;
+
+        if (topic != NULL)
+            topic->traffic.fetched_bytes += part->read.bytes;
+    }
 }
 
 void fetch_answer(struct fetch *f)

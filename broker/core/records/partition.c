@@ -185,6 +185,7 @@ void partition_free(struct partition *p, enum status why)
     if (p->following != NULL)
         p->host->follows(p->host->ctx, p);
     strangers_release(&p->strangers);
+    free(p->record_times);
     free(p);
 }
 

@@ -48,6 +48,7 @@ enum role { ROLE_NONE, ROLE_LEADER, ROLE_FOLLOWER };
 struct leader;
 struct machine;
 struct epochs;
+struct record_times;
 
 /* What the metadata says of it; borrowed for the call. */
 struct partition_news {
@@ -120,9 +121,10 @@ struct partition {
     int64_t epoch_start;    /* leader: the log's end when it was elected, */
     int64_t elected_ms;     /* and when it heard of that */
     struct strangers strangers;
-    struct leader *leader; /* leader: its view of the replicas; else NULL */
-    void *following;       /* follower: the fetcher's part for it; else NULL */
-    bool in_isr_list;      /* replication/isr_link.h */
+    struct record_times *record_times; /* malloc, or NULL (record_time.h) */
+    struct leader *leader;             /* leader: its view of the replicas; else NULL */
+    void *following;  /* follower: the fetcher's part for it; else NULL */
+    bool in_isr_list; /* replication/isr_link.h */
     TAILQ_ENTRY(partition) isr_entry;
     TAILQ_HEAD(ack_waiters, ack_waiter) waiting[2]; /* per enum ack, by offset */
     TAILQ_HEAD(, watcher) watchers[2];              /* per of_end */

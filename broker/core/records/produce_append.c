@@ -67,8 +67,10 @@ static enum status admit(const struct node *n, struct produce_part *part,
     return st ? st : is_too_large_to_copy(n, part) ? STATUS_MESSAGE_TOO_LARGE : STATUS_OK;
 }
 
-static void count(struct node *n, const struct batch *b)
+static void count(struct node *n, struct topic *topic, const struct batch *b)
 {
+    topic->traffic.produced_records += (uint64_t)b->count;
+    topic->traffic.produced_bytes += b->size;
     metric_add(n->o.metrics, METRIC_BATCHES_IN, 1);
     metric_add(n->o.metrics, METRIC_RECORDS_IN, (uint64_t)b->count);
     metric_add(n->o.metrics, METRIC_RECORD_BYTES_IN, b->size);
@@ -77,7 +79,7 @@ static void count(struct node *n, const struct batch *b)
 /* What the header says of the records' times decides when they are found and when they
  * expire: it is the truth. */
 static void store(struct node *n, struct partition *p, struct produce_part *part,
-                  const struct topic *topic)
+                  struct topic *topic)
 {
     struct batch *b = &part->head;
 
@@ -91,7 +93,7 @@ static void store(struct node *n, struct partition *p, struct produce_part *part
     if (p->strangers.count > 0)
         strangers_taken(&p->strangers, b);
     partition_appended(p);
-    count(n, b);
+    count(n, topic, b);
     part->base_offset = b->base_offset;
 }
 
@@ -188,7 +190,7 @@ static enum status append(struct node *n, struct produce_group *g,
                           struct produce_part *part)
 {
     const struct topic_config *defaults = &n->o.config->topic_defaults;
-    const struct topic *topic = image_topic_by_id(n->image, part->topic_id);
+    struct topic *topic = image_topic_by_id(n->image, part->topic_id);
     struct partition *p = node_partition(n, part->topic_id, part->partition);
     const bool is_restore = g->produce->is_restore;
     int64_t next;

@@ -171,6 +171,8 @@ enum status permit_request(struct request *r, const char **why)
     case RPC_REPLICA_ACK:
     case RPC_ALTER_PARTITIONS:
     case RPC_ALLOCATE_PRODUCER_IDS:
+    case RPC_LOG_STATS:
+    case RPC_GROUP_STATS:
     case RPC_RELAY: return STATUS_CLUSTER_AUTHORIZATION_FAILED;
     }
     return STATUS_UNKNOWN_API;

@@ -175,8 +175,39 @@ START_TEST(equal_times_come_out_as_they_went_in)
 }
 END_TEST
 
+START_TEST(a_backward_walk_misses_nothing_when_the_map_is_rebuilt)
+{
+    enum { KEPT = 50, FIRST = 2 * KEPT, ALL = FIRST + 40 * KEPT };
+    static uint32_t keys[ALL];
+    static bool seen[ALL];
+    const struct map_entry *e;
+    struct map m = {0};
+    uint32_t added = 0;
+
+    for (; added < FIRST; added++) {
+        keys[added] = added;
+        ck_assert(map_put(&m, (struct bytes){(uint8_t *)&keys[added], 4}, &keys[added]));
+    }
+    for (uint32_t i = 0; i < FIRST; i += 2)
+        map_remove(&m, (struct bytes){(uint8_t *)&keys[i], 4});
+    for (size_t at = SIZE_MAX; (e = map_previous(&m, &at)) != NULL;) {
+        seen[*(uint32_t *)e->value] = true;
+        for (int i = 0; i < 10 && added < ALL; i++, added++) {
+            keys[added] = added;
+            ck_assert(
+                map_put(&m, (struct bytes){(uint8_t *)&keys[added], 4}, &keys[added]));
+        }
+    }
+    ck_assert_uint_eq(m.len, m.count); /* the holes are gone */
+    for (uint32_t i = 0; i < FIRST; i++)
+        ck_assert(seen[i] == (i % 2 == 1));
+    map_release(&m);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_backward_walk_misses_nothing_when_the_map_is_rebuilt);
     tcase_add_test(tc, map_agrees_with_an_array);
     tcase_add_test(tc, map_may_be_emptied_while_it_is_walked);
     tcase_add_test(tc, map_reuses_its_holes);

@@ -3,6 +3,7 @@ foreach name, how : {
   'leader': pure,
   'produce': fake_storage,
   'produce_restore': fake_storage,
+  'record_time': sim_storage,
   'requests': fake_storage + {'dependencies': fake_storage['dependencies'] + [fail_alloc_dep]},
   'strangers': pure,
 }

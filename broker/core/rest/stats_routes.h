@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * For the routes that answer from broker/core/stats. */
+#pragma once
+
+#include "broker/core/rest/handler.h"
+#include "broker/core/stats/stats.h"
+
+/* Whether this broker knows its cluster and its ACLs. False: the call has failed. */
+bool rest_stats_are_available(struct rest_call *c);

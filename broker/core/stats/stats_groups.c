@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lists groups and their offsets at the coordinator, page by page, and queues a question
+ * about each offset. Pages may repeat what earlier ones had. */
+#include "broker/core/stats/stats_inner.h"
+
+#include "proto/base/check.h"
+
+static struct stats_group_topic *stats_group_topic_of(struct stats *s,
+                                                      struct stats_group_topic_key key)
+{
+    struct stats_group_topic *gt =
+        map_get(&s->group_topics, (struct bytes){(const uint8_t *)&key, sizeof key});
+
+    if (gt != NULL)
+        return gt;
+    gt = gateway_alloc(s->call, sizeof *gt);
+    *gt = (struct stats_group_topic){
+        .key = key, .last_partition = -1, .next = key.group->topics};
+    STAILQ_INIT(&gt->offsets);
+    key.group->topics = gt;
+    CHECK(map_put(&s->group_topics, (struct bytes){(const uint8_t *)&gt->key, sizeof key},
+                  gt));
+    return gt;
+}
+
+static void stats_add_offset(struct stats *s, struct stats_group_topic *gt,
+                             int32_t partition, int64_t offset)
+{
+    struct stats_offset *o = gateway_alloc(s->call, sizeof *o);
+    struct stats_topic *t = gt->key.topic;
+    struct stats_partition *p = &t->partitions[partition];
+
+    *o = (struct stats_offset){.partition = partition,
+                               .offset = offset,
+                               .end_offset = -1,
+                               .lag = -1,
+                               .lag_ms = -1};
+    STAILQ_INSERT_TAIL(&gt->offsets, o, link);
+    gt->last_partition = partition;
+    /* Clients may commit any number. */
+    if (__builtin_add_overflow(gt->offset_sum, offset, &gt->offset_sum))
+        gt->offset_sum = INT64_MAX;
+    gt->lag.partitions++;
+    gt->key.group->lag.partitions++;
+    stats_add_question(stats_find_broker(s, p->leader),
+                       (struct stats_question){
+                           .topic = t, .partition = p, .group_topic = gt, .offset = o});
+}
+
+static void stats_add_group_topic(struct stats *s, struct stats_group *g,
+                                  const Leat__GroupStatsTopic *from)
+{
+    struct stats_topic *t = map_get(
+        &s->topics_by_id, (struct bytes){from->topic_id.data, from->topic_id.len});
+    struct stats_group_topic *gt = NULL;
+
+    for (size_t i = 0; t != NULL && i < from->n_partitions && i < from->n_offsets; i++) {
+        const int32_t partition = from->partitions[i];
+
+        if (partition < 0 || partition >= t->partition_count || from->offsets[i] < 0)
+            continue;
+        if (gt == NULL)
+            gt = stats_group_topic_of(s, (struct stats_group_topic_key){g, t});
+        if (partition > gt->last_partition)
+            stats_add_offset(s, gt, partition, from->offsets[i]);
+    }
+}
+
+static void stats_add_group(struct stats *s, const Leat__GroupStats *from)
+{
+    struct stats_group *g;
+
+    if (!stats_shows(s, ACL_GROUP, from->name))
+        return;
+    g = map_get(&s->groups_by_name, bytes_of(from->name));
+    if (g == NULL) {
+        g = gateway_alloc(s->call, sizeof *g);
+        *g = (struct stats_group){.name = gateway_text(s->call, bytes_of(from->name)),
+                                  .state = gateway_text(s->call, bytes_of(from->state)),
+                                  .members = from->members,
+                                  .next = s->groups};
+        s->groups = g;
+        CHECK(map_put(&s->groups_by_name, bytes_of(g->name), g));
+    }
+    for (size_t i = 0; i < from->n_topics; i++)
+        stats_add_group_topic(s, g, from->topics[i]);
+}
+
+void stats_groups_give_up(struct stats *s)
+{
+    s->groups = NULL;
+    stats_advance(s);
+}
+
+static void stats_ask_group_page(struct gateway_call *c, struct gateway_step *step);
+
+static void stats_on_group_page(struct gateway_call *c, struct gateway_step *step)
+{
+    const Leat__GroupStatsResponse *a = GATEWAY_ANSWER(Leat__GroupStatsResponse, step);
+    struct stats_broker *b = step->ctx;
+    struct stats *s = b->stats;
+
+    if (!stats_receive(b, step))
+        return;
+    if (step->request.status) {
+        stats_groups_give_up(s);
+        return;
+    }
+    for (size_t i = 0; i < a->n_groups; i++)
+        stats_add_group(s, a->groups[i]);
+    if (a->next == NULL) {
+        s->has_groups = true;
+        stats_advance(s);
+        return;
+    }
+    s->group_cursor.groups_left = a->next->groups_left;
+    s->group_cursor.topics_left = a->next->topics_left;
+    s->group_cursor.partition = a->next->partition;
+    s->has_group_cursor = true;
+    gateway_yield(c, stats_ask_group_page)->ctx = s;
+}
+
+static void stats_ask_group_page(struct gateway_call *c, struct gateway_step *step)
+{
+    Leat__GroupStatsRequest header = LEAT__GROUP_STATS_REQUEST__INIT;
+    struct stats *s = step->ctx;
+
+    if (s->group_filter.name != NULL)
+        header.group = answer_constant(s->group_filter.name);
+    header.from = s->has_group_cursor ? &s->group_cursor : NULL;
+    if (!stats_send(s->coordinator, RPC_GROUP_STATS, &header.base, stats_on_group_page))
+        stats_groups_give_up(s);
+}
+
+void stats_list_groups(struct stats *s)
+{
+    const struct node *n = s->call->node;
+    const struct topic *log = image_topic_by_id(n->image, groups_topic_id);
+
+    s->coordinator = log != NULL ? stats_find_broker(s, log->partitions[0].leader) : NULL;
+    leat__group_stats_cursor__init(&s->group_cursor);
+    if (!(s->parts & STATS_GROUPS) || s->coordinator == NULL ||
+        ((s->parts & STATS_LOCAL) && s->coordinator->id != n->o.node_id))
+        stats_advance(s);
+    else
+        gateway_yield(s->call, stats_ask_group_page)->ctx = s;
+}

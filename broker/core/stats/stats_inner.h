@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The stages of a collection. Each ends by calling stats_advance. */
+#pragma once
+
+#include "broker/core/stats/stats.h"
+
+/* One row of a LOG_STATS request: about a committed offset, a log, or else traffic. */
+struct stats_question {
+    struct stats_topic *topic;
+    struct stats_partition *partition;
+    struct stats_group_topic *group_topic;
+    struct stats_offset *offset;
+    STAILQ_ENTRY(stats_question) link;
+};
+
+void stats_read_topics(struct stats *s);
+void stats_list_groups(struct stats *s);
+void stats_ask_logs(struct stats *s);
+void stats_advance(struct stats *s);
+
+/* NULL if there is none of this id. */
+struct stats_broker *stats_find_broker(const struct stats *s, int32_t id);
+/* Queues a copy. `b` may be NULL: then the answer stays unknown. */
+void stats_add_question(struct stats_broker *b, struct stats_question q);
+/* Whether the filter and the ACLs let the name into the result. */
+bool stats_shows(const struct stats *s, enum acl_resource type, const char *name);
+
+/* Sends a request, unless the broker has failed before or time is up: then false. If the
+ * answer is late, the stage's `_give_up` function runs, and `then` is told so later. */
+bool stats_send(struct stats_broker *b, enum rpc_api api, const ProtobufCMessage *header,
+                gateway_then *then);
+/* First in `then`. False if the request has been given up. */
+bool stats_receive(struct stats_broker *b, const struct gateway_step *step);
+void stats_groups_give_up(struct stats *s);
+void stats_logs_give_up(struct stats *s);
