@@ -5,11 +5,12 @@
  *
  * - another replica has the damaged range: it is fetched and written in place
  *   (replication/repair_link.h). This replica goes on leading or following.
- * - a replica in sync has it, but it cannot be written in place. The controller is told,
- * as of logs that do not open, and lets the other lead. This log follows nobody any more,
- * so it stays out of the in-sync replicas. It reads the leader's log, which may be
- * damaged elsewhere and is then repaired from this one. Then it goes to the quarantine
- * and is copied anew. While the leader lacks what this log has, it is kept.
+ * - a replica in sync has it, but several attempts to write it in place fail. The
+ * controller is told, as of logs that do not open, and lets the other lead. This log
+ * follows nobody any more, so it stays out of the in-sync replicas. It reads the leader's
+ * log, which may be damaged elsewhere and is then repaired from this one. Then it goes to
+ * the quarantine and is copied anew. While the leader lacks what this log has, it is
+ * kept.
  * - no replica has it: nothing is given up. One may come back with the records, so
  * readers wait for a while; then they pass the gap, and the operator is told which
  * records they were. */
@@ -80,7 +81,13 @@ bool node_is_superfluous(const struct node *n, const struct image_partition *ip)
 }
 
 /* Replicas in sync must have been asked after the wait: other repairs may have kept this
- * one from its turn. */
+ * one from its turn. The wait begins again whenever one of them shows a damaged range. */
+static bool damage_search_is_over(const struct partition *p)
+{
+    return p->healing.searched_ms - p->damaged_ms >= PATIENCE_MS &&
+           p->healing.searched_ms - p->healing.elsewhere_ms >= PATIENCE_MS;
+}
+
 static bool is_lost(const struct node *n, const struct image_partition *ip)
 {
     const struct partition *p = ip->local;
@@ -88,8 +95,7 @@ static bool is_lost(const struct node *n, const struct image_partition *ip)
     if (ip->leader != n->o.node_id)
         return false;
     if (others_in_sync(n, ip))
-        return !p->healing.needs_copy &&
-               p->healing.searched_ms - p->damaged_ms >= PATIENCE_MS;
+        return !p->healing.needs_copy && damage_search_is_over(p);
     return ip->replica_count == 1 || n->now.mono_ms - p->damaged_ms >= PATIENCE_MS;
 }
 
@@ -175,8 +181,10 @@ void node_see_damage(struct node *n, struct topic *topic, int32_t number)
         inner(n)->damaged++;
     }
     /* The replica that had the range has left, and may come back without it. */
-    if (p->role == ROLE_LEADER && !others_in_sync(n, &topic->partitions[number]))
+    if (p->role == ROLE_LEADER && !others_in_sync(n, &topic->partitions[number])) {
         p->healing.needs_copy = false;
+        p->healing.elsewhere_rounds = 0;
+    }
     if (!p->healing.needs_copy || is_counted_on(n, &topic->partitions[number]))
         p->unneeded_ms = 0;
     else if (p->unneeded_ms == 0)
@@ -227,7 +235,7 @@ static void damage_offer_link(struct node *n, const struct partition *last, bool
 /* Readers go on waiting while a repair makes progress. The link goes round robin. */
 void node_on_repair_ended(struct node *n, struct partition *ended, bool has_progressed)
 {
-    const bool is_late = ended->healing.searched_ms - ended->damaged_ms >= PATIENCE_MS;
+    const bool is_late = damage_search_is_over(ended);
 
     if (!has_progressed)
         ended->healing.retry_ms =
@@ -256,6 +264,7 @@ void node_on_damaged(void *ctx, struct log *log, int64_t from, int64_t next)
         if (p->damaged_ms > 0) { /* others may have this range: readers wait again */
             p->damaged_ms = n->now.mono_ms;
             p->healing.retry_ms = 0;
+            p->healing.elsewhere_rounds = 0;
         }
         topic = image_topic_by_id(n->image, p->topic_id);
         if (topic != NULL)

@@ -81,7 +81,11 @@ struct partition_host {
 struct healing {
     int64_t searched_ms; /* when all replicas were last asked for all ranges, in vain */
     int64_t retry_ms;    /* other replicas are not asked before */
-    bool needs_copy;     /* only a whole copy helps; it follows nobody until then */
+    /* When a replica in sync last showed that a copy of the log would help, and in how
+     * many consecutive rounds of questions one has. */
+    int64_t elsewhere_ms;
+    unsigned elsewhere_rounds;
+    bool needs_copy; /* only a whole copy helps; it follows nobody until then */
     /* Before that copy, this broker's log is read up to here. INT64_MAX: it is intact. */
     int32_t checked_leader;
     int64_t checked_upto;

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 THRESHOLD(REPAIR_BYTES, 8 * 1024 * 1024, 1024);
+THRESHOLD(ROUNDS_BEFORE_COPY, 3, 1);
 
 enum { REPAIR_TIMEOUT_MS = 5000 };
 enum { ANSWER_BYTES = 4096 };
@@ -25,13 +26,15 @@ struct repair_link {
     bool is_busy;
     struct uuid topic_id;
     int32_t number;
-    int64_t offset;    /* that the call under way asks for */
-    int64_t range_end; /* the offset behind the range that it is about */
-    int64_t after;     /* the range that is being repaired ends behind it */
-    size_t question;   /* the next one about it: probes times replicas */
-    bool is_probe;     /* the answer under way is not to be written */
-    bool is_undecided; /* in this round, a range could not be tried */
-    bool is_elsewhere; /* a copy of the log would restore that range */
+    int64_t offset;        /* that the call under way asks for */
+    int64_t range_end;     /* the offset behind the range that it is about */
+    int64_t after;         /* the range that is being repaired ends behind it */
+    size_t question;       /* the next one about it: probes times replicas */
+    bool is_probe;         /* the answer under way is not to be written */
+    bool is_undecided;     /* in this round, a range could not be tried */
+    bool is_elsewhere;     /* a copy of the log would restore that range */
+    bool is_uncommitted;   /* a replica in sync ends before that range */
+    bool is_any_elsewhere; /* `is_elsewhere` held for an earlier range of this round */
     struct peer_call call;
     struct repair repair;
 };
@@ -66,8 +69,11 @@ static void repair_link_end(struct repair_link *l, bool has_progressed)
     struct partition *p = repair_link_partition(l);
 
     l->is_busy = false;
-    if (p != NULL)
-        l->ended(l->node, p, has_progressed);
+    if (p == NULL)
+        return;
+    if (has_progressed)
+        p->healing.elsewhere_rounds = 0;
+    l->ended(l->node, p, has_progressed);
 }
 
 static const struct image_partition *repair_link_record(const struct repair_link *l)
@@ -168,6 +174,22 @@ static int64_t repair_link_probe_offset(enum repair_probe probe, int64_t from,
                                 : from + (next - from) / 2;
 }
 
+/* One round does not show that a range cannot be written in place. Its answers come at
+ * different times: a replica that is starting, or is being repaired, refuses the start of
+ * the range and then serves the middle. The range may also change while an answer is
+ * under way, and a write may fail only once. */
+static void repair_link_conclude_round(const struct repair_link *l, struct healing *h)
+{
+    if (l->is_any_elsewhere) {
+        h->elsewhere_ms = l->node->now.mono_ms;
+        h->needs_copy |= ++h->elsewhere_rounds >= ROUNDS_BEFORE_COPY;
+    } else {
+        h->elsewhere_rounds = 0;
+    }
+    if (!l->is_undecided)
+        h->searched_ms = l->node->now.mono_ms;
+}
+
 /* Sends the next question about this range, or the first one about the next range. False
  * when none is left. */
 static bool repair_link_ask(struct repair_link *l, struct partition *p)
@@ -199,28 +221,30 @@ static bool repair_link_ask(struct repair_link *l, struct partition *p)
                               l->is_probe ? 1 : range.bytes, repair_link_on_fetched);
             return true;
         }
-        p->healing.needs_copy |= l->is_elsewhere;
+        p->healing.needs_copy |= l->is_uncommitted;
+        l->is_any_elsewhere |= l->is_elsewhere;
         l->is_undecided |= st == STATUS_AGAIN;
-        l->is_elsewhere = false;
+        l->is_elsewhere = l->is_uncommitted = false;
         l->after = range.next;
         l->question = 0;
     }
-    if (!l->is_undecided)
-        p->healing.searched_ms = l->node->now.mono_ms;
+    repair_link_conclude_round(l, &p->healing);
     return false;
 }
 
-/* `needs_copy`: the replica that was asked shows that a copy of the log would help. */
-static void repair_link_go_on(struct repair_link *l, bool needs_copy)
+static bool repair_link_peer_is_in_sync(const struct repair_link *l)
+{
+    const struct image_partition *ip = repair_link_record(l);
+
+    return image_has(ip->in_sync, ip->in_sync_count, l->call.to);
+}
+
+/* `is_elsewhere`: the replica that was asked shows that a copy of the log would help. */
+static void repair_link_go_on(struct repair_link *l, bool is_elsewhere)
 {
     struct partition *p = repair_link_partition(l);
 
-    if (p != NULL) {
-        const struct image_partition *ip = repair_link_record(l);
-
-        l->is_elsewhere |=
-            needs_copy && image_has(ip->in_sync, ip->in_sync_count, l->call.to);
-    }
+    l->is_elsewhere |= p != NULL && is_elsewhere && repair_link_peer_is_in_sync(l);
     if (p == NULL || !repair_link_ask(l, p))
         repair_link_end(l, false);
 }
@@ -256,8 +280,17 @@ static bool repair_link_shows_range(const struct repair_link *l, const struct ba
 }
 
 /* If a replica in sync ends before a leader's damaged range, that range was never
- * committed, and the other one should lead. A replica that was given an empty batch in
- * place of the records does not have them either. */
+ * committed, and the other one should lead. No further round is waited for: that replica
+ * cannot fetch past the range, and soon leaves the in-sync replicas. */
+static bool repair_link_shows_uncommitted(const struct repair_link *l,
+                                          const struct partition *p,
+                                          enum repair_answer answer)
+{
+    return p->role == ROLE_LEADER && answer == REPAIR_ANSWER_ENDS && !l->is_probe &&
+           l->offset >= p->high_watermark && repair_link_peer_is_in_sync(l);
+}
+
+/* A replica that was given an empty batch in place of the records does not have them. */
 static void repair_link_on_fetched(struct peer_call *c)
 {
     struct repair_link *l = container_of(c, struct repair_link, call);
@@ -268,11 +301,11 @@ static void repair_link_on_fetched(struct peer_call *c)
     enum status st = STATUS_CORRUPT;
     struct batch b;
 
+    if (p != NULL && repair_link_shows_uncommitted(l, p, answer))
+        l->is_elsewhere = l->is_uncommitted = true;
     if (p == NULL || answer != REPAIR_ANSWER_BATCHES || batch_parse(data, &b) ||
         damage_is_fill(&b) || !repair_link_shows_range(l, &b, data)) {
-        repair_link_go_on(l, p != NULL && p->role == ROLE_LEADER &&
-                                 answer == REPAIR_ANSWER_ENDS && !l->is_probe &&
-                                 l->offset >= p->high_watermark);
+        repair_link_go_on(l, false);
         return;
     }
     l->repair.done = repair_link_on_written;
@@ -289,7 +322,7 @@ void repair_link_repair(struct repair_link *l, struct partition *p)
         return;
     l->after = 0;
     l->question = 0;
-    l->is_elsewhere = l->is_undecided = false;
+    l->is_elsewhere = l->is_uncommitted = l->is_any_elsewhere = l->is_undecided = false;
     repair_link_ask(l, p);
 }
 

@@ -321,7 +321,7 @@ START_TEST(a_replica_is_not_given_up_at_once_for_a_damaged_leader)
     fleet_pass_ms(f, 600);
     topic = fleet_partition(f, 2, "u")->topic_id;
     lose(3);
-    fleet_pass_ms(f, 1000);
+    fleet_pass_ms(f, 2500);
     ck_assert(fleet_partition(f, 3, "u")->healing.needs_copy);
     fake_media_lose(fake_wire_media(fleet_wire(f, 2)), topic.id, 2, 3);
     fleet_pass_ms(f, 2 * A_MINUTE_MS);

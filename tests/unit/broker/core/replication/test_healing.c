@@ -10,9 +10,14 @@
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 
+#include <limits.h>
 #include <string.h>
 
 enum { A_MINUTE_MS = 61000, REPLACED_MS = 12000, RECORDS = 6 };
+/* The longest pause between two attempts, and the time in which enough of them fail for a
+ * copy.
+ */
+enum { RETRY_MS = 1500, CONFIRMED_MS = 2500 };
 
 static struct fleet *f;
 
@@ -66,6 +71,8 @@ START_TEST(a_leader_whose_uncommitted_records_are_damaged_hands_over)
         fleet_produce(f, 2, "t", 1);
     fleet_heal(f);
     lose(2, "t", RECORDS + 1, RECORDS + 2);
+    fleet_pass_ms(f, 100);
+    ck_assert(fleet_partition(f, 2, "t")->healing.needs_copy);
     fleet_pass_ms(f, REPLACED_MS);
     ck_assert_str_eq(fleet_tell(f, "t"), "leader 3 epoch 3 in-sync 2,3");
     ck_assert(!is_damaged(2));
@@ -76,13 +83,108 @@ START_TEST(a_range_that_the_disk_does_not_take_needs_a_copy)
 {
     fake_repair_accept(true);
     lose(3, "t", 0, 2);
-    fleet_pass_ms(f, 100);
+    for (int ms = 0; ms < CONFIRMED_MS; ms += 10) {
+        fleet_pass_ms(f, 10);
+        fake_repair_end(STATUS_IO);
+    }
     fake_repair_accept(false);
-    ck_assert(fake_repair_end(STATUS_IO));
     ck_assert(fleet_partition(f, 3, "t")->healing.needs_copy);
     fleet_pass_ms(f, REPLACED_MS);
     ck_assert(!is_damaged(3));
     ck_assert_str_eq(fleet_log(f, 3, "t"), "0..6/6");
+}
+END_TEST
+
+static enum status refusal;
+static unsigned fetches_to_refuse;
+
+static enum status refuse_fetches(int32_t caller, int32_t callee, ProtobufCMessage *m)
+{
+    if (m->descriptor != &leat__fetch_request__descriptor || fetches_to_refuse == 0)
+        return STATUS_OK;
+    fetches_to_refuse--;
+    return refusal;
+}
+
+static void refuse_next_fetches(enum status status, unsigned count)
+{
+    refusal = status;
+    fetches_to_refuse = count;
+    fleet_filter_calls(f, refuse_fetches);
+}
+
+/* Both replicas stay in sync, and the damaged one writes the range in place. */
+static void expect_repair_in_place(int32_t node_id)
+{
+    fleet_pass_ms(f, REPLACED_MS);
+    ck_assert_str_eq(fleet_tell(f, "t"), "leader 2 epoch 2 in-sync 2,3");
+    ck_assert(!fleet_partition(f, node_id, "t")->healing.needs_copy);
+    ck_assert(fake_repair_end(STATUS_OK));
+}
+
+static const struct {
+    int32_t damaged;
+    enum status status;
+    unsigned count; /* 1: the middle is the first to be answered; 2: the end */
+} refusals[] = {
+    {3, STATUS_UNKNOWN_TOPIC_OR_PARTITION, 1},
+    {2, STATUS_NOT_LEADER, 1},
+    {3, STATUS_UNREACHABLE, 2},
+    {2, STATUS_TIMED_OUT, 2},
+    {3, STATUS_STORAGE_FAILED, 1},
+};
+
+START_TEST(a_replica_that_begins_to_answer_during_an_attempt_causes_no_copy)
+{
+    fake_repair_accept(true);
+    refuse_next_fetches(refusals[_i].status, refusals[_i].count);
+    lose(refusals[_i].damaged, "t", 1, 4);
+    expect_repair_in_place(refusals[_i].damaged);
+}
+END_TEST
+
+START_TEST(a_write_that_fails_once_causes_no_copy)
+{
+    fake_repair_accept(true);
+    lose(3, "t", 1, 4);
+    fleet_pass_ms(f, 100);
+    ck_assert(fake_repair_end(STATUS_IO));
+    expect_repair_in_place(3);
+}
+END_TEST
+
+/* 0: a part of the range is repaired between the failures. 1: the leader does not answer
+ * between them. */
+START_TEST(only_consecutive_failures_lead_to_a_copy)
+{
+    fake_repair_accept(true);
+    lose(3, "t", 1, 4);
+    for (int i = 0; i < 10; i++) {
+        fleet_pass_ms(f, 2 * RETRY_MS);
+        refuse_next_fetches(STATUS_UNREACHABLE, _i == 1 ? 3 : 0);
+        ck_assert(fake_repair_end(STATUS_IO));
+        fleet_pass_ms(f, RETRY_MS);
+        ck_assert(_i == 1 || fake_repair_end(STATUS_OK));
+    }
+    expect_repair_in_place(3);
+}
+END_TEST
+
+/* The follower answers once, shortly before readers would pass the gap. */
+START_TEST(readers_wait_again_when_a_replica_shows_the_range)
+{
+    refuse_next_fetches(STATUS_UNREACHABLE, UINT_MAX);
+    lose(2, "t", 1, 4);
+    fleet_pass_ms(f, A_MINUTE_MS - 5000);
+    refuse_next_fetches(STATUS_UNREACHABLE, 1);
+    while (fetches_to_refuse > 0)
+        fleet_pass_ms(f, 100);
+    refuse_next_fetches(STATUS_UNREACHABLE, UINT_MAX);
+    fleet_pass_ms(f, A_MINUTE_MS / 2);
+    ck_assert_str_eq(fleet_tell(f, "t"), "leader 2 epoch 2 in-sync 2,3");
+    ck_assert(!readers_pass("t", 1));
+    fleet_pass_ms(f, A_MINUTE_MS / 2 + RETRY_MS);
+    ck_assert(readers_pass("t", 1));
 }
 END_TEST
 
@@ -231,7 +333,7 @@ START_TEST(only_an_answer_that_shows_the_range_leads_to_a_copy)
     fake_wire_node(fleet_wire(f, 3), 0)->image->level = answers[_i].level;
     fleet_forge_records(f, batch);
     lose(3, "t", 1, 4);
-    fleet_pass_ms(f, 100);
+    fleet_pass_ms(f, CONFIRMED_MS);
     ck_assert_int_eq(fleet_partition(f, 3, "t")->healing.needs_copy,
                      answers[_i].needs_copy);
     fleet_forge_records(f, (struct bytes){0});
@@ -244,7 +346,7 @@ START_TEST(a_log_is_kept_if_the_leader_has_an_empty_batch_for_lost_records)
     static uint8_t fill[BATCH_HEADER];
 
     lose(3, "t", 1, 2);
-    fleet_pass_ms(f, 100);
+    fleet_pass_ms(f, CONFIRMED_MS);
     ck_assert(fleet_partition(f, 3, "t")->healing.needs_copy);
     damage_fill(fill, 0, RECORDS, 2);
     fleet_forge_records(f, (struct bytes){fill, sizeof fill});
@@ -276,8 +378,11 @@ END_TEST
 START_TEST(a_leader_keeps_its_log_if_the_other_replica_returns_without_the_range)
 {
     lose(2, "t", 1, 2);
-    fleet_pass_ms(f, 100);
-    ck_assert(fleet_partition(f, 2, "t")->healing.needs_copy);
+    for (int ms = 0; !fleet_partition(f, 2, "t")->healing.needs_copy; ms++) {
+        ck_assert_int_lt(ms, CONFIRMED_MS);
+        fleet_pass_ms(f, 1);
+    }
+    lose(2, "t", 1, 2); /* the wait before the controller is told begins again */
     fleet_cut(f, 3, 1);
     fleet_cut(f, 3, 2);
     fleet_pass_ms(f, 4000);
@@ -357,6 +462,12 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, a_leader_whose_uncommitted_records_are_damaged_hands_over);
     tcase_add_test(tc, a_range_that_the_disk_does_not_take_needs_a_copy);
+    tcase_add_loop_test(tc,
+                        a_replica_that_begins_to_answer_during_an_attempt_causes_no_copy,
+                        0, sizeof refusals / sizeof refusals[0]);
+    tcase_add_test(tc, a_write_that_fails_once_causes_no_copy);
+    tcase_add_loop_test(tc, only_consecutive_failures_lead_to_a_copy, 0, 2);
+    tcase_add_test(tc, readers_wait_again_when_a_replica_shows_the_range);
     tcase_add_loop_test(tc, readers_wait_for_a_repair_that_may_work_later, 0, 2);
     tcase_add_test(tc, readers_wait_while_another_partition_is_being_repaired);
     tcase_add_loop_test(tc, a_moved_replica_goes_to_the_quarantine_unless_it_was_in_sync,
