@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "storage/store/scrub.h"
 #include "storage/store/store_inner.h"
 
 #include <stdlib.h>
@@ -196,6 +197,7 @@ static void repair_finish(struct repair *r)
     if (r->status == STATUS_OK)
         repair_shrink_gap(r, gap);
     log->is_repairing = false;
+    scrub_after_repair(log->store, r->status == STATUS_OK ? r->segment : NULL);
     if (flush_is_wanted(log))
         flush_queue(log);
     reaper_run(log->store);

@@ -65,7 +65,7 @@ static void begin(struct scrub *u, struct log *log, struct segment *segment,
     u->next = segment->base + from.offset;
     u->limit = segment->flushed;
     u->end = segment == log->flushing ? log->flushed : segment->next;
-    u->in_gap = u->has_jumped = u->careful = false;
+    u->in_gap = u->has_jumped = u->careful = u->is_outdated = false;
     u->need = 0;
 }
 
@@ -82,6 +82,13 @@ static bool is_void(const struct scrub *u)
 {
     return u->log->closed || u->segment->dropped || u->cuts != u->log->cuts ||
            u->limit > u->segment->flushed;
+}
+
+/* What was read before or during a repair would show the repaired range as damaged again,
+ * which means that the disk does not keep it. */
+static bool scrub_overlaps_repair(const struct scrub *u)
+{
+    return u->log->is_repairing || u->is_outdated;
 }
 
 /* The entry before the one that led there: it may be the index that is wrong. */
@@ -323,9 +330,9 @@ static void on_read(struct disk_op *op)
         u->left -= (int64_t)(op->bytes > READ_COST_MIN ? op->bytes : READ_COST_MIN);
     if (s->failed || is_void(u))
         finish(u);
-    else if (op->status != STATUS_OK)
+    else if (!scrub_overlaps_repair(u) && op->status != STATUS_OK)
         stumble(u);
-    else
+    else if (!scrub_overlaps_repair(u))
         look(u, op->bytes);
     buf_unref(u->piece);
     go_on(u);
@@ -339,6 +346,10 @@ static void on_ready(struct segment_wait *w, enum status status)
     if (status != STATUS_OK) {
         buf_unref(u->piece);
         u->reading = false;
+        if (scrub_overlaps_repair(u)) {
+            go_on(u);
+            return;
+        }
         if (status == STATUS_NOT_FOUND) {
             u->position = 0;
             u->next = u->segment->base;
@@ -386,21 +397,42 @@ static void make_way(struct scrub *u)
     stop(u);
 }
 
+/* The suspect stays, and the background pass returns to the segment. */
+static void scrub_restart_if_outdated(struct scrub *u)
+{
+    if (u->log == NULL || !u->is_outdated)
+        return;
+    if (!u->urgent)
+        u->walked_upto = u->segment->base;
+    stop(u);
+}
+
 static void go_on(struct scrub *u)
 {
     while (!u->reading && !store_of(u)->failed) {
+        scrub_restart_if_outdated(u);
         make_way(u);
         if (u->log == NULL && u->suspect_count > 0)
             begin_suspect(u);
         else if (u->log == NULL && u->left > 0)
             begin_next(u);
-        if (u->log == NULL || (!u->urgent && u->left <= 0))
+        if (u->log == NULL || u->log->is_repairing || (!u->urgent && u->left <= 0))
             return;
         if (is_void(u) || u->position >= u->limit)
             finish(u);
         else
             read_piece(u);
     }
+}
+
+void scrub_after_repair(struct store *s, const struct segment *changed)
+{
+    struct scrub *u = &s->scrub;
+
+    if (u->log == NULL)
+        return;
+    u->is_outdated |= u->segment == changed;
+    go_on(u);
 }
 
 /* Bytes that went to and from the disk for others. */
@@ -431,9 +463,12 @@ void store_scrub(struct store *s, int64_t bytes_per_second)
 
 uint64_t store_await_scrub(struct store *s)
 {
-    while (s->scrub.suspect_count > 0 && s->scrub.reading)
+    const struct scrub *u = &s->scrub;
+
+    while (u->suspect_count > 0 &&
+           (u->reading || (u->log != NULL && u->log->is_repairing)))
         disk_poll(s->disk, true);
-    return s->scrub.gaps_found;
+    return u->gaps_found;
 }
 
 void scrub_release(struct store *s)

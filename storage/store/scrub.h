@@ -32,6 +32,7 @@ struct scrub {
     struct segment *segment;
     bool urgent;
     bool reading;
+    bool is_outdated; /* a repair has changed the segment since this began */
     unsigned cuts;
     uint64_t position, limit; /* of the next batch; of the good bytes */
     int64_t next, end;        /* the offsets there */
@@ -61,6 +62,9 @@ struct scrub {
 
 /* Somebody read `segment` and did not find the batch that must stand at `offset`. */
 void scrub_suspect(struct log *log, struct segment *segment, int64_t offset);
+/* The scrub waits while the log that it looks at is being repaired. This ends the wait.
+ * `changed`: the segment that the repair has changed, or NULL. */
+void scrub_after_repair(struct store *s, const struct segment *changed);
 /* Once a second. */
 void scrub_tick(struct store *s);
 /* The store closes, and nothing is under way. */

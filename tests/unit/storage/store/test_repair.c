@@ -402,6 +402,70 @@ START_TEST(a_range_that_is_damaged_again_is_not_repaired_again)
 }
 END_TEST
 
+/* The scrub began when the file was shorter, and its read ends after the repair. */
+START_TEST(a_scrub_that_began_before_a_repair_does_not_report_the_range_again)
+{
+    const struct log_id id = scene_id(0);
+    char path[PATH_BYTES];
+    struct disk_op op = {.kind = DISK_OPEN, .path = path};
+
+    begin();
+    ck_assert_int_eq(scene_close(s), STATUS_OK);
+    path_segment(path, &id, 0);
+    ck_assert_int_eq(disk_call(s->disk, &op), STATUS_OK);
+    op.kind = DISK_TRUNCATE;
+    op.offset = size / 2;
+    ck_assert_int_eq(disk_call(s->disk, &op), STATUS_OK);
+    op.kind = DISK_CLOSE;
+    ck_assert_int_eq(disk_call(s->disk, &op), STATUS_OK);
+    ck_assert_int_eq(scene_open(s), STATUS_OK);
+    scene_flush(s);
+    expect_range(0, PER_SEGMENT);
+    simdisk_hold(s->sim, DISK_READ, PATH_LOGS, 1);
+    if (_i == 0) {
+        log_suspect(s->logs[0].log, 0);
+    } else { /* in the background */
+        store_scrub(s->store, INT32_MAX);
+        store_tick(s->store, s->now);
+    }
+    scene_flush(s);
+    start_repair(replica_batches(0, PER_SEGMENT));
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    ck_assert_uint_eq(simdisk_held(s->sim), 1);
+    simdisk_release(s->sim);
+    scene_flush(s);
+    expect_no_range(STATUS_NOT_FOUND);
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
+/* The second of two batches has not reached the file yet. Other damage is found once the
+ * repair has ended. */
+START_TEST(a_half_written_repair_is_not_taken_for_damage)
+{
+    const struct log_id id = scene_id(0);
+    char path[PATH_BYTES];
+
+    begin();
+    damage_batches(5, 2);
+    path_segment(path, &id, 0);
+    simdisk_hold(s->sim, DISK_SYNC, path, 1);
+    start_repair(replica_batches(5, 2));
+    scene_flush(s);
+    ck_assert_uint_eq(simdisk_held(s->sim), 1);
+    ck_assert(simdisk_flip(s->sim, path, 6 * size + 100, 1));
+    ck_assert(simdisk_flip(s->sim, path, 7 * size + 100, 1));
+    log_suspect(s->logs[0].log, 7 * RECORDS);
+    scene_flush(s);
+    ck_assert(simdisk_flip(s->sim, path, 6 * size + 100, 1));
+    simdisk_release(s->sim);
+    store_await_scrub(s->store);
+    ck_assert_int_eq(outcome, STATUS_OK);
+    expect_range(7, 1);
+    scene_end(s);
+}
+END_TEST
+
 START_TEST(a_failed_step_leaves_the_range_damaged)
 {
     static const enum disk_kind steps[] = {DISK_OPEN, DISK_WRITE, DISK_SYNC};
@@ -510,6 +574,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_rest_that_is_damaged_too_is_examined_only_once);
     tcase_add_loop_test(tc, a_stored_stand_in_for_lost_records_is_a_damaged_range, 0, 2);
     tcase_add_test(tc, a_range_that_is_damaged_again_is_not_repaired_again);
+    tcase_add_loop_test(
+        tc, a_scrub_that_began_before_a_repair_does_not_report_the_range_again, 0, 2);
+    tcase_add_test(tc, a_half_written_repair_is_not_taken_for_damage);
     tcase_add_loop_test(tc, a_failed_step_leaves_the_range_damaged, 0, 3);
     tcase_add_loop_test(tc, a_late_repair_does_not_overwrite_newer_records, 0, 2);
     tcase_add_test(tc, an_earlier_range_is_repaired_after_a_later_one);
