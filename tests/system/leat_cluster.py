@@ -70,7 +70,7 @@ class Network:
 
     def take(self):
         self.number = next(n for n in NUMBERS if users(n) == 0)
-        self.tag = f"lt{os.getpid() % 10000}{self.number}"
+        self.tag = f"lt{os.getpid() % 10000}x{self.number}"
         self.bridge = f"{self.tag}b"[:15]
         self.made = []
         run("ip", "link", "add", self.bridge, "type", "bridge")
@@ -109,6 +109,8 @@ class Network:
 
     def close(self):
         for node in self.made:
+            # A namespace with closing sockets outlives its name, and so would its veth pair.
+            run("ip", "link", "del", f"{self.tag}o{node}"[:15], check=False)
             run("ip", "netns", "del", self.name(node), check=False)
         run("ip", "link", "del", self.bridge, check=False)
 
