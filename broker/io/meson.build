@@ -72,6 +72,7 @@ broker_io_lib = static_library(
   'sys/processors.c',
   'sys/reload.c',
   'sys/small_file.c',
+  console_files,
   include_directories: root,
   dependencies: [auth_broker_dep, report_dep, proto_dep, tls_dep, event, event_extra, event_openssl, http_parser, threads, crypto],
 )

@@ -16,7 +16,7 @@ import sys
 from layers import ROOMS
 
 ALLOWED = re.compile(r"""^(
-    mem(cpy|cmp|move|set|chr|rchr|mem) | __mem\w+_chk | bcmp
+    mem(cpy|cmp|move|set|chr|rchr|mem) | __mem\w+_chk | bcmp | explicit_bzero | __explicit_bzero_chk
   | str(len|nlen|cmp|ncmp|casecmp|ncasecmp|chr|rchr|str|spn|cspn|tol|toll|toul|toull|dup|ndup)
   | __isoc\d+_strto\w+ | strto\w+
   | malloc | calloc | realloc | free | aligned_alloc | posix_memalign | madvise

@@ -35,6 +35,7 @@ struct http_reply {
     struct bytes origin; /* for CORS, or empty */
     bool allows_credentials;
     bool is_head, is_old, is_last, wants_events;
+    bool has_login_form; /* a Basic challenge would open the browser's own prompt */
 };
 
 /* request.work of a call */

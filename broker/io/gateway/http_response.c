@@ -28,6 +28,7 @@ struct http_reply http_reply_of(const struct connection *c, const struct http_he
                                .allows_credentials = is_listed,
                                .is_head = strcmp(head->method, "HEAD") == 0,
                                .is_old = head->is_old,
+                               .has_login_form = head->requested_with.data != NULL,
                                .wants_events = head->wants_events,
                                .is_last = head->is_last || !state->is_admitted};
 }
@@ -54,7 +55,7 @@ static void response_begin(struct connection *c, struct response_head *head,
                      reply->allows_credentials
                          ? "Access-Control-Allow-Credentials: true\r\n"
                          : "");
-    if (status == 401 && (login & ~token))
+    if (status == 401 && (login & ~token) && !reply->has_login_form)
         write_text(w, "WWW-Authenticate: Basic realm=\"Leat\", charset=\"UTF-8\"\r\n");
     if (status == 401 && (login & token))
         write_text(w, "WWW-Authenticate: Bearer realm=\"Leat\"\r\n");

@@ -70,14 +70,17 @@ static int head_on_name(http_parser *parser, const char *at, size_t len)
                   {"Idempotency-Key", &h->idempotency_key},
                   {"Last-Event-ID", &h->last_event_id},
                   {"Content-Encoding", &h->content_encoding},
-                  {"Transfer-Encoding", &p->transfer_encoding}};
+                  {"Transfer-Encoding", &p->transfer_encoding},
+                  {"Accept-Encoding", &h->accept_encoding},
+                  {"X-Requested-With", &h->requested_with}};
 
     p->value = NULL;
     p->is_in_value = false;
     for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++)
         if (strlen(wanted[i].name) == len && strncasecmp(wanted[i].name, at, len) == 0)
             p->value = wanted[i].value;
-    if (p->value != NULL && p->value->data != NULL)
+    if (p->value != NULL && p->value->data != NULL && p->value != &h->accept_encoding &&
+        p->value != &h->requested_with)
         p->problem = "a header that may be sent once is sent twice";
     return 0;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * /metrics, /healthz and /readyz, for GET and HEAD. The main thread serves them, and so
- * does a shard on a connection that has used the API. */
+ * /metrics, /healthz, /readyz and the console's files, for GET and HEAD. The main thread
+ * serves them, and so does a shard on a connection that has used the API. */
 #pragma once
 
 #include "broker/io/http/http_syntax.h"

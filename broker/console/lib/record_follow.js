@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+// Follows a topic by long polling. The cursor continues after a lost connection, without a gap.
+import { get, path, query, sleep, toApiError } from "./api.js";
+import { recordSize } from "./record_scan.js";
+
+const PAGE_RECORDS = 5000;
+const FULL_PAGE_BYTES = 512 << 10;
+const WAIT_MS = 5000;
+const PAUSE_MS = 200;
+const RETRY_MS = 1000;
+/** After so many full pages in a row, it skips to the end of the topic. */
+const BACKLOG_PAGES = 10;
+
+/**
+ * @typedef {object} FollowEvent
+ * @property {StoredRecord[]} records
+ * @property {boolean} hasSkipped records arrive faster than they are read
+ * @property {import("./api.js").ApiError} [error] unless it is temporary, this is the last event
+ */
+
+/**
+ * Runs until `signal` is aborted, or an error is permanent.
+ * @param {string} topic
+ * @param {Record<string, string | number | undefined>} start `offset` or `timestamp_ms`
+ * @param {Record<string, string | undefined>} filter `partition`, `key` and `contains`
+ * @param {AbortSignal} signal
+ * @param {(event: FollowEvent) => void} onEvent
+ */
+export async function follow(topic, start, filter, signal, onEvent) {
+  let position = start;
+  let fullPages = 0;
+  let isConnected = false;
+
+  while (!signal.aborted) {
+    try {
+      const parameters = { ...position, ...filter, limit: PAGE_RECORDS, wait_ms: isConnected ? WAIT_MS : 0 };
+      /** @type {RecordPage} */
+      const page = await get(path`topics/${topic}/records` + query(parameters), signal);
+      const size = page.records.reduce((total, record) => total + recordSize(record), 0);
+
+      fullPages = page.examined === PAGE_RECORDS || size > FULL_PAGE_BYTES ? fullPages + 1 : 0;
+      const hasSkipped = fullPages === BACKLOG_PAGES;
+      position = hasSkipped ? { offset: "latest" } : { cursor: page.cursor };
+      isConnected = true;
+      onEvent({ records: page.records, hasSkipped });
+      await sleep(fullPages > 0 ? PAUSE_MS / 2 : PAUSE_MS, signal);
+    } catch (thrown) {
+      if (signal.aborted) return;
+      const error = toApiError(thrown);
+      isConnected = false;
+      onEvent({ records: [], hasSkipped: false, error });
+      if (!error.isTemporary) return;
+      await sleep(RETRY_MS, signal);
+    }
+  }
+}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+// A record as JSON tokens, as a hex dump, and in downloads.
+
+const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s{}[\],:]+/g;
+const INDENT_MAX = 20;
+
+/**
+ * The value if the text is JSON, else undefined.
+ * @param {string | null} text
+ * @returns {unknown}
+ */
+export function parseJson(text) {
+  try {
+    return text === null ? undefined : JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Valid JSON with indentation. Numbers keep their digits, which JSON.parse would round.
+ * @param {string} text
+ * @returns {{kind: string, text: string}[]}
+ */
+export function indentJson(text) {
+  const tokens = text.match(JSON_TOKEN) ?? [];
+  let depth = 0;
+  const newline = () => `\n${"  ".repeat(Math.min(depth, INDENT_MAX))}`;
+
+  return tokens.map((token, at) => {
+    if (token === "{" || token === "[") {
+      depth++;
+      return { kind: "", text: "}]".includes(tokens[at + 1]) ? token : token + newline() };
+    }
+    if (token === "}" || token === "]") {
+      depth--;
+      return { kind: "", text: "{[".includes(tokens[at - 1]) ? token : newline() + token };
+    }
+    if (token === "," || token === ":") return { kind: "", text: token + (token === "," ? newline() : " ") };
+    return { kind: tokens[at + 1] === ":" ? "name" : token[0] === '"' ? "string" : "literal", text: token };
+  });
+}
+
+/** @param {StoredRecord} record */
+export function valueBytes(record) {
+  return record.value_base64 === undefined
+    ? new TextEncoder().encode(record.value ?? "")
+    : Uint8Array.from(atob(record.value_base64), (character) => character.charCodeAt(0));
+}
+
+/** @param {Uint8Array} data */
+export function hex(data) {
+  return Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+}
+
+/** @param {Uint8Array} data */
+export function hexDump(data) {
+  const lines = [];
+  for (let at = 0; at < data.length; at += 16) {
+    const row = data.subarray(at, at + 16);
+    const letters = Array.from(row, (byte) => byte >= 32 && byte < 127 ? String.fromCharCode(byte) : ".").join("");
+    lines.push(`${at.toString(16).padStart(8, "0")}  ${hex(row).padEnd(47)}  ${letters}`);
+  }
+  return lines.join("\n");
+}
+
+/**
+ * The exact form, which `leat produce -i json` reads.
+ * @param {StoredRecord[]} records
+ */
+export function toJsonLines(records) {
+  return records.map((record) => `${JSON.stringify(record)}\n`);
+}
+
+/**
+ * An apostrophe keeps a spreadsheet from taking a cell for a formula. One that expects another
+ * separator starts a cell after each semicolon, tab and line break, so these get one too.
+ * @param {string} text
+ */
+function csvCell(text) {
+  const safe = /^[+-]\d+(\.\d+)?$/.test(text)
+    ? text : text.replaceAll("\0", "\ufffd").replace(/(^|[;\t\r\n])(?=[ "]*[=+\-@＝＋－＠])/g, "$1'");
+  return `"${safe.replaceAll('"', '""')}"`;
+}
+
+/** @param {StoredRecord[]} records */
+export function toCsv(records) {
+  const rows = records.map((record) => {
+    const time = new Date(record.timestamp_ms);
+    return [
+      record.topic, String(record.partition), String(record.offset), time.toJSON() ?? String(record.timestamp_ms),
+      record.key ?? "", record.value ?? "", record.headers ? JSON.stringify(record.headers) : "",
+      record.key_base64 ?? "", record.value_base64 ?? "",
+    ];
+  });
+  const head = ["topic", "partition", "offset", "time", "key", "value", "headers", "key_base64", "value_base64"];
+  // Without the byte-order mark Excel does not read UTF-8.
+  return ["\ufeff", ...[head, ...rows].map((row) => `${row.map(csvCell).join(",")}\r\n`)];
+}

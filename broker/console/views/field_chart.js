@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+// A live chart of a numeric JSON field, with a line for each key.
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { count, decimal, duration, plural } from "../lib/format.js";
+import { follow } from "../lib/record_follow.js";
+import { listFields, SERIES_MAX, toSample, toSeries } from "../lib/samples.js";
+import { Chart, COLORS } from "../ui/chart.js";
+import { Field, useParameter } from "../ui/form.js";
+import { html } from "../ui/html.js";
+import { Card, Empty, ErrorNotice } from "../ui/parts.js";
+import { Table } from "../ui/table.js";
+import { LiveState } from "./records.js";
+import { PublishExample } from "./topics.js";
+
+const SAMPLES_MAX = 20_000;
+const LATEST_RECORDS = 3000;
+const PERIODS = [["", "Latest records"], ["60", "Last minute"], ["900", "Last 15 minutes"], ["3600", "Last hour"],
+  ["86400", "Last 24 hours"], ["604800", "Last 7 days"]];
+const NOT_GROUPED = "(nothing)";
+
+/** @typedef {import("../lib/samples.js").Sample} Sample */
+/** @typedef {ReturnType<typeof toSeries>["series"][number] & {color: string}} Line */
+
+/**
+ * The samples of the period, which follow the topic.
+ * @param {TopicStats} topic
+ * @param {number} periodMs 0: the latest records, however old they are
+ * @param {string} partition
+ */
+function useSamples(topic, periodMs, partition) {
+  const empty = {
+    samples: /** @type {Sample[]} */ ([]), isConnected: false, isPartial: false,
+    error: /** @type {import("./records.js").Failure} */ (undefined),
+  };
+  const [state, setState] = useState(empty);
+
+  useEffect(() => {
+    const controller = new AbortController();
+    const start = periodMs > 0
+      ? { timestamp_ms: Math.max(Date.now() - periodMs, 0) }
+      : { offset: -Math.ceil(LATEST_RECORDS / (partition ? 1 : topic.partitions)) };
+
+    setState(empty);
+    follow(topic.name, start, { partition }, controller.signal, ({ records, hasSkipped, error }) => setState((old) => {
+      const samples = [...old.samples, ...records.map(toSample)]
+        .filter((sample) => periodMs === 0 || sample.timeMs >= Date.now() - periodMs);
+      const isPartial = old.isPartial || hasSkipped || (periodMs > 0 && samples.length > SAMPLES_MAX);
+      return { samples: samples.slice(-SAMPLES_MAX), isConnected: true, isPartial, error };
+    }));
+    return () => controller.abort();
+  }, [topic.name, periodMs, partition]);
+  return state;
+}
+
+/** @type {Column<Line>[]} */
+const LINE_COLUMNS = [
+  { name: "Line", kind: "name", value: (row) => row.label,
+    cell: (row) => html`<svg class="swatch" viewBox="0 0 2 2" aria-hidden="true"><circle cx="1" cy="1" r="1"
+      fill=${row.color} /></svg>${row.label}` },
+  { name: "Latest", kind: "number", value: (row) => row.last, cell: (row) => decimal(row.last) },
+  { name: "Minimum", kind: "number", value: (row) => row.min, cell: (row) => decimal(row.min) },
+  { name: "Mean", kind: "number minor", value: (row) => row.mean, cell: (row) => decimal(row.mean) },
+  { name: "Maximum", kind: "number", value: (row) => row.max, cell: (row) => decimal(row.max) },
+  { name: "Records", kind: "number minor", value: (row) => row.count },
+];
+
+/**
+ * The choices, and the chosen one even if no record has it yet.
+ * @param {string[]} choices
+ * @param {string} chosen
+ */
+function including(choices, chosen) {
+  return chosen === "" || choices.includes(chosen) ? choices : [chosen, ...choices];
+}
+
+/** @param {{topic: TopicStats}} props */
+export function FieldChart({ topic }) {
+  const [period, by, filter, partition, chosen] = ["period", "by", "filter", "partition", "field"]
+    .map((name) => useParameter(name));
+  const state = useSamples(topic, Math.max(Math.floor(Number(period.value)) || 0, 0) * 1000, partition.value);
+  const { samples, error } = state;
+  const fields = useMemo(() => listFields(samples), [samples]);
+  const field = chosen.value || (fields.numeric[0] ?? "");
+
+  // The first field stays chosen when later records have others.
+  useEffect(() => {
+    if (field !== chosen.value) chosen.onValue(field);
+  }, [field, chosen.value]);
+
+  const { times, series, intervalMs, groupCount } = useMemo(() => {
+    /** @param {Sample} sample */
+    const labelOf = (sample) => by.value === "" ? sample.key : by.value === NOT_GROUPED
+      ? field : String(sample.fields.get(by.value) ?? "(none)");
+    const text = filter.value.toLowerCase();
+    const matching = text ? samples.filter((sample) => labelOf(sample).toLowerCase().includes(text)) : samples;
+    return toSeries(matching, field, labelOf);
+  }, [samples, field, by.value, filter.value]);
+
+  const notes = [
+    plural(samples.length, "record"),
+    intervalMs > 1 && `each point is the mean of ${intervalMs < 2000 ? `${intervalMs} ms` : duration(intervalMs)}`,
+    groupCount > SERIES_MAX && `the ${SERIES_MAX} most frequent of ${count(groupCount)} lines`,
+  ];
+  const nothing = samples.length === 0
+    ? html`<${Empty} title=${period.value ? "No records in this period" : "Waiting for records"}>
+        Publish JSON with a number, and its graph appears here:<${PublishExample} topic=${topic.name} />
+      <//>`
+    : html`<${Empty} title="No numbers to draw">
+        ${fields.numeric.length > 0 ? "No record matches the field and the filter."
+          : "These records are neither numbers nor JSON with a numeric field."}
+      <//>`;
+
+  return html`<${Card}>
+    <div class="fields toolbar">
+      <${Field} label="Field" options=${including(fields.numeric, field)} value=${field} onValue=${chosen.onValue}
+        disabled=${field === ""} />
+      <${Field} label="Group by" options=${[["", "Key"], [NOT_GROUPED, "Nothing"],
+        ...including(fields.labels, by.value === NOT_GROUPED ? "" : by.value)]} ...${by} />
+      <${Field} label="Period" options=${PERIODS} ...${period} />
+      <${Field} label="Partition" type="number" min="0" max=${topic.partitions - 1} placeholder="all" ...${partition} />
+      <${Field} label="Filter lines" type="search" ...${filter} />
+    </div>
+    <div class="bar"><span><${LiveState} ...${state} /> ${notes.filter(Boolean).join("; ")}</span></div>
+    <${ErrorNotice} error=${error?.status === 0 ? undefined : error} />
+    ${state.isPartial && html`<div class="notice warn">
+      There are more records than the console reads, so the chart lacks some.
+    </div>`}
+    ${series.length === 0 ? state.isConnected && !error && nothing : html`
+      <${Chart} label="${field} over time" times=${times} series=${series} format=${decimal} height=${340} isSampled />
+      <${Table} columns=${LINE_COLUMNS} rows=${series.map((line, at) => ({ ...line, color: COLORS[at] }))}
+        keyOf=${(/** @type {Line} */ row) => row.label} />`}
+  <//>`;
+}

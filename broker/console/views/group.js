@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+// One consumer group: lag, members, resetting its offsets, deleting it.
+import { useEffect, useState } from "preact/hooks";
+import { path, query, send, toApiError } from "../lib/api.js";
+import { count, duration, inputTime, plural } from "../lib/format.js";
+import { usePoll } from "../lib/poll.js";
+import { link } from "../lib/route.js";
+import { command } from "../lib/shell.js";
+import { Chart } from "../ui/chart.js";
+import { Action, Dialog } from "../ui/dialog.js";
+import { Field, useForm } from "../ui/form.js";
+import { html } from "../ui/html.js";
+import { Card, Empty, ErrorNotice, Figures, PageHead, PollState } from "../ui/parts.js";
+import { Table } from "../ui/table.js";
+import { groupRows, GroupState } from "./groups.js";
+
+const PLAN_DELAY_MS = 200;
+
+/** @typedef {{of?: string, rows?: ResetRow[], error?: import("../lib/api.js").ApiError}} Plan `of`: its request */
+
+/** @param {{topic: string, partition: number}} row */
+function partitionName(row) {
+  return `${row.topic}/${row.partition}`;
+}
+
+/** @param {ResetRow} row */
+function describeShift({ before, offset }) {
+  if (before === null) return "first commit";
+  if (before === offset) return "unchanged";
+  return offset > before ? `skips ${count(offset - before)}` : `reads ${count(before - offset)} again`;
+}
+
+/** @type {Column<ResetRow>[]} */
+const PLAN_COLUMNS = [
+  { name: "Partition", kind: "name", cell: partitionName },
+  { name: "Now", kind: "number", cell: (row) => count(row.before) },
+  { name: "After", kind: "number", cell: (row) => count(row.offset) },
+  { name: "Effect", cell: describeShift },
+];
+
+/** @param {{group: GroupStats}} props */
+function ResetDialog({ group }) {
+  const hourAgo = inputTime(Date.now() - 3_600_000);
+  const [form, bind] = useForm({ to: "earliest", offset: "0", time: hourAgo, topic: "" });
+  const [plan, setPlan] = useState(/** @type {Plan} */ ({}));
+  const time = new Date(form.time);
+  const target = form.to === "time"
+    ? { timestamp_ms: time.getTime() } : { offset: form.to === "offset" ? Number(form.offset) : form.to };
+  const body = { ...target, topics: form.topic ? [form.topic] : undefined };
+  const request = JSON.stringify(body);
+  const { rows, error } = plan.of === request ? plan : {};
+  const route = path`groups/${group.name}/reset`;
+
+  useEffect(() => {
+    let isCurrent = true;
+    const timer = setTimeout(() => send("POST", route, { ...body, dry_run: true }).then(
+      ({ offsets }) => isCurrent && setPlan({ of: request, rows: offsets }),
+      (thrown) => isCurrent && setPlan({ of: request, error: toApiError(thrown) })), PLAN_DELAY_MS);
+    return () => {
+      isCurrent = false;
+      clearTimeout(timer);
+    };
+  }, [request]);
+
+  async function run() {
+    const { offsets } = await send("POST", route, body);
+    return `Reset ${plural(offsets.length, "offset")} of ${group.name}`;
+  }
+
+  const to = form.to === "time" ? `@${time.toJSON()?.replace(".000", "")}` : form.to === "offset" ? form.offset : form.to;
+  return html`<${Dialog} title="Reset the offsets of ${group.name}" submit="Reset offsets" isDangerous
+    isDisabled=${!rows?.length} run=${run}
+    command=${command("group reset", [group.name], [["--to", to], ["-t", form.topic]])}>
+    <div class="fields">
+      <${Field} label="Topic" options=${[["", "All of the group's"], ...group.topics]} ...${bind("topic")} />
+      <${Field} label="To" options=${[["earliest", "Earliest"], ["latest", "Latest"], ["time", "A time"],
+        ["offset", "An offset"]]} ...${bind("to")} />
+      ${form.to === "time" && html`<${Field} label="Time" type="datetime-local" step="1" required ...${bind("time")} />`}
+      ${form.to === "offset" && html`<${Field} label="Offset" type="number" min="0" required ...${bind("offset")} />`}
+    </div>
+    <${ErrorNotice} error=${error} />
+    ${!error && html`<${Card} title="Plan">
+      <${Table} columns=${PLAN_COLUMNS} rows=${rows ?? []} keyOf=${partitionName} pageRows=${6}
+        empty=${html`<${Empty} title=${rows ? "The group has no offsets" : "Planning…"} />`} />
+    <//>`}
+  <//>`;
+}
+
+/** @param {{name: string}} props */
+function DeleteGroupDialog({ name }) {
+  async function run() {
+    await send("DELETE", path`groups/${name}`);
+    location.hash = link("groups");
+    return `Deleted group ${name}`;
+  }
+
+  return html`<${Dialog} title="Delete ${name}" submit="Delete" isDangerous run=${run}
+    command=${command("group delete", [name])}>
+    <p>This deletes the group's committed offsets. Its consumers then start as new ones would, and may skip or repeat
+      records.</p>
+  <//>`;
+}
+
+/** @type {Column<Member>[]} */
+const MEMBER_COLUMNS = [
+  { name: "Client", kind: "name", value: (row) => row.client_id },
+  { name: "Host", kind: "minor", value: (row) => row.host },
+  { name: "Member id", kind: "minor wrap", value: (row) => row.id },
+  { name: "Partitions", kind: "wrap",
+    cell: (row) => row.assigned.map(({ topic, partitions }) => html`<div>${topic}: ${partitions.join(", ")}</div>`) },
+];
+
+/** @param {{name: string}} props */
+export function GroupPage({ name }) {
+  const stats = usePoll(`stats/groups${query({ group: name })}`);
+  const [group] = groupRows(stats.data);
+  /** @type {import("../lib/poll.js").Polled<{members: Member[]}>} */
+  const described = usePoll(group ? path`groups/${name}` : null);
+  const members = described.data?.members ?? [];
+  const owners = new Map(members.flatMap((member) => member.assigned.flatMap(({ topic, partitions }) =>
+    partitions.map((partition) => [partitionName({ topic, partition }), member.client_id]))));
+  /** @type {Column<GroupOffset>[]} */
+  const columns = [
+    { name: "Partition", kind: "name", value: partitionName, cell: (row) => html`<a title="The records that it reads next"
+      href=${link("topics", row.topic, "records")
+        + query({ from: "offset", at: row.offset, partition: row.partition })}>${partitionName(row)}</a>` },
+    { name: "Client", kind: "minor wrap", value: (row) => owners.get(partitionName(row)) },
+    { name: "Committed", kind: "number minor", value: (row) => row.offset },
+    { name: "End", kind: "number minor", value: (row) => row.end_offset },
+    { name: "Lag", kind: "number", value: (row) => row.lag },
+    { name: "Behind", kind: "number", value: (row) => row.lag_ms, cell: (row) => duration(row.lag_ms) },
+  ];
+
+  return html`<${PageHead} title=${name} parent=${["Groups", link("groups")]}
+    badge=${group && html`<${GroupState} state=${group.state} />`}>
+      ${group && html`
+        <${Action} label="Delete" dialog=${() => html`<${DeleteGroupDialog} name=${name} />`} />
+        <${Action} label="Reset offsets" dialog=${() => html`<${ResetDialog} group=${group} />`} />`}
+    <//>
+    <${PollState} of=${stats} />
+    ${group && html`<${Figures} figures=${[
+      ["Lag", count(group.lag), "records not yet committed"],
+      ["Behind", duration(group.lag_ms), "age of the oldest of them"],
+      ["Members", count(group.members)],
+      ["Topics", count(group.topics.length)],
+    ]} />
+    <${Card} title="Lag">
+      <${Chart} label="Lag over time" times=${group.trend.times}
+        series=${[{ label: "Records", values: group.trend.values }]} format=${count} />
+    <//>
+    <${Card} title="Offsets">
+      <${Table} isMain columns=${columns} rows=${group.offsets ?? []} sort="Partition" keyOf=${partitionName}
+        empty=${html`<${Empty} title="The group has not committed an offset" />`} />
+    <//>
+    <${Card} title="Members">
+      <${PollState} of=${described} />
+      <${Table} columns=${MEMBER_COLUMNS} rows=${members} sort="Client" keyOf=${(/** @type {Member} */ row) => row.id}
+        empty=${described.data && html`<${Empty} title="No consumer is connected" />`} />
+    <//>`}`;
+}
