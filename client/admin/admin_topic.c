@@ -2,6 +2,7 @@
 #include "client/admin/admin.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { LEADER_PATIENCE_MS = 5000 };
@@ -175,17 +176,30 @@ static void fill_log(leat_partition_row *row, const Leat__LogInfo *log)
     row->upgrade_deletes = log->upgrade_deletes;
 }
 
-static const Leat__LogInfo *find_log(const Leat__DescribeLogsResponse *m,
+static int compare_log_topics(const void *left, const void *right)
+{
+    const Leat__LogTopic *const *a = left, *const *b = right;
+
+    return strcmp((*a)->name, (*b)->name);
+}
+
+/* `topics` are sorted by name. Brokers list a topic's partitions by number. */
+static const Leat__LogInfo *find_log(const Leat__LogTopic *const *topics, size_t count,
                                      const leat_partition_row *row)
 {
-    for (size_t i = 0; i < m->n_topics; i++) {
-        const Leat__LogTopic *t = m->topics[i];
+    const Leat__LogTopic wanted = {.name = (char *)row->topic}, *key = &wanted, *t;
+    const Leat__LogTopic *const *found =
+        bsearch(&key, topics, count, sizeof *topics, compare_log_topics);
 
-        if (strcmp(t->name, row->topic) != 0)
-            continue;
-        for (size_t j = 0; j < t->n_partitions; j++)
-            if (t->partitions[j]->partition == row->partition)
-                return t->partitions[j];
+    if (found == NULL)
+        return NULL;
+    t = *found;
+    for (size_t i = 0; i < t->n_partitions; i++) {
+        const Leat__LogInfo *log =
+            t->partitions[((uint32_t)row->partition + i) % t->n_partitions];
+
+        if (log->partition == row->partition)
+            return log;
     }
     return NULL;
 }
@@ -193,14 +207,21 @@ static const Leat__LogInfo *find_log(const Leat__DescribeLogsResponse *m,
 /* Only the leader's word counts, and it is the leader that was asked. */
 static enum status take_logs(struct admin *a, const ProtobufCMessage *message)
 {
+    const Leat__DescribeLogsResponse *m = (const void *)message;
+    const Leat__LogTopic **topics = admin_alloc(a, m->n_topics, sizeof *topics);
     leat_partition_row *rows = a->reply->rows;
 
+    if (topics == NULL)
+        return STATUS_NO_MEMORY;
+    for (size_t i = 0; i < m->n_topics; i++)
+        topics[i] = m->topics[i];
+    qsort((void *)topics, m->n_topics, sizeof *topics, compare_log_topics);
     for (size_t i = 0; i < a->reply->len; i++) {
         const Leat__LogInfo *log;
 
         if (rows[i].leader != a->call.node || rows[i].code)
             continue;
-        log = find_log((const void *)message, &rows[i]);
+        log = find_log(topics, m->n_topics, &rows[i]);
         if (log != NULL)
             fill_log(&rows[i], log);
     }
@@ -215,16 +236,26 @@ static bool asked_before(const leat_partition_row *rows, size_t at)
     return false;
 }
 
-/* One leader after the other; `fill` has the names that were asked for, in the arena. */
+/* Moves `at` to a row whose leader was not asked yet. False if there is none. */
+static bool seek_next_leader(struct admin *a)
+{
+    const leat_partition_row *rows = a->reply->rows;
+
+    while (a->at < a->reply->len && (rows[a->at].leader < 0 || asked_before(rows, a->at)))
+        a->at++;
+    return a->at < a->reply->len;
+}
+
+/* One leader after the other; `fill` has the names that were asked for, in the arena. A
+ * leader that is down leaves half of the time to those after it. */
 static bool ask_next_leader(struct admin *a)
 {
     Leat__DescribeLogsRequest m = LEAT__DESCRIBE_LOGS_REQUEST__INIT;
     const leat_partition_row *rows = a->reply->rows;
-    int64_t deadline_ms = engine_now_ms() + LEADER_PATIENCE_MS;
+    const int64_t now_ms = engine_now_ms();
+    int64_t wait_ms = a->deadline_ms - now_ms;
 
-    while (a->at < a->reply->len && (rows[a->at].leader < 0 || asked_before(rows, a->at)))
-        a->at++;
-    if (a->at == a->reply->len)
+    if (!seek_next_leader(a))
         return false;
     a->call.target = CALL_NODE;
     a->call.node = rows[a->at++].leader;
@@ -232,9 +263,12 @@ static bool ask_next_leader(struct admin *a)
     for (m.topics = a->fill[0]; m.topics[m.n_topics] != NULL;)
         m.n_topics++;
     m.include_internal = a->internal;
-    if (deadline_ms > a->deadline_ms)
-        deadline_ms = a->deadline_ms;
-    a->out_of_memory = call_start(&a->call, RPC_DESCRIBE_LOGS, &m.base, deadline_ms) != 0;
+    if (seek_next_leader(a))
+        wait_ms /= 2;
+    if (wait_ms > LEADER_PATIENCE_MS)
+        wait_ms = LEADER_PATIENCE_MS;
+    a->out_of_memory =
+        call_start(&a->call, RPC_DESCRIBE_LOGS, &m.base, now_ms + wait_ms) != 0;
     return !a->out_of_memory;
 }
 
