@@ -6,6 +6,7 @@ client_sources = files(
   'admin/admin_cluster.c',
   'admin/admin_config.c',
   'admin/admin_connection.c',
+  'admin/admin_diagnostics.c',
   'admin/admin_group.c',
   'admin/admin_offset.c',
   'admin/admin_problems.c',

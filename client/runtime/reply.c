@@ -24,6 +24,7 @@ static const size_t row_size[] = {
     [REPLY_ACLS] = sizeof(leat_acl_row),
     [REPLY_VERDICT] = sizeof(leat_verdict_row),
     [REPLY_QUOTAS] = sizeof(leat_quota),
+    [REPLY_DIAGNOSTICS] = sizeof(leat_diagnostics_row),
 };
 
 struct leat_reply *reply_new(enum reply_kind kind)
@@ -145,6 +146,11 @@ const leat_verdict_row *leat_reply_verdict(const leat_reply *reply, size_t index
 const leat_quota *leat_reply_quota(const leat_reply *reply, size_t index)
 {
     return row_at(reply, REPLY_QUOTAS, index);
+}
+
+const leat_diagnostics_row *leat_reply_diagnostics(const leat_reply *reply, size_t index)
+{
+    return row_at(reply, REPLY_DIAGNOSTICS, index);
 }
 
 char *reply_text(struct leat_reply *r, const char *text)

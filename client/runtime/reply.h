@@ -24,6 +24,7 @@ enum reply_kind {
     REPLY_ACLS,
     REPLY_VERDICT,
     REPLY_QUOTAS,
+    REPLY_DIAGNOSTICS,
 };
 
 struct leat_reply {

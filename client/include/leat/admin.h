@@ -325,6 +325,23 @@ LEAT_API LEAT_MUST_CHECK int leat_unreachable_report(leat_client *client,
 LEAT_API const leat_problem_row *leat_reply_problem(const leat_reply *reply,
                                                     size_t index);
 
+typedef struct leat_diagnostics_row { /* the only row */
+    const char *metrics;              /* the text of /metrics; "" unless requested */
+    const char *const *log_lines;     /* JSON objects, audit lines too, oldest first */
+    size_t log_line_count;
+} leat_diagnostics_row;
+
+/* The metrics and the newest `log_lines` (a broker keeps at most 1000) of the broker that
+ * receives the request, also if it has no controller. One attempt is made; to choose the
+ * broker, use a new client with only its address. Needs DESCRIBE_CONFIGS on the cluster.
+ * Brokers up to 0.13 refuse it as an unknown request. */
+LEAT_API LEAT_MUST_CHECK int leat_diagnostics_describe(leat_client *client, bool metrics,
+                                                       uint32_t log_lines,
+                                                       leat_reply **reply, int timeout_ms,
+                                                       leat_error *error);
+LEAT_API const leat_diagnostics_row *leat_reply_diagnostics(const leat_reply *reply,
+                                                            size_t index);
+
 /* The cluster's feature level says what brokers may write into logs and data directories.
  * During an upgrade older brokers run beside newer ones, so it stays what all of them
  * know; then it is raised, and there is no way back. */
