@@ -126,6 +126,28 @@ const struct command commands[] = {
          {'f', "format", "FORMAT", "output format of a record", false},
          {0, "idle", "DURATION", "exit when no record has arrived for this long", false}),
      run_consume, false},
+    {"top", NULL, "[brokers|topics|groups|problems]", 0, 1,
+     "show health, traffic and lag on one live screen",
+     "Keys: q quits; Tab or 1 to 5 choose a section; s, < and > choose the column to "
+     "sort\n"
+     "by, and r reverses the order; / filters by name; arrows, Page Up, Page Down, Home\n"
+     "and End scroll. While brokers are down it keeps the last figures, and says so.\n"
+     "\n"
+     "Rates are what producers add. BYTES/S and SIZE count one replica as it is stored.\n"
+     "A topic's LAG is that of the group that is furthest behind.\n"
+     "\n"
+     "Without a terminal, or with -o json or -o tsv, it measures for one interval and\n"
+     "prints one snapshot.",
+     "  leat top\n"
+     "  leat top groups --filter billing\n"
+     "  leat top topics --sort size | head",
+     FLAGS(
+         {'d', "interval", "DURATION", "time between updates, default 1s", false},
+         {0, "sort", "COLUMN", "sort by name, or by the column with this heading", false},
+         {0, "filter", "TEXT", "only topics and groups with this in their names", false},
+         {0, "once", NULL, "print one snapshot, also on a terminal", false},
+         {0, "watch", NULL, "repeat the snapshot, at most once a second", false}),
+     run_top, false},
     {"backup", NULL, "[TOPIC...]", 0, ARGUMENTS_ANY, "write topics to a file or stdout",
      "Saves records with their offsets, topic settings and the groups' committed "
      "offsets\n"

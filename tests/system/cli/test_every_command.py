@@ -27,7 +27,7 @@ PATIENCE_S = 30  # of the test, on a busy machine: the commands have less
 
 # What to type after each command. One that is not here fails the first test.
 SAMPLES = {
-    "produce": "t", "consume": "t -e", "dev": "-- true",
+    "produce": "t", "consume": "t -e", "dev": "-- true", "top": "-d 100ms",
     "backup": "-f /dev/null", "restore": "-f /dev/null",
     "topic list": "", "topic describe": "t", "topic create": "n", "topic set": "t retention.ms=1d",
     "topic unset": "t retention.ms", "topic grow": "t 9", "topic delete": "t -y",

@@ -257,6 +257,34 @@ leat_client *session_client(struct session *s)
     return client;
 }
 
+static void session_ignore_log(int level, const char *message, void *arg)
+{
+    (void)level, (void)message, (void)arg;
+}
+
+leat_client *session_open_silent_client(struct session *s, const char *brokers)
+{
+    leat_conf *conf = session_conf(s);
+    leat_client *client = NULL;
+    leat_error error;
+
+    if (conf == NULL)
+        return NULL;
+    leat_conf_log(conf, session_ignore_log, NULL);
+    if (brokers == NULL ||
+        leat_conf_set(conf, "bootstrap.servers", brokers, &error) == LEAT_OK)
+        client = leat_client_open(conf, &error);
+    leat_conf_free(conf);
+    if (client == NULL)
+        fail_error(s->output, &error);
+    return client;
+}
+
+int session_timeout_or(const struct session *s, int fallback_ms)
+{
+    return s->timeout_given ? (int)s->timeout_ms : fallback_ms;
+}
+
 int session_timeout_ms(const struct session *s)
 {
     return (int)s->timeout_ms;
@@ -266,7 +294,7 @@ int session_patience_ms(const struct session *s)
 {
     enum { USUAL_MS = 120000 };
 
-    return s->timeout_given ? (int)s->timeout_ms : USUAL_MS;
+    return session_timeout_or(s, USUAL_MS);
 }
 
 bool session_goes_on(const struct invocation *i, unsigned next, int code,

@@ -23,6 +23,9 @@ void session_prefer(struct session *s, const char *key, const char *value);
 leat_client *session_client(struct session *s);
 /* The same for those who have nothing to ask yet: the first record may come tomorrow. */
 leat_client *session_idle_client(struct session *s);
+/* Another client, which the caller closes. It logs nothing, and does not end the command
+ * if no broker answers. `brokers` NULL: the session's. NULL with the error printed. */
+leat_client *session_open_silent_client(struct session *s, const char *brokers);
 /* A configuration for a producer or consumer: the session's, to be set further and freed
  * by the caller; NULL with the error printed. */
 leat_conf *session_conf(struct session *s);
@@ -32,6 +35,8 @@ bool session_set_differs(const struct session *s, const char *key, const char *v
 int session_override(struct session *s, leat_conf *conf, const char *key,
                      const char *value, leat_error *error);
 int session_timeout_ms(const struct session *s);
+/* The time-out if the user has set one, else `fallback_ms`. */
+int session_timeout_or(const struct session *s, int fallback_ms);
 /* How long to wait for brokers that were there before and may come back: as long as
  * somebody has set with --timeout, else two minutes. */
 int session_patience_ms(const struct session *s);

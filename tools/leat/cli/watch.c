@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/cli/watch.h"
 
+#include "proto/base/memory.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
 
@@ -12,25 +13,31 @@
 
 static const char repaint[] = "\033[H\033[J";
 
-static bool has_line(const char *text, const char *line, size_t len)
+/* Both lines end with a newline. */
+static int watch_compare_lines(const void *left, const void *right)
 {
-    for (const char *at = text; at != NULL && *at != '\0';) {
-        const char *end = strchr(at, '\n');
+    const char *a = *(const char *const *)left, *b = *(const char *const *)right;
 
-        if (end == NULL)
-            return false;
-        if ((size_t)(end - at) == len && memcmp(at, line, len) == 0)
-            return true;
-        at = end + 1;
-    }
-    return false;
+    for (; *a == *b && *a != '\n'; a++)
+        b++;
+    return (unsigned char)*a - (unsigned char)*b;
 }
 
 static void print_new_lines(const char *text, const char *before)
 {
-    for (const char *end; (end = strchr(text, '\n')) != NULL; text = end + 1)
-        if (!has_line(before, text, (size_t)(end - text)))
+    const char **lines, *end;
+    size_t count = 0;
+
+    for (const char *at = before; (end = strchr(at, '\n')) != NULL; at = end + 1)
+        count++;
+    lines = must_alloc((count + 1) * sizeof *lines);
+    for (size_t n = 0; n < count; n++, before = strchr(before, '\n') + 1)
+        lines[n] = before;
+    qsort((void *)lines, count, sizeof *lines, watch_compare_lines);
+    for (; (end = strchr(text, '\n')) != NULL; text = end + 1)
+        if (!bsearch(&text, (void *)lines, count, sizeof *lines, watch_compare_lines))
             fwrite(text, 1, (size_t)(end - text) + 1, stdout);
+    free((void *)lines);
 }
 
 /* One look, with what it prints caught in `*text`, to be freed. */
@@ -73,7 +80,7 @@ int watch(struct invocation *i, watch_look *look)
         if (paint)
             printf("%s%s", repaint, text);
         else
-            print_new_lines(text, before);
+            print_new_lines(text, before != NULL ? before : "");
         free(before);
         before = text;
         if (fflush(stdout) != 0 || screen_is_gone()) {

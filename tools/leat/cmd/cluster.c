@@ -25,22 +25,9 @@ static const char single_voter_kind[] = "voter_single";
 
 void survey_print_verdict(const struct survey *s)
 {
-    const leat_cluster_health *h = &s->health;
+    char counts[SURVEY_VERDICT_MAX];
 
-    /* After a start, a broker applies its metadata only once there is a controller. */
-    if (h->controller_id < 0 && leat_reply_len(s->brokers) == 0) {
-        print(
-            "unhealthy: brokers and topics are not known until there is a controller\n");
-        return;
-    }
-    print("%s: %" PRIu64 " %s, %" PRIu64 " %s, %" PRIu64 " without a leader, %" PRIu64
-          " under-replicated%s\n",
-          !survey_is_serving(s)  ? "unhealthy"
-          : survey_is_healthy(s) ? "healthy"
-                                 : "degraded",
-          h->topics, plural(h->topics, "topic", "topics"), h->partitions,
-          plural(h->partitions, "partition", "partitions"), h->leaderless,
-          h->under_replicated, h->controller_id < 0 ? " (the last known state)" : "");
+    print("%s: %s\n", survey_state(s), survey_counts(s, counts));
 }
 
 /* A controller of 0.8.0 or older sends counts, but lists no problems of the cluster. */
@@ -269,7 +256,7 @@ int run_cluster_wait(struct invocation *i)
 /* ---- the quorum ----------------------------------------------------------------------
  */
 
-static int print_quorum(struct invocation *i, leat_client *client)
+void quorum_print(const struct output *o, const leat_reply *reply)
 {
     static const struct column columns[] = {
         {"node", COLUMN_NUMBER},         {"address", COLUMN_TEXT},
@@ -279,14 +266,8 @@ static int print_quorum(struct invocation *i, leat_client *client)
         {"directory", COLUMN_FINE_TEXT},
     };
     const leat_quorum_row *row;
-    leat_reply *reply;
-    leat_error error;
-    struct table *t;
+    struct table *t = table_new(o, columns, 9);
 
-    if (leat_quorum_describe(client, &reply, session_timeout_ms(i->session), &error) !=
-        LEAT_OK)
-        return fail_error(i->output, &error);
-    t = table_new(i->output, columns, 9);
     for (size_t at = 0; (row = leat_reply_quorum(reply, at)) != NULL; at++) {
         char address[300];
 
@@ -311,6 +292,17 @@ static int print_quorum(struct invocation *i, leat_client *client)
         table_text(t, row->directory_id);
     }
     table_print(t, "the metadata quorum has no voters");
+}
+
+static int print_quorum(struct invocation *i, leat_client *client)
+{
+    leat_reply *reply;
+    leat_error error;
+
+    if (leat_quorum_describe(client, &reply, session_timeout_ms(i->session), &error) !=
+        LEAT_OK)
+        return fail_error(i->output, &error);
+    quorum_print(i->output, reply);
     leat_reply_free(reply);
     return EXIT_DONE;
 }

@@ -12,6 +12,9 @@ struct output;
 /* broker.c: the table of brokers, or of one of them; `only` is -1 for all. */
 void brokers_print(const struct output *o, const leat_reply *reply, int32_t only);
 
+/* cluster.c: the table of the metadata quorum. */
+void quorum_print(const struct output *o, const leat_reply *reply);
+
 /* group.c: all groups. */
 int groups_ask(struct invocation *i, leat_reply **reply);
 
@@ -72,6 +75,7 @@ int run_config_list(struct invocation *i);
 int run_config_get(struct invocation *i);
 int run_config_set(struct invocation *i);
 int run_config_unset(struct invocation *i);
+int run_top(struct invocation *i);
 int run_dev(struct invocation *i);
 int run_log_dump(struct invocation *i);
 int run_log_verify(struct invocation *i);

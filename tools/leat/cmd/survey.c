@@ -6,19 +6,20 @@
 #include "proto/rpc/optional_id.h"
 #include "tools/leat/output/screen.h"
 
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-enum { PROBE_MS = 2000, PROBES_AT_ONCE = 64, ADDRESS_MAX = 300 };
+enum { PROBE_MS = 2000, PROBES_AT_ONCE = 64 };
 
 static const char address_kind[] = "address_unreachable";
 
 /* A question to one address, with a client of its own. */
 struct survey_probe {
-    char address[ADDRESS_MAX];
+    char address[SURVEY_ADDRESS_MAX];
     int32_t advertised_by; /* the active broker of which clients are told it; -1: none */
     int timeout_ms;
     leat_client *client;
@@ -32,7 +33,7 @@ struct survey_probe {
     leat_reply *problems;
     uint64_t unlisted;
     struct survey view; /* with seeks_controller: the cluster as seen from there */
-    char place[24], text[ADDRESS_MAX + 400]; /* of its own problem, if it failed */
+    char place[24], text[SURVEY_ADDRESS_MAX + 400]; /* of its own problem, if it failed */
 };
 
 /* ---- the list ------------------------------------------------------------------------
@@ -149,6 +150,29 @@ bool survey_is_healthy(const struct survey *s)
     return survey_is_healthy_but_for(s, "");
 }
 
+const char *survey_state(const struct survey *s)
+{
+    return !survey_is_serving(s)  ? "unhealthy"
+           : survey_is_healthy(s) ? "healthy"
+                                  : "degraded";
+}
+
+const char *survey_counts(const struct survey *s, char out[static SURVEY_VERDICT_MAX])
+{
+    const leat_cluster_health *h = &s->health;
+
+    /* After a start, a broker applies its metadata only once there is a controller. */
+    if (h->controller_id < 0 && leat_reply_len(s->brokers) == 0)
+        return "brokers and topics are not known until there is a controller";
+    snprintf(out, SURVEY_VERDICT_MAX,
+             "%" PRIu64 " %s, %" PRIu64 " %s, %" PRIu64 " without a leader, %" PRIu64
+             " under-replicated%s",
+             h->topics, plural(h->topics, "topic", "topics"), h->partitions,
+             plural(h->partitions, "partition", "partitions"), h->leaderless,
+             h->under_replicated, h->controller_id < 0 ? " (the last known state)" : "");
+    return out;
+}
+
 /* ---- whom to ask ---------------------------------------------------------------------
  */
 
@@ -167,13 +191,30 @@ static void survey_add_probe(struct survey *s, const char *address, int32_t adve
     snprintf(p->address, sizeof p->address, "%s", address);
 }
 
+void survey_format_address(char out[static SURVEY_ADDRESS_MAX], const char *host,
+                           uint16_t port)
+{
+    snprintf(out, SURVEY_ADDRESS_MAX, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host,
+             port);
+}
+
+bool survey_next_address(const char **list, char out[static SURVEY_ADDRESS_MAX])
+{
+    size_t len;
+
+    *list += strspn(*list, ", \t\r\n");
+    len = strcspn(*list, ", \t\r\n");
+    snprintf(out, SURVEY_ADDRESS_MAX, "%.*s", (int)len, *list);
+    *list += len;
+    return len > 0;
+}
+
 static void survey_add_broker_probe(struct survey *s, const char *host, uint16_t port,
                                     int32_t advertised_by)
 {
-    char address[ADDRESS_MAX];
+    char address[SURVEY_ADDRESS_MAX];
 
-    snprintf(address, sizeof address, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host,
-             port);
+    survey_format_address(address, host, port);
     survey_add_probe(s, address, advertised_by);
 }
 
@@ -209,18 +250,13 @@ static bool survey_add_advertised(struct survey *s, leat_client *client, int tim
 static void survey_add_others(struct survey *s, const char *list, bool has_advertised)
 {
     const leat_broker_row *row;
-    char address[ADDRESS_MAX];
+    char address[SURVEY_ADDRESS_MAX];
 
     for (size_t at = 0; (row = leat_reply_broker_state(s->brokers, at)) != NULL; at++)
         if (!has_advertised || strcmp(row->state, "active") != 0)
             survey_add_broker_probe(s, row->host, row->port, -1);
-    while (list != NULL && *(list += strspn(list, ", \t\r\n")) != '\0') {
-        const size_t len = strcspn(list, ", \t\r\n");
-
-        snprintf(address, sizeof address, "%.*s", (int)len, list);
+    while (survey_next_address(&list, address))
         survey_add_probe(s, address, -1);
-        list += len;
-    }
 }
 
 /* ---- asking --------------------------------------------------------------------------

@@ -10,6 +10,8 @@
 
 struct survey_probe;
 
+enum { SURVEY_ADDRESS_MAX = 300, SURVEY_VERDICT_MAX = 200 };
+
 struct survey {
     leat_reply *brokers; /* leat_broker_row */
     leat_cluster_health health;
@@ -46,6 +48,15 @@ bool survey_is_serving(const struct survey *s);
 bool survey_is_healthy(const struct survey *s);
 /* As if there were no problem of that kind. */
 bool survey_is_healthy_but_for(const struct survey *s, const char *kind);
+/* "healthy", "degraded" or "unhealthy". */
+const char *survey_state(const struct survey *s);
+/* "3 topics, 18 partitions, 0 without a leader, 0 under-replicated". */
+const char *survey_counts(const struct survey *s, char out[static SURVEY_VERDICT_MAX]);
+/* As bootstrap.servers takes it. */
+void survey_format_address(char out[static SURVEY_ADDRESS_MAX], const char *host,
+                           uint16_t port);
+/* Takes the first address of such a list, and moves `*list` past it. False at its end. */
+bool survey_next_address(const char **list, char out[static SURVEY_ADDRESS_MAX]);
 
 /* problems.c: "place: what is wrong" in `out`; and one indented line for each problem. */
 const char *problem_headline(const leat_problem_row *row, char *out, size_t size);

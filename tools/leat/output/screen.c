@@ -15,10 +15,19 @@
 
 enum { COLUMNS_USUAL = 80, COLUMNS_MOST = 10000 };
 
+static atomic_bool is_unlimited;
+
+void screen_set_unlimited(bool is_on)
+{
+    atomic_store(&is_unlimited, is_on);
+}
+
 bool screen_is(int fd)
 {
     static atomic_schar known[3] = {-1, -1, -1}; /* reach.c asks, too */
 
+    if (fd == STDOUT_FILENO && atomic_load(&is_unlimited))
+        return true;
     if (atomic_load(&known[fd]) < 0)
         atomic_store(&known[fd], isatty(fd) == 1);
     return atomic_load(&known[fd]) == 1;
@@ -30,6 +39,8 @@ size_t screen_columns(void)
     struct winsize size;
     long columns;
 
+    if (atomic_load(&is_unlimited))
+        return COLUMNS_MOST;
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0)
         return size.ws_col;
     columns = text != NULL ? strtol(text, NULL, 10) : 0;

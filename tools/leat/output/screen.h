@@ -20,6 +20,9 @@
 bool screen_is(int fd);
 /* How many columns they see at stdout. */
 size_t screen_columns(void);
+/* While this is on, stdout counts as a terminal of unlimited width, whatever it is: for
+ * text in a file or pipe that people will read. */
+void screen_set_unlimited(bool is_on);
 /* A pipe that nobody reads any more: there is no use in going on. One that has a name may
  * get another reader. */
 bool screen_is_gone(void);
