@@ -268,6 +268,23 @@ const struct command commands[] = {
      "Exits with 0 when there is no problem, 7 when there are only warnings,\n"
      "6 when the cluster is not healthy, and 3 when no broker answers.",
      "  leat cluster check --timeout 5s", NULL, run_cluster_check, false},
+    {"cluster", "report", "", 0, 0,
+     "write one file for a support request or a bug report",
+     "The file is plain text: status, problems, brokers, quorum, topics, groups and\n"
+     "partitions, and each broker's settings, metrics and recent log lines. It holds no\n"
+     "records, and passwords, keys and tokens are hidden. It does name hosts, users,\n"
+     "topics and groups. Only you can read it, and no file is ever overwritten.\n"
+     "\n"
+     "What cannot be read is listed at the top of the file and on stderr, and the exit\n"
+     "code is still 0. If no broker tells anything, no file is written. With ACLs, a\n"
+     "whole report needs describe and describe-configs on the cluster, and describe on\n"
+     "topics and groups.",
+     "  leat cluster report\n  leat cluster report -f - --log-lines 50 | less",
+     FLAGS({'f', "file", "PATH",
+            "write this new file, or stdout (-); default leat-report-TIME.txt", false},
+           {0, "log-lines", "N",
+            "newest log lines of each broker, default and at most 1000", false}),
+     run_cluster_report, false},
     {"cluster", "wait", "", 0, 0, "wait until brokers are up",
      "Exits with 6 when --timeout expires.",
      "  leat cluster wait --count 3 --healthy --timeout 30s",

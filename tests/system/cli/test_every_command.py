@@ -36,7 +36,7 @@ SAMPLES = {
     "group list": "", "group describe": "g", "group lag": "g",
     "group reset": "g --to latest -t t -y", "group delete": "g -y",
     "cluster status": "", "cluster problems": "", "cluster check": "",
-    "cluster wait": "", "cluster quorum": "",
+    "cluster wait": "", "cluster quorum": "", "cluster report": "-f -",
     "cluster upgrade": "-y", "cluster format": "--secure --out formatted",
     "cluster recover": "stopped -n",
     "cluster certificate": "d --authority formatted --out formatted",

@@ -12,6 +12,7 @@ foreach name, parts : {
   'cmd/test_log_walk': ['cmd/log_walk'],
   'output/test_pace': ['output/layout', 'output/output', 'output/pace', 'output/screen', 'output/table'],
   'output/test_screen': ['output/screen'],
+  'cmd/test_redact': ['cmd/redact'],
   'cli/test_units': ['cli/units'],
   'verify/test_verify_hands': ['verify/verify_hands', 'verify/verify_tally'],
   'verify/test_verify_ledger': ['verify/verify_ledger', 'verify/verify_tally'],

@@ -55,6 +55,7 @@ int run_quota_unset(struct invocation *i);
 int run_cluster_status(struct invocation *i);
 int run_cluster_problems(struct invocation *i);
 int run_cluster_check(struct invocation *i);
+int run_cluster_report(struct invocation *i);
 int run_cluster_wait(struct invocation *i);
 int run_cluster_quorum(struct invocation *i);
 int run_cluster_recover(struct invocation *i);
