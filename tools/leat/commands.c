@@ -599,8 +599,14 @@ const struct command commands[] = {
     {"profile", "delete", "NAME", 1, 1, "delete a profile", NULL, NULL, NULL,
      run_profile_delete, true},
 
-    {"completion", NULL, "bash", 1, 1, "print the shell's completion script", NULL,
-     "  source <(leat completion bash)", NULL, run_completion, true},
+    {"completion", NULL, "bash|zsh|fish", 1, 1, "print the shell's completion script",
+     "Completes commands, flags, and the names of topics, groups and users. Names come\n"
+     "from the brokers that -b, -P and -X on the line select. It never asks for a\n"
+     "password, and offers no names if no broker answers within a second.",
+     "  source <(leat completion bash)\n"
+     "  source <(leat completion zsh)\n"
+     "  leat completion fish | source",
+     NULL, run_completion, true},
     {"man", NULL, "", 0, 0, "print the man page (leat man | man -l -)", NULL, NULL, NULL,
      run_man, true},
     {"help", NULL, "[NOUN [VERB]]", 0, 2, "show this help, or a command's", NULL, NULL,
@@ -608,8 +614,8 @@ const struct command commands[] = {
      run_help, true},
     {"version", NULL, "", 0, 0, "print the version of this tool", NULL, NULL, NULL,
      run_version, true},
-    {"__complete", NULL, "topics|groups|users", 1, 1, "names for the shell's completion",
-     NULL, NULL, NULL, run_complete, false},
+    {"__complete", NULL, "SHELL WORD...", 1, ARGUMENTS_ANY,
+     "candidates for the shell's completion", NULL, NULL, NULL, run_complete, false},
     {0},
 };
 

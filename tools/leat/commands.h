@@ -16,7 +16,6 @@ void help_print(const struct command *command); /* NULL: the overview */
 bool help_noun(const char *noun);               /* its verbs; false: it has none */
 void help_json(void);
 void help_man(void);
-void completion_bash(void);
 
 int run_completion(struct invocation *i);
 int run_complete(struct invocation *i);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Everything that is read from the command table for people and shells. */
+ * Everything that is read from the command table for people. */
 #include "tools/leat/cli/command.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/commands.h"
@@ -230,66 +230,4 @@ void help_man(void)
          "Used instead if XDG_CONFIG_HOME is not set.\n"
          ".SH SEE ALSO\n"
          ".BR leatd (8)");
-}
-
-static void completion_flags(const struct flag *flags)
-{
-    for (const struct flag *f = flags; f != NULL && f->name != NULL; f++)
-        printf(" --%s", f->name);
-}
-
-/* Nouns, verbs and flags stand in the script; names of topics, groups and users are asked
- * for.
- */
-void completion_bash(void)
-{
-    puts("# bash completion for leat; load with: source <(leat completion bash)\n"
-         "_leat() {\n"
-         "    local cur=${COMP_WORDS[COMP_CWORD]} noun=${COMP_WORDS[1]} "
-         "verb=${COMP_WORDS[2]}\n"
-         "    local words=''\n"
-         "    if [ \"$COMP_CWORD\" = 1 ]; then");
-    fputs("        words='", stdout);
-    const char *noun = "";
-    for (const struct command *c = shown_after(NULL); c->noun != NULL;
-         c = shown_after(c)) {
-        if (strcmp(noun, c->noun) != 0)
-            printf("%s%s", c == commands ? "" : " ", c->noun);
-        noun = c->noun;
-    }
-    puts("'\n    else\n        case \"$noun $verb\" in");
-    for (const struct command *c = shown_after(NULL); c->noun != NULL;
-         c = shown_after(c)) {
-        printf("        '%s %s'*) words='", c->noun, c->verb ? c->verb : "");
-        completion_flags(c->flags);
-        completion_flags(global_flags);
-        puts("' ;;");
-    }
-    puts("        esac\n"
-         "        if [ \"$COMP_CWORD\" = 2 ]; then\n"
-         "            case \"$noun\" in");
-    noun = "";
-    for (const struct command *c = shown_after(NULL); c->noun != NULL;
-         c = shown_after(c)) {
-        if (c->verb == NULL)
-            continue;
-        if (strcmp(noun, c->noun) != 0)
-            printf("%s            %s) words='", noun[0] ? "' ;;\n" : "", c->noun);
-        printf(" %s", c->verb);
-        noun = c->noun;
-    }
-    puts("' ;;\n            esac\n        fi\n"
-         "        case \"$noun\" in\n"
-         "        topic|produce|consume) [ \"${cur#-}\" = \"$cur\" ] && [ "
-         "\"$COMP_CWORD\" -gt 1 ] "
-         "&& words=\"$words $(leat __complete topics 2>/dev/null)\" ;;\n"
-         "        group) [ \"${cur#-}\" = \"$cur\" ] && [ \"$COMP_CWORD\" -gt 2 ] "
-         "&& words=\"$words $(leat __complete groups 2>/dev/null)\" ;;\n"
-         "        user|acl) [ \"${cur#-}\" = \"$cur\" ] && [ \"$COMP_CWORD\" = 3 ] "
-         "&& words=\"$words $(leat __complete users 2>/dev/null)\" ;;\n"
-         "        esac\n"
-         "    fi\n"
-         "    COMPREPLY=($(compgen -W \"$words\" -- \"$cur\"))\n"
-         "}\n"
-         "complete -F _leat leat");
 }

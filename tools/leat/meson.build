@@ -26,9 +26,11 @@ leat_tool = executable(
   'cli/profile.c',
   'cli/reach.c',
   'cli/session.c',
+  'cli/shell_words.c',
   'cli/units.c',
   'cli/watch.c',
   'cli/when.c',
+  'cli/word_role.c',
   'cli/words.c',
   'cmd/acl.c',
   'cmd/broker.c',
@@ -73,6 +75,8 @@ leat_tool = executable(
   'cmd/topic.c',
   'cmd/user.c',
   'commands.c',
+  'complete.c',
+  'completion_scripts.c',
   'help.c',
   'input/csv_reader.c',
   'input/csv_table.c',
@@ -129,12 +133,18 @@ if not meson.is_cross_build()
     install: true,
     install_dir: get_option('mandir') / 'man1',
   )
-  custom_target(
-    'leat.bash',
-    output: 'leat.bash',
-    command: [leat_tool, 'completion', 'bash'],
-    capture: true,
-    install: true,
-    install_dir: get_option('datadir') / 'bash-completion' / 'completions',
-  )
+  foreach shell, place : {
+    'bash': ['leat.bash', 'bash-completion/completions'],
+    'zsh': ['_leat', 'zsh/vendor-completions'],
+    'fish': ['leat.fish', 'fish/vendor_completions.d'],
+  }
+    custom_target(
+      place[0],
+      output: place[0],
+      command: [leat_tool, 'completion', shell],
+      capture: true,
+      install: true,
+      install_dir: get_option('datadir') / place[1],
+    )
+  endforeach
 endif

@@ -283,8 +283,9 @@ class Operators(Cli):
         for group in ("plain", f"x$(echo>{made})", f"`echo>{made}`", "a b;c"):
             self.leat("consume", "t", "-g", group, "-e")
         self.assertEqual(self.leat("__complete", "groups"), "plain\n")
-        script = 'source <("$LEAT" completion bash); leat() { "$LEAT" "$@"; }\n' \
-                 'COMP_WORDS=(leat group describe ""); COMP_CWORD=3; _leat; echo "${COMPREPLY[@]}"'
+        script = 'source <("$LEAT" completion bash)\n' \
+                 'COMP_LINE="leat group describe "; COMP_POINT=${#COMP_LINE}\n' \
+                 '_leat "$LEAT" ""; echo "${COMPREPLY[@]}"'
         done = subprocess.run(["bash", "-c", script], text=True, capture_output=True, check=True,
                               env=clean_environment(LEAT_BROKERS=self.b.address,
                                                     LEAT=program("leat")))

@@ -12,6 +12,7 @@ foreach name, parts : {
   'cmd/test_log_walk': ['cmd/log_walk'],
   'output/test_pace': ['output/layout', 'output/output', 'output/pace', 'output/screen', 'output/table'],
   'output/test_screen': ['output/screen'],
+  'cli/test_shell_words': ['cli/shell_words'],
   'cmd/test_redact': ['cmd/redact'],
   'cli/test_units': ['cli/units'],
   'verify/test_verify_hands': ['verify/verify_hands', 'verify/verify_tally'],
@@ -28,7 +29,7 @@ foreach name, parts : {
       name.split('/')[-1],
       sources,
       include_directories: root,
-      dependencies: [leat_dep, check] + (name in ['cli/test_command', 'cmd/test_log_walk', 'cli/test_units'] ? [proto_dep] : [])
+      dependencies: [leat_dep, check] + (name in ['cli/test_command', 'cli/test_shell_words', 'cmd/test_log_walk', 'cli/test_units'] ? [proto_dep] : [])
         + (name.startswith('input/') ? [auth_dep, jansson] : []),
     ),
   }

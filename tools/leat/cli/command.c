@@ -82,8 +82,8 @@ static void explain(const struct grammar *g, char why[static 256], const char *n
                  noun ? noun : "");
 }
 
-static const struct flag *find_in(const struct flag *flags, char letter, const char *name,
-                                  size_t len)
+const struct flag *flag_find(const struct flag *flags, char letter, const char *name,
+                             size_t len)
 {
     for (const struct flag *f = flags; f != NULL && f->name != NULL; f++)
         if (name != NULL ? strlen(f->name) == len && memcmp(f->name, name, len) == 0
@@ -121,11 +121,11 @@ static int flag_words(const struct grammar *g, char *const *words, int count)
     if (strncmp(word, "--", 2) == 0) {
         size_t len = equals != NULL ? (size_t)(equals - word) : strlen(word);
 
-        flag = find_in(g->global_flags, 0, word + 2, len - 2);
+        flag = flag_find(g->global_flags, 0, word + 2, len - 2);
         return flag == NULL ? 0 : flag->argument && !equals && count > 1 ? 2 : 1;
     }
     for (const char *letter = word + 1; *letter != '\0'; letter++) {
-        flag = find_in(g->global_flags, *letter, NULL, 0);
+        flag = flag_find(g->global_flags, *letter, NULL, 0);
         if (flag == NULL)
             return 0;
         if (flag->argument != NULL)
@@ -204,9 +204,9 @@ const struct command *command_find(const struct grammar *g, char *const *words, 
 static const struct flag *find_flag(const struct grammar *g, const struct invocation *i,
                                     char letter, const char *name, size_t len)
 {
-    const struct flag *f = find_in(i->command->flags, letter, name, len);
+    const struct flag *f = flag_find(i->command->flags, letter, name, len);
 
-    return f != NULL ? f : find_in(g->global_flags, letter, name, len);
+    return f != NULL ? f : flag_find(g->global_flags, letter, name, len);
 }
 
 static bool add_flag(struct invocation *i, const struct flag *flag, const char *value,

@@ -43,6 +43,11 @@ struct grammar {
     const struct flag *global_flags; /* the last one has name NULL */
 };
 
+/* The flag with the first `len` bytes of `name`, or with `letter` if `name` is NULL. NULL
+ * if there is none; `flags` may be NULL. */
+const struct flag *flag_find(const struct flag *flags, char letter, const char *name,
+                             size_t len);
+
 /* Global flags may stand before the noun and before the verb: put them behind. */
 void command_bring_forward(const struct grammar *g, char **words, int count);
 
