@@ -4,11 +4,13 @@
 network namespace where those ports are free."""
 import os
 import pathlib
+import pty
 import re
 import shutil
 import signal
 import subprocess
 import unittest
+import urllib.request
 
 from leat_cluster import namespaces_work
 from leat_system import ROOT, SystemTest, clean_environment, program
@@ -78,6 +80,29 @@ class Readme(SystemTest):
             timeout=300, check=False,
             env=clean_environment(LEAT_TEST_LEATD=program("leatd"), LEAT_TEST_LEAT=program("leat")))
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+    def test_at_a_terminal_the_quickstart_ends_with_events_in_the_console(self):
+        ours, terminal = pty.openpty()
+        self.addCleanup(os.close, ours)
+        with subprocess.Popen(
+                [ROOT / "deploy/quickstart", "--port", "0", ROOT / "LICENSE"], stdin=terminal,
+                stdout=terminal, start_new_session=True,
+                env=clean_environment(LEAT_TEST_LEATD=program("leatd"),
+                                      LEAT_TEST_LEAT=program("leat"))) as script:
+            os.close(terminal)
+            said = b""
+            try:
+                while b"Ctrl-C stops" not in said:
+                    said += os.read(ours, 4096)
+                console = re.search(r"(http://\S+/)#/topics/cpu/chart", said.decode())[1]
+                with urllib.request.urlopen(console) as page:
+                    self.assertIn(b"console/app.js", page.read())
+                with urllib.request.urlopen(
+                        f"{console}v1/topics/cpu/records?offset=latest&wait_ms=30000") as page:
+                    self.assertIn(b"busy_percent", page.read())
+            finally:
+                os.killpg(script.pid, signal.SIGINT)
+        self.assertEqual(script.returncode, 0)
 
     def test_the_page_in_the_archive_leads_to_a_record(self):
         script, = blocks(ROOT / "deploy/archive/README.md")

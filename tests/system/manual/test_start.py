@@ -54,6 +54,16 @@ class WithBroker(SystemTest):
         self.assertIn('"error_code":null', page.run())
         self.assertEqual(set(self.partitions()), {"readings", "orders"})
 
+    def test_console(self):
+        server = self.broker("acls", ["--acl", "log"])
+        page = Page(self, "start/console.md", LEAT_BROKERS=server.address,
+                    API="http://" + server.event("broker.ready")["http"])
+        self.assertIn('"count":1', page.run())
+        page.run()
+        for question, code in ("read readings", 0), ("describe group:g", 0), ("write readings", 6):
+            self.assertEqual(server.leat("acl", "check", "viewer", *question.split()).returncode,
+                             code)
+
     def test_http_with_a_password(self):
         server = self.broker("secured", secured(pathlib.Path(self.directory)))
         page = Page(self, "secure/http-mqtt.md", USER_NAME=USER, PASSWORD=PASSWORD,
