@@ -4,6 +4,7 @@
  * are walked from the newest to the oldest, because map_previous misses nothing when the
  * maps change between two pages. */
 #include "broker/core/group/coordinator_inner.h"
+#include "broker/core/group/operation/limits.h"
 #include "broker/core/metadata/image.h"
 #include "proto/base/threshold.h"
 
@@ -143,7 +144,7 @@ void request_group_stats(struct coordinator *c, struct request *r)
         a->groups = (Leat__GroupStats **)request_alloc(r, rows * sizeof(void *));
     if (!a || !a->groups || !page.at || !page.topics || !page.partitions ||
         !page.offsets) {
-        request_refuse_memory(r);
+        limits_refuse_answer(r, "ask again later");
         return;
     }
     page.at->groups_left = q->from != NULL ? q->from->groups_left : UINT32_MAX;
@@ -151,7 +152,7 @@ void request_group_stats(struct coordinator *c, struct request *r)
     page.at->partition = q->from != NULL ? q->from->partition : 0;
     a->next = group_page_fill(&page, q->group, a) ? NULL : page.at;
     if (page.lacks_memory)
-        request_refuse_memory(r);
+        limits_refuse_answer(r, "ask again later");
     else
         request_answer(r, &a->base);
 }
