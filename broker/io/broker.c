@@ -522,6 +522,8 @@ static void make_shards(struct broker *b)
             .news_fd = b->news_fd,
             .total = &b->total,
             .quotas = b->quotas,
+            .sampler =
+                i == 0 && b->metrics_sample != NULL ? &b->metrics_sample->sampler : NULL,
             .write_metrics = broker_write_metrics,
             .broker = b,
         };
@@ -571,6 +573,7 @@ static void open_events(struct broker *b)
 static void close_events(struct broker *b)
 {
     http_free(b->http);
+    metrics_sample_free(b->metrics_sample);
     reload_free(b->reload);
     event_free(b->news);
     event_free(b->waiting);

@@ -6,6 +6,7 @@
 #include "broker/io/broker.h"
 #include "broker/io/datadir/data_dir.h"
 #include "broker/io/gateway/http_api.h"
+#include "broker/io/metrics_sample.h"
 #include "broker/io/net/door.h"
 #include "broker/io/auth/first_users.h"
 #include "broker/io/auth/secret.h"
@@ -36,6 +37,7 @@ struct broker {
     struct http *http;
     struct http_pages pages;
     struct http_api api;
+    struct metrics_sample *metrics_sample; /* NULL without http.listen */
     unsigned next_api_shard;
     struct reload *reload;
     struct endpoint http_address;

@@ -70,6 +70,14 @@ void broker_write_metrics(void *ctx, struct writer *out)
     metrics_page(&view, out);
 }
 
+static void operators_write_metrics_page(void *ctx, struct writer *out)
+{
+    const struct broker *b = ctx;
+
+    broker_write_metrics(ctx, out);
+    metrics_sample_write(b->metrics_sample, out);
+}
+
 static bool is_healthy(void *ctx, char why[static 160])
 {
     const struct broker *b = ctx;
@@ -145,7 +153,7 @@ bool operators_open(struct broker *b)
         return false;
     }
     b->pages =
-        (struct http_pages){.metrics = broker_write_metrics,
+        (struct http_pages){.metrics = operators_write_metrics_page,
                             .healthy = is_healthy,
                             .ready = broker_is_ready,
                             .encrypted_only = wanted == ENCRYPTION_REQUIRED,
@@ -154,6 +162,7 @@ bool operators_open(struct broker *b)
                             .ctx = b};
     http_api_init(&b->api, b->config, &b->pages, can_encrypt, b->machine, &b->advertised);
     b->api.door.at = b->http_address;
+    b->metrics_sample = metrics_sample_new(&b->api);
     if (options.hand_over != NULL && config_number(b->config, CONFIG_HTTP_ANONYMOUS) &&
         door_is_open(&b->api.door) && !b->api.needs_certificate)
         SAY(WARN, "broker.open",

@@ -5,6 +5,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/problems.h"
 #include "broker/io/net/certificates.h"
+#include "broker/io/shard_recover.h"
 #include "broker/io/sys/clock.h"
 #include "broker/io/sys/fatal.h"
 #include "broker/io/sys/large.h"
@@ -18,7 +19,6 @@
 #include "storage/store/store.h"
 #include "storage/recovery/store_recover.h"
 
-#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -410,6 +410,7 @@ static enum status open_node(struct shard *s)
         .disk = s->loop.disk,
         .wire = &s->wire,
         .metrics = &s->metrics,
+        .metrics_clock_us = clock_mono_us,
         .on_failed = on_failed,
         .on_log = on_log,
         .on_audit = shard_on_audit,
@@ -441,38 +442,6 @@ static void open_peers(struct shard *s)
     s->peers = peers_new(&options);
 }
 
-static void shard_on_cleanup(void *ctx, const struct cleanup *c)
-{
-    char text[CLEANUP_TEXT];
-
-    cleanup_format(c, text);
-    if (cleanup_warns(c))
-        SAY(WARN, "recovery.cut", text, TEXT("path", c->path), NUM("bytes", c->bytes));
-    else
-        SAY(INFO, "recovery.cleanup", text, TEXT("path", c->path),
-            NUM("bytes", c->bytes));
-}
-
-/* Even a disk that others have filled to its last byte lets a broker start. */
-static enum status recover(struct shard *s)
-{
-    bool spared = spare_use(s->data);
-    enum status st = store_recover_observed(
-        s->loop.disk, (struct cleanup_observer){shard_on_cleanup, NULL}, &s->recovery,
-        s->why);
-    size_t len = strlen(s->why);
-
-    if (spared)
-        SAY(WARN, "disk.spare_used",
-            "the disk is full, and this start has used up the space reserved for it: "
-            "free some before the next start",
-            TEXT("data", s->data));
-    if (st == STATUS_NO_SPACE)
-        snprintf(s->why + len, sizeof s->why - len,
-                 "; free at least %" PRIu64 " MiB there", (s->recovery.bytes >> 20) + 1);
-    return st;
-}
-
 static enum status open_shard(struct shard *s)
 {
     enum disk_io io = (enum disk_io)config_number(s->config, CONFIG_DISK_IO);
@@ -483,7 +452,7 @@ static enum status open_shard(struct shard *s)
     s->disk_kind = s->loop.disk->kind;
     s->disk_reason = s->loop.disk_reason;
     if (s->index == 0) {
-        st = recover(s);
+        st = shard_recover(s);
         if (st)
             goto fail_loop;
         atomic_store(&s->state, SHARD_RECOVERED);
@@ -565,6 +534,8 @@ static void start_serving(struct shard *s)
     connections_init(&s->connections, &connections);
     for (size_t i = 0; s->index == 0 && i < s->doors->count; i++)
         open_entrance(s, i);
+    if (s->sampler != NULL)
+        sampler_start(s->sampler, s->node);
     report(s, SHARD_SERVING);
 }
 
@@ -721,7 +692,8 @@ static void serve(struct shard *s)
         wait_for_work(s);
         turn(s);
         if (s->stopping && shard_state(s) != SHARD_DRAINED &&
-            connections_are_drained(&s->connections) && peers_are_idle(s->peers))
+            connections_are_drained(&s->connections) && peers_are_idle(s->peers) &&
+            (s->sampler == NULL || !s->sampler->is_running))
             report(s, SHARD_DRAINED);
     }
     connections_drop(&s->connections);

@@ -346,6 +346,20 @@ void write_text(struct writer *w, const char *text)
     write_bytes(w, text, strlen(text));
 }
 
+void write_decimal(struct writer *w, int64_t value)
+{
+    uint64_t rest = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
+    char digits[21], *at = digits + sizeof digits;
+
+    do {
+        *--at = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (value < 0)
+        *--at = '-';
+    write_bytes(w, at, (size_t)(digits + sizeof digits - at));
+}
+
 void write_format(struct writer *w, const char *format, ...)
 {
     va_list args;

@@ -254,6 +254,7 @@ static void write_done(struct disk_op *op)
     const bool fails = op->status != STATUS_OK && !j->failed;
 
     j->stats.write_us += op->took_us;
+    j->stats.write_buckets[latency_bucket(op->took_us)]++;
     j->usual_us = journal_usual(j->usual_us, (int64_t)op->took_us);
     if (w->bytes <= SMALL_BYTES)
         j->small_us = journal_quickest(j->small_us, (int64_t)op->took_us);

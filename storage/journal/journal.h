@@ -23,6 +23,7 @@
  * FORMAT.md gives every byte. */
 #pragma once
 
+#include "proto/base/latency.h"
 #include "proto/base/buf.h"
 #include "storage/disk/disk.h"
 
@@ -162,7 +163,8 @@ struct journal_stats {
     uint64_t groups, frames, bytes_payload, bytes_written;
     uint64_t writes;   /* durable writes: one may carry several groups */
     uint64_t write_us; /* how long they took, all together */
-    bool writing;      /* one is under way */
+    uint64_t write_buckets[LATENCY_BUCKETS]; /* and how many took how long */
+    bool writing;                            /* one is under way */
     uint64_t hot_bytes, files;
 };
 

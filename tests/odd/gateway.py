@@ -140,7 +140,7 @@ def finish(peer: socket.socket, sent: bytes) -> None:
         end = head.end() + (int(length[1]) if length else 0)
         if head[1] == b"500":
             raise Failure(f"{received[:end]!r} for one of {sent[:2000]!r}")
-        if length:
+        if length and b"Content-Type: text/plain; version=0.0.4" not in head[0]:  # /metrics/kafka
             json.loads(received[head.end():end])
         received = received[end:]
 

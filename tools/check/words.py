@@ -24,6 +24,8 @@ TABLES = (  # file, macro, how many sentences end its rows
     ("broker/core/settings/config.def", "CONFIG", 1),
     ("broker/core/settings/topic_config.def", "TOPIC_KEY", 1),
     ("broker/core/shard/metrics.def", "METRIC", 1),
+    ("broker/core/shard/histograms.def", "HISTOGRAM", 1),
+    ("broker/core/stats/series.def", "SERIES", 1),
     ("broker/core/shard/problems.def", "PROBLEM", 2),
     ("proto/base/status.def", "STATUS", 1),
     ("proto/auth/refusal.def", "REFUSAL", 1),

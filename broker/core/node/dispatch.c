@@ -115,6 +115,7 @@ void node_request(struct node *n, struct request *r, struct instant now)
     n->now = now;
     r->node = n;
     r->away = false;
+    r->started_us = node_metrics_time_us(n);
     CHECK(r->row->api < METRIC_API_MAX);
     if (route->run == NULL)
         request_refuse(r, STATUS_UNKNOWN_API, NULL);

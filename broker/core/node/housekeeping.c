@@ -38,6 +38,14 @@ static void housekeeping_check_free_space(struct node *n, const struct store_sta
         problem_end(n, PROBLEM_DISK_FILLING, "");
 }
 
+static void housekeeping_publish_writes(struct histogram *h,
+                                        const struct journal_stats *s)
+{
+    for (unsigned i = 0; i < LATENCY_BUCKETS; i++)
+        atomic_store_explicit(&h->buckets[i], s->write_buckets[i], memory_order_relaxed);
+    atomic_store_explicit(&h->sum_us, s->write_us, memory_order_relaxed);
+}
+
 static void look_at_store(struct node *n)
 {
     struct metrics *m = n->o.metrics;
@@ -52,6 +60,7 @@ static void look_at_store(struct node *n)
     metric_set(m, METRIC_JOURNAL_BYTES, s.journal.bytes_written);
     metric_set(m, METRIC_JOURNAL_WRITES, s.journal.writes);
     metric_set(m, METRIC_JOURNAL_WRITE_US, s.journal.write_us);
+    housekeeping_publish_writes(&m->histograms[HISTOGRAM_JOURNAL_WRITE], &s.journal);
     metric_set(m, METRIC_SEGMENT_BYTES, s.segment_bytes_written);
     metric_set(m, METRIC_COMPACTIONS, s.compactions);
     metric_set(m, METRIC_COMPACTION_READ, s.compaction_bytes_read);

@@ -69,6 +69,8 @@ struct produce_group {
     struct produce_look look;
     struct room_wait room; /* until the journal has some */
     size_t waiting;        /* parts that are not safe yet */
+    bool awaits_replicas;  /* some of them do, */
+    int64_t appended_us;   /* since this node_metrics_time_us */
     int64_t until_ms;      /* mono; then the client hears that its time is over */
     struct timer deadline;
 };

@@ -97,6 +97,17 @@ static void store(struct node *n, struct partition *p, struct produce_part *part
     part->base_offset = b->base_offset;
 }
 
+static void produce_end_wait(struct produce_group *g)
+{
+    struct node *n = g->node;
+
+    if (g->awaits_replicas)
+        metric_observe(n->o.metrics, HISTOGRAM_REPLICATION,
+                       node_metrics_time_us(n) - g->appended_us);
+    metric_set(n->o.metrics, METRIC_PRODUCES_WAITING, --n->records->producing);
+    produce_group_done(g);
+}
+
 static void on_safe(struct ack_waiter *w, enum status status)
 {
     struct produce_part *part = container_of(w, struct produce_part, waiter);
@@ -107,9 +118,7 @@ static void on_safe(struct ack_waiter *w, enum status status)
     if (--g->waiting > 0)
         return;
     timer_stop(g->node, &g->deadline);
-    metric_set(g->node->o.metrics, METRIC_PRODUCES_WAITING,
-               --g->node->records->producing);
-    produce_group_done(g);
+    produce_end_wait(g);
 }
 
 static void on_deadline(struct node *n, struct timer *t)
@@ -126,8 +135,7 @@ static void on_deadline(struct node *n, struct timer *t)
         part->status = STATUS_REQUEST_TIMED_OUT;
     }
     g->waiting = 0;
-    metric_set(n->o.metrics, METRIC_PRODUCES_WAITING, --n->records->producing);
-    produce_group_done(g);
+    produce_end_wait(g);
 }
 
 /* The part is answered when everything before `upto` is as safe as the producer asked
@@ -143,6 +151,7 @@ static void await_safety(struct produce_group *g, struct produce_part *part,
     part->waiter.done = on_safe;
     partition_await(p, g->produce->ack, &part->waiter);
     g->waiting++;
+    g->awaits_replicas |= g->produce->ack == ACK_ALL && p->in_sync_count > 1;
 }
 
 /* A topic may prefer speed to the leader's disk, but never to what acks=all promises. */
@@ -274,6 +283,8 @@ bool produce_append(struct node *n, struct produce_group *g, enum status refused
     }
     if (g->waiting == 0)
         return true;
+    if (g->awaits_replicas)
+        g->appended_us = node_metrics_time_us(n);
     g->deadline.fire = on_deadline;
     timer_set(n, &g->deadline, g->until_ms);
     metric_set(n->o.metrics, METRIC_PRODUCES_WAITING, ++n->records->producing);

@@ -32,17 +32,8 @@ void json_put_close(struct writer *w, char bracket)
 
 void json_put_digits(struct writer *w, const char *before, int64_t value)
 {
-    uint64_t rest = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
-    char digits[21], *at = digits + sizeof digits;
-
-    do {
-        *--at = (char)('0' + rest % 10);
-        rest /= 10;
-    } while (rest > 0);
-    if (value < 0)
-        *--at = '-';
     write_text(w, before);
-    write_bytes(w, at, (size_t)(digits + sizeof digits - at));
+    write_decimal(w, value);
 }
 
 void json_put_number(struct writer *w, const char *name, int64_t value)

@@ -17,9 +17,10 @@ static const struct {
 #undef REST_ERROR
 };
 
+/* All paths but /v1 and /metrics/kafka. */
 static bool response_is_for_proxy(struct bytes path)
 {
-    return rest_owns_path(path) && path.data[1] != 'v';
+    return rest_owns_path(path) && path.data[1] != 'v' && path.data[1] != 'm';
 }
 
 struct rest_error rest_error_of(enum status status, const char *message)

@@ -51,6 +51,8 @@ bool rest_owns_path(struct bytes path)
     if (router_cut(&path, '/').len > 0)
         return false;
     first = router_cut(&path, '/');
+    if (bytes_equal(first, bytes_of("metrics")))
+        return bytes_equal(router_cut(&path, '/'), bytes_of("kafka"));
     return bytes_equal(first, bytes_of("v1")) || bytes_equal(first, bytes_of("topics")) ||
            bytes_equal(first, bytes_of("brokers")) ||
            bytes_equal(first, bytes_of("consumers"));

@@ -16,6 +16,7 @@ static const char *const acl_modes[] = {"off", "log", "enforce", NULL};
 static const char *const encryptions[] = {"off", "optional", "required", NULL};
 static const char *const http_accesses[] = {"read-only", "records", "all", NULL};
 static const char *const client_auths[] = {"none", "requested", "required", NULL};
+static const char *const metrics_names[] = {"auto", "on", "off", NULL};
 static const char *const log_formats[] = {"auto", "text", "json", NULL};
 static const char *const log_levels[] = {"debug", "info", "warn", "error", NULL};
 
@@ -25,17 +26,18 @@ static const char *const mechanisms[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-51
 static const struct config_row rows[CONFIG_COUNT] = {
 #define CONFIG(id, name, type, min, max, fallback, dynamic, text) \
     {name, {UNIT_##type, min, max, choices_of(CONFIG_##id)}, fallback, text, dynamic},
-#define choices_of(key)                            \
-    ((key) == CONFIG_DISK_IO       ? disk_ios      \
-     : (key) == CONFIG_ACL         ? acl_modes     \
-     : (key) == CONFIG_LOG_FORMAT  ? log_formats   \
-     : (key) == CONFIG_LOG_LEVEL   ? log_levels    \
-     : (key) == CONFIG_LOGIN       ? mechanisms    \
-     : (key) == CONFIG_TLS         ? encryptions   \
-     : (key) == CONFIG_HTTP_TLS    ? encryptions   \
-     : (key) == CONFIG_HTTP_ACCESS ? http_accesses \
-     : (key) == CONFIG_CLIENT_AUTH ? client_auths  \
-                                   : NULL)
+#define choices_of(key)                              \
+    ((key) == CONFIG_DISK_IO         ? disk_ios      \
+     : (key) == CONFIG_ACL           ? acl_modes     \
+     : (key) == CONFIG_LOG_FORMAT    ? log_formats   \
+     : (key) == CONFIG_LOG_LEVEL     ? log_levels    \
+     : (key) == CONFIG_METRICS_NAMES ? metrics_names \
+     : (key) == CONFIG_LOGIN         ? mechanisms    \
+     : (key) == CONFIG_TLS           ? encryptions   \
+     : (key) == CONFIG_HTTP_TLS      ? encryptions   \
+     : (key) == CONFIG_HTTP_ACCESS   ? http_accesses \
+     : (key) == CONFIG_CLIENT_AUTH   ? client_auths  \
+                                     : NULL)
 #include "broker/core/settings/config.def"
 #undef CONFIG
 #undef choices_of

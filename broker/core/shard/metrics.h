@@ -8,6 +8,7 @@
 #pragma once
 
 #include "broker/core/shard/problem_board.h"
+#include "proto/base/latency.h"
 
 #include <stdatomic.h>
 #include <stdint.h>
@@ -19,15 +20,28 @@ enum metric_id {
     METRIC_COUNT
 };
 
+enum histogram_id {
+#define HISTOGRAM(id, name, api, text) HISTOGRAM_##id,
+#include "broker/core/shard/histograms.def"
+#undef HISTOGRAM
+    HISTOGRAM_COUNT
+};
+
+struct histogram {
+    _Atomic uint64_t buckets[LATENCY_BUCKETS]; /* not cumulative */
+    _Atomic uint64_t sum_us;
+};
+
 enum { METRIC_API_MAX = 96 };
 
 struct metrics {
     _Atomic uint64_t value[METRIC_COUNT];
     /* Per api number, counted by the node: requests, errors, time between arrival and
-     * answer (to the millisecond: the core has no finer clock). */
+     * answer (to the millisecond). */
     _Atomic uint64_t requests[METRIC_API_MAX];
     _Atomic uint64_t errors[METRIC_API_MAX];
     _Atomic uint64_t micros[METRIC_API_MAX];
+    struct histogram histograms[HISTOGRAM_COUNT];
     _Atomic uint64_t problems[PROBLEM_KINDS]; /* that there are now, per kind */
     struct problem_board problem_board;
 };
@@ -53,4 +67,12 @@ static inline void metric_set(struct metrics *m, enum metric_id id, uint64_t v)
 static inline uint64_t metric_get(const struct metrics *m, enum metric_id id)
 {
     return atomic_load_explicit(&m->value[id], memory_order_relaxed);
+}
+
+static inline void metric_observe(struct metrics *m, enum histogram_id id, int64_t us)
+{
+    const uint64_t took_us = us > 0 ? (uint64_t)us : 0;
+
+    metrics_add(&m->histograms[id].buckets[latency_bucket(took_us)], 1);
+    metrics_add(&m->histograms[id].sum_us, took_us);
 }

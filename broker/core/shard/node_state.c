@@ -68,3 +68,9 @@ void node_log(struct node *n, enum log_level level, const char *event, const cha
     va_end(args);
     n->o.on_log(n->o.ctx, (int)level, event, text);
 }
+
+int64_t node_metrics_time_us(const struct node *n)
+{
+    return n->o.metrics_clock_us != NULL ? n->o.metrics_clock_us()
+                                         : n->now.mono_ms * 1000;
+}

@@ -106,6 +106,9 @@ int node_level(const struct node *n);
  * behind, it has the cluster's wall time: other brokers would expire the data early. */
 struct instant node_stamp_time(const struct node *n);
 
+/* For durations in metrics only. */
+int64_t node_metrics_time_us(const struct node *n);
+
 /* Ask a broker, this one perhaps, as wire->call does. */
 void node_call(struct node *n, struct peer_call *c);
 

@@ -45,6 +45,9 @@ struct node_options {
     struct disk *disk;       /* this shard's own; the node does not close it */
     struct wire *wire;
     struct metrics *metrics; /* this shard's counters */
+    /* Monotonic, and the same for all shards. Only metrics use it, never a decision.
+     * NULL: they use the node's milliseconds. */
+    int64_t (*metrics_clock_us)(void);
     /* No further promise can be given: stop the process. The disk is the cause only if
      * the status is IO, NO_SPACE or STORAGE_FAILED. */
     void (*on_failed)(void *ctx, enum status status, const char *what);

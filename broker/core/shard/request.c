@@ -37,6 +37,17 @@ static uint32_t mutations(const struct request *r)
     return count > 0 ? (uint32_t)count : 0;
 }
 
+static enum histogram_id request_histogram(const struct request *r)
+{
+    switch ((int)r->row->api) {
+    case RPC_PRODUCE: return HISTOGRAM_PRODUCE;
+    case RPC_FETCH: return HISTOGRAM_FETCH;
+    case RPC_METADATA: return HISTOGRAM_METADATA;
+    case RPC_OFFSET_COMMIT: return HISTOGRAM_OFFSET_COMMIT;
+    default: return HISTOGRAM_OTHER_REQUEST;
+    }
+}
+
 static void count(struct request *r)
 {
     struct metrics *m = r->node->o.metrics;
@@ -45,6 +56,9 @@ static void count(struct request *r)
 
     metrics_add(&m->requests[api], 1);
     metrics_add(&m->micros[api], took_ms > 0 ? (uint64_t)took_ms * 1000 : 0);
+    if (r->peer < 0 && r->started_us != 0)
+        metric_observe(m, request_histogram(r),
+                       node_metrics_time_us(r->node) - r->started_us);
     if (r->status)
         metrics_add(&m->errors[api], 1);
     else if (r->row->quota == RPC_QUOTA_MUTATION)

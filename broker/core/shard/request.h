@@ -65,6 +65,7 @@ struct request {
     /* The node's own. */
     struct node *node;                       /* where it is now */
     void *work;                              /* the handler's state, in the arena */
+    int64_t started_us;                      /* node_metrics_time_us */
     uint64_t audit_id;                       /* 0: the audit log has no line about it */
     void (*audit_result)(struct request *r); /* runs before the answer leaves; or NULL */
     uint32_t denials;   /* counted at the carrier, if there is one; atomic */

@@ -47,6 +47,7 @@ struct stats_topic {
     int32_t records_known, sizes_known;
     struct traffic traffic;
     int32_t traffic_brokers;  /* that reported it */
+    bool is_omitted;          /* for series.h */
     struct stats_topic *next; /* in the order of creation */
 };
 
@@ -75,6 +76,7 @@ struct stats_group_topic {
     int32_t last_partition;
     int64_t offset_sum;
     struct stats_lag lag;
+    bool is_omitted; /* for series.h */
     struct stats_group_topic *next;
 };
 
@@ -83,6 +85,7 @@ struct stats_group {
     uint32_t members;
     struct stats_group_topic *topics;
     struct stats_lag lag;
+    bool is_omitted;          /* for series.h */
     struct stats_group *next; /* oldest first */
 };
 

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/http/metrics_page.h"
 
+#include "broker/core/stats/series.h"
 #include "proto/rpc/codec.h"
 #include "proto/rpc/optional_id.h"
+
+#include <stdio.h>
+#include <string.h>
 
 enum metric_kind { KIND_COUNTER, KIND_GAUGE };
 
@@ -99,6 +103,57 @@ static void requests(const struct metrics_view *view, struct writer *w)
     }
 }
 
+static const struct histogram_row {
+    const char *name, *api, *text;
+} histogram_rows[HISTOGRAM_COUNT] = {
+#define HISTOGRAM(id, name, api, text) {name, api, text},
+#include "broker/core/shard/histograms.def"
+#undef HISTOGRAM
+};
+
+/* Up to the value. `bound` is NULL unless it is a bucket. */
+static void metrics_page_begin_sample(struct writer *w, const struct histogram_row *row,
+                                      const char *suffix, const char *bound)
+{
+    const bool has_api = row->api[0] != '\0';
+
+    write_format(w, "%s_%s", row->name, suffix);
+    if (has_api)
+        series_write_label(w, '{', "api", row->api);
+    if (bound != NULL)
+        series_write_label(w, has_api ? ',' : '{', "le", bound);
+    write_text(w, has_api || bound != NULL ? "} " : " ");
+}
+
+static void metrics_page_write_histogram(const struct metrics_view *view,
+                                         enum histogram_id id, struct writer *w)
+{
+    const struct histogram_row *row = &histogram_rows[id];
+    uint64_t count = 0, sum_us = 0;
+
+    if (id == 0 || strcmp(row->name, histogram_rows[id - 1].name) != 0)
+        write_format(w, "# HELP %s %s\n# TYPE %s histogram\n", row->name, row->text,
+                     row->name);
+    for (unsigned bucket = 0; bucket < LATENCY_BUCKETS; bucket++) {
+        char bound[24] = "+Inf";
+
+        for (unsigned i = 0; i < view->shard_count; i++)
+            count += atomic_load_explicit(
+                &view->shards[i]->histograms[id].buckets[bucket], memory_order_relaxed);
+        if (bucket + 1 < LATENCY_BUCKETS)
+            snprintf(bound, sizeof bound, "%g", (double)latency_bound_us(bucket) / 1e6);
+        metrics_page_begin_sample(w, row, "bucket", bound);
+        write_format(w, "%llu\n", (unsigned long long)count);
+    }
+    for (unsigned i = 0; i < view->shard_count; i++)
+        sum_us += atomic_load_explicit(&view->shards[i]->histograms[id].sum_us,
+                                       memory_order_relaxed);
+    metrics_page_begin_sample(w, row, "sum", NULL);
+    write_micros(w, sum_us);
+    metrics_page_begin_sample(w, row, "count", NULL);
+    write_format(w, "%llu\n", (unsigned long long)count);
+}
+
 static void problems(const struct metrics_view *view, struct writer *w)
 {
     head(w, "leat_problems", KIND_GAUGE,
@@ -114,18 +169,6 @@ static void problems(const struct metrics_view *view, struct writer *w)
     }
 }
 
-static void metrics_page_write_label(struct writer *w, const char *name,
-                                     const char *value)
-{
-    write_format(w, ",%s=\"", name);
-    for (; *value != '\0'; value++) {
-        if (*value == '\\' || *value == '"' || *value == '\n')
-            write_u8(w, '\\');
-        write_u8(w, *value == '\n' ? 'n' : (uint8_t)*value);
-    }
-    write_u8(w, '"');
-}
-
 static void metrics_page_write_problem(struct writer *w,
                                        const struct problem_board_row *p, unsigned shard)
 {
@@ -133,10 +176,9 @@ static void metrics_page_write_problem(struct writer *w,
     char advice[PROBLEM_TEXT];
 
     write_format(w, "leat_problem_since_seconds{kind=\"%s\"", row->name);
-    metrics_page_write_label(w, "severity", problem_severity_name(row->severity));
-    metrics_page_write_label(w, "place", p->place);
-    metrics_page_write_label(w, "advice",
-                             problem_expand(row->advice, p->node_id, advice));
+    series_write_label(w, ',', "severity", problem_severity_name(row->severity));
+    series_write_label(w, ',', "place", p->place);
+    series_write_label(w, ',', "advice", problem_expand(row->advice, p->node_id, advice));
     write_format(w, ",node_id=\"%d\"", optional_id_decode(p->node_id));
     /* Two shards may have a problem at the same place; series must differ. */
     write_format(w, ",shard=\"%u\"} %lld\n", shard, (long long)(p->since_ms / 1000));
@@ -201,6 +243,8 @@ void metrics_page(const struct metrics_view *view, struct writer *w)
     }
     table(view, w);
     requests(view, w);
+    for (enum histogram_id id = 0; id < HISTOGRAM_COUNT; id++)
+        metrics_page_write_histogram(view, id, w);
     problems(view, w);
     metrics_page_write_problem_list(view, w);
     number(w, "leat_log_lines_dropped_total", KIND_COUNTER,

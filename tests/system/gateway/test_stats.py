@@ -1,36 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """/v1/stats: sizes, traffic and lag, from any broker and while one does not answer."""
-import base64
-import json
 import pathlib
-import time
-import urllib.parse
 
 from leat_cluster import ClusterTest, spread
-from leat_gateway import ENVELOPES, Api
+from leat_gateway import Api
 from leat_login import PASSWORD, USER, Issuer, login, secured
+from leat_stats import HOUR_MS, basic, commit, publish
 from leat_system import main, until
-
-HOUR_MS = 3600 * 1000
-
-
-def basic(user, password):
-    return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
-
-
-def publish(api, topic, partition, *ages_ms):
-    """One batch, with a record of each age."""
-    now_ms = int(time.time() * 1000)
-    api.ok("POST", f"/v1/topics/{topic}/records", "\n".join(
-        json.dumps({"value": "x" * 100, "partition": partition, "timestamp_ms": now_ms - age})
-        for age in ages_ms), ENVELOPES)
-
-
-def commit(api, group, topic, offsets):
-    api.ok("POST", f"/v1/groups/{urllib.parse.quote(group, safe='')}/offsets", {"offsets": [
-        {"topic": topic, "partition": partition, "offset": offset}
-        for partition, offset in offsets.items()]})
 
 
 def by_name(api, what):
@@ -173,6 +150,9 @@ class ThreeBrokers(ClusterTest):
             self.assertEqual([(b["id"], b["produced_records"])
                               for b in api.ok("GET", "/v1/stats/brokers")["brokers"]],
                              [(1, 2), (2, 2), (3, 2)])
+
+        self.assertEqual([node.metrics()["leat_replication_duration_seconds_count"]
+                          for node in cluster.nodes], [1, 1, 1])
 
         coordinator = cluster.leaders("__groups")[0]
         asked, other = (node_id for node_id in apis if node_id != coordinator)

@@ -11,6 +11,8 @@ import leat_build
 import leat_system
 from cluster import test_recover
 from upgrade import test_upgrade
+from leat_cluster import Cluster
+from leat_gateway import Api
 from leat_system import SystemTest, until
 from releases import FIRST, SECOND
 from upgrade.test_upgrade import identity, make_level1
@@ -45,6 +47,32 @@ class MixedWithSecond(test_upgrade.Mixed):
 
 class RecoverSecond(test_recover.Releases):
     release = SECOND
+
+
+class StatisticsWithOlderBrokers(SystemTest):
+    def check(self, release):
+        cluster = Cluster(self.directory, 3)
+        self.brokers.extend(cluster.nodes)
+        cluster.start(release.program("leatd")).create("t", 3)
+        new = cluster.node(1)
+        new.leatd = None
+        api = Api(self, new.restart())
+        until(lambda: cluster.in_sync("t"))
+        answer = api.ok("GET", "/v1/stats/topics")
+        self.assertEqual((answer["unreachable"], answer["unsupported"]), ([], [2, 3]))
+        self.assertEqual([(t["name"], t["partitions"], t["records"], t["produced_bytes"])
+                          for t in answer["topics"]], [("t", 3, None, None)])
+        self.assertIsNone(api.ok("GET", "/v1/stats/groups")["groups"])
+        self.assertEqual([(b["reachable"], b["log_bytes"] is None)
+                          for b in api.ok("GET", "/v1/stats/brokers")["brokers"]],
+                         [(True, False), (True, True), (True, True)])
+        self.assertIn(b"\nleat_kafka_brokers_missing 2\n", api.ok("GET", "/metrics/kafka"))
+
+    def test_first(self):
+        self.check(FIRST)
+
+    def test_second(self):
+        self.check(SECOND)
 
 
 class FirstRelease(SystemTest):

@@ -65,7 +65,7 @@ static bool is_name(const char *name, size_t len)
 
 struct family {
     char name[96];
-    bool counter;
+    bool counter, histogram;
 };
 
 /* HELP, then TYPE, of a family that was not seen before. */
@@ -79,10 +79,48 @@ static void begin_family(struct family *f, const char *help, const char *type,
     ck_assert_int_eq(sscanf(type, "# TYPE %127s %15s", again, kind), 2);
     ck_assert_str_eq(f->name, again);
     f->counter = !strcmp(kind, "counter");
-    ck_assert(f->counter || !strcmp(kind, "gauge"));
+    f->histogram = !strcmp(kind, "histogram");
+    ck_assert(f->counter || f->histogram || !strcmp(kind, "gauge"));
     snprintf(again, sizeof again, "# HELP %s ", f->name);
     ck_assert_ptr_null(strstr(strstr(page, again) + 1, again));
 }
+
+static size_t histogram_suffix_length(const char *suffix)
+{
+    const size_t len = strcspn(suffix, "{ ");
+
+    ck_assert(!strncmp(suffix, "_bucket{", 8) ||
+              (len == 4 && !strncmp(suffix, "_sum", 4)) ||
+              (len == 6 && !strncmp(suffix, "_count", 6)));
+    return len;
+}
+
+START_TEST(histograms_are_cumulative_and_summed_over_shards)
+{
+    static struct metrics a, b;
+    static const char *const lines[] = {
+        "\nleat_request_duration_seconds_bucket{api=\"produce\",le=\"0.0001\"} 1\n",
+        "\nleat_request_duration_seconds_bucket{api=\"produce\",le=\"0.0005\"} 1\n",
+        "\nleat_request_duration_seconds_bucket{api=\"produce\",le=\"0.001\"} 2\n",
+        "\nleat_request_duration_seconds_bucket{api=\"produce\",le=\"0.0025\"} 3\n",
+        "\nleat_request_duration_seconds_bucket{api=\"produce\",le=\"10\"} 3\n",
+        "\nleat_request_duration_seconds_bucket{api=\"produce\",le=\"+Inf\"} 4\n",
+        "\nleat_request_duration_seconds_sum{api=\"produce\"} 11.002001\n",
+        "\nleat_request_duration_seconds_count{api=\"produce\"} 4\n",
+        "\nleat_replication_duration_seconds_bucket{le=\"+Inf\"} 0\n",
+        "\nleat_replication_duration_seconds_count 0\n"};
+    char *page;
+
+    metric_observe(&a, HISTOGRAM_PRODUCE, -1);
+    metric_observe(&a, HISTOGRAM_PRODUCE, 1000);
+    metric_observe(&b, HISTOGRAM_PRODUCE, 1001);
+    metric_observe(&b, HISTOGRAM_PRODUCE, 11000000);
+    page = render(&a, &b);
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++)
+        ck_assert_msg(strstr(page, lines[i]) != NULL, "%s", lines[i]);
+    free(page);
+}
+END_TEST
 
 START_TEST(page_is_well_formed)
 {
@@ -99,13 +137,15 @@ START_TEST(page_is_well_formed)
             continue;
         }
         ck_assert(is_name(line, len));
+        if (f.histogram)
+            len -= histogram_suffix_length(line + strlen(f.name));
         ck_assert(strlen(f.name) == len && !memcmp(f.name, line, len));
         ck_assert(f.counter == (len > 6 && !memcmp(line + len - 6, "_total", 6)));
         ck_assert(isdigit((unsigned char)strrchr(line, ' ')[1]));
         samples++;
     }
     ck_assert_uint_ge(samples, METRIC_COUNT);
-    ck_assert_uint_le(samples, 300);
+    ck_assert_uint_le(samples, 450); /* docs/reference/limits.md */
     free(copy);
     free(page);
 }
@@ -135,5 +175,6 @@ void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_problem_has_its_place_escaped_and_its_advice_filled_in);
     tcase_add_test(tc, shards_are_summed);
+    tcase_add_test(tc, histograms_are_cumulative_and_summed_over_shards);
     tcase_add_test(tc, page_is_well_formed);
 }
