@@ -14,6 +14,12 @@ foreach unit, is : {
   )
 endforeach
 install_data('leatd.conf.example', install_dir: get_option('datadir') / 'leat')
+install_data(
+  'monitoring/alerts.yml',
+  'monitoring/dashboard.json',
+  'monitoring/prometheus.yml',
+  install_dir: get_option('datadir') / 'leat/monitoring',
+)
 meson.add_install_script(
   'install-conf',
   files('leatd.conf.example'),
