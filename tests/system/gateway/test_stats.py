@@ -18,6 +18,13 @@ def hours(row):
     return None if row["lag_ms"] is None else round(row["lag_ms"] / HOUR_MS)
 
 
+def pause(node):
+    """A thread may answer a request between the signal and its delivery."""
+    node.pause()
+    tasks = pathlib.Path(f"/proc/{node.process.pid}/task")
+    until(lambda: all("State:\tT" in (task / "status").read_text() for task in tasks.iterdir()))
+
+
 class OneBroker(ClusterTest):
     def test_a_topic_has_its_records_size_and_traffic(self):
         api = Api(self, self.broker())
@@ -121,7 +128,8 @@ class OneBroker(ClusterTest):
             for group in "open", "secret":
                 commit(admin, group, topic, {0: 0})
         self.assertEqual(list(by_name(bob, "topics")), ["open"])
-        self.assertEqual([(g["name"], g["topics"], g["lag"]) for g in by_name(bob, "groups").values()],
+        self.assertEqual([(name, g["topics"], g["lag"])
+                          for name, g in by_name(bob, "groups").items()],
                          [("open", ["open"], 1)])
         self.assertEqual(by_name(admin, "groups")["secret"]["lag"], 2)
         for name in "secret", "absent":
@@ -157,23 +165,23 @@ class ThreeBrokers(ClusterTest):
         coordinator = cluster.leaders("__groups")[0]
         asked, other = (node_id for node_id in apis if node_id != coordinator)
         api, lost = apis[asked], next(p for p, at in cluster.leaders("t").items() if at == other)
-        cluster.node(other).pause()
+        pause(cluster.node(other))
         answer = api.ok("GET", "/v1/stats/topics?topic=t")
         topic, = answer["topics"]
         self.assertEqual((answer["unreachable"], topic["records"], topic["produced_bytes"]),
                          ([other], None, None))
         self.assertEqual([log["end_offset"] for log in topic["logs"]],
                          [None if partition == lost else 2 for partition in range(3)])
-        self.assertEqual([by_name(api, "groups")["g"][key] for key in ("lag", "lag_ms")], [None] * 2)
+        group = by_name(api, "groups")["g"]
+        self.assertEqual((group["lag"], group["lag_ms"]), (None, None))
         self.assertEqual([(b["reachable"], b["log_bytes"] is not None)
                           for b in api.ok("GET", "/v1/stats/brokers")["brokers"]],
                          [(node_id != other,) * 2 for node_id in apis])
         cluster.node(other).resume()
-        cluster.node(coordinator).pause()
+        until(lambda: by_name(api, "topics")["t"]["records"] == 6)
+        pause(cluster.node(coordinator))
         answer = api.ok("GET", "/v1/stats/groups")
         self.assertEqual((answer["groups"], answer["unreachable"]), (None, [coordinator]))
-        cluster.node(coordinator).resume()
-        until(lambda: by_name(api, "topics")["t"]["records"] == 6)
 
 
 if __name__ == "__main__":
