@@ -59,7 +59,7 @@ interface GroupStats {
   offsets?: GroupOffset[];
 }
 
-interface GroupsStats { time_ms: number; groups: GroupStats[] }
+interface GroupsStats { time_ms: number; /** null: the coordinator does not answer */ groups: GroupStats[] | null }
 
 interface Member {
   id: string;

@@ -62,6 +62,10 @@ static void announce(struct broker *b, const char *address)
     if (b->temporary != NULL) {
         printf("leatd is listening on %s; its data is deleted when it exits (^C)\n",
                address);
+        if (b->http != NULL && b->pages.has_console) {
+            endpoint_format(&b->http_address, line);
+            printf("its console is at http://%s/\n", line);
+        }
         fflush(stdout);
     }
     process_notify("READY=1\nSTATUS=serving");

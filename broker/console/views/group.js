@@ -12,7 +12,7 @@ import { Field, useForm } from "../ui/form.js";
 import { html } from "../ui/html.js";
 import { Card, Empty, ErrorNotice, Figures, PageHead, PollState } from "../ui/parts.js";
 import { Table } from "../ui/table.js";
-import { groupRows, GroupState } from "./groups.js";
+import { groupRows, GroupState, useGroups } from "./groups.js";
 
 const PLAN_DELAY_MS = 200;
 
@@ -112,7 +112,7 @@ const MEMBER_COLUMNS = [
 
 /** @param {{name: string}} props */
 export function GroupPage({ name }) {
-  const stats = usePoll(`stats/groups${query({ group: name })}`);
+  const stats = useGroups(name);
   const [group] = groupRows(stats.data);
   /** @type {import("../lib/poll.js").Polled<{members: Member[]}>} */
   const described = usePoll(group ? path`groups/${name}` : null);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The list of consumer groups.
 import { useMemo } from "preact/hooks";
+import { ApiError, query } from "../lib/api.js";
 import { count, duration } from "../lib/format.js";
 import { usePoll } from "../lib/poll.js";
 import { link } from "../lib/route.js";
@@ -14,9 +15,21 @@ import { Table } from "../ui/table.js";
 
 const TOPICS_NAMED = 3;
 
+const NO_COORDINATOR = new ApiError(503, "the groups are unknown",
+  "their coordinator does not answer, or runs an older release");
+
+/**
+ * @param {string} [name] only this group, with its offsets
+ * @returns {import("../lib/poll.js").Polled<GroupsStats>}
+ */
+export function useGroups(name) {
+  const stats = usePoll(`stats/groups${query({ group: name })}`);
+  return stats.data?.groups === null ? { error: NO_COORDINATOR } : stats;
+}
+
 /** @param {GroupsStats | undefined} data */
 export function groupRows(data) {
-  return data?.groups.map((group) => ({ ...group, trend: recordTrend(`lag ${group.name}`, data.time_ms, group.lag) }))
+  return data?.groups?.map((group) => ({ ...group, trend: recordTrend(`lag ${group.name}`, data.time_ms, group.lag) }))
     ?? [];
 }
 
@@ -56,7 +69,7 @@ function NoGroups({ title, topic }) {
 }
 
 export function GroupsPage() {
-  const stats = usePoll("stats/groups");
+  const stats = useGroups();
   const all = useMemo(() => groupRows(stats.data), [stats.data]);
   const rows = useFiltered(all, (row) => `${row.name} ${row.topics.join(" ")}`);
 
@@ -71,7 +84,7 @@ export function GroupsPage() {
 
 /** @param {{topic: TopicStats}} props */
 export function TopicGroups({ topic }) {
-  const stats = usePoll("stats/groups");
+  const stats = useGroups();
   const rows = groupRows(stats.data).filter((row) => row.topics.includes(topic.name));
 
   return html`<${PollState} of=${stats} />

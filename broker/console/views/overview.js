@@ -8,7 +8,7 @@ import { html } from "../ui/html.js";
 import { Card, Empty, Figures, PageHead, PollState } from "../ui/parts.js";
 import { Table } from "../ui/table.js";
 import { BROKER_COLUMNS, brokerRows, recordThroughput } from "./brokers.js";
-import { GROUP_COLUMNS, groupRows } from "./groups.js";
+import { GROUP_COLUMNS, groupRows, useGroups } from "./groups.js";
 import { Health } from "./health.js";
 import { NoTopics, TOPIC_COLUMNS, topicRows } from "./topics.js";
 
@@ -27,7 +27,7 @@ function pickColumns(columns, names) {
 /** @param {import("../app.js").Cluster} props */
 export function OverviewPage({ problems, brokers, traffic }) {
   const topics = usePoll("stats/topics", 4000);
-  const groups = usePoll("stats/groups", 4000);
+  const groups = useGroups();
   const rows = brokerRows(brokers.data, traffic);
   const busiest = topicRows(topics).sort((a, b) => (b.rates.records ?? 0) - (a.rates.records ?? 0)
     || (b.size_bytes ?? 0) - (a.size_bytes ?? 0));

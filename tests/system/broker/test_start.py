@@ -295,7 +295,7 @@ class Operators(SystemTest):
 
     def test_other_pages_and_methods_are_refused(self):
         broker = self.broker()
-        self.assertEqual(broker.http("/")[0], 404)
+        self.assertEqual(broker.http("/console/nothing.js")[0], 404)
         self.assertEqual(broker.http("/metrics/../etc")[0], 404)
         status, headers, _ = broker.http("/metrics", "POST")
         self.assertEqual((status, headers["Allow"]), (405, "GET, HEAD"))

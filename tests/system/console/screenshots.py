@@ -5,6 +5,7 @@
 With a folder as its argument it saves every screen there instead: wide and narrow, light and
 dark, empty and full.
 """
+import itertools
 import json
 import math
 import pathlib
@@ -57,10 +58,12 @@ def order():
 
 class Screenshots(BrowserTest):
     def feed(self, api, stop):
-        while not stop.wait(0.25):
+        for tick in itertools.takewhile(lambda _: not stop.wait(0.25), itertools.count()):
             wave = 1.5 + math.sin(time.time() / 7) + random.random() / 2
-            for topic, records in (("readings", readings(time.time())),
-                                   ("orders", [order() for _ in range(int(20 * wave))]),
+            if tick % 16 == 0:
+                api.ok("POST", "/v1/topics/readings/records", json.dumps(readings(time.time())),
+                       ENVELOPES)
+            for topic, records in (("orders", [order() for _ in range(int(20 * wave))]),
                                    ("payments", [order() for _ in range(int(12 * wave))]),
                                    ("page-views", [order() for _ in range(int(150 * wave))])):
                 api.ok("POST", f"/v1/topics/{topic}/records", json.dumps(records), ENVELOPES)
@@ -93,7 +96,9 @@ class Screenshots(BrowserTest):
         if target:
             (self.page.locator(target) if ">>" in target
              else self.page.get_by_role("button", name=target, exact=True)).click()
-            self.page.wait_for_timeout(500)
+            if target == "Reset offsets":
+                self.fill(To="latest")
+            self.page.wait_for_timeout(600)
         expect(self.page.locator(".loading")).to_have_count(0)
 
     def save_all(self, state, screens, watch_ms):
