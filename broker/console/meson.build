@@ -50,5 +50,5 @@ console_files = custom_target(
     'views/topics.js',
   ),
   output: 'console_files.c',
-  command: [find_program('embed.py'), '@OUTPUT@', '@INPUT@'],
+  command: [find_program('embed_files.py'), '@OUTPUT@', '@INPUT@'],
 )

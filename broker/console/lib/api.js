@@ -74,6 +74,9 @@ async function request(method, target, { body, type = "application/json", signal
   const timeout = AbortSignal.timeout(method === "GET" ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
   let response, text;
 
+  if (/(^|\/)\.\.?($|\/)/.test(target.replace(/\?.*/s, ""))) {
+    throw new ApiError(400, "a browser cannot send a name that is one or two dots", "use the command instead");
+  }
   if (authorization !== null) headers.set("Authorization", authorization);
   if (body !== undefined) headers.set("Content-Type", type);
   try {

@@ -24,7 +24,7 @@ const PARALLEL_REQUESTS = 3; // browsers allow six connections to a host
  * @property {number} high
  * @property {number} window offsets of the next request
  * @property {number} steady requests until the window may grow again
- * @property {number} edge the rank of the last record read; in a search, the number of requests
+ * @property {number} edge unread records are assumed to rank behind it; in a search, the number of requests
  * @property {boolean} needsSeek `low` is still to be found by time
  */
 
@@ -185,8 +185,10 @@ export class RecordScan {
     for (const record of records) {
       this.#found.push(record);
       this.#keptBytes += recordSize(record);
-      if (!this.isSearch) range.edge = Math.max(range.edge, this.#rank(record));
     }
+    // Timestamps need not be in order, so one stray record must not end the reading of a partition.
+    const ranks = records.map((record) => this.#rank(record));
     if (this.isSearch) range.edge++;
+    else if (ranks.length > 0) range.edge = this.#ranges.length === 1 ? Math.max(...ranks) : Math.min(...ranks);
   }
 }

@@ -95,6 +95,14 @@ function describeAcl(acl) {
   return `${acl.permission} ${acl.principal} ${acl.operation} on ${describeResource(acl)}${from}`;
 }
 
+/** @param {Acl} acl */
+function removeCommand(acl) {
+  if (acl.pattern === "literal"
+    && /.\*$/s.test(acl.name)) return "# leat cannot name this ACL: it takes a final * for a prefix";
+  const flags = /** @type {[string, string | boolean][]} */ ([[`--${acl.permission}`, true], ["--host", acl.host]]);
+  return command("acl remove", [acl.principal, acl.operation, resourceOperand(acl)], flags);
+}
+
 /** @param {{acl: Acl}} props */
 function RemoveAclDialog({ acl }) {
   async function run() {
@@ -103,8 +111,7 @@ function RemoveAclDialog({ acl }) {
   }
 
   return html`<${Dialog} title="Remove an ACL" submit="Remove" isDangerous run=${run}
-    command=${command("acl remove", [acl.principal, acl.operation, resourceOperand(acl)],
-      [[`--${acl.permission}`, true], ["--host", acl.host]])}>
+    command=${removeCommand(acl)}>
     <p>${sentence(describeAcl(acl))}</p>
     ${acl.permission === "deny" && html`<div class="notice warn">Removing a deny ACL can grant access.</div>`}
   <//>`;

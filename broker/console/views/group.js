@@ -63,7 +63,9 @@ function ResetDialog({ group }) {
   }, [request]);
 
   async function run() {
-    const { offsets } = await send("POST", route, body);
+    // The plan itself is sent: the same request could move more by now.
+    const offsets = rows?.map(({ topic, partition, offset }) => ({ topic, partition, offset })) ?? [];
+    await send("POST", route, { offsets });
     return `Reset ${plural(offsets.length, "offset")} of ${group.name}`;
   }
 

@@ -56,13 +56,14 @@ static Leat__OffsetCommitRequest *commit_new(struct rest_call *c, size_t count)
     return header;
 }
 
-static void commit_list(struct rest_call *c, json_t *list)
+/* NULL: the call has failed. */
+static Leat__OffsetCommitRequest *commit_read_list(struct rest_call *c, json_t *list)
 {
     Leat__OffsetCommitRequest *header = commit_new(c, json_array_size(list));
 
     if (header->n_topics == 0) {
         rest_fail_invalid(c, "'offsets' must be an array with at least one element");
-        return;
+        return NULL;
     }
     for (size_t i = 0; i < header->n_topics; i++) {
         Leat__OffsetTopic *topic = header->topics[i];
@@ -72,11 +73,12 @@ static void commit_list(struct rest_call *c, json_t *list)
                              &topic->name, "partition", &partition, "offset", &offset) ||
             !document_check_range(c, "partition", partition, 0, INT32_MAX) ||
             !document_check_range(c, "offset", offset, 0, INT64_MAX))
-            return;
+            return NULL;
+        topic->name = gateway_text(&c->gateway, bytes_of(topic->name));
         topic->partitions[0]->partition = (int32_t)partition;
         topic->partitions[0]->offset = offset;
     }
-    gateway_request(&c->gateway, RPC_OFFSET_COMMIT, &header->base, commit_on_answer);
+    return header;
 }
 
 /* The commit names the topic's id, so that it cannot apply to a new one of the same name.
@@ -119,13 +121,16 @@ static void commit_cursor(struct rest_call *c, const char *topic, const char *te
 void rest_commit_offsets(struct rest_call *c)
 {
     json_t *document = document_load(c), *list;
+    const Leat__OffsetCommitRequest *header;
     const char *topic, *cursor;
 
     if (document == NULL)
         return;
     if (json_object_get(document, "cursor") == NULL) {
-        if (document_unpack(c, document, "{s:o}", "offsets", &list))
-            commit_list(c, list);
+        if (document_unpack(c, document, "{s:o}", "offsets", &list) &&
+            (header = commit_read_list(c, list)) != NULL)
+            gateway_request(&c->gateway, RPC_OFFSET_COMMIT, &header->base,
+                            commit_on_answer);
     } else if (document_unpack(c, document, "{s:s, s:s}", "topic", &topic, "cursor",
                                &cursor)) {
         commit_cursor(c, topic, cursor);
@@ -225,21 +230,45 @@ static bool reset_read_topics(struct rest_call *c, json_t *list,
     return list == NULL || header->n_topics > 0;
 }
 
+/* The offsets of a plan, so that exactly what was shown is done. */
+static bool reset_read_offsets(struct rest_call *c, json_t *document, struct reset *reset)
+{
+    const Leat__OffsetCommitRequest *commit;
+    json_t *list;
+
+    if (!document_unpack(c, document, "{s:o, s?b}", "offsets", &list, "dry_run",
+                         &reset->is_dry_run) ||
+        (commit = commit_read_list(c, list)) == NULL)
+        return false;
+    reset->header.target = LEAT__GROUP_RESET_REQUEST__TARGET__EXPLICIT;
+    reset->header.offsets = commit->topics;
+    reset->header.n_offsets = commit->n_topics;
+    return true;
+}
+
+static bool reset_read(struct rest_call *c, json_t *document, struct reset *reset)
+{
+    json_t *offset = NULL, *time = NULL, *topics = NULL;
+
+    if (json_object_get(document, "offsets") != NULL)
+        return reset_read_offsets(c, document, reset);
+    return document_unpack(c, document, "{s?o, s?o, s?o, s?b}", "offset", &offset,
+                           "timestamp_ms", &time, "topics", &topics, "dry_run",
+                           &reset->is_dry_run) &&
+           reset_read_target(c, offset, time, &reset->header) &&
+           reset_read_topics(c, topics, &reset->header);
+}
+
 void rest_reset_offsets(struct rest_call *c)
 {
     struct reset *reset = c->work = gateway_alloc(&c->gateway, sizeof *reset);
     Leat__GroupResetRequest *header = &reset->header;
-    json_t *document = document_load(c), *offset = NULL, *time = NULL, *topics = NULL;
+    json_t *document = document_load(c);
 
     leat__group_reset_request__init(header);
     header->group = answer_constant(c->names[0]);
     header->validate_only = true;
-    if (document != NULL &&
-        document_unpack(c, document, "{s?o, s?o, s?o, s?b}", "offset", &offset,
-                        "timestamp_ms", &time, "topics", &topics, "dry_run",
-                        &reset->is_dry_run) &&
-        reset_read_target(c, offset, time, header) &&
-        reset_read_topics(c, topics, header))
+    if (document != NULL && reset_read(c, document, reset))
         gateway_request(&c->gateway, RPC_GROUP_RESET, &header->base, reset_on_answer);
     json_decref(document);
 }

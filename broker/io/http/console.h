@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The files of the web console, which broker/console/embed.py compiles in. They hold no
- * data of the cluster, so they need no login. */
+ * The files of the web console, which broker/console/embed_files.py compiles in. They
+ * hold no data of the cluster, so they need no login. */
 #pragma once
 
 #include "proto/base/bytes.h"

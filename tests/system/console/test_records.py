@@ -73,6 +73,18 @@ class Stored(RecordsTest):
         self.shows([*(f"n{n}" for n in range(559, 549, -1)), "n55"])
         self.sees("11 results; searched all 1,000 records")
 
+    def test_one_old_timestamp_does_not_hide_a_partition(self):
+        self.api.create("t", 2)
+        self.publish(
+            [
+                {"value": f"p{partition}", "partition": partition, "timestamp_ms": time_ms}
+                for partition, times in enumerate(([*range(2000, 2300), 1], range(1000, 1300)))
+                for time_ms in times
+            ]
+        )
+        self.open(self.node, "topics/t")
+        self.shows(["p0"] * 100)
+
     def test_a_search_is_bounded_and_can_be_cancelled(self):
         self.api.create("t")
         self.api.ok("POST", "/v1/topics/t/records", "needle")

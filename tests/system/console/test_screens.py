@@ -86,6 +86,11 @@ class Changes(BrowserTest):
             self.assertEqual(self.submit_on_both(path)["offsets"][0]["offset"], offset)
             expect(page.locator(".figures dd").first).to_have_text(str(5 - offset))
 
+        expect(self.cells(4, self.dialog("Reset offsets", To="latest"))).to_have_text("skips 3")
+        self.on_both("POST", "/v1/topics/t/records", "arrives after the plan")
+        self.submit()
+        self.assertEqual(self.apis[0].ok("GET", path)["lag"], 1)
+
         with subprocess.Popen([program("leat"), "consume", "t", "-g", GROUP, "-X", "client.id=<i>"],
                               env=clean_environment(LEAT_BROKERS=self.node.address),
                               stdout=subprocess.DEVNULL) as consumer:
@@ -128,12 +133,18 @@ class Changes(BrowserTest):
         self.go("security/acls")
         self.dialog("Remove allow User:a b read on every topic that begins with or")
         self.assertEqual(len(self.submit_on_both("/v1/acls")["acls"]), 2)
+        self.apis[0].ok("PATCH", "/v1/acls", {"add": [
+            {"principal": "User:c", "operation": "read", "resource": "group", "name": "g*"}]})
+        self.dialog("Remove allow User:c read on group g*")
+        self.assertRegex(self.submit(), "^# ")
         self.go("security/users")
         self.dialog("Remove a b")
         self.assertEqual(self.submit_on_both("/v1/users"), {"users": []})
-        self.go("events?kind=changes&filter=asks remove user")
-        expect(self.cells(4)).to_contain_text(["asks to remove user a b", "asks to remove ACLs"])
-        expect(self.cells(4)).to_have_count(2)
+        self.apis[0].ok("POST", "/v1/users", {"name": "..", "password": "x"})
+        self.dialog("Remove ..").get_by_role("button", name="Remove").click()
+        self.sees("one or two dots")
+        self.go("events?kind=changes&filter=asks remove a b")
+        expect(self.cells(4).first).to_contain_text("asks to remove user a b")
 
 
 class Frame(BrowserTest):

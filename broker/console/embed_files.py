@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""embed.py C FILE...: writes the C file that defines what broker/io/http/console.h declares."""
+"""embed_files.py C FILE...: writes a C file with what broker/io/http/console.h declares."""
 import base64
 import gzip
 import hashlib
