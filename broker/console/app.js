@@ -7,7 +7,7 @@ import { timeOfDay } from "./lib/format.js";
 import { usePoll } from "./lib/poll.js";
 import { link, useRoute } from "./lib/route.js";
 import { Store, useStore } from "./lib/store.js";
-import { openDialog, SessionContext, toast } from "./ui/dialog.js";
+import { openDialog, Permissions, SessionContext, toast } from "./ui/dialog.js";
 import { html } from "./ui/html.js";
 import { Badge, Empty, ErrorNotice, PollState } from "./ui/parts.js";
 import { BrokersPage, recordThroughput } from "./views/brokers.js";
@@ -56,8 +56,12 @@ function Screen(cluster) {
   if (error) return html`<${ErrorNotice} error=${toApiError(error)} />`;
   switch (section) {
     case "": return html`<${OverviewPage} ...${cluster} />`;
-    case "topics": return name ? html`<${TopicPage} name=${name} tab=${tab} />` : html`<${TopicsPage} />`;
-    case "groups": return name ? html`<${GroupPage} name=${name} />` : html`<${GroupsPage} />`;
+    case "topics":
+      if (!name) return html`<${TopicsPage} />`;
+      return html`<${Permissions} topic=${name}><${TopicPage} name=${name} tab=${tab} /><//>`;
+    case "groups":
+      if (!name) return html`<${GroupsPage} />`;
+      return html`<${Permissions} group=${name}><${GroupPage} name=${name} /><//>`;
     case "brokers": return html`<${BrokersPage} ...${cluster} />`;
     case "security": return html`<${SecurityPage} tab=${name} />`;
     case "events": return html`<${EventsPage} />`;
@@ -150,7 +154,7 @@ function Frame({ session }) {
 
 function App() {
   const isLoggedOut = useStore(needsLogin);
-  const session = usePoll(isLoggedOut ? null : "session", 4000);
+  const session = usePoll(isLoggedOut ? null : "session");
 
   if (isLoggedOut) return html`<${LoginPage} />`;
   return session.data

@@ -6,6 +6,8 @@ type Content = import("preact").ComponentChildren;
 interface Session {
   principal: string;
   administrator: boolean;
+  /** What the user may do to the topic or group that was asked about. */
+  operations?: string[];
   access: "read-only" | "records" | "all";
   broker: number;
   version: string;
@@ -86,6 +88,7 @@ interface Setting {
   value: string;
   default: string;
   origin: string;
+  type: string;
   range: string;
   description: string;
 }
@@ -99,7 +102,7 @@ interface StoredRecord {
   key_base64?: string;
   value: string | null;
   value_base64?: string;
-  headers?: { name: string; value: string | null }[];
+  headers?: { name: string; value: string | null; value_base64?: string }[];
 }
 
 interface RecordPage { records: StoredRecord[]; examined: number; next_offset?: number; cursor: string }

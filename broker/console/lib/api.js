@@ -4,6 +4,15 @@ import { Store } from "./store.js";
 
 const READ_TIMEOUT_MS = 15_000;
 const CHANGE_TIMEOUT_MS = 45_000;
+/** This request waits for nothing, so it shows soon that a broker hangs. */
+const SESSION_TIMEOUT_MS = 4000;
+/** @type {[RegExp, string][]} The operation and resource that a GET needs; $1 is a topic. */
+const PERMISSIONS = [
+  [/^(problems|brokers|stats\/brokers|users|acls).*/s, "describe cluster"],
+  [/^events.*/s, "describe-configs cluster"],
+  [/^topics\/([\w.-]+)\/settings$/, "describe-configs topic:$1"],
+  [/^topics\/([\w.-]+)\/records.*/s, "read topic:$1"],
+];
 const CREDENTIALS = "leat.authorization";
 
 /** When the broker stopped answering; 0 while it answers. */
@@ -71,7 +80,8 @@ async function request(method, target, { body, type = "application/json", signal
   // With X-Requested-With the browser does not show its own login prompt.
   const headers = new Headers({ "X-Requested-With": "fetch" });
   const authorization = sessionStorage.getItem(CREDENTIALS);
-  const timeout = AbortSignal.timeout(method === "GET" ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
+  const timeout = AbortSignal.timeout(
+    method !== "GET" ? CHANGE_TIMEOUT_MS : target === "session" ? SESSION_TIMEOUT_MS : READ_TIMEOUT_MS);
   let response, text;
 
   if (/(^|\/)\.\.?($|\/)/.test(target.replace(/\?.*/s, ""))) {
@@ -93,6 +103,11 @@ async function request(method, target, { body, type = "application/json", signal
   offlineSince.set(0);
   if (response.status === 401) needsLogin.set(true);
   const answer = text !== "" && response.headers.get("Content-Type")?.includes("json") ? JSON.parse(text) : null;
+  const permission = PERMISSIONS.find(([pattern]) => pattern.test(target));
+  if (method === "GET" && permission && answer?.error?.endsWith("AUTHORIZATION_FAILED")) {
+    throw new ApiError(403, "your user may not see this",
+      `an administrator allows it with 'leat acl add USER ${target.replace(...permission)}'`, answer.error);
+  }
   if (!response.ok) {
     throw new ApiError(response.status, answer?.message ?? `HTTP status ${response.status}`, answer?.hint, answer?.error);
   }

@@ -8,26 +8,28 @@ const FULL_PAGE_BYTES = 512 << 10;
 const WAIT_MS = 5000;
 const PAUSE_MS = 200;
 const RETRY_MS = 1000;
-/** After so many full pages in a row, it skips to the end of the topic. */
-const BACKLOG_PAGES = 10;
+/** After so many full pages in a row, it skips ahead. */
+const BACKLOG_PAGES = 25;
 
 /**
  * @typedef {object} FollowEvent
  * @property {StoredRecord[]} records
- * @property {boolean} hasSkipped records arrive faster than they are read
+ * @property {boolean} hasSkipped the backlog was too long, and the next event continues elsewhere
  * @property {import("./api.js").ApiError} [error] unless it is temporary, this is the last event
  */
 
 /**
  * Runs until `signal` is aborted, or an error is permanent.
  * @param {string} topic
- * @param {Record<string, string | number | undefined>} start `offset` or `timestamp_ms`
+ * @param {(backlog: number) => Record<string, string | number | undefined>} startOf gives `offset` or `timestamp_ms`:
+ *   at first for 0, and after a skip for the number of records that were read without catching up
  * @param {Record<string, string | undefined>} filter `partition`, `key` and `contains`
  * @param {AbortSignal} signal
  * @param {(event: FollowEvent) => void} onEvent
  */
-export async function follow(topic, start, filter, signal, onEvent) {
-  let position = start;
+export async function follow(topic, startOf, filter, signal, onEvent) {
+  let position = startOf(0);
+  let backlog = 0;
   let fullPages = 0;
   let isConnected = false;
 
@@ -39,11 +41,13 @@ export async function follow(topic, start, filter, signal, onEvent) {
       const size = page.records.reduce((total, record) => total + recordSize(record), 0);
 
       fullPages = page.examined === PAGE_RECORDS || size > FULL_PAGE_BYTES ? fullPages + 1 : 0;
+      backlog = fullPages > 0 ? backlog + page.examined : 0;
       const hasSkipped = fullPages === BACKLOG_PAGES;
-      position = hasSkipped ? { offset: "latest" } : { cursor: page.cursor };
+      position = hasSkipped ? startOf(backlog) : { cursor: page.cursor };
+      if (hasSkipped) fullPages = backlog = 0;
       isConnected = true;
       onEvent({ records: page.records, hasSkipped });
-      await sleep(fullPages > 0 ? PAUSE_MS / 2 : PAUSE_MS, signal);
+      await sleep(fullPages > 0 ? PAUSE_MS / 4 : PAUSE_MS, signal);
     } catch (thrown) {
       if (signal.aborted) return;
       const error = toApiError(thrown);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads the stored records of a topic from one end, merging its partitions by time. The API
 // reads only forwards, so the newest records are read in windows that move backwards.
-import { get, path, query } from "./api.js";
+import { ApiError, get, path, query } from "./api.js";
 
 /** Limits of one call of `load`, and of what a scan keeps. */
 const EXAMINED_MAX = 1_000_000;
@@ -117,6 +117,7 @@ export class RecordScan {
     const topic = await get(path`topics/${this.topic}`, signal);
     const chosen = topic.partitions.filter((row) => !partition || String(row.partition) === partition);
 
+    if (chosen.length === 0) throw new ApiError(404, `the topic has no partition ${partition}`);
     this.unavailable = chosen.filter((row) => row.end_offset === null).map((row) => row.partition);
     this.#ranges = chosen.map((row) => ({
       partition: row.partition,

@@ -41,11 +41,23 @@ export function indentJson(text) {
   });
 }
 
-/** @param {StoredRecord} record */
-export function valueBytes(record) {
-  return record.value_base64 === undefined
-    ? new TextEncoder().encode(record.value ?? "")
-    : Uint8Array.from(atob(record.value_base64), (character) => character.charCodeAt(0));
+/**
+ * The API sends base64 beside a text that is not UTF-8.
+ * @param {string} text
+ * @param {string} [base64]
+ */
+export function toBytes(text, base64) {
+  if (base64 === undefined) return new TextEncoder().encode(text);
+  return Uint8Array.from(atob(base64), (byte) => byte.charCodeAt(0));
+}
+
+/**
+ * Serialized numbers are often valid UTF-8, but consist of control characters.
+ * @param {string} text
+ * @param {string} [base64]
+ */
+export function isBinary(text, base64) {
+  return base64 !== undefined || /[^\P{Cc}\t\n\r]/u.test(text.slice(0, 1000));
 }
 
 /** @param {Uint8Array} data */
@@ -65,11 +77,12 @@ export function hexDump(data) {
 }
 
 /**
- * The exact form, which `leat produce -i json` reads.
+ * The exact form, which `leat produce -i json` reads. So each partition's records are in their order.
  * @param {StoredRecord[]} records
  */
 export function toJsonLines(records) {
-  return records.map((record) => `${JSON.stringify(record)}\n`);
+  return [...records].sort((a, b) => a.partition - b.partition || a.offset - b.offset)
+    .map((record) => `${JSON.stringify(record)}\n`);
 }
 
 /**
@@ -83,6 +96,16 @@ function csvCell(text) {
   return `"${safe.replaceAll('"', '""')}"`;
 }
 
+/**
+ * A cell cannot hold a NUL either.
+ * @param {string | null} text
+ * @param {string} [base64]
+ */
+function csvBase64(text, base64) {
+  if (base64 !== undefined || !text?.includes("\0")) return base64 ?? "";
+  return btoa(Array.from(toBytes(text), (byte) => String.fromCharCode(byte)).join(""));
+}
+
 /** @param {StoredRecord[]} records */
 export function toCsv(records) {
   const rows = records.map((record) => {
@@ -90,7 +113,7 @@ export function toCsv(records) {
     return [
       record.topic, String(record.partition), String(record.offset), time.toJSON() ?? String(record.timestamp_ms),
       record.key ?? "", record.value ?? "", record.headers ? JSON.stringify(record.headers) : "",
-      record.key_base64 ?? "", record.value_base64 ?? "",
+      csvBase64(record.key, record.key_base64), csvBase64(record.value, record.value_base64),
     ];
   });
   const head = ["topic", "partition", "offset", "time", "key", "value", "headers", "key_base64", "value_base64"];

@@ -10,6 +10,14 @@ const DEPTH_MAX = 6;
 const ELEMENTS_MAX = 16;
 const LABEL_MAX = 100;
 const POINTS_MAX = 1000;
+const SAMPLES_MAX = 100_000;
+const KEPT_FIELDS_MAX = 1_000_000;
+const LISTED_SAMPLES = 5000;
+/** A line is interrupted where a pause is so many times the usual one, and so many seconds. */
+const GAP_FACTOR = 10;
+/** A timestamp is stray if it lies so many times their span away from most others. */
+const STRAY_FACTOR = 100;
+const STRAY_SPAN_MIN_MS = 60_000;
 const NUMBER = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/;
 const NOT_MEASURED = /(^|[._])(id|seq|ts|time|timestamp|timestamp_ms|version)$|[a-z]Id$/;
 
@@ -47,6 +55,15 @@ export function toSample(record) {
   return { timeMs: record.timestamp_ms, key: record.key?.slice(0, LABEL_MAX) ?? "(no key)", fields };
 }
 
+/** @param {Sample[]} samples */
+export function newestThatFit(samples) {
+  let [first, fields] = [samples.length, 0];
+  while (first > 0 && samples.length - first < SAMPLES_MAX && fields < KEPT_FIELDS_MAX) {
+    fields += samples[--first].fields.size;
+  }
+  return samples.slice(first);
+}
+
 /**
  * Numbers in strings count too, as rows of CSV have them. NaN for anything else.
  * @param {number | string | undefined} value
@@ -66,7 +83,7 @@ export function listFields(samples) {
   /** @type {Set<string>} */
   const all = new Set();
 
-  for (const { fields } of samples) {
+  for (const { fields } of samples.slice(-LISTED_SAMPLES)) {
     for (const [name, value] of fields) {
       if (all.size < 10 * FIELDS_MAX) all.add(name);
       if (!numeric.has(name) && all.has(name) && !Number.isNaN(toNumber(value))) numeric.add(name);
@@ -79,6 +96,33 @@ export function listFields(samples) {
 }
 
 /**
+ * The times that are drawn. One device without a clock would make the axis begin in 1970.
+ * @param {Sample[]} samples
+ */
+function plausibleTimes(samples) {
+  const times = Float64Array.from(samples.map((sample) => sample.timeMs)).sort();
+  const margin = Math.floor(times.length / 10);
+  const [low, high] = [times[margin], times[times.length - 1 - margin]];
+  const reach = STRAY_FACTOR * Math.max(high - low, STRAY_SPAN_MIN_MS);
+  return [Math.max(low - reach, 0), Math.min(high + reach, 8e15)];
+}
+
+/** @param {number[]} times */
+function ascending(times) {
+  return Array.from(Float64Array.from(times).sort()).filter((time, at, all) => time !== all[at - 1]);
+}
+
+/**
+ * The times after which a line pauses.
+ * @param {number[]} times ascending, without repeats
+ */
+function pauseStarts(times) {
+  const steps = times.slice(1).map((time, at) => time - times[at]);
+  const usual = [...steps].sort((a, b) => a - b)[Math.floor(steps.length * 0.9)];
+  return times.filter((_, at) => steps[at] > GAP_FACTOR * Math.max(usual, 1000));
+}
+
+/**
  * A line for each of the labels with the most samples. With many samples, a point is the mean
  * of an interval; the figures beside the lines are exact.
  * @param {Sample[]} samples
@@ -88,10 +132,12 @@ export function listFields(samples) {
 export function toSeries(samples, field, labelOf) {
   /** @type {Map<string, {timeMs: number, value: number}[]>} */
   const groups = new Map();
+  const [fromMs, untilMs] = plausibleTimes(samples);
+  const drawn = samples.filter(({ timeMs }) => timeMs >= fromMs && timeMs <= untilMs);
 
-  for (const sample of samples) {
+  for (const sample of drawn) {
     const value = toNumber(sample.fields.get(field));
-    if (Number.isNaN(value) || sample.timeMs < 0 || sample.timeMs > 8e15) continue;
+    if (Number.isNaN(value)) continue;
     const label = labelOf(sample);
     const points = groups.get(label) ?? [];
     points.push({ timeMs: sample.timeMs, value });
@@ -99,14 +145,16 @@ export function toSeries(samples, field, labelOf) {
   }
   const shown = [...groups].sort((a, b) => b[1].length - a[1].length).slice(0, SERIES_MAX)
     .sort((a, b) => a[0].localeCompare(b[0], "en", { numeric: true }));
-  const exact = [...new Set(shown.flatMap(([, points]) => points.map((point) => point.timeMs)))].sort((a, b) => a - b);
+  const exact = ascending(shown.flatMap(([, points]) => points.map((point) => point.timeMs)));
   // A power of two, so that the intervals stay the same while records arrive.
   const intervalMs = exact.length > POINTS_MAX
     ? 2 ** Math.ceil(Math.log2(((exact.at(-1) ?? 0) - exact[0]) / POINTS_MAX)) : 1;
   const intervalOf = (/** @type {number} */ ms) => Math.floor(ms / intervalMs) * intervalMs;
-  const places = new Map([...new Set(exact.map(intervalOf))].map((ms, place) => [ms, place]));
+  const gaps = shown.map(([, points]) =>
+    pauseStarts(ascending(points.map((point) => intervalOf(point.timeMs)))).map((ms) => ms + intervalMs));
+  const places = new Map(ascending([...exact.map(intervalOf), ...gaps.flat()]).map((ms, place) => [ms, place]));
 
-  const series = shown.map(([label, points]) => {
+  const series = shown.map(([label, points], line) => {
     const sums = new Float64Array(places.size);
     const counts = new Uint32Array(places.size);
     let [last, min, max, total] = [points[0], Infinity, -Infinity, 0];
@@ -120,8 +168,11 @@ export function toSeries(samples, field, labelOf) {
       max = Math.max(max, point.value);
       total += point.value;
     }
-    const values = Array.from(sums, (added, place) => counts[place] > 0 ? added / counts[place] : null);
+    /** @type {(number | null | undefined)[]} undefined: the line goes on; null: it is interrupted */
+    const values = Array.from(sums, (added, place) => counts[place] > 0 ? added / counts[place] : undefined);
+    for (const ms of gaps[line]) values[places.get(ms) ?? 0] = null;
     return { label, values, last: last.value, min, max, mean: total / points.length, count: points.length };
   });
-  return { times: [...places.keys()].map((ms) => ms / 1000), series, intervalMs, groupCount: groups.size };
+  const times = [...places.keys()].map((ms) => ms / 1000);
+  return { times, series, intervalMs, groupCount: groups.size, strayCount: samples.length - drawn.length };
 }

@@ -18,7 +18,7 @@ const POWERS_OF_TWO = Array.from({ length: 50 }, (_, power) => 2 ** power);
  * @typedef {object} ChartProps
  * @property {string} label for screen readers
  * @property {number[]} times seconds since 1970, ascending
- * @property {{label: string, values: (number | null)[]}[]} series
+ * @property {{label: string, values: (number | null | undefined)[]}[]} series null interrupts a line
  * @property {(value: number | null) => string} format
  * @property {number} [height]
  * @property {boolean} [isBytes]
@@ -65,9 +65,9 @@ function plotOptions({ series, format, height = 170, isSampled, isBytes }, width
         stroke: COLORS[at],
         fill: isSampled ? undefined : `${COLORS[at]}18`,
         width: 1.75,
-        spanGaps: isSampled,
         points: isSampled ? { size: 4, fill: COLORS[at] } : { show: false },
-        value: (/** @type {unknown} */ _, /** @type {number | null} */ value) => value === null ? "" : format(value),
+        value: (/** @type {unknown} */ _, /** @type {number | null} */ value) => typeof value === "number"
+          ? format(value) : "",
       })),
     ],
   };

@@ -2,7 +2,8 @@
 // Every change goes through a dialog, which shows the equivalent command.
 import { createContext } from "preact";
 import { useContext, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { changeCount, toApiError } from "../lib/api.js";
+import { changeCount, query, toApiError } from "../lib/api.js";
+import { usePoll } from "../lib/poll.js";
 import { Store } from "../lib/store.js";
 import { html } from "./html.js";
 import { Command, ErrorNotice } from "./parts.js";
@@ -13,15 +14,22 @@ export const openDialog = new Store(/** @type {Content} */ (null));
 /** The result of the latest change. */
 export const toast = new Store({ text: "" });
 
+/** @param {{topic?: string, group?: string, children: Content}} props */
+export function Permissions({ topic, group, children }) {
+  const { data } = usePoll(`session${query({ topic, group })}`, 10_000);
+  return html`<${SessionContext.Provider} value=${data}>${children}<//>`;
+}
+
 /**
  * A button that opens a dialog. It is hidden where the change would be refused anyway.
- * @param {{label: string, dialog: () => Content, needs?: "records" | "administrator", kind?: string, name?: string}} props
+ * `needs` is "administrator", or an operation on the resource of the enclosing Permissions.
+ * @param {{label: string, dialog: () => Content, needs?: string, kind?: string, name?: string}} props
  */
 export function Action({ label, dialog, needs, kind, name }) {
   const session = useContext(SessionContext);
-  const isAllowed = needs === "records"
-    ? session?.access !== "read-only"
-    : session?.access === "all" && (needs !== "administrator" || session.administrator);
+  const isOffered = session?.access === "all" || (session?.access === "records" && needs === "write");
+  const isAllowed = isOffered
+    && (needs === "administrator" ? session.administrator : !needs || session.operations?.includes(needs));
 
   return isAllowed && html`<button type="button" class=${kind} aria-label=${name && `${label} ${name}`}
     onClick=${() => openDialog.set(dialog())}>${label}</button>`;

@@ -86,7 +86,7 @@ export function ErrorNotice({ error }) {
   if (!error) return null;
   // Hints that name routes are for programs.
   const hint = /\/v1\/|PATCH/.test(error.hint) ? "" : error.hint;
-  return html`<div class="notice bad" role="alert">
+  return html`<div class="notice ${error.status === 403 ? "warn" : "bad"}" role="alert">
     <strong>${sentence(error.message)}</strong> ${hint && html`<${Advice} text=${hint} />`}
   </div>`;
 }

@@ -36,7 +36,8 @@ function resourceOperand({ resource, name, pattern }) {
 /** @param {{mode?: string}} props */
 function ModeNotice({ mode }) {
   return mode !== undefined && mode !== "enforce" && html`<div class="notice warn">
-    ACLs are not enforced: the broker setting <code>acl</code> is <code>${mode}</code>, so every client may do everything.
+    ACLs are not enforced: the broker setting <code>acl</code> is <code>${mode}</code>, so every client may do everything,
+    whatever they say.
   </div>`;
 }
 

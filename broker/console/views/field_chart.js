@@ -3,16 +3,15 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { count, decimal, duration, plural } from "../lib/format.js";
 import { follow } from "../lib/record_follow.js";
-import { listFields, SERIES_MAX, toSample, toSeries } from "../lib/samples.js";
+import { listFields, newestThatFit, SERIES_MAX, toSample, toSeries } from "../lib/samples.js";
 import { Chart, COLORS } from "../ui/chart.js";
 import { Field, useParameter } from "../ui/form.js";
 import { html } from "../ui/html.js";
-import { Card, Empty, ErrorNotice } from "../ui/parts.js";
+import { Card, Empty } from "../ui/parts.js";
 import { Table } from "../ui/table.js";
-import { LiveState } from "./records.js";
+import { LiveError, LiveState } from "./records.js";
 import { PublishExample } from "./topics.js";
 
-const SAMPLES_MAX = 20_000;
 const LATEST_RECORDS = 3000;
 const PERIODS = [["", "Latest records"], ["60", "Last minute"], ["900", "Last 15 minutes"], ["3600", "Last hour"],
   ["86400", "Last 24 hours"], ["604800", "Last 7 days"]];
@@ -22,7 +21,7 @@ const NOT_GROUPED = "(nothing)";
 /** @typedef {ReturnType<typeof toSeries>["series"][number] & {color: string}} Line */
 
 /**
- * The samples of the period, which follow the topic.
+ * The samples of the period, which follow the topic. If there are too many, they are its newest.
  * @param {TopicStats} topic
  * @param {number} periodMs 0: the latest records, however old they are
  * @param {string} partition
@@ -36,17 +35,22 @@ function useSamples(topic, periodMs, partition) {
 
   useEffect(() => {
     const controller = new AbortController();
-    const start = periodMs > 0
-      ? { timestamp_ms: Math.max(Date.now() - periodMs, 0) }
-      : { offset: -Math.ceil(LATEST_RECORDS / (partition ? 1 : topic.partitions)) };
+    const latest = (/** @type {number} */ records) =>
+      ({ offset: -Math.ceil(records / (partition ? 1 : topic.partitions)) });
+    // After a skip it starts again, with a number of records that it can catch up on.
+    const startOf = (/** @type {number} */ backlog) => backlog > 0 ? latest(backlog / 2)
+      : periodMs > 0 ? { timestamp_ms: Math.max(Date.now() - periodMs, 0) } : latest(LATEST_RECORDS);
+    let current = empty;
 
     setState(empty);
-    follow(topic.name, start, { partition }, controller.signal, ({ records, hasSkipped, error }) => setState((old) => {
-      const samples = [...old.samples, ...records.map(toSample)]
-        .filter((sample) => periodMs === 0 || sample.timeMs >= Date.now() - periodMs);
-      const isPartial = old.isPartial || hasSkipped || (periodMs > 0 && samples.length > SAMPLES_MAX);
-      return { samples: samples.slice(-SAMPLES_MAX), isConnected: true, isPartial, error };
-    }));
+    follow(topic.name, startOf, { partition }, controller.signal, ({ records, hasSkipped, error }) => {
+      const fromMs = periodMs > 0 ? Date.now() - periodMs : -Infinity;
+      const all = hasSkipped ? [] : current.samples.concat(records.map(toSample)).filter(({ timeMs }) => timeMs >= fromMs);
+      const samples = newestThatFit(all);
+      const isPartial = current.isPartial || hasSkipped || (periodMs > 0 && samples.length < all.length);
+      current = { samples, isConnected: !hasSkipped, isPartial, error };
+      setState(current);
+    });
     return () => controller.abort();
   }, [topic.name, periodMs, partition]);
   return state;
@@ -87,7 +91,7 @@ export function FieldChart({ topic }) {
     if (field !== chosen.value) chosen.onValue(field);
   }, [field, chosen.value]);
 
-  const { times, series, intervalMs, groupCount } = useMemo(() => {
+  const { times, series, intervalMs, groupCount, strayCount } = useMemo(() => {
     /** @param {Sample} sample */
     const labelOf = (sample) => by.value === "" ? sample.key : by.value === NOT_GROUPED
       ? field : String(sample.fields.get(by.value) ?? "(none)");
@@ -100,6 +104,7 @@ export function FieldChart({ topic }) {
     plural(samples.length, "record"),
     intervalMs > 1 && `each point is the mean of ${intervalMs < 2000 ? `${intervalMs} ms` : duration(intervalMs)}`,
     groupCount > SERIES_MAX && `the ${SERIES_MAX} most frequent of ${count(groupCount)} lines`,
+    strayCount > 0 && `${count(strayCount)} with a timestamp far from the others left out`,
   ];
   const nothing = samples.length === 0
     ? html`<${Empty} title=${period.value ? "No records in this period" : "Waiting for records"}>
@@ -121,9 +126,9 @@ export function FieldChart({ topic }) {
       <${Field} label="Filter lines" type="search" ...${filter} />
     </div>
     <div class="bar"><span><${LiveState} ...${state} /> ${notes.filter(Boolean).join("; ")}</span></div>
-    <${ErrorNotice} error=${error?.status === 0 ? undefined : error} />
+    <${LiveError} topic=${topic} error=${error} />
     ${state.isPartial && html`<div class="notice warn">
-      There are more records than the console reads, so the chart lacks some.
+      There are more records than the console can read, so the chart has only the newest.
     </div>`}
     ${series.length === 0 ? state.isConnected && !error && nothing : html`
       <${Chart} label="${field} over time" times=${times} series=${series} format=${decimal} height=${340} isSampled />

@@ -74,7 +74,7 @@ function ResetDialog({ group }) {
     isDisabled=${!rows?.length} run=${run}
     command=${command("group reset", [group.name], [["--to", to], ["-t", form.topic]])}>
     <div class="fields">
-      <${Field} label="Topic" options=${[["", "All of the group's"], ...group.topics]} ...${bind("topic")} />
+      <${Field} label="Topic" options=${[["", "All committed partitions"], ...group.topics]} ...${bind("topic")} />
       <${Field} label="To" options=${[["earliest", "Earliest"], ["latest", "Latest"], ["time", "A time"],
         ["offset", "An offset"]]} ...${bind("to")} />
       ${form.to === "time" && html`<${Field} label="Time" type="datetime-local" step="1" required ...${bind("time")} />`}
@@ -121,6 +121,9 @@ export function GroupPage({ name }) {
   const members = described.data?.members ?? [];
   const owners = new Map(members.flatMap((member) => member.assigned.flatMap(({ topic, partitions }) =>
     partitions.map((partition) => [partitionName({ topic, partition }), member.client_id]))));
+  const committed = new Set(group?.offsets?.map(partitionName));
+  const uncommitted = members.flatMap((member) => member.assigned.flatMap(({ topic, partitions }) =>
+    partitions.map((partition) => ({ topic, partition })))).filter((row) => !committed.has(partitionName(row)));
   /** @type {Column<GroupOffset>[]} */
   const columns = [
     { name: "Partition", kind: "name", value: partitionName, cell: (row) => html`<a title="The records that it reads next"
@@ -136,8 +139,8 @@ export function GroupPage({ name }) {
   return html`<${PageHead} title=${name} parent=${["Groups", link("groups")]}
     badge=${group && html`<${GroupState} state=${group.state} />`}>
       ${group && html`
-        <${Action} label="Delete" dialog=${() => html`<${DeleteGroupDialog} name=${name} />`} />
-        <${Action} label="Reset offsets" dialog=${() => html`<${ResetDialog} group=${group} />`} />`}
+        <${Action} label="Delete" needs="delete" dialog=${() => html`<${DeleteGroupDialog} name=${name} />`} />
+        <${Action} label="Reset offsets" needs="read" dialog=${() => html`<${ResetDialog} group=${group} />`} />`}
     <//>
     <${PollState} of=${stats} />
     ${group && html`<${Figures} figures=${[
@@ -146,12 +149,16 @@ export function GroupPage({ name }) {
       ["Members", count(group.members)],
       ["Topics", count(group.topics.length)],
     ]} />
+    ${uncommitted.length > 0 && html`<div class="notice warn">
+      The lag leaves out ${plural(uncommitted.length, "assigned partition")} without a committed offset.
+    </div>`}
     <${Card} title="Lag">
       <${Chart} label="Lag over time" times=${group.trend.times}
         series=${[{ label: "Records", values: group.trend.values }]} format=${count} />
     <//>
     <${Card} title="Offsets">
-      <${Table} isMain columns=${columns} rows=${group.offsets ?? []} sort="Partition" keyOf=${partitionName}
+      <${Table} isMain columns=${columns} rows=${[...group.offsets ?? [], ...uncommitted]} sort="Partition"
+        keyOf=${partitionName}
         empty=${html`<${Empty} title="The group has not committed an offset" />`} />
     <//>
     <${Card} title="Members">

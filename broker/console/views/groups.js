@@ -29,8 +29,11 @@ export function useGroups(name) {
 
 /** @param {GroupsStats | undefined} data */
 export function groupRows(data) {
-  return data?.groups?.map((group) => ({ ...group, trend: recordTrend(`lag ${group.name}`, data.time_ms, group.lag) }))
-    ?? [];
+  return data?.groups?.map((group) => {
+    // Without a commit, nobody knows how far its consumers are.
+    const { lag, lag_ms } = group.topics.length > 0 ? group : { lag: null, lag_ms: null };
+    return { ...group, lag, lag_ms, trend: recordTrend(`lag ${group.name}`, data.time_ms, lag) };
+  }) ?? [];
 }
 
 /** @param {{state: string}} props */
@@ -45,7 +48,7 @@ export const GROUP_COLUMNS = [
   { name: "State", kind: "minor", value: (row) => row.state, cell: (row) => html`<${GroupState} state=${row.state} />` },
   { name: "Members", kind: "number minor", value: (row) => row.members },
   { name: "Topics", kind: "minor wrap", cell: ({ topics }) =>
-    topics.slice(0, TOPICS_NAMED).join(", ") + (topics.length > TOPICS_NAMED
+    (topics.slice(0, TOPICS_NAMED).join(", ") || "no commits") + (topics.length > TOPICS_NAMED
       ? ` and ${count(topics.length - TOPICS_NAMED)} more` : "") },
   { name: "Lag", kind: "number", value: (row) => row.lag, cell: (row) => count(row.lag) },
   { name: "Behind", kind: "number", value: (row) => row.lag_ms, cell: (row) => duration(row.lag_ms) },

@@ -59,7 +59,7 @@ export function Partitions({ topic }) {
         html`<a href="${link("topics", topic.name, "records")}?partition=${row.partition}">${row.partition}</a>` },
     { name: "Leader", value: (row) => row.leader, cell: (row) => row.leader ?? html`<${Badge} tone="bad">none<//>` },
     { name: "Replicas", kind: "wrap", cell: (row) => row.replicas.map((id) =>
-      row.in_sync.includes(id) ? html`<${Badge}>${id}<//>` : html`<${Badge} tone="warn">${id} out of sync<//>`) },
+      row.in_sync.includes(id) ? html`<${Badge}>${id}<//>` : html`<${Badge} tone="warn">${id} (out of sync)<//>`) },
     { name: "Start offset", kind: "number minor", value: (row) => row.start_offset },
     { name: "End offset", kind: "number minor", value: (row) => row.end_offset },
     { name: "Size", kind: "number minor", value: (row) => sizes.get(row.partition),
@@ -69,7 +69,8 @@ export function Partitions({ topic }) {
   ];
 
   return html`<${Card} title="Partitions"
-    actions=${html`<${Action} label="Add partitions" dialog=${() => html`<${GrowDialog} topic=${topic} />`} />`}>
+    actions=${html`<${Action} label="Add partitions" needs="alter"
+      dialog=${() => html`<${GrowDialog} topic=${topic} />`} />`}>
     <${PollState} of=${described} />
     <${Table} isMain columns=${columns} rows=${described.data?.partitions ?? []} sort="Partition"
       keyOf=${(/** @type {Partition} */ row) => row.partition} />

@@ -2,12 +2,14 @@
 // Records in a table. A row opens to show its value as JSON, text or hex.
 import { useMemo, useState } from "preact/hooks";
 import { bytes, timestamp } from "../lib/format.js";
-import { hex, hexDump, indentJson, parseJson, toCsv, toJsonLines, valueBytes } from "../lib/record_text.js";
+import { hex, hexDump, indentJson, isBinary, parseJson, toBytes, toCsv, toJsonLines } from "../lib/record_text.js";
 import { html } from "../ui/html.js";
 import { Badge } from "../ui/parts.js";
 import { Table } from "../ui/table.js";
 
+/** Multiples of four, at which base64 can be cut. */
 const PREVIEW_LENGTH = 200;
+const FACT_LENGTH = 4096;
 const DETAIL_BYTES = 128 << 10;
 
 /**
@@ -34,20 +36,20 @@ export function Downloads({ topic, records }) {
       onClick=${() => download(`${topic}.csv`, toCsv(records), "text/csv")}>Download CSV</button>`;
 }
 
-/** @param {{text: string | null, base64?: string, absent: string}} props */
-function Preview({ text, base64, absent }) {
+/** @param {{text: string | null, base64?: string, absent: string, length?: number}} props */
+function Preview({ text, base64, absent, length = PREVIEW_LENGTH }) {
   if (text === null) return html`<span class="muted">${absent}</span>`;
-  if (base64 === undefined) return text.slice(0, PREVIEW_LENGTH);
-  return html`<${Badge}>binary<//> ${hex(Uint8Array.from(atob(base64.slice(0, 64)), (letter) => letter.charCodeAt(0)))}`;
+  if (!isBinary(text, base64)) return text.slice(0, length);
+  return html`<${Badge}>hex<//> ${hex(toBytes(text.slice(0, length), base64?.slice(0, length)))}`;
 }
 
 /** @param {{record: StoredRecord}} props */
 function RecordDetail({ record }) {
-  const data = useMemo(() => valueBytes(record), [record]);
+  const data = useMemo(() => toBytes(record.value ?? "", record.value_base64), [record]);
   const text = record.value ?? "";
   const isCut = data.length > DETAIL_BYTES;
   const isJson = useMemo(() => !isCut && record.value_base64 === undefined && parseJson(text) !== undefined, [record]);
-  const [format, setFormat] = useState(isJson ? "JSON" : record.value_base64 === undefined ? "Text" : "Hex");
+  const [format, setFormat] = useState(isJson ? "JSON" : isBinary(text, record.value_base64) ? "Hex" : "Text");
   const content = useMemo(() => {
     if (format === "JSON") return indentJson(text).map((token) => token.kind
       ? html`<span class=${token.kind}>${token.text}</span>` : token.text);
@@ -56,15 +58,17 @@ function RecordDetail({ record }) {
   const facts = [
     ["Position", `partition ${record.partition}, offset ${record.offset}`],
     ["Time", `${timestamp(record.timestamp_ms)} (${record.timestamp_ms})`],
-    ["Key", record.key_base64 === undefined ? record.key ?? "none" : `base64 ${record.key_base64}`],
-    ...(record.headers ?? []).slice(0, 100).map((header) => [`Header ${header.name}`, header.value ?? "null"]),
+    ["Key", html`<${Preview} text=${record.key} base64=${record.key_base64} absent="none" length=${FACT_LENGTH} />`],
+    ...(record.headers ?? []).slice(0, 100).map(({ name, value, value_base64: base64 }) => [
+      `Header ${name.slice(0, PREVIEW_LENGTH)}`,
+      html`<${Preview} text=${value} base64=${base64} absent="null" length=${FACT_LENGTH} />`,
+    ]),
   ];
   const save = () => download(`${record.topic}-${record.partition}-${record.offset}.bin`, [data],
     "application/octet-stream");
 
   return html`<div class="record">
-    <dl>${facts.map(([name, value]) =>
-      html`<dt>${name.slice(0, PREVIEW_LENGTH)}</dt><dd>${value.slice(0, 4096)}</dd>`)}</dl>
+    <dl>${facts.map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>
     ${record.value !== null && html`<div class="actions">
       <div class="switch" role="group" aria-label="Format">
         ${[...(isJson ? ["JSON"] : []), "Text", "Hex"].map((each) =>

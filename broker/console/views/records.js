@@ -20,8 +20,8 @@ const STARTS = [["", "Newest"], ["live", "Live tail"], ["oldest", "Oldest"], ["o
 /** @typedef {{from: string, at: string, partition: string, key: string, contains: string, limit: string}} Search */
 /** @typedef {import("../lib/api.js").ApiError | undefined} Failure */
 
-/** @param {{topic: string, search: Search}} props */
-function StoredRecords({ topic, search }) {
+/** @param {{topic: TopicStats, search: Search}} props */
+function StoredRecords({ topic: { name: topic }, search }) {
   const scan = useMemo(() => new RecordScan(topic, { ...search, at: Number(search.at) || 0 }), []);
   const limit = Number(search.limit);
   const [load, setLoad] = useState({ wanted: limit, controller: new AbortController() });
@@ -95,7 +95,17 @@ export function LiveState({ isPaused, isConnected, error }) {
   return html`<${Badge} tone="good">Live<//>`;
 }
 
-/** @param {{topic: string, search: Search}} props */
+/** @param {{topic: TopicStats, error: Failure}} props */
+export function LiveError({ topic, error }) {
+  if (error?.code !== "LEADER_NOT_AVAILABLE" || topic.offline === 0) {
+    return html`<${ErrorNotice} error=${error?.status === 0 ? undefined : error} />`;
+  }
+  return html`<div class="notice bad" role="alert">
+    The topic has ${plural(topic.offline, "partition")} without a leader. You can choose another partition and follow that.
+  </div>`;
+}
+
+/** @param {{topic: TopicStats, search: Search}} props */
 function LiveRecords({ topic, search: { partition, key, contains, limit } }) {
   const [tail, setTail] = useState({
     records: /** @type {StoredRecord[]} */ ([]), received: 0, isConnected: false, hasSkipped: false,
@@ -106,7 +116,8 @@ function LiveRecords({ topic, search: { partition, key, contains, limit } }) {
 
   useEffect(() => {
     const controller = new AbortController();
-    follow(topic, { offset: "latest" }, { partition, key, contains }, controller.signal, (event) => setTail((old) => ({
+    const start = () => ({ offset: "latest" });
+    follow(topic.name, start, { partition, key, contains }, controller.signal, (event) => setTail((old) => ({
       records: keepNewest(old.records, event.records, Number(limit)),
       received: old.received + event.records.length,
       isConnected: true,
@@ -119,9 +130,9 @@ function LiveRecords({ topic, search: { partition, key, contains, limit } }) {
   return html`<div class="bar">
       <span><${LiveState} isPaused=${frozen !== null} ...${tail} /> ${plural(tail.received, "record")} received</span>
       <button type="button" onClick=${() => setFrozen(frozen ? null : records)}>${frozen ? "Resume" : "Pause"}</button>
-      <${Downloads} topic=${topic} records=${records} />
+      <${Downloads} topic=${topic.name} records=${records} />
     </div>
-    <${ErrorNotice} error=${tail.error?.status === 0 ? undefined : tail.error} />
+    <${LiveError} topic=${topic} error=${tail.error} />
     ${tail.hasSkipped && html`<div class="notice warn">
       Records arrive faster than the console reads them, so some were skipped.
     </div>`}
@@ -190,6 +201,6 @@ export function Records({ topic }) {
   return html`<${Card}>
     <${SearchForm} topic=${topic} search=${search} onSubmit=${() => setSubmits(submits + 1)} />
     <${isLive ? LiveRecords : StoredRecords} key=${JSON.stringify([search, submits, isLive || changes])}
-      topic=${topic.name} search=${search} />
+      topic=${topic} search=${search} />
   <//>`;
 }

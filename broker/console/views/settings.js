@@ -10,6 +10,16 @@ import { html } from "../ui/html.js";
 import { Badge, Card, Empty, PollState } from "../ui/parts.js";
 import { Table } from "../ui/table.js";
 
+/** @type {Record<string, string>} */
+const UNITS = { duration: "Units: ms, s, m, h, d.", bytes: "Units: KiB, MiB, GiB." };
+
+/** @param {{type: string, value: string}} props */
+export function UnitWarning({ type, value }) {
+  return type in UNITS && /^[1-9]\d{0,3}$/.test(value.trim())
+    && html`<div class="notice warn">Without a unit, this
+      is ${value} ${type === "bytes" ? "bytes" : "milliseconds"}.</div>`;
+}
+
 /** @param {{setting: Setting}} props */
 function DeletionWarning({ setting }) {
   return /^(retention\.|cleanup\.policy)/.test(setting.name)
@@ -21,6 +31,7 @@ function DeletionWarning({ setting }) {
 function EditDialog({ topic, setting }) {
   const [form, bind] = useForm({ value: setting.value });
   const options = setting.range.includes("|") ? setting.range.split("|") : undefined;
+  const help = [setting.range && `Allowed: ${setting.range}.`, UNITS[setting.type]];
 
   async function run() {
     await send("PATCH", path`topics/${topic}`, { config: { [setting.name]: form.value } });
@@ -30,8 +41,8 @@ function EditDialog({ topic, setting }) {
   return html`<${Dialog} title="Change ${setting.name}" submit="Save" run=${run}
     command=${command("topic set", [topic, `${setting.name}=${form.value}`])}>
     <p>${sentence(setting.description)}</p>
-    <${Field} label="Value" options=${options} help=${!options && setting.range && `Allowed: ${setting.range}`}
-      ...${bind("value")} />
+    <${Field} label="Value" options=${options} help=${!options && help.filter(Boolean).join(" ")} ...${bind("value")} />
+    <${UnitWarning} type=${setting.type} value=${form.value} />
     <${DeletionWarning} setting=${setting} />
   <//>`;
 }
@@ -63,9 +74,9 @@ export function Settings({ topic }) {
     { name: "Origin", kind: "minor",
       cell: (row) => html`<${Badge} tone=${row.origin === "topic" ? "good" : undefined}>${row.origin}<//>` },
     { name: "", kind: "number", cell: (row) => html`
-      ${row.origin === "topic" && html`<${Action} label="Reset" name=${row.name} kind="quiet"
+      ${row.origin === "topic" && html`<${Action} label="Reset" needs="alter-configs" name=${row.name} kind="quiet"
         dialog=${() => html`<${UnsetDialog} topic=${topic.name} setting=${row} />`} />`}
-      <${Action} label="Edit" name=${row.name} kind="quiet"
+      <${Action} label="Edit" needs="alter-configs" name=${row.name} kind="quiet"
         dialog=${() => html`<${EditDialog} topic=${topic.name} setting=${row} />`} />` },
   ];
 

@@ -52,8 +52,8 @@ export function TopicPage({ name, tab }) {
   return html`<${PageHead} title=${name} parent=${["Topics", link("topics")]}
     badge=${topic && html`<${TopicState} topic=${topic} />`}>
       ${topic && html`
-        <${Action} label="Delete" dialog=${() => html`<${DeleteTopicDialog} topic=${topic} />`} />
-        <${Action} label="Publish a record" kind="primary" needs="records"
+        <${Action} label="Delete" needs="delete" dialog=${() => html`<${DeleteTopicDialog} topic=${topic} />`} />
+        <${Action} label="Publish a record" kind="primary" needs="write"
           dialog=${() => html`<${PublishDialog} topic=${topic} />`} />`}
     <//>
     <${PollState} of=${stats} />

@@ -12,6 +12,7 @@ import { Field, Filter, useFiltered, useForm } from "../ui/form.js";
 import { html } from "../ui/html.js";
 import { Badge, Card, Command, Empty, PageHead, PollState } from "../ui/parts.js";
 import { Table } from "../ui/table.js";
+import { UnitWarning } from "./settings.js";
 
 /**
  * The topics with their rates. Counters are sums over the brokers that answered, so two
@@ -88,6 +89,7 @@ function CreateTopicDialog() {
       <${Field} label="Cleanup" ...${bind("cleanup")} options=${[["", "default"], ["delete", "Delete old records"],
         ["compact", "Keep each key's latest"], ["compact,delete", "Both"]]} />
     </div>
+    <${UnitWarning} type="duration" value=${form.retention} />
   <//>`;
 }
 

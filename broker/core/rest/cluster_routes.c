@@ -45,13 +45,34 @@ bool rest_require_administrator(struct rest_call *c, const char *request)
     return false;
 }
 
+static void session_put_operations(struct rest_call *c, enum acl_resource type,
+                                   struct bytes name)
+{
+    const uint32_t allowed = permit_operations(c->gateway.carrier, type, name);
+
+    json_put_open(&c->out, "operations", '[');
+    for (enum acl_operation each = ACL_READ; each < ACL_OPERATION_COUNT; each++)
+        if (allowed >> each & 1)
+            json_put_text(&c->out, NULL, acl_operation_name(each));
+    json_put_close(&c->out, ']');
+}
+
 void rest_describe_session(struct rest_call *c)
 {
+    const struct bytes topic = rest_parameter(c, "topic"),
+                       group = rest_parameter(c, "group");
     struct writer *out = &c->out;
 
+    if (topic.len > 0 && group.len > 0) {
+        rest_fail_invalid(c, "give 'topic' or 'group', not both");
+        return;
+    }
     json_put_open(out, NULL, '{');
     json_put_bytes(out, "principal", c->gateway.who.principal);
     json_put_bool(out, "administrator", session_is_administrator(c));
+    if (topic.len + group.len > 0)
+        session_put_operations(c, topic.len > 0 ? ACL_TOPIC : ACL_GROUP,
+                               topic.len > 0 ? topic : group);
     json_put_text(out, "access", session_choice(c, CONFIG_HTTP_ACCESS));
     json_put_number(out, "broker", c->gateway.node->o.node_id);
     json_put_text(out, "version", LEAT_VERSION);

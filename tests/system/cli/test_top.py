@@ -106,10 +106,11 @@ class DeadLeader(ClusterTest):
         cluster.node(cluster.leaders("t")[0]).kill()
 
         def is_counted() -> bool:
-            done = cluster.leat("top", "topics", "-d", "100ms", "--timeout", "1s", "-o", "json")
+            done = cluster.leat("top", "-d", "100ms", "--timeout", "1s", "-o", "json")
             seen = items(done.stdout) if done.returncode == 0 else {}
-            return (seen.get(("topic", "t"), {}).get("records") == 1
-                    and seen["topic", "t"]["state"] == "no answer")
+            topic = seen.get(("topic", "t"), {})
+            counted = [row["records"] for (kind, _), row in seen.items() if kind == "broker"]
+            return 1 in counted and topic.get("state") == "no answer" and topic["records"] is None
 
         until(is_counted, PATIENCE_S, "the record of a live leader")
 

@@ -55,7 +55,8 @@ class Stored(RecordsTest):
         self.shows(f"n{n}" for n in range(999, 899, -1))
         self.click("Load more")
         self.sees("200 records")
-        self.assertEqual(self.downloaded_values(), [f"n{n}" for n in range(999, 799, -1)])
+        self.assertEqual(self.downloaded_values(),
+                         [f"n{n}" for n in sorted(range(800, 1000), key=partitions.__getitem__)])
         self.fill(Start="oldest")
         self.shows(f"n{n}" for n in range(100))
         self.fill(Start="time", Time="2026-01-01T01:16:35")
@@ -145,7 +146,7 @@ class Stored(RecordsTest):
         until(is_compacted, 120, "the compaction")
         self.open(self.node, "topics/t/records?limit=10000")
         expect(self.page.locator("[role=status][aria-busy=false]")).to_be_visible()
-        self.assertEqual(self.downloaded_values()[-3:], ["n2", "n1", "n0"])
+        self.assertEqual(self.downloaded_values()[:3], ["n0", "n1", "n2"])
 
     def test_contents_stay_text_on_the_page_and_in_downloads(self):
         values = [
@@ -156,12 +157,14 @@ class Stored(RecordsTest):
             'a;=2\n+b,"c"',
             '{"id":12345678901234567890,"a":[{}]}',
         ]
-        records = [{"key": value, "value": value, "headers": [{"name": MARKUP, "value": value}]}
-                   for value in values] + [{"value_base64": "/wBB"}, {"key": "gone", "value": None}]
+        records = [
+            {"key": value, "value": value, "headers": [{"name": MARKUP, "value": value}]}
+            for value in values
+        ] + [{"key_base64": "AAAABw==", "value_base64": "/wBB"}, {"key": "gone", "value": None}]
         self.api.create("t")
         self.publish(records)
         page = self.open(self.node, "topics/t/records?from=oldest")
-        self.shows([*values, "binary ff 00 41", "tombstone"])
+        self.shows([*values, "hex ff 00 41", "tombstone"])
         self.cells(5).first.click()
         expect(page.locator("pre")).to_have_text(MARKUP)
         self.sees(f"Header {MARKUP}")
@@ -177,7 +180,8 @@ class Stored(RecordsTest):
         self.assertEqual(
             [(row["key"], row["value"]) for row in rows[:6]], list(zip(safe, safe, strict=True))
         )
-        self.assertEqual(rows[6]["value_base64"], "/wBB")
+        self.assertEqual((rows[6]["key_base64"], rows[6]["value_base64"]), ("AAAABw==", "/wBB"))
+        expect(self.cells(4).nth(6)).to_have_text("hex 00 00 00 07")
         self.api.create("copy")
         done = self.node.leat(
             "produce", "copy", "-i", "json", "-f", self.download("Download JSON Lines")
@@ -230,7 +234,7 @@ class Live(RecordsTest):
         self.shows("cba")
         expect(page.locator(".banner")).to_have_count(0)
 
-        Api(self, self.node).ok("POST", "/v1/topics/t/records?lines=true", "x\n" * 100_000)
+        self.node.leat("produce", "t", input="x\n" * 300_000)
         self.sees("some were skipped")
 
     def test_the_chart_has_a_line_for_each_key(self):
@@ -273,6 +277,22 @@ class Live(RecordsTest):
         lines(("k12", "2,989", 12, "1,500.5", "2,989", 230))
         self.fill(Period="3600")
         self.sees("No records in this period")
+        self.fill(Period="")
+        self.publish([{"key": "k12", "value": "-1", "timestamp_ms": 5000},
+                      {"key": "k12", "value": "7", "timestamp_ms": START_MS + 60_000}], "many")
+        self.sees("1 with a timestamp far from the others left out")
+        expect(self.cells(2)).to_have_text("7")
+
+    def test_the_chart_of_a_long_period_ends_with_the_newest_record(self):
+        self.api.create("t", 2)
+        for first in range(0, 150_000, 50_000):
+            self.api.ok("POST", "/v1/topics/t/records?lines=true&key=k",
+                        "".join(f"{n}\n" for n in range(first, first + 50_000)))
+        self.open(self.node, "topics/t/chart?period=3600")
+        self.sees("the chart has only the newest")
+        expect(self.cells(2)).to_have_text("149,999")
+        smallest, count = (int(self.cells(n).text_content().replace(",", "")) for n in (3, 6))
+        self.assertEqual(smallest + count, 150_000)
 
 
 if __name__ == "__main__":

@@ -55,7 +55,8 @@ class Changes(BrowserTest):
         self.submit_on_both(path)
         expect(self.cells(1)).to_have_text(["0", "1", "2"])
         page.get_by_role("link", name="Settings").click()
-        self.dialog("Edit retention.ms", Value="-1")
+        expect(self.dialog("Edit retention.ms", Value="7")).to_contain_text("7 milliseconds")
+        self.fill(Value="-1")
         self.assertEqual(self.submit_on_both(path)["config"]["retention.ms"], "-1")
         self.dialog("Reset retention.ms")
         self.assertEqual(self.submit_on_both(path)["config"]["retention.ms"], "7d")
@@ -90,10 +91,13 @@ class Changes(BrowserTest):
         self.on_both("POST", "/v1/topics/t/records", "arrives after the plan")
         self.submit()
         self.assertEqual(self.apis[0].ok("GET", path)["lag"], 1)
+        self.apis[0].create("new")
 
-        with subprocess.Popen([program("leat"), "consume", "t", "-g", GROUP, "-X", "client.id=<i>"],
-                              env=clean_environment(LEAT_BROKERS=self.node.address),
-                              stdout=subprocess.DEVNULL) as consumer:
+        with subprocess.Popen(
+            [program("leat"), "consume", "t", "new", "-g", GROUP, "-X", "client.id=<i>"],
+            env=clean_environment(LEAT_BROKERS=self.node.address),
+            stdout=subprocess.DEVNULL,
+        ) as consumer:
             try:
                 expect(self.cells(1, page.get_by_role("region", name="Members"))).to_have_text(
                     "<i>"
@@ -101,6 +105,7 @@ class Changes(BrowserTest):
                 expect(self.dialog("Reset offsets").get_by_role("alert")).to_contain_text(
                     "Stop the group"
                 )
+                self.sees("leaves out 1 assigned partition")
             finally:
                 consumer.terminate()
         self.click("Close")
@@ -202,7 +207,7 @@ class Frame(BrowserTest):
         node = self.broker(args=secured(pathlib.Path(self.directory), issuer, "--acl", "enforce",
                                         "--super.users", f"User:{USER}"))
         for command in (("topic", "create", "open", "closed"), ("user", "add", "bob"),
-                        ("acl", "add", "bob", "read", "open")):
+                        ("acl", "add", "bob", "read,delete", "open")):
             self.assertEqual(
                 node.leat(*command, *login(USER, PASSWORD), input="sécret\n").returncode, 0
             )
@@ -218,10 +223,14 @@ class Frame(BrowserTest):
         self.click("Log in")
         expect(self.cells(1)).to_have_text(["open"])
         self.go("topics/open")
-        self.dialog("Publish a record", Value="a").get_by_role("button", name="Publish").click()
+        expect(page.locator(".page-head").get_by_role("button")).to_have_text(["Delete"])
+        self.go("topics/open/settings")
+        self.sees("leat acl add USER describe-configs topic:open")
+        self.go("topics")
+        self.dialog("Create topic", Name="a").get_by_role("button", name="Create").click()
         expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("leat acl add")
         self.go("security")
-        expect(page.locator("main").get_by_role("alert")).to_contain_text("leat acl add")
+        self.sees("leat acl add USER describe cluster")
         self.click("Log out")
         self.click("Use an OAuth token")
         self.fill(Token=issuer.token(USER))
@@ -301,7 +310,7 @@ class ThreeBrokers(BrowserTest):
         expect(health.locator("code", has_text="leat broker drain 3")).to_be_visible()
         self.sees("2 of 3")
         self.go("topics/t/partitions")
-        expect(page.get_by_text("3 out of sync")).to_have_count(3)
+        expect(page.get_by_text("3 (out of sync)")).to_have_count(3)
         self.go("events")
         self.sees("brokers that did not answer: 3")
         self.go("")

@@ -76,17 +76,29 @@ class Readme(SystemTest):
 
     def test_the_quickstart_reads_what_it_published(self):
         done = subprocess.run(
-            [ROOT / "deploy/quickstart", "--port", "0"], capture_output=True, text=True,
-            timeout=300, check=False,
-            env=clean_environment(LEAT_TEST_LEATD=program("leatd"), LEAT_TEST_LEAT=program("leat")))
+            [ROOT / "deploy/quickstart", "--port", "0", "--keep", "--data", f"{self.directory}/d"],
+            capture_output=True, text=True, timeout=300, check=False,
+            env=clean_environment(LEAT_TEST_LEATD=program("leatd"), LEAT_TEST_LEAT=program("leat"),
+                                  TMPDIR=self.directory))
+        for pid in re.findall(r"still running \(pid (\d+)", done.stdout):
+            self.addCleanup(os.kill, int(pid), signal.SIGKILL)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assert_events_flow(done.stdout)
+
+    def assert_events_flow(self, said):
+        console = re.search(r"(http://\S+/)#/topics/cpu/chart", said)[1]
+        with urllib.request.urlopen(console) as page:
+            self.assertIn(b"console/app.js", page.read())
+        with urllib.request.urlopen(
+                f"{console}v1/topics/cpu/records?offset=latest&wait_ms=30000") as page:
+            self.assertIn(b"busy_percent", page.read())
 
     def test_at_a_terminal_the_quickstart_ends_with_events_in_the_console(self):
         ours, terminal = pty.openpty()
         self.addCleanup(os.close, ours)
         with subprocess.Popen(
                 [ROOT / "deploy/quickstart", "--port", "0", ROOT / "LICENSE"], stdin=terminal,
-                stdout=terminal, start_new_session=True,
+                stdout=terminal, stderr=terminal, start_new_session=True,
                 env=clean_environment(LEAT_TEST_LEATD=program("leatd"),
                                       LEAT_TEST_LEAT=program("leat"))) as script:
             os.close(terminal)
@@ -94,12 +106,9 @@ class Readme(SystemTest):
             try:
                 while b"Ctrl-C stops" not in said:
                     said += os.read(ours, 4096)
-                console = re.search(r"(http://\S+/)#/topics/cpu/chart", said.decode())[1]
-                with urllib.request.urlopen(console) as page:
-                    self.assertIn(b"console/app.js", page.read())
-                with urllib.request.urlopen(
-                        f"{console}v1/topics/cpu/records?offset=latest&wait_ms=30000") as page:
-                    self.assertIn(b"busy_percent", page.read())
+                self.assert_events_flow(said.decode())
+            except OSError as error:
+                self.fail(f"{error}: {said.decode()}")
             finally:
                 os.killpg(script.pid, signal.SIGINT)
         self.assertEqual(script.returncode, 0)

@@ -126,7 +126,8 @@ class Events(Tree):
 class Metrics(Tree):
     def setUp(self) -> None:
         super().setUp()
-        self.copy(metrics_page.TABLE, f"{metrics_page.SERVER}/*.c")
+        self.copy(metrics_page.TABLE, metrics_page.HISTOGRAMS, metrics_page.SERIES,
+                  f"{metrics_page.SERVER}/*.c")
         self.assertEqual(self.update(check=False) + self.update(check=True), [])
 
     def update(self, check: bool) -> list[str]:

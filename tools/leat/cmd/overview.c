@@ -245,6 +245,13 @@ static void overview_sum_topics(struct overview *o, const struct overview *befor
         if (leader != NULL)
             overview_count_partition(leader, p, old);
     }
+    for (size_t at = 0; at < o->partition_count; at++) {
+        if (overview_has_log(o->partitions[at]))
+            continue;
+        topic = overview_find_row(
+            part, o->partitions[at]->topic); /* its sums would be partial */
+        topic->number[FIELD_RECORDS] = topic->number[FIELD_BYTES] = OVERVIEW_UNKNOWN;
+    }
 }
 
 static void overview_read_topics(struct overview *o, leat_client *client,
