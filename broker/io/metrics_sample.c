@@ -2,7 +2,7 @@
 #include "broker/io/metrics_sample.h"
 
 #include "broker/core/settings/config.h"
-#include "broker/io/gateway/http_api.h"
+#include "broker/io/gateway/http_access.h"
 #include "broker/io/sys/clock.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -42,6 +42,20 @@ static bool metrics_sample_shows_names(const struct sampler *s)
            (!door_is_open(&api->door) || config_number(config, CONFIG_HTTP_ANONYMOUS));
 }
 
+/* The API also refuses single requests, for example because of their Host header. */
+static bool metrics_sample_permits_names(const struct metrics_sample *m,
+                                         const struct http_client *client,
+                                         const struct http_head *head)
+{
+    const struct rest_error *refusal;
+
+    /* `acl` may have changed since the sample was made. */
+    if (!metrics_sample_shows_names(&m->sampler))
+        return false;
+    return config_number(m->api->door.config, CONFIG_METRICS_NAMES) == METRICS_NAMES_ON ||
+           http_access_decide(m->api, client, head, &refusal) != HTTP_REFUSED;
+}
+
 static void metrics_sample_publish(struct sampler *s, struct writer text,
                                    size_t unnamed_bytes)
 {
@@ -76,7 +90,8 @@ void metrics_sample_free(struct metrics_sample *m)
     free(m);
 }
 
-void metrics_sample_write(struct metrics_sample *m, struct writer *out)
+void metrics_sample_write(struct metrics_sample *m, const struct http_client *client,
+                          const struct http_head *head, struct writer *out)
 {
     struct sample_text *t;
 
@@ -85,10 +100,9 @@ void metrics_sample_write(struct metrics_sample *m, struct writer *out)
     if (t != NULL)
         atomic_fetch_add(&t->references, 1);
     pthread_mutex_unlock(&m->lock);
-    /* `acl` may have changed since the sample was made. */
     if (t != NULL && clock_now().mono_ms - t->made_ms <= AGE_MAX_MS)
         write_bytes(out, t->text.data,
-                    metrics_sample_shows_names(&m->sampler) ? t->text.len
-                                                            : t->unnamed_bytes);
+                    metrics_sample_permits_names(m, client, head) ? t->text.len
+                                                                  : t->unnamed_bytes);
     sample_text_unref(t);
 }

@@ -10,6 +10,8 @@
 #include <pthread.h>
 
 struct http_api;
+struct http_client;
+struct http_head;
 struct sample_text;
 
 struct metrics_sample {
@@ -24,5 +26,7 @@ struct metrics_sample {
 struct metrics_sample *metrics_sample_new(const struct http_api *api);
 void metrics_sample_free(struct metrics_sample *m);
 
-/* Appends nothing before the first sample, or if the latest is older than a minute. */
-void metrics_sample_write(struct metrics_sample *m, struct writer *out);
+/* Appends nothing before the first sample, or if the latest is older than a minute.
+ * The request decides whether the text has names. */
+void metrics_sample_write(struct metrics_sample *m, const struct http_client *client,
+                          const struct http_head *head, struct writer *out);

@@ -70,12 +70,13 @@ void broker_write_metrics(void *ctx, struct writer *out)
     metrics_page(&view, out);
 }
 
-static void operators_write_metrics_page(void *ctx, struct writer *out)
+static void operators_write_metrics_page(void *ctx, const struct http_client *client,
+                                         const struct http_head *head, struct writer *out)
 {
     const struct broker *b = ctx;
 
     broker_write_metrics(ctx, out);
-    metrics_sample_write(b->metrics_sample, out);
+    metrics_sample_write(b->metrics_sample, client, head, out);
 }
 
 static bool is_healthy(void *ctx, char why[static 160])

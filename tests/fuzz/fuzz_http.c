@@ -16,7 +16,8 @@ static struct event_base *base;
 static struct sockaddr_un at = {.sun_family = AF_UNIX};
 static socklen_t at_len = sizeof at;
 
-static void metrics(void *ctx, struct writer *out)
+static void metrics(void *ctx, const struct http_client *client,
+                    const struct http_head *head, struct writer *out)
 {
     write_text(out, "leat_up 1\n");
 }

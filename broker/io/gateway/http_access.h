@@ -8,10 +8,6 @@
 #include "broker/core/rest/rest.h"
 #include "broker/io/gateway/http_api.h"
 
-struct http_client {
-    bool is_loopback, is_encrypted, has_certificate;
-};
-
 enum http_access {
     HTTP_REFUSED,
     HTTP_ANONYMOUS,

@@ -82,6 +82,9 @@ bool http_pages_respond(const struct http_pages *pages, const struct http_head *
                         const char *host, struct output *out)
 {
     const struct origin from = origin_of_host(host);
+    /* A page is the same with and without a certificate. */
+    const struct http_client client = {.is_loopback = origin_is_loopback(&from),
+                                       .is_encrypted = out->secure != NULL};
     const bool is_head = strcmp(head->method, "HEAD") == 0;
     const bool is_last = head->is_last || head->content_length > 0 || head->is_chunked;
     const struct console_file *file = pages_find_console_file(pages, head->path);
@@ -89,7 +92,7 @@ bool http_pages_respond(const struct http_pages *pages, const struct http_head *
     const char *type = plain_type;
     int status = 200;
 
-    if (pages->encrypted_only && out->secure == NULL && !origin_is_loopback(&from)) {
+    if (pages->encrypted_only && !client.is_encrypted && !client.is_loopback) {
         status = pages_write_text(&body, 403, "this port requires TLS: use https://");
     } else if (!is_head && strcmp(head->method, "GET") != 0) {
         status = pages_write_text(&body, 405,
@@ -100,7 +103,7 @@ bool http_pages_respond(const struct http_pages *pages, const struct http_head *
                                is_last, !is_head);
         return is_last;
     } else if (bytes_equal(head->path, bytes_of("/metrics"))) {
-        pages->metrics(pages->ctx, &body);
+        pages->metrics(pages->ctx, &client, head, &body);
         type = "text/plain; version=0.0.4; charset=utf-8";
     } else if (bytes_equal(head->path, bytes_of("/healthz"))) {
         status = pages_write_probe(pages, &body, pages->healthy);

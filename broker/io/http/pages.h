@@ -7,9 +7,14 @@
 #include "broker/io/http/http_syntax.h"
 #include "broker/io/net/output.h"
 
+struct http_client {
+    bool is_loopback, is_encrypted, has_certificate;
+};
+
 /* The functions may be called from any thread. */
 struct http_pages {
-    void (*metrics)(void *ctx, struct writer *out);
+    void (*metrics)(void *ctx, const struct http_client *client,
+                    const struct http_head *head, struct writer *out);
     /* True if all is well; else what is not, in `why`. */
     bool (*healthy)(void *ctx, char why[static 160]);
     bool (*ready)(void *ctx, char why[static 160]);

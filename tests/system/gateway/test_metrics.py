@@ -148,6 +148,27 @@ class Metrics(ClusterTest):
             until(lambda broker=broker: broker.metrics().get("leat_groups_lag_records") == 2)
             self.assertEqual(bool(named(broker.metrics())), is_shown, args)
 
+    def test_names_are_hidden_from_a_request_that_the_api_refuses(self):
+        auto = self.broker("auto", ["--http.hosts", "listed.example"])
+        always = self.broker("on", ["--metrics.names", "on"])
+        for broker in auto, always:
+            self.lagging(broker)
+        for broker in auto, always:
+            until(lambda broker=broker: named(broker.metrics()))
+        for broker, headers, status, is_shown in (
+                (auto, {"Host": "other.example"}, 403, False),
+                (auto, {"Origin": "https://other.example"}, 403, False),
+                (auto, {"Host": "listed.example"}, 200, True),
+                (always, {"Host": "other.example"}, 403, True)):
+            api = Api(self, broker, headers)
+            pages = [api.ok("GET", "/metrics")]
+            api.ok("GET", "/v1/topics", headers={"Host": "localhost", "Origin": "http://localhost"})
+            pages.append(api.ok("GET", "/metrics"))  # now a shard has the connection
+            self.assertEqual(api.request("GET", "/v1/topics").status, status)
+            for page in pages:
+                self.assertIn(b"\nleat_groups_lag_records ", page)
+                self.assertEqual(b'topic="t"' in page, is_shown, headers)
+
     def test_names_go_as_soon_as_acls_are_enforced(self):
         broker = self.broker(args=["--super.users", "User:ANONYMOUS"])
         self.lagging(broker)

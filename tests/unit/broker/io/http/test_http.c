@@ -19,7 +19,8 @@ static struct http *http;
 static int visitor;
 static unsigned pages_made;
 
-static void write_page(void *ctx, struct writer *out)
+static void write_page(void *ctx, const struct http_client *client,
+                       const struct http_head *head, struct writer *out)
 {
     static const char text[PAGE] = "page";
 
