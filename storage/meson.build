@@ -55,6 +55,7 @@ storage_lib = static_library(
   'store/log_commit.c',
   'store/log_damage.c',
   'store/log_expiry.c',
+  'store/log_headers.c',
   'store/log_load.c',
   'store/log_read.c',
   'store/producer_budget.c',

@@ -752,17 +752,6 @@ int64_t log_time_before(const struct log *log, int64_t offset, int64_t *from)
     return e.time_before > before ? e.time_before : before;
 }
 
-int64_t log_time_through(const struct log *log, int64_t offset)
-{
-    const struct segment *s = log->segments[0];
-    struct index_entry e;
-
-    for (uint32_t i = 1; i < log->segment_count && s->next <= offset; i++)
-        s = log->segments[i];
-    e = index_find(&s->index, (uint64_t)(offset > s->base ? offset - s->base : 0));
-    return index_after(&s->index, e.position, &e) ? e.time_before : s->max_timestamp;
-}
-
 void log_end_for_epoch(const struct log *log, int32_t epoch, int32_t *found_epoch,
                        int64_t *end_offset)
 {

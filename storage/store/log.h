@@ -220,9 +220,25 @@ int64_t log_offset_for_time(const struct log *log, int64_t timestamp_ms);
  * that were given up by a trim may count. */
 int64_t log_time_before(const struct log *log, int64_t offset, int64_t *from);
 
-/* A time that the timestamp of the record at `offset` does not exceed, from the index:
- * the largest one up to the next index entry. -1 if no batch up to there has one. */
-int64_t log_time_through(const struct log *log, int64_t offset);
+/* The same from one index entry, or from the previous segment at a segment's beginning.
+ * Where timestamps ascend, the record at `offset` is not older. */
+int64_t log_indexed_time(const struct log *log, int64_t offset, int64_t *from);
+
+/* Reads batch headers from the files, from the index entry before `offset` to the first
+ * batch with records at or after it. It reads a megabyte at most and skips what lies
+ * between headers, so checksums are not verified, and damage only ends it early. */
+struct log_header_read {
+    int64_t offset;
+    /* `header` is that of the first batch with records at or after `from`. */
+    void (*visit)(struct log_header_read *read, int64_t from, const struct batch *header);
+    /* Once, perhaps inside log_read_headers. */
+    void (*done)(struct log_header_read *read);
+
+    size_t bytes;        /* that were read */
+    bool is_interrupted; /* the log was closed, truncated or rewritten meanwhile */
+};
+
+void log_read_headers(struct log *log, struct log_header_read *read);
 
 /* ---- epochs --------------------------------------------------------------------------
  */

@@ -759,11 +759,16 @@ int64_t log_time_before(const struct log *log, int64_t offset, int64_t *from)
     return before;
 }
 
-int64_t log_time_through(const struct log *log, int64_t offset)
+int64_t log_indexed_time(const struct log *log, int64_t offset, int64_t *from)
 {
-    int64_t from;
+    return log_time_before(log, offset, from);
+}
 
-    return log_time_before(log, INT64_MAX, &from);
+void log_read_headers(struct log *log, struct log_header_read *read)
+{
+    read->bytes = 0;
+    read->is_interrupted = false;
+    read->done(read);
 }
 
 enum status log_check_producer(const struct log *log, const struct batch *b,

@@ -1,20 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * LOG_STATS: every shard fills in the rows of its partitions and adds its counters. Then
- * a bounded number of records whose time was only estimated are read. */
+ * LOG_STATS: every shard fills in the rows of its partitions and adds its counters.
+ * Nothing here waits for a disk. */
 #include "broker/core/api/api.h"
 #include "broker/core/metadata/image.h"
-#include "broker/core/records/offsets.h"
 #include "broker/core/records/record_time.h"
 #include "broker/core/records/records.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/tour.h"
 #include "proto/base/check.h"
-#include "proto/base/threshold.h"
 
 #include <string.h>
-
-THRESHOLD(RECORD_READS_MAX, 32, 1); /* for one request */
 
 enum { LOG_STATS_ROWS_MAX = 4096 };
 
@@ -22,9 +18,6 @@ struct log_stats {
     struct tour tour;
     struct request *request;
     const Leat__LogStatsRequest *asked;
-    bool *is_estimate; /* per row */
-    struct offset_query query;
-    size_t *query_rows; /* per question */
     Leat__LogStatsResponse answer;
 };
 
@@ -43,11 +36,10 @@ static int64_t log_stats_first_unread(const struct log_stats *s, size_t row)
     return offset > start ? offset : start;
 }
 
-static void log_stats_fill_row(struct log_stats *s, size_t row, const struct node *n,
-                               const struct partition *p)
+static void log_stats_fill_row(struct log_stats *s, size_t row, struct node *n,
+                               struct partition *p)
 {
     Leat__LogStatsResponse *a = &s->answer;
-    struct record_time time;
 
     a->sizes[row] = (int64_t)log_bytes(p->log);
     if (partition_ready(p) || !node_is_heard(n) || partition_settled(p))
@@ -56,9 +48,7 @@ static void log_stats_fill_row(struct log_stats *s, size_t row, const struct nod
     a->end_offsets[row] = p->high_watermark;
     if (s->asked->offsets[row] < 0 || log_stats_first_unread(s, row) >= p->high_watermark)
         return;
-    time = record_time_find(p, log_stats_first_unread(s, row));
-    a->timestamps_ms[row] = time.timestamp_ms;
-    s->is_estimate[row] = time.is_estimate;
+    a->timestamps_ms[row] = record_time_find(n, p, log_stats_first_unread(s, row));
 }
 
 /* Shards add at the same time. */
@@ -73,7 +63,7 @@ static void log_stats_visit(struct node *n, struct tour *tour)
     const struct topic *topic = NULL;
 
     for (size_t i = 0; i < q->n_partitions; i++) {
-        const struct partition *p = node_next_partition(
+        struct partition *p = node_next_partition(
             n, &topic, log_stats_id(q->topic_ids, i), q->partitions[i]);
 
         if (p != NULL && p->log != NULL)
@@ -95,35 +85,11 @@ static void log_stats_visit(struct node *n, struct tour *tour)
     LOG_STATS_ADD(a->total_fetched_bytes, metric_get(m, METRIC_FETCHED_BYTES));
 }
 
-static void log_stats_on_records_read(struct offset_query *query)
-{
-    struct log_stats *s = container_of(query, struct log_stats, query);
-
-    for (size_t i = 0; i < query->count; i++)
-        if (!query->questions[i].status)
-            s->answer.timestamps_ms[s->query_rows[i]] =
-                query->questions[i].found_timestamp_ms;
-    request_answer(s->request, &s->answer.base);
-}
-
 static void log_stats_on_visited(struct node *n, struct tour *tour)
 {
     struct log_stats *s = container_of(tour, struct log_stats, tour);
-    struct offset_query *query = &s->query;
 
-    for (size_t i = 0; i < s->asked->n_partitions && query->count < RECORD_READS_MAX;
-         i++) {
-        if (!s->is_estimate[i])
-            continue;
-        s->query_rows[query->count] = i;
-        query->questions[query->count++] =
-            (struct offset_question){.topic_id = log_stats_id(s->asked->topic_ids, i),
-                                     .partition = s->asked->partitions[i],
-                                     .timestamp_ms = OFFSET_QUERY_RECORD,
-                                     .from = log_stats_first_unread(s, i)};
-    }
-    query->done = log_stats_on_records_read;
-    offset_query_start(n, query);
+    request_answer(s->request, &s->answer.base);
 }
 
 /* `count` numbers whose bytes are all `fill`. */
@@ -149,12 +115,8 @@ static bool log_stats_allocate(struct log_stats *s, size_t rows, size_t topics)
     a->produced_records = log_stats_column(r, &a->n_produced_records, topics, 0);
     a->produced_bytes = log_stats_column(r, &a->n_produced_bytes, topics, 0);
     a->fetched_bytes = log_stats_column(r, &a->n_fetched_bytes, topics, 0);
-    s->is_estimate = request_alloc(r, rows + 1);
-    s->query.questions = request_alloc(r, RECORD_READS_MAX * sizeof *s->query.questions);
-    s->query_rows = request_alloc(r, RECORD_READS_MAX * sizeof *s->query_rows);
     return a->start_offsets && a->end_offsets && a->sizes && a->timestamps_ms &&
-           a->produced_records && a->produced_bytes && a->fetched_bytes &&
-           s->is_estimate && s->query.questions && s->query_rows;
+           a->produced_records && a->produced_bytes && a->fetched_bytes;
 }
 
 void handle_log_stats(struct node *n, struct request *r)

@@ -7,7 +7,6 @@
 #include "broker/core/records/offsets.h"
 
 #include "broker/core/records/offsets_remote.h"
-#include "broker/core/records/record_time.h"
 #include "broker/core/records/records_inner.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -55,11 +54,6 @@ static int32_t lookup_previous_epoch(const struct lookup *l)
 
 static void answer(struct lookup *l, enum status status)
 {
-    const struct offset_question *q = l->question;
-
-    if (!status && q->timestamp_ms == OFFSET_QUERY_RECORD)
-        record_time_remember(node_partition(l->node, q->topic_id, q->partition), q->from,
-                             q->found_timestamp_ms);
     l->question->previous_epoch = status ? 0 : lookup_previous_epoch(l);
     /* Statuses below UNKNOWN are internal to storage. */
     l->question->status = status < STATUS_UNKNOWN ? STATUS_STORAGE_FAILED : status;
@@ -323,10 +317,6 @@ static void ask(struct node *n, struct errand *e)
     } else if (q->timestamp_ms == OFFSET_QUERY_NEWEST) {
         l->newest = true;
         l->before = log_time_before(p->log, q->high_watermark, &l->read.from);
-        start_reading(l);
-    } else if (q->timestamp_ms == OFFSET_QUERY_RECORD) {
-        l->target = INT64_MIN;
-        q->log_start = q->from > q->log_start ? q->from : q->log_start;
         start_reading(l);
     } else if (q->timestamp_ms >= 0) {
         look_for(l, p->log, q->timestamp_ms);

@@ -15,7 +15,6 @@ enum {
     OFFSET_QUERY_LATEST = -1,
     OFFSET_QUERY_EARLIEST = -2,
     OFFSET_QUERY_NEWEST = -3, /* the first of those with the largest timestamp */
-    OFFSET_QUERY_RECORD = -4, /* the first at or after `from`; not with `anywhere` */
 };
 
 struct offset_question {
@@ -25,7 +24,6 @@ struct offset_question {
     int32_t of_epoch;     /* not 0: instead, where this leader epoch ended */
     int32_t known_epoch;  /* the partition's, as far as the asker knows; 0: unknown */
     int64_t at_most;      /* above 0: LATEST gives this offset, if the log has more */
-    int64_t from;         /* for RECORD */
     /* The answer. */
     enum status status;
     int64_t offset;             /* high watermark if nothing is so late */

@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/leader.h"
+#include "broker/core/records/record_time.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -185,7 +186,7 @@ void partition_free(struct partition *p, enum status why)
     if (p->following != NULL)
         p->host->follows(p->host->ctx, p);
     strangers_release(&p->strangers);
-    free(p->record_times);
+    record_time_forget(p);
     free(p);
 }
 

@@ -125,7 +125,7 @@ struct partition {
     int64_t epoch_start;    /* leader: the log's end when it was elected, */
     int64_t elected_ms;     /* and when it heard of that */
     struct strangers strangers;
-    struct record_times *record_times; /* malloc, or NULL (record_time.h) */
+    struct record_times *record_times; /* or NULL (record_time.h) */
     struct leader *leader;             /* leader: its view of the replicas; else NULL */
     void *following;  /* follower: the fetcher's part for it; else NULL */
     bool in_isr_list; /* replication/isr_link.h */

@@ -1,71 +1,286 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/records/record_time.h"
 
-#include "broker/core/records/partition.h"
+#include "broker/core/records/records_inner.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
-enum { RECORD_TIMES_MAX = 8, EXACT_MS = 1000 };
+#include <stdlib.h>
+#include <string.h>
 
-struct record_times {
-    unsigned next;
-    struct known_time {
-        int64_t offset, timestamp_ms;
-        int32_t leader_epoch;
-        bool is_used;
-    } known[RECORD_TIMES_MAX];
+THRESHOLD(RECORD_TIMES_MAX, 256, 1); /* of one partition */
+
+enum {
+    UNUSED_MS = 60000, /* several periods of the sampler */
+    PAUSE_MIN_MS = 5,
+    READ_BYTES_PER_MS = 2000,
 };
 
-static const struct known_time *record_time_known(const struct partition *p,
-                                                  int64_t offset)
-{
-    for (size_t i = 0; p->record_times != NULL && i < RECORD_TIMES_MAX; i++) {
-        const struct known_time *k = &p->record_times->known[i];
+struct record_time {
+    int64_t offset;
+    int64_t timestamp_ms; /* -1: unknown */
+    int64_t asked_ms;     /* mono; the last time */
+    uint32_t ask_count;
+    bool is_read; /* also if in vain */
+};
 
-        if (k->is_used && k->offset == offset && k->leader_epoch == p->leader_epoch)
-            return k;
+struct record_times {
+    struct partition *partition;
+    struct record_time_reader *reader;
+    int32_t leader_epoch;     /* under another one the log may have been truncated */
+    struct record_time *list; /* by offset */
+    size_t count, capacity;
+    bool is_queued;
+    TAILQ_ENTRY(record_times) link;
+};
+
+/* Compaction in Kafka replaces the first timestamp with a later one. */
+static int64_t record_time_of_batch(const struct batch *b)
+{
+    const bool has_first = !(b->attributes & BATCH_LOG_APPEND_TIME) &&
+                           b->base_timestamp >= 0 && b->base_timestamp < b->max_timestamp;
+
+    return has_first ? b->base_timestamp : b->max_timestamp;
+}
+
+/* The index of the first entry at or after `offset`. */
+static size_t record_times_search(const struct record_times *t, int64_t offset)
+{
+    size_t low = 0, high = t->count;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+
+        if (t->list[middle].offset < offset)
+            low = middle + 1;
+        else
+            high = middle;
     }
-    return NULL;
+    return low;
 }
 
-/* The header has the time of the first record, and the largest one. */
-static struct record_time record_time_in_batch(const struct batch *b, int64_t offset)
+static void record_times_drop_unused(struct record_times *t, int64_t now_ms)
 {
-    if (b->attributes & BATCH_LOG_APPEND_TIME)
-        return (struct record_time){b->max_timestamp, false};
-    if (offset <= b->base_offset)
-        return (struct record_time){b->base_timestamp, false};
-    return (struct record_time){b->max_timestamp,
-                                b->max_timestamp > EXACT_MS &&
-                                    b->max_timestamp - EXACT_MS > b->base_timestamp};
+    size_t kept = 0;
+
+    for (size_t i = 0; i < t->count; i++)
+        if (now_ms - t->list[i].asked_ms < UNUSED_MS)
+            t->list[kept++] = t->list[i];
+    t->count = kept;
 }
 
-struct record_time record_time_find(const struct partition *p, int64_t offset)
+/* ---- reading ---- */
+
+static void record_time_on_header(struct log_header_read *read, int64_t from,
+                                  const struct batch *header)
 {
-    const struct known_time *known = record_time_known(p, offset);
+    struct record_time_reader *r = container_of(read, struct record_time_reader, read);
+    struct record_times *t = r->reading;
+
+    if (t == NULL)
+        return;
+    if (from <= read->offset)
+        r->passed_ms = record_time_of_batch(header);
+    for (size_t i = record_times_search(t, from);
+         i < t->count && t->list[i].offset < batch_next_offset(header); i++) {
+        t->list[i].timestamp_ms = record_time_of_batch(header);
+        t->list[i].is_read = true;
+    }
+}
+
+/* A read that did not reach its offset would not do so another time either. */
+static void record_time_on_read(struct log_header_read *read)
+{
+    struct record_time_reader *r = container_of(read, struct record_time_reader, read);
+    struct record_times *t = r->reading;
+    const size_t i = t != NULL ? record_times_search(t, read->offset) : 0;
+    const int64_t pause_ms = PAUSE_MIN_MS + (int64_t)(read->bytes / READ_BYTES_PER_MS);
+
+    if (t != NULL && !read->is_interrupted && i < t->count &&
+        t->list[i].offset == read->offset && !t->list[i].is_read) {
+        t->list[i].timestamp_ms = r->passed_ms;
+        t->list[i].is_read = true;
+    }
+    r->reading = NULL;
+    r->bytes_read += read->bytes;
+    if (!r->node->stopping)
+        timer_set(r->node, &r->timer, r->node->now.mono_ms + pause_ms);
+}
+
+/* The offset of a stalled group is asked for again and again, and so goes before those
+ * that a group has left already. NULL if there is nothing to read. */
+static const struct record_time *record_times_choose(const struct record_times *t,
+                                                     int64_t now_ms)
+{
+    const struct record_time *best = NULL;
+
+    if (t->partition->log == NULL || t->partition->leader_epoch != t->leader_epoch)
+        return NULL;
+    for (size_t i = 0; i < t->count; i++) {
+        const struct record_time *e = &t->list[i];
+
+        if (!e->is_read && now_ms - e->asked_ms < UNUSED_MS &&
+            (best == NULL || e->ask_count > best->ask_count))
+            best = e;
+    }
+    return best;
+}
+
+static void record_time_read_next(struct node *n, struct timer *timer)
+{
+    struct record_time_reader *r = container_of(timer, struct record_time_reader, timer);
+    struct record_times *t;
+
+    while (!n->stopping && (t = TAILQ_FIRST(&r->queue)) != NULL) {
+        const struct record_time *e = record_times_choose(t, n->now.mono_ms);
+
+        TAILQ_REMOVE(&r->queue, t, link);
+        t->is_queued = e != NULL;
+        if (e == NULL)
+            continue;
+        TAILQ_INSERT_TAIL(&r->queue, t, link);
+        r->reading = t;
+        r->passed_ms = -1;
+        r->read.offset = e->offset;
+        log_read_headers(t->partition->log, &r->read);
+        return;
+    }
+    r->is_busy = false;
+}
+
+static void record_times_enqueue(struct node *n, struct record_times *t)
+{
+    struct record_time_reader *r = t->reader;
+
+    if (!t->is_queued)
+        TAILQ_INSERT_TAIL(&r->queue, t, link);
+    t->is_queued = true;
+    if (r->is_busy)
+        return;
+    r->is_busy = true;
+    r->node = n;
+    timer_set(n, &r->timer, n->now.mono_ms + 1);
+}
+
+void record_time_reader_init(struct record_time_reader *reader)
+{
+    *reader = (struct record_time_reader){
+        .timer.fire = record_time_read_next,
+        .read = {.visit = record_time_on_header, .done = record_time_on_read}};
+    TAILQ_INIT(&reader->queue);
+}
+
+/* ---- asking ---- */
+
+void record_time_forget(struct partition *p)
+{
+    struct record_times *t = p->record_times;
+
+    if (t == NULL)
+        return;
+    if (t->is_queued)
+        TAILQ_REMOVE(&t->reader->queue, t, link);
+    if (t->reader->reading == t)
+        t->reader->reading = NULL;
+    free(t->list);
+    free(t);
+    p->record_times = NULL;
+}
+
+static struct record_times *record_times_of(struct node *n, struct partition *p)
+{
+    if (p->record_times != NULL && p->record_times->leader_epoch != p->leader_epoch)
+        record_time_forget(p);
+    if (p->record_times == NULL) {
+        p->record_times = must_alloc(sizeof *p->record_times);
+        *p->record_times = (struct record_times){.partition = p,
+                                                 .reader = &n->records->time_reader,
+                                                 .leader_epoch = p->leader_epoch};
+    }
+    return p->record_times;
+}
+
+/* Entries in use are not replaced, or they would be read again and again. The exception
+ * is a new lowest offset, so that every offset has an entry at or before it. */
+static bool record_times_make_room(struct record_times *t, int64_t offset, int64_t now_ms)
+{
+    if (t->count == t->capacity)
+        record_times_drop_unused(t, now_ms);
+    if (t->count < t->capacity)
+        return true;
+    if (t->capacity < RECORD_TIMES_MAX) {
+        t->capacity = t->capacity > 0 ? 2 * t->capacity : 1;
+        t->list = must_realloc(t->list, t->capacity * sizeof *t->list);
+        return true;
+    }
+    t->count -= offset < t->list[0].offset;
+    return t->count < t->capacity;
+}
+
+/* Finds or adds the offset's entry. NULL if there is no room. */
+static struct record_time *record_times_entry(struct record_times *t, int64_t offset,
+                                              int64_t now_ms)
+{
+    size_t i = record_times_search(t, offset);
+
+    if (i < t->count && t->list[i].offset == offset)
+        return &t->list[i];
+    if (!record_times_make_room(t, offset, now_ms))
+        return NULL;
+    i = record_times_search(t, offset);
+    memmove(&t->list[i + 1], &t->list[i], (t->count++ - i) * sizeof *t->list);
+    t->list[i] = (struct record_time){.offset = offset, .timestamp_ms = -1};
+    return &t->list[i];
+}
+
+/* The time of the nearest earlier record that an entry or the index has. One in the
+ * future would hide the lag. */
+static int64_t record_times_estimate(const struct record_times *t, int64_t offset,
+                                     int64_t wall_ms)
+{
+    int64_t from, time_ms = log_indexed_time(t->partition->log, offset, &from);
+
+    for (size_t i = record_times_search(t, offset);
+         i-- > 0 && t->list[i].offset >= from;) {
+        if (t->list[i].timestamp_ms >= 0) {
+            time_ms = t->list[i].timestamp_ms;
+            break;
+        }
+    }
+    return time_ms <= wall_ms ? time_ms : -1;
+}
+
+static int64_t record_time_find_on_disk(struct node *n, struct partition *p,
+                                        int64_t offset)
+{
+    struct record_times *t = record_times_of(n, p);
+    struct record_time *e = record_times_entry(t, offset, n->now.mono_ms);
+
+    if (e != NULL) {
+        e->asked_ms = n->now.mono_ms;
+        if (e->timestamp_ms >= 0)
+            return e->timestamp_ms;
+        e->ask_count++;
+        if (!e->is_read)
+            record_times_enqueue(n, t);
+    }
+    return record_times_estimate(t, offset, node_stamp_time(n).wall_ms);
+}
+
+int64_t record_time_find(struct node *n, struct partition *p, int64_t offset)
+{
     struct log_read read = {
         .from = offset, .upto = p->high_watermark, .max_bytes = 1, .first_whole = true};
-    struct record_time found;
+    int64_t time_ms;
     struct batch b;
 
-    if (known != NULL)
-        return (struct record_time){known->timestamp_ms, false};
     if (log_read_hot(p->log, &read) && read.slice_count > 0) {
         CHECK(!batch_parse((struct bytes){read.slices[0].data, read.slices[0].len}, &b));
-        found = record_time_in_batch(&b, offset);
+        time_ms = record_time_of_batch(&b);
     } else {
-        found = (struct record_time){log_time_through(p->log, offset), true};
+        time_ms = record_time_find_on_disk(n, p, offset);
     }
     log_read_release(&read);
-    return found;
-}
-
-void record_time_remember(struct partition *p, int64_t offset, int64_t timestamp_ms)
-{
-    if (p == NULL || record_time_known(p, offset) != NULL)
-        return;
-    if (p->record_times == NULL)
-        p->record_times = must_zalloc(sizeof *p->record_times);
-    p->record_times->known[p->record_times->next++ % RECORD_TIMES_MAX] =
-        (struct known_time){offset, timestamp_ms, p->leader_epoch, true};
+    return time_ms;
 }

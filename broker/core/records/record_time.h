@@ -1,22 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The timestamp of the record at an offset, without waiting for the disk: the age of a
- * group's first unread record. Runs on the partition's shard. OFFSET_QUERY_RECORD
- * (offsets.h) reads the record, and leaves its timestamp here for the next time. */
+ * The time of the record at an offset, for the age of a group's first unread record: the
+ * first timestamp of its batch. Nothing waits for the disk, and nothing is decompressed.
+ *
+ * The header of a batch that is on disk only is read in the background, once, and the
+ * partition remembers its time. Until then the answer is the time of an earlier record.
+ * Runs on the partition's shard. */
 #pragma once
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "broker/core/shard/node_state.h"
+#include "storage/store/log.h"
 
 struct partition;
+struct record_times;
 
-struct record_time {
-    int64_t timestamp_ms; /* -1: the record has none */
-    bool is_estimate;     /* the record may be older by more than a second */
+/* One for each shard. It has one read under way at most, and pauses after each. */
+struct record_time_reader {
+    struct node *node;
+    TAILQ_HEAD(, record_times) queue; /* partitions that may have unread offsets */
+    bool is_busy;                     /* it reads or pauses */
+    struct timer timer;
+    struct log_header_read read;
+    struct record_times *reading; /* NULL if the read's result is not needed */
+    int64_t passed_ms;            /* of the last header before the read's offset */
+    uint64_t bytes_read;
 };
 
-/* `offset` lies between the log's start and the high watermark. */
-struct record_time record_time_find(const struct partition *p, int64_t offset);
+void record_time_reader_init(struct record_time_reader *reader);
 
-/* The partition keeps the last few, until its leader epoch changes. `p` may be NULL. */
-void record_time_remember(struct partition *p, int64_t offset, int64_t timestamp_ms);
+/* `offset` lies between the log's start and the high watermark. -1: the record has no
+ * time, or neither its time nor that of an earlier one is known yet. */
+int64_t record_time_find(struct node *n, struct partition *p, int64_t offset);
+
+/* Frees what the partition remembers. */
+void record_time_forget(struct partition *p);

@@ -14,6 +14,7 @@ struct records *records_new(void)
     TAILQ_INIT(&r->looks_waiting);
     TAILQ_INIT(&r->ready);
     TAILQ_INIT(&r->parked);
+    record_time_reader_init(&r->time_reader);
     room_init(&r->room);
     build_init(&r->build);
     return r;

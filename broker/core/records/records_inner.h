@@ -3,6 +3,7 @@
  * What the room of the records keeps between calls, for its own files. */
 #pragma once
 
+#include "broker/core/records/record_time.h"
 #include "broker/core/records/records.h"
 #include "broker/core/records/send_throttle.h"
 #include "broker/core/shard/room.h"
@@ -27,6 +28,7 @@ struct records {
     size_t parked_count;
     uint64_t fetches; /* rotates who is served first */
     struct send_throttle send_throttle;
+    struct record_time_reader time_reader;
 };
 
 /* produce_wait.c: let go on what has waited for room in the journal. */

@@ -52,7 +52,7 @@ class Metrics(ClusterTest):
         page = next_sample(broker)
         size, group = page["leat_produced_bytes_total"], f'{{group="{ODD_LABEL}",topic="t"}}'
         age_s = page["leat_groups_lag_max_seconds"]
-        self.assertEqual(round(age_s / 3600), 1)
+        self.assertEqual(round(age_s / 3600), 2)  # of the batch's first record
         self.assertEqual(named(page), {
             'leat_topic_produced_records_total{topic="t"}': 3,
             'leat_topic_produced_bytes_total{topic="t"}': size,

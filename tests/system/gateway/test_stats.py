@@ -18,6 +18,11 @@ def hours(row):
     return None if row["lag_ms"] is None else round(row["lag_ms"] / HOUR_MS)
 
 
+def lags(api):
+    groups = api.ok("GET", "/v1/stats/groups")["groups"] or []
+    return {row["name"]: (row["lag"], hours(row)) for row in groups}
+
+
 def pause(node):
     """A thread may answer a request between the signal and its delivery."""
     node.pause()
@@ -56,7 +61,7 @@ class OneBroker(ClusterTest):
         api.fails(400, "INVALID_GROUP", "GET", "/v1/stats/groups?group=")
         api.fails(404, "GROUP_NOT_FOUND", "GET", "/v1/stats/groups?group=g")
 
-    def test_lag_is_the_age_of_the_first_unread_record_in_memory_and_on_disk(self):
+    def test_lag_is_the_age_of_the_first_unread_batch_in_memory_and_on_disk(self):
         broker = self.broker()
         api = Api(self, broker)
         api.create("t", 3)
@@ -66,36 +71,36 @@ class OneBroker(ClusterTest):
         for offset in range(6):
             commit(api, f"g{offset}", "t", {0: offset})
         commit(api, "both", "t", {0: 3, 1: 0})
-        for _ in range(2):
-            groups = by_name(api, "groups")
-            self.assertEqual({name: (row["lag"], hours(row)) for name, row in groups.items()}, {
-                "g0": (4, 9), "g1": (3, 7), "g2": (2, 5), "g3": (1, 3), "g4": (0, 0), "g5": (0, 0),
-                "both": (2, 3)})
-            api = Api(self, broker.restart())
-            until(lambda api=api: api.ok("GET", "/v1/stats/groups")["groups"])
+        expected = {"g0": (4, 9), "g1": (3, 9), "g2": (2, 9), "g3": (1, 3), "g4": (0, 0),
+                    "g5": (0, 0), "both": (2, 3)}
+        self.assertEqual(lags(api), expected)
+        api = Api(self, broker.restart())
+        until(lambda: lags(api) == expected)
         group, = api.ok("GET", "/v1/stats/groups?group=both")["groups"]
         self.assertEqual((group["state"], group["members"], group["topics"]), ("empty", 0, ["t"]))
         self.assertEqual([(o["topic"], o["partition"], o["offset"], o["end_offset"], o["lag"],
                            hours(o)) for o in group["offsets"]],
                          [("t", 0, 3, 4, 1, 3), ("t", 1, 0, 1, 1, 2)])
 
-    def test_more_records_on_disk_than_one_request_reads_are_estimated_first(self):
+    def test_the_lag_of_many_stalled_groups_becomes_exact_and_is_never_too_young(self):
         broker = self.broker()
         api = Api(self, broker)
-        api.create("t", 200)
-        for partition in range(200):
-            publish(api, "t", partition, 5 * HOUR_MS, 2 * HOUR_MS)
-        commit(api, "g", "t", dict.fromkeys(range(200), 0))
-        api, seen = Api(self, broker.restart()), set()
+        api.create("t", 8)
+        for offset in range(20):
+            for partition in range(8):
+                publish(api, "t", partition, (30 - offset) * HOUR_MS)
+            commit(api, f"g{offset}", "t", dict.fromkeys(range(8), offset))
+        expected = {f"g{offset}": (8 * (20 - offset), 30 - offset) for offset in range(20)}
+        api = Api(self, broker.restart())
 
         def is_exact():
-            groups = api.ok("GET", "/v1/stats/groups?group=g")["groups"]
-            ages = {hours(row) for row in groups[0]["offsets"]} if groups else set()
-            seen.update(ages)
-            return ages == {5}
+            found = lags(api)
+            for name, (records, age) in found.items():
+                self.assertIn(records, (None, expected[name][0]))
+                self.assertTrue(age is None or age >= expected[name][1], found)
+            return found == expected
 
         until(is_exact)
-        self.assertEqual(seen, {2, 5})
 
     def test_large_topics_and_groups_take_several_pages(self):
         api = Api(self, self.broker())

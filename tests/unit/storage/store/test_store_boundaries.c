@@ -171,10 +171,11 @@ START_TEST(the_largest_timestamp_may_be_in_any_earlier_segment)
     ck_assert_int_gt(from, 150);
     ck_assert_int_le(log_time_before(scene_log(s, 0), 50, &from), now_ms);
     ck_assert_int_le(from, 50);
-    ck_assert_int_eq(log_time_through(scene_log(s, 0), 0), now_ms);
-    ck_assert_int_eq(log_time_through(scene_log(s, 0), 60), now_ms + 500);
-    for (int64_t offset = 0; offset < BATCHES; offset++)
-        ck_assert_int_ge(log_time_through(scene_log(s, 0), offset), now_ms);
+    ck_assert_int_eq(log_indexed_time(scene_log(s, 0), 0, &from), -1);
+    for (int64_t offset = 10; offset <= 60; offset++) {
+        ck_assert_int_eq(log_indexed_time(scene_log(s, 0), offset, &from), now_ms);
+        ck_assert_int_le(from, offset);
+    }
 }
 END_TEST
 
