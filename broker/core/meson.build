@@ -275,6 +275,7 @@ broker_core_sources = files(
   'stats/stats.c',
   'stats/stats_groups.c',
   'stats/stats_logs.c',
+  'stats/stats_queue.c',
   'stats/stats_topics.c',
 )
 

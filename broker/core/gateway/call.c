@@ -143,6 +143,8 @@ void gateway_finish(struct gateway_call *c)
         timer_stop(c->node, &s->timer);
         STAILQ_INSERT_TAIL(&c->completed, s, link);
     }
+    if (c->cleanup != NULL)
+        c->cleanup->run(c->cleanup);
     c->respond(c);
 }
 

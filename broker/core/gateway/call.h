@@ -42,6 +42,11 @@ struct gateway_step {
     STAILQ_ENTRY(gateway_step) link;
 };
 
+/* Embedded in something that a handler holds until the call's result is there. */
+struct gateway_cleanup {
+    void (*run)(struct gateway_cleanup *cleanup);
+};
+
 struct gateway_call {
     /* Set by the front end; the rest is zero. */
     struct request *carrier; /* arena without a limit, who, host, client_id */
@@ -51,7 +56,8 @@ struct gateway_call {
 
     struct node *node;
     struct acl_client who;
-    size_t published_bytes; /* keys, values and headers, for the quota */
+    size_t published_bytes;          /* keys, values and headers, for the quota */
+    struct gateway_cleanup *cleanup; /* or NULL; runs before `respond` */
 
     /* private */
     bool is_running, is_finished;

@@ -49,6 +49,8 @@ static void kafka_page_on_collected(struct stats *s)
     struct kafka_page *page = container_of(s, struct kafka_page, stats);
     struct rest_call *c = rest_of(s->call);
 
+    if (rest_stats_failed(s))
+        return;
     c->status = 200;
     c->content_type = "text/plain; version=0.0.4; charset=utf-8";
     page->deadline_ms = s->call->node->now.mono_ms + SEND_MS;
@@ -75,12 +77,14 @@ void rest_get_kafka_metrics(struct rest_call *c)
     if (!rest_stats_are_available(c))
         return;
     page = gateway_alloc(&c->gateway, sizeof *page);
-    page->stats = (struct stats){.call = &c->gateway,
-                                 .parts = STATS_BROKERS | STATS_GROUPS |
-                                          (has_partitions ? STATS_LOGS : 0),
-                                 .topic_filter = {.prefix = (const char *)topics.data},
-                                 .group_filter = {.prefix = (const char *)groups.data},
-                                 .then = kafka_page_on_collected};
+    page->stats =
+        (struct stats){.call = &c->gateway,
+                       .parts = STATS_BROKERS | STATS_GROUPS |
+                                (has_partitions ? STATS_LOGS | STATS_OFFSETS : 0),
+                       .kind = STATS_STREAMED,
+                       .topic_filter = {.prefix = (const char *)topics.data},
+                       .group_filter = {.prefix = (const char *)groups.data},
+                       .then = kafka_page_on_collected};
     page->series =
         (struct series_writer){.stats = &page->stats,
                                .page = SERIES_PAGE_KAFKA,

@@ -26,6 +26,22 @@ bool rest_stats_are_available(struct rest_call *c)
     return !n->stopping && n->view.knows;
 }
 
+bool rest_stats_failed(const struct stats *s)
+{
+    static const struct rest_error busy = {
+        503, "STATS_BUSY", "the broker has too many requests for statistics",
+        "try again later, and ask less often or for one topic or group"};
+    static const struct rest_error overdue = {
+        503, "STATS_BUSY", "collecting the statistics took too long",
+        "try again later, or ask for one topic or group"};
+
+    if (s->failure == STATUS_SHUTTING_DOWN)
+        rest_fail_status(rest_of(s->call), s->failure, NULL);
+    else if (s->failure)
+        rest_fail(rest_of(s->call), s->failure == STATUS_BUSY ? &busy : &overdue);
+    return s->failure != STATUS_OK;
+}
+
 /* With the rights of the native request `api`. False: the call has failed. */
 static bool stats_route_permit(struct rest_call *c, enum rpc_api api,
                                enum acl_resource type, const char *name)
@@ -152,6 +168,8 @@ static void stats_route_on_topics(struct stats *s)
 {
     struct stats_response *r = container_of(s, struct stats_response, stats);
 
+    if (rest_stats_failed(s))
+        return;
     if (s->topic_filter.name != NULL && s->topics == NULL) {
         rest_fail_status(rest_of(s->call), STATUS_UNKNOWN_TOPIC_OR_PARTITION, NULL);
         return;
@@ -178,6 +196,7 @@ void rest_topic_stats(struct rest_call *c)
     r = stats_response_new(c, STATS_BROKERS | STATS_LOGS | STATS_TRAFFIC,
                            stats_route_on_topics);
     r->stats.topic_filter.name = name;
+    r->stats.kind = name != NULL ? STATS_SMALL : STATS_LARGE;
     stats_collect(&r->stats);
 }
 
@@ -251,6 +270,8 @@ static void stats_route_on_groups(struct stats *s)
     struct stats_response *r = container_of(s, struct stats_response, stats);
     struct rest_call *c = rest_of(s->call);
 
+    if (rest_stats_failed(s))
+        return;
     if (!s->has_groups) {
         json_put_text(stats_route_open(s), "groups", NULL);
         json_put_close(&c->out, '}');
@@ -278,8 +299,11 @@ void rest_group_stats(struct rest_call *c)
     if (!rest_stats_are_available(c) ||
         (name != NULL && !stats_route_permit(c, RPC_GROUP_DESCRIBE, ACL_GROUP, name)))
         return;
-    r = stats_response_new(c, STATS_GROUPS | STATS_LAG_TIMES, stats_route_on_groups);
+    r = stats_response_new(
+        c, STATS_GROUPS | STATS_LAG_TIMES | (name != NULL ? STATS_OFFSETS : 0),
+        stats_route_on_groups);
     r->stats.group_filter.name = name;
+    r->stats.kind = name != NULL ? STATS_SMALL : STATS_LARGE;
     stats_collect(&r->stats);
 }
 
@@ -287,8 +311,11 @@ void rest_group_stats(struct rest_call *c)
 
 static void stats_route_on_brokers(struct stats *s)
 {
-    struct writer *out = stats_route_open(s);
+    struct writer *out;
 
+    if (rest_stats_failed(s))
+        return;
+    out = stats_route_open(s);
     json_put_open(out, "brokers", '[');
     for (size_t i = 0; i < s->broker_count; i++) {
         const struct stats_broker *b = &s->brokers[i];

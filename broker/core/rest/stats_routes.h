@@ -8,3 +8,5 @@
 
 /* Whether this broker knows its cluster and its ACLs. False: the call has failed. */
 bool rest_stats_are_available(struct rest_call *c);
+/* First in a collection's `then`. True: the call has failed. */
+bool rest_stats_failed(const struct stats *s);

@@ -70,7 +70,11 @@ struct node {
 
     struct listeners told; /* where clients find this broker (addresses.h) */
     struct records *records;
-    uint64_t audited_requests; /* audit.h */
+    uint64_t audited_requests;       /* audit.h */
+    struct stats_queue {             /* stats/stats_queue.c */
+        TAILQ_HEAD(, stats) waiting; /* valid while `waiting_count` is not 0 */
+        uint32_t waiting_count, running_count;
+    } stats_queues[3];
 
     /* Shard 0 only. */
     struct quorum *quorum;

@@ -28,6 +28,21 @@ int64_t stats_lag_ms(const struct stats_lag *lag)
     return lag->ms_known == lag->partitions ? lag->ms : -1;
 }
 
+void *stats_alloc(struct arena *memory, size_t size)
+{
+    void *p = arena_zalloc(memory, size > 0 ? size : 1);
+
+    CHECK(p != NULL);
+    return p;
+}
+
+const char *stats_text(struct stats *s, const char *text)
+{
+    const size_t size = strlen(text) + 1;
+
+    return memcpy(stats_alloc(&s->result_memory, size), text, size);
+}
+
 bool stats_shows(const struct stats *s, enum acl_resource type, const char *name)
 {
     const struct stats_filter *f =
@@ -71,8 +86,7 @@ static void stats_copy_brokers(struct stats *s)
             .address = gateway_format(s->call, "%s%s%s:%d", is_ipv6 ? "[" : "",
                                       b->at.host, is_ipv6 ? "]" : "", b->at.port),
             .is_fenced = b->state == BROKER_FENCED,
-            .stats = s,
-            .asked_ms = -1};
+            .stats = s};
         STAILQ_INIT(&s->brokers[i].questions);
     }
 }
@@ -83,12 +97,17 @@ void stats_add_question(struct stats_broker *b, struct stats_question q)
 
     if (b == NULL)
         return;
-    copy = gateway_alloc(b->stats->call, sizeof *copy);
+    copy = stats_alloc(&b->stats->round_memory, sizeof *copy);
     *copy = q;
     STAILQ_INSERT_TAIL(&b->questions, copy, link);
 }
 
 /* ---- requests ---- */
+
+bool stats_has_failed(const struct stats_broker *b)
+{
+    return b->contact == STATS_UNREACHABLE || b->contact == STATS_UNSUPPORTED;
+}
 
 bool stats_send(struct stats_broker *b, enum rpc_api api, const ProtobufCMessage *header,
                 gateway_then *then)
@@ -97,17 +116,24 @@ bool stats_send(struct stats_broker *b, enum rpc_api api, const ProtobufCMessage
     const struct node *n = c->node;
     const struct gateway_message m = {
         .to = b->id, .api = api, .header = header, .timeout_ms = STATS_ANSWER_MS};
+    struct gateway_step *step;
 
-    CHECK(b->asked_ms < 0);
-    if (b->contact == STATS_UNREACHABLE || b->contact == STATS_UNSUPPORTED)
+    CHECK(b->asked == NULL);
+    /* A coordinator goes on listing groups although another of its shards hangs. */
+    if (api == RPC_LOG_STATS && stats_has_failed(b))
         return false;
-    if ((b->is_fenced && b->id != n->o.node_id) || n->stopping ||
-        n->now.mono_ms >= b->stats->deadline_ms) {
+    if (n->stopping || n->now.mono_ms >= b->stats->deadline_ms) {
+        b->stats->failure = n->stopping ? STATUS_SHUTTING_DOWN : STATUS_TIMED_OUT;
+        return false;
+    }
+    if (b->is_fenced && b->id != n->o.node_id) {
         b->contact = STATS_UNREACHABLE;
         return false;
     }
+    step = gateway_ask_broker(c, &m, then);
+    step->ctx = b;
+    b->asked = step;
     b->asked_ms = n->now.mono_ms;
-    gateway_ask_broker(c, &m, then)->ctx = b;
     return true;
 }
 
@@ -117,9 +143,11 @@ bool stats_receive(struct stats_broker *b, const struct gateway_step *step)
     const bool is_no_coordinator =
         status == STATUS_NOT_COORDINATOR || status == STATUS_COORDINATOR_LOADING;
 
-    if (b->asked_ms < 0)
+    if (step != b->asked)
         return false;
-    b->asked_ms = -1;
+    b->asked = NULL;
+    if (stats_has_failed(b))
+        return true;
     b->contact = !status || is_no_coordinator   ? STATS_ANSWERED
                  : status == STATUS_UNKNOWN_API ? STATS_UNSUPPORTED
                                                 : STATS_UNREACHABLE;
@@ -135,9 +163,9 @@ static void stats_watch(struct gateway_call *c, struct gateway_step *step)
     for (size_t i = 0; i < s->broker_count && s->stage != STATS_DONE; i++) {
         struct stats_broker *b = &s->brokers[i];
 
-        if (b->asked_ms < 0 || c->node->now.mono_ms - b->asked_ms < STATS_ANSWER_MS)
+        if (b->asked == NULL || c->node->now.mono_ms - b->asked_ms < STATS_ANSWER_MS)
             continue;
-        b->asked_ms = -1;
+        b->asked = NULL;
         b->contact = STATS_UNREACHABLE;
         if (s->stage == STATS_LISTING_GROUPS)
             stats_groups_give_up(s);
@@ -159,11 +187,32 @@ static void stats_end(struct stats *s)
     s->then(s);
 }
 
+/* Questions to a broker that has failed are still queued. */
+static void stats_end_round(struct stats *s)
+{
+    for (size_t i = 0; i < s->broker_count; i++)
+        STAILQ_INIT(&s->brokers[i].questions);
+    arena_release(&s->round_memory);
+    s->round_offsets = 0;
+}
+
+static enum stats_stage stats_next_stage(const struct stats *s)
+{
+    if (s->failure)
+        return STATS_DONE;
+    if (s->stage == STATS_ASKING_LOGS && s->has_group_cursor)
+        return STATS_LISTING_GROUPS;
+    return s->stage + 1;
+}
+
 static void stats_start_stage(struct gateway_call *c, struct gateway_step *step)
 {
     struct stats *s = step->ctx;
 
-    switch (++s->stage) {
+    if (s->stage == STATS_ASKING_LOGS)
+        stats_end_round(s);
+    s->stage = stats_next_stage(s);
+    switch (s->stage) {
     case STATS_READING_TOPICS:
         s->deadline_ms = c->node->now.mono_ms + STATS_TOTAL_MS;
         stats_copy_brokers(s);
@@ -189,15 +238,36 @@ static void stats_on_reserved(struct gateway_call *c, struct gateway_step *step)
     stats_advance(step->ctx);
 }
 
-void stats_collect(struct stats *s)
+void stats_begin(struct stats *s)
 {
-    const size_t bytes = (size_t)s->call->node->image->partition_count * PARTITION_BYTES;
-    const bool is_large = bytes >= RESERVE_FROM_BYTES && s->parts != STATS_BROKERS &&
-                          s->topic_filter.name == NULL;
+    const struct node *n = s->call->node;
+    const size_t bytes = (size_t)n->image->partition_count * PARTITION_BYTES;
+    const bool is_large = s->kind == STATS_LARGE || s->kind == STATS_STREAMED;
 
-    CHECK(s->stage == STATS_IDLE);
-    if (is_large && !(s->parts & STATS_LOCAL))
+    if (is_large && bytes >= RESERVE_FROM_BYTES && !s->failure && !n->stopping)
         gateway_reserve(s->call, bytes, stats_on_reserved)->ctx = s;
     else
         stats_advance(s);
+}
+
+static void stats_release(struct gateway_cleanup *cleanup)
+{
+    struct stats *s = container_of(cleanup, struct stats, cleanup);
+
+    CHECK(s->stage == STATS_DONE);
+    arena_release(&s->round_memory);
+    arena_release(&s->result_memory);
+    if (s->is_admitted)
+        stats_queue_leave(s);
+}
+
+void stats_collect(struct stats *s)
+{
+    CHECK(s->stage == STATS_IDLE && s->call->cleanup == NULL);
+    s->cleanup.run = stats_release;
+    s->call->cleanup = &s->cleanup;
+    if (s->kind == STATS_UNLIMITED)
+        stats_begin(s);
+    else
+        stats_queue_enter(s);
 }

@@ -2,9 +2,9 @@
  *
  * Collects figures of topics, groups and brokers from the whole cluster, as steps of a
  * gateway call. The result has only the topics and groups that the call's client may
- * describe, and lives as long as the call. It is no snapshot of one moment.
+ * describe, and lives until gateway_finish. It is no snapshot of one moment.
  *
- * Collecting never fails. A broker that is fenced, or leaves a request unanswered for
+ * A broker that is fenced, or leaves a request unanswered for
  * STATS_ANSWER_MS, is not asked again, and what only it knows is -1. */
 #pragma once
 
@@ -13,7 +13,8 @@
 
 enum {
     STATS_ANSWER_MS = 1000,
-    STATS_TOTAL_MS = 5000, /* for all requests of one collection */
+    STATS_WAIT_MS = 5000,   /* behind other collections */
+    STATS_TOTAL_MS = 20000, /* for all requests of one collection */
 };
 
 /* How many items one slice of work handles, here and where results are written. */
@@ -28,6 +29,15 @@ enum stats_part {
     /* Logs and traffic of this broker's replicas only, and groups only if this broker is
      * their coordinator. The call's carrier needs no connection. */
     STATS_LOCAL = 1 << 5,
+    STATS_OFFSETS = 1 << 6, /* each committed offset, and not only the sums */
+};
+
+/* A shard runs few collections of each kind at a time. */
+enum stats_kind {
+    STATS_UNLIMITED, /* it has only brokers, or the caller makes one at a time */
+    STATS_SMALL,     /* of one topic or group */
+    STATS_LARGE,
+    STATS_STREAMED, /* large, and kept while the client reads */
 };
 
 struct stats_partition {
@@ -72,7 +82,7 @@ struct stats_group_topic {
         struct stats_group *group;
         struct stats_topic *topic;
     } key;
-    STAILQ_HEAD(, stats_offset) offsets; /* by partition; at least one */
+    STAILQ_HEAD(, stats_offset) offsets; /* with STATS_OFFSETS; by partition */
     int32_t last_partition;
     int64_t offset_sum;
     struct stats_lag lag;
@@ -108,7 +118,8 @@ struct stats_broker {
     struct stats *stats;
     STAILQ_HEAD(, stats_question) questions;
     size_t asked_count;               /* of the first questions */
-    int64_t asked_ms;                 /* mono; -1: no request is under way */
+    const struct gateway_step *asked; /* the request that is waited for, or NULL */
+    int64_t asked_ms;                 /* mono */
     const struct stats_topic *latest; /* whose traffic was last asked for */
 };
 
@@ -121,14 +132,19 @@ struct stats_filter {
 struct stats {
     struct gateway_call *call;
     unsigned parts; /* enum stats_part */
+    enum stats_kind kind;
     struct stats_filter topic_filter, group_filter;
     void (*then)(struct stats *s); /* once, in a later step */
 
+    /* BUSY: it could not begin because of other collections. TIMED_OUT, SHUTTING_DOWN: it
+     * ended early, through no fault of a broker that it asked. */
+    enum status failure;
     struct stats_broker *brokers; /* by id */
     size_t broker_count;
     struct stats_topic *topics;
     struct stats_group *groups;
-    bool has_groups; /* the coordinator has listed all of them */
+    struct stats_broker *coordinator; /* NULL: there is none */
+    bool has_groups;                  /* the coordinator has listed all of them */
 
     /* private */
     enum stats_stage {
@@ -138,19 +154,26 @@ struct stats {
         STATS_ASKING_LOGS,
         STATS_DONE,
     } stage;
+    struct gateway_cleanup cleanup;
+    struct arena result_memory, round_memory;
+    bool is_admitted;
+    struct gateway_step *wait; /* while it is in its queue */
+    TAILQ_ENTRY(stats) link;
     int64_t deadline_ms;
     size_t topic_position;
     struct stats_topic *unfinished; /* its partitions are being copied, */
     int32_t next_partition;         /* from this one on */
     struct map topics_by_id, topics_by_name, groups_by_name, group_topics;
-    struct stats_broker *coordinator;
     Leat__GroupStatsCursor group_cursor;
-    bool has_group_cursor;
+    bool has_group_cursor; /* further pages follow */
+    size_t round_offsets;
     size_t busy_brokers;
 };
 
 /* The broker knows its cluster. The caller must not finish the call before `then`. */
 void stats_collect(struct stats *s);
+
+bool stats_has_failed(const struct stats_broker *b);
 
 /* -1 unless it is known of all partitions. */
 int64_t stats_lag_records(const struct stats_lag *lag);

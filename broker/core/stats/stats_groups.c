@@ -5,6 +5,9 @@
 #include "broker/core/stats/stats_inner.h"
 
 #include "proto/base/check.h"
+#include "proto/base/threshold.h"
+
+THRESHOLD(ROUND_OFFSETS, 4096, 1); /* a round ends with the page that reaches it */
 
 static struct stats_group_topic *stats_group_topic_of(struct stats *s,
                                                       struct stats_group_topic_key key)
@@ -14,7 +17,7 @@ static struct stats_group_topic *stats_group_topic_of(struct stats *s,
 
     if (gt != NULL)
         return gt;
-    gt = gateway_alloc(s->call, sizeof *gt);
+    gt = stats_alloc(&s->result_memory, sizeof *gt);
     *gt = (struct stats_group_topic){
         .key = key, .last_partition = -1, .next = key.group->topics};
     STAILQ_INIT(&gt->offsets);
@@ -27,7 +30,9 @@ static struct stats_group_topic *stats_group_topic_of(struct stats *s,
 static void stats_add_offset(struct stats *s, struct stats_group_topic *gt,
                              int32_t partition, int64_t offset)
 {
-    struct stats_offset *o = gateway_alloc(s->call, sizeof *o);
+    const bool is_kept = s->parts & STATS_OFFSETS;
+    struct stats_offset *o =
+        stats_alloc(is_kept ? &s->result_memory : &s->round_memory, sizeof *o);
     struct stats_topic *t = gt->key.topic;
     struct stats_partition *p = &t->partitions[partition];
 
@@ -36,7 +41,9 @@ static void stats_add_offset(struct stats *s, struct stats_group_topic *gt,
                                .end_offset = -1,
                                .lag = -1,
                                .lag_ms = -1};
-    STAILQ_INSERT_TAIL(&gt->offsets, o, link);
+    if (is_kept)
+        STAILQ_INSERT_TAIL(&gt->offsets, o, link);
+    s->round_offsets++;
     gt->last_partition = partition;
     /* Clients may commit any number. */
     if (__builtin_add_overflow(gt->offset_sum, offset, &gt->offset_sum))
@@ -75,9 +82,9 @@ static void stats_add_group(struct stats *s, const Leat__GroupStats *from)
         return;
     g = map_get(&s->groups_by_name, bytes_of(from->name));
     if (g == NULL) {
-        g = gateway_alloc(s->call, sizeof *g);
-        *g = (struct stats_group){.name = gateway_text(s->call, bytes_of(from->name)),
-                                  .state = gateway_text(s->call, bytes_of(from->state)),
+        g = stats_alloc(&s->result_memory, sizeof *g);
+        *g = (struct stats_group){.name = stats_text(s, from->name),
+                                  .state = stats_text(s, from->state),
                                   .members = from->members,
                                   .next = s->groups};
         s->groups = g;
@@ -90,6 +97,7 @@ static void stats_add_group(struct stats *s, const Leat__GroupStats *from)
 void stats_groups_give_up(struct stats *s)
 {
     s->groups = NULL;
+    s->has_group_cursor = false;
     stats_advance(s);
 }
 
@@ -109,6 +117,7 @@ static void stats_on_group_page(struct gateway_call *c, struct gateway_step *ste
     }
     for (size_t i = 0; i < a->n_groups; i++)
         stats_add_group(s, a->groups[i]);
+    s->has_group_cursor = a->next != NULL;
     if (a->next == NULL) {
         s->has_groups = true;
         stats_advance(s);
@@ -117,8 +126,10 @@ static void stats_on_group_page(struct gateway_call *c, struct gateway_step *ste
     s->group_cursor.groups_left = a->next->groups_left;
     s->group_cursor.topics_left = a->next->topics_left;
     s->group_cursor.partition = a->next->partition;
-    s->has_group_cursor = true;
-    gateway_yield(c, stats_ask_group_page)->ctx = s;
+    if (s->round_offsets >= ROUND_OFFSETS)
+        stats_advance(s);
+    else
+        gateway_yield(c, stats_ask_group_page)->ctx = s;
 }
 
 static void stats_ask_group_page(struct gateway_call *c, struct gateway_step *step)
@@ -138,8 +149,11 @@ void stats_list_groups(struct stats *s)
     const struct node *n = s->call->node;
     const struct topic *log = image_topic_by_id(n->image, groups_topic_id);
 
-    s->coordinator = log != NULL ? stats_find_broker(s, log->partitions[0].leader) : NULL;
-    leat__group_stats_cursor__init(&s->group_cursor);
+    if (!s->has_group_cursor) {
+        s->coordinator =
+            log != NULL ? stats_find_broker(s, log->partitions[0].leader) : NULL;
+        leat__group_stats_cursor__init(&s->group_cursor);
+    }
     if (!(s->parts & STATS_GROUPS) || s->coordinator == NULL ||
         ((s->parts & STATS_LOCAL) && s->coordinator->id != n->o.node_id))
         stats_advance(s);

@@ -168,7 +168,8 @@ void stats_ask_logs(struct stats *s)
 {
     s->busy_brokers = 1;
     for (struct stats_broker *b = s->brokers; b < s->brokers + s->broker_count; b++) {
-        if (STAILQ_EMPTY(&b->questions) && !(s->parts & STATS_BROKERS))
+        if (STAILQ_EMPTY(&b->questions) &&
+            (!(s->parts & STATS_BROKERS) || s->has_group_cursor))
             continue;
         s->busy_brokers++;
         gateway_yield(s->call, stats_ask_log_page)->ctx = b;

@@ -82,12 +82,12 @@ static uint32_t stats_begin_topic(struct stats *s, const struct topic *from,
     if (topic_is_internal(from) || !stats_shows(s, ACL_TOPIC, from->name) ||
         map_get(&s->topics_by_name, bytes_of(from->name)) != NULL)
         return 0;
-    t = gateway_alloc(s->call, sizeof *t);
+    t = stats_alloc(&s->result_memory, sizeof *t);
     t->id = from->id;
-    t->name = gateway_text(s->call, bytes_of(from->name));
+    t->name = stats_text(s, from->name);
     t->partition_count = from->partition_count;
-    t->partitions =
-        gateway_alloc(s->call, (size_t)t->partition_count * sizeof *t->partitions);
+    t->partitions = stats_alloc(&s->result_memory,
+                                (size_t)t->partition_count * sizeof *t->partitions);
     s->unfinished = t;
     s->next_partition = 0;
     return stats_continue_topic(s, from, most);

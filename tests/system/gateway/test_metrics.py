@@ -134,6 +134,29 @@ class Metrics(ClusterTest):
         self.assertRaises((http.client.IncompleteRead, ConnectionError), response.read)
         self.assertEqual(broker.wait(), 0)
 
+    def test_slow_readers_of_the_page_hold_up_only_further_readers_of_it(self):
+        broker = self.broker(args=["--shards", "1"])
+        api = Api(self, broker)
+        api.create("t", 500)
+        for group in "ab":
+            commit(api, group * 10000, "t", {0: 0})  # 20 MB of text
+        readers = [api.new_connection() for _ in range(3)]
+        for reader in readers:
+            reader.connect()
+            reader.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        for reader in readers[:2]:
+            reader.request("GET", "/metrics/kafka")
+            response = reader.getresponse()
+            self.addCleanup(response.close)
+            self.assertEqual(response.status, 200)
+        for path in "brokers", "topics", "topics?topic=t", "groups":
+            self.assertEqual(api.ok("GET", f"/v1/stats/{path}")["unreachable"], [])
+        api.fails(503, "STATS_BUSY", "GET", "/metrics/kafka")
+        readers[2].request("GET", "/metrics/kafka")  # it waits while the broker stops
+        next_sample(broker)
+        broker.process.terminate()
+        self.assertEqual(broker.wait(), 0)
+
     def test_names_are_hidden_from_those_who_could_not_list_them(self):
         directory = pathlib.Path(self.directory)
         with_login = secured(directory, Issuer(directory), "--super.users", f"User:{USER}")
