@@ -64,7 +64,7 @@ static void sampler_on_done(struct gateway_call *c)
 {
     struct sampler *s = container_of(c, struct sampler, call);
     struct node *n = c->node;
-    const size_t items = (size_t)n->image->partition_count + s->series.offset_count;
+    const size_t items = (size_t)n->image->partition_count + s->series.lag.partitions;
 
     arena_release(&s->carrier.arena);
     s->is_running = false;

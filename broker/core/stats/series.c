@@ -57,17 +57,41 @@ static bool series_is_committed(const struct series_place *at)
     return at->offset != NULL && at->offset->partition == at->partition;
 }
 
-/* Of the partitions that are known, so that an alert survives a missing leader. */
-static int64_t series_lag(const struct series_place *at)
+/* Of the partitions that are known, so that an alert survives a missing leader. But 0
+ * would say that there is no lag, which holds only if all are known. */
+static int64_t series_records_of(const struct stats_lag *lag)
 {
-    const struct stats_lag *lag = &at->group_topic->lag;
-
-    return lag->records_known > 0 ? lag->records : NO_SERIES;
+    return lag->records > 0 ? lag->records : series_known(stats_lag_records(lag));
 }
 
-static int64_t series_lag_ms(const struct series_place *at)
+static int64_t series_ms_of(const struct stats_lag *lag)
 {
-    return at->group_topic->lag.ms_known > 0 ? at->group_topic->lag.ms : NO_SERIES;
+    return lag->ms > 0 ? lag->ms : series_known(stats_lag_ms(lag));
+}
+
+static int64_t series_total_lag(const struct series_writer *w,
+                                int64_t (*value_of)(const struct stats_lag *lag))
+{
+    return w->stats->has_groups ? value_of(&w->lag) : NO_SERIES;
+}
+
+static bool series_has_local_logs(const struct series_writer *w)
+{
+    const struct stats *s = w->stats;
+    const struct stats_broker *self = stats_find_broker(s, s->call->node->o.node_id);
+
+    return !s->failure && self != NULL && !stats_has_failed(self);
+}
+
+static bool series_sample_is_complete(const struct series_writer *w)
+{
+    const struct stats *s = w->stats;
+
+    if (!series_has_local_logs(w) || s->coordinator == NULL)
+        return false;
+    /* Where a time is known, so is the number of records. */
+    return s->coordinator->id != s->call->node->o.node_id ||
+           (s->has_groups && stats_lag_ms(&w->lag) >= 0);
 }
 
 static int64_t series_live_brokers(const struct series_writer *w)
@@ -213,6 +237,15 @@ static bool series_admit(struct series_writer *w, int64_t count, int64_t weight,
     return fits;
 }
 
+static void series_add_lag(struct stats_lag *sum, const struct stats_lag *lag)
+{
+    sum->records += lag->records;
+    sum->ms = lag->ms > sum->ms ? lag->ms : sum->ms;
+    sum->partitions += lag->partitions;
+    sum->records_known += lag->records_known;
+    sum->ms_known += lag->ms_known;
+}
+
 static void series_admit_group(struct series_writer *w)
 {
     struct stats_group_topic *gt = w->at.group_topic;
@@ -221,9 +254,7 @@ static void series_admit_group(struct series_writer *w)
     int64_t count;
 
     if (gt == NULL) {
-        w->offset_count += g->lag.partitions;
-        w->lag_records += g->lag.records;
-        w->lag_max_ms = g->lag.ms > w->lag_max_ms ? g->lag.ms : w->lag_max_ms;
+        series_add_lag(&w->lag, &g->lag);
         count = series_count_rows(w, SCOPE_GROUP);
         g->is_omitted = !series_admit(w, count, weight, w->series_max / 2);
         return;

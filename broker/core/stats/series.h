@@ -33,13 +33,13 @@ struct series_writer {
     int64_t time_ms;
 
     size_t unnamed_bytes; /* where the first metric with labels begins in the text */
-    size_t offset_count;  /* of all groups */
+    struct stats_lag lag; /* of all groups */
 
     /* private */
     enum series_stage { SERIES_NEW, SERIES_GROUPS, SERIES_TOPICS, SERIES_TEXT } stage;
     size_t row;
     struct series_place at;
-    int64_t used, omitted, lag_records, lag_max_ms;
+    int64_t used, omitted;
 };
 
 /* Appends the next slice, which may be empty. False: that was the last one. */

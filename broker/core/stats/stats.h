@@ -173,6 +173,8 @@ struct stats {
 /* The broker knows its cluster. The caller must not finish the call before `then`. */
 void stats_collect(struct stats *s);
 
+/* NULL if there is none of this id. */
+struct stats_broker *stats_find_broker(const struct stats *s, int32_t id);
 bool stats_has_failed(const struct stats_broker *b);
 
 /* -1 unless it is known of all partitions. */

@@ -30,8 +30,6 @@ void stats_list_groups(struct stats *s);
 void stats_ask_logs(struct stats *s);
 void stats_advance(struct stats *s);
 
-/* NULL if there is none of this id. */
-struct stats_broker *stats_find_broker(const struct stats *s, int32_t id);
 /* Queues a copy. `b` may be NULL: then the answer stays unknown. */
 void stats_add_question(struct stats_broker *b, struct stats_question q);
 /* Whether the filter and the ACLs let the name into the result. */

@@ -189,7 +189,7 @@ class Metrics(ClusterTest):
             pages.append(api.ok("GET", "/metrics"))  # now a shard has the connection
             self.assertEqual(api.request("GET", "/v1/topics").status, status)
             for page in pages:
-                self.assertIn(b"\nleat_groups_lag_records ", page)
+                self.assertIn(b"\nleat_sample_time_seconds ", page)
                 self.assertEqual(b'topic="t"' in page, is_shown, headers)
 
     def test_names_go_as_soon_as_acls_are_enforced(self):

@@ -170,7 +170,14 @@ class ThreeBrokers(ClusterTest):
         coordinator = cluster.leaders("__groups")[0]
         asked, other = (node_id for node_id in apis if node_id != coordinator)
         api, lost = apis[asked], next(p for p, at in cluster.leaders("t").items() if at == other)
+        commit(api, "idle", "t", {0: 2, 1: 2, 2: 2})
+        sample = cluster.node(coordinator).metrics
+        until(lambda: sample().get('leat_group_lag_records{group="idle",topic="t"}') == 0)
+        self.assertNotIn("leat_groups_lag_records", cluster.node(asked).metrics())
         pause(cluster.node(other))
+        until(lambda: sample()["leat_sample_complete"] == 0)
+        until(lambda: sample()["leat_groups_lag_records"] == 4)
+        self.assertEqual([name for name in sample() if 'group="idle"' in name], [])
         answer = api.ok("GET", "/v1/stats/topics?topic=t")
         topic, = answer["topics"]
         self.assertEqual((answer["unreachable"], topic["records"], topic["produced_bytes"]),

@@ -295,6 +295,25 @@ START_TEST(a_shard_that_hangs_delays_a_sample_by_a_second_and_no_requests_pile_u
 }
 END_TEST
 
+START_TEST(lag_that_is_unknown_is_absent_and_the_sample_says_so)
+{
+    fake_wire_run(w);
+    ck_assert(has("\nleat_groups_lag_records 0\n") && has("\nleat_sample_complete 1\n"));
+    commit("g", "kept", 3);
+    fake_wire_pass_ms(w, 1000);
+    ck_assert(has("\nleat_groups_lag_records 6\n") && has("\nleat_sample_complete 1\n"));
+    fake_wire_stall(w, 1, true);
+    fake_wire_pass_ms(w, 1000);
+    fake_wire_pass_ms(w, STATS_ANSWER_MS + 100);
+    ck_assert(has("\nleat_sample_complete 0\n"));
+    ck_assert(!has("\nleat_groups_lag_") && !has("\nleat_group_lag_"));
+    fake_wire_stall(w, 1, false);
+    fake_wire_run(w);
+    fake_wire_pass_ms(w, 1);
+    ck_assert(has("\nleat_groups_lag_records 6\n") && has("\nleat_sample_complete 1\n"));
+}
+END_TEST
+
 START_TEST(large_clusters_are_sampled_less_often)
 {
     ck_assert_int_eq(sampler_period_ms(4000), 1000);
@@ -316,5 +335,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_topic_that_is_deleted_between_two_slices_is_left_out);
     tcase_add_test(
         tc, a_shard_that_hangs_delays_a_sample_by_a_second_and_no_requests_pile_up);
+    tcase_add_test(tc, lag_that_is_unknown_is_absent_and_the_sample_says_so);
     tcase_add_test(tc, large_clusters_are_sampled_less_often);
 }
