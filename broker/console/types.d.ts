@@ -70,7 +70,9 @@ interface Member {
   assigned: { topic: string; partitions: number[] }[];
 }
 
-interface ResetRow { topic: string; partition: number; before: number | null; offset: number }
+interface ResetRow {
+  topic: string; topic_id?: string; partition: number; before: number | null; offset: number; leader_epoch?: number;
+}
 
 interface Partition {
   partition: number;

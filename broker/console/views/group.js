@@ -15,6 +15,7 @@ import { Table } from "../ui/table.js";
 import { groupRows, GroupState, useGroups } from "./groups.js";
 
 const PLAN_DELAY_MS = 200;
+const OFFSETS_PER_REQUEST = 2000; // under the API's 1 MiB with the longest topic names
 
 /** @typedef {{of?: string, rows?: ResetRow[], error?: import("../lib/api.js").ApiError}} Plan `of`: its request */
 
@@ -64,8 +65,10 @@ function ResetDialog({ group }) {
 
   async function run() {
     // The plan itself is sent: the same request could move more by now.
-    const offsets = rows?.map(({ topic, partition, offset }) => ({ topic, partition, offset })) ?? [];
-    await send("POST", route, { offsets });
+    const offsets = rows?.map((row) => ({ ...row, before: undefined })) ?? [];
+    for (let at = 0; at < offsets.length; at += OFFSETS_PER_REQUEST) {
+      await send("POST", route, { offsets: offsets.slice(at, at + OFFSETS_PER_REQUEST) });
+    }
     return `Reset ${plural(offsets.length, "offset")} of ${group.name}`;
   }
 

@@ -56,6 +56,33 @@ static Leat__OffsetCommitRequest *commit_new(struct rest_call *c, size_t count)
     return header;
 }
 
+static bool commit_read_offset(struct rest_call *c, json_t *row, Leat__OffsetTopic *topic)
+{
+    json_int_t partition, offset, epoch = -1;
+    const char *name, *id_text = NULL;
+    struct uuid *id;
+
+    if (!document_unpack(c, row, "{s:s, s:I, s:I, s?s, s?I}", "topic", &name, "partition",
+                         &partition, "offset", &offset, "topic_id", &id_text,
+                         "leader_epoch", &epoch) ||
+        !document_check_range(c, "partition", partition, 0, INT32_MAX) ||
+        !document_check_range(c, "offset", offset, 0, INT64_MAX) ||
+        !document_check_range(c, "leader_epoch", epoch, -1, INT32_MAX))
+        return false;
+    topic->name = gateway_text(&c->gateway, bytes_of(name));
+    topic->partitions[0]->partition = (int32_t)partition;
+    topic->partitions[0]->offset = offset;
+    topic->partitions[0]->leader_epoch = (int32_t)epoch;
+    if (id_text == NULL)
+        return true;
+    id = gateway_alloc(&c->gateway, sizeof *id);
+    topic->topic_id = (ProtobufCBinaryData){UUID_BYTES, id->id};
+    if (uuid_parse(id_text, strlen(id_text), id))
+        return true;
+    rest_fail_invalid(c, "'topic_id' is not one that Leat has sent");
+    return false;
+}
+
 /* NULL: the call has failed. */
 static Leat__OffsetCommitRequest *commit_read_list(struct rest_call *c, json_t *list)
 {
@@ -65,19 +92,9 @@ static Leat__OffsetCommitRequest *commit_read_list(struct rest_call *c, json_t *
         rest_fail_invalid(c, "'offsets' must be an array with at least one element");
         return NULL;
     }
-    for (size_t i = 0; i < header->n_topics; i++) {
-        Leat__OffsetTopic *topic = header->topics[i];
-        json_int_t partition, offset;
-
-        if (!document_unpack(c, json_array_get(list, i), "{s:s, s:I, s:I}", "topic",
-                             &topic->name, "partition", &partition, "offset", &offset) ||
-            !document_check_range(c, "partition", partition, 0, INT32_MAX) ||
-            !document_check_range(c, "offset", offset, 0, INT64_MAX))
+    for (size_t i = 0; i < header->n_topics; i++)
+        if (!commit_read_offset(c, json_array_get(list, i), header->topics[i]))
             return NULL;
-        topic->name = gateway_text(&c->gateway, bytes_of(topic->name));
-        topic->partitions[0]->partition = (int32_t)partition;
-        topic->partitions[0]->offset = offset;
-    }
     return header;
 }
 
@@ -146,6 +163,26 @@ struct reset {
     int is_dry_run;
 };
 
+static void reset_write_row(struct writer *out, const Leat__GroupResetTopic *topic,
+                            const Leat__GroupResetResult *result)
+{
+    char id_text[UUID_TEXT];
+    struct uuid id;
+
+    json_put_open(out, NULL, '{');
+    json_put_text(out, "topic", topic->name);
+    json_put_number(out, "partition", result->partition);
+    json_put_optional(out, "before", result->before);
+    json_put_number(out, "offset", result->after);
+    if (uuid_from((struct bytes){topic->topic_id.data, topic->topic_id.len}, &id)) {
+        uuid_format(id, id_text);
+        json_put_text(out, "topic_id", id_text);
+    }
+    if (result->leader_epoch > 0)
+        json_put_number(out, "leader_epoch", result->leader_epoch);
+    json_put_close(out, '}');
+}
+
 static void reset_on_answer(struct gateway_call *g, struct gateway_step *s)
 {
     const Leat__GroupResetResponse *answer = GATEWAY_ANSWER(Leat__GroupResetResponse, s);
@@ -165,12 +202,7 @@ static void reset_on_answer(struct gateway_call *g, struct gateway_step *s)
                 commit_fail(c, answer->topics[t]->name, result->partition, result->error);
                 return;
             }
-            json_put_open(out, NULL, '{');
-            json_put_text(out, "topic", answer->topics[t]->name);
-            json_put_number(out, "partition", result->partition);
-            json_put_optional(out, "before", result->before);
-            json_put_number(out, "offset", result->after);
-            json_put_close(out, '}');
+            reset_write_row(out, answer->topics[t], result);
         }
     }
     write_text(out, "]}");

@@ -151,6 +151,26 @@ class Changes(BrowserTest):
         self.go("events?kind=changes&filter=asks remove a b")
         expect(self.cells(4).first).to_contain_text("asks to remove user a b")
 
+    def test_the_plan_of_a_reset_keeps_its_topic_and_its_epochs(self):
+        api, name = self.apis[0], "x" * 249
+        plan = {"offset": "latest", "topics": [name]}
+        api.create(name, 2001)
+        api.ok("POST", f"/v1/topics/{name}/records?partition=2000", "a")
+        api.ok("POST", "/v1/groups/g/reset", {**plan, "offset": 0})
+        page = self.open(self.node, "groups/g")
+        self.dialog("Reset offsets", To="latest")
+        with page.expect_response(lambda r: '"leader_epoch":1' in (r.request.post_data or "")):
+            self.submit()
+        self.assertEqual(api.ok("GET", "/v1/groups/g")["lag"], 0)
+
+        dialog = self.dialog("Reset offsets", To="latest")
+        self.sees("unchanged")
+        api.ok("DELETE", f"/v1/topics/{name}")
+        api.create(name, 2001)
+        dialog.get_by_role("button", name="Reset offsets").click()
+        expect(dialog.get_by_role("alert")).to_contain_text(f"{name}/0")
+        self.assertEqual(api.ok("GET", "/v1/groups/g")["offsets"], [])
+
 
 class Frame(BrowserTest):
     def populated(self, *args):

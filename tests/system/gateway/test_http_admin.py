@@ -74,14 +74,20 @@ class Administration(HttpTest):
             "name": "a/b é", "state": "empty", "members": [], "lag": 3,
             "offsets": [{"topic": "t", "partition": 0, "offset": 2, "end_offset": 5, "lag": 3}]})
         plan = api.ok("POST", f"{group}/reset", {"offset": "latest", "dry_run": True})
-        self.assertEqual(plan["offsets"],
-                         [{"topic": "t", "partition": 0, "before": 2, "offset": 5}])
+        row = {"topic": "t", "topic_id": plan["offsets"][0]["topic_id"], "partition": 0}
+        self.assertEqual(plan["offsets"], [{**row, "before": 2, "offset": 5, "leader_epoch": 1}])
         self.assertEqual(api.ok("GET", f"{group}/offsets")["lag"], 3)
         api.fails(404, "UNKNOWN_TOPIC_OR_PARTITION", "POST", f"{group}/reset",
                   {"offset": "latest", "topics": ["t", "typo"]})
         moved = api.ok("POST", f"{group}/reset", {"timestamp_ms": 0, "topics": ["t", "t"]})
-        self.assertEqual(moved["offsets"],
-                         [{"topic": "t", "partition": 0, "before": 2, "offset": 0}])
+        self.assertEqual(moved["offsets"], [{**row, "before": 2, "offset": 0}])
+        planned = {**row, "offset": 5, "leader_epoch": 1}
+        self.assertEqual(api.ok("POST", "/v1/groups/other/reset", {"offsets": [planned]}),
+                         {"offsets": [{**planned, "before": None}]})
+        api.ok("DELETE", "/v1/groups/other")
+        for wrong in {"topic_id": "x"}, {"leader_epoch": -2}:
+            api.fails(400, "INVALID_REQUEST", "POST", f"{group}/reset",
+                      {"offsets": [planned | wrong]})
         self.assertEqual(api.ok("GET", f"{group}/offsets")["lag"], 5)
         api.fails(400, "INVALID_REQUEST", "POST", f"{group}/reset", {"offset": "first"})
         api.fails(400, "INVALID_GROUP", "GET", "/v1/groups/%FF")

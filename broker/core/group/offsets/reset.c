@@ -87,6 +87,7 @@ static bool add_explicit(struct reset *reset, const Leat__GroupResetRequest *q)
             if (!add_row(reset, topic->name, found, t, wish->partition, wish->offset))
                 return false;
             reset->rows[reset->count - 1].explicit = wish;
+            reset->rows[reset->count - 1].epoch = wish->leader_epoch;
             if (strlen(wish->metadata) > GROUP_METADATA_MAX)
                 reset->rows[reset->count - 1].status = STATUS_OFFSET_METADATA_TOO_LARGE;
         }
@@ -234,18 +235,21 @@ static Leat__GroupResetResult *result(struct request *r, const struct reset_row 
     result->error = row->status;
     result->before = row->before;
     result->after = row->status == STATUS_OK ? row->after : row->before;
+    result->leader_epoch = row->epoch > 0 ? row->epoch : 0;
     return result;
 }
 
-static Leat__GroupResetTopic *begin_topic(struct request *r, const char *name,
-                                          size_t rows)
+static Leat__GroupResetTopic *begin_topic(struct request *r,
+                                          const struct reset_row *first, size_t rows)
 {
     Leat__GroupResetTopic *t = request_alloc(r, sizeof *t);
 
     if (t == NULL)
         return NULL;
     leat__group_reset_topic__init(t);
-    t->name = answer_text(r, name);
+    t->name = answer_text(r, first->topic);
+    if (!uuid_is_zero(first->at.topic) && !answer_id(r, &first->at.topic, &t->topic_id))
+        return NULL;
     t->partitions = request_alloc(r, rows * sizeof(Leat__GroupResetResult *));
     return t->name != NULL && t->partitions != NULL ? t : NULL;
 }
@@ -269,7 +273,7 @@ static Leat__GroupResetResponse *response(struct request *r, const struct reset 
 
             while (end < reset->count && strcmp(reset->rows[end].topic, row->topic) == 0)
                 end++;
-            t = begin_topic(r, row->topic, end - i);
+            t = begin_topic(r, row, end - i);
             if (t == NULL)
                 return NULL;
             a->topics[a->n_topics++] = t;
