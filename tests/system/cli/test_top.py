@@ -103,6 +103,9 @@ class DeadLeader(ClusterTest):
         cluster = self.cluster(3, args=("--broker.session.timeout.ms", "10m"))
         cluster.create("t", partitions=3, replication=1, **{"min.insync.replicas": "1"})
         cluster.ask("produce", "t", "-p", "2", input="x\n")
+        cluster.create("live", partitions=1, replication=3)
+        for name in "t", "live":
+            cluster.ask("group", "reset", name, "--to", "0", "-t", name, "-y", cwd=self.directory)
         cluster.node(cluster.leaders("t")[0]).kill()
 
         def is_counted() -> bool:
@@ -110,7 +113,12 @@ class DeadLeader(ClusterTest):
             seen = items(done.stdout) if done.returncode == 0 else {}
             topic = seen.get(("topic", "t"), {})
             counted = [row["records"] for (kind, _), row in seen.items() if kind == "broker"]
-            return 1 in counted and topic.get("state") == "no answer" and topic["records"] is None
+            if 1 not in counted or topic.get("state") != "no answer":
+                return False
+            total = seen["cluster", None]
+            self.assertEqual([topic["records"], total["records"], total["bytes"], total["lag"]],
+                             [None] * 4)
+            return True
 
         until(is_counted, PATIENCE_S, "the record of a live leader")
 

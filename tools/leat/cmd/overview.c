@@ -248,9 +248,10 @@ static void overview_sum_topics(struct overview *o, const struct overview *befor
     for (size_t at = 0; at < o->partition_count; at++) {
         if (overview_has_log(o->partitions[at]))
             continue;
-        topic = overview_find_row(
-            part, o->partitions[at]->topic); /* its sums would be partial */
+        /* The sums would be partial. */
+        topic = overview_find_row(part, o->partitions[at]->topic);
         topic->number[FIELD_RECORDS] = topic->number[FIELD_BYTES] = OVERVIEW_UNKNOWN;
+        o->total.number[FIELD_RECORDS] = o->total.number[FIELD_BYTES] = OVERVIEW_UNKNOWN;
     }
 }
 

@@ -233,6 +233,20 @@ static void overview_list_groups(struct overview *o)
     qsort(part->rows, part->count, sizeof *part->rows, overview_row_compare);
 }
 
+/* Sums cover what the user may see. Any other gap would look like progress. */
+static void overview_drop_partial_lag(struct overview *o, size_t group)
+{
+    struct overview_rows *topics = &o->parts[PART_TOPICS];
+    const int code = o->groups[group].code;
+
+    if (code == LEAT_E_GROUP_AUTHORIZATION_FAILED ||
+        o->parts[PART_GROUPS].rows[group].number[FIELD_LAG] != OVERVIEW_UNKNOWN)
+        return;
+    o->total.number[FIELD_LAG] = OVERVIEW_UNKNOWN;
+    for (size_t at = 0; code != LEAT_OK && at < topics->count; at++)
+        topics->rows[at].number[FIELD_LAG] = OVERVIEW_UNKNOWN;
+}
+
 void overview_read_groups(struct overview *o, leat_client *client,
                           const struct overview *before, int timeout_ms)
 {
@@ -259,6 +273,7 @@ void overview_read_groups(struct overview *o, leat_client *client,
     overview_wait_for_groups(&f, 0);
     for (size_t at = 0; at < part->count; at++) {
         o->unread_groups += o->groups[at].code != LEAT_OK;
+        overview_drop_partial_lag(o, at);
         overview_add_trend(&part->rows[at], &o->groups[at],
                            overview_find_group(before, &part->rows[at]), o->topics_ms);
     }
