@@ -10,13 +10,16 @@
 
 THRESHOLD(UNSENT_BYTES_MAX, 256 * 1024, 1);
 
-enum { UNSENT_WAIT_MS = 2, SEND_MS = 30000 };
+enum { UNSENT_WAIT_MS = 2, SEND_MS = 30000, STALL_MS = 3000 };
+
+_Static_assert((int)STALL_MS < (int)STATS_WAIT_MS,
+               "a stalled reader makes no other fail");
 
 struct kafka_page {
     struct stats stats;
     struct series_writer series;
     size_t unsent_bytes;
-    int64_t deadline_ms;
+    int64_t deadline_ms, progress_ms;
 };
 
 /* A failed writer ends the response without its last chunk, so that the client does not
@@ -25,6 +28,8 @@ static void kafka_page_send_slice(struct gateway_call *g, struct gateway_step *s
 {
     struct kafka_page *page = step->ctx;
     struct rest_call *c = rest_of(g);
+    const int64_t now_ms = g->node->now.mono_ms;
+    const size_t unsent_before = page->unsent_bytes;
 
     if (page->unsent_bytes <= UNSENT_BYTES_MAX &&
         !series_write_slice(&page->series, &c->out)) {
@@ -33,8 +38,11 @@ static void kafka_page_send_slice(struct gateway_call *g, struct gateway_step *s
     }
     page->unsent_bytes = c->flush(c);
     c->out.len = 0;
+    if (unsent_before <= UNSENT_BYTES_MAX || page->unsent_bytes < unsent_before)
+        page->progress_ms = now_ms;
     if (page->unsent_bytes == SIZE_MAX || g->node->stopping ||
-        g->node->now.mono_ms >= page->deadline_ms) {
+        now_ms >= page->deadline_ms ||
+        (now_ms - page->progress_ms >= STALL_MS && stats_has_waiters(&page->stats))) {
         c->out.failed = true;
         gateway_finish(g);
     } else if (page->unsent_bytes > UNSENT_BYTES_MAX) {

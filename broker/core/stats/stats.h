@@ -173,6 +173,9 @@ struct stats {
 /* The broker knows its cluster. The caller must not finish the call before `then`. */
 void stats_collect(struct stats *s);
 
+/* Whether further collections of its kind wait for this one to end. */
+bool stats_has_waiters(const struct stats *s);
+
 /* NULL if there is none of this id. */
 struct stats_broker *stats_find_broker(const struct stats *s, int32_t id);
 bool stats_has_failed(const struct stats_broker *b);

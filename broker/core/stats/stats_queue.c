@@ -69,6 +69,11 @@ void stats_queue_enter(struct stats *s)
     }
 }
 
+bool stats_has_waiters(const struct stats *s)
+{
+    return stats_queue_of(s)->waiting_count > 0;
+}
+
 void stats_queue_leave(struct stats *s)
 {
     struct stats_queue *q = stats_queue_of(s);

@@ -5,6 +5,7 @@ import http.client
 import pathlib
 import socket
 import subprocess
+from concurrent.futures import ThreadPoolExecutor, wait
 
 from leat_cluster import ClusterTest
 from leat_gateway import Api, address_of
@@ -134,25 +135,36 @@ class Metrics(ClusterTest):
         self.assertRaises((http.client.IncompleteRead, ConnectionError), response.read)
         self.assertEqual(broker.wait(), 0)
 
-    def test_slow_readers_of_the_page_hold_up_only_further_readers_of_it(self):
+    def test_slow_readers_hold_up_only_further_readers_and_stalled_ones_none(self):
         broker = self.broker(args=["--shards", "1"])
         api = Api(self, broker)
         api.create("t", 500)
         for group in "ab":
             commit(api, group * 10000, "t", {0: 0})  # 20 MB of text
-        readers = [api.new_connection() for _ in range(3)]
+        readers = [api.new_connection() for _ in range(5)]
         for reader in readers:
             reader.connect()
             reader.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
-        for reader in readers[:2]:
+
+        def start(reader):
             reader.request("GET", "/metrics/kafka")
             response = reader.getresponse()
             self.addCleanup(response.close)
             self.assertEqual(response.status, 200)
+            return response
+
+        responses = [start(reader) for reader in readers[:2]]
         for path in "brokers", "topics", "topics?topic=t", "groups":
             self.assertEqual(api.ok("GET", f"/v1/stats/{path}")["unreachable"], [])
-        api.fails(503, "STATS_BUSY", "GET", "/metrics/kafka")
-        readers[2].request("GET", "/metrics/kafka")  # it waits while the broker stops
+        with ThreadPoolExecutor() as pool:
+            refused = pool.submit(api.fails, 503, "STATS_BUSY", "GET", "/metrics/kafka")
+            while wait([refused], 0.1).not_done:
+                for response in responses:
+                    response.read(200_000)
+            refused.result()
+        start(readers[2])  # takes the place of a reader that has stalled
+        start(readers[3])
+        readers[4].request("GET", "/metrics/kafka")  # it waits while the broker stops
         next_sample(broker)
         broker.process.terminate()
         self.assertEqual(broker.wait(), 0)
