@@ -14,6 +14,7 @@ enum {
     LARGE_RECORD_BYTES = 256 * 1024,           /* its output needs a reservation */
     RECORD_FRAMING_BYTES = 7,                  /* at least, in a batch */
     RELAY_MARGIN_MS = 3000,
+    SHARES_MIN = 16, /* if so many partitions have records */
 };
 
 /* ---- output ---- */
@@ -248,6 +249,7 @@ static enum status reading_take_batches(struct reading *r, struct reading_partit
            r->decoded_bytes < DECODED_BYTES_MAX) {
         if (batch_parse(data, &batch) || !batch_checksum_ok(&batch, data))
             return STATUS_CORRUPT_MESSAGE;
+        r->batch_bytes = batch.size;
         status = reading_take_batch(r, p, (struct bytes){data.data, batch.size}, &share);
         data = (struct bytes){data.data + batch.size, data.len - batch.size};
     }
@@ -455,6 +457,16 @@ static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
     arena_release(&scratch);
 }
 
+/* A share that is smaller than a batch brings nothing, so a fetch of many partitions is
+ * divided among only as many as it can serve. */
+static size_t reading_count_shares(const struct reading *r, size_t active)
+{
+    const size_t batches = r->batch_bytes > 0 ? r->budget / (2 * r->batch_bytes) : active;
+    const size_t most = batches > SHARES_MIN ? batches : SHARES_MIN;
+
+    return active < most ? active : most;
+}
+
 void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
 {
     const bool has_waited = r->allowance_wait != NULL;
@@ -473,7 +485,7 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */
     if (!has_waited)
         reading_release(r);
-    active = active > 0 ? active : r->count;
+    active = reading_count_shares(r, active > 0 ? active : r->count);
     r->share_bytes = r->budget / active + 1;
     r->share_count = ((size_t)r->records_left - 1) / active + 1;
     for (const struct reading_partition *p = r->partitions; p < r->partitions + r->count;

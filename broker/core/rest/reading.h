@@ -60,6 +60,7 @@ struct reading {
     /* private */
     bool is_delayed;
     size_t budget, share_count, share_bytes, decoded_bytes;
+    size_t batch_bytes;    /* of the latest batch that was read */
     size_t reserved_bytes; /* for the output of a large record, */
     size_t reserved_for;   /* until the fetch of this entry of `partitions` has ended */
     struct allowance allowance;

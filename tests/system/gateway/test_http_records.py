@@ -254,6 +254,15 @@ class Sizes(HttpTest):
         self.api.ok("PATCH", "/v1/topics/t", {"partitions": 1000})
         self.assertEqual(self.api.values("t"), lines)
 
+    def test_a_page_of_many_partitions_is_not_a_few_batches(self):
+        """A new connection gets small fetches at first, and a proxy may open one each time."""
+        for topic, value, least in ("small", "1", 1000), ("large", "x" * 2000, 100):
+            self.api.create(topic, 1000)
+            records = [{"partition": n % 1000, "value": value} for n in range(2000)]
+            self.api.ok("POST", f"/v1/topics/{topic}/records", json.dumps(records), ENVELOPES)
+            page = Api(self, self.node).ok("GET", f"/v1/topics/{topic}/records?limit=1000")
+            self.assertGreaterEqual(page["examined"], least)
+
     def test_limits_of_the_query_and_of_documents(self):
         self.api.ok("POST", f"{RECORDS}?{'header=a:b&' * 256}", "a")
         for count, text in (257, "256 times"), (301, "300"):
