@@ -27,7 +27,7 @@ interface TopicStats extends Traffic {
   offline: number;
   records: number | null;
   size_bytes: number | null;
-  logs?: { partition: number; size_bytes: number | null }[];
+  logs?: { partition: number; start_offset: number | null; end_offset: number | null; size_bytes: number | null }[];
 }
 
 interface TopicsStats { time_ms: number; unreachable: number[]; topics: TopicStats[] }

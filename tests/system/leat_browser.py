@@ -60,11 +60,11 @@ class BrowserTest(ClusterTest):
         self.brokers.extend(cluster.nodes)
         return cluster.start()
 
-    def open(self, broker, route="", **options):
-        """A new browser profile; `options` are those of Playwright's contexts."""
+    def open(self, broker, route="", url=None, **options):
+        """A new browser profile; `url` is a proxy's; `options` are those of Playwright's contexts."""
         context = self.browser.new_context(
             **{"viewport": WIDE, "timezone_id": "Europe/Berlin", **options})
-        url, faults = console_url(broker), []
+        url, faults = url or console_url(broker), []
         self.node, self.page = broker, context.new_page()
         self.page.set_default_timeout(PATIENCE_MS)
         self.page.on("pageerror", lambda error: faults.append(error.stack or error.message))
@@ -75,7 +75,7 @@ class BrowserTest(ClusterTest):
         self.addCleanup(self.assertEqual, faults, [])
         self.addCleanup(context.close)
         self.addCleanup(lambda: self._failed() and print(self.page.inner_text("body")[:3000]))
-        self.go(route)
+        self.page.goto(f"{url}#/{route}")
         return self.page
 
     def go(self, route):

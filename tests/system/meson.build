@@ -63,6 +63,7 @@ foreach name, how : {
   'cluster/test_stall': [['cluster'], 1],
   'cluster/test_syscalls': [['cluster'], 2],
   'cluster/test_thin_link': [['cluster'], 1],
+  'console/test_proxy': [['cluster'], 1],
   'console/test_records': [['cluster'], 1],
   'console/test_screens': [['cluster'], 1],
   'deploy/test_deploy': [['plain'], 1],

@@ -13,6 +13,9 @@ const PERMISSIONS = [
   [/^topics\/([\w.-]+)\/settings$/, "describe-configs topic:$1"],
   [/^topics\/([\w.-]+)\/records.*/s, "read topic:$1"],
 ];
+/** What a reverse proxy answers in place of the broker. */
+const PROXY_FAILURES = [502, 503, 504];
+const URL_TOO_LONG = 414;
 const CREDENTIALS = "leat.authorization";
 
 /** When the broker stopped answering; 0 while it answers. */
@@ -69,6 +72,13 @@ export function query(parameters) {
   return given.length > 0 ? `?${new URLSearchParams(given.map(([name, value]) => [name, String(value)]))}` : "";
 }
 
+/** @param {string} method */
+function noteOffline(method) {
+  offlineSince.set(offlineSince.value || Date.now());
+  return new ApiError(0, "the broker does not answer",
+    method === "GET" ? "" : "the change may have been made: check before you repeat it");
+}
+
 /**
  * Throws an ApiError, or the reason of an aborted `signal`.
  * @param {string} method
@@ -96,13 +106,16 @@ async function request(method, target, { body, type = "application/json", signal
     text = await response.text();
   } catch {
     signal?.throwIfAborted();
-    offlineSince.set(offlineSince.value || Date.now());
-    throw new ApiError(0, "the broker does not answer",
-      method === "GET" ? "" : "the change may have been made: check before you repeat it");
+    throw noteOffline(method);
   }
+  const answer = text !== "" && response.headers.get("Content-Type")?.includes("json") ? JSON.parse(text) : null;
+  if (!answer?.error && PROXY_FAILURES.includes(response.status)) throw noteOffline(method);
   offlineSince.set(0);
   if (response.status === 401) needsLogin.set(true);
-  const answer = text !== "" && response.headers.get("Content-Type")?.includes("json") ? JSON.parse(text) : null;
+  if (!answer?.error && response.status === URL_TOO_LONG) {
+    throw new ApiError(URL_TOO_LONG, "a proxy has refused the length of the request's URL",
+      "choose one partition, or let the proxy accept 32 KiB");
+  }
   const permission = PERMISSIONS.find(([pattern]) => pattern.test(target));
   if (method === "GET" && permission && answer?.error?.endsWith("AUTHORIZATION_FAILED")) {
     throw new ApiError(403, "your user may not see this",

@@ -5,7 +5,7 @@
 
 export const UNKNOWN = "–";
 const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
-const precise = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 6 });
+const precise = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 15 });
 const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
 
 /** @param {Amount} value */
@@ -18,7 +18,7 @@ export function decimal(value) {
   if (typeof value !== "number") return UNKNOWN;
   const size = Math.abs(value);
   if (size >= 1e15 || (size < 1e-6 && size > 0)) return value.toExponential(3);
-  return size >= 1e6 ? whole.format(value) : precise.format(value);
+  return precise.format(value);
 }
 
 /** @param {Amount} value */

@@ -38,6 +38,8 @@ function collectFields(value, name, depth, fields) {
   if (fields.size >= FIELDS_MAX || name.length > LABEL_MAX) return;
   if (typeof value === "number" || (typeof value === "string" && value.length <= LABEL_MAX)) {
     fields.set(name || WHOLE_VALUE, value);
+  } else if (typeof value === "boolean") {
+    fields.set(name || WHOLE_VALUE, Number(value));
   } else if (typeof value === "object" && value !== null && depth < DEPTH_MAX) {
     for (const [member, inner] of Object.entries(Array.isArray(value) ? value.slice(0, ELEMENTS_MAX) : value)) {
       collectFields(inner, name === "" ? member : `${name}.${member}`, depth + 1, fields);
@@ -123,6 +125,18 @@ function pauseStarts(times) {
 }
 
 /**
+ * Without the digits that are insignificant beside the range of the values.
+ * @param {number} total
+ * @param {number} amount
+ * @param {number} range
+ */
+function roundedMean(total, amount, range) {
+  const mean = total / amount;
+  const step = 10 ** (Math.floor(Math.log10(Math.max(range, Math.abs(mean) * 1e-6))) - 4);
+  return amount > 1 && step > 0 ? Math.round(mean / step) * step : mean;
+}
+
+/**
  * A line for each of the labels with the most samples. With many samples, a point is the mean
  * of an interval; the figures beside the lines are exact.
  * @param {Sample[]} samples
@@ -169,9 +183,11 @@ export function toSeries(samples, field, labelOf) {
       total += point.value;
     }
     /** @type {(number | null | undefined)[]} undefined: the line goes on; null: it is interrupted */
-    const values = Array.from(sums, (added, place) => counts[place] > 0 ? added / counts[place] : undefined);
+    const values = Array.from(sums, (added, place) =>
+      counts[place] > 0 ? roundedMean(added, counts[place], max - min) : undefined);
     for (const ms of gaps[line]) values[places.get(ms) ?? 0] = null;
-    return { label, values, last: last.value, min, max, mean: total / points.length, count: points.length };
+    const mean = roundedMean(total, points.length, max - min);
+    return { label, values, last: last.value, min, max, mean, count: points.length };
   });
   const times = [...places.keys()].map((ms) => ms / 1000);
   return { times, series, intervalMs, groupCount: groups.size, strayCount: samples.length - drawn.length };

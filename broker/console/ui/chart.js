@@ -10,7 +10,7 @@ export const COLORS = ["#1098ad", "#e8590c", "#845ef7", "#37b24d", "#e64980", "#
 const AXIS = { stroke: "#7d8794", grid: { stroke: "#8891a026", width: 1 }, ticks: { show: false },
   font: "11px Inter, system-ui, sans-serif" };
 /** The characters of a timestamp that label a tick, if ticks are at least so many seconds apart. */
-const TICK_PARTS = [[0, 10, 86_400], [5, 16, 14_400], [11, 16, 60], [11, 19, 1]];
+const TICK_PARTS = [[0, 10, 86_400], [5, 16, 14_400], [11, 16, 60], [11, 19, 1], [11, 23, 0]];
 const SPAN_MIN_S = 60;
 const POWERS_OF_TWO = Array.from({ length: 50 }, (_, power) => 2 ** power);
 
@@ -51,7 +51,7 @@ function plotOptions({ series, format, height = 170, isSampled, isBytes }, width
         size: 28,
         space: 90,
         values: (_, ticks, axis, space, step) => ticks.map((tick) => {
-          const [from, to] = TICK_PARTS.find((part) => step >= part[2]) ?? [14, 23];
+          const [from, to] = TICK_PARTS.find((part) => step >= part[2]) ?? [];
           return timestamp(Math.round(tick * 1000)).slice(from, to);
         }),
       },
@@ -95,7 +95,9 @@ export function Chart(props) {
     };
   }, [labels]);
   useLayoutEffect(() => plot.current?.setData([[...times], ...series.map((line) => [...line.values])]));
-  return html`<div class="chart" ref=${element} role="img" aria-label=${label}></div>`;
+  const isEmpty = !props.isSampled && series[0].values.filter((value) => value !== null).length < 2;
+  return html`<div class="chart" data-note=${isEmpty ? "Collecting values…" : undefined} ref=${element} role="img"
+    aria-label=${label}></div>`;
 }
 
 /** @param {{trend: Trend}} props the latest values, small enough for a table */

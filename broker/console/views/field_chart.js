@@ -41,14 +41,17 @@ function useSamples(topic, periodMs, partition) {
     const startOf = (/** @type {number} */ backlog) => backlog > 0 ? latest(backlog / 2)
       : periodMs > 0 ? { timestamp_ms: Math.max(Date.now() - periodMs, 0) } : latest(LATEST_RECORDS);
     let current = empty;
+    let isStale = false; // the samples from before a skip stay until there are new ones
 
     setState(empty);
     follow(topic.name, startOf, { partition }, controller.signal, ({ records, hasSkipped, error }) => {
       const fromMs = periodMs > 0 ? Date.now() - periodMs : -Infinity;
-      const all = hasSkipped ? [] : current.samples.concat(records.map(toSample)).filter(({ timeMs }) => timeMs >= fromMs);
+      const kept = isStale && records.length > 0 ? [] : current.samples;
+      const all = kept.concat(records.map(toSample)).filter(({ timeMs }) => timeMs >= fromMs);
       const samples = newestThatFit(all);
       const isPartial = current.isPartial || hasSkipped || (periodMs > 0 && samples.length < all.length);
-      current = { samples, isConnected: !hasSkipped, isPartial, error };
+      isStale = hasSkipped || (isStale && records.length === 0);
+      current = { samples, isConnected: true, isPartial, error };
       setState(current);
     });
     return () => controller.abort();
@@ -100,6 +103,10 @@ export function FieldChart({ topic }) {
     return toSeries(matching, field, labelOf);
   }, [samples, field, by.value, filter.value]);
 
+  const perPartition = Math.ceil(LATEST_RECORDS / topic.partitions);
+  const hasUnevenStart = useMemo(() => !period.value && !partition.value && topic.partitions > 1
+    && topic.logs?.some((log) => (log.end_offset ?? 0) - (log.start_offset ?? 0) > perPartition),
+  [period.value, partition.value]);
   const notes = [
     plural(samples.length, "record"),
     intervalMs > 1 && `each point is the mean of ${intervalMs < 2000 ? `${intervalMs} ms` : duration(intervalMs)}`,
@@ -129,6 +136,10 @@ export function FieldChart({ topic }) {
     <${LiveError} topic=${topic} error=${error} />
     ${state.isPartial && html`<div class="notice warn">
       There are more records than the console can read, so the chart has only the newest.
+    </div>`}
+    ${hasUnevenStart && series.length > 1 && html`<div class="bar muted">
+      The chart began with the latest ${count(perPartition)} records of each partition, so lines may begin at different
+      times. Choose a period to compare them.
     </div>`}
     ${series.length === 0 ? state.isConnected && !error && nothing : html`
       <${Chart} label="${field} over time" times=${times} series=${series} format=${decimal} height=${340} isSampled />

@@ -31,6 +31,13 @@ function describeShift({ before, offset }) {
   return offset > before ? `skips ${count(offset - before)}` : `reads ${count(before - offset)} again`;
 }
 
+/** @param {ResetRow[]} rows */
+function summarizePlan(rows) {
+  const shifts = rows.map(({ before, offset }) => offset - (before ?? offset));
+  const total = (/** @type {number} */ sign) => shifts.reduce((sum, shift) => sum + Math.max(sign * shift, 0), 0);
+  return `${plural(rows.length, "partition")}: ${plural(total(1), "record")} skipped, ${count(total(-1))} read again`;
+}
+
 /** @type {Column<ResetRow>[]} */
 const PLAN_COLUMNS = [
   { name: "Partition", kind: "name", cell: partitionName },
@@ -84,7 +91,8 @@ function ResetDialog({ group }) {
       ${form.to === "offset" && html`<${Field} label="Offset" type="number" min="0" required ...${bind("offset")} />`}
     </div>
     <${ErrorNotice} error=${error} />
-    ${!error && html`<${Card} title="Plan">
+    ${!error && html`<${Card} title="Plan"
+      actions=${rows?.length ? html`<span class="muted">${summarizePlan(rows)}</span>` : null}>
       <${Table} columns=${PLAN_COLUMNS} rows=${rows ?? []} keyOf=${partitionName} pageRows=${6}
         empty=${html`<${Empty} title=${rows ? "The group has no offsets" : "Planning…"} />`} />
     <//>`}
@@ -147,7 +155,7 @@ export function GroupPage({ name }) {
     <//>
     <${PollState} of=${stats} />
     ${group && html`<${Figures} figures=${[
-      ["Lag", count(group.lag), "records not yet committed"],
+      ["Lag", count(group.lag), `records, in ${plural(committed.size, "partition")} with a commit`],
       ["Behind", duration(group.lag_ms), "age of the oldest of them"],
       ["Members", count(group.members)],
       ["Topics", count(group.topics.length)],

@@ -6,7 +6,7 @@ import { usePoll } from "../lib/poll.js";
 import { link } from "../lib/route.js";
 import { command } from "../lib/shell.js";
 import { Action, Dialog } from "../ui/dialog.js";
-import { Field, useForm } from "../ui/form.js";
+import { Field, Filter, useFiltered, useForm } from "../ui/form.js";
 import { html } from "../ui/html.js";
 import { Badge, Card, PollState } from "../ui/parts.js";
 import { Table } from "../ui/table.js";
@@ -52,6 +52,7 @@ export function Partitions({ topic }) {
   /** @type {import("../lib/poll.js").Polled<Topic>} */
   const described = usePoll(path`topics/${topic.name}`);
   const sizes = new Map(topic.logs?.map((log) => [log.partition, log.size_bytes]));
+  const rows = useFiltered(described.data?.partitions ?? [], (row) => String(row.partition));
   /** @type {Column<Partition>[]} */
   const columns = [
     { name: "Partition", value: (row) => row.partition,
@@ -69,10 +70,11 @@ export function Partitions({ topic }) {
   ];
 
   return html`<${Card} title="Partitions"
-    actions=${html`<${Action} label="Add partitions" needs="alter"
+    actions=${html`${topic.partitions > 50 && html`<${Filter} label="Find a partition" />`}<${Action}
+      label="Add partitions" needs="alter"
       dialog=${() => html`<${GrowDialog} topic=${topic} />`} />`}>
     <${PollState} of=${described} />
-    <${Table} isMain columns=${columns} rows=${described.data?.partitions ?? []} sort="Partition"
+    <${Table} isMain columns=${columns} rows=${rows} sort="Partition"
       keyOf=${(/** @type {Partition} */ row) => row.partition} />
   <//>`;
 }

@@ -56,6 +56,7 @@ export function PublishExample({ topic }) {
 export function NoTopics() {
   return html`<${Empty} title="No topics yet">
     Create one, or publish a first record:<${PublishExample} topic="readings" />
+    With ACLs, you see only the topics that you may describe.
   <//>`;
 }
 

@@ -97,7 +97,9 @@ static bool access_host_is_ours(const struct http_api *api, struct bytes host)
 
 static const struct rest_error foreign_origin = {
     403, "ORIGIN_NOT_ALLOWED", "the request comes from a web page of another origin",
-    "add that origin to the setting http.cors.origins"};
+    "add that origin to the setting http.cors.origins; or, for the console behind a "
+    "proxy, "
+    "pass the Host header on with its port"};
 static const struct rest_error foreign_host = {
     403, "HOST_NOT_ALLOWED",
     "the Host header names no host that this broker knows as its own",

@@ -267,6 +267,15 @@ class Live(RecordsTest):
         self.fill(Field="volts", Group_by="")
         page.reload()
         lines(("b", 3.3, 3.3, 3.3, 3.3, 1))
+        self.publish([reading("c", 0, meter=123456 + n / 100, door=n > 59) for n in (59, 60, 66)])
+        self.fill(Field="meter")
+        lines(("c", "123,456.66", "123,456.59", "123,456.61667", "123,456.66", 3))
+        self.fill(Field="door")
+        lines(("c", 1, 0, 0.6667, 1, 3))
+        self.publish([{**reading("d", 1), "partition": 0}] * 1001)
+        self.fill(Field="air.celsius")
+        page.reload()
+        self.sees("the latest 1,000 records of each partition")
 
         self.api.create("many")
         self.publish([{"key": f"k{n % 13}", "value": str(n), "timestamp_ms": START_MS + n}

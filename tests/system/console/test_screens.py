@@ -159,6 +159,7 @@ class Changes(BrowserTest):
         api.ok("POST", "/v1/groups/g/reset", {**plan, "offset": 0})
         page = self.open(self.node, "groups/g")
         self.dialog("Reset offsets", To="latest")
+        self.sees("2,001 partitions: 1 record skipped, 0 read again")
         with page.expect_response(lambda r: '"leader_epoch":1' in (r.request.post_data or "")):
             self.submit()
         self.assertEqual(api.ok("GET", "/v1/groups/g")["lag"], 0)
@@ -170,6 +171,8 @@ class Changes(BrowserTest):
         dialog.get_by_role("button", name="Reset offsets").click()
         expect(dialog.get_by_role("alert")).to_contain_text(f"{name}/0")
         self.assertEqual(api.ok("GET", "/v1/groups/g")["offsets"], [])
+        self.go(f"topics/{name}/partitions?filter=1999")
+        expect(self.cells(1)).to_have_text(["1999"])
 
 
 class Frame(BrowserTest):
