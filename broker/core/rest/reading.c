@@ -412,12 +412,23 @@ static bool reading_is_due(const struct reading *r, const struct reading_partiti
                (reading_leader(r, p) == reading_leader(r, &r->partitions[r->first]));
 }
 
-/* The first partition of a fetch is served best, so that place goes to any of them. */
+/* A leader serves partitions in the order of the request, from some place on. In a fixed
+ * order, the first one behind many idle ones would get most of every fetch. */
+static void reading_shuffle(struct prng *random, Leat__FetchTopic *topic)
+{
+    for (size_t left = topic->n_partitions; left > 1; left--) {
+        const size_t at = (size_t)prng_below(random, left);
+        Leat__FetchPartition *chosen = topic->partitions[at];
+
+        topic->partitions[at] = topic->partitions[left - 1];
+        topic->partitions[left - 1] = chosen;
+    }
+}
+
 static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
                          bool only_with_more)
 {
     struct gateway_call *g = &r->call->gateway;
-    const size_t first = (size_t)prng_below(&g->node->random, r->count);
     Leat__FetchRequest header = LEAT__FETCH_REQUEST__INIT;
     Leat__FetchTopic topic = LEAT__FETCH_TOPIC__INIT, *topics = &topic;
     struct arena scratch = {0};
@@ -428,7 +439,7 @@ static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
     topic.partitions =
         gateway_messages(&scratch, &leat__fetch_partition__descriptor, r->count);
     for (size_t i = 0; i < r->count; i++) {
-        const struct reading_partition *p = &r->partitions[(first + i) % r->count];
+        const struct reading_partition *p = &r->partitions[i];
         Leat__FetchPartition *partition = topic.partitions[topic.n_partitions];
 
         if (!reading_is_due(r, p, only_with_more) || reading_leader(r, p) != leader)
@@ -438,6 +449,7 @@ static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
         partition->max_bytes = (uint32_t)r->share_bytes;
         topic.n_partitions++;
     }
+    reading_shuffle(&g->node->random, &topic);
     header.max_wait_ms = (int32_t)wait_ms;
     header.min_bytes = 1;
     header.max_bytes = (uint32_t)r->budget;

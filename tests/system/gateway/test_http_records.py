@@ -289,6 +289,15 @@ class Follow(HttpTest):
             self.api.ok("POST", path, "c")
             self.assertEqual(self.api.follow(topic, last_id=events.last_id).values(1), ["c"])
 
+    def test_idle_partitions_do_not_favour_the_busy_ones_behind_them(self):
+        self.api.create("t", 1000)
+        records = json.dumps([{"partition": n % 40, "value": "x" * 1000} for n in range(800)])
+        for _ in range(30):
+            self.api.ok("POST", RECORDS, records, ENVELOPES)
+        events = self.api.follow("t", "offset=earliest")
+        partitions = [events.next()[1]["partition"] for _ in range(6000)]
+        self.assertGreater(sum(partition >= 20 for partition in partitions), 1200)
+
     def test_values_cannot_forge_events_and_new_partitions_join(self):
         self.api.create("t")
         events = self.api.follow("t", "format=json")
