@@ -472,7 +472,7 @@ static void quota_schedule_fetch(struct quota_client *q, const struct quota_call
 /* The wait for a whole burst would outlast an HTTP request. */
 static size_t quota_delivery_bytes(struct quota_client *q, struct delivery d)
 {
-    const double cap = q->limits[QUOTA_FETCH].rate * QUOTA_BURST_S / 4;
+    const double cap = q->limits[QUOTA_FETCH].rate * (double)QUOTA_BURST_S / 4;
     const size_t least = (double)d.least < cap ? d.least : (size_t)cap;
     const size_t budget = quota_fetch_budget(q, d.most);
 

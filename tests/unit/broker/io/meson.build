@@ -39,7 +39,7 @@ foreach name : [
       name.split('/')[-1],
       name + '.c',
       link_with: io_scene,
-      dependencies: [broker_io_dep, identity_dep, check],
+      dependencies: [broker_io_dep, storage_dep, identity_dep, check],
       include_directories: root,
     ),
   }
