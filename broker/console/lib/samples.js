@@ -125,20 +125,21 @@ function pauseStarts(times) {
 }
 
 /**
- * Without the digits that are insignificant beside the range of the values.
+ * With six significant digits, or as many more as the values' whole part or their range needs.
  * @param {number} total
  * @param {number} amount
- * @param {number} range
+ * @param {number} min
+ * @param {number} max
  */
-function roundedMean(total, amount, range) {
+function roundedMean(total, amount, min, max) {
   const mean = total / amount;
-  const step = 10 ** (Math.floor(Math.log10(Math.max(range, Math.abs(mean) * 1e-6))) - 4);
-  return amount > 1 && step > 0 ? Math.round(mean / step) * step : mean;
+  const step = 10 ** Math.floor(Math.log10(Math.min(Math.abs(mean) / 1e5, (max - min) / 1e3, 1)));
+  return Math.min(Math.max(amount > 1 && step > 0 ? Math.round(mean / step) * step : mean, min), max);
 }
 
 /**
  * A line for each of the labels with the most samples. With many samples, a point is the mean
- * of an interval; the figures beside the lines are exact.
+ * of an interval; the figures beside the lines are those of all samples.
  * @param {Sample[]} samples
  * @param {string} field
  * @param {(sample: Sample) => string} labelOf
@@ -184,9 +185,9 @@ export function toSeries(samples, field, labelOf) {
     }
     /** @type {(number | null | undefined)[]} undefined: the line goes on; null: it is interrupted */
     const values = Array.from(sums, (added, place) =>
-      counts[place] > 0 ? roundedMean(added, counts[place], max - min) : undefined);
+      counts[place] > 0 ? roundedMean(added, counts[place], min, max) : undefined);
     for (const ms of gaps[line]) values[places.get(ms) ?? 0] = null;
-    const mean = roundedMean(total, points.length, max - min);
+    const mean = roundedMean(total, points.length, min, max);
     return { label, values, last: last.value, min, max, mean, count: points.length };
   });
   const times = [...places.keys()].map((ms) => ms / 1000);

@@ -26,6 +26,20 @@ const POWERS_OF_TWO = Array.from({ length: 50 }, (_, power) => 2 ** power);
  */
 
 /**
+ * Where there is no room for all points, those that no line reaches are still drawn.
+ * @param {import("uplot")} plot
+ * @param {number} line
+ * @param {boolean} hasRoom
+ */
+function choosePoints(plot, line, hasRoom) {
+  if (hasRoom) return null;
+  const values = plot.data[line];
+  const places = Array.from(values, (_, at) => at).filter((at) => values[at] !== undefined);
+  const isValue = (/** @type {number} */ at) => typeof values[places[at]] === "number";
+  return places.filter((_, at) => isValue(at) && !isValue(at - 1) && !isValue(at + 1));
+}
+
+/**
  * @param {ChartProps} props
  * @param {number} width
  * @returns {import("uplot").Options}
@@ -65,7 +79,7 @@ function plotOptions({ series, format, height = 170, isSampled, isBytes }, width
         stroke: COLORS[at],
         fill: isSampled ? undefined : `${COLORS[at]}18`,
         width: 1.75,
-        points: isSampled ? { size: 4, fill: COLORS[at] } : { show: false },
+        points: isSampled ? { size: 4, fill: COLORS[at], filter: choosePoints } : { show: false },
         value: (/** @type {unknown} */ _, /** @type {number | null} */ value) => typeof value === "number"
           ? format(value) : "",
       })),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One consumer group: lag, members, resetting its offsets, deleting it.
 import { useEffect, useState } from "preact/hooks";
-import { path, query, send, toApiError } from "../lib/api.js";
+import { ApiError, path, query, send, toApiError } from "../lib/api.js";
 import { count, duration, inputTime, plural } from "../lib/format.js";
 import { usePoll } from "../lib/poll.js";
 import { link } from "../lib/route.js";
@@ -15,6 +15,7 @@ import { Table } from "../ui/table.js";
 import { groupRows, GroupState, useGroups } from "./groups.js";
 
 const PLAN_DELAY_MS = 200;
+const PLAN_RETRY_MS = 1000;
 const OFFSETS_PER_REQUEST = 2000; // under the API's 1 MiB with the longest topic names
 
 /** @typedef {{of?: string, rows?: ResetRow[], error?: import("../lib/api.js").ApiError}} Plan `of`: its request */
@@ -46,11 +47,36 @@ const PLAN_COLUMNS = [
   { name: "Effect", cell: describeShift },
 ];
 
+/**
+ * The plan itself is sent: the request that made it could move more by now. All of it is checked first.
+ * @param {string} route
+ * @param {ResetRow[]} rows
+ */
+async function applyPlan(route, rows) {
+  const offsets = rows.map((row) => ({ ...row, before: undefined }));
+  let applied = 0;
+
+  try {
+    for (const isDryRun of offsets.length > OFFSETS_PER_REQUEST ? [true, false] : [false]) {
+      for (let at = 0; at < offsets.length; at += OFFSETS_PER_REQUEST) {
+        await send("POST", route, { offsets: offsets.slice(at, at + OFFSETS_PER_REQUEST), dry_run: isDryRun });
+        if (!isDryRun) applied += OFFSETS_PER_REQUEST;
+      }
+    }
+  } catch (thrown) {
+    const { status, message, hint, code } = toApiError(thrown);
+    const done = applied > 0 ? `the first ${count(applied)} offsets were reset; then: ` : "";
+    throw new ApiError(status, done + message, code === "UNKNOWN_TOPIC_OR_PARTITION"
+      ? "the topic was deleted since the plan was made: open this dialog again" : hint, code);
+  }
+}
+
 /** @param {{group: GroupStats}} props */
 function ResetDialog({ group }) {
   const hourAgo = inputTime(Date.now() - 3_600_000);
   const [form, bind] = useForm({ to: "earliest", offset: "0", time: hourAgo, topic: "" });
   const [plan, setPlan] = useState(/** @type {Plan} */ ({}));
+  const [attempt, setAttempt] = useState(0);
   const time = new Date(form.time);
   const target = form.to === "time"
     ? { timestamp_ms: time.getTime() } : { offset: form.to === "offset" ? Number(form.offset) : form.to };
@@ -61,6 +87,10 @@ function ResetDialog({ group }) {
 
   useEffect(() => {
     let isCurrent = true;
+    if (form.to === "offset" && !/^\d+$/.test(form.offset)) {
+      setPlan({ of: request, error: new ApiError(400, "the offset must be a whole number, 0 or more") });
+      return undefined;
+    }
     const timer = setTimeout(() => send("POST", route, { ...body, dry_run: true }).then(
       ({ offsets }) => isCurrent && setPlan({ of: request, rows: offsets }),
       (thrown) => isCurrent && setPlan({ of: request, error: toApiError(thrown) })), PLAN_DELAY_MS);
@@ -68,15 +98,18 @@ function ResetDialog({ group }) {
       isCurrent = false;
       clearTimeout(timer);
     };
-  }, [request]);
+  }, [request, attempt]);
+
+  // The group's consumers may be stopped while the dialog is open.
+  useEffect(() => {
+    if (!error?.isTemporary && error?.code !== "NON_EMPTY_GROUP") return undefined;
+    const timer = setTimeout(() => setAttempt(attempt + 1), PLAN_RETRY_MS);
+    return () => clearTimeout(timer);
+  }, [error]);
 
   async function run() {
-    // The plan itself is sent: the same request could move more by now.
-    const offsets = rows?.map((row) => ({ ...row, before: undefined })) ?? [];
-    for (let at = 0; at < offsets.length; at += OFFSETS_PER_REQUEST) {
-      await send("POST", route, { offsets: offsets.slice(at, at + OFFSETS_PER_REQUEST) });
-    }
-    return `Reset ${plural(offsets.length, "offset")} of ${group.name}`;
+    await applyPlan(route, rows ?? []);
+    return `Reset ${plural(rows?.length ?? 0, "offset")} of ${group.name}`;
   }
 
   const to = form.to === "time" ? `@${time.toJSON()?.replace(".000", "")}` : form.to === "offset" ? form.offset : form.to;
@@ -88,7 +121,8 @@ function ResetDialog({ group }) {
       <${Field} label="To" options=${[["earliest", "Earliest"], ["latest", "Latest"], ["time", "A time"],
         ["offset", "An offset"]]} ...${bind("to")} />
       ${form.to === "time" && html`<${Field} label="Time" type="datetime-local" step="1" required ...${bind("time")} />`}
-      ${form.to === "offset" && html`<${Field} label="Offset" type="number" min="0" required ...${bind("offset")} />`}
+      ${form.to === "offset" && html`<${Field} label="Offset" type="number" min="0" required
+        help="An offset outside a partition becomes its start or end." ...${bind("offset")} />`}
     </div>
     <${ErrorNotice} error=${error} />
     ${!error && html`<${Card} title="Plan"

@@ -43,7 +43,8 @@ function StoredRecords({ topic: { name: topic }, search }) {
     || (isComplete && scan.records.length > records.length);
   const more = () => setLoad({ wanted: load.wanted + (isComplete ? limit : 0), controller: new AbortController() });
   const searched = `searched ${scan.remaining === 0 && !state.isBusy ? "all " : ""}${plural(scan.examined, "record")}`;
-  const summary = scan.isSearch ? `${plural(records.length, "result")}; ${searched}` : plural(records.length, "record");
+  const summary = scan.isSearch ? `${plural(records.length, "result")}; ${searched}`
+    : state.isBusy && records.length === 0 ? "Loading…" : plural(records.length, "record");
   const isTopicEmpty = !scan.isSearch && !search.partition && !["offset", "time"].includes(search.from)
     && scan.unavailable.length === 0;
   const empty = isTopicEmpty && !hasMore

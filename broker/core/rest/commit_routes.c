@@ -73,7 +73,7 @@ static bool commit_read_offset(struct rest_call *c, json_t *row, Leat__OffsetTop
     topic->partitions[0]->partition = (int32_t)partition;
     topic->partitions[0]->offset = offset;
     topic->partitions[0]->leader_epoch = (int32_t)epoch;
-    if (id_text == NULL)
+    if (id_text == NULL || name[0] == '\0') /* the id must not replace the name */
         return true;
     id = gateway_alloc(&c->gateway, sizeof *id);
     topic->topic_id = (ProtobufCBinaryData){UUID_BYTES, id->id};

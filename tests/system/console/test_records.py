@@ -5,6 +5,7 @@ import csv
 import json
 import pathlib
 import random
+import time
 
 from leat_browser import BrowserTest, expect
 from leat_gateway import ENVELOPES, Api
@@ -12,6 +13,12 @@ from leat_system import main, until
 
 START_MS = 1_767_225_600_000  # 2026-01-01 01:00 in the browser's time zone
 MARKUP = '<img src=x onerror="throw 1"><script>throw 2</script>'
+
+DRAWS_SECOND_LINE = """() => {
+    const canvas = document.querySelector("canvas");
+    const {data} = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
+    return data.some((red, at) => at % 4 === 0 && red === 0xe8 && data[at + 1] === 0x59);
+}"""
 
 
 class RecordsTest(BrowserTest):
@@ -110,8 +117,9 @@ class Stored(RecordsTest):
         self.sees("Nothing found so far")
 
         def is_found():
-            if page.get_by_role("button", name="Search further").count() > 0:
-                self.click("Search further")
+            # In one step, as the button is there only between two searches.
+            page.get_by_role("button", name="Search further").evaluate_all(
+                "buttons => buttons.forEach((button) => button.click())")
             return self.cells(5).count() > 0
 
         until(is_found, 120, "the oldest record")
@@ -254,13 +262,10 @@ class Live(RecordsTest):
         self.sees("Waiting for records")
         self.publish([{"value": "no number"}])
         self.sees("No numbers to draw")
-        self.publish([reading(MARKUP, 1), reading("b", 10), reading("b", "20", volts=3.3)])
+        self.publish([{**reading(MARKUP, 1), "timestamp_ms": int(time.time() * 1000) - 1000},
+                      reading("b", 10), reading("b", "20", volts=3.3)])
         lines((MARKUP, 1, 1, 1, 1, 1), ("b", 20, 10, 15, 20, 2))
-        self.assertTrue(page.evaluate("""() => {
-            const canvas = document.querySelector("canvas");
-            const {data} = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
-            return data.some((red, at) => at % 4 === 0 && red === 0xe8 && data[at + 1] === 0x59);
-        }"""), "the second line's colour is on the canvas")
+        self.assertTrue(page.evaluate(DRAWS_SECOND_LINE))
         self.fill(Group_by="site")
         self.publish([{**reading("b", 9), "timestamp_ms": START_MS}])
         lines(("x", 20, 1, 10, 20, 4))
@@ -271,7 +276,13 @@ class Live(RecordsTest):
         self.fill(Field="meter")
         lines(("c", "123,456.66", "123,456.59", "123,456.61667", "123,456.66", 3))
         self.fill(Field="door")
-        lines(("c", 1, 0, 0.6667, 1, 3))
+        lines(("c", 1, 0, 0.666667, 1, 3))
+        self.publish([reading("c", 0, counter=1_700_000_000_000 + n) for n in (1, 39)])
+        self.fill(Field="counter")
+        expect(self.cells(4)).to_have_text("1,700,000,000,020")
+        self.publish([reading("c", 0, outlier=n) for n in (0, 1, 1_000_000_001)])
+        self.fill(Field="outlier")
+        expect(self.cells(4)).to_have_text("333,333,334")
         self.publish([{**reading("d", 1), "partition": 0}] * 1001)
         self.fill(Field="air.celsius")
         page.reload()
@@ -291,6 +302,11 @@ class Live(RecordsTest):
                       {"key": "k12", "value": "7", "timestamp_ms": START_MS + 60_000}], "many")
         self.sees("1 with a timestamp far from the others left out")
         expect(self.cells(2)).to_have_text("7")
+        self.publish(
+            [{"key": "k12 once", "value": "900", "timestamp_ms": START_MS + 30_000}], "many"
+        )
+        expect(self.cells(2)).to_have_text(["7", "900"])
+        self.assertTrue(page.evaluate(DRAWS_SECOND_LINE))
 
     def test_the_chart_of_a_long_period_ends_with_the_newest_record(self):
         self.api.create("t", 2)

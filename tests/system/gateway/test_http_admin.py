@@ -85,6 +85,8 @@ class Administration(HttpTest):
         self.assertEqual(api.ok("POST", "/v1/groups/other/reset", {"offsets": [planned]}),
                          {"offsets": [{**planned, "before": None}]})
         api.ok("DELETE", "/v1/groups/other")
+        api.fails(404, "UNKNOWN_TOPIC_OR_PARTITION", "POST", f"{group}/reset",
+                  {"offsets": [planned | {"topic": ""}]})
         for wrong in {"topic_id": "x"}, {"leader_epoch": -2}:
             api.fails(400, "INVALID_REQUEST", "POST", f"{group}/reset",
                       {"offsets": [planned | wrong]})
