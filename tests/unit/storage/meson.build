@@ -51,6 +51,7 @@ foreach name : [
   'store/test_log',
   'store/test_log_cached',
   'store/test_log_committed',
+  'store/test_log_headers',
   'store/test_log_load',
   'store/test_log_read',
   'store/test_log_replica',

@@ -466,6 +466,27 @@ START_TEST(a_half_written_repair_is_not_taken_for_damage)
 }
 END_TEST
 
+START_TEST(an_open_that_fails_during_a_repair_is_tried_again_afterwards)
+{
+    begin();
+    damage_batches(PER_SEGMENT + 5, 2);
+    expect_no_range(STATUS_AGAIN); /* its segment is sealed first */
+    scene_flush(s);
+    simdisk_fail(s->sim, DISK_OPEN, 1, STATUS_NOT_FOUND);
+    simdisk_hold(s->sim, DISK_OPEN, PATH_LOGS, 1);
+    store_scrub(s->store, INT32_MAX);
+    store_tick(s->store, s->now);
+    scene_flush(s);
+    ck_assert_uint_eq(simdisk_held(s->sim), 1);
+    start_repair(replica_batches(PER_SEGMENT + 5, 2));
+    simdisk_release(s->sim);
+    ck_assert_int_eq(await_repair(), STATUS_OK);
+    store_await_scrub(s->store);
+    expect_no_range(STATUS_NOT_FOUND);
+    expect_whole_after_a_power_cut();
+}
+END_TEST
+
 START_TEST(a_failed_step_leaves_the_range_damaged)
 {
     static const enum disk_kind steps[] = {DISK_OPEN, DISK_WRITE, DISK_SYNC};
@@ -577,6 +598,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(
         tc, a_scrub_that_began_before_a_repair_does_not_report_the_range_again, 0, 2);
     tcase_add_test(tc, a_half_written_repair_is_not_taken_for_damage);
+    tcase_add_test(tc, an_open_that_fails_during_a_repair_is_tried_again_afterwards);
     tcase_add_loop_test(tc, a_failed_step_leaves_the_range_damaged, 0, 3);
     tcase_add_loop_test(tc, a_late_repair_does_not_overwrite_newer_records, 0, 2);
     tcase_add_test(tc, an_earlier_range_is_repaired_after_a_later_one);

@@ -2,6 +2,7 @@ foreach name, how : {
   'groups': fake_storage,
   'limits': fake_storage,
   'node': fake_storage,
+  'relay': fake_storage,
   'shards': fake_storage,
   'survival': sim_storage,
   'turmoil': fake_storage,

@@ -211,7 +211,8 @@ START_TEST(reset_asks_all_shards)
     t.topic = (char *)"t";
     ask(RPC_GROUP_RESET, &q);
     ck_assert_str_eq(said(), "group_reset#4: topics={name='t' partitions={before=-1 "
-                             "after=3} {partition=1 before=-1 after=4}}\n");
+                             "after=3 leader_epoch=1} {partition=1 before=-1 after=4 "
+                             "leader_epoch=1} topic_id=<16>}\n");
     committed();
     ck_assert_ptr_nonnull(strstr(said(), "offset=4"));
 }

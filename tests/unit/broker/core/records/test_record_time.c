@@ -229,6 +229,32 @@ START_TEST(a_topic_may_be_deleted_or_the_broker_stopped_during_a_read)
 }
 END_TEST
 
+/* The log may have been truncated in between. The epoch changes before the read or
+ * during it. */
+START_TEST(a_new_leader_epoch_discards_what_was_asked_for)
+{
+    struct instant now;
+
+    restart();
+    reported_ms(7);
+    now = fake_wire_now(w);
+    now.mono_ms++;
+    fake_wire_clock(w, now);
+    if (_i == 1)
+        fake_wire_turn(w);
+    ck_assert((reader()->reading != NULL) == (_i == 1));
+    node_partition(fake_wire_node(w, 0), topic("t")->id, 0)->leader_epoch++;
+    if (_i == 0) {
+        finish_reads();
+        ck_assert_uint_eq(reader()->bytes_read, 0);
+    }
+    ck_assert_int_eq(reported_ms(7), -1);
+    ck_assert_int_eq(reported_ms(7), -1);
+    finish_reads();
+    ck_assert_int_eq(reported_ms(7), first_ms);
+}
+END_TEST
+
 START_TEST(the_brokers_time_counts_where_the_topic_goes_by_it)
 {
     ask_alter(w, "t", 0, "message.timestamp.type", "LogAppendTime");
@@ -265,6 +291,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, the_previous_segment_gives_the_estimate_at_the_beginning_of_one);
     tcase_add_loop_test(tc, a_topic_may_be_deleted_or_the_broker_stopped_during_a_read, 0,
                         8);
+    tcase_add_loop_test(tc, a_new_leader_epoch_discards_what_was_asked_for, 0, 2);
     tcase_add_test(tc, the_brokers_time_counts_where_the_topic_goes_by_it);
     tcase_add_test(tc, columns_of_different_lengths_and_too_many_rows_are_refused);
 }
