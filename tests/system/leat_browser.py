@@ -61,7 +61,7 @@ class BrowserTest(ClusterTest):
         return cluster.start()
 
     def open(self, broker, route="", url=None, **options):
-        """A new browser profile; `url` is a proxy's; `options` are those of Playwright's contexts."""
+        """A new browser profile. `url`: that of a proxy. `options`: of Playwright's contexts."""
         context = self.browser.new_context(
             **{"viewport": WIDE, "timezone_id": "Europe/Berlin", **options})
         url, faults = url or console_url(broker), []
