@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Loads through Kafka's own clients: librdkafka, and the performance tools that come with Kafka."""
 import json
+import os
+import pathlib
 import re
 import subprocess
 from collections.abc import Callable
@@ -13,14 +15,17 @@ TOPIC, BYTES = "load", 100
 PRODUCE = ("linger.ms=5", "acks=all", "enable.idempotence=true")
 
 
-def librdkafka(broker: Broker, what: str, topic: str, records: int, *more: object) -> Figures:
+def librdkafka(broker: Broker, what: str, topic: str, records: int, *more: object,
+               library: pathlib.Path | None = None) -> Figures:
+    """`library` takes the place of the installed librdkafka."""
     program = build() / "tests/bench/kafka/librdkafka_load"
     if not program.exists():
         return {"failed": "librdkafka is not there"}
     cost = Cost(broker)
     ran = subprocess.run([program, what,
                           f"127.0.0.1:{broker.port}", topic, str(records), *map(str, more)],
-                         capture_output=True, text=True, timeout=LOAD_S)
+                         capture_output=True, text=True, timeout=LOAD_S,
+                         env={**os.environ, "LD_PRELOAD": str(library)} if library else None)
     if ran.returncode:
         return {"failed": ran.stderr.strip() or ran.stdout.strip()}
     figures = json.loads(ran.stdout)

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from session import Results
+from session import BARE, Results
 from suites import DEEP
 
 
@@ -24,8 +24,24 @@ class Verdict(NamedTuple):
     bare: float | None
 
 
-def to_kafka(load: str) -> Callable[[Results], float | None]:
-    return lambda r: r.ratio((load, "Leat", "per_second"), (load, "Kafka", "per_second"))
+def to_kafka(load: str, figure: str = "per_second") -> Callable[[Results], float | None]:
+    return lambda r: r.ratio((load, "Leat", figure), (load, "Kafka", figure))
+
+
+def to_bare(load: str, figure: str) -> Callable[[Results], float | None]:
+    return lambda r: r.ratio((load, "Leat", figure), (load, BARE, figure))
+
+
+def single_to_bare(r: Results) -> float | None:
+    acks, bare = r.values("produce 1", "Leat", "ack_p50_us"), r.limits("produce 1", "ack_p50_us")
+    return middle([acks[n] / bare[n] for n in acks if bare.get(n)])
+
+
+def replicated_disk(r: Results) -> float | None:
+    """Each byte is written three times, to one disk."""
+    ratio = r.ratio(("replicated disk", "fio", "mb_per_second"),
+                    ("replicated bulk", "Kafka", "mb_per_second"))
+    return None if ratio is None else ratio / 3
 
 
 def to_disk(load: str, disk: str) -> Callable[[Results], float | None]:
@@ -83,6 +99,31 @@ def middle(values: list[float]) -> float | None:
 
 AT_LEAST, AT_MOST = True, False
 GOALS = [
+    Goal("three replicas, 2 GB, to three Kafka brokers", AT_LEAST, 1.2, to_kafka("replicated bulk"),
+         replicated_disk),
+    Goal("three replicas, 10,000 records/s: p99 to Kafka's", AT_MOST, 0.5,
+         to_kafka("replicated tail", "ack_p99_us")),
+    *(Goal(f"three replicas with TLS and SCRAM, {client}: {name} to Kafka's", least, value,
+           to_kafka(f"secured {client} {load}", figure))
+      for client in ("librdkafka", "Java") for name, least, value, load, figure in (
+          ("throughput", AT_LEAST, 1, "bulk", "per_second"),
+          ("CPU time", AT_MOST, 0.5, "bulk", "cpu_us"),
+          ("p99 at 10,000 records/s", AT_MOST, 1, "paced", "ack_p99_us"))),
+    Goal("one record beside bulk: p50 to the bare server's", AT_MOST, 1.5,
+         to_bare("beside 1", "ack_p50_us")),
+    Goal("the bulk rate meanwhile, to that without it", AT_LEAST, 0.85,
+         lambda r: r.ratio(("beside 1", "Leat", "wide_per_second"),
+                           ("bulk alone", "Leat", "wide_per_second"))),
+    *(Goal(f"producer to consumer, {rate:,} records/s: p99 to {whose}", AT_MOST, value,
+           ratio(f"tail {rate} to 1", "late_p99_us"))
+      for rate in (10000, 100000)
+      for whose, value, ratio in (("Kafka's", 0.5, to_kafka), ("the bare server's", 2, to_bare))),
+    Goal("one record in flight: p50 to the bare server's", AT_MOST, 1.15, single_to_bare),
+    *(Goal(f"bulk of {name} to what fio appends durably", AT_LEAST, 0.9,
+           to_disk(f"produce bulk {size}", "disk writes, fresh"))
+      for name, size in (("100 B", 100), ("1 KiB", 1024))),
+    Goal("resident memory under bulk load, MB", AT_MOST, 100,
+         lambda r: r.median("produce bulk 1024", "Leat", "memory_mb")),
     *(Goal(f"catching up on 2 GB, {how}, {size} MiB at a time, to Kafka", AT_LEAST, value,
            to_kafka(f"read {how} {size}"))
       for how, value in (("warm", 1.2), ("cold", 1.0)) for size in (1, 8)),
@@ -109,7 +150,7 @@ GOALS = [
     Goal("three replicas to one broker, 1 KiB", AT_LEAST, 0.5, to_one_broker("replicas bulk 1024")),
     Goal("three replicas to one broker, one record in flight: p50", AT_MOST, 2.5,
          to_one_broker("replicas one", "ack_p50_us")),
-    Goal("10,000 partitions to one, through librdkafka", AT_LEAST, 0.8,
+    Goal("10,000 partitions to one, through librdkafka", AT_LEAST, 0.9,
          lambda r: r.ratio(("partitions 10000", "Leat", "per_second"),
                            ("partitions 1", "Leat", "per_second"))),
     Goal("10,000 partitions to one: memory under the same load", AT_MOST, 1.5,

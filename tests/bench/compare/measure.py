@@ -11,11 +11,10 @@ import needs
 import pages
 from brokers import OtherLeat, say
 from leat_build import ROOT
-from session import Results, Session
+from session import ROUNDS, Results, Session
 from suites import SUITES
 
 RESULTS = ROOT / "build/bench/results.jsonl"
-MINUTES = 15
 
 
 def options() -> argparse.Namespace:
@@ -25,11 +24,10 @@ def options() -> argparse.Namespace:
                     "and loopback can do.\nBrokers take turns; whatever else runs spoils the "
                     "figures.",
         epilog="suites:\n" + "\n".join(f"  {name:<12}{(run.__doc__ or '').splitlines()[0]}"
-                                       for name, (run, _) in SUITES.items()))
+                                       for name, run in SUITES.items()))
     parser.add_argument("suites", nargs="*", metavar="SUITE", help="default: all of them")
-    parser.add_argument("--minutes", type=float, default=0,
-                        help=f"how long to measure, whatever the suites (default: {MINUTES} for "
-                             "all, their share for some); starting brokers may take longer")
+    parser.add_argument("--rounds", type=int, default=ROUNDS,
+                        help=f"how often each load is measured (default {ROUNDS})")
     parser.add_argument("--goals", action="store_true", help="print only which goals are met")
     parser.add_argument("--write", action="store_true",
                         help="write the tables of README.md here and of the tree's")
@@ -48,6 +46,8 @@ def options() -> argparse.Namespace:
     chosen.suites = chosen.suites or list(SUITES)
     if chosen.other and chosen.write:
         parser.error("the pages tell of one build: --other or --write")
+    if chosen.write and chosen.rounds < ROUNDS:
+        parser.error(f"a published figure needs {ROUNDS} rounds")
     return chosen
 
 
@@ -59,15 +59,12 @@ def measure(chosen: argparse.Namespace, home: pathlib.Path) -> None:
     for name in ("Kafka", "NATS", "Redis"):
         if name not in there:
             say(f"{name} is left out: it is not there")
-    session = Session(home, chosen.port, RESULTS)
-    shares = sum(SUITES[name][1] for name in chosen.suites)
-    minutes = chosen.minutes or MINUTES * shares
+    session = Session(home, chosen.port, RESULTS, chosen.rounds)
     for name in chosen.suites:
-        run, share = SUITES[name]
         began = time.monotonic()
-        session.begin(name, minutes * 60 * share / shares)
+        session.begin(name)
         try:
-            run(session)
+            SUITES[name](session)
         finally:
             session.end()
         say(f"{name}: {time.monotonic() - began:.0f} s")
@@ -76,6 +73,8 @@ def measure(chosen: argparse.Namespace, home: pathlib.Path) -> None:
 def tell(chosen: argparse.Namespace) -> None:
     results = Results(RESULTS)
     if chosen.write:
+        if results.rounds() < ROUNDS:
+            sys.exit(f"the last run had fewer than {ROUNDS} rounds")
         missing = set(SUITES) - results.suites()
         if missing:
             say(f"the pages have nothing of {', '.join(sorted(missing))} now: not measured")

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a comparison needs: a release build, and the other brokers."""
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -13,6 +14,7 @@ from leat_build import ROOT, program
 RELEASE = ROOT / "build/release"
 TARGETS = ["broker/io/leatd", "tools/leat/leat", "tests/bench/load/load", "tests/bench/load/limits"]
 NATS = "github.com/nats-io/nats-server/v2@v2.15.3"  # newer ones need Go 1.27
+CONFLUENT = "confluent-kafka==2.16.1"
 THROUGH_LIBRDKAFKA = "tests/bench/kafka/librdkafka_load"
 
 
@@ -52,6 +54,15 @@ def fetch_kafka() -> None:
     if not any(JARS.glob("kafka_*.jar")):
         fetch("Apache Kafka", ["mvn", "-q", "-B", "-f", str(BENCH / "kafka/pom.xml"),
                                "dependency:copy-dependencies", f"-DoutputDirectory={JARS}"])
+
+
+def current_librdkafka() -> pathlib.Path | None:
+    """From Confluent's wheel. Debian 12's cannot log in to Kafka 4 with SCRAM."""
+    home = PEERS / CONFLUENT.replace("==", "-")
+    if not home.exists():
+        fetch("librdkafka", [sys.executable, "-m", "pip", "install", "--quiet", "--target",
+                             str(home), CONFLUENT])
+    return next(home.glob("confluent_kafka.libs/librdkafka*"), None)
 
 
 def install() -> None:

@@ -70,7 +70,8 @@ SECTIONS = [
                                          for size in (1, 8) for how in ("cold", "warm")}},
             (BYTES, COST)),
     Section("reads", "Restart after kill -9",
-            "4 GB on disk and an empty page cache. Times count from the start of the process.",
+            "2 GB on disk for each round of writing, and an empty page cache. Times count from "
+            "the start of the process.",
             {"restart": "restart"},
             (Column("port open, ms", "start_ms", 1, False),
              Column("first produce, ms", "produce_ms", 1, False),
@@ -83,7 +84,8 @@ SECTIONS = [
             {"idle connections": ""}, (Column("memory, KiB", "kib_each"),)),
     Section("neighbours", "Latency under background load",
             "One producer sends one record of 100 B at a time, while four others write to a topic "
-            "at full speed. The first column is the number of partitions of that topic.",
+            "at full speed. The first column is the number of partitions of that topic. The bare "
+            "server runs beside Leat's background load.",
             {f"beside {n}": f"{n:,}" for n in (1, 1000, 10000)},
             (RATE, P50, P99, Column("max ms", "ack_max_us", 1e-3, False),
              Column("refused", "refused"),
@@ -94,6 +96,19 @@ SECTIONS = [
             {"replicas one": "1 record at a time, 100 B", "replicas bulk 100": "bulk, 100 B",
              "replicas bulk 1024": "bulk, 1 KiB"},
             tuple(column._replace(more_is_better=None) for column in (RATE, P50, P99, COST))),
+    Section("production", "Three replicas, beside Kafka",
+            "Three brokers of each kind on one machine and one disk, `acks=all`, three partitions, "
+            "records of 1 KiB. Latency is from producer to consumer. CPU time and memory are those "
+            "of all three brokers.",
+            {"replicated bulk": "2 GB", "replicated tail": "10,000/s"},
+            (RATE, P50, P99, COST, MEMORY)),
+    Section("secured", "Three replicas with TLS and SCRAM",
+            "The same through Kafka's client libraries, with TLS also between the brokers. Latency "
+            "is until the acknowledgement, and includes the clients' `linger.ms` of 5. Java's tool "
+            "gives whole milliseconds.",
+            {f"secured {client} {load}": f"{client}, {title}" for client in ("librdkafka", "Java")
+             for load, title in (("bulk", "unlimited"), ("paced", "10,000/s"))},
+            (RATE, P50, P99, COST, MEMORY)),
     Section("clients", "Kafka client libraries",
             "Records of 100 B, `acks=all`, a topic of 6 partitions.",
             {"librdkafka produces": "librdkafka producer",
@@ -168,9 +183,7 @@ def section(results: Results, which: Section) -> str:
 
 
 def turns(results: Results) -> str:
-    rounds = results.rounds()
-    return (f"Medians of at least {rounds} rounds." if rounds > 1 else
-            "Some benchmarks ran only once: read their figures as orders of magnitude.")
+    return f"Medians of {results.rounds()} rounds."
 
 
 def machine(results: Results) -> str:

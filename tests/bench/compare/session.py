@@ -3,7 +3,7 @@
 
 Each measurement is a row of results: suite, load, broker, round, and its figures. Brokers take
 turns within a round, the other way round in the next, so that whatever else the machine does
-hits all of them. A suite goes through as many rounds as fit into its time.
+hits all of them.
 """
 import json
 import os
@@ -20,15 +20,18 @@ from leat_build import ROOT, built
 from needs import available, versions
 
 SLICE_MS = 700
+ROUNDS = 7  # of every published figure
+BARE = "bare server"
 
 
 class Session:
-    def __init__(self, home: pathlib.Path, first_port: int, results: pathlib.Path) -> None:
+    def __init__(self, home: pathlib.Path, first_port: int, results: pathlib.Path,
+                 round_count: int) -> None:
         self.all_homes, self.home, self.results = home, home, results
         self.first_port = first_port
         self.suite = ""
         self.round = 0
-        self.deadline = 0.0
+        self.round_count = round_count
         self.brokers: list[Broker] = []
         results.parent.mkdir(parents=True, exist_ok=True)
         results.write_text("")
@@ -38,9 +41,8 @@ class Session:
         with open(self.results, "a") as file:
             file.write(json.dumps(row) + "\n")
 
-    def begin(self, suite: str, seconds: float) -> None:
+    def begin(self, suite: str) -> None:
         self.suite, self.round = suite, 0
-        self.deadline = time.monotonic() + seconds
         self.home = self.all_homes / suite
         self.home.mkdir()
         self.ports = iter(range(self.first_port, self.first_port + 100))
@@ -62,15 +64,10 @@ class Session:
             broker.kill()
         self.brokers = []
 
-    def rounds(self, least: int = 1) -> Iterator[int]:
-        """Numbers, until the next one would not fit into the time any more."""
-        longest = 0.0
-        while self.round < least or time.monotonic() + longest < self.deadline:
-            began = time.monotonic()
-            yield self.round
-            longest = max(longest, time.monotonic() - began)
-            self.round += 1
-        say(f"{self.suite}: {self.round} rounds")
+    def rounds(self) -> Iterator[int]:
+        for number in range(self.round_count):
+            self.round = number
+            yield number
 
     def turns(self, brokers: Sequence[Broker]) -> Iterator[Broker]:
         """Each of them, once what the others have written lies on the disk."""
@@ -91,6 +88,12 @@ class Session:
         ran = subprocess.run([built("tests/bench/load/limits"), str(self.home), "1000"],
                              capture_output=True, text=True, check=True)
         self.note("limits", "machine", json.loads(ran.stdout))
+
+    def bare_server(self, ms: int, rate: int = 0) -> Figures:
+        """Latencies of a server that only writes durably and answers. 0: one request at a time."""
+        ran = subprocess.run([built("tests/bench/load/limits"), str(self.home), str(ms), str(rate)],
+                             capture_output=True, text=True)
+        return {"failed": ran.stderr} if ran.returncode else dict(json.loads(ran.stdout))
 
     def fio(self, load: str, file: pathlib.Path, *options: str) -> None:
         """The disk's own word; nothing where fio is not installed."""
@@ -146,9 +149,7 @@ class Results:
         return {row["suite"] for row in self.rows}
 
     def rounds(self) -> int:
-        """Of the suite that had the fewest."""
-        return min(len({row["round"] for row in self.rows if row["suite"] == suite})
-                   for suite in self.suites())
+        return int(max(row["round"] for row in self.rows)) + 1
 
     def brokers(self, load: str) -> list[str]:
         return list(dict.fromkeys(row["broker"] for row in self.rows if row["load"] == load))

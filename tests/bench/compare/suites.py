@@ -5,13 +5,14 @@ import os
 import pathlib
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import brokers
 import clients
+import production
 import replicated
-from brokers import Broker, Kafka, Leat, SyncingKafka
-from session import SLICE_MS, Session
+from brokers import Broker, Figures, Kafka, Leat, SyncingKafka
+from session import BARE, SLICE_MS, Session
 
 # How each protocol's own clients send much: Kafka's in large batches, the others in pipelines.
 BULK = {"kafka": {"connections": 2, "in_flight": 5}, "nats": {"connections": 4, "in_flight": 4},
@@ -51,8 +52,9 @@ def produce(session: Session) -> None:
                     "produce", topic="load", ms=SLICE_MS, connections=connections))
         for size in (100, 1024):
             for broker in session.turns(session.brokers):
-                session.note(f"produce bulk {size}", broker.label, broker.load(
-                    "produce", topic="load", ms=SLICE_MS, **bulk(broker, size)))
+                row = broker.load("produce", topic="load", ms=SLICE_MS, **bulk(broker, size))
+                session.note(f"produce bulk {size}", broker.label,
+                             {**row, "memory_mb": broker.memory_mb()})
         for broker in session.turns([b for b in session.brokers if b.protocol == "kafka"]):
             session.note("produce deep", broker.label, broker.load(
                 "produce", topic="load", ms=SLICE_MS, **{**bulk(broker, 1024), "in_flight": DEEP}))
@@ -114,6 +116,10 @@ def end_to_end(session: Session) -> None:
                 session.note(load, broker.label, row)
                 if row.get("per_second", 0) < 0.9 * rate:
                     lost |= {(broker.label, f"tail {r} to {n}") for r, n in TAILS if r >= rate}
+            if rate:
+                session.settle()
+                session.note(load, BARE, {name.replace("ack", "late"): value for name, value
+                                          in session.bare_server(2 * SLICE_MS, rate).items()})
         read_again(session, number)
         session.limits()
 
@@ -138,14 +144,13 @@ def reads(session: Session) -> None:
     """catching up on 2 GB; restart after kill -9"""
     session.start(Leat, Kafka)
     warm(session)
-    for session.round in (0, 1):
+    for number in session.rounds():
         for broker in session.turns(session.brokers):
-            broker.create(f"big{session.round}")
+            broker.create(f"big{number}")
             session.note("write 2 GB", broker.label, broker.load(
-                "produce", topic=f"big{session.round}", total=READ_RECORDS, **bulk(broker, 1024)))
+                "produce", topic=f"big{number}", total=READ_RECORDS, **bulk(broker, 1024)))
     for broker in session.brokers:  # once, for Java's compiler
-        broker.load("read", topic="big1", total=READ_RECORDS)
-    session.round = 0
+        broker.load("read", topic="big0", total=READ_RECORDS)
     for _ in session.rounds():
         for megabytes in (1, 8):
             for broker in session.turns(session.brokers):
@@ -155,12 +160,13 @@ def reads(session: Session) -> None:
                         "read", topic="big0", total=READ_RECORDS, fetch_bytes=megabytes << 20))
         largest = max(files(session.brokers[0].directory), key=lambda path: path.stat().st_size)
         session.fio("disk reads", largest, "--readonly", "--rw=read", "--bs=1M", "--iodepth=4")
-    for broker in session.brokers:
-        restart(session, broker)
+    for _ in session.rounds():
+        for broker in session.turns(session.brokers):
+            restart(session, broker)
 
 
 def restart(session: Session, broker: Broker) -> None:
-    """After kill -9 with 4 GB, none of them in the page cache: when is it of use again?"""
+    """After kill -9, with nothing in the page cache: when is it of use again?"""
     broker.kill()
     session.settle()
     forget(broker.directory)
@@ -169,7 +175,7 @@ def restart(session: Session, broker: Broker) -> None:
     times = {"start_ms": broker.start_ms}
     for what, figure in (("produce", "produce_ms"), ("read", "read_ms")):
         while time.monotonic() < began + brokers.START_S:
-            ran = subprocess.run(broker.load_command(what, topic="big1", total=1),
+            ran = subprocess.run(broker.load_command(what, topic="big0", total=1),
                                  capture_output=True, text=True)
             if ran.returncode == 0 and json.loads(ran.stdout).get("refused", 0) == 0:
                 times[figure] = (time.monotonic() - began) * 1000
@@ -213,6 +219,22 @@ def idle(broker: Broker, connections: int) -> brokers.Figures:
     return figures
 
 
+BESIDE_MS = 1400
+
+
+def beside_bulk(broker: Broker, count: int, measure: Callable[[], Figures]) -> Figures:
+    """What `measure` gives while four producers fill `count` partitions, and their rate."""
+    with subprocess.Popen(broker.load_command(
+            "produce", topic=f"wide{count}", partitions=count, spread=min(count, 100),
+            records=max(1, 100 // count), size=1024, connections=4, in_flight=2,
+            ms=BESIDE_MS + 400), stdout=subprocess.PIPE, text=True) as crowd:
+        time.sleep(0.2)
+        row = measure()
+        wide = json.loads(crowd.communicate()[0] or "{}")
+    return {**row, "wide_refused": wide.get("refused"),
+            "wide_per_second": wide.get("records", 0) / wide.get("seconds", 1)}
+
+
 def neighbours(session: Session) -> None:
     """what one producer sees while others fill many partitions"""
     session.start(Leat, Kafka)
@@ -226,16 +248,13 @@ def neighbours(session: Session) -> None:
     for _ in session.rounds():
         for count in (1, 1000, 10000):
             for broker in session.turns([b for b, counts in each.items() if count in counts]):
-                with subprocess.Popen(broker.load_command(
-                        "produce", topic=f"wide{count}", partitions=count, spread=min(count, 100),
-                        records=max(1, 100 // count), size=1024, connections=4, in_flight=2,
-                        ms=3000), stdout=subprocess.PIPE, text=True) as crowd:
-                    time.sleep(0.5)
-                    row = broker.load("produce", topic="single", ms=2000)
-                    wide = json.loads(crowd.communicate()[0] or "{}")
-                session.note(f"beside {count}", broker.label, {
-                    **row, "wide_refused": wide.get("refused"),
-                    "wide_per_second": wide.get("records", 0) / wide.get("seconds", 1)})
+                session.note(f"beside {count}", broker.label, beside_bulk(
+                    broker, count, lambda: broker.load("produce", topic="single", ms=BESIDE_MS)))
+        leat = session.brokers[0]
+        session.settle()
+        session.note("beside 1", BARE, beside_bulk(leat, 1, lambda: session.bare_server(BESIDE_MS)))
+        session.settle()
+        session.note("bulk alone", leat.label, beside_bulk(leat, 1, dict))
 
 
 def replicas(session: Session) -> None:
@@ -268,13 +287,14 @@ def kafka_clients(session: Session) -> None:
                                                   "memory_mb": broker.memory_mb()})
 
 
-# The suite, and its share of the time.
 SUITES = {
-    "produce": (produce, 0.24),
-    "end_to_end": (end_to_end, 0.24),
-    "reads": (reads, 0.18),
-    "partitions": (partitions, 0.1),
-    "neighbours": (neighbours, 0.06),
-    "replicas": (replicas, 0.08),
-    "clients": (kafka_clients, 0.1),
+    "produce": produce,
+    "end_to_end": end_to_end,
+    "reads": reads,
+    "partitions": partitions,
+    "neighbours": neighbours,
+    "replicas": replicas,
+    "production": production.plaintext,
+    "secured": production.secured,
+    "clients": kafka_clients,
 }

@@ -1,21 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What this machine can do at best, to be measured beside the brokers: limits DIR MS
+ * What this machine can do at best, to be measured beside the brokers:
+ *
+ *     limits DIR MS [RATE]
  *
  * Durable writes and a round trip over loopback, as `leat bench` measures them, and both
  * in one; how many bytes one thread gives to ten readers; and for how long threads that
  * do nothing but look at the clock are held up, which no broker can help. One line of
- * JSON. */
+ * JSON. With RATE, only the latency of the bare server: for so many requests of 1 KiB a
+ * second, or with 0 for one request at a time. */
 #include "proto/base/memory.h"
 #include "storage/disk/disk_uring.h"
 #include "tools/leat/bench/histogram.h"
 #include "tools/leat/bench/probe.h"
 
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -93,10 +98,11 @@ static double fan_out(int64_t ms)
 
 /* ---- a bare server -------------------------------------------------------------------
  *
- * It waits for a byte, writes a block through io_uring as the broker does, and answers.
+ * A byte is a request to store 1 KiB. It writes the blocks for all that have come through
+ * io_uring, as the broker does, and answers each with a byte.
  */
 
-enum { BLOCKS = 1024 };
+enum { BLOCKS = 1024, REQUESTS_MAX = 1024, REQUEST_BYTES = 1024 };
 
 struct server {
     struct disk *disk;
@@ -108,48 +114,96 @@ struct server {
 static void *serve(void *arg)
 {
     struct server *s = arg;
-    char byte;
+    char requests[REQUESTS_MAX];
+    ssize_t count;
 
-    s->blocks.iov_len = DISK_ALIGN;
-    for (uint64_t n = 0; read(s->fd, &byte, 1) == 1; n++) {
-        s->write.offset = n % BLOCKS * DISK_ALIGN;
-        if (disk_call(s->disk, &s->write) != STATUS_OK || write(s->fd, &byte, 1) != 1)
+    for (size_t block = 0; (count = read(s->fd, requests, sizeof requests)) > 0;) {
+        const size_t blocks =
+            ((size_t)count * REQUEST_BYTES + DISK_ALIGN - 1) / DISK_ALIGN;
+
+        block = block + blocks <= BLOCKS ? block : 0;
+        s->write.offset = block * DISK_ALIGN;
+        s->blocks.iov_len = blocks * DISK_ALIGN;
+        block += blocks;
+        if (disk_call(s->disk, &s->write) != STATUS_OK ||
+            write(s->fd, requests, (size_t)count) != count)
             break;
     }
     close(s->fd);
     return NULL;
 }
 
-static uint64_t ask_server(struct server *s, int64_t ms)
+static void ask_singly(int fd, int64_t ms, struct histogram *times)
 {
-    static struct histogram times;
     const uint64_t end = now_us() + (uint64_t)ms * 1000;
-    struct pollfd ours;
-    pthread_t thread;
     char byte = 0;
     uint64_t at;
 
-    if (!connect_all(&ours, &s->fd, 1) || pthread_create(&thread, NULL, serve, s) != 0)
-        return 0;
-    while ((at = now_us()) < end && write(ours.fd, &byte, 1) == 1 &&
-           read(ours.fd, &byte, 1) == 1)
-        histogram_add(&times, now_us() - at);
-    close(ours.fd);
-    pthread_join(thread, NULL);
-    return histogram_at(&times, 50);
+    while ((at = now_us()) < end && write(fd, &byte, 1) == 1 && read(fd, &byte, 1) == 1)
+        histogram_add(times, now_us() - at);
 }
 
-/* The usual time of an answer; 0 without io_uring. */
-static uint64_t bare_ack_us(const char *dir, int64_t ms)
+/* A request's time counts from when it was due. */
+static void ask_at_rate(int fd, int64_t ms, uint64_t rate, struct histogram *times)
+{
+    const uint64_t began = now_us(), total = rate * (uint64_t)ms / 1000;
+    char bytes[REQUESTS_MAX] = {0};
+
+    prctl(PR_SET_TIMERSLACK, 1);
+    for (uint64_t sent = 0, answered = 0; answered < total;) {
+        const uint64_t now = now_us(),
+                       next = sent < total ? began + sent * 1000000 / rate : now + 100000;
+        const uint64_t due = (now - began) * rate / 1000000 + 1;
+        const struct timespec wait = {0, next > now ? (long)(next - now) * 1000 : 0};
+        ssize_t count = 0;
+
+        if (sent < total && sent < due) {
+            const uint64_t left = (due < total ? due : total) - sent;
+
+            if ((count = write(fd, bytes, left < sizeof bytes ? left : sizeof bytes)) <=
+                0)
+                return;
+            sent += (uint64_t)count;
+        }
+        if (ppoll(&(struct pollfd){fd, POLLIN, 0}, 1, &wait, NULL) <= 0)
+            continue;
+        if ((count = read(fd, bytes, sizeof bytes)) <= 0)
+            return;
+        for (const uint64_t at = now_us(); count > 0; count--)
+            histogram_add(times, at - (began + answered++ * 1000000 / rate));
+    }
+}
+
+static void ask_server(struct server *s, int64_t ms, uint64_t rate,
+                       struct histogram *times)
+{
+    const int on = 1;
+    struct pollfd ours;
+    pthread_t thread;
+
+    if (!connect_all(&ours, &s->fd, 1) || pthread_create(&thread, NULL, serve, s) != 0)
+        return;
+    setsockopt(ours.fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    setsockopt(s->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    if (rate > 0)
+        ask_at_rate(ours.fd, ms, rate, times);
+    else
+        ask_singly(ours.fd, ms, times);
+    close(ours.fd);
+    pthread_join(thread, NULL);
+}
+
+/* Leaves `times` empty without io_uring. */
+static void measure_bare_server(const char *dir, int64_t ms, uint64_t rate,
+                                struct histogram *times)
 {
     static _Alignas(DISK_ALIGN) char zeros[BLOCKS * DISK_ALIGN];
     struct server s = {
         .write = {.kind = DISK_OPEN, .path = "bare", .flags = DISK_CREATE | DISK_DIRECT},
         .blocks = {zeros, sizeof zeros}};
-    uint64_t us = 0;
 
     if (disk_uring_open(dir, &s.disk) != STATUS_OK)
-        return 0;
+        return;
     if (disk_call(s.disk, &s.write) == STATUS_OK) {
         s.write = (struct disk_op){.kind = DISK_WRITE,
                                    .file = s.write.file,
@@ -157,13 +211,12 @@ static uint64_t bare_ack_us(const char *dir, int64_t ms)
                                    .iov_count = 1,
                                    .sync = true};
         if (disk_call(s.disk, &s.write) == STATUS_OK)
-            us = ask_server(&s, ms);
+            ask_server(&s, ms, rate, times);
         close(s.write.file);
     }
     if (disk_remove(s.disk, "bare") != STATUS_OK)
-        us = 0;
+        fprintf(stderr, "limits: %s/bare cannot be removed\n", dir);
     disk_close(s.disk);
-    return us;
 }
 
 /* ---- pauses --------------------------------------------------------------------------
@@ -219,21 +272,29 @@ static double pauses(int64_t ms, uint64_t *longest_us)
 
 int main(int argc, char **argv)
 {
-    int64_t ms = argc == 3 ? strtol(argv[2], NULL, 10) : 0;
+    static struct histogram acks;
+    int64_t ms = argc == 3 || argc == 4 ? strtol(argv[2], NULL, 10) : 0;
     struct probe p;
-    uint64_t ack, longest;
+    uint64_t longest;
     double fan, held;
 
     if (ms <= 0) {
-        fprintf(stderr, "usage: limits DIR MS\n");
+        fprintf(stderr, "usage: limits DIR MS [RATE]\n");
         return 2;
+    }
+    if (argc == 4) {
+        measure_bare_server(argv[1], ms, strtoull(argv[3], NULL, 10), &acks);
+        printf("{\"ack_p50_us\": %llu, \"ack_p99_us\": %llu}\n",
+               (unsigned long long)histogram_at(&acks, 50),
+               (unsigned long long)histogram_at(&acks, 99));
+        return acks.count == 0;
     }
     probe_run(&p, argv[1], ms);
     if (!p.disk) {
         fprintf(stderr, "limits: %s\n", p.why);
         return 1;
     }
-    ack = bare_ack_us(argv[1], ms / 2);
+    measure_bare_server(argv[1], ms / 2, 0, &acks);
     fan = fan_out(ms / 2);
     held = pauses(ms / 2, &longest);
     printf(
@@ -243,6 +304,6 @@ int main(int argc, char **argv)
         (unsigned long long)p.write_p50_us, (unsigned long long)p.write_p99_us,
         (unsigned long long)p.round_trip_p50_us, (unsigned long long)p.round_trip_p99_us,
         p.disk_bytes_per_s, fan, held, (unsigned long long)longest,
-        (unsigned long long)ack);
+        (unsigned long long)histogram_at(&acks, 50));
     return 0;
 }

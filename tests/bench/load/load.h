@@ -33,6 +33,7 @@ struct load {
     int64_t partitions;
     int64_t spread;  /* partitions of one request */
     int64_t own;     /* that each connection produces to; 0: all */
+    int64_t first;   /* the partition of the first connection */
     int64_t records; /* for each of them */
     int64_t size;    /* bytes of a value */
     int64_t connections;

@@ -20,6 +20,7 @@ static const struct {
     {"partitions", offsetof(struct load, partitions), 1, 1},
     {"spread", offsetof(struct load, spread), 1, 1},
     {"own", offsetof(struct load, own), 0, 0},
+    {"first", offsetof(struct load, first), 0, 0},
     {"records", offsetof(struct load, records), 1, 1},
     {"size", offsetof(struct load, size), 100, 16},
     {"connections", offsetof(struct load, connections), 1, 1},

@@ -52,7 +52,8 @@ static void begin(struct run *r, struct producer *p, int number)
     p->at_us = must_zalloc((size_t)l->in_flight * sizeof *p->at_us);
     p->requests = must_alloc(r->requests * sizeof *p->requests);
     for (size_t n = 0; n < r->requests; n++) {
-        const struct cargo c = {.partition = number * l->own + (int64_t)n * l->spread,
+        const struct cargo c = {.partition =
+                                    l->first + number * l->own + (int64_t)n * l->spread,
                                 .records = l->records};
 
         p->requests[n] = writer_growing();

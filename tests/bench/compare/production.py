@@ -1,0 +1,226 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Three brokers of Leat beside three of Kafka: three replicas, acks=all, min.insync.replicas=2."""
+import concurrent.futures
+import pathlib
+import re
+import secrets
+import subprocess
+import time
+from collections.abc import Iterator
+
+import clients
+import leat_certificates
+import leat_login
+from brokers import LOAD_S, Broker, Figures, Kafka, Leat, OtherLeat, java
+from needs import available, current_librdkafka
+from replicated import Member
+from session import SLICE_MS, Cost, Session
+
+IDS = (1, 2, 3)
+BULK_RECORDS, RECORD_BYTES, RATE = 2_000_000, 1024, 10_000
+WARM_UP_ROUNDS = 3
+MECHANISM = "SCRAM-SHA-256"
+
+
+class Security:
+    """TLS on all connections, also between brokers, and a SCRAM user."""
+
+    def __init__(self, home: pathlib.Path) -> None:
+        self.authority = leat_certificates.Authority(home)
+        self.leat_flags = [*self.authority.broker_args("required"), *leat_login.secured(home)]
+        pair, self.keystore = self.authority.issue("kafka"), home / "keystore.pem"
+        key = leat_certificates.openssl("pkcs8", "-topk8", "-nocrypt", "-in", pair.key)
+        self.keystore.write_text(key + pair.chain.read_text())
+        login = ("", MECHANISM, leat_login.USER, leat_login.PASSWORD)
+        self.java = {**leat_login.java(*login), "security.protocol": "SASL_SSL",
+                     "ssl.truststore.type": "PEM",
+                     "ssl.truststore.location": str(self.authority.chain)}
+        self.librdkafka = {**leat_login.librdkafka(*login), "security.protocol": "sasl_ssl",
+                           "ssl.ca.location": str(self.authority.chain)}
+
+    def kafka_settings(self) -> dict[str, str]:
+        jaas = f"listener.name.brokers.{MECHANISM.lower()}.sasl.jaas.config"
+        return {"sasl.enabled.mechanisms": MECHANISM,
+                "sasl.mechanism.inter.broker.protocol": MECHANISM,
+                jaas: self.java["sasl.jaas.config"], "ssl.keystore.type": "PEM",
+                "ssl.keystore.location": str(self.keystore), "ssl.truststore.type": "PEM",
+                "ssl.truststore.location": str(self.authority.chain)}
+
+
+def write_properties(path: pathlib.Path, properties: dict[str, str]) -> pathlib.Path:
+    path.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
+    return path
+
+
+class Cluster:
+    def __init__(self, session: Session, kind: type[Broker], security: Security | None) -> None:
+        self.label, self.security = kind.label, security
+        self.home = session.home / re.sub(r"\W+", "-", kind.label)
+        self.brokers: list[Broker] = [
+            (Kafka if kind is Kafka else Member)(self.home / str(n), session.ports) for n in IDS]
+        session.brokers += self.brokers
+        self.addresses = ",".join(f"127.0.0.1:{broker.port}" for broker in self.brokers)
+        self.properties = write_properties(self.home / "client.properties", {
+            **(security.java if security else {}), "bootstrap.servers": self.addresses})
+        for node_id, broker in zip(IDS, self.brokers, strict=True):
+            if isinstance(broker, Member):
+                broker.leatd = OtherLeat.leatd if kind is OtherLeat else ""
+                broker.settings = self.leat_flags(node_id)
+            else:
+                self.format_kafka(node_id, broker)
+        with concurrent.futures.ThreadPoolExecutor() as pool:  # none is ready without the others
+            list(pool.map(Broker.start, self.brokers))
+
+    def leat_flags(self, node_id: int) -> tuple[str, ...]:
+        secret = self.home / "secret"
+        if not secret.exists():
+            secret.write_text(secrets.token_hex(32) + "\n")
+            secret.chmod(0o600)
+        voters = ",".join(f"{n}@127.0.0.1:{b.port}" for n, b in enumerate(self.brokers, 1))
+        return ("--node.id", str(node_id), "--controllers", voters, "--cluster.secret.file",
+                str(secret), *(self.security.leat_flags if self.security else ()))
+
+    def format_kafka(self, node_id: int, broker: Broker) -> None:
+        voters = ",".join(f"{n}@127.0.0.1:{b.other_port}" for n, b in enumerate(self.brokers, 1))
+        protocol = "SASL_SSL" if self.security else "PLAINTEXT"
+        path = write_properties(broker.directory / "server.properties", {
+            "process.roles": "broker,controller", "node.id": str(node_id),
+            "controller.quorum.voters": voters, "controller.listener.names": "CONTROLLER",
+            "listeners": f"BROKERS://127.0.0.1:{broker.port},"
+                         f"CONTROLLER://127.0.0.1:{broker.other_port}",
+            "listener.security.protocol.map": f"BROKERS:{protocol},CONTROLLER:PLAINTEXT",
+            "inter.broker.listener.name": "BROKERS", "log.dirs": f"{broker.directory}/logs",
+            "log.segment.delete.delay.ms": "0",  # so that a round's data is gone before the next
+            **(self.security.kafka_settings() if self.security else {})})
+        user = f"{MECHANISM}=[name={leat_login.USER},password={leat_login.PASSWORD}]"
+        subprocess.run(java("kafka.tools.StorageTool", "format", "-t", "A" * 21 + "Q", "-c", path,
+                            *(("--add-scram", user) if self.security else ())),
+                       check=True, capture_output=True)
+
+    def topic_command(self, *words: str) -> None:
+        """Kafka's tool, for both. It is repeated while brokers are still registering."""
+        command = java("org.apache.kafka.tools.TopicCommand", "--bootstrap-server", self.addresses,
+                       "--command-config", self.properties, *words)
+        deadline = time.monotonic() + LOAD_S
+        while (ran := subprocess.run(command, capture_output=True, text=True)).returncode:
+            if time.monotonic() > deadline:
+                raise SystemExit(f"{self.label}: {ran.stdout}{ran.stderr}")
+
+    def create(self, topic: str) -> None:
+        """Partition N is led by broker N + 1."""
+        self.topic_command("--create", "--topic", topic, "--replica-assignment",
+                           "1:2:3,2:3:1,3:1:2", "--config", "min.insync.replicas=2")
+
+    def wait_for_leaders(self, topic: str) -> None:
+        deadline = time.monotonic() + LOAD_S
+        while "failed" in self.bulk(topic, 180) and time.monotonic() < deadline:
+            time.sleep(0.1)
+
+    def delete(self, topic: str) -> None:
+        self.topic_command("--delete", "--topic", topic)
+        deadline = time.monotonic() + LOAD_S
+        while time.monotonic() < deadline and any(self.home.glob(f"*/*/logs/{topic}-*")):
+            time.sleep(0.1)
+
+    def with_cost(self, cost: Cost, figures: Figures) -> Figures:
+        if "failed" in figures and isinstance(figures["failed"], str):
+            return figures
+        return {**cost.add_to(figures), "memory_mb": sum(b.memory_mb() for b in self.brokers)}
+
+    def bulk(self, topic: str, records: int) -> Figures:
+        """A thin client for each leader, with requests of 60 KiB."""
+        cost, began = Cost(*self.brokers), time.monotonic()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            parts = list(pool.map(lambda n: self.brokers[n].load(
+                "produce", topic=topic, partitions=len(IDS), first=n, own=1, in_flight=5,
+                records=60, size=RECORD_BYTES, total=records // len(IDS)), range(len(IDS))))
+        if any("failed" in part or part["refused"] for part in parts):
+            return {"failed": str(parts)}
+        stored = sum(part["records"] for part in parts)
+        return self.with_cost(cost, {"records": stored, "bytes": stored * RECORD_BYTES,
+                                     "seconds": time.monotonic() - began})
+
+    def tail(self, topic: str) -> Figures:
+        """From a producer to a consumer of the first partition."""
+        cost = Cost(*self.brokers)
+        row = self.brokers[0].load("tail", topic=topic, ms=3 * SLICE_MS, size=RECORD_BYTES,
+                                   rate=RATE, in_flight=5)
+        return self.with_cost(cost, {**row, **{f"ack_{name}_us": row.get(f"late_{name}_us")
+                                               for name in ("p50", "p99")}})
+
+    def librdkafka(self, topic: str, records: int, rate: int) -> Figures:
+        assert self.security
+        settings = {**self.security.librdkafka, "bootstrap.servers": self.addresses}
+        cost = Cost(*self.brokers)
+        return self.with_cost(cost, clients.librdkafka(
+            self.brokers[0], "produce", topic, records, RECORD_BYTES, rate, *clients.PRODUCE,
+            *(f"{name}={value}" for name, value in settings.items()), library=current_librdkafka()))
+
+    def java(self, topic: str, records: int, rate: int) -> Figures:
+        """Rate and latencies leave out the first half, during which the client is compiled."""
+        cost = Cost(*self.brokers)
+        ran = subprocess.run(
+            java("org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records",
+                 records, "--warmup-records", records // 2, "--record-size", RECORD_BYTES,
+                 "--throughput", rate or -1, "--command-config", self.properties),
+            capture_output=True, text=True, timeout=LOAD_S)
+        found = re.search(r"steady state records sent, ([\d.]+) records/sec.* (\d+) ms 50th.* "
+                          r"(\d+) ms 99th", ran.stdout)
+        if ran.returncode or not found:
+            return {"failed": (ran.stdout + ran.stderr).strip()}
+        per_second, p50_ms, p99_ms = map(float, found.groups())
+        return self.with_cost(cost, {"records": records, "seconds": records / per_second,
+                                     "ack_p50_us": p50_ms * 1000, "ack_p99_us": p99_ms * 1000})
+
+
+def start(session: Session, security: Security | None) -> list[Cluster]:
+    kinds = (Leat, Kafka, *((OtherLeat,) if OtherLeat.leatd else ()))
+    return [Cluster(session, kind, security) for kind in available(kinds)]
+
+
+def turns(session: Session, clusters: list[Cluster]) -> Iterator[Cluster]:
+    for cluster in reversed(clusters) if session.round % 2 else clusters:
+        session.settle()
+        yield cluster
+
+
+def plaintext(session: Session) -> None:
+    """three replicas beside three Kafka brokers: 2 GB, and latency at a fixed rate"""
+    clusters = start(session, None)
+    for cluster in clusters:  # for Java's compiler
+        cluster.create("warm")
+        cluster.wait_for_leaders("warm")
+        for _ in range(WARM_UP_ROUNDS):
+            cluster.tail("warm")
+            cluster.bulk("warm", BULK_RECORDS // 2)
+        cluster.delete("warm")
+    for number in session.rounds():
+        topic = f"round{number}"
+        for cluster in turns(session, clusters):
+            cluster.create(topic)
+            cluster.wait_for_leaders(topic)
+            session.note("replicated tail", cluster.label, cluster.tail(topic))
+            session.note("replicated bulk", cluster.label, cluster.bulk(topic, BULK_RECORDS))
+            cluster.delete(topic)
+        # What the disk allows: each byte is written three times.
+        file = session.home / "written-by-fio"
+        session.fio("replicated disk", file, "--rw=write", "--bs=1M", "--size=2G", "--sync=dsync",
+                    "--iodepth=3", "--fallocate=native", "--time_based=0", "--runtime=0")
+        file.unlink(missing_ok=True)
+
+
+def secured(session: Session) -> None:
+    """the same with TLS and SCRAM, through librdkafka and Java"""
+    clusters = start(session, Security(session.home))
+    for cluster in clusters:
+        cluster.create("load")
+        for _ in range(WARM_UP_ROUNDS):
+            cluster.librdkafka("load", 200_000, 0)
+        cluster.java("load", 100_000, 0)
+    for _ in session.rounds():
+        for name, run, records in (("librdkafka", Cluster.librdkafka, 200_000),
+                                   ("Java", Cluster.java, 150_000)):
+            for load, count, rate in (("bulk", records, 0), ("paced", 4 * RATE, RATE)):
+                for cluster in turns(session, clusters):
+                    session.note(f"secured {name} {load}", cluster.label,
+                                 run(cluster, "load", count, rate))
