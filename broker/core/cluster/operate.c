@@ -165,6 +165,7 @@ static void finish_moves(struct task *t)
 
         out->leader = topic ? topic->partitions[out->partition].leader : -1;
     }
+    m->answer.metadata_offset = t->controller->o.image->applied;
     request_answer(t->request, &m->answer.base);
 }
 

@@ -9,7 +9,7 @@ import pty
 import shutil
 import subprocess
 
-from leat_cluster import free_port
+from leat_cluster import free_port, spread
 from leat_pages import Page
 from leat_system import Broker, SystemTest, clean_environment, main, program, until
 
@@ -224,6 +224,7 @@ class Grow(SystemTest):
         self.assert_even("leaders")
         self.assertEqual(self.rows("cluster balance"), [])
         page.run()
+        spread(lambda *words: self.leat(" ".join(words)))
         self.assertEqual({len(row["in_sync"]) for row in self.rows("topic describe orders")}, {3})
         self.assertIn("min.insync.replicas=1", self.leat("topic replicate orders -r 1 -y", 1))
         self.assertIn("not possible", self.leat("topic replicate orders -r 4 -y", 1))

@@ -112,6 +112,28 @@ START_TEST(a_change_is_answered_once_the_asked_broker_has_it)
 }
 END_TEST
 
+/* Or whoever then watches the moves would find none, and take them for finished. */
+START_TEST(a_move_is_answered_when_this_broker_knows_it)
+{
+    Leat__MovePartitionsRequest q = LEAT__MOVE_PARTITIONS_REQUEST__INIT;
+    Leat__PartitionMove move = LEAT__PARTITION_MOVE__INIT, *moves = &move;
+    int32_t replicas[] = {1, 2};
+
+    move.topic = (char *)"t";
+    move.replicas = replicas;
+    move.n_replicas = 2;
+    q.moves = &moves;
+    q.n_moves = 1;
+    is_metadata_held = true;
+    ask(RPC_MOVE_PARTITIONS, &q.base);
+    fleet_pass_ms(f, 100);
+    ck_assert_str_eq(said(), "");
+    is_metadata_held = false;
+    fleet_pass_ms(f, 1000);
+    ASSERT_CONTAINS(said(), "metadata_offset=");
+}
+END_TEST
+
 START_TEST(a_committed_change_is_answered_even_if_the_metadata_does_not_arrive)
 {
     is_metadata_held = true;
@@ -191,6 +213,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_loop_test(tc, a_change_is_answered_once_the_asked_broker_has_it, 0, 4);
+    tcase_add_test(tc, a_move_is_answered_when_this_broker_knows_it);
     tcase_add_test(tc,
                    a_committed_change_is_answered_even_if_the_metadata_does_not_arrive);
     tcase_add_test(tc, a_controller_that_does_not_answer_leaves_the_outcome_open);
