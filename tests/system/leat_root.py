@@ -22,7 +22,7 @@ KEPT = os.environ.get("LEAT_TEST_ROOTS")
 HOME = pathlib.Path(KEPT).resolve() if KEPT else ROOT / "build/roots"
 SOURCES = "/root/leat"
 CERTIFICATES = "/etc/host-certificates.pem"
-# How this machine reaches its mirror and PyPI.
+# How this machine reaches its mirror and PyPI. It is asked for npm's registry.
 APT_OPTIONS = re.compile(r"^Acquire::(?:https?::Proxy|Check-Date|Check-Valid-Until)\b.*\n", re.M)
 VARIABLES = ("http_proxy", "https_proxy", "no_proxy", "PIP_INDEX_URL")
 
@@ -101,7 +101,9 @@ class Root:
         is visible under its own path. Processes and mounts end with the script."""
         variables = {name: os.environ[name] for name in VARIABLES if name in os.environ}
         if (self.path / CERTIFICATES[1:]).exists():
-            variables["PIP_CERT"] = CERTIFICATES
+            variables["PIP_CERT"] = variables["NODE_EXTRA_CA_CERTS"] = CERTIFICATES
+        if shutil.which("npm"):
+            variables["npm_config_registry"] = run("npm", "config", "get", "registry").strip()
         done = subprocess.run(
             ["systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--as-pid2",
              "--console=pipe", "--link-journal=no", "--directory", self.path, "--chdir", SOURCES,
