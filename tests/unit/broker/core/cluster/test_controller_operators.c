@@ -89,7 +89,7 @@ START_TEST(a_move_that_is_invalid_or_only_validated_changes_nothing)
     move.rate = 0;
     q.validate_only = true;
     ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
-                     "outcomes={topic='t' leader=2}");
+                     "outcomes={topic='t' leader=2} metadata_offset=21");
     ck_assert_int_eq(scene_image()->applied, applied);
 }
 END_TEST
@@ -107,7 +107,7 @@ START_TEST(a_move_that_was_planned_from_other_replicas_is_refused)
     move.n_expected_replicas = 2;
     for (int attempt = 0; attempt < 2; attempt++)
         ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
-                         "outcomes={topic='t' leader=2}");
+                         "outcomes={topic='t' leader=2} metadata_offset=20");
     move.replicas = other;
     ASSERT_CONTAINS(scene_ask(0, RPC_MOVE_PARTITIONS, &q), "have changed");
 }
@@ -332,7 +332,7 @@ START_TEST(a_change_that_lacks_memory_is_refused_whole)
 
     begin();
     ck_assert_str_eq(ask_with_least_memory(RPC_MOVE_PARTITIONS, &move),
-                     "outcomes={topic='t' leader=2}");
+                     "outcomes={topic='t' leader=2} metadata_offset=20");
     ck_assert_str_eq(scene_partition("t", 0), "leader 2 replicas 2 in-sync 2");
     drain.node_id = 5;
     ask_with_least_memory(RPC_ALTER_BROKER, &drain);
