@@ -5,7 +5,7 @@ import { changeCount, get, sleep, toApiError } from "./api.js";
 import { useStore } from "./store.js";
 
 const POLL_MS = 2000;
-/** A large response is asked for less often: so many times the time that it took. */
+/** The pause between polls, as a multiple of the duration of the last request. */
 const IDLE_FACTOR = 20;
 const IDLE_MS_MAX = 6000;
 

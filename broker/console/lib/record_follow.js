@@ -8,7 +8,7 @@ const FULL_PAGE_BYTES = 512 << 10;
 const WAIT_MS = 5000;
 const PAUSE_MS = 200;
 const RETRY_MS = 1000;
-/** After so many full pages in a row, it skips ahead. */
+/** The number of consecutive full pages after which `follow` skips ahead. */
 const BACKLOG_PAGES = 25;
 
 /**

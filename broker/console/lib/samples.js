@@ -13,9 +13,9 @@ const POINTS_MAX = 1000;
 const SAMPLES_MAX = 100_000;
 const KEPT_FIELDS_MAX = 1_000_000;
 const LISTED_SAMPLES = 5000;
-/** A line is interrupted where a pause is so many times the usual one, and so many seconds. */
+/** A pause interrupts a line if it exceeds this multiple of the usual pause, and of one second. */
 const GAP_FACTOR = 10;
-/** A timestamp is stray if it lies so many times their span away from most others. */
+/** A timestamp is stray if its distance from most others exceeds this multiple of their span. */
 const STRAY_FACTOR = 100;
 const STRAY_SPAN_MIN_MS = 60_000;
 const NUMBER = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/;

@@ -9,7 +9,7 @@ export const COLORS = ["#1098ad", "#e8590c", "#845ef7", "#37b24d", "#e64980", "#
   "#82a81e", "#cc5de8", "#f03e3e", "#748294"];
 const AXIS = { stroke: "#7d8794", grid: { stroke: "#8891a026", width: 1 }, ticks: { show: false },
   font: "11px Inter, system-ui, sans-serif" };
-/** The characters of a timestamp that label a tick, if ticks are at least so many seconds apart. */
+/** Tick labels: start and end in the timestamp text, and the minimum tick distance in seconds. */
 const TICK_PARTS = [[0, 10, 86_400], [5, 16, 14_400], [11, 16, 60], [11, 19, 1], [11, 23, 0]];
 const SPAN_MIN_S = 60;
 const POWERS_OF_TWO = Array.from({ length: 50 }, (_, power) => 2 ** power);

@@ -14,7 +14,7 @@ enum {
     LARGE_RECORD_BYTES = 256 * 1024,           /* its output needs a reservation */
     RECORD_FRAMING_BYTES = 7,                  /* at least, in a batch */
     RELAY_MARGIN_MS = 3000,
-    SHARES_MIN = 16, /* if so many partitions have records */
+    SHARES_MIN = 16, /* of a fetch, unless fewer partitions have records */
 };
 
 /* ---- output ---- */

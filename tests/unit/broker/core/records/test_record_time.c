@@ -210,7 +210,8 @@ START_TEST(the_previous_segment_gives_the_estimate_at_the_beginning_of_one)
 }
 END_TEST
 
-START_TEST(a_topic_may_be_deleted_or_the_broker_stopped_during_a_read)
+/* The read of offset 7 starts in the next turn. */
+static void schedule_read(void)
 {
     struct instant now;
 
@@ -219,6 +220,11 @@ START_TEST(a_topic_may_be_deleted_or_the_broker_stopped_during_a_read)
     now = fake_wire_now(w);
     now.mono_ms++;
     fake_wire_clock(w, now);
+}
+
+START_TEST(a_topic_may_be_deleted_or_the_broker_stopped_during_a_read)
+{
+    schedule_read();
     for (int steps = 0; steps < _i / 2; steps++)
         fake_wire_step(w);
     if (_i % 2 == 0) {
@@ -233,13 +239,7 @@ END_TEST
  * during it. */
 START_TEST(a_new_leader_epoch_discards_what_was_asked_for)
 {
-    struct instant now;
-
-    restart();
-    reported_ms(7);
-    now = fake_wire_now(w);
-    now.mono_ms++;
-    fake_wire_clock(w, now);
+    schedule_read();
     if (_i == 1)
         fake_wire_turn(w);
     ck_assert((reader()->reading != NULL) == (_i == 1));
