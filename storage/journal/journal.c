@@ -364,11 +364,14 @@ int64_t journal_small_us(const struct journal *j)
     return j->small_us;
 }
 
+uint64_t journal_waiting_bytes(const struct journal *j)
+{
+    return j->waiting_bytes + (j->gathering != NULL ? j->gathering->length : 0);
+}
+
 void journal_commit(struct journal *j)
 {
-    const uint64_t gathering = j->gathering != NULL ? j->gathering->length : 0;
-
-    if (j->failed || !journal_write_pays(j->write_count, j->waiting_bytes + gathering))
+    if (j->failed || !journal_write_pays(j->write_count, journal_waiting_bytes(j)))
         return;
     if (j->gathering != NULL)
         end_group(j);
@@ -461,8 +464,7 @@ void journal_trim(struct journal *j)
 
 uint64_t journal_room(const struct journal *j)
 {
-    uint64_t gathering = j->gathering != NULL ? j->gathering->length : 0;
-    uint64_t room = journal_files_room(&j->files), taken = j->waiting_bytes + gathering;
+    uint64_t room = journal_files_room(&j->files), taken = journal_waiting_bytes(j);
 
     return room > taken ? room - taken : 0;
 }
@@ -491,6 +493,11 @@ journal_seq journal_pressure(const struct journal *j, uint64_t hot_least)
             upto = b->last;
     }
     return upto;
+}
+
+uint64_t journal_hot_bytes(const struct journal *j)
+{
+    return j->hot_bytes;
 }
 
 journal_seq journal_durable(const struct journal *j)

@@ -132,6 +132,11 @@ bool journal_is_stuck(const struct journal *j);
  * takes a file more than it should have. */
 void journal_insist(struct journal *j, journal_seq upto);
 
+/* Appended, and in no write yet. */
+uint64_t journal_waiting_bytes(const struct journal *j);
+/* Memory of the retained buffers. */
+uint64_t journal_hot_bytes(const struct journal *j);
+
 journal_seq journal_durable(const struct journal *j);   /* the newest durable group */
 journal_seq journal_gathering(const struct journal *j); /* the group that appends join */
 

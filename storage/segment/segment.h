@@ -62,10 +62,11 @@ struct segment {
     int64_t hint_offset;
     uint64_t hint_position;
 
+    struct prefetch *prefetch; /* the store's; NULL: none is under way */
+
     disk_file file;
     disk_file cached;   /* the same through the system's cache (segment_cached), and */
     struct marks marks; /* what is known of it, as long as it is open */
-    uint64_t ahead;     /* up to there the cache was filled for who reads on */
     bool exact;         /* it takes in no more than is read */
     bool exists;        /* there is a file */
     bool direct;        /* DISK_DIRECT was granted */

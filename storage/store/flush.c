@@ -37,7 +37,8 @@ static bool next_is_loose(const struct log *log)
 }
 
 /* In a cycle everything that was durable at its beginning must go, and so must what loose
- * batches wait behind; otherwise only what fills a piece is worth a write. */
+ * batches wait behind, or what keeps too much memory; otherwise only what fills a piece
+ * is worth a write. */
 static bool bytes_are_wanted(const struct log *log)
 {
     const journal_seq next = log_to_write(log) < log->hot_end
@@ -48,7 +49,8 @@ static bool bytes_are_wanted(const struct log *log)
         return true;
     if (next > log->store->durable)
         return false;
-    if (log->loose_bytes > 0 || (log->in_cycle && next <= log->store->cycle.target))
+    if (log->loose_bytes > 0 || next <= log->store->backlog_target ||
+        (log->in_cycle && next <= log->store->cycle.target))
         return true;
     return log->bytes_durable - log->bytes_flushed >= FLUSH_BYTES;
 }

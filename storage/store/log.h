@@ -166,8 +166,9 @@ struct log_read {
     /* The log's own. */
     struct log *log;
     bool place_only; /* where a batch ends is asked, not what is in it */
+    bool is_prefetch;
     size_t slice_capacity;
-    void *work;
+    STAILQ_ENTRY(log_read) prefetch_link;
 };
 
 /* Read from the hot tail if `from` is there: true, and the answer is complete; `done`

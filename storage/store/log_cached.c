@@ -2,34 +2,30 @@
  *
  * Reading through the system's cache. What one consumer has read from the disk the next
  * one is sent from there, without a copy and without a look at it: where batches begin
- * was noted when they were first read (marks.h), and that they are whole (damage.h). The
- * cache is told in time what a reader needs next.
+ * was noted when they were first read (marks.h), and that they are whole (damage.h). What
+ * a reader needs next is read and checked in time (prefetch.h).
  *
  * A check holds for the copy in the cache, not for the disk. So a segment's checked spans
  * are forgotten when any of their pages is found evicted, which is tested before each
  * read that could bring them back. Another process can bring them back unnoticed;
  * therefore they also expire. */
 #include "proto/base/check.h"
-#include "proto/base/memory.h"
 #include "proto/base/threshold.h"
-#include "storage/journal/hot_buffer.h"
+#include "storage/store/prefetch.h"
 #include "storage/store/store_inner.h"
 
-#include <stdlib.h>
-
 THRESHOLD(LEND_LEAST, 64 * 1024, 64); /* less is quicker copied than sent from a file */
-THRESHOLD(AHEAD_MOST, 8 * 1024 * 1024, 8 * DISK_ALIGN);
+/* So near the end of a growing segment the kernel must not read ahead: what is in the
+ * cache holds up who writes there. */
+THRESHOLD(EXACT_BYTES, 8 * 1024 * 1024, 8 * DISK_ALIGN);
 THRESHOLD(CHECKED_MS, 60000, 100); /* how long checked spans are trusted */
 
 enum {
-    AHEAD_PIECES = 8,
     /* How far behind a read the kernel's own read-ahead is assumed to reach. */
     KERNEL_AHEAD_MAX = 32 * 1024 * 1024,
 };
 
-/* Up to where nobody writes to the file's blocks any more: the last one is written again
- * as long as the segment grows. */
-static uint64_t settled_end(const struct log *log, const struct segment *s)
+uint64_t log_cache_settled_end(const struct log *log, const struct segment *s)
 {
     const bool is_complete = log->flushing != NULL && s->base < log->flushing->base;
 
@@ -71,16 +67,17 @@ static bool cache_confirm_checked(const struct log *log, struct segment *s, uint
     return false;
 }
 
-/* Call before reading these bytes through the cache. True: they are checked and present,
- * so the read takes nothing from the disk. */
-static bool cache_prepare_read(const struct log *log, struct segment *s, uint64_t from,
+/* Call before reading these bytes through the cache. */
+static void cache_prepare_read(const struct log *log, struct segment *s, uint64_t from,
                                uint64_t upto)
 {
     const uint64_t reach = upto + KERNEL_AHEAD_MAX;
 
     cache_expire_checked(log, s);
-    if (damage_is_checked(&s->damage, from, upto))
-        return cache_confirm_checked(log, s, from, upto);
+    if (damage_is_checked(&s->damage, from, upto)) {
+        cache_confirm_checked(log, s, from, upto);
+        return;
+    }
     for (unsigned i = 0; i < s->damage.whole_count; i++) {
         const struct span span = s->damage.whole[i];
 
@@ -88,87 +85,6 @@ static bool cache_prepare_read(const struct log *log, struct segment *s, uint64_
             cache_confirm_checked(log, s, span.from > from ? span.from : from,
                                   span.upto < reach ? span.upto : reach);
     }
-    return false;
-}
-
-/* ---- ahead ---------------------------------------------------------------------------
- */
-
-/* A read for the cache alone: all of it goes into the same memory, which nobody looks at.
- */
-struct ahead {
-    struct store *store;
-    struct segment *segment;
-    struct segment_wait wait;
-    struct disk_op op;
-    struct buf *waste;
-    struct iovec iov[AHEAD_PIECES];
-};
-
-/* What the disk does not give is told to who reads it. */
-static void on_ahead(struct disk_op *op)
-{
-    struct ahead *a = container_of(op, struct ahead, op);
-
-    store_done(a->store);
-    segment_leave(a->segment);
-    segment_unref(a->segment);
-    buf_unref(a->waste);
-    free(a);
-}
-
-static void on_open(struct segment_wait *w, enum status status)
-{
-    struct ahead *a = container_of(w, struct ahead, wait);
-
-    CHECK(status == STATUS_OK); /* it was open already */
-    store_submit(a->store, &a->op);
-}
-
-static void fill_cache(struct log *log, struct segment *s, uint64_t from, uint64_t upto)
-{
-    struct ahead *a = must_zalloc(sizeof *a);
-    const size_t piece = AHEAD_MOST / AHEAD_PIECES;
-    unsigned n = 0;
-
-    CHECK(from < upto && upto - from <= AHEAD_MOST);
-    a->store = log->store;
-    a->segment = segment_ref(s);
-    a->waste = &hot_buffer_new(log->store->large_pieces, piece)->buf;
-    for (uint64_t at = from; at < upto; at += piece)
-        a->iov[n++] = (struct iovec){a->waste->data,
-                                     upto - at < piece ? (size_t)(upto - at) : piece};
-    a->wait.ready = on_open;
-    a->op = (struct disk_op){.kind = DISK_READ,
-                             .file = s->cached,
-                             .offset = from,
-                             .iov = a->iov,
-                             .iov_count = n,
-                             .done = on_ahead};
-    segment_use(s, &a->wait);
-}
-
-/* The system reads ahead, but on most machines too little. Where the segment still grows
- * it must not at all: what is in the cache holds up who writes there. */
-void log_read_ahead(struct log *log, struct segment *s, uint64_t position,
-                    size_t max_bytes)
-{
-    const uint64_t end = settled_end(log, s);
-    const uint64_t way = max_bytes < AHEAD_MOST / 2 ? AHEAD_MOST / 2 : AHEAD_MOST;
-    const bool exact = log->flushing == s && position + AHEAD_MOST > end;
-    uint64_t upto = position + way < end ? position + way : end;
-
-    if (exact != s->exact)
-        disk_read_ahead(log->store->disk, s->cached, !exact);
-    s->exact = exact;
-    if (s->ahead < position || s->ahead > position + way)
-        s->ahead = position; /* another reader */
-    if (upto <= s->ahead || (upto < end && upto - s->ahead < way / 2))
-        return;
-    if (!cache_prepare_read(log, s, s->ahead, upto) &&
-        disk_cache_holds(log->store->disk, s->cached, upto - 1, 1) == 0)
-        fill_cache(log, s, s->ahead, upto);
-    s->ahead = upto;
 }
 
 /* ---- lending -------------------------------------------------------------------------
@@ -177,8 +93,15 @@ void log_read_ahead(struct log *log, struct segment *s, uint64_t position,
 disk_file log_cached_file(struct log *log, struct segment *s, const struct log_read *r,
                           uint64_t from, uint64_t end)
 {
-    if (!r->lends || end > settled_end(log, s) || segment_cached(s) == DISK_NO_FILE)
+    const bool exact =
+        log->flushing == s && end + EXACT_BYTES > log_cache_settled_end(log, s);
+
+    if (!r->lends || end > log_cache_settled_end(log, s) ||
+        segment_cached(s) == DISK_NO_FILE)
         return DISK_NO_FILE;
+    if (exact != s->exact)
+        disk_read_ahead(log->store->disk, s->cached, !exact);
+    s->exact = exact;
     cache_prepare_read(log, s, from, end);
     return s->cached;
 }
@@ -211,8 +134,8 @@ static uint64_t known_end(const struct log *log, const struct segment *s, uint64
     const struct gap *gap = damage_next(&s->damage, from, offset);
     uint64_t end = damage_checked_end(&s->damage, from);
 
-    if (end > settled_end(log, s))
-        end = settled_end(log, s);
+    if (end > log_cache_settled_end(log, s))
+        end = log_cache_settled_end(log, s);
     return gap != NULL && gap->position < end ? gap->position : end;
 }
 
@@ -257,7 +180,7 @@ bool log_read_cached(struct log *log, struct log_read *r)
         return false;
     log_read_begin(log, r);
     log_read_add(r, lent);
-    log_read_ahead(log, s, end.position, r->max_bytes);
+    prefetch_start(log, s, end.position, r->max_bytes);
     log->store->stats.cold_reads++;
     log->store->stats.cold_read_bytes += r->bytes;
     return true;

@@ -233,9 +233,9 @@ disk_file log_cached_file(struct log *log, struct segment *s, const struct log_r
 /* These batches were read through that file and found whole. */
 void log_cache_note_checked(struct log *log, struct segment *s, uint64_t from,
                             uint64_t upto);
-/* Somebody will soon read on from there: fill the cache. */
-void log_read_ahead(struct log *log, struct segment *s, uint64_t position,
-                    size_t max_bytes);
+/* Up to where nobody writes to the file's blocks any more: the last one is written again
+ * as long as the segment grows. */
+uint64_t log_cache_settled_end(const struct log *log, const struct segment *s);
 /* These whole batches of the file, before the offset `next`, have just been read: a slice
  * that needs no memory for them; without a `buf` if that is not to be had. */
 struct slice log_lend(struct log *log, struct segment *s, uint64_t from, uint64_t upto,

@@ -10,6 +10,7 @@
 #include "proto/base/threshold.h"
 #include "proto/base/crc32c.h"
 #include "storage/journal/hot_buffer.h"
+#include "storage/store/prefetch.h"
 #include "storage/store/scrub.h"
 #include "storage/store/store_inner.h"
 
@@ -71,7 +72,6 @@ void log_read_begin(struct log *log, struct log_read *r)
     r->slice_count = r->slice_capacity = 0;
     r->bytes = 0;
     r->log = log;
-    r->work = NULL;
 }
 
 /* Whether a batch of `len` bytes may still be given. */
@@ -266,9 +266,12 @@ static void finish(struct cold *c, enum status status)
     if (status != STATUS_OK)
         log_read_release(r);
     r->status = status;
-    r->work = NULL;
-    s->stats.cold_reads++;
-    s->stats.cold_read_bytes += r->bytes;
+    if (!r->is_prefetch) {
+        s->stats.cold_reads++;
+        s->stats.cold_read_bytes += r->bytes;
+        if (c->cached && r->bytes > 0)
+            prefetch_start(c->log, c->segment, c->position, r->max_bytes);
+    }
     buf_unref(c->piece);
     segment_unref(c->segment);
     log_unref(c->log);
@@ -641,8 +644,6 @@ static void on_ready(struct segment_wait *w, enum status status)
                              .iov_count = 1,
                              .done = on_piece};
     store_submit(c->log->store, &c->op);
-    if (c->cached)
-        log_read_ahead(c->log, c->segment, end, c->read->max_bytes);
 }
 
 /* The read must not end inside the call that began it: go once around through the disk.
@@ -743,7 +744,6 @@ void log_read_segment(struct log *log, struct segment *segment, struct log_read 
     struct cold *c = must_zalloc(sizeof *c);
 
     log_read_begin(log, r);
-    r->work = c;
     c->read = r;
     c->log = log_ref(log);
     c->segment = segment_ref(segment);
@@ -754,5 +754,8 @@ void log_read_segment(struct log *log, struct segment *segment, struct log_read 
 
 void log_read_cold(struct log *log, struct log_read *r)
 {
-    log_read_segment(log, log->segments[log_find_segment(log, r->from)], r);
+    struct segment *s = log->segments[log_find_segment(log, r->from)];
+
+    if (!prefetch_join(s, r))
+        log_read_segment(log, s, r);
 }

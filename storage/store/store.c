@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "storage/store/backlog.h"
 #include "storage/store/bulk.h"
 #include "storage/store/producer_budget.h"
 
@@ -489,6 +490,7 @@ void store_turn_end(struct store *s)
         cycle_begin(s);
     if (journal_is_stuck(s->journal))
         journal_insist(s->journal, cycle_awaits(s));
+    backlog_queue_logs(s);
     flush_run(s);
     commit(s);
 }

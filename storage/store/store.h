@@ -162,6 +162,10 @@ void store_turn_end(struct store *s);
 int64_t store_patience_us(const struct store *s);
 void store_hold(struct store *s, bool holds);
 
+/* Half of `hot_bytes` waits to become durable, or records that are not in segments yet
+ * keep clearly more memory than `hot_bytes`. The owner should take in less at a time. */
+bool store_has_backlog(const struct store *s);
+
 /* Before store_tick. While `is_suspect`, nothing is deleted by time: no segments,
  * tombstones or producer state, and nothing within min.compaction.lag.ms. Time that
  * `steps` skipped does not count as age. Until the first call the clock is trusted. */

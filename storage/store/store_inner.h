@@ -148,6 +148,9 @@ struct store {
     struct scrub scrub;
     struct hot_pool *small_pieces; /* that files are read into */
     struct hot_pool *large_pieces;
+    unsigned prefetches; /* under way (prefetch.h) */
+    /* Logs write all batches of groups up to it, however few (backlog.h). */
+    journal_seq backlog_target;
     journal_seq released;      /* groups up to it are in segments and checkpoint */
     journal_seq flushed;       /* the same, as far as they hold records: in segments */
     journal_seq last_seq;      /* newest group that anything was put into, */

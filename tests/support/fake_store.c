@@ -339,6 +339,11 @@ struct store_fill store_fill(const struct store *s)
     return (struct store_fill){s->disk->media->mood.crowded ? 0 : UINT64_MAX, 0, 0};
 }
 
+bool store_has_backlog(const struct store *s)
+{
+    return false;
+}
+
 int64_t store_patience_us(const struct store *s)
 {
     return 0;

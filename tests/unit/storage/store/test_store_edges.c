@@ -381,8 +381,8 @@ START_TEST(the_system_reads_ahead_in_sealed_segments_only)
     for (uint32_t n = 0; n < log->segment_count; n++) {
         scene_read(&s, 0, log->segments[n]->base, INT64_MAX, 1, &r);
         log_read_release(&r);
-        ck_assert_int_ne(segment_cached(log->segments[n]), DISK_NO_FILE);
-        log_read_ahead(log, log->segments[n], 0, KIB);
+        ck_assert_int_ne(log_cached_file(log, log->segments[n], &r, 0, DISK_ALIGN),
+                         DISK_NO_FILE);
         ck_assert_int_eq(log->segments[n]->exact, log->segments[n] == log_active(log));
     }
     scene_end(&s);

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "storage/store/backlog.h"
+
+#include "proto/base/mark.h"
+#include "proto/base/threshold.h"
+
+THRESHOLD(BACKLOG_PERCENT, 125, 15); /* of hot_bytes */
+/* Each log with something to write costs a write, however small: the limit grows with
+ * their number. */
+THRESHOLD(BACKLOG_LOG_BYTES, 32 * 1024, 1);
+
+static bool backlog_keeps_memory(const struct store *s)
+{
+    const uint64_t limit = s->options.hot_bytes * BACKLOG_PERCENT / 100 +
+                           (uint64_t)s->dirty_count * BACKLOG_LOG_BYTES;
+
+    return s->kept_bytes > limit || journal_hot_bytes(s->journal) > limit;
+}
+
+bool store_has_backlog(const struct store *s)
+{
+    return s->loose_bytes + journal_waiting_bytes(s->journal) >
+               s->options.hot_bytes / 2 ||
+           backlog_keeps_memory(s);
+}
+
+void backlog_queue_logs(struct store *s)
+{
+    struct log *log;
+
+    if (!backlog_keeps_memory(s))
+        return;
+    store_flushed(s);
+    if (s->flushed < s->backlog_target || s->flushed == s->durable)
+        return;
+    MARK("logs written early to free memory");
+    s->backlog_target = s->durable;
+    TAILQ_FOREACH (log, &s->dirty, dirty_link)
+        if (flush_is_wanted(log))
+            flush_queue(log);
+}

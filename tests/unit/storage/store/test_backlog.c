@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A store's memory while no checkpoint comes, with the product's sizes. */
+#include "storage/store/store_inner.h"
+#include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
+#include "tests/unit/storage/store/store_scene.h"
+
+enum { MIB = 1024 * 1024, BATCH = 256 * 1024, BULK = 0, SMALL = 1 };
+
+static struct scene scene;
+
+/* Both logs have a file, and their names are on disk. */
+static void begin(bool writes_once)
+{
+    thresholds_draw(0);
+    scene_begin(&scene, 2);
+    scene.options.journal_file_bytes = store_options_default.journal_file_bytes;
+    scene.options.journal_files_max = store_options_default.journal_files_max;
+    scene.options.hot_bytes = store_options_default.hot_bytes;
+    scene.options.bulk_bytes = 0;
+    scene.options.format = writes_once ? STORE_FORMAT_NEWEST : 1;
+    scene.config = log_config_default;
+    scene_restart(&scene);
+    for (int i = 0; i < 2; i++) {
+        scene_append(&scene, BULK, 1, 100);
+        scene_append(&scene, SMALL, 1, 100);
+        scene_flush(&scene);
+    }
+}
+
+static uint64_t memory(void)
+{
+    return scene.store->kept_bytes + journal_hot_bytes(scene.store->journal);
+}
+
+static void append_and_write(void)
+{
+    scene_append(&scene, BULK, 1, BATCH);
+    do
+        scene_turn(&scene);
+    while (simdisk_pending(scene.sim) > 0);
+}
+
+START_TEST(a_small_batch_does_not_keep_later_ones_in_memory)
+{
+    uint64_t most = 0;
+
+    begin(_i == 1);
+    simdisk_hold(scene.sim, DISK_RENAME, "checkpoint", 1000);
+    for (int i = 0; i < 48 * MIB / BATCH; i++) {
+        if (i % 8 == 0)
+            scene_append(&scene, SMALL, 1, 100);
+        append_and_write();
+        most = memory() > most ? memory() : most;
+    }
+    ck_assert_int_eq(scene.store->kept_bytes > 0, _i == 1);
+    ck_assert_uint_ge(most, 20L * MIB);
+    ck_assert_uint_le(most, 23L * MIB);
+    scene_crash(&scene, SIMDISK_POWER);
+    ck_assert_int_eq(scene_open(&scene), STATUS_OK);
+    scene_verify(&scene, BULK);
+    scene_verify(&scene, SMALL);
+    scene_end(&scene);
+}
+END_TEST
+
+START_TEST(bytes_that_wait_to_become_durable_are_a_backlog)
+{
+    begin(_i == 1);
+    for (int i = 0; i < 8 * MIB / BATCH; i++) {
+        ck_assert(!store_has_backlog(scene.store));
+        scene_append(&scene, BULK, 1, BATCH);
+    }
+    ck_assert(store_has_backlog(scene.store));
+    scene_settle(&scene);
+    ck_assert(!store_has_backlog(scene.store));
+    scene_end(&scene);
+}
+END_TEST
+
+START_TEST(segments_that_lag_behind_the_journal_are_a_backlog)
+{
+    int batches = 0;
+
+    begin(false);
+    simdisk_hold(scene.sim, DISK_WRITE, PATH_LOGS, 1000);
+    for (; !store_has_backlog(scene.store); batches++) {
+        ck_assert_int_lt(batches, 21 * MIB / BATCH);
+        append_and_write();
+    }
+    ck_assert_uint_gt(memory(), 20L * MIB);
+    simdisk_release(scene.sim);
+    append_and_write();
+    ck_assert(!store_has_backlog(scene.store));
+    scene_end(&scene);
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_loop_test(tc, a_small_batch_does_not_keep_later_ones_in_memory, 0, 2);
+    tcase_add_loop_test(tc, bytes_that_wait_to_become_durable_are_a_backlog, 0, 2);
+    tcase_add_test(tc, segments_that_lag_behind_the_journal_are_a_backlog);
+}
