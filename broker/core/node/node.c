@@ -394,6 +394,11 @@ int64_t node_patience_us(const struct node *n)
     return store_patience_us(n->store);
 }
 
+bool node_has_backlog(const struct node *n)
+{
+    return store_has_backlog(n->store);
+}
+
 void node_hold(struct node *n, bool holds)
 {
     store_hold(n->store, holds);

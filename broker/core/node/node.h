@@ -70,6 +70,9 @@ void node_turn_end(struct node *n, struct instant now);
 int64_t node_patience_us(const struct node *n);
 void node_hold(struct node *n, bool holds);
 
+/* See store_has_backlog. */
+bool node_has_backlog(const struct node *n);
+
 /* Time has passed: deadlines of parked requests, sessions, retention. */
 void node_tick(struct node *n, struct instant now);
 /* The next moment (mono_ms) at which node_tick has something to do. */

@@ -59,11 +59,19 @@ static bool waits_for_call(const struct connection *c)
            c->protocol->is_busy(c);
 }
 
+/* The disk is behind: further requests would only wait in memory. Looked at again with
+ * each answer. */
+static bool waits_for_backlog(const struct connection *c)
+{
+    return c->set->has_backlog && c->peer < 0 && c->calls > 1 &&
+           c->calls_cost > CONNECTION_BACKLOG_BYTES;
+}
+
 /* However much room there is. */
 static bool is_held(const struct connection *c)
 {
     return c->move.held || waits_for_login(c) || is_greeted_elsewhere(c) ||
-           quotas_hold(c) || waits_for_call(c);
+           quotas_hold(c) || waits_for_call(c) || waits_for_backlog(c);
 }
 
 bool connection_is_full(const struct connection *c)

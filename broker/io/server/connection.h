@@ -47,6 +47,7 @@ enum {
     CONNECTION_FRAME_BYTES_PER_MS = 64, /* on top: a large frame may take longer */
     CONNECTION_STALL_MS = 30000,
     CONNECTION_TAKEN_PER_MS = 4, /* bytes: who takes answers more slowly has stalled */
+    CONNECTION_BACKLOG_BYTES = 1024 * 1024, /* unanswered, while the disk is behind */
     CONNECTION_CLOSING_MS = 5000,
     CONNECTION_LINGER_MS = 1000,
     CONNECTION_STOP_LINGER_MS = 200,
@@ -97,6 +98,7 @@ struct connections {
     struct seat strays; /* chunks of which little is needed, and of that nobody's */
     int64_t short_ms;   /* when somebody last waited long for memory; 0: nobody */
     size_t calls;       /* at the node */
+    bool has_backlog;   /* node_has_backlog; the owner sets it in each turn */
     bool stopping;
     struct sessions *sessions;  /* or NULL, as o.logins */
     struct greeter *greeter;    /* NULL: handshakes are made here */

@@ -82,6 +82,35 @@ START_TEST(bytes_may_come_one_by_one)
 }
 END_TEST
 
+/* Two requests, or as many as fit in the allowance, are taken at a time. */
+START_TEST(a_producer_is_read_more_slowly_while_the_disk_is_behind)
+{
+    static const struct {
+        size_t payload, taken;
+    } rows[] = {{CONNECTION_BACKLOG_BYTES / 4, 4}, {2L * CONNECTION_BACKLOG_BYTES, 2}};
+    struct scene *t = scene_start("32MiB", "256MiB");
+    struct writer w = writer_growing();
+
+    t->set.has_backlog = true;
+    say_hello(&w);
+    for (uint32_t i = 0; i < 12; i++)
+        say_produce(&w, i + 2, rows[_i].payload);
+    ck_assert(!scene_send(t, w.data, w.len));
+    ck_assert_uint_eq(fake_node(t->node)->kept_count, rows[_i].taken);
+    fake_node_let_go(t->node, 1);
+    scene_settle(t);
+    ck_assert(!scene_send(t, t->rest.data, t->rest.len));
+    ck_assert_uint_eq(fake_node(t->node)->kept_count, rows[_i].taken);
+    t->set.has_backlog = false;
+    fake_node_let_go(t->node, 1);
+    scene_settle(t);
+    ck_assert(scene_send(t, t->rest.data, t->rest.len));
+    ck_assert_uint_eq(fake_node(t->node)->kept_count, 10);
+    writer_release(&w);
+    scene_stop(t);
+}
+END_TEST
+
 /* A chunk carries many frames, and every one of them is answered. */
 START_TEST(pipelined_requests_are_all_answered)
 {
@@ -665,6 +694,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, answers_for_the_gone_are_dropped);
     tcase_add_test(tc, those_who_keep_us_waiting_are_let_go);
     tcase_add_test(tc, stalled_reader_is_let_go);
+    tcase_add_loop_test(tc, a_producer_is_read_more_slowly_while_the_disk_is_behind, 0,
+                        2);
     tcase_add_test(tc, idle_connection_holds_no_buffer);
     tcase_add_test(tc, stop_answers_then_closes);
 }
