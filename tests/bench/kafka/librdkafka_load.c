@@ -15,7 +15,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { METADATA_MS = 10000, IDLE_MS = 20000 };
+enum { METADATA_MS = 10000, IDLE_MS = 20000, WARM_PARTITIONS = 3 };
 
 struct load {
     int64_t *latency_us; /* of each acknowledged record */
@@ -84,10 +84,22 @@ static void find_partitions(rd_kafka_t *rk, const char *name)
     rd_kafka_topic_destroy(topic);
 }
 
+/* Before the clock starts: connections, logins and the producer id, for which librdkafka
+ * asks again only after half a second. */
+static void warm_up(rd_kafka_t *rk, const char *topic, struct load *load)
+{
+    for (int32_t partition = 0; partition < WARM_PARTITIONS; partition++)
+        rd_kafka_producev(rk, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(partition),
+                          RD_KAFKA_V_END);
+    if (rd_kafka_flush(rk, METADATA_MS))
+        die("the first records", "were not acknowledged");
+    load->acknowledged = load->failed = 0; /* the topic may have fewer partitions */
+}
+
 static int produce(rd_kafka_conf_t *conf, const char *topic, size_t records, size_t size,
                    int64_t rate)
 {
-    struct load load = {.latency_us = calloc(records, sizeof(int64_t))};
+    struct load load = {.latency_us = calloc(records + WARM_PARTITIONS, sizeof(int64_t))};
     char *value = malloc(size), why[256];
     rd_kafka_t *rk;
     int64_t began_us;
@@ -101,6 +113,7 @@ static int produce(rd_kafka_conf_t *conf, const char *topic, size_t records, siz
     if (rk == NULL)
         die("a producer", why);
     find_partitions(rk, topic);
+    warm_up(rk, topic, &load);
     began_us = now_us();
     for (size_t i = 0; i < records; i++) {
         pace(rk, began_us, i, rate);
