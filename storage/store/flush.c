@@ -16,7 +16,9 @@
 #include <string.h>
 
 THRESHOLD(JOBS_USED, FLUSH_JOBS, 1);
-/* One write, and what a log gathers before it is queued. */
+/* What a log gathers before it is queued, and the most in one write. The journal's writes
+ * wait behind these, so they are large only when the disk has fallen behind. */
+THRESHOLD(FLUSH_DUE_BYTES, 128 * 1024, 2 * DISK_ALIGN);
 THRESHOLD(FLUSH_BYTES, 1024 * 1024, 2 * DISK_ALIGN);
 THRESHOLD(SMALL_BYTES, 64 * 1024, 2 * DISK_ALIGN);
 THRESHOLD(BULK_PIECE, 2 * 1024 * 1024, 2 * DISK_ALIGN);
@@ -52,7 +54,7 @@ static bool bytes_are_wanted(const struct log *log)
     if (log->loose_bytes > 0 || next <= log->store->backlog_target ||
         (log->in_cycle && next <= log->store->cycle.target))
         return true;
-    return log->bytes_durable - log->bytes_flushed >= FLUSH_BYTES;
+    return log->bytes_durable - log->bytes_flushed >= FLUSH_DUE_BYTES;
 }
 
 static bool seal_is_due(const struct log *log)

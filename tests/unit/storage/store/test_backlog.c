@@ -97,8 +97,27 @@ START_TEST(segments_that_lag_behind_the_journal_are_a_backlog)
 }
 END_TEST
 
+/* A larger write would delay the journal's writes for longer. */
+START_TEST(a_log_is_written_once_it_has_128_kib)
+{
+    struct log *log;
+
+    begin(false);
+    scene.store->cycle.begun_ms = scene.now.mono_ms; /* none is due by time */
+    log = scene_log(&scene, SMALL);
+    scene_append(&scene, SMALL, 1, 127L * 1024);
+    scene_settle(&scene);
+    ck_assert(!flush_is_wanted(log) && log->flushed < log_end(log));
+    scene_append(&scene, SMALL, 1, 1024);
+    append_and_write();
+    ck_assert_int_eq(log->flushed, log_end(log));
+    scene_end(&scene);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_log_is_written_once_it_has_128_kib);
     tcase_add_loop_test(tc, a_small_batch_does_not_keep_later_ones_in_memory, 0, 2);
     tcase_add_loop_test(tc, bytes_that_wait_to_become_durable_are_a_backlog, 0, 2);
     tcase_add_test(tc, segments_that_lag_behind_the_journal_are_a_backlog);
