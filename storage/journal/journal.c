@@ -39,6 +39,7 @@ struct journal_write {
     struct iovec iov[DISK_IOV_MAX];
     uint64_t bytes;
     bool arrived;
+    bool shares_disk;
 };
 
 struct journal {
@@ -66,6 +67,7 @@ struct journal {
     int64_t usual_us;     /* how long a write lately took: about the median */
     int64_t small_us;     /* the quickest small ones */
     uint64_t write_bytes; /* of a large write of late */
+    bool shares_disk;     /* journal_share_disk */
     bool failed;
     struct journal_stats stats;
 };
@@ -256,7 +258,8 @@ static void write_done(struct disk_op *op)
     j->stats.write_us += op->took_us;
     j->stats.write_buckets[latency_bucket(op->took_us)]++;
     j->usual_us = journal_usual(j->usual_us, (int64_t)op->took_us);
-    if (w->bytes <= SMALL_BYTES)
+    if (w->bytes <= SMALL_BYTES &&
+        (!w->shares_disk || j->small_us == 0 || (int64_t)op->took_us < j->small_us))
         j->small_us = journal_quickest(j->small_us, (int64_t)op->took_us);
     w->arrived = true;
     j->failed |= fails;
@@ -331,6 +334,7 @@ static void start_write(struct journal *j)
     bytes = take_groups(j, w, file);
     CHECK(bytes > 0 && bytes <= most);
     w->arrived = false;
+    w->shares_disk = j->shares_disk;
     w->bytes = bytes;
     file->position += bytes;
     j->waiting_bytes -= bytes;
@@ -357,6 +361,11 @@ int64_t journal_patience_us(const struct journal *j)
     return journal_expects_more(j)
                ? journal_patience(j->gathered, j->expected, j->usual_us)
                : 0;
+}
+
+void journal_share_disk(struct journal *j, bool shares)
+{
+    j->shares_disk = shares;
 }
 
 int64_t journal_small_us(const struct journal *j)

@@ -121,6 +121,9 @@ int64_t journal_patience_us(const struct journal *j);
 /* How long a write takes that carries little and waits for no other; 0: there was none
  * yet. */
 int64_t journal_small_us(const struct journal *j);
+/* Whether the next writes queue behind large ones of the owner's. If so, their being slow
+ * says nothing about the disk. */
+void journal_share_disk(struct journal *j, bool shares);
 
 /* Not OK: the disk failed while the next file was made ready. The process must stop. */
 STATUS_MUST_CHECK enum status journal_broken(const struct journal *j);

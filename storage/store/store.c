@@ -473,6 +473,7 @@ void store_hold(struct store *s, bool holds)
 
 static void commit(struct store *s)
 {
+    journal_share_disk(s->journal, s->loose_bytes > 0);
     if (!s->failed && (!s->holds || s->closing))
         journal_commit(s->journal);
 }

@@ -338,8 +338,49 @@ START_TEST(a_burst_stays_in_memory_until_its_own_note_is_durable)
 }
 END_TEST
 
+static uint64_t now_us, step_us;
+
+static uint64_t stepping_clock_us(void)
+{
+    return now_us += step_us;
+}
+
+/* Otherwise a long burst makes the disk look as slow for little as for much, and goes
+ * through the journal, in front of single records. */
+START_TEST(small_writes_behind_a_burst_do_not_count_as_a_slow_disk)
+{
+    struct disk_verbs timed;
+    struct scene s;
+    int64_t quick_us;
+
+    begin(&s, 1);
+    timed = *s.disk->verbs;
+    timed.clock_us = stepping_clock_us;
+    s.disk->verbs = &timed;
+    step_us = 100;
+    scene_append(&s, 1, 1, 100);
+    pass_time(&s, 12);
+    quick_us = journal_small_us(s.store->journal);
+    ck_assert_int_gt(quick_us, 0);
+    step_us = 10000;
+    for (int i = 0; i < 100; i++) {
+        scene_append(&s, 0, 2, RECORD);
+        ck_assert_uint_gt(s.store->loose_bytes, 0);
+        scene_append(&s, 1, 1, 100);
+        scene_turn(&s);
+    }
+    ck_assert_int_eq(journal_small_us(s.store->journal), quick_us);
+    scene_settle(&s);
+    scene_append(&s, 1, 1, 100);
+    scene_settle(&s);
+    ck_assert_int_gt(journal_small_us(s.store->journal), quick_us);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, small_writes_behind_a_burst_do_not_count_as_a_slow_disk);
     tcase_add_test(tc, a_burst_is_written_once);
     tcase_add_test(tc, so_is_one_large_batch_at_a_time);
     tcase_add_test(tc, a_burst_after_a_pause_waits_for_the_disk_alone);
