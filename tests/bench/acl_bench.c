@@ -2,7 +2,7 @@
  *
  * What one check of access costs, with many rules: every request pays it for each topic
  * that it names. A thousand clients with topics of their own take turns. Processor time,
- * the best of many rounds.
+ * the median of many rounds.
  *
  *     acl_bench [RULES] */
 #include "broker/core/security/acl_table.h"
@@ -84,24 +84,30 @@ static void ask_about(const char *format, unsigned users, enum acl_operation ope
     }
 }
 
+static int compare_times(const void *a, const void *b)
+{
+    const double x = *(const double *)a, y = *(const double *)b;
+
+    return (x > y) - (x < y);
+}
+
 static void measure(const char *what, const struct acl_table *t)
 {
-    double best = 1e18;
+    double took[ROUNDS];
     unsigned allowed = 0;
 
     for (int round = 0; round < ROUNDS; round++) {
         const double start = now_ns();
-        double took;
 
         allowed = 0;
         for (size_t i = 0; i < CHECKS; i++)
             allowed += acl_check(t, &questions[i].client, questions[i].operation,
                                  ACL_TOPIC, questions[i].name)
                            .is_allowed;
-        took = (now_ns() - start) / (double)CHECKS;
-        best = took < best ? took : best;
+        took[round] = (now_ns() - start) / (double)CHECKS;
     }
-    printf("%-28s %6.1f ns   %3.0f %% allowed\n", what, best,
+    qsort(took, ROUNDS, sizeof *took, compare_times);
+    printf("%-28s %6.1f ns   %3.0f %% allowed\n", what, took[ROUNDS / 2],
            100.0 * allowed / (double)CHECKS);
 }
 

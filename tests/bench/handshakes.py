@@ -80,7 +80,7 @@ def main() -> None:
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--rate", type=int, default=200, help="strangers per second")
     options.add_argument("--seconds", type=int, default=12, help="of each turn")
-    options.add_argument("--turns", type=int, default=3)
+    options.add_argument("--turns", type=int, default=7)
     options.add_argument("--listen", default="127.0.0.1:0")
     o = options.parse_args()
     rows: dict[str, list[float]] = {"alone": [], "beside strangers": []}

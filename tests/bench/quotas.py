@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""What clients with default settings get under quotas: quotas.py [--without-kafka]
+"""What clients with default settings get under quotas: quotas.py [--without-kafka] [--rounds N]
 
 Prints the table of docs/secure/quotas.md. Each row has a client id, a quota and a topic of its own.
-All rows run at the same time, against Leat and then against Apache Kafka, which is fetched
-from Maven Central. Needs the Python package confluent-kafka; takes about four minutes.
+All rows run at the same time, against Leat and against Apache Kafka, which is fetched from Maven
+Central. Needs the Python package confluent-kafka; a round takes about a minute and a half.
 Programs come from the newest build, or from that of LEAT_TEST_BUILD.
 """
 import argparse
@@ -14,6 +14,7 @@ import functools
 import itertools
 import os
 import pathlib
+import re
 import socket
 import struct
 import subprocess
@@ -265,22 +266,36 @@ def free_ports() -> Iterator[int]:
         yield port
 
 
+def one_round(kind: type[Broker]) -> dict[str, str]:
+    with tempfile.TemporaryDirectory(prefix="leat-quotas-") as home:
+        broker = kind(pathlib.Path(home), free_ports())
+        broker.prepare()
+        try:
+            return measure(broker.start())
+        finally:
+            broker.kill()
+
+
+def median_cell(cells: list[str]) -> str:
+    """The cells differ only in their numbers: the median of each."""
+    parts = zip(*(re.split(r"(\d+(?:\.\d+)?)", cell) for cell in cells), strict=True)
+    return "".join(sorted(part, key=float)[len(part) // 2] if n % 2 else part[0]
+                   for n, part in enumerate(parts))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--without-kafka", action="store_true")
+    parser.add_argument("--rounds", type=int, default=7)
+    options = parser.parse_args()
     kinds: list[type[Broker]] = [Leat]
-    if not parser.parse_args().without_kafka:
+    if not options.without_kafka:
         fetch_kafka()
         kinds.append(Kafka)
-    columns = []
-    with tempfile.TemporaryDirectory(prefix="leat-quotas-") as home:
-        for kind in kinds:
-            broker = kind(pathlib.Path(home), free_ports())
-            broker.prepare()
-            try:
-                columns.append(measure(broker.start()))
-            finally:
-                broker.kill()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        rounds = [list(pool.map(one_round, kinds)) for _ in range(options.rounds)]
+    columns = [{label: median_cell([one[label] for one in column]) for label in column[0]}
+               for column in zip(*rounds, strict=True)]
     print(f"librdkafka {confluent_kafka.libversion()[0]}\n")
     print(f"| | the quota allows | {' | '.join(kind.label for kind in kinds)} |")
     print("|---" * (len(kinds) + 2) + "|")

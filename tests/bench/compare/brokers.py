@@ -13,7 +13,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from leat_build import ROOT, built, program
@@ -94,9 +94,14 @@ class Broker:
         assert self.process
         return self.process.pid
 
-    def memory_mb(self) -> float:
+    def memory_mb(self, field: str = "VmRSS") -> float:
         status = pathlib.Path(f"/proc/{self.pid}/status").read_text()
-        return int(status.split("VmRSS:")[1].split()[0]) / 1024
+        return int(status.split(f"{field}:")[1].split()[0]) / 1024
+
+    def with_peak_memory(self, load: Callable[[], Figures]) -> Figures:
+        """The load's figures, and the most resident memory meanwhile."""
+        pathlib.Path(f"/proc/{self.pid}/clear_refs").write_text("5")
+        return {**load(), "memory_mb": self.memory_mb("VmHWM")}
 
     def load_command(self, what: str, **numbers: object) -> list[str]:
         return [built("tests/bench/load/load"), self.protocol, what, str(self.port),

@@ -111,7 +111,9 @@ GOALS = [
           ("p99 at 10,000 records/s", AT_MOST, 1, "paced", "ack_p99_us"))),
     Goal("one record beside bulk: p50 to the bare server's", AT_MOST, 1.5,
          to_bare("beside 1", "ack_p50_us")),
-    Goal("the bulk rate meanwhile, to that without it", AT_LEAST, 0.85,
+    Goal("the same beside bulk for 1,000 partitions", AT_MOST, 1.5,
+         to_bare("beside 1000", "ack_p50_us")),
+    Goal("the bulk rate for one partition meanwhile, to that without it", AT_LEAST, 0.85,
          lambda r: r.ratio(("beside 1", "Leat", "wide_per_second"),
                            ("bulk alone", "Leat", "wide_per_second"))),
     *(Goal(f"producer to consumer, {rate:,} records/s: p99 to {whose}", AT_MOST, value,
@@ -122,8 +124,10 @@ GOALS = [
     *(Goal(f"bulk of {name} to what fio appends durably", AT_LEAST, 0.9,
            to_disk(f"produce bulk {size}", "disk writes, fresh"))
       for name, size in (("100 B", 100), ("1 KiB", 1024))),
-    Goal("resident memory under bulk load, MB", AT_MOST, 100,
-         lambda r: r.median("produce bulk 1024", "Leat", "memory_mb")),
+    Goal(f"the same with {DEEP} requests in flight on each connection instead of 5", AT_LEAST, 0.9,
+         to_disk("produce deep", "disk writes deep, fresh")),
+    Goal("peak memory under librdkafka at full speed, 100 partitions, MB", AT_MOST, 100,
+         lambda r: r.median("one topic", "Leat", "memory_mb")),
     *(Goal(f"catching up on 2 GB, {how}, {size} MiB at a time, to Kafka", AT_LEAST, value,
            to_kafka(f"read {how} {size}"))
       for how, value in (("warm", 1.2), ("cold", 1.0)) for size in (1, 8)),

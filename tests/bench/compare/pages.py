@@ -47,7 +47,7 @@ SECTIONS = [
             (RATE, P50, P99, COST)),
     Section("end_to_end", "End-to-end latency",
             "Records of 1 KiB at a fixed rate. Latency counts from the scheduled send time. A "
-            "broker that cannot sustain a rate is measured once at it, and not at higher rates. "
+            "row is empty if the broker fell behind the rate in two rounds. "
             "At the unlimited rate, throughput is bounded by the producer and the disk.",
             {f"tail {rate or 'all'} to {consumers}":
              f"{f'{rate:,}/s' if rate else 'unlimited'}, {consumers} "
@@ -77,8 +77,11 @@ SECTIONS = [
              Column("first produce, ms", "produce_ms", 1, False),
              Column("first fetch, ms", "read_ms", 1, False))),
     Section("partitions", "Many partitions",
-            "librdkafka writes 1 KiB records to all partitions. The first column is their number.",
-            {f"partitions {n}": f"{n:,}" for n in (1, 100, 1000, 10000)},
+            "librdkafka writes 1 KiB records to all partitions of a topic. The first column is "
+            "their number. Memory is the peak during the load. Except in the first row, the broker "
+            "holds all these topics.",
+            {"one topic": "100, the only topic",
+             **{f"partitions {n}": f"{n:,}" for n in (1, 100, 1000, 10000)}},
             (RATE, COST, MEMORY)),
     Section("partitions", "Idle connections", "Memory per connection, with 8,000 idle connections.",
             {"idle connections": ""}, (Column("memory, KiB", "kib_each"),)),
@@ -116,7 +119,7 @@ SECTIONS = [
              "librdkafka consumes": "librdkafka consumer", "Java produces": "Java producer",
              "Java consumes": "Java consumer"},
             (RATE, COST, MEMORY)),
-    Section("produce", "Startup", "Time until the port is open, and memory at that point.",
+    Section("startup", "Startup", "Time until the port is open, and memory at that point.",
             {"start": "start"}, (Column("start, ms", "start_ms", 1, False), MEMORY)),
 ]
 
@@ -130,6 +133,8 @@ HEADLINES = {
     "librdkafka producer": "librdkafka produces",
     "Java producer": "Java produces",
     "Java consumer": "Java consumes",
+    "three replicas, 1 KiB records": "replicated bulk",
+    "three replicas, TLS and SCRAM, librdkafka": "secured librdkafka bulk",
 }
 
 

@@ -192,14 +192,18 @@ def plaintext(session: Session) -> None:
         cluster.wait_for_leaders("warm")
         for _ in range(WARM_UP_ROUNDS):
             cluster.tail("warm")
-            cluster.bulk("warm", BULK_RECORDS // 2)
+            cluster.bulk("warm", BULK_RECORDS // 4)
+    # Before anything is deleted: freeing gigabytes stalls durable writes on some disks.
+    for _ in session.rounds():
+        for cluster in turns(session, clusters):
+            session.note("replicated tail", cluster.label, cluster.tail("warm"))
+    for cluster in clusters:
         cluster.delete("warm")
     for number in session.rounds():
         topic = f"round{number}"
         for cluster in turns(session, clusters):
             cluster.create(topic)
             cluster.wait_for_leaders(topic)
-            session.note("replicated tail", cluster.label, cluster.tail(topic))
             session.note("replicated bulk", cluster.label, cluster.bulk(topic, BULK_RECORDS))
             cluster.delete(topic)
         # What the disk allows: each byte is written three times.
@@ -220,7 +224,7 @@ def secured(session: Session) -> None:
     for _ in session.rounds():
         for name, run, records in (("librdkafka", Cluster.librdkafka, 200_000),
                                    ("Java", Cluster.java, 150_000)):
-            for load, count, rate in (("bulk", records, 0), ("paced", 4 * RATE, RATE)):
+            for load, count, rate in (("bulk", records, 0), ("paced", 6 * RATE, RATE)):
                 for cluster in turns(session, clusters):
                     session.note(f"secured {name} {load}", cluster.label,
                                  run(cluster, "load", count, rate))

@@ -5,6 +5,7 @@ Each measurement is a row of results: suite, load, broker, round, and its figure
 turns within a round, the other way round in the next, so that whatever else the machine does
 hits all of them.
 """
+import itertools
 import json
 import os
 import pathlib
@@ -45,7 +46,7 @@ class Session:
         self.suite, self.round = suite, 0
         self.home = self.all_homes / suite
         self.home.mkdir()
-        self.ports = iter(range(self.first_port, self.first_port + 100))
+        self.ports = itertools.cycle(range(self.first_port, self.first_port + 100))
 
     def start(self, *kinds: type[Broker]) -> list[Broker]:
         """Those of them that can be had, accepting."""
@@ -55,8 +56,6 @@ class Session:
             self.brokers.append(broker)
             broker.prepare()
             broker.start()
-            self.note("start", broker.label, {"start_ms": broker.start_ms,
-                                              "memory_mb": broker.memory_mb()})
         return self.brokers
 
     def end(self) -> None:
@@ -165,11 +164,13 @@ class Results:
                 if row["load"] == "limits" and row["suite"] in suites}
 
     def median(self, load: str, broker: str, figure: str) -> float | None:
-        values = self.values(load, broker, figure).values()
-        return statistics.median(values) if values else None
+        return self.median_of(list(self.values(load, broker, figure).values()))
+
+    def median_of(self, values: list[float]) -> float | None:
+        """None unless every round has given one."""
+        return statistics.median(values) if len(values) >= self.rounds() else None
 
     def ratio(self, ours: tuple[str, str, str], theirs: tuple[str, str, str]) -> float | None:
         """The median of the ratios in each round that has both."""
         a, b = self.values(*ours), self.values(*theirs)
-        ratios = [a[n] / b[n] for n in a if b.get(n)]
-        return statistics.median(ratios) if ratios else None
+        return self.median_of([a[n] / b[n] for n in a if b.get(n)])

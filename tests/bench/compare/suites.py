@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What is measured. Each suite is a function that starts its brokers and goes through rounds."""
+import collections
 import json
 import os
 import pathlib
@@ -12,6 +13,7 @@ import clients
 import production
 import replicated
 from brokers import Broker, Figures, Kafka, Leat, SyncingKafka
+from needs import available
 from session import BARE, SLICE_MS, Session
 
 # How each protocol's own clients send much: Kafka's in large batches, the others in pipelines.
@@ -70,7 +72,7 @@ def produce(session: Session) -> None:
 
 # Records per second, 0 for as many as possible, and consumers.
 TAILS = ((1000, 1), (10000, 1), (100000, 1), (0, 10))
-
+MISSES_MAX = 2  # rounds in which a broker does not sustain a rate, before it is left out
 
 READERS = 10
 MEGABYTES_AGAIN = (8, 64)  # Leat has the first in its own memory, the second in the page cache
@@ -98,12 +100,12 @@ def end_to_end(session: Session) -> None:
     """latency from producer to consumer, one to ten consumers"""
     session.start(*brokers.ALL)
     warm(session)
-    lost: set[tuple[str, str]] = set()  # who cannot follow need not try again
+    misses: collections.Counter[tuple[str, str]] = collections.Counter()
     for number in session.rounds():
         for rate, consumers in TAILS:
             load = f"tail {rate or 'all'} to {consumers}"
             for broker in session.turns(session.brokers):
-                if (broker.label, load) in lost:
+                if misses[broker.label, load] >= MISSES_MAX:
                     continue
                 topic = f"tail{rate}x{consumers}n{number}"
                 broker.create(topic)
@@ -115,7 +117,7 @@ def end_to_end(session: Session) -> None:
                     row["out_mb_per_second"] = row["received_bytes"] / took / 1e6
                 session.note(load, broker.label, row)
                 if row.get("per_second", 0) < 0.9 * rate:
-                    lost |= {(broker.label, f"tail {r} to {n}") for r, n in TAILS if r >= rate}
+                    misses[broker.label, load] += 1
             if rate:
                 session.settle()
                 session.note(load, BARE, {name.replace("ack", "late"): value for name, value
@@ -188,11 +190,26 @@ MANY = (1, 100, 1000, 10000)
 FEW = (1, 100, 1000)  # Kafka needs minutes to make more
 
 
+def flood(broker: Broker, topic: str) -> Figures:
+    """librdkafka as fast as it can."""
+    return broker.with_peak_memory(lambda: clients.librdkafka(
+        broker, "produce", topic, 500000, 1024, 0, "linger.ms=5", "acks=all"))
+
+
 def partitions(session: Session) -> None:
-    """1 to 10,000 partitions, idle connections"""
+    """1 to 10,000 partitions, idle connections, peak memory"""
     session.start(Leat, Kafka)
+    leats = [broker for broker in session.brokers if isinstance(broker, Leat)]
     # A heap of Java's does not tell what one connection needs.
-    session.note("idle connections", Leat.label, idle(session.brokers[0], 8000))
+    for _ in session.rounds():
+        session.note("idle connections", Leat.label, idle(session.brokers[0], 8000))
+        session.brokers[0].kill()  # or the next round would find its memory free
+        session.brokers[0].start()
+    for broker in leats:
+        broker.create("only", 100)
+    for _ in session.rounds():
+        for broker in session.turns(leats):
+            session.note("one topic", broker.label, flood(broker, "only"))
     warm(session)
     each = {broker: MANY if isinstance(broker, Leat) else FEW for broker in session.brokers}
     for broker, counts in each.items():
@@ -201,10 +218,7 @@ def partitions(session: Session) -> None:
     for _ in session.rounds():
         for count in MANY:
             for broker in session.turns([b for b, counts in each.items() if count in counts]):
-                row = clients.librdkafka(broker, "produce", f"wide{count}", 300000, 1024, 0,
-                                         "linger.ms=5", "acks=all")
-                session.note(f"partitions {count}", broker.label,
-                             {**row, "memory_mb": broker.memory_mb()})
+                session.note(f"partitions {count}", broker.label, flood(broker, f"wide{count}"))
 
 
 def idle(broker: Broker, connections: int) -> brokers.Figures:
@@ -251,8 +265,10 @@ def neighbours(session: Session) -> None:
                 session.note(f"beside {count}", broker.label, beside_bulk(
                     broker, count, lambda: broker.load("produce", topic="single", ms=BESIDE_MS)))
         leat = session.brokers[0]
-        session.settle()
-        session.note("beside 1", BARE, beside_bulk(leat, 1, lambda: session.bare_server(BESIDE_MS)))
+        for count in (1, 1000):
+            session.settle()
+            session.note(f"beside {count}", BARE,
+                         beside_bulk(leat, count, lambda: session.bare_server(BESIDE_MS)))
         session.settle()
         session.note("bulk alone", leat.label, beside_bulk(leat, 1, dict))
 
@@ -287,6 +303,20 @@ def kafka_clients(session: Session) -> None:
                                                   "memory_mb": broker.memory_mb()})
 
 
+def startup(session: Session) -> None:
+    """from an empty directory to an open port"""
+    kinds = available((Leat, Kafka, brokers.Nats, brokers.Redis))
+    for number in session.rounds():
+        for kind in kinds:
+            broker = kind(session.home / str(number), session.ports)
+            session.brokers.append(broker)
+            broker.prepare()
+            broker.start()
+            session.note("start", broker.label, {"start_ms": broker.start_ms,
+                                                 "memory_mb": broker.memory_mb()})
+            session.end()
+
+
 SUITES = {
     "produce": produce,
     "end_to_end": end_to_end,
@@ -297,4 +327,5 @@ SUITES = {
     "production": production.plaintext,
     "secured": production.secured,
     "clients": kafka_clients,
+    "startup": startup,
 }
