@@ -2,9 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Instructions per produced batch with 1, 2 and 8 shards, counted by callgrind: shards.py
 
-One client writes to 64 partitions, with five requests in flight. Only the broker's own
-instructions count, not the kernel's. valgrind runs one thread at a time, and has no io_uring, so
-the data is in memory.
+One client writes to 64 partitions. Only the broker's own instructions count, not the kernel's.
+valgrind runs one thread at a time, and has no io_uring, so the data is in memory.
 """
 import json
 import pathlib
@@ -20,9 +19,11 @@ from leat_system import Broker
 
 PARTITIONS, BATCHES, ROUNDS = 64, 1280, 7
 SHARDS = (1, 2, 8)
-# Batches per request (Java sends many, librdkafka one), and records of 100 bytes per batch.
-LOADS = {f"{spread} batches per request, {records} records per batch": (spread, records)
-         for spread, records in ((PARTITIONS, 1), (1, 1), (1, 100))}
+# Batches per request (Java sends many, librdkafka one), records of 100 bytes per batch, and
+# requests in flight.
+LOADS = {f"{spread} batches per request, {records} records per batch, {in_flight} in flight":
+         (spread, records, in_flight) for spread, records, in_flight
+         in ((PARTITIONS, 1, 5), (1, 100, 5), (1, 1, 1), (1, 1, 5))}
 
 
 class CountedBroker(Broker):  # type: ignore[misc]
@@ -54,9 +55,9 @@ def measure(shards: int) -> dict[str, list[float]]:
         try:
             broker.load("create")
             for _ in range(ROUNDS + 1):
-                for name, (spread, records) in LOADS.items():
-                    broker.load("produce", f"spread={spread}", f"records={records}", "in-flight=5",
-                                f"total={BATCHES * records}")
+                for name, (spread, records, in_flight) in LOADS.items():
+                    broker.load("produce", f"spread={spread}", f"records={records}",
+                                f"in-flight={in_flight}", f"total={BATCHES * records}")
                     counts[name].append(broker.instructions() / BATCHES)
         finally:
             broker.kill()
