@@ -635,7 +635,7 @@ static void turn(struct shard *s)
     take_mail(s);
     shard_adopt_connections(s);
     peers_run(s->peers, s->now);
-    s->connections.has_backlog = node_has_backlog(s->node);
+    connections_set_backlog(&s->connections, node_has_backlog(s->node));
     connections_run(&s->connections, s->now);
     let_time_pass(s);
     end_node_turn(s);

@@ -61,6 +61,8 @@ bool damage_is_checked(const struct damage *d, uint64_t from, uint64_t upto);
 /* Up to where they were, from there on; `from` if it is not known. */
 uint64_t damage_checked_end(const struct damage *d, uint64_t from);
 void damage_note_whole(struct damage *d, uint64_t from, uint64_t upto);
+/* If not, noting a further span makes it forget one. */
+bool damage_has_free_span(const struct damage *d);
 void damage_forget_checked(struct damage *d);
 
 /* The disk gave these bytes. */

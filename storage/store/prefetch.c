@@ -116,6 +116,10 @@ void prefetch_start(struct log *log, struct segment *s, uint64_t position,
             p->until = until;
         return;
     }
+    /* Small answers are copied anyway. And where more readers are at work than spans are
+     * remembered, the same bytes would be checked again and again. */
+    if (max_bytes < PREFETCH_PIECE / 4 || !damage_has_free_span(&s->damage))
+        return;
     if (log->store->prefetches == PREFETCHES_MAX ||
         !prefetch_find_next(log, s, position, &next) || next.position >= until)
         return;
@@ -135,7 +139,8 @@ bool prefetch_join(struct segment *s, struct log_read *r)
     uint64_t from;
 
     /* With more than that checked already, another piece would not help. */
-    if (p == NULL || !r->lends || p->cuts != p->log->cuts || r->from < s->base ||
+    if (p == NULL || !r->lends || r->enough_bytes >= r->max_bytes ||
+        p->cuts != p->log->cuts || r->from < s->base ||
         !marks_find(&s->marks, (uint64_t)(r->from - s->base), &from) ||
         from > p->position || p->position - from > r->enough_bytes)
         return false;

@@ -59,8 +59,7 @@ static bool waits_for_call(const struct connection *c)
            c->protocol->is_busy(c);
 }
 
-/* The disk is behind: further requests would only wait in memory. Looked at again with
- * each answer. */
+/* The disk is behind: further requests would only wait in memory. */
 static bool waits_for_backlog(const struct connection *c)
 {
     return c->set->has_backlog && c->peer < 0 && c->calls > 1 &&
@@ -101,6 +100,10 @@ void connection_touch(struct connection *c)
 
 void connection_pause(struct connection *c)
 {
+    if (!c->is_backlogged && waits_for_backlog(c)) {
+        c->is_backlogged = true;
+        TAILQ_INSERT_TAIL(&c->set->backlogged, c, backlog_link);
+    }
     if (c->is_paused)
         return;
     c->is_paused = true;
@@ -225,8 +228,10 @@ static void leave_lists(struct connection *c)
         TAILQ_REMOVE(c->queue, c, runnable_link);
     if (c->is_dirty)
         TAILQ_REMOVE(&s->dirty, c, dirty_link);
+    if (c->is_backlogged)
+        TAILQ_REMOVE(&s->backlogged, c, backlog_link);
     moves_forget(c);
-    c->is_dirty = c->is_paused = false;
+    c->is_dirty = c->is_paused = c->is_backlogged = false;
     c->queue = NULL;
 }
 

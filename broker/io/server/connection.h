@@ -98,7 +98,7 @@ struct connections {
     struct seat strays; /* chunks of which little is needed, and of that nobody's */
     int64_t short_ms;   /* when somebody last waited long for memory; 0: nobody */
     size_t calls;       /* at the node */
-    bool has_backlog;   /* node_has_backlog; the owner sets it in each turn */
+    bool has_backlog;   /* connections_set_backlog */
     bool stopping;
     struct sessions *sessions;  /* or NULL, as o.logins */
     struct greeter *greeter;    /* NULL: handshakes are made here */
@@ -109,8 +109,9 @@ struct connections {
     struct connection_list bulky; /* these the rest of a large message: they come last */
     size_t received;              /* bytes in this turn */
     struct connection_list dirty; /* have something to send or to decide */
-    struct connection_list due;   /* have a request whose turn it is (turns.h) */
-    struct connection_list held;  /* are to go to another shard (moves.h) */
+    struct connection_list backlogged;    /* were paused while `has_backlog` */
+    struct connection_list due;           /* have a request whose turn it is (turns.h) */
+    struct connection_list held;          /* are to go to another shard (moves.h) */
     TAILQ_HEAD(, quota_client) throttled; /* something of theirs waits (quotas.h) */
     int64_t throttled_due_ms;             /* nothing of them is due before */
     size_t throttled_bytes;               /* of their requests that wait in memory */
@@ -152,7 +153,7 @@ struct connection {
 
     bool readable, writing, eof, running;
     bool mute; /* it is closing, and what is still under way is not answered */
-    bool is_dirty, is_paused;
+    bool is_dirty, is_paused, is_backlogged;
     bool is_revoked;               /* its user was removed, or its certificate revoked */
     bool has_certificate;          /* the client has shown one, and it is trusted */
     bool has_asked;                /* its first request was taken */
@@ -163,7 +164,7 @@ struct connection {
     struct acl_client who;   /* User:ANONYMOUS until a login or a certificate tells */
     struct session *session; /* its login; NULL: it needs none */
     struct acquaintance *acquaintance; /* with what says that it is a broker; or NULL */
-    TAILQ_ENTRY(connection) all_link, runnable_link, dirty_link;
+    TAILQ_ENTRY(connection) all_link, runnable_link, dirty_link, backlog_link;
 };
 
 void connections_init(struct connections *s, const struct connections_options *o);
@@ -177,6 +178,10 @@ void connections_add(struct connections *s, int fd, const char *host,
 /* The same for one that has been read from; `h` is empty afterwards. */
 void connections_adopt(struct connections *s, struct handover *h,
                        const struct door *door);
+
+/* Before each connections_run: whether the disk is behind (node_has_backlog). Meanwhile
+ * clients with much unanswered are not read from. */
+void connections_set_backlog(struct connections *s, bool has_backlog);
 
 /* Read what arrived, ask the node. */
 void connections_run(struct connections *s, struct instant now);

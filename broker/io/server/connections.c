@@ -47,6 +47,7 @@ void connections_init(struct connections *s, const struct connections_options *o
     TAILQ_INIT(&s->runnable);
     TAILQ_INIT(&s->bulky);
     TAILQ_INIT(&s->dirty);
+    TAILQ_INIT(&s->backlogged);
     TAILQ_INIT(&s->due);
     TAILQ_INIT(&s->held);
     TAILQ_INIT(&s->throttled);
@@ -172,6 +173,18 @@ static void count_strays(struct connections *s)
     const size_t real = chunk_pool_out(s->chunks);
 
     intake_hold(&s->intake, &s->strays, real > known ? real - known : 0);
+}
+
+void connections_set_backlog(struct connections *s, bool has_backlog)
+{
+    struct connection *c;
+
+    s->has_backlog = has_backlog;
+    while (!has_backlog && (c = TAILQ_FIRST(&s->backlogged)) != NULL) {
+        TAILQ_REMOVE(&s->backlogged, c, backlog_link);
+        c->is_backlogged = false;
+        connection_touch(c);
+    }
 }
 
 void connections_run(struct connections *s, struct instant now)

@@ -2,6 +2,7 @@
  *
  * Read-ahead for a consumer that is behind, with the product's sizes. */
 #include "storage/segment/paths.h"
+#include "storage/store/prefetch.h"
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
@@ -31,11 +32,30 @@ static void settle(void)
         disk_poll(scene.disk, false);
 }
 
+static const struct disk_cache *simulated_cache;
+
+/* The simulated disk refuses loans at random, after which a reader reads for itself. */
+static struct slice lend_always(struct disk *d, disk_file file, uint64_t offset,
+                                size_t length)
+{
+    struct slice lent = {0};
+
+    while (lent.buf == NULL)
+        lent = simulated_cache->lend(d, file, offset, length);
+    return lent;
+}
+
 /* Nothing of it is in memory or in the page cache. */
 static void begin(int batches, int64_t segment_bytes)
 {
+    static struct disk_cache cache;
+
     thresholds_draw(0);
     scene_begin(&scene, 5);
+    simulated_cache = scene.disk->cache;
+    cache = *simulated_cache;
+    cache.lend = lend_always;
+    scene.disk->cache = &cache;
     *simdisk_behaviour(scene.sim) = (struct simdisk_behaviour){.page_cache = true};
     scene.config.segment_bytes = segment_bytes;
     scene.options.on_damaged = on_damaged;
@@ -119,7 +139,7 @@ START_TEST(a_reader_that_catches_up_reads_nothing_twice)
     for (int64_t offset = 0; offset < log_end(stored);)
         offset = fetch(offset, _i == 0 ? MIB : 8 * MIB);
     settle();
-    ck_assert_uint_le(simdisk_ops(scene.sim) - before, MIBS + 2);
+    ck_assert_uint_eq(simdisk_ops(scene.sim) - before, MIBS + 1); /* and the opening */
     ck_assert_uint_eq(scene.store->prefetches, 0);
     scene_end(&scene);
 }
@@ -227,8 +247,44 @@ START_TEST(a_store_has_a_limited_number_of_prefetches)
 }
 END_TEST
 
+START_TEST(small_fetches_and_many_readers_cause_no_prefetches)
+{
+    const int readers = _i == 0 ? 1 : 6;
+    uint64_t before = 0;
+
+    begin(readers * 8 * PER_MIB, 256L * MIB);
+    for (int step = 0; step < 5; step++) {
+        before = simdisk_ops(scene.sim);
+        for (int i = 0; i < readers; i++) {
+            fetch(i * 8 * PER_MIB + 2 * step, _i == 0 ? MIB / 4 - 1 : MIB / 4);
+            ck_assert(scene.store->prefetches == 0 || (_i == 1 && step == 0));
+            settle();
+        }
+    }
+    ck_assert_uint_le(simdisk_ops(scene.sim) - before, 2 * (uint64_t)readers);
+    scene_end(&scene);
+}
+END_TEST
+
+/* fetch.min.bytes may be more than a partition is allowed to give. */
+START_TEST(a_reader_does_not_wait_for_more_than_it_can_take)
+{
+    struct log_read r;
+
+    begin(20 * PER_MIB, 256L * MIB);
+    fetch(0, MIB);
+    ck_assert_uint_eq(scene.store->prefetches, 1);
+    r = request(0, MIB);
+    r.enough_bytes = 32L * MIB;
+    ck_assert(!prefetch_join(stored->segments[0], &r));
+    scene_end(&scene);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(tc, small_fetches_and_many_readers_cause_no_prefetches, 0, 2);
+    tcase_add_test(tc, a_reader_does_not_wait_for_more_than_it_can_take);
     tcase_add_loop_test(tc, what_follows_an_answer_is_checked_up_to_a_limit, 0, 2);
     tcase_add_loop_test(tc, a_reader_that_catches_up_reads_nothing_twice, 0, 2);
     tcase_add_test(tc, a_reader_that_needs_more_waits_for_further_pieces);

@@ -91,7 +91,7 @@ START_TEST(a_producer_is_read_more_slowly_while_the_disk_is_behind)
     struct scene *t = scene_start("32MiB", "256MiB");
     struct writer w = writer_growing();
 
-    t->set.has_backlog = true;
+    connections_set_backlog(&t->set, true);
     say_hello(&w);
     for (uint32_t i = 0; i < 12; i++)
         say_produce(&w, i + 2, rows[_i].payload);
@@ -101,11 +101,35 @@ START_TEST(a_producer_is_read_more_slowly_while_the_disk_is_behind)
     scene_settle(t);
     ck_assert(!scene_send(t, t->rest.data, t->rest.len));
     ck_assert_uint_eq(fake_node(t->node)->kept_count, rows[_i].taken);
-    t->set.has_backlog = false;
+    connections_set_backlog(&t->set, false);
     fake_node_let_go(t->node, 1);
     scene_settle(t);
     ck_assert(scene_send(t, t->rest.data, t->rest.len));
     ck_assert_uint_eq(fake_node(t->node)->kept_count, 10);
+    writer_release(&w);
+    scene_stop(t);
+}
+END_TEST
+
+/* Its requests may be waiting for a follower, and not for the disk. */
+START_TEST(a_producer_is_read_again_when_the_backlog_ends_without_an_answer)
+{
+    struct scene *t = scene_start("32MiB", "256MiB");
+    struct writer w = writer_growing();
+
+    connections_set_backlog(&t->set, true);
+    say_hello(&w);
+    say_produce(&w, 2, 600000);
+    say_produce(&w, 3, 600000);
+    say_produce(&w, 4, 10);
+    ck_assert(scene_send(t, w.data, w.len));
+    ck_assert_uint_eq(fake_node(t->node)->kept_count, 2);
+    if (_i == 1)
+        connection_abort(TAILQ_FIRST(&t->set.all), NULL);
+    ck_assert_int_eq(TAILQ_EMPTY(&t->set.backlogged), _i == 1);
+    connections_set_backlog(&t->set, false);
+    scene_settle(t);
+    ck_assert_uint_eq(fake_node(t->node)->kept_count, _i == 1 ? 2 : 3);
     writer_release(&w);
     scene_stop(t);
 }
@@ -696,6 +720,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, stalled_reader_is_let_go);
     tcase_add_loop_test(tc, a_producer_is_read_more_slowly_while_the_disk_is_behind, 0,
                         2);
+    tcase_add_loop_test(
+        tc, a_producer_is_read_again_when_the_backlog_ends_without_an_answer, 0, 2);
     tcase_add_test(tc, idle_connection_holds_no_buffer);
     tcase_add_test(tc, stop_answers_then_closes);
 }
