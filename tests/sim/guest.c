@@ -132,7 +132,15 @@ static void guest_send_topic(struct guest *g)
 {
     Leat__CreateTopicRequest creation = LEAT__CREATE_TOPIC_REQUEST__INIT;
     Leat__DeleteTopicRequest deletion = LEAT__DELETE_TOPIC_REQUEST__INIT;
+    Leat__ConfigEntry entry = LEAT__CONFIG_ENTRY__INIT, *entries[] = {&entry};
+    char min[8];
 
+    /* As for all topics: with fewer, a wipe may take the only in-sync replica. */
+    snprintf(min, sizeof min, "%d", (int)g->client.town->swarm->min_in_sync);
+    entry.key = (char *)"min.insync.replicas";
+    entry.value = min;
+    creation.config = entries;
+    creation.n_config = 1;
     creation.name = deletion.name = g->topic;
     creation.partitions = 1;
     creation.replication = (int32_t)g->client.town->swarm->replication;
