@@ -4,6 +4,7 @@
 Leat acknowledges what is on disk, and so do those that are called "syncing"; the others, as they
 come, acknowledge what is in memory.
 """
+import contextlib
 import json
 import os
 import pathlib
@@ -22,6 +23,10 @@ BENCH = pathlib.Path(__file__).resolve().parents[1]
 PEERS = ROOT / "build/peers"  # what is no Debian package
 JARS = ROOT / "build/kafka"
 START_S, LOAD_S = 120, 120
+# Those of Kafka's start script.
+KAFKA_JVM = ("-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+             "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
+             "-XX:MaxInlineLevel=15")
 
 Figures = dict[str, Any]
 
@@ -98,6 +103,15 @@ class Broker:
         status = pathlib.Path(f"/proc/{self.pid}/status").read_text()
         return int(status.split(f"{field}:")[1].split()[0]) / 1024
 
+    def compiler_s(self) -> float:
+        """CPU time of a JVM's compiler threads so far."""
+        ticks = 0
+        for task in pathlib.Path(f"/proc/{self.pid}/task").iterdir():
+            with contextlib.suppress(OSError):  # a thread may end meanwhile
+                name, fields = (task / "stat").read_text().rsplit(")", 1)
+                ticks += sum(map(int, fields.split()[11:13])) if "Compiler" in name else 0
+        return ticks / os.sysconf("SC_CLK_TCK")
+
     def with_peak_memory(self, load: Callable[[], Figures]) -> Figures:
         """The load's figures, and the most resident memory meanwhile."""
         pathlib.Path(f"/proc/{self.pid}/clear_refs").write_text("5")
@@ -171,7 +185,7 @@ class Kafka(Broker):
                        check=True, capture_output=True)
 
     def command(self) -> list[str]:
-        return java("kafka.Kafka", self.directory / "server.properties", heap="1G")
+        return java(*KAFKA_JVM, "kafka.Kafka", self.directory / "server.properties", heap="1G")
 
 
 class SyncingKafka(Kafka):

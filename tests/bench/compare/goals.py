@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
+from production import RATE
 from session import BARE, Results
 from suites import DEEP
 
@@ -26,6 +27,14 @@ class Verdict(NamedTuple):
 
 def to_kafka(load: str, figure: str = "per_second") -> Callable[[Results], float | None]:
     return lambda r: r.ratio((load, "Leat", figure), (load, "Kafka", figure))
+
+
+def paced_to_kafka(load: str, figure: str) -> Callable[[Results], float | None]:
+    """Latencies compare only where both have sustained the rate."""
+    def measured(r: Results) -> float | None:
+        rates = [r.median(load, broker, "per_second") or 0 for broker in ("Leat", "Kafka")]
+        return to_kafka(load, figure)(r) if min(rates) >= 0.9 * RATE else None
+    return measured
 
 
 def to_bare(load: str, figure: str) -> Callable[[Results], float | None]:
@@ -102,9 +111,9 @@ GOALS = [
     Goal("three replicas, 2 GB, to three Kafka brokers", AT_LEAST, 1.2, to_kafka("replicated bulk"),
          replicated_disk),
     Goal("three replicas, 10,000 records/s: p99 to Kafka's", AT_MOST, 0.5,
-         to_kafka("replicated tail", "ack_p99_us")),
+         paced_to_kafka("replicated tail", "ack_p99_us")),
     *(Goal(f"three replicas with TLS and SCRAM, {client}: {name} to Kafka's", least, value,
-           to_kafka(f"secured {client} {load}", figure))
+           (paced_to_kafka if load == "paced" else to_kafka)(f"secured {client} {load}", figure))
       for client in ("librdkafka", "Java") for name, least, value, load, figure in (
           ("throughput", AT_LEAST, 1, "bulk", "per_second"),
           ("CPU time", AT_MOST, 0.5, "bulk", "cpu_us"),
@@ -126,7 +135,7 @@ GOALS = [
       for name, size in (("100 B", 100), ("1 KiB", 1024))),
     Goal(f"the same with {DEEP} requests in flight on each connection instead of 5", AT_LEAST, 0.9,
          to_disk("produce deep", "disk writes deep, fresh")),
-    Goal("peak memory under librdkafka at full speed, 100 partitions, MB", AT_MOST, 100,
+    Goal("peak memory under one librdkafka producer at full speed, 100 partitions, MB", AT_MOST, 100,
          lambda r: r.median("one topic", "Leat", "memory_mb")),
     *(Goal(f"catching up on 2 GB, {how}, {size} MiB at a time, to Kafka", AT_LEAST, value,
            to_kafka(f"read {how} {size}"))

@@ -38,7 +38,8 @@ def options() -> argparse.Namespace:
     parser.add_argument("--port", type=int, default=21000,
                         help="the first of 100 ports on 127.0.0.1 (default 21000)")
     parser.add_argument("--dir", type=pathlib.Path, default=pathlib.Path("/var/tmp"),
-                        help="for the brokers' data, up to 40 GB on the disk to be measured")
+                        help="for the brokers' data, on the disk to be measured: about 50 GB "
+                             "where it writes 1.5 GB/s")
     chosen = parser.parse_args()
     unknown = set(chosen.suites) - set(SUITES)
     if unknown:
@@ -67,6 +68,7 @@ def measure(chosen: argparse.Namespace, home: pathlib.Path) -> None:
             SUITES[name](session)
         finally:
             session.end()
+        session.remove_data()
         say(f"{name}: {time.monotonic() - began:.0f} s")
 
 
@@ -91,9 +93,7 @@ def main() -> int:
         tell(chosen)
         return 0
     chosen.dir.mkdir(parents=True, exist_ok=True)
-    # Tens of thousands of files: removing them would disturb what is measured next.
     with tempfile.TemporaryDirectory(prefix="leat-bench-", dir=chosen.dir) as home:
         measure(chosen, pathlib.Path(home))
-        tell(chosen)
-        say("removing what the brokers wrote ...")
+    tell(chosen)
     return 0

@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 from goals import verdicts
 from leat_build import ROOT
+from needs import CONFLUENT
+from production import LARGE_REQUEST, SMALL_REQUEST, WARM_PERCENT, WARM_UPS_MAX
 from session import Results
 from suites import DEEP, MEGABYTES_AGAIN, TAILS
 
@@ -25,6 +27,7 @@ P50 = Column("p50 ms", "ack_p50_us", 1e-3, False)
 P99 = Column("p99 ms", "ack_p99_us", 1e-3, False)
 COST = Column("broker CPU, µs/record", "cpu_us", 1, False)
 MEMORY = Column("memory, MB", "memory_mb", 1, False)
+COMPILER = Column("JIT, % of CPU", "compiler_percent")
 
 
 class Section(NamedTuple):
@@ -100,18 +103,25 @@ SECTIONS = [
              "replicas bulk 1024": "bulk, 1 KiB"},
             tuple(column._replace(more_is_better=None) for column in (RATE, P50, P99, COST))),
     Section("production", "Three replicas, beside Kafka",
-            "Three brokers of each kind on one machine and one disk, `acks=all`, three partitions, "
-            "records of 1 KiB. Latency is from producer to consumer. CPU time and memory are those "
-            "of all three brokers.",
-            {"replicated bulk": "2 GB", "replicated tail": "10,000/s"},
-            (RATE, P50, P99, COST, MEMORY)),
+            "Three brokers of each kind on one machine and one disk, `acks=all`, records of 1 KiB. "
+            "Kafka does not sync. Bulk goes to three partitions, over one connection each with five "
+            "requests in flight. Kafka handles one request of a connection at a time, so small "
+            "requests cost it more. Latency is from producer to consumer, in one partition. CPU "
+            "time and memory are those of all three brokers. Kafka is warmed up until its JIT "
+            f"compiler takes less than {WARM_PERCENT} % of its CPU time, or {WARM_UPS_MAX} times; "
+            "the last column tells what remains.",
+            {"replicated bulk": f"2 GB, requests of {LARGE_REQUEST} KiB",
+             "replicated small": f"0.5 GB, requests of {SMALL_REQUEST} KiB",
+             "replicated tail": "10,000/s"},
+            (RATE, P50, P99, COST, MEMORY, COMPILER)),
     Section("secured", "Three replicas with TLS and SCRAM",
-            "The same through Kafka's client libraries, with TLS also between the brokers. Latency "
-            "is until the acknowledgement, and includes the clients' `linger.ms` of 5. Java's tool "
-            "gives whole milliseconds.",
+            f"The same through Kafka's Java client and librdkafka {CONFLUENT.split('==')[1]}, with "
+            "TLS also for replication. Latency is until the acknowledgement, and includes the "
+            "clients' `linger.ms` of 5; at the unlimited rate it is time in the client's queue. "
+            "Java's tool gives whole milliseconds.",
             {f"secured {client} {load}": f"{client}, {title}" for client in ("librdkafka", "Java")
              for load, title in (("bulk", "unlimited"), ("paced", "10,000/s"))},
-            (RATE, P50, P99, COST, MEMORY)),
+            (RATE, P50, P99, COST, MEMORY, COMPILER)),
     Section("clients", "Kafka client libraries",
             "Records of 100 B, `acks=all`, a topic of 6 partitions.",
             {"librdkafka produces": "librdkafka producer",
@@ -188,7 +198,7 @@ def section(results: Results, which: Section) -> str:
 
 
 def turns(results: Results) -> str:
-    return f"Medians of {results.rounds()} rounds."
+    return f"Medians of {results.rounds()} rounds." if results.rounds() > 1 else "One round."
 
 
 def machine(results: Results) -> str:

@@ -6,7 +6,7 @@ import re
 import secrets
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import clients
 import leat_certificates
@@ -18,7 +18,8 @@ from session import SLICE_MS, Cost, Session
 
 IDS = (1, 2, 3)
 BULK_RECORDS, RECORD_BYTES, RATE = 2_000_000, 1024, 10_000
-WARM_UP_ROUNDS = 3
+LARGE_REQUEST, SMALL_REQUEST = 900, 60  # records: nearly librdkafka's batch.size, and 60 KiB
+WARM_UPS_MAX, WARM_PERCENT = 10, 10  # until the JIT compiler has so little of the CPU time
 MECHANISM = "SCRAM-SHA-256"
 
 
@@ -50,6 +51,19 @@ class Security:
 def write_properties(path: pathlib.Path, properties: dict[str, str]) -> pathlib.Path:
     path.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
     return path
+
+
+class ClusterCost(Cost):
+    def __init__(self, *brokers: Broker) -> None:
+        self.brokers = brokers
+        self.compiler_began = self.compiler_s()
+        super().__init__(*brokers)
+
+    def compiler_s(self) -> float:
+        return sum(broker.compiler_s() for broker in self.brokers)
+
+    def compiler_percent(self) -> float:
+        return 100 * (self.compiler_s() - self.compiler_began) / (self.now() - self.began)
 
 
 class Cluster:
@@ -113,7 +127,7 @@ class Cluster:
 
     def wait_for_leaders(self, topic: str) -> None:
         deadline = time.monotonic() + LOAD_S
-        while "failed" in self.bulk(topic, 180) and time.monotonic() < deadline:
+        while "failed" in self.bulk(topic, len(IDS), 1) and time.monotonic() < deadline:
             time.sleep(0.1)
 
     def delete(self, topic: str) -> None:
@@ -122,18 +136,26 @@ class Cluster:
         while time.monotonic() < deadline and any(self.home.glob(f"*/*/logs/{topic}-*")):
             time.sleep(0.1)
 
-    def with_cost(self, cost: Cost, figures: Figures) -> Figures:
+    def with_cost(self, cost: ClusterCost, figures: Figures) -> Figures:
         if "failed" in figures and isinstance(figures["failed"], str):
             return figures
-        return {**cost.add_to(figures), "memory_mb": sum(b.memory_mb() for b in self.brokers)}
+        return {**cost.add_to(figures), "memory_mb": sum(b.memory_mb() for b in self.brokers),
+                "compiler_percent": cost.compiler_percent()}
 
-    def bulk(self, topic: str, records: int) -> Figures:
-        """A thin client for each leader, with requests of 60 KiB."""
-        cost, began = Cost(*self.brokers), time.monotonic()
+    def warm_up(self, loads: Callable[["Cluster"], object]) -> None:
+        for _ in range(WARM_UPS_MAX):
+            cost = ClusterCost(*self.brokers)
+            loads(self)
+            if cost.compiler_percent() < WARM_PERCENT:
+                return
+
+    def bulk(self, topic: str, records: int, per_request: int) -> Figures:
+        """A thin client for each leader, with five requests in flight."""
+        cost, began = ClusterCost(*self.brokers), time.monotonic()
         with concurrent.futures.ThreadPoolExecutor() as pool:
             parts = list(pool.map(lambda n: self.brokers[n].load(
                 "produce", topic=topic, partitions=len(IDS), first=n, own=1, in_flight=5,
-                records=60, size=RECORD_BYTES, total=records // len(IDS)), range(len(IDS))))
+                records=per_request, size=RECORD_BYTES, total=records // len(IDS)), range(len(IDS))))
         if any("failed" in part or part["refused"] for part in parts):
             return {"failed": str(parts)}
         stored = sum(part["records"] for part in parts)
@@ -142,7 +164,7 @@ class Cluster:
 
     def tail(self, topic: str) -> Figures:
         """From a producer to a consumer of the first partition."""
-        cost = Cost(*self.brokers)
+        cost = ClusterCost(*self.brokers)
         row = self.brokers[0].load("tail", topic=topic, ms=3 * SLICE_MS, size=RECORD_BYTES,
                                    rate=RATE, in_flight=5)
         return self.with_cost(cost, {**row, **{f"ack_{name}_us": row.get(f"late_{name}_us")
@@ -151,14 +173,14 @@ class Cluster:
     def librdkafka(self, topic: str, records: int, rate: int) -> Figures:
         assert self.security
         settings = {**self.security.librdkafka, "bootstrap.servers": self.addresses}
-        cost = Cost(*self.brokers)
+        cost = ClusterCost(*self.brokers)
         return self.with_cost(cost, clients.librdkafka(
             self.brokers[0], "produce", topic, records, RECORD_BYTES, rate, *clients.PRODUCE,
             *(f"{name}={value}" for name, value in settings.items()), library=current_librdkafka()))
 
     def java(self, topic: str, records: int, rate: int) -> Figures:
         """Rate and latencies leave out the first half, during which the client is compiled."""
-        cost = Cost(*self.brokers)
+        cost = ClusterCost(*self.brokers)
         ran = subprocess.run(
             java("org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records",
                  records, "--warmup-records", records // 2, "--record-size", RECORD_BYTES,
@@ -187,12 +209,11 @@ def turns(session: Session, clusters: list[Cluster]) -> Iterator[Cluster]:
 def plaintext(session: Session) -> None:
     """three replicas beside three Kafka brokers: 2 GB, and latency at a fixed rate"""
     clusters = start(session, None)
-    for cluster in clusters:  # for Java's compiler
+    for cluster in clusters:
         cluster.create("warm")
         cluster.wait_for_leaders("warm")
-        for _ in range(WARM_UP_ROUNDS):
-            cluster.tail("warm")
-            cluster.bulk("warm", BULK_RECORDS // 4)
+        cluster.warm_up(lambda c: (c.tail("warm"), c.bulk("warm", 300_000, SMALL_REQUEST),
+                                   c.bulk("warm", 200_000, LARGE_REQUEST)))
     # Before anything is deleted: freeing gigabytes stalls durable writes on some disks.
     for _ in session.rounds():
         for cluster in turns(session, clusters):
@@ -204,7 +225,11 @@ def plaintext(session: Session) -> None:
         for cluster in turns(session, clusters):
             cluster.create(topic)
             cluster.wait_for_leaders(topic)
-            session.note("replicated bulk", cluster.label, cluster.bulk(topic, BULK_RECORDS))
+            session.note("replicated small", cluster.label,
+                         cluster.bulk(topic, BULK_RECORDS // 4, SMALL_REQUEST))
+            session.settle()
+            session.note("replicated bulk", cluster.label,
+                         cluster.bulk(topic, BULK_RECORDS, LARGE_REQUEST))
             cluster.delete(topic)
         # What the disk allows: each byte is written three times.
         file = session.home / "written-by-fio"
@@ -218,9 +243,8 @@ def secured(session: Session) -> None:
     clusters = start(session, Security(session.home))
     for cluster in clusters:
         cluster.create("load")
-        for _ in range(WARM_UP_ROUNDS):
-            cluster.librdkafka("load", 200_000, 0)
-        cluster.java("load", 100_000, 0)
+        cluster.warm_up(lambda c: (c.librdkafka("load", 100_000, 0),
+                                   c.librdkafka("load", RATE, RATE), c.java("load", 60_000, 0)))
     for _ in session.rounds():
         for name, run, records in (("librdkafka", Cluster.librdkafka, 200_000),
                                    ("Java", Cluster.java, 150_000)):

@@ -10,6 +10,7 @@ import json
 import os
 import pathlib
 import platform
+import shutil
 import statistics
 import subprocess
 import time
@@ -22,6 +23,7 @@ from needs import available, versions
 
 SLICE_MS = 700
 ROUNDS = 7  # of every published figure
+DISCARD_S = 5  # a disk may be busy with freed blocks for a while
 BARE = "bare server"
 
 
@@ -62,6 +64,11 @@ class Session:
         for broker in self.brokers:
             broker.kill()
         self.brokers = []
+
+    def remove_data(self) -> None:
+        shutil.rmtree(self.home)
+        subprocess.run(["sync", "-f", str(self.all_homes)], check=True)
+        time.sleep(DISCARD_S)
 
     def rounds(self) -> Iterator[int]:
         for number in range(self.round_count):

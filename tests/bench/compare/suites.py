@@ -233,7 +233,7 @@ def idle(broker: Broker, connections: int) -> brokers.Figures:
     return figures
 
 
-BESIDE_MS = 1400
+BESIDE_MS = SLICE_MS
 
 
 def beside_bulk(broker: Broker, count: int, measure: Callable[[], Figures]) -> Figures:

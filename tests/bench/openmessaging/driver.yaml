@@ -15,3 +15,5 @@ producerConfig: |
 consumerConfig: |
   auto.offset.reset=earliest
   enable.auto.commit=true
+  # The benchmark builds a backlog by blocking the consumers between two polls.
+  max.poll.interval.ms=7200000
