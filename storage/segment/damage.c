@@ -71,12 +71,12 @@ static struct span join(struct damage *d, struct span s)
     return s;
 }
 
-/* Without room the shortest is forgotten: it is the least work to check again. */
 bool damage_has_free_span(const struct damage *d)
 {
     return d->whole_count < SPANS_USED;
 }
 
+/* Without room the shortest is forgotten: it is the least work to check again. */
 void damage_note_whole(struct damage *d, uint64_t from, uint64_t upto)
 {
     const struct span s = join(d, (struct span){from, upto});

@@ -457,9 +457,9 @@ static void keep_tail(const struct flush *f)
     segment_keep_tail(f->segment, f->at + f->piece.len, piece_tail(&f->piece));
 }
 
-/* On, or out of the way of others: a cycle waits until no log has loose batches on their
- * way to its segment, and this log may always have. */
-static void after_bulk(struct flush *f)
+/* The job goes on, or makes room for others. A cycle waits until the job has left its
+ * log, and a busy log always has more to write. */
+static void flush_after_piece(struct flush *f)
 {
     f->pieces++;
     if (f->log->in_cycle || (f->pieces >= PIECES_MAX && !TAILQ_EMPTY(&f->store->queue)))
@@ -488,7 +488,7 @@ static void on_loose_written(struct disk_op *op)
     if (status != STATUS_OK)
         give_up(f, status, "write a segment");
     else
-        after_bulk(f);
+        flush_after_piece(f);
 }
 
 void flush_noted(struct log *log)
@@ -511,7 +511,7 @@ void flush_shielded(struct store *s)
         if (s->jobs[i].awaits == 0 || s->jobs[i].awaits > s->durable)
             continue;
         s->jobs[i].awaits = 0;
-        after_bulk(&s->jobs[i]);
+        flush_after_piece(&s->jobs[i]);
     }
 }
 
@@ -557,13 +557,10 @@ static void on_written(struct disk_op *op)
         }
     }
     flush_let_go(f);
-    f->pieces++;
     if (status != STATUS_OK)
         give_up(f, status, "write a segment");
-    else if (f->pieces >= PIECES_MAX && !TAILQ_EMPTY(&f->store->queue))
-        flush_finish(f);
     else
-        flush_next_step(f);
+        flush_after_piece(f);
 }
 
 static void write_piece(struct flush *f)

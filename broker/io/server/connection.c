@@ -599,6 +599,8 @@ static void let_in(struct claim *claim)
 
         if (c->is_paused && !connection_is_full(c))
             connection_resume(c);
+        else if (c->is_paused)
+            connection_pause(c); /* for another reason now */
     } else {
         struct call *call = container_of(claim, struct call, claim);
 

@@ -115,8 +115,38 @@ START_TEST(a_log_is_written_once_it_has_128_kib)
 }
 END_TEST
 
+/* Each segment write lasts five writes of the journal, so the log always has more. */
+START_TEST(a_busy_log_does_not_hold_up_checkpoints)
+{
+    enum { APPEND = 32 * 1024 };
+    uint64_t appends_in_cycle = 0;
+    journal_seq released;
+
+    begin(true);
+    released = scene.store->released;
+    for (int i = 0; i < 32 * MIB / APPEND; i++) {
+        if (i % 5 == 0) {
+            simdisk_release(scene.sim);
+            simdisk_hold(scene.sim, DISK_WRITE, PATH_LOGS, 1000);
+        }
+        scene_append(&scene, BULK, 1, APPEND);
+        do
+            scene_turn(&scene);
+        while (simdisk_pending(scene.sim) > 0);
+        scene.store->wants_cycle |= i % 100 == 0;
+        appends_in_cycle =
+            scene.store->cycle.step == CYCLE_FLUSH ? appends_in_cycle + 1 : 0;
+        ck_assert_uint_le(appends_in_cycle, 20);
+    }
+    ck_assert_uint_gt(scene.store->released, released);
+    simdisk_release(scene.sim);
+    scene_end(&scene);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_busy_log_does_not_hold_up_checkpoints);
     tcase_add_test(tc, a_log_is_written_once_it_has_128_kib);
     tcase_add_loop_test(tc, a_small_batch_does_not_keep_later_ones_in_memory, 0, 2);
     tcase_add_loop_test(tc, bytes_that_wait_to_become_durable_are_a_backlog, 0, 2);

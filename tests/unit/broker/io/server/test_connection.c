@@ -135,6 +135,42 @@ START_TEST(a_producer_is_read_again_when_the_backlog_ends_without_an_answer)
 }
 END_TEST
 
+/* It was paused for want of memory, and gets that while the disk is behind. */
+START_TEST(a_backlog_may_begin_while_a_producer_waits_for_memory)
+{
+    struct scene *t = scene_start("32MiB", "8MiB");
+    struct writer w = writer_growing();
+    struct connection *c;
+    size_t kept;
+    int other;
+
+    say_hello(&w);
+    say_produce(&w, 2, 5 << 20);
+    ck_assert(scene_send(t, w.data, w.len));
+    other = scene_connect(t);
+    c = TAILQ_LAST(&t->set.all, connection_list);
+    w.len = 0;
+    say_hello(&w);
+    for (uint32_t i = 2; i < 20; i++)
+        say_produce(&w, i, 600000);
+    ck_assert(!scene_send(t, w.data, w.len));
+    ck_assert_int_eq(c->claim.state, CLAIM_WAITS);
+    ck_assert_uint_ge(c->calls, 2);
+    kept = c->calls;
+    connections_set_backlog(&t->set, true);
+    fake_node_let_go(t->node, 1);
+    scene_settle(t);
+    ck_assert(c->is_paused && c->claim.state == CLAIM_GIVEN);
+    connections_set_backlog(&t->set, false);
+    scene_settle(t);
+    scene_send(t, t->rest.data, t->rest.len);
+    ck_assert_uint_gt(c->calls, kept);
+    writer_release(&w);
+    close(other);
+    scene_stop(t);
+}
+END_TEST
+
 /* A chunk carries many frames, and every one of them is answered. */
 START_TEST(pipelined_requests_are_all_answered)
 {
@@ -722,6 +758,7 @@ void add_tests(TCase *tc)
                         2);
     tcase_add_loop_test(
         tc, a_producer_is_read_again_when_the_backlog_ends_without_an_answer, 0, 2);
+    tcase_add_test(tc, a_backlog_may_begin_while_a_producer_waits_for_memory);
     tcase_add_test(tc, idle_connection_holds_no_buffer);
     tcase_add_test(tc, stop_answers_then_closes);
 }
