@@ -339,50 +339,9 @@ struct store_fill store_fill(const struct store *s)
     return (struct store_fill){s->disk->media->mood.crowded ? 0 : UINT64_MAX, 0, 0};
 }
 
-bool store_has_backlog(const struct store *s)
-{
-    return false;
-}
-
-int64_t store_patience_us(const struct store *s)
-{
-    return 0;
-}
-
-void store_hold(struct store *s, bool holds)
-{
-}
-
 void store_turn_end(struct store *s)
 {
     s->committing = !TAILQ_EMPTY(&s->dirty);
-}
-
-void store_tick(struct store *s, struct instant now)
-{
-}
-
-void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps *steps)
-{
-}
-
-void store_scrub(struct store *s, int64_t bytes_per_second)
-{
-}
-
-uint64_t store_await_scrub(struct store *s)
-{
-    return 0;
-}
-
-void store_raise_format(struct store *s, unsigned format)
-{
-}
-
-/* Tests hold this disk for as long as they like. */
-bool store_awaits_disk(const struct store *s)
-{
-    return false;
 }
 
 size_t store_list_unopened(const struct store *s, struct log_id **ids)
