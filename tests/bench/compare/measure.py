@@ -3,6 +3,7 @@
 import argparse
 import pathlib
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -66,6 +67,10 @@ def measure(chosen: argparse.Namespace, home: pathlib.Path) -> None:
         session.begin(name)
         try:
             SUITES[name](session)
+        except (SystemExit, subprocess.SubprocessError) as error:
+            if isinstance(error, SystemExit) and isinstance(error.code, int):  # a signal
+                raise
+            say(f"{name} is incomplete: {error}")
         finally:
             session.end()
         session.remove_data()

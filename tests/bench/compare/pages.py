@@ -9,7 +9,7 @@ from goals import verdicts
 from leat_build import ROOT
 from needs import CONFLUENT
 from production import LARGE_REQUEST, SMALL_REQUEST, WARM_PERCENT, WARM_UPS_MAX
-from session import Results
+from session import BARE, Results
 from suites import DEEP, MEGABYTES_AGAIN, TAILS
 
 
@@ -42,7 +42,8 @@ SECTIONS = [
     Section("produce", "Producing",
             "In the first three loads each producer waits for the acknowledgement of each record. "
             "Bulk loads use requests of 60 KiB for Leat and Kafka, and pipelines of 128 records "
-            "for Redis and 256 for NATS.",
+            "for Redis and 256 for NATS. Leat and Kafka get two connections with five requests in "
+            "flight on each; Kafka handles one request of a connection at a time.",
             {"produce 1": "1 producer, 100 B", "produce 16": "16 producers, 100 B",
              "produce 128": "128 producers, 100 B", "produce bulk 100": "bulk, 100 B",
              "produce bulk 1024": "bulk, 1 KiB",
@@ -80,9 +81,9 @@ SECTIONS = [
              Column("first produce, ms", "produce_ms", 1, False),
              Column("first fetch, ms", "read_ms", 1, False))),
     Section("partitions", "Many partitions",
-            "librdkafka writes 1 KiB records to all partitions of a topic. The first column is "
-            "their number. Memory is the peak during the load. Except in the first row, the broker "
-            "holds all these topics.",
+            "librdkafka writes each record of 1 KiB to a random partition. The first column is "
+            "the number of partitions. Memory is the peak during the load. Except in the first "
+            "row, the broker holds all these topics.",
             {"one topic": "100, the only topic",
              **{f"partitions {n}": f"{n:,}" for n in (1, 100, 1000, 10000)}},
             (RATE, COST, MEMORY)),
@@ -104,8 +105,8 @@ SECTIONS = [
             tuple(column._replace(more_is_better=None) for column in (RATE, P50, P99, COST))),
     Section("production", "Three replicas, beside Kafka",
             "Three brokers of each kind on one machine and one disk, `acks=all`, records of 1 KiB. "
-            "Kafka does not sync. Bulk goes to three partitions, over one connection each with five "
-            "requests in flight. Kafka handles one request of a connection at a time, so small "
+            "Kafka does not sync. Bulk goes to three partitions, over one connection each with "
+            "five requests in flight. Kafka handles one request of a connection at a time, so small "
             "requests cost it more. Latency is from producer to consumer, in one partition. CPU "
             "time and memory are those of all three brokers. Kafka is warmed up until its JIT "
             f"compiler takes less than {WARM_PERCENT} % of its CPU time, or {WARM_UPS_MAX} times; "
@@ -118,7 +119,8 @@ SECTIONS = [
             f"The same through Kafka's Java client and librdkafka {CONFLUENT.split('==')[1]}, with "
             "TLS also for replication. Latency is until the acknowledgement, and includes the "
             "clients' `linger.ms` of 5; at the unlimited rate it is time in the client's queue. "
-            "Java's tool gives whole milliseconds.",
+            "So it is where a broker falls short of the 10,000 records/s. Java's tool gives whole "
+            "milliseconds.",
             {f"secured {client} {load}": f"{client}, {title}" for client in ("librdkafka", "Java")
              for load, title in (("bulk", "unlimited"), ("paced", "10,000/s"))},
             (RATE, P50, P99, COST, MEMORY, COMPILER)),
@@ -155,7 +157,7 @@ def rounded(value: float) -> str:
 
 
 def winner(results: Results, load: str, column: Column) -> float | None:
-    values = [value for broker in results.brokers(load)
+    values = [value for broker in results.brokers(load) if broker != BARE
               if (value := results.median(load, broker, column.figure)) is not None]
     if column.more_is_better is None or len(set(values)) < 2:
         return None

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three brokers of Leat beside three of Kafka: three replicas, acks=all, min.insync.replicas=2."""
 import concurrent.futures
+import functools
 import pathlib
 import re
 import secrets
@@ -73,6 +74,7 @@ class Cluster:
         self.brokers: list[Broker] = [
             (Kafka if kind is Kafka else Member)(self.home / str(n), session.ports) for n in IDS]
         session.brokers += self.brokers
+        self.tails = 0
         self.addresses = ",".join(f"127.0.0.1:{broker.port}" for broker in self.brokers)
         self.properties = write_properties(self.home / "client.properties", {
             **(security.java if security else {}), "bootstrap.servers": self.addresses})
@@ -104,7 +106,7 @@ class Cluster:
                          f"CONTROLLER://127.0.0.1:{broker.other_port}",
             "listener.security.protocol.map": f"BROKERS:{protocol},CONTROLLER:PLAINTEXT",
             "inter.broker.listener.name": "BROKERS", "log.dirs": f"{broker.directory}/logs",
-            "log.segment.delete.delay.ms": "0",  # so that a round's data is gone before the next
+            "log.segment.delete.delay.ms": "1000",  # a round's data is gone before the next
             **(self.security.kafka_settings() if self.security else {})})
         user = f"{MECHANISM}=[name={leat_login.USER},password={leat_login.PASSWORD}]"
         subprocess.run(java("kafka.tools.StorageTool", "format", "-t", "A" * 21 + "Q", "-c", path,
@@ -122,7 +124,7 @@ class Cluster:
 
     def create(self, topic: str) -> None:
         """Partition N is led by broker N + 1."""
-        self.topic_command("--create", "--topic", topic, "--replica-assignment",
+        self.topic_command("--create", "--if-not-exists", "--topic", topic, "--replica-assignment",
                            "1:2:3,2:3:1,3:1:2", "--config", "min.insync.replicas=2")
 
     def wait_for_leaders(self, topic: str) -> None:
@@ -155,20 +157,25 @@ class Cluster:
         with concurrent.futures.ThreadPoolExecutor() as pool:
             parts = list(pool.map(lambda n: self.brokers[n].load(
                 "produce", topic=topic, partitions=len(IDS), first=n, own=1, in_flight=5,
-                records=per_request, size=RECORD_BYTES, total=records // len(IDS)), range(len(IDS))))
+                records=per_request, size=RECORD_BYTES, total=records // len(IDS)),
+                range(len(IDS))))
         if any("failed" in part or part["refused"] for part in parts):
             return {"failed": str(parts)}
         stored = sum(part["records"] for part in parts)
         return self.with_cost(cost, {"records": stored, "bytes": stored * RECORD_BYTES,
                                      "seconds": time.monotonic() - began})
 
-    def tail(self, topic: str) -> Figures:
-        """From a producer to a consumer of the first partition."""
+    def tail(self) -> Figures:
+        """From a producer to a consumer of a new topic, on the broker that leads it."""
+        self.tails += 1
+        topic = f"tail{self.tails}"
+        self.create(topic)
+        self.wait_for_leaders(topic)
         cost = ClusterCost(*self.brokers)
         row = self.brokers[0].load("tail", topic=topic, ms=3 * SLICE_MS, size=RECORD_BYTES,
                                    rate=RATE, in_flight=5)
-        return self.with_cost(cost, {**row, **{f"ack_{name}_us": row.get(f"late_{name}_us")
-                                               for name in ("p50", "p99")}})
+        return self.with_cost(cost, {key.replace("late_", "ack_"): value
+                                     for key, value in row.items() if not key.startswith("ack_")})
 
     def librdkafka(self, topic: str, records: int, rate: int) -> Figures:
         assert self.security
@@ -212,12 +219,12 @@ def plaintext(session: Session) -> None:
     for cluster in clusters:
         cluster.create("warm")
         cluster.wait_for_leaders("warm")
-        cluster.warm_up(lambda c: (c.tail("warm"), c.bulk("warm", 300_000, SMALL_REQUEST),
+        cluster.warm_up(lambda c: (c.tail(), c.bulk("warm", 300_000, SMALL_REQUEST),
                                    c.bulk("warm", 200_000, LARGE_REQUEST)))
     # Before anything is deleted: freeing gigabytes stalls durable writes on some disks.
     for _ in session.rounds():
         for cluster in turns(session, clusters):
-            session.note("replicated tail", cluster.label, cluster.tail("warm"))
+            session.measure("replicated tail", cluster.label, cluster.tail)
     for cluster in clusters:
         cluster.delete("warm")
     for number in session.rounds():
@@ -225,11 +232,11 @@ def plaintext(session: Session) -> None:
         for cluster in turns(session, clusters):
             cluster.create(topic)
             cluster.wait_for_leaders(topic)
-            session.note("replicated small", cluster.label,
-                         cluster.bulk(topic, BULK_RECORDS // 4, SMALL_REQUEST))
-            session.settle()
-            session.note("replicated bulk", cluster.label,
-                         cluster.bulk(topic, BULK_RECORDS, LARGE_REQUEST))
+            for load, records, per_request in (("small", BULK_RECORDS // 4, SMALL_REQUEST),
+                                               ("bulk", BULK_RECORDS, LARGE_REQUEST)):
+                session.settle()
+                session.measure(f"replicated {load}", cluster.label,
+                                functools.partial(cluster.bulk, topic, records, per_request))
             cluster.delete(topic)
         # What the disk allows: each byte is written three times.
         file = session.home / "written-by-fio"
@@ -250,5 +257,5 @@ def secured(session: Session) -> None:
                                    ("Java", Cluster.java, 150_000)):
             for load, count, rate in (("bulk", records, 0), ("paced", 6 * RATE, RATE)):
                 for cluster in turns(session, clusters):
-                    session.note(f"secured {name} {load}", cluster.label,
-                                 run(cluster, "load", count, rate))
+                    session.measure(f"secured {name} {load}", cluster.label,
+                                    functools.partial(run, cluster, "load", count, rate))

@@ -14,7 +14,7 @@ import shutil
 import statistics
 import subprocess
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from brokers import Broker, Figures, Leat, OtherLeat, derive, say
@@ -24,6 +24,7 @@ from needs import available, versions
 SLICE_MS = 700
 ROUNDS = 7  # of every published figure
 DISCARD_S = 5  # a disk may be busy with freed blocks for a while
+FREE_BYTES_MIN = 3 * 10**9
 BARE = "bare server"
 
 
@@ -37,7 +38,8 @@ class Session:
         self.round_count = round_count
         self.brokers: list[Broker] = []
         results.parent.mkdir(parents=True, exist_ok=True)
-        results.write_text("")
+        if results.exists():
+            results.replace(results.with_suffix(".previous"))
         self.write({"machine": machine(home), "versions": versions()})
 
     def write(self, row: dict[str, Any]) -> None:
@@ -83,10 +85,19 @@ class Session:
 
     def settle(self) -> None:
         subprocess.run(["sync", "-f", str(self.home)], check=True)
+        if shutil.disk_usage(self.home).free < FREE_BYTES_MIN:
+            raise SystemExit(f"{self.home} is nearly full")
 
     def note(self, load: str, broker: str, figures: Figures) -> None:
+        if isinstance(figures.get("failed"), str) or figures.get("refused"):
+            say(f"{broker}: {load}, round {self.round}: {figures}"[:500])
         self.write({"suite": self.suite, "load": load, "broker": broker, "round": self.round,
                     **figures})
+
+    def measure(self, load: str, broker: str, run: Callable[[], Figures]) -> None:
+        """Notes what `run` gives; after a failure, what it gives the second time."""
+        figures = run()
+        self.note(load, broker, run() if isinstance(figures.get("failed"), str) else figures)
 
     def limits(self) -> None:
         """What the machine itself can do."""

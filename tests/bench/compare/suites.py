@@ -30,13 +30,17 @@ def bulk(broker: Broker, size: int) -> dict[str, int]:
 
 
 def warm(session: Session) -> None:
-    """Java's compiler learns the way of a record."""
+    """Until Kafka's JIT compiler has little left to do."""
     for broker in session.brokers:
         if isinstance(broker, Kafka):
-            broker.create("warm")
-            for _ in range(3):
-                broker.load("produce", topic="warm", ms=700, **bulk(broker, 100))
-                broker.load("produce", topic="warm", ms=500, connections=16)
+            for number in range(production.WARM_UPS_MAX):
+                cost, topic = production.ClusterCost(broker), f"warm{number}"
+                broker.create(topic)
+                broker.load("tail", topic=topic, ms=500, size=1024, rate=10000, in_flight=5)
+                broker.load("produce", topic=topic, ms=300, **bulk(broker, 100))
+                broker.load("produce", topic=topic, ms=500, connections=16)
+                if cost.compiler_percent() < production.WARM_PERCENT:
+                    break
 
 
 def produce(session: Session) -> None:
@@ -191,15 +195,16 @@ FEW = (1, 100, 1000)  # Kafka needs minutes to make more
 
 
 def flood(broker: Broker, topic: str) -> Figures:
-    """librdkafka as fast as it can."""
+    """librdkafka as fast as it can, each record to a random partition."""
     return broker.with_peak_memory(lambda: clients.librdkafka(
-        broker, "produce", topic, 500000, 1024, 0, "linger.ms=5", "acks=all"))
+        broker, "produce", topic, 500000, 1024, 0, "linger.ms=5", "acks=all",
+        "sticky.partitioning.linger.ms=0"))
 
 
 def partitions(session: Session) -> None:
     """1 to 10,000 partitions, idle connections, peak memory"""
     session.start(Leat, Kafka)
-    leats = [broker for broker in session.brokers if isinstance(broker, Leat)]
+    leats: list[Broker] = [broker for broker in session.brokers if isinstance(broker, Leat)]
     # A heap of Java's does not tell what one connection needs.
     for _ in session.rounds():
         session.note("idle connections", Leat.label, idle(session.brokers[0], 8000))
