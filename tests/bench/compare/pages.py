@@ -106,9 +106,9 @@ SECTIONS = [
     Section("production", "Three replicas, beside Kafka",
             "Three brokers of each kind on one machine and one disk, `acks=all`, records of 1 KiB. "
             "Kafka does not sync. Bulk goes to three partitions, over one connection each with "
-            "five requests in flight. Kafka handles one request of a connection at a time, so small "
-            "requests cost it more. Latency is from producer to consumer, in one partition. CPU "
-            "time and memory are those of all three brokers. Kafka is warmed up until its JIT "
+            "five requests in flight. Kafka handles one request of a connection at a time, so "
+            "small requests cost it more. Latency is from producer to consumer, in one partition. "
+            "CPU time and memory are those of all three brokers. Kafka is warmed up until its JIT "
             f"compiler takes less than {WARM_PERCENT} % of its CPU time, or {WARM_UPS_MAX} times; "
             "the last column tells what remains.",
             {"replicated bulk": f"2 GB, requests of {LARGE_REQUEST} KiB",
