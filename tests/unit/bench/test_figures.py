@@ -31,21 +31,28 @@ class Figures(unittest.TestCase):
     def test_ratios_are_taken_within_a_round(self) -> None:
         """The machine slowed down after the first round, for both: that changes nothing."""
         seen = results(rate("Leat", 0, 900), rate("Kafka", 0, 450),
-                       rate("Leat", 1, 200), rate("Kafka", 1, 100), rate("Leat", 2, 7))
+                       rate("Leat", 1, 200), rate("Kafka", 1, 100))
         load = "produce bulk 100"
         self.assertEqual(seen.ratio((load, "Leat", "per_second"), (load, "Kafka", "per_second")), 2)
+
+    def test_a_figure_needs_every_round(self) -> None:
+        seen = results(rate("Leat", 0, 900), rate("Kafka", 0, 450), rate("Leat", 1, 200))
+        self.assertEqual(seen.median("produce bulk 100", "Leat", "per_second"), 550)
+        self.assertIsNone(seen.median("produce bulk 100", "Kafka", "per_second"))
+        self.assertEqual(list(goals.verdicts(seen)), [])
 
     def test_only_goals_with_figures_are_judged(self) -> None:
         seen = results(rate("Leat", 0, 99), rate("Kafka", 0, 100))
         self.assertEqual([(v.name, v.measured, v.met) for v in goals.verdicts(seen)],
-                         [("bulk of 100 B, durable, to Kafka as it comes", 0.99, False)])
+                         [("bulk of 100 B, durable, to Kafka with its defaults", 0.99, False)])
 
     def test_the_best_is_bold_whoever_it_is(self) -> None:
         failed = rate("Redis", 0, 0)
         del failed["per_second"]
-        table = pages.section(results(rate("Leat", 0, 1234.5), rate("Kafka", 0, 3000),
-                                      rate("Kafka", 1, 4000), failed), pages.SECTIONS[0])
-        self.assertIn("| bulk, 100 B | Leat | 1,230 |", table)
+        table = pages.section(results(rate("Leat", 0, 1234.5), rate("Leat", 1, 1234.5),
+                                      rate("Kafka", 0, 3000), rate("Kafka", 1, 4000), failed),
+                              pages.SECTIONS[0])
+        self.assertIn("| bulk, 100 B | Leat | 1,230 (1,230–1,230) |", table)
         self.assertIn("|  | Kafka | **3,500** (3,000–4,000) |", table)
         self.assertIn("|  | Redis |  |", table)
 

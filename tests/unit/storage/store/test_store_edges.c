@@ -35,8 +35,10 @@ static bool was_trimmed(const struct hot_pool *p)
 static void drain(struct scene *s)
 {
     store_turn_end(s->store);
-    while (simdisk_pending(s->sim) > 0)
-        scene_turn(s);
+    while (simdisk_pending(s->sim) > 0) {
+        disk_poll(s->disk, false);
+        store_turn_end(s->store); /* as a broker does after every completion */
+    }
 }
 
 static void pass_seconds(struct scene *s, int seconds)
