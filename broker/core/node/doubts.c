@@ -22,18 +22,20 @@ static struct bytes key_of(const struct log_id *id)
     return (struct bytes){(const uint8_t *)id, sizeof *id};
 }
 
-void node_open_doubts(struct node *n)
+enum status node_open_doubts(struct node *n)
 {
-    size_t count;
+    size_t count = 0;
+    enum status st = STATUS_OK;
 
     map_init(&inner(n)->tail_of);
     inner(n)->is_torn = n->o.doubtful;
     inner(n)->doubtful = n->o.doubtful || n->o.bootstrap_count > 0;
-    if (!inner(n)->doubtful || store_tails(n->o.disk, &inner(n)->tails, &count))
-        return;
-    for (size_t i = 0; i < count; i++)
+    if (inner(n)->doubtful)
+        st = store_tails(n->o.disk, &inner(n)->tails, &count);
+    for (size_t i = 0; !st && i < count; i++)
         CHECK(map_put(&inner(n)->tail_of, key_of(&inner(n)->tails[i].id),
                       &inner(n)->tails[i]));
+    return st;
 }
 
 void node_release_doubts(struct node *n)

@@ -204,8 +204,10 @@ void node_tails_turn(struct node *n);
 void node_add_tails(void *node, struct log_faults *out);
 void node_release_tails(struct node *n);
 
-/* doubts.c, shard 0: replicas that may lack what was acknowledged last. */
-void node_open_doubts(struct node *n);
+/* doubts.c, shard 0: replicas that may lack what was acknowledged last. If opening
+ * fails, the broker must not start: it would report its logs as empty, and a shorter one
+ * would be elected. node_release_doubts is due in either case. */
+STATUS_MUST_CHECK enum status node_open_doubts(struct node *n);
 void node_add_doubts(struct node *n, struct log_faults *out);
 void node_release_doubts(struct node *n);
 

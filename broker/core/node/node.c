@@ -193,8 +193,8 @@ static enum status open_first(struct node *n, char why[static 256])
     if (st)
         return st;
     addresses_settle(n);
-    node_open_doubts(n);
-    st = node_cluster_open(n, why);
+    st = node_open_doubts(n);
+    st = st ? failed(n, st, "list of logs", why) : node_cluster_open(n, why);
     if (st)
         goto fail_dynamic;
     st = open_coordinator(n, why);

@@ -284,6 +284,22 @@ START_TEST(releasing_the_doubts_waits_for_the_removal_of_their_file)
 }
 END_TEST
 
+/* Otherwise it would report its logs as empty, and a shorter one would be elected. */
+START_TEST(a_start_fails_if_the_ends_of_the_logs_cannot_be_read)
+{
+    struct node *n;
+
+    begin_alone(NULL);
+    n = fake_wire_node(w, 0);
+    n->o.doubtful = true;
+    node_release_doubts(n);
+    simdisk_fail(disk(), DISK_LIST, 1, STATUS_IO);
+    ck_assert_int_eq(node_open_doubts(n), STATUS_IO);
+    node_release_doubts(n);
+    ck_assert_int_eq(node_open_doubts(n), STATUS_OK);
+}
+END_TEST
+
 START_TEST(a_failed_broker_acknowledges_nothing_that_becomes_durable)
 {
     begin_alone(NULL);
@@ -540,6 +556,7 @@ void add_tests(TCase *tc)
                    forgetting_producers_warns_of_duplicates_only_if_they_may_still_retry);
     tcase_add_test(tc, removals_from_the_data_directory_are_logged_with_their_paths);
     tcase_add_loop_test(tc, a_diverged_tail_is_a_warning_only_if_it_is_quarantined, 0, 3);
+    tcase_add_test(tc, a_start_fails_if_the_ends_of_the_logs_cannot_be_read);
     tcase_add_test(tc, a_metadata_conflict_ends_the_wait_of_patient_requests);
     tcase_add_test(tc, a_broker_with_a_hung_disk_refuses_a_patient_request_at_once);
 }
