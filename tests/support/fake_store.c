@@ -11,8 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* ---- the disk ------------------------------------------------------------------------
- */
+/* ---- the disk --------------------------------------------------------------------- */
 
 static void submit(struct disk *disk, struct disk_op *op)
 {
@@ -196,8 +195,7 @@ void fake_media_add_log(struct fake_media *m, uint8_t topic)
     add_log(m, (struct log_id){.topic = {topic}});
 }
 
-/* ---- the store -----------------------------------------------------------------------
- */
+/* ---- the store -------------------------------------------------------------------- */
 
 enum status store_open(struct store **out, struct disk *disk,
                        const struct store_options *options)
@@ -339,9 +337,50 @@ struct store_fill store_fill(const struct store *s)
     return (struct store_fill){s->disk->media->mood.crowded ? 0 : UINT64_MAX, 0, 0};
 }
 
+bool store_has_backlog(const struct store *s)
+{
+    return false;
+}
+
+int64_t store_patience_us(const struct store *s)
+{
+    return 0;
+}
+
+void store_hold(struct store *s, bool holds)
+{
+}
+
 void store_turn_end(struct store *s)
 {
     s->committing = !TAILQ_EMPTY(&s->dirty);
+}
+
+void store_tick(struct store *s, struct instant now)
+{
+}
+
+void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps *steps)
+{
+}
+
+void store_scrub(struct store *s, int64_t bytes_per_second)
+{
+}
+
+uint64_t store_await_scrub(struct store *s)
+{
+    return 0;
+}
+
+void store_raise_format(struct store *s, unsigned format)
+{
+}
+
+/* Tests hold this disk for as long as they like. */
+bool store_awaits_disk(const struct store *s)
+{
+    return false;
 }
 
 size_t store_list_unopened(const struct store *s, struct log_id **ids)
@@ -355,8 +394,7 @@ void store_stats(const struct store *s, struct store_stats *out)
     *out = (struct store_stats){0};
 }
 
-/* ---- logs ----------------------------------------------------------------------------
- */
+/* ---- logs ------------------------------------------------------------------------- */
 
 const struct log_config log_config_default = {0};
 

@@ -11,7 +11,6 @@ fake_node = static_library(
   '../../../support/fake_files.c',
   '../../../support/fake_quarantine.c',
   '../../../support/fake_store.c',
-  '../../../support/fake_store_fixed.c',
   '../../../support/thresholds.c',
   '../../../support/fake_wire.c',
   '../../../support/message_text.c',
