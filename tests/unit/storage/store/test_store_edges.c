@@ -765,8 +765,84 @@ START_TEST(a_sync_that_meets_a_cut_does_not_stop_the_store)
 }
 END_TEST
 
+/* The first segment's file is closed, and its next opening is held back. */
+static void hold_opening_of_first_segment(struct scene *s)
+{
+    static char path[PATH_BYTES];
+
+    path_segment(path, &scene_log(s, 0)->id, 0);
+    files_close(&s->store->files);
+    simdisk_hold(s->sim, DISK_OPEN, path, 1);
+}
+
+START_TEST(a_segment_that_cannot_be_opened_for_a_truncation_fails_the_store)
+{
+    struct scene s;
+
+    scene_begin(&s, 2);
+    for (int i = 0; i < 20; i++)
+        scene_append(&s, 0, 1, 1000);
+    scene_flush(&s);
+    hold_opening_of_first_segment(&s);
+    scene_truncate(&s, 0, 10);
+    drain(&s);
+    ck_assert_uint_eq(simdisk_held(s.sim), 1);
+    simdisk_fail(s.sim, DISK_OPEN, 1, STATUS_IO);
+    simdisk_release(s.sim);
+    drain(&s);
+    end_failed(&s);
+}
+END_TEST
+
+START_TEST(a_segment_that_is_truncated_while_it_is_opened_is_not_sealed)
+{
+    struct scene s;
+
+    scene_begin(&s, 2);
+    for (int i = 0; i < 20; i++)
+        scene_append(&s, 0, 1, 1000);
+    scene_flush(&s);
+    hold_opening_of_first_segment(&s);
+    scene_append(&s, 0, 1, 60000);
+    drain(&s);
+    ck_assert_uint_eq(scene_log(&s, 0)->segment_count, 2);
+    ck_assert_uint_eq(simdisk_held(s.sim), 1);
+    scene_truncate(&s, 0, 10);
+    simdisk_release(s.sim);
+    scene_append(&s, 0, 1, 1000);
+    scene_flush(&s);
+    ck_assert_uint_eq(scene_log(&s, 0)->segment_count, 1);
+    scene_restart(&s);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(batches_of_a_deleted_log_leave_memory_without_being_written)
+{
+    struct scene s;
+
+    scene_begin(&s, 2);
+    s.options.hot_bytes = 4L * JOURNAL_BUFFER;
+    s.options.journal_files_max = 16;
+    scene_restart(&s);
+    for (int i = 0; i < 90; i++)
+        scene_append(&s, 0, 1, 50000);
+    scene_delete(&s, 0);
+    ck_assert_uint_gt(journal_hot_bytes(s.store->journal), s.options.hot_bytes);
+    scene_flush(&s);
+    ck_assert_uint_le(journal_hot_bytes(s.store->journal), s.options.hot_bytes);
+    ck_assert_uint_eq(s.store->stats.segment_bytes_written, 0);
+    ck_assert_uint_ge(s.store->promise_flushed, s.store->promise_first);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_segment_that_cannot_be_opened_for_a_truncation_fails_the_store);
+    tcase_add_test(tc, a_segment_that_is_truncated_while_it_is_opened_is_not_sealed);
+    tcase_add_test(tc, batches_of_a_deleted_log_leave_memory_without_being_written);
     tcase_add_loop_test(tc, a_log_created_again_during_a_cycle_is_not_its_former_self, 0,
                         2);
     tcase_add_loop_test(tc, a_trim_does_not_stop_the_cycle_on_a_full_disk, 0, 3);

@@ -300,6 +300,19 @@ START_TEST(a_start_fails_if_the_ends_of_the_logs_cannot_be_read)
 }
 END_TEST
 
+START_TEST(a_node_has_a_backlog_when_its_store_has)
+{
+    struct node *n;
+
+    begin_alone(NULL);
+    n = fake_wire_node(w, 0);
+    ck_assert(!node_has_backlog(n));
+    n->store->loose_bytes += n->store->options.hot_bytes;
+    ck_assert(node_has_backlog(n));
+    n->store->loose_bytes -= n->store->options.hot_bytes;
+}
+END_TEST
+
 START_TEST(a_failed_broker_acknowledges_nothing_that_becomes_durable)
 {
     begin_alone(NULL);
@@ -557,6 +570,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, removals_from_the_data_directory_are_logged_with_their_paths);
     tcase_add_loop_test(tc, a_diverged_tail_is_a_warning_only_if_it_is_quarantined, 0, 3);
     tcase_add_test(tc, a_start_fails_if_the_ends_of_the_logs_cannot_be_read);
+    tcase_add_test(tc, a_node_has_a_backlog_when_its_store_has);
     tcase_add_test(tc, a_metadata_conflict_ends_the_wait_of_patient_requests);
     tcase_add_test(tc, a_broker_with_a_hung_disk_refuses_a_patient_request_at_once);
 }
