@@ -46,6 +46,7 @@ foreach name : [
   'store/test_compaction_sizes',
   'store/test_compaction_turns',
   'store/test_compactor',
+  'store/test_cycle_edges',
   'store/test_damaged_offsets',
   'store/test_expiry',
   'store/test_large_files',

@@ -696,3 +696,22 @@ void scene_verify_survivors(struct scene *s, unsigned n)
     m->durable = log_end(m->log);
     scene_verify_producers(s, n);
 }
+
+void scene_drain(struct scene *s)
+{
+    store_turn_end(s->store);
+    while (simdisk_pending(s->sim) > 0) {
+        disk_poll(s->disk, false);
+        store_turn_end(s->store); /* as a broker does after every completion */
+    }
+}
+
+void scene_pass_seconds(struct scene *s, int seconds)
+{
+    for (; seconds > 0; seconds--) {
+        s->now.mono_ms += 1000;
+        s->now.wall_ms += 1000;
+        store_tick(s->store, s->now);
+        scene_drain(s);
+    }
+}

@@ -108,3 +108,8 @@ void scene_verify_producers(struct scene *s, unsigned n);
  * not know; the model then forgets what was lost. A log whose deletion was asked for may
  * be there or not; it is deleted once more. */
 void scene_verify_survivors(struct scene *s, unsigned n);
+
+/* Ends turns until the disk has no operation that can complete. */
+void scene_drain(struct scene *s);
+/* Ticks once for each second, and drains after each tick. */
+void scene_pass_seconds(struct scene *s, int seconds);

@@ -32,25 +32,6 @@ static bool was_trimmed(const struct hot_pool *p)
     return false;
 }
 
-static void drain(struct scene *s)
-{
-    store_turn_end(s->store);
-    while (simdisk_pending(s->sim) > 0) {
-        disk_poll(s->disk, false);
-        store_turn_end(s->store); /* as a broker does after every completion */
-    }
-}
-
-static void pass_seconds(struct scene *s, int seconds)
-{
-    for (; seconds > 0; seconds--) {
-        s->now.mono_ms += 1000;
-        s->now.wall_ms += 1000;
-        store_tick(s->store, s->now);
-        drain(s);
-    }
-}
-
 /* A log whose next large batch goes straight into its segment. */
 static struct log *begin_bulk_log(struct scene *s)
 {
@@ -61,7 +42,7 @@ static struct log *begin_bulk_log(struct scene *s)
     log = scene_log(s, 0);
     while (!bulk_takes(log, log_active(log), BULK_RECORD)) {
         scene_append(s, 0, 1, 100);
-        pass_seconds(s, 12);
+        scene_pass_seconds(s, 12);
     }
     return log;
 }
@@ -95,7 +76,7 @@ START_TEST(a_tick_gives_back_the_idle_memory_of_every_pool)
     journal_pool =
         container_of(log_hot(s.logs[0].log, 0)->buf, struct hot_buffer, buf)->pool;
     trimmed_count = 0;
-    pass_seconds(&s, 1);
+    scene_pass_seconds(&s, 1);
     ck_assert(was_trimmed(journal_pool));
     ck_assert(was_trimmed(s.store->loose_memory));
     ck_assert(was_trimmed(s.store->small_pieces) && was_trimmed(s.store->large_pieces));
@@ -144,10 +125,10 @@ START_TEST(a_direct_write_waits_for_the_note_that_explains_it)
 
     simdisk_hold(s.sim, DISK_WRITE, "journal", 1000);
     scene_append(&s, 0, 1, BULK_RECORD);
-    drain(&s);
+    scene_drain(&s);
     ck_assert_int_eq(log_durable(log), end);
     simdisk_release(s.sim);
-    drain(&s);
+    scene_drain(&s);
     ck_assert_int_eq(log_durable(log), end + 1);
     scene_end(&s);
 }
@@ -160,13 +141,13 @@ START_TEST(a_truncation_takes_direct_writes_off_the_count)
     uint64_t first;
 
     scene_append(&s, 0, 1, BULK_RECORD);
-    drain(&s);
+    scene_drain(&s);
     simdisk_hold(s.sim, DISK_WRITE, "journal", 1000);
     scene_append(&s, 0, 1, BULK_RECORD);
-    drain(&s);
+    scene_drain(&s);
     first = log->placed_bytes;
     scene_append(&s, 0, 1, BULK_RECORD);
-    drain(&s);
+    scene_drain(&s);
     ck_assert(first > 0 && log->placed_bytes > first);
     scene_truncate(&s, 0, log_end(log) - 1);
     ck_assert_uint_eq(log->placed_bytes, first);
@@ -187,45 +168,12 @@ START_TEST(a_segment_that_cannot_be_opened_for_its_sync_stops_the_store)
     s.store->wants_cycle = true;
     path_segment(path, &log->id, 0);
     simdisk_hold(s.sim, DISK_OPEN, path, 1);
-    drain(&s);
+    scene_drain(&s);
     ck_assert_uint_eq(simdisk_held(s.sim), 1);
     simdisk_fail(s.sim, DISK_OPEN, 1, STATUS_IO);
     simdisk_release(s.sim);
-    drain(&s);
+    scene_drain(&s);
     end_failed(&s);
-}
-END_TEST
-
-/* The checkpoint names them, and a power cut can still undo the trim or deletion. */
-START_TEST(a_segment_that_is_dropped_during_a_cycle_is_still_synced)
-{
-    struct scene s;
-    struct log *log;
-    uint32_t segments;
-
-    thresholds_set("storage/store/cycle.c", "SYNCS_IN_FLIGHT", 1);
-    scene_begin(&s, 1);
-    for (int i = 0; i < 150; i++)
-        scene_append(&s, 0, 1, 1000);
-    scene_settle(&s);
-    log = s.logs[0].log;
-    s.store->wants_cycle = true;
-    simdisk_hold(s.sim, DISK_SYNC, "logs", 1);
-    drain(&s);
-    ck_assert_int_eq(s.store->cycle.step, CYCLE_SYNC);
-    segments = log->segment_count;
-    ck_assert_uint_gt(segments, 2);
-    if (_i == 0)
-        scene_trim(&s, 0, log->flushing->base);
-    else
-        scene_delete(&s, 0);
-    simdisk_release(s.sim);
-    while (simdisk_pending(s.sim) > 0) /* no turn ends, so the journal writes nothing */
-        disk_poll(s.disk, false);
-    ck_assert_int_eq(s.store->cycle.step, CYCLE_IDLE);
-    ck_assert_uint_eq(s.store->stats.segment_syncs, segments);
-    scene_end(&s);
-    thresholds_draw(0);
 }
 END_TEST
 
@@ -242,7 +190,7 @@ START_TEST(a_cut_behind_a_damaged_batch_falls_back_to_the_index)
     ck_assert(
         simdisk_flip(s.sim, path, 29 * s.logs[0].batches[0].size + BATCH_AT_MAGIC, 1));
     log_truncate(log, 30);
-    drain(&s);
+    scene_drain(&s);
     ck_assert_ptr_null(log->cut);
     ck_assert_uint_eq(first->size, known.position);
     ck_assert_uint_eq(first->flushed, known.position);
@@ -296,10 +244,10 @@ START_TEST(a_held_commit_waits_until_it_is_let_go)
     scene_begin(&s, 1);
     store_hold(s.store, true);
     scene_append(&s, 0, 1, 100);
-    drain(&s);
+    scene_drain(&s);
     ck_assert_int_eq(log_durable(s.logs[0].log), 0);
     store_hold(s.store, false);
-    drain(&s);
+    scene_drain(&s);
     ck_assert_int_eq(log_durable(s.logs[0].log), 1);
     scene_end(&s);
 }
@@ -418,13 +366,13 @@ START_TEST(a_failed_store_removes_nothing)
 
     log_trim(log, log->segments[1]->base);
     simdisk_hold(s.sim, DISK_REMOVE, "logs/", 1);
-    drain(&s);
+    scene_drain(&s);
     ck_assert_uint_eq(simdisk_held(s.sim), 1);
     store_fail(s.store, STATUS_IO, "write");
     simdisk_release(s.sim);
-    drain(&s);
+    scene_drain(&s);
     reaper_run(s.store);
-    drain(&s);
+    scene_drain(&s);
     path_segment(path, &log->id, 0);
     ck_assert_ptr_nonnull(simdisk_peek(s.sim, path, &(uint64_t){0}));
     end_failed(&s);
@@ -439,13 +387,13 @@ START_TEST(the_quarantine_is_not_listed_while_the_reaper_works)
 
     simdisk_hold(s.sim, DISK_REMOVE, "logs/", 1);
     log_trim(log, log->segments[1]->base);
-    pass_seconds(&s, 2);
+    scene_pass_seconds(&s, 2);
     ck_assert_uint_eq(simdisk_held(s.sim), 1);
     listed_ms = s.store->quarantine.listed_ms;
-    pass_seconds(&s, 70);
+    scene_pass_seconds(&s, 70);
     ck_assert_int_eq(s.store->quarantine.listed_ms, listed_ms);
     simdisk_release(s.sim);
-    pass_seconds(&s, 2);
+    scene_pass_seconds(&s, 2);
     ck_assert_int_gt(s.store->quarantine.listed_ms, listed_ms);
 
     /* On a full disk the pause counts from the end of that work, which may free enough.
@@ -453,11 +401,11 @@ START_TEST(the_quarantine_is_not_listed_while_the_reaper_works)
     s.store->options.reserve_bytes = UINT64_MAX;
     simdisk_hold(s.sim, DISK_REMOVE, "logs/", 1);
     log_trim(log, log->segments[1]->base);
-    pass_seconds(&s, 5);
+    scene_pass_seconds(&s, 5);
     listed_ms = s.now.mono_ms;
     simdisk_release(s.sim);
-    drain(&s);
-    pass_seconds(&s, 1);
+    scene_drain(&s);
+    scene_pass_seconds(&s, 1);
     ck_assert_int_eq(s.store->quarantine.listed_ms, listed_ms);
     scene_end(&s);
 }
@@ -474,7 +422,7 @@ START_TEST(starts_and_stops_leave_no_file_open)
     scene_crash(&s, SIMDISK_POWER);
     s.failures = 0;
     ck_assert_int_eq(scene_open(&s), STATUS_OK);
-    pass_seconds(&s, 6);
+    scene_pass_seconds(&s, 6);
     scene_restart(&s);
     ck_assert_int_eq(scene_close(&s), STATUS_OK);
     ck_assert_uint_eq(simdisk_descriptors(s.sim), 0);
@@ -506,9 +454,9 @@ START_TEST(a_seal_is_synced_by_the_next_cycle)
     s.config.segment_ms = 20000;
     log = scene_log(&s, 0);
     scene_append(&s, 0, 1, 100);
-    pass_seconds(&s, 15);
+    scene_pass_seconds(&s, 15);
     ck_assert(!log->segments[0]->unsynced);
-    pass_seconds(&s, 10);
+    scene_pass_seconds(&s, 10);
     ck_assert(log->flushing == log->segments[1] && log->segments[0]->unsynced);
     scene_end(&s);
 }
@@ -520,7 +468,7 @@ START_TEST(a_cut_in_a_file_takes_its_bytes_off_the_log)
     struct log *log = begin_cold_log(&s);
 
     scene_truncate(&s, 0, 30);
-    drain(&s);
+    scene_drain(&s);
     ck_assert_uint_eq(log_bytes(log), 30 * s.logs[0].batches[0].size);
     scene_verify(&s, 0);
     scene_end(&s);
@@ -538,11 +486,11 @@ START_TEST(a_file_is_cut_only_when_the_truncation_is_durable)
     simdisk_hold(s.sim, DISK_WRITE, "journal", 1000);
     scene_truncate(&s, 0, 30);
     ck_assert(!flush_is_wanted(log));
-    drain(&s);
+    scene_drain(&s);
     path_segment(path, &log->id, 0);
     ck_assert(simdisk_peek(s.sim, path, &length) != NULL && length == size);
     simdisk_release(s.sim);
-    drain(&s);
+    scene_drain(&s);
     ck_assert(simdisk_peek(s.sim, path, &length) != NULL && length < size);
     scene_end(&s);
 }
@@ -560,11 +508,11 @@ START_TEST(a_deleted_log_keeps_its_directory_until_its_write_has_ended)
     scene_append(&s, 0, 1, 100);
     scene_settle(&s);
     simdisk_hold(s.sim, DISK_WRITE, PATH_LOGS, 1);
-    pass_seconds(&s, 15);
+    scene_pass_seconds(&s, 15);
     ck_assert_uint_eq(simdisk_held(s.sim), 1);
     segment = segment_ref(s.logs[0].log->segments[0]);
     scene_delete(&s, 0);
-    pass_seconds(&s, 2);
+    scene_pass_seconds(&s, 2);
     path_segment(path, &id, 0);
     ck_assert_ptr_nonnull(simdisk_peek(s.sim, path, &length));
     simdisk_release(s.sim);
@@ -572,7 +520,7 @@ START_TEST(a_deleted_log_keeps_its_directory_until_its_write_has_ended)
         scene_turn(&s);
         ck_assert(segment->dropped && !segment->unsynced);
     }
-    pass_seconds(&s, 2);
+    scene_pass_seconds(&s, 2);
     ck_assert_ptr_null(simdisk_peek(s.sim, path, &length));
     segment_unref(segment);
     scene_end(&s);
@@ -591,9 +539,9 @@ START_TEST(the_journal_frees_written_records_before_the_cycle_ends)
     simdisk_hold(s.sim, DISK_SYNC, PATH_LOGS, 1000);
     for (size_t bytes = 0; bytes < 2 * s.options.hot_bytes; bytes += 10000) {
         scene_append(&s, 0, 1, 10000);
-        drain(&s);
+        scene_drain(&s);
     }
-    pass_seconds(&s, 15);
+    scene_pass_seconds(&s, 15);
     ck_assert_uint_gt(simdisk_held(s.sim), 0);
     store_stats(s.store, &stats);
     ck_assert_uint_le(stats.journal.hot_bytes, s.options.hot_bytes);
@@ -623,148 +571,6 @@ START_TEST(a_journal_that_cannot_be_listed_is_not_reported_as_missing)
 }
 END_TEST
 
-/* A replica is moved away, and back while a cycle flushes. */
-START_TEST(a_log_created_again_during_a_cycle_is_not_its_former_self)
-{
-    struct scene s;
-    struct log *log;
-    enum status st;
-
-    scene_begin(&s, 2);
-    s.anonymous = true;
-    for (int i = 0; i < 150; i++)
-        scene_append(&s, 0, 1, 1000);
-    scene_settle(&s);
-    if (_i == 1)
-        scene_trim(&s, 0, 140);
-    scene_restart(&s); /* the common checkpoint names it */
-    scene_delete(&s, 0);
-    s.logs[0] =
-        (struct model_log){.batches = s.logs[0].batches, .capacity = s.logs[0].capacity};
-    for (int i = 0; i < 5000; i++) { /* the journal forgets the deletion */
-        scene_append(&s, 1, 1, 1000);
-        if (i % 50 == 0)
-            pass_seconds(&s, 1);
-    }
-    pass_seconds(&s, 12);
-    ck_assert(journal_forgotten(s.store->journal) > s.store->last_deletion);
-    scene_append(&s, 1, 1, 1000);
-    scene_settle(&s);
-    s.store->wants_cycle = true;
-    store_turn_end(s.store);
-    ck_assert_int_eq(s.store->cycle.step, CYCLE_FLUSH);
-    log = scene_log(&s, 0);
-    drain(&s);
-    ck_assert_int_eq(s.store->cycle.step, CYCLE_IDLE);
-    if (_i == 1) {
-        for (int i = 0; i < 10; i++)
-            scene_append(&s, 0, 1, 100);
-        scene_settle(&s);
-        ck_assert_int_eq(log_durable(log), 10);
-    }
-    scene_crash(&s, SIMDISK_PROCESS);
-    st = scene_open(&s);
-    ck_assert_msg(st == STATUS_OK, "open: %s", status_text(st));
-    log = s.logs[0].log;
-    if (_i == 1)
-        ck_assert_msg(log_start(log) == 0 && log_end(log) == 10,
-                      "0..10 were durable; the log has %ld..%ld", (long)log_start(log),
-                      (long)log_end(log));
-    scene_end(&s);
-}
-END_TEST
-
-/* The journal cannot grow, and only the cycle can give it a file. _i = 0: no
- * trim; 1: a trim before the checkpoint's instant, whose frame is durable; 2: is not. */
-START_TEST(a_trim_does_not_stop_the_cycle_on_a_full_disk)
-{
-    struct scene s;
-    struct log *log;
-
-    scene_begin(&s, 2);
-    s.anonymous = true;
-    log = scene_log(&s, 0);
-    simdisk_hold(s.sim, DISK_OPEN, "checkpoint", 1); /* a slow cycle */
-    for (int i = 0; i < 100; i++)
-        scene_append(&s, 0, 1, 1000);
-    drain(&s);
-    s.store->wants_cycle = true;
-    drain(&s);
-    for (int i = 0; i < 2400; i++) {
-        scene_append(&s, 0, 1, 1000);
-        if (i % 100 == 99)
-            drain(&s);
-    }
-    if (_i == 1) {
-        scene_trim(&s, 0, log->flushing->base);
-        drain(&s);
-    }
-    /* Room for the segments and a checkpoint, but not for a journal file. */
-    simdisk_fail(s.sim, DISK_ALLOCATE, 1000000, STATUS_NO_SPACE);
-    for (int i = 0; i < 10000 && !journal_is_stuck(s.store->journal); i++) {
-        scene_append(&s, 1, 1, 1000);
-        store_turn_end(s.store);
-        while (simdisk_pending(s.sim) > 0) {
-            disk_poll(s.disk, false);
-            store_turn_end(s.store);
-        }
-    }
-    ck_assert(journal_is_stuck(s.store->journal));
-    if (_i == 2)
-        scene_trim(&s, 0, log->flushing->base);
-    simdisk_release(s.sim);
-    for (int t = 0; t < 120; t++) {
-        s.now.mono_ms += 1000;
-        store_tick(s.store, s.now);
-        while (simdisk_pending(s.sim) > 0) {
-            disk_poll(s.disk, false);
-            store_turn_end(s.store);
-        }
-    }
-    ck_assert_uint_eq(s.store->durable, s.store->last_seq);
-    scene_end(&s);
-}
-END_TEST
-
-/* unlink has taken the name, but has not returned yet. */
-START_TEST(a_sync_that_meets_a_cut_does_not_stop_the_store)
-{
-    struct scene s;
-    struct log *log;
-    char path[PATH_BYTES];
-    struct disk_op unlink = {.kind = DISK_REMOVE, .path = path};
-
-    thresholds_set("storage/store/cycle.c", "SYNCS_IN_FLIGHT", 1);
-    thresholds_set("storage/segment/segment.c", "FILES_OPEN_MAX", 1);
-    scene_begin(&s, 2);
-    for (int i = 0; i < 150; i++)
-        scene_append(&s, 0, 1, 1000);
-    scene_settle(&s);
-    log = s.logs[0].log;
-    s.store->wants_cycle = true;
-    simdisk_hold(s.sim, DISK_SYNC, "logs", 1);
-    drain(&s);
-    ck_assert_int_eq(s.store->cycle.step, CYCLE_SYNC);
-    path_segment(path, &log->id, log->segments[1]->base);
-    scene_truncate(&s, 0, 10);
-    store_turn_end(s.store);
-    simdisk_release(s.sim);
-    simdisk_hold(s.sim, DISK_REMOVE, path, 1);
-    /* The sync's callback is kept waiting until the removal is under way. */
-    s.store->cycle.syncs++;
-    drain(&s);
-    ck_assert_uint_eq(simdisk_held(s.sim), 1);
-    ck_assert_int_eq(disk_call(s.disk, &unlink), STATUS_OK);
-    s.store->cycle.syncs--;
-    cycle_advance(s.store);
-    drain(&s);
-    ck_assert_uint_eq(s.failures, 0);
-    simdisk_release(s.sim);
-    scene_end(&s);
-    thresholds_draw(0);
-}
-END_TEST
-
 /* The first segment's file is closed, and its next opening is held back. */
 static void hold_opening_of_first_segment(struct scene *s)
 {
@@ -785,11 +591,11 @@ START_TEST(a_segment_that_cannot_be_opened_for_a_truncation_fails_the_store)
     scene_flush(&s);
     hold_opening_of_first_segment(&s);
     scene_truncate(&s, 0, 10);
-    drain(&s);
+    scene_drain(&s);
     ck_assert_uint_eq(simdisk_held(s.sim), 1);
     simdisk_fail(s.sim, DISK_OPEN, 1, STATUS_IO);
     simdisk_release(s.sim);
-    drain(&s);
+    scene_drain(&s);
     end_failed(&s);
 }
 END_TEST
@@ -804,7 +610,7 @@ START_TEST(a_segment_that_is_truncated_while_it_is_opened_is_not_sealed)
     scene_flush(&s);
     hold_opening_of_first_segment(&s);
     scene_append(&s, 0, 1, 60000);
-    drain(&s);
+    scene_drain(&s);
     ck_assert_uint_eq(scene_log(&s, 0)->segment_count, 2);
     ck_assert_uint_eq(simdisk_held(s.sim), 1);
     scene_truncate(&s, 0, 10);
@@ -843,18 +649,12 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_segment_that_cannot_be_opened_for_a_truncation_fails_the_store);
     tcase_add_test(tc, a_segment_that_is_truncated_while_it_is_opened_is_not_sealed);
     tcase_add_test(tc, batches_of_a_deleted_log_leave_memory_without_being_written);
-    tcase_add_loop_test(tc, a_log_created_again_during_a_cycle_is_not_its_former_self, 0,
-                        2);
-    tcase_add_loop_test(tc, a_trim_does_not_stop_the_cycle_on_a_full_disk, 0, 3);
-    tcase_add_test(tc, a_sync_that_meets_a_cut_does_not_stop_the_store);
     tcase_add_test(tc, a_tick_gives_back_the_idle_memory_of_every_pool);
     tcase_add_test(tc, after_vain_direct_writes_only_very_large_batches_go_direct);
     tcase_add_test(tc, a_deleted_log_leaves_no_loose_bytes);
     tcase_add_test(tc, a_direct_write_waits_for_the_note_that_explains_it);
     tcase_add_test(tc, a_truncation_takes_direct_writes_off_the_count);
     tcase_add_test(tc, a_segment_that_cannot_be_opened_for_its_sync_stops_the_store);
-    tcase_add_loop_test(tc, a_segment_that_is_dropped_during_a_cycle_is_still_synced, 0,
-                        2);
     tcase_add_test(tc, a_cut_behind_a_damaged_batch_falls_back_to_the_index);
     tcase_add_test(tc, a_cut_keeps_only_the_gaps_that_lie_wholly_before_it);
     tcase_add_loop_test(tc, a_checkpoint_with_an_impossible_log_is_refused, 1, 3);
