@@ -5,6 +5,7 @@
  * few partitions at a time: the next look follows when these are committed. */
 #include "broker/core/cluster/controller_inner.h"
 
+#include "broker/core/coordinator/creation.h"
 #include "broker/core/metadata/drain.h"
 #include "broker/core/metadata/min_in_sync.h"
 #include "broker/core/metadata/placement.h"
@@ -56,94 +57,46 @@ int32_t controller_internal_replication(const struct controller *c)
     return (int32_t)(wanted < active ? wanted : active);
 }
 
-static bool groups_should_be_created(const struct controller *c)
+static struct creation groups_creation(const struct controller *c)
 {
-    return image_topic_by_id(c->o.image, groups_topic_id) == NULL &&
-           controller_internal_replication(c) > 0;
-}
-
-static void groups_create(const struct controller *c, struct change *change)
-{
-    int32_t replicas[PARTITION_REPLICAS_MAX];
-    struct image_partition p = {
-        .replicas = replicas, .in_sync = replicas, .leader_epoch = 1};
-
-    p.replica_count = p.in_sync_count = (size_t)controller_internal_replication(c);
-    /* There are that many active brokers, and placement prefers them. */
-    CHECK(!placement_choose(c->o.image, NULL, 1, (int32_t)p.replica_count, replicas));
-    p.leader = replicas[0];
-    change_new_topic(change, groups_topic_id, GROUPS_TOPIC, c->now.wall_ms);
-    change_topic_setting(change, groups_topic_id, "min.insync.replicas", "2");
-    change_partition(change, groups_topic_id, 0, &p);
+    return (struct creation){&internal_groups, c->o.image,
+                             controller_internal_replication(c)};
 }
 
 static enum status decide_groups(struct task *t, struct change *change)
 {
-    if (groups_should_be_created(t->controller))
-        groups_create(t->controller, change);
+    const struct creation creation = groups_creation(t->controller);
+
+    if (creation_is_due(&creation))
+        creation_add_topic(&creation, t->controller->now.wall_ms, change);
     return STATUS_OK;
-}
-
-/* More brokers have come than it has replicas. */
-static bool groups_should_grow(const struct controller *c)
-{
-    const struct topic *topic = image_topic_by_id(c->o.image, groups_topic_id);
-    const struct image_partition *p = topic ? &topic->partitions[0] : NULL;
-
-    return p != NULL && p->adding_count == 0 && p->removing_count == 0 &&
-           p->leader >= 0 &&
-           (int32_t)p->replica_count < controller_internal_replication(c);
 }
 
 static enum status decide_growth(struct task *t, struct change *change)
 {
     const struct controller *c = t->controller;
+    const struct creation creation = groups_creation(c);
     struct topic *topic = image_topic_by_id(c->o.image, groups_topic_id);
+    int32_t target[PARTITION_REPLICAS_MAX];
     struct elect_rules rules;
     struct draft d;
-    int32_t target[32];
-    size_t count;
 
-    if (!groups_should_grow(c))
+    if (!creation_growth_is_due(&creation, 0))
         return STATUS_OK;
     draft_init(&d, &topic->partitions[0]);
     rules = controller_elect_rules(c, topic, &topic->partitions[0]);
-    for (count = 0; count < d.p.replica_count; count++)
-        target[count] = d.p.replicas[count];
-    while ((int32_t)count < controller_internal_replication(c)) {
-        target[count] = placement_replace(c->o.image, NULL, target, count, -1);
-        CHECK(target[count] >= 0); /* more brokers are free than there are replicas */
-        count++;
-    }
-    CHECK(draft_move(&d, target, count, &rules));
+    CHECK(draft_move(&d, target, creation_grown_replicas(&creation, 0, target), &rules));
     controller_put(change, topic, 0, &d);
     return STATUS_OK;
-}
-
-/* With two replicas, a minimum of 2 would stop all commits when one broker fails. The
- * minimum is unset (1) until two are in sync again. Other values are an operator's. */
-static bool groups_minimum_is_due(const struct controller *c, struct min_in_sync *to)
-{
-    const struct topic *topic = image_topic_by_id(c->o.image, groups_topic_id);
-    const struct image_partition *p = topic ? &topic->partitions[0] : NULL;
-    int32_t now;
-
-    if (p == NULL)
-        return false;
-    now = min_in_sync_of_topic(topic).value;
-    *to = (struct min_in_sync){now == 0 ? 2 : 0, MIN_IN_SYNC_FROM_TOPIC};
-    if (now == 0)
-        return p->in_sync_count >= 2;
-    return now == 2 && p->replica_count == 2 && p->adding_count == 0 &&
-           p->in_sync_count == 1;
 }
 
 static enum status decide_groups_minimum(struct task *t, struct change *change)
 {
     const struct controller *c = t->controller;
+    const struct creation creation = groups_creation(c);
     struct min_in_sync to;
 
-    if (groups_minimum_is_due(c, &to))
+    if (creation_minimum_is_due(&creation, &to))
         min_in_sync_change(change, image_topic_by_id(c->o.image, groups_topic_id), to);
     return STATUS_OK;
 }
@@ -333,15 +286,16 @@ static bool settlement_is_due(const struct controller *c)
 
 bool controller_upkeep(struct controller *c)
 {
+    const struct creation creation = groups_creation(c);
     struct min_in_sync minimum;
 
-    if (groups_should_be_created(c))
+    if (creation_is_due(&creation))
         return start(c, decide_groups);
-    if (groups_minimum_is_due(c, &minimum))
+    if (creation_minimum_is_due(&creation, &minimum))
         return start(c, decide_groups_minimum);
     if (cluster_minimum_is_due(c))
         return start(c, decide_cluster_minimum);
-    if (groups_should_grow(c))
+    if (creation_growth_is_due(&creation, 0))
         return start(c, decide_growth);
     if (settlement_is_due(c))
         return start(c, decide_settlement);

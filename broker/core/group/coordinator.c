@@ -38,11 +38,11 @@ void coordinator_topic_changed(struct coordinator *c, const struct topic *topic,
     struct group *g;
 
     coordinator_wake(c, now);
-    if (c->stopped || !c->ready)
+    if (c->replica.stopped || !c->replica.ready)
         return; /* it looks at all topics when it begins to serve */
     for (size_t i = 0; (g = map_next(&c->groups.by_name, &i)) != NULL;)
         group_topic_changed(g, topic->name);
-    if (!removed || (c->groups.by_name.count == 0 && c->lines.count == 0))
+    if (!removed || (c->groups.by_name.count == 0 && c->replica.lines.count == 0))
         return;
     records_init(&records);
     records_remove_topic(&records, topic->id);
@@ -80,8 +80,8 @@ static void on_snapshot(void *ctx, void (*emit)(void *to, struct bytes record), 
     struct coordinator *c = ctx;
 
     if (c->o.image->level >= LEVEL_OF_CONFLICTS)
-        groups_note_epochs(&c->groups, log_epochs(machine_log(c->machine)),
-                           machine_applied(c->machine));
+        groups_note_epochs(&c->groups, log_epochs(machine_log(c->replica.machine)),
+                           machine_applied(c->replica.machine));
     groups_snapshot(&c->groups, emit, to);
 }
 
@@ -209,33 +209,30 @@ static const struct machine_verbs verbs = {
     .report = coordinator_on_report,
 };
 
+static const struct replica_verbs coordinator_leadership = {
+    .lead = coordinator_lead, .loaded = coordinator_ready, .resign = coordinator_resign};
+
 enum status coordinator_open(struct coordinator **out,
                              const struct coordinator_options *o, struct instant now,
                              char why[static 256])
 {
     struct coordinator *c = must_zalloc(sizeof *c);
-    /* The releases skip a contradiction, each replica alike, so their logs may hold some.
-     */
-    struct machine_options options = {.name = "groups",
-                                      .verbs = &verbs,
-                                      .ctx = c,
-                                      .snapshot_bytes = SNAPSHOT_BYTES,
-                                      .skips_contradictions = true,
-                                      .may_diverge = true};
     enum status st;
 
-    memcpy(options.id.topic, groups_topic_id.id, sizeof options.id.topic);
     c->o = *o;
+    c->replica = (struct coordinator_replica){.owner = c,
+                                              .verbs = &coordinator_leadership,
+                                              .topic = &internal_groups,
+                                              .snapshot_bytes = SNAPSHOT_BYTES,
+                                              .appended = o->appended,
+                                              .ctx = o->ctx,
+                                              .now = now};
     c->visit_lobby = lobby_visit;
-    c->leader_epoch = -1;
-    c->now = now;
     c->next_sweep_ms = now.mono_ms + GROUP_SWEEP_MS;
     groups_init(&c->groups);
-    map_init(&c->lines);
     map_init(&c->lobbies);
     heap_init(&c->alarms);
-    TAILQ_INIT(&c->operations);
-    st = machine_open(&c->machine, o->store, o->disk, &options, why);
+    st = replica_open(&c->replica, o->store, o->disk, &verbs, why);
     if (st)
         goto fail;
     show_metrics(c);
@@ -250,28 +247,27 @@ fail:
 
 void coordinator_close(struct coordinator *c)
 {
-    machine_close(c->machine);
     lobbies_release(c);
-    operations_release(c);
+    replica_close(&c->replica);
     groups_release(&c->groups);
     free(c);
 }
 
 void coordinator_stop(struct coordinator *c)
 {
-    c->stopped = true;
+    c->replica.stopped = true;
     unrest_end(c);
     lobbies_end(c, STATUS_SHUTTING_DOWN);
-    operations_end(c, STATUS_SHUTTING_DOWN);
+    operations_end(&c->replica, STATUS_SHUTTING_DOWN);
 }
 
 /* ---- leading ---------------------------------------------------------------------- */
 
 void coordinator_lead(struct coordinator *c, int32_t leader_epoch, struct instant now)
 {
-    CHECK(leader_epoch > c->leader_epoch);
+    CHECK(leader_epoch > c->replica.leader_epoch);
     coordinator_resign(c, now);
-    c->leader_epoch = leader_epoch;
+    c->replica.leader_epoch = leader_epoch;
     /* Who starts from the same seed again must not name new members like those that it
      * has. */
     c->random = prng_split(&c->o.random, (uint64_t)leader_epoch);
@@ -279,11 +275,11 @@ void coordinator_lead(struct coordinator *c, int32_t leader_epoch, struct instan
 
 void coordinator_ready(struct coordinator *c, struct instant now)
 {
-    CHECK(c->leader_epoch >= 0);
-    c->now = now;
-    if (c->ready || c->stopped)
+    CHECK(c->replica.leader_epoch >= 0);
+    c->replica.now = now;
+    if (c->replica.ready || c->replica.stopped)
         return;
-    c->ready = true;
+    c->replica.ready = true;
     start_sessions(c);
     lobbies_begin(c);
     idle_begin(c);
@@ -292,24 +288,24 @@ void coordinator_ready(struct coordinator *c, struct instant now)
 
 void coordinator_resign(struct coordinator *c, struct instant now)
 {
-    c->now = now;
-    if (c->leader_epoch < 0)
+    c->replica.now = now;
+    if (c->replica.leader_epoch < 0)
         return;
-    c->leader_epoch = -1;
-    c->ready = false;
+    c->replica.leader_epoch = -1;
+    c->replica.ready = false;
     unrest_end(c);
     lobbies_end(c, STATUS_NOT_COORDINATOR);
-    operations_end(c, STATUS_NOT_COORDINATOR);
+    operations_end(&c->replica, STATUS_NOT_COORDINATOR);
 }
 
 int32_t coordinator_epoch(const struct coordinator *c)
 {
-    return c->leader_epoch;
+    return c->replica.leader_epoch;
 }
 
 bool coordinator_is_ready(const struct coordinator *c)
 {
-    return c->ready;
+    return c->replica.ready;
 }
 
 /* ---- events ----------------------------------------------------------------------- */
@@ -317,14 +313,8 @@ bool coordinator_is_ready(const struct coordinator *c)
 void coordinator_request(struct coordinator *c, struct request *r, struct instant now)
 {
     coordinator_wake(c, now);
-    if (c->stopped) {
-        request_refuse(r, STATUS_SHUTTING_DOWN, NULL);
-        return;
-    }
-    if (!c->ready) {
-        request_refuse(
-            r, c->leader_epoch < 0 ? STATUS_NOT_COORDINATOR : STATUS_COORDINATOR_LOADING,
-            NULL);
+    if (replica_status(&c->replica)) {
+        request_refuse(r, replica_status(&c->replica), NULL);
         return;
     }
     switch (r->row->api) {
@@ -347,9 +337,14 @@ void coordinator_request(struct coordinator *c, struct request *r, struct instan
     request_refuse(r, STATUS_UNKNOWN_API, NULL);
 }
 
+struct coordinator_replica *coordinator_replica(struct coordinator *c)
+{
+    return &c->replica;
+}
+
 struct machine *coordinator_machine(const struct coordinator *c)
 {
-    return c->machine;
+    return c->replica.machine;
 }
 
 const struct epochs *coordinator_snapshot_epochs(const struct coordinator *c)
@@ -375,10 +370,12 @@ static void expire_members(struct coordinator *c)
 {
     struct heap_node *node;
 
-    while ((node = heap_first(&c->groups.sessions)) && node->at_ms <= c->now.mono_ms)
+    while ((node = heap_first(&c->groups.sessions)) &&
+           node->at_ms <= c->replica.now.mono_ms)
         expire(c, &c->groups.sessions, node, container_of(node, struct member, session),
                operation_expire_session);
-    while ((node = heap_first(&c->groups.releases)) && node->at_ms <= c->now.mono_ms)
+    while ((node = heap_first(&c->groups.releases)) &&
+           node->at_ms <= c->replica.now.mono_ms)
         expire(c, &c->groups.releases, node, container_of(node, struct member, release),
                operation_expire_release);
 }
@@ -387,7 +384,7 @@ static void look_into_lobbies(struct coordinator *c)
 {
     struct heap_node *node;
 
-    while ((node = heap_first(&c->alarms)) && node->at_ms <= c->now.mono_ms) {
+    while ((node = heap_first(&c->alarms)) && node->at_ms <= c->replica.now.mono_ms) {
         heap_remove(&c->alarms, node);
         lobby_call(c, container_of(node, struct lobby, alarm));
     }
@@ -396,21 +393,21 @@ static void look_into_lobbies(struct coordinator *c)
 void coordinator_tick(struct coordinator *c, struct instant now)
 {
     coordinator_wake(c, now);
-    if (c->stopped)
+    if (c->replica.stopped)
         return;
-    if (c->ready) {
+    if (c->replica.ready) {
         expire_members(c);
         look_into_lobbies(c);
     }
     if (now.mono_ms < c->next_sweep_ms)
         return;
     c->next_sweep_ms = now.mono_ms + GROUP_SWEEP_MS;
-    if (c->ready) {
+    if (c->replica.ready) {
         idle_sweep(c);
         wanted_sweep(c);
         unrest_sweep(c);
     }
-    machine_tick(c->machine, now);
+    machine_tick(c->replica.machine, now);
 }
 
 int64_t coordinator_deadline(const struct coordinator *c)
@@ -420,9 +417,9 @@ int64_t coordinator_deadline(const struct coordinator *c)
     const struct heap_node *alarm = heap_first(&c->alarms);
     int64_t at_ms = c->next_sweep_ms;
 
-    if (c->stopped)
+    if (c->replica.stopped)
         return INT64_MAX;
-    if (!c->ready)
+    if (!c->replica.ready)
         return at_ms;
     if (session != NULL && session->at_ms < at_ms)
         at_ms = session->at_ms;

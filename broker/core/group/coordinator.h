@@ -17,8 +17,8 @@
  * part that writes the log and answers requests. */
 #pragma once
 
+#include "broker/core/coordinator/replica.h"
 #include "broker/core/shard/request.h"
-#include "storage/machine/machine.h"
 #include "broker/core/group/operation/coordinator_options.h"
 
 struct coordinator;
@@ -34,6 +34,7 @@ void coordinator_close(struct coordinator *c);
  * does not lead, COORDINATOR_LOADING while it is not ready. */
 void coordinator_request(struct coordinator *c, struct request *r, struct instant now);
 
+struct coordinator_replica *coordinator_replica(struct coordinator *c);
 /* The machine over the group log; whoever keeps the partition tells it what is committed.
  */
 struct machine *coordinator_machine(const struct coordinator *c);

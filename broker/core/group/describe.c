@@ -114,7 +114,7 @@ static Leat__MemberInfo *member_info(const struct coordinator *c, struct request
     info->host = answer_text(r, m->host);
     info->instance_id = answer_text(r, m->instance_id);
     info->epoch = m->epoch;
-    info->heartbeat_age_ms = c->now.mono_ms - m->heard_ms;
+    info->heartbeat_age_ms = c->replica.now.mono_ms - m->heard_ms;
     info->session_timeout_ms = m->session_ms;
     return info->member_id && info->client_id && info->host && info->instance_id &&
                    (group_is_classic(m->group) ? describe_classic(c, r, m, info)

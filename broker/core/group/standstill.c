@@ -33,12 +33,12 @@ static void put_off_members(struct coordinator *c, const struct group *g, int64_
 
 void coordinator_wake(struct coordinator *c, struct instant now)
 {
-    const int64_t still_ms = now.mono_ms - c->now.mono_ms - MOMENT_MS;
+    const int64_t still_ms = now.mono_ms - c->replica.now.mono_ms - MOMENT_MS;
     const bool late = now.mono_ms >= coordinator_deadline(c) + LATE_MS;
     const struct group *g;
 
-    c->now = now;
-    if (!c->ready || c->stopped || !late || still_ms <= 0)
+    c->replica.now = now;
+    if (!c->replica.ready || c->replica.stopped || !late || still_ms <= 0)
         return;
     for (size_t i = 0; (g = map_next(&c->groups.by_name, &i)) != NULL;)
         put_off_members(c, g, still_ms);

@@ -68,7 +68,7 @@ static void answered(struct offset_query *query)
 {
     struct inquiry *q = container_of(query, struct inquiry, query);
     struct group *g = groups_find(&q->c->groups, q->group);
-    const bool leads = q->c->ready && !q->c->stopped;
+    const bool leads = q->c->replica.ready && !q->c->replica.stopped;
     bool behind = false;
 
     q->c->unrest.asking = false;

@@ -216,7 +216,7 @@ void node_follow_groups(struct node *n); /* the partition changed its role */
 /* Requests that wait hear NOT_COORDINATOR, until node_follow_groups. */
 void node_suspend_groups(struct node *n);
 void node_groups_turn(struct node *n);
-void node_groups_appended(void *ctx);
+void node_groups_appended(void *ctx, int32_t partition);
 void node_groups_unstable(void *ctx, const char *group, unsigned departures);
 
 /* cluster.c: this broker in its cluster; the same answers on every shard. */

@@ -54,7 +54,7 @@ static bool against(struct operation *op, const struct group *g, const struct lo
     size_t room =
         1 + (l != NULL ? l->joins.count : 0) + (g != NULL ? g->members.count : 0);
     struct others o = {.protocols = must_alloc(room * sizeof *o.protocols),
-                       .name_len = strlen(op->line->group),
+                       .name_len = strlen(op->line->key),
                        .same_type = true};
     const char *type = wishes(op)->protocol_type;
     const struct operation *other;
@@ -106,7 +106,7 @@ static const char *classic_join_why_full(const struct operation *op,
 
 static void wait(struct operation *op)
 {
-    struct lobby *l = lobby_of(op->c, op->line->group);
+    struct lobby *l = lobby_of(op->c, op->line->key);
 
     lobby_unexpect(l, op->member_id);
     lobby_join(op->c, l, op);
@@ -128,8 +128,8 @@ static void give_name(struct operation *op)
 {
     Leat__ClassicJoinResponse *a = classic_greet(op);
 
-    lobby_expect(op->c, lobby_of(op->c, op->line->group), op->member_id,
-                 op->c->now.mono_ms + wishes(op)->session_timeout_ms);
+    lobby_expect(op->c, lobby_of(op->c, op->line->key), op->member_id,
+                 op->c->replica.now.mono_ms + wishes(op)->session_timeout_ms);
     if (a != NULL)
         a->error = STATUS_MEMBER_ID_REQUIRED;
     operation_answer(op, (ProtobufCMessage *)a);
@@ -155,7 +155,7 @@ static void come(struct operation *op, const struct group *g, struct lobby *l)
     }
     if (q->instance_id[0] != '\0')
         forget_former(op, l);
-    j->until_ms = op->c->now.mono_ms + NEWCOMER_MS;
+    j->until_ms = op->c->replica.now.mono_ms + NEWCOMER_MS;
     wait(op);
 }
 
@@ -196,7 +196,7 @@ static void is_back(struct operation *op)
     struct joiner *j = op->work;
     const char *former_id = j->former_id;
     struct member *m = operation_member(op);
-    struct lobby *l = lobby_find(op->c, op->line->group);
+    struct lobby *l = lobby_find(op->c, op->line->key);
 
     j->former_id = NULL;
     if (l != NULL)
@@ -281,7 +281,7 @@ static void start(struct operation *op)
                          "them first, or use another group",
                          g->name);
     else
-        welcome(op, g, lobby_find(op->c, op->line->group));
+        welcome(op, g, lobby_find(op->c, op->line->key));
 }
 
 static bool classic_join_admit_names(struct request *r, const Leat__ClassicJoinRequest *q)

@@ -68,7 +68,7 @@ static void gone(struct operation *op)
     const struct departure *d = op->work;
 
     for (size_t i = 0; i < d->count; i++)
-        lobby_lose(op->c, op->line->group, d->ids[i]);
+        lobby_lose(op->c, op->line->key, d->ids[i]);
     operation_answer(op, &d->answer->base);
 }
 
@@ -84,19 +84,19 @@ static bool goes_already(const struct departure *d, const char *id)
 static enum status see_off(struct operation *op, const Leat__ClassicLeaver *who,
                            struct departure *d, struct records *records)
 {
-    struct lobby *l = lobby_find(op->c, op->line->group);
+    struct lobby *l = lobby_find(op->c, op->line->key);
     struct member *m;
     enum status st =
         classic_identify(operation_group(op), who->member_id, who->instance_id, &m);
 
     if (st == STATUS_UNKNOWN_MEMBER && lobby_knows(l, who->member_id)) {
         lobby_unexpect(l, who->member_id);
-        lobby_lose(op->c, op->line->group, who->member_id);
+        lobby_lose(op->c, op->line->key, who->member_id);
         return STATUS_OK;
     }
     if (st != STATUS_OK || goes_already(d, m->id))
         return st != STATUS_OK ? st : STATUS_UNKNOWN_MEMBER;
-    decide_leave(m, op->c->now.wall_ms, records);
+    decide_leave(m, op->c->replica.now.wall_ms, records);
     d->ids[d->count++] = operation_text(op, m->id);
     return STATUS_OK;
 }

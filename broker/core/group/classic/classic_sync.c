@@ -36,7 +36,7 @@ static void answer(struct operation *op, struct member *m)
 static void decided(struct operation *op)
 {
     const struct group *g = operation_group(op);
-    struct lobby *l = lobby_find(op->c, op->line->group);
+    struct lobby *l = lobby_find(op->c, op->line->key);
     struct operation *waiting;
 
     while (l != NULL && (waiting = lobby_take_first(&l->syncs)) != NULL)

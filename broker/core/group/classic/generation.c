@@ -55,7 +55,7 @@ static void record_absent(const struct operation *op, const struct group *g,
 
     for (size_t i = 0; g != NULL && (m = map_next(&g->members, &i)) != NULL;)
         if (map_get(&l->joins, bytes_of(m->id)) == NULL && m->instance_id[0] == '\0')
-            decide_leave(m, op->c->now.wall_ms, records);
+            decide_leave(m, op->c->replica.now.wall_ms, records);
 }
 
 void classic_record(const struct operation *join, const char *group, int32_t epoch,
@@ -103,7 +103,7 @@ static void record_generation(const struct group *g, const struct lobby *l, int3
 
 static void begun(struct operation *op)
 {
-    struct lobby *l = lobby_find(op->c, op->line->group);
+    struct lobby *l = lobby_find(op->c, op->line->key);
     const struct group *g = operation_group(op);
     struct operation *join;
     struct member *m;
@@ -117,7 +117,7 @@ static void begun(struct operation *op)
         m = group_member(g, join->member_id);
         if (m->rebalance_ms > patience_ms)
             patience_ms = m->rebalance_ms;
-        l->sync_until_ms = op->c->now.mono_ms + patience_ms;
+        l->sync_until_ms = op->c->replica.now.mono_ms + patience_ms;
         classic_tell(join, m, NULL);
     }
     lobby_look(op->c, l);
@@ -133,7 +133,7 @@ static void begin(struct operation *op, struct lobby *l)
 
     records_init(&records);
     if (g == NULL && l->joins.count > 0)
-        decide_group(l->group, "", op->c->now.wall_ms, &records);
+        decide_group(l->group, "", op->c->replica.now.wall_ms, &records);
     record_absent(op, g, l, &records);
     for (size_t i = 0; (join = map_next(&l->joins, &i)) != NULL;)
         classic_record(join, l->group, epoch, &records);
@@ -155,12 +155,12 @@ static void dismiss_late(struct coordinator *c, struct lobby *l)
     const struct operation *op;
 
     for (size_t i = 0; (n = map_next(&l->expected, &i)) != NULL;)
-        if (n->until_ms <= c->now.mono_ms)
+        if (n->until_ms <= c->replica.now.mono_ms)
             lobby_unexpect(l, n->id);
     for (size_t i = 0; (op = map_next(&l->joins, &i)) != NULL;) {
         const struct joiner *j = op->work;
 
-        if (j->until_ms <= c->now.mono_ms)
+        if (j->until_ms <= c->replica.now.mono_ms)
             operation_refuse(lobby_take(&l->joins, op->member_id), STATUS_UNKNOWN_MEMBER,
                              NULL);
     }
@@ -168,7 +168,7 @@ static void dismiss_late(struct coordinator *c, struct lobby *l)
 
 static void put_out(struct operation *op)
 {
-    struct lobby *l = lobby_find(op->c, op->line->group);
+    struct lobby *l = lobby_find(op->c, op->line->key);
 
     l->called = false;
     lobby_gather(op->c, l);
@@ -187,7 +187,7 @@ static void put_out_silent(struct operation *op, struct lobby *l)
     records_init(&records);
     for (size_t i = 0; g != NULL && (m = map_next(&g->members, &i)) != NULL;)
         if (!m->synced && map_get(&l->syncs, bytes_of(m->id)) == NULL)
-            decide_leave(m, op->c->now.wall_ms, &records);
+            decide_leave(m, op->c->replica.now.wall_ms, &records);
     if (records.count > 0) {
         operation_propose(op, &records, put_out);
         return;
@@ -200,8 +200,8 @@ static void put_out_silent(struct operation *op, struct lobby *l)
 
 void lobby_visit(struct operation *op)
 {
-    struct lobby *l = lobby_find(op->c, op->line->group);
-    int64_t now_ms = op->c->now.mono_ms;
+    struct lobby *l = lobby_find(op->c, op->line->key);
+    int64_t now_ms = op->c->replica.now.mono_ms;
     struct gathering all;
 
     dismiss_late(op->c, l);

@@ -108,7 +108,7 @@ static bool is_taken(const struct operation *op, const struct group *g)
 {
     bool is_ours = g != NULL && g->members.count > 0 && !group_is_classic(g);
 
-    return !is_ours && lobby_is_attended(op->c, op->line->group);
+    return !is_ours && lobby_is_attended(op->c, op->line->key);
 }
 
 /* Whose place it takes: what was there before under its instance id, or its own. NULL: it
@@ -137,14 +137,14 @@ static void start(struct operation *op)
     const Leat__GroupJoinRequest *w = wishes(op);
     const struct group *g = operation_group(op);
     const struct member *self = find_self(op, g);
-    struct join j = {.group = op->line->group, .member_id = op->member_id};
+    struct join j = {.group = op->line->key, .member_id = op->member_id};
     struct records records;
 
     if (is_taken(op, g)) {
         operation_refuse(op, STATUS_INCONSISTENT_GROUP_PROTOCOL,
                          "group '%.100s' has members that are Kafka clients; stop them "
                          "first, or use another group",
-                         op->line->group);
+                         op->line->key);
         return;
     }
     if (g == NULL && !limits_admit_group(op))
@@ -173,7 +173,7 @@ static void start(struct operation *op)
     j.session_ms = w->session_timeout_ms;
     j.rebalance_ms = w->rebalance_timeout_ms;
     records_init(&records);
-    decide_join(g, &j, c->now.wall_ms, &records);
+    decide_join(g, &j, c->replica.now.wall_ms, &records);
     operation_propose_checked(op, &records, GROWTH_MEMBERS, joined);
 }
 

@@ -40,7 +40,7 @@ static void put_out(struct operation *op, const struct member *m)
     struct records records;
 
     records_init(&records);
-    decide_leave(m, op->c->now.wall_ms, &records);
+    decide_leave(m, op->c->replica.now.wall_ms, &records);
     operation_propose(op, &records, left);
 }
 
@@ -120,7 +120,7 @@ void operation_expire_session(struct operation *op)
 
     if (m != NULL && lobby_holds(op->c, m))
         member_heard(op->c, m);
-    if (m != NULL && m->heard_ms + m->session_ms <= op->c->now.mono_ms)
+    if (m != NULL && m->heard_ms + m->session_ms <= op->c->replica.now.mono_ms)
         put_out(op, m);
     else
         operation_finish(op);

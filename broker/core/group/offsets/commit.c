@@ -95,12 +95,12 @@ static void add_row(struct operation *op, const struct topic *t,
     /* The first release's brokers would answer with what their clients cannot read. */
     if (op->c->o.image->level == LEVEL_OLDEST)
         metadata.len = bytes_text_len(metadata);
-    offset.group = op->line->group;
+    offset.group = op->line->key;
     offset.partition = row->partition;
     offset.offset = row->offset;
     offset.leader_epoch = row->leader_epoch;
     offset.metadata = records_bytes(metadata);
-    offset.committed_ms = op->c->now.wall_ms;
+    offset.committed_ms = op->c->replica.now.wall_ms;
     offset.committer = rows(op)->member_id;
     offset.sequence = rows(op)->sequence;
     if (row->offset == OFFSET_QUERY_EARLIEST) {
@@ -168,7 +168,7 @@ static void judge_topic(struct operation *op, struct records *records,
         if (is_overtaken(op, m, &at))
             continue;
         if (row->offset < 0 && row->offset != OFFSET_QUERY_EARLIEST) {
-            records_remove_offset(records, op->line->group, t->id, row->partition);
+            records_remove_offset(records, op->line->key, t->id, row->partition);
         } else {
             add_row(op, t, row, records);
             if (commit_row_grows(g, &at, row))
@@ -191,7 +191,7 @@ static void commit_next_batch(struct operation *op)
 
     records_init(&records);
     if (is_new)
-        decide_group(op->line->group, "", op->c->now.wall_ms, &records);
+        decide_group(op->line->key, "", op->c->replica.now.wall_ms, &records);
     while (commit->topic < rows(op)->n_topics &&
            (accepted == 0 || !commit_batch_is_full(op, &records))) {
         judge_topic(op, &records, &growth);
@@ -315,7 +315,7 @@ static void start_outside(struct operation *op)
     if (rows(op)->member_epoch != -1)
         commit_refuse(op, STATUS_UNKNOWN_MEMBER,
                       "a commit from outside of the group has member epoch -1");
-    else if (lobby_is_attended(op->c, op->line->group))
+    else if (lobby_is_attended(op->c, op->line->key))
         commit_refuse(op, STATUS_NON_EMPTY_GROUP, NULL);
     else if (operation_group(op) != NULL || limits_admit_group(op))
         accept_rows(op, NULL);

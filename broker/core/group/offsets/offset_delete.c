@@ -89,7 +89,7 @@ static void offset_delete_next_batch(struct operation *op)
     }
     records_init(&records);
     for (; d->next < d->count && records.arena.used < GROUP_BATCH_BYTES; d->next++)
-        records_remove_offset(&records, op->line->group, d->partitions[d->next].topic,
+        records_remove_offset(&records, op->line->key, d->partitions[d->next].topic,
                               d->partitions[d->next].partition);
     operation_propose(op, &records, offset_delete_next_batch);
 }

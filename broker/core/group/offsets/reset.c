@@ -298,10 +298,10 @@ static void record_row(const struct operation *op, const struct reset_row *row,
     Leat__Group__Offset offset = LEAT__GROUP__OFFSET__INIT;
 
     if (row->after < 0) {
-        records_remove_offset(records, op->line->group, row->at.topic, row->at.partition);
+        records_remove_offset(records, op->line->key, row->at.topic, row->at.partition);
         return;
     }
-    offset.group = op->line->group;
+    offset.group = op->line->key;
     offset.partition = row->at.partition;
     offset.offset = row->after;
     offset.leader_epoch = row->explicit != NULL ? row->explicit->leader_epoch
@@ -309,7 +309,7 @@ static void record_row(const struct operation *op, const struct reset_row *row,
                                                 : -1;
     if (row->explicit != NULL)
         offset.metadata = records_bytes(bytes_of(row->explicit->metadata));
-    offset.committed_ms = op->c->now.wall_ms;
+    offset.committed_ms = op->c->replica.now.wall_ms;
     offset.committer = (char *)"reset";
     records_offset(records, &offset, row->at.topic);
 }
@@ -323,7 +323,7 @@ static void carry_out(struct reset *reset)
 
     records_init(&records);
     if (is_new)
-        decide_group(op->line->group, "", op->c->now.wall_ms, &records);
+        decide_group(op->line->key, "", op->c->replica.now.wall_ms, &records);
     for (size_t i = 0; i < reset->count; i++) {
         struct reset_row *row = &reset->rows[i];
 
@@ -345,7 +345,7 @@ static void answered(struct offset_query *query)
 {
     struct reset *reset = container_of(query, struct reset, query);
 
-    if (operation_is_over(reset->op)) {
+    if (reset->op->is_over) {
         operation_finish(reset->op);
         return;
     }
@@ -421,7 +421,7 @@ static void start_plan(struct operation *op)
 {
     const Leat__GroupResetRequest *q = wishes(op);
     struct reset *reset = operation_alloc(op, sizeof *reset);
-    const size_t max = limits_partitions_max(op->c, op->line->group);
+    const size_t max = limits_partitions_max(op->c, op->line->key);
     const size_t wanted = reset_count_rows(op, q);
     enum status st;
 
@@ -447,7 +447,7 @@ static void start_plan(struct operation *op)
         return;
     }
     /* What certainly exceeds one batch is refused before any partition is asked. */
-    if (!operation_admit(op, reset->count * (strlen(op->line->group) + UUID_BYTES),
+    if (!operation_admit(op, reset->count * (strlen(op->line->key) + UUID_BYTES),
                          GROWTH_NONE))
         return;
     keep_names(reset);
@@ -464,7 +464,7 @@ static void start(struct operation *op)
     const struct group *g = operation_group(op);
     bool names_partitions = q->n_topics > 0 || q->n_offsets > 0;
 
-    if (lobby_is_attended(op->c, op->line->group))
+    if (lobby_is_attended(op->c, op->line->key))
         operation_refuse(op, STATUS_NON_EMPTY_GROUP, NULL);
     else if (g == NULL && !names_partitions)
         operation_refuse(op, STATUS_GROUP_NOT_FOUND, NULL);

@@ -117,13 +117,13 @@ static bool is_left(const struct coordinator *c, const struct map *wants,
 
 static bool is_old(const struct coordinator *c, const struct committed *o)
 {
-    return c->now.wall_ms - o->committed_ms > kept_ms(c);
+    return c->replica.now.wall_ms - o->committed_ms > kept_ms(c);
 }
 
 static bool is_over(const struct coordinator *c, const struct committed *o)
 {
     return idle_clock_is_trusted(c) && is_old(c, o) && o->left_ms > 0 &&
-           c->now.mono_ms - o->left_ms > kept_ms(c) / AWAY_PART;
+           c->replica.now.mono_ms - o->left_ms > kept_ms(c) / AWAY_PART;
 }
 
 /* What another leader saw meanwhile is not known. */
@@ -133,7 +133,7 @@ static void note(const struct coordinator *c, const struct map *wants,
     if (!is_left(c, wants, o))
         o->left_ms = 0;
     else if (o->left_ms == 0 || o->left_ms < c->leading_ms)
-        o->left_ms = c->now.mono_ms;
+        o->left_ms = c->replica.now.mono_ms;
 }
 
 static void expire(struct operation *op)
@@ -181,7 +181,7 @@ static void look_at(struct coordinator *c, const struct group *g)
         any |= is_over(c, o);
     }
     map_release(&wants);
-    if (any && map_get(&c->lines, bytes_of(g->name)) == NULL)
+    if (any && map_get(&c->replica.lines, bytes_of(g->name)) == NULL)
         operation_begin(c, g->name, NULL, true, NULL, expire);
 }
 
@@ -207,7 +207,8 @@ uint64_t coordinator_overdue_bytes(const struct coordinator *c)
     struct records records;
     uint64_t bytes = 0;
 
-    for (size_t i = 0; c->ready && (g = map_next(&c->groups.by_name, &i)) != NULL;) {
+    for (size_t i = 0;
+         c->replica.ready && (g = map_next(&c->groups.by_name, &i)) != NULL;) {
         const struct committed *o;
         struct map wants;
 

@@ -27,7 +27,7 @@ struct coordinator_options {
     /* offset_query_start on the node. */
     void (*query)(void *ctx, struct offset_query *q);
     /* Something was appended to the group log: followers wait for it. */
-    void (*appended)(void *ctx);
+    void (*appended)(void *ctx, int32_t partition);
     /* So many members in a row have left a group without a commit, though there is much
      * to read; 0: it gets on again. */
     void (*unstable)(void *ctx, const char *group, unsigned departures);

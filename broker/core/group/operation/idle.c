@@ -51,7 +51,7 @@ static void is_put_off(struct operation *op)
 static void propose(struct coordinator *c, struct records *records)
 {
     c->idle_waits++;
-    operation_propose(operation_new(c, NULL), records, is_put_off);
+    operation_propose(operation_new(&c->replica), records, is_put_off);
     records_init(records);
 }
 
@@ -65,8 +65,9 @@ static void pass_over(struct coordinator *c, int64_t by_ms)
         return;
     records_init(&records);
     for (size_t i = 0; (g = map_next(&c->groups.by_name, &i)) != NULL;) {
-        if (g->members.count == 0 && map_get(&c->lines, bytes_of(g->name)) == NULL)
-            put_off(g, by_ms, c->now.wall_ms, &records);
+        if (g->members.count == 0 &&
+            map_get(&c->replica.lines, bytes_of(g->name)) == NULL)
+            put_off(g, by_ms, c->replica.now.wall_ms, &records);
         if (records.arena.used >= BATCH_BYTES)
             propose(c, &records);
     }
@@ -85,9 +86,9 @@ void idle_begin(struct coordinator *c)
         if (g->active_ms > newest_ms)
             newest_ms = g->active_ms;
     c->idle_waits = 0;
-    c->idle_seen = c->now;
-    c->leading_ms = c->now.mono_ms;
-    pass_over(c, c->now.wall_ms - newest_ms);
+    c->idle_seen = c->replica.now;
+    c->leading_ms = c->replica.now.mono_ms;
+    pass_over(c, c->replica.now.wall_ms - newest_ms);
 }
 
 /* ---- time that does ------------------------------------------------------------------
@@ -100,7 +101,7 @@ bool idle_clock_is_trusted(const struct coordinator *c)
 
 bool group_is_idle(const struct coordinator *c, const struct group *g)
 {
-    const int64_t idle_ms = c->now.wall_ms - g->active_ms;
+    const int64_t idle_ms = c->replica.now.wall_ms - g->active_ms;
 
     return c->idle_waits == 0 && idle_clock_is_trusted(c) &&
            !lobby_is_attended(c, g->name) &&
@@ -134,12 +135,12 @@ void idle_log_expiry(const struct coordinator *c, const char *group, size_t offs
 
 void idle_sweep(struct coordinator *c)
 {
-    const int64_t passed_ms = c->now.mono_ms - c->idle_seen.mono_ms;
+    const int64_t passed_ms = c->replica.now.mono_ms - c->idle_seen.mono_ms;
     const struct group *g;
 
-    pass_over(c, c->now.wall_ms - c->idle_seen.wall_ms - passed_ms);
-    c->idle_seen = c->now;
+    pass_over(c, c->replica.now.wall_ms - c->idle_seen.wall_ms - passed_ms);
+    c->idle_seen = c->replica.now;
     for (size_t i = 0; (g = map_next(&c->groups.by_name, &i)) != NULL;)
-        if (group_is_idle(c, g) && map_get(&c->lines, bytes_of(g->name)) == NULL)
+        if (group_is_idle(c, g) && map_get(&c->replica.lines, bytes_of(g->name)) == NULL)
             operation_begin(c, g->name, NULL, true, NULL, operation_expire_group);
 }

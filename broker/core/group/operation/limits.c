@@ -75,8 +75,8 @@ static bool limits_refuse_group(struct operation *op, size_t count, const char *
              "a new consumer group is refused: %zu groups %s, and groups.max is %" PRId64
              "; raise groups.max, or see 'leat group list' and 'leat group delete'",
              count, state, config_number(c->o.config, CONFIG_GROUPS_MAX));
-    if (c->now.mono_ms >= c->next_refusal_log_ms) {
-        c->next_refusal_log_ms = c->now.mono_ms + GROUP_SWEEP_MS;
+    if (c->replica.now.mono_ms >= c->next_refusal_log_ms) {
+        c->next_refusal_log_ms = c->replica.now.mono_ms + GROUP_SWEEP_MS;
         c->o.on_log(c->o.ctx, LOG_LEVEL_WARN, "group_refused", text);
     }
     operation_refuse(op, STATUS_TOO_MANY, "%s", text);
@@ -92,7 +92,7 @@ bool limits_admit_group(struct operation *op)
     if (used >= max)
         return limits_refuse_group(op, used, "have members or committed offsets");
     /* A classic group has only a lobby until its first generation begins. */
-    if (lobby_find(c, op->line->group) != NULL)
+    if (lobby_find(c, op->line->key) != NULL)
         return true; /* room was made for its first member */
     if (op->request->row->api == RPC_CLASSIC_JOIN && c->lobbies.count >= max)
         return limits_refuse_group(op, c->lobbies.count, "are forming or rebalancing");

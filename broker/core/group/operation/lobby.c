@@ -150,7 +150,7 @@ static int64_t patience_ms(const struct coordinator *c, const struct lobby *l)
 void lobby_gather(struct coordinator *c, struct lobby *l)
 {
     const struct group *g = groups_find(&c->groups, l->group);
-    int64_t now_ms = c->now.mono_ms;
+    int64_t now_ms = c->replica.now.mono_ms;
     struct operation *op;
 
     if (l->gathering)
@@ -174,7 +174,7 @@ void lobby_join(struct coordinator *c, struct lobby *l, struct operation *op)
     park(&l->joins, op);
     lobby_gather(c, l);
     if (l->first) {
-        l->until_ms = c->now.mono_ms + delay_ms;
+        l->until_ms = c->replica.now.mono_ms + delay_ms;
         if (l->until_ms > l->latest_ms)
             l->until_ms = l->latest_ms;
     }
@@ -254,7 +254,7 @@ void lobby_look(struct coordinator *c, struct lobby *l)
         return;
     if (l->gathering) {
         all = lobby_count(c, l);
-        if (classic_gathered(&all, c->now.mono_ms) != GATHERED_NOT_YET) {
+        if (classic_gathered(&all, c->replica.now.mono_ms) != GATHERED_NOT_YET) {
             lobby_call(c, l);
             return;
         }
@@ -295,7 +295,7 @@ void lobbies_begin(struct coordinator *c)
         if (phase == PHASE_JOINING)
             lobby_gather(c, l);
         else
-            l->sync_until_ms = c->now.mono_ms + patience_ms(c, l);
+            l->sync_until_ms = c->replica.now.mono_ms + patience_ms(c, l);
         lobby_look(c, l);
     }
 }

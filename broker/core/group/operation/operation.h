@@ -1,66 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the coordinator's files share: the coordinator itself, and the operation, a
- * request (or a wish of our own: somebody's session ran out) on its way through:
- *
- *     stand in the group's line -> start: decide on the applied state
- *       -> propose records -> durable, applied -> then: go on, or answer and finish
- *
- * The line keeps a group's operations in order. Those that stand alone (membership,
- * reset, removal) start when nothing of the group is under way; commits share, so that
- * any number of them ride in one group commit. Whoever starts therefore finds the state
- * complete as far as its decision depends on it. */
+ * What the coordinator's files share: the coordinator itself, and its operations
+ * (coordinator/queue.h), whose key is the group's name. Membership, reset and removal
+ * stand alone; commits share the line. Whoever starts therefore finds the state complete
+ * as far as its decision depends on it. */
 #pragma once
 
+#include "broker/core/coordinator/queue.h"
 #include "broker/core/group/operation/coordinator_options.h"
-#include "broker/core/shard/request.h"
-#include "storage/machine/machine.h"
 #include "broker/core/group/state/decide.h"
 #include "broker/core/records/offsets.h"
 #include "broker/core/settings/machine_limits.h"
 
 struct metrics;
-struct operation;
-typedef void operation_step(struct operation *op);
-
-/* Operations of one group in the order in which they came. Exists while it has any. */
-struct line {
-    char *group;
-    TAILQ_HEAD(, operation) waiting;
-    size_t under_way;
-    bool alone;   /* what is under way tolerates nobody beside it */
-    bool running; /* line_run is at work further up the stack */
-};
-
-struct operation {
-    struct machine_entry entry;
-    struct coordinator *c;
-    struct line *line;       /* NULL: of no group in particular, or parked */
-    struct request *request; /* NULL: our own, or answered already */
-    operation_step *start;
-    operation_step *then;
-    int32_t leader_epoch; /* the coordinator's when it began */
-    int64_t since_ms;     /* mono; when that was */
-    bool alone;
-    bool is_waiting;
-    struct arena arena;          /* what must outlive the request */
-    char *member_id;             /* in `arena`; what the operation is about */
-    void *work;                  /* in `arena` */
-    TAILQ_ENTRY(operation) link; /* line.waiting */
-    TAILQ_ENTRY(operation) all;  /* coordinator.operations */
-};
 
 struct coordinator {
     struct coordinator_options o;
-    struct machine *machine;
+    struct coordinator_replica replica;
     struct groups groups;
-    struct map lines;
     struct map lobbies;          /* lobby.h */
     struct heap alarms;          /* theirs */
     operation_step *visit_lobby; /* lobby_visit, which lies in `classic` */
-    TAILQ_HEAD(, operation) operations;
     struct prng random;
-    struct instant now;
     int64_t next_sweep_ms;       /* mono */
     int64_t next_refusal_log_ms; /* mono; limits_admit_group */
     uint64_t rebalances;
@@ -69,9 +30,6 @@ struct coordinator {
     int64_t leading_ms;       /* mono; since when it serves */
     size_t wanted_next;       /* where wanted_sweep goes on */
     struct unrest_watch unrest;
-    int32_t leader_epoch; /* under which records are proposed; -1: this broker follows */
-    bool ready;
-    bool stopped;
 };
 
 enum {
@@ -89,12 +47,6 @@ enum {
 /* Stand in `group`'s line. `r` may be NULL. `member_id` may be NULL; it is copied. */
 void operation_begin(struct coordinator *c, const char *group, struct request *r,
                      bool alone, const char *member_id, operation_step *start);
-/* Go back to the end of the line, to `start` again with nobody beside it. */
-void operation_stand_alone(struct operation *op, operation_step *start);
-/* Leave the line without an answer: it waits for others, who answer or refuse it. */
-void operation_park(struct operation *op);
-/* One that stands in no line. */
-struct operation *operation_new(struct coordinator *c, operation_step *start);
 /* Append records that concern no group in particular and that nobody waits for. */
 void operation_propose_only(struct coordinator *c, struct records *records);
 /* Append the records, which are released, and go on with `then` once they are applied. */
@@ -106,21 +58,8 @@ bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth g
 /* operation_propose if operation_admit agrees. The records are released either way. */
 void operation_propose_checked(struct operation *op, struct records *records,
                                enum machine_growth growth, operation_step *then);
-/* The end of an operation. An answer of NULL means that its memory ran out. */
-void operation_answer(struct operation *op, ProtobufCMessage *answer);
-void operation_refuse(struct operation *op, enum status status, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-void operation_finish(struct operation *op);
-/* From op->arena, zeroed; never NULL. */
-void *operation_alloc(struct operation *op, size_t size);
-char *operation_text(struct operation *op, const char *text);
-/* The leadership under which it began is over: it was answered, and decides nothing. */
-bool operation_is_over(const struct operation *op);
 struct group *operation_group(const struct operation *op);
 struct member *operation_member(const struct operation *op);
-/* Answer everything with `why`; what is under way ends when it comes home. */
-void operations_end(struct coordinator *c, enum status why);
-void operations_release(struct coordinator *c);
 
 /* ---- what several requests need --------------------------------------------------- */
 

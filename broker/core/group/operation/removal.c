@@ -23,13 +23,13 @@ static void remove_group(struct operation *op)
     struct records records;
 
     records_init(&records);
-    records_remove_group(&records, op->line->group);
+    records_remove_group(&records, op->line->key);
     operation_propose(op, &records, deleted);
 }
 
 static void start_delete(struct operation *op)
 {
-    if (lobby_is_attended(op->c, op->line->group))
+    if (lobby_is_attended(op->c, op->line->key))
         operation_refuse(op, STATUS_NON_EMPTY_GROUP, NULL);
     else if (operation_group(op) == NULL)
         operation_refuse(op, STATUS_GROUP_NOT_FOUND, NULL);

@@ -16,7 +16,7 @@
 
 void member_heard(struct coordinator *c, struct member *m)
 {
-    m->heard_ms = c->now.mono_ms;
+    m->heard_ms = c->replica.now.mono_ms;
     if (m->joined_ms == 0)
         m->joined_ms = m->heard_ms;
     CHECK(heap_set(&c->groups.sessions, &m->session, m->heard_ms + m->session_ms));
@@ -27,8 +27,8 @@ void member_watch_release(struct coordinator *c, struct member *m, bool from_now
     if (m->revoking.count == 0)
         heap_remove(&c->groups.releases, &m->release);
     else if (from_now || !heap_contains(&m->release))
-        CHECK(
-            heap_set(&c->groups.releases, &m->release, c->now.mono_ms + m->rebalance_ms));
+        CHECK(heap_set(&c->groups.releases, &m->release,
+                       c->replica.now.mono_ms + m->rebalance_ms));
 }
 
 static int64_t idle_heartbeat_ms(const struct coordinator *c, const struct member *m)
@@ -58,7 +58,7 @@ bool member_is_gone(const struct coordinator *c, const struct member *m, int64_t
 bool coordinator_knows(const struct coordinator *c, const char *group)
 {
     return groups_find(&c->groups, group) != NULL ||
-           map_get(&c->lines, bytes_of(group)) != NULL ||
+           map_get(&c->replica.lines, bytes_of(group)) != NULL ||
            map_get(&c->lobbies, bytes_of(group)) != NULL;
 }
 

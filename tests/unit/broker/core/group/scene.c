@@ -167,7 +167,7 @@ static void query(void *ctx, struct offset_query *q)
     s->asked = q;
 }
 
-static void appended(void *ctx)
+static void appended(void *ctx, int32_t partition)
 {
 }
 

@@ -78,7 +78,7 @@ static void assert_caught_up(void)
 
     ck_assert_ptr_nonnull(strstr(fleet_tell(f, "__groups"), "in-sync 2,3,4"));
     ck_assert_uint_eq(n->coordinator->groups.offset_count, 12);
-    ck_assert_int_gt(log_start(machine_log(n->coordinator->machine)), 0);
+    ck_assert_int_gt(log_start(machine_log(n->coordinator->replica.machine)), 0);
     for (unsigned shard = 0; shard < 2; shard++)
         ck_assert_ptr_nonnull(image_topic(
             fake_wire_node(fleet_wire(f, away), shard)->image, bytes_of("t11")));
@@ -143,7 +143,7 @@ END_TEST
 START_TEST(a_snapshot_above_1_gib_is_fetched)
 {
     const struct node *n = fake_wire_node(fleet_wire(f, _i == 0 ? 1 : leader), 0);
-    struct machine *m = _i == 0 ? n->quorum->machine : n->coordinator->machine;
+    struct machine *m = _i == 0 ? n->quorum->machine : n->coordinator->replica.machine;
     const uint64_t size = m->snapshot.size;
     unsigned calls = 0;
 
