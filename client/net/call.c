@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/net/call.h"
 
+#include "proto/base/murmur2.h"
+
 #include "proto/base/check.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     UNKNOWN_TOPIC_ATTEMPTS = 3,
@@ -150,8 +153,14 @@ static struct connection *pick_controller(struct call *call)
 /* Before it is known any broker is as good: it answers, or says that it is another. */
 static struct connection *pick_coordinator(struct call *call)
 {
-    struct connection *c = cluster_node(call->cluster, call->cluster->coordinator_id);
+    const struct cluster *cluster = call->cluster;
+    int32_t id = cluster->coordinator_id;
+    struct connection *c;
 
+    if (call->group != NULL && cluster->coordinator_count > 0)
+        id = cluster->coordinator_ids[murmur2_partition(
+            call->group, strlen(call->group), (int32_t)cluster->coordinator_count)];
+    c = cluster_node(call->cluster, id);
     return c != NULL ? c : pick_controller(call);
 }
 

@@ -50,6 +50,8 @@ struct server { /* one of bootstrap.servers */
     struct connection connection;
 };
 
+enum { CLUSTER_COORDINATORS = 16 };
+
 struct cluster {
     struct engine *engine;
     const struct leat_conf *conf;
@@ -72,8 +74,10 @@ struct cluster {
     const struct connection *asked; /* for metadata, the last time */
     bool lacks_controller;          /* that broker's answer named none */
     int32_t controller_id;
-    int32_t coordinator_id; /* of all groups; 0: unknown */
-    uint64_t heartbeats;    /* and joins, that it has accepted */
+    int32_t coordinator_id; /* takes requests about any group; 0: unknown */
+    int32_t coordinator_ids[CLUSTER_COORDINATORS]; /* as in MetadataResponse */
+    size_t coordinator_count;
+    uint64_t heartbeats; /* and joins, that it has accepted */
     struct uuid cluster_id;
     enum status last;
     char last_text[256]; /* why the last refresh failed */

@@ -136,6 +136,10 @@ enum status metadata_apply(struct cluster *c, const Leat__MetadataResponse *m)
     uuid_from((struct bytes){m->cluster_id.data, m->cluster_id.len}, &c->cluster_id);
     c->controller_id = m->controller_id;
     c->coordinator_id = m->coordinator_id;
+    c->coordinator_count =
+        m->n_coordinator_ids <= CLUSTER_COORDINATORS ? m->n_coordinator_ids : 0;
+    for (size_t i = 0; i < c->coordinator_count; i++)
+        c->coordinator_ids[i] = m->coordinator_ids[i];
     for (size_t i = 0; i < m->n_brokers && !st; i++)
         st = apply_broker(c, m->brokers[i]);
     for (size_t i = 0; i < m->n_topics && !st; i++)

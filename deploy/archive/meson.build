@@ -4,7 +4,7 @@ static_libraries = []
 complete = get_option('b_sanitize') == 'none' and not get_option('fuzz')
 foreach library : [
   'libevent_openssl', 'libevent_core', 'libevent_extra', 'libevent_pthreads', 'libssl', 'libcrypto',
-  'jansson', 'libprotobuf-c', 'liblz4', 'zlib', 'libzstd', 'liburing',
+  'jansson', 'libprotobuf-c', 'liblz4', 'zlib', 'libzstd', 'liburing', 'libpcre2-8',
 ]
   found = dependency(library, static: true, required: false)
   complete = complete and found.found()

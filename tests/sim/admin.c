@@ -332,6 +332,12 @@ static void on_step(struct event *e)
         create(a, TOPICS_MAX);
         return;
     }
+    a->has_upgraded |= a->ask.api == RPC_UPGRADE_CLUSTER && a->last == STATUS_OK;
+    if (t->swarm->old && t->swarm->upgrade > 0 && !a->has_upgraded && !t->resting &&
+        !t->settled && t->world->now >= t->swarm->upgrade * MILLISECOND) {
+        upgrade(a);
+        return;
+    }
     if (t->swarm->admins && !t->resting && !t->settled) {
         act(a);
         return;
@@ -342,7 +348,6 @@ static void on_step(struct event *e)
             return;
         }
     /* Damage in compacted logs is repaired only from level 3 on. */
-    a->has_upgraded |= a->ask.api == RPC_UPGRADE_CLUSTER && a->last == STATUS_OK;
     if (t->swarm->admins && t->swarm->old && t->swarm->compacted && !a->has_upgraded) {
         upgrade(a);
         return;

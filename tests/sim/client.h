@@ -10,6 +10,9 @@
 #include "tests/sim/oracle.h"
 #include "tests/sim/swarm.h"
 
+/* Its coordinator is the broker to which released libleat sends every group. */
+#define GROUP_OF_PARTITION_0 "g39"
+
 /* What clients share. */
 struct town {
     struct world *world;

@@ -32,6 +32,11 @@ static struct place *place_of(struct crew *c, int topic, int32_t partition)
     return oracle_may_go(c->town->oracle, topic) ? NULL : &c->places[topic][partition];
 }
 
+const char *crew_invariant(const struct crew *c, const char *id)
+{
+    return c->town->swarm->protocols > 0 ? "G2" : id;
+}
+
 uint32_t crew_new_life(struct crew *c)
 {
     return ++c->lives;
@@ -50,7 +55,7 @@ void crew_heard(struct crew *c, uint32_t life, int32_t epoch, int32_t joined_at)
     struct oracle *o = c->town->oracle;
 
     if (epoch <= joined_at)
-        oracle_violation(o, "S20",
+        oracle_violation(o, crew_invariant(c, "S20"),
                          "a member joined under epoch %d, but %d was told before it "
                          "asked",
                          (int)epoch, (int)joined_at);
@@ -59,9 +64,16 @@ void crew_heard(struct crew *c, uint32_t life, int32_t epoch, int32_t joined_at)
     if (epoch < 0 || epoch >= EPOCHS_KNOWN)
         return;
     if (c->told_to[epoch] != 0 && c->told_to[epoch] != life)
-        oracle_violation(o, "S20", "epoch %d was told to two lives of members, %u and %u",
+        oracle_violation(o, crew_invariant(c, "S20"),
+                         "epoch %d was told to two lives of members, %u and %u",
                          (int)epoch, c->told_to[epoch], life);
     c->told_to[epoch] = life;
+}
+
+void crew_heard_generation(struct crew *c, int32_t generation)
+{
+    if (generation > c->newest)
+        c->newest = generation;
 }
 
 /* ---- owners --------------------------------------------------------------------------
@@ -72,7 +84,7 @@ static void judge_pair(struct crew *c, int topic, int32_t partition, const struc
 {
     if (a->life == b->life || a->first > b->last || b->first > a->last)
         return;
-    oracle_violation(c->town->oracle, "S20",
+    oracle_violation(c->town->oracle, crew_invariant(c, "S20"),
                      "t%d/%d belongs to the members' lives %u from epoch %d to %d and %u "
                      "from %d to %d",
                      topic, (int)partition, a->life, (int)a->first, (int)a->last, b->life,
@@ -139,7 +151,7 @@ void crew_contested(struct crew *c, int topic, int32_t partition, const struct h
     const struct place *p = place_of(c, topic, partition);
 
     if (p != NULL)
-        oracle_violation(c->town->oracle, "S20",
+        oracle_violation(c->town->oracle, crew_invariant(c, "S20"),
                          "the member's life %u, told of t%d/%d under epoch %d to %d, has "
                          "not let go of it, and is a member still after life %u was told "
                          "of it under epoch %d",
@@ -195,7 +207,8 @@ static bool is_refused(enum status st)
 {
     return st == STATUS_UNKNOWN_MEMBER || st == STATUS_FENCED_MEMBER_EPOCH ||
            st == STATUS_NON_EMPTY_GROUP || st == STATUS_OFFSET_OUT_OF_RANGE ||
-           st == STATUS_UNKNOWN_TOPIC_OR_PARTITION;
+           st == STATUS_UNKNOWN_TOPIC_OR_PARTITION || st == STATUS_STALE_MEMBER_EPOCH ||
+           st == STATUS_ILLEGAL_GENERATION || st == STATUS_REBALANCE_IN_PROGRESS;
 }
 
 void crew_commit(struct crew *c, int topic, int32_t partition, const struct hold *h,
@@ -203,7 +216,7 @@ void crew_commit(struct crew *c, int topic, int32_t partition, const struct hold
 {
     struct place *p = &c->places[topic][partition];
 
-    *out = (struct commit){h->life, h->first, offset, h->contested};
+    *out = (struct commit){h->life, h->first, offset, h->contested, false};
     doubt_add(p, out);
 }
 
@@ -213,14 +226,14 @@ void crew_committed(struct crew *c, int topic, int32_t partition, const struct c
     struct place *p = &c->places[topic][partition];
 
     if (!st && m->late && place_of(c, topic, partition) != NULL)
-        oracle_violation(c->town->oracle, "S21",
+        oracle_violation(c->town->oracle, crew_invariant(c, "S21"),
                          "t%d/%d: a commit of %" PRId64 " by the member's life %u is "
                          "accepted, sent after life %u was told of it under epoch %d",
                          topic, (int)partition, m->offset, m->life, p->owner.life,
                          (int)p->owner.first);
     if (!st || is_refused(st))
         settle(p, m);
-    if (!st)
+    if (!st && m->is_numbered)
         settle_older(p, m);
     if (!st && (!p->owner_has_read || same_hold(&p->owner, m->life, m->first)))
         p->acked = m->offset;

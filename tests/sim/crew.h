@@ -36,17 +36,23 @@ struct commit {
     uint32_t life;
     int32_t first; /* of the hold */
     int64_t offset;
-    bool late; /* it was sent when somebody else had been told of the partition */
+    bool late;        /* it was sent when somebody else had been told of the partition */
+    bool is_numbered; /* set by the member: older commits cannot overtake it */
 };
 
 struct crew *crew_new(struct town *town);
 uint32_t crew_new_life(struct crew *c); /* from 1 on */
+
+/* S20 or S21 as given; G2 where members speak several protocols. */
+const char *crew_invariant(const struct crew *c, const char *id);
 
 /* The newest epoch that anybody has heard of. */
 int32_t crew_epoch(const struct crew *c);
 /* A life was told an epoch, in answer to a join that was sent when `crew_epoch` was
  * `joined_at`; -1: in answer to a heartbeat. */
 void crew_heard(struct crew *c, uint32_t life, int32_t epoch, int32_t joined_at);
+/* A classic member was told a generation, which others may be told as well. */
+void crew_heard_generation(struct crew *c, int32_t generation);
 /* And that it works on this partition, from now on or as before. */
 void crew_told(struct crew *c, int topic, int32_t partition, struct hold *h,
                uint32_t life, int32_t epoch);

@@ -343,9 +343,11 @@ static bool broker_may_hold_groups_alone(const struct sim_broker *b)
     const struct topic *groups =
         image_topic(node_image(b->shards[0].node), bytes_of(GROUPS_TOPIC));
 
-    return groups != NULL && groups->partition_count > 0 &&
-           groups->partitions[0].replica_count == 2 &&
-           image_has(groups->partitions[0].replicas, 2, sim_id(b->number));
+    for (int32_t i = 0; groups != NULL && i < groups->partition_count; i++)
+        if (groups->partitions[i].replica_count == 2 &&
+            image_has(groups->partitions[i].replicas, 2, sim_id(b->number)))
+            return true;
+    return false;
 }
 
 /* A voter's disk may go when others hold the metadata as well. Where one replica in

@@ -22,7 +22,8 @@ struct keeper {
     int64_t tried;              /* the newest that was sent */
     int64_t doubts[DOUBTS_MAX]; /* the newest whose fate is unknown: they may come late */
     size_t doubt_count;
-    bool agreed; /* resting, and the last answer was the newest */
+    bool is_released; /* it sends everything to one broker, as released libleat does */
+    bool agreed;      /* resting, and the last answer was the newest */
     enum status last;
 };
 
@@ -101,7 +102,7 @@ static void on_committed(struct ask *a)
     }
     if (!st)
         k->acked = k->tried;
-    else if (st < 0)
+    else if (st < 0 || st == STATUS_NOT_COORDINATOR) /* it may have been forwarded */
         doubt(k);
     note(k->client.town->world, k->client.party + 95, "committed", k->tried, (int64_t)st,
          k->coordinator + 1);
@@ -119,7 +120,7 @@ static void judge(struct keeper *k, int64_t offset)
     if (is_in_doubt(k, offset))
         k->acked = offset;
     if (offset < k->acked || offset > k->tried)
-        oracle_violation(t->oracle, "S10",
+        oracle_violation(t->oracle, t->swarm->upgrade ? "G1" : "S10",
                          "group %s: offset %" PRId64 " is committed, but %" PRId64
                          " was acknowledged and %" PRId64 " tried",
                          k->group, offset, k->acked, k->tried);
@@ -184,7 +185,7 @@ static void on_step(struct event *e)
     Leat__FindCoordinatorRequest q = LEAT__FIND_COORDINATOR_REQUEST__INIT;
 
     if (k->coordinator < 0) {
-        q.group = k->group;
+        q.group = k->is_released ? GROUP_OF_PARTITION_0 : k->group;
         ask(k, RPC_FIND_COORDINATOR, client_any(&k->client), &q.base, on_found);
     } else if (k->client.town->resting || chance_one_in(&k->client.random, 3)) {
         look(k);
@@ -200,6 +201,7 @@ struct keeper *keeper_new(struct town *town, int number, uint64_t seed)
     client_init(&k->client, town, number, seed);
     snprintf(k->group, sizeof k->group, "g%d", number);
     topic_name(0, k->topic);
+    k->is_released = number % 2 == 0;
     k->coordinator = -1;
     k->acked = k->tried = -1;
     k->step.run = on_step;

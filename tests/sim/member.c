@@ -70,6 +70,20 @@ void member_let_go_of_all(struct member *m)
         member_let_go(m, p);
 }
 
+/* Classic members are the rule at first, so that there is a live group to convert. */
+static enum speaks member_draw_protocol(struct member *m)
+{
+    const struct town *t = m->client.town;
+    const bool is_early = t->world->now < t->swarm->seconds * SECOND / 3;
+
+    if (t->swarm->protocols == 0)
+        return SPEAKS_NATIVE;
+    if (t->swarm->protocols == 1 || t->resting || t->settled)
+        return chance_one_in(&m->client.random, 3) ? SPEAKS_NATIVE : SPEAKS_CONSUMER;
+    return is_early || chance_one_in(&m->client.random, 2) ? SPEAKS_CLASSIC
+                                                           : SPEAKS_CONSUMER;
+}
+
 static void name_anew(struct member *m)
 {
     m->life = crew_new_life(m->crew);
@@ -83,6 +97,11 @@ static void name_anew(struct member *m)
         m->wants[t] = t < m->client.town->swarm->topics &&
                       t != swarm_unclean_topic(m->client.town->swarm) &&
                       (t == 0 || !chance_one_in(&m->client.random, 3));
+    m->speaks = member_draw_protocol(m);
+    m->is_released = m->speaks == SPEAKS_NATIVE && m->life % 2 == 0;
+    m->is_eager = m->instance[0] != '\0' || m->life % 2 == 0;
+    if (m->speaks == SPEAKS_CLASSIC)
+        m->id[0] = '\0';
 }
 
 static void be_out(struct member *m)
@@ -93,13 +112,13 @@ static void be_out(struct member *m)
 }
 
 /* The program hears of it when it polls; what it never heard of it does not work on. */
-static void take_share(struct member *m, bool told[TOPICS_MAX][PARTITIONS_MAX])
+static void take_share(struct member *m, const struct partition_flags *told)
 {
     for (int t = 0; t < TOPICS_MAX; t++)
         for (int32_t i = 0; i < PARTITIONS_MAX; i++) {
             struct portion *p = &m->portions[t][i];
 
-            p->told = told[t][i] && !p->leaving;
+            p->told = told->has[t][i] && !p->leaving;
             if (p->told)
                 crew_told(m->crew, t, i, &p->hold, m->life, m->epoch);
             else if (p->hold.on && !p->taken)
@@ -107,33 +126,45 @@ static void take_share(struct member *m, bool told[TOPICS_MAX][PARTITIONS_MAX])
         }
 }
 
-static void was_told(struct member *m, int32_t epoch, int32_t interval_ms,
-                     Leat__TopicPartitions **assigned, size_t n)
+void member_take_assignment(struct member *m, int32_t epoch, int32_t interval_ms,
+                            const struct partition_flags *told)
 {
-    bool told[TOPICS_MAX][PARTITIONS_MAX] = {{false}};
     int64_t count = 0;
 
-    for (size_t i = 0; i < n; i++)
-        for (size_t j = 0; j < assigned[i]->n_partitions; j++, count++) {
-            struct page *g =
-                &member_portion(m, assigned[i]->topic, assigned[i]->partitions[j])->page;
-
-            told[g->topic][g->partition] = true;
-        }
-    if (epoch != m->epoch)
+    for (int i = 0; i < TOPICS_MAX * PARTITIONS_MAX; i++)
+        count += told->has[i / PARTITIONS_MAX][i % PARTITIONS_MAX];
+    if (epoch != m->epoch || m->speaks == SPEAKS_CLASSIC)
         member_tell(m, "was told", epoch, count);
     m->epoch = epoch;
     m->stage = STAGE_IN;
+    m->assigned = *told;
     take_share(m, told);
     member_speak_in(m, interval_ms * MILLISECOND);
+}
+
+static void was_told(struct member *m, int32_t epoch, int32_t interval_ms,
+                     Leat__TopicPartitions **assigned, size_t n)
+{
+    struct partition_flags told = {0};
+
+    for (size_t i = 0; i < n; i++)
+        for (size_t j = 0; j < assigned[i]->n_partitions; j++) {
+            struct page *g =
+                &member_portion(m, assigned[i]->topic, assigned[i]->partitions[j])->page;
+
+            told.has[g->topic][g->partition] = true;
+        }
+    m->must_confirm = true;
+    member_take_assignment(m, epoch, interval_ms, &told);
 }
 
 /* ---- heartbeats ----------------------------------------------------------------------
  */
 
-static void stumble(struct member *m, enum status st)
+void member_stumble(struct member *m, enum status st)
 {
     m->last = st;
+    m->must_repeat = true;
     m->coordinator = -1;
     member_speak_in(m, member_soon(m));
 }
@@ -145,7 +176,7 @@ static void on_found(struct ask *a)
     struct arena arena;
 
     if (a->status) {
-        stumble(m, a->status);
+        member_stumble(m, a->status);
         return;
     }
     r = answer_unpack(a, &arena);
@@ -158,7 +189,7 @@ static void find(struct member *m)
 {
     Leat__FindCoordinatorRequest q = LEAT__FIND_COORDINATOR_REQUEST__INIT;
 
-    q.group = CREW;
+    q.group = m->is_released ? GROUP_OF_PARTITION_0 : CREW;
     member_ask(m, &m->voice, RPC_FIND_COORDINATOR, client_any(&m->client), &q.base,
                on_found);
 }
@@ -169,11 +200,14 @@ static void on_joined(struct ask *a)
     const Leat__GroupJoinResponse *r;
     struct arena arena;
 
+    if (a->status == STATUS_UNSUPPORTED_VERSION) /* not before the upgrade */
+        name_anew(m);
     if (a->status) {
-        stumble(m, a->status);
+        member_stumble(m, a->status);
         return;
     }
     r = answer_unpack(a, &arena);
+    m->must_repeat = false;
     crew_heard(m->crew, m->life, r->member_epoch, m->joined_at);
     was_told(m, r->member_epoch, r->heartbeat_interval_ms, r->assigned, r->n_assigned);
     arena_release(&arena);
@@ -182,16 +216,30 @@ static void on_joined(struct ask *a)
 static void join(struct member *m)
 {
     Leat__GroupJoinRequest q = LEAT__GROUP_JOIN_REQUEST__INIT;
-    char names[TOPICS_MAX][8], *topics[TOPICS_MAX];
+    char names[TOPICS_MAX][8], *topics[TOPICS_MAX], pattern[16];
 
+    if (m->speaks == SPEAKS_CLASSIC &&
+        (m->client.town->resting || m->client.town->settled))
+        name_anew(m);
+    if (m->speaks == SPEAKS_CLASSIC) {
+        member_classic_join(m);
+        return;
+    }
     q.group = CREW;
     q.member_id = m->id;
+    q.consumer_protocol = m->speaks == SPEAKS_CONSUMER;
     q.topics = topics;
     for (int t = 0; t < TOPICS_MAX; t++)
         if (m->wants[t]) {
             topic_name(t, names[t]);
             topics[q.n_topics++] = names[t];
         }
+    if (q.consumer_protocol && m->life % 3 == 0) { /* the same topics by a pattern */
+        snprintf(pattern, sizeof pattern, "t[0%s%s]", m->wants[1] ? "1" : "",
+                 m->wants[2] ? "2" : "");
+        q.pattern = pattern;
+        q.n_topics = 0;
+    }
     q.session_timeout_ms = m->session_ms;
     q.rebalance_timeout_ms = m->patience_ms;
     q.instance_id = m->instance;
@@ -200,7 +248,7 @@ static void join(struct member *m)
 }
 
 /* What it held on to although another one had been told of it. */
-static void judge_defiance(struct member *m)
+void member_judge_defiance(struct member *m)
 {
     struct portion *p;
 
@@ -209,44 +257,78 @@ static void judge_defiance(struct member *m)
             crew_contested(m->crew, p->page.topic, p->page.partition, &p->hold);
 }
 
+void member_lose_place(struct member *m, enum status st)
+{
+    member_tell(m, "is out", m->epoch, (int64_t)st);
+    be_out(m);
+    m->lost = true;
+}
+
 static void on_beaten(struct ask *a)
 {
     struct member *m = container_of(a, struct member, voice);
     const Leat__GroupHeartbeatResponse *r;
     struct arena arena;
 
-    if (a->status == STATUS_UNKNOWN_MEMBER || a->status == STATUS_FENCED_MEMBER_EPOCH) {
-        member_tell(m, "is out", m->epoch, (int64_t)a->status);
-        be_out(m);
-        m->lost = true;
+    if (a->status == STATUS_UNKNOWN_MEMBER || a->status == STATUS_FENCED_MEMBER_EPOCH ||
+        a->status == STATUS_FENCED_INSTANCE) {
+        member_lose_place(m, a->status);
         return;
     }
     if (a->status) {
-        stumble(m, a->status);
+        member_stumble(m, a->status);
         return;
     }
-    judge_defiance(m);
+    member_judge_defiance(m);
     r = answer_unpack(a, &arena);
     if (r->member_epoch < m->epoch)
-        oracle_violation(m->client.town->oracle, "S20",
+        oracle_violation(m->client.town->oracle, crew_invariant(m->crew, "S20"),
                          "member %s said epoch %d and was answered with %d", m->id,
                          (int)m->epoch, (int)r->member_epoch);
     crew_heard(m->crew, m->life, r->member_epoch, -1);
-    was_told(m, r->member_epoch, r->heartbeat_interval_ms, r->assigned, r->n_assigned);
+    m->must_confirm &= !m->is_confirming;
+    m->must_repeat = false;
+    if (r->is_unchanged)
+        member_take_assignment(m, r->member_epoch, r->heartbeat_interval_ms,
+                               &m->assigned);
+    else
+        was_told(m, r->member_epoch, r->heartbeat_interval_ms, r->assigned,
+                 r->n_assigned);
     arena_release(&arena);
 }
 
-static void beat(struct member *m)
+void member_note_defiance(struct member *m)
 {
-    Leat__GroupHeartbeatRequest q = LEAT__GROUP_HEARTBEAT_REQUEST__INIT;
-    struct owned_list owned = {.count = 0};
     struct portion *p;
 
     memset(m->defied, 0, sizeof m->defied);
+    for (int i = 0; (p = member_next_held(m, &i)) != NULL;)
+        m->defied[p->page.topic][p->page.partition] = p->hold.contested;
+}
+
+/* With the consumer protocol it says what it owns only once it has reconciled a new
+ * assignment, or after a failure, as Kafka's clients do. */
+static void beat(struct member *m)
+{
+    Leat__GroupHeartbeatRequest q = LEAT__GROUP_HEARTBEAT_REQUEST__INIT;
+    Leat__MemberUpdate update = LEAT__MEMBER_UPDATE__INIT;
+    struct owned_list owned = {.count = 0};
+    struct portion *p;
+
+    member_note_defiance(m);
+    m->is_confirming = m->must_confirm;
     for (int i = 0; (p = member_next_held(m, &i)) != NULL;) {
         if (p->taken)
             owned_add(&owned, p->page.topic, p->page.partition);
-        m->defied[p->page.topic][p->page.partition] = p->hold.contested;
+        m->is_confirming &= p->told;
+    }
+    if (m->speaks == SPEAKS_CONSUMER) {
+        q.update = &update;
+        update.instance_id = m->instance;
+        update.has_owned = m->is_confirming || m->must_repeat;
+        update.has_topics = m->must_repeat && m->life % 3 == 0;
+        update.has_pattern = m->must_repeat && m->life % 3 != 0;
+        owned.count = update.has_owned ? owned.count : 0;
     }
     q.group = CREW;
     q.member_id = m->id;
@@ -279,7 +361,10 @@ static void say_farewell(struct member *m)
     q.member_id = m->id;
     q.instance_id = m->instance;
     q.stay = m->stays;
-    member_ask(m, &m->voice, RPC_GROUP_LEAVE, m->coordinator, &q.base, on_left);
+    if (m->speaks == SPEAKS_CLASSIC)
+        member_classic_leave(m, on_left);
+    else
+        member_ask(m, &m->voice, RPC_GROUP_LEAVE, m->coordinator, &q.base, on_left);
 }
 
 void member_leave(struct member *m)
@@ -349,7 +434,7 @@ static void on_speak(struct event *e)
     }
     switch (m->stage) {
     case STAGE_OUT: join(m); break;
-    case STAGE_IN: beat(m); break;
+    case STAGE_IN: m->speaks == SPEAKS_CLASSIC ? member_classic_speak(m) : beat(m); break;
     case STAGE_LEAVING: say_farewell(m); break;
     }
 }
@@ -370,9 +455,9 @@ struct member *member_new(struct town *town, struct crew *crew, int number, uint
 
         page_init(&m->portions[t][partition].page, &m->client, t, partition);
     }
-    name_anew(m);
     if (chance_one_in(&m->client.random, 2))
         snprintf(m->instance, sizeof m->instance, "i%d", number);
+    name_anew(m);
     m->speak.run = on_speak;
     m->write.run = member_write;
     m->fate.run = on_fate;

@@ -12,6 +12,12 @@
 
 enum { HEARTBEATS, OFFSETS }; /* connections */
 
+enum speaks { SPEAKS_NATIVE, SPEAKS_CONSUMER, SPEAKS_CLASSIC };
+
+struct partition_flags {
+    bool has[TOPICS_MAX][PARTITIONS_MAX];
+};
+
 enum stage { STAGE_OUT, STAGE_IN, STAGE_LEAVING };
 
 /* A partition that it was told to work on. */
@@ -35,13 +41,20 @@ struct member {
     struct client client;
     struct crew *crew;
     int number;
-    char id[24], instance[8]; /* the instance is "" for some */
+    char id[64], instance[8]; /* the instance is "" for some */
     uint32_t life;
     bool wants[TOPICS_MAX];
     int32_t session_ms;
     int32_t patience_ms; /* max.poll.interval.ms */
     bool threaded;       /* it speaks while the program works */
     bool steady;         /* little happens to it */
+    enum speaks speaks;  /* in this life */
+    bool is_released;    /* it sends everything to one broker, as released libleat does */
+    bool must_confirm;   /* consumer protocol: it has an assignment to acknowledge, */
+    bool is_confirming;  /* and does so in the heartbeat that is under way */
+    bool must_repeat;    /* the same: a request has failed, so the next is complete */
+    bool is_eager, must_rejoin;      /* classic protocol */
+    struct partition_flags assigned; /* as it was last told */
     enum stage stage;
     int coordinator; /* 0 to 4; -1: unknown */
     int32_t epoch;
@@ -101,6 +114,21 @@ void member_let_go(struct member *m, struct portion *p);
 void member_let_go_of_all(struct member *m);
 /* Leave, at once. */
 void member_leave(struct member *m);
+
+void member_take_assignment(struct member *m, int32_t epoch, int32_t interval_ms,
+                            const struct partition_flags *told);
+/* A request has failed: it looks for the coordinator again. */
+void member_stumble(struct member *m, enum status st);
+void member_lose_place(struct member *m, enum status st);
+/* Before a heartbeat, and when that was accepted. */
+void member_note_defiance(struct member *m);
+void member_judge_defiance(struct member *m);
+
+/* ---- member_classic.c ---- */
+
+void member_classic_join(struct member *m);
+void member_classic_speak(struct member *m); /* it is in the group */
+void member_classic_leave(struct member *m, void (*done)(struct ask *a));
 
 /* ---- member_work.c ---- */
 

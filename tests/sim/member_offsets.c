@@ -145,12 +145,14 @@ static void commit(struct member *m)
         rows[t][topic->n_partitions++].leader_epoch =
             p->done_epoch > 0 ? p->done_epoch : -1;
         crew_commit(m->crew, t, p->page.partition, &p->hold, p->done, &p->commit);
+        p->commit.is_numbered = m->speaks == SPEAKS_NATIVE;
         p->committing = true;
     }
     q.group = CREW;
     q.member_id = m->id;
     q.member_epoch = m->epoch;
-    q.sequence = ++m->sequence;
+    q.sequence = m->speaks == SPEAKS_NATIVE ? ++m->sequence : 0;
+    q.classic = m->speaks != SPEAKS_NATIVE;
     q.topics = topic_list;
     member_ask(m, &m->book, RPC_OFFSET_COMMIT, m->coordinator, &q.base, on_committed);
 }

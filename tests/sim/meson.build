@@ -19,6 +19,7 @@ leat_sim = executable(
   'laggard.c',
   'main.c',
   'member.c',
+  'member_classic.c',
   'member_end.c',
   'member_offsets.c',
   'member_work.c',

@@ -386,7 +386,7 @@ static bool become_well(struct run *r)
     r->town.resting = true;
     while (!is_well(r, why)) {
         /* Members that work off a backlog keep the groups' log growing. */
-        if ((memcmp(why, "L4", 2) == 0 || strstr(why, "L3 __groups/0: broker") == why) &&
+        if ((memcmp(why, "L4", 2) == 0 || strstr(why, "L3 __groups/") == why) &&
             strcmp(why, before) != 0)
             end = r->world.now + patience < last ? r->world.now + patience : last;
         memcpy(before, why, sizeof before);

@@ -179,6 +179,16 @@ static void swarm_limit_load(struct swarm *s, struct prng *p)
         s->think_us = min_of(think_us, 1000000);
 }
 
+static void swarm_draw_groups(struct swarm *s, uint64_t seed)
+{
+    struct prng p = world_stream(seed, "groups", 0);
+
+    s->protocols = chance_range(&p, 0, 2);
+    s->upgrade = s->old && chance_one_in(&p, 2)
+                     ? chance_range(&p, 1000, s->seconds * 1000 + 1000)
+                     : 0;
+}
+
 void swarm_vary(struct swarm *s, uint64_t seed)
 {
     struct prng p = world_stream(seed, "variation", 0);
@@ -198,6 +208,7 @@ void swarm_vary(struct swarm *s, uint64_t seed)
         s->think_us = chance_range(&p, 200000, 600000);
     }
     swarm_limit_load(s, &p);
+    swarm_draw_groups(s, seed);
     if (chance_one_in(
             &p, 5)) /* a broker with an empty disk cannot know a cluster's setting */
         s->guest = s->old || s->wipe + s->rot + s->tear + s->scorch > 0

@@ -106,7 +106,7 @@ FOLDERS = {
 # The core decides; only these words of the outside may appear in it, in proto and storage.
 PLAIN = set("""assert.h ctype.h errno.h inttypes.h limits.h stdarg.h stdatomic.h stdbool.h
 stddef.h stdint.h stdio.h stdlib.h string.h strings.h sys/mman.h sys/queue.h sys/uio.h
-math.h protobuf-c/protobuf-c.h lz4frame.h zlib.h zstd.h zstd_errors.h immintrin.h nmmintrin.h wmmintrin.h
+math.h pcre2.h protobuf-c/protobuf-c.h lz4frame.h zlib.h zstd.h zstd_errors.h immintrin.h nmmintrin.h wmmintrin.h
 arm_acle.h cpuid.h stdalign.h""".split())
 PURE = ("proto", "storage", "broker/core")
 # What signs and encrypts computes with OpenSSL; chance and time come in as arguments there, too.

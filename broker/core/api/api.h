@@ -21,6 +21,7 @@ HANDLER(log_stats);
 HANDLER(describe_config);
 HANDLER(alter_config);
 HANDLER(alter_cluster_config);
+HANDLER(alter_group_config);
 HANDLER(init_producer);
 HANDLER(describe_producers);
 HANDLER(find_coordinator);

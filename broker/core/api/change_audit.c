@@ -198,6 +198,16 @@ static void change_audit_cluster_config(struct request *r,
     change_audit_unset(r, "all brokers", q->unset, q->n_unset, q->replace);
 }
 
+static void change_audit_group_config(struct request *r,
+                                      const Leat__AlterGroupConfigRequest *q)
+{
+    char group[sizeof "group " + 256];
+
+    snprintf(group, sizeof group, "group %.256s", q->group);
+    change_audit_entries(r, "set", group, q->set, q->n_set);
+    change_audit_unset(r, group, q->unset, q->n_unset, q->replace);
+}
+
 static void change_audit_quorum(struct request *r, const Leat__AlterQuorumRequest *q)
 {
     if (q->add != 0)
@@ -389,7 +399,7 @@ void change_audit_begin(struct request *r, const struct image *image)
     const enum rpc_api api = (enum rpc_api)r->row->api;
     const void *q = r->header;
 
-    if (r->who == NULL || api == RPC_PRODUCE || api == RPC_FETCH ||
+    if (r->who == NULL || r->is_forwarded || api == RPC_PRODUCE || api == RPC_FETCH ||
         change_audit_is_dry_run(r->header))
         return;
     switch ((int)api) {
@@ -399,6 +409,7 @@ void change_audit_begin(struct request *r, const struct image *image)
     case RPC_TRIM: change_audit_trim(r, q); break;
     case RPC_ALTER_CONFIG: change_audit_config(r, q); break;
     case RPC_ALTER_CLUSTER_CONFIG: change_audit_cluster_config(r, q); break;
+    case RPC_ALTER_GROUP_CONFIG: change_audit_group_config(r, q); break;
     case RPC_ALTER_QUORUM: change_audit_quorum(r, q); break;
     case RPC_ALTER_BROKER: change_audit_broker(r, q); break;
     case RPC_MOVE_PARTITIONS: change_audit_moves(r, q); break;

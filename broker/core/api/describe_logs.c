@@ -63,8 +63,8 @@ static uint64_t upgrade_deletes(const struct node *n, const struct partition *p)
         deletes |= level_row(level)->deletes_overdue;
     if (!deletes || p->log == NULL)
         return 0;
-    return uuid_equal(p->topic_id, groups_topic_id) && n->coordinator != NULL
-               ? coordinator_overdue_bytes(n->coordinator)
+    return uuid_equal(p->topic_id, groups_topic_id)
+               ? coordinator_overdue_bytes(n->coordinators[p->number])
                : log_overdue_bytes(p->log, n->now.wall_ms);
 }
 

@@ -41,23 +41,13 @@ static void on_read(struct machine_read *read)
     request_answer(r, &p->answer.base);
 }
 
-void handle_fetch_snapshot(struct node *n, struct request *r)
+static void fetch_snapshot_of_groups(struct node *n, struct request *r)
 {
     const Leat__FetchSnapshotRequest *q = REQUEST_AS(Leat__FetchSnapshotRequest, r);
     struct piece *p = request_alloc(r, sizeof *p);
-    struct uuid id;
 
     if (p == NULL) {
         request_refuse_memory(r);
-        return;
-    }
-    if (!uuid_from((struct bytes){q->topic_id.data, q->topic_id.len}, &id) ||
-        q->partition != 0) {
-        request_refuse(r, STATUS_INVALID_REQUEST, "this partition has no snapshots");
-        return;
-    }
-    if (!uuid_equal(id, groups_topic_id)) {
-        quorum_request(n->quorum, r, n->now);
         return;
     }
     leat__fetch_snapshot_response__init(&p->answer);
@@ -66,5 +56,27 @@ void handle_fetch_snapshot(struct node *n, struct request *r)
     p->read.position = q->position;
     p->read.max_bytes = q->max_bytes < PIECE_MAX ? q->max_bytes : PIECE_MAX;
     p->read.done = on_read;
-    machine_read_snapshot(coordinator_machine(n->coordinator), &p->read);
+    machine_read_snapshot(coordinator_machine(n->coordinators[q->partition]), &p->read);
+}
+
+static void fetch_snapshot_of_metadata(struct node *n, struct request *r)
+{
+    quorum_request(n->quorum, r, n->now);
+}
+
+void handle_fetch_snapshot(struct node *n, struct request *r)
+{
+    const Leat__FetchSnapshotRequest *q = REQUEST_AS(Leat__FetchSnapshotRequest, r);
+    struct uuid id;
+    const bool has_id = uuid_from((struct bytes){q->topic_id.data, q->topic_id.len}, &id);
+    const bool is_groups = has_id && uuid_equal(id, groups_topic_id);
+
+    if (!has_id || q->partition < 0 ||
+        q->partition >= (is_groups ? INTERNAL_PARTITIONS : 1))
+        request_refuse(r, STATUS_INVALID_REQUEST, "this partition has no snapshots");
+    else if (is_groups)
+        request_travel_to(n, node_shard_of(&id, q->partition, n->o.shards), r,
+                          fetch_snapshot_of_groups);
+    else
+        request_travel(n, r, fetch_snapshot_of_metadata);
 }

@@ -5,18 +5,12 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/addresses.h"
 
-static const struct image_broker *coordinator_of(const struct node *n)
-{
-    const struct topic *t = image_topic_by_id(n->image, groups_topic_id);
-
-    return t ? image_broker(n->image, t->partitions[0].leader) : NULL;
-}
-
-/* All groups are looked after by the leader of the group log. */
 void handle_find_coordinator(struct node *n, struct request *r)
 {
     const Leat__FindCoordinatorRequest *q = REQUEST_AS(Leat__FindCoordinatorRequest, r);
-    const struct image_broker *broker = coordinator_of(n);
+    const struct image_broker *broker =
+        internal_leader(&internal_groups, n->image,
+                        internal_partition_of(&internal_groups, n->image, q->group));
     Leat__FindCoordinatorResponse *a =
         ANSWER_NEW(Leat__FindCoordinatorResponse, leat__find_coordinator_response, r);
     const struct endpoint *at;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/api/api.h"
+#include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/group/coordinator.h"
 #include "broker/core/metadata/elect.h"
 #include "broker/core/shard/permit.h"
@@ -145,6 +146,22 @@ static int32_t coordinator_of(const struct node *n)
     return image_broker(n->image, 0) != NULL ? -1 : 0;
 }
 
+static bool describe_coordinators(const struct node *n, struct request *r,
+                                  Leat__MetadataResponse *a)
+{
+    int32_t ids[INTERNAL_PARTITIONS];
+
+    if (internal_partition_count(&internal_groups, n->image) == 1)
+        return true;
+    for (int32_t i = 0; i < INTERNAL_PARTITIONS; i++) {
+        const struct image_broker *b = internal_leader(&internal_groups, n->image, i);
+
+        ids[i] = b != NULL ? b->node_id : -1;
+    }
+    a->n_coordinator_ids = INTERNAL_PARTITIONS;
+    return answer_numbers(r, ids, INTERNAL_PARTITIONS, &a->coordinator_ids);
+}
+
 void handle_metadata(struct node *n, struct request *r)
 {
     const Leat__MetadataRequest *q = REQUEST_AS(Leat__MetadataRequest, r);
@@ -153,7 +170,7 @@ void handle_metadata(struct node *n, struct request *r)
     struct endpoint at;
 
     if (a == NULL || !answer_id(r, &n->o.cluster_id, &a->cluster_id) ||
-        !describe_brokers(n, r, a) ||
+        !describe_brokers(n, r, a) || !describe_coordinators(n, r, a) ||
         !(q->all_topics ? describe_all(n, r, q->include_internal, a)
                         : describe_named(n, r, q, a))) {
         request_refuse_memory(r);

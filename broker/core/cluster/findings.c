@@ -274,7 +274,7 @@ static void findings_add_topics(struct findings *f, const struct image *image,
         snprintf(place, sizeof place, "topic %s", topic->name);
         findings_add(f, kind, -1, place, "%d of %d, first partition %d%s", count,
                      topic->partition_count, first,
-                     topic_is_internal(topic) ? "; it stores all groups' offsets" : "");
+                     topic_is_internal(topic) ? "; it stores the groups' offsets" : "");
     }
     if (topics > TOPICS_NAMED)
         findings_add(f, kind, -1, "other topics", "%" PRIu64 " in %" PRIu64 " topics",

@@ -59,8 +59,10 @@ int32_t controller_internal_replication(const struct controller *c)
 
 static struct creation groups_creation(const struct controller *c)
 {
-    return (struct creation){&internal_groups, c->o.image,
-                             controller_internal_replication(c)};
+    return (struct creation){
+        &internal_groups, c->o.image,
+        (int32_t)config_number(c->o.config, CONFIG_INTERNAL_REPLICATION),
+        controller_internal_replication(c)};
 }
 
 static enum status decide_groups(struct task *t, struct change *change)
@@ -68,8 +70,16 @@ static enum status decide_groups(struct task *t, struct change *change)
     const struct creation creation = groups_creation(t->controller);
 
     if (creation_is_due(&creation))
-        creation_add_topic(&creation, t->controller->now.wall_ms, change);
+        creation_add_partitions(&creation, t->controller->now.wall_ms, change);
     return STATUS_OK;
+}
+
+static bool groups_should_grow(const struct creation *creation)
+{
+    for (int32_t n = 0; n < INTERNAL_PARTITIONS; n++)
+        if (creation_growth_is_due(creation, n))
+            return true;
+    return false;
 }
 
 static enum status decide_growth(struct task *t, struct change *change)
@@ -77,16 +87,29 @@ static enum status decide_growth(struct task *t, struct change *change)
     const struct controller *c = t->controller;
     const struct creation creation = groups_creation(c);
     struct topic *topic = image_topic_by_id(c->o.image, groups_topic_id);
-    int32_t target[PARTITION_REPLICAS_MAX];
-    struct elect_rules rules;
-    struct draft d;
+    int32_t preferred[INTERNAL_PARTITIONS], target[PARTITION_REPLICAS_MAX];
+    struct tally given = {0};
 
-    if (!creation_growth_is_due(&creation, 0))
-        return STATUS_OK;
-    draft_init(&d, &topic->partitions[0]);
-    rules = controller_elect_rules(c, topic, &topic->partitions[0]);
-    CHECK(draft_move(&d, target, creation_grown_replicas(&creation, 0, target), &rules));
-    controller_put(change, topic, 0, &d);
+    CHECK(topic->partition_count <= INTERNAL_PARTITIONS);
+    for (int32_t n = 0; n < topic->partition_count; n++)
+        preferred[n] = topic->partitions[n].replicas[0];
+    for (int32_t n = 0; n < topic->partition_count; n++) {
+        const struct elect_rules rules =
+            controller_elect_rules(c, topic, &topic->partitions[n]);
+        struct draft d;
+        size_t count;
+
+        if (!creation_growth_is_due(&creation, n))
+            continue;
+        count = creation_grown_replicas(&creation, n, &given, preferred, target);
+        draft_init(&d, &topic->partitions[n]);
+        CHECK(draft_move(&d, target, count, &rules));
+        controller_put(change, topic, n, &d);
+        tally_put(&given, topic,
+                  &(struct image_partition){.replicas = d.p.adding,
+                                            .replica_count = d.p.adding_count});
+    }
+    tally_release(&given);
     return STATUS_OK;
 }
 
@@ -225,9 +248,12 @@ static bool drain_is_due(const struct controller *c)
     struct draft d;
     bool may_start;
 
-    if (!anybody_drains(c->o.image))
-        return topic != NULL &&
-               drain_draft(c, topic, &topic->partitions[0], false, NULL, &d);
+    if (!anybody_drains(c->o.image)) {
+        for (int32_t n = 0; topic != NULL && n < topic->partition_count; n++)
+            if (drain_draft(c, topic, &topic->partitions[n], false, NULL, &d))
+                return true;
+        return false;
+    }
     may_start = drain_count_copying(c->o.image) < MOVES_AT_A_TIME;
     for (size_t i = 0; (topic = map_next(&c->o.image->by_name, &i));)
         for (int32_t n = 0; n < topic->partition_count; n++)
@@ -295,7 +321,7 @@ bool controller_upkeep(struct controller *c)
         return start(c, decide_groups_minimum);
     if (cluster_minimum_is_due(c))
         return start(c, decide_cluster_minimum);
-    if (creation_growth_is_due(&creation, 0))
+    if (groups_should_grow(&creation))
         return start(c, decide_growth);
     if (settlement_is_due(c))
         return start(c, decide_settlement);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/gateway/call.h"
 
-#include "broker/core/metadata/image.h"
+#include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/node/node.h"
 #include "broker/core/node/requester.h"
 #include "proto/base/check.h"
@@ -333,14 +333,21 @@ static void gateway_run_here(struct gateway_step *s)
     node_request(n, r, n->now);
 }
 
+/* Once there are several, this broker forwards to them (node/group_route.h). */
+static int32_t gateway_coordinator(const struct node *n)
+{
+    const struct image_broker *first = internal_leader(&internal_groups, n->image, 0);
+
+    if (internal_partition_count(&internal_groups, n->image) > 1)
+        return n->o.node_id;
+    return first != NULL ? first->node_id : -1;
+}
+
 static void gateway_attempt(struct gateway_step *s)
 {
     const struct request *carrier = s->call->carrier;
     const struct node *n = s->call->node;
-    const struct topic *groups = image_topic_by_id(n->image, groups_topic_id);
-    const int32_t to = s->to != TO_COORDINATOR ? s->to
-                       : groups != NULL        ? groups->partitions[0].leader
-                                               : -1;
+    const int32_t to = s->to != TO_COORDINATOR ? s->to : gateway_coordinator(n);
     const struct image_broker *broker = image_broker(n->image, to);
     struct request *r = &s->request;
 

@@ -11,8 +11,10 @@
 #include "storage/store/log.h"
 #include "broker/core/group/classic/requests.h"
 #include "broker/core/group/consumer/requests.h"
+#include "broker/core/group/consumer/subscription.h"
 #include "broker/core/group/offsets/requests.h"
 #include "broker/core/group/coordinator_inner.h"
+#include "broker/core/group/migration.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -21,12 +23,24 @@ THRESHOLD(SNAPSHOT_BYTES, 8 * 1024 * 1024, 256);
 
 /* ---- topics ----------------------------------------------------------------------- */
 
-static void group_topic_changed(struct group *g, const char *topic)
+/* No member may be given partitions of a removed topic, so those targets are void. */
+static void group_topic_changed(struct group *g, const char *topic, bool removed)
 {
     const struct member *m;
+    bool is_concerned = false;
 
-    for (size_t i = 0; !g->stale && (m = map_next(&g->members, &i)) != NULL;)
-        g->stale = member_subscribes(m, topic);
+    for (size_t i = 0; !is_concerned && (removed || !g->has_topic_change) &&
+                       (m = map_next(&g->members, &i)) != NULL;)
+        is_concerned = member_subscribes(m, topic);
+    g->has_topic_change |= is_concerned && g->has_targets;
+    g->stale |= is_concerned || (removed && g->members.count > 0);
+    g->has_targets &= !removed || !g->stale;
+}
+
+void coordinator_topic_names_changed(struct coordinator *c, bool is_new_image)
+{
+    c->topics_version++;
+    c->image_version += is_new_image;
 }
 
 /* The removal rides in the log behind every commit that was accepted while the topic was
@@ -41,7 +55,7 @@ void coordinator_topic_changed(struct coordinator *c, const struct topic *topic,
     if (c->replica.stopped || !c->replica.ready)
         return; /* it looks at all topics when it begins to serve */
     for (size_t i = 0; (g = map_next(&c->groups.by_name, &i)) != NULL;)
-        group_topic_changed(g, topic->name);
+        group_topic_changed(g, topic->name, removed);
     if (!removed || (c->groups.by_name.count == 0 && c->replica.lines.count == 0))
         return;
     records_init(&records);
@@ -51,10 +65,30 @@ void coordinator_topic_changed(struct coordinator *c, const struct topic *topic,
 
 /* ---- opening and closing ---------------------------------------------------------- */
 
-static void show_metrics(const struct coordinator *c)
+/* The gauges count the groups of this broker's replicas. The leader of partition 0 adds
+ * what the other partitions have reported, so that one broker has the cluster's total. */
+static void show_metrics(struct coordinator *c)
 {
-    metric_set(c->o.metrics, METRIC_GROUPS, c->groups.by_name.count);
-    metric_set(c->o.metrics, METRIC_GROUP_MEMBERS, c->groups.member_count);
+    const struct topic *topic = image_topic_by_id(c->o.image, groups_topic_id);
+    const int32_t count = topic != NULL ? topic->partition_count : 0;
+    struct group_usage now = {.groups = c->groups.by_name.count,
+                              .members = c->groups.member_count};
+
+    for (int32_t i = 0; i < count && i < INTERNAL_PARTITIONS; i++) {
+        const struct image_partition *p = &topic->partitions[i];
+
+        if (image_has(p->replicas, p->replica_count, c->o.node_id))
+            continue;
+        if (i == c->replica.partition) {
+            now = (struct group_usage){0};
+        } else if (c->replica.ready) {
+            now.groups += c->usage.reported[i].groups;
+            now.members += c->usage.reported[i].members;
+        }
+    }
+    metric_add(c->o.metrics, METRIC_GROUPS, now.groups - c->shown.groups);
+    metric_add(c->o.metrics, METRIC_GROUP_MEMBERS, now.members - c->shown.members);
+    c->shown = now;
 }
 
 static void on_reset(void *ctx)
@@ -68,10 +102,12 @@ static void on_reset(void *ctx)
 static enum status on_apply(void *ctx, int64_t offset, struct bytes record)
 {
     struct coordinator *c = ctx;
+    const size_t groups = c->groups.by_name.count, members = c->groups.member_count;
     enum status st = groups_apply(&c->groups, record);
 
     (void)offset;
-    show_metrics(c);
+    if (c->groups.by_name.count != groups || c->groups.member_count != members)
+        show_metrics(c);
     return st;
 }
 
@@ -188,13 +224,18 @@ static void start_sessions(struct coordinator *c)
     struct group *g;
     struct member *m;
 
-    for (size_t i = 0; (g = map_next(&c->groups.by_name, &i)) != NULL; g->stale = true)
+    for (size_t i = 0; (g = map_next(&c->groups.by_name, &i)) != NULL;) {
+        g->stale = true;
+        g->has_targets = g->has_topic_change = g->has_new_reason = false;
         for (size_t j = 0; (m = map_next(&g->members, &j)) != NULL;) {
-            m->away = false; /* it may have come back to another leader */
+            m->away = m->is_away; /* else it may have come back to another leader */
+            m->must_rejoin = false;
+            m->matched_version = 0;
             m->sequence = 0;
             member_heard(c, m);
             member_watch_release(c, m, true);
         }
+    }
 }
 
 static const struct machine_verbs verbs = {
@@ -223,10 +264,13 @@ enum status coordinator_open(struct coordinator **out,
     c->replica = (struct coordinator_replica){.owner = c,
                                               .verbs = &coordinator_leadership,
                                               .topic = &internal_groups,
+                                              .partition = o->partition,
                                               .snapshot_bytes = SNAPSHOT_BYTES,
                                               .appended = o->appended,
                                               .ctx = o->ctx,
                                               .now = now};
+    c->seeded_epoch = -1;
+    c->topics_version = 1;
     c->visit_lobby = lobby_visit;
     c->next_sweep_ms = now.mono_ms + GROUP_SWEEP_MS;
     groups_init(&c->groups);
@@ -247,6 +291,8 @@ fail:
 
 void coordinator_close(struct coordinator *c)
 {
+    c->replica.ready = false;
+    subscriptions_sweep(c);
     lobbies_release(c);
     replica_close(&c->replica);
     groups_release(&c->groups);
@@ -270,7 +316,9 @@ void coordinator_lead(struct coordinator *c, int32_t leader_epoch, struct instan
     c->replica.leader_epoch = leader_epoch;
     /* Who starts from the same seed again must not name new members like those that it
      * has. */
-    c->random = prng_split(&c->o.random, (uint64_t)leader_epoch);
+    if (leader_epoch != c->seeded_epoch)
+        c->random = prng_split(&c->o.random, (uint64_t)leader_epoch);
+    c->seeded_epoch = leader_epoch;
 }
 
 void coordinator_ready(struct coordinator *c, struct instant now)
@@ -279,7 +327,12 @@ void coordinator_ready(struct coordinator *c, struct instant now)
     c->replica.now = now;
     if (c->replica.ready || c->replica.stopped)
         return;
+    if (!migration_is_complete(c)) {
+        migration_advance(c);
+        return;
+    }
     c->replica.ready = true;
+    c->usage.source_epoch = 0;
     start_sessions(c);
     lobbies_begin(c);
     idle_begin(c);
@@ -293,6 +346,8 @@ void coordinator_resign(struct coordinator *c, struct instant now)
         return;
     c->replica.leader_epoch = -1;
     c->replica.ready = false;
+    migration_end(c);
+    subscriptions_sweep(c);
     unrest_end(c);
     lobbies_end(c, STATUS_NOT_COORDINATOR);
     operations_end(&c->replica, STATUS_NOT_COORDINATOR);
@@ -308,34 +363,12 @@ bool coordinator_is_ready(const struct coordinator *c)
     return c->replica.ready;
 }
 
-/* ---- events ----------------------------------------------------------------------- */
-
-void coordinator_request(struct coordinator *c, struct request *r, struct instant now)
+bool coordinator_must_migrate(const struct coordinator *c)
 {
-    coordinator_wake(c, now);
-    if (replica_status(&c->replica)) {
-        request_refuse(r, replica_status(&c->replica), NULL);
-        return;
-    }
-    switch (r->row->api) {
-    case RPC_GROUP_JOIN: request_join(c, r); return;
-    case RPC_GROUP_HEARTBEAT: request_heartbeat(c, r); return;
-    case RPC_GROUP_LEAVE: request_leave(c, r); return;
-    case RPC_OFFSET_COMMIT: request_commit(c, r); return;
-    case RPC_OFFSET_FETCH: request_offsets(c, r); return;
-    case RPC_GROUP_LIST: request_group_list(c, r); return;
-    case RPC_GROUP_DESCRIBE: request_group_describe(c, r); return;
-    case RPC_GROUP_STATS: request_group_stats(c, r); return;
-    case RPC_GROUP_DELETE: request_group_delete(c, r); return;
-    case RPC_GROUP_RESET: request_reset(c, r); return;
-    case RPC_OFFSET_DELETE: request_offset_delete(c, r); return;
-    case RPC_CLASSIC_JOIN: request_classic_join(c, r); return;
-    case RPC_CLASSIC_SYNC: request_classic_sync(c, r); return;
-    case RPC_CLASSIC_HEARTBEAT: request_classic_heartbeat(c, r); return;
-    case RPC_CLASSIC_LEAVE: request_classic_leave(c, r); return;
-    }
-    request_refuse(r, STATUS_UNKNOWN_API, NULL);
+    return c->replica.ready && !migration_is_complete(c);
 }
+
+/* ---- events ----------------------------------------------------------------------- */
 
 struct coordinator_replica *coordinator_replica(struct coordinator *c)
 {
@@ -390,6 +423,19 @@ static void look_into_lobbies(struct coordinator *c)
     }
 }
 
+void coordinator_turn(struct coordinator *c, struct instant now)
+{
+    if (c->replica.ready && !c->replica.stopped)
+        usage_turn(c, now.mono_ms);
+}
+
+void coordinator_housekeep(struct coordinator *c)
+{
+    show_metrics(c);
+    if (c->replica.ready && !c->replica.stopped)
+        unrest_sweep(c);
+}
+
 void coordinator_tick(struct coordinator *c, struct instant now)
 {
     coordinator_wake(c, now);
@@ -398,13 +444,17 @@ void coordinator_tick(struct coordinator *c, struct instant now)
     if (c->replica.ready) {
         expire_members(c);
         look_into_lobbies(c);
+        subscriptions_scan(c);
     }
+    if (c->migration.retry_ms <= now.mono_ms)
+        c->migration.retry_ms = 0; /* the end of the turn goes on */
     if (now.mono_ms < c->next_sweep_ms)
         return;
     c->next_sweep_ms = now.mono_ms + GROUP_SWEEP_MS;
     if (c->replica.ready) {
         idle_sweep(c);
         wanted_sweep(c);
+        subscriptions_sweep(c);
         unrest_sweep(c);
     }
     machine_tick(c->replica.machine, now);
@@ -420,7 +470,11 @@ int64_t coordinator_deadline(const struct coordinator *c)
     if (c->replica.stopped)
         return INT64_MAX;
     if (!c->replica.ready)
-        return at_ms;
+        return c->migration.retry_ms > 0 && c->migration.retry_ms < at_ms
+                   ? c->migration.retry_ms
+                   : at_ms;
+    if (c->scanning > 0)
+        return c->replica.now.mono_ms;
     if (session != NULL && session->at_ms < at_ms)
         at_ms = session->at_ms;
     if (release != NULL && release->at_ms < at_ms)

@@ -7,14 +7,10 @@
  * told survives a crash and the loss of the broker. Sessions are soft state: after a
  * restart or a change of leader every member has its full session time again.
  *
- * The group log is the only partition of the internal topic `__groups`, replicated like
- * any other. Every broker that has a replica keeps the state up to date as records are
- * committed, and stands by; the one that leads the partition serves. Elected is not
- * ready: it begins to serve once everything that it had when it was elected is committed
- * and applied.
- *
- * Runs on shard 0. Deciding is done by pure functions (group.h, assign.h); this is the
- * part that writes the log and answers requests. */
+ * The group log is a partition of the internal topic `__groups`, replicated like any
+ * other, and there is a coordinator for each (coordinator/replica.h). It runs on the
+ * shard that owns the partition. Deciding is done by pure functions (group.h, assign.h);
+ * this is the part that writes the log and answers requests. */
 #pragma once
 
 #include "broker/core/coordinator/replica.h"
@@ -30,7 +26,14 @@ STATUS_MUST_CHECK enum status coordinator_open(struct coordinator **out,
                                                struct instant now, char why[static 256]);
 void coordinator_close(struct coordinator *c);
 
-/* A request whose api is one of GROUP_* or OFFSET_*. NOT_COORDINATOR while this broker
+enum {
+    COORDINATOR_NONE = -1,    /* it names a partition that this image does not have */
+    COORDINATOR_SEVERAL = -2, /* it lists or describes groups of several partitions */
+};
+
+/* The partition that a request of handle_group (api.def) is for, or one of the above. */
+int32_t coordinator_partition_for(const struct image *image, const struct request *r);
+/* Such a request, for this coordinator's partition. NOT_COORDINATOR while this broker
  * does not lead, COORDINATOR_LOADING while it is not ready. */
 void coordinator_request(struct coordinator *c, struct request *r, struct instant now);
 
@@ -43,7 +46,8 @@ struct machine *coordinator_machine(const struct coordinator *c);
 const struct epochs *coordinator_snapshot_epochs(const struct coordinator *c);
 
 /* This broker leads the group log under `leader_epoch` from now on; and: everything that
- * the log held then is committed. */
+ * the log held then is committed. That is repeated at each turn while a migration keeps
+ * it from serving. */
 void coordinator_lead(struct coordinator *c, int32_t leader_epoch, struct instant now);
 void coordinator_ready(struct coordinator *c, struct instant now);
 /* It does not lead any more: what waits is answered NOT_COORDINATOR. No harm if it did
@@ -52,6 +56,8 @@ void coordinator_resign(struct coordinator *c, struct instant now);
 /* The epoch under which it leads, -1 if it does not; and whether it is ready. */
 int32_t coordinator_epoch(const struct coordinator *c);
 bool coordinator_is_ready(const struct coordinator *c);
+/* It serves groups that the metadata now places elsewhere: suspend it at once. */
+bool coordinator_must_migrate(const struct coordinator *c);
 /* Records are about to be committed: the time is now. */
 void coordinator_clock(struct coordinator *c, struct instant now);
 
@@ -60,9 +66,16 @@ void coordinator_clock(struct coordinator *c, struct instant now);
 void coordinator_topic_changed(struct coordinator *c, const struct topic *topic,
                                bool removed, struct instant now);
 
+/* A topic came or went, or a snapshot has replaced the image: patterns are matched again.
+ */
+void coordinator_topic_names_changed(struct coordinator *c, bool is_new_image);
+
 /* Sessions and rebalance deadlines, expiry of idle groups' offsets, snapshots. */
 void coordinator_tick(struct coordinator *c, struct instant now);
 int64_t coordinator_deadline(const struct coordinator *c);
+/* At the end of each turn, and once a second. */
+void coordinator_turn(struct coordinator *c, struct instant now);
+void coordinator_housekeep(struct coordinator *c);
 
 /* Answer everything that waits with SHUTTING_DOWN. */
 void coordinator_stop(struct coordinator *c);
@@ -70,8 +83,5 @@ void coordinator_stop(struct coordinator *c);
 struct coordinator_stats {
     uint64_t groups, members, offsets, rebalances;
 };
-
-/* Reports groups whose members keep leaving (state/unrest.h); while it leads. */
-void unrest_sweep(struct coordinator *c);
 
 void coordinator_stats(const struct coordinator *c, struct coordinator_stats *out);

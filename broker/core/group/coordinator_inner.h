@@ -15,5 +15,7 @@ void request_group_stats(struct coordinator *c, struct request *r);
 /* As in GroupSummary; a constant. The group has been settled. */
 const char *coordinator_group_state(const struct coordinator *c, const struct group *g);
 
+/* Reports groups whose members keep leaving (state/unrest.h); while it leads. */
+void unrest_sweep(struct coordinator *c);
 /* It leads no more: others report from now on. */
 void unrest_end(struct coordinator *c);

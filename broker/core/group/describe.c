@@ -41,7 +41,9 @@ static Leat__GroupSummary *summary(const struct coordinator *c, struct request *
     s->state = answer_text(r, coordinator_group_state(c, g));
     s->members = (uint32_t)g->members.count;
     s->epoch = classic ? g->generation.number : g->epoch;
-    s->assignor = answer_text(r, classic ? g->generation.protocol : g->assignor);
+    s->consumer_protocol = g->is_consumer;
+    s->is_assigning = !classic && g->stale && g->members.count > 0;
+    s->assignor = answer_text(r, classic ? g->generation.protocol : group_assignor(g));
     s->protocol_type = answer_text(r, classic ? g->generation.type : "");
     return s->name && s->state && s->assignor && s->protocol_type ? s : NULL;
 }
@@ -81,24 +83,35 @@ static bool member_shares(const struct coordinator *c, struct request *r,
                           const struct member *m, Leat__MemberInfo *info)
 {
     struct share works_on = share_either(&m->assigned, &m->revoking);
-    bool fits = share_to_wire(c, r, &works_on, &info->assigned, &info->n_assigned) &&
-                share_to_wire(c, r, &m->target, &info->target, &info->n_target);
+    bool fits =
+        member_share_to_wire(c, r, m, &works_on, &info->assigned, &info->n_assigned) &&
+        member_share_to_wire(c, r, m, &m->target, &info->target, &info->n_target);
 
     share_release(&works_on);
     return fits;
 }
 
+static bool describe_names(struct request *r, struct topic_names names, char ***out,
+                           size_t *count)
+{
+    *out = (char **)request_alloc(r, (names.count + 1) * sizeof(char *));
+    for (; *out != NULL && *count < names.count; ++*count) {
+        (*out)[*count] = answer_text(r, names.items[*count]);
+        if ((*out)[*count] == NULL)
+            return false;
+    }
+    return *out != NULL;
+}
+
 static bool describe_member(const struct coordinator *c, struct request *r,
                             const struct member *m, Leat__MemberInfo *info)
 {
-    info->topics = request_alloc(r, (m->topic_count + 1) * sizeof(char *));
-    for (size_t i = 0; info->topics != NULL && i < m->topic_count; i++) {
-        info->topics[i] = answer_text(r, m->topics[i]);
-        if (info->topics[i] == NULL)
-            return false;
-        info->n_topics++;
-    }
-    return info->topics != NULL && member_shares(c, r, m, info);
+    info->rack = answer_text(r, m->rack);
+    info->pattern = answer_text(r, m->pattern);
+    return info->rack != NULL && info->pattern != NULL &&
+           describe_names(r, member_topics(m), &info->topics, &info->n_topics) &&
+           describe_names(r, m->named, &info->named_topics, &info->n_named_topics) &&
+           member_shares(c, r, m, info);
 }
 
 static Leat__MemberInfo *member_info(const struct coordinator *c, struct request *r,
@@ -113,6 +126,10 @@ static Leat__MemberInfo *member_info(const struct coordinator *c, struct request
     info->client_id = answer_text(r, m->client_id);
     info->host = answer_text(r, m->host);
     info->instance_id = answer_text(r, m->instance_id);
+    info->protocol = answer_constant(
+        m->kind == MEMBER_CONSUMER                              ? "consumer"
+        : m->kind == MEMBER_CONVERTED || m->protocols.count > 0 ? "classic"
+                                                                : "native");
     info->epoch = m->epoch;
     info->heartbeat_age_ms = c->replica.now.mono_ms - m->heard_ms;
     info->session_timeout_ms = m->session_ms;
@@ -132,11 +149,18 @@ static bool describe(struct coordinator *c, struct request *r, struct group *g,
     coordinator_settle(c, g);
     info->state = answer_text(r, coordinator_group_state(c, g));
     info->epoch = classic ? g->generation.number : g->epoch;
-    info->assignor = answer_text(r, classic ? g->generation.protocol : g->assignor);
+    info->consumer_protocol = g->is_consumer;
+    info->is_assigning = !classic && g->stale && g->members.count > 0;
+    info->assignment_epoch = info->is_assigning ? g->target_epoch : info->epoch;
+    info->rebalance_reason =
+        answer_text(r, g->rebalance_reason != NULL ? g->rebalance_reason : "");
+    info->rebalance_ms = g->rebalance_ms;
+    info->assignor = answer_text(r, classic ? g->generation.protocol : group_assignor(g));
     info->protocol_type = answer_text(r, classic ? g->generation.type : "");
     info->coordinator = c->o.node_id;
     info->members = request_alloc(r, (g->members.count + 1) * sizeof(void *));
-    if (!info->state || !info->assignor || !info->protocol_type || !info->members)
+    if (!info->state || !info->assignor || !info->protocol_type ||
+        !info->rebalance_reason || !info->members)
         return false;
     for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;) {
         info->members[info->n_members] = member_info(c, r, m);

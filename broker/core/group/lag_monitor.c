@@ -30,16 +30,19 @@ struct lag_sample {
 
 struct lag_monitor {
     struct node *node;
+    const struct coordinator *coordinator;
     lag_report_cb *report;
     struct map samples; /* struct lag_sample, by group */
     size_t next_group, next_sample;
 };
 
-struct lag_monitor *lag_monitor_new(struct node *n, lag_report_cb *report)
+struct lag_monitor *lag_monitor_new(struct node *n, const struct coordinator *c,
+                                    lag_report_cb *report)
 {
     struct lag_monitor *m = must_zalloc(sizeof *m);
 
     m->node = n;
+    m->coordinator = c;
     m->report = report;
     return m;
 }
@@ -212,7 +215,7 @@ static void lag_monitor_forget(struct lag_monitor *m, const struct groups *group
 
 void lag_monitor_tick(struct lag_monitor *m)
 {
-    const struct coordinator *c = m->node->coordinator;
+    const struct coordinator *c = m->coordinator;
     const int64_t limit_ms = config_number(m->node->o.config, CONFIG_GROUP_LAG_WARNING);
     const bool is_on = limit_ms > 0 && coordinator_is_ready(c) && !m->node->stopping;
     size_t asked = 0;

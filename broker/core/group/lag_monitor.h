@@ -11,6 +11,7 @@
  * Lives on shard 0. Free it after the wire has ended all calls. */
 #pragma once
 
+struct coordinator;
 struct lag_monitor;
 struct node;
 
@@ -18,7 +19,8 @@ struct node;
  * lags; NULL: it does not. */
 typedef void lag_report_cb(struct node *n, const char *group, const char *detail);
 
-struct lag_monitor *lag_monitor_new(struct node *n, lag_report_cb *report);
+struct lag_monitor *lag_monitor_new(struct node *n, const struct coordinator *c,
+                                    lag_report_cb *report);
 void lag_monitor_free(struct lag_monitor *m);
 /* Once a second. */
 void lag_monitor_tick(struct lag_monitor *m);

@@ -168,6 +168,22 @@ static void alter_cluster(struct kafka_call *c, size_t i, const struct lists *l)
     kafka_ask(c, RPC_ALTER_CLUSTER_CONFIG, &q->base, on_altered)->index = i;
 }
 
+static void alter_group(struct kafka_call *c, size_t i, const struct lists *l)
+{
+    const struct alteration *work = c->work;
+    Leat__AlterGroupConfigRequest *q =
+        KAFKA_NATIVE(Leat__AlterGroupConfigRequest, leat__alter_group_config_request, c);
+
+    q->group = (char *)(uintptr_t)work->resources[i].name;
+    q->set = l->at[OPERATION_SET];
+    q->n_set = l->n[OPERATION_SET];
+    q->unset = keys_of(c, l->at[OPERATION_DELETE], l->n[OPERATION_DELETE]);
+    q->n_unset = l->n[OPERATION_DELETE];
+    q->replace = work->replace;
+    q->validate_only = work->validate_only;
+    kafka_ask(c, RPC_ALTER_GROUP_CONFIG, &q->base, on_altered)->index = i;
+}
+
 static enum status check_name(struct kafka_call *c, const struct resource *r,
                               bool replaces, const char **why)
 {
@@ -180,13 +196,14 @@ static enum status check_name(struct kafka_call *c, const struct resource *r,
                                             : STATUS_INVALID_REQUEST;
     case KAFKA_RESOURCE_BROKER:
         return r->name[0] != '\0' ? kafka_broker_named(c, r->name, why) : STATUS_OK;
+    case KAFKA_RESOURCE_GROUP: return STATUS_OK;
     case KAFKA_RESOURCE_LOGGER:
         if (replaces) /* which would be the end of the broker's other settings */
             break;
         return kafka_broker_named(c, r->name, why);
     }
-    *why =
-        "only topics, brokers and their loggers have settings that can be changed here";
+    *why = "only topics, groups, brokers and their loggers have settings that can be "
+           "changed here";
     return STATUS_INVALID_REQUEST;
 }
 
@@ -203,7 +220,7 @@ static enum status check(struct kafka_call *c, size_t i, struct lists *l,
     st = check_name(c, r, work->replace, why);
     if (!st)
         st = sort(c, r, l, why);
-    *why = st ? *why : "no list setting of a broker can be changed at runtime";
+    *why = st ? *why : "no list setting of a broker or a group can be changed at runtime";
     return !st && r->type != KAFKA_RESOURCE_TOPIC &&
                    l->n[OPERATION_APPEND] + l->n[OPERATION_SUBTRACT] > 0
                ? STATUS_INVALID_CONFIG
@@ -222,6 +239,8 @@ static void alter(struct kafka_call *c, size_t i)
         work->results[i].error_message = why;
     } else if (work->resources[i].type == KAFKA_RESOURCE_TOPIC) {
         alter_topic(c, i, &lists);
+    } else if (work->resources[i].type == KAFKA_RESOURCE_GROUP) {
+        alter_group(c, i, &lists);
     } else if (work->resources[i].name[0] == '\0') {
         alter_cluster(c, i, &lists);
     } else {

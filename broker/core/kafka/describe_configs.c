@@ -3,6 +3,7 @@
  * DescribeConfigs: all settings of a topic, a group or this broker, set or not. Kafka's
  * tools read everything, change one and write all back, so nothing may be missing. */
 #include "broker/core/kafka/settings.h"
+#include "broker/core/metadata/image_groups.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
 #include "proto/base/map.h"
@@ -118,24 +119,25 @@ static void describe_broker(struct kafka_call *c,
     }
 }
 
-/* What holds for this group as for all: nothing is set for one alone. */
 static void describe_group(struct kafka_call *c,
                            const struct kafka_describe_configs_resource *q,
                            struct kafka_describe_configs_result *out)
 {
-    static const struct {
-        const char *name;
-        enum config_key key;
-    } rows[] = {{"consumer.heartbeat.interval.ms", CONFIG_GROUP_HEARTBEAT},
-                {"consumer.session.timeout.ms", CONFIG_GROUP_SESSION_DEFAULT}};
-    enum { ROWS = sizeof rows / sizeof rows[0] };
+    const struct group_config *own = image_group_config(c->node->image, q->name);
 
-    out->configs = KAFKA_ANSWER(described_config, c, ROWS);
-    for (size_t i = 0; i < ROWS; i++) {
-        struct kafka_setting s = kafka_broker_setting(c, rows[i].key);
+    out->configs = KAFKA_ANSWER(described_config, c, GROUP_KEY_COUNT);
+    for (unsigned i = 0; i < GROUP_KEY_COUNT; i++) {
+        const struct group_key_row *row = group_key_row((enum group_key)i);
+        struct kafka_setting s = kafka_broker_setting(c, row->fallback);
 
-        s.name = rows[i].name;
-        s.read_only = true;
+        s.name = row->name;
+        s.read_only = false;
+        if (group_config_has(own, (enum group_key)i)) {
+            s.below_value = s.value;
+            s.below_source = s.source;
+            s.value = kafka_format(c, "%lld", (long long)own->value[i]);
+            s.source = KAFKA_SOURCE_GROUP;
+        }
         if (wanted(q, s.name))
             add(c, &s, out);
     }

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * JoinGroup, SyncGroup, Heartbeat, LeaveGroup: members that agree among themselves. What
- * they mean is decided by the groups' coordinator (broker/core/group).
- * ConsumerGroupHeartbeat, of members that want their partitions from the broker, is
- * refused: it does that in our own protocol only. */
+ * they mean is decided by the groups' coordinator (broker/core/group). */
 #include "broker/core/kafka/groups.h"
 
 #include <string.h>
@@ -45,16 +43,6 @@ static void on_joined(struct kafka_call *c, struct kafka_ask *a)
     kafka_answer(c, out);
 }
 
-/* Members are called by it, within the length that ours may have. */
-static char *client_name(struct kafka_call *c)
-{
-    enum { NAME_MAX_BYTES = 249 };
-    const char *name = kafka_text(c->carrier->client_id);
-    size_t len = strnlen(name, NAME_MAX_BYTES);
-
-    return memcpy(kafka_alloc(c, len + 1), name, len); /* plain text, so cut anywhere */
-}
-
 KAFKA_HANDLER(join_group)
 {
     const struct kafka_join_group_request *q = KAFKA_BODY(join_group_request, c);
@@ -64,7 +52,7 @@ KAFKA_HANDLER(join_group)
     m->group = kafka_text(q->group_id);
     m->member_id = kafka_text(q->member_id);
     m->instance_id = kafka_text(q->instance_id);
-    m->client_id = client_name(c);
+    m->client_id = kafka_client_name(c);
     m->protocol_type = kafka_text(q->protocol_type);
     m->session_timeout_ms = q->session_timeout_ms;
     m->rebalance_timeout_ms =
@@ -200,24 +188,4 @@ KAFKA_HANDLER(leave_group)
         m->members[i]->instance_id = kafka_text(q->members[i].instance_id);
     }
     kafka_ask(c, RPC_CLASSIC_LEAVE, &m->base, on_left);
-}
-
-/* ---- ConsumerGroupHeartbeat ----------------------------------------------------------
- */
-
-/* Clients end with this. Were it not offered at all, librdkafka would look for a
- * coordinator that knows it, for ever. */
-KAFKA_HANDLER(consumer_group_heartbeat)
-{
-    struct kafka_consumer_group_heartbeat_response *out =
-        KAFKA_ANSWER(consumer_group_heartbeat_response, c, 1);
-
-    out->error = kafka_may(c, ACL_GROUP,
-                           KAFKA_BODY(consumer_group_heartbeat_request, c)->group_id);
-    if (!out->error) {
-        out->error = STATUS_UNSUPPORTED_VERSION;
-        out->error_message =
-            "group.protocol=consumer is not supported: use group.protocol=classic";
-    }
-    kafka_answer(c, out);
 }

@@ -13,6 +13,8 @@
 
 /* From this version on OffsetCommit and OffsetFetch name topics by id. */
 enum { OFFSETS_BY_ID = 10 };
+/* From this one on they carry the epochs of the consumer protocol. */
+enum { MEMBER_EPOCHS = 9 };
 
 /* ---- OffsetCommit --------------------------------------------------------------------
  */
@@ -88,6 +90,7 @@ KAFKA_HANDLER(offset_commit)
     m->member_id = kafka_text(outside ? "" : q->member_id);
     m->instance_id = kafka_text(q->instance_id);
     m->classic = true;
+    m->lacks_member_epochs = c->version < MEMBER_EPOCHS;
     m->n_topics = q->n_topics;
     m->topics = KAFKA_NATIVES(Leat__OffsetTopic, leat__offset_topic, c, q->n_topics);
     for (size_t i = 0; i < q->n_topics; i++)
@@ -270,6 +273,8 @@ static Leat__OffsetFetchRequest *offset_fetch_translate(
         KAFKA_NATIVE(Leat__OffsetFetchRequest, leat__offset_fetch_request, c);
 
     m->group = kafka_text(g->group_id);
+    m->member_id = kafka_text(g->member_epoch >= 0 ? g->member_id : NULL);
+    m->member_epoch = g->member_epoch;
     m->n_topics = g->n_topics;
     m->topics =
         KAFKA_NATIVES(Leat__TopicPartitions, leat__topic_partitions, c, g->n_topics);

@@ -8,6 +8,7 @@
 #include "broker/core/group/state/consumer_protocol.h"
 #include "broker/core/group/coordinator.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/shard/addresses.h"
 #include "broker/core/shard/node_state.h"
 
 #include <string.h>
@@ -26,19 +27,49 @@ int16_t kafka_group_error(int status)
     }
 }
 
+char *kafka_client_name(struct kafka_call *c)
+{
+    enum { NAME_MAX_BYTES = 249 };
+    const char *name = kafka_text(c->carrier->client_id);
+    size_t len = strnlen(name, NAME_MAX_BYTES);
+
+    return memcpy(kafka_alloc(c, len + 1), name, len); /* plain text, so cut anywhere */
+}
+
 /* ---- FindCoordinator -----------------------------------------------------------------
  */
 
 enum { SEVERAL_KEYS = 4 }; /* version */
 enum { KEY_GROUP, KEY_TRANSACTION };
 
-/* `like`, unless the client may not know. */
+static struct kafka_coordinator coordinator_of_group(struct kafka_call *c,
+                                                     const char *key)
+{
+    const struct image *image = c->node->image;
+    const struct image_broker *b = internal_leader(
+        &internal_groups, image, internal_partition_of(&internal_groups, image, key));
+    struct kafka_coordinator found = {.node_id = -1, .host = "", .port = -1};
+    const struct endpoint *at;
+
+    if (b == NULL) {
+        found.error = STATUS_COORDINATOR_NOT_AVAILABLE;
+        return found;
+    }
+    at = address_of(c->node, b, c->carrier->listener);
+    found.node_id = b->node_id;
+    found.host = kafka_format(c, "%s", at->host);
+    found.port = (int32_t)at->port;
+    found.error_message = c->version >= SEVERAL_KEYS ? "" : "NONE"; /* as Kafka's */
+    return found;
+}
+
+/* `like`, or the group's coordinator if that is NULL; unless the client may not know. */
 static struct kafka_coordinator coordinator_of(struct kafka_call *c, const char *key,
                                                const struct kafka_coordinator *like)
 {
     const int8_t key_type = KAFKA_BODY(find_coordinator_request, c)->key_type;
     struct kafka_coordinator none = {.key = key, .node_id = -1, .host = "", .port = -1};
-    struct kafka_coordinator found = *like;
+    struct kafka_coordinator found = like != NULL ? *like : coordinator_of_group(c, key);
 
     if (key_type == KEY_GROUP)
         none.error = kafka_may(c, ACL_GROUP, key);
@@ -75,19 +106,11 @@ static void tell_coordinators(struct kafka_call *c, const struct kafka_coordinat
 
 static void on_coordinator(struct kafka_call *c, struct kafka_ask *a)
 {
-    struct kafka_coordinator found = {.node_id = -1, .host = "", .port = -1};
+    const enum status st = a->request.status;
+    const struct kafka_coordinator none = {
+        .error = kafka_group_error(st), .node_id = -1, .host = "", .port = -1};
 
-    found.error = kafka_group_error(a->request.status);
-    if (!a->request.status) {
-        const Leat__FindCoordinatorResponse *in =
-            KAFKA_TOLD(Leat__FindCoordinatorResponse, a);
-
-        found.node_id = in->node_id;
-        found.host = in->host;
-        found.port = (int32_t)in->port;
-        found.error_message = c->version >= SEVERAL_KEYS ? "" : "NONE"; /* as Kafka's */
-    }
-    tell_coordinators(c, &found);
+    tell_coordinators(c, !st || st == STATUS_COORDINATOR_NOT_AVAILABLE ? NULL : &none);
 }
 
 /* Producers end with that error; after others librdkafka's asks for ever. */
@@ -103,7 +126,7 @@ static void refuse_key(struct kafka_call *c, int8_t key_type)
     tell_coordinators(c, &none);
 }
 
-/* One broker looks after all groups, whatever they are called. */
+/* The native request only finds out whether this broker knows its cluster. */
 KAFKA_HANDLER(find_coordinator)
 {
     const struct kafka_find_coordinator_request *q =
@@ -138,6 +161,13 @@ static const char *kafka_state(const char *ours)
     return "Stable";
 }
 
+const char *kafka_consumer_state(const char *ours, bool is_assigning)
+{
+    if (is_assigning)
+        return "Assigning";
+    return strcmp(ours, "reconciling") == 0 ? "Reconciling" : kafka_state(ours);
+}
+
 /* What committed offsets only has no type. */
 static const char *kafka_type(const char *protocol_type, const char *assignor)
 {
@@ -163,12 +193,14 @@ static bool is_wanted(const char **wanted, size_t count, const char *what)
  * nothing says so, unless nobody else does at the moment: then they ask again. */
 static int16_t list_error(const struct kafka_call *c, int status)
 {
-    const struct topic *log = image_topic_by_id(c->node->image, groups_topic_id);
-    int32_t leader = log != NULL ? log->partitions[0].leader : -1;
+    const struct image *image = c->node->image;
+    const struct image_broker *leader = internal_leader(&internal_groups, image, 0);
 
     if (status != STATUS_NOT_COORDINATOR)
         return kafka_group_error(status);
-    return log == NULL || (leader >= 0 && leader != c->node->o.node_id)
+    return image_topic_by_id(image, groups_topic_id) == NULL ||
+                   (internal_partition_count(&internal_groups, image) == 1 &&
+                    leader != NULL && leader->node_id != c->node->o.node_id)
                ? STATUS_OK
                : STATUS_COORDINATOR_NOT_AVAILABLE;
 }
@@ -188,12 +220,15 @@ static void on_listed(struct kafka_call *c, struct kafka_ask *a)
     out->groups = KAFKA_ANSWER(listed_group, c, in->n_groups);
     for (size_t i = 0; i < in->n_groups; i++) {
         const Leat__GroupSummary *g = in->groups[i];
-        const char *state = kafka_state(g->state);
+        const char *type = g->consumer_protocol ? CONSUMER_PROTOCOL : CLASSIC;
+        const char *state = g->consumer_protocol
+                                ? kafka_consumer_state(g->state, g->is_assigning)
+                                : kafka_state(g->state);
 
         if (is_wanted(q->states, q->n_states, state) &&
-            is_wanted(q->types, q->n_types, CLASSIC))
+            is_wanted(q->types, q->n_types, type))
             out->groups[out->n_groups++] = (struct kafka_listed_group){
-                g->name, kafka_type(g->protocol_type, g->assignor), state, CLASSIC};
+                g->name, kafka_type(g->protocol_type, g->assignor), state, type};
     }
     kafka_answer(c, out);
 }
@@ -209,8 +244,7 @@ KAFKA_HANDLER(list_groups)
 /* ---- DescribeGroups ------------------------------------------------------------------
  */
 
-/* "/10.0.0.7" of "10.0.0.7:51312", "/::1" of "[::1]:51312" */
-static const char *kafka_host(struct kafka_call *c, const char *host)
+const char *kafka_client_host(struct kafka_call *c, const char *host)
 {
     const char *end = strrchr(host, ':');
     size_t len = end != NULL ? (size_t)(end - host) : strlen(host);
@@ -285,7 +319,7 @@ static void describe_member(struct kafka_call *c, const Leat__GroupInfo *g,
     out->member_id = m->member_id;
     out->instance_id = kafka_or_null(m->instance_id);
     out->client_id = m->client_id;
-    out->client_host = kafka_host(c, m->host);
+    out->client_host = kafka_client_host(c, m->host);
     if (!is_classic) {
         out->metadata = subscription(c, m);
         out->assignment = assignment(c, m);

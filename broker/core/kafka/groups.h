@@ -33,3 +33,10 @@ static inline ProtobufCBinaryData kafka_data(struct bytes bytes)
 }
 
 enum { KAFKA_GROUP_ROWS_MAX = 10000 }; /* groups in one request, each an ask of its own */
+
+/* The client id, within the length that a member's may have. */
+char *kafka_client_name(struct kafka_call *c);
+/* "/10.0.0.7" of "10.0.0.7:51312", "/::1" of "[::1]:51312" */
+const char *kafka_client_host(struct kafka_call *c, const char *host);
+/* Of a group that follows the consumer protocol. */
+const char *kafka_consumer_state(const char *ours, bool is_assigning);

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ListConfigResources: what has settings. Groups and clients' metrics have none of their
- * own. */
+ * ListConfigResources: what has settings. Groups are listed if something is set for them;
+ * clients' metrics have no settings. */
 #include "broker/core/kafka/settings.h"
+
+#include "broker/core/metadata/image_groups.h"
+#include "broker/core/shard/node_state.h"
 
 static bool wants(const struct kafka_call *c, int8_t type)
 {
@@ -37,6 +40,8 @@ static void on_listed(struct kafka_call *c, struct kafka_ask *a)
     static const int8_t of_brokers[] = {KAFKA_RESOURCE_BROKER, KAFKA_RESOURCE_LOGGER};
     struct kafka_list_config_resources_response *out =
         KAFKA_ANSWER(list_config_resources_response, c, 1);
+    const struct map *groups = &c->node->image->group_configs;
+    const struct image_group *g;
     const Leat__MetadataResponse *in;
 
     out->error = kafka_error(a->request.status);
@@ -45,8 +50,8 @@ static void on_listed(struct kafka_call *c, struct kafka_ask *a)
         return;
     }
     in = KAFKA_TOLD(Leat__MetadataResponse, a);
-    out->resources =
-        KAFKA_ANSWER(listed_config_resource, c, in->n_topics + 2 * in->n_brokers);
+    out->resources = KAFKA_ANSWER(listed_config_resource, c,
+                                  in->n_topics + 2 * in->n_brokers + groups->count);
     for (size_t i = 0; i < in->n_topics && wants(c, KAFKA_RESOURCE_TOPIC); i++)
         out->resources[out->n_resources++] = (struct kafka_listed_config_resource){
             in->topics[i]->name, KAFKA_RESOURCE_TOPIC};
@@ -54,6 +59,10 @@ static void on_listed(struct kafka_call *c, struct kafka_ask *a)
         for (size_t i = 0; i < in->n_brokers && wants(c, of_brokers[t]); i++)
             out->resources[out->n_resources++] = (struct kafka_listed_config_resource){
                 kafka_format(c, "%d", in->brokers[i]->node_id), of_brokers[t]};
+    for (size_t i = 0;
+         wants(c, KAFKA_RESOURCE_GROUP) && (g = map_next(groups, &i)) != NULL;)
+        out->resources[out->n_resources++] = (struct kafka_listed_config_resource){
+            kafka_format(c, "%s", g->name), KAFKA_RESOURCE_GROUP};
     kafka_answer(c, out);
 }
 

@@ -26,6 +26,7 @@ enum kafka_source {
     KAFKA_SOURCE_FILE = 4,    /* or environment, or flag */
     KAFKA_SOURCE_DEFAULT = 5,
     KAFKA_SOURCE_LOGGER = 6,
+    KAFKA_SOURCE_GROUP = 8,
 };
 
 struct kafka_setting {

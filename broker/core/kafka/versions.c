@@ -49,6 +49,9 @@ static int16_t judge(struct kafka_call *c)
 /* To somebody from the future we say only how to ask this question again (KIP-511). */
 static bool is_told(const struct kafka_call *c, const struct kafka_api *api)
 {
+    if (api->key == KAFKA_CONSUMER_GROUP_DESCRIBE &&
+        node_level(c->node) < LEVEL_OF_CONSUMER_PROTOCOL)
+        return false;
     return kafka_is_served(api->key) && (c->body != NULL || api == c->api);
 }
 
@@ -57,14 +60,20 @@ static void tell_level(struct kafka_call *c, struct kafka_api_versions_response 
 {
     const int16_t level = (int16_t)node_level(c->node);
 
-    a->supported_features = KAFKA_ANSWER(supported_feature, c, 1);
+    a->supported_features = KAFKA_ANSWER(supported_feature, c, 2);
     a->n_supported_features = 1;
     a->supported_features[0] =
         (struct kafka_supported_feature){LEVEL_NAME, LEVEL_OLDEST, LEVEL_NEWEST};
-    a->finalized_features = KAFKA_ANSWER(finalized_feature, c, 1);
+    a->finalized_features = KAFKA_ANSWER(finalized_feature, c, 2);
     a->n_finalized_features = 1;
     a->finalized_features[0] = (struct kafka_finalized_feature){LEVEL_NAME, level, level};
     a->finalized_features_epoch = level; /* both only rise */
+    if (level < LEVEL_OF_CONSUMER_PROTOCOL)
+        return;
+    a->supported_features[a->n_supported_features++] =
+        (struct kafka_supported_feature){"group.version", 1, 1};
+    a->finalized_features[a->n_finalized_features++] =
+        (struct kafka_finalized_feature){"group.version", 1, 1};
 }
 
 KAFKA_HANDLER(api_versions)

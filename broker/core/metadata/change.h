@@ -91,6 +91,9 @@ void change_broker_addresses(struct change *c, int32_t node_id,
 void change_remove_broker(struct change *c, int32_t node_id);
 /* For all brokers; NULL: each follows its own file again. */
 void change_cluster_setting(struct change *c, const char *key, const char *value);
+/* Of one consumer group, from feature level 3 on; NULL: back to the broker's. */
+void change_group_setting(struct change *c, const char *group, const char *key,
+                          const int64_t *value);
 void change_producer_ids(struct change *c, int64_t next);
 /* What is kept of a user's password, for one hash; NULL: nothing any more. From feature
  * level 2 on. */

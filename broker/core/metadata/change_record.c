@@ -235,6 +235,21 @@ void change_cluster_setting(struct change *c, const char *key, const char *value
     change_add_optional(c, &r, value != NULL);
 }
 
+void change_group_setting(struct change *c, const char *group, const char *key,
+                          const int64_t *value)
+{
+    Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
+    Leat__Metadata__GroupSetting setting = LEAT__METADATA__GROUP_SETTING__INIT;
+
+    setting.group = (char *)group;
+    setting.key = (char *)key;
+    setting.value = value != NULL ? *value : 0;
+    setting.unset = value == NULL;
+    r.kind_case = LEAT__METADATA__RECORD__KIND_GROUP_SETTING;
+    r.group_setting = &setting;
+    change_add_optional(c, &r, value != NULL);
+}
+
 void change_producer_ids(struct change *c, int64_t next)
 {
     Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/metadata/image.h"
+#include "broker/core/metadata/image_groups.h"
 #include "broker/core/metadata/image_topic.h"
 #include "broker/core/settings/levels.h"
 
@@ -54,6 +55,7 @@ void image_release(struct image *image)
     free(image->settings);
     free(image->voters);
     terms_release(&image->terms);
+    image_release_groups(image);
     image_security_release(&image->security);
     *image = (struct image){0};
 }
@@ -218,6 +220,7 @@ void image_snapshot(const struct image *image,
 
     image_emit_cluster(&s, image);
     image_emit_security(&s, &image->security);
+    image_emit_groups(&s, image);
     for (size_t i = 0; (topic = map_next(&image->by_name, &i));) {
         Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
         Leat__Metadata__Topic t = LEAT__METADATA__TOPIC__INIT;
@@ -245,6 +248,7 @@ struct image_counts image_count(const struct image *image)
         .settings = image->setting_count,
         .users = image->security.users.count,
         .rules = image->security.acls.count,
+        .group_configs = image->group_configs.count,
         .next_producer_id = image->next_producer_id,
         .level = image->level,
     };

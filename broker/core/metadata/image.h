@@ -109,6 +109,7 @@ struct image {
     size_t voter_count;
     struct setting *settings; /* the same for all brokers, in order of arrival */
     size_t setting_count;
+    struct map group_configs; /* struct image_group by name (image_groups.h) */
     int64_t next_producer_id;
     int32_t controller;       /* who led the quorum by the newest LeaderChange; -1 */
     int32_t controller_epoch; /* and its epoch */
@@ -152,7 +153,7 @@ void image_snapshot(const struct image *image,
 
 /* How much an image holds, for comparing it with one that its snapshot makes. */
 struct image_counts {
-    uint64_t topics, partitions, brokers, voters, settings, users, rules;
+    uint64_t topics, partitions, brokers, voters, settings, users, rules, group_configs;
     int64_t next_producer_id, level;
 };
 

@@ -3,6 +3,7 @@
  * One record of the metadata log after the other. The log is ours, so a record that
  * cannot follow the ones before it is damage, not a request to be refused. */
 #include "broker/core/metadata/image.h"
+#include "broker/core/metadata/image_groups.h"
 #include "broker/core/metadata/image_topic.h"
 #include "broker/core/settings/levels.h"
 
@@ -341,6 +342,8 @@ static enum status apply(struct image *image, int64_t offset,
     case LEAT__METADATA__RECORD__KIND_BROKER_ADDRESSES:
         return told(image_apply_addresses(image, r->broker_addresses), watcher,
                     r->broker_addresses->node_id);
+    case LEAT__METADATA__RECORD__KIND_GROUP_SETTING:
+        return image_apply_group_setting(image, r->group_setting);
     case LEAT__METADATA__RECORD__KIND__NOT_SET:
     case _LEAT__METADATA__RECORD__KIND__CASE_IS_INT_SIZE: break;
     }

@@ -1,32 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Which request is whose, and where it is handled: where it arrived, on shard 0, which
- * keeps the metadata and the groups, or on the broker that is the active controller. */
+ * keeps the metadata, or on the broker that is the active controller. */
 #include "broker/core/api/api.h"
 #include "broker/core/api/change_audit.h"
+#include "broker/core/node/group_route.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/node/relay.h"
 #include "broker/core/node/requester.h"
 #include "broker/core/shard/metrics.h"
 
 #include "broker/core/cluster/controller.h"
-#include "broker/core/group/coordinator.h"
 #include "broker/core/quorum/quorum.h"
 #include "broker/core/records/records.h"
 #include "broker/core/shard/node_state.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
-
-/* One that the controller has not heard lately may have a successor already. What it
- * would write could not be committed, but what it remembers may be old. */
-static void handle_group(struct node *n, struct request *r)
-{
-    if (!node_is_heard(n))
-        request_refuse(r, STATUS_NOT_COORDINATOR, NULL);
-    else
-        coordinator_request(n->coordinator, r, node_stamp_time(n));
-}
 
 static void handle_controller(struct node *n, struct request *r)
 {

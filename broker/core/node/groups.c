@@ -1,36 +1,65 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The coordinator follows the partition that holds its log: it leads when this broker
- * leads that, and serves once all that was there at the election is committed. */
+ * The coordinators of this shard, one for each partition of __groups that it owns. All
+ * are opened at the start, whether or not the metadata has such a partition here. */
 #include "broker/core/coordinator/leadership.h"
 #include "broker/core/group/coordinator.h"
+#include "broker/core/node/group_route.h"
 #include "broker/core/node/inner.h"
+#include "broker/core/records/offsets.h"
 
 #include <stdio.h>
 
-void node_follow_groups(struct node *n)
+_Static_assert((int)NODE_COORDINATORS == (int)INTERNAL_PARTITIONS,
+               "one for each partition");
+
+struct coordinator *node_next_coordinator(const struct node *n, size_t *at)
 {
-    leadership_follow(n, coordinator_replica(n->coordinator));
+    while (*at < INTERNAL_PARTITIONS)
+        if (n->coordinators[(*at)++] != NULL)
+            return n->coordinators[*at - 1];
+    return NULL;
 }
 
-void node_suspend_groups(struct node *n)
+struct coordinator *node_coordinator_of(const struct node *n, struct uuid topic_id,
+                                        int32_t partition)
 {
-    leadership_suspend(n, coordinator_replica(n->coordinator));
+    return uuid_equal(topic_id, groups_topic_id) && partition >= 0 &&
+                   partition < INTERNAL_PARTITIONS
+               ? n->coordinators[partition]
+               : NULL;
 }
 
-void node_groups_turn(struct node *n)
+/* ---- what a coordinator asks of its node ---- */
+
+static void groups_on_query(void *ctx, struct offset_query *q)
 {
-    leadership_turn(n, coordinator_replica(n->coordinator));
+    offset_query_start(ctx, q);
 }
 
-void node_groups_appended(void *ctx, int32_t partition)
+static void groups_on_call(void *ctx, struct peer_call *call)
+{
+    node_call(ctx, call);
+}
+
+static struct instant groups_on_time_question(void *ctx)
+{
+    return node_stamp_time(ctx);
+}
+
+static bool groups_on_clock_question(void *ctx)
+{
+    return node_clock_is_suspect(ctx);
+}
+
+static void groups_on_appended(void *ctx, int32_t partition)
 {
     struct node *n = ctx;
 
-    leadership_appended(n, coordinator_replica(n->coordinator));
+    leadership_appended(n, coordinator_replica(n->coordinators[partition]));
 }
 
-void node_groups_unstable(void *ctx, const char *group, unsigned departures)
+static void groups_on_unstable(void *ctx, const char *group, unsigned departures)
 {
     char place[PROBLEM_PLACE];
 
@@ -39,4 +68,154 @@ void node_groups_unstable(void *ctx, const char *group, unsigned departures)
         problem_end(ctx, PROBLEM_GROUP_UNSTABLE, place);
     else
         problem_begin(ctx, PROBLEM_GROUP_UNSTABLE, place, "%u in a row", departures);
+}
+
+static void groups_on_fatal(void *ctx, enum status status, const char *why)
+{
+    struct node *n = ctx;
+
+    n->failed = true;
+    n->o.on_failed(n->o.ctx, status, why);
+}
+
+static void groups_on_log(void *ctx, int level, const char *event, const char *text)
+{
+    node_log(ctx, (enum log_level)level, event, "%s", text);
+}
+
+/* ---- life ---- */
+
+enum status node_open_groups(struct node *n, char why[static 256])
+{
+    struct prng random = prng_split(&n->random, 1);
+    struct coordinator_options o = {
+        .image = n->image,
+        .config = n->o.config,
+        .metrics = n->o.metrics,
+        .store = n->store,
+        .disk = n->o.disk,
+        .node_id = n->o.node_id,
+        .query = groups_on_query,
+        .call = groups_on_call,
+        .now = groups_on_time_question,
+        .is_clock_suspect = groups_on_clock_question,
+        .appended = groups_on_appended,
+        .unstable = groups_on_unstable,
+        .fatal = groups_on_fatal,
+        .on_log = groups_on_log,
+        .ctx = n,
+    };
+    enum status st = STATUS_OK;
+
+    for (; o.partition < INTERNAL_PARTITIONS && !st; o.partition++) {
+        if (node_shard_of(&groups_topic_id, o.partition, n->o.shards) != n->o.shard)
+            continue;
+        o.random = prng_split(&random, (uint64_t)o.partition);
+        st = coordinator_open(&n->coordinators[o.partition], &o, n->now, why);
+    }
+    if (st)
+        node_close_groups(n);
+    return st;
+}
+
+void node_stop_groups(struct node *n)
+{
+    struct coordinator *c;
+
+    for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;)
+        coordinator_stop(c);
+}
+
+void node_close_groups(struct node *n)
+{
+    struct coordinator *c;
+
+    for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;) {
+        coordinator_close(c);
+        n->coordinators[i - 1] = NULL;
+    }
+}
+
+/* ---- leadership ---- */
+
+void node_follow_groups_partition(struct node *n, int32_t partition)
+{
+    struct coordinator *first = n->coordinators[0];
+    struct coordinator *c = node_coordinator_of(n, groups_topic_id, partition);
+
+    if (first != NULL && coordinator_must_migrate(first)) {
+        leadership_suspend(n, coordinator_replica(first));
+        leadership_follow(n, coordinator_replica(first));
+    }
+    if (c != NULL)
+        leadership_follow(n, coordinator_replica(c));
+    group_forwards_abandon(n, partition);
+}
+
+void node_follow_groups(struct node *n)
+{
+    struct coordinator *c;
+
+    for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;)
+        leadership_follow(n, coordinator_replica(c));
+}
+
+void node_suspend_groups(struct node *n)
+{
+    struct coordinator *c;
+
+    for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;)
+        leadership_suspend(n, coordinator_replica(c));
+}
+
+/* ---- turns and time ---- */
+
+void node_groups_topic_changed(struct node *n, const struct topic *topic, bool removed)
+{
+    struct coordinator *c;
+
+    for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;)
+        coordinator_topic_changed(c, topic, removed, node_stamp_time(n));
+}
+
+void node_groups_topic_names_changed(struct node *n, bool is_new_image)
+{
+    struct coordinator *c;
+
+    for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;)
+        coordinator_topic_names_changed(c, is_new_image);
+}
+
+void node_groups_turn(struct node *n)
+{
+    const struct instant now = node_stamp_time(n);
+    struct coordinator *c;
+
+    for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;) {
+        leadership_turn(n, coordinator_replica(c));
+        coordinator_turn(c, now);
+    }
+}
+
+void node_groups_tick(struct node *n)
+{
+    struct coordinator *c;
+
+    for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;)
+        if (coordinator_deadline(c) <= n->now.mono_ms)
+            coordinator_tick(c, node_stamp_time(n));
+}
+
+int64_t node_groups_deadline(const struct node *n)
+{
+    int64_t first_ms = INT64_MAX;
+    const struct coordinator *c;
+
+    for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;) {
+        const int64_t at_ms = coordinator_deadline(c);
+
+        if (at_ms < first_ms)
+            first_ms = at_ms;
+    }
+    return first_ms;
 }

@@ -165,10 +165,12 @@ static void fire(struct node *n, struct timer *t)
         tell_recovery(n);
         security_checks_tick(n);
         health_tick(inner(n)->health);
-        if (coordinator_is_ready(n->coordinator) && !n->stopping)
-            unrest_sweep(n->coordinator);
-        lag_monitor_tick(inner(n)->lag_monitor);
     }
+    for (size_t i = 0; i < NODE_COORDINATORS; i++)
+        if (n->coordinators[i] != NULL) {
+            coordinator_housekeep(n->coordinators[i]);
+            lag_monitor_tick(inner(n)->lag_monitors[i]);
+        }
     look_at_store(n);
     look_at_replicas(n);
     timer_set(n, t, n->now.mono_ms + EVERY_MS);
@@ -190,16 +192,20 @@ void housekeeping_start(struct node *n)
     if (n->quorum != NULL) {
         inner(n)->log_may_enforce_acls = security_checks_log_may_enforce(n);
         inner(n)->health = health_new(n);
-        inner(n)->lag_monitor = lag_monitor_new(n, housekeeping_report_lag);
     }
+    for (size_t i = 0; i < NODE_COORDINATORS; i++)
+        if (n->coordinators[i] != NULL)
+            inner(n)->lag_monitors[i] =
+                lag_monitor_new(n, n->coordinators[i], housekeeping_report_lag);
     inner(n)->housekeeping.fire = fire;
     fire(n, &inner(n)->housekeeping);
 }
 
 void housekeeping_release(struct node *n)
 {
-    if (inner(n)->health == NULL)
-        return;
-    health_free(inner(n)->health);
-    lag_monitor_free(inner(n)->lag_monitor);
+    if (inner(n)->health != NULL)
+        health_free(inner(n)->health);
+    for (size_t i = 0; i < NODE_COORDINATORS; i++)
+        if (inner(n)->lag_monitors[i] != NULL)
+            lag_monitor_free(inner(n)->lag_monitors[i]);
 }

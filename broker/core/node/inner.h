@@ -45,6 +45,11 @@ struct inner {
     struct timer housekeeping;
     struct replica_look replica_look;
 
+    struct lag_monitor *lag_monitors[NODE_COORDINATORS]; /* as node.coordinators */
+    LIST_HEAD(, group_forward) group_forwards;           /* group_route.c */
+    bool topic_changed_pending;
+    struct uuid topic_changed;
+
     /* Requests that wait for this broker to know its cluster. */
     TAILQ_HEAD(, request) early;
     struct timer early_end;
@@ -76,7 +81,6 @@ struct inner {
     struct problem_list *shard_problems; /* as the shards have told them */
     struct problems cluster_problems;
     struct health *health;
-    struct lag_monitor *lag_monitor;
     bool is_disk_filling;
     bool has_checked_listeners;
     bool log_may_enforce_acls; /* at the start (security_checks.h) */
@@ -99,8 +103,6 @@ struct inner {
     size_t behind; /* replicas here that were not in sync at the last look */
     char behind_first[BEHIND_NAME + 13];
     struct log *metadata_log;
-    bool topic_changed_pending;
-    struct uuid topic_changed;
 };
 
 static inline struct inner *inner(const struct node *n)
@@ -211,13 +213,26 @@ STATUS_MUST_CHECK enum status node_open_doubts(struct node *n);
 void node_add_doubts(struct node *n, struct log_faults *out);
 void node_release_doubts(struct node *n);
 
-/* groups.c: the coordinator follows its partition. */
-void node_follow_groups(struct node *n); /* the partition changed its role */
+/* groups.c: this shard's coordinators. */
+
+STATUS_MUST_CHECK enum status node_open_groups(struct node *n, char why[static 256]);
+void node_stop_groups(struct node *n);
+void node_close_groups(struct node *n);
+/* Walks them: `*at` begins with 0; NULL at the end. */
+struct coordinator *node_next_coordinator(const struct node *n, size_t *at);
+/* NULL unless that is a partition of __groups, and this shard's. */
+struct coordinator *node_coordinator_of(const struct node *n, struct uuid topic_id,
+                                        int32_t partition);
+/* The metadata about this partition of __groups has changed; on every shard. */
+void node_follow_groups_partition(struct node *n, int32_t partition);
 /* Requests that wait hear NOT_COORDINATOR, until node_follow_groups. */
 void node_suspend_groups(struct node *n);
+void node_follow_groups(struct node *n);
+void node_groups_topic_changed(struct node *n, const struct topic *topic, bool removed);
+void node_groups_topic_names_changed(struct node *n, bool is_new_image);
 void node_groups_turn(struct node *n);
-void node_groups_appended(void *ctx, int32_t partition);
-void node_groups_unstable(void *ctx, const char *group, unsigned departures);
+void node_groups_tick(struct node *n);
+int64_t node_groups_deadline(const struct node *n);
 
 /* cluster.c: this broker in its cluster; the same answers on every shard. */
 

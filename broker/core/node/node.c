@@ -7,7 +7,6 @@
 #include "broker/core/group/coordinator.h"
 #include "broker/core/node/housekeeping.h"
 #include "broker/core/quorum/quorum.h"
-#include "broker/core/records/offsets.h"
 #include "broker/core/replication/fetcher.h"
 #include "broker/core/replication/isr_link.h"
 #include "broker/core/replication/repair_link.h"
@@ -25,15 +24,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool is_groups_log(const struct node *n, const struct log *log)
-{
-    return n->coordinator != NULL &&
-           log == machine_log(coordinator_machine(n->coordinator));
-}
-
 static void on_durable(void *ctx, struct log *log)
 {
     struct node *n = ctx;
+    struct partition *p = log_owner(log);
 
     if (n->failed)
         return;
@@ -41,10 +35,11 @@ static void on_durable(void *ctx, struct log *log)
         quorum_durable(n->quorum, n->now);
         return;
     }
-    if (is_groups_log(n, log))
-        coordinator_clock(n->coordinator, node_stamp_time(n));
-    if (log_owner(log) != NULL)
-        partition_durable(log_owner(log), n->now);
+    if (p == NULL)
+        return;
+    if (p->machine != NULL)
+        coordinator_clock(n->coordinators[p->number], node_stamp_time(n));
+    partition_durable(p, n->now);
 }
 
 static void on_failed(void *ctx, enum status status, const char *what)
@@ -141,43 +136,6 @@ static enum status open_store(struct node *n)
     return store_open(&n->store, n->o.disk, &options);
 }
 
-static void query(void *ctx, struct offset_query *q)
-{
-    offset_query_start(ctx, q);
-}
-
-static bool node_on_clock_question(void *ctx)
-{
-    return node_clock_is_suspect(ctx);
-}
-
-static void node_on_groups_log(void *ctx, int level, const char *event, const char *text)
-{
-    node_log(ctx, (enum log_level)level, event, "%s", text);
-}
-
-static enum status open_coordinator(struct node *n, char why[static 256])
-{
-    const struct coordinator_options options = {
-        .image = n->image,
-        .config = n->o.config,
-        .metrics = n->o.metrics,
-        .store = n->store,
-        .disk = n->o.disk,
-        .random = prng_split(&n->random, 1),
-        .node_id = n->o.node_id,
-        .query = query,
-        .is_clock_suspect = node_on_clock_question,
-        .appended = node_groups_appended,
-        .unstable = node_groups_unstable,
-        .fatal = on_failed,
-        .on_log = node_on_groups_log,
-        .ctx = n,
-    };
-
-    return coordinator_open(&n->coordinator, &options, n->now, why);
-}
-
 static enum status failed(const struct node *n, enum status st, const char *what,
                           char why[static 256])
 {
@@ -185,7 +143,7 @@ static enum status failed(const struct node *n, enum status st, const char *what
     return st;
 }
 
-/* What only shard 0 has: the cluster's metadata and the groups. */
+/* What only shard 0 has: the cluster's metadata. */
 static enum status open_first(struct node *n, char why[static 256])
 {
     enum status st = dynamic_open(&n->dynamic, n->o.disk, n->o.config, why);
@@ -197,17 +155,18 @@ static enum status open_first(struct node *n, char why[static 256])
     st = st ? failed(n, st, "list of logs", why) : node_cluster_open(n, why);
     if (st)
         goto fail_dynamic;
-    st = open_coordinator(n, why);
-    if (st)
-        goto fail_cluster;
     return STATUS_OK;
 
-fail_cluster:
-    node_cluster_stop(n);
-    node_cluster_close(n);
 fail_dynamic:
     dynamic_close(n->dynamic);
     return st;
+}
+
+static void node_abandon_first(struct node *n)
+{
+    node_cluster_stop(n);
+    node_cluster_close(n);
+    dynamic_close(n->dynamic);
 }
 
 static void copy_record(void *to, struct bytes record)
@@ -269,7 +228,6 @@ static struct node *node_new(const struct node_options *o, struct instant now)
     inner(n)->isr_link = isr_link_new(n);
     inner(n)->repair_link = repair_link_new(n, node_on_repair_ended);
     if (o->shard == 0) {
-        n->snapshot_link = snapshot_link_new(n);
         inner(n)->shard_faults = must_zalloc(o->shards * sizeof *inner(n)->shard_faults);
         inner(n)->tail_reports.of_shard =
             must_zalloc(o->shards * sizeof(struct log_faults));
@@ -284,8 +242,7 @@ static void node_free(struct node *n)
     isr_link_free(inner(n)->isr_link);
     repair_link_free(inner(n)->repair_link);
     fetchers_free(inner(n)->fetchers);
-    if (n->snapshot_link != NULL)
-        snapshot_link_free(n->snapshot_link);
+    snapshot_links_free(n);
     node_release_faults(n);
     node_release_doubts(n);
     node_release_tails(n);
@@ -324,12 +281,18 @@ enum status node_open(struct node **out, const struct node_options *o,
         if (st)
             goto fail_store;
     }
+    st = node_open_groups(n, why);
+    if (st)
+        goto fail_first;
     node_open_partitions(n);
     housekeeping_start(n);
     node_start_pulse(n);
     *out = n;
     return STATUS_OK;
 
+fail_first:
+    if (source == NULL)
+        node_abandon_first(n);
 fail_store:
     if (store_close(n->store))
         node_log(n, LOG_LEVEL_ERROR, "store",
@@ -350,9 +313,9 @@ void node_stop(struct node *n, struct instant now)
     if (n->quorum != NULL) {
         dynamic_stop(n->dynamic);
         node_cluster_stop(n);
-        coordinator_stop(n->coordinator);
         forwards_turn(n);
     }
+    node_stop_groups(n);
 }
 
 enum status node_close(struct node *n)
@@ -363,9 +326,8 @@ enum status node_close(struct node *n)
     slices_finish(n);
     node_run_errands(n);
     node_close_partitions(n);
+    node_close_groups(n);
     if (n->quorum != NULL) {
-        coordinator_close(n->coordinator);
-        n->coordinator = NULL;
         node_cluster_close(n);
         dynamic_close(n->dynamic);
     }
@@ -414,16 +376,15 @@ void node_turn_end(struct node *n, struct instant now)
     node_early_turn(n);
     if (n->quorum != NULL) {
         node_cluster_turn(n);
-        node_tell_groups(n);
-        node_groups_turn(n);
         dynamic_turn(n->dynamic);
     }
+    node_tell_groups(n);
+    node_groups_turn(n);
     node_remove_orphans(n);
     node_faults_turn(n);
     node_tails_turn(n);
     node_problems_turn(n);
-    if (n->snapshot_link != NULL)
-        snapshot_link_turn(n);
+    snapshot_links_turn(n);
     fetchers_turn(inner(n)->fetchers, now);
     isr_link_turn(inner(n)->isr_link, now);
     store_turn_end(n->store);
@@ -441,20 +402,19 @@ void node_tick(struct node *n, struct instant now)
         heap_remove(&n->timers, first);
         t->fire(n, t);
     }
-    if (n->quorum == NULL)
-        return;
-    node_cluster_tick(n);
-    if (coordinator_deadline(n->coordinator) <= now.mono_ms)
-        coordinator_tick(n->coordinator, node_stamp_time(n));
+    if (n->quorum != NULL)
+        node_cluster_tick(n);
+    node_groups_tick(n);
 }
 
 int64_t node_deadline(const struct node *n)
 {
     const struct heap_node *first = heap_first(&n->timers);
     int64_t deadline = first ? first->at_ms : INT64_MAX;
+    const int64_t groups_ms = node_groups_deadline(n);
 
-    if (n->quorum != NULL && coordinator_deadline(n->coordinator) < deadline)
-        deadline = coordinator_deadline(n->coordinator);
+    if (groups_ms < deadline)
+        deadline = groups_ms;
     if (n->quorum != NULL && node_cluster_deadline(n) < deadline)
         deadline = node_cluster_deadline(n);
     if (n->errands != NULL || !TAILQ_EMPTY(&n->slices) || records_are_ready(n))

@@ -85,20 +85,16 @@ static struct partition *open_partition(struct node *n, struct topic *topic,
     return p;
 }
 
-static bool is_groups(const struct node *n, const struct topic *topic)
-{
-    return n->coordinator != NULL && uuid_equal(topic->id, groups_topic_id);
-}
-
 /* The groups' log is their machine's. What the machine has applied was committed. */
 static struct partition *open_groups(struct node *n, struct topic *topic, int32_t number)
 {
-    struct machine *m = coordinator_machine(n->coordinator);
+    const struct coordinator *c = node_coordinator_of(n, topic->id, number);
+    struct machine *m = coordinator_machine(c);
     struct partition *p =
         partition_new(topic->id, number, machine_log(m), &inner(n)->host);
 
     p->machine = m;
-    p->snapshot_epochs = coordinator_snapshot_epochs(n->coordinator);
+    p->snapshot_epochs = coordinator_snapshot_epochs(c);
     p->recovering = true; /* there may have been an unclean election meanwhile */
     if (p->high_watermark < machine_applied(m))
         p->high_watermark = machine_applied(m);
@@ -181,20 +177,18 @@ bool node_is_known(const struct node *n)
     return self != NULL && uuid_equal(self->incarnation, n->o.incarnation);
 }
 
-void node_follow_partition(struct node *n, struct topic *topic, int32_t number)
+static void node_follow_replica(struct node *n, struct topic *topic, int32_t number)
 {
     struct image_partition *ip = &topic->partitions[number];
     const struct partition_news news = {n->o.node_id, node_is_known(n), n->image, ip,
                                         partition_min_in_sync(topic, ip)};
 
-    if (!is_mine(n, topic, number))
-        return;
     if (image_has(ip->replicas, ip->replica_count, n->o.node_id)) {
         if (ip->local != NULL && news.known && node_may_copy_anew(n, ip))
             give_up(n, topic, number);
         if (ip->local == NULL) {
-            ip->local = is_groups(n, topic) ? open_groups(n, topic, number)
-                                            : open_partition(n, topic, number);
+            ip->local = topic_is_internal(topic) ? open_groups(n, topic, number)
+                                                 : open_partition(n, topic, number);
             node_note_start(ip);
         }
         ip->local->predates_start |= !news.known;
@@ -209,8 +203,14 @@ void node_follow_partition(struct node *n, struct topic *topic, int32_t number)
     } else if (ip->local != NULL && news.known) {
         drop_partition(n, topic, number, DELETION_REPLICA_MOVED);
     }
-    if (is_groups(n, topic))
-        node_follow_groups(n);
+}
+
+void node_follow_partition(struct node *n, struct topic *topic, int32_t number)
+{
+    if (is_mine(n, topic, number))
+        node_follow_replica(n, topic, number);
+    if (topic_is_internal(topic))
+        node_follow_groups_partition(n, number);
 }
 
 void node_stop_partitions(struct node *n)
@@ -297,7 +297,7 @@ void node_tell_groups(struct node *n)
     inner(n)->topic_changed_pending = false;
     topic = image_topic_by_id(n->image, inner(n)->topic_changed);
     if (topic != NULL)
-        coordinator_topic_changed(n->coordinator, topic, false, node_stamp_time(n));
+        node_groups_topic_changed(n, topic, false);
 }
 
 void node_follow_settings(struct node *n)
@@ -313,8 +313,6 @@ void node_follow_settings(struct node *n)
 /* A topic arrives as many records; groups hear of it once. */
 static void note_change(struct node *n, const struct topic *topic)
 {
-    if (n->coordinator == NULL)
-        return;
     if (inner(n)->topic_changed_pending &&
         !uuid_equal(inner(n)->topic_changed, topic->id))
         node_tell_groups(n);
@@ -328,7 +326,10 @@ void node_watch_image(void *ctx, enum image_change change, struct topic *topic,
     struct node *n = ctx;
 
     switch (change) {
-    case IMAGE_TOPIC_ADDED: node_warn_of_segment_bytes(n, topic); break;
+    case IMAGE_TOPIC_ADDED:
+        node_warn_of_segment_bytes(n, topic);
+        node_groups_topic_names_changed(n, false);
+        break;
     case IMAGE_SECURITY: break; /* is looked up when it is needed */
     case IMAGE_BROKER:
         if (partition == n->o.node_id && node_is_known(n))
@@ -349,8 +350,8 @@ void node_watch_image(void *ctx, enum image_change change, struct topic *topic,
     case IMAGE_SETTINGS: node_follow_settings(n); break;
     case IMAGE_TOPIC_REMOVED:
         remove_topic(n, topic);
-        if (n->coordinator != NULL)
-            coordinator_topic_changed(n->coordinator, topic, true, node_stamp_time(n));
+        node_groups_topic_names_changed(n, false);
+        node_groups_topic_changed(n, topic, true);
         break;
     }
 }
@@ -378,8 +379,7 @@ static void hand_over(struct node *n, struct topic *before)
     if (now != NULL)
         return;
     remove_topic(n, before);
-    if (n->coordinator != NULL)
-        coordinator_topic_changed(n->coordinator, before, true, node_stamp_time(n));
+    node_groups_topic_changed(n, before, true);
 }
 
 void node_adopt_image(struct node *n, struct image *before)
@@ -389,6 +389,7 @@ void node_adopt_image(struct node *n, struct image *before)
     for (size_t i = 0; (topic = map_next(&before->by_name, &i));)
         hand_over(n, topic);
     inner(n)->may_have_orphans = true;
+    node_groups_topic_names_changed(n, true);
     node_open_partitions(n);
     node_follow_settings(n);
     for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)

@@ -59,8 +59,7 @@ static void pressure_release_clients(struct node *n)
         for (int32_t k = 0; k < topic->partition_count; k++)
             if (topic->partitions[k].local != NULL)
                 partition_abandon_waits(topic->partitions[k].local);
-    if (n->coordinator != NULL)
-        node_suspend_groups(n);
+    node_suspend_groups(n);
 }
 
 /* Counts ticks, not time: a process that was suspended has no disk to blame.
@@ -74,7 +73,7 @@ static void pressure_watch_hang(struct node *n, const struct store_stats *now)
         written == inner(n)->pressure.written && (!has_synced || now->journal.writing) &&
         store_awaits_disk(n->store) && store_admit(n->store) != STATUS_DISK_FULL;
 
-    if (!is_stalled && node_disk_hangs(n) && n->coordinator != NULL)
+    if (!is_stalled && node_disk_hangs(n))
         node_follow_groups(n);
     inner(n)->pressure.written = written;
     inner(n)->pressure.synced = now->segment_syncs;

@@ -50,7 +50,7 @@ void handle_relay(struct node *n, struct request *r)
     }
     requester_adopt(r);
     arena_init(&enclosed->arena, RELAY_ARENA_BYTES);
-    if (row == NULL || r->who == NULL ||
+    if (row == NULL || (r->who == NULL && !q->is_direct) ||
         rpc_unpack(row->request, (struct bytes){q->header.data, q->header.len},
                    &enclosed->arena, &header)) {
         arena_release(&enclosed->arena);
@@ -65,6 +65,7 @@ void handle_relay(struct node *n, struct request *r)
     enclosed->host = r->host;
     enclosed->who = r->who;
     enclosed->peer = -1;
+    enclosed->is_direct = enclosed->is_forwarded = q->is_direct;
     enclosed->arrived = r->arrived;
     enclosed->finished = relay_on_finished;
     enclosed->carrier = r;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The receiving side of RelayRequest (leat.proto). The sending side is gateway/call.h. */
+ * The receiving side of RelayRequest (leat.proto). The senders are gateway/call.h and
+ * group_route.h. */
 #pragma once
 
 #include "broker/core/shard/request.h"

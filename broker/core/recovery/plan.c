@@ -230,13 +230,17 @@ static bool plan_drops_setting(const struct plan_snapshot *s,
     memcpy(id.id, c->topic_id.data, sizeof id.id);
     const struct topic *topic = image_topic_by_id(&s->recovery->image, id);
 
-    if (!topic_is_internal(topic) || topic->partition_count == 0 ||
-        strcmp(c->key, "min.insync.replicas") != 0 || strcmp(c->value, "2") != 0)
+    if (!topic_is_internal(topic) || strcmp(c->key, "min.insync.replicas") != 0 ||
+        strcmp(c->value, "2") != 0)
         return false;
-    const struct plan_replicas left =
-        plan_surviving_replicas(s->recovery, s->survivors, &topic->partitions[0]);
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        const struct plan_replicas left =
+            plan_surviving_replicas(s->recovery, s->survivors, &topic->partitions[i]);
 
-    return !plan_is_complete(&topic->partitions[0], &left);
+        if (!plan_is_complete(&topic->partitions[i], &left))
+            return true;
+    }
+    return false;
 }
 
 /* Takes one record of the old metadata's snapshot. */

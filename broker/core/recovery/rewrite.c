@@ -4,6 +4,7 @@
  * removal of the old. Each step is durable before the next begins. */
 #include "broker/core/recovery/recovery_inner.h"
 
+#include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/quorum/vote_file.h"
 #include "proto/base/check.h"
 #include "storage/segment/paths.h"
@@ -15,8 +16,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-static const struct recovery_machine recovery_groups = {{.topic = {[15] = 2}}, "groups"};
 
 struct rewrite_path {
     char text[512];
@@ -103,14 +102,15 @@ static enum status rewrite_copy_machine(struct disk *d, const char *prefix,
 {
     const struct rewrite_path folder = rewrite_folder(prefix, &m->id);
     enum status st = rewrite_make_dir(d, folder.text);
-    char log[PATH_BYTES];
+    char log[PATH_BYTES], snapshots[INTERNAL_MACHINE_NAME + 1];
 
+    snprintf(snapshots, sizeof snapshots, "%s-", m->name);
     path_log(log, &m->id);
     if (st == STATUS_OK || st == STATUS_EXISTS)
         st = disk_sync_dir(d, QUARANTINE_DIR);
     if (!st)
         st = rewrite_copy_files(d, log, "", folder.text);
-    return st ? st : rewrite_copy_files(d, SNAPSHOT_DIR, m->name, folder.text);
+    return st ? st : rewrite_copy_files(d, SNAPSHOT_DIR, snapshots, folder.text);
 }
 
 /* Replays the journal, so that segment files are complete, and copies the metadata. */
@@ -317,16 +317,28 @@ static enum status rewrite_remove_machine(const struct recovery_directory *dir,
     return s.status;
 }
 
+static enum status rewrite_drop_groups(const struct recovery_directory *dir,
+                                       const char *prefix, int32_t partition,
+                                       char why[static 256])
+{
+    char name[INTERNAL_MACHINE_NAME];
+    struct recovery_machine m = {.id.partition = partition, .name = name};
+    enum status st;
+
+    memcpy(m.id.topic, internal_groups.id->id, sizeof m.id.topic);
+    internal_machine_name(&internal_groups, partition, name);
+    st = rewrite_copy_machine(dir->disk, prefix, &m);
+    return st ? st : rewrite_remove_machine(dir, &m, why);
+}
+
 /* The metadata goes last: while it is there, the broker refuses the other history. */
 enum status recovery_join(const struct recovery_directory *dir, bool drops_groups,
                           char prefix[static RECOVERY_PREFIX], char why[static 256])
 {
     enum status st = rewrite_begin(dir, prefix, why);
 
-    if (!st && drops_groups)
-        st = rewrite_copy_machine(dir->disk, prefix, &recovery_groups);
-    if (!st && drops_groups)
-        st = rewrite_remove_machine(dir, &recovery_groups, why);
+    for (int32_t i = 0; !st && drops_groups && i < INTERNAL_PARTITIONS; i++)
+        st = rewrite_drop_groups(dir, prefix, i, why);
     if (!st)
         st = rewrite_remove_machine(dir, &recovery_metadata, why);
     if (!st)

@@ -30,26 +30,34 @@ struct snapshot_link {
     struct machine_install install;
 };
 
-struct snapshot_link *snapshot_link_new(struct node *n)
+static struct snapshot_link *snapshot_link_of(struct node *n, const struct partition *p)
 {
-    struct snapshot_link *s = must_zalloc(sizeof *s);
+    struct snapshot_link **s = &n->snapshot_links[p->number];
 
-    s->node = n;
-    return s;
+    CHECK(p->machine != NULL && p->number < NODE_COORDINATORS);
+    if (*s == NULL) {
+        *s = must_zalloc(sizeof **s);
+        (*s)->node = n;
+    }
+    return *s;
 }
 
-void snapshot_link_free(struct snapshot_link *s)
+void snapshot_links_free(struct node *n)
 {
-    CHECK(!s->busy || s->forgetting);
-    free(s);
+    for (size_t i = 0; i < NODE_COORDINATORS; i++) {
+        struct snapshot_link *s = n->snapshot_links[i];
+
+        CHECK(s == NULL || !s->busy || s->forgetting);
+        free(s);
+    }
 }
 
 bool snapshot_link_is_busy(const struct node *n, const struct partition *p)
 {
-    const struct snapshot_link *s = n->snapshot_link;
+    const struct snapshot_link *s =
+        p->machine != NULL ? n->snapshot_links[p->number] : NULL;
 
-    return s != NULL && s->busy && p->number == s->number &&
-           uuid_equal(p->topic_id, s->topic_id);
+    return s != NULL && s->busy;
 }
 
 static void end(struct snapshot_link *s)
@@ -58,9 +66,9 @@ static void end(struct snapshot_link *s)
     s->busy = false;
 }
 
-void snapshot_link_turn(struct node *n)
+static void snapshot_link_go_on_forgetting(struct snapshot_link *s)
 {
-    struct snapshot_link *s = n->snapshot_link;
+    struct node *n = s->node;
     struct partition *p;
     bool over, begun;
 
@@ -79,9 +87,16 @@ void snapshot_link_turn(struct node *n)
         s->busy = s->forgetting = false;
 }
 
+void snapshot_links_turn(struct node *n)
+{
+    for (size_t i = 0; i < NODE_COORDINATORS; i++)
+        if (n->snapshot_links[i] != NULL)
+            snapshot_link_go_on_forgetting(n->snapshot_links[i]);
+}
+
 void snapshot_link_forget(struct node *n, struct partition *p)
 {
-    struct snapshot_link *s = n->snapshot_link;
+    struct snapshot_link *s = snapshot_link_of(n, p);
 
     if (s->busy)
         return;
@@ -90,7 +105,7 @@ void snapshot_link_forget(struct node *n, struct partition *p)
     s->forgets = p->machine;
     s->topic_id = p->topic_id;
     s->number = p->number;
-    snapshot_link_turn(n);
+    snapshot_link_go_on_forgetting(s);
 }
 
 static struct partition *target(const struct snapshot_link *s)
@@ -174,10 +189,9 @@ static void ask(struct snapshot_link *s)
 
 void snapshot_link_start(struct node *n, struct partition *p, int32_t from)
 {
-    struct snapshot_link *s = n->snapshot_link;
+    struct snapshot_link *s = snapshot_link_of(n, p);
     const struct image_broker *b = image_broker(n->image, from);
 
-    CHECK(s != NULL); /* machines live on shard 0 */
     if (s->busy || b == NULL || n->stopping)
         return;
     s->busy = true;

@@ -25,7 +25,8 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                      "partition whose leader lacks acknowledged records, as after its "
                      "volume was restored from a copy, stops until a replica that has "
                      "them is elected; 'leat restore' can be used; a broker may "
-                     "have node.id 0",
+                     "have node.id 0; consumer groups move to 16 partitions of __groups, "
+                     "without a rebalance; consumers may use group.protocol=consumer",
            .format = 3},
 };
 
@@ -50,7 +51,7 @@ int level_of_setting(enum config_key key)
                         key == CONFIG_ACL || key == CONFIG_SUPER_USERS ||
                         key == CONFIG_ACL_OPEN;
 
-    if (key == CONFIG_CLEANER_BACKOFF)
+    if (key == CONFIG_CLEANER_BACKOFF || key == CONFIG_GROUP_ASSIGNMENT_INTERVAL)
         return 3;
     return is_new ? 2 : LEVEL_OLDEST;
 }

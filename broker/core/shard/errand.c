@@ -110,7 +110,13 @@ static void come_home(struct node *n, struct errand *e)
 void request_travel(struct node *n, struct request *r,
                     void (*run)(struct node *n, struct request *r))
 {
-    if (n->o.shard == 0) {
+    request_travel_to(n, 0, r, run);
+}
+
+void request_travel_to(struct node *n, unsigned shard, struct request *r,
+                       void (*run)(struct node *n, struct request *r))
+{
+    if (n->o.shard == shard) {
         run(n, r);
         return;
     }
@@ -118,7 +124,7 @@ void request_travel(struct node *n, struct request *r,
     r->run = run;
     r->errand.run = arrive;
     r->errand.back = come_home;
-    errand_send(n, 0, &r->errand);
+    errand_send(n, shard, &r->errand);
 }
 
 unsigned node_shard_of(const struct uuid *topic_id, int32_t partition, unsigned shards)

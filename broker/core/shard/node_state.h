@@ -25,6 +25,8 @@ struct records;
 struct snapshot_link;
 struct store;
 
+enum { NODE_COORDINATORS = 16 };
+
 /* Something that happens at a time unless it is stopped. */
 struct timer {
     struct heap_node at;
@@ -70,8 +72,11 @@ struct node {
 
     struct listeners told; /* where clients find this broker (addresses.h) */
     struct records *records;
-    uint64_t audited_requests;       /* audit.h */
-    struct stats_queue {             /* stats/stats_queue.c */
+    struct coordinator
+        *coordinators[NODE_COORDINATORS]; /* by partition; NULL: another shard's */
+    struct snapshot_link *snapshot_links[NODE_COORDINATORS]; /* NULL until needed */
+    uint64_t audited_requests;                               /* audit.h */
+    struct stats_queue {                                     /* stats/stats_queue.c */
         TAILQ_HEAD(, stats) waiting; /* valid while `waiting_count` is not 0 */
         uint32_t waiting_count, running_count;
     } stats_queues[3];
@@ -79,10 +84,8 @@ struct node {
     /* Shard 0 only. */
     struct quorum *quorum;
     struct controller *controller;
-    struct coordinator *coordinator;
     struct dynamic *dynamic;
     struct producer_ids *producer_ids;
-    struct snapshot_link *snapshot_link;
 
     /* Kafka's, above the node: made when it is needed, and let go with the node. */
     struct fetch_sessions *fetch_sessions;

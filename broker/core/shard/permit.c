@@ -86,7 +86,7 @@ enum status permit_ask(struct request *r, const struct permit_question *q)
     a = ask(r, q);
     if (a.error)
         write_denial(r, q, &a, mode == ACL_MODE_ENFORCE);
-    else if (is_change(a.need) && !r->is_confirming)
+    else if (is_change(a.need) && !r->is_confirming && !r->is_forwarded)
         write_line(r, q, &a, "allowed", "may");
     return mode == ACL_MODE_ENFORCE ? (enum status)a.error : STATUS_OK;
 }

@@ -71,6 +71,16 @@ static enum status membership(struct request *r, const Leat__GroupJoinRequest *q
     return st;
 }
 
+static enum status permit_heartbeat(struct request *r,
+                                    const Leat__GroupHeartbeatRequest *q)
+{
+    enum status st = group(r, q->group);
+
+    for (size_t i = 0; q->update != NULL && i < q->update->n_topics && !st; i++)
+        st = permit(r, ACL_TOPIC, bytes_of(q->update->topics[i]));
+    return st;
+}
+
 static enum status settings(struct request *r, const Leat__DescribeConfigRequest *q)
 {
     return q->resource == LEAT__DESCRIBE_CONFIG_REQUEST__RESOURCE__TOPIC
@@ -124,7 +134,9 @@ enum status permit_request(struct request *r, const char **why)
 
     /* Their topics, where they have some, are judged by the handlers. */
     case RPC_GROUP_JOIN: return membership(r, REQUEST_AS(Leat__GroupJoinRequest, r));
-    case RPC_GROUP_HEARTBEAT: return group(r, NAMED(GroupHeartbeat, group));
+    case RPC_GROUP_HEARTBEAT:
+        return permit_heartbeat(r, REQUEST_AS(Leat__GroupHeartbeatRequest, r));
+    case RPC_ALTER_GROUP_CONFIG: return group(r, NAMED(AlterGroupConfig, group));
     case RPC_GROUP_LEAVE: return group(r, NAMED(GroupLeave, group));
     case RPC_OFFSET_COMMIT: return group(r, NAMED(OffsetCommit, group));
     case RPC_OFFSET_FETCH: return group(r, NAMED(OffsetFetch, group));
@@ -173,6 +185,8 @@ enum status permit_request(struct request *r, const char **why)
     case RPC_ALLOCATE_PRODUCER_IDS:
     case RPC_LOG_STATS:
     case RPC_GROUP_STATS:
+    case RPC_GROUP_EXPORT:
+    case RPC_GROUP_USAGE:
     case RPC_RELAY: return STATUS_CLUSTER_AUTHORIZATION_FAILED;
     }
     return STATUS_UNKNOWN_API;

@@ -72,6 +72,13 @@ void request_finish(struct request *r)
         errand_return(r->node, &r->errand);
         return;
     }
+    if (r->part != NULL) {
+        struct request_part *part = r->part;
+
+        r->part = NULL;
+        part->done(r, part);
+        return;
+    }
     count(r);
     if (r->audit_result != NULL)
         r->audit_result(r);

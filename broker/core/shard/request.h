@@ -24,6 +24,13 @@ struct request_use {
     uint32_t mutations;         /* partitions created or deleted */
 };
 
+struct request;
+
+/* A handler that sends its request on as a part of its work, and gets it back. */
+struct request_part {
+    void (*done)(struct request *r, struct request_part *part); /* on the home shard */
+};
+
 struct request {
     /* Set by the front end. */
     const struct rpc_api_row *row;
@@ -43,6 +50,8 @@ struct request {
     bool is_encrypted; /* nobody on the way can read it */
     int32_t peer;    /* the broker at the other end, which has proved it; -1: a client */
     bool is_patient; /* waits for a moment if this broker does not know its cluster yet */
+    bool is_direct;  /* about a group, and not to be forwarded to its coordinator */
+    bool is_forwarded; /* by another broker, whose audit log has it */
     struct instant arrived;
 
     /* The answer. If `status` is not OK the frame says so, with `message` (may be NULL:
@@ -71,6 +80,7 @@ struct request {
     uint32_t denials;   /* counted at the carrier, if there is one; atomic */
     bool is_confirming; /* inside permit_confirm */
     struct acl_client forwarded_for;
+    struct request_part *part; /* takes the next answer instead of the client; or NULL */
     TAILQ_ENTRY(request) link;
     bool away; /* at another shard, to which `errand` carried it */
     struct errand errand;
@@ -144,6 +154,10 @@ void request_refuse_memory(struct request *r);
  * it home. */
 void request_travel(struct node *n, struct request *r,
                     void (*run)(struct node *n, struct request *r));
+
+/* The same for any shard, from the request's home shard. */
+void request_travel_to(struct node *n, unsigned shard, struct request *r,
+                       void (*run)(struct node *n, struct request *r));
 
 /* Add what was used for it; the request that came by the wire bears it. */
 void request_used(struct request *r, struct request_use use);

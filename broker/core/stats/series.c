@@ -87,11 +87,10 @@ static bool series_sample_is_complete(const struct series_writer *w)
 {
     const struct stats *s = w->stats;
 
-    if (!series_has_local_logs(w) || s->coordinator == NULL)
+    if (!series_has_local_logs(w) || !s->has_coordinators)
         return false;
     /* Where a time is known, so is the number of records. */
-    return s->coordinator->id != s->call->node->o.node_id ||
-           (s->has_groups && stats_lag_ms(&w->lag) >= 0);
+    return !s->asks_for_groups || (s->has_groups && stats_lag_ms(&w->lag) >= 0);
 }
 
 static int64_t series_live_brokers(const struct series_writer *w)

@@ -8,6 +8,7 @@
  * STATS_ANSWER_MS, is not asked again, and what only it knows is -1. */
 #pragma once
 
+#include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/gateway/call.h"
 #include "broker/core/metadata/image.h"
 
@@ -143,8 +144,9 @@ struct stats {
     size_t broker_count;
     struct stats_topic *topics;
     struct stats_group *groups;
-    struct stats_broker *coordinator; /* NULL: there is none */
-    bool has_groups;                  /* the coordinator has listed all of them */
+    bool has_coordinators; /* each partition of __groups that matters has a leader */
+    bool asks_for_groups;  /* one of these leaders was to be asked */
+    bool has_groups;       /* they have listed all of their groups */
 
     /* private */
     enum stats_stage {
@@ -165,7 +167,10 @@ struct stats {
     int32_t next_partition;         /* from this one on */
     struct map topics_by_id, topics_by_name, groups_by_name, group_topics;
     Leat__GroupStatsCursor group_cursor;
-    bool has_group_cursor; /* further pages follow */
+    bool has_group_cursor;     /* further pages follow */
+    uint32_t group_partitions; /* a bit for each partition that has yet to be listed */
+    int32_t coordinators[INTERNAL_PARTITIONS];
+    bool is_split;
     size_t round_offsets;
     size_t busy_brokers;
 };

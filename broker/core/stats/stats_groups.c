@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists groups and their offsets at the coordinator, page by page, and queues a question
- * about each offset. Pages may repeat what earlier ones had. */
+ * Lists groups and their offsets at their coordinators, page by page, and queues a
+ * question about each offset. Pages may repeat what earlier ones had. */
 #include "broker/core/stats/stats_inner.h"
 
 #include "proto/base/check.h"
@@ -103,6 +103,15 @@ void stats_groups_give_up(struct stats *s)
 
 static void stats_ask_group_page(struct gateway_call *c, struct gateway_step *step);
 
+/* NULL: to the beginning of a partition. */
+static void stats_set_group_cursor(struct stats *s, const Leat__GroupStatsCursor *to)
+{
+    leat__group_stats_cursor__init(&s->group_cursor);
+    s->group_cursor.groups_left = to != NULL ? to->groups_left : UINT32_MAX;
+    s->group_cursor.topics_left = to != NULL ? to->topics_left : UINT32_MAX;
+    s->group_cursor.partition = to != NULL ? to->partition : 0;
+}
+
 static void stats_on_group_page(struct gateway_call *c, struct gateway_step *step)
 {
     const Leat__GroupStatsResponse *a = GATEWAY_ANSWER(Leat__GroupStatsResponse, step);
@@ -117,15 +126,15 @@ static void stats_on_group_page(struct gateway_call *c, struct gateway_step *ste
     }
     for (size_t i = 0; i < a->n_groups; i++)
         stats_add_group(s, a->groups[i]);
-    s->has_group_cursor = a->next != NULL;
-    if (a->next == NULL) {
+    if (a->next == NULL)
+        s->group_partitions &= s->group_partitions - 1;
+    s->has_group_cursor = s->group_partitions != 0;
+    if (!s->has_group_cursor) {
         s->has_groups = true;
         stats_advance(s);
         return;
     }
-    s->group_cursor.groups_left = a->next->groups_left;
-    s->group_cursor.topics_left = a->next->topics_left;
-    s->group_cursor.partition = a->next->partition;
+    stats_set_group_cursor(s, a->next);
     if (s->round_offsets >= ROUND_OFFSETS)
         stats_advance(s);
     else
@@ -140,22 +149,42 @@ static void stats_ask_group_page(struct gateway_call *c, struct gateway_step *st
     if (s->group_filter.name != NULL)
         header.group = answer_constant(s->group_filter.name);
     header.from = s->has_group_cursor ? &s->group_cursor : NULL;
-    if (!stats_send(s->coordinator, RPC_GROUP_STATS, &header.base, stats_on_group_page))
+    header.partition = __builtin_ctz(s->group_partitions);
+    header.is_split = s->is_split;
+    if (!stats_send(stats_find_broker(s, s->coordinators[header.partition]),
+                    RPC_GROUP_STATS, &header.base, stats_on_group_page))
         stats_groups_give_up(s);
+}
+
+static void stats_choose_coordinators(struct stats *s)
+{
+    const struct node *n = s->call->node;
+    const int32_t count = internal_partition_count(&internal_groups, n->image);
+    const char *only = s->group_filter.name;
+
+    s->has_coordinators = true;
+    s->is_split = count > 1;
+    for (int32_t i = 0; i < count; i++) {
+        const struct image_broker *b = internal_leader(&internal_groups, n->image, i);
+
+        if (only != NULL && internal_partition_of(&internal_groups, n->image, only) != i)
+            continue;
+        if (b == NULL || stats_find_broker(s, b->node_id) == NULL) {
+            s->has_coordinators = false;
+        } else if (!(s->parts & STATS_LOCAL) || b->node_id == n->o.node_id) {
+            s->coordinators[i] = b->node_id;
+            s->group_partitions |= 1u << i;
+        }
+    }
+    s->asks_for_groups = s->group_partitions != 0;
 }
 
 void stats_list_groups(struct stats *s)
 {
-    const struct node *n = s->call->node;
-    const struct topic *log = image_topic_by_id(n->image, groups_topic_id);
-
-    if (!s->has_group_cursor) {
-        s->coordinator =
-            log != NULL ? stats_find_broker(s, log->partitions[0].leader) : NULL;
-        leat__group_stats_cursor__init(&s->group_cursor);
-    }
-    if (!(s->parts & STATS_GROUPS) || s->coordinator == NULL ||
-        ((s->parts & STATS_LOCAL) && s->coordinator->id != n->o.node_id))
+    if (!s->has_group_cursor)
+        stats_choose_coordinators(s);
+    if (!(s->parts & STATS_GROUPS) || !s->asks_for_groups ||
+        (!s->has_coordinators && !(s->parts & STATS_LOCAL)))
         stats_advance(s);
     else
         gateway_yield(s->call, stats_ask_group_page)->ctx = s;

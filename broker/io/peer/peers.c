@@ -45,7 +45,8 @@ static enum lane lane_of(const struct peer_call *c)
         return ((const Leat__RelayRequest *)(const void *)c->header)->api == RPC_FETCH
                    ? LANE_RELAY_FETCH
                    : LANE_RELAY;
-    if (api == RPC_LOG_STATS || api == RPC_GROUP_STATS)
+    if (api == RPC_LOG_STATS || api == RPC_GROUP_STATS || api == RPC_GROUP_EXPORT ||
+        api == RPC_GROUP_USAGE)
         return LANE_RELAY;
     return api == RPC_REPLICA_FETCH || api == RPC_FETCH_SNAPSHOT ? LANE_BULK : LANE_QUICK;
 }

@@ -19,8 +19,7 @@ static const Leat__ClassicJoinRequest *wishes(const struct operation *op)
     return (const Leat__ClassicJoinRequest *)op->request->header;
 }
 
-/* It shall only be told its id, and join again under that. */
-static bool is_nameless(const struct operation *op)
+bool classic_join_is_nameless(const struct operation *op)
 {
     const Leat__ClassicJoinRequest *q = wishes(op);
 
@@ -94,9 +93,9 @@ static const char *classic_join_why_full(const struct operation *op,
         return NULL; /* it is here already, and comes over another connection */
     if (there >= max)
         return status_text(STATUS_GROUP_FULL);
-    if (is_nameless(op) && l != NULL && l->expected.count >= max)
+    if (classic_join_is_nameless(op) && l != NULL && l->expected.count >= max)
         return "group.max.size new members were given an id and have not joined yet";
-    return c->groups.classic_bytes > LIMITS_CLASSIC_TOTAL_BYTES
+    return usage_total(c).classic_bytes > LIMITS_CLASSIC_TOTAL_BYTES
                ? "the join metadata and assignments of all groups take more than 256 "
                  "MiB; stop some of their members"
                : NULL;
@@ -124,7 +123,7 @@ static void forget_former(const struct operation *op, struct lobby *l)
                              STATUS_FENCED_INSTANCE, NULL);
 }
 
-static void give_name(struct operation *op)
+void classic_join_give_name(struct operation *op)
 {
     Leat__ClassicJoinResponse *a = classic_greet(op);
 
@@ -149,8 +148,8 @@ static void come(struct operation *op, const struct group *g, struct lobby *l)
         operation_refuse(op, STATUS_GROUP_FULL, "%s", why_full);
         return;
     }
-    if (is_nameless(op)) {
-        give_name(op);
+    if (classic_join_is_nameless(op)) {
+        classic_join_give_name(op);
         return;
     }
     if (q->instance_id[0] != '\0')
@@ -161,11 +160,14 @@ static void come(struct operation *op, const struct group *g, struct lobby *l)
 
 static void come_again(struct operation *op, struct member *m, const struct lobby *l)
 {
-    const struct joiner *j = op->work;
+    struct joiner *j = op->work;
     struct rejoin r = {.phase = classic_phase(m->group, lobby_gathers(l)),
                        .leads = strcmp(m->group->generation.leader, m->id) == 0,
                        .has_changed = !protocols_equal(&m->protocols, &j->protocols)};
 
+    j->cause = consumer_wants_same(&m->protocols, &j->protocols)
+                   ? "asked for a new assignment"
+                   : "changed its subscription";
     if (classic_needs_all(&r))
         wait(op);
     else
@@ -259,6 +261,7 @@ static struct joiner *joiner_of(struct operation *op)
     struct joiner *j = operation_alloc(op, sizeof *j);
 
     j->until_ms = INT64_MAX;
+    j->cause = "joined";
     j->protocols.count = q->n_protocols;
     j->protocols.items = operation_alloc(op, q->n_protocols * sizeof *j->protocols.items);
     for (size_t i = 0; i < q->n_protocols; i++) {
@@ -275,7 +278,11 @@ static void start(struct operation *op)
     const struct group *g = operation_group(op);
 
     op->work = joiner_of(op);
-    if (g != NULL && g->members.count > 0 && !group_is_classic(g))
+    if (g != NULL && g->members.count > 0 && g->is_consumer && !op->alone)
+        operation_stand_alone(op, start);
+    else if (g != NULL && g->members.count > 0 && g->is_consumer)
+        converted_join(op);
+    else if (g != NULL && g->members.count > 0 && !group_is_classic(g))
         operation_refuse(op, STATUS_INCONSISTENT_GROUP_PROTOCOL,
                          "group '%.100s' has members that use Leat's own protocol; stop "
                          "them first, or use another group",

@@ -33,7 +33,10 @@ static void start_heartbeat(struct operation *op)
 
     if (st == STATUS_OK) {
         member_heard(op->c, m);
-        if (classic_phase(g, lobby_gathers(lobby_find(op->c, g->name))) == PHASE_JOINING)
+        if (g->is_consumer
+                ? converted_must_rejoin(op->c, m)
+                : classic_phase(g, lobby_gathers(lobby_find(op->c, g->name))) ==
+                      PHASE_JOINING)
             st = STATUS_REBALANCE_IN_PROGRESS;
     }
     if (st != STATUS_OK) {
@@ -96,7 +99,7 @@ static enum status see_off(struct operation *op, const Leat__ClassicLeaver *who,
     }
     if (st != STATUS_OK || goes_already(d, m->id))
         return st != STATUS_OK ? st : STATUS_UNKNOWN_MEMBER;
-    decide_leave(m, op->c->replica.now.wall_ms, records);
+    decide_leave(m, "left", op->c->replica.now.wall_ms, records);
     d->ids[d->count++] = operation_text(op, m->id);
     return STATUS_OK;
 }

@@ -108,10 +108,12 @@ static void start(struct operation *op)
     enum status st = classic_admit(
         g, &(struct claimant){q->member_id, q->instance_id, q->generation}, &m);
 
-    if (st == STATUS_OK && !agrees(q, &g->generation))
+    if (st == STATUS_OK && !g->is_consumer && !agrees(q, &g->generation))
         st = STATUS_INCONSISTENT_GROUP_PROTOCOL;
     if (st != STATUS_OK)
         operation_refuse(op, st, NULL);
+    else if (g->is_consumer)
+        converted_sync(op, m);
     else
         sync_member(op, m);
 }

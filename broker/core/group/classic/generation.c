@@ -55,7 +55,7 @@ static void record_absent(const struct operation *op, const struct group *g,
 
     for (size_t i = 0; g != NULL && (m = map_next(&g->members, &i)) != NULL;)
         if (map_get(&l->joins, bytes_of(m->id)) == NULL && m->instance_id[0] == '\0')
-            decide_leave(m, op->c->replica.now.wall_ms, records);
+            decide_leave(m, NULL, op->c->replica.now.wall_ms, records);
 }
 
 void classic_record(const struct operation *join, const char *group, int32_t epoch,
@@ -95,6 +95,9 @@ static void record_generation(const struct group *g, const struct lobby *l, int3
     generation.protocol_type = q->protocol_type;
     generation.protocol = (char *)protocol;
     generation.leader = (char *)choose_leader(g, l);
+    if (l->reason != NULL)
+        generation.rebalance =
+            records_rebalance(records, l->reason, first->c->replica.now.wall_ms);
     records_generation(records, &generation);
     free(roll.protocols);
 }
@@ -110,6 +113,8 @@ static void begun(struct operation *op)
     int32_t patience_ms = 0;
 
     l->gathering = l->called = l->first = false;
+    free(l->reason);
+    l->reason = NULL;
     /* Who is away need not ask what it got. */
     for (size_t i = 0; g != NULL && (m = map_next(&g->members, &i)) != NULL;)
         m->synced = map_get(&l->joins, bytes_of(m->id)) == NULL;
@@ -187,7 +192,8 @@ static void put_out_silent(struct operation *op, struct lobby *l)
     records_init(&records);
     for (size_t i = 0; g != NULL && (m = map_next(&g->members, &i)) != NULL;)
         if (!m->synced && map_get(&l->syncs, bytes_of(m->id)) == NULL)
-            decide_leave(m, op->c->replica.now.wall_ms, &records);
+            decide_leave(m, "did not ask for its assignment within its rebalance timeout",
+                         op->c->replica.now.wall_ms, &records);
     if (records.count > 0) {
         operation_propose(op, &records, put_out);
         return;

@@ -27,3 +27,12 @@ Leat__ClassicJoinResponse *classic_greet(struct operation *op);
 /* Answer a join: this is the generation. `former_id` is that of a member that came back
  * with another one, and NULL otherwise. */
 void classic_tell(struct operation *op, struct member *m, const char *former_id);
+/* The joiner shall only be told its id, and join again under that. */
+bool classic_join_is_nameless(const struct operation *op);
+void classic_join_give_name(struct operation *op);
+
+/* In a group that follows the consumer protocol and has members (converted.c). */
+void converted_join(struct operation *op);
+void converted_sync(struct operation *op, struct member *m);
+/* If so, its rebalance timeout runs. */
+bool converted_must_rejoin(struct coordinator *c, struct member *m);

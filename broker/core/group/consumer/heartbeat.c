@@ -1,16 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Heartbeat: a sign of life, a confirmation of what the member gave up, and the occasion
- * on which it hears of its next step. One that changes nothing writes nothing. */
-#include "broker/core/group/operation/operation.h"
+ * on which it hears of its next step. With the consumer protocol it may also change the
+ * member's subscription. One that changes nothing writes nothing. */
 #include "broker/core/group/consumer/requests.h"
+#include "broker/core/group/consumer/subscription.h"
+#include "broker/core/group/operation/limits.h"
+#include "broker/core/group/state/assign.h"
+#include "proto/base/mark.h"
+
+#include <string.h>
 
 static const Leat__GroupHeartbeatRequest *report(const struct operation *op)
 {
     return (const Leat__GroupHeartbeatRequest *)op->request->header;
 }
 
-static void answer(struct operation *op, const struct member *m)
+/* A client that has lost an answer sends a complete request, and gets everything. */
+static bool heartbeat_omits_assignment(const Leat__GroupHeartbeatRequest *q,
+                                       const struct member *m)
+{
+    const Leat__MemberUpdate *u = q->update;
+
+    return u != NULL && q->member_epoch == m->epoch && !m->has_lost_topic &&
+           !(u->has_owned && (u->has_topics || u->has_pattern));
+}
+
+static void answer(struct operation *op, struct member *m)
 {
     Leat__GroupHeartbeatResponse *a = request_alloc(op->request, sizeof *a);
 
@@ -18,10 +34,12 @@ static void answer(struct operation *op, const struct member *m)
         leat__group_heartbeat_response__init(a);
         a->member_epoch = m->epoch;
         a->heartbeat_interval_ms = coordinator_heartbeat_ms(op->c, m);
-        if (!share_to_wire(op->c, op->request, &m->assigned, &a->assigned,
-                           &a->n_assigned))
+        a->is_unchanged = heartbeat_omits_assignment(report(op), m);
+        if (!a->is_unchanged && !member_share_to_wire(op->c, op->request, m, &m->assigned,
+                                                      &a->assigned, &a->n_assigned))
             a = NULL;
     }
+    m->has_lost_topic &= a == NULL;
     operation_answer(op, (ProtobufCMessage *)a);
 }
 
@@ -52,6 +70,7 @@ static void note_release(struct coordinator *c, struct member *m,
 static void step(struct operation *op, struct member *m)
 {
     const Leat__GroupHeartbeatRequest *q = report(op);
+    const bool confirms = q->update == NULL || q->update->has_owned || PLANT(46);
     /* The list matters only as a confirmation, and may be long. */
     struct share owned = m->revoking.count > 0
                              ? share_of_wire(op->c, q->owned, q->n_owned)
@@ -61,9 +80,10 @@ static void step(struct operation *op, struct member *m)
 
     records_init(&records);
     coordinator_settle(op->c, m->group);
-    changed = decide_step(m, &owned, &records);
+    changed = decide_step(m, confirms ? &owned : NULL, &records);
     if (changed && op->alone) {
-        note_release(op->c, m, &owned);
+        if (confirms)
+            note_release(op->c, m, &owned);
         operation_propose(op, &records, stepped);
     } else {
         records_release(&records);
@@ -75,31 +95,111 @@ static void step(struct operation *op, struct member *m)
     share_release(&owned);
 }
 
-static void start(struct operation *op)
+/* A member that has missed the last answer gets it again. */
+static void heartbeat_continue(struct operation *op)
 {
     struct member *m = operation_member(op);
 
-    if (m == NULL || group_is_classic(m->group) || m->away) {
-        operation_refuse(op, STATUS_UNKNOWN_MEMBER, NULL);
-        return;
-    }
-    switch (member_claim(m, report(op)->member_epoch)) {
-    case CLAIM_CURRENT:
-        member_heard(op->c, m);
+    member_heard(op->c, m);
+    if (member_claim(m, report(op)->member_epoch) == CLAIM_CURRENT)
         step(op, m);
-        return;
-    case CLAIM_PREVIOUS:
-        member_heard(op->c, m);
+    else
         answer(op, m);
-        return;
-    case CLAIM_FENCED: operation_refuse(op, STATUS_FENCED_MEMBER_EPOCH, NULL); return;
+}
+
+/* The member as the heartbeat and the present settings would have it. */
+static struct join heartbeat_updated(struct operation *op, struct member *m)
+{
+    const Leat__MemberUpdate *u = report(op)->update;
+    struct join j = decide_update_of(m);
+
+    j.session_ms = coordinator_session_ms(op->c, m->group->name);
+    if (u->rebalance_timeout_ms > 0)
+        j.rebalance_ms = u->rebalance_timeout_ms;
+    if (u->assignor[0] != '\0')
+        j.own_assignor = assignor_name(assignor_find(u->assignor));
+    if (u->rack[0] != '\0')
+        j.rack = u->rack;
+    if (u->has_pattern)
+        j.pattern = u->pattern;
+    if (!u->has_topics && !u->has_pattern && !subscription_is_due(op->c, m))
+        return j;
+    subscription_resolve(op, m,
+                         u->has_topics ? (struct topic_names){u->topics, u->n_topics}
+                                       : member_named_topics(m),
+                         &j);
+    if (!decide_changes_member(m, &j))
+        subscription_confirm(op->c, m);
+    return j;
+}
+
+static void heartbeat_update(struct operation *op, struct member *m)
+{
+    const struct join j = heartbeat_updated(op, m);
+    struct records records;
+
+    if (!decide_changes_member(m, &j)) {
+        heartbeat_continue(op);
+    } else if (!op->alone) {
+        operation_stand_alone(op, start);
+    } else {
+        records_init(&records);
+        decide_join(m->group, &j, op->c->replica.now.wall_ms, &records);
+        m->matched_version = 0;
+        operation_propose_checked(op, &records, GROWTH_MEMBERS, heartbeat_continue);
     }
+}
+
+static enum status heartbeat_refusal(const struct operation *op, const struct member *m)
+{
+    const Leat__GroupHeartbeatRequest *q = report(op);
+    const struct group *g = operation_group(op);
+
+    if (q->update != NULL && q->update->instance_id[0] != '\0' && g != NULL &&
+        (m == NULL || strcmp(m->instance_id, q->update->instance_id) != 0))
+        return group_instance(g, q->update->instance_id) != NULL ? STATUS_FENCED_INSTANCE
+                                                                 : STATUS_UNKNOWN_MEMBER;
+    if (m == NULL || group_is_classic(m->group) || m->away ||
+        m->kind != (q->update != NULL ? MEMBER_CONSUMER : MEMBER_PLAIN))
+        return STATUS_UNKNOWN_MEMBER;
+    return member_claim(m, q->member_epoch) == CLAIM_FENCED ? STATUS_FENCED_MEMBER_EPOCH
+                                                            : STATUS_OK;
+}
+
+static void start(struct operation *op)
+{
+    struct member *m = operation_member(op);
+    const enum status refusal = heartbeat_refusal(op, m);
+
+    if (refusal) {
+        operation_refuse(op, refusal, NULL);
+    } else if (report(op)->update == NULL) {
+        heartbeat_continue(op);
+    } else {
+        member_heard(op->c, m);
+        heartbeat_update(op, m);
+    }
+}
+
+/* Sorts its topics. */
+static bool heartbeat_admit_update(const struct coordinator *c, struct request *r,
+                                   Leat__MemberUpdate *u)
+{
+    if (!subscription_admit_topics(c, r, u->topics, u->n_topics) ||
+        !subscription_admit_pattern(r, u->pattern) ||
+        !limits_admit_text(r, "rack", u->rack, GROUP_CLIENT_ID_MAX) ||
+        !join_admit_assignor(r, u->assignor, true))
+        return false;
+    u->n_topics = topic_names_sort(u->topics, u->n_topics);
+    return true;
 }
 
 void request_heartbeat(struct coordinator *c, struct request *r)
 {
     const Leat__GroupHeartbeatRequest *q = (const Leat__GroupHeartbeatRequest *)r->header;
 
+    if (q->update != NULL && !heartbeat_admit_update(c, r, q->update))
+        return;
     if (!coordinator_knows(c, q->group))
         request_refuse(r, STATUS_UNKNOWN_MEMBER, NULL);
     else

@@ -7,10 +7,10 @@
 #include "broker/core/group/operation/lobby.h"
 #include "broker/core/settings/config.h"
 
-#include "proto/base/name.h"
 #include "broker/core/group/consumer/requests.h"
+#include "broker/core/group/consumer/subscription.h"
+#include "broker/core/settings/levels.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 static const Leat__GroupJoinRequest *wishes(const struct operation *op)
@@ -30,8 +30,8 @@ static void answer(struct operation *op, struct member *m)
     a->member_id = answer_text(op->request, op->member_id);
     a->member_epoch = m->epoch;
     a->heartbeat_interval_ms = coordinator_heartbeat_ms(op->c, m);
-    if (a->member_id == NULL ||
-        !share_to_wire(op->c, op->request, &m->assigned, &a->assigned, &a->n_assigned))
+    if (a->member_id == NULL || !member_share_to_wire(op->c, op->request, m, &m->assigned,
+                                                      &a->assigned, &a->n_assigned))
         a = NULL;
     operation_answer(op, (ProtobufCMessage *)a);
 }
@@ -50,36 +50,21 @@ static void joined(struct operation *op)
     struct member *m = operation_member(op);
     struct records records;
 
-    m->away = false;
+    m->away = m->must_rejoin = m->has_lost_topic = false;
+    m->matched_version = 0;
+    m->group->last_join_ms = op->c->replica.now.mono_ms;
     member_heard(op->c, m);
     member_watch_release(op->c, m, true);
     coordinator_settle(op->c, m->group);
     records_init(&records);
-    if (decide_step(m, NULL, &records)) {
+    if (m->kind == MEMBER_CONSUMER
+            ? decide_step_after_join(m, &(struct share){0}, &records)
+            : decide_step(m, NULL, &records)) {
         operation_propose(op, &records, stepped);
         return;
     }
     records_release(&records);
     answer(op, m);
-}
-
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-/* Sort the subscription in place, each topic once. */
-static size_t sort_topics(char **topics, size_t n)
-{
-    size_t kept = 0;
-
-    if (n == 0)
-        return 0;
-    qsort(topics, n, sizeof *topics, compare_names);
-    for (size_t i = 0; i < n; i++)
-        if (kept == 0 || strcmp(topics[kept - 1], topics[i]) != 0)
-            topics[kept++] = topics[i];
-    return kept;
 }
 
 /* The assignor is the group's: who is alone may choose it, others must agree. NULL if it
@@ -91,6 +76,8 @@ static const char *choose_assignor(struct operation *op, const struct group *g,
     bool alone =
         g == NULL || g->members.count == 0 || (g->members.count == 1 && self != NULL);
 
+    if (wishes(op)->consumer_protocol) /* these vote instead */
+        return alone ? assignor_name(assignor_find("")) : g->assignor;
     if (wanted[0] == '\0')
         return g != NULL && g->assignor[0] != '\0' ? g->assignor
                                                    : assignor_name(assignor_find(""));
@@ -124,56 +111,75 @@ static struct member *find_self(const struct operation *op, const struct group *
 }
 
 /* Two members of one instance would work on the same partitions. While this stood in
- * line, heartbeats may have come that wait behind it. */
+ * line, heartbeats may have come that wait behind it. A classic static member says
+ * nothing when it stops, and is always replaced. */
 static bool is_in_use(const struct operation *op, const struct member *self)
 {
+    const bool is_classic = self->kind == MEMBER_CONVERTED || self->protocols.count > 0;
+
     return self != operation_member(op) &&
-           (operation_member(op) != NULL || !member_is_gone(op->c, self, op->since_ms));
+           (operation_member(op) != NULL ||
+            !(is_classic || member_is_gone(op->c, self, op->since_ms)));
 }
 
-static void start(struct operation *op)
+/* False: it was refused. */
+static bool join_admit_member(struct operation *op, const struct group *g,
+                              const struct member *self)
 {
-    struct coordinator *c = op->c;
-    const Leat__GroupJoinRequest *w = wishes(op);
-    const struct group *g = operation_group(op);
-    const struct member *self = find_self(op, g);
-    struct join j = {.group = op->line->key, .member_id = op->member_id};
-    struct records records;
-
-    if (is_taken(op, g)) {
+    if (is_taken(op, g) && !wishes(op)->consumer_protocol) {
         operation_refuse(op, STATUS_INCONSISTENT_GROUP_PROTOCOL,
                          "group '%.100s' has members that are Kafka clients; stop them "
                          "first, or use another group",
                          op->line->key);
-        return;
+        return false;
     }
-    if (g == NULL && !limits_admit_group(op))
-        return;
-    if (self != NULL && is_in_use(op, self)) {
+    if (g == NULL)
+        return limits_admit_group(op);
+    if (self != NULL && is_in_use(op, self))
         operation_refuse(op, STATUS_UNRELEASED_INSTANCE,
                          "instance '%.100s' is in the group already, as member '%.64s'",
                          self->instance_id, self->id);
-        return;
-    }
-    if (g != NULL && self == NULL &&
-        (int64_t)g->members.count >= config_number(c->o.config, CONFIG_GROUP_SIZE_MAX)) {
+    else if (self == NULL && (int64_t)g->members.count >=
+                                 config_number(op->c->o.config, CONFIG_GROUP_SIZE_MAX))
         operation_refuse(op, STATUS_GROUP_FULL, NULL);
+    else
+        return true;
+    return false;
+}
+
+static void start(struct operation *op)
+{
+    const Leat__GroupJoinRequest *w = wishes(op);
+    const struct group *g = operation_group(op);
+    const struct member *self = find_self(op, g);
+    struct join j = {.group = op->line->key,
+                     .member_id = op->member_id,
+                     .instance_id = w->instance_id,
+                     .client_id = w->client_id,
+                     .host = op->request->host,
+                     .session_ms = w->session_timeout_ms,
+                     .rebalance_ms = w->rebalance_timeout_ms,
+                     .kind = w->consumer_protocol ? MEMBER_CONSUMER : MEMBER_PLAIN,
+                     .pattern = w->pattern,
+                     .rack = w->rack};
+    struct records records;
+
+    if (!join_admit_member(op, g, self))
+        return;
+    if (is_taken(op, g)) {
+        convert_group(op);
         return;
     }
     j.assignor = choose_assignor(op, g, self);
     if (j.assignor == NULL)
         return;
-    j.instance_id = w->instance_id;
+    if (w->consumer_protocol && w->assignor[0] != '\0')
+        j.own_assignor = assignor_name(assignor_find(w->assignor));
     if (self != NULL && strcmp(self->id, op->member_id) != 0)
         j.former_id = self->id;
-    j.client_id = w->client_id;
-    j.host = op->request->host != NULL ? op->request->host : "";
-    j.topics = w->topics;
-    j.topic_count = w->n_topics;
-    j.session_ms = w->session_timeout_ms;
-    j.rebalance_ms = w->rebalance_timeout_ms;
+    subscription_resolve(op, self, (struct topic_names){w->topics, w->n_topics}, &j);
     records_init(&records);
-    decide_join(g, &j, c->replica.now.wall_ms, &records);
+    decide_join(g, &j, op->c->replica.now.wall_ms, &records);
     operation_propose_checked(op, &records, GROWTH_MEMBERS, joined);
 }
 
@@ -198,34 +204,30 @@ static bool join_admit_ids(struct request *r, const Leat__GroupJoinRequest *w)
     return false;
 }
 
-/* Of a name that topic_name_is_valid refuses. */
-static const char *join_topic_fault(const char *name)
+bool join_admit_assignor(struct request *r, const char *name, bool consumer_protocol)
 {
-    if (name[0] == '\0')
-        return "is empty";
-    if (strlen(name) > TOPIC_NAME_MAX)
-        return "is longer than 249 bytes";
-    return strspn(name, ".") == strlen(name) ? "is '.' or '..'"
-                                             : "has a character outside [a-zA-Z0-9._-]";
+    if (assignor_find(name) != NULL &&
+        strcmp(name, consumer_protocol ? "sticky" : "uniform") != 0)
+        return true;
+    request_refuse(r, STATUS_UNSUPPORTED_ASSIGNOR, "the assignors are '%s' and 'range'",
+                   consumer_protocol ? "uniform" : "sticky");
+    return false;
 }
 
-static bool join_admit_topics(const struct coordinator *c, struct request *r,
-                              const Leat__GroupJoinRequest *w)
+static bool join_admit_protocol(const struct coordinator *c, struct request *r,
+                                const Leat__GroupJoinRequest *w)
 {
-    if (w->n_topics > limits_topics_max(c)) {
-        request_refuse(r, STATUS_TOO_MANY,
-                       "the member subscribes to %zu topics, more than the cluster can "
-                       "hold (topics.max); subscribe to at most %zu",
-                       w->n_topics, limits_topics_max(c));
-        return false;
-    }
-    for (size_t i = 0; i < w->n_topics; i++)
-        if (!topic_name_is_valid(w->topics[i])) {
-            request_refuse(r, STATUS_INVALID_TOPIC, "the name of subscribed topic %zu %s",
-                           i + 1, join_topic_fault(w->topics[i]));
-            return false;
-        }
-    return true;
+    if (w->consumer_protocol && c->o.image->level < LEVEL_OF_CONSUMER_PROTOCOL)
+        request_refuse(r, STATUS_UNSUPPORTED_VERSION,
+                       "use group.protocol=classic: group.protocol=consumer is possible "
+                       "once " LEVEL_WAY);
+    else if (!w->consumer_protocol && (w->pattern[0] != '\0' || w->rack[0] != '\0'))
+        request_refuse(r, STATUS_INVALID_REQUEST,
+                       "a pattern or a rack needs consumer_protocol");
+    else
+        return limits_admit_text(r, "rack", w->rack, GROUP_CLIENT_ID_MAX) &&
+               subscription_admit_pattern(r, w->pattern);
+    return false;
 }
 
 /* Fills in the defaults. */
@@ -238,7 +240,11 @@ static bool join_admit_times(const struct coordinator *c, struct request *r,
     if (w->rebalance_timeout_ms == 0)
         w->rebalance_timeout_ms =
             (int32_t)config_number(c->o.config, CONFIG_GROUP_REBALANCE);
-    return limits_admit_timeouts(c, r, w->session_timeout_ms, w->rebalance_timeout_ms);
+    if (!w->consumer_protocol || w->rebalance_timeout_ms < 0)
+        return limits_admit_timeouts(c, r, w->session_timeout_ms,
+                                     w->rebalance_timeout_ms);
+    w->session_timeout_ms = coordinator_session_ms(c, w->group);
+    return true;
 }
 
 void request_join(struct coordinator *c, struct request *r)
@@ -248,16 +254,12 @@ void request_join(struct coordinator *c, struct request *r)
     char name[UUID_TEXT];
 
     if (!coordinator_takes_name(c, r, w->group) || !join_admit_ids(r, w) ||
-        !join_admit_topics(c, r, w))
+        !join_admit_protocol(c, r, w) ||
+        !subscription_admit_topics(c, r, w->topics, w->n_topics) ||
+        !join_admit_assignor(r, w->assignor, w->consumer_protocol) ||
+        !join_admit_times(c, r, w))
         return;
-    if (assignor_find(w->assignor) == NULL) {
-        request_refuse(r, STATUS_UNSUPPORTED_ASSIGNOR,
-                       "the assignors are 'sticky' and 'range'");
-        return;
-    }
-    if (!join_admit_times(c, r, w))
-        return;
-    w->n_topics = sort_topics(w->topics, w->n_topics);
+    w->n_topics = topic_names_sort(w->topics, w->n_topics);
     uuid_format(uuid_random(&c->random), name);
     operation_begin(c, w->group, r, true, w->member_id[0] != '\0' ? w->member_id : name,
                     start);

@@ -35,12 +35,12 @@ static void left(struct operation *op)
     answer(op);
 }
 
-static void put_out(struct operation *op, const struct member *m)
+static void put_out(struct operation *op, const struct member *m, const char *what)
 {
     struct records records;
 
     records_init(&records);
-    decide_leave(m, op->c->replica.now.wall_ms, &records);
+    decide_leave(m, what, op->c->replica.now.wall_ms, &records);
     operation_propose(op, &records, left);
 }
 
@@ -61,7 +61,15 @@ static void stay(struct operation *op, const struct member *m)
 
     records_init(&records);
     coordinator_settle(op->c, m->group);
-    if (!group_is_classic(m->group) && decide_stay(m, &records)) {
+    if (!group_is_classic(m->group))
+        decide_stay(m, &records);
+    if (m->kind == MEMBER_CONSUMER) { /* its successor would take a refusal for fatal */
+        struct join away = decide_update_of(m);
+
+        away.is_away = true;
+        decide_join(m->group, &away, op->c->replica.now.wall_ms, &records);
+    }
+    if (records.count > 0) {
         operation_propose(op, &records, has_stopped);
         return;
     }
@@ -83,17 +91,27 @@ static struct member *find(const struct operation *op)
                : m;
 }
 
+static bool leave_is_replaced(const struct operation *op)
+{
+    const struct group *g = operation_group(op);
+
+    return g != NULL && g->is_consumer && wishes(op)->instance_id[0] != '\0' &&
+           group_instance(g, wishes(op)->instance_id) != NULL;
+}
+
 static void start(struct operation *op)
 {
     struct member *m = find(op);
 
     if (m == NULL) {
-        operation_refuse(op, STATUS_UNKNOWN_MEMBER, NULL);
+        operation_refuse(
+            op, leave_is_replaced(op) ? STATUS_FENCED_INSTANCE : STATUS_UNKNOWN_MEMBER,
+            NULL);
         return;
     }
     op->member_id = operation_text(op, m->id);
     if (!wishes(op)->stay)
-        put_out(op, m);
+        put_out(op, m, "left");
     else if (m->instance_id[0] != '\0')
         stay(op, m);
     else
@@ -121,7 +139,7 @@ void operation_expire_session(struct operation *op)
     if (m != NULL && lobby_holds(op->c, m))
         member_heard(op->c, m);
     if (m != NULL && m->heard_ms + m->session_ms <= op->c->replica.now.mono_ms)
-        put_out(op, m);
+        put_out(op, m, "sent no heartbeat within its session timeout");
     else
         operation_finish(op);
 }
@@ -130,8 +148,9 @@ void operation_expire_release(struct operation *op)
 {
     struct member *m = operation_member(op);
 
-    if (m != NULL && m->revoking.count > 0 && !heap_contains(&m->release))
-        put_out(op, m);
+    if (m != NULL && (m->revoking.count > 0 || m->must_rejoin) &&
+        !heap_contains(&m->release))
+        put_out(op, m, "did not give up its partitions within its rebalance timeout");
     else
         operation_finish(op);
 }

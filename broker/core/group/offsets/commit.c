@@ -69,7 +69,7 @@ static struct bytes metadata_of(const Leat__OffsetPartition *row)
 }
 
 /* `forgets`: it means something to commit an offset below 0. */
-static enum status judge(const struct topic *t, const struct member *m, enum claim claim,
+static enum status judge(const struct topic *t, const struct member *m, int32_t epoch,
                          const Leat__OffsetPartition *row, bool forgets)
 {
     struct topic_partition at;
@@ -77,7 +77,11 @@ static enum status judge(const struct topic *t, const struct member *m, enum cla
     if (row->partition < 0 || row->partition >= t->partition_count)
         return STATUS_UNKNOWN_TOPIC_OR_PARTITION;
     at = (struct topic_partition){t->id, row->partition};
-    if (m != NULL && !PLANT(21) && !member_may_commit(m, claim, &at))
+    if (m != NULL && !PLANT(21) && m->kind == MEMBER_CONSUMER &&
+        partition_epochs_find(&m->owned_since, &at) > epoch)
+        return STATUS_STALE_MEMBER_EPOCH;
+    if (m != NULL && !PLANT(21) && m->kind != MEMBER_CONSUMER &&
+        !member_may_commit(m, member_claim(m, epoch), &at))
         return STATUS_FENCED_MEMBER_EPOCH;
     if (row->offset < 0 && !forgets)
         return STATUS_OFFSET_OUT_OF_RANGE;
@@ -149,8 +153,7 @@ static void judge_topic(struct operation *op, struct records *records,
     const struct group *g = operation_group(op);
     const struct member *m = commit->by_member ? operation_member(op) : NULL;
     const struct bytes id = {q->topic_id.data, q->topic_id.len};
-    enum claim claim =
-        m != NULL ? member_claim(m, rows(op)->member_epoch) : CLAIM_CURRENT;
+    const bool forgets = rows(op)->classic && (m == NULL || m->kind == MEMBER_CONSUMER);
     struct topic *t = NULL;
     const enum status found =
         permit_topic(op->request, op->c->o.image, bytes_of(q->name), id, &t);
@@ -158,7 +161,7 @@ static void judge_topic(struct operation *op, struct records *records,
     while (commit->row < q->n_partitions) {
         const Leat__OffsetPartition *row = q->partitions[commit->row];
         const enum status st =
-            found ? found : judge(t, m, claim, row, m == NULL && rows(op)->classic);
+            found ? found : judge(t, m, rows(op)->member_epoch, row, forgets);
         struct topic_partition at;
 
         a->partitions[commit->row++]->error = st;
@@ -263,7 +266,7 @@ static void start_classic(struct operation *op, const struct group *g)
     bool gathers = lobby_gathers(lobby_find(op->c, g->name));
     struct member *m;
     enum status st = classic_may_commit(
-        g, classic_phase(g, gathers),
+        g, g->is_consumer ? PHASE_STABLE : classic_phase(g, gathers),
         &(struct claimant){q->member_id, q->instance_id, q->member_epoch}, &m);
 
     if (st != STATUS_OK) {
@@ -297,14 +300,20 @@ static void start_member(struct operation *op)
 
     if (PLANT(21))
         accept_rows(op, m);
-    else if (g != NULL && group_is_classic(g))
+    else if (g != NULL &&
+             (group_is_classic(g) || (m != NULL && m->kind == MEMBER_CONVERTED)))
         start_classic(op, g);
     else if (m == NULL)
         commit_refuse(op,
                       g == NULL && rows(op)->classic ? STATUS_ILLEGAL_GENERATION
                                                      : STATUS_UNKNOWN_MEMBER,
                       NULL);
-    else if (member_claim(m, rows(op)->member_epoch) == CLAIM_FENCED)
+    else if (m->kind == MEMBER_CONSUMER && rows(op)->lacks_member_epochs)
+        commit_refuse(op, STATUS_UNSUPPORTED_VERSION, NULL);
+    else if (m->kind == MEMBER_CONSUMER && rows(op)->member_epoch > m->epoch)
+        commit_refuse(op, STATUS_STALE_MEMBER_EPOCH, NULL);
+    else if (m->kind != MEMBER_CONSUMER &&
+             member_claim(m, rows(op)->member_epoch) == CLAIM_FENCED)
         commit_refuse(op, STATUS_FENCED_MEMBER_EPOCH, NULL);
     else
         accept_in_order(op, m);

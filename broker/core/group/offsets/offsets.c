@@ -139,6 +139,22 @@ static size_t count_asked(const Leat__OffsetFetchRequest *q)
     return n;
 }
 
+/* False: the request has been refused. */
+static bool offsets_admit_member(struct request *r, const struct group *g)
+{
+    const Leat__OffsetFetchRequest *q = REQUEST_AS(Leat__OffsetFetchRequest, r);
+    const struct member *m;
+
+    if (g == NULL || !g->is_consumer || q->member_id[0] == '\0')
+        return true;
+    m = group_member(g, q->member_id);
+    if (m != NULL && member_claim(m, q->member_epoch) != CLAIM_FENCED)
+        return true;
+    request_refuse(r, m != NULL ? STATUS_STALE_MEMBER_EPOCH : STATUS_UNKNOWN_MEMBER,
+                   NULL);
+    return false;
+}
+
 void request_offsets(struct coordinator *c, struct request *r)
 {
     const Leat__OffsetFetchRequest *q = (const Leat__OffsetFetchRequest *)r->header;
@@ -147,7 +163,7 @@ void request_offsets(struct coordinator *c, struct request *r)
     Leat__OffsetFetchResponse *a;
     bool filled = true;
 
-    if (!coordinator_admit_name(r, q->group) ||
+    if (!coordinator_admit_name(r, q->group) || !offsets_admit_member(r, g) ||
         !limits_admit_partitions(c, r, NULL, asked_count))
         return;
     if (q->n_topics > 0)

@@ -5,6 +5,7 @@
 
 #include "proto/base/prng.h"
 #include "proto/base/status.h"
+#include "proto/base/time.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -14,6 +15,7 @@ struct disk;
 struct image;
 struct metrics;
 struct offset_query;
+struct peer_call;
 struct store;
 
 struct coordinator_options {
@@ -24,6 +26,10 @@ struct coordinator_options {
     struct disk *disk;
     struct prng random; /* for member ids */
     int32_t node_id;
+    int32_t partition; /* of __groups */
+    /* node_call and node_stamp_time on the node. */
+    void (*call)(void *ctx, struct peer_call *call);
+    struct instant (*now)(void *ctx);
     /* offset_query_start on the node. */
     void (*query)(void *ctx, struct offset_query *q);
     /* Something was appended to the group log: followers wait for it. */

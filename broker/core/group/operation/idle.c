@@ -5,12 +5,16 @@
  * all brokers, nor what a clock that is set right leaps over. What was idle already is
  * written down as idle for so much less.
  *
+ * A new leader takes the time since the last sign of life in its log for an outage. From
+ * feature level 3 on, a Served record is such a sign where all groups are quiet.
+ *
  * An unused group, one without members and offsets, has nothing to lose: it is removed
  * after GROUP_UNUSED_MS, or when a new group needs its place. */
 #include "broker/core/group/operation/lobby.h"
 
 #include "broker/core/settings/choices.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/threshold.h"
 
@@ -71,6 +75,8 @@ static void pass_over(struct coordinator *c, int64_t by_ms)
         if (records.arena.used >= BATCH_BYTES)
             propose(c, &records);
     }
+    if (c->groups.by_name.count > 0 && c->o.image->level >= LEVEL_OF_COORDINATORS)
+        records_served(&records, c->replica.now.wall_ms);
     if (records.count > 0)
         propose(c, &records);
     records_release(&records);
@@ -79,16 +85,10 @@ static void pass_over(struct coordinator *c, int64_t by_ms)
 /* Until when groups were served the newest sign of life of any of them tells. */
 void idle_begin(struct coordinator *c)
 {
-    const struct group *g;
-    int64_t newest_ms = 0;
-
-    for (size_t i = 0; (g = map_next(&c->groups.by_name, &i)) != NULL;)
-        if (g->active_ms > newest_ms)
-            newest_ms = g->active_ms;
     c->idle_waits = 0;
     c->idle_seen = c->replica.now;
     c->leading_ms = c->replica.now.mono_ms;
-    pass_over(c, c->replica.now.wall_ms - newest_ms);
+    pass_over(c, c->replica.now.wall_ms - groups_served_ms(&c->groups));
 }
 
 /* ---- time that does ------------------------------------------------------------------
@@ -133,6 +133,20 @@ void idle_log_expiry(const struct coordinator *c, const char *group, size_t offs
     c->o.on_log(c->o.ctx, LOG_LEVEL_INFO, "offsets_expired", text);
 }
 
+/* Often enough that the next leader puts nothing off. */
+static void idle_note_served(struct coordinator *c)
+{
+    struct records records;
+
+    if (c->o.image->level < LEVEL_OF_COORDINATORS || c->groups.by_name.count == 0 ||
+        c->idle_waits > 0 ||
+        c->replica.now.wall_ms - groups_served_ms(&c->groups) <= kept_ms(c) / SHORT / 2)
+        return;
+    records_init(&records);
+    records_served(&records, c->replica.now.wall_ms);
+    operation_propose_only(c, &records);
+}
+
 void idle_sweep(struct coordinator *c)
 {
     const int64_t passed_ms = c->replica.now.mono_ms - c->idle_seen.mono_ms;
@@ -140,6 +154,7 @@ void idle_sweep(struct coordinator *c)
 
     pass_over(c, c->replica.now.wall_ms - c->idle_seen.wall_ms - passed_ms);
     c->idle_seen = c->replica.now;
+    idle_note_served(c);
     for (size_t i = 0; (g = map_next(&c->groups.by_name, &i)) != NULL;)
         if (group_is_idle(c, g) && map_get(&c->replica.lines, bytes_of(g->name)) == NULL)
             operation_begin(c, g->name, NULL, true, NULL, operation_expire_group);

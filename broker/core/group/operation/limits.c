@@ -16,12 +16,12 @@ enum { ANSWER_ROW_BYTES = 192 }; /* a message, pointers to it, and short texts *
 SHARED_THRESHOLD(GROUP_BATCH_BYTES, 2 * 1024 * 1024, 256);
 
 /* The setting may have been lowered below what exists. It does not count the brokers' own
- * topics, which have one partition each. */
-static size_t limits_of_cluster(const struct coordinator *c, int64_t setting,
-                                size_t existing, size_t min)
+ * topics and their partitions, of which there are `internal`. */
+static size_t limits_of_cluster(size_t internal, int64_t setting, size_t existing,
+                                size_t min)
 {
-    const size_t max = ((size_t)setting > existing ? (size_t)setting : existing) +
-                       c->o.image->internal_count;
+    const size_t max =
+        ((size_t)setting > existing ? (size_t)setting : existing) + internal;
 
     return max > min ? max : min;
 }
@@ -30,16 +30,18 @@ size_t limits_topics_max(const struct coordinator *c)
 {
     const struct image *image = c->o.image;
 
-    return limits_of_cluster(c, config_number(c->o.config, CONFIG_TOPICS_MAX),
-                             image->by_name.count - image->internal_count,
-                             LIMITS_TOPICS_MIN);
+    return limits_of_cluster(
+        image->internal_count, config_number(c->o.config, CONFIG_TOPICS_MAX),
+        image->by_name.count - image->internal_count, LIMITS_TOPICS_MIN);
 }
 
 size_t limits_partitions_max(const struct coordinator *c, const char *writer)
 {
     const size_t len = writer != NULL ? strlen(writer) : 0;
     const size_t max =
-        limits_of_cluster(c, config_number(c->o.config, CONFIG_PARTITIONS_MAX),
+        limits_of_cluster(c->o.image->internal_count * (size_t)internal_partition_count(
+                                                           &internal_groups, c->o.image),
+                          config_number(c->o.config, CONFIG_PARTITIONS_MAX),
                           (size_t)c->o.image->partition_count, LIMITS_PARTITIONS_MIN);
 
     return len <= GROUP_NAME_FIRST ? max : max * GROUP_NAME_FIRST / len;
@@ -87,16 +89,17 @@ bool limits_admit_group(struct operation *op)
 {
     struct coordinator *c = op->c;
     const size_t max = (size_t)config_number(c->o.config, CONFIG_GROUPS_MAX);
-    const size_t used = c->groups.by_name.count - c->groups.unused_count;
+    const struct group_usage total = usage_total(c);
 
-    if (used >= max)
-        return limits_refuse_group(op, used, "have members or committed offsets");
+    if (total.used_groups >= max)
+        return limits_refuse_group(op, total.used_groups,
+                                   "have members or committed offsets");
     /* A classic group has only a lobby until its first generation begins. */
     if (lobby_find(c, op->line->key) != NULL)
         return true; /* room was made for its first member */
     if (op->request->row->api == RPC_CLASSIC_JOIN && c->lobbies.count >= max)
         return limits_refuse_group(op, c->lobbies.count, "are forming or rebalancing");
-    if (c->groups.by_name.count >= max)
+    if (total.groups >= max && c->groups.unused_count > 0)
         idle_evict_unused(c);
     return true;
 }
@@ -111,7 +114,7 @@ bool limits_admit_classic(struct operation *op, const char *what, size_t bytes,
                          "the %s of the group's members would take %zu bytes, but the "
                          "limit is %d; use fewer members or topics",
                          what, bytes, LIMITS_CLASSIC_GROUP_BYTES);
-    else if (op->c->groups.classic_bytes > LIMITS_CLASSIC_TOTAL_BYTES)
+    else if (usage_total(op->c).classic_bytes > LIMITS_CLASSIC_TOTAL_BYTES)
         operation_refuse(op, refusal,
                          "the %s of the group's members may take only %d bytes while the "
                          "members of all groups take more than %d; stop some of them",

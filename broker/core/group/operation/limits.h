@@ -31,7 +31,8 @@ bool limits_admit_partitions(const struct coordinator *c, struct request *r,
                              const char *writer, size_t count);
 
 /* The operation is about to create its group. Unused groups do not count against
- * groups.max: at the limit, the oldest of them is removed to make room. */
+ * groups.max: at the limit, the oldest of them in its partition is removed to make room.
+ */
 bool limits_admit_group(struct operation *op);
 /* `what` of the operation's classic group, "join metadata" or "assignments", would take
  * `bytes`. `refusal` is the status for too many. */

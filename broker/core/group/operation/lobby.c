@@ -41,6 +41,7 @@ static void lobby_free(struct coordinator *c, struct lobby *l)
     map_release(&l->joins);
     map_release(&l->syncs);
     map_release(&l->expected);
+    free(l->reason);
     free(l->group);
     free(l);
 }
@@ -171,6 +172,14 @@ void lobby_join(struct coordinator *c, struct lobby *l, struct operation *op)
 {
     int64_t delay_ms = config_number(c->o.config, CONFIG_GROUP_INITIAL_DELAY);
 
+    if (!l->gathering) {
+        const Leat__ClassicJoinRequest *q = (const void *)op->request->header;
+        const struct joiner *j = op->work;
+
+        free(l->reason);
+        l->reason = must_text(
+            decide_describe_reason(&op->arena, op->member_id, q->client_id, j->cause));
+    }
     park(&l->joins, op);
     lobby_gather(c, l);
     if (l->first) {
@@ -193,10 +202,28 @@ void lobby_lose(struct coordinator *c, const char *group, const char *id)
     struct lobby *l = lobby_of(c, group);
 
     lobby_refuse(l, id, STATUS_UNKNOWN_MEMBER);
-    if (classic_phase(g, false) == PHASE_JOINING)
+    if (classic_phase(g, false) == PHASE_JOINING && !g->is_consumer)
         lobby_gather(c, l);
     else if (classic_phase(g, false) == PHASE_EMPTY)
         l->sync_until_ms = INT64_MAX; /* lobbies count against groups.max */
+    lobby_look(c, l);
+}
+
+void lobby_dismiss(struct coordinator *c, const char *group)
+{
+    struct lobby *l = lobby_find(c, group);
+    const struct newcomer *n;
+    struct operation *op;
+
+    if (l == NULL)
+        return;
+    while ((op = lobby_take_first(&l->joins)) != NULL ||
+           (op = lobby_take_first(&l->syncs)) != NULL)
+        operation_refuse(op, STATUS_REBALANCE_IN_PROGRESS, NULL);
+    for (size_t i = 0; (n = map_next(&l->expected, &i)) != NULL;)
+        lobby_unexpect(l, n->id);
+    l->gathering = l->first = false;
+    l->sync_until_ms = INT64_MAX;
     lobby_look(c, l);
 }
 

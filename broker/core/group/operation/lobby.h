@@ -21,6 +21,7 @@ struct lobby {
     struct map syncs;       /* the same */
     struct map expected;    /* struct newcomer by id */
     bool gathering;         /* everybody shall join (again) */
+    char *reason;           /* for that, if no record tells it; or NULL */
     bool first;             /* the group was empty when that began */
     bool called;            /* lobby_visit stands in the group's line */
     int64_t until_ms;       /* when it ends without those who have not come */
@@ -32,8 +33,9 @@ struct lobby {
 /* What a parked join waits with: its operation's work. */
 struct joiner {
     struct protocols protocols;
-    int64_t until_ms; /* of somebody new: NEWCOMER_MS from now; else INT64_MAX */
-    char *former_id;  /* of one that was away, until its record is there */
+    int64_t until_ms;  /* of somebody new: NEWCOMER_MS from now; else INT64_MAX */
+    const char *cause; /* what it does, should that begin a rebalance */
+    char *former_id;   /* of one that was away, until its record is there */
 };
 
 struct newcomer {
@@ -80,6 +82,8 @@ bool lobby_knows(const struct lobby *l, const char *id);
 void lobby_refuse(struct lobby *l, const char *id, enum status why);
 /* A member has gone: the others must join again. */
 void lobby_lose(struct coordinator *c, const char *group, const char *id);
+/* The group is not classic any more: whoever waits is told to join again. */
+void lobby_dismiss(struct coordinator *c, const char *group);
 /* Everybody shall join again, unless that is under way already. */
 void lobby_gather(struct coordinator *c, struct lobby *l);
 

@@ -61,3 +61,15 @@ struct member *operation_member(const struct operation *op)
 
     return g != NULL ? group_member(g, op->member_id) : NULL;
 }
+
+bool coordinator_call_first(const struct coordinator *c, struct peer_call *call)
+{
+    const struct image_broker *leader = internal_leader(&internal_groups, c->o.image, 0);
+
+    if (leader == NULL)
+        return false;
+    call->to = leader->node_id;
+    call->at = leader->at;
+    c->o.call(c->o.ctx, call);
+    return true;
+}

@@ -8,6 +8,7 @@
 
 #include "broker/core/coordinator/queue.h"
 #include "broker/core/group/operation/coordinator_options.h"
+#include "broker/core/group/operation/usage.h"
 #include "broker/core/group/state/decide.h"
 #include "broker/core/records/offsets.h"
 #include "broker/core/settings/machine_limits.h"
@@ -30,6 +31,18 @@ struct coordinator {
     int64_t leading_ms;       /* mono; since when it serves */
     size_t wanted_next;       /* where wanted_sweep goes on */
     struct unrest_watch unrest;
+    struct usage_exchange usage;
+    struct migration {
+        int64_t retry_ms; /* mono; of the next attempt to import; 0: none is planned */
+        int64_t pause_ms;
+    } migration;
+    struct map patterns;      /* consumer/subscription.h */
+    size_t scanning;          /* so many of them are being matched, */
+    size_t next_pattern;      /* and this one is next */
+    uint64_t topics_version;  /* grows when topics come or go; never 0 */
+    uint64_t image_version;   /* grows when the image is replaced */
+    struct group_usage shown; /* its part of the gauges */
+    int32_t seeded_epoch;     /* the leader epoch for which `random` was made */
 };
 
 enum {
@@ -63,18 +76,24 @@ struct member *operation_member(const struct operation *op);
 
 /* ---- what several requests need --------------------------------------------------- */
 
-struct catalog coordinator_catalog(const struct coordinator *c);
-/* Targets up to date; counts the rebalance. */
+/* Sends `call` to the leader of partition 0, and sets its address for that. False if
+ * there is none: then `done` does not run. */
+bool coordinator_call_first(const struct coordinator *c, struct peer_call *call);
+/* Gives a group that is not classic its targets, up to date unless it is large and they
+ * are recent (targets.c); counts the rebalance. */
 void coordinator_settle(struct coordinator *c, struct group *g);
 /* A sign of life: the session begins anew. */
 void member_heard(struct coordinator *c, struct member *m);
 /* It said that it stops for a while, or had missed three heartbeats by then: another
  * process may take its place under its instance id. */
 bool member_is_gone(const struct coordinator *c, const struct member *m, int64_t at_ms);
-/* Set or lift the time by which it must have given up its revoked partitions.
- * `from_now`: it begins anew. */
+/* Set or lift the time by which it must have given up its revoked partitions, or have
+ * joined again. `from_now`: it begins anew. */
 void member_watch_release(struct coordinator *c, struct member *m, bool from_now);
 int32_t coordinator_heartbeat_ms(const struct coordinator *c, const struct member *m);
+int64_t member_idle_heartbeat_ms(const struct coordinator *c, const struct member *m);
+/* Of members with the consumer protocol. */
+int32_t coordinator_session_ms(const struct coordinator *c, const char *group);
 /* False: no group can get this name, at the cluster's feature level, and `r` has been
  * told so. */
 bool coordinator_takes_name(const struct coordinator *c, struct request *r,
@@ -90,6 +109,10 @@ struct share share_of_wire(const struct coordinator *c, Leat__TopicPartitions **
                            size_t n);
 bool share_to_wire(const struct coordinator *c, struct request *r, const struct share *s,
                    Leat__TopicPartitions ***list, size_t *n);
+/* The same, with topic ids if the member's group follows the consumer protocol. */
+bool member_share_to_wire(const struct coordinator *c, struct request *r,
+                          const struct member *m, const struct share *s,
+                          Leat__TopicPartitions ***list, size_t *n);
 /* Committed offsets of a group, sorted by topic and partition; in the request's arena. */
 const struct committed **committed_sorted(struct request *r, const struct group *g);
 

@@ -5,11 +5,9 @@
 #include "broker/core/group/operation/operation.h"
 
 #include "broker/core/metadata/image.h"
-#include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "broker/core/shard/metrics.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -24,35 +22,16 @@ void member_heard(struct coordinator *c, struct member *m)
 
 void member_watch_release(struct coordinator *c, struct member *m, bool from_now)
 {
-    if (m->revoking.count == 0)
+    if (m->revoking.count == 0 && !m->must_rejoin)
         heap_remove(&c->groups.releases, &m->release);
     else if (from_now || !heap_contains(&m->release))
         CHECK(heap_set(&c->groups.releases, &m->release,
                        c->replica.now.mono_ms + m->rebalance_ms));
 }
 
-static int64_t idle_heartbeat_ms(const struct coordinator *c, const struct member *m)
-{
-    int64_t idle_ms = config_number(c->o.config, CONFIG_GROUP_HEARTBEAT);
-    int64_t third_ms = m->session_ms / 3;
-
-    return idle_ms < third_ms ? idle_ms : third_ms;
-}
-
-/* Who has something to give up or to get reports ten times as often, so that a rebalance
- * does not take as many rounds of idle heartbeats. */
-int32_t coordinator_heartbeat_ms(const struct coordinator *c, const struct member *m)
-{
-    int64_t idle_ms = idle_heartbeat_ms(c, m);
-
-    if (!m->group->stale && member_is_settled(m))
-        return (int32_t)idle_ms;
-    return (int32_t)(idle_ms / 10 > 0 ? idle_ms / 10 : 1);
-}
-
 bool member_is_gone(const struct coordinator *c, const struct member *m, int64_t at_ms)
 {
-    return m->away || at_ms >= m->heard_ms + 3 * idle_heartbeat_ms(c, m);
+    return m->away || at_ms >= m->heard_ms + 3 * member_idle_heartbeat_ms(c, m);
 }
 
 bool coordinator_knows(const struct coordinator *c, const char *group)
@@ -94,9 +73,12 @@ struct share share_of_wire(const struct coordinator *c, Leat__TopicPartitions **
         room += list[i]->n_partitions;
     items = must_alloc((room + 1) * sizeof *items);
     for (size_t i = 0; i < n; i++) {
-        const struct topic *t = image_topic(c->o.image, bytes_of(list[i]->topic));
+        const struct bytes id = {list[i]->topic_id.data, list[i]->topic_id.len};
+        struct topic *t;
 
-        for (size_t j = 0; t != NULL && j < list[i]->n_partitions; j++)
+        if (image_find(c->o.image, bytes_of(id.len > 0 ? "" : list[i]->topic), id, &t))
+            continue;
+        for (size_t j = 0; j < list[i]->n_partitions; j++)
             items[count++] = (struct topic_partition){t->id, list[i]->partitions[j]};
     }
     s = share_of(items, count);
@@ -148,6 +130,18 @@ bool share_to_wire(const struct coordinator *c, struct request *r, const struct 
     return true;
 }
 
+bool member_share_to_wire(const struct coordinator *c, struct request *r,
+                          const struct member *m, const struct share *s,
+                          Leat__TopicPartitions ***list, size_t *n)
+{
+    bool fits = share_to_wire(c, r, s, list, n);
+
+    for (size_t i = 0; fits && m->group->is_consumer && i < *n; i++)
+        fits = answer_id(r, &image_topic(c->o.image, bytes_of((*list)[i]->topic))->id,
+                         &(*list)[i]->topic_id);
+    return fits;
+}
+
 static int by_partition(const void *a, const void *b)
 {
     const struct committed *const *x = a, *const *y = b;
@@ -169,33 +163,4 @@ const struct committed **committed_sorted(struct request *r, const struct group 
     if (n > 0)
         qsort(list, n, sizeof(struct committed *), by_partition);
     return list;
-}
-
-/* ---- targets ---- */
-
-static bool find_topic(const void *from, const char *name, struct uuid *id,
-                       int32_t *partitions)
-{
-    const struct topic *t = image_topic(from, bytes_of(name));
-
-    if (t == NULL)
-        return false;
-    *id = t->id;
-    *partitions = t->partition_count;
-    return true;
-}
-
-struct catalog coordinator_catalog(const struct coordinator *c)
-{
-    return (struct catalog){find_topic, c->o.image};
-}
-
-void coordinator_settle(struct coordinator *c, struct group *g)
-{
-    struct catalog catalog = coordinator_catalog(c);
-
-    if (!group_settle(g, &catalog))
-        return;
-    c->rebalances++;
-    metric_add(c->o.metrics, METRIC_REBALANCES, 1);
 }

@@ -9,6 +9,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+void apply_rebalance(struct group *g, const Leat__Group__Rebalance *r)
+{
+    if (r == NULL)
+        return;
+    free(g->rebalance_reason);
+    g->rebalance_reason = must_text(r->reason);
+    g->rebalance_ms = r->at_ms;
+}
+
 static enum status apply_group(struct groups *gs, const Leat__Group__Group *r)
 {
     struct group *g = groups_find(gs, r->name);
@@ -17,13 +26,14 @@ static enum status apply_group(struct groups *gs, const Leat__Group__Group *r)
         return STATUS_CORRUPT;
     if (g == NULL)
         g = group_new(gs, r->name);
+    g->stale |= r->rebalance == NULL; /* a reason alone changes no target */
+    apply_rebalance(g, r->rebalance);
     free(g->assignor);
     g->assignor = must_text(r->assignor);
     if (r->epoch > g->epoch)
         g->epoch = r->epoch;
     if (r->active_ms > g->active_ms)
         g->active_ms = r->active_ms;
-    g->stale = true;
     return STATUS_OK;
 }
 
@@ -55,6 +65,12 @@ static void take_wishes(struct groups *gs, struct member *m, const Leat__Group__
         m->topics[i] = must_text(r->topics[i]);
     m->session_ms = r->session_timeout_ms;
     m->rebalance_ms = r->rebalance_timeout_ms;
+    m->kind = (enum member_kind)r->kind;
+    m->pattern = must_text(r->pattern);
+    m->named = topic_names_copy((struct topic_names){r->named, r->n_named});
+    m->rack = must_text(r->rack);
+    m->assignor = must_text(r->assignor);
+    m->is_away = r->is_away;
     apply_protocols(gs, m, r);
 }
 
@@ -78,26 +94,51 @@ static void number_anew(struct member *m)
             o->sequence = 0;
 }
 
+static void member_follow_ownership(struct member *m)
+{
+    if (m->kind == MEMBER_CONSUMER)
+        partition_epochs_follow(&m->owned_since, &m->assigned, &m->revoking, m->epoch);
+}
+
+/* Who joins again is not its former self. A classic member is in the group's generation,
+ * until the next one begins. */
+static void member_begin_anew(struct member *m, int32_t epoch)
+{
+    if (m->protocols.count == 0) /* classic members do not number their commits */
+        number_anew(m);
+    m->epoch = group_is_classic(m->group) ? m->group->generation.number : epoch;
+    m->previous_epoch = m->epoch;
+    partition_epochs_release(&m->owned_since);
+    member_follow_ownership(m);
+}
+
 static enum status apply_member(struct groups *gs, const Leat__Group__Member *r)
 {
     struct group *g = groups_find(gs, r->group);
     struct member *m;
 
-    if (g == NULL || r->member_id[0] == '\0' || r->epoch <= 0 || !fits_in(g, r))
+    if ((unsigned)r->kind > MEMBER_CONVERTED)
+        return STATUS_UNSUPPORTED_VERSION;
+    if (g == NULL || r->member_id[0] == '\0' || r->epoch <= 0 || !fits_in(g, r) ||
+        (r->n_protocols > 0 && (int)r->kind != MEMBER_PLAIN) ||
+        (r->is_update && group_member(g, r->member_id) == NULL))
         return STATUS_CORRUPT;
     if (r->former_id[0] != '\0' && !apply_former(g, r))
         return STATUS_CORRUPT;
     if (r->n_protocols == 0)
         group_forget_generation(g);
+    g->is_consumer =
+        (int)r->kind != MEMBER_PLAIN || (g->is_consumer && g->members.count > 0);
     m = group_member(g, r->member_id);
     if (m == NULL)
         m = group_add_member(gs, g, r->member_id);
     take_wishes(gs, m, r);
-    if (r->n_protocols == 0) /* classic members do not number their commits */
-        number_anew(m);
-    /* A classic member is in the group's generation, until the next one begins. */
-    m->epoch = group_is_classic(g) ? g->generation.number : r->epoch;
-    m->previous_epoch = m->epoch; /* who joins again is not its former self */
+    if (!r->is_update)
+        member_begin_anew(m, r->epoch);
+    /* Until the targets are computed it gets nothing of topics that it may have left. */
+    share_replace(&m->target, share_both(&m->target, &m->assigned));
+    apply_rebalance(g, r->rebalance);
+    g->has_new_reason |= r->rebalance != NULL;
     group_advance(g, r->epoch);
     return STATUS_OK;
 }
@@ -113,6 +154,8 @@ static enum status apply_remove_member(struct groups *gs,
     apply_departure(g, m);
     unrest_departed(&g->unrest, m);
     member_free(gs, m);
+    apply_rebalance(g, r->rebalance);
+    g->has_new_reason = true;
     if (r->at_ms > g->active_ms)
         g->active_ms = r->at_ms;
     group_advance(g, r->epoch);
@@ -188,6 +231,9 @@ static enum status apply_assignment(struct groups *gs, const Leat__Group__Assign
     share_replace(&m->revoking, revoking);
     m->epoch = r->epoch;
     m->previous_epoch = r->previous_epoch;
+    member_follow_ownership(m);
+    if (r->n_epochs > 0 && r->n_epochs == m->owned_since.partitions.count)
+        memcpy(m->owned_since.epochs, r->epochs, r->n_epochs * sizeof *r->epochs);
     /* Coming nearer to a target does not change it. */
     stale = g->stale;
     group_advance(g, r->epoch);
@@ -269,13 +315,19 @@ static void group_drop_topic(struct groups *gs, struct group *g, struct uuid top
 
     offsets_remove_topic(gs, g, topic);
     for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;) {
+        const size_t owned = m->assigned.count + m->revoking.count;
+
+        m->has_lost_topic |= share_of_topic(&m->assigned, topic).count > 0;
         group_drop_held(g, &m->assigned, topic);
         group_drop_held(g, &m->revoking, topic);
         share_drop_topic(&m->gained, topic);
-        if (m->revoking.count == 0)
+        if (m->assigned.count + m->revoking.count < owned)
+            member_follow_ownership(m);
+        if (m->revoking.count == 0 && !m->must_rejoin)
             heap_remove(&gs->releases, &m->release);
     }
     g->stale = true;
+    g->has_targets = false;
 }
 
 static enum status apply_remove_topic(struct groups *gs, ProtobufCBinaryData id)
@@ -318,6 +370,11 @@ static enum status apply(struct groups *gs, const Leat__Group__Record *r)
     case LEAT__GROUP__RECORD__KIND_SHARES: return apply_shares(gs, r->shares);
     case LEAT__GROUP__RECORD__KIND_LEADER_EPOCH:
         return apply_leader_epoch(gs, r->leader_epoch);
+    case LEAT__GROUP__RECORD__KIND_SPLIT: return split_apply(gs, r);
+    case LEAT__GROUP__RECORD__KIND_SERVED:
+        gs->served_ms = r->served->at_ms;
+        return STATUS_OK;
+    case LEAT__GROUP__RECORD__KIND_CONVERT: return apply_convert(gs, r->convert);
     case LEAT__GROUP__RECORD__KIND__NOT_SET:
     case _LEAT__GROUP__RECORD__KIND__CASE_IS_INT_SIZE: break;
     }

@@ -83,6 +83,8 @@ enum status apply_generation(struct groups *gs, const Leat__Group__Generation *r
     replace_text(&g->generation.leader, r->leader);
     g->generation.number = r->generation;
     g->generation.given = false;
+    g->is_consumer = false;
+    apply_rebalance(g, r->rebalance);
     group_advance(g, r->generation);
     return STATUS_OK;
 }
@@ -101,5 +103,25 @@ enum status apply_shares(struct groups *gs, const Leat__Group__Shares *r)
         give(gs, m, r->shares[i]->assignment);
     }
     g->generation.given = true;
+    return STATUS_OK;
+}
+
+enum status apply_convert(struct groups *gs, const Leat__Group__Convert *r)
+{
+    struct group *g = groups_find(gs, r->group);
+    struct member *m;
+
+    if (g == NULL)
+        return STATUS_CORRUPT;
+    for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;) {
+        if (m->protocols.count == 0)
+            continue;
+        member_forget_protocols(gs, m);
+        give(gs, m, (ProtobufCBinaryData){0});
+        m->kind = MEMBER_CONVERTED;
+    }
+    group_forget_generation(g);
+    g->is_consumer = g->stale = true;
+    g->has_targets = false;
     return STATUS_OK;
 }

@@ -392,7 +392,7 @@ const struct assignor *assignor_find(const char *name)
 {
     const struct assignor *a;
 
-    if (name[0] == '\0')
+    if (name[0] == '\0' || strcmp(name, "uniform") == 0)
         return &assignors[0];
     for (size_t i = 0; (a = assignor_at(i)) != NULL; i++)
         if (strcmp(a->name, name) == 0)

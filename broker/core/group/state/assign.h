@@ -28,7 +28,8 @@ struct assign_member {
 
 struct assignor;
 
-/* NULL if there is none of that name. The empty name is sticky. */
+/* NULL if there is none of that name. The empty name is sticky, and so is Kafka's
+ * "uniform". */
 const struct assignor *assignor_find(const char *name);
 const char *assignor_name(const struct assignor *a);
 const struct assignor *assignor_at(size_t index); /* walk the table; NULL past its end */

@@ -31,7 +31,7 @@ enum status classic_identify(const struct group *g, const char *id, const char *
     struct member *m;
 
     *out = NULL;
-    if (g == NULL || !group_is_classic(g))
+    if (g == NULL || !(group_is_classic(g) || g->is_consumer))
         return STATUS_UNKNOWN_MEMBER;
     m = group_member(g, id);
     if (m == NULL || (instance[0] != '\0' && strcmp(m->instance_id, instance) != 0)) {
@@ -51,7 +51,10 @@ enum status classic_admit(const struct group *g, const struct claimant *who,
     enum status st = who->id[0] != '\0' ? classic_identify(g, who->id, who->instance, out)
                                         : STATUS_UNKNOWN_MEMBER;
 
-    if (st == STATUS_OK && who->generation != g->generation.number)
+    if (st == STATUS_OK && g->is_consumer && (*out)->kind != MEMBER_CONVERTED)
+        return STATUS_UNKNOWN_MEMBER;
+    if (st == STATUS_OK &&
+        who->generation != (g->is_consumer ? (*out)->epoch : g->generation.number))
         return STATUS_ILLEGAL_GENERATION;
     return st;
 }

@@ -37,6 +37,37 @@ bool consumer_next(struct consumer_list *l, struct consumer_topic *out)
     return reader_status(&l->in) == STATUS_OK;
 }
 
+/* Reads the rest of a list, and the user data behind it. */
+static struct bytes consumer_user_data(struct consumer_list *l)
+{
+    struct consumer_topic t;
+    int32_t len;
+
+    while (consumer_next(l, &t))
+        continue;
+    len = read_i32(&l->in);
+    return read_bytes(&l->in, len > 0 ? (size_t)len : 0);
+}
+
+struct consumer_list consumer_owned(struct bytes metadata)
+{
+    struct consumer_list l = consumer_subscription(metadata);
+
+    if (metadata.len < sizeof(int16_t) || load_u16(metadata.data) == 0)
+        return (struct consumer_list){0};
+    consumer_user_data(&l);
+    l.left = read_u32(&l.in);
+    l.has_partitions = true;
+    return l;
+}
+
+bool consumer_has_user_data(struct bytes given)
+{
+    struct consumer_list l = consumer_assignment(given);
+
+    return consumer_user_data(&l).len > 0;
+}
+
 static int compare(const void *a, const void *b)
 {
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);

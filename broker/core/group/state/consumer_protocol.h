@@ -5,7 +5,8 @@
  * that people see it, and to know whether a topic is still wanted; a list that makes no
  * sense just ends early.
  *
- *     subscription   version i16, topics [string], user data, ...
+ *     subscription   version i16, topics [string], user data, from version 1 on the
+ *                    owned topics [string, partitions [i32]], ...
  *     assignment     version i16, topics [string, partitions [i32]], user data
  */
 #pragma once
@@ -27,6 +28,8 @@ struct consumer_topic {
 
 struct consumer_list consumer_subscription(struct bytes metadata);
 struct consumer_list consumer_assignment(struct bytes given);
+struct consumer_list consumer_owned(struct bytes metadata);
+bool consumer_has_user_data(struct bytes given);
 bool consumer_next(struct consumer_list *l, struct consumer_topic *out);
 
 /* A member that knows these protocols subscribes to the same topics as one with those. */

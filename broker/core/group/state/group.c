@@ -33,6 +33,17 @@ static void group_update_unused(struct groups *gs, struct group *g)
     group_set_unused(gs, g, g->members.count == 0 && g->offsets.count == 0);
 }
 
+void member_forget_protocols(struct groups *gs, struct member *m)
+{
+    for (size_t i = 0; i < m->protocols.count; i++) {
+        gs->classic_bytes -= m->protocols.items[i].metadata.len;
+        free(m->protocols.items[i].name);
+        free((void *)m->protocols.items[i].metadata.data);
+    }
+    free(m->protocols.items);
+    m->protocols = (struct protocols){0};
+}
+
 void member_forget_wishes(struct groups *gs, struct member *m)
 {
     free(m->client_id);
@@ -41,12 +52,11 @@ void member_forget_wishes(struct groups *gs, struct member *m)
         free(m->topics[i]);
     free(m->topics);
     free(m->instance_id);
-    for (size_t i = 0; i < m->protocols.count; i++) {
-        gs->classic_bytes -= m->protocols.items[i].metadata.len;
-        free(m->protocols.items[i].name);
-        free((void *)m->protocols.items[i].metadata.data);
-    }
-    free(m->protocols.items);
+    free(m->pattern);
+    topic_names_release(&m->named);
+    free(m->rack);
+    free(m->assignor);
+    member_forget_protocols(gs, m);
 }
 
 void member_free(struct groups *gs, struct member *m)
@@ -63,6 +73,7 @@ void member_free(struct groups *gs, struct member *m)
     share_release(&m->revoking);
     share_release(&m->target);
     share_release(&m->gained);
+    partition_epochs_release(&m->owned_since);
     free(m->id);
     free(m);
     gs->member_count--;
@@ -119,6 +130,7 @@ void group_free(struct groups *gs, struct group *g)
     map_release(&g->offsets);
     group_forget_generation(g);
     unrest_release(&g->unrest);
+    free(g->rebalance_reason);
     free(g->assignor);
     free(g->name);
     free(g);
@@ -143,6 +155,7 @@ void groups_release(struct groups *gs)
     heap_release(&gs->sessions);
     heap_release(&gs->releases);
     epochs_release(&gs->epochs);
+    split_release(&gs->split);
 }
 
 /* ---- looking ----------------------------------------------------------------------- */
@@ -150,6 +163,17 @@ void groups_release(struct groups *gs)
 struct group *groups_find(const struct groups *gs, const char *name)
 {
     return map_get(&gs->by_name, bytes_of(name));
+}
+
+int64_t groups_served_ms(const struct groups *gs)
+{
+    const struct group *g;
+    int64_t newest_ms = gs->served_ms;
+
+    for (size_t i = 0; (g = map_next(&gs->by_name, &i)) != NULL;)
+        if (g->active_ms > newest_ms)
+            newest_ms = g->active_ms;
+    return newest_ms;
 }
 
 struct member *group_member(const struct group *g, const char *id)
@@ -287,18 +311,12 @@ const char *group_state(const struct group *g)
     if (g->members.count == 0)
         return "empty";
     for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;)
-        if (!member_is_settled(m))
+        if (g->stale || !member_is_settled(m))
             return "reconciling";
     return "stable";
 }
 
-static int compare_text(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 bool member_subscribes(const struct member *m, const char *topic)
 {
-    return m->topic_count > 0 && bsearch(&topic, m->topics, m->topic_count,
-                                         sizeof *m->topics, compare_text) != NULL;
+    return topic_names_have(member_topics(m), topic);
 }

@@ -5,14 +5,17 @@
  * classic.h turn requests into records for it. What stands under "soft" is not in the
  * log: it is worked out anew after a restart.
  *
- * The members of a group are all of one kind. Either the broker gives them partitions
- * (assigned, revoking, target), or they are classic ones, Kafka's, who agree among
- * themselves in words that the broker does not read. */
+ * Either the broker gives all members of a group their partitions (assigned, revoking,
+ * target), or they are all classic ones, Kafka's, who agree among themselves in words
+ * that the broker does not read. */
 #pragma once
 
+#include "broker/core/group/state/partition_epochs.h"
 #include "broker/core/group/state/partition_set.h"
 #include "broker/core/group/state/protocols.h"
 #include "broker/core/group/state/share.h"
+#include "broker/core/group/state/split.h"
+#include "broker/core/group/state/topic_names.h"
 #include "broker/core/group/state/unrest.h"
 #include "proto/base/heap.h"
 #include "proto/base/map.h"
@@ -26,6 +29,13 @@ enum {
 };
 
 struct group;
+
+/* The numbers are stored. */
+enum member_kind {
+    MEMBER_PLAIN,     /* native; or classic, in a classic group */
+    MEMBER_CONSUMER,  /* Kafka's consumer protocol */
+    MEMBER_CONVERTED, /* classic, but the broker assigns its partitions */
+};
 
 struct member {
     char *id;
@@ -42,6 +52,14 @@ struct member {
     struct share revoking;  /* what it was told to give up and has not confirmed */
     struct share gained;    /* of `assigned`: came with `epoch` */
 
+    enum member_kind kind;
+    char *pattern;            /* "" if it has none; else `topics` includes its matches, */
+    struct topic_names named; /* and these are the ones that it has named */
+    char *rack;
+    char *assignor; /* CONSUMER: its vote, or ""; CONVERTED: its protocol's name */
+    bool is_away;   /* CONSUMER: `away`, durably */
+    struct partition_epochs owned_since; /* CONSUMER */
+
     /* Of a classic member. */
     struct protocols protocols;
     struct bytes given; /* by the leader, in this generation */
@@ -51,6 +69,10 @@ struct member {
     int64_t sequence;         /* the largest of its commits that was begun */
     bool away;                /* it has stopped, and said that it will be back */
     bool synced;              /* a classic member has asked what it was given */
+    bool must_rejoin;         /* a CONVERTED one has been told to */
+    bool has_lost_topic;      /* `assigned` has shrunk without a new epoch */
+    uint64_t matched_version; /* consumer/subscription.h */
+    int64_t matched_ms;
     struct share target;      /* what it should have, see group_settle */
     int64_t joined_ms;        /* first sign of life, mono; 0: none yet */
     int64_t heard_ms;         /* last sign of life, mono */
@@ -91,9 +113,12 @@ struct group {
     char *assignor;
     int32_t epoch; /* grows with every record about a member */
     struct generation generation;
-    int64_t active_ms;  /* wall time of the last commit or departure; see idle.c */
-    struct map members; /* struct member by id, in the order of joining */
-    struct map offsets; /* struct committed by key */
+    bool is_consumer;       /* it follows the consumer protocol, also while it is empty */
+    char *rebalance_reason; /* of its last rebalance; NULL: not known */
+    int64_t rebalance_ms;   /* wall time of that */
+    int64_t active_ms;      /* wall time of the last commit or departure; see idle.c */
+    struct map members;     /* struct member by id, in the order of joining */
+    struct map offsets;     /* struct committed by key */
 
     /* Indexes of the above. */
     struct partition_set held;   /* what members are assigned or are giving up */
@@ -103,6 +128,12 @@ struct group {
 
     /* Soft. */
     bool stale; /* members, subscriptions or topics changed: targets are out of date */
+    bool has_targets;      /* they may be approached, even if they are out of date */
+    bool has_new_reason;   /* recorded since they were computed */
+    bool has_topic_change; /* seen since then */
+    int32_t target_epoch;  /* the group's when they were computed, */
+    int64_t targets_ms;    /* and the time, mono */
+    int64_t last_join_ms;  /* mono; 0: none under this leader */
     struct unrest unrest;
 };
 
@@ -116,6 +147,8 @@ struct groups {
     struct heap sessions; /* soft; a member that is removed leaves both */
     struct heap releases;
     struct epochs epochs; /* the newest ones of the log that the last snapshot covers */
+    int64_t served_ms;    /* wall time of the last Served record; 0: there is none */
+    struct split split;
 };
 
 void groups_init(struct groups *gs);
@@ -125,6 +158,8 @@ void groups_release(struct groups *gs);
  * is not there, or a partition that another member has. UNSUPPORTED_VERSION if its kind
  * is unknown; INVALID_RECORD if it cannot be decoded. */
 STATUS_MUST_CHECK enum status groups_apply(struct groups *gs, struct bytes record);
+/* The last wall time at which, by the log, these groups had a coordinator. */
+int64_t groups_served_ms(const struct groups *gs);
 /* Before a snapshot that ends at `end`: adds the log's epochs that begin before it. */
 void groups_note_epochs(struct groups *gs, const struct epochs *of_log, int64_t end);
 /* The records from which empty groups become these. */
@@ -161,6 +196,19 @@ bool group_holds(const struct group *g, const struct member *except,
                  const struct topic_partition *at);
 bool member_subscribes(const struct member *m, const char *topic);
 bool member_is_settled(const struct member *m);
+/* Of a group that is not classic: the one that most members have voted for, else its own.
+ */
+const char *group_assignor(const struct group *g);
+
+static inline struct topic_names member_topics(const struct member *m)
+{
+    return (struct topic_names){m->topics, m->topic_count};
+}
+
+static inline struct topic_names member_named_topics(const struct member *m)
+{
+    return m->pattern[0] != '\0' ? m->named : member_topics(m);
+}
 
 /* How groups learn about topics: false if there is none of that name. */
 struct catalog {

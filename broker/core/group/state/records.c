@@ -27,17 +27,22 @@ static void *take(struct records *r, size_t size)
     return p;
 }
 
+void records_packed(struct records *r, struct bytes record)
+{
+    if (r->count == r->capacity) {
+        r->capacity = r->capacity > 0 ? r->capacity * 2 : 4;
+        r->items = must_realloc(r->items, r->capacity * sizeof *r->items);
+    }
+    r->items[r->count++] = record;
+}
+
 static void add(struct records *r, const Leat__Group__Record *record)
 {
     size_t size = leat__group__record__get_packed_size(record);
     uint8_t *data = take(r, size);
 
     CHECK(leat__group__record__pack(record, data) == size);
-    if (r->count == r->capacity) {
-        r->capacity = r->capacity > 0 ? r->capacity * 2 : 4;
-        r->items = must_realloc(r->items, r->capacity * sizeof *r->items);
-    }
-    r->items[r->count++] = (struct bytes){data, size};
+    records_packed(r, (struct bytes){data, size});
 }
 
 static ProtobufCBinaryData uuid_data(struct records *r, struct uuid id)
@@ -200,4 +205,46 @@ void records_remove_topic(struct records *r, struct uuid topic)
     record.kind_case = LEAT__GROUP__RECORD__KIND_REMOVE_TOPIC;
     record.remove_topic = &remove;
     add(r, &record);
+}
+
+void records_split(struct records *r, Leat__Group__Split *step)
+{
+    Leat__Group__Record record = LEAT__GROUP__RECORD__INIT;
+
+    record.kind_case = LEAT__GROUP__RECORD__KIND_SPLIT;
+    record.split = step;
+    add(r, &record);
+}
+
+void records_served(struct records *r, int64_t at_ms)
+{
+    Leat__Group__Record record = LEAT__GROUP__RECORD__INIT;
+    Leat__Group__Served served = LEAT__GROUP__SERVED__INIT;
+
+    served.at_ms = at_ms;
+    record.kind_case = LEAT__GROUP__RECORD__KIND_SERVED;
+    record.served = &served;
+    add(r, &record);
+}
+
+void records_convert(struct records *r, const char *group)
+{
+    Leat__Group__Record record = LEAT__GROUP__RECORD__INIT;
+    Leat__Group__Convert convert = LEAT__GROUP__CONVERT__INIT;
+
+    convert.group = (char *)group;
+    record.kind_case = LEAT__GROUP__RECORD__KIND_CONVERT;
+    record.convert = &convert;
+    add(r, &record);
+}
+
+Leat__Group__Rebalance *records_rebalance(struct records *r, const char *reason,
+                                          int64_t at_ms)
+{
+    Leat__Group__Rebalance *rebalance = take(r, sizeof *rebalance);
+
+    leat__group__rebalance__init(rebalance);
+    rebalance->reason = (char *)reason;
+    rebalance->at_ms = at_ms;
+    return rebalance;
 }

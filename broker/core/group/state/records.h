@@ -47,3 +47,11 @@ void records_offset(struct records *r, Leat__Group__Offset *offset, struct uuid 
 void records_remove_offset(struct records *r, const char *group, struct uuid topic,
                            int32_t partition);
 void records_remove_topic(struct records *r, struct uuid topic);
+void records_split(struct records *r, Leat__Group__Split *step);
+void records_served(struct records *r, int64_t at_ms);
+void records_convert(struct records *r, const char *group);
+/* One that is packed already; it is borrowed. */
+void records_packed(struct records *r, struct bytes record);
+/* For a record that is about to be added; `reason` is borrowed until then. */
+Leat__Group__Rebalance *records_rebalance(struct records *r, const char *reason,
+                                          int64_t at_ms);

@@ -122,14 +122,36 @@ static bool take_answers(struct settling *s)
     return changed;
 }
 
+const char *group_assignor(const struct group *g)
+{
+    const char *chosen = g->assignor;
+    const struct assignor *a;
+    size_t most = 0;
+
+    for (size_t k = 0; g->is_consumer && (a = assignor_at(k)) != NULL; k++) {
+        const struct member *m;
+        size_t votes = 0;
+
+        for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;)
+            votes +=
+                m->kind == MEMBER_CONSUMER && strcmp(m->assignor, assignor_name(a)) == 0;
+        if (votes > most) {
+            most = votes;
+            chosen = assignor_name(a);
+        }
+    }
+    return chosen;
+}
+
 bool group_settle(struct group *g, const struct catalog *catalog)
 {
     struct settling s = {.catalog = catalog};
-    const struct assignor *assignor = assignor_find(g->assignor);
+    const struct assignor *assignor;
     bool changed;
 
     if (!g->stale || group_is_classic(g))
         return false;
+    assignor = assignor_find(group_assignor(g));
     gather_members(&s, g);
     gather_topics(&s);
     ask(&s);
@@ -138,6 +160,8 @@ bool group_settle(struct group *g, const struct catalog *catalog)
            s.questions, s.member_count);
     changed = take_answers(&s);
     g->stale = false;
+    g->has_targets = true;
+    g->target_epoch = g->epoch;
     for (size_t i = 0; i < s.wanted_count; i++)
         free(s.wanted[i]);
     free(s.wanted);

@@ -19,6 +19,10 @@ static void emit_assignment(struct records *r, const struct member *m, int32_t e
     has.member_id = m->id;
     has.epoch = epoch;
     has.previous_epoch = m->previous_epoch;
+    if (assigned == &m->assigned) {
+        has.epochs = m->owned_since.epochs;
+        has.n_epochs = m->owned_since.partitions.count;
+    }
     records_assignment(r, &has, assigned, revoking);
 }
 
@@ -36,6 +40,13 @@ static void emit_wishes(struct records *r, const struct member *m, int32_t epoch
     is.rebalance_timeout_ms = m->rebalance_ms;
     is.epoch = epoch;
     is.instance_id = m->instance_id;
+    is.kind = (Leat__Group__Member__Kind)m->kind;
+    is.pattern = m->pattern;
+    is.named = m->named.items;
+    is.n_named = m->named.count;
+    is.rack = m->rack;
+    is.assignor = m->assignor;
+    is.is_away = m->is_away;
     records_protocols(r, &is, &m->protocols);
     records_member(r, &is);
 }
@@ -108,8 +119,8 @@ static void snapshot_flush(struct records *r, size_t bytes_min,
     records_init(r);
 }
 
-static void emit_group(const struct group *g, void (*emit)(void *to, struct bytes record),
-                       void *to)
+void group_snapshot(const struct group *g, void (*emit)(void *to, struct bytes record),
+                    void *to)
 {
     Leat__Group__Group is = LEAT__GROUP__GROUP__INIT;
     const struct member *m;
@@ -121,6 +132,8 @@ static void emit_group(const struct group *g, void (*emit)(void *to, struct byte
     is.assignor = g->assignor;
     is.active_ms = g->active_ms;
     records_init(&r);
+    if (g->rebalance_reason != NULL)
+        is.rebalance = records_rebalance(&r, g->rebalance_reason, g->rebalance_ms);
     records_group(&r, &is);
     for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;) {
         if (m->protocols.count > 0)
@@ -131,6 +144,8 @@ static void emit_group(const struct group *g, void (*emit)(void *to, struct byte
     }
     if (group_is_classic(g))
         emit_generation(&r, g);
+    if (g->is_consumer)
+        records_convert(&r, g->name);
     for (size_t i = 0; (o = map_next(&g->offsets, &i)) != NULL;) {
         record_committed(&r, g, o);
         snapshot_flush(&r, FLUSH_BYTES, emit, to);
@@ -166,9 +181,15 @@ void groups_snapshot(const struct groups *gs, void (*emit)(void *to, struct byte
                      void *to)
 {
     const struct group *g;
+    struct records served;
 
     for (size_t i = 0; (g = map_next(&gs->by_name, &i)) != NULL;)
-        emit_group(g, emit, to);
+        group_snapshot(g, emit, to);
+    split_snapshot(gs, emit, to);
+    records_init(&served);
+    if (gs->served_ms != 0)
+        records_served(&served, gs->served_ms);
+    snapshot_flush(&served, 0, emit, to);
     for (uint32_t i = 0; i < gs->epochs.count; i++)
         snapshot_emit_epoch(gs->epochs.list[i], emit, to);
 }
@@ -179,6 +200,7 @@ struct groups_trial {
     struct groups scratch; /* the group whose records are being applied */
     bool has_source;
     size_t groups, members, offsets; /* of the source, less the groups that are done */
+    size_t export_bytes;
 };
 
 struct groups_trial *groups_trial_new(const struct groups *source)
@@ -191,6 +213,7 @@ struct groups_trial *groups_trial_new(const struct groups *source)
         t->groups = source->by_name.count;
         t->members = source->member_count;
         t->offsets = source->offset_count;
+        t->export_bytes = split_export_bytes(&source->split);
     }
     return t;
 }
@@ -215,9 +238,10 @@ enum status groups_trial_check(const struct groups_trial *t)
 {
     const struct groups *last = &t->scratch;
 
-    return !t->has_source ||
-                   (last->by_name.count == t->groups &&
-                    last->member_count == t->members && last->offset_count == t->offsets)
+    return !t->has_source || (last->by_name.count == t->groups &&
+                              last->member_count == t->members &&
+                              last->offset_count == t->offsets &&
+                              split_export_bytes(&last->split) == t->export_bytes)
                ? STATUS_OK
                : STATUS_CORRUPT;
 }

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/broker/core/asks.h"
 
+#include "broker/core/coordinator/internal_topic.h"
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
 #include "proto/record/build.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -305,4 +307,15 @@ void ask_fetch_from(struct fake_wire *w, const char *topic, int32_t partition,
                                      .min_bytes = 1,
                                      .max_bytes = 1 << 20,
                                      .max_wait_ms = 500});
+}
+
+char *group_in_partition(int32_t partition, int index)
+{
+    static char name[16];
+
+    for (int n = 0;; n++) {
+        snprintf(name, sizeof name, "g%d", n);
+        if (internal_partition_after_split(name) == partition && index-- == 0)
+            return name;
+    }
 }

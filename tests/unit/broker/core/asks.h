@@ -78,3 +78,7 @@ void ask_fetch(struct fake_wire *w, const struct ask_fetch *q);
 /* One partition, waiting up to 500 ms for one byte. */
 void ask_fetch_from(struct fake_wire *w, const char *topic, int32_t partition,
                     int64_t offset);
+
+/* The `index`th of the names "g0", "g1", ... that belong to this partition of __groups.
+ * Valid until the next call. */
+char *group_in_partition(int32_t partition, int index);

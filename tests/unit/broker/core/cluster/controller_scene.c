@@ -180,19 +180,21 @@ const char *scene_move(const char *name, int32_t *replicas, size_t count)
     return scene_ask(0, RPC_MOVE_PARTITIONS, &q);
 }
 
-Leat__AlterPartitionsRequest scene_proposal(const char *name, int32_t *in_sync,
-                                            size_t count)
+static Leat__AlterPartitionsRequest scene_proposal_for(const char *name,
+                                                       int32_t partition,
+                                                       int32_t *in_sync, size_t count)
 {
     static Leat__AlterPartition a, *list = &a;
     static int64_t epochs[PLAYED_MAX];
     struct topic *topic = scene_topic(name);
-    const struct image_partition *p = &topic->partitions[0];
+    const struct image_partition *p = &topic->partitions[partition];
     Leat__AlterPartitionsRequest q = LEAT__ALTER_PARTITIONS_REQUEST__INIT;
 
     for (size_t i = 0; i < count; i++)
         epochs[i] = image_broker(scene_image(), in_sync[i])->epoch;
     leat__alter_partition__init(&a);
     a.topic_id = (ProtobufCBinaryData){UUID_BYTES, topic->id.id};
+    a.partition = partition;
     a.leader_epoch = p->leader_epoch;
     a.partition_epoch = p->partition_epoch;
     a.in_sync = in_sync;
@@ -203,4 +205,40 @@ Leat__AlterPartitionsRequest scene_proposal(const char *name, int32_t *in_sync,
     q.partitions = &list;
     q.n_partitions = 1;
     return q;
+}
+
+Leat__AlterPartitionsRequest scene_proposal(const char *name, int32_t *in_sync,
+                                            size_t count)
+{
+    return scene_proposal_for(name, 0, in_sync, count);
+}
+
+void scene_groups_catch_up(void)
+{
+    for (int32_t i = 0; i < scene_topic(GROUPS_TOPIC)->partition_count; i++) {
+        const struct image_partition *p = &scene_topic(GROUPS_TOPIC)->partitions[i];
+        Leat__AlterPartitionsRequest q;
+        int32_t up[PLAYED_MAX];
+        size_t count = 0;
+
+        for (size_t k = 0; k < p->replica_count; k++)
+            if (image_is_active(scene_image(), p->replicas[k]))
+                up[count++] = p->replicas[k];
+        q = scene_proposal_for(GROUPS_TOPIC, i, up, count);
+        scene_ask(q.node_id, RPC_ALTER_PARTITIONS, &q);
+    }
+}
+
+void scene_move_groups(int32_t *replicas, size_t count)
+{
+    Leat__MovePartitionsRequest q = LEAT__MOVE_PARTITIONS_REQUEST__INIT;
+    Leat__PartitionMove move = LEAT__PARTITION_MOVE__INIT, *moves = &move;
+
+    move.topic = (char *)GROUPS_TOPIC;
+    move.replicas = replicas;
+    move.n_replicas = count;
+    q.moves = &moves;
+    q.n_moves = 1;
+    for (; move.partition < scene_topic(GROUPS_TOPIC)->partition_count; move.partition++)
+        scene_ask(0, RPC_MOVE_PARTITIONS, &q);
 }

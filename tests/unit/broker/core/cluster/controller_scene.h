@@ -42,6 +42,11 @@ const char *scene_partition(const char *name, int32_t partition);
 /* Partition 0; returns the answer. */
 const char *scene_move(const char *name, int32_t *replicas, size_t count);
 
+/* The leader of each partition of __groups proposes every replica that is up. */
+void scene_groups_catch_up(void);
+/* Moves all of them. */
+void scene_move_groups(int32_t *replicas, size_t count);
+
 /* The leader's valid proposal for partition 0. Valid until the next use. */
 Leat__AlterPartitionsRequest scene_proposal(const char *name, int32_t *in_sync,
                                             size_t count);

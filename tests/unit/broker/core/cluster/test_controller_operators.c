@@ -89,7 +89,7 @@ START_TEST(a_move_that_is_invalid_or_only_validated_changes_nothing)
     move.rate = 0;
     q.validate_only = true;
     ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
-                     "outcomes={topic='t' leader=2} metadata_offset=21");
+                     "outcomes={topic='t' leader=2} metadata_offset=51");
     ck_assert_int_eq(scene_image()->applied, applied);
 }
 END_TEST
@@ -107,7 +107,7 @@ START_TEST(a_move_that_was_planned_from_other_replicas_is_refused)
     move.n_expected_replicas = 2;
     for (int attempt = 0; attempt < 2; attempt++)
         ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
-                         "outcomes={topic='t' leader=2} metadata_offset=20");
+                         "outcomes={topic='t' leader=2} metadata_offset=50");
     move.replicas = other;
     ASSERT_CONTAINS(scene_ask(0, RPC_MOVE_PARTITIONS, &q), "have changed");
 }
@@ -180,7 +180,7 @@ START_TEST(a_drain_keeps_few_moves_under_way)
     begin();
     scene_create("many", 10, IDS(5, 3));
     alter_broker(5, DRAIN, false);
-    ck_assert_int_eq(scene_image()->tally.moving, 1 + 4); /* the groups' topic grows */
+    ck_assert_int_eq(scene_image()->tally.moving, 16 + 4); /* the groups' topic grows */
 }
 END_TEST
 
@@ -226,9 +226,9 @@ END_TEST
 START_TEST(a_voter_is_not_removed)
 {
     begin();
-    propose("__groups", IDS(1, 2));
-    scene_move("__groups", IDS(2, 3, 4));
-    propose("__groups", IDS(1, 2, 3, 4));
+    scene_groups_catch_up();
+    scene_move_groups(IDS(2, 3, 4));
+    scene_groups_catch_up();
     ASSERT_CONTAINS(alter_broker(1, REMOVE, false), "a voter of the metadata quorum");
 }
 END_TEST
@@ -332,7 +332,7 @@ START_TEST(a_change_that_lacks_memory_is_refused_whole)
 
     begin();
     ck_assert_str_eq(ask_with_least_memory(RPC_MOVE_PARTITIONS, &move),
-                     "outcomes={topic='t' leader=2} metadata_offset=20");
+                     "outcomes={topic='t' leader=2} metadata_offset=50");
     ck_assert_str_eq(scene_partition("t", 0), "leader 2 replicas 2 in-sync 2");
     drain.node_id = 5;
     ask_with_least_memory(RPC_ALTER_BROKER, &drain);

@@ -128,7 +128,7 @@ START_TEST(without_a_coordinator_clients_are_not_sent_to_broker_0)
     groups = &scene_topic(GROUPS_TOPIC)->partitions[0];
     leader = groups->leader;
     groups->leader = -1;
-    ck_assert_ptr_null(strstr(scene_ask(0, RPC_METADATA, &q), "coordinator_id"));
+    ck_assert_ptr_null(strstr(scene_ask(0, RPC_METADATA, &q), "coordinator_id="));
     groups->leader = leader;
     scene_join(0);
     groups->leader = -1;

@@ -374,14 +374,14 @@ END_TEST
 START_TEST(commits_need_one_of_two_replicas_and_two_of_three)
 {
     scene_begin(2, NULL);
-    catch_up(GROUPS_TOPIC);
+    scene_groups_catch_up();
     ck_assert_int_eq(minimum_of(GROUPS_TOPIC), 2);
     scene_fence(2);
     ck_assert_int_eq(minimum_of(GROUPS_TOPIC), 1);
     ck_assert_uint_eq(first_partition(GROUPS_TOPIC)->eligible_count, 0);
     scene_join(2);
     scene_join(3);
-    catch_up(GROUPS_TOPIC);
+    scene_groups_catch_up();
     ck_assert_int_eq(minimum_of(GROUPS_TOPIC), 2);
     scene_fence(2);
     scene_fence(3);

@@ -157,6 +157,11 @@ void request_refuse(struct request *r, enum status status, const char *format, .
     append(call->text, "%s", status_name(status));
 }
 
+void request_refuse_memory(struct request *r)
+{
+    request_refuse(r, STATUS_THROTTLED, NULL);
+}
+
 /* ---- the stage -------------------------------------------------------------------- */
 
 static void query(void *ctx, struct offset_query *q)

@@ -102,16 +102,15 @@ START_TEST(groups_and_metrics_are_described)
     describe(KAFKA_RESOURCE_METRICS, "m", NULL);
     describe(KAFKA_RESOURCE_METRICS, "", NULL);
     describe(64, "x", NULL);
-    ck_assert_str_eq(hear(),
-                     "DescribeConfigs#1: resources={type=32 name='g' "
-                     "configs={name='consumer.session.timeout.ms' value='45000' "
-                     "read_only=true source=5 synonyms={name='group.session.timeout.ms' "
-                     "value='45000' source=5} type=3}}\n"
-                     "DescribeConfigs#2: resources={type=16 name='m'}\n"
-                     "DescribeConfigs#3: resources={error=INVALID_REQUEST "
-                     "error_message='the resource has no name' type=16}\n"
-                     "DescribeConfigs#4: resources={error=INVALID_REQUEST "
-                     "error_message='unknown resource type' type=64 name='x'}\n");
+    ck_assert_str_eq(hear(), "DescribeConfigs#1: resources={type=32 name='g' "
+                             "configs={name='consumer.session.timeout.ms' value='45000' "
+                             "source=5 synonyms={name='group.session.timeout.ms' "
+                             "value='45000' source=5} type=3}}\n"
+                             "DescribeConfigs#2: resources={type=16 name='m'}\n"
+                             "DescribeConfigs#3: resources={error=INVALID_REQUEST "
+                             "error_message='the resource has no name' type=16}\n"
+                             "DescribeConfigs#4: resources={error=INVALID_REQUEST "
+                             "error_message='unknown resource type' type=64 name='x'}\n");
 }
 END_TEST
 
@@ -275,14 +274,15 @@ START_TEST(logger_is_log_level)
 {
     edit_one(KAFKA_RESOURCE_LOGGER, "1", SET, "root", "WARN");
     edit_one(KAFKA_RESOURCE_LOGGER, "1", SET, "num.partitions", "7");
-    edit_one(KAFKA_RESOURCE_GROUP, "g", SET, "consumer.session.timeout.ms", "7000");
+    edit_one(KAFKA_RESOURCE_METRICS, "m", SET, "interval.ms", "7000");
     ck_assert_str_eq(
         hear(),
         "IncrementalAlterConfigs#2: resources={error=INVALID_CONFIG error_message='there "
         "is one logger here, 'root'' type=8 name='1'}\n"
         "IncrementalAlterConfigs#3: resources={error=INVALID_REQUEST error_message='only "
-        "topics, brokers and their loggers have settings that can be changed here' "
-        "type=32 name='g'}\n"
+        "topics, groups, brokers and their loggers have settings that can be changed "
+        "here' "
+        "type=16 name='m'}\n"
         "IncrementalAlterConfigs#1: resources={type=8 name='1'}\n");
     ck_assert_str_eq(value_of(KAFKA_RESOURCE_LOGGER, "1", "root"), "WARN");
     ck_assert_str_eq(value_of(BROKER, "1", "num.partitions"), "1");
@@ -318,7 +318,8 @@ START_TEST(broker_changes_what_can_change_while_it_runs)
     ck_assert_str_eq(
         hear(),
         "IncrementalAlterConfigs#4: resources={error=INVALID_CONFIG error_message='no "
-        "list setting of a broker can be changed at runtime' type=4 name='1'}\n"
+        "list setting of a broker or a group can be changed at runtime' type=4 "
+        "name='1'}\n"
         "IncrementalAlterConfigs#6: resources={error=INVALID_REQUEST "
         "error_message='this is broker 1: ask broker '2' itself' type=4 name='2'}\n"
         "IncrementalAlterConfigs#1: resources={type=4 name='1'}\n"
@@ -355,7 +356,7 @@ START_TEST(no_more_groups_are_described_than_there_may_be)
     kafka_client_ask(k, KAFKA_DESCRIBE_CONFIGS, 4, q);
     hear();
     a = kafka_client_answer(k);
-    ck_assert_uint_eq(a->resources[0].n_configs, 2);
+    ck_assert_uint_eq(a->resources[0].n_configs, 3);
     ck_assert_int_eq(a->resources[1].error, STATUS_INVALID_REQUEST);
     ck_assert_uint_eq(a->resources[1].n_configs, 0);
 }

@@ -24,6 +24,7 @@ static void begin(void)
     ask_create(w, "t", 2);
     fake_wire_run(w);
     fake_wire_said(w);
+    kafka_client_use_shard(k, (unsigned)internal_partition_after_split("g") % 2);
 }
 
 /* ---- FindCoordinator -----------------------------------------------------------------
@@ -162,21 +163,6 @@ START_TEST(strangers_are_told_so)
 }
 END_TEST
 
-/* librdkafka looks for such a coordinator for ever unless it is told that there is none.
- */
-START_TEST(members_of_the_newer_kind_are_refused)
-{
-    struct kafka_consumer_group_heartbeat_request *q =
-        KAFKA_ASK(k, consumer_group_heartbeat_request, 1);
-
-    q->group_id = "g";
-    kafka_client_ask(k, KAFKA_CONSUMER_GROUP_HEARTBEAT, 1, q);
-    ck_assert_str_eq(hear(), "ConsumerGroupHeartbeat#1: error=UNSUPPORTED_VERSION "
-                             "error_message='group.protocol=consumer is not supported: "
-                             "use group.protocol=classic'\n");
-}
-END_TEST
-
 /* Versions without names join at once, and the oldest know no rebalance time. */
 START_TEST(old_versions_join_at_once)
 {
@@ -306,6 +292,7 @@ START_TEST(offsets_are_fetched)
     fetch(7, "g", "");
     fetch(8, "g", "gone");
     fetch(8, "g", NULL);
+    fake_wire_run(w); /* those name groups of both shards */
     fetch(1, "", "t");
     fetch(2, "", "t");
     ck_assert_str_eq(
@@ -340,7 +327,8 @@ START_TEST(metadata_are_anything)
     ck_assert_str_eq(
         hear(), "OffsetFetch#3: topics={name='t' partitions={offset=7 "
                 "metadata='said\\0'} {partition=1 offset=7 metadata='\\1\\0\\377'}}\n");
-    fake_wire_node(w, 0)->image->level = LEVEL_OLDEST;
+    for (unsigned shard = 0; shard < 2; shard++)
+        fake_wire_node(w, shard)->image->level = LEVEL_OLDEST;
     kafka_client_ask(k, KAFKA_OFFSET_COMMIT, 8, commit_of(0, 8, ends));
     hear();
     fetch(5, "g", "t");
@@ -433,8 +421,8 @@ START_TEST(tools_see_both_kinds)
     list("empty");
     ck_assert_str_eq(
         hear(), "OffsetCommit#4: topics={name='t' partitions={error=UNKNOWN_MEMBER}}\n"
-                "ListGroups#5: groups={group_id='g' protocol_type='consumer' "
-                "state='Stable' type='classic'} {group_id='n' protocol_type='consumer' "
+                "ListGroups#5: groups={group_id='n' protocol_type='consumer' "
+                "state='Stable' type='classic'} {group_id='g' protocol_type='consumer' "
                 "state='Stable' type='classic'}\n"
                 "ListGroups#6: \n");
     describe("n");
@@ -461,14 +449,15 @@ END_TEST
 /* Tools ask all brokers of a cluster, and one that fails spoils the whole list. */
 START_TEST(other_brokers_list_nothing)
 {
-    struct node *n = fake_wire_node(w, 0);
-    struct topic *log = image_topic_by_id(n->image, groups_topic_id);
+    struct topic *log = image_topic_by_id(fake_wire_node(w, 0)->image, groups_topic_id);
 
-    coordinator_resign(n->coordinator, n->now);
-    log->partitions[0].leader = 2;
+    kafka_client_use_shard(k, 0);
+    for (int32_t i = 0; i < log->partition_count; i++)
+        log->partitions[i].leader = 2;
     list(NULL);
     ck_assert_str_eq(hear(), "ListGroups#1: \n");
     log->partitions[0].leader = -1;
+    coordinator_resign(fake_wire_node(w, 0)->coordinators[0], fake_wire_now(w));
     list(NULL);
     ck_assert_str_eq(hear(), "ListGroups#2: error=COORDINATOR_NOT_AVAILABLE\n");
 }
@@ -513,7 +502,7 @@ START_TEST(groups_and_offsets_are_deleted)
         "OffsetDelete#5: topics={name='t' partitions={error=GROUP_SUBSCRIBED}}\n"
         "DeleteGroups#6: groups={group_id='g' error=NON_EMPTY_GROUP} {group_id='unheard "
         "of' error=GROUP_NOT_FOUND}\n"
-        "LeaveGroup#7: members={member_id='tester-33e24413bae4485a86498cff067b3248'}\n"
+        "LeaveGroup#7: members={member_id='tester-1441935058fb41c0a816b959d3a8b1fe'}\n"
         "OffsetDelete#8: topics={name='t' partitions={}}\n"
         "DeleteGroups#9: groups={group_id='g'}\n");
 }
@@ -552,7 +541,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, coordinator_is_found);
     tcase_add_test(tc, member_lives_and_leaves);
     tcase_add_test(tc, strangers_are_told_so);
-    tcase_add_test(tc, members_of_the_newer_kind_are_refused);
     tcase_add_test(tc, old_versions_join_at_once);
     tcase_add_test(tc, offsets_are_committed);
     tcase_add_test(tc, offsets_are_fetched);

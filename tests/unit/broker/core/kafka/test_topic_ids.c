@@ -65,7 +65,7 @@ static int16_t commit(struct uuid id, int32_t partition, int64_t offset)
     struct kafka_offset_commit_partition row = {.partition = partition, .offset = offset};
     struct kafka_offset_commit_topic topic = {
         .topic_id = id, .partitions = &row, .n_partitions = 1};
-    const struct kafka_offset_commit_request q = {.group_id = "g",
+    const struct kafka_offset_commit_request q = {.group_id = group_in_partition(0, 0),
                                                   .generation = -1,
                                                   .member_id = "",
                                                   .topics = &topic,
@@ -82,7 +82,7 @@ static int16_t commit(struct uuid id, int32_t partition, int64_t offset)
 /* `topics` NULL: all that the group has committed. */
 static void ask_offsets(struct kafka_offset_fetch_topic *topics, size_t count)
 {
-    struct kafka_offset_fetch_group group = {.group_id = "g",
+    struct kafka_offset_fetch_group group = {.group_id = group_in_partition(0, 0),
                                              .topics = topics,
                                              .n_topics = count,
                                              .topics_is_null = topics == NULL};
@@ -218,7 +218,7 @@ START_TEST(ids_are_authorized_by_the_topics_name)
     ck_assert_int_eq(offsets_heard()->error, STATUS_GROUP_AUTHORIZATION_FAILED);
     ck_assert_int_eq(commit(unknown_id, 0, 8), STATUS_GROUP_AUTHORIZATION_FAILED);
 
-    allow_alice(ACL_GROUP, "g");
+    allow_alice(ACL_GROUP, group_in_partition(0, 0));
     allow_alice(ACL_TOPIC, "other");
     ck_assert_int_eq(produce(topic_id, 0)->error, STATUS_TOPIC_AUTHORIZATION_FAILED);
     ck_assert_int_eq(commit(topic_id, 0, 8), STATUS_TOPIC_AUTHORIZATION_FAILED);

@@ -153,7 +153,7 @@ static void commit_offset(void)
     Leat__OffsetTopic topic = LEAT__OFFSET_TOPIC__INIT, *topics = &topic;
     Leat__OffsetPartition row = LEAT__OFFSET_PARTITION__INIT, *rows = &row;
 
-    q.group = (char *)"g";
+    q.group = group_in_partition(0, 0);
     q.member_epoch = -1;
     q.topics = &topics;
     q.n_topics = topic.n_partitions = 1;
@@ -161,22 +161,25 @@ static void commit_offset(void)
     topic.partitions = &rows;
     fake_wire_ask(fleet_wire(f, 1), 0, RPC_OFFSET_COMMIT, &q.base, (struct bytes){0});
     pass(1000);
-    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..2/2");
+    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..3/3");
 }
 
 START_TEST(a_replica_of_the_groups_forgets_nothing_while_it_is_in_sync)
 {
+    struct topic *groups;
+
     begin();
     commit_offset();
-    image_topic(fake_wire_node(fleet_wire(f, 3), 0)->image, bytes_of("__groups"))
-        ->partitions[0]
-        .unclean_epoch = INT32_MAX;
+    groups =
+        image_topic(fake_wire_node(fleet_wire(f, 3), 0)->image, bytes_of("__groups"));
+    for (int32_t i = 0; i < groups->partition_count; i++)
+        groups->partitions[i].unclean_epoch = INT32_MAX;
     forged_epoch = -1;
     forged_end = 0;
     fleet_partition(f, 2, "__groups")->recovering = true;
     fleet_forge_answers(f, 1, forge_divergence);
     pass(1000);
-    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..2/2");
+    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..3/3");
     ck_assert_ptr_null(strstr(fake_wire_logged(fleet_wire(f, 3)), "replica_stuck"));
 }
 END_TEST
@@ -202,7 +205,7 @@ START_TEST(a_replica_of_the_groups_that_returns_knows_what_was_committed)
     fleet_filter_calls(f, lose_fetches);
     fleet_move(f, "__groups", (const int32_t[]){1, 2, 3}, 3);
     pass(500);
-    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..2/2");
+    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..3/3");
 }
 END_TEST
 
@@ -307,7 +310,7 @@ START_TEST(a_replica_of_the_groups_that_is_elected_meanwhile_forgets_nothing)
     pass(1000);
     ck_assert(!snapshot_link_is_busy(n, fleet_partition(f, 3, "__groups")));
     ck_assert_int_eq(fleet_partition(f, 3, "__groups")->role, ROLE_LEADER);
-    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..2/2");
+    ck_assert_str_eq(fleet_log(f, 3, "__groups"), "0..3/3");
 }
 END_TEST
 

@@ -115,7 +115,7 @@ START_TEST(survivor_takes_over)
     join("b");
     ck_assert_str_eq(said(),
                      "group_join#2: member_id='a' member_epoch=2 "
-                     "heartbeat_interval_ms=3000 assigned={topic='t' partitions=0 1}\n"
+                     "heartbeat_interval_ms=300 assigned={topic='t' partitions=0 1}\n"
                      "group_join#3: member_id='b' member_epoch=3 "
                      "heartbeat_interval_ms=300\n");
     beat("a", 2, 3);
@@ -125,10 +125,10 @@ START_TEST(survivor_takes_over)
     beat("a", 4, 1);
     beat("b", 3, 0);
     ck_assert_str_eq(said(), "group_heartbeat#5: member_epoch=4 "
-                             "heartbeat_interval_ms=3000 assigned={topic='t' "
+                             "heartbeat_interval_ms=300 assigned={topic='t' "
                              "partitions=0}\n"
                              "group_heartbeat#6: member_epoch=5 "
-                             "heartbeat_interval_ms=3000 assigned={topic='t' "
+                             "heartbeat_interval_ms=300 assigned={topic='t' "
                              "partitions=1}\n");
     pass_ms(30000);
     beat("a", 4, 1);
@@ -189,7 +189,7 @@ START_TEST(grown_topic_is_shared_at_the_next_heartbeat)
     said();
     beat("a", 1, 0);
     ck_assert_str_eq(said(), "group_heartbeat#5: member_epoch=2 "
-                             "heartbeat_interval_ms=3000 assigned={topic='t' "
+                             "heartbeat_interval_ms=300 assigned={topic='t' "
                              "partitions=0 1}\n");
 }
 END_TEST
@@ -235,8 +235,8 @@ START_TEST(groups_topic_is_the_brokers_own)
         "groups and their offsets: it cannot be deleted\n"
         "alter_topic#3: INVALID_TOPIC, '__groups' is the internal topic of consumer "
         "groups and their offsets: it cannot change its number of partitions\n");
-    ask_alter(w, "__groups", 1, "min.insync.replicas", "1");
-    ck_assert_ptr_nonnull(strstr(said(), "alter_topic#6: partitions=1"));
+    ask_alter(w, "__groups", 16, "min.insync.replicas", "1");
+    ck_assert_ptr_nonnull(strstr(said(), "alter_topic#6: partitions=16"));
 }
 END_TEST
 

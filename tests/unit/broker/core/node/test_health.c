@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What a broker reports about itself: whether it serves, and its problems. */
+#include "broker/core/group/operation/operation.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
@@ -192,13 +193,16 @@ END_TEST
 
 START_TEST(an_unstable_group_is_a_problem_until_it_commits)
 {
+    const struct coordinator_options *o;
+
     begin_alone(NULL);
-    node_groups_unstable(fake_wire_node(w, 0), "billing", 3);
+    o = &fake_wire_node(w, 0)->coordinators[0]->o;
+    o->unstable(o->ctx, "billing", 3);
     ASSERT_CONTAINS(fake_wire_logged(w),
                     "group billing: members of the consumer group "
                     "leave before they have committed anything (3 in a row)");
     ck_assert_uint_eq(problems(PROBLEM_GROUP_UNSTABLE), 1);
-    node_groups_unstable(fake_wire_node(w, 0), "billing", 0);
+    o->unstable(o->ctx, "billing", 0);
     ck_assert_uint_eq(problems(PROBLEM_GROUP_UNSTABLE), 0);
 }
 END_TEST
@@ -227,7 +231,8 @@ START_TEST(a_count_of_replicas_that_takes_several_seconds_counts_each_once)
     ask_create(w, "c", 8);
     fake_wire_run(w);
     step_seconds(5);
-    ck_assert_uint_eq(fake_wire_metrics(w, 0)->value[METRIC_LEADERS], 3 * 8 + 1);
+    ck_assert_uint_eq(fake_wire_metrics(w, 0)->value[METRIC_LEADERS],
+                      3 * 8 + INTERNAL_PARTITIONS);
 }
 END_TEST
 

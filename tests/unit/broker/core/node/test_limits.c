@@ -62,9 +62,8 @@ static const char *set_offsets(enum rpc_api api, int group, size_t partitions,
     Leat__OffsetCommitRequest q = LEAT__OFFSET_COMMIT_REQUEST__INIT;
     Leat__GroupResetRequest reset = LEAT__GROUP_RESET_REQUEST__INIT;
     Leat__OffsetTopic t = LEAT__OFFSET_TOPIC__INIT, *topics[] = {&t};
-    char name[16], metadata[METADATA_BYTES + 1] = {0};
+    char *name = group_in_partition(0, group), metadata[METADATA_BYTES + 1] = {0};
 
-    snprintf(name, sizeof name, "g%d", group);
     memset(metadata, 'm', metadata_bytes);
     for (size_t i = 0; i < partitions; i++) {
         leat__offset_partition__init(list[i] = &rows[i]);
@@ -110,7 +109,7 @@ START_TEST(groups_outgrow_older_brokers_only_after_the_upgrade)
     pass_snapshot_time();
     assert_contains(commit(13, PARTITIONS, METADATA_BYTES), "TOO_MANY");
     assert_contains(commit(0, PARTITIONS, METADATA_BYTES), "'leat cluster upgrade'");
-    join.group = "g0";
+    join.group = group_in_partition(0, 0);
     join.topics = (char *[]){"t"};
     join.n_topics = 1;
     fake_wire_ask(w, 0, RPC_GROUP_JOIN, &join.base, (struct bytes){0});
@@ -269,8 +268,8 @@ START_TEST(a_record_that_cannot_be_applied_stops_the_broker)
     begin_at_level(3);
     n = fake_wire_node(w, 0);
     if (unknown[_i].of_groups)
-        machine_propose(coordinator_machine(n->coordinator), &unknown[_i].record, 1,
-                        coordinator_epoch(n->coordinator), n->now, NULL);
+        machine_propose(coordinator_machine(n->coordinators[0]), &unknown[_i].record, 1,
+                        coordinator_epoch(n->coordinators[0]), n->now, NULL);
     else
         append_all(n->quorum, &unknown[_i].record, 1);
     fake_wire_run(w);
@@ -286,8 +285,8 @@ START_TEST(a_contradiction_in_the_group_log_is_logged)
 
     begin_at_level(3);
     n = fake_wire_node(w, 0);
-    machine_propose(coordinator_machine(n->coordinator), &record, 1,
-                    coordinator_epoch(n->coordinator), n->now, NULL);
+    machine_propose(coordinator_machine(n->coordinators[0]), &record, 1,
+                    coordinator_epoch(n->coordinators[0]), n->now, NULL);
     ck_assert(is_committed(commit(0, 1, 0)));
     assert_contains(fake_wire_logged(w), "records_skipped");
 }

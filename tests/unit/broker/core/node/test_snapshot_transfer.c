@@ -142,10 +142,8 @@ static void commit_offset(int32_t coordinator, int group)
     Leat__OffsetCommitRequest q = LEAT__OFFSET_COMMIT_REQUEST__INIT;
     Leat__OffsetTopic topic = LEAT__OFFSET_TOPIC__INIT, *topics = &topic;
     Leat__OffsetPartition row = LEAT__OFFSET_PARTITION__INIT, *rows = &row;
-    char name[16];
 
-    snprintf(name, sizeof name, "g%d", group);
-    q.group = name;
+    q.group = group_in_partition(0, group);
     q.member_epoch = -1;
     q.topics = &topics;
     q.n_topics = topic.n_partitions = 1;
@@ -211,7 +209,7 @@ START_TEST(a_follower_of_the_groups_catches_up_by_a_snapshot)
     fleet_elect(f, "__groups", false);
     pass(1500);
     ASSERT_CONTAINS(fleet_tell(f, "__groups"), "leader 3");
-    q.group = (char *)"g149";
+    q.group = group_in_partition(0, 149);
     fake_wire_ask(fleet_wire(f, 3), 0, RPC_OFFSET_FETCH, &q.base, (struct bytes){0});
     pass(100);
     ASSERT_CONTAINS(fake_wire_said(fleet_wire(f, 3)), "offset=1149");

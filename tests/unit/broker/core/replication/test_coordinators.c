@@ -44,7 +44,7 @@ static void ask_commit(int32_t node_id, int64_t offset, const char *note)
     Leat__OffsetTopic t = LEAT__OFFSET_TOPIC__INIT, *topics[] = {&t};
     Leat__OffsetPartition p = LEAT__OFFSET_PARTITION__INIT, *list[] = {&p};
 
-    q.group = "g";
+    q.group = group_in_partition(0, 0);
     q.member_id = "";
     q.member_epoch = -1;
     q.topics = topics;
@@ -77,7 +77,7 @@ static void fetch_offset(int32_t node_id)
 {
     Leat__OffsetFetchRequest q = LEAT__OFFSET_FETCH_REQUEST__INIT;
 
-    q.group = "g";
+    q.group = group_in_partition(0, 0);
     fake_wire_ask(fleet_wire(f, node_id), 0, RPC_OFFSET_FETCH, &q.base,
                   (struct bytes){0});
     fleet_pass_ms(f, 100);
@@ -153,7 +153,7 @@ START_TEST(coordinators_without_common_history_come_together)
     fleet_cut(f, 2, 3);
     fleet_cut(f, 2, 4);
     commit_offset(2, 42);
-    ck_assert_str_eq(fleet_log(f, 2, "__groups"), "0..0/2");
+    ck_assert_str_eq(fleet_log(f, 2, "__groups"), "0..1/3");
     fleet_pass_ms(f, 4000);
     ck_assert_int_eq(groups_leader(), 3);
     commit_offset(3, 43);
@@ -161,7 +161,7 @@ START_TEST(coordinators_without_common_history_come_together)
     fleet_pass_ms(f, 4000);
     ck_assert_str_eq(fleet_tell(f, "__groups") + strlen("leader 3 epoch 3 "),
                      "in-sync 2,3,4");
-    ck_assert_str_eq(fleet_log(f, 2, "__groups"), "0..2/2");
+    ck_assert_str_eq(fleet_log(f, 2, "__groups"), "0..3/3");
 }
 END_TEST
 

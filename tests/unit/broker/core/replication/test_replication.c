@@ -728,8 +728,9 @@ START_TEST(quiet_replicas_are_quiet)
     fleet_calls(f, RPC_REPLICA_ACK);
     fleet_calls(f, RPC_ALTER_PARTITIONS);
     fleet_pass_ms(f, 10000);
-    /* Two followers, one fetch in 500 ms; and the groups' partition, once. */
-    ck_assert_uint_le(fleet_calls(f, RPC_REPLICA_FETCH), 150);
+    /* Two followers, one fetch in 500 ms; and those of the groups' partitions, whose
+     * leader has two followers on each shard. */
+    ck_assert_uint_le(fleet_calls(f, RPC_REPLICA_FETCH), 160);
     ck_assert_uint_eq(fleet_calls(f, RPC_REPLICA_ACK), 0);
     ck_assert_uint_eq(fleet_calls(f, RPC_ALTER_PARTITIONS), 0);
 }

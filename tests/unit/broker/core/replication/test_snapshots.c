@@ -23,10 +23,8 @@ static void commit_group(int number)
     Leat__OffsetCommitRequest q = LEAT__OFFSET_COMMIT_REQUEST__INIT;
     Leat__OffsetTopic t = LEAT__OFFSET_TOPIC__INIT, *topics[] = {&t};
     Leat__OffsetPartition p = LEAT__OFFSET_PARTITION__INIT, *list[] = {&p};
-    char name[16];
 
-    snprintf(name, sizeof name, "g%d", number);
-    q.group = name;
+    q.group = group_in_partition(0, number);
     q.member_epoch = -1;
     q.topics = topics;
     q.n_topics = 1;
@@ -77,8 +75,8 @@ static void assert_caught_up(void)
     const struct node *n = fake_wire_node(fleet_wire(f, away), 0);
 
     ck_assert_ptr_nonnull(strstr(fleet_tell(f, "__groups"), "in-sync 2,3,4"));
-    ck_assert_uint_eq(n->coordinator->groups.offset_count, 12);
-    ck_assert_int_gt(log_start(machine_log(n->coordinator->replica.machine)), 0);
+    ck_assert_uint_eq(n->coordinators[0]->groups.offset_count, 12);
+    ck_assert_int_gt(log_start(machine_log(n->coordinators[0]->replica.machine)), 0);
     for (unsigned shard = 0; shard < 2; shard++)
         ck_assert_ptr_nonnull(image_topic(
             fake_wire_node(fleet_wire(f, away), shard)->image, bytes_of("t11")));
@@ -143,7 +141,8 @@ END_TEST
 START_TEST(a_snapshot_above_1_gib_is_fetched)
 {
     const struct node *n = fake_wire_node(fleet_wire(f, _i == 0 ? 1 : leader), 0);
-    struct machine *m = _i == 0 ? n->quorum->machine : n->coordinator->replica.machine;
+    struct machine *m =
+        _i == 0 ? n->quorum->machine : n->coordinators[0]->replica.machine;
     const uint64_t size = m->snapshot.size;
     unsigned calls = 0;
 
@@ -184,7 +183,7 @@ static void pass_epochs_and_trim(int count)
 
 static const struct groups *groups_of(int32_t id)
 {
-    return &fake_wire_node(fleet_wire(f, id), 0)->coordinator->groups;
+    return &fake_wire_node(fleet_wire(f, id), 0)->coordinators[0]->groups;
 }
 
 /* The leader's history stays as it is (0), or the returning broker's last epoch ends one

@@ -234,7 +234,7 @@ static void put_out(struct world *w, const char *id)
     if (m == NULL)
         return;
     records_init(&r);
-    decide_leave(m, 0, &r);
+    decide_leave(m, "left", 0, &r);
     carry_out(w, &r);
 }
 

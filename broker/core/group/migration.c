@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/group/migration.h"
+
+#include "broker/core/settings/choices.h"
+#include "proto/base/check.h"
+#include "proto/base/mark.h"
+#include "proto/base/threshold.h"
+
+#include <stdio.h>
+
+#define MIGRATION_LINE "" /* no group has this name */
+
+enum { EXPORT_TIMEOUT_MS = 10000, RETRY_MIN_MS = 5, RETRY_MAX_MS = 500 };
+
+THRESHOLD(PAGE_BYTES, 1024 * 1024, 1);
+
+/* One attempt to copy an export: the work of its operation. */
+struct import {
+    struct operation *op;
+    struct peer_call call;
+    uint64_t position;
+    int32_t source_epoch; /* of the first page */
+    bool is_complete;     /* Imported is among the records that were proposed last */
+};
+
+bool migration_is_complete(const struct coordinator *c)
+{
+    if (c->replica.partition > 0)
+        return c->groups.split.is_imported || (PLANT(44) && c->groups.by_name.count > 0);
+    return c->groups.split.is_frozen ||
+           internal_partition_count(&internal_groups, c->o.image) == 1;
+}
+
+static void migration_record(struct records *records, Leat__Group__Split__Step kind,
+                             int32_t partition, int64_t served_ms)
+{
+    Leat__Group__Split step = LEAT__GROUP__SPLIT__INIT;
+
+    step.step = kind;
+    step.partition = partition;
+    step.served_ms = served_ms;
+    records_split(records, &step);
+}
+
+/* ---- partition 0 ---- */
+
+static void migration_start_freeze(struct operation *op)
+{
+    struct records records;
+
+    /* An earlier leadership of the same epoch may have proposed it. */
+    if (op->c->groups.split.is_frozen) {
+        operation_finish(op);
+        return;
+    }
+    records_init(&records);
+    migration_record(&records, LEAT__GROUP__SPLIT__STEP__FROZEN, 0,
+                     groups_served_ms(&op->c->groups));
+    operation_propose(op, &records, operation_finish);
+}
+
+static void migration_start_export(struct operation *op)
+{
+    struct request *r = op->request;
+    const Leat__GroupExportRequest *q = REQUEST_AS(Leat__GroupExportRequest, r);
+    const struct split *split = &op->c->groups.split;
+    Leat__GroupExportResponse *a;
+    struct bytes page;
+
+    if (!split->is_frozen) {
+        operation_refuse(op, STATUS_COORDINATOR_LOADING, NULL);
+        return;
+    }
+    if (q->partition <= 0 || q->partition >= INTERNAL_PARTITIONS ||
+        !split_export_page(split, q->partition, q->position, PAGE_BYTES, &page)) {
+        operation_refuse(op, STATUS_INVALID_REQUEST, "the export has no such page");
+        return;
+    }
+    arena_lift(&r->arena); /* the page is the limit */
+    a = ANSWER_NEW(Leat__GroupExportResponse, leat__group_export_response, r);
+    if (a == NULL || !answer_bytes(r, page, &a->records)) {
+        operation_answer(op, NULL);
+        return;
+    }
+    a->is_last = q->position + page.len == split->exports[q->partition].len;
+    a->leader_epoch = op->c->replica.leader_epoch;
+    a->served_ms = split->frozen_served_ms;
+    operation_answer(op, &a->base);
+}
+
+/* It waits behind a freeze that is under way. */
+void request_group_export(struct coordinator *c, struct request *r)
+{
+    CHECK(c->replica.partition == 0 && c->replica.leader_epoch >= 0);
+    operation_begin(c, MIGRATION_LINE, r, false, NULL, migration_start_export);
+}
+
+void migration_release(struct coordinator *c, int32_t partition)
+{
+    struct records records;
+
+    CHECK(c->replica.ready && partition > 0 && partition < INTERNAL_PARTITIONS);
+    if (c->groups.split.exports[partition].len == 0)
+        return;
+    MARK("an export of groups is released");
+    records_init(&records);
+    migration_record(&records, LEAT__GROUP__SPLIT__STEP__RELEASED, partition, 0);
+    operation_propose_only(c, &records);
+}
+
+/* ---- the other partitions ---- */
+
+static void import_retry_later(struct operation *op)
+{
+    struct migration *m = &op->c->migration;
+
+    m->pause_ms = m->pause_ms == 0 ? RETRY_MIN_MS : 2 * m->pause_ms;
+    if (m->pause_ms > RETRY_MAX_MS)
+        m->pause_ms = RETRY_MAX_MS;
+    m->retry_ms = op->c->replica.now.mono_ms + m->pause_ms;
+    operation_finish(op);
+}
+
+static void import_log_completion(const struct coordinator *c)
+{
+    char text[160];
+
+    if (c->groups.by_name.count == 0)
+        return;
+    MARK("groups are imported");
+    snprintf(text, sizeof text,
+             GROUPS_TOPIC "/%d has taken over %zu groups with %zu committed offsets "
+                          "from " GROUPS_TOPIC "/0",
+             (int)c->replica.partition, c->groups.by_name.count, c->groups.offset_count);
+    c->o.on_log(c->o.ctx, LOG_LEVEL_INFO, "groups_migrated", text);
+}
+
+static void import_ask_page(struct operation *op);
+
+static void import_on_applied(struct operation *op)
+{
+    const struct import *import = op->work;
+
+    if (!import->is_complete) {
+        import_ask_page(op);
+        return;
+    }
+    import_log_completion(op->c);
+    operation_finish(op);
+}
+
+/* False: the page does not continue this attempt. */
+static bool import_page_records(struct import *import, const Leat__GroupExportResponse *a,
+                                struct records *records)
+{
+    struct reader in = reader_of(a->records.data, a->records.len);
+
+    if (import->position == 0) {
+        import->source_epoch = a->leader_epoch;
+        migration_record(records, LEAT__GROUP__SPLIT__STEP__IMPORT_BEGIN, 0, 0);
+    }
+    while (reader_left(&in) > 0 && !reader_status(&in))
+        records_packed(records, read_bytes(&in, read_u32(&in)));
+    if (a->is_last)
+        migration_record(records, LEAT__GROUP__SPLIT__STEP__IMPORTED, 0, a->served_ms);
+    import->position += a->records.len;
+    import->is_complete = a->is_last;
+    return !reader_status(&in) && a->leader_epoch == import->source_epoch &&
+           (a->is_last || a->records.len > 0);
+}
+
+static void import_on_page(struct peer_call *call)
+{
+    struct import *import = container_of(call, struct import, call);
+    struct operation *op = import->op;
+    struct records records;
+    ProtobufCMessage *answer;
+
+    if (op->is_over) {
+        operation_finish(op);
+        return;
+    }
+    op->c->replica.now = op->c->o.now(op->c->o.ctx);
+    records_init(&records);
+    if (call->status ||
+        rpc_unpack(&leat__group_export_response__descriptor, call->answer, &records.arena,
+                   &answer) ||
+        !import_page_records(import, (const void *)answer, &records)) {
+        records_release(&records);
+        import_retry_later(op);
+        return;
+    }
+    operation_propose(op, &records, import_on_applied);
+}
+
+static void import_ask_page(struct operation *op)
+{
+    struct import *import = op->work;
+    Leat__GroupExportRequest q = LEAT__GROUP_EXPORT_REQUEST__INIT;
+
+    q.partition = op->c->replica.partition;
+    q.position = import->position;
+    import->call = (struct peer_call){.api = RPC_GROUP_EXPORT,
+                                      .header = &q.base,
+                                      .timeout_ms = EXPORT_TIMEOUT_MS,
+                                      .done = import_on_page};
+    if (!coordinator_call_first(op->c, &import->call))
+        import_retry_later(op);
+}
+
+static void import_start(struct operation *op)
+{
+    struct import *import;
+
+    if (op->c->groups.split.is_imported) { /* see migration_start_freeze */
+        operation_finish(op);
+        return;
+    }
+    import = op->work = operation_alloc(op, sizeof *import);
+    import->op = op;
+    import_ask_page(op);
+}
+
+/* ---- both ---- */
+
+void migration_advance(struct coordinator *c)
+{
+    CHECK(c->replica.leader_epoch >= 0 && !c->replica.ready);
+    if (map_get(&c->replica.lines, bytes_of(MIGRATION_LINE)) != NULL ||
+        c->replica.now.mono_ms < c->migration.retry_ms)
+        return;
+    c->migration.retry_ms = 0;
+    operation_begin(c, MIGRATION_LINE, NULL, true, NULL,
+                    c->replica.partition == 0 ? migration_start_freeze : import_start);
+}
+
+void migration_end(struct coordinator *c)
+{
+    c->migration = (struct migration){0};
+}

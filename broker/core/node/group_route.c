@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/node/group_route.h"
+
+#include "broker/core/group/coordinator.h"
+#include "broker/core/node/inner.h"
+#include "broker/core/node/requester.h"
+#include "broker/core/shard/permit.h"
+#include "proto/base/mark.h"
+#include "proto/base/memory.h"
+
+#include <stdlib.h>
+
+enum {
+    FORWARD_MS = 30000,
+    FORWARD_PARKED_MS = 1800000, /* of requests that wait for a group's other members */
+    UNPACKED_FACTOR = 64,        /* memory of an answer, to its packed size */
+};
+
+/* Lives until its call has ended, which may be later than its request. */
+struct group_forward {
+    struct peer_call call;
+    struct request *request; /* NULL: it has been answered */
+    int32_t partition;
+    LIST_ENTRY(group_forward) link; /* while it has a request */
+};
+
+/* ---- to another broker ---- */
+
+static enum status group_forward_unpack(struct request *r, struct bytes packed,
+                                        ProtobufCMessage **answer)
+{
+    const ProtobufCBinaryData *header;
+    ProtobufCMessage *relayed;
+
+    if (r->arena.limit > 0) /* the coordinator has applied the limits */
+        r->arena.limit += UNPACKED_FACTOR * (packed.len + sizeof(Leat__RelayResponse));
+    if (rpc_unpack(&leat__relay_response__descriptor, packed, &r->arena, &relayed))
+        return STATUS_THROTTLED;
+    header = &((const Leat__RelayResponse *)(const void *)relayed)->header;
+    return rpc_unpack(r->row->response, (struct bytes){header->data, header->len},
+                      &r->arena, answer);
+}
+
+static void group_forward_on_answer(struct peer_call *call)
+{
+    struct group_forward *f = container_of(call, struct group_forward, call);
+    struct request *r = f->request;
+    ProtobufCMessage *answer;
+
+    if (r == NULL) {
+        free(f);
+        return;
+    }
+    LIST_REMOVE(f, link);
+    if (call->status < STATUS_UNKNOWN)
+        request_refuse(r, STATUS_NOT_COORDINATOR,
+                       "the group's coordinator (broker %d) did not answer; try again",
+                       call->to);
+    else if (call->status)
+        request_refuse(r, call->status, call->message[0] != '\0' ? "%s" : NULL,
+                       call->message);
+    else if (group_forward_unpack(r, call->answer, &answer))
+        request_refuse_memory(r);
+    else
+        request_answer(r, answer);
+    free(f);
+}
+
+static void group_forward_start(struct node *n, struct request *r, int32_t partition,
+                                const struct image_broker *to)
+{
+    const bool may_park =
+        r->row->api == RPC_CLASSIC_JOIN || r->row->api == RPC_CLASSIC_SYNC;
+    struct group_forward *f = must_zalloc(sizeof *f);
+    Leat__RelayRequest relay = LEAT__RELAY_REQUEST__INIT;
+    struct writer packed = writer_growing();
+    Leat__Requester requester;
+
+    MARK("a group's request is forwarded");
+    rpc_pack(r->header, &packed);
+    CHECK(!writer_status(&packed)); /* as must_alloc */
+    relay.api = r->row->api;
+    relay.header = (ProtobufCBinaryData){packed.len, packed.data};
+    relay.is_direct = true;
+    requester_attach(r, &requester, &relay.base);
+    f->request = r;
+    f->partition = partition;
+    f->call = (struct peer_call){.to = to->node_id,
+                                 .at = to->at,
+                                 .api = RPC_RELAY,
+                                 .header = &relay.base,
+                                 .timeout_ms = may_park ? FORWARD_PARKED_MS : FORWARD_MS,
+                                 .done = group_forward_on_answer};
+    LIST_INSERT_HEAD(&inner(n)->group_forwards, f, link);
+    n->o.wire->call(n->o.wire, &f->call);
+    writer_release(&packed);
+}
+
+void group_forwards_abandon(struct node *n, int32_t partition)
+{
+    const struct image_broker *leader =
+        internal_leader(&internal_groups, n->image, partition);
+    struct group_forward *f, *next;
+
+    for (f = LIST_FIRST(&inner(n)->group_forwards); f != NULL; f = next) {
+        struct request *r = f->request;
+
+        next = LIST_NEXT(f, link);
+        if (f->partition != partition || (leader && leader->node_id == f->call.to))
+            continue;
+        LIST_REMOVE(f, link);
+        f->request = NULL;
+        request_refuse(r, STATUS_NOT_COORDINATOR, NULL);
+    }
+}
+
+/* ---- on this broker ---- */
+
+/* The partition is looked up again: this shard's metadata may be newer or older. A broker
+ * that the controller has not heard lately may have a successor already, and what it
+ * remembers may be old; an export, however, never changes. */
+static void group_route_on_shard(struct node *n, struct request *r)
+{
+    const int32_t partition = coordinator_partition_for(n->image, r);
+    struct coordinator *c = partition >= 0 ? n->coordinators[partition] : NULL;
+    const char *why;
+    enum status refusal;
+
+    if (c == NULL ||
+        (r->row->api != RPC_GROUP_EXPORT && (!node_is_heard(n) || !n->view.knows)))
+        request_refuse(r, STATUS_NOT_COORDINATOR, NULL);
+    else if ((refusal = permit_confirm(r, &why)) != STATUS_OK)
+        request_refuse(r, refusal, why != NULL ? "%s" : NULL, why);
+    else
+        coordinator_request(c, r, node_stamp_time(n));
+}
+
+void handle_group(struct node *n, struct request *r)
+{
+    const int32_t partition = coordinator_partition_for(n->image, r);
+    const struct image_broker *leader =
+        internal_leader(&internal_groups, n->image, partition);
+    /* Before the split, other brokers may run a release that cannot be forwarded to. */
+    const bool may_forward = !r->is_direct && r->peer < 0 &&
+                             internal_partition_count(&internal_groups, n->image) > 1;
+
+    if (partition == COORDINATOR_SEVERAL)
+        group_gather(n, r);
+    else if (partition == COORDINATOR_NONE || (may_forward && node_is_isolated(n)))
+        request_refuse(r, STATUS_NOT_COORDINATOR, NULL);
+    else if (may_forward && leader != NULL && leader->node_id != n->o.node_id)
+        group_forward_start(n, r, partition, leader);
+    else
+        request_travel_to(n, node_shard_of(&groups_topic_id, partition, n->o.shards), r,
+                          group_route_on_shard);
+}
