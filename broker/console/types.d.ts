@@ -63,10 +63,16 @@ interface GroupStats {
 
 interface GroupsStats { time_ms: number; /** null: the coordinator does not answer */ groups: GroupStats[] | null }
 
+interface GroupDescription {
+  members: Member[];
+  last_rebalance?: { reason: string; timestamp_ms: number };
+}
+
 interface Member {
   id: string;
   client_id: string;
   host: string;
+  protocol?: string;
   assigned: { topic: string; partitions: number[] }[];
 }
 

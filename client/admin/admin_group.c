@@ -84,8 +84,11 @@ static bool group_row(struct leat_reply *r, const Leat__GroupInfo *g,
         .assignor = reply_text(r, g->assignor),
         .coordinator = g->coordinator,
         .protocol_type = reply_text(r, g->protocol_type),
+        .rebalance_reason = reply_text(r, g->rebalance_reason),
+        .rebalance_ms = g->rebalance_ms,
     };
-    return out->group && out->group_state && out->assignor && out->protocol_type;
+    return out->group && out->group_state && out->assignor && out->protocol_type &&
+           out->rebalance_reason;
 }
 
 static bool member_row(struct leat_reply *r, const Leat__MemberInfo *m,
@@ -98,7 +101,9 @@ static bool member_row(struct leat_reply *r, const Leat__MemberInfo *m,
     row->heartbeat_age_ms = m->heartbeat_age_ms;
     row->session_timeout_ms = m->session_timeout_ms;
     row->instance_id = reply_text(r, m->instance_id);
+    row->protocol = reply_text(r, m->protocol);
     return row->member_id && row->client_id && row->host && row->instance_id &&
+           row->protocol &&
            take_partitions(r, m->assigned, m->n_assigned, &row->assigned,
                            &row->assigned_count) &&
            take_partitions(r, m->target, m->n_target, &row->target, &row->target_count);

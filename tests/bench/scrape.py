@@ -138,10 +138,10 @@ def main() -> None:
                                 "--disk.reserve", "1MiB"])
         stack.callback(kill_all, cluster)
         cluster.start()
-        asked = cluster.node(cluster.leaders("__groups")[0])
+        asked = cluster.nodes[0]
         fill(asked.http_listen, options)
         spread(cluster.ask)
-        until(lambda: asked.metrics().get("leat_groups_lag_records")
+        until(lambda: sum(node.metrics().get("leat_groups_lag_records", 0) for node in cluster.nodes)
               == options.topics * options.partitions)
         topic, partition = next((f"topic-{n}", p) for n in range(options.topics) for p, leader
                                 in cluster.leaders(f"topic-{n}").items() if leader == asked.id)

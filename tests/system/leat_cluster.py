@@ -59,6 +59,20 @@ def users(number):
     return len(shown.splitlines())
 
 
+def murmur2(data):
+    """Kafka's hash of record keys."""
+    factor, mask = 0x5BD1E995, 0xFFFFFFFF
+    whole = len(data) // 4 * 4
+    value = 0x9747B28C ^ len(data)
+    for at in range(0, whole, 4):
+        word = int.from_bytes(data[at:at + 4], "little") * factor & mask
+        value = (value * factor & mask) ^ ((word ^ word >> 24) * factor & mask)
+    if data[whole:]:
+        value = (value ^ int.from_bytes(data[whole:], "little")) * factor & mask
+    value = (value ^ value >> 13) * factor & mask
+    return value ^ value >> 15
+
+
 class Network:
     """A bridge with one namespace per broker: 10.77.X.1 is us, 10.77.X.(10+id) are they."""
 
@@ -201,6 +215,11 @@ class Cluster:
     def leaders(self, topic):
         """{partition: node id}, -1 where there is none."""
         return {row["partition"]: row["leader"] for row in self.partitions(topic)}
+
+    def coordinator(self, group):
+        """The node that leads the group's partition of __groups."""
+        leaders = self.leaders("__groups")
+        return self.node(leaders[(murmur2(group.encode()) & 0x7FFFFFFF) % len(leaders)])
 
     def in_sync(self, topic, count=3):
         """Every partition has `count` replicas in sync and a leader."""

@@ -2,7 +2,7 @@
 // One consumer group: lag, members, resetting its offsets, deleting it.
 import { useEffect, useState } from "preact/hooks";
 import { ApiError, path, query, send, toApiError } from "../lib/api.js";
-import { count, duration, inputTime, plural } from "../lib/format.js";
+import { count, duration, inputTime, plural, timestamp } from "../lib/format.js";
 import { usePoll } from "../lib/poll.js";
 import { link } from "../lib/route.js";
 import { command } from "../lib/shell.js";
@@ -152,6 +152,7 @@ function DeleteGroupDialog({ name }) {
 const MEMBER_COLUMNS = [
   { name: "Client", kind: "name", value: (row) => row.client_id },
   { name: "Host", kind: "minor", value: (row) => row.host },
+  { name: "Protocol", kind: "minor", value: (row) => row.protocol },
   { name: "Member id", kind: "minor wrap", value: (row) => row.id },
   { name: "Partitions", kind: "wrap",
     cell: (row) => row.assigned.map(({ topic, partitions }) => html`<div>${topic}: ${partitions.join(", ")}</div>`) },
@@ -161,9 +162,10 @@ const MEMBER_COLUMNS = [
 export function GroupPage({ name }) {
   const stats = useGroups(name);
   const [group] = groupRows(stats.data);
-  /** @type {import("../lib/poll.js").Polled<{members: Member[]}>} */
+  /** @type {import("../lib/poll.js").Polled<GroupDescription>} */
   const described = usePoll(group ? path`groups/${name}` : null);
   const members = described.data?.members ?? [];
+  const rebalance = described.data?.last_rebalance;
   const owners = new Map(members.flatMap((member) => member.assigned.flatMap(({ topic, partitions }) =>
     partitions.map((partition) => [partitionName({ topic, partition }), member.client_id]))));
   const committed = new Set(group?.offsets?.map(partitionName));
@@ -197,6 +199,7 @@ export function GroupPage({ name }) {
     ${uncommitted.length > 0 && html`<div class="notice warn">
       The lag leaves out ${plural(uncommitted.length, "assigned partition")} without a committed offset.
     </div>`}
+    ${rebalance && html`<p class="muted">Last rebalance at ${timestamp(rebalance.timestamp_ms)}: ${rebalance.reason}</p>`}
     <${Card} title="Lag">
       <${Chart} label="Lag over time" times=${group.trend.times}
         series=${[{ label: "Records", values: group.trend.values }]} format=${count} />

@@ -123,6 +123,8 @@ static void group_put_member(struct writer *out, const Leat__MemberInfo *member)
     json_put_text(out, "id", member->member_id);
     json_put_text(out, "client_id", member->client_id);
     json_put_text(out, "host", member->host);
+    if (member->protocol[0] != '\0')
+        json_put_text(out, "protocol", member->protocol);
     json_put_open(out, "assigned", '[');
     for (size_t i = 0; i < member->n_assigned; i++) {
         json_put_open(out, NULL, '{');
@@ -150,6 +152,12 @@ static void group_on_described(struct gateway_call *g, struct gateway_step *s)
     json_put_open(&c->out, NULL, '{');
     json_put_text(&c->out, "name", group->name);
     json_put_text(&c->out, "state", group->state);
+    if (group->rebalance_reason[0] != '\0') {
+        json_put_open(&c->out, "last_rebalance", '{');
+        json_put_text(&c->out, "reason", group->rebalance_reason);
+        json_put_number(&c->out, "timestamp_ms", group->rebalance_ms);
+        json_put_close(&c->out, '}');
+    }
     json_put_open(&c->out, "members", '[');
     for (size_t i = 0; i < group->n_members; i++)
         group_put_member(&c->out, group->members[i]);

@@ -202,6 +202,10 @@ typedef struct leat_member_row {
     size_t target_count;
     const char *protocol_type; /* the group's, as in leat_group_row */
     const char *instance_id;   /* "" if it has none */
+    /* These three are "" or 0 from brokers before 0.16.0. */
+    const char *protocol;         /* the member's: "native", "classic" or "consumer" */
+    const char *rebalance_reason; /* why the group last rebalanced; "" if not known */
+    int64_t rebalance_ms;         /* when it did, in milliseconds since 1970 */
 } leat_member_row;
 
 LEAT_API LEAT_MUST_CHECK int leat_group_describe(leat_client *client, const char *group,

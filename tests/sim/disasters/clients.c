@@ -4,6 +4,7 @@
  * cluster get records. */
 #include "tests/sim/disasters/scene.h"
 
+#include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/metadata/image.h"
 #include "proto/base/check.h"
 #include "proto/record/build.h"
@@ -13,7 +14,11 @@ const struct image_partition *lane_partition(const struct image *image, int lane
     const struct topic *topic =
         image_topic(image, bytes_of(lane == GROUPS_LANE ? GROUPS_TOPIC : "t"));
 
-    return topic != NULL ? &topic->partitions[lane % PARTITIONS] : NULL;
+    if (topic == NULL)
+        return NULL;
+    return &topic->partitions[lane == GROUPS_LANE
+                                  ? internal_partition_of(&internal_groups, image, "g")
+                                  : lane];
 }
 
 static int32_t lane_error(const struct ask *a, int64_t *offset)

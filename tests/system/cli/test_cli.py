@@ -187,10 +187,12 @@ class Groups(Cli):
         self.assertEqual([m["partitions"] for m in members], ["t:0"])
         self.leat("group", "reset", "g", "--to", "earliest", "-y", code=1)
         self.leat("group", "delete", "g", "-y", code=1)
-        self.assertIn("1 member,", self.leat("explain", "group", "g"))
+        self.assertRegex(self.leat("explain", "group", "g"),
+                         r"1 member,.*\n  last rebalance at \d{4}-.*: member .* joined\n")
         member.send_signal(signal.SIGINT)
         self.assertEqual(member.wait(20), 130)
         member.stdout.close()
+        self.assertRegex(self.leat("explain", "group", "g"), "last rebalance at .* left\n")
         row = self.items("group", "describe", "g")[0]
         self.assertEqual((row["committed"], row["client"]), (50, None))
 

@@ -109,7 +109,7 @@ class Looking(Operator):
         voters = self.items("cluster", "quorum")
         self.assertEqual([(v["node"], v["voter"]) for v in voters], [(n, True) for n in (1, 2, 3)])
         self.assertEqual(sum(v["leader"] for v in voters), 1)
-        self.assertEqual(self.names(), ["__groups/0", "t/0", "t/1", "t/2"])
+        self.assertEqual(self.names(), [*(f"__groups/{n}" for n in range(16)), "t/0", "t/1", "t/2"])
         rows = {r["topic"]: r for r in self.items("partition", "list")}
         self.assertEqual((rows["t"]["min_in_sync"], rows["__groups"]["min_in_sync"]), (2, 2))
         for flag in ("--leaderless", "--under-replicated", "--under-min-isr"):
@@ -230,13 +230,13 @@ class Leaving(Operator):
         why = "cannot be moved"
         self.leat("broker", "drain", "3", "-n", code=UNMET, says=why)
         self.assertFalse(self.items("broker", "describe", "3")[0]["draining"])
-        self.leat("broker", "drain", "3", code=UNMET, says="3 of them " + why)
+        self.leat("broker", "drain", "3", code=UNMET, says="18 of them " + why)
         self.leat("broker", "drain", "3", "--watch", code=UNMET, says="leat broker undrain 3")
         self.leat("cluster", "status", says="broker 3 is being drained, but no other broker can take "
-                                            "some replicas (3 of its")
+                                            "some replicas (18 of its")
         self.assertRegex(" ".join(self.status_table()), "UNMOVABLE.*draining")
         row = self.items("broker", "describe", "3")[0]
-        self.assertEqual((row["draining"], row["homeless"]), (True, 3))
+        self.assertEqual((row["draining"], row["homeless"]), (True, 18))
         self.leat("broker", "undrain", "3", says="undrained broker 3")
         self.assertFalse(self.items("broker", "describe", "3")[0]["draining"])
 

@@ -36,11 +36,13 @@ class BrokerZero(ClusterTest):
         for change in ("--remove", "1"), ("--remove", "2"), ("--add", "1"), ("--add", "2"):
             succeeds("cluster", "quorum", *change)
         self.assertIs(cluster.controller(), cluster.nodes[0])
-        for topic in "t", "__groups":
-            until(lambda t=topic: len(cluster.partitions(t)[0]["in_sync"]) == 3, 30)
-            succeeds("partition", "move", f"{topic}/0", "--to", "0,1,2")
+        for topic, count in ("t", 1), ("__groups", 16):
+            until(lambda t=topic, n=count: [len(row["in_sync"]) for row in cluster.partitions(t)]
+                  == [3] * n, 30)
+            for partition in range(count):
+                succeeds("partition", "move", f"{topic}/{partition}", "--to", "0,1,2")
         until(lambda: cluster.leat("partition", "elect").returncode == 0
-              and cluster.leaders("t") == cluster.leaders("__groups") == {0: 0}, 30)
+              and {*cluster.leaders("t").values(), *cluster.leaders("__groups").values()} == {0}, 30)
 
     def test_broker_0_has_every_role_is_killed_and_comes_back(self):
         def consume(count):

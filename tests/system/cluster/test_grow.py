@@ -91,7 +91,8 @@ class Grow(SystemTest):
         self.assertEqual((self.files / "node-4.key").stat().st_mode & 0o777, 0o600)
         self.start(4)
         page.run()
-        self.assertEqual([row["replicas"] for row in self.rows("broker list")], [9] * 4)
+        self.assertEqual(sorted(row["replicas"] for row in self.rows("broker list")),
+                         [20, 20, 20, 21])
         self.assert_even("leaders")
         self.assertEqual(self.voters(), [1, 2, 3])
         self.assert_all_records()

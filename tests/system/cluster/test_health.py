@@ -42,7 +42,7 @@ class Health(ClusterTest):
         self.assertEqual(alone, 2)
         victim.kill()
         # All of "three" and the groups lack a replica; what was nowhere else is offline.
-        until(lambda: counts(cluster) == (7 + alone, alone, alone, alone), 20,
+        until(lambda: counts(cluster) == (6 + 16 + alone, alone, alone, alone), 20,
               "the counts of two brokers of three")
         status = cluster.leat("cluster", "status").stdout
         self.assertIn(f"broker {victim.id} is fenced", status)

@@ -175,7 +175,7 @@ class Groups(Matrix):
                 self.dismiss([members[victim]])
                 members[victim] = self.member(cluster, seen)
                 if part % 2 == 1:
-                    node = cluster.node(cluster.leaders("__groups")[0])
+                    node = cluster.coordinator("crew")
                     node.kill()
                     self.wait_or_end(client, 1)
                     node.start()

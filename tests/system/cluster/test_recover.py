@@ -88,7 +88,8 @@ class LostQuorum(RecoverTest):
     def test_the_page_from_an_observer_and_a_voter(self):
         cluster = self.begin(size=4)
         one, two, three, four = cluster.nodes
-        cluster.ask("partition", "move", "__groups/0", "--to", "2,3,4")
+        for partition in range(16):
+            cluster.ask("partition", "move", f"__groups/{partition}", "--to", "2,3,4")
         self.place("behind", 2, 1)
         self.place("gone", 3)
         one.stop()

@@ -106,6 +106,7 @@ class Changes(BrowserTest):
                     "Stop the group"
                 )
                 self.sees("leaves out 1 assigned partition")
+                self.sees("(client <i>) joined")
             finally:
                 consumer.terminate()
         self.sees("records skipped")
@@ -321,7 +322,7 @@ class ThreeBrokers(BrowserTest):
         self.go("brokers")
         expect(self.dialog("Plan a balance")).to_contain_text("copies 2 replicas")
         self.assertEqual(self.submit(), "leat cluster balance --rate 50MiB")
-        expect(self.cells(2, page.get_by_role("region", name="Balance"))).to_have_text(["5"] * 3)
+        expect(self.cells(2, page.get_by_role("region", name="Balance"))).to_have_text(["20"] * 3)
         self.dialog("Elect preferred leaders")
         check(self.submit())
         self.dialog("Drain broker 2")

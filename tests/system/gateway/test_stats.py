@@ -114,8 +114,9 @@ class OneBroker(ClusterTest):
         wide, = api.ok("GET", "/v1/stats/topics?topic=wide")["topics"]
         self.assertEqual([log["end_offset"] for log in wide["logs"]], [0] * 2099 + [2])
         groups = api.ok("GET", "/v1/stats/groups")["groups"]
-        self.assertEqual([(group["name"], group["topics"], group["lag"]) for group in groups],
-                         [("all", ["wide", "narrow"], 2), *((n, ["narrow"], 0) for n in names)])
+        self.assertCountEqual(
+            [(group["name"], group["topics"], group["lag"]) for group in groups],
+            [("all", ["wide", "narrow"], 2), *((n, ["narrow"], 0) for n in names)])
         offsets = api.ok("GET", "/v1/stats/groups?group=all")["groups"][0]["offsets"]
         self.assertEqual([row["partition"] for row in offsets], [*range(2100), 0])
 
@@ -167,24 +168,26 @@ class ThreeBrokers(ClusterTest):
         self.assertEqual([node.metrics()["leat_replication_duration_seconds_count"]
                           for node in cluster.nodes], [1, 1, 1])
 
-        coordinator = cluster.leaders("__groups")[0]
+        coordinator = cluster.coordinator("g").id
+        idle = next(name for name in (f"idle{n}" for n in range(100))
+                    if cluster.coordinator(name).id == coordinator)
         asked, other = (node_id for node_id in apis if node_id != coordinator)
         api, lost = apis[asked], next(p for p, at in cluster.leaders("t").items() if at == other)
-        commit(api, "idle", "t", {0: 2, 1: 2, 2: 2})
+        commit(api, idle, "t", {0: 2, 1: 2, 2: 2})
         sample = cluster.node(coordinator).metrics
-        until(lambda: sample().get('leat_group_lag_records{group="idle",topic="t"}') == 0)
-        self.assertNotIn("leat_groups_lag_records", cluster.node(asked).metrics())
+        until(lambda: sample().get(f'leat_group_lag_records{{group="{idle}",topic="t"}}') == 0)
+        until(lambda: cluster.node(asked).metrics().get("leat_groups_lag_records") == 0)
         pause(cluster.node(other))
         until(lambda: sample()["leat_sample_complete"] == 0)
         until(lambda: sample()["leat_groups_lag_records"] == 4)
-        self.assertEqual([name for name in sample() if 'group="idle"' in name], [])
+        self.assertEqual([name for name in sample() if f'group="{idle}"' in name], [])
         answer = api.ok("GET", "/v1/stats/topics?topic=t")
         topic, = answer["topics"]
         self.assertEqual((answer["unreachable"], topic["records"], topic["produced_bytes"]),
                          ([other], None, None))
         self.assertEqual([log["end_offset"] for log in topic["logs"]],
                          [None if partition == lost else 2 for partition in range(3)])
-        group = by_name(api, "groups")["g"]
+        group, = api.ok("GET", "/v1/stats/groups?group=g")["groups"]
         self.assertEqual((group["lag"], group["lag_ms"]), (None, None))
         self.assertEqual([(b["reachable"], b["log_bytes"] is not None)
                           for b in api.ok("GET", "/v1/stats/brokers")["brokers"]],

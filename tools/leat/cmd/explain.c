@@ -145,12 +145,33 @@ static void explain_protocol(const leat_member_row *g)
              "their leader");
 }
 
+/* Of a group with members of Kafka's consumer protocol; false if it has none. */
+static bool explain_consumer_protocol(const leat_reply *members)
+{
+    const leat_member_row *row;
+    size_t consumers = 0, classic = 0;
+
+    for (size_t at = 0; (row = leat_reply_member(members, at)) != NULL; at++) {
+        consumers += row->member_id != NULL && strcmp(row->protocol, "consumer") == 0;
+        classic += row->member_id != NULL && strcmp(row->protocol, "classic") == 0;
+    }
+    if (consumers == 0)
+        return false;
+    print("  it uses Kafka's consumer protocol with the assignor '%s'",
+          leat_reply_member(members, 0)->assignor);
+    if (classic > 0)
+        print("; %zu %s the classic protocol", classic,
+              plural(classic, "member still uses", "members still use"));
+    putchar('\n');
+    return true;
+}
+
 int run_explain_group(struct invocation *i)
 {
     const char *group = i->arguments[0];
     const leat_member_row *first, *row;
     size_t members = 0;
-    char behind[32];
+    char behind[32], when[32];
     struct lag lag;
     int code;
 
@@ -168,8 +189,12 @@ int run_explain_group(struct invocation *i)
           plural(lag.count, "partition", "partitions"),
           count_text((uint64_t)lag.total, behind),
           plural((uint64_t)lag.total, "record", "records"));
-    if (first != NULL && first->protocol_type[0] != '\0')
+    if (!explain_consumer_protocol(lag.members) && first != NULL &&
+        first->protocol_type[0] != '\0')
         explain_protocol(first);
+    if (first != NULL && first->rebalance_reason[0] != '\0')
+        print("  last rebalance at %s: %s\n", time_text(first->rebalance_ms, when),
+              first->rebalance_reason);
     for (size_t at = 0; (row = leat_reply_member(lag.members, at)) != NULL; at++)
         if (row->member_id != NULL)
             explain_member(row, &lag);
