@@ -46,9 +46,23 @@ static void check_wishes(const struct member *a, const struct member *b)
     ck_assert(protocols_equal(&a->protocols, &b->protocols));
 }
 
+static void check_consumer(const struct member *a, const struct member *b)
+{
+    ck_assert_int_eq(a->kind, b->kind);
+    ck_assert_str_eq(a->pattern, b->pattern);
+    ck_assert(topic_names_equal(a->named, b->named));
+    ck_assert_str_eq(a->rack, b->rack);
+    ck_assert_str_eq(a->assignor, b->assignor);
+    ck_assert_int_eq(a->is_away, b->is_away);
+    ck_assert(share_equal(&a->owned_since.partitions, &b->owned_since.partitions));
+    for (size_t i = 0; i < a->owned_since.partitions.count; i++)
+        ck_assert_int_eq(a->owned_since.epochs[i], b->owned_since.epochs[i]);
+}
+
 static void check_member(const struct member *a, const struct member *b)
 {
     check_wishes(a, b);
+    check_consumer(a, b);
     ck_assert_int_eq(a->epoch, b->epoch);
     ck_assert_int_eq(a->previous_epoch, b->previous_epoch);
     ck_assert(share_equal(&a->assigned, &b->assigned));
@@ -91,7 +105,7 @@ bool fold_holds(const struct group *g, const struct member *except,
     return false;
 }
 
-static void check_group(const struct group *a, const struct group *b)
+void fold_check_group(const struct group *a, const struct group *b)
 {
     const struct member *m;
     const struct committed *o;
@@ -100,6 +114,9 @@ static void check_group(const struct group *a, const struct group *b)
     ck_assert_str_eq(a->assignor, b->assignor);
     ck_assert_int_eq(a->epoch, b->epoch);
     ck_assert_int_eq(a->active_ms, b->active_ms);
+    ck_assert_int_eq(a->is_consumer, b->is_consumer);
+    ck_assert_pstr_eq(a->rebalance_reason, b->rebalance_reason);
+    ck_assert_int_eq(a->rebalance_ms, b->rebalance_ms);
     ck_assert_uint_eq(a->held.blocks.count, b->held.blocks.count);
     ck_assert_uint_eq(a->offsets_by_topic.count, b->offsets_by_topic.count);
     ck_assert_int_eq(a->is_unused, a->members.count + a->offsets.count == 0);
@@ -112,6 +129,16 @@ static void check_group(const struct group *a, const struct group *b)
         check_offset(o, map_next(&b->offsets, &j));
 }
 
+static void check_split(const struct split *a, const struct split *b)
+{
+    ck_assert_int_eq(a->is_frozen, b->is_frozen);
+    ck_assert_int_eq(a->is_imported, b->is_imported);
+    ck_assert_int_eq(a->frozen_served_ms, b->frozen_served_ms);
+    for (size_t i = 0; i < INTERNAL_PARTITIONS; i++)
+        ck_assert(bytes_equal((struct bytes){a->exports[i].data, a->exports[i].len},
+                              (struct bytes){b->exports[i].data, b->exports[i].len}));
+}
+
 void fold_check_same(const struct groups *a, const struct groups *b)
 {
     const struct group *g;
@@ -121,8 +148,10 @@ void fold_check_same(const struct groups *a, const struct groups *b)
     ck_assert_uint_eq(a->offset_count, b->offset_count);
     ck_assert_uint_eq(a->unused_count, b->unused_count);
     ck_assert_uint_eq(a->classic_bytes, b->classic_bytes);
+    ck_assert_int_eq(a->served_ms, b->served_ms);
+    check_split(&a->split, &b->split);
     for (size_t i = 0, j = 0; (g = map_next(&a->by_name, &i)) != NULL;)
-        check_group(g, map_next(&b->by_name, &j));
+        fold_check_group(g, map_next(&b->by_name, &j));
 }
 
 void fold_check_snapshot(const struct groups *gs)

@@ -5,6 +5,7 @@ group_scene = static_library(
   'scene.c',
   'scene_classic.c',
   'scene_log.c',
+  meson.project_source_root() / 'tests/support/thresholds.c',
   meson.project_source_root() / 'storage/segment/epochs.c',
   dependencies: [broker_core_dep, proto_dep, check],
   include_directories: root,
@@ -21,6 +22,7 @@ foreach name : [
   'state/test_protocols',
   'state/test_reconcile',
   'test_coordinator',
+  'test_migration',
   'test_storm',
   'test_unrest',
 ]

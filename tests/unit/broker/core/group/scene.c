@@ -2,6 +2,9 @@
 #include "tests/unit/broker/core/group/scene_classic.h"
 
 #include "broker/core/metadata/image.h"
+#include "broker/core/coordinator/internal_topic.h"
+#include "broker/core/coordinator/queue.h"
+#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/rpc/metadata.pb-c.h"
@@ -190,6 +193,21 @@ static void on_log(void *ctx, int level, const char *event, const char *text)
     snprintf(s->logged, sizeof s->logged, "%s: %s", event, text);
 }
 
+static void on_call(void *ctx, struct peer_call *call)
+{
+    struct scene *s = ctx;
+
+    CHECK(s->peer_call == NULL);
+    s->peer_call = call;
+    s->peer_header = writer_growing();
+    rpc_pack(call->header, &s->peer_header);
+}
+
+static struct instant on_time_question(void *ctx)
+{
+    return ((const struct scene *)ctx)->now;
+}
+
 static void open_coordinator(struct scene *s)
 {
     struct coordinator_options o = {.image = &s->image,
@@ -197,6 +215,9 @@ static void open_coordinator(struct scene *s)
                                     .metrics = &s->metrics,
                                     .store = (struct store *)(void *)&s->log,
                                     .node_id = 1,
+                                    .partition = s->partition,
+                                    .call = on_call,
+                                    .now = on_time_question,
                                     .query = query,
                                     .appended = appended,
                                     .unstable = unstable,
@@ -217,6 +238,21 @@ void scene_open(struct scene *s)
     open_coordinator(s);
 }
 
+static void copy_metadata(void *image, struct bytes record)
+{
+    CHECK(image_apply(image, -1, record, NULL) == STATUS_OK);
+}
+
+void scene_open_partition(struct scene *s, const struct scene *first, int32_t partition)
+{
+    *s = (struct scene){.now = first->now, .high_watermark = 100, .partition = partition};
+    image_init(&s->image);
+    image_snapshot(&first->image, copy_metadata, &s->image);
+    s->image.level = first->image.level;
+    config_init(&s->config);
+    open_coordinator(s);
+}
+
 static void drop_calls(struct scene *s)
 {
     for (size_t i = 0; i < s->call_count; i++) {
@@ -232,6 +268,8 @@ static void close_coordinator(struct scene *s)
     coordinator_stop(s->c);
     if (s->asked != NULL)
         scene_answer_query(s);
+    if (s->peer_call != NULL)
+        scene_answer_call(s, STATUS_CLOSED, NULL);
     coordinator_close(s->c);
     drop_calls(s);
 }
@@ -284,11 +322,10 @@ static struct uuid id_of(const char *name)
     return id;
 }
 
-static void add_topic(struct scene *s, const char *name)
+static void add_topic(struct scene *s, const char *name, struct uuid id)
 {
     Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
     Leat__Metadata__Topic t = LEAT__METADATA__TOPIC__INIT;
-    struct uuid id = id_of(name);
 
     t.topic_id = (ProtobufCBinaryData){UUID_BYTES, id.id};
     t.name = (char *)name;
@@ -308,7 +345,7 @@ static void add_partition(struct scene *s, struct topic *topic, int32_t number)
     p.replicas = &replica;
     p.in_sync = &replica;
     p.n_replicas = p.n_in_sync = 1;
-    p.leader = 1;
+    p.leader = p.leader_epoch = 1;
     r.kind_case = LEAT__METADATA__RECORD__KIND_PARTITION;
     r.partition = &p;
     metadata(s, &r);
@@ -319,7 +356,7 @@ void scene_topic(struct scene *s, const char *name, int32_t partitions)
     struct topic *t = image_topic(&s->image, bytes_of(name));
 
     if (t == NULL)
-        add_topic(s, name);
+        add_topic(s, name, id_of(name));
     t = image_topic(&s->image, bytes_of(name));
     while (t->partition_count < partitions)
         add_partition(s, t, t->partition_count);
@@ -338,6 +375,59 @@ void scene_remove_topic(struct scene *s, const char *name)
     r.remove_topic = &remove;
     metadata(s, &r);
     coordinator_topic_changed(s->c, &copy, true, s->now);
+}
+
+void scene_split_metadata(struct scene *s)
+{
+    Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
+    Leat__Metadata__Broker broker = LEAT__METADATA__BROKER__INIT;
+    uint8_t id[UUID_BYTES] = {1};
+
+    broker.node_id = 1;
+    broker.incarnation = broker.directory_id = (ProtobufCBinaryData){UUID_BYTES, id};
+    broker.host = "localhost";
+    broker.port = 9092;
+    r.kind_case = LEAT__METADATA__RECORD__KIND_BROKER;
+    r.broker = &broker;
+    metadata(s, &r);
+    s->image.level = LEVEL_OF_COORDINATORS;
+    add_topic(s, GROUPS_TOPIC, groups_topic_id);
+    for (int32_t i = 0; i < INTERNAL_PARTITIONS; i++)
+        add_partition(s, image_topic_by_id(&s->image, groups_topic_id), i);
+}
+
+void scene_answer_call(struct scene *s, enum status status, const void *answer)
+{
+    struct peer_call *call = s->peer_call;
+    struct writer packed = writer_growing();
+
+    CHECK(call != NULL);
+    s->peer_call = NULL;
+    writer_release(&s->peer_header);
+    if (answer != NULL)
+        rpc_pack(answer, &packed);
+    call->status = status;
+    call->message = "";
+    call->answer = (struct bytes){packed.data, packed.len};
+    call->done(call);
+    writer_release(&packed);
+}
+
+struct call *scene_deliver_call(const struct scene *s, struct scene *first)
+{
+    const struct bytes packed = {s->peer_header.data, s->peer_header.len};
+    ProtobufCMessage *header;
+    struct arena arena;
+    struct call *call;
+    uint16_t api;
+
+    CHECK(s->peer_call != NULL);
+    api = (uint16_t)s->peer_call->api;
+    arena_init(&arena, 0);
+    CHECK(rpc_unpack(rpc_api_row(api)->request, packed, &arena, &header) == STATUS_OK);
+    call = scene_send(first, api, header);
+    arena_release(&arena);
+    return call;
 }
 
 static void commit(struct scene *s)

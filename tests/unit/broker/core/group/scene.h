@@ -38,6 +38,9 @@ struct scene {
     struct metrics metrics;
     struct scene_log log;
     struct coordinator *c;
+    int32_t partition;           /* of __groups */
+    struct peer_call *peer_call; /* to partition 0; waits for scene_answer_call */
+    struct writer peer_header;   /* of that call, packed */
     struct instant now;
     struct call *calls[SCENE_CALLS];
     size_t call_count;
@@ -49,6 +52,8 @@ struct scene {
 };
 
 void scene_open(struct scene *s);
+/* The coordinator of another partition, with a copy of the metadata of `first`. */
+void scene_open_partition(struct scene *s, const struct scene *first, int32_t partition);
 void scene_close(struct scene *s);
 /* The process dies and comes back: what was not durable never was. */
 void scene_crash(struct scene *s);
@@ -57,6 +62,13 @@ void scene_begin_from_snapshot(struct scene *s);
 
 void scene_topic(struct scene *s, const char *name, int32_t partitions);
 void scene_remove_topic(struct scene *s, const char *name);
+/* The metadata gets feature level 3 and 16 partitions of __groups, led by broker 1. */
+void scene_split_metadata(struct scene *s);
+
+/* Ends the coordinator's call; `answer` is NULL unless `status` is OK. */
+void scene_answer_call(struct scene *s, enum status status, const void *answer);
+/* Sends that call to `first`, and returns it with the answer, which is not passed on. */
+struct call *scene_deliver_call(const struct scene *s, struct scene *first);
 
 /* Everything proposed becomes durable, and what follows from it, until nothing waits. */
 void scene_durable(struct scene *s);
