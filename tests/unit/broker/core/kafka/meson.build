@@ -31,3 +31,22 @@ foreach name : [
     ),
   }
 endforeach
+
+consumer_scene = static_library(
+  'consumerscene',
+  'consumers.c',
+  '../group/fold.c',
+  dependencies: [broker_core_dep, proto_dep, check],
+  include_directories: root,
+)
+foreach name : ['consumer_patterns', 'consumer_protocol', 'group_conversion', 'group_settings']
+  unit_tests += {
+    'broker/core/kafka/test_' + name + '.c': executable(
+      'test_' + name,
+      'test_' + name + '.c',
+      link_with: [consumer_scene, kafka_client, sim_node],
+      dependencies: [broker_core_dep, simdisk_dep, kafka_sample_dep, proto_dep, check],
+      include_directories: root,
+    ),
+  }
+endforeach
