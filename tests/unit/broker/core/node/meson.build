@@ -40,6 +40,7 @@ foreach name, how : {
   'access': fake_storage,
   'clock': sim_storage,
   'forward': fake_storage,
+  'group_route': fake_storage,
   'health': sim_storage,
   'problem_list': sim_storage,
   'bad_answers': fake_storage,
