@@ -10,9 +10,10 @@ import subprocess
 import leat_build
 import leat_system
 from cluster import test_recover
-from upgrade import test_upgrade
-from leat_cluster import Cluster
+from upgrade import test_group_migration, test_upgrade
+from leat_cluster import Cluster, spread
 from leat_gateway import Api
+from leat_secure import Secured
 from leat_system import SystemTest, until
 from releases import FIRST, SECOND
 from upgrade.test_upgrade import identity, make_level1
@@ -47,6 +48,48 @@ class MixedWithSecond(test_upgrade.Mixed):
 
 class RecoverSecond(test_recover.Releases):
     release = SECOND
+
+
+class MigrationWithSecond(test_group_migration.Migration):
+    release = SECOND
+
+
+class ForwardedGroupRequests(SystemTest):
+    """0.8.0's libleat sends all group requests to one broker, which forwards most of them."""
+
+    def alice(self, *args):
+        settings = ("security.protocol=sasl_ssl", f"ssl.ca.location={self.secured.ca}",
+                    "sasl.username=alice", "sasl.password=pencil")
+        return subprocess.run([SECOND.program("leat"), "-b", self.secured.addresses, *args,
+                               *(word for setting in settings for word in ("-X", setting))],
+                              env=leat_system.clean_environment(XDG_CONFIG_HOME=self.directory),
+                              cwd=self.directory, text=True, capture_output=True, timeout=60)
+
+    def test_the_coordinator_checks_the_principal(self):
+        self.secured = Secured(self, size=3).start()
+        admin = self.secured.ask
+        self.secured.user("alice", "pencil")
+        for topic in ("allowed", "hidden"):
+            admin("topic", "create", topic, "-p", "1")
+            admin("produce", topic, input="one\ntwo\n")
+        admin("acl", "add", "alice", "read", "allowed", "group:mine-*")
+        spread(admin)
+        mine = [f"mine-{n}" for n in range(12)]
+        for number, group in enumerate(mine):
+            other = f"other-{number}"
+            for name in (group, other):
+                admin("consume", "hidden", "-g", name, "-O", "earliest", "-c", "1")
+            for value in ("one\n", "two\n"):
+                done = self.alice("consume", "allowed", "-g", group, "-O", "earliest", "-c", "1")
+                self.assertEqual((done.returncode, done.stdout), (0, value), done.stderr)
+            described = self.alice("group", "describe", group, "-o", "tsv").stdout
+            self.assertIn("allowed", described)
+            self.assertNotIn("hidden", described)
+            for args in (("consume", "allowed", "-g", other, "-c", "1"),
+                         ("group", "describe", other), ("group", "delete", group, "-y")):
+                self.assertEqual(self.alice(*args).returncode, 4, args)
+        listed = self.alice("group", "list", "-o", "tsv", "--no-header").stdout
+        self.assertEqual(sorted(line.split()[0] for line in listed.splitlines()), sorted(mine))
 
 
 class StatisticsWithOlderBrokers(SystemTest):
