@@ -99,7 +99,8 @@ static void judge_owners(struct crew *c, int topic, int32_t partition,
     for (size_t i = 0; i < p->hold_count; i++)
         judge_pair(c, topic, partition, h, p->holds[i]);
     for (size_t i = 0; i < past; i++)
-        judge_pair(c, topic, partition, h, &p->past[i]);
+        if (h->instance == 0 || h->instance != p->past[i].instance)
+            judge_pair(c, topic, partition, h, &p->past[i]);
 }
 
 static bool same_hold(const struct hold *a, uint32_t life, int32_t first)
@@ -121,13 +122,14 @@ static void take(struct place *p, struct hold *h)
 }
 
 void crew_told(struct crew *c, int topic, int32_t partition, struct hold *h,
-               uint32_t life, int32_t epoch)
+               uint32_t life, uint32_t instance, int32_t epoch)
 {
     struct place *p = place_of(c, topic, partition);
     bool is_new = !h->on;
 
     if (is_new)
-        *h = (struct hold){.on = true, .life = life, .first = epoch};
+        *h =
+            (struct hold){.on = true, .life = life, .first = epoch, .instance = instance};
     h->last = epoch;
     if (is_new)
         take(&c->places[topic][partition], h);

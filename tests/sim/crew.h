@@ -29,6 +29,8 @@ struct hold {
     bool contested; /* another one was told of it meanwhile, under a newer epoch */
     uint32_t life;
     int32_t first, last; /* epochs under which it was told of */
+    /* Of a classic static member, else 0: its next life continues the generation. */
+    uint32_t instance;
 };
 
 /* A commit of one partition, under way. */
@@ -55,7 +57,7 @@ void crew_heard(struct crew *c, uint32_t life, int32_t epoch, int32_t joined_at)
 void crew_heard_generation(struct crew *c, int32_t generation);
 /* And that it works on this partition, from now on or as before. */
 void crew_told(struct crew *c, int topic, int32_t partition, struct hold *h,
-               uint32_t life, int32_t epoch);
+               uint32_t life, uint32_t instance, int32_t epoch);
 /* It does not work on it any more. */
 void crew_let_go(struct crew *c, int topic, int32_t partition, struct hold *h);
 /* A member that was asked to let go, and did not, was answered as one all the same. */

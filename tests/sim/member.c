@@ -114,13 +114,17 @@ static void be_out(struct member *m)
 /* The program hears of it when it polls; what it never heard of it does not work on. */
 static void take_share(struct member *m, const struct partition_flags *told)
 {
+    const uint32_t instance = m->speaks == SPEAKS_CLASSIC && m->instance[0] != '\0'
+                                  ? (uint32_t)m->number + 1
+                                  : 0;
+
     for (int t = 0; t < TOPICS_MAX; t++)
         for (int32_t i = 0; i < PARTITIONS_MAX; i++) {
             struct portion *p = &m->portions[t][i];
 
             p->told = told->has[t][i] && !p->leaving;
             if (p->told)
-                crew_told(m->crew, t, i, &p->hold, m->life, m->epoch);
+                crew_told(m->crew, t, i, &p->hold, m->life, instance, m->epoch);
             else if (p->hold.on && !p->taken)
                 member_let_go(m, p);
         }
