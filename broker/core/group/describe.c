@@ -131,6 +131,7 @@ static Leat__MemberInfo *member_info(const struct coordinator *c, struct request
         : m->kind == MEMBER_CONVERTED || m->protocols.count > 0 ? "classic"
                                                                 : "native");
     info->epoch = m->epoch;
+    info->is_away = m->away || m->is_away;
     info->heartbeat_age_ms = c->replica.now.mono_ms - m->heard_ms;
     info->session_timeout_ms = m->session_ms;
     return info->member_id && info->client_id && info->host && info->instance_id &&

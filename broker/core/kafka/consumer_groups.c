@@ -4,6 +4,8 @@
  * heartbeat or leave, depending on its member epoch. */
 #include "broker/core/kafka/groups.h"
 
+#include "proto/base/name.h"
+
 #include <string.h>
 
 enum { EPOCH_JOIN = 0, EPOCH_LEAVE = -1, EPOCH_LEAVE_STATIC = -2 };
@@ -77,6 +79,17 @@ static struct kafka_member_assignment *consumer_assignment_of(
     return out;
 }
 
+/* As in Kafka, a name that no topic can have is no error: nothing is assigned for it. */
+static size_t consumer_keep_valid_names(char **names, size_t count)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < count; i++)
+        if (topic_name_is_valid(names[i]))
+            names[kept++] = names[i];
+    return kept;
+}
+
 static void consumer_on_joined(struct kafka_call *c, struct kafka_ask *a)
 {
     const Leat__GroupJoinResponse *in = KAFKA_TOLD(Leat__GroupJoinResponse, a);
@@ -104,7 +117,7 @@ static void consumer_join(struct kafka_call *c, const heartbeat_request *q)
     m->client_id = kafka_client_name(c);
     m->rack = kafka_text(q->rack_id);
     m->topics = (char **)q->topics;
-    m->n_topics = q->n_topics;
+    m->n_topics = consumer_keep_valid_names(m->topics, q->n_topics);
     m->pattern = kafka_text(q->topic_regex);
     m->assignor = kafka_text(q->assignor);
     m->rebalance_timeout_ms = q->rebalance_timeout_ms;
@@ -148,7 +161,7 @@ static void consumer_heartbeat(struct kafka_call *c, const heartbeat_request *q)
     u->has_owned = !q->owned_is_null;
     u->has_topics = !q->topics_is_null;
     u->topics = (char **)q->topics;
-    u->n_topics = q->n_topics;
+    u->n_topics = consumer_keep_valid_names(u->topics, q->n_topics);
     u->has_pattern = q->topic_regex != NULL;
     u->pattern = kafka_text(q->topic_regex);
     u->assignor = kafka_text(q->assignor);
@@ -189,12 +202,16 @@ KAFKA_HANDLER(consumer_group_heartbeat)
 {
     const heartbeat_request *q = KAFKA_BODY(consumer_group_heartbeat_request, c);
     const char *fault = consumer_heartbeat_fault(q, c->version);
-    const int16_t denial = fault != NULL ? kafka_may(c, ACL_GROUP, q->group_id) : 0;
+    const bool has_empty_assignor = q->assignor != NULL && q->assignor[0] == '\0';
+    const int16_t denial =
+        fault != NULL || has_empty_assignor ? kafka_may(c, ACL_GROUP, q->group_id) : 0;
 
     if (denial)
         consumer_refuse(c, denial, NULL);
     else if (fault != NULL)
         consumer_refuse(c, STATUS_INVALID_REQUEST, fault);
+    else if (has_empty_assignor)
+        consumer_refuse(c, STATUS_UNSUPPORTED_ASSIGNOR, "the assignor's name is empty");
     else if (q->member_epoch == EPOCH_JOIN)
         consumer_join(c, q);
     else if (q->member_epoch > EPOCH_JOIN)
@@ -231,7 +248,7 @@ static void consumer_describe_member(struct kafka_call *c, const Leat__MemberInf
     out->member_id = m->member_id;
     out->instance_id = kafka_or_null(m->instance_id);
     out->rack_id = kafka_or_null(m->rack);
-    out->member_epoch = m->epoch;
+    out->member_epoch = m->is_away ? EPOCH_LEAVE_STATIC : m->epoch;
     out->client_id = m->client_id;
     out->client_host = kafka_client_host(c, m->host);
     out->topics = (const char **)(has_pattern ? m->named_topics : m->topics);
