@@ -22,7 +22,8 @@ static enum status apply_group(struct groups *gs, const Leat__Group__Group *r)
 {
     struct group *g = groups_find(gs, r->name);
 
-    if (r->name[0] == '\0')
+    if (r->name[0] == '\0' || (g == NULL && gs->split.is_frozen &&
+                               internal_partition_after_split(r->name) != 0))
         return STATUS_CORRUPT;
     if (g == NULL)
         g = group_new(gs, r->name);
@@ -115,13 +116,13 @@ static void member_begin_anew(struct member *m, int32_t epoch)
 static enum status apply_member(struct groups *gs, const Leat__Group__Member *r)
 {
     struct group *g = groups_find(gs, r->group);
-    struct member *m;
+    struct member *m = g != NULL ? group_member(g, r->member_id) : NULL;
 
     if ((unsigned)r->kind > MEMBER_CONVERTED)
         return STATUS_UNSUPPORTED_VERSION;
     if (g == NULL || r->member_id[0] == '\0' || r->epoch <= 0 || !fits_in(g, r) ||
         (r->n_protocols > 0 && (int)r->kind != MEMBER_PLAIN) ||
-        (r->is_update && group_member(g, r->member_id) == NULL))
+        (r->is_update && (m == NULL || (int)m->kind != (int)r->kind)))
         return STATUS_CORRUPT;
     if (r->former_id[0] != '\0' && !apply_former(g, r))
         return STATUS_CORRUPT;
