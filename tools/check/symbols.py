@@ -24,7 +24,8 @@ ALLOWED = re.compile(r"""^(
   | fprintf | __fprintf_chk | stderr            # check_failed's last words
   | __executable_start | end                     # addresses, for broker/core/shard/inspect.c
   | __ctype_\w+ | tolower | toupper | __errno_location
-  | protobuf_c_\w+ | LZ4F?_\w+ | ZSTD_\w+ | (in|de)flate\w* | __cpu_model | __cpu_indicator_init
+  | protobuf_c_\w+ | LZ4F?_\w+ | ZSTD_\w+ | (in|de)flate\w* | pcre2_\w+
+  | __cpu_model | __cpu_indicator_init
   | HMAC | PKCS5_PBKDF2_HMAC | EVP_\w+ | (OSSL_PARAM|BN|ECDSA_SIG)_\w+
   | ERR_clear_error | CRYPTO_(memcmp|free) | OPENSSL_cleanse | i2d_ECDSA_SIG | json_\w+  # proto/auth
   | _GLOBAL_OFFSET_TABLE_ | __popcountdi2 | __udivti3 | __umodti3 | __assert_fail

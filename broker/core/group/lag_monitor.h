@@ -8,7 +8,7 @@
  * A tick asks about a bounded number of partitions. A sample of a large group covers a
  * part of its partitions: those that lagged, and then others in turn.
  *
- * Lives on shard 0. Free it after the wire has ended all calls. */
+ * Each coordinator has one, on its shard. Free it after the wire has ended all calls. */
 #pragma once
 
 struct coordinator;

@@ -35,7 +35,7 @@ static struct bytes convert_subscription(const struct member *m)
 /* NULL if it can be converted. */
 static const char *convert_obstacle(const struct group *g, const struct lobby *l)
 {
-    const char *const other_type = "its members are not consumers";
+    const char *const other_type = "the members are not consumers";
     const struct operation *join;
     const struct member *m;
 
@@ -48,7 +48,7 @@ static const char *convert_obstacle(const struct group *g, const struct lobby *l
             return other_type;
         if (!convert_knows_assignor(g->generation.protocol) &&
             (!g->generation.given || consumer_has_user_data(m->given)))
-            return "its members use an assignor with data of its own";
+            return "the members use an assignor with custom user data";
     }
     return NULL;
 }

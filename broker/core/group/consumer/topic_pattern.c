@@ -73,7 +73,7 @@ struct topic_pattern *topic_pattern_compile(const char *text, char why[static 16
     uint32_t references;
 
     if (strlen(text) > PATTERN_BYTES_MAX) {
-        snprintf(why, 160, "it is longer than %d bytes", PATTERN_BYTES_MAX);
+        snprintf(why, 160, "longer than %d bytes", PATTERN_BYTES_MAX);
         return NULL;
     }
     code = topic_pattern_compile_code(text, why);
@@ -90,7 +90,7 @@ struct topic_pattern *topic_pattern_compile(const char *text, char why[static 16
         return p;
     snprintf(why, 160, "%s",
              references > 0 ? "back references are not supported"
-                            : "it has too many alternatives, or needs backtracking");
+                            : "too many alternatives, or backtracking is needed");
     topic_pattern_free(p);
     return NULL;
 }
