@@ -687,6 +687,21 @@ START_TEST(steps_out_of_order_are_corrupt)
 }
 END_TEST
 
+/* A snapshot would restore it as a part of an export. */
+START_TEST(group_of_another_partition_after_the_freeze_is_corrupt)
+{
+    struct records records;
+
+    records_init(&records);
+    decide_group(kept, "", 0, &records);
+    decide_group(other, "", 0, &records);
+    ck_assert_int_eq(apply_step(&before, STEP(FROZEN), 0), STATUS_OK);
+    ck_assert_int_eq(groups_apply(&before, records.items[0]), STATUS_OK);
+    ck_assert_int_eq(groups_apply(&before, records.items[1]), STATUS_CORRUPT);
+    records_release(&records);
+}
+END_TEST
+
 static void add_for_any_page_size(TCase *tc, void (*setup)(void))
 {
     tcase_add_checked_fixture(tc, setup, end);
@@ -721,6 +736,7 @@ void add_tests(TCase *tc)
                         2);
     tcase_add_test(tc, members_and_new_leaders_are_reported_within_a_second);
     tcase_add_loop_test(tc, steps_out_of_order_are_corrupt, 0, 2);
+    tcase_add_test(tc, group_of_another_partition_after_the_freeze_is_corrupt);
     add_for_any_page_size(small, begin_with_small_pages);
     tcase_add_loop_test(small, import_survives_a_fault_after_each_page, 0, FAULTS);
     tcase_add_loop_test(small, new_leader_of_either_partition_restarts_the_copy, 0, 2);

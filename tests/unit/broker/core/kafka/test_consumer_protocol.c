@@ -66,7 +66,6 @@ END_TEST
 
 START_TEST(invalid_heartbeat_changes_nothing)
 {
-    const char *name = "a/b";
     heartbeat_request *q;
 
     a.rack = repeated(GROUP_CLIENT_ID_MAX);
@@ -74,12 +73,21 @@ START_TEST(invalid_heartbeat_changes_nothing)
     q = consumer_bare_request(&a);
     q->rack_id = repeated(GROUP_CLIENT_ID_MAX + 1);
     ck_assert_str_eq(consumer_send(&a, q), "error 42");
-    q = consumer_bare_request(&a);
-    q->topics_is_null = false;
-    q->topics = &name;
-    q->n_topics = 1;
-    ck_assert_str_eq(consumer_send(&a, q), "error 17");
     ck_assert_str_eq(consumer_report(&a), "unchanged");
+}
+END_TEST
+
+START_TEST(names_that_no_topic_can_have_are_ignored)
+{
+    const char *names[] = {"a/b", "t", ""};
+    heartbeat_request *q = consumer_join_request(&a);
+
+    q->topics = names;
+    q->n_topics = 3;
+    ck_assert_str_eq(consumer_send(&a, q), "t 0 1 2 3");
+    q->member_epoch = a.epoch;
+    q->n_topics = 1;
+    ck_assert_str_eq(consumer_send(&a, q), "");
 }
 END_TEST
 
@@ -348,7 +356,7 @@ START_TEST(unknown_assignor_is_refused_with_112)
 {
     heartbeat_request *q;
 
-    a.assignor = _i == 0 ? "roundrobin" : "sticky";
+    a.assignor = ((const char *[]){"roundrobin", "sticky", ""})[_i];
     ck_assert_str_eq(consumer_join(&a), "error 112");
     consumer_join(&b);
     q = consumer_bare_request(&b);
@@ -418,6 +426,7 @@ START_TEST(static_member_keeps_its_place_while_it_is_away)
     ck_assert_int_eq(a.epoch, -2);
     if (_i == 1)
         consumers_restart_broker();
+    ck_assert_int_eq(consumers_describe()->members[0].member_epoch, -2);
     ck_assert_str_eq(consumer_report(&b), "unchanged");
     ck_assert_str_eq(consumer_join(&successor), "t 0 1");
     ck_assert_str_eq(consumer_report(&b), "unchanged");
@@ -600,6 +609,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, begin, consumers_end);
     tcase_add_loop_test(tc, invalid_join_is_refused_with_42, 0, INVALID_JOINS);
     tcase_add_test(tc, invalid_heartbeat_changes_nothing);
+    tcase_add_test(tc, names_that_no_topic_can_have_are_ignored);
     tcase_add_test(tc, version_0_gets_its_member_id_from_the_broker);
     tcase_add_test(tc, unknown_members_and_epochs_are_refused);
     tcase_add_test(tc, full_group_is_refused_with_81);
@@ -618,7 +628,7 @@ void add_tests(TCase *tc)
         tc, member_that_does_not_revoke_is_removed_after_its_rebalance_timeout, 0, 2);
     tcase_add_test(tc, subscription_changes_in_a_heartbeat);
     tcase_add_loop_test(tc, topics_that_grow_or_are_recreated_are_assigned, 0, 2);
-    tcase_add_loop_test(tc, unknown_assignor_is_refused_with_112, 0, 2);
+    tcase_add_loop_test(tc, unknown_assignor_is_refused_with_112, 0, 3);
     tcase_add_test(tc, assignor_is_chosen_by_majority);
     tcase_add_loop_test(tc, range_aligns_topics_and_uniform_balances_them, 0, 2);
     tcase_add_loop_test(tc, static_member_keeps_its_place_while_it_is_away, 0, 2);
