@@ -81,6 +81,34 @@ static void try_metadata(struct reader r)
     writer_release(&second);
 }
 
+/* The pages of an export are the whole of it. Exported records hold any bytes, so a page
+ * may be refused, also one that begins in the middle of a record. */
+static void try_export(const struct split *s, int32_t partition)
+{
+    const size_t len = s->exports[partition].len;
+    struct groups imported;
+    struct bytes page;
+    size_t at = 0;
+
+    groups_init(&imported);
+    for (; at < len && split_export_page(s, partition, at, 64, &page); at += page.len) {
+        struct reader in = reader_of(page.data, page.len);
+
+        CHECK(page.len > 0 && page.len <= len - at);
+        while (reader_left(&in) > 0) {
+            const struct bytes record = read_bytes(&in, read_u32(&in));
+
+            CHECK(!in.failed);
+            if (groups_apply(&imported, record))
+                break;
+        }
+    }
+    if (split_export_page(s, partition, len / 2, 64, &page))
+        CHECK(page.len <= len - len / 2);
+    CHECK(!split_export_page(s, partition, len + 1, 64, &page));
+    groups_release(&imported);
+}
+
 static void try_groups(struct reader r)
 {
     struct writer first = writer_growing(), second = writer_growing();
@@ -93,6 +121,8 @@ static void try_groups(struct reader r)
     load_groups(&again, reader_of(first.data, first.len), true);
     groups_snapshot(&again, emit, &second);
     assert_same(&first, &second);
+    for (int32_t i = 1; i < INTERNAL_PARTITIONS; i++)
+        try_export(&gs.split, i);
     groups_release(&gs);
     groups_release(&again);
     writer_release(&first);
@@ -102,10 +132,12 @@ static void try_groups(struct reader r)
 static void try_consumer(struct reader r)
 {
     struct bytes all = {r.at, reader_left(&r)};
-    struct consumer_list lists[] = {consumer_subscription(all), consumer_assignment(all)};
+    struct consumer_list lists[] = {consumer_subscription(all), consumer_assignment(all),
+                                    consumer_owned(all)};
     struct consumer_topic topic;
 
-    for (size_t i = 0; i < 2; i++)
+    CHECK(!consumer_has_user_data(all) || all.len > 0);
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
         while (consumer_next(&lists[i], &topic)) {
             CHECK(topic.name.len <= all.len && topic.partitions.len <= all.len);
             CHECK(topic.partitions.len % 4 == 0);
@@ -158,6 +190,7 @@ static void seed_metadata(struct writer *out, bool with_end)
     Leat__Metadata__ProducerIds ids = LEAT__METADATA__PRODUCER_IDS__INIT;
     Leat__Metadata__LeaderChange change = LEAT__METADATA__LEADER_CHANGE__INIT;
     Leat__Metadata__RemoveTopic removal = LEAT__METADATA__REMOVE_TOPIC__INIT;
+    Leat__Metadata__GroupSetting of_group = LEAT__METADATA__GROUP_SETTING__INIT;
 
     change.leader_id = change.epoch = 1;
     broker.node_id = state.node_id = 1;
@@ -175,6 +208,9 @@ static void seed_metadata(struct writer *out, bool with_end)
     config.value = setting.value = value;
     trim.offset = 100;
     ids.next = 1000;
+    of_group.group = name;
+    of_group.key = (char *)"consumer.session.timeout.ms";
+    of_group.value = 9000;
     put_metadata(out, LEAT__METADATA__RECORD__KIND_LEADER_CHANGE, &change);
     put_metadata(out, LEAT__METADATA__RECORD__KIND_BROKER, &broker);
     put_metadata(out, LEAT__METADATA__RECORD__KIND_BROKER_STATE, &state);
@@ -184,6 +220,7 @@ static void seed_metadata(struct writer *out, bool with_end)
     put_metadata(out, LEAT__METADATA__RECORD__KIND_PARTITION, &partition);
     put_metadata(out, LEAT__METADATA__RECORD__KIND_TOPIC_CONFIG, &config);
     put_metadata(out, LEAT__METADATA__RECORD__KIND_CLUSTER_SETTING, &setting);
+    put_metadata(out, LEAT__METADATA__RECORD__KIND_GROUP_SETTING, &of_group);
     put_metadata(out, LEAT__METADATA__RECORD__KIND_TRIM, &trim);
     put_metadata(out, LEAT__METADATA__RECORD__KIND_PRODUCER_IDS, &ids);
     if (with_end)
@@ -243,6 +280,87 @@ static void seed_groups(struct writer *out, bool with_end)
     share_release(&some);
 }
 
+static void seed_step(struct records *r, Leat__Group__Split__Step kind, int32_t partition)
+{
+    static uint8_t empty_record[4];
+    Leat__Group__Split step = LEAT__GROUP__SPLIT__INIT;
+
+    step.step = kind;
+    step.partition = partition;
+    step.served_ms = 1000;
+    if (kind == LEAT__GROUP__SPLIT__STEP__EXPORTED)
+        step.records = (ProtobufCBinaryData){sizeof empty_record, empty_record};
+    records_split(r, &step);
+}
+
+/* A classic group is converted, and a member with a pattern joins it. */
+static void seed_conversion(struct records *r)
+{
+    char name[] = "billing", old[] = "old", id[] = "new", range[] = "range",
+         type[] = "consumer", pattern[] = "ord.*", topic[] = "orders",
+         *topics[] = {topic};
+    const struct topic_partition items[] = {{{{1}}, 0}, {{{1}}, 2}};
+    struct share some = share_of(items, 2), none = {0};
+    Leat__Group__Group group = LEAT__GROUP__GROUP__INIT;
+    Leat__Group__Member member = LEAT__GROUP__MEMBER__INIT;
+    Leat__Group__Protocol protocol = LEAT__GROUP__PROTOCOL__INIT, *protocols = &protocol;
+    Leat__Group__Generation generation = LEAT__GROUP__GENERATION__INIT;
+    Leat__Group__Assignment assignment = LEAT__GROUP__ASSIGNMENT__INIT;
+
+    group.name = member.group = generation.group = assignment.group = name;
+    protocol.name = generation.protocol = range;
+    member.member_id = generation.leader = old;
+    member.protocols = &protocols;
+    member.n_protocols = 1;
+    member.epoch = 1;
+    generation.generation = 2;
+    generation.protocol_type = type;
+    records_group(r, &group);
+    records_member(r, &member);
+    records_generation(r, &generation);
+    records_convert(r, name);
+    member.member_id = assignment.member_id = id;
+    member.n_protocols = 0;
+    member.epoch = 3;
+    member.kind = LEAT__GROUP__MEMBER__KIND__CONSUMER;
+    member.pattern = member.rack = pattern;
+    member.assignor = range;
+    member.topics = member.named = topics;
+    member.n_topics = member.n_named = 1;
+    member.rebalance = records_rebalance(r, "joined", 1000);
+    records_member(r, &member);
+    assignment.epoch = 4;
+    assignment.epochs = (int32_t[]){3, 4};
+    assignment.n_epochs = 2;
+    records_assignment(r, &assignment, &some, &none);
+    member.epoch = 5;
+    member.is_update = member.is_away = true;
+    records_member(r, &member);
+    share_release(&some);
+}
+
+/* The records of feature level 3, in the log of partition 0 or of another one. */
+static void seed_split(struct writer *out, bool is_first)
+{
+    struct records r;
+
+    records_init(&r);
+    if (!is_first)
+        seed_step(&r, LEAT__GROUP__SPLIT__STEP__IMPORT_BEGIN, 0);
+    seed_conversion(&r);
+    if (is_first) {
+        seed_step(&r, LEAT__GROUP__SPLIT__STEP__FROZEN, 0);
+        seed_step(&r, LEAT__GROUP__SPLIT__STEP__EXPORTED, 1);
+        seed_step(&r, LEAT__GROUP__SPLIT__STEP__RELEASED, 2);
+    } else {
+        seed_step(&r, LEAT__GROUP__SPLIT__STEP__IMPORTED, 0);
+    }
+    records_served(&r, 2000);
+    for (size_t i = 0; i < r.count; i++)
+        emit(out, r.items[i]);
+    records_release(&r);
+}
+
 /* Two topics of two partitions each. */
 static void seed_consumer(struct writer *out, bool with_partitions)
 {
@@ -262,9 +380,9 @@ bool fuzz_seed(unsigned n, struct writer *out)
     static void (*const seeds[KINDS])(struct writer * out, bool more) = {
         [METADATA] = seed_metadata, [GROUPS] = seed_groups, [CONSUMER] = seed_consumer};
 
-    if (n >= 2 * KINDS)
+    if (n >= 2 * KINDS + 2)
         return false;
-    write_u8(out, (uint8_t)(n / 2));
-    seeds[n / 2](out, n % 2);
+    write_u8(out, n < 2 * KINDS ? (uint8_t)(n / 2) : GROUPS);
+    (n < 2 * KINDS ? seeds[n / 2] : seed_split)(out, n % 2);
     return true;
 }

@@ -12,6 +12,7 @@ fuzz_targets = {
   'http': [broker_io_dep, storage_dep],
   'kafka': [proto_dep, kafka_sample_dep],
   'mqtt': [broker_core_dep, storage_dep],
+  'pattern': [broker_core_dep, storage_dep],
   'principal': [tls_dep],
   'records': [broker_core_dep, storage_dep],
   'rest': [broker_io_dep, storage_dep],

@@ -27,7 +27,9 @@ def settings(name: str) -> list[str]:
     return re.findall(r'^\w+\(\w+, "([^"]+)"', (SETTINGS / name).read_text(encoding="utf-8"), re.M)
 
 
-KEYS = settings("topic_config.def") + settings("config.def")
+KEYS = settings("topic_config.def") + settings("config.def") + [
+    f"consumer.{name}.ms" for name in ("session.timeout", "heartbeat.interval", "assignment.interval")]
+PATTERNS = ["", "t.*", "t0|t1", "(", "(t)\\1", "(t|t*)*x", ".*" * 300]
 VALUES = ["", "0", "1", "-1", "2", "1000", "100000", "9223372036854775807", "9223372036854775808",
           "1k", "1 GiB", "5m", "true", "compact", "delete", "compact,delete", "zstd", "0.5",
           "nan", "x" * 5000, "t0", "0:1", "*"]
@@ -56,6 +58,9 @@ SCENES = [
      "DeleteRecords", "Fetch", "DeleteTopics", "CreateTopics", "Produce"],
     ["CreateTopics", "JoinGroup", "JoinGroup", "SyncGroup", "Heartbeat", "OffsetCommit",
      "DescribeGroups", "LeaveGroup", "DeleteGroups", "OffsetFetch"],
+    ["CreateTopics", "JoinGroup", "ConsumerGroupHeartbeat", "ConsumerGroupHeartbeat", "Heartbeat",
+     "JoinGroup", "SyncGroup", "OffsetCommit", "ConsumerGroupDescribe", "AlterGroupConfig",
+     "DeleteTopics", "ConsumerGroupHeartbeat"],
     ["CreateTopic", "AlterTopic", "Metadata", "Produce", "Trim", "DeleteTopic", "Metadata"],
     ["CreateTopic", "OffsetCommit", "DeleteTopics", "OffsetFetch", "GroupDescribe",
      "GroupReset", "GroupDelete"],
@@ -116,6 +121,8 @@ class Draw:
             return self.chance.choice(KEYS)
         if name == "value":
             return self.chance.choice(VALUES)
+        if name in ("topic_regex", "pattern"):
+            return self.chance.choice(PATTERNS)
         if "member" in name or name == "instance_id":
             return self.chance.choice([self.member, "", ""])
         if "group" in name or name in ("key", "keys") or where == "groupdescriberequest":
@@ -199,6 +206,9 @@ class Draw:
                                    if protocol == api.protocol])
         self.left = MESSAGE_ITEMS_MAX
         message = self.message(api.request)
+        if api.name == "ConsumerGroupHeartbeat" and self.chance.random() < 0.5:  # a valid join
+            message.update(member_id=self.member, member_epoch=0, instance_id=None, owned=[],
+                           topics=[self.topic], assignor=None)
         if "incarnation" in message:  # nobody registers under our broker's own number
             message["node_id"] = native.CALLER
         small = self.left > MESSAGE_ITEMS_MAX - SMALL_ITEMS
