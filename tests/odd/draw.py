@@ -28,7 +28,8 @@ def settings(name: str) -> list[str]:
 
 
 KEYS = settings("topic_config.def") + settings("config.def") + [
-    f"consumer.{name}.ms" for name in ("session.timeout", "heartbeat.interval", "assignment.interval")]
+    "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms",
+    "consumer.assignment.interval.ms"]
 PATTERNS = ["", "t.*", "t0|t1", "(", "(t)\\1", "(t|t*)*x", ".*" * 300]
 VALUES = ["", "0", "1", "-1", "2", "1000", "100000", "9223372036854775807", "9223372036854775808",
           "1k", "1 GiB", "5m", "true", "compact", "delete", "compact,delete", "zstd", "0.5",
