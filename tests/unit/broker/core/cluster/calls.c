@@ -23,6 +23,7 @@ void call_send(struct call *c, struct fake_wire *w)
                                   .peer = optional_id_decode(c->peer),
                                   .arrived = fake_wire_now(w),
                                   .is_patient = c->is_patient,
+                                  .is_direct = c->is_direct,
                                   .finished = call_on_finished};
     arena_init(&c->request.arena, c->arena_bytes);
     node_request(fake_wire_node(w, 0), &c->request, fake_wire_now(w));

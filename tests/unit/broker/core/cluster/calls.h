@@ -11,7 +11,8 @@ struct call {
     const void *header; /* borrowed until the call has finished */
     int32_t peer;       /* the broker that asks (optional_id.h); 0: a client */
     size_t arena_bytes; /* the request's memory; 0: no limit */
-    bool is_patient;    /* as in struct request */
+    bool is_patient;    /* these two as in struct request */
+    bool is_direct;
 
     bool is_finished;
     struct request request; /* its status, message and answer */

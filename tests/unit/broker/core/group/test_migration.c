@@ -702,6 +702,29 @@ START_TEST(group_of_another_partition_after_the_freeze_is_corrupt)
 }
 END_TEST
 
+START_TEST(records_that_contradict_a_members_protocol_are_refused)
+{
+    Leat__Group__Member member = LEAT__GROUP__MEMBER__INIT;
+    struct groups *gs = &source.c->groups;
+    struct records records;
+
+    member.group = names[NATIVE];
+    member.member_id = native.id;
+    member.epoch = native.epoch + 1;
+    member.is_update = true;
+    member.kind = LEAT__GROUP__MEMBER__KIND__CONSUMER;
+    records_init(&records);
+    records_member(&records, &member);
+    member.kind = LEAT__GROUP__MEMBER__KIND__CONVERTED + 1;
+    records_member(&records, &member);
+    records_convert(&records, names[FRESH]);
+    ck_assert_int_eq(groups_apply(gs, records.items[0]), STATUS_CORRUPT);
+    ck_assert_int_eq(groups_apply(gs, records.items[1]), STATUS_UNSUPPORTED_VERSION);
+    ck_assert_int_eq(groups_apply(gs, records.items[2]), STATUS_CORRUPT);
+    records_release(&records);
+}
+END_TEST
+
 static void add_for_any_page_size(TCase *tc, void (*setup)(void))
 {
     tcase_add_checked_fixture(tc, setup, end);
@@ -740,4 +763,5 @@ void add_tests(TCase *tc)
     add_for_any_page_size(small, begin_with_small_pages);
     tcase_add_loop_test(small, import_survives_a_fault_after_each_page, 0, FAULTS);
     tcase_add_loop_test(small, new_leader_of_either_partition_restarts_the_copy, 0, 2);
+    tcase_add_test(tc, records_that_contradict_a_members_protocol_are_refused);
 }

@@ -190,6 +190,22 @@ START_TEST(pattern_matches_only_topics_that_the_member_may_describe)
 }
 END_TEST
 
+START_TEST(named_topic_stays_when_the_pattern_that_matched_it_goes)
+{
+    const char *name = "u1";
+    heartbeat_request *q;
+
+    consumer_join(&a);
+    q = consumer_bare_request(&a);
+    q->topics_is_null = false;
+    q->topics = &name;
+    q->n_topics = 1;
+    ck_assert_str_eq(consumer_send(&a, q), "unchanged");
+    ck_assert_str_eq(change_pattern(""), "unchanged");
+    ck_assert_uint_eq(consumers_describe()->members[0].n_topics, 1);
+}
+END_TEST
+
 START_TEST(unused_pattern_is_forgotten)
 {
     consumer_join(&a);
@@ -279,4 +295,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, names_and_pattern_change_independently);
     tcase_add_test(tc, pattern_matches_only_topics_that_the_member_may_describe);
     tcase_add_test(tc, unused_pattern_is_forgotten);
+    tcase_add_test(tc, named_topic_stays_when_the_pattern_that_matched_it_goes);
 }

@@ -350,6 +350,40 @@ START_TEST(topics_that_grow_or_are_recreated_are_assigned)
 }
 END_TEST
 
+START_TEST(rack_changes_without_a_new_assignment)
+{
+    heartbeat_request *q;
+
+    consumer_join(&a);
+    q = consumer_bare_request(&a);
+    q->rack_id = "r2";
+    ck_assert_str_eq(consumer_send(&a, q), "unchanged");
+    ck_assert_str_eq(consumers_describe()->members[0].rack_id, "r2");
+}
+END_TEST
+
+static const char *reason(void)
+{
+    return groups_find(&consumers_coordinator()->groups, "g")->rebalance_reason;
+}
+
+START_TEST(group_remembers_why_it_last_rebalanced)
+{
+    consumers_share(&a, &b);
+    ck_assert_str_eq(reason(), "member b (client tester) joined");
+    consumer_leave(&b, -1);
+    consumer_report(&a);
+    ck_assert_str_eq(reason(), "member b (client tester) left");
+    ask_alter(wire, "t", 5, NULL, NULL);
+    fake_wire_run(wire);
+    consumer_report(&a);
+    ck_assert_ptr_nonnull(strstr(reason(), "more partitions"));
+    consumers_pass_ms(45000);
+    consumers_restart_broker();
+    ck_assert_ptr_nonnull(strstr(reason(), "member a (client tester) sent no heartbeat"));
+}
+END_TEST
+
 /* ---- assignors ---- */
 
 START_TEST(unknown_assignor_is_refused_with_112)
@@ -642,4 +676,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, description_has_members_assignments_and_targets);
     tcase_add_test(tc, states_and_types_are_listed);
     tcase_add_test(tc, description_hides_groups_with_forbidden_topics);
+    tcase_add_test(tc, rack_changes_without_a_new_assignment);
+    tcase_add_test(tc, group_remembers_why_it_last_rebalanced);
 }

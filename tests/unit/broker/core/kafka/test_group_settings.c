@@ -107,6 +107,21 @@ START_TEST(changing_a_setting_needs_permission_for_the_group)
 }
 END_TEST
 
+START_TEST(group_with_settings_is_listed_as_a_resource)
+{
+    int8_t type = KAFKA_RESOURCE_GROUP;
+    const struct kafka_list_config_resources_request q = {.types = &type, .n_types = 1};
+    const struct kafka_list_config_resources_response *r;
+
+    consumer_join(&a);
+    consumers_configure("g", SESSION, "9000");
+    consumers_configure("absent", SESSION, "9000");
+    r = consumers_ask(KAFKA_LIST_CONFIG_RESOURCES, 1, &q);
+    ck_assert_uint_eq(r->n_resources, 2);
+    ck_assert_str_ne(r->resources[0].name, r->resources[1].name);
+}
+END_TEST
+
 static void copy_record(void *image, struct bytes record)
 {
     ck_assert_int_eq(image_apply(image, -1, record, NULL), STATUS_OK);
@@ -285,4 +300,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, deleted_topic_is_not_assigned_within_the_interval);
     tcase_add_test(tc, joins_beyond_16_members_share_one_computation);
     tcase_add_test(tc, departure_from_a_large_group_moves_only_its_partitions);
+    tcase_add_test(tc, group_with_settings_is_listed_as_a_resource);
 }

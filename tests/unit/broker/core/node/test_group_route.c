@@ -415,6 +415,28 @@ START_TEST(gathering_without_memory_is_refused)
 }
 END_TEST
 
+START_TEST(direct_description_is_complete_or_refused_with_any_memory)
+{
+    char *names[] = {groups[1], groups[REMOTE]};
+    Leat__GroupDescribeRequest q = LEAT__GROUP_DESCRIBE_REQUEST__INIT;
+    struct call call = {.api = RPC_GROUP_DESCRIBE, .header = &q, .is_direct = true};
+
+    q.groups = names;
+    q.n_groups = 2;
+    do {
+        call.arena_bytes += 16;
+        ck_assert_uint_lt(call.arena_bytes, 4096);
+        call_send(&call, fleet_wire(f, ASKED));
+        run();
+        if (call.request.status)
+            ck_assert(status_is_retriable(call.request.status));
+        else
+            ck_assert_uint_eq(count_in(call_text(&call), "error=NOT_COORDINATOR"), 2);
+        call_release(&call);
+    } while (call.request.status);
+}
+END_TEST
+
 /* ---- limits ---- */
 
 START_TEST(groups_max_counts_the_groups_of_all_brokers)
@@ -451,4 +473,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, direct_requests_answer_for_this_brokers_groups_only);
     tcase_add_loop_test(tc, gathering_without_memory_is_refused, 0, 2);
     tcase_add_test(tc, groups_max_counts_the_groups_of_all_brokers);
+    tcase_add_test(tc, direct_description_is_complete_or_refused_with_any_memory);
 }
