@@ -35,11 +35,10 @@ static void on_durable(void *ctx, struct log *log)
         quorum_durable(n->quorum, n->now);
         return;
     }
-    if (p == NULL)
-        return;
-    if (p->machine != NULL)
+    if (p != NULL && p->machine != NULL)
         coordinator_clock(n->coordinators[p->number], node_stamp_time(n));
-    partition_durable(p, n->now);
+    if (p != NULL)
+        partition_durable(p, n->now);
 }
 
 static void on_failed(void *ctx, enum status status, const char *what)
