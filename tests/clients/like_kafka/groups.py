@@ -356,8 +356,3 @@ def join_fenced(s: Scene) -> None:
     s.ask("with its old id", join(group, who, instance_id="i"))
     s.ask("with another id", join(group, "nobody", instance_id="i"))
     s.ask("another instance with its old id", join(group, who, instance_id="j"))
-
-
-@scene("ConsumerGroupHeartbeat", "of a new group")
-def newer(s: Scene) -> None:
-    s.ask("as it stands", {"group_id": s.name("g")})

@@ -24,6 +24,7 @@ from typing import Any
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / "system"))
 import cluster  # noqa: F401  (scenes, as those below)
+import consumer_groups  # noqa: F401
 import groups  # noqa: F401
 import records  # noqa: F401
 import security  # noqa: F401
@@ -45,6 +46,9 @@ OURS = {"login.plain.without.tls": "true"}  # Kafka takes salted passwords over 
 
 class SmallKafka(Kafka):  # type: ignore[misc]
     settings = (*(f"{k}={v}" for k, v in LIKE.items()), "offsets.topic.num.partitions=1",
+                # Assign within the heartbeat, so that responses do not depend on timing.
+                "group.consumer.assignment.interval.ms=0",
+                "group.consumer.assignor.offload.enable=false",
                 "transaction.state.log.num.partitions=1", "transaction.state.log.min.isr=1",
                 "transaction.state.log.replication.factor=1",
                 "share.coordinator.state.topic.replication.factor=1",

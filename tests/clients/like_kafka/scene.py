@@ -34,6 +34,8 @@ Answers = dict[str, dict[int, Any]]  # by question and version
 
 DRAWN = ("cluster_id", "topic_id", "member_id", "leader", "producer_id", "session_id",
          "finalized_features_epoch")
+GROUP_EPOCHS = ("member_epoch", "group_epoch", "assignment_epoch")
+GROUP_RESOURCE = 32
 OFFERED = ("apis", "supported_features", "finalized_features")
 LEFT_OUT = ("port", "throttle_ms", "client_host", "error_message", "message", "documentation",
             "path", "size", "total_bytes", "usable_bytes")
@@ -66,6 +68,7 @@ class Scene:
         self.others: list[Connection] = []
         self.epoch = 0  # that a new topic's leaders begin with
         self.asked: set[str] = set()  # the names in the last question
+        self.sent_epoch = 0  # the member epoch in the last question
         self.drawn: dict[Any, str] = {}  # ids that the broker made, by what we call them
         self.answers: dict[str, Any] = {}
 
@@ -89,9 +92,10 @@ class Scene:
         return self.broker.ask(api, APIS[api].serve[1] if version is None else version, message)
 
     def ask(self, question: str, message: Message,
-            then: Callable[[Message], Any] | None = None) -> None:
-        """Ask and write it down; `then` may ask what became of it."""
+            then: Callable[[Message], Any] | None = None) -> Message:
+        """Record the response and return it; `then` may query the request's effect."""
         said: Message = {}
+        self.sent_epoch = message.get("member_epoch", 0)
         self.asked = set(texts(message))
         try:
             said = self.broker.ask(self.api, self.version, message)
@@ -105,6 +109,7 @@ class Scene:
         question = f"{self.title}: {question}"
         assert question not in self.answers, f"asked twice: {question}"
         self.answers[question] = told
+        return said
 
     def after(self, then: Callable[[Message], Any], said: Message) -> Any:
         try:
@@ -185,6 +190,8 @@ class Scene:
             return self.told_text(value, field)
         if field.endswith("leader_epoch") and value >= 0:
             return f"<epoch {value - self.epoch:+}>"
+        if field in GROUP_EPOCHS and value > 0:
+            return self.told_group_epoch(value)
         if field in DRAWN and isinstance(value, int) and value > 0:
             return self.drawn.get(value, "<id>")
         if isinstance(value, int) and NOW <= value < NOW + 10:
@@ -192,6 +199,12 @@ class Scene:
         if isinstance(value, int) and abs(value - time.time() * 1000) < 864e5:
             return "<now>"
         return value
+
+    def told_group_epoch(self, value: int) -> str:
+        """Brokers number these differently, so only the relation to the request's is compared."""
+        if value == self.sent_epoch:
+            return "<same>"
+        return "<higher>" if value > self.sent_epoch else "<lower>"
 
     def told_text(self, value: str, field: str) -> str:
         if value in self.drawn:
@@ -207,6 +220,10 @@ class Scene:
             return False
         if value.get("source", TOPICS_OWN) != TOPICS_OWN:
             return value["name"] not in self.asked
+        if value.get("type") == GROUP_RESOURCE and value.keys() == {"name", "type"}:
+            return not value["name"].startswith(self.mark)
+        if self.api == "ListGroups" and value.get("group_id") == "":
+            return True  # Kafka creates it when another scene commits with an empty group id
         if "group_id" not in value and "topic_id" not in value and "partitions" not in value:
             return False
         name = value.get("group_id") or value.get("name") or self.mark
