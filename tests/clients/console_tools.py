@@ -52,7 +52,8 @@ CLASSES = {
 }
 
 DIFFERENT = {
-    "kafka-configs --alter --entity-type groups": "groups have no settings of their own",
+    "kafka-configs --alter --entity-type groups --entity-name sharers":
+        "groups have no settings for share consumers",
     "kafka-broker-api-versions": "shows that transactions and share groups are missing",
     "kafka-features": "shows one feature, the level of the cluster",
     "kafka-metadata-quorum $B describe --status": "the controllers' listener is called PLAINTEXT",
@@ -120,9 +121,8 @@ def shapes(said: str) -> list[str]:
     return list(dict.fromkeys(line for line in lines if line))
 
 
-def log_file(broker: Broker) -> pathlib.Path:
+def log_file(data: pathlib.Path) -> pathlib.Path:
     """One with records: of Kafka's folders those of topics, of ours not the groups' own."""
-    data = pathlib.Path(broker.data)
     return next((path for path in data.glob("**/*.log") if path.stat().st_size > 0
                  and re.search("/orders-|/(?!0{16})[0-9a-f]{32}-", str(path))), data)
 
@@ -132,7 +132,7 @@ def play(command: list[str], broker: Broker, folder: pathlib.Path) -> dict[str, 
     found: dict[str, list[str]] = {}
     left = commands()
     while left:
-        log = log_file(broker)
+        log = log_file(folder)
         size = next((n for n, row in enumerate(left) if "$LOG" in row[0] and n), len(left))
         now = left[:size]
         done = subprocess.run(command, text=True, capture_output=True, check=False, input="".join(

@@ -27,16 +27,25 @@ def transactions(brokers: dict[str, str]) -> str:
     return "begun"
 
 
-def newer_groups(brokers: dict[str, str]) -> str:
-    consumer = Consumer({**brokers, "group.id": "newer", "group.protocol": "consumer"})
+def consumer_protocol(brokers: dict[str, str]) -> str:
+    """Reads and commits one record. Returns its value, the group's type and the commit."""
+    producer = Producer(brokers)
+    producer.produce("t", b"first")
+    producer.flush(SOON)
+    consumer = Consumer({**brokers, "group.id": "newer", "group.protocol": "consumer",
+                         "auto.offset.reset": "earliest", "enable.auto.commit": "false"})
     consumer.subscribe(["t"])
-    said = None
-    while said is None:
-        said = consumer.poll(60)
+    record = consumer.poll(SOON)
+    if record is None:
+        return "no record"
+    if record.error():
+        raise KafkaException(record.error())
+    consumer.commit(record, asynchronous=False)
+    committed = consumer.committed([TopicPartition("t", record.partition())], timeout=SOON)[0]
+    admin = AdminClient(brokers)
+    group = admin.describe_consumer_groups(["newer"])["newer"].result(SOON)
     consumer.close()
-    if said.error():
-        raise KafkaException(said.error())
-    return "joined"
+    return f"{record.value().decode()} {group.type.name} {committed.offset}"
 
 
 def passwords(brokers: dict[str, str]) -> str:
@@ -69,7 +78,7 @@ def tutorial_settings(brokers: dict[str, str]) -> str:
 def main() -> None:
     brokers = {"bootstrap.servers": sys.argv[1], "log_level": "0"}
     for habit in (commit_with_metadata, internal_topics, tutorial_settings, transactions,
-                  newer_groups, passwords):
+                  consumer_protocol, passwords):
         began = time.monotonic()
         try:
             said = habit(brokers)

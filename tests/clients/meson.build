@@ -1,4 +1,5 @@
-# Kafka's clients, one test each: programs.py is their table. It installs what is missing.
+# test_clients.py, test_access.py and test_consumer_protocol.py, once for each client in the tables
+# of programs.py. It installs what is missing.
 client_tests = []
 foreach line : run_command(python, files('programs.py'), check: true).stdout().strip().split('\n')
   words = line.split()

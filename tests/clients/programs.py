@@ -214,6 +214,13 @@ ACCESS = {
     "java-4": ("access/Access.java", beside_java),
 }
 
+# Group members that report their rebalance callbacks: members/README.md.
+MEMBERS = {
+    "confluent-kafka": ("members/confluent.py", CLIENTS["confluent-kafka"].install),
+    "franz-go": ("members/franz-go/main.go", go),
+    "java-4": ("members/Member.java", beside_java),
+}
+
 # Their tests are in the suite `rare`, which only `tests/run long` includes.
 RARE = ("aiokafka", "java-3.9", "kafka-go", "python3-confluent-kafka", "sarama")
 
@@ -221,6 +228,7 @@ if __name__ == "__main__":
     programs = [(name, client.program, client.install, "test_clients.py")
                 for name, client in CLIENTS.items()]
     programs += [(name, *program, "test_access.py") for name, program in ACCESS.items()]
+    programs += [(name, *program, "test_consumer_protocol.py") for name, program in MEMBERS.items()]
     for name, program, install, test in programs:
         if "--install" not in sys.argv:
             print(name, program, test, "rare" if name in RARE else "clients")

@@ -21,7 +21,7 @@ LIBRDKAFKA = {
     "internal_topics": "[]",
     "tutorial_settings": "made",
     "transactions": "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
-    "newer_groups": "_FATAL",
+    "consumer_protocol": "first CONSUMER 1",
     "passwords": "_AUTHENTICATION",
 }
 JAVA = {

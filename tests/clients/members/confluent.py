@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A group member with librdkafka. README.md describes the arguments and the output."""
+import functools
+import os
+import signal
+import sys
+import threading
+
+from confluent_kafka import Consumer, KafkaException, TopicPartition
+
+
+def main() -> None:
+    brokers, group, name, subscription, protocol, assignor, instance = sys.argv[1:]
+    config = {"bootstrap.servers": brokers, "group.id": group, "client.id": name,
+              "group.protocol": protocol, "auto.offset.reset": "earliest",
+              "enable.auto.commit": "false"}
+    if protocol == "consumer":
+        config["group.remote.assignor"] = assignor
+    else:
+        config["heartbeat.interval.ms"] = "200"
+        config["partition.assignment.strategy"] = (
+            "range" if assignor == "range" else "cooperative-sticky")
+    if instance:
+        config["group.instance.id"] = instance
+
+    def emit(*words: object) -> None:
+        os.write(1, " ".join(map(str, (name, *words))).encode() + b"\n")
+
+    def report(event: str, _: Consumer, partitions: list[TopicPartition]) -> None:
+        for partition in partitions:
+            emit(event, partition.topic, partition.partition)
+
+    stopped = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: stopped.set())
+    consumer = Consumer(config)
+    consumer.subscribe(subscription.split(","), on_assign=functools.partial(report, "assigned"),
+                       on_revoke=functools.partial(report, "revoked"),
+                       on_lost=functools.partial(report, "lost"))
+    while not stopped.is_set():
+        record = consumer.poll(0.1)
+        if record is None:
+            continue
+        if error := record.error():
+            if error.fatal():
+                raise KafkaException(error)
+            print(error, file=sys.stderr)
+            continue
+        emit("record", record.topic(), record.partition(), record.offset())
+        try:
+            consumer.commit(record, asynchronous=False)
+        except KafkaException as failure:
+            print(failure, file=sys.stderr)
+    consumer.close()
+
+
+if __name__ == "__main__":
+    main()
