@@ -141,8 +141,8 @@ def main() -> None:
         asked = cluster.nodes[0]
         fill(asked.http_listen, options)
         spread(cluster.ask)
-        until(lambda: sum(node.metrics().get("leat_groups_lag_records", 0) for node in cluster.nodes)
-              == options.topics * options.partitions)
+        until(lambda: sum(node.metrics().get("leat_groups_lag_records", 0)
+                          for node in cluster.nodes) == options.topics * options.partitions)
         topic, partition = next((f"topic-{n}", p) for n in range(options.topics) for p, leader
                                 in cluster.leaders(f"topic-{n}").items() if leader == asked.id)
         before_s = asked.cpu_s()

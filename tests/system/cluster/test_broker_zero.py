@@ -42,7 +42,8 @@ class BrokerZero(ClusterTest):
             for partition in range(count):
                 succeeds("partition", "move", f"{topic}/{partition}", "--to", "0,1,2")
         until(lambda: cluster.leat("partition", "elect").returncode == 0
-              and {*cluster.leaders("t").values(), *cluster.leaders("__groups").values()} == {0}, 30)
+              and {*cluster.leaders("t").values(), *cluster.leaders("__groups").values()} == {0},
+              30)
 
     def test_broker_0_has_every_role_is_killed_and_comes_back(self):
         def consume(count):
