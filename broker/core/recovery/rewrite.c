@@ -289,46 +289,55 @@ static void rewrite_on_swept(struct snapshot_sweep *sweep, enum status status)
     s->is_done = true;
 }
 
-/* The log goes first: a snapshot opens without a log, but a trimmed log does not open
- * without a snapshot. */
-static enum status rewrite_remove_machine(const struct recovery_directory *dir,
-                                          const struct recovery_machine *m,
-                                          char why[static 256])
+static enum status rewrite_remove_snapshots(struct disk *d, const char *name)
 {
-    struct rewrite_sweep s = {.sweep = {.name = m->name,
+    struct rewrite_sweep s = {.sweep = {.name = name,
                                         .before = INT64_MAX,
                                         .removed = rewrite_on_snapshot_removed,
                                         .done = rewrite_on_swept}};
+
+    snapshot_sweep(&s.sweep, d);
+    while (!s.is_done)
+        disk_poll(d, true);
+    return s.status;
+}
+
+/* The logs go first: a snapshot opens without a log, but a trimmed log does not open
+ * without a snapshot. */
+static enum status rewrite_remove_machines(const struct recovery_directory *dir,
+                                           const struct recovery_machine *machines,
+                                           size_t count, char why[static 256])
+{
     struct store_recovery replayed;
     struct store *store;
     enum status st = recovery_open_store(dir, &store);
 
     if (st)
         return st;
-    store_log_discard(store, m->id);
+    for (size_t i = 0; i < count; i++)
+        store_log_discard(store, machines[i].id);
     st = store_close(store);
     if (!st) /* a store opens only after a recovery */
         st = store_recover(dir->disk, &replayed, why);
-    if (st)
-        return st;
-    snapshot_sweep(&s.sweep, dir->disk);
-    while (!s.is_done)
-        disk_poll(dir->disk, true);
-    return s.status;
+    for (size_t i = 0; !st && i < count; i++)
+        st = rewrite_remove_snapshots(dir->disk, machines[i].name);
+    return st;
 }
 
 static enum status rewrite_drop_groups(const struct recovery_directory *dir,
-                                       const char *prefix, int32_t partition,
-                                       char why[static 256])
+                                       const char *prefix, char why[static 256])
 {
-    char name[INTERNAL_MACHINE_NAME];
-    struct recovery_machine m = {.id.partition = partition, .name = name};
-    enum status st;
+    char names[INTERNAL_PARTITIONS][INTERNAL_MACHINE_NAME];
+    struct recovery_machine machines[INTERNAL_PARTITIONS];
+    enum status st = STATUS_OK;
 
-    memcpy(m.id.topic, internal_groups.id->id, sizeof m.id.topic);
-    internal_machine_name(&internal_groups, partition, name);
-    st = rewrite_copy_machine(dir->disk, prefix, &m);
-    return st ? st : rewrite_remove_machine(dir, &m, why);
+    for (int32_t i = 0; !st && i < INTERNAL_PARTITIONS; i++) {
+        machines[i] = (struct recovery_machine){.id.partition = i, .name = names[i]};
+        memcpy(machines[i].id.topic, internal_groups.id->id, sizeof machines[i].id.topic);
+        internal_machine_name(&internal_groups, i, names[i]);
+        st = rewrite_copy_machine(dir->disk, prefix, &machines[i]);
+    }
+    return st ? st : rewrite_remove_machines(dir, machines, INTERNAL_PARTITIONS, why);
 }
 
 /* The metadata goes last: while it is there, the broker refuses the other history. */
@@ -337,10 +346,10 @@ enum status recovery_join(const struct recovery_directory *dir, bool drops_group
 {
     enum status st = rewrite_begin(dir, prefix, why);
 
-    for (int32_t i = 0; !st && drops_groups && i < INTERNAL_PARTITIONS; i++)
-        st = rewrite_drop_groups(dir, prefix, i, why);
+    if (!st && drops_groups)
+        st = rewrite_drop_groups(dir, prefix, why);
     if (!st)
-        st = rewrite_remove_machine(dir, &recovery_metadata, why);
+        st = rewrite_remove_machines(dir, &recovery_metadata, 1, why);
     if (!st)
         st = rewrite_repair_vote(dir->disk);
     return rewrite_finish(dir, st, why);
