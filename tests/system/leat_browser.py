@@ -49,6 +49,8 @@ def console_url(broker):
 
 
 class BrowserTest(ClusterTest):
+    init_script = ""  # runs in each page before the console's own
+
     @classmethod
     def setUpClass(cls):
         playwright = sync_playwright().start()
@@ -64,6 +66,7 @@ class BrowserTest(ClusterTest):
         """A new browser profile. `url`: that of a proxy. `options`: of Playwright's contexts."""
         context = self.browser.new_context(
             **{"viewport": WIDE, "timezone_id": "Europe/Berlin", **options})
+        context.add_init_script(self.init_script)
         url, faults = url or console_url(broker), []
         self.node, self.page = broker, context.new_page()
         self.page.set_default_timeout(PATIENCE_MS)

@@ -44,6 +44,9 @@ class RecordsTest(BrowserTest):
 
 
 class Stored(RecordsTest):
+    # The time limit of a load must not depend on the speed of the machine.
+    init_script = "performance.now = () => window.elapsedMs ?? 0"
+
     def test_partitions_are_merged_from_each_start(self):
         self.api.create("t", 5)
         partitions = random.Random(1).choices(range(4), [80, 15, 4, 1], k=1000)
@@ -137,6 +140,23 @@ class Stored(RecordsTest):
         self.cells(5).first.click()
         self.sees("of which the first 128 KiB are shown")
         self.assertEqual(self.download("Save value").stat().st_size, 1_000_000)
+
+    def test_a_slow_load_stops_after_20_seconds_and_can_be_continued(self):
+        self.api.create("t")
+        self.api.ok("POST", "/v1/topics/t/records?lines=true", "x\n" * 10_000)
+        page, elapsed = self.open(self.node, "topics/t"), iter((19_999, 20_000))
+
+        def advance_clock(route):
+            page.evaluate("ms => window.elapsedMs = ms", next(elapsed, 20_000))
+            route.continue_()
+
+        page.route("**/records?*contains=*", advance_clock)
+        self.fill(Text="needle")
+        self.click("Search")
+        self.sees("Nothing found so far")
+        self.sees("0 results; searched 3,000 records")
+        self.click("Search further")
+        self.sees("0 results; searched all 10,000 records")
 
     def test_the_newest_records_are_found_across_gaps_of_compaction(self):
         self.api.create("t", config={"cleanup.policy": "compact", "segment.bytes": "64KiB",
