@@ -17,7 +17,7 @@ FILE_BYTES_MAX = 256 * 1024
 TOP_LEVEL = frozenset({
     ".ci", ".clang-format", ".clang-tidy", ".gitignore", "CONTRIBUTING.md", "LICENSE",
     "README.md", "SECURITY.md", "broker", "client", "deploy", "docs", "meson.build",
-    "meson_options.txt", "proto", "ruff.toml", "storage", "tests", "tools",
+    "meson_options.txt", "proto", "storage", "tests", "tools",
 })
 
 
