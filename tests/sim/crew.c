@@ -99,7 +99,8 @@ static void judge_owners(struct crew *c, int topic, int32_t partition,
     for (size_t i = 0; i < p->hold_count; i++)
         judge_pair(c, topic, partition, h, p->holds[i]);
     for (size_t i = 0; i < past; i++)
-        if (h->instance == 0 || h->instance != p->past[i].instance)
+        if (h->instance == 0 || h->instance != p->past[i].instance ||
+            h->first != p->past[i].last)
             judge_pair(c, topic, partition, h, &p->past[i]);
 }
 
