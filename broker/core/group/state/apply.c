@@ -116,7 +116,7 @@ static void member_begin_anew(struct member *m, int32_t epoch)
 static enum status apply_member(struct groups *gs, const Leat__Group__Member *r)
 {
     struct group *g = groups_find(gs, r->group);
-    struct member *m = g != NULL ? group_member(g, r->member_id) : NULL;
+    struct member *m = g != NULL && r->is_update ? group_member(g, r->member_id) : NULL;
 
     if ((unsigned)r->kind > MEMBER_CONVERTED)
         return STATUS_UNSUPPORTED_VERSION;
