@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Minimal group clients for groups.py: committers, and members that read no records."""
 import contextlib
+import heapq
 import selectors
-import threading
+import socket
+import struct
 import time
 import types
 import uuid
@@ -103,73 +105,80 @@ def commit_in_a_loop(committers: list[Committer], seconds: float) -> int:
     return count
 
 
-class Member(threading.Thread):
+class Member:
     """Sends heartbeats when it is told to, and at once after its assignment has changed."""
 
-    def __init__(self, address: str, group: str, start: threading.Event) -> None:
-        super().__init__(daemon=True)
-        self.address, self.group, self.may_join = address, group, start
-        self.must_leave = threading.Event()
+    def __init__(self, link: socket.socket, group: str) -> None:
+        self.link, self.group = link, group
         self.id, self.epoch = uuid.uuid4().hex, 0
         self.partitions: frozenset[int] = frozenset()
         self.revoked = 0
+        self.received = self.last_answer = self.request = b""
+        self.interval_ms = 0
 
-    def heartbeat(self) -> tuple[frozenset[int], int]:
-        """Joins first. Returns the assignment and the milliseconds until the next one."""
+    def heartbeat_request(self) -> bytes:
+        """The first one joins."""
         raise NotImplementedError
 
-    def leave(self) -> None:
+    def leave_request(self) -> bytes:
         raise NotImplementedError
 
-    def run(self) -> None:
-        self.may_join.wait()
-        while True:
-            assigned, interval_ms = self.heartbeat()
-            has_changed = assigned != self.partitions
-            self.revoked += len(self.partitions - assigned)
-            self.partitions = assigned
-            if self.must_leave.wait(0 if has_changed else interval_ms / 1000):
-                break
-        self.partitions = frozenset()
-        self.leave()
+    def read_answer(self, answer: bytes) -> frozenset[int]:
+        """Notes the epoch and the interval, and returns the assignment."""
+        raise NotImplementedError
+
+    def send(self) -> None:
+        self.link.sendall(self.request or self.heartbeat_request())
+
+    def receive(self) -> float | None:
+        """Seconds until the next heartbeat, once the answer is complete."""
+        piece = self.link.recv(1 << 16)
+        assert piece, "the broker has closed the connection"
+        self.received += piece
+        if len(self.received) < 4 + int.from_bytes(self.received[:4], "big"):
+            return None
+        answer, self.received, before = self.received, b"", self.partitions
+        if answer != self.last_answer:  # most are equal, and decoding would limit the rate
+            self.last_answer, self.partitions = answer, self.read_answer(answer)
+            self.request = self.heartbeat_request()
+        self.revoked += len(before - self.partitions)
+        return self.interval_ms / 1000 if before == self.partitions else 0
 
 
 class ConsumerProtocolMember(Member):
-    def __init__(self, address: str, group: str, start: threading.Event) -> None:
-        super().__init__(address, group, start)
-        self.connection = wire.Connection(address)
-        self.connection.ask("ApiVersions", 0, {})
+    def __init__(self, address: str, group: str) -> None:
+        connection = wire.Connection(address)
+        connection.ask("ApiVersions", 0, {})
+        assert connection.socket
+        super().__init__(connection.socket, group)
         self.unconfirmed: list[wire.Message] | None = []
 
-    def ask(self, **fields: object) -> wire.Message:
-        answer: wire.Message = self.connection.ask("ConsumerGroupHeartbeat", 1, {
+    def encode(self, **fields: object) -> bytes:
+        return bytes(wire.request("ConsumerGroupHeartbeat", 1, {
             "group_id": self.group, "member_id": self.id, "member_epoch": self.epoch,
-            "topics": None, "owned": self.unconfirmed, **fields})
-        assert answer["error"] == 0, answer
-        return answer
+            "topics": None, "owned": self.unconfirmed, **fields}))
 
-    def heartbeat(self) -> tuple[frozenset[int], int]:
-        answer = self.ask() if self.epoch else self.ask(topics=[TOPIC],
-                                                        rebalance_timeout_ms=300_000)
-        self.epoch = answer["member_epoch"]
-        self.unconfirmed = answer["assignment"] and answer["assignment"]["partitions"]
-        assigned = self.partitions if self.unconfirmed is None else frozenset(
+    def heartbeat_request(self) -> bytes:
+        return self.encode() if self.epoch else self.encode(topics=[TOPIC],
+                                                            rebalance_timeout_ms=300_000)
+
+    def leave_request(self) -> bytes:
+        return self.encode(member_epoch=-1, owned=None)
+
+    def read_answer(self, answer: bytes) -> frozenset[int]:
+        fields = wire.answer("ConsumerGroupHeartbeat", 1, answer[4:])
+        assert fields["error"] == 0, fields
+        self.epoch, self.interval_ms = fields["member_epoch"], fields["heartbeat_interval_ms"]
+        self.unconfirmed = fields["assignment"] and fields["assignment"]["partitions"]
+        return self.partitions if self.unconfirmed is None else frozenset(
             n for topic in self.unconfirmed for n in topic["partitions"])
-        return assigned, answer["heartbeat_interval_ms"]
-
-    def leave(self) -> None:
-        self.ask(member_epoch=-1, owned=None)
-        self.connection.close()
-
-
-def varint(value: int) -> bytes:
-    return bytes([value]) if value < 128 else bytes([value & 127 | 128]) + varint(value >> 7)
 
 
 def protobuf_field(number: int, value: int | bytes) -> bytes:
-    if isinstance(value, int):
-        return varint(number << 3) + varint(value)
-    return varint(number << 3 | 2) + varint(len(value)) + value
+    writer = wire.Writer(0, True)
+    writer.varint(number << 3 | (0 if isinstance(value, int) else 2))
+    writer.varint(value if isinstance(value, int) else len(value))
+    return bytes(writer.out) + (b"" if isinstance(value, int) else value)
 
 
 def protobuf_fields(data: bytes) -> Iterator[tuple[int, int, bytes]]:
@@ -189,29 +198,72 @@ def packed_integers(data: bytes) -> Iterator[int]:
 class NativeMember(Member):
     """Speaks libleat's protocol."""
 
-    def __init__(self, address: str, group: str, start: threading.Event) -> None:
-        super().__init__(address, group, start)
-        self.peer = Peer(types.SimpleNamespace(address=address), timeout=PATIENCE_S)
+    def __init__(self, address: str, group: str) -> None:
+        peer = Peer(types.SimpleNamespace(address=address), timeout=PATIENCE_S)
+        super().__init__(peer.socket, group)
         self.owned = b""
 
-    def ask(self, api: int, fields: bytes) -> bytes:
-        self.peer.send(frame(api, protobuf_field(1, self.group.encode())
-                             + protobuf_field(2, self.id.encode()) + fields))
-        _, _, flags, header, _ = self.peer.answer()
-        assert not flags & ERROR, header
-        return bytes(header)
+    def encode(self, api: int, fields: bytes) -> bytes:
+        return bytes(frame(api, protobuf_field(1, self.group.encode())
+                           + protobuf_field(2, self.id.encode()) + fields))
 
-    def heartbeat(self) -> tuple[frozenset[int], int]:
+    def heartbeat_request(self) -> bytes:
         if self.epoch:
-            answer, first = self.ask(GROUP_HEARTBEAT, protobuf_field(3, self.epoch) + self.owned), 1
-        else:  # the same fields follow the member id
-            answer, first = self.ask(GROUP_JOIN, protobuf_field(4, TOPIC.encode())), 2
-        fields = {number - first: (value, data) for number, value, data in protobuf_fields(answer)}
-        self.epoch, topic = fields[0][0], fields.get(2, (0, b""))[1]
+            return self.encode(GROUP_HEARTBEAT, protobuf_field(3, self.epoch) + self.owned)
+        return self.encode(GROUP_JOIN, protobuf_field(4, TOPIC.encode()))
+
+    def leave_request(self) -> bytes:
+        return self.encode(GROUP_LEAVE, b"")
+
+    def read_answer(self, answer: bytes) -> frozenset[int]:
+        api, flags = struct.unpack_from(">HH", answer, 4)
+        assert not flags & ERROR, answer
+        first = 2 if api == GROUP_JOIN else 1  # there the same fields follow the member id
+        fields = {number - first: (value, data)
+                  for number, value, data in protobuf_fields(answer[16:])}
+        self.epoch, self.interval_ms = fields[0][0], fields[1][0]
+        topic = fields.get(2, (0, b""))[1]
         self.owned = protobuf_field(4, topic) if topic else b""
         return frozenset(n for number, _, data in protobuf_fields(topic) if number == 2
-                         for n in packed_integers(data)), fields[1][0]
+                         for n in packed_integers(data))
 
-    def leave(self) -> None:
-        self.ask(GROUP_LEAVE, b"")
-        self.peer.close()
+
+class Members:
+    """Runs the members of a group in the caller's thread. All of them join at once."""
+
+    def __init__(self, members: list[Member]) -> None:
+        self.members = members
+        self.selector = selectors.DefaultSelector()
+        self.due = [(0.0, index) for index in range(len(members))]
+        for index, member in enumerate(members):
+            self.selector.register(member.link, selectors.EVENT_READ, index)
+
+    def receive(self, timeout_s: float) -> None:
+        for key, _ in self.selector.select(timeout_s):
+            wait_s = self.members[key.data].receive()
+            if wait_s is not None:
+                heapq.heappush(self.due, (time.monotonic() + wait_s, key.data))
+
+    def run_for(self, seconds: float) -> None:
+        end = time.monotonic() + seconds
+        while (now := time.monotonic()) < end:
+            while self.due and self.due[0][0] <= now:
+                self.members[heapq.heappop(self.due)[1]].send()
+            self.receive(min(self.due[0][0] if self.due else end, end) - now)
+
+    def remove_one(self) -> None:
+        """One of those that have no request in flight leaves."""
+        member = self.members[heapq.heappop(self.due)[1]]
+        self.selector.unregister(member.link)
+        member.partitions = frozenset()
+        member.link.sendall(member.leave_request())
+
+    def close(self) -> None:
+        while self.selector.get_map():
+            while self.due:
+                self.remove_one()
+            self.receive(RETRY_S)
+        for member in self.members:
+            member.link.recv(1 << 16)
+            member.link.close()
+        self.selector.close()

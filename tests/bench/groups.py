@@ -123,38 +123,20 @@ def measure_failure(session: Session, kinds: list[type[Broker]]) -> None:
         session.end()
 
 
-def wait_until_stable(members: list[clients.Member]) -> float:
-    """Seconds until each partition has one owner, and all members have equally many."""
-    def is_stable() -> bool:
-        owned = [member.partitions for member in members]
-        return (all(0 <= len(some) - PARTITIONS // len(members) <= 1 for some in owned)
-                and sum(map(len, owned)) == len(frozenset().union(*owned)) == PARTITIONS)
-
+def run_until_stable(group: clients.Members, count: int) -> float:
+    """Seconds until each partition has one owner, and `count` members have equally many."""
     began = time.monotonic()
-    while not is_stable():
-        if time.monotonic() - began > clients.PATIENCE_S:
-            raise TimeoutError("the group does not become stable")
-        time.sleep(0.02)
-    return time.monotonic() - began
-
-
-@contextlib.contextmanager
-def running_members(kind: type[clients.Member], address: str, group: str,
-                    count: int) -> Iterator[list[clients.Member]]:
-    start = threading.Event()
-    members = [kind(address, group, start) for _ in range(count)]
-    for member in members:
-        member.start()
-    start.set()
-    yield members
-    for member in members:
-        member.must_leave.set()
-    for member in members:
-        member.join()
+    while time.monotonic() - began < clients.PATIENCE_S:
+        group.run_for(0.02)
+        owned = [member.partitions for member in group.members if member.partitions]
+        if (len(owned) == count and all(0 <= len(some) - PARTITIONS // count <= 1 for some in owned)
+                and sum(map(len, owned)) == len(frozenset().union(*owned)) == PARTITIONS):
+            return time.monotonic() - began
+    raise TimeoutError("the group does not become stable")
 
 
 def measure_large(session: Session, kinds: list[type[Broker]]) -> None:
-    loads: list[tuple[str, type[clients.Member], str]] = []
+    loads: list[tuple[str, Callable[[str, str], clients.Member], str]] = []
     for kind in kinds:
         _, address = start_broker(session, kind, PARTITIONS)
         if kind is not Kafka:
@@ -163,20 +145,23 @@ def measure_large(session: Session, kinds: list[type[Broker]]) -> None:
             loads.append((kind.label, clients.ConsumerProtocolMember, address))
     for index in in_turn(session, len(loads)):
         label, member_kind, address = loads[index]
-        with running_members(member_kind, address, f"large-{session.round}-{index}",
-                             MEMBERS) as members:
-            figures[f"{MEMBERS:,} members are stable after, s"][label].append(
-                wait_until_stable(members))
-        with running_members(member_kind, address, f"few-{session.round}-{index}",
-                             FEW_MEMBERS) as (leaver, *rest):
-            wait_until_stable([leaver, *rest])
-            time.sleep(QUIET_S)
-            revoked = sum(member.revoked for member in rest)
-            leaver.must_leave.set()
-            figures[f"one of {FEW_MEMBERS} leaves: its partitions have owners after, s"][
-                label].append(wait_until_stable(rest))
-            figures[f"one of {FEW_MEMBERS} leaves: partitions revoked from the others"][
-                label].append(sum(member.revoked for member in rest) - revoked)
+        name = f"large-{session.round}-{index}"
+        group = clients.Members([member_kind(address, name) for _ in range(MEMBERS)])
+        figures[f"{MEMBERS:,} members are stable after, s"][label].append(
+            run_until_stable(group, MEMBERS))
+        group.close()
+
+        name = f"few-{session.round}-{index}"
+        group = clients.Members([member_kind(address, name) for _ in range(FEW_MEMBERS)])
+        run_until_stable(group, FEW_MEMBERS)
+        group.run_for(QUIET_S)
+        revoked = sum(member.revoked for member in group.members)
+        group.remove_one()
+        figures[f"one of {FEW_MEMBERS} leaves: its partitions have owners after, s"][label].append(
+            run_until_stable(group, FEW_MEMBERS - 1))
+        figures[f"one of {FEW_MEMBERS} leaves: partitions revoked from the others"][label].append(
+            sum(member.revoked for member in group.members) - revoked)
+        group.close()
 
 
 def measure_memory(session: Session, kinds: list[type[Broker]]) -> None:
