@@ -20,6 +20,7 @@ enum {
 };
 
 THRESHOLD(SLICE_STEPS, 20000, 1);
+THRESHOLD(SPARE_PATTERNS, 16, 1); /* kept beyond one for each member */
 
 struct pattern_scan {
     char *text;
@@ -164,6 +165,28 @@ static void scan_slice(struct coordinator *c, struct pattern_scan *s)
     }
 }
 
+static void scan_remove(struct coordinator *c, struct pattern_scan *s)
+{
+    map_remove(&c->patterns, bytes_of(s->text));
+    c->scanning -= s->scan_version != 0;
+    topic_names_release(&s->matches);
+    topic_names_release(&s->found);
+    topic_pattern_free(s->pattern);
+    free(s->text);
+    free(s);
+}
+
+static void scan_evict_least_recent(struct coordinator *c)
+{
+    struct pattern_scan *s, *oldest = NULL;
+
+    for (size_t i = 0; (s = map_next(&c->patterns, &i)) != NULL;)
+        if (oldest == NULL || s->used_ms < oldest->used_ms)
+            oldest = s;
+    CHECK(oldest != NULL);
+    scan_remove(c, oldest);
+}
+
 /* Begins a scan if one is due; with few topics it is complete on return. NULL if this
  * broker cannot compile a pattern that another one has admitted. */
 static const struct pattern_scan *scan_of(struct coordinator *c, const char *text)
@@ -176,6 +199,8 @@ static const struct pattern_scan *scan_of(struct coordinator *c, const char *tex
         pattern = topic_pattern_compile(text, why);
         if (pattern == NULL)
             return NULL;
+        if (c->patterns.count >= c->groups.member_count + SPARE_PATTERNS)
+            scan_evict_least_recent(c);
         s = must_zalloc(sizeof *s);
         s->text = must_text(text);
         s->pattern = pattern;
@@ -208,17 +233,9 @@ void subscriptions_sweep(struct coordinator *c)
 {
     struct pattern_scan *s;
 
-    for (size_t i = 0; (s = map_next(&c->patterns, &i)) != NULL;) {
-        if (c->replica.ready && c->replica.now.mono_ms - s->used_ms < UNUSED_MS)
-            continue;
-        map_remove(&c->patterns, bytes_of(s->text));
-        c->scanning -= s->scan_version != 0;
-        topic_names_release(&s->matches);
-        topic_names_release(&s->found);
-        topic_pattern_free(s->pattern);
-        free(s->text);
-        free(s);
-    }
+    for (size_t i = 0; (s = map_next(&c->patterns, &i)) != NULL;)
+        if (!c->replica.ready || c->replica.now.mono_ms - s->used_ms >= UNUSED_MS)
+            scan_remove(c, s);
     if (c->patterns.count == 0) {
         map_release(&c->patterns);
         map_init(&c->patterns);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A subscription's regular expression, matched against whole topic names by PCRE2's DFA
- * matcher, which does not backtrack. Its work is counted in steps, and limited. */
+ * matcher, or by its backtracking one where that would need too many states. The work is
+ * counted in steps, and limited. */
 #pragma once
 
 #include <stddef.h>
 
-enum { PATTERN_BYTES_MAX = 8000 };
+enum { PATTERN_BYTES_MAX = 8000, PATTERN_PROPERTIES_MAX = 16 };
 
 struct topic_pattern;
 

@@ -49,6 +49,7 @@ START_TEST(pattern_matches_whole_names)
         {"AB", "ab", false},
         {"\\Qa.b\\E", "a-b", false},
         {"[[:alpha:]]\\d{2}", "a12", true},
+        {"(?<name>a)+(?i-s:B){2}\\pL", "aabbc", true},
         {"(?P<name>a)\\z", "a", true},
     };
     char why[160];
@@ -93,8 +94,11 @@ END_TEST
 
 START_TEST(invalid_pattern_is_refused_with_128)
 {
-    static const char *const patterns[] = {"(",      "[",     "*",  "a{2,1}",
-                                           "(a)\\1", "a\\Kb", "\\C"};
+    static const char *const patterns[] = {
+        "(",       "[",         "*",      "a{2,1}",          "(a)\\1",
+        "a\\Kb",   "\\C",       "b(?=a)", "b(?!a)",          "b(?<=a)",
+        "b(?<!a)", "b(?>a)",    "b(?R)?", "b(a)(?-1)",       "b(a)\\g<1>",
+        "b(a)*+",  "b(*pla:a)", "b(?x)a", "b(?P<n>a)(?P>n)", "b\\X"};
 
     for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++) {
         a.pattern = patterns[i];
@@ -109,19 +113,47 @@ END_TEST
 
 START_TEST(pattern_beyond_a_limit_is_refused_with_128)
 {
-    a.pattern = repeated("a|", 1500); /* more states than the matcher has room for */
+    a.pattern = "(.*){400}b";
+    ck_assert_str_eq(consumer_join(&a), "error 128");
+    a.pattern = repeated("\\pL", PATTERN_PROPERTIES_MAX + 1);
     ck_assert_str_eq(consumer_join(&a), "error 128");
     a.pattern = repeated("a", PATTERN_BYTES_MAX + 1);
     ck_assert_str_eq(consumer_join(&a), "error 128");
     a.pattern = repeated("a", PATTERN_BYTES_MAX);
     ck_assert_str_eq(consumer_join(&a), "");
+    ck_assert_str_eq(change_pattern(repeated("\\pL", PATTERN_PROPERTIES_MAX)),
+                     "unchanged");
+}
+END_TEST
+
+START_TEST(long_list_of_alternatives_matches_whole_names)
+{
+    consumers_create_topic("u12", 1);
+    a.pattern = repeated("u|u1|", 500);
+    ck_assert_str_eq(consumer_join(&a), "u1 0");
+}
+END_TEST
+
+START_TEST(patterns_that_nobody_uses_are_evicted)
+{
+    char pattern[32];
+
+    consumers_create_topic(repeated("u", 249), 1);
+    for (int i = 0; i < 40; i++) { /* each compiled pattern warns once */
+        snprintf(pattern, sizeof pattern, "%d|(.*){80}x", i % 20);
+        fake_wire_logged(wire);
+        a.pattern = pattern;
+        consumer_join(&a);
+        consumers_pass_ms(1);
+        ck_assert_ptr_nonnull(strstr(fake_wire_logged(wire), "pattern_too_complex"));
+    }
 }
 END_TEST
 
 START_TEST(topic_that_takes_too_many_steps_is_left_out)
 {
     consumers_create_topic(repeated("u", 249), 1);
-    a.pattern = repeated(".*", 300);
+    a.pattern = "(.*){80}[12t]";
     fake_wire_logged(wire);
     consumer_join(&a);
     consumers_pass_ms(1);
@@ -150,7 +182,7 @@ START_TEST(pattern_follows_created_and_deleted_topics)
     if (_i == 1)
         consumers_restart_broker();
     consumers_create_topic("other", 1);
-    ck_assert_str_eq(consumer_report(&a), "unchanged");
+    ck_assert_str_eq(consumer_report(&a), _i == 1 ? "u1 0" : "unchanged");
     consumers_create_topic("u2", 2);
     ck_assert_str_eq(consumer_report(&a), "u1 0, u2 0 1");
     delete_topic("u1");
@@ -257,7 +289,7 @@ START_TEST(matches_are_kept_while_a_new_coordinator_scans)
     finish_scans();
     ck_assert_str_eq(consumer_report(&a), "u1 0");
     consumers_restart_broker();
-    ck_assert_str_eq(change_pattern(a.pattern), "unchanged");
+    ck_assert_str_eq(change_pattern(a.pattern), "u1 0");
     finish_scans();
     ck_assert_str_eq(consumer_report(&a), "unchanged");
 }
@@ -290,6 +322,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, invalid_pattern_is_refused_with_128);
     tcase_add_test(tc, pattern_beyond_a_limit_is_refused_with_128);
     tcase_add_test(tc, topic_that_takes_too_many_steps_is_left_out);
+    tcase_add_test(tc, long_list_of_alternatives_matches_whole_names);
+    tcase_add_test(tc, patterns_that_nobody_uses_are_evicted);
     tcase_add_test(tc, internal_topics_never_match);
     tcase_add_loop_test(tc, pattern_follows_created_and_deleted_topics, 0, 2);
     tcase_add_test(tc, names_and_pattern_change_independently);
