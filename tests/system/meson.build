@@ -94,6 +94,7 @@ foreach name, how : {
   'security/test_tls': [['system'], 1],
   'security/test_token_keys': [['system', 'threads'], 1],
   'upgrade/test_group_migration': [['cluster'], 1],
+  'upgrade/test_large_groups': [['cluster'], 1],
   'upgrade/test_upgrade': [['cluster'], 2],
 }
   shards = 'cluster' in how[0] ? {'LEAT_TEST_SHARDS': '2'} : system_shards

@@ -7,18 +7,22 @@
 #include "proto/base/threshold.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #define MIGRATION_LINE "" /* no group has this name */
 
 enum { EXPORT_TIMEOUT_MS = 10000, RETRY_MIN_MS = 5, RETRY_MAX_MS = 500 };
 
-THRESHOLD(PAGE_BYTES, 1024 * 1024, 1);
+THRESHOLD(PAGE_BYTES, 1024 * 1024, 1); /* a page ends with the record that reaches it */
+THRESHOLD(PIECE_BYTES, 2 * 1024 * 1024, 256); /* of a page in one response */
 
 /* One attempt to copy an export: the work of its operation. */
 struct import {
     struct operation *op;
     struct peer_call call;
     uint64_t position;
+    uint8_t *page; /* one that comes in pieces, in the operation's memory */
+    size_t received, page_bytes;
     int32_t source_epoch; /* of the first page */
     bool is_complete;     /* Imported is among the records that were proposed last */
 };
@@ -65,24 +69,31 @@ static void migration_start_export(struct operation *op)
     const Leat__GroupExportRequest *q = REQUEST_AS(Leat__GroupExportRequest, r);
     const struct split *split = &op->c->groups.split;
     Leat__GroupExportResponse *a;
-    struct bytes page;
+    struct bytes page, piece;
 
     if (!split->is_frozen) {
         operation_refuse(op, STATUS_COORDINATOR_LOADING, NULL);
         return;
     }
     if (q->partition <= 0 || q->partition >= INTERNAL_PARTITIONS ||
-        !split_export_page(split, q->partition, q->position, PAGE_BYTES, &page)) {
+        !split_export_page(split, q->partition, q->position, PAGE_BYTES, &page) ||
+        q->received > page.len) {
         operation_refuse(op, STATUS_INVALID_REQUEST, "the export has no such page");
         return;
     }
     arena_lift(&r->arena); /* the page is the limit */
     a = ANSWER_NEW(Leat__GroupExportResponse, leat__group_export_response, r);
-    if (a == NULL || !answer_bytes(r, page, &a->records)) {
+    piece = page;
+    if (q->received > 0)
+        piece = (struct bytes){page.data + q->received, page.len - q->received};
+    if (piece.len > PIECE_BYTES)
+        piece.len = PIECE_BYTES;
+    if (a == NULL || !answer_bytes(r, piece, &a->records)) {
         operation_answer(op, NULL);
         return;
     }
     a->is_last = q->position + page.len == split->exports[q->partition].len;
+    a->remaining = (uint32_t)(page.len - q->received - piece.len);
     a->leader_epoch = op->c->replica.leader_epoch;
     a->served_ms = split->frozen_served_ms;
     operation_answer(op, &a->base);
@@ -149,24 +160,42 @@ static void import_on_applied(struct operation *op)
     operation_finish(op);
 }
 
-/* False: the page does not continue this attempt. */
+/* False: the piece does not continue this attempt. */
+static bool import_add_piece(struct import *import, const Leat__GroupExportResponse *a)
+{
+    if (import->position == 0 && import->received == 0)
+        import->source_epoch = a->leader_epoch;
+    if (import->received == 0) {
+        import->page_bytes = a->records.len + a->remaining;
+        import->page = a->remaining > 0 ? operation_alloc(import->op, import->page_bytes)
+                                        : a->records.data;
+    }
+    if (a->leader_epoch != import->source_epoch ||
+        import->received + a->records.len + a->remaining != import->page_bytes ||
+        (a->records.len == 0 && (a->remaining > 0 || !a->is_last)))
+        return false;
+    if (import->page != a->records.data)
+        memcpy(import->page + import->received, a->records.data, a->records.len);
+    import->received += a->records.len;
+    return true;
+}
+
+/* False: the page is malformed. */
 static bool import_page_records(struct import *import, const Leat__GroupExportResponse *a,
                                 struct records *records)
 {
-    struct reader in = reader_of(a->records.data, a->records.len);
+    struct reader in = reader_of(import->page, import->page_bytes);
 
-    if (import->position == 0) {
-        import->source_epoch = a->leader_epoch;
+    if (import->position == 0)
         migration_record(records, LEAT__GROUP__SPLIT__STEP__IMPORT_BEGIN, 0, 0);
-    }
     while (reader_left(&in) > 0 && !reader_status(&in))
         records_packed(records, read_bytes(&in, read_u32(&in)));
     if (a->is_last)
         migration_record(records, LEAT__GROUP__SPLIT__STEP__IMPORTED, 0, a->served_ms);
-    import->position += a->records.len;
+    import->position += import->page_bytes;
+    import->received = 0;
     import->is_complete = a->is_last;
-    return !reader_status(&in) && a->leader_epoch == import->source_epoch &&
-           (a->is_last || a->records.len > 0);
+    return !reader_status(&in);
 }
 
 static void import_on_page(struct peer_call *call)
@@ -185,12 +214,18 @@ static void import_on_page(struct peer_call *call)
     if (call->status ||
         rpc_unpack(&leat__group_export_response__descriptor, call->answer, &records.arena,
                    &answer) ||
-        !import_page_records(import, (const void *)answer, &records)) {
+        !import_add_piece(import, (const void *)answer)) {
         records_release(&records);
         import_retry_later(op);
-        return;
+    } else if (import->received < import->page_bytes) {
+        records_release(&records);
+        import_ask_page(op);
+    } else if (import_page_records(import, (const void *)answer, &records)) {
+        operation_propose(op, &records, import_on_applied);
+    } else {
+        records_release(&records);
+        import_retry_later(op);
     }
-    operation_propose(op, &records, import_on_applied);
 }
 
 static void import_ask_page(struct operation *op)
@@ -200,6 +235,7 @@ static void import_ask_page(struct operation *op)
 
     q.partition = op->c->replica.partition;
     q.position = import->position;
+    q.received = (uint32_t)import->received;
     import->call = (struct peer_call){.api = RPC_GROUP_EXPORT,
                                       .header = &q.base,
                                       .timeout_ms = EXPORT_TIMEOUT_MS,

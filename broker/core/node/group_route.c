@@ -3,6 +3,7 @@
 
 #include "broker/core/group/coordinator.h"
 #include "broker/core/node/inner.h"
+#include "broker/core/node/relay.h"
 #include "broker/core/node/requester.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/mark.h"
@@ -12,8 +13,7 @@
 
 enum {
     FORWARD_MS = 30000,
-    FORWARD_PARKED_MS = 1800000, /* of requests that wait for a group's other members */
-    UNPACKED_FACTOR = 64,        /* memory of an answer, to its packed size */
+    UNPACKED_FACTOR = 64, /* memory of an answer, to its packed size */
 };
 
 /* Lives until its call has ended, which may be later than its request. */
@@ -69,8 +69,6 @@ static void group_forward_on_answer(struct peer_call *call)
 static void group_forward_start(struct node *n, struct request *r, int32_t partition,
                                 const struct image_broker *to)
 {
-    const bool may_park =
-        r->row->api == RPC_CLASSIC_JOIN || r->row->api == RPC_CLASSIC_SYNC;
     struct group_forward *f = must_zalloc(sizeof *f);
     Leat__RelayRequest relay = LEAT__RELAY_REQUEST__INIT;
     struct writer packed = writer_growing();
@@ -89,11 +87,23 @@ static void group_forward_start(struct node *n, struct request *r, int32_t parti
                                  .at = to->at,
                                  .api = RPC_RELAY,
                                  .header = &relay.base,
-                                 .timeout_ms = may_park ? FORWARD_PARKED_MS : FORWARD_MS,
+                                 .timeout_ms = FORWARD_MS,
                                  .done = group_forward_on_answer};
     LIST_INSERT_HEAD(&inner(n)->group_forwards, f, link);
     n->o.wire->call(n->o.wire, &f->call);
     writer_release(&packed);
+}
+
+static void group_forward_if_small(struct node *n, struct request *r, int32_t partition,
+                                   const struct image_broker *to)
+{
+    if (rpc_packed_size(r->header) <= RELAY_HEADER_MAX)
+        group_forward_start(n, r, partition, to);
+    else
+        request_refuse(r, STATUS_FRAME_TOO_LARGE,
+                       "the request is too large to be forwarded to the group's "
+                       "coordinator (broker %d)",
+                       to->node_id);
 }
 
 void group_forwards_abandon(struct node *n, int32_t partition)
@@ -140,8 +150,11 @@ void handle_group(struct node *n, struct request *r)
     const int32_t partition = coordinator_partition_for(n->image, r);
     const struct image_broker *leader =
         internal_leader(&internal_groups, n->image, partition);
-    /* Before the split, other brokers may run a release that cannot be forwarded to. */
+    /* Before the split, other brokers may run a release that cannot be forwarded to. A
+     * request that waits for other members would fill the connection that all share. */
     const bool may_forward = !r->is_direct && r->peer < 0 &&
+                             r->row->api != RPC_CLASSIC_JOIN &&
+                             r->row->api != RPC_CLASSIC_SYNC &&
                              internal_partition_count(&internal_groups, n->image) > 1;
 
     if (partition == COORDINATOR_SEVERAL)
@@ -149,7 +162,7 @@ void handle_group(struct node *n, struct request *r)
     else if (partition == COORDINATOR_NONE || (may_forward && node_is_isolated(n)))
         request_refuse(r, STATUS_NOT_COORDINATOR, NULL);
     else if (may_forward && leader != NULL && leader->node_id != n->o.node_id)
-        group_forward_start(n, r, partition, leader);
+        group_forward_if_small(n, r, partition, leader);
     else
         request_travel_to(n, node_shard_of(&groups_topic_id, partition, n->o.shards), r,
                           group_route_on_shard);

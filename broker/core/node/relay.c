@@ -22,6 +22,12 @@ static void relay_on_finished(struct request *enclosed)
                        enclosed->message);
         return;
     }
+    if (rpc_packed_size(enclosed->answer) > RELAY_HEADER_MAX) {
+        request_refuse(
+            r, STATUS_FRAME_TOO_LARGE,
+            "the response is too large to be passed from one broker to another");
+        return;
+    }
     answer = ANSWER_NEW(Leat__RelayResponse, leat__relay_response, r);
     if (answer != NULL) {
         answer->header.len = rpc_packed_size(enclosed->answer);

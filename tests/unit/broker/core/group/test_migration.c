@@ -346,6 +346,19 @@ START_TEST(members_of_all_kinds_go_on_without_a_rebalance)
 }
 END_TEST
 
+START_TEST(large_page_is_sent_in_pieces)
+{
+    thresholds_set("broker/core/group/migration.c", "PAGE_BYTES", 1 << 20);
+    thresholds_set("broker/core/group/migration.c", "PIECE_BYTES", 64);
+    freeze();
+    const int pieces = (int)(export_bytes(TARGET) + 63) / 64;
+
+    ck_assert_int_gt(pieces, 2);
+    ck_assert_int_eq(import(), pieces);
+    check_imported();
+}
+END_TEST
+
 START_TEST(export_is_released_only_after_the_import_is_durable)
 {
     freeze();
@@ -736,6 +749,7 @@ static void add_for_any_page_size(TCase *tc, void (*setup)(void))
     tcase_add_test(tc, exports_do_not_expire);
     tcase_add_test(tc, invalid_requests_for_pages_and_reports_are_refused);
     tcase_add_test(tc, members_of_all_kinds_go_on_without_a_rebalance);
+    tcase_add_test(tc, large_page_is_sent_in_pieces);
     tcase_add_test(tc, export_is_released_only_after_the_import_is_durable);
     tcase_add_loop_test(tc, imported_partition_never_imports_again, 0, 2);
     tcase_add_test(tc, empty_export_takes_one_call);

@@ -4,6 +4,7 @@
  * the coordinator or gathers the answer from all partitions of __groups. */
 #include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/node/inner.h"
+#include "broker/core/node/relay.h"
 #include "broker/core/settings/config.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/cluster/calls.h"
@@ -162,6 +163,31 @@ START_TEST(request_is_forwarded_only_if_the_coordinator_is_elsewhere)
     ck_assert_str_eq(commit(groups[REMOTE]), COMMITTED);
     ck_assert_uint_eq(fleet_calls(f, RPC_RELAY), 1);
     ASSERT_CONTAINS(fetch(groups[REMOTE]), "offset=42");
+}
+END_TEST
+
+START_TEST(request_that_waits_for_other_members_is_not_forwarded)
+{
+    Leat__ClassicJoinRequest join = LEAT__CLASSIC_JOIN_REQUEST__INIT;
+    Leat__ClassicSyncRequest sync = LEAT__CLASSIC_SYNC_REQUEST__INIT;
+
+    join.group = sync.group = groups[REMOTE];
+    ASSERT_CONTAINS(ask(RPC_CLASSIC_JOIN, &join), "NOT_COORDINATOR");
+    ASSERT_CONTAINS(ask(RPC_CLASSIC_SYNC, &sync), "NOT_COORDINATOR");
+    ck_assert_uint_eq(fleet_calls(f, RPC_RELAY), 0);
+}
+END_TEST
+
+START_TEST(request_too_large_for_a_relay_is_refused)
+{
+    static char long_id[RELAY_HEADER_MAX + 1];
+    Leat__GroupLeaveRequest q = LEAT__GROUP_LEAVE_REQUEST__INIT;
+
+    memset(long_id, 'm', RELAY_HEADER_MAX);
+    q.group = groups[REMOTE];
+    q.member_id = long_id;
+    ASSERT_CONTAINS(ask(RPC_GROUP_LEAVE, &q), "FRAME_TOO_LARGE");
+    ck_assert_uint_eq(fleet_calls(f, RPC_RELAY), 0);
 }
 END_TEST
 
@@ -458,6 +484,8 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, request_is_forwarded_only_if_the_coordinator_is_elsewhere);
+    tcase_add_test(tc, request_that_waits_for_other_members_is_not_forwarded);
+    tcase_add_test(tc, request_too_large_for_a_relay_is_refused);
     tcase_add_test(tc, forwarded_request_is_not_forwarded_again);
     tcase_add_test(tc, coordinator_checks_the_principal_of_a_forwarded_request);
     tcase_add_test(tc, shard_of_the_coordinator_checks_the_principal_again);
