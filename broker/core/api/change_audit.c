@@ -3,6 +3,7 @@
 
 #include "broker/core/api/acls.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/settings/group_config.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/audit.h"
 #include "proto/base/check.h"
@@ -104,10 +105,14 @@ static const char *change_audit_value(const Leat__ConfigEntry *e)
 {
     enum config_key key;
     enum topic_key topic_key;
+    enum group_key group_key;
 
     if (config_find(bytes_of(e->key), &key))
         return config_row(key)->quantity.unit == UNIT_SECRET ? CONFIG_HIDDEN : e->value;
-    return topic_key_find(bytes_of(e->key), &topic_key) ? e->value : CONFIG_HIDDEN;
+    if (topic_key_find(bytes_of(e->key), &topic_key) ||
+        group_key_find(e->key, &group_key))
+        return e->value;
+    return CONFIG_HIDDEN;
 }
 
 static void change_audit_entries(struct request *r, const char *verb, const char *target,

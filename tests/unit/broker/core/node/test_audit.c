@@ -82,6 +82,8 @@ START_TEST(settings_are_logged_with_their_values_but_for_secrets)
     ask_set(w, "acl", "log");
     ASSERT_CONTAINS(text = logged(), "asks to set acl=log on this broker\n");
     ASSERT_CONTAINS(text, "completed alter_config\n");
+    ask_set(w, "consumer.session.timeout.ms", "20000");
+    ASSERT_CONTAINS(logged(), "consumer.session.timeout.ms=20000");
     ask_set(w, "ssl.key.password", "pencil");
     ask_set(w, "ssl.key.pasword", "pencil");
     ASSERT_CONTAINS(text = logged(), "got INVALID_CONFIG for alter_config");
