@@ -75,8 +75,7 @@ static enum status converted_find_self(const struct operation *op, const struct 
         return st;
     if (q->member_id[0] != '\0')
         return STATUS_UNKNOWN_MEMBER;
-    return member_is_gone(op->c, *self, op->since_ms) ? STATUS_OK
-                                                      : STATUS_FENCED_INSTANCE;
+    return member_is_gone(*self, op->since_ms) ? STATUS_OK : STATUS_FENCED_INSTANCE;
 }
 
 static void converted_propose_join(struct operation *op, const struct group *g,

@@ -119,7 +119,7 @@ static bool is_in_use(const struct operation *op, const struct member *self)
 
     return self != operation_member(op) &&
            (operation_member(op) != NULL ||
-            !(is_classic || member_is_gone(op->c, self, op->since_ms)));
+            !(is_classic || member_is_gone(self, op->since_ms)));
 }
 
 /* False: it was refused. */

@@ -86,7 +86,7 @@ void coordinator_settle(struct coordinator *c, struct group *g);
 void member_heard(struct coordinator *c, struct member *m);
 /* It said that it stops for a while, or had missed three heartbeats by then: another
  * process may take its place under its instance id. */
-bool member_is_gone(const struct coordinator *c, const struct member *m, int64_t at_ms);
+bool member_is_gone(const struct member *m, int64_t at_ms);
 /* Set or lift the time by which it must have given up its revoked partitions, or have
  * joined again. `from_now`: it begins anew. */
 void member_watch_release(struct coordinator *c, struct member *m, bool from_now);

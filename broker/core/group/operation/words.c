@@ -15,6 +15,7 @@
 void member_heard(struct coordinator *c, struct member *m)
 {
     m->heard_ms = c->replica.now.mono_ms;
+    m->interval_ms = member_idle_heartbeat_ms(c, m);
     if (m->joined_ms == 0)
         m->joined_ms = m->heard_ms;
     CHECK(heap_set(&c->groups.sessions, &m->session, m->heard_ms + m->session_ms));
@@ -29,9 +30,9 @@ void member_watch_release(struct coordinator *c, struct member *m, bool from_now
                        c->replica.now.mono_ms + m->rebalance_ms));
 }
 
-bool member_is_gone(const struct coordinator *c, const struct member *m, int64_t at_ms)
+bool member_is_gone(const struct member *m, int64_t at_ms)
 {
-    return m->away || at_ms >= m->heard_ms + 3 * member_idle_heartbeat_ms(c, m);
+    return m->away || at_ms >= m->heard_ms + 3 * m->interval_ms;
 }
 
 bool coordinator_knows(const struct coordinator *c, const char *group)

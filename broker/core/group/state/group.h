@@ -76,6 +76,7 @@ struct member {
     struct share target;      /* what it should have, see group_settle */
     int64_t joined_ms;        /* first sign of life, mono; 0: none yet */
     int64_t heard_ms;         /* last sign of life, mono */
+    int64_t interval_ms;      /* of its heartbeats, by the settings at that time */
     struct heap_node session; /* in groups.sessions: out if silent until then */
     struct heap_node release; /* in groups.releases: out if still revoking then */
 };

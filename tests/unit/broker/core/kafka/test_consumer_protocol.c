@@ -220,7 +220,7 @@ START_TEST(lost_answer_is_repeated)
         consumers_restart_broker();
     ck_assert_str_eq(consumer_report(&unaware), "t 0 1");
     ck_assert_int_eq(unaware.epoch, a.epoch);
-    ck_assert_str_eq(consumer_report(&b), "unchanged");
+    ck_assert_str_eq(consumer_report(&b), _i == 1 ? "" : "unchanged");
     consumer_report(&a);
     unaware = b;
     ck_assert_str_eq(consumer_report(&b), "t 2 3");
@@ -461,13 +461,36 @@ START_TEST(static_member_keeps_its_place_while_it_is_away)
     if (_i == 1)
         consumers_restart_broker();
     ck_assert_int_eq(consumers_describe()->members[0].member_epoch, -2);
-    ck_assert_str_eq(consumer_report(&b), "unchanged");
+    ck_assert_str_eq(consumer_report(&b), _i == 1 ? "t 2 3" : "unchanged");
     ck_assert_str_eq(consumer_join(&successor), "t 0 1");
     ck_assert_str_eq(consumer_report(&b), "unchanged");
     ck_assert_int_eq(consumers_commit(9, "a2", successor.epoch, 0), 0);
     if (_i == 1)
         consumers_restart_broker();
     ck_assert_str_eq(consumer_join(&a), "error 111");
+}
+END_TEST
+
+START_TEST(lower_interval_does_not_make_a_punctual_member_replaceable)
+{
+    struct consumer successor = {.id = "a2", .instance = "i"};
+
+    a.instance = "i";
+    consumer_join(&a);
+    ck_assert_int_eq(consumers_configure("g", "consumer.heartbeat.interval.ms", "200"),
+                     0);
+    consumers_pass_ms(800);
+    ck_assert_str_eq(consumer_join(&successor), "error 111");
+}
+END_TEST
+
+START_TEST(new_coordinator_repeats_the_assignment_once)
+{
+    consumer_join(&a);
+    ck_assert_str_eq(consumer_report(&a), "unchanged");
+    consumers_restart_broker();
+    ck_assert_str_eq(consumer_report(&a), "t 0 1 2 3");
+    ck_assert_str_eq(consumer_report(&a), "unchanged");
 }
 END_TEST
 
@@ -666,6 +689,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, assignor_is_chosen_by_majority);
     tcase_add_loop_test(tc, range_aligns_topics_and_uniform_balances_them, 0, 2);
     tcase_add_loop_test(tc, static_member_keeps_its_place_while_it_is_away, 0, 2);
+    tcase_add_test(tc, lower_interval_does_not_make_a_punctual_member_replaceable);
+    tcase_add_test(tc, new_coordinator_repeats_the_assignment_once);
     tcase_add_test(tc, replaced_instance_is_fenced_with_82);
     tcase_add_loop_test(tc, static_member_loses_its_place_by_leaving_or_with_its_session,
                         0, 2);
