@@ -405,6 +405,8 @@ START_TEST(classic_member_rejoins_when_its_topic_is_deleted)
     form_mixed_group();
     ask_delete(wire, "t");
     fake_wire_run(wire);
+    if (_i == 1)
+        consumers_restart_broker();
     ck_assert_int_eq(heartbeat(&x), REBALANCE);
     ck_assert_int_eq(rejoin(&x, LOW), 0);
     ck_assert_int_eq(heartbeat(&x), 0);
@@ -460,7 +462,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, unfit_classic_members_are_refused);
     tcase_add_test(tc, members_cannot_use_the_other_protocol);
     tcase_add_test(tc, classic_member_that_does_not_rejoin_is_removed);
-    tcase_add_test(tc, classic_member_rejoins_when_its_topic_is_deleted);
+    tcase_add_loop_test(tc, classic_member_rejoins_when_its_topic_is_deleted, 0, 2);
     tcase_add_test(tc, static_member_changes_its_protocol_and_keeps_its_partitions);
     tcase_add_test(tc, group_becomes_classic_again_only_when_it_is_empty);
 }
