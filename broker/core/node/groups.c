@@ -186,11 +186,32 @@ void node_groups_topic_names_changed(struct node *n, bool is_new_image)
         coordinator_topic_names_changed(c, is_new_image);
 }
 
+/* After a recovery from metadata older than the migration. The next migration would take
+ * such a log for its own result, and discard the groups' newer commits. */
+static bool node_has_groups_of_lost_migration(const struct node *n)
+{
+    const struct coordinator *c;
+
+    if (internal_partition_count(&internal_groups, n->image) > 1 || !node_is_known(n))
+        return false;
+    for (size_t i = 1; (c = node_next_coordinator(n, &i)) != NULL;)
+        if (log_end(machine_log(coordinator_machine(c))) > 0)
+            return true;
+    return false;
+}
+
 void node_groups_turn(struct node *n)
 {
     const struct instant now = node_stamp_time(n);
     struct coordinator *c;
 
+    if (!n->failed && node_has_groups_of_lost_migration(n)) {
+        groups_on_fatal(n, STATUS_CORRUPT,
+                        "this broker has groups of 16 partitions, but the cluster was "
+                        "recovered from older metadata; run `leat cluster recover "
+                        "--join` here without --keep-groups");
+        return;
+    }
     for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;) {
         leadership_turn(n, coordinator_replica(c));
         coordinator_turn(c, now);

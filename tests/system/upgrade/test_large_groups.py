@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Groups whose state is larger than a frame's header (4 MiB), between brokers."""
+"""Groups at the limits: larger than a frame's header (4 MiB), or left by a lost migration."""
+import shutil
 import sys
 
 from leat_cluster import ClusterTest
@@ -50,6 +51,37 @@ class LargeGroups(ClusterTest):
             self.wait_for(group)
             synced = self.ask(group, "SyncGroup", 3, **members[group], assignments=[])
             self.assertTrue(synced["assignment"] == group * 2_500_000, synced["error"])
+
+    def test_groups_of_a_lost_migration_are_not_revived(self):
+        self.all = self.cluster(leatd=FIRST.program("leatd"))
+        self.all.create("t", partitions=1)
+        first, second, _ = self.all.nodes
+        for node in self.all.nodes:
+            node.leatd = None
+            node.restart()
+            until(lambda: self.all.in_sync("t"))
+        self.wait_for("g")
+        first.stop()
+        shutil.copytree(first.data, first.directory / "copy")
+        first.start()
+        until(lambda: self.all.leat("cluster", "upgrade", "-y").returncode == 0)
+        until(lambda: len(self.all.leaders("__groups")) == 16 and self.all.in_sync("__groups"))
+        for group in GROUPS:
+            self.wait_for(group)
+        for node in self.all.nodes:
+            node.kill()
+        first.wipe()
+        shutil.copytree(first.directory / "copy", first.data)
+        self.all.ask("cluster", "recover", str(first.data), "-y")
+        first.start()
+
+        self.all.ask("cluster", "recover", str(second.data), "--join", "--keep-groups", "-y")
+        second.launch()
+        self.assertNotEqual(second.wait(60), 0)
+        self.assertIn("without --keep-groups", second.log())
+        self.all.ask("cluster", "recover", str(second.data), "--join", "-y")
+        second.start()
+        self.all.ask("cluster", "wait", "--count", "2")
 
     def test_a_large_forwarded_response_is_refused_and_the_link_stays(self):
         self.all = self.cluster()

@@ -191,6 +191,19 @@ START_TEST(request_too_large_for_a_relay_is_refused)
 }
 END_TEST
 
+START_TEST(broker_fails_if_its_metadata_is_older_than_its_groups)
+{
+    struct node *n = node_of(ASKED, 0);
+    struct topic *topic = image_topic_by_id(n->image, groups_topic_id);
+
+    commit_everywhere();
+    topic->partition_count = 1;
+    node_groups_turn(n);
+    topic->partition_count = INTERNAL_PARTITIONS;
+    ASSERT_CONTAINS(fake_wire_failure(fleet_wire(f, ASKED)), "recovered from older metadata");
+}
+END_TEST
+
 START_TEST(forwarded_request_is_not_forwarded_again)
 {
     Leat__OffsetFetchRequest q = LEAT__OFFSET_FETCH_REQUEST__INIT;
@@ -487,6 +500,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, request_that_waits_for_other_members_is_not_forwarded);
     tcase_add_test(tc, request_too_large_for_a_relay_is_refused);
     tcase_add_test(tc, forwarded_request_is_not_forwarded_again);
+    tcase_add_test(tc, broker_fails_if_its_metadata_is_older_than_its_groups);
     tcase_add_test(tc, coordinator_checks_the_principal_of_a_forwarded_request);
     tcase_add_test(tc, shard_of_the_coordinator_checks_the_principal_again);
     tcase_add_test(tc, unreachable_coordinator_is_reported_as_not_coordinator);
