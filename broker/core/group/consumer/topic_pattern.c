@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -88,6 +89,25 @@ static size_t topic_pattern_count_properties(const char *text)
     return count;
 }
 
+/* RE2 takes the hyphen of `[\w-.]` literally; PCRE2 does so only if it is escaped. */
+static void topic_pattern_escape_hyphens(const char *text,
+                                         char out[static 2 * PATTERN_BYTES_MAX])
+{
+    bool is_quoted = false;
+
+    while (*text != '\0') {
+        const char c = *out++ = *text++;
+
+        if (c != '\\' || *text == '\0' || (is_quoted && *text != 'E'))
+            continue;
+        is_quoted = *text == 'Q';
+        *out++ = *text++;
+        if (*text == '-' && strchr("dDsSwW", text[-1]) != NULL)
+            *out++ = '\\';
+    }
+    *out = '\0';
+}
+
 static pcre2_code *topic_pattern_compile_code(const char *text, char why[static 160])
 {
     const uint32_t options = PCRE2_ANCHORED | PCRE2_AUTO_CALLOUT | PCRE2_NO_AUTO_POSSESS |
@@ -112,6 +132,7 @@ struct topic_pattern *topic_pattern_compile(const char *text, char why[static 16
     struct topic_pattern *p;
     pcre2_code *code;
     uint32_t references;
+    char escaped[2 * PATTERN_BYTES_MAX];
 
     if (strlen(text) > PATTERN_BYTES_MAX) {
         snprintf(why, 160, "longer than %d bytes", PATTERN_BYTES_MAX);
@@ -121,7 +142,8 @@ struct topic_pattern *topic_pattern_compile(const char *text, char why[static 16
         snprintf(why, 160, "more than %d Unicode properties", PATTERN_PROPERTIES_MAX);
         return NULL;
     }
-    code = topic_pattern_compile_code(text, why);
+    topic_pattern_escape_hyphens(text, escaped);
+    code = topic_pattern_compile_code(escaped, why);
     if (code == NULL)
         return NULL;
     p = must_alloc(sizeof *p);
@@ -131,7 +153,7 @@ struct topic_pattern *topic_pattern_compile(const char *text, char why[static 16
     pcre2_set_heap_limit(p->context, BACKTRACKING_KIB);
     CHECK(pcre2_pattern_info(code, PCRE2_INFO_BACKREFMAX, &references) == 0);
     if (references > 0 ||
-        pcre2_callout_enumerate(code, topic_pattern_check_item, (void *)text) != 0)
+        pcre2_callout_enumerate(code, topic_pattern_check_item, escaped) != 0)
         snprintf(why, 160,
                  "back references, lookaround, recursion, atomic groups and flags other "
                  "than i, m, s and U are not supported");

@@ -50,6 +50,8 @@ START_TEST(pattern_matches_whole_names)
         {"\\Qa.b\\E", "a-b", false},
         {"[[:alpha:]]\\d{2}", "a12", true},
         {"(?<name>a)+(?i-s:B){2}\\pL", "aabbc", true},
+        {"[\\w-.]+", "a-b.c", true},
+        {"\\Q\\d-\\E\\d-", "\\d-1-", true},
         {"(?P<name>a)\\z", "a", true},
     };
     char why[160];
