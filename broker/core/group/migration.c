@@ -211,16 +211,15 @@ static void import_on_page(struct peer_call *call)
     }
     op->c->replica.now = op->c->o.now(op->c->o.ctx);
     records_init(&records);
-    if (call->status ||
-        rpc_unpack(&leat__group_export_response__descriptor, call->answer, &records.arena,
-                   &answer) ||
-        !import_add_piece(import, (const void *)answer)) {
-        records_release(&records);
-        import_retry_later(op);
-    } else if (import->received < import->page_bytes) {
+    const bool is_added = !call->status &&
+                          !rpc_unpack(&leat__group_export_response__descriptor,
+                                      call->answer, &records.arena, &answer) &&
+                          import_add_piece(import, (const void *)answer);
+
+    if (is_added && import->received < import->page_bytes) {
         records_release(&records);
         import_ask_page(op);
-    } else if (import_page_records(import, (const void *)answer, &records)) {
+    } else if (is_added && import_page_records(import, (const void *)answer, &records)) {
         operation_propose(op, &records, import_on_applied);
     } else {
         records_release(&records);

@@ -200,7 +200,8 @@ START_TEST(broker_fails_if_its_metadata_is_older_than_its_groups)
     topic->partition_count = 1;
     node_groups_turn(n);
     topic->partition_count = INTERNAL_PARTITIONS;
-    ASSERT_CONTAINS(fake_wire_failure(fleet_wire(f, ASKED)), "recovered from older metadata");
+    ASSERT_CONTAINS(fake_wire_failure(fleet_wire(f, ASKED)),
+                    "recovered from older metadata");
 }
 END_TEST
 
