@@ -47,6 +47,14 @@ struct portion *member_next_held(struct member *m, int *i)
 
 bool portion_is_dirty(const struct portion *p)
 {
+    const struct client *c = p->page.client;
+    const int t = p->page.topic;
+
+    /* A topic that was created again may lack this partition, which is then never read.
+     */
+    if (c->topics[t].known && p->page.partition >= c->topics[t].count &&
+        !uuid_equal(c->topics[t].id, p->id))
+        return false;
     return p->begun && uuid_equal(p->page.id, p->id) && p->done > p->committed;
 }
 
