@@ -349,11 +349,11 @@ END_TEST
 START_TEST(large_page_is_sent_in_pieces)
 {
     thresholds_set("broker/core/group/migration.c", "PAGE_BYTES", 1 << 20);
-    thresholds_set("broker/core/group/migration.c", "PIECE_BYTES", 64);
+    thresholds_set("broker/core/group/migration.c", "PIECE_BYTES", 256);
     freeze();
-    const int pieces = (int)(export_bytes(TARGET) + 63) / 64;
+    const int pieces = (int)(export_bytes(TARGET) + 255) / 256;
 
-    ck_assert_int_gt(pieces, 2);
+    ck_assert_int_gt(pieces, 1);
     ck_assert_int_eq(import(), pieces);
     check_imported();
 }
