@@ -107,7 +107,9 @@ class RoundTrip(BackupTest):
 
         for node in target.nodes:
             node.kill()
-        target.start().node(1).stop()
+        target.start()
+        until(lambda: all(target.in_sync(name) for name in before), 60)
+        target.node(1).stop()
         until(lambda: all(n > 1 for name in before for n in target.leaders(name).values()), 60)
         self.assertEqual(self.records(target, *before), expected)
 

@@ -168,7 +168,8 @@ class Full(ClusterTest):
         cluster = self.small_cluster(400)
         cluster.create("probe", PARTITIONS)
         cluster.create("load", 1)
-        client = self.verify(cluster, "load", SECONDS + 8, self.MODEST)
+        # The load must outlast all three faults, also on a busy machine.
+        client = self.verify(cluster, "load", SECONDS + 38, self.MODEST)
         self.grows(cluster, "load", "records before the disks are full")
         leader = cluster.leaders("load")[0]
         follower = next(n for n in cluster.nodes if n.id != leader)
