@@ -22,7 +22,9 @@ static void relay_on_finished(struct request *enclosed)
                        enclosed->message);
         return;
     }
-    if (rpc_packed_size(enclosed->answer) > RELAY_HEADER_MAX) {
+    const size_t bytes = rpc_packed_size(enclosed->answer);
+
+    if (bytes > RELAY_HEADER_MAX) {
         request_refuse(
             r, STATUS_FRAME_TOO_LARGE,
             "the response is too large to be passed from one broker to another");
@@ -30,7 +32,7 @@ static void relay_on_finished(struct request *enclosed)
     }
     answer = ANSWER_NEW(Leat__RelayResponse, leat__relay_response, r);
     if (answer != NULL) {
-        answer->header.len = rpc_packed_size(enclosed->answer);
+        answer->header.len = bytes;
         answer->header.data = arena_alloc(&r->arena, answer->header.len + 1);
     }
     if (answer == NULL || answer->header.data == NULL) {
