@@ -170,6 +170,9 @@ static void start(struct operation *op)
         convert_group(op);
         return;
     }
+    /* The last classic member has just left, and the end of its rebalance is queued. */
+    if (lobby_gathers(lobby_find(op->c, op->line->key)))
+        lobby_dismiss(op->c, op->line->key);
     j.assignor = choose_assignor(op, g, self);
     if (j.assignor == NULL)
         return;

@@ -290,6 +290,25 @@ START_TEST(kinds_do_not_mix)
 }
 END_TEST
 
+START_TEST(join_behind_the_last_classic_leave_ends_the_rebalance)
+{
+    struct fellow a = {.name = "a"}, b = {.name = "b"};
+    struct worker w = {.name = "w"};
+    struct call *join;
+
+    settle(&a, &b);
+    said(fellow_leave(&s, &a));
+    fellow_leave(&s, &b);
+    join = scene_send_join(&s, &w, "g", "orders");
+    ck_assert_str_eq(said(join), "orders 0 1 2 3");
+    scene_hear(&w, join);
+    for (int seconds = 0; seconds < 400; seconds++) {
+        ck_assert_str_eq(scene_beat(&s, &w), "orders 0 1 2 3");
+        scene_pass_ms(&s, 1000);
+    }
+}
+END_TEST
+
 /* Another broker leads while members are joining: they go there, and join again. */
 static void fail_over(void)
 {
@@ -691,6 +710,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, static_member_comes_back_with_other_wishes);
     tcase_add_test(tc, members_need_something_in_common);
     tcase_add_test(tc, kinds_do_not_mix);
+    tcase_add_test(tc, join_behind_the_last_classic_leave_ends_the_rebalance);
     tcase_add_test(tc, failover_while_joining);
     tcase_add_test(tc, failover_while_syncing);
     tcase_add_test(tc, failover_while_an_instance_is_away);
