@@ -31,8 +31,8 @@ bool migration_is_complete(const struct coordinator *c)
 {
     if (c->replica.partition > 0)
         return c->groups.split.is_imported || (PLANT(44) && c->groups.by_name.count > 0);
-    return c->groups.split.is_frozen ||
-           internal_partition_count(&internal_groups, c->o.image) == 1;
+    return c->groups.split.is_frozen ==
+           (internal_partition_count(&internal_groups, c->o.image) > 1);
 }
 
 static void migration_record(struct records *records, Leat__Group__Split__Step kind,
@@ -61,6 +61,17 @@ static void migration_start_freeze(struct operation *op)
     migration_record(&records, LEAT__GROUP__SPLIT__STEP__FROZEN, 0,
                      groups_served_ms(&op->c->groups));
     operation_propose(op, &records, operation_finish);
+}
+
+static void migration_warn_of_lost_split(struct coordinator *c)
+{
+    if (c->migration.has_warned)
+        return;
+    c->migration.has_warned = true;
+    c->o.on_log(c->o.ctx, LOG_LEVEL_ERROR, "groups_need_upgrade",
+                "the groups were being moved to 16 partitions, but the cluster was "
+                "recovered from older metadata; no group is served until you run `leat "
+                "cluster upgrade`");
 }
 
 static void migration_start_export(struct operation *op)
@@ -261,6 +272,10 @@ static void import_start(struct operation *op)
 void migration_advance(struct coordinator *c)
 {
     CHECK(c->replica.leader_epoch >= 0 && !c->replica.ready);
+    if (c->groups.split.is_frozen) {
+        migration_warn_of_lost_split(c);
+        return;
+    }
     if (map_get(&c->replica.lines, bytes_of(MIGRATION_LINE)) != NULL ||
         c->replica.now.mono_ms < c->migration.retry_ms)
         return;

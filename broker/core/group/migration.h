@@ -8,6 +8,9 @@
  * Imported is applied, and its first usage report (operation/usage.h) releases the
  * export.
  *
+ * After a recovery from metadata older than the split, a frozen partition 0 waits for the
+ * next split. If it served, its exports would later replace newer commits.
+ *
  * An importing leader knows every topic that the export names: partition 0 accepts
  * nothing for these groups once it knows of the split, and the importer knows of it. */
 #pragma once

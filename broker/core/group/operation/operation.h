@@ -35,6 +35,7 @@ struct coordinator {
     struct migration {
         int64_t retry_ms; /* mono; of the next attempt to import; 0: none is planned */
         int64_t pause_ms;
+        bool has_warned; /* of a freeze that the metadata does not know */
     } migration;
     struct map patterns;      /* consumer/subscription.h */
     size_t scanning;          /* so many of them are being matched, */

@@ -235,6 +235,32 @@ START_TEST(source_serves_nothing_until_the_freeze_is_durable)
 }
 END_TEST
 
+START_TEST(frozen_source_with_older_metadata_waits_for_the_next_split)
+{
+    struct topic *groups;
+
+    propose_freeze();
+    turn(&source);
+    groups = (struct topic *)image_topic_by_id(&source.image, groups_topic_id);
+    groups->partition_count = 1;
+    change_leader(&source);
+    turn(&source);
+    ck_assert_ptr_nonnull(strstr(source.logged, "groups_need_upgrade"));
+    source.logged[0] = '\0';
+    turn(&source);
+    ck_assert_str_eq(source.logged, "");
+    ck_assert_str_eq(scene_send_commit(&source, NULL, other, "orders", 0, 1)->text,
+                     "COORDINATOR_LOADING");
+
+    groups->partition_count = INTERNAL_PARTITIONS;
+    turn(&source);
+    ck_assert(coordinator_is_ready(source.c));
+    open_target(TARGET);
+    import();
+    check_imported();
+}
+END_TEST
+
 START_TEST(source_refuses_groups_of_other_partitions_for_good)
 {
     freeze();
@@ -742,6 +768,7 @@ static void add_for_any_page_size(TCase *tc, void (*setup)(void))
 {
     tcase_add_checked_fixture(tc, setup, end);
     tcase_add_test(tc, source_serves_nothing_until_the_freeze_is_durable);
+    tcase_add_test(tc, frozen_source_with_older_metadata_waits_for_the_next_split);
     tcase_add_loop_test(tc, source_refuses_groups_of_other_partitions_for_good, 0, 3);
     tcase_add_test(tc, commit_proposed_before_the_freeze_is_exported);
     tcase_add_test(tc, lost_freeze_is_proposed_again);
