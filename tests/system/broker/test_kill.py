@@ -23,10 +23,15 @@ class Killed(SystemTest):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done
 
-    def torture(self, broker, partitions=5, kill_every=0.7):
-        self.ask(broker, "topic", "create", "torture", "-p", str(partitions),
+    def torture(self, broker):
+        kills = 0
+        while kills < 3:  # on a slow machine one load ends before that
+            kills += self.kill_under_load(broker, f"torture{kills}")
+
+    def kill_under_load(self, broker, topic, partitions=5, kill_every=0.7):
+        self.ask(broker, "topic", "create", topic, "-p", str(partitions),
                   "-c", "segment.bytes=1M")
-        verifier = Verifier(self, broker.address, "torture", self.SECONDS)
+        verifier = Verifier(self, broker.address, topic, self.SECONDS)
         chance = random.Random(7)
         kills, slowest = 0, 0.0
         end = time.monotonic() + self.SECONDS
@@ -38,8 +43,9 @@ class Killed(SystemTest):
             kills += 1
             slowest = max(slowest, broker.ready_s)
         print(f"{kills} kills, slowest restart {slowest * 1000:.0f} ms")
-        self.assertGreaterEqual(kills, 3)
         verifier.verdict()
+        self.assertGreater(kills, 0)
+        return kills
 
     def test_nothing_acknowledged_is_lost(self):
         self.torture(self.broker())

@@ -262,7 +262,17 @@ class Live(RecordsTest):
         self.shows("cba")
         expect(page.locator(".banner")).to_have_count(0)
 
-        self.node.leat("produce", "t", input="x\n" * 300_000)
+    def test_the_tail_skips_a_long_backlog(self):
+        self.api.create("t", 2)
+        page, held = self.open(self.node, "topics/t/records?from=live"), []
+        expect(page.locator(".bar .badge")).to_have_text("Live")
+        page.route("**/records?*cursor=*", lambda route: held.append(route))
+        self.publish([{"value": "a"}])
+        until(lambda: page.evaluate("true") and held, 60, "the next request of the page")
+        # The backlog is there before the page reads on; with large records it has few.
+        self.node.leat("produce", "t", input=("x" * 100_000 + "\n") * 600)
+        held[0].continue_()
+        page.unroute("**/records?*cursor=*")
         self.sees("some were skipped")
 
     def test_the_chart_has_a_line_for_each_key(self):
