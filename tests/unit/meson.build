@@ -12,8 +12,11 @@ subdir('bench')
 threaded = ['broker/io/test_mailbox.c']
 # Half a minute each with sanitizers: tests/run has them in the release build, `long` in both.
 expensive = [
+  'broker/core/node/test_health.c',
   'broker/core/quorum/test_raft.c',
   'broker/core/recovery/test_recovery.c',
+  'broker/core/replication/test_faults.c',
+  'broker/core/replication/test_snapshots.c',
   'storage/journal/test_journal_crash.c',
   'storage/store/test_damaged_offsets.c',
 ]
