@@ -68,7 +68,7 @@ static const char *ask(enum rpc_api api, const void *q)
     return said();
 }
 
-static const char *commit(const char *group)
+static const char *commit_with(const char *group, char *metadata)
 {
     Leat__OffsetCommitRequest q = LEAT__OFFSET_COMMIT_REQUEST__INIT;
     Leat__OffsetTopic t = LEAT__OFFSET_TOPIC__INIT, *topics[] = {&t};
@@ -82,7 +82,13 @@ static const char *commit(const char *group)
     t.partitions = rows;
     t.n_partitions = 1;
     p.offset = 42;
+    p.metadata = metadata;
     return strchr(ask(RPC_OFFSET_COMMIT, &q), ':');
+}
+
+static const char *commit(const char *group)
+{
+    return commit_with(group, "");
 }
 
 #define COMMITTED ": topics={name='t' partitions={}}\n"
@@ -188,6 +194,26 @@ START_TEST(request_too_large_for_a_relay_is_refused)
     q.member_id = long_id;
     ASSERT_CONTAINS(ask(RPC_GROUP_LEAVE, &q), "FRAME_TOO_LARGE");
     ck_assert_uint_eq(fleet_calls(f, RPC_RELAY), 0);
+}
+END_TEST
+
+START_TEST(response_too_large_for_a_relay_is_refused)
+{
+    static char metadata[4096];
+    static int32_t zeros[RELAY_HEADER_MAX / (sizeof metadata - 1) + 1];
+    Leat__TopicPartitions topic = LEAT__TOPIC_PARTITIONS__INIT, *topics[] = {&topic};
+    Leat__OffsetFetchRequest q = LEAT__OFFSET_FETCH_REQUEST__INIT;
+
+    memset(metadata, 'm', sizeof metadata - 1);
+    ck_assert_str_eq(commit_with(groups[REMOTE], metadata), COMMITTED);
+    topic.topic = "t";
+    topic.partitions = zeros;
+    topic.n_partitions = sizeof zeros / sizeof zeros[0];
+    q.group = groups[REMOTE];
+    q.topics = topics;
+    q.n_topics = 1;
+    ASSERT_CONTAINS(ask(RPC_OFFSET_FETCH, &q), "FRAME_TOO_LARGE");
+    ck_assert_str_eq(commit(groups[REMOTE]), COMMITTED);
 }
 END_TEST
 
@@ -500,6 +526,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, request_is_forwarded_only_if_the_coordinator_is_elsewhere);
     tcase_add_test(tc, request_that_waits_for_other_members_is_not_forwarded);
     tcase_add_test(tc, request_too_large_for_a_relay_is_refused);
+    tcase_add_test(tc, response_too_large_for_a_relay_is_refused);
     tcase_add_test(tc, forwarded_request_is_not_forwarded_again);
     tcase_add_test(tc, broker_fails_if_its_metadata_is_older_than_its_groups);
     tcase_add_test(tc, coordinator_checks_the_principal_of_a_forwarded_request);
