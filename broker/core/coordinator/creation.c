@@ -36,6 +36,9 @@ void creation_add_partitions(const struct creation *c, int64_t wall_ms,
 {
     const int32_t first = creation_topic(c) != NULL;
     const int32_t end = creation_may_split(c) ? INTERNAL_PARTITIONS : 1;
+    /* After a recovery this is above the epochs of any split that was lost, so that its
+     * logs count as diverged. */
+    const int32_t epoch = first > 0 ? creation_topic(c)->partitions[0].leader_epoch : 1;
     int32_t replicas[INTERNAL_PARTITIONS * PARTITION_REPLICAS_MAX];
 
     CHECK(creation_is_due(c) && c->replication <= PARTITION_REPLICAS_MAX);
@@ -52,7 +55,7 @@ void creation_add_partitions(const struct creation *c, int64_t wall_ms,
                                           .in_sync = own,
                                           .in_sync_count = (size_t)c->replication,
                                           .leader = own[0],
-                                          .leader_epoch = 1};
+                                          .leader_epoch = epoch};
 
         change_partition(change, *c->topic->id, number, &p);
     }

@@ -68,10 +68,11 @@ static void migration_warn_of_lost_split(struct coordinator *c)
     if (c->migration.has_warned)
         return;
     c->migration.has_warned = true;
-    c->o.on_log(c->o.ctx, LOG_LEVEL_ERROR, "groups_need_upgrade",
-                "the groups were being moved to 16 partitions, but the cluster was "
-                "recovered from older metadata; no group is served until you run `leat "
-                "cluster upgrade`");
+    c->o.on_log(
+        c->o.ctx, LOG_LEVEL_ERROR, "groups_need_upgrade",
+        "the groups were being moved to 16 partitions, but the cluster was "
+        "recovered from older metadata; no group is served until the lost brokers "
+        "are replaced or removed, and `leat cluster upgrade` has run");
 }
 
 static void migration_start_export(struct operation *op)

@@ -55,7 +55,7 @@ class LargeGroups(ClusterTest):
     def test_groups_of_a_lost_migration_are_not_revived(self):
         self.all = self.cluster(leatd=FIRST.program("leatd"))
         self.all.create("t", partitions=1)
-        first, second, _ = self.all.nodes
+        first, second, third = self.all.nodes
         for node in self.all.nodes:
             node.leatd = None
             node.restart()
@@ -81,7 +81,13 @@ class LargeGroups(ClusterTest):
         self.assertIn("without --keep-groups", second.log())
         self.all.ask("cluster", "recover", str(second.data), "--join", "-y")
         second.start()
-        self.all.ask("cluster", "wait", "--count", "2")
+        self.all.ask("cluster", "recover", str(third.data), "--join", "-y")
+        third.start()
+        until(lambda: self.all.leat("cluster", "upgrade", "-y").returncode == 0)
+        until(lambda: len(self.all.leaders("__groups")) == 16)
+        # A log of the first migration, should a broker still have one, must count as diverged.
+        rows = self.all.partitions("__groups")
+        self.assertGreater(min(row["epoch"] for row in rows), 1_000_000)
 
     def test_a_large_forwarded_response_is_refused_and_the_link_stays(self):
         self.all = self.cluster()
