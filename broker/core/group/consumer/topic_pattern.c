@@ -89,6 +89,19 @@ static size_t topic_pattern_count_properties(const char *text)
     return count;
 }
 
+/* Of the `\w`, `\pL`, `\p{Lu}` or `:]` (the end of `[:alpha:]`) that begins here, or 0.
+ */
+static size_t topic_pattern_class_length(const char *at)
+{
+    if (at[0] != '\\' || at[1] == '\0')
+        return at[0] == ':' && at[1] == ']' ? 2 : 0;
+    if (strchr("pP", at[1]) == NULL || at[2] == '\0')
+        return strchr("dDsSwW", at[1]) != NULL ? 2 : 0;
+    const char *end = at[2] == '{' ? strchr(at, '}') : &at[2];
+
+    return end != NULL ? (size_t)(end + 1 - at) : 0;
+}
+
 /* RE2 takes the hyphen of `[\w-.]` literally; PCRE2 does so only if it is escaped. */
 static void topic_pattern_escape_hyphens(const char *text,
                                          char out[static 2 * PATTERN_BYTES_MAX])
@@ -96,19 +109,34 @@ static void topic_pattern_escape_hyphens(const char *text,
     bool is_quoted = false;
 
     while (*text != '\0') {
-        const char c = *out++ = *text++;
+        const size_t class_len = is_quoted ? 0 : topic_pattern_class_length(text);
+        const bool is_escape =
+            text[0] == '\\' && text[1] != '\0' && (!is_quoted || text[1] == 'E');
+        const size_t len = class_len > 0 ? class_len : is_escape ? 2 : 1;
 
-        if (c != '\\' || *text == '\0' || (is_quoted && *text != 'E'))
-            continue;
-        is_quoted = *text == 'Q';
-        *out++ = *text++;
-        if (*text == '-' && strchr("dDsSwW", text[-1]) != NULL)
+        if (is_escape)
+            is_quoted = text[1] == 'Q';
+        memcpy(out, text, len);
+        out += len;
+        text += len;
+        if (class_len > 0 && *text == '-')
             *out++ = '\\';
     }
     *out = '\0';
 }
 
-static pcre2_code *topic_pattern_compile_code(const char *text, char why[static 160])
+/* The position in `text` of a position in its escaped form. */
+static size_t topic_pattern_position(const char *text, const char *escaped, size_t offset)
+{
+    size_t position = 0;
+
+    for (size_t i = 0; i < offset; i++)
+        position += text[position] == escaped[i];
+    return position;
+}
+
+static pcre2_code *topic_pattern_compile_code(const char *text, const char *escaped,
+                                              char why[static 160])
 {
     const uint32_t options = PCRE2_ANCHORED | PCRE2_AUTO_CALLOUT | PCRE2_NO_AUTO_POSSESS |
                              PCRE2_NO_START_OPTIMIZE | PCRE2_NEVER_UTF | PCRE2_NEVER_UCP |
@@ -116,12 +144,13 @@ static pcre2_code *topic_pattern_compile_code(const char *text, char why[static 
     PCRE2_UCHAR message[120];
     PCRE2_SIZE offset;
     int error;
-    pcre2_code *code = pcre2_compile((PCRE2_SPTR)text, PCRE2_ZERO_TERMINATED, options,
+    pcre2_code *code = pcre2_compile((PCRE2_SPTR)escaped, PCRE2_ZERO_TERMINATED, options,
                                      &error, &offset, NULL);
 
     if (code == NULL) {
         pcre2_get_error_message(error, message, sizeof message);
-        snprintf(why, 160, "%s, at byte %zu", (const char *)message, (size_t)offset);
+        snprintf(why, 160, "%s, at byte %zu", (const char *)message,
+                 topic_pattern_position(text, escaped, offset));
     }
     return code;
 }
@@ -143,7 +172,7 @@ struct topic_pattern *topic_pattern_compile(const char *text, char why[static 16
         return NULL;
     }
     topic_pattern_escape_hyphens(text, escaped);
-    code = topic_pattern_compile_code(escaped, why);
+    code = topic_pattern_compile_code(text, escaped, why);
     if (code == NULL)
         return NULL;
     p = must_alloc(sizeof *p);

@@ -52,6 +52,9 @@ START_TEST(pattern_matches_whole_names)
         {"(?<name>a)+(?i-s:B){2}\\pL", "aabbc", true},
         {"[\\w-.]+", "a-b.c", true},
         {"\\Q\\d-\\E\\d-", "\\d-1-", true},
+        {"[[:alnum:]-.]+", "a-b.c", true},
+        {"[\\pL-.][\\p{Lu}-.]", "--", true},
+        {"[\\--.a-c]+", "-.b", true},
         {"(?P<name>a)\\z", "a", true},
     };
     char why[160];
@@ -110,6 +113,17 @@ START_TEST(invalid_pattern_is_refused_with_128)
     consumer_join(&a);
     ck_assert_str_eq(change_pattern("("), "error 128");
     ck_assert_str_eq(consumers_describe()->members[0].topic_regex, "u.*");
+}
+END_TEST
+
+START_TEST(error_names_the_position_in_the_pattern_as_it_was_sent)
+{
+    char why[160];
+
+    ck_assert_ptr_null(topic_pattern_compile("[\\w-.][\\d-.])", why));
+    ck_assert_ptr_nonnull(strstr(why, "at byte 12"));
+    ck_assert_ptr_null(topic_pattern_compile("\\p{L", why));
+    ck_assert_ptr_null(topic_pattern_compile("\\p", why));
 }
 END_TEST
 
@@ -322,6 +336,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, pattern_matches_whole_names);
     tcase_add_test(tc, nested_repetition_takes_few_steps);
     tcase_add_test(tc, invalid_pattern_is_refused_with_128);
+    tcase_add_test(tc, error_names_the_position_in_the_pattern_as_it_was_sent);
     tcase_add_test(tc, pattern_beyond_a_limit_is_refused_with_128);
     tcase_add_test(tc, topic_that_takes_too_many_steps_is_left_out);
     tcase_add_test(tc, long_list_of_alternatives_matches_whole_names);
