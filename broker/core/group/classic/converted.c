@@ -46,7 +46,7 @@ static void converted_on_joined(struct operation *op)
     struct records records;
     bool has_step;
 
-    m->away = m->must_rejoin = m->has_lost_topic = false;
+    m->away = m->must_rejoin = false;
     member_heard(op->c, m);
     coordinator_settle(op->c, m->group);
     records_init(&records);

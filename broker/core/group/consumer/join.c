@@ -50,7 +50,7 @@ static void joined(struct operation *op)
     struct member *m = operation_member(op);
     struct records records;
 
-    m->away = m->must_rejoin = m->has_lost_topic = false;
+    m->away = m->must_rejoin = false;
     m->matched_version = 0;
     m->group->last_join_ms = op->c->replica.now.mono_ms;
     member_heard(op->c, m);

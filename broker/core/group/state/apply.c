@@ -134,8 +134,10 @@ static enum status apply_member(struct groups *gs, const Leat__Group__Member *r)
     if (m == NULL)
         m = group_add_member(gs, g, r->member_id);
     take_wishes(gs, m, r);
-    if (!r->is_update)
+    if (!r->is_update) {
         member_begin_anew(m, r->epoch);
+        m->has_lost_topic = r->has_lost_topic;
+    }
     /* Until the targets are computed it gets nothing of topics that it may have left. */
     share_replace(&m->target, share_both(&m->target, &m->assigned));
     apply_rebalance(g, r->rebalance);

@@ -372,6 +372,16 @@ START_TEST(members_of_all_kinds_go_on_without_a_rebalance)
 }
 END_TEST
 
+START_TEST(converted_member_of_a_deleted_topic_rejoins_after_the_import)
+{
+    scene_remove_topic(&source, "orders");
+    scene_durable(&source);
+    freeze();
+    import();
+    ck_assert_str_eq(fellow_beat(&target, &converted)->text, "REBALANCE_IN_PROGRESS");
+}
+END_TEST
+
 START_TEST(large_page_is_sent_in_pieces)
 {
     thresholds_set("broker/core/group/migration.c", "PAGE_BYTES", 1 << 20);
@@ -780,6 +790,7 @@ static void add_for_any_page_size(TCase *tc, void (*setup)(void))
     tcase_add_test(tc, export_is_released_only_after_the_import_is_durable);
     tcase_add_loop_test(tc, imported_partition_never_imports_again, 0, 2);
     tcase_add_test(tc, empty_export_takes_one_call);
+    tcase_add_test(tc, converted_member_of_a_deleted_topic_rejoins_after_the_import);
     tcase_add_test(tc, topic_deleted_during_the_migration_loses_its_offsets);
     tcase_add_test(tc, retention_counts_only_time_in_which_groups_were_served);
 }
