@@ -21,6 +21,7 @@ foreach name : [
   'state/test_group',
   'state/test_protocols',
   'state/test_reconcile',
+  'state/test_split',
   'test_coordinator',
   'test_migration',
   'test_storm',

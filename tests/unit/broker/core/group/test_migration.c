@@ -702,55 +702,6 @@ END_TEST
 
 /* ---- records ---- */
 
-static enum status apply_step(struct groups *gs, int kind, int32_t partition)
-{
-    Leat__Group__Split step = LEAT__GROUP__SPLIT__INIT;
-    struct records records;
-    enum status st;
-
-    step.step = (Leat__Group__Split__Step)kind;
-    step.partition = partition;
-    records_init(&records);
-    records_split(&records, &step);
-    st = groups_apply(gs, records.items[0]);
-    records_release(&records);
-    return st;
-}
-
-#define STEP(name) LEAT__GROUP__SPLIT__STEP__##name
-
-START_TEST(steps_out_of_order_are_corrupt)
-{
-    ck_assert_int_eq(apply_step(&before, STEP(RELEASED), 1), STATUS_CORRUPT);
-    ck_assert_int_eq(apply_step(&before, 99, 0), STATUS_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(apply_step(&before, _i ? STEP(FROZEN) : STEP(IMPORTED), 0),
-                     STATUS_OK);
-    ck_assert_int_eq(apply_step(&before, STEP(FROZEN), 0), STATUS_CORRUPT);
-    ck_assert_int_eq(apply_step(&before, STEP(IMPORT_BEGIN), 0), STATUS_CORRUPT);
-    ck_assert_int_eq(apply_step(&before, STEP(IMPORTED), 0), STATUS_CORRUPT);
-    ck_assert_int_eq(apply_step(&before, STEP(EXPORTED), 1), STATUS_CORRUPT); /* empty */
-    ck_assert_int_eq(apply_step(&before, STEP(RELEASED), 0), STATUS_CORRUPT);
-    ck_assert_int_eq(apply_step(&before, STEP(RELEASED), 16), STATUS_CORRUPT);
-    ck_assert_int_eq(apply_step(&before, STEP(RELEASED), 15),
-                     _i ? STATUS_OK : STATUS_CORRUPT);
-}
-END_TEST
-
-/* A snapshot would restore it as a part of an export. */
-START_TEST(group_of_another_partition_after_the_freeze_is_corrupt)
-{
-    struct records records;
-
-    records_init(&records);
-    decide_group(kept, "", 0, &records);
-    decide_group(other, "", 0, &records);
-    ck_assert_int_eq(apply_step(&before, STEP(FROZEN), 0), STATUS_OK);
-    ck_assert_int_eq(groups_apply(&before, records.items[0]), STATUS_OK);
-    ck_assert_int_eq(groups_apply(&before, records.items[1]), STATUS_CORRUPT);
-    records_release(&records);
-}
-END_TEST
-
 START_TEST(records_that_contradict_a_members_protocol_are_refused)
 {
     Leat__Group__Member member = LEAT__GROUP__MEMBER__INIT;
@@ -810,8 +761,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, last_known_counts_apply_while_the_source_is_unavailable, 0,
                         2);
     tcase_add_test(tc, members_and_new_leaders_are_reported_within_a_second);
-    tcase_add_loop_test(tc, steps_out_of_order_are_corrupt, 0, 2);
-    tcase_add_test(tc, group_of_another_partition_after_the_freeze_is_corrupt);
     add_for_any_page_size(small, begin_with_small_pages);
     tcase_add_loop_test(small, import_survives_a_fault_after_each_page, 0, FAULTS);
     tcase_add_loop_test(small, new_leader_of_either_partition_restarts_the_copy, 0, 2);
