@@ -10,6 +10,7 @@ client cannot fall back to the classic protocol unnoticed. members/README.md des
 import collections
 import itertools
 import pathlib
+import signal
 import subprocess
 import sys
 import threading
@@ -95,6 +96,7 @@ class Member(NamedTuple):
 
 
 class ConsumerProtocol(ClusterTest):  # type: ignore[misc]
+    client = ""
     command: tuple[object, ...] = ()
 
     def setUp(self) -> None:
@@ -297,6 +299,25 @@ class ConsumerProtocol(ClusterTest):  # type: ignore[misc]
         self.assertIn("orders-[0-9]+", member["topic_regex"])
         self.finish()
 
+    def test_recreated_topic_is_read_from_its_start(self) -> None:
+        def fill(count: int) -> None:
+            self.servers.create("t", 1, 1, **{"min.insync.replicas": "1"})
+            self.servers.ask("produce", "t", input="x\n" * count)
+
+        if self.client == "franz-go":  # by design it never adopts a topic's new id
+            self.skipTest("its program has to give up the old topic first")
+        self.start_brokers(1)
+        fill(10)
+        self.join("a")
+        until(lambda: self.committed() == {("t", 0): 10}, TIMEOUT_S, "a commit of the old records")
+        seen = len(self.events())
+        self.members["a"].process.send_signal(signal.SIGSTOP)  # no heartbeat comes between
+        self.servers.ask("topic", "delete", "t", "-y")
+        fill(25)
+        self.members["a"].process.send_signal(signal.SIGCONT)
+        until(lambda: {e.offset for e in self.events()[seen:]} >= set(range(25)), TIMEOUT_S,
+              "all new records")
+
     def test_static_member_restarts_without_a_rebalance(self) -> None:
         self.start_brokers(1)
         self.create_topic("t", 4)
@@ -330,7 +351,8 @@ if __name__ == "__main__":
     if len(sys.argv) < 2 or sys.argv[1] not in MEMBERS:
         sys.exit("usage: test_consumer_protocol.py CLIENT [TEST...]\n"
                  f"clients: {', '.join(MEMBERS)}")
-    source, install = MEMBERS[sys.argv.pop(1)]
+    ConsumerProtocol.client = sys.argv.pop(1)
+    source, install = MEMBERS[ConsumerProtocol.client]
     try:
         ConsumerProtocol.command = install(HERE / source)
     except Missing as reason:

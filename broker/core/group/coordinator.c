@@ -230,7 +230,6 @@ static void start_sessions(struct coordinator *c)
         for (size_t j = 0; (m = map_next(&g->members, &j)) != NULL;) {
             m->away = m->is_away; /* else it may have come back to another leader */
             m->must_rejoin = false;
-            m->has_lost_topic |= m->kind == MEMBER_CONSUMER; /* not in snapshots */
             m->matched_version = 0;
             m->sequence = 0;
             member_heard(c, m);

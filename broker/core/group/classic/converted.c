@@ -73,9 +73,8 @@ static enum status converted_find_self(const struct operation *op, const struct 
         return STATUS_OK;
     if (st || (*self)->kind == MEMBER_CONVERTED)
         return st;
-    if (q->member_id[0] != '\0')
-        return STATUS_UNKNOWN_MEMBER;
-    return member_is_gone(*self, op->since_ms) ? STATUS_OK : STATUS_FENCED_INSTANCE;
+    /* As among classic members, a new process fences the instance's former one. */
+    return q->member_id[0] != '\0' ? STATUS_UNKNOWN_MEMBER : STATUS_OK;
 }
 
 static void converted_propose_join(struct operation *op, const struct group *g,

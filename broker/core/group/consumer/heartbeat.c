@@ -22,7 +22,7 @@ static bool heartbeat_omits_assignment(const Leat__GroupHeartbeatRequest *q,
 {
     const Leat__MemberUpdate *u = q->update;
 
-    return u != NULL && q->member_epoch == m->epoch && !m->has_lost_topic &&
+    return u != NULL && q->member_epoch == m->epoch &&
            !(u->has_owned && (u->has_topics || u->has_pattern));
 }
 
@@ -39,7 +39,6 @@ static void answer(struct operation *op, struct member *m)
                                                       &a->assigned, &a->n_assigned))
             a = NULL;
     }
-    m->has_lost_topic &= a == NULL;
     operation_answer(op, (ProtobufCMessage *)a);
 }
 

@@ -124,6 +124,19 @@ static bool is_overtaken(const struct operation *op, const struct member *m,
            strcmp(o->committer, m->id) == 0;
 }
 
+/* Applications commit a map of all partitions that they have ever read, which Kafka
+ * accepts. An offset that the group has reached already is confirmed, and not stored. */
+static bool commit_row_is_repeated(const struct operation *op, const struct member *m,
+                                   const struct topic *t,
+                                   const Leat__OffsetPartition *row)
+{
+    const struct committed *o =
+        group_offset(m->group, &(struct topic_partition){t->id, row->partition});
+
+    return rows(op)->member_epoch == m->epoch && o != NULL && row->offset >= 0 &&
+           row->offset <= o->offset;
+}
+
 /* A commit that replaces an offset, with no more metadata, is never refused for the size
  * of the state. */
 static bool commit_row_grows(const struct group *g, const struct topic_partition *at,
@@ -162,9 +175,11 @@ static void judge_topic(struct operation *op, struct records *records,
         const Leat__OffsetPartition *row = q->partitions[commit->row];
         const enum status st =
             found ? found : judge(t, m, rows(op)->member_epoch, row, forgets);
+        const bool is_repeated =
+            st == STATUS_STALE_MEMBER_EPOCH && commit_row_is_repeated(op, m, t, row);
         struct topic_partition at;
 
-        a->partitions[commit->row++]->error = st;
+        a->partitions[commit->row++]->error = is_repeated ? STATUS_OK : st;
         if (st != STATUS_OK)
             continue;
         at = (struct topic_partition){t->id, row->partition};

@@ -105,7 +105,7 @@ bool coordinator_admit_name(struct request *r, const char *group);
 bool coordinator_knows(const struct coordinator *c, const char *group);
 
 /* Shares as requests and answers write them. In the request's arena; false or NULL when
- * that ran out. Unknown topics are left out. */
+ * that ran out. Unknown topics are left out, unless a request names them by id. */
 struct share share_of_wire(const struct coordinator *c, Leat__TopicPartitions **list,
                            size_t n);
 bool share_to_wire(const struct coordinator *c, struct request *r, const struct share *s,

@@ -75,12 +75,13 @@ struct share share_of_wire(const struct coordinator *c, Leat__TopicPartitions **
     items = must_alloc((room + 1) * sizeof *items);
     for (size_t i = 0; i < n; i++) {
         const struct bytes id = {list[i]->topic_id.data, list[i]->topic_id.len};
-        struct topic *t;
+        const struct topic *t = image_topic(c->o.image, bytes_of(list[i]->topic));
+        struct uuid topic = t != NULL ? t->id : (struct uuid){0};
 
-        if (image_find(c->o.image, bytes_of(id.len > 0 ? "" : list[i]->topic), id, &t))
+        if (id.len > 0 ? !uuid_from(id, &topic) : t == NULL)
             continue;
         for (size_t j = 0; j < list[i]->n_partitions; j++)
-            items[count++] = (struct topic_partition){t->id, list[i]->partitions[j]};
+            items[count++] = (struct topic_partition){topic, list[i]->partitions[j]};
     }
     s = share_of(items, count);
     free(items);

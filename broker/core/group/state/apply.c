@@ -320,7 +320,12 @@ static void group_drop_topic(struct groups *gs, struct group *g, struct uuid top
     for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;) {
         const size_t owned = m->assigned.count + m->revoking.count;
 
-        m->has_lost_topic |= share_of_topic(&m->assigned, topic).count > 0;
+        /* It revokes them in its next step. If it got a new topic of the same name in
+         * that step, its client would see no change and keep its positions. */
+        if (m->kind == MEMBER_CONSUMER)
+            continue;
+        m->has_lost_topic |=
+            m->kind == MEMBER_CONVERTED && share_of_topic(&m->assigned, topic).count > 0;
         group_drop_held(g, &m->assigned, topic);
         group_drop_held(g, &m->revoking, topic);
         share_drop_topic(&m->gained, topic);

@@ -70,7 +70,7 @@ struct member {
     bool away;                /* it has stopped, and said that it will be back */
     bool synced;              /* a classic member has asked what it was given */
     bool must_rejoin;         /* a CONVERTED one has been told to */
-    bool has_lost_topic;      /* `assigned` has shrunk without a new epoch */
+    bool has_lost_topic;      /* CONVERTED: `assigned` has shrunk without a new epoch */
     uint64_t matched_version; /* consumer/subscription.h */
     int64_t matched_ms;
     struct share target;      /* what it should have, see group_settle */

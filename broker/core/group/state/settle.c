@@ -122,8 +122,20 @@ static bool take_answers(struct settling *s)
     return changed;
 }
 
+/* Converted members vote once they are among themselves, as after a rollback. */
+static enum member_kind group_voters(const struct group *g)
+{
+    const struct member *m;
+
+    for (size_t i = 0; g->is_consumer && (m = map_next(&g->members, &i)) != NULL;)
+        if (m->kind == MEMBER_CONSUMER)
+            return MEMBER_CONSUMER;
+    return MEMBER_CONVERTED;
+}
+
 const char *group_assignor(const struct group *g)
 {
+    const enum member_kind voters = group_voters(g);
     const char *chosen = g->assignor;
     const struct assignor *a;
     size_t most = 0;
@@ -133,8 +145,7 @@ const char *group_assignor(const struct group *g)
         size_t votes = 0;
 
         for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;)
-            votes +=
-                m->kind == MEMBER_CONSUMER && strcmp(m->assignor, assignor_name(a)) == 0;
+            votes += m->kind == voters && strcmp(m->assignor, assignor_name(a)) == 0;
         if (votes > most) {
             most = votes;
             chosen = assignor_name(a);

@@ -47,7 +47,7 @@ static void emit_wishes(struct records *r, const struct member *m, int32_t epoch
     is.rack = m->rack;
     is.assignor = m->assignor;
     is.is_away = m->is_away;
-    is.has_lost_topic = m->has_lost_topic && m->kind == MEMBER_CONVERTED;
+    is.has_lost_topic = m->has_lost_topic;
     records_protocols(r, &is, &m->protocols);
     records_member(r, &is);
 }

@@ -239,11 +239,11 @@ void consumers_share(struct consumer *a, struct consumer *b)
 
 /* ---- other requests ---- */
 
-int consumers_commit(int16_t version, const char *member_id, int32_t epoch,
-                     int32_t partition)
+int consumers_commit_offset(int16_t version, const char *member_id, int32_t epoch,
+                            int32_t partition, int64_t offset)
 {
     struct kafka_offset_commit_partition row = {
-        .partition = partition, .offset = 7, .leader_epoch = -1};
+        .partition = partition, .offset = offset, .leader_epoch = -1};
     struct kafka_offset_commit_topic topic = {
         .name = "t", .partitions = &row, .n_partitions = 1};
     const struct kafka_offset_commit_request q = {.group_id = "g",
@@ -255,6 +255,12 @@ int consumers_commit(int16_t version, const char *member_id, int32_t epoch,
         consumers_ask(KAFKA_OFFSET_COMMIT, version, &q);
 
     return a->topics[0].partitions[0].error;
+}
+
+int consumers_commit(int16_t version, const char *member_id, int32_t epoch,
+                     int32_t partition)
+{
+    return consumers_commit_offset(version, member_id, epoch, partition, 7);
 }
 
 const struct kafka_consumer_group *consumers_describe(void)

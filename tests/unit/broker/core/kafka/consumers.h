@@ -68,6 +68,8 @@ void consumers_share(struct consumer *a, struct consumer *b);
 /* Commits offset 7 for a partition of "t"; returns the error. */
 int consumers_commit(int16_t version, const char *member_id, int32_t epoch,
                      int32_t partition);
+int consumers_commit_offset(int16_t version, const char *member_id, int32_t epoch,
+                            int32_t partition, int64_t offset);
 const struct kafka_consumer_group *consumers_describe(void);
 /* "TYPE STATE" by ListGroups, or "" if the filter, which may be NULL, hides the group. */
 const char *consumers_list(const char *type);

@@ -198,7 +198,7 @@ START_TEST(pattern_follows_created_and_deleted_topics)
     if (_i == 1)
         consumers_restart_broker();
     consumers_create_topic("other", 1);
-    ck_assert_str_eq(consumer_report(&a), _i == 1 ? "u1 0" : "unchanged");
+    ck_assert_str_eq(consumer_report(&a), "unchanged");
     consumers_create_topic("u2", 2);
     ck_assert_str_eq(consumer_report(&a), "u1 0, u2 0 1");
     delete_topic("u1");
@@ -305,7 +305,7 @@ START_TEST(matches_are_kept_while_a_new_coordinator_scans)
     finish_scans();
     ck_assert_str_eq(consumer_report(&a), "u1 0");
     consumers_restart_broker();
-    ck_assert_str_eq(change_pattern(a.pattern), "u1 0");
+    ck_assert_str_eq(change_pattern(a.pattern), "unchanged");
     finish_scans();
     ck_assert_str_eq(consumer_report(&a), "unchanged");
 }

@@ -220,7 +220,7 @@ START_TEST(lost_answer_is_repeated)
         consumers_restart_broker();
     ck_assert_str_eq(consumer_report(&unaware), "t 0 1");
     ck_assert_int_eq(unaware.epoch, a.epoch);
-    ck_assert_str_eq(consumer_report(&b), _i == 1 ? "" : "unchanged");
+    ck_assert_str_eq(consumer_report(&b), "unchanged");
     consumer_report(&a);
     unaware = b;
     ck_assert_str_eq(consumer_report(&b), "t 2 3");
@@ -350,6 +350,25 @@ START_TEST(topics_that_grow_or_are_recreated_are_assigned)
 }
 END_TEST
 
+START_TEST(recreated_topic_is_assigned_after_the_old_one_is_released)
+{
+    struct consumer slow;
+
+    consumer_join(&a);
+    slow = a;
+    ask_delete(wire, "t");
+    fake_wire_run(wire);
+    consumers_create_topic("t", 4);
+    if (_i == 1)
+        consumers_restart_broker();
+    ck_assert_str_eq(consumer_report(&a), "");
+    ck_assert_str_eq(consumer_send(&a, consumer_bare_request(&a)), "unchanged");
+    slow.epoch = a.epoch;
+    ck_assert_str_eq(consumer_report(&slow), "unchanged");
+    ck_assert_str_eq(consumer_report(&a), "t 0 1 2 3");
+}
+END_TEST
+
 START_TEST(rack_changes_without_a_new_assignment)
 {
     heartbeat_request *q;
@@ -461,7 +480,7 @@ START_TEST(static_member_keeps_its_place_while_it_is_away)
     if (_i == 1)
         consumers_restart_broker();
     ck_assert_int_eq(consumers_describe()->members[0].member_epoch, -2);
-    ck_assert_str_eq(consumer_report(&b), _i == 1 ? "t 2 3" : "unchanged");
+    ck_assert_str_eq(consumer_report(&b), "unchanged");
     ck_assert_str_eq(consumer_join(&successor), "t 0 1");
     ck_assert_str_eq(consumer_report(&b), "unchanged");
     ck_assert_int_eq(consumers_commit(9, "a2", successor.epoch, 0), 0);
@@ -484,12 +503,11 @@ START_TEST(lower_interval_does_not_make_a_punctual_member_replaceable)
 }
 END_TEST
 
-START_TEST(new_coordinator_repeats_the_assignment_once)
+START_TEST(new_coordinator_keeps_the_assignment)
 {
     consumer_join(&a);
     ck_assert_str_eq(consumer_report(&a), "unchanged");
     consumers_restart_broker();
-    ck_assert_str_eq(consumer_report(&a), "t 0 1 2 3");
     ck_assert_str_eq(consumer_report(&a), "unchanged");
 }
 END_TEST
@@ -554,7 +572,7 @@ START_TEST(old_epoch_commits_partitions_that_were_owned_ever_since)
     revoked = a.epoch;
     ck_assert_int_eq(consumers_commit(9, "a", first, 3), 0); /* not yet released */
     consumer_report(&a);
-    ck_assert_int_eq(consumers_commit(9, "a", revoked, 3), 113);
+    ck_assert_int_eq(consumers_commit_offset(9, "a", revoked, 3, 8), 113);
     consumer_leave(&b, -1);
     ck_assert_str_eq(consumer_report(&a), "t 0 1 2 3");
     if (_i == 1)
@@ -581,6 +599,19 @@ static int64_t fetch(const char *member_id, int32_t epoch)
     return r->groups[0].error ? -r->groups[0].error
                               : r->groups[0].topics[0].partitions[0].offset;
 }
+
+START_TEST(offset_of_a_released_partition_may_be_repeated)
+{
+    consumers_share(&a, &b);
+    ck_assert_int_eq(consumers_commit(9, "a", a.epoch, 2), 113);
+    ck_assert_int_eq(consumers_commit(9, "b", b.epoch, 2), 0);
+    ck_assert_int_eq(consumers_commit(9, "a", a.epoch, 2), 0);
+    ck_assert_int_eq(consumers_commit_offset(9, "a", a.epoch, 2, 6), 0);
+    ck_assert_int_eq(consumers_commit_offset(9, "a", a.epoch, 2, 8), 113);
+    ck_assert_int_eq(consumers_commit_offset(9, "a", a.epoch, 2, -1), 113);
+    ck_assert_int_eq(fetch("b", b.epoch), 7);
+}
+END_TEST
 
 START_TEST(offset_fetch_checks_the_member_epoch)
 {
@@ -690,7 +721,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, range_aligns_topics_and_uniform_balances_them, 0, 2);
     tcase_add_loop_test(tc, static_member_keeps_its_place_while_it_is_away, 0, 2);
     tcase_add_test(tc, lower_interval_does_not_make_a_punctual_member_replaceable);
-    tcase_add_test(tc, new_coordinator_repeats_the_assignment_once);
+    tcase_add_test(tc, new_coordinator_keeps_the_assignment);
     tcase_add_test(tc, replaced_instance_is_fenced_with_82);
     tcase_add_loop_test(tc, static_member_loses_its_place_by_leaving_or_with_its_session,
                         0, 2);
@@ -701,6 +732,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, description_has_members_assignments_and_targets);
     tcase_add_test(tc, states_and_types_are_listed);
     tcase_add_test(tc, description_hides_groups_with_forbidden_topics);
+    tcase_add_loop_test(tc, recreated_topic_is_assigned_after_the_old_one_is_released, 0,
+                        2);
+    tcase_add_test(tc, offset_of_a_released_partition_may_be_repeated);
     tcase_add_test(tc, rack_changes_without_a_new_assignment);
     tcase_add_test(tc, group_remembers_why_it_last_rebalanced);
 }

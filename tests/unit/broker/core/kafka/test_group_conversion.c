@@ -421,10 +421,20 @@ START_TEST(static_member_changes_its_protocol_and_keeps_its_partitions)
     form_mixed_group();
     ck_assert_str_eq(consumer_join(&upgraded), "t 0 1");
     ck_assert_int_eq(heartbeat(&x), 82);
-    ck_assert_int_eq(join(&y), 82);
-    consumer_leave(&upgraded, -2);
+    if (_i == 1)
+        consumer_leave(&upgraded, -2);
     ck_assert_int_eq(rejoin(&y, 0), LOW);
+    ck_assert_str_eq(consumer_report(&upgraded), "error 82");
     ck_assert_str_eq(consumer_report(&a), "unchanged");
+}
+END_TEST
+
+START_TEST(classic_members_get_their_range_assignor_back_after_a_rollback)
+{
+    form_mixed_group();
+    ck_assert_str_eq(consumers_describe()->assignor, "uniform");
+    consumer_leave(&a, -1);
+    ck_assert_str_eq(consumers_describe()->assignor, "range");
 }
 END_TEST
 
@@ -463,6 +473,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, members_cannot_use_the_other_protocol);
     tcase_add_test(tc, classic_member_that_does_not_rejoin_is_removed);
     tcase_add_loop_test(tc, classic_member_rejoins_when_its_topic_is_deleted, 0, 2);
-    tcase_add_test(tc, static_member_changes_its_protocol_and_keeps_its_partitions);
+    tcase_add_loop_test(tc, static_member_changes_its_protocol_and_keeps_its_partitions,
+                        0, 2);
+    tcase_add_test(tc, classic_members_get_their_range_assignor_back_after_a_rollback);
     tcase_add_test(tc, group_becomes_classic_again_only_when_it_is_empty);
 }

@@ -224,6 +224,8 @@ START_TEST(deleted_topic_is_not_assigned_within_the_interval)
     fake_wire_run(wire);
     consumer_report(&b);
     ck_assert_str_eq(consumer_owns(&b), "");
+    ck_assert_str_eq(consumer_report(&a), "");
+    consumer_report(&a);
     ck_assert_str_eq(consumers_list(NULL), "consumer Stable");
 }
 END_TEST
