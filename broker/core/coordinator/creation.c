@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/coordinator/creation.h"
 
+#include "broker/core/metadata/image_topic.h"
 #include "broker/core/metadata/placement.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
@@ -31,14 +32,21 @@ bool creation_is_due(const struct creation *c)
            (topic == NULL || (topic->partition_count == 1 && creation_may_split(c)));
 }
 
+/* 1, as for any partition. After a recovery it is above the epochs of a split that was
+ * lost, so that its logs count as diverged. */
+static int32_t creation_first_epoch(const struct topic *topic)
+{
+    const int32_t seen = topic != NULL ? topic->partitions[0].leader_epoch : 0;
+
+    return seen - seen % RECOVERY_EPOCH_GAP + 1;
+}
+
 void creation_add_partitions(const struct creation *c, int64_t wall_ms,
                              struct change *change)
 {
     const int32_t first = creation_topic(c) != NULL;
     const int32_t end = creation_may_split(c) ? INTERNAL_PARTITIONS : 1;
-    /* After a recovery this is above the epochs of any split that was lost, so that its
-     * logs count as diverged. */
-    const int32_t epoch = first > 0 ? creation_topic(c)->partitions[0].leader_epoch : 1;
+    const int32_t epoch = creation_first_epoch(creation_topic(c));
     int32_t replicas[INTERNAL_PARTITIONS * PARTITION_REPLICAS_MAX];
 
     CHECK(creation_is_due(c) && c->replication <= PARTITION_REPLICAS_MAX);

@@ -8,6 +8,8 @@
 #include "broker/core/metadata/image_security.h"
 #include "proto/rpc/metadata.pb-c.h"
 
+enum { RECOVERY_EPOCH_GAP = 1000000 }; /* `leat cluster recover` adds it to each epoch */
+
 void topic_free(struct topic *topic);
 
 /* A snapshot on its way out. */

@@ -11,10 +11,9 @@
 #include "storage/machine/snapshot.h"
 #include "storage/recovery/store_recover.h"
 
-/* The lost metadata may have handed out epochs and ids above the known ones. These gaps
- * exceed any plausible number of them, and leave room for 2,000 recoveries. A broker's
- * epoch is the offset of its registration. */
-enum { EPOCH_GAP = 1000000 };
+/* The lost metadata may have handed out epochs and ids above the known ones. This gap
+ * and RECOVERY_EPOCH_GAP exceed any plausible number of them, and leave room for 2,000
+ * recoveries. A broker's epoch is the offset of its registration. */
 #define ID_GAP INT64_C(1000000000000)
 
 const struct endpoint *recovery_endpoint(const struct recovery *r)
@@ -177,8 +176,8 @@ static int32_t plan_raise_epoch(struct plan_snapshot *s, int32_t known, int32_t 
 {
     const int32_t epoch = known > seen ? known : seen;
 
-    s->has_overflowed |= epoch > INT32_MAX - 2 * EPOCH_GAP;
-    return s->has_overflowed ? epoch : epoch + EPOCH_GAP;
+    s->has_overflowed |= epoch > INT32_MAX - 2 * RECOVERY_EPOCH_GAP;
+    return s->has_overflowed ? epoch : epoch + RECOVERY_EPOCH_GAP;
 }
 
 static int64_t plan_raise_id(struct plan_snapshot *s, int64_t id)
