@@ -308,15 +308,16 @@ class ConsumerProtocol(ClusterTest):  # type: ignore[misc]
             self.skipTest("its program has to give up the old topic first")
         self.start_brokers(1)
         fill(10)
-        self.join("a")
+        self.join("auto")  # it commits its old position when the partition is revoked
         until(lambda: self.committed() == {("t", 0): 10}, TIMEOUT_S, "a commit of the old records")
         seen = len(self.events())
-        self.members["a"].process.send_signal(signal.SIGSTOP)  # no heartbeat comes between
+        self.members["auto"].process.send_signal(signal.SIGSTOP)  # no heartbeat comes between
         self.servers.ask("topic", "delete", "t", "-y")
         fill(25)
-        self.members["a"].process.send_signal(signal.SIGCONT)
+        self.members["auto"].process.send_signal(signal.SIGCONT)
         until(lambda: {e.offset for e in self.events()[seen:]} >= set(range(25)), TIMEOUT_S,
               "all new records")
+        until(lambda: self.committed() == {("t", 0): 25}, TIMEOUT_S, "a commit of the new records")
 
     def test_static_member_restarts_without_a_rebalance(self) -> None:
         self.start_brokers(1)

@@ -87,7 +87,7 @@ public class Member implements ConsumerRebalanceListener {
         config.put("client.id", name);
         config.put("group.protocol", protocol);
         config.put("auto.offset.reset", "earliest");
-        config.put("enable.auto.commit", "false");
+        config.put("enable.auto.commit", String.valueOf(name.equals("auto")));
         if (protocol.equals("consumer")) {
             config.put("group.remote.assignor", assignor);
         } else {

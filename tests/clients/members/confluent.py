@@ -13,7 +13,7 @@ def main() -> None:
     brokers, group, name, subscription, protocol, assignor, instance = sys.argv[1:]
     config = {"bootstrap.servers": brokers, "group.id": group, "client.id": name,
               "group.protocol": protocol, "auto.offset.reset": "earliest",
-              "enable.auto.commit": "false"}
+              "enable.auto.commit": str(name == "auto").lower()}
     if protocol == "consumer":
         config["group.remote.assignor"] = assignor
     else:

@@ -19,8 +19,9 @@ enum { OFFSET_RECORD_BYTES = 96 }; /* at most, without names and metadata */
 
 struct commit {
     Leat__OffsetCommitResponse *answer;
-    bool by_member;    /* whose partitions the broker has assigned, and checks */
-    size_t topic, row; /* the next one to judge */
+    bool by_member;           /* whose partitions the broker has assigned, and checks */
+    bool holds_deleted_topic; /* that member, which has the consumer protocol */
+    size_t topic, row;        /* the next one to judge */
 };
 
 static const Leat__OffsetCommitRequest *rows(const struct operation *op)
@@ -137,6 +138,16 @@ static bool commit_row_is_repeated(const struct operation *op, const struct memb
            row->offset <= o->offset;
 }
 
+static bool commit_share_has_deleted_topic(const struct image *image,
+                                           const struct share *s)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if ((i == 0 || !uuid_equal(s->items[i].topic, s->items[i - 1].topic)) &&
+            image_topic_by_id(image, s->items[i].topic) == NULL)
+            return true;
+    return false;
+}
+
 /* A commit that replaces an offset, with no more metadata, is never refused for the size
  * of the state. */
 static bool commit_row_grows(const struct group *g, const struct topic_partition *at,
@@ -175,11 +186,14 @@ static void judge_topic(struct operation *op, struct records *records,
         const Leat__OffsetPartition *row = q->partitions[commit->row];
         const enum status st =
             found ? found : judge(t, m, rows(op)->member_epoch, row, forgets);
-        const bool is_repeated =
-            st == STATUS_STALE_MEMBER_EPOCH && commit_row_is_repeated(op, m, t, row);
+        /* Clients commit before they release a deleted topic, by a name that may be a new
+         * topic's, and retry this error instead of releasing. */
+        const bool is_obsolete =
+            st == STATUS_STALE_MEMBER_EPOCH &&
+            (commit->holds_deleted_topic || commit_row_is_repeated(op, m, t, row));
         struct topic_partition at;
 
-        a->partitions[commit->row++]->error = is_repeated ? STATUS_OK : st;
+        a->partitions[commit->row++]->error = is_obsolete ? STATUS_OK : st;
         if (st != STATUS_OK)
             continue;
         at = (struct topic_partition){t->id, row->partition};
@@ -238,6 +252,9 @@ static void accept_rows(struct operation *op, const struct member *m)
         return;
     }
     commit->by_member = m != NULL;
+    commit->holds_deleted_topic =
+        m != NULL &&
+        commit_share_has_deleted_topic(op->c->o.image, &m->owned_since.partitions);
     op->work = commit;
     commit_next_batch(op);
 }
