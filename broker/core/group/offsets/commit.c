@@ -19,9 +19,10 @@ enum { OFFSET_RECORD_BYTES = 96 }; /* at most, without names and metadata */
 
 struct commit {
     Leat__OffsetCommitResponse *answer;
-    bool by_member;           /* whose partitions the broker has assigned, and checks */
-    bool holds_deleted_topic; /* that member, which has the consumer protocol */
-    size_t topic, row;        /* the next one to judge */
+    bool by_member;    /* whose partitions the broker has assigned, and checks */
+    bool has_searched; /* its partitions, for one of a deleted topic */
+    bool holds_deleted_topic;
+    size_t topic, row; /* the next one to judge */
 };
 
 static const Leat__OffsetCommitRequest *rows(const struct operation *op)
@@ -148,6 +149,20 @@ static bool commit_share_has_deleted_topic(const struct image *image,
     return false;
 }
 
+/* Clients commit before they release a deleted topic, by a name that may be a new
+ * topic's, and retry STALE_MEMBER_EPOCH instead of releasing. */
+static bool commit_member_holds_deleted_topic(struct operation *op,
+                                              const struct member *m)
+{
+    struct commit *commit = op->work;
+
+    if (!commit->has_searched)
+        commit->holds_deleted_topic =
+            commit_share_has_deleted_topic(op->c->o.image, &m->owned_since.partitions);
+    commit->has_searched = true;
+    return commit->holds_deleted_topic;
+}
+
 /* A commit that replaces an offset, with no more metadata, is never refused for the size
  * of the state. */
 static bool commit_row_grows(const struct group *g, const struct topic_partition *at,
@@ -186,11 +201,9 @@ static void judge_topic(struct operation *op, struct records *records,
         const Leat__OffsetPartition *row = q->partitions[commit->row];
         const enum status st =
             found ? found : judge(t, m, rows(op)->member_epoch, row, forgets);
-        /* Clients commit before they release a deleted topic, by a name that may be a new
-         * topic's, and retry this error instead of releasing. */
         const bool is_obsolete =
-            st == STATUS_STALE_MEMBER_EPOCH &&
-            (commit->holds_deleted_topic || commit_row_is_repeated(op, m, t, row));
+            st == STATUS_STALE_MEMBER_EPOCH && (commit_row_is_repeated(op, m, t, row) ||
+                                                commit_member_holds_deleted_topic(op, m));
         struct topic_partition at;
 
         a->partitions[commit->row++]->error = is_obsolete ? STATUS_OK : st;
@@ -252,9 +265,6 @@ static void accept_rows(struct operation *op, const struct member *m)
         return;
     }
     commit->by_member = m != NULL;
-    commit->holds_deleted_topic =
-        m != NULL &&
-        commit_share_has_deleted_topic(op->c->o.image, &m->owned_since.partitions);
     op->work = commit;
     commit_next_batch(op);
 }
