@@ -377,6 +377,15 @@ void scene_remove_topic(struct scene *s, const char *name)
     coordinator_topic_changed(s->c, &copy, true, s->now);
 }
 
+void scene_name_group(char out[static 16], int32_t partition, int index)
+{
+    int n = 0;
+
+    do
+        snprintf(out, 16, "g%d", n++);
+    while (internal_partition_after_split(out) != partition || index-- > 0);
+}
+
 void scene_split_metadata(struct scene *s)
 {
     Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;

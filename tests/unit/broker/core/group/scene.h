@@ -64,6 +64,8 @@ void scene_topic(struct scene *s, const char *name, int32_t partitions);
 void scene_remove_topic(struct scene *s, const char *name);
 /* The metadata gets feature level 3 and 16 partitions of __groups, led by broker 1. */
 void scene_split_metadata(struct scene *s);
+/* The `index`th of the names "g0", "g1", ... that belong to this partition afterwards. */
+void scene_name_group(char out[static 16], int32_t partition, int index);
 
 /* Ends the coordinator's call; `answer` is NULL unless `status` is OK. */
 void scene_answer_call(struct scene *s, enum status status, const void *answer);

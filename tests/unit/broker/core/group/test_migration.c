@@ -27,15 +27,6 @@ static struct worker native, consumer;
 static struct fellow classic, converted;
 static struct groups before; /* the source's, at the split */
 
-static void name_group(char out[static 16], int32_t partition, int index)
-{
-    int n = 0;
-
-    do
-        snprintf(out, 16, "g%d", n++);
-    while (internal_partition_after_split(out) != partition || index-- > 0);
-}
-
 static void join_classic(struct fellow *f, const char *group)
 {
     struct call *call;
@@ -75,9 +66,9 @@ static void begin(void)
     has_target = false;
     groups_init(&before);
     for (int i = 0; i < NAMES; i++)
-        name_group(names[i], TARGET, i);
-    name_group(kept, 0, 0);
-    name_group(other, OTHER, 0);
+        scene_name_group(names[i], TARGET, i);
+    scene_name_group(kept, 0, 0);
+    scene_name_group(other, OTHER, 0);
     scene_topic(&source, "orders", 4);
     join_classic(&classic, names[CLASSIC]);
     join_classic(&converted, names[MIXED]);
@@ -628,7 +619,7 @@ START_TEST(source_counts_reported_groups_against_the_limit)
     char fresh[16];
 
     serve(MOVED + 3);
-    name_group(fresh, 0, 1);
+    scene_name_group(fresh, 0, 1);
     report(OTHER, 2);
     ck_assert_str_eq(scene_commit(&source, NULL, fresh, "orders", 0, 1), "TOO_MANY");
     report(OTHER, 1);
@@ -668,7 +659,7 @@ START_TEST(last_known_counts_apply_while_the_source_is_unavailable)
     char second[16];
 
     serve(MOVED + 2);
-    name_group(second, TARGET, NAMES);
+    scene_name_group(second, TARGET, NAMES);
     if (_i == 1)
         image_topic_by_id(&target.image, groups_topic_id)->partitions[0].leader = -1;
     call = scene_send_commit(&target, NULL, names[FRESH], "orders", 0, 1);

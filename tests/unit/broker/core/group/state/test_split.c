@@ -2,8 +2,7 @@
 #include "broker/core/group/state/decide.h"
 #include "broker/core/group/state/split.h"
 #include "tests/support/suite.h"
-
-#include <stdio.h>
+#include "tests/unit/broker/core/group/scene.h"
 
 static struct groups groups;
 
@@ -15,18 +14,6 @@ static void begin(void)
 static void end(void)
 {
     groups_release(&groups);
-}
-
-/* Of a group in partition 0, or in another one. Valid until the next call. */
-static const char *name_in(bool first_partition)
-{
-    static char name[16];
-    int n = 0;
-
-    do
-        snprintf(name, sizeof name, "g%d", n++);
-    while ((internal_partition_after_split(name) == 0) != first_partition);
-    return name;
 }
 
 static enum status apply_step(struct groups *gs, int kind, int32_t partition)
@@ -67,10 +54,13 @@ END_TEST
 START_TEST(group_of_another_partition_after_the_freeze_is_corrupt)
 {
     struct records records;
+    char kept[16], other[16];
 
+    scene_name_group(kept, 0, 0);
+    scene_name_group(other, 9, 0);
     records_init(&records);
-    decide_group(name_in(true), "", 0, &records);
-    decide_group(name_in(false), "", 0, &records);
+    decide_group(kept, "", 0, &records);
+    decide_group(other, "", 0, &records);
     ck_assert_int_eq(apply_step(&groups, STEP(FROZEN), 0), STATUS_OK);
     ck_assert_int_eq(groups_apply(&groups, records.items[0]), STATUS_OK);
     ck_assert_int_eq(groups_apply(&groups, records.items[1]), STATUS_CORRUPT);
