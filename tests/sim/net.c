@@ -68,7 +68,8 @@ struct net {
     } odd[PARTIES][APIS];
     TAILQ_HEAD(, call) held;
     TAILQ_HEAD(, call) all;
-    uint64_t messages, questions, losses;
+    uint64_t messages, losses;
+    struct net_requests requests;
 };
 
 struct net *net_new(struct world *w, uint64_t seed, const struct net_options *o)
@@ -436,7 +437,9 @@ void net_ask(struct net *n, int from, int to, unsigned way, struct ask *a,
     c->bought_ms = c->conn->pace.bought_ms;
     c->until_ms = n->world->now / MILLISECOND + a->timeout_ms;
     world_set(n->world, &c->deadline, n->world->now + a->timeout_ms * MILLISECOND);
-    n->questions += from < BROKERS_MAX;
+    n->requests.of_brokers += from < BROKERS_MAX;
+    n->requests.relayed += r->row->api == RPC_RELAY;
+    n->requests.of_clients += from >= BROKERS_MAX;
     send(c);
 }
 
@@ -594,9 +597,9 @@ uint64_t net_messages(const struct net *n)
     return n->messages;
 }
 
-uint64_t net_questions(const struct net *n)
+struct net_requests net_requests(const struct net *n)
 {
-    return n->questions;
+    return n->requests;
 }
 
 uint64_t net_losses(const struct net *n)

@@ -84,6 +84,11 @@ void net_lose_nothing(struct net *n); /* from now on */
 void net_release(struct net *n);      /* somebody may hear again */
 bool net_is_cut(const struct net *n, int from, int to);
 
+struct net_requests {
+    uint64_t of_clients, of_brokers;
+    uint64_t relayed; /* of the brokers' requests */
+};
+
 uint64_t net_messages(const struct net *n);
-uint64_t net_questions(const struct net *n); /* that brokers asked */
+struct net_requests net_requests(const struct net *n);
 uint64_t net_losses(const struct net *n);

@@ -25,7 +25,7 @@ static int32_t leader_of(const struct quorum *q)
 }
 
 /* A broker that has just come back may not know the newest epoch yet. */
-void rest_begin(struct rest *t, uint64_t questions)
+void rest_begin(struct rest *t, struct net_requests requests)
 {
     t->epoch = t->leader = -1;
     for (int64_t i = 0; i < t->swarm->brokers; i++) {
@@ -38,7 +38,7 @@ void rest_begin(struct rest *t, uint64_t questions)
         if (quorum_epoch(q) > t->epoch)
             t->epoch = quorum_epoch(q);
     }
-    t->questions = questions;
+    t->requests = requests;
 }
 
 static void judge_leader(const struct rest *t)
@@ -55,9 +55,13 @@ static void judge_leader(const struct rest *t)
     }
 }
 
-static void judge_talk(const struct rest *t, uint64_t questions)
+static void judge_talk(const struct rest *t, struct net_requests requests)
 {
-    const uint64_t asked = questions - t->questions;
+    const uint64_t relayed = requests.relayed - t->requests.relayed;
+    const uint64_t of_clients = requests.of_clients - t->requests.of_clients;
+    /* A client's request may be relayed once. */
+    const uint64_t asked = requests.of_brokers - t->requests.of_brokers -
+                           (relayed < of_clients ? relayed : of_clients);
     const int64_t most = t->swarm->brokers * t->swarm->brokers * t->swarm->shards *
                          QUESTIONS_MAX * REST_SECONDS;
 
@@ -122,10 +126,10 @@ static void rest_judge_problems(const struct rest *t)
                                      (int)i + 1, problem_rows[kind].name);
 }
 
-void rest_judge(const struct rest *t, uint64_t questions)
+void rest_judge(const struct rest *t, struct net_requests requests)
 {
     judge_leader(t);
-    judge_talk(t, questions);
+    judge_talk(t, requests);
     judge_holdings(t);
     rest_judge_problems(t);
 }

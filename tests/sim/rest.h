@@ -16,9 +16,9 @@ struct rest {
     const struct sim_broker *brokers;
     const struct swarm *swarm;
     int32_t epoch, leader; /* of the quorum, by who knows most */
-    uint64_t questions;
+    struct net_requests requests;
 };
 
-void rest_begin(struct rest *t, uint64_t questions);
+void rest_begin(struct rest *t, struct net_requests requests);
 /* REST_SECONDS later. */
-void rest_judge(const struct rest *t, uint64_t questions);
+void rest_judge(const struct rest *t, struct net_requests requests);
