@@ -75,6 +75,7 @@ static void send_on(struct hog *h, struct intake *i)
 
     if (piece > h->size - h->has)
         piece = h->size - h->has;
+    CHECK(h->claim.bytes >= piece);
     h->has += piece;
     intake_hold(i, &h->seat, h->has);
     intake_arrived(i, &h->claim, h->size - h->has, now_ms(h));
@@ -101,7 +102,7 @@ static void on_next(struct event *e)
         return;
     }
     h->claim.begun = h->has > 0;
-    if (h->claim.by_peer && h->has == 0 && h->claim.state != CLAIM_GIVEN) {
+    if (h->claim.by_peer && h->has == 0) {
         if (intake_claim(i, &h->claim, SEAT_FIRST, FIRST, now_ms(h)))
             begin(h, i);
         else
