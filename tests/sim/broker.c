@@ -246,6 +246,8 @@ static void turn(struct sim_broker *b)
     for (int64_t i = 0; i < b->swarm->shards; i++) {
         node_tick(b->shards[i].node, now);
         door_turn(&b->shards[i].door, now.mono_ms);
+        if (simdisk_held(b->disk) > 0 || simdisk_behaviour(b->disk)->descriptors_max > 0)
+            door_note_blocked_disk(&b->shards[i].door, now.mono_ms);
         node_turn_end(b->shards[i].node, now);
     }
 }

@@ -27,6 +27,7 @@ void door_open(struct door *d, const struct config *c)
         free(v);
     }
     TAILQ_INIT(&d->visits);
+    d->blocked_ms = 0;
     intake_init(&d->intake, (size_t)config_number(c, CONFIG_MEMORY_REQUESTS),
                 (size_t)config_number(c, CONFIG_FRAME_BYTES_MAX));
 }
@@ -113,6 +114,16 @@ void door_turn(struct door *d, int64_t now_ms)
         go_on(d, c);
 }
 
+void door_note_blocked_disk(struct door *d, int64_t now_ms)
+{
+    const struct visit *v;
+
+    TAILQ_FOREACH (v, &d->visits, link)
+        if (v->inside && v->claim.state == CLAIM_GIVEN &&
+            now_ms - v->claim.since_ms >= CLAIM_LONG_MS)
+            d->blocked_ms = now_ms;
+}
+
 void door_close(struct door *d)
 {
     struct visit *v = TAILQ_FIRST(&d->visits);
@@ -140,9 +151,15 @@ size_t door_clients_hold(const struct door *d)
 int64_t door_longest_wait(const struct door *d, int64_t now_ms)
 {
     const struct visit *v;
+    int64_t first_ms = now_ms;
 
-    TAILQ_FOREACH (v, &d->visits, link)
-        if (v->claim.state == CLAIM_WAITS)
-            return now_ms - v->claim.since_ms;
-    return 0;
+    TAILQ_FOREACH (v, &d->visits, link) {
+        const struct claim *c = &v->claim;
+        const bool was_blocked = c->bytes > SEAT_FIRST && d->blocked_ms > c->since_ms;
+        const int64_t since_ms = was_blocked ? d->blocked_ms : c->since_ms;
+
+        if (c->state == CLAIM_WAITS && since_ms < first_ms)
+            first_ms = since_ms;
+    }
+    return now_ms - first_ms;
 }

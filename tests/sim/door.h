@@ -12,6 +12,7 @@
 struct visit;
 
 struct door {
+    int64_t blocked_ms; /* door_note_blocked_disk */
     struct intake intake;
     TAILQ_HEAD(, visit) visits;
     /* A request may come in: to the node with it. */
@@ -27,6 +28,9 @@ void door_leave(struct door *d, struct request *r);
 bool door_allow(struct door *d, struct allowance *a, int64_t now_ms);
 /* Once per turn: whoever has waited and finds room goes on. */
 void door_turn(struct door *d, int64_t now_ms);
+/* A fault holds back the disk's reads. While such a read keeps its memory, only the waits
+ * for at most SEAT_FIRST bytes count in door_longest_wait. */
+void door_note_blocked_disk(struct door *d, int64_t now_ms);
 /* The node stops: whoever waits to be allowed something is told so. */
 void door_close(struct door *d);
 /* Bytes of requests and answers, without those of other brokers, which never wait. */

@@ -144,6 +144,14 @@ static size_t room_for_small(const struct intake *i)
                   minus(i->limit, i->large + begun(i)) / KEPT_PART * (KEPT_PART - 1));
 }
 
+/* Answers may wait long for the disk, so they leave room for requests. */
+static size_t intake_small_limit(const struct intake *i, const struct claim *c)
+{
+    const bool is_answer = !c->by_peer && c->bytes > SEAT_FIRST;
+
+    return room_for_small(i) - (is_answer ? i->limit / KEPT_PART / KEPT_PART : 0);
+}
+
 static bool fits(const struct intake *i, const struct claim *c)
 {
     const bool is_known = c->bytes / 2 <= c->seat->finished;
@@ -151,7 +159,7 @@ static bool fits(const struct intake *i, const struct claim *c)
     if (c->seat->first)
         return true;
     if (stays_small(c))
-        return i->small + c->bytes <= room_for_small(i);
+        return i->small + c->bytes <= intake_small_limit(i, c);
     return taken_with(i, c) <= (is_known ? i->limit : i->limit / 4 * 3);
 }
 

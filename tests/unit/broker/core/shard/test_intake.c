@@ -370,6 +370,22 @@ START_TEST(brokers_come_first)
 }
 END_TEST
 
+START_TEST(small_answers_leave_room_for_requests)
+{
+    struct intake in;
+    struct seat hog = {0}, readers[4] = {0}, client = {0};
+    struct claim answers[4], request = {.seat = &client, .by_peer = true};
+
+    intake_init(&in, 32 * PIECE, MB);
+    intake_hold(&in, &hog, 3 * MB);
+    for (int i = 0; i < 4; i++) {
+        answers[i] = (struct claim){.seat = &readers[i]};
+        ck_assert_int_eq(intake_claim(&in, &answers[i], PIECE, PIECE, 1), i < 3);
+    }
+    ck_assert(intake_claim(&in, &request, SEAT_FIRST, PIECE, 1));
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, whole_messages_are_read_whole, 0, 60);
@@ -380,4 +396,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, what_stops_half_way_is_not_small);
     tcase_add_test(tc, who_holds_the_memory_is_answered);
     tcase_add_test(tc, brokers_come_first);
+    tcase_add_test(tc, small_answers_leave_room_for_requests);
 }
