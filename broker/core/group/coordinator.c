@@ -229,7 +229,7 @@ static void start_sessions(struct coordinator *c)
         g->has_targets = g->has_topic_change = g->has_new_reason = false;
         for (size_t j = 0; (m = map_next(&g->members, &j)) != NULL;) {
             m->away = m->is_away; /* else it may have come back to another leader */
-            m->must_rejoin = false;
+            m->must_rejoin = m->has_reported = false;
             m->matched_version = 0;
             m->sequence = 0;
             member_heard(c, m);

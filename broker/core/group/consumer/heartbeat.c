@@ -64,25 +64,41 @@ static void note_release(struct coordinator *c, struct member *m,
     share_release(&released);
 }
 
+/* Of what the member has to give up, at least what it may still own. A heartbeat without
+ * a list confirms nothing. But a client that never learned of a topic before its deletion
+ * sees no change, and sends no list. */
+static struct share heartbeat_owned(const struct operation *op, const struct member *m)
+{
+    const Leat__GroupHeartbeatRequest *q = report(op);
+    struct share owned;
+    size_t count = 0;
+
+    if (m->revoking.count == 0)
+        return (struct share){0}; /* the list may be long */
+    if (q->update == NULL || q->update->has_owned || PLANT(46))
+        return share_of_wire(op->c, q->owned, q->n_owned);
+    owned = share_copy(&m->revoking);
+    for (size_t i = 0; i < owned.count; i++)
+        if (!m->has_reported || share_has(&m->reported, &owned.items[i]) ||
+            image_topic_by_id(op->c->o.image, owned.items[i].topic) != NULL)
+            owned.items[count++] = owned.items[i];
+    owned.count = count;
+    return owned;
+}
+
 /* It has heard everything: take the next step, if there is one. Most heartbeats change
  * nothing, and share the line. */
 static void step(struct operation *op, struct member *m)
 {
-    const Leat__GroupHeartbeatRequest *q = report(op);
-    const bool confirms = q->update == NULL || q->update->has_owned || PLANT(46);
-    /* The list matters only as a confirmation, and may be long. */
-    struct share owned = m->revoking.count > 0
-                             ? share_of_wire(op->c, q->owned, q->n_owned)
-                             : (struct share){0};
+    struct share owned = heartbeat_owned(op, m);
     struct records records;
     bool changed;
 
     records_init(&records);
     coordinator_settle(op->c, m->group);
-    changed = decide_step(m, confirms ? &owned : NULL, &records);
+    changed = decide_step(m, &owned, &records);
     if (changed && op->alone) {
-        if (confirms)
-            note_release(op->c, m, &owned);
+        note_release(op->c, m, &owned);
         operation_propose(op, &records, stepped);
     } else {
         records_release(&records);
@@ -100,6 +116,11 @@ static void heartbeat_continue(struct operation *op)
     struct member *m = operation_member(op);
 
     member_heard(op->c, m);
+    if (report(op)->update != NULL && report(op)->update->has_owned) {
+        share_replace(&m->reported,
+                      share_of_wire(op->c, report(op)->owned, report(op)->n_owned));
+        m->has_reported = true;
+    }
     if (member_claim(m, report(op)->member_epoch) == CLAIM_CURRENT)
         step(op, m);
     else

@@ -151,8 +151,8 @@ static bool commit_share_has_deleted_topic(const struct image *image,
 
 /* Clients commit before they release a deleted topic, by a name that may be a new
  * topic's, and retry STALE_MEMBER_EPOCH instead of releasing. */
-static bool commit_member_holds_deleted_topic(struct operation *op,
-                                              const struct member *m)
+static bool commit_may_mean_deleted_topic(struct operation *op, const struct member *m,
+                                          const struct topic *t)
 {
     struct commit *commit = op->work;
 
@@ -160,7 +160,8 @@ static bool commit_member_holds_deleted_topic(struct operation *op,
         commit->holds_deleted_topic =
             commit_share_has_deleted_topic(op->c->o.image, &m->owned_since.partitions);
     commit->has_searched = true;
-    return commit->holds_deleted_topic;
+    return commit->holds_deleted_topic &&
+           share_of_topic(&m->owned_since.partitions, t->id).count == 0;
 }
 
 /* A commit that replaces an offset, with no more metadata, is never refused for the size
@@ -203,7 +204,7 @@ static void judge_topic(struct operation *op, struct records *records,
             found ? found : judge(t, m, rows(op)->member_epoch, row, forgets);
         const bool is_obsolete =
             st == STATUS_STALE_MEMBER_EPOCH && (commit_row_is_repeated(op, m, t, row) ||
-                                                commit_member_holds_deleted_topic(op, m));
+                                                commit_may_mean_deleted_topic(op, m, t));
         struct topic_partition at;
 
         a->partitions[commit->row++]->error = is_obsolete ? STATUS_OK : st;

@@ -109,6 +109,8 @@ static void member_begin_anew(struct member *m, int32_t epoch)
         number_anew(m);
     m->epoch = group_is_classic(m->group) ? m->group->generation.number : epoch;
     m->previous_epoch = m->epoch;
+    m->has_reported = true; /* it joins without partitions */
+    share_replace(&m->reported, (struct share){0});
     partition_epochs_release(&m->owned_since);
     member_follow_ownership(m);
 }

@@ -73,6 +73,7 @@ void member_free(struct groups *gs, struct member *m)
     share_release(&m->revoking);
     share_release(&m->target);
     share_release(&m->gained);
+    share_release(&m->reported);
     partition_epochs_release(&m->owned_since);
     free(m->id);
     free(m);

@@ -71,6 +71,8 @@ struct member {
     bool synced;              /* a classic member has asked what it was given */
     bool must_rejoin;         /* a CONVERTED one has been told to */
     bool has_lost_topic;      /* CONVERTED: `assigned` has shrunk without a new epoch */
+    bool has_reported;        /* CONSUMER: this leader knows `reported`, */
+    struct share reported;    /* which it last said that it owns */
     uint64_t matched_version; /* consumer/subscription.h */
     int64_t matched_ms;
     struct share target;      /* what it should have, see group_settle */

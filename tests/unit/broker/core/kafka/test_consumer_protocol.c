@@ -372,6 +372,32 @@ START_TEST(recreated_topic_is_assigned_after_the_old_one_is_released)
 }
 END_TEST
 
+START_TEST(deleted_topic_that_was_never_reported_needs_no_release)
+{
+    consumer_join(&a);
+    ask_delete(wire, "t");
+    fake_wire_run(wire);
+    consumers_create_topic("t", 4);
+    if (_i == 1) /* a new coordinator does not know what was reported */
+        consumers_restart_broker();
+    ck_assert_str_eq(consumer_send(&a, consumer_bare_request(&a)), "");
+    ck_assert_str_eq(consumer_send(&a, consumer_bare_request(&a)),
+                     _i == 0 ? "t 0 1 2 3" : "unchanged");
+}
+END_TEST
+
+START_TEST(deleted_topic_does_not_hide_a_stale_commit_of_another)
+{
+    a.pattern = "[tu]";
+    consumers_create_topic("u", 1);
+    consumer_join(&a);
+    consumer_report(&a);
+    ask_delete(wire, "u");
+    fake_wire_run(wire);
+    ck_assert_int_eq(consumers_commit(9, "a", 0, 0), 113);
+}
+END_TEST
+
 START_TEST(rack_changes_without_a_new_assignment)
 {
     heartbeat_request *q;
@@ -735,6 +761,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, description_has_members_assignments_and_targets);
     tcase_add_test(tc, states_and_types_are_listed);
     tcase_add_test(tc, description_hides_groups_with_forbidden_topics);
+    tcase_add_loop_test(tc, deleted_topic_that_was_never_reported_needs_no_release, 0, 2);
+    tcase_add_test(tc, deleted_topic_does_not_hide_a_stale_commit_of_another);
     tcase_add_loop_test(tc, recreated_topic_is_assigned_after_the_old_one_is_released, 0,
                         2);
     tcase_add_test(tc, offset_of_a_released_partition_may_be_repeated);
