@@ -117,8 +117,10 @@ static void heartbeat_continue(struct operation *op)
 
     member_heard(op->c, m);
     if (report(op)->update != NULL && report(op)->update->has_owned) {
-        share_replace(&m->reported,
-                      share_of_wire(op->c, report(op)->owned, report(op)->n_owned));
+        struct share owned = share_of_wire(op->c, report(op)->owned, report(op)->n_owned);
+
+        share_replace(&m->reported, share_both(&owned, &m->owned_since.partitions));
+        share_release(&owned);
         m->has_reported = true;
     }
     if (member_claim(m, report(op)->member_epoch) == CLAIM_CURRENT)
