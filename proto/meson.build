@@ -34,6 +34,7 @@ proto_sources = files(
   'record/compress_zstd.c',
   'record/filter.c',
   'record/iterate.c',
+  'record/marker.c',
   'record/skim.c',
   'record/snappy.c',
   'record/survey.c',

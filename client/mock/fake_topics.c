@@ -223,7 +223,7 @@ static void answer_hello(const struct fake_topics *t, struct fake_request *r)
 {
     Leat__HelloResponse m = LEAT__HELLO_RESPONSE__INIT;
     uint8_t id[16] = "a fake cluster.";
-    uint32_t apis[64];
+    uint32_t apis[128];
 
     m.cluster_id = (ProtobufCBinaryData){sizeof id, id};
     m.node_id = NODE_ID;

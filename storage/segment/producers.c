@@ -5,6 +5,7 @@
 #include "proto/base/map.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "storage/segment/transactions.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -34,6 +35,7 @@ struct producers {
     bool late;         /* it does not know the log from its beginning */
     bool is_unordered; /* `heard_ms` may be unknown, or fall along `by_age` */
     size_t single_use; /* of its entries */
+    struct transactions *transactions;
     struct map by_id;
     TAILQ_HEAD(by_age, producer) by_age; /* silent for longest first */
 };
@@ -98,12 +100,18 @@ void producers_free(struct producers *t)
     while (!TAILQ_EMPTY(&t->by_age))
         forget(t, TAILQ_FIRST(&t->by_age));
     map_release(&t->by_id);
+    transactions_free(t->transactions);
     free(t);
 }
 
 size_t producers_count(const struct producers *t)
 {
     return t != NULL ? t->by_id.count : 0;
+}
+
+struct transactions *producers_transactions(const struct producers *t)
+{
+    return t != NULL ? t->transactions : NULL;
 }
 
 size_t producers_list(const struct producers *t, struct producer_seen *out, size_t max)
@@ -115,6 +123,9 @@ size_t producers_list(const struct producers *t, struct producer_seen *out, size
         return 0;
     TAILQ_FOREACH_REVERSE(p, &t->by_age, by_age, link)
     {
+        const struct transaction_range *open =
+            transactions_find_open(t->transactions, p->id);
+
         if (count == max)
             break;
         out[count++] = (struct producer_seen){
@@ -122,6 +133,7 @@ size_t producers_list(const struct producers *t, struct producer_seen *out, size
             .epoch = p->epoch,
             .last_sequence = p->last_sequence,
             .heard_ms = p->heard_ms,
+            .transaction_start = open != NULL ? open->first : -1,
         };
     }
     return count;
@@ -185,14 +197,23 @@ int64_t producers_oldest_ms(const struct producers *t)
 
 void producers_evict_oldest(struct producers *t)
 {
-    CHECK(!TAILQ_EMPTY(&t->by_age));
-    forget(t, TAILQ_FIRST(&t->by_age));
+    struct producer *p = TAILQ_FIRST(&t->by_age);
+
+    CHECK(p != NULL);
+    if (transactions_find_open(t->transactions, p->id) == NULL) {
+        forget(t, p);
+        return;
+    }
+    p->heard_ms = TAILQ_LAST(&t->by_age, by_age)->heard_ms;
+    TAILQ_REMOVE(&t->by_age, p, link);
+    TAILQ_INSERT_TAIL(&t->by_age, p, link);
 }
 
 /* Without a time, batches are being replayed at a start, and any number may come. */
 static void producers_drop_surplus(struct producers *t, int64_t wall_ms)
 {
-    while (t->by_id.count > PRODUCERS_KEPT) {
+    while (t->by_id.count > PRODUCERS_KEPT &&
+           t->by_id.count > transactions_open_count(t->transactions)) {
         struct producer *oldest = TAILQ_FIRST(&t->by_age);
         const int64_t heard_ms = oldest->heard_ms;
 
@@ -223,10 +244,14 @@ void producers_record(struct producers **table, const struct batch *b, int64_t w
     struct producers *t = *table;
     struct producer *p;
 
-    if (!is_sequenced(b))
+    if (!is_sequenced(b) && !batch_is_marker(b))
         return;
     if (t == NULL)
         t = *table = table_new();
+    if (batch_is_transactional(b))
+        transactions_record(&t->transactions, b);
+    if (batch_is_marker(b))
+        return; /* the coordinator fences: broker/core/records/registration.h */
     p = find(t, b->producer_id);
     if (p == NULL) {
         p = add(t, b->producer_id);
@@ -276,6 +301,7 @@ void producers_cut(struct producers *t, int64_t offset)
 
     if (t == NULL)
         return;
+    transactions_truncate(t->transactions, offset);
     for (p = TAILQ_FIRST(&t->by_age); p != NULL; p = next) {
         next = TAILQ_NEXT(p, link);
         if (!cut_producer(p, offset))
@@ -294,7 +320,8 @@ static void producers_order_times(struct producers *t, int64_t silent_ms, int64_
         next = TAILQ_NEXT(p, link);
         if (p->heard_ms < 0 || p->heard_ms > wall_ms)
             p->heard_ms = wall_ms;
-        if (wall_ms - p->heard_ms >= silent_ms) {
+        if (wall_ms - p->heard_ms >= silent_ms &&
+            transactions_find_open(t->transactions, p->id) == NULL) {
             forget(t, p);
             continue;
         }
@@ -311,7 +338,8 @@ void producers_expire(struct producers *t, int64_t silent_ms, int64_t wall_ms)
         return;
     if (t->is_unordered || TAILQ_LAST(&t->by_age, by_age)->heard_ms > wall_ms)
         producers_order_times(t, silent_ms, wall_ms);
-    while (t->by_id.count > 0 && wall_ms - producers_oldest_ms(t) >= silent_ms)
+    for (size_t left = t->by_id.count;
+         left > 0 && wall_ms - producers_oldest_ms(t) >= silent_ms; left--)
         producers_evict_oldest(t);
     producers_drop_surplus(t, wall_ms);
 }
@@ -358,12 +386,12 @@ void producers_write(struct writer *w, const struct producers *t, int64_t upto)
         size_t *to_skip = &skipped[p->id >= PRODUCER_SINGLE_USE];
         struct producer then;
 
-        if (*to_skip > 0) {
+        if (*to_skip > 0 && transactions_find_open(t->transactions, p->id) == NULL) {
             --*to_skip;
             continue;
         }
         then = *p;
-        if (!cut_producer(&then, upto))
+        if (!cut_producer(&then, upto) || count == PRODUCERS_MAX)
             continue;
         write_producer(w, &then);
         count++;
@@ -438,4 +466,14 @@ bool producers_read(struct reader *r, int64_t upto, struct producers **out)
         }
     *out = t;
     return true;
+}
+
+bool producers_read_transactions(struct reader *r, int64_t upto, struct producers **t)
+{
+    if (*t == NULL)
+        *t = table_new();
+    if ((*t)->transactions != NULL)
+        return false;
+    (*t)->transactions = transactions_read(r, upto);
+    return (*t)->transactions != NULL;
 }

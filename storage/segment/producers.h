@@ -7,21 +7,24 @@
  *
  * A producer of whom nothing was heard for long is forgotten. Beyond PRODUCERS_MAX so is
  * the one that was silent for longest, but only once it will not retry any more; such a
- * surplus is kept in memory only, and the store bounds it (producer_budget.h). A table
- * that is not there (NULL) is an empty one. */
+ * surplus is kept in memory only, and the store bounds it (producer_budget.h). A
+ * producer with an open transaction stays. A table that is not there (NULL) is an empty
+ * one. */
 #pragma once
 
 #include "proto/base/buf.h"
 #include "proto/record/batch.h"
 
 struct producers;
+struct transactions;
 
 /* What can be told of one of them. */
 struct producer_seen {
     int64_t id;
     int16_t epoch;
     int32_t last_sequence;
-    int64_t heard_ms; /* wall time of its newest batch; -1: not known */
+    int64_t heard_ms;          /* wall time of its newest batch; -1: not known */
+    int64_t transaction_start; /* first offset of its open transaction; -1: none */
 };
 
 enum {
@@ -37,6 +40,12 @@ enum {
 
 void producers_free(struct producers *t);
 size_t producers_count(const struct producers *t);
+/* The log's transactions, or NULL. producers_record and producers_cut keep them up to
+ * date; producers_write leaves them out. */
+struct transactions *producers_transactions(const struct producers *t);
+/* Adds what transactions_write has written to a table without transactions. False if it
+ * has some, or the bytes are not valid. */
+bool producers_read_transactions(struct reader *r, int64_t upto, struct producers **t);
 /* Up to `max` of them, who was heard last comes first; how many were written. */
 size_t producers_list(const struct producers *t, struct producer_seen *out, size_t max);
 
@@ -69,7 +78,8 @@ void producers_cut(struct producers *t, int64_t offset);
 void producers_expire(struct producers *t, int64_t silent_ms, int64_t wall_ms);
 
 /* When the producer that was silent for longest was last heard, -1 if that is not known;
- * and forget it. The table must not be empty. */
+ * and forget it, or make it the newest if it has an open transaction. The table must not
+ * be empty. */
 int64_t producers_oldest_ms(const struct producers *t);
 void producers_evict_oldest(struct producers *t);
 

@@ -5,6 +5,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/memory.h"
 #include "storage/segment/paths.h"
+#include "storage/segment/transactions.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +24,8 @@ enum section {
     SECTION_COMPACTED = 3,
     SECTION_EPOCHS = 4,
     SECTION_PRODUCERS = 5,
-    SECTION_COMMITTED = 6, /* optional */
+    SECTION_COMMITTED = 6,    /* optional */
+    SECTION_TRANSACTIONS = 7, /* from format 3 on; behind PRODUCERS */
 };
 
 enum {
@@ -135,6 +137,11 @@ static void add_sections(struct writer *w, const struct log_id *id,
     at = section_begin(w, SECTION_PRODUCERS);
     producers_write(w, producers, state->next);
     section_end(w, at);
+    if (producers_transactions(producers) != NULL) {
+        at = section_begin(w, SECTION_TRANSACTIONS);
+        transactions_write(w, producers_transactions(producers), state->next);
+        section_end(w, at);
+    }
     if (state->committed == 0)
         return;
     at = section_begin(w, SECTION_COMMITTED);
@@ -339,6 +346,10 @@ static enum status read_section(struct reader *r, struct map *logs,
     case SECTION_PRODUCERS:
         good = *open && draft->producers == NULL &&
                producers_read(&in, draft->state.next, &draft->producers);
+        break;
+    case SECTION_TRANSACTIONS:
+        good = *open &&
+               producers_read_transactions(&in, draft->state.next, &draft->producers);
         break;
     case SECTION_COMMITTED:
         draft->state.committed = read_i64(&in);

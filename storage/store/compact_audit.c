@@ -107,12 +107,19 @@ static const char *compact_audit_verdict(const struct compact_audit *a,
 void compact_audit_record(struct compact_audit *a, const struct record *r,
                           struct key_entry newest, bool stays)
 {
-    struct compact_audit_batch *b = &a->batch;
     const char *fault =
         r->key.data != NULL ? compact_audit_verdict(a, r, newest, stays) : NULL;
 
     if (fault != NULL)
         compact_audit_fail(a, fault, r->offset);
+    compact_audit_count_record(a, r, stays);
+}
+
+void compact_audit_count_record(struct compact_audit *a, const struct record *r,
+                                bool stays)
+{
+    struct compact_audit_batch *b = &a->batch;
+
     b->seen++;
     if (!stays)
         return;

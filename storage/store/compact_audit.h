@@ -60,6 +60,9 @@ void compact_audit_fail(struct compact_audit *a, const char *fault, int64_t offs
 void compact_audit_begin_batch(struct compact_audit *a, bool stays_whole);
 void compact_audit_record(struct compact_audit *a, const struct record *r,
                           struct key_entry newest, bool stays);
+/* Instead, for a marker or an aborted record, whose key decides nothing. */
+void compact_audit_count_record(struct compact_audit *a, const struct record *r,
+                                bool stays);
 void compact_audit_end_batch(struct compact_audit *a, const struct batch *source,
                              bool is_needed);
 

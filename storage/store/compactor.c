@@ -156,6 +156,7 @@ static void end(struct compactor *c)
     c->log = NULL;
     log->compacting = false;
     key_map_release(&c->newest);
+    compact_transactions_release(&c->transactions);
     rewrite_release(&c->rewrite);
     log_unref(log);
     reaper_run(s);
@@ -194,6 +195,8 @@ static void succeed(struct compactor *c)
     }
     compact_finished(&c->log->compacted, clean_end, c->rule.buries, c->graves,
                      s->now.wall_ms);
+    /* A later run may remove markers, so the same checkpoint must lack their ranges. */
+    log_settle_transactions(c->log);
     store_mark_dirty(s, c->log);
     r->clean_end = c->log->compacted.clean_end;
     r->took_ms = s->now.mono_ms - c->began_ms;
@@ -325,8 +328,11 @@ static enum status map_batch(struct compactor *c, struct bytes data,
                              const struct batch *b)
 {
     struct skim s;
-    enum status st = skim_begin(&s, data, COMPACT_RECORDS_MAX);
+    enum status st;
 
+    if (batch_is_marker(b) || compact_transactions_is_aborted(&c->transactions, b))
+        return STATUS_OK;
+    st = skim_begin(&s, data, COMPACT_RECORDS_MAX);
     if (st)
         return st;
     st = map_records(c, &s);
@@ -340,6 +346,7 @@ static enum status map_batch(struct compactor *c, struct bytes data,
 /* One pass of the filter over a batch. */
 struct compactor_pass {
     struct compactor *compactor;
+    bool ignores_keys; /* a marker, or aborted records: `keeps_all` decides */
     bool keeps_all;
     bool deletes; /* a tombstone is removed, or a record that one deletes */
     int32_t left;
@@ -362,9 +369,46 @@ static bool compactor_keeps(void *ctx, const struct record *r)
     return stays;
 }
 
+static bool compactor_keeps_all_or_none(void *ctx, const struct record *r)
+{
+    const struct compactor_pass *pass = ctx;
+    struct compactor *c = pass->compactor;
+
+    c->unfolded += r->key.len + r->value.len + r->headers.len;
+    if (c->writes)
+        compact_audit_count_record(&c->rewrite.audit, r, pass->keeps_all);
+    return pass->keeps_all;
+}
+
+/* A marker is never emptied: its header would not tell the outcome any more. */
+static bool compactor_keeps_marker(struct compactor *c, const struct batch *b)
+{
+    const unsigned seen = compact_transactions_note(&c->transactions, b, 0);
+
+    if ((seen & COMPACT_KEEPS_RECORDS) != 0 || b->base_offset >= c->rule.upto ||
+        compact_needs(b, &c->log->epochs, c->log->producers, c->group_end))
+        return true;
+    if (seen == 0 && b->base_offset < c->rule.buries)
+        return false;
+    c->graves = true;
+    return true;
+}
+
+static struct compactor_pass compactor_begin_pass(struct compactor *c,
+                                                  const struct batch *b)
+{
+    return (struct compactor_pass){
+        .compactor = c,
+        .ignores_keys =
+            batch_is_marker(b) || compact_transactions_is_aborted(&c->transactions, b),
+        .keeps_all = batch_is_marker(b) && compactor_keeps_marker(c, b)};
+}
+
 static enum status compactor_filter(struct compactor_pass *pass, struct bytes data)
 {
-    const struct filter f = {compactor_keeps, pass, COMPACT_RECORDS_MAX};
+    const struct filter f = {pass->ignores_keys ? compactor_keeps_all_or_none
+                                                : compactor_keeps,
+                             pass, COMPACT_RECORDS_MAX};
     struct rewrite *w = &pass->compactor->rewrite;
 
     compact_audit_begin_batch(&w->audit, pass->keeps_all);
@@ -378,7 +422,7 @@ static enum status copy_batch(struct compactor *c, struct bytes data,
     struct rewrite *w = &c->rewrite;
     struct writer *out = rewrite_out(w);
     const size_t at = out->len;
-    struct compactor_pass pass = {.compactor = c};
+    struct compactor_pass pass = compactor_begin_pass(c, before);
     enum status st = compactor_filter(&pass, data);
     struct batch b;
     bool stays;
@@ -390,6 +434,10 @@ static enum status copy_batch(struct compactor *c, struct bytes data,
     }
     if (st)
         return st;
+    if (batch_is_transactional(before) && !batch_is_marker(before) && before->count > 0)
+        compact_transactions_note(&c->transactions, before,
+                                  pass.left > 0 ? COMPACT_KEEPS_RECORDS
+                                                : COMPACT_HAD_RECORDS);
     stays = pass.left > 0 ||
             compact_needs(before, &c->log->epochs, c->log->producers, c->group_end);
     c->changed |= !stays || pass.left < before->count;
@@ -462,6 +510,7 @@ static void begin_group(struct compactor *c, bool writes)
     rewrite_begin(&c->rewrite, log, first, count, range);
     c->group_base = c->at = c->batch_end = log->segments[first]->base;
     c->group_end = log->segments[first + count - 1]->next;
+    compact_transactions_begin_group(&c->transactions, c->group_base);
     c->writes = writes || count > 1;
     c->changed = false;
     if (c->writes && !has_room(c))
@@ -636,6 +685,7 @@ static void compactor_begin_run(struct compactor *c)
     c->rule = (struct compact_rule){.upto = job.limit, .buries = job.buries};
     c->graves = false;
     c->at = c->map_from = compactor_choose_map_start(c);
+    compact_transactions_init(&c->transactions, log_transactions(c->log), c->limit);
     c->rewrite.done = on_rewritten;
     c->report = (struct store_compaction){0};
     c->moved += BYTES_PER_TICK / RUNS_PER_TICK;

@@ -24,6 +24,7 @@
 #include "storage/store/compact.h"
 #include "storage/store/rewrite.h"
 #include "storage/store/store.h"
+#include "storage/store/compact_transactions.h"
 
 enum compactor_step { COMPACTOR_IDLE, COMPACTOR_MAPS, COMPACTOR_COPIES };
 
@@ -49,6 +50,7 @@ struct compactor {
     struct key_map newest;
     int64_t map_from; /* the first offset that goes into `newest` */
     struct compact_rule rule;
+    struct compact_transactions transactions;
     bool graves;          /* some deletions stay */
     int64_t damaged_from; /* base of the first damaged segment met; INT64_MAX: none */
     struct log_read read;

@@ -680,6 +680,7 @@ void log_keep_house(struct log *log, int64_t wall_ms)
 
     if (silent_ms > 0 && log_clock_is_steady(log, wall_ms, silent_ms))
         producers_expire(log->producers, silent_ms, wall_ms);
+    log_settle_transactions(log);
     for (uint32_t i = 0; i < log->segment_count; i++)
         if (log->segments[i]->size > 0)
             begin_time(&log->segments[i]->written_ms, wall_ms);

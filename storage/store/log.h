@@ -26,6 +26,7 @@ struct epochs;
 struct log;
 struct producers;
 struct producer_seen;
+struct transactions;
 
 /* A topic's settings as far as storage cares. -1 in retention means no limit. */
 struct log_config {
@@ -279,6 +280,13 @@ size_t log_producers(const struct log *log, struct producer_seen *out, size_t ma
 
 /* An empty log gives up its table to the one that takes its place (store_log_restart). */
 struct producers *log_take_producers(struct log *log);
+
+/* Its open and aborted transactions (transactions.h), valid until the log changes. The
+ * log must not be truncated below their floor. */
+const struct transactions *log_transactions(const struct log *log);
+/* Whether a transaction may begin in it. AGAIN until the store has format 3. TOO_MANY:
+ * the store keeps as many aborted transactions as it can, and this log more than most. */
+STATUS_MUST_CHECK enum status log_admit_transaction(const struct log *log);
 
 /* Reports a deletion (deletion.h); nothing if the range is empty. */
 void log_report_deletion(const struct log *log, enum deletion_reason reason, int64_t from,

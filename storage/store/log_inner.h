@@ -205,6 +205,9 @@ void log_evict(struct log *log, journal_seq upto);
  * start offset make superfluous. */
 void log_keep_house(struct log *log, int64_t wall_ms);
 
+/* log_transactions.c: drops the ranges that no reader and no truncation needs. */
+void log_settle_transactions(struct log *log);
+
 /* log_expiry.c: retention wants nothing any more that lies before this offset. */
 int64_t log_expired_end(const struct log *log, int64_t wall_ms);
 /* The wall time that a segment's age counts from, for retention and compaction; -1: not

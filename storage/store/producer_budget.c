@@ -6,6 +6,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "storage/store/store_inner.h"
+#include "storage/segment/transactions.h"
 
 #include <stdlib.h>
 
@@ -59,8 +60,11 @@ void producer_budget_tick(struct store *s)
     size_t count = 0;
     int64_t heard_ms;
 
-    for (size_t i = 0; (log = map_next(&s->logs, &i)) != NULL;)
+    s->aborted_transactions = 0;
+    for (size_t i = 0; (log = map_next(&s->logs, &i)) != NULL;) {
         count += producers_count(log->producers);
+        s->aborted_transactions += transactions_aborted_count(log_transactions(log));
+    }
     if (count <= max)
         return;
     heard_ms = producer_budget_evict(s, count - max);

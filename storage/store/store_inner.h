@@ -162,6 +162,7 @@ struct store {
     bool logs_dir_made;
     bool logs_dir_unsynced;
     bool failed;
+    size_t aborted_transactions; /* of all logs, at the last tick */
     bool no_space; /* a write met a full disk; tried again at the next tick */
     bool holds;    /* the owner waits for more before the next commit */
     bool closing;

@@ -772,27 +772,3 @@ void log_read_headers(struct log *log, struct log_header_read *read)
     read->is_interrupted = false;
     read->done(read);
 }
-
-enum status log_check_producer(const struct log *log, const struct batch *b,
-                               int64_t *base, int64_t *next)
-{
-    return producers_check(log->producers, b, base, next);
-}
-
-size_t log_producer_count(const struct log *log)
-{
-    return producers_count(log->producers);
-}
-
-size_t log_producers(const struct log *log, struct producer_seen *out, size_t max)
-{
-    return producers_list(log->producers, out, max);
-}
-
-struct producers *log_take_producers(struct log *log)
-{
-    struct producers *producers = log->producers;
-
-    log->producers = NULL;
-    return producers;
-}

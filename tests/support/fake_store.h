@@ -23,13 +23,14 @@ struct disk *fake_media_disk(struct fake_media *m);
 void fake_media_disk_free(struct disk *d);
 
 struct fake_media_mood {
-    bool held;        /* nothing becomes durable and no operation completes */
-    bool cold;        /* reads do not find what they want in memory */
-    bool unreadable;  /* reads fail as they do after a disk error */
-    bool full;        /* appends are not welcome */
-    bool crowded;     /* the journal has no room */
-    bool broken;      /* the next journal write fails */
-    bool no_new_logs; /* logs cannot be made */
+    bool held;                /* nothing becomes durable and no operation completes */
+    bool cold;                /* reads do not find what they want in memory */
+    bool unreadable;          /* reads fail as they do after a disk error */
+    bool full;                /* appends are not welcome */
+    bool crowded;             /* the journal has no room */
+    bool broken;              /* the next journal write fails */
+    bool no_new_logs;         /* logs cannot be made */
+    enum status transactions; /* what log_admit_transaction says */
 };
 
 /* What the broker has asked of its logs. */

@@ -16,6 +16,7 @@
 
 #include "broker/core/group/offsets/requests.h"
 #include "proto/base/check.h"
+#include "storage/segment/transactions.h"
 
 #include <string.h>
 
@@ -85,6 +86,10 @@ static void describe(const struct node *n, const struct partition *p, bool local
     out->last_append_ms = log_last_append_ms(p->log);
     out->copied = copied(n, p);
     out->upgrade_deletes = upgrade_deletes(n, p);
+    out->unstable = p->high_watermark - partition_stable_end(p);
+    if (transactions_open_count(log_transactions(p->log)) > 0)
+        out->blocking_producer =
+            transactions_next_open(log_transactions(p->log), NULL)->producer_id;
 }
 
 static void visit(struct node *n, struct tour *tour)

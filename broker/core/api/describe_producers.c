@@ -85,6 +85,8 @@ static bool tell(struct request *r, const struct census_row *row)
         info->producer_epoch = seen->epoch;
         info->last_sequence = seen->last_sequence;
         info->last_append_ms = seen->heard_ms;
+        info->is_in_transaction = seen->transaction_start >= 0;
+        info->transaction_start = info->is_in_transaction ? seen->transaction_start : 0;
     }
     return true;
 }

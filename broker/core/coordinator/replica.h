@@ -12,6 +12,7 @@
 
 struct coordinator;
 struct coordinator_replica;
+struct transaction_coordinator;
 
 /* What the state machine hears of its leadership (leadership.h). */
 struct replica_verbs {
@@ -24,7 +25,8 @@ struct replica_verbs {
 
 struct coordinator_replica {
     /* Set by the owner before replica_open. */
-    struct coordinator *owner; /* not looked into by this folder */
+    struct coordinator *owner;                    /* not looked into by this folder */
+    struct transaction_coordinator *transactions; /* likewise */
     const struct replica_verbs *verbs;
     const struct internal_topic *topic;
     int32_t partition;

@@ -262,6 +262,7 @@ enum status coordinator_open(struct coordinator **out,
 
     c->o = *o;
     c->replica = (struct coordinator_replica){.owner = c,
+                                              .transactions = &c->transactions,
                                               .verbs = &coordinator_leadership,
                                               .topic = &internal_groups,
                                               .partition = o->partition,
@@ -269,6 +270,10 @@ enum status coordinator_open(struct coordinator **out,
                                               .appended = o->appended,
                                               .ctx = o->ctx,
                                               .now = now};
+    c->transactions = (struct transaction_coordinator){.node = o->node,
+                                                       .replica = &c->replica,
+                                                       .table = &c->groups.transactions,
+                                                       .random = &c->random};
     c->seeded_epoch = -1;
     c->topics_version = 1;
     c->visit_lobby = lobby_visit;
@@ -337,6 +342,7 @@ void coordinator_ready(struct coordinator *c, struct instant now)
     lobbies_begin(c);
     idle_begin(c);
     forget_lost_topics(c);
+    transaction_coordinator_start(&c->transactions);
 }
 
 void coordinator_resign(struct coordinator *c, struct instant now)
@@ -369,6 +375,27 @@ bool coordinator_must_migrate(const struct coordinator *c)
 }
 
 /* ---- events ----------------------------------------------------------------------- */
+
+void coordinator_append_marker(struct coordinator *c, struct marker marker,
+                               struct instant now)
+{
+    Leat__Group__ResolveOffsets resolve = LEAT__GROUP__RESOLVE_OFFSETS__INIT;
+    struct records records;
+
+    CHECK(c->replica.ready);
+    coordinator_wake(c, now);
+    resolve.producer_id = marker.producer_id;
+    resolve.producer_epoch = marker.producer_epoch;
+    resolve.commit = marker.is_commit;
+    records_init(&records);
+    records_resolve_offsets(&records, &resolve);
+    operation_propose_only(c, &records);
+}
+
+const struct groups *coordinator_groups(const struct coordinator *c)
+{
+    return &c->groups;
+}
 
 struct coordinator_replica *coordinator_replica(struct coordinator *c)
 {
@@ -445,6 +472,7 @@ void coordinator_tick(struct coordinator *c, struct instant now)
         expire_members(c);
         look_into_lobbies(c);
         subscriptions_scan(c);
+        transaction_coordinator_tick(&c->transactions);
     }
     if (c->migration.retry_ms <= now.mono_ms)
         c->migration.retry_ms = 0; /* the end of the turn goes on */
@@ -454,6 +482,8 @@ void coordinator_tick(struct coordinator *c, struct instant now)
     if (c->replica.ready) {
         idle_sweep(c);
         wanted_sweep(c);
+        if (c->groups.transactions.finished.count > 0 && idle_clock_is_trusted(c))
+            transaction_coordinator_expire(&c->transactions);
         subscriptions_sweep(c);
         unrest_sweep(c);
     }
@@ -481,6 +511,8 @@ int64_t coordinator_deadline(const struct coordinator *c)
         at_ms = release->at_ms;
     if (alarm != NULL && alarm->at_ms < at_ms)
         at_ms = alarm->at_ms;
+    if (transaction_coordinator_deadline(&c->transactions) < at_ms)
+        at_ms = transaction_coordinator_deadline(&c->transactions);
     return at_ms;
 }
 

@@ -16,9 +16,11 @@
 #include "broker/core/coordinator/replica.h"
 #include "broker/core/shard/request.h"
 #include "broker/core/group/operation/coordinator_options.h"
+#include "proto/record/marker.h"
 
 struct coordinator;
 struct epochs;
+struct groups;
 struct topic;
 
 STATUS_MUST_CHECK enum status coordinator_open(struct coordinator **out,
@@ -37,6 +39,14 @@ int32_t coordinator_partition_for(const struct image *image, const struct reques
  * does not lead, COORDINATOR_LOADING while it is not ready. */
 void coordinator_request(struct coordinator *c, struct request *r, struct instant now);
 
+/* Whether such a request needs the feature level of transactions. */
+bool coordinator_is_transactional(const struct request *r);
+/* While it serves: appends the record that commits or drops the pending offsets of the
+ * transaction whose batches have the marker's epoch. */
+void coordinator_append_marker(struct coordinator *c, struct marker marker,
+                               struct instant now);
+
+const struct groups *coordinator_groups(const struct coordinator *c);
 struct coordinator_replica *coordinator_replica(struct coordinator *c);
 /* The machine over the group log; whoever keeps the partition tells it what is committed.
  */

@@ -7,6 +7,7 @@
 #include "broker/core/group/migration.h"
 #include "broker/core/group/offsets/requests.h"
 #include "proto/base/check.h"
+#include "broker/core/group/offsets/transactional.h"
 
 #include <string.h>
 
@@ -55,6 +56,10 @@ static int32_t dispatch_stats_partition(const Leat__GroupStatsRequest *q, int32_
 static int32_t dispatch_partition(const struct request *r, int32_t count)
 {
     const void *q = r->header;
+    int32_t partition;
+
+    if (transaction_partition_for(r, &partition))
+        return count > 1 && partition >= 0 ? partition : COORDINATOR_NONE;
 
     switch ((int)r->row->api) {
     case RPC_GROUP_LIST: return dispatch_list_partition(q, count);
@@ -99,6 +104,13 @@ static enum status dispatch_refusal(const struct coordinator *c, const struct re
     return st;
 }
 
+bool coordinator_is_transactional(const struct request *r)
+{
+    return r->row->api == RPC_OFFSET_COMMIT
+               ? REQUEST_AS(Leat__OffsetCommitRequest, r)->transaction != NULL
+               : transaction_partition_for(r, &(int32_t){0});
+}
+
 void coordinator_request(struct coordinator *c, struct request *r, struct instant now)
 {
     const enum rpc_api api = (enum rpc_api)r->row->api;
@@ -107,6 +119,13 @@ void coordinator_request(struct coordinator *c, struct request *r, struct instan
     coordinator_wake(c, now);
     if (refusal) {
         request_refuse(r, refusal, NULL);
+        return;
+    }
+    if (coordinator_is_transactional(r) && r->work == NULL) {
+        if (api == RPC_OFFSET_COMMIT)
+            transactional_commit_register(c, r, coordinator_request);
+        else
+            transaction_request(&c->transactions, r);
         return;
     }
     if (api == RPC_GROUP_JOIN || api == RPC_CLASSIC_JOIN || api == RPC_OFFSET_COMMIT ||

@@ -7,6 +7,7 @@
 #include "broker/core/node/group_route.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/node/relay.h"
+#include "broker/core/node/transactions.h"
 #include "broker/core/node/requester.h"
 #include "broker/core/shard/metrics.h"
 

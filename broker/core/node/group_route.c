@@ -8,6 +8,7 @@
 #include "broker/core/shard/permit.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "broker/core/settings/levels.h"
 
 #include <stdlib.h>
 
@@ -157,7 +158,10 @@ void handle_group(struct node *n, struct request *r)
                              r->row->api != RPC_CLASSIC_SYNC &&
                              internal_partition_count(&internal_groups, n->image) > 1;
 
-    if (partition == COORDINATOR_SEVERAL)
+    if (node_level(n) < LEVEL_OF_TRANSACTIONS && coordinator_is_transactional(r))
+        request_refuse(r, STATUS_TRANSACTIONS_NOT_ALLOWED,
+                       "transactions are possible once " LEVEL_WAY);
+    else if (partition == COORDINATOR_SEVERAL)
         group_gather(n, r);
     else if (partition == COORDINATOR_NONE || (may_forward && node_is_isolated(n)))
         request_refuse(r, STATUS_NOT_COORDINATOR, NULL);

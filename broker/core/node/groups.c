@@ -89,6 +89,7 @@ enum status node_open_groups(struct node *n, char why[static 256])
 {
     struct prng random = prng_split(&n->random, 1);
     struct coordinator_options o = {
+        .node = n,
         .image = n->image,
         .config = n->o.config,
         .metrics = n->o.metrics,

@@ -11,6 +11,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
+#include "broker/core/node/transactions.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -79,17 +80,20 @@ static void look_at_store(struct node *n)
     node_watch_disk(n, &s);
 }
 
-static void look_at_topic(const struct topic *topic, struct replica_look *l)
+static void look_at_topic(struct node *n, const struct topic *topic,
+                          struct replica_look *l)
 {
     for (int32_t k = 0; k < topic->partition_count; k++) {
         const struct image_partition *ip = &topic->partitions[k];
-        const struct partition *p = ip->local;
+        struct partition *p = ip->local;
 
         if (p == NULL)
             continue;
         node_trim(ip);
         if (p->role == ROLE_LEADER)
             log_share(p->log, leader_shared_end(p->leader));
+        if (p->role == ROLE_LEADER && inner(n)->probes_transactions)
+            transaction_watch_partition(n, p);
         l->leaders += p->role == ROLE_LEADER;
         l->under += p->role == ROLE_LEADER &&
                     ip->in_sync_count < ip->replica_count - ip->adding_count;
@@ -106,7 +110,7 @@ static bool look_on(struct node *n, struct work *w, int64_t *bytes)
     const struct topic *topic;
 
     while (!n->stopping && (topic = map_next(&n->image->by_name, &l->at)) != NULL) {
-        look_at_topic(topic, l);
+        look_at_topic(n, topic, l);
         *bytes -= COST * (int64_t)topic->partition_count;
         if (*bytes <= 0)
             return true;
@@ -124,6 +128,7 @@ static void look_at_replicas(struct node *n)
         return;
     inner(n)->replica_look =
         (struct replica_look){.work = {.run = look_on}, .is_on = true};
+    inner(n)->probes_transactions = inner(n)->transaction_probes == 0;
     work_start(n, &inner(n)->replica_look.work);
 }
 
@@ -169,6 +174,7 @@ static void fire(struct node *n, struct timer *t)
     for (size_t i = 0; i < NODE_COORDINATORS; i++)
         if (n->coordinators[i] != NULL) {
             coordinator_housekeep(n->coordinators[i]);
+            transaction_watch_coordinator(n, (int32_t)i);
             lag_monitor_tick(inner(n)->lag_monitors[i]);
         }
     look_at_store(n);

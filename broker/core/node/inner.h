@@ -44,6 +44,8 @@ struct inner {
     struct repair_link *repair_link;
     struct timer housekeeping;
     struct replica_look replica_look;
+    size_t transaction_probes; /* under way */
+    bool probes_transactions;  /* in this look; only if none were under way */
 
     struct lag_monitor *lag_monitors[NODE_COORDINATORS]; /* as node.coordinators */
     LIST_HEAD(, group_forward) group_forwards;           /* group_route.c */

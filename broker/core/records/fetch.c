@@ -308,6 +308,7 @@ void handle_fetch(struct node *n, struct request *r)
     if (f != NULL) {
         f->bytes_min = q->min_bytes;
         f->rack = q->rack;
+        f->read_committed = q->read_committed;
         f->wants_previous_epoch = q->wants_previous_epoch;
     }
     if (f == NULL || !fetch_plan(n, f))

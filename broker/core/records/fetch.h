@@ -17,6 +17,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/records_inner.h"
+#include "storage/segment/transactions.h"
 
 struct fetch;
 struct fetch_group;
@@ -43,6 +44,7 @@ struct fetch_part {
     /* What the last round found. */
     enum status status;
     int64_t high_watermark;
+    int64_t unstable; /* a consumer: so far below that is the last stable offset */
     int64_t log_start;
     int64_t upto; /* what it may be given ends here; more wakes it */
     bool diverges;
@@ -54,6 +56,7 @@ struct fetch_part {
     int32_t previous_epoch;    /* a consumer: the `last_epoch` that it lacks; or 0 */
     int32_t preferred_replica; /* read there (optional_id.h); 0: here */
     struct log_read read;
+    struct transaction_ranges aborted; /* with read_committed; released with `read` */
 };
 
 /* The parts that one shard owns, and one round of reading them. */
@@ -92,6 +95,7 @@ struct fetch {
     int32_t node_id;            /* this one, */
     int64_t broker_epoch;       /* as this process */
     bool wants_previous_epoch;
+    bool read_committed;
     const char *rack; /* a consumer: where it stands; "": reads from leaders only */
     bool parked;      /* waits in the room (records_inner.h) */
     bool ready;       /* woken: look again at the end of the turn */

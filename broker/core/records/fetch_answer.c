@@ -49,6 +49,7 @@ static void add_result(const struct fetch_part *part, Leat__FetchResult *out)
     out->partition = part->partition;
     out->error = part->status;
     out->high_watermark = part->high_watermark;
+    out->unstable = part->unstable;
     out->log_start = part->log_start;
     out->preferred_replica = part->preferred_replica;
     out->previous_epoch = part->previous_epoch;
@@ -62,6 +63,26 @@ static void add_result(const struct fetch_part *part, Leat__FetchResult *out)
     out->batch_bytes = (uint32_t)part->read.bytes;
 }
 
+static bool fetch_add_aborted(struct request *r, const struct fetch_part *part,
+                              Leat__FetchResult *out)
+{
+    const size_t count = part->aborted.count, bytes = 2 * count * sizeof(int64_t);
+
+    if (count == 0 || out->batch_bytes == 0)
+        return true;
+    arena_lift(&r->arena); /* the records bound the list */
+    out->aborted_producers = request_alloc(r, bytes);
+    if (out->aborted_producers == NULL)
+        return false;
+    out->aborted_offsets = out->aborted_producers + count;
+    out->n_aborted_producers = out->n_aborted_offsets = count;
+    for (size_t i = 0; i < count; i++) {
+        out->aborted_producers[i] = part->aborted.items[i].producer_id;
+        out->aborted_offsets[i] = part->aborted.items[i].first;
+    }
+    return true;
+}
+
 static bool add_topic(struct fetch *f, uint32_t topic, size_t *at,
                       Leat__FetchTopicResult *out)
 {
@@ -72,8 +93,13 @@ static bool add_topic(struct fetch *f, uint32_t topic, size_t *at,
         ANSWER_ARRAY(Leat__FetchResult, leat__fetch_result, f->request, q->n_partitions);
     if (out->partitions == NULL)
         return false;
-    for (; out->n_partitions < q->n_partitions; out->n_partitions++)
-        add_result(&f->parts[(*at)++], out->partitions[out->n_partitions]);
+    for (; out->n_partitions < q->n_partitions; out->n_partitions++) {
+        const struct fetch_part *part = &f->parts[(*at)++];
+
+        add_result(part, out->partitions[out->n_partitions]);
+        if (!fetch_add_aborted(f->request, part, out->partitions[out->n_partitions]))
+            return false;
+    }
     return true;
 }
 

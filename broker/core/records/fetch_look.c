@@ -262,6 +262,9 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
     /* A damaged replica knows by its own epochs which batches it had. */
     part->high_watermark = part->upto =
         fetch_is_for_repair(f) ? log_durable(p->log) : p->high_watermark;
+    part->unstable = p->high_watermark - partition_stable_end(p);
+    if (f->read_committed)
+        part->upto -= part->unstable;
     if (part->offset < part->log_start || part->offset > log_end(p->log)) {
         /* A new leader, or a follower, may not know yet how much is committed. */
         part->status = part->offset > part->log_start && p->role == ROLE_FOLLOWER

@@ -4,6 +4,10 @@
 #include "proto/base/check.h"
 #include "proto/base/threshold.h"
 
+#include <stdlib.h>
+
+/* Bytes of a read for each aborted transaction that may end in it. */
+THRESHOLD(BYTES_PER_ABORT, 1024, 1);
 THRESHOLD(SHARE_MIN, 1088 * 1024, 256); /* a batch of the default max.message.bytes */
 THRESHOLD(LENT_ENOUGH, 1024 * 1024, 64);
 
@@ -103,6 +107,20 @@ static void read_cold(struct fetch_group *g, struct fetch_part *part, struct log
     log_read_cold(log, read);
 }
 
+/* The read ends early if the list would be long. Where damage may have taken a marker,
+ * it ends there: the client would skip the producer's next transaction, too. */
+static void fetch_list_aborted(struct fetch_group *g, struct fetch_part *part,
+                               const struct partition *p)
+{
+    const size_t markers_max =
+        p->damaged_ms != 0 ? 1 : part->read.max_bytes / BYTES_PER_ABORT + 1;
+
+    CHECK(part->aborted.items == NULL);
+    part->aborted = transactions_list_aborted(log_transactions(p->log), part->offset,
+                                              &part->read.upto, markers_max);
+    g->cut |= part->read.upto < part->upto;
+}
+
 /* What a part leaves goes to the next. A cold one gets its share or waits for another
  * round, which begins with others. */
 static void read_part(struct fetch_group *g, struct fetch_part *part, size_t behind,
@@ -126,6 +144,8 @@ static void read_part(struct fetch_group *g, struct fetch_part *part, size_t beh
                                                     !fetch_is_for_repair(g->fetch),
                                    .stops_at_damage = fetch_is_for_repair(g->fetch),
                                    .done = on_cold};
+    if (g->fetch->read_committed)
+        fetch_list_aborted(g, part, p);
     if (log_read_hot(p->log, &part->read)) {
         count_result(g, part);
         limit = part->read.bytes;
@@ -192,6 +212,8 @@ void fetch_read_release(struct fetch_group *g)
     for (size_t i = 0; i < g->count; i++) {
         struct log_read *read = &g->parts[i]->read;
 
+        free(g->parts[i]->aborted.items);
+        g->parts[i]->aborted = (struct transaction_ranges){0};
         if (read->slices == NULL) /* of thousands, all but a few */
             continue;
         log_read_release(read);

@@ -44,6 +44,12 @@ static void on_moved(struct watcher *w)
     fetch_wake(container_of(w, struct fetch_part, watcher)->group->fetch);
 }
 
+/* The last stable offset advances only together with the high watermark. */
+static int64_t fetch_seen_end(const struct fetch_part *part)
+{
+    return part->group->fetch->read_committed ? part->high_watermark : part->upto;
+}
+
 /* What moved between the round and now will not be told again. */
 static bool stand(struct partition *p, struct watcher *w, int64_t seen)
 {
@@ -139,7 +145,7 @@ static void watch_send(struct node *n, struct fetch_group *g)
     for (size_t i = 0; i < g->count; i++) {
         w->parts[i].topic_id = g->parts[i]->topic_id;
         w->parts[i].partition = g->parts[i]->partition;
-        w->parts[i].seen = g->parts[i]->upto;
+        w->parts[i].seen = fetch_seen_end(g->parts[i]);
         w->parts[i].watcher.of_end = g->fetch->replica;
     }
     g->watch = w;
@@ -170,7 +176,7 @@ static void stand_here(struct fetch *f, struct fetch_group *g)
         part->watcher.moved = on_moved;
         part->watcher.of_end = f->replica;
         if (!stand(node_next_partition(f->node, &topic, part->topic_id, part->partition),
-                   &part->watcher, part->upto)) {
+                   &part->watcher, fetch_seen_end(part))) {
             fetch_wake(f);
             return;
         }

@@ -152,5 +152,6 @@ void handle_list_offsets(struct node *n, struct request *r)
     }
     l->query.questions = l->questions;
     l->query.done = on_answered;
+    l->query.read_committed = REQUEST_AS(Leat__ListOffsetsRequest, r)->read_committed;
     offset_query_start(n, &l->query);
 }

@@ -308,7 +308,8 @@ static void ask(struct node *n, struct errand *e)
     }
     q->leader_epoch = p->leader_epoch;
     q->log_start = log_start(p->log);
-    q->high_watermark = p->high_watermark;
+    q->high_watermark =
+        l->query->read_committed ? partition_stable_end(p) : p->high_watermark;
     q->offset =
         q->timestamp_ms == OFFSET_QUERY_EARLIEST ? q->log_start : q->high_watermark;
     if (q->of_epoch != 0) {

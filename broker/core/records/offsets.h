@@ -39,6 +39,7 @@ struct offset_query {
     size_t count;
     offset_query_done *done; /* once, later, on the asking shard */
     bool anywhere;           /* ask other brokers for what they lead */
+    bool read_committed;     /* the last stable offset is the end; not with `anywhere` */
     size_t next, pending;    /* private */
 };
 

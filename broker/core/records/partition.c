@@ -9,6 +9,8 @@
 #include "proto/base/memory.h"
 #include "storage/segment/epochs.h"
 #include "storage/machine/machine.h"
+#include "broker/core/records/registration.h"
+#include "storage/segment/transactions.h"
 
 #include <stdlib.h>
 
@@ -170,6 +172,7 @@ static void leave_role(struct partition *p)
     if (role == ROLE_LEADER) {
         leader_free(p->leader);
         p->leader = NULL;
+        registrations_release(p);
         end_waits(p, STATUS_NOT_LEADER);
     } else if (role == ROLE_FOLLOWER) {
         tell_watchers(p, false);
@@ -298,6 +301,14 @@ enum status partition_settled(const struct partition *p)
 /* ---- progress ------------------------------------------------------------------------
  */
 
+int64_t partition_stable_end(const struct partition *p)
+{
+    const int64_t end =
+        transactions_stable_end(log_transactions(p->log), p->high_watermark);
+
+    return end < p->high_watermark && end < log_start(p->log) ? log_start(p->log) : end;
+}
+
 void partition_raise(struct partition *p, int64_t high_watermark)
 {
     int64_t before = p->high_watermark;
@@ -307,7 +318,7 @@ void partition_raise(struct partition *p, int64_t high_watermark)
     if (high_watermark <= before)
         return;
     p->high_watermark = high_watermark;
-    log_hold(p->log, high_watermark);
+    log_hold(p->log, partition_stable_end(p));
     log_mark_committed(p->log, high_watermark);
     if (p->machine != NULL)
         machine_commit(p->machine, high_watermark);
@@ -336,6 +347,16 @@ void partition_appended(struct partition *p)
 {
     see_lag(p);
     tell_watchers(p, true);
+}
+
+void partition_append_marker(struct partition *p, struct marker marker, int64_t wall_ms)
+{
+    uint8_t data[MARKER_BYTES];
+    struct batch b = marker_build(marker, wall_ms, data);
+
+    CHECK(p->role == ROLE_LEADER && p->machine == NULL);
+    log_append(p->log, &b, data, p->leader_epoch, wall_ms);
+    partition_appended(p);
 }
 
 void partition_evidence(struct partition *p)
@@ -379,8 +400,8 @@ void partition_truncate(struct partition *p, int64_t offset)
         p->told_watermark = offset;
     if (p->start_due > offset) /* what comes now is new */
         p->start_due = offset;
-    log_hold(p->log, p->high_watermark);
     log_truncate(p->log, offset);
+    log_hold(p->log, partition_stable_end(p));
     if (p->machine != NULL)
         machine_note_truncated(p->machine, offset);
 }

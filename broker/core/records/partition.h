@@ -16,6 +16,8 @@
 #include "broker/core/records/strangers.h"
 #include "proto/base/uuid.h"
 #include "storage/store/store.h"
+#include "proto/base/map.h"
+#include "proto/record/marker.h"
 
 struct image;
 struct image_partition;
@@ -125,6 +127,7 @@ struct partition {
     int64_t epoch_start;    /* leader: the log's end when it was elected, */
     int64_t elected_ms;     /* and when it heard of that */
     struct strangers strangers;
+    struct map registrations;          /* leader: registration.h */
     struct record_times *record_times; /* or NULL (record_time.h) */
     struct leader *leader;             /* leader: its view of the replicas; else NULL */
     void *following;  /* follower: the fetcher's part for it; else NULL */
@@ -157,6 +160,12 @@ STATUS_MUST_CHECK enum status partition_check_epoch(const struct partition *p,
 /* The leader's watermark has reached what was there when it was elected: what must know
  * everything committed may be asked. OFFSET_NOT_AVAILABLE if not. */
 STATUS_MUST_CHECK enum status partition_settled(const struct partition *p);
+
+/* The last stable offset: read_committed consumers get the records before it. */
+int64_t partition_stable_end(const struct partition *p);
+
+/* As the leader, of a log without a machine. */
+void partition_append_marker(struct partition *p, struct marker marker, int64_t wall_ms);
 
 /* The log's durable end moved: move the watermark, tell those who waited. */
 void partition_durable(struct partition *p, struct instant now);

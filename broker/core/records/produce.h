@@ -16,6 +16,7 @@
 
 struct produce;
 struct produce_group;
+struct produce_transaction;
 
 /* A record that made its batch be refused. */
 struct produce_blame {
@@ -66,6 +67,8 @@ struct produce_group {
     size_t count;
     size_t blamed;       /* records of all parts, */
     int64_t blame_bytes; /* and what was looked at once more to find them */
+    struct produce_transaction
+        *transaction; /* NULL: the request has no transactional id */
     struct produce_look look;
     struct room_wait room; /* until the journal has some */
     size_t waiting;        /* parts that are not safe yet */
@@ -110,6 +113,17 @@ void produce_group_done(struct produce_group *g);
 bool produce_look_first(struct node *n, struct produce_group *g);
 /* Batch and records are as they must be: part->head and part->records tell of them. */
 enum status produce_verify(struct produce_part *part);
+
+/* produce_transaction.c. For a request with a transactional id: gives each group its
+ * `transaction`; false without memory. */
+bool produce_transaction_plan(struct produce *p);
+/* Registers the group's partitions. False: it waits for the coordinator, and then goes on
+ * by itself. */
+bool produce_transaction_register(struct node *n, struct produce_group *g);
+/* Whether a verified batch with the transactional attribute, or of a transactional
+ * producer, may be appended now. */
+enum status produce_transaction_admit(struct node *n, struct partition *p,
+                                      struct produce_part *part);
 
 /* produce_rules.c: what the topic demands of each record. INVALID_TIMESTAMP or
  * INVALID_RECORD, and part->blames says of which. */

@@ -60,8 +60,6 @@ static enum status admit(const struct node *n, struct produce_part *part,
     if (size > part->limit)
         return STATUS_RECORD_LIST_TOO_LARGE;
     st = produce_verify(part);
-    if (!st && (part->head.attributes & BATCH_TRANSACTIONAL))
-        return STATUS_TRANSACTIONS_NOT_ALLOWED;
     if (!st)
         st = produce_apply_rules(part, topic, defaults, node_stamp_time(n).wall_ms);
     return st ? st : is_too_large_to_copy(n, part) ? STATUS_MESSAGE_TOO_LARGE : STATUS_OK;
@@ -220,6 +218,9 @@ static enum status append(struct node *n, struct produce_group *g,
         MARK("produce refused: too few in sync");
         st = STATUS_NOT_ENOUGH_REPLICAS;
     }
+    if (!st && ((part->head.attributes & BATCH_TRANSACTIONAL) != 0 ||
+                producer_is_transactional(part->head.producer_id)))
+        st = produce_transaction_admit(n, p, part);
     if (!st)
         st = is_restore ? restore_check_offset(part, log_end(p->log), &next)
                         : check_order(n, p, &part->head, &part->base_offset, &next);
@@ -235,6 +236,8 @@ static enum status append(struct node *n, struct produce_group *g,
     else if (st)
         MARK("duplicate of what is committed");
     part->log_start = log_start(p->log);
+    if (st && PLANT(53) && batch_is_transactional(&part->head))
+        part->base_offset = 0;
     if (st && PLANT(8))
         return STATUS_OK;
     if (has_to_wait(g->produce, topic, defaults))

@@ -179,5 +179,9 @@ enum status produce_plan(struct node *n, struct produce *p, const char **why)
     if (p->parts == NULL)
         return STATUS_THROTTLED;
     st = plan_parts(n, p, why);
-    return st ? st : plan_groups(n, p);
+    if (!st)
+        st = plan_groups(n, p);
+    return st || q->transactional_id[0] == '\0' || produce_transaction_plan(p)
+               ? st
+               : STATUS_THROTTLED;
 }

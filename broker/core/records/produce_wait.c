@@ -53,6 +53,8 @@ bool produce_begin(struct node *n, struct produce_group *g)
 {
     g->node = n;
     g->until_ms = n->now.mono_ms + g->produce->timeout_ms;
+    if (g->transaction != NULL && !produce_transaction_register(n, g))
+        return false;
     return !produce_look_first(n, g) && produce_enter(n, g);
 }
 

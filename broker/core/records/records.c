@@ -24,6 +24,7 @@ void records_free(struct records *r)
 {
     room_release(&r->room);
     build_release(&r->build);
+    map_release(&r->registration_queues);
     free(r);
 }
 

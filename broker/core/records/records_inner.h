@@ -26,7 +26,8 @@ struct records {
     TAILQ_HEAD(, fetch) ready;  /* woken: look again at the end of the turn */
     TAILQ_HEAD(, fetch) parked; /* all that wait, woken or not */
     size_t parked_count;
-    uint64_t fetches; /* rotates who is served first */
+    uint64_t fetches;               /* rotates who is served first */
+    struct map registration_queues; /* registration.c; by producer id */
     struct send_throttle send_throttle;
     struct record_time_reader time_reader;
 };

@@ -13,6 +13,7 @@
 #include "storage/machine/machine.h"
 #include "storage/segment/producers.h"
 #include "storage/store/quarantine.h"
+#include "storage/segment/transactions.h"
 
 enum { ASK_AGAIN_LEAST_MS = 2, ASK_AGAIN_MOST_MS = 128 };
 
@@ -209,9 +210,10 @@ static void cut(struct following *g, const Leat__ReplicaFetchResult *r)
         get_stuck(g, "cannot find where its log differs from that of");
     } else if (offset < p->high_watermark && !p->recovering) {
         get_stuck(g, "would have to delete committed records to follow");
-    } else if (offset < log_sparse_end(p->log)) {
-        /* Records are missing here because of newer ones that the leader does not have.
-         */
+    } else if (offset < log_sparse_end(p->log) ||
+               offset < transactions_floor(log_transactions(p->log))) {
+        /* Records are missing here because of newer ones that the leader does not have,
+         * or a transaction would reopen whose beginning is no longer known. */
         MARK("follower would cut what its compaction relied on");
         begin_anew(g, r->log_start, (struct bytes){0}, DELETION_UNCLEAN_ELECTION);
     } else if (p->machine != NULL && offset < machine_applied(p->machine)) {
@@ -233,14 +235,16 @@ static bool begins_within(const struct partition *p, const struct batch *b)
 
 /* What was deleted, and deleted before all that we have yet to get, may still be here,
  * and the record that says so is gone. Under one leader epoch the leader waits for us
- * with that (log_share). */
+ * with that (log_share). The same holds for the marker of an open transaction. */
 static bool has_missed_deletions(const struct following *g,
                                  const Leat__ReplicaFetchResult *r)
 {
     const struct log *log = g->partition->log;
 
     return !g->validated && log_end(log) > log_start(log) &&
-           log_end(log) < r->buried_end && log_buried_end(log) < r->buried_end;
+           log_end(log) < r->buried_end &&
+           (log_buried_end(log) < r->buried_end ||
+            transactions_open_count(log_transactions(log)) > 0);
 }
 
 /* Where the leader's log is sparse, ours will be. */
@@ -283,6 +287,20 @@ static bool append_all(struct following *g, const Leat__ReplicaFetchResult *r,
         data = (struct bytes){data.data + b.size, data.len - b.size};
     }
     return true;
+}
+
+/* Checkpoints of older formats cannot hold transactions. */
+static bool follow_lacks_format(const struct log *log, struct bytes data)
+{
+    struct batch b;
+
+    if (log_admit_transaction(log) != STATUS_AGAIN)
+        return false;
+    for (; batch_parse(data, &b) == STATUS_OK;
+         data = (struct bytes){data.data + b.size, data.len - b.size})
+        if (batch_is_transactional(&b))
+            return true;
+    return false;
 }
 
 static void follow_start(struct partition *p, int64_t start)
@@ -367,7 +385,7 @@ void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
             forget(g); /* only a snapshot that is ahead of the state can be installed */
         else
             begin_anew(g, r->log_start, data, DELETION_OUT_OF_RANGE);
-    } else if (r->error) {
+    } else if (r->error || follow_lacks_format(p->log, data)) {
         ask_again(g);
     } else if (r->diverging_end >= 0) {
         if (PLANT(7))

@@ -26,7 +26,8 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                      "volume was restored from a copy, stops until a replica that has "
                      "them is elected; 'leat restore' can be used; a broker may "
                      "have node.id 0; consumer groups move to 16 partitions of __groups, "
-                     "without a rebalance; consumers may use group.protocol=consumer",
+                     "without a rebalance; consumers may use group.protocol=consumer; "
+                     "producers may use transactions",
            .format = 3},
 };
 
@@ -51,7 +52,9 @@ int level_of_setting(enum config_key key)
                         key == CONFIG_ACL || key == CONFIG_SUPER_USERS ||
                         key == CONFIG_ACL_OPEN;
 
-    if (key == CONFIG_CLEANER_BACKOFF || key == CONFIG_GROUP_ASSIGNMENT_INTERVAL)
+    if (key == CONFIG_CLEANER_BACKOFF || key == CONFIG_GROUP_ASSIGNMENT_INTERVAL ||
+        key == CONFIG_TRANSACTION_TIMEOUT_MAX || key == CONFIG_TRANSACTION_WARNING ||
+        key == CONFIG_TRANSACTION_ID_EXPIRATION)
         return 3;
     return is_new ? 2 : LEVEL_OLDEST;
 }

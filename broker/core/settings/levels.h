@@ -35,6 +35,8 @@ enum { LEVEL_OF_BROKER_ZERO = 3 };
 
 /* Older brokers have one partition of __groups, and know none of the new records. */
 enum { LEVEL_OF_COORDINATORS = 3, LEVEL_OF_CONSUMER_PROTOCOL = 3 };
+/* Older brokers know no markers, and would compact aborted records as committed ones. */
+enum { LEVEL_OF_TRANSACTIONS = 3 };
 
 /* How a refusal ends: "... is possible once" */
 #define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' has been run"

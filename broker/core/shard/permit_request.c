@@ -106,6 +106,39 @@ static enum status of_topic(struct request *r)
     }
 }
 
+/* Either may be NULL. */
+static enum status permit_producer(struct request *r,
+                                   const Leat__TransactionProducer *producer,
+                                   const char *group_name)
+{
+    const enum status st = producer != NULL ? permit(r, ACL_TRANSACTIONAL_ID,
+                                                     bytes_of(producer->transactional_id))
+                                            : STATUS_OK;
+
+    return st || group_name == NULL ? st : group(r, group_name);
+}
+
+/* Requests that may name a transactional id. */
+static enum status permit_transactional(struct request *r)
+{
+    const char *name;
+
+    switch ((int)r->row->api) {
+    case RPC_OFFSET_COMMIT:
+        return permit_producer(r, NAMED(OffsetCommit, transaction),
+                               NAMED(OffsetCommit, group));
+    case RPC_TRANSACTION_ADD:
+        name = NAMED(TransactionAdd, group);
+        return permit_producer(r, NAMED(TransactionAdd, producer),
+                               name[0] != '\0' ? name : NULL);
+    case RPC_TRANSACTION_END:
+        return permit_producer(r, NAMED(TransactionEnd, producer), NULL);
+    case RPC_TRANSACTION_INIT: name = NAMED(TransactionInit, transactional_id); break;
+    default: name = NAMED(Produce, transactional_id); break;
+    }
+    return name[0] != '\0' ? permit(r, ACL_TRANSACTIONAL_ID, bytes_of(name)) : STATUS_OK;
+}
+
 enum status permit_request(struct request *r, const char **why)
 {
     *why = NULL;
@@ -117,7 +150,8 @@ enum status permit_request(struct request *r, const char **why)
     case RPC_PEER_PROOF:
     /* Judged by their handlers, row by row: */
     case RPC_METADATA:
-    case RPC_PRODUCE:
+    case RPC_TRANSACTION_LIST:
+    case RPC_TRANSACTION_DESCRIBE:
     case RPC_FETCH:
     case RPC_LIST_OFFSETS:
     case RPC_DESCRIBE_LOGS:
@@ -138,7 +172,11 @@ enum status permit_request(struct request *r, const char **why)
         return permit_heartbeat(r, REQUEST_AS(Leat__GroupHeartbeatRequest, r));
     case RPC_ALTER_GROUP_CONFIG: return group(r, NAMED(AlterGroupConfig, group));
     case RPC_GROUP_LEAVE: return group(r, NAMED(GroupLeave, group));
-    case RPC_OFFSET_COMMIT: return group(r, NAMED(OffsetCommit, group));
+    case RPC_PRODUCE:
+    case RPC_OFFSET_COMMIT:
+    case RPC_TRANSACTION_INIT:
+    case RPC_TRANSACTION_ADD:
+    case RPC_TRANSACTION_END: return permit_transactional(r);
     case RPC_OFFSET_FETCH: return group(r, NAMED(OffsetFetch, group));
     case RPC_OFFSET_DELETE: return group(r, NAMED(OffsetDelete, group));
     case RPC_GROUP_DELETE: return group(r, NAMED(GroupDelete, group));
@@ -156,6 +194,7 @@ enum status permit_request(struct request *r, const char **why)
         return permit_settings(
             r, &SETTINGS_CHANGE(AlterClusterConfig, CONFIG_FROM_CLUSTER), why);
     case RPC_INIT_PRODUCER:
+    case RPC_TRANSACTION_ABORT:
     case RPC_DESCRIBE_CLUSTER:
     case RPC_DESCRIBE_QUORUM:
     case RPC_ALTER_QUORUM:
@@ -187,6 +226,8 @@ enum status permit_request(struct request *r, const char **why)
     case RPC_GROUP_STATS:
     case RPC_GROUP_EXPORT:
     case RPC_GROUP_USAGE:
+    case RPC_TRANSACTION_CHECK:
+    case RPC_TRANSACTION_MARKERS:
     case RPC_RELAY: return STATUS_CLUSTER_AUTHORIZATION_FAILED;
     }
     return STATUS_UNKNOWN_API;

@@ -14,7 +14,16 @@
 
 #include <event2/event_struct.h>
 
-enum lane { LANE_QUICK, LANE_BULK, LANE_RELAY, LANE_RELAY_FETCH };
+/* Checks of transactions wait for markers, and markers for replication, so they must not
+ * fill each other's connection. */
+enum lane {
+    LANE_QUICK,
+    LANE_BULK,
+    LANE_RELAY,
+    LANE_RELAY_FETCH,
+    LANE_CHECKS,
+    LANE_MARKERS
+};
 
 enum {
     LINK_LOOKUP_MS = 10000, /* until its name must be known */

@@ -45,6 +45,8 @@ static enum lane lane_of(const struct peer_call *c)
         return ((const Leat__RelayRequest *)(const void *)c->header)->api == RPC_FETCH
                    ? LANE_RELAY_FETCH
                    : LANE_RELAY;
+    if (api == RPC_TRANSACTION_CHECK || api == RPC_TRANSACTION_MARKERS)
+        return api == RPC_TRANSACTION_CHECK ? LANE_CHECKS : LANE_MARKERS;
     if (api == RPC_LOG_STATS || api == RPC_GROUP_STATS || api == RPC_GROUP_EXPORT ||
         api == RPC_GROUP_USAGE)
         return LANE_RELAY;

@@ -12,6 +12,7 @@
 #include "broker/core/shard/permit.h"
 #include "proto/base/mark.h"
 #include "broker/core/group/offsets/requests.h"
+#include "broker/core/group/offsets/transactional.h"
 
 #include <string.h>
 
@@ -113,7 +114,10 @@ static void add_row(struct operation *op, const struct topic *t,
         offset.offset = 0;
         offset.committer = (char *)COMMITTER_EARLIEST;
     }
-    records_offset(records, &offset, t->id);
+    if (rows(op)->transaction != NULL)
+        transactional_commit_add(records, rows(op)->transaction, &offset, t->id);
+    else
+        records_offset(records, &offset, t->id);
 }
 
 /* The member has committed there since: as if this one had come in time. */
@@ -193,7 +197,10 @@ static void judge_topic(struct operation *op, struct records *records,
     const struct group *g = operation_group(op);
     const struct member *m = commit->by_member ? operation_member(op) : NULL;
     const struct bytes id = {q->topic_id.data, q->topic_id.len};
-    const bool forgets = rows(op)->classic && (m == NULL || m->kind == MEMBER_CONSUMER);
+    /* A transaction must fail if its offsets are not stored. */
+    const bool is_plain = rows(op)->transaction == NULL;
+    const bool forgets =
+        is_plain && rows(op)->classic && (m == NULL || m->kind == MEMBER_CONSUMER);
     struct topic *t = NULL;
     const enum status found =
         permit_topic(op->request, op->c->o.image, bytes_of(q->name), id, &t);
@@ -202,16 +209,16 @@ static void judge_topic(struct operation *op, struct records *records,
         const Leat__OffsetPartition *row = q->partitions[commit->row];
         const enum status st =
             found ? found : judge(t, m, rows(op)->member_epoch, row, forgets);
-        const bool is_obsolete =
-            st == STATUS_STALE_MEMBER_EPOCH && (commit_row_is_repeated(op, m, t, row) ||
-                                                commit_may_mean_deleted_topic(op, m, t));
+        const bool is_obsolete = is_plain && st == STATUS_STALE_MEMBER_EPOCH &&
+                                 (commit_row_is_repeated(op, m, t, row) ||
+                                  commit_may_mean_deleted_topic(op, m, t));
         struct topic_partition at;
 
         a->partitions[commit->row++]->error = is_obsolete ? STATUS_OK : st;
         if (st != STATUS_OK)
             continue;
         at = (struct topic_partition){t->id, row->partition};
-        if (is_overtaken(op, m, &at))
+        if (is_plain && is_overtaken(op, m, &at))
             continue;
         if (row->offset < 0 && row->offset != OFFSET_QUERY_EARLIEST) {
             records_remove_offset(records, op->line->key, t->id, row->partition);
@@ -235,6 +242,11 @@ static void commit_next_batch(struct operation *op)
     struct records records;
     size_t accepted = 0;
 
+    if (rows(op)->transaction != NULL && commit->topic < rows(op)->n_topics &&
+        !transactional_commit_is_registered(op->request)) {
+        operation_refuse(op, STATUS_COORDINATOR_LOADING, NULL);
+        return;
+    }
     records_init(&records);
     if (is_new)
         decide_group(op->line->key, "", op->c->replica.now.wall_ms, &records);
@@ -309,7 +321,9 @@ static void start_classic(struct operation *op, const struct group *g)
     bool gathers = lobby_gathers(lobby_find(op->c, g->name));
     struct member *m;
     enum status st = classic_may_commit(
-        g, g->is_consumer ? PHASE_STABLE : classic_phase(g, gathers),
+        g,
+        g->is_consumer || q->transaction != NULL ? PHASE_STABLE
+                                                 : classic_phase(g, gathers),
         &(struct claimant){q->member_id, q->instance_id, q->member_epoch}, &m);
 
     if (st != STATUS_OK) {
@@ -367,7 +381,7 @@ static void start_outside(struct operation *op)
     if (rows(op)->member_epoch != -1)
         commit_refuse(op, STATUS_UNKNOWN_MEMBER,
                       "a commit from outside of the group has member epoch -1");
-    else if (lobby_is_attended(op->c, op->line->key))
+    else if (rows(op)->transaction == NULL && lobby_is_attended(op->c, op->line->key))
         commit_refuse(op, STATUS_NON_EMPTY_GROUP, NULL);
     else if (operation_group(op) != NULL || limits_admit_group(op))
         accept_rows(op, NULL);

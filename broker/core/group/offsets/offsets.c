@@ -5,6 +5,8 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/permit.h"
 #include "broker/core/group/offsets/requests.h"
+#include "broker/core/group/state/pending.h"
+#include "proto/base/mark.h"
 
 #include <string.h>
 
@@ -40,6 +42,22 @@ static Leat__OffsetFetchResult *row_of(struct request *r, int32_t partition,
     return tell_metadata(r, o->metadata, row) ? row : NULL;
 }
 
+/* Of a partition that exists; `g` may be NULL. */
+static Leat__OffsetFetchResult *offsets_stable_row(struct request *r,
+                                                   const struct group *g,
+                                                   struct topic_partition at)
+{
+    const bool is_unstable = g != NULL &&
+                             REQUEST_AS(Leat__OffsetFetchRequest, r)->require_stable &&
+                             pending_exists(g, &at) && !PLANT(55);
+    Leat__OffsetFetchResult *row =
+        row_of(r, at.partition, g == NULL || is_unstable ? NULL : group_offset(g, &at));
+
+    if (row != NULL && is_unstable)
+        row->error = STATUS_UNSTABLE_OFFSET_COMMIT;
+    return row;
+}
+
 /* `topic` is NULL where there is none of that name. */
 static Leat__OffsetFetchTopic *topic_of(struct request *r, const char *name,
                                         const struct topic *topic, size_t rows)
@@ -70,11 +88,11 @@ static Leat__OffsetFetchTopic *asked(const struct coordinator *c, struct request
         int32_t partition = q->partitions[i];
         bool exists =
             topic != NULL && partition >= 0 && partition < topic->partition_count;
-        const struct committed *o = NULL;
 
-        if (exists && g != NULL)
-            o = group_offset(g, &(struct topic_partition){topic->id, partition});
-        t->partitions[i] = row_of(r, partition, o);
+        t->partitions[i] =
+            exists
+                ? offsets_stable_row(r, g, (struct topic_partition){topic->id, partition})
+                : row_of(r, partition, NULL);
         if (t->partitions[i] == NULL)
             return NULL;
         if (!exists)
@@ -122,7 +140,7 @@ static bool fill_all(const struct coordinator *c, struct request *r,
             return false;
         a->topics[a->n_topics++] = t;
         for (size_t i = first; i < end; i++) {
-            t->partitions[t->n_partitions] = row_of(r, list[i]->at.partition, list[i]);
+            t->partitions[t->n_partitions] = offsets_stable_row(r, g, list[i]->at);
             if (t->partitions[t->n_partitions++] == NULL)
                 return false;
         }

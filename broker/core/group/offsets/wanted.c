@@ -14,6 +14,7 @@
 #include "proto/base/check.h"
 #include "proto/base/threshold.h"
 #include "broker/core/group/offsets/requests.h"
+#include "broker/core/group/state/pending.h"
 
 #include <string.h>
 
@@ -152,7 +153,7 @@ static void expire(struct operation *op)
     for (size_t i = 0; records.arena.used < GROUP_BATCH_BYTES &&
                        (o = map_next(&g->offsets, &i)) != NULL;) {
         note(op->c, &wants, o);
-        if (is_over(op->c, o))
+        if (is_over(op->c, o) && !pending_exists(g, &o->at))
             records_remove_offset(&records, g->name, o->at.topic, o->at.partition);
     }
     map_release(&wants);

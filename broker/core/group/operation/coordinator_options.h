@@ -14,11 +14,13 @@ struct config;
 struct disk;
 struct image;
 struct metrics;
+struct node;
 struct offset_query;
 struct peer_call;
 struct store;
 
 struct coordinator_options {
+    struct node *node; /* for transactions */
     const struct image *image;
     const struct config *config;
     struct metrics *metrics;

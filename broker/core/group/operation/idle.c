@@ -103,7 +103,7 @@ bool group_is_idle(const struct coordinator *c, const struct group *g)
 {
     const int64_t idle_ms = c->replica.now.wall_ms - g->active_ms;
 
-    return c->idle_waits == 0 && idle_clock_is_trusted(c) &&
+    return c->idle_waits == 0 && g->pending.count == 0 && idle_clock_is_trusted(c) &&
            !lobby_is_attended(c, g->name) &&
            (idle_ms > kept_ms(c) || (g->is_unused && idle_ms > GROUP_UNUSED_MS));
 }

@@ -12,6 +12,7 @@
 #include "broker/core/group/state/decide.h"
 #include "broker/core/records/offsets.h"
 #include "broker/core/settings/machine_limits.h"
+#include "broker/core/transaction/coordinator.h"
 
 struct metrics;
 
@@ -19,6 +20,7 @@ struct coordinator {
     struct coordinator_options o;
     struct coordinator_replica replica;
     struct groups groups;
+    struct transaction_coordinator transactions;
     struct map lobbies;          /* lobby.h */
     struct heap alarms;          /* theirs */
     operation_step *visit_lobby; /* lobby_visit, which lies in `classic` */

@@ -5,6 +5,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "broker/core/group/state/pending.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -264,17 +265,13 @@ static void take_metadata(struct committed *o, ProtobufCBinaryData said)
     o->metadata = (struct bytes){copy, said.len};
 }
 
-static enum status apply_offset(struct groups *gs, const Leat__Group__Offset *r)
+void apply_offset_value(struct groups *gs, struct group *g,
+                        const struct topic_partition *at, const Leat__Group__Offset *r)
 {
-    struct group *g = groups_find(gs, r->group);
-    struct topic_partition at;
-    struct committed *o;
+    struct committed *o = (struct committed *)group_offset(g, at);
 
-    if (g == NULL || r->offset < 0 || !key_from(r->topic_id, r->partition, &at))
-        return STATUS_CORRUPT;
-    o = (struct committed *)group_offset(g, &at);
     if (o == NULL)
-        o = offset_new(gs, g, &at);
+        o = offset_new(gs, g, at);
     free(o->committer);
     o->offset = r->offset;
     o->leader_epoch = r->leader_epoch;
@@ -286,6 +283,24 @@ static enum status apply_offset(struct groups *gs, const Leat__Group__Offset *r)
     unrest_committed(&g->unrest);
     if (r->committed_ms > g->active_ms)
         g->active_ms = r->committed_ms;
+}
+
+static enum status apply_offset(struct groups *gs, const Leat__Group__Record *record)
+{
+    const bool is_pending = record->kind_case == LEAT__GROUP__RECORD__KIND_PENDING_OFFSET;
+    const Leat__Group__Offset *r =
+        is_pending ? record->pending_offset->offset : record->offset;
+    struct group *g = r != NULL ? groups_find(gs, r->group) : NULL;
+    struct topic_partition at;
+
+    if (g == NULL || r->offset < 0 || !key_from(r->topic_id, r->partition, &at))
+        return STATUS_CORRUPT;
+    if (is_pending) {
+        pending_add(gs, g, &at, record);
+    } else {
+        apply_offset_value(gs, g, &at, r);
+        pending_drop_partition(gs, g, &at);
+    }
     return STATUS_OK;
 }
 
@@ -300,6 +315,7 @@ static enum status apply_remove_offset(struct groups *gs,
 
     if (g == NULL || !key_from(r->topic_id, r->partition, &at))
         return STATUS_CORRUPT;
+    pending_drop_partition(gs, g, &at);
     o = offset_remove(gs, g, &at);
     if (o != NULL)
         offset_free(o);
@@ -319,6 +335,7 @@ static void group_drop_topic(struct groups *gs, struct group *g, struct uuid top
     struct member *m;
 
     offsets_remove_topic(gs, g, topic);
+    pending_drop_topic(gs, g, &topic);
     for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;) {
         const size_t owned = m->assigned.count + m->revoking.count;
 
@@ -370,7 +387,14 @@ static enum status apply(struct groups *gs, const Leat__Group__Record *r)
     case LEAT__GROUP__RECORD__KIND_MEMBER: return apply_member(gs, r->member);
     case LEAT__GROUP__RECORD__KIND_REMOVE_MEMBER:
         return apply_remove_member(gs, r->remove_member);
-    case LEAT__GROUP__RECORD__KIND_OFFSET: return apply_offset(gs, r->offset);
+    case LEAT__GROUP__RECORD__KIND_OFFSET:
+    case LEAT__GROUP__RECORD__KIND_PENDING_OFFSET: return apply_offset(gs, r);
+    case LEAT__GROUP__RECORD__KIND_RESOLVE_OFFSETS:
+        pending_resolve(gs, r->resolve_offsets);
+        return STATUS_OK;
+    case LEAT__GROUP__RECORD__KIND_TRANSACTION:
+    case LEAT__GROUP__RECORD__KIND_REMOVE_TRANSACTION:
+        return transaction_table_apply(&gs->transactions, r);
     case LEAT__GROUP__RECORD__KIND_REMOVE_OFFSET:
         return apply_remove_offset(gs, r->remove_offset);
     case LEAT__GROUP__RECORD__KIND_ASSIGNMENT: return apply_assignment(gs, r->assignment);

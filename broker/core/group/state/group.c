@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "broker/core/group/state/pending.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -28,9 +29,10 @@ static void group_set_unused(struct groups *gs, struct group *g, bool is_unused)
     }
 }
 
-static void group_update_unused(struct groups *gs, struct group *g)
+void group_update_unused(struct groups *gs, struct group *g)
 {
-    group_set_unused(gs, g, g->members.count == 0 && g->offsets.count == 0);
+    group_set_unused(
+        gs, g, g->members.count == 0 && g->offsets.count == 0 && g->pending.count == 0);
 }
 
 void member_forget_protocols(struct groups *gs, struct member *m)
@@ -124,6 +126,8 @@ void group_free(struct groups *gs, struct group *g)
     for (size_t i = 0; (t = map_next(&g->offsets_by_topic, &i)) != NULL;)
         free(t);
     gs->offset_count -= g->offsets.count;
+    pending_drop_topic(gs, g, NULL);
+    map_release(&g->pending);
     group_set_unused(gs, g, false);
     partition_set_release(&g->held);
     map_release(&g->offsets_by_topic);
@@ -157,6 +161,8 @@ void groups_release(struct groups *gs)
     heap_release(&gs->releases);
     epochs_release(&gs->epochs);
     split_release(&gs->split);
+    map_release(&gs->pending_producers);
+    transaction_table_release(&gs->transactions);
 }
 
 /* ---- looking ----------------------------------------------------------------------- */

@@ -20,6 +20,7 @@
 #include "proto/base/heap.h"
 #include "proto/base/map.h"
 #include "storage/segment/epochs.h"
+#include "broker/core/transaction/table.h"
 
 #include <sys/queue.h>
 
@@ -122,6 +123,7 @@ struct group {
     int64_t active_ms;      /* wall time of the last commit or departure; see idle.c */
     struct map members;     /* struct member by id, in the order of joining */
     struct map offsets;     /* struct committed by key */
+    struct map pending;     /* pending.h */
 
     /* Indexes of the above. */
     struct partition_set held;   /* what members are assigned or are giving up */
@@ -152,6 +154,9 @@ struct groups {
     struct epochs epochs; /* the newest ones of the log that the last snapshot covers */
     int64_t served_ms;    /* wall time of the last Served record; 0: there is none */
     struct split split;
+    struct map pending_producers; /* pending.h */
+    size_t pending_count;
+    struct transaction_table transactions; /* they share the log */
 };
 
 void groups_init(struct groups *gs);

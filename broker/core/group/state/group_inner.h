@@ -20,6 +20,11 @@ struct committed *offset_new(struct groups *gs, struct group *g,
 struct committed *offset_remove(struct groups *gs, struct group *g,
                                 const struct topic_partition *at);
 void offset_free(struct committed *o);
+/* Sets the committed offset, and leaves pending ones alone. */
+void apply_offset_value(struct groups *gs, struct group *g,
+                        const struct topic_partition *at, const Leat__Group__Offset *r);
+/* It has gained or lost members or offsets. */
+void group_update_unused(struct groups *gs, struct group *g);
 void offsets_remove_topic(struct groups *gs, struct group *g, struct uuid topic);
 
 /* The records from which this group is made again. */

@@ -182,6 +182,26 @@ void records_offset(struct records *r, Leat__Group__Offset *offset, struct uuid 
     add(r, &record);
 }
 
+void records_pending_offset(struct records *r, Leat__Group__PendingOffset *pending,
+                            struct uuid topic)
+{
+    Leat__Group__Record record = LEAT__GROUP__RECORD__INIT;
+
+    pending->offset->topic_id = uuid_data(r, topic);
+    record.kind_case = LEAT__GROUP__RECORD__KIND_PENDING_OFFSET;
+    record.pending_offset = pending;
+    add(r, &record);
+}
+
+void records_resolve_offsets(struct records *r, Leat__Group__ResolveOffsets *resolve)
+{
+    Leat__Group__Record record = LEAT__GROUP__RECORD__INIT;
+
+    record.kind_case = LEAT__GROUP__RECORD__KIND_RESOLVE_OFFSETS;
+    record.resolve_offsets = resolve;
+    add(r, &record);
+}
+
 void records_remove_offset(struct records *r, const char *group, struct uuid topic,
                            int32_t partition)
 {

@@ -44,6 +44,9 @@ void records_remove_member(struct records *r, Leat__Group__RemoveMember *remove)
 void records_assignment(struct records *r, Leat__Group__Assignment *assignment,
                         const struct share *assigned, const struct share *revoking);
 void records_offset(struct records *r, Leat__Group__Offset *offset, struct uuid topic);
+void records_pending_offset(struct records *r, Leat__Group__PendingOffset *pending,
+                            struct uuid topic);
+void records_resolve_offsets(struct records *r, Leat__Group__ResolveOffsets *resolve);
 void records_remove_offset(struct records *r, const char *group, struct uuid topic,
                            int32_t partition);
 void records_remove_topic(struct records *r, struct uuid topic);

@@ -4,6 +4,7 @@
 #include "broker/core/group/state/group_inner.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "broker/core/group/state/pending.h"
 
 #include <stdlib.h>
 
@@ -152,6 +153,7 @@ void group_snapshot(const struct group *g, void (*emit)(void *to, struct bytes r
         snapshot_flush(&r, FLUSH_BYTES, emit, to);
     }
     snapshot_flush(&r, 0, emit, to);
+    pending_snapshot(g, emit, to);
 }
 
 void groups_note_epochs(struct groups *gs, const struct epochs *of_log, int64_t end)
@@ -187,6 +189,7 @@ void groups_snapshot(const struct groups *gs, void (*emit)(void *to, struct byte
     for (size_t i = 0; (g = map_next(&gs->by_name, &i)) != NULL;)
         group_snapshot(g, emit, to);
     split_snapshot(gs, emit, to);
+    transaction_table_snapshot(&gs->transactions, emit, to);
     records_init(&served);
     if (gs->served_ms != 0)
         records_served(&served, gs->served_ms);
@@ -201,7 +204,8 @@ struct groups_trial {
     struct groups scratch; /* the group whose records are being applied */
     bool has_source;
     size_t groups, members, offsets; /* of the source, less the groups that are done */
-    size_t export_bytes;
+    size_t pending;                  /* likewise */
+    size_t export_bytes, transactions;
 };
 
 struct groups_trial *groups_trial_new(const struct groups *source)
@@ -214,6 +218,8 @@ struct groups_trial *groups_trial_new(const struct groups *source)
         t->groups = source->by_name.count;
         t->members = source->member_count;
         t->offsets = source->offset_count;
+        t->pending = source->pending_count;
+        t->transactions = source->transactions.by_id.count;
         t->export_bytes = split_export_bytes(&source->split);
     }
     return t;
@@ -230,6 +236,7 @@ enum status groups_trial_apply(struct groups_trial *t, struct bytes record)
         t->members -= done->members.count;
         t->offsets -= done->offsets.count;
         map_remove(&t->scratch.by_name, bytes_of(done->name));
+        t->pending -= t->scratch.pending_count; /* the next group has none yet */
         group_free(&t->scratch, done);
     }
     return st;
@@ -242,6 +249,8 @@ enum status groups_trial_check(const struct groups_trial *t)
     return !t->has_source || (last->by_name.count == t->groups &&
                               last->member_count == t->members &&
                               last->offset_count == t->offsets &&
+                              last->pending_count == t->pending &&
+                              last->transactions.by_id.count == t->transactions &&
                               split_export_bytes(&last->split) == t->export_bytes)
                ? STATUS_OK
                : STATUS_CORRUPT;

@@ -9,6 +9,7 @@ fake_node = static_library(
   'fakenode',
   'asks.c',
   '../../../support/fake_files.c',
+  '../../../support/fake_producers.c',
   '../../../support/fake_quarantine.c',
   '../../../support/fake_store.c',
   '../../../support/thresholds.c',
@@ -18,7 +19,7 @@ fake_node = static_library(
   include_directories: root,
 )
 # The linker must take the fake quarantine before it sees the real one.
-fake_quarantine = declare_dependency(link_args: '-Wl,--undefined=quarantine_tail')
+fake_quarantine = declare_dependency(link_args: '-Wl,--undefined=quarantine_tail,--undefined=log_transactions')
 fake_storage = pure + {
   'link_with': fake_node,
   'dependencies': [broker_core_dep, storage_dep, proto_dep, check, fake_quarantine],
