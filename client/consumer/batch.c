@@ -2,6 +2,8 @@
 #include "client/consumer/batch.h"
 
 #include "proto/base/check.h"
+#include "proto/base/map.h"
+#include "proto/record/marker.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -116,7 +118,7 @@ struct haul *haul_from_answer(struct budget *budget, struct slice *payload,
 /* How far whole batches that a reader at `from` can use go; `next` is the offset after
  * them. */
 static enum status batches_walk(struct bytes data, int64_t from, size_t *len,
-                                int64_t *next, int32_t *epoch)
+                                int64_t *next, int32_t *epoch, size_t *count)
 {
     size_t at = 0;
     int64_t low = -1;
@@ -135,6 +137,7 @@ static enum status batches_walk(struct bytes data, int64_t from, size_t *len,
         low = batch_next_offset(&b);
         *epoch = b.leader_epoch;
         at += b.size;
+        ++*count;
     }
     if (low <= from)
         return STATUS_CORRUPT_MESSAGE;
@@ -148,11 +151,11 @@ enum status chunk_new(struct haul *haul, struct bytes data, int64_t from,
 {
     struct chunk *c;
     int32_t epoch = 0;
-    size_t len;
+    size_t len, count = 0;
     int64_t next;
     enum status st;
 
-    st = batches_walk(data, from, &len, &next, &epoch);
+    st = batches_walk(data, from, &len, &next, &epoch, &count);
     if (st)
         return st;
     c = calloc(1, sizeof *c);
@@ -162,6 +165,7 @@ enum status chunk_new(struct haul *haul, struct bytes data, int64_t from,
     c->data = (struct bytes){data.data, len};
     c->next = next;
     c->epoch = epoch;
+    c->batch_count = count;
     *out = c;
     return STATUS_OK;
 }
@@ -178,7 +182,50 @@ void chunk_free(struct chunk *c)
 {
     chunk_close_reader(c);
     haul_unref(c->haul);
+    free(c->is_aborted);
     free(c);
+}
+
+static struct bytes producer_key(const int64_t *id)
+{
+    return (struct bytes){(const uint8_t *)id, sizeof *id};
+}
+
+enum status chunk_mark_aborted(struct chunk *c, const int64_t *producers,
+                               const int64_t *first_offsets, size_t count)
+{
+    struct map aborting; /* the producers that are inside an aborted transaction */
+    struct bytes rest = c->data;
+    enum status st = STATUS_OK;
+
+    if (count == 0)
+        return STATUS_OK;
+    for (size_t i = 1; i < count; i++)
+        if (first_offsets[i] < first_offsets[i - 1])
+            return STATUS_CORRUPT_MESSAGE;
+    c->is_aborted = calloc(c->batch_count, sizeof *c->is_aborted);
+    if (!c->is_aborted)
+        return STATUS_NO_MEMORY;
+    map_init(&aborting);
+    for (size_t i = 0, next = 0; i < c->batch_count && !st; i++) {
+        struct batch b;
+
+        st = batch_parse(rest, &b);
+        CHECK(!st); /* chunk_new has walked over it */
+        rest = (struct bytes){rest.data + b.size, rest.len - b.size};
+        for (; next < count && first_offsets[next] < batch_next_offset(&b); next++) {
+            const struct bytes key = producer_key(&producers[next]);
+
+            if (!map_get(&aborting, key) && !map_put(&aborting, key, c))
+                st = STATUS_NO_MEMORY;
+        }
+        c->is_aborted[i] = batch_is_transactional(&b) &&
+                           map_get(&aborting, producer_key(&b.producer_id));
+        if (c->is_aborted[i] && batch_is_marker(&b))
+            map_remove(&aborting, producer_key(&b.producer_id));
+    }
+    map_release(&aborting);
+    return st;
 }
 
 /* ---- batch ---- */
@@ -349,7 +396,8 @@ static enum status chunk_decode_first(struct chunk *c, const struct batch *heade
     if (!c->reader) {
         if (!batch_checksum_ok(header, c->data))
             return STATUS_CORRUPT_MESSAGE;
-        if (header->attributes & BATCH_CONTROL || batch_next_offset(header) <= from)
+        if (header->attributes & BATCH_CONTROL || batch_next_offset(header) <= from ||
+            (c->is_aborted && c->is_aborted[c->batches_read]))
             return STATUS_OK;
         st = chunk_open_reader(c);
     }
@@ -389,6 +437,7 @@ enum status chunk_decode(struct chunk *c, int64_t from, const char *topic,
         b->next = batch_next_offset(&header);
         c->data.data += header.size;
         c->data.len -= header.size;
+        c->batches_read++;
     }
     if (b->count > 0) {
         *out = b;

@@ -66,6 +66,9 @@ struct chunk {
     int32_t epoch;     /* whose leader epoch this is */
     /* Of the first batch in `data`, if that was read in part; else NULL. */
     struct record_reader *reader;
+    /* One for each of its `batch_count` batches; NULL if none is aborted. */
+    bool *is_aborted;
+    size_t batch_count, batches_read;
 };
 
 /* The whole batches at the front of `data`, for a reader that asked for `from`: in order,
@@ -74,6 +77,13 @@ struct chunk {
 STATUS_MUST_CHECK enum status chunk_new(struct haul *haul, struct bytes data,
                                         int64_t from, struct chunk **out);
 void chunk_free(struct chunk *c);
+
+/* Make chunk_decode skip aborted transactions, listed as in a FetchResult. The chunk is
+ * new. NO_MEMORY, or CORRUPT_MESSAGE if the offsets are not in order. */
+STATUS_MUST_CHECK enum status chunk_mark_aborted(struct chunk *c,
+                                                 const int64_t *producers,
+                                                 const int64_t *first_offsets,
+                                                 size_t count);
 
 /* ---- batch ---- */
 

@@ -332,6 +332,8 @@ static enum status committed_ask(struct lookup *l, struct arena *arena,
     struct share *s;
 
     m.group = (char *)conf_text(c->conf, CONF_GROUP_ID);
+    /* At any isolation level: the previous owner's transaction may still commit. */
+    m.require_stable = true;
     m.topics = arena_alloc(arena, c->shares.count * sizeof(void *));
     if (!m.topics)
         return STATUS_NO_MEMORY;
@@ -393,6 +395,7 @@ static enum status times_ask(struct lookup *l, int32_t leader, struct arena *are
             return STATUS_NO_MEMORY;
         s->asks_time = l;
     }
+    m.read_committed = conf_reads_committed(c->conf);
     l->call.target = CALL_NODE;
     l->call.node = leader;
     l->call.once = true; /* the leader may be another one when we ask again */

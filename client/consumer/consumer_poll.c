@@ -7,7 +7,7 @@
 
 #include <limits.h>
 
-enum { TURN_EVERY_MS = 50 };
+enum { TURN_EVERY_MS = 50, SKIPPED_CHUNKS_MAX = 64 };
 
 /* ---- what the program works on ---- */
 
@@ -229,7 +229,7 @@ static int fill_current(leat_consumer *c, int64_t deadline_ms, leat_error *error
 {
     struct engine *e = consumer_engine(c);
 
-    for (;;) {
+    for (size_t skipped = 0;;) {
         engine_unlock(e);
         engine_wait_for(e, something_to_return, c, deadline_ms);
         engine_lock(e);
@@ -248,6 +248,13 @@ static int fill_current(leat_consumer *c, int64_t deadline_ms, leat_error *error
         c->current = decode_next(c, &c->current_epoch);
         if (c->current)
             return 1;
+        /* Aborted records may arrive as fast as they are skipped. */
+        if (++skipped >= SKIPPED_CHUNKS_MAX && engine_left_ms(deadline_ms) == 0) {
+            if (fetcher_next(&c->fetcher))
+                notice_post(e, &c->arrived);
+            error_clear(error);
+            return 0;
+        }
     }
 }
 

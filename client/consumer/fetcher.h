@@ -28,8 +28,8 @@ struct source {
     uint32_t epoch;
     int64_t offset;         /* the next to ask for; -1: not known, so it rests */
     int32_t last_epoch;     /* of the record before it; 0: unknown */
-    int64_t high_watermark; /* of the last answer; -1 before */
-    int64_t log_start;      /* likewise */
+    int64_t log_start;      /* of the last answer; -1 before */
+    int64_t high_watermark; /* likewise; with read_committed the last stable offset */
 
     /* Private. */
     TAILQ_ENTRY(source) link;

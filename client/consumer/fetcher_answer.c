@@ -6,7 +6,7 @@
 #include <string.h>
 
 /* What is allocated beside the records of an answer, with malloc's own headers. */
-enum { HAUL_OVERHEAD = 128, CHUNK_OVERHEAD = 80 };
+enum { HAUL_OVERHEAD = 128, CHUNK_OVERHEAD = 96 };
 
 /* ---- failures ---- */
 
@@ -67,14 +67,22 @@ static void source_rotate(struct fetcher *f, struct source *s)
 }
 
 static enum status source_fill(struct fetcher *f, struct source *s, struct haul *haul,
-                               struct bytes data)
+                               const Leat__FetchResult *r, struct bytes data)
 {
     struct chunk *c;
     enum status st;
 
+    if (r->n_aborted_producers != r->n_aborted_offsets)
+        return STATUS_CORRUPT_MESSAGE;
     st = chunk_new(haul, data, s->offset, &c);
     if (st)
         return st;
+    st = chunk_mark_aborted(c, r->aborted_producers, r->aborted_offsets,
+                            r->n_aborted_offsets);
+    if (st) {
+        chunk_free(c);
+        return st;
+    }
     STAILQ_INSERT_TAIL(&s->chunks, c, link);
     s->buffered += c->data.len;
     s->offset = c->next;
@@ -128,6 +136,9 @@ static enum status result_take_records(const struct fetch_walk *w, struct source
         w->payload_dropped || r->batch_bytes > conf_number(f->conf, CONF_FETCH_MAX_BYTES);
 
     s->high_watermark = r->high_watermark;
+    if (conf_reads_committed(f->conf) && r->unstable > 0 &&
+        r->unstable <= r->high_watermark)
+        s->high_watermark -= r->unstable;
     s->oversized_bytes = is_oversized ? r->batch_bytes : 0;
     if (s->last_epoch == 0 && r->previous_epoch > 0)
         f->epoch_found(f, s, r->previous_epoch);
@@ -135,7 +146,7 @@ static enum status result_take_records(const struct fetch_walk *w, struct source
         return w->fetch->count == 1 ? STATUS_MESSAGE_TOO_LARGE : STATUS_OK;
     if (data.len == 0)
         return STATUS_OK;
-    return w->haul ? source_fill(f, s, w->haul, data) : STATUS_NO_MEMORY;
+    return w->haul ? source_fill(f, s, w->haul, r, data) : STATUS_NO_MEMORY;
 }
 
 static void result_apply(struct fetch_walk *w, const char *topic,

@@ -87,6 +87,7 @@ enum status fetch_request_pack(const struct leat_conf *conf,
     arena_init(&arena, 0);
     m.max_wait_ms = waits ? (int32_t)conf_number(conf, CONF_FETCH_MAX_WAIT) : 0;
     m.wants_previous_epoch = true;
+    m.read_committed = conf_reads_committed(conf);
     m.min_bytes = (uint32_t)conf_number(conf, CONF_FETCH_MIN_BYTES);
     m.max_bytes = (uint32_t)max_bytes;
     st = topics_message(conf, sources, count, &m, &arena);

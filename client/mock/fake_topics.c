@@ -223,7 +223,11 @@ static void answer_hello(const struct fake_topics *t, struct fake_request *r)
 {
     Leat__HelloResponse m = LEAT__HELLO_RESPONSE__INIT;
     uint8_t id[16] = "a fake cluster.";
-    uint32_t apis[128];
+    uint32_t apis[] = {
+#define API(name, number, ...) number,
+#include "proto/rpc/api.def"
+#undef API
+    };
 
     m.cluster_id = (ProtobufCBinaryData){sizeof id, id};
     m.node_id = NODE_ID;
@@ -231,8 +235,7 @@ static void answer_hello(const struct fake_topics *t, struct fake_request *r)
     m.frame_bytes_max = t->frame_bytes_max ? t->frame_bytes_max : 64 << 20;
     m.batch_bytes_max = 1 << 20;
     m.apis = apis;
-    for (size_t i = 0; rpc_api_at(i) != NULL; i++)
-        apis[m.n_apis++] = rpc_api_at(i)->api;
+    m.n_apis = sizeof apis / sizeof *apis;
     fake_answer(r, &m.base, (struct bytes){0});
 }
 

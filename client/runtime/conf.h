@@ -29,6 +29,11 @@ struct leat_conf {
 int64_t conf_number(const struct leat_conf *conf, enum conf_key key);
 const char *conf_text(const struct leat_conf *conf, enum conf_key key);
 
+static inline bool conf_reads_committed(const struct leat_conf *conf)
+{
+    return conf_number(conf, CONF_ISOLATION_LEVEL) == 1;
+}
+
 /* NULL when memory ran out. */
 struct leat_conf *conf_copy(const struct leat_conf *conf);
 

@@ -424,7 +424,8 @@ LEAT_API LEAT_MUST_CHECK int leat_consumer_position(leat_consumer *consumer,
                                                     const char *topic, int32_t partition,
                                                     int64_t *offset);
 /* Records between the position and the high watermark of the last fetch; LEAT_E_AGAIN
- * before the first one. */
+ * before the first one. With isolation.level=read_committed it ends at the last stable
+ * offset. Markers and aborted records count until a poll has skipped them. */
 LEAT_API LEAT_MUST_CHECK int leat_consumer_lag(leat_consumer *consumer, const char *topic,
                                                int32_t partition, int64_t *lag);
 /* What is assigned now, with positions: writes at most `max`, returns how many there are.
