@@ -7,6 +7,7 @@
 #include "storage/journal/journal_format.h"
 #include "storage/segment/paths.h"
 #include "storage/recovery/store_recover.h"
+#include "storage/store/store.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -211,6 +212,18 @@ static enum status repeat_journals(struct recover *r, const struct inventory *v,
     return st ? st : recover_finish(r);
 }
 
+/* The directory may have a newer format than its checkpoints, or none of them yet. Format
+ * 1 has no place for transactions. */
+static unsigned recover_checkpoint_format(const struct recover *r)
+{
+    const struct checkpoint_log *l;
+
+    for (size_t i = 0; (l = map_next(&r->states, &i));)
+        if (producers_transactions(l->producers) != NULL)
+            return STORE_FORMAT_NEWEST;
+    return r->notes.format;
+}
+
 /* The copy first, as it may stand in for what is written next. */
 static enum status write_checkpoint(struct recover *r)
 {
@@ -220,7 +233,7 @@ static enum status write_checkpoint(struct recover *r)
     size_t len;
     enum status st = checkpoint_epoch(r->disk, "journal-0", &epoch);
 
-    checkpoint_begin(&w, r->notes.format);
+    checkpoint_begin(&w, recover_checkpoint_format(r));
     for (size_t i = 0; (l = map_next(&r->states, &i));) {
         if (l->state.committed > l->state.next) /* the end was torn or damaged */
             l->state.committed = l->state.next;
