@@ -6,7 +6,7 @@ from typing import NamedTuple
 from gcov_data import Line
 
 REQUIRED = ("storage/", *(f"broker/core/{folder}/" for folder in (
-    "records", "replication", "quorum", "cluster", "node", "metadata")))
+    "records", "replication", "quorum", "cluster", "node", "metadata", "transaction")))
 UNREACHABLE = re.compile(r'CHECK\((false|!"[^"]*")\);( */\*.*\*/)?')
 
 

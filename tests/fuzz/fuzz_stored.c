@@ -11,6 +11,7 @@
 #include "storage/segment/paths.h"
 #include "storage/machine/snapshot.h"
 #include "tests/fuzz/fuzz.h"
+#include "proto/record/marker.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -174,7 +175,9 @@ static void seed_checkpoint(struct writer *out)
     for (int i = 0; i < 8; i++) {
         const struct batch b = {.base_offset = 10 * i,
                                 .last_offset_delta = 9,
-                                .producer_id = 1 + i % 2,
+                                .attributes =
+                                    BATCH_TRANSACTIONAL | (i == 3 ? BATCH_CONTROL : 0),
+                                .producer_id = i % 2 ? PRODUCER_TRANSACTIONAL : 1,
                                 .base_sequence = i / 2 * 10,
                                 .count = 10};
 

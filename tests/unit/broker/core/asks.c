@@ -220,6 +220,9 @@ void ask_produce(struct fake_wire *w, const struct ask_produce *q)
     if (q->surplus != NULL)
         write_text(&payload, q->surplus);
     m.acks = q->acks;
+    if (q->transactional_id != NULL)
+        m.transactional_id = (char *)q->transactional_id;
+    m.is_version_1 = q->is_version_1;
     m.timeout_ms = q->timeout_ms;
     m.topics = topics;
     m.n_topics = 1;
@@ -287,6 +290,7 @@ void ask_fetch(struct fake_wire *w, const struct ask_fetch *q)
     }
     m.max_wait_ms = q->max_wait_ms;
     m.wants_previous_epoch = q->wants_previous_epoch;
+    m.read_committed = q->read_committed;
     m.min_bytes = q->min_bytes;
     m.max_bytes = q->max_bytes;
     m.topics = topics;

@@ -52,6 +52,8 @@ struct ask_produce {
     int32_t timeout_ms;
     const struct ask_batch *batches;
     size_t count;
+    const char *transactional_id; /* or NULL */
+    bool is_version_1;
     const char *surplus; /* payload that belongs to no batch */
 };
 
@@ -71,7 +73,7 @@ struct ask_fetch {
     uint32_t partition_bytes; /* 0: 1 MiB */
     uint32_t min_bytes, max_bytes;
     int32_t max_wait_ms;
-    bool wants_previous_epoch;
+    bool wants_previous_epoch, read_committed;
 };
 
 void ask_fetch(struct fake_wire *w, const struct ask_fetch *q);

@@ -5,6 +5,7 @@ group_scene = static_library(
   'scene.c',
   'scene_classic.c',
   'scene_log.c',
+  'scene_node.c',
   meson.project_source_root() / 'tests/support/thresholds.c',
   meson.project_source_root() / 'storage/segment/epochs.c',
   dependencies: [broker_core_dep, proto_dep, check],
@@ -32,6 +33,7 @@ foreach name : [
       name.split('/')[-1],
       name + '.c',
       link_with: group_scene,
+      link_args: '-Wl,--undefined=node_call', # the scene's, not the core's
       kwargs: pure,
     ),
   }

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Markers and checks that fail or come late, and what followers do about transactions. */
+#include "broker/core/records/participant.h"
+#include "storage/segment/transactions.h"
+#include "tests/unit/broker/core/transaction/scene.h"
+
+static const ProtobufCMessageDescriptor *lost;
+
+static enum status lose_messages(int32_t caller, int32_t callee, ProtobufCMessage *m)
+{
+    return m->descriptor == lost ? STATUS_TIMED_OUT : STATUS_OK;
+}
+
+START_TEST(a_new_coordinator_completes_a_decided_transaction)
+{
+    struct scene_producer successor;
+
+    scene_send(&producer, "t");
+    lost = &leat__transaction_markers_request__descriptor;
+    fleet_filter_calls(scene, lose_messages);
+    EXPECT(scene_finish(&producer, true), "producer_epoch=1");
+    EXPECT(scene_send(&producer, "t"), "NOT_ENOUGH_REPLICAS");
+    EXPECT(scene_finish(&producer, false), "CONCURRENT_TRANSACTIONS");
+    EXPECT(scene_init(&successor, 0), "CONCURRENT_TRANSACTIONS");
+    scene_move_coordinator(4);
+    EXPECT(scene_describe(&producer), "state='committing'");
+    fleet_filter_calls(scene, NULL);
+    fleet_pass_ms(scene, 600);
+    EXPECT(scene_read("t", 0), "[0..0] [1..1]");
+    EXPECT_NO(scene_read("t", 0), "aborted");
+}
+END_TEST
+
+START_TEST(a_marker_counts_once_it_is_replicated)
+{
+    scene_send(&producer, "u");
+    fleet_hold_disk(scene, 4, true);
+    scene_finish(&producer, true);
+    fleet_pass_ms(scene, 3500);
+    EXPECT(scene_read("u", 0), "high_watermark=1 unstable=1}");
+    EXPECT(scene_describe(&producer), "state='committing'");
+    fleet_hold_disk(scene, 4, false);
+    fleet_pass_ms(scene, 4000);
+    EXPECT(scene_describe(&producer), "state='committed'");
+}
+END_TEST
+
+/* A commit of the first transaction, to the leader of "t". */
+static const char *send_first_marker(int32_t leader_epoch_step,
+                                     int32_t coordinator_epoch_step)
+{
+    const struct partition *p = fleet_partition(scene, 2, "t");
+    struct participant at = participant_of(p->topic_id, 0);
+    int32_t leader_epoch = p->leader_epoch + leader_epoch_step;
+    Leat__TransactionMarkersRequest q = LEAT__TRANSACTION_MARKERS_REQUEST__INIT;
+
+    q.producer_id = producer.is.producer_id;
+    q.commit = true;
+    q.number = 1;
+    q.coordinator_epoch =
+        fleet_partition(scene, 1, "__groups")->leader_epoch + coordinator_epoch_step;
+    q.partitions = (ProtobufCBinaryData){sizeof at, (uint8_t *)&at};
+    q.leader_epochs = &leader_epoch;
+    q.n_leader_epochs = 1;
+    fake_wire_pose_as(fleet_wire(scene, 2), 1);
+    fake_wire_ask(fleet_wire(scene, 2), 0, RPC_TRANSACTION_MARKERS, &q.base,
+                  (struct bytes){0});
+    fake_wire_pose_as(fleet_wire(scene, 2), -1);
+    fleet_pass_ms(scene, 50);
+    return fake_wire_said(fleet_wire(scene, 2));
+}
+
+START_TEST(a_late_marker_does_not_end_the_next_transaction)
+{
+    producer.is.is_version_1 = true;
+    scene_add(&producer, "t", "");
+    scene_send(&producer, "t");
+    EXPECT(send_first_marker(-1, 0), "errors=74");
+    EXPECT(send_first_marker(0, -1), "errors=74");
+    scene_finish(&producer, true);
+    scene_add(&producer, "t", "");
+    scene_send(&producer, "t");
+    EXPECT(send_first_marker(0, 0), "errors=0");
+    EXPECT(scene_read("t", 2), "high_watermark=3 unstable=1}");
+    producer.is.producer_id = 7;
+    EXPECT(send_first_marker(0, 0), "INVALID_REQUEST");
+}
+END_TEST
+
+START_TEST(a_confirmation_is_void_after_the_marker)
+{
+    struct ask_batch b = {.records = 1,
+                          .attributes = BATCH_TRANSACTIONAL,
+                          .producer = producer.is.producer_id};
+
+    fleet_hold_disk(scene, 1, true);
+    for (; b.sequence < 2; b.sequence++)
+        ask_produce(fleet_wire(scene, 2),
+                    &(struct ask_produce){.topic = "t",
+                                          .acks = -1,
+                                          .batches = &b,
+                                          .count = 1,
+                                          .transactional_id = producer.id});
+    fleet_pass_ms(scene, 10);
+    EXPECT(send_first_marker(0, 0), "errors=0");
+    fleet_hold_disk(scene, 1, false);
+    EXPECT(scene_await(2), "NOT_ENOUGH_REPLICAS");
+    ck_assert_str_eq(fleet_log(scene, 2, "t"), "0..1/1");
+}
+END_TEST
+
+static enum status name_an_unknown_topic(int32_t caller, int32_t callee,
+                                         ProtobufCMessage *m)
+{
+    if (m->descriptor == &leat__transaction_check_request__descriptor)
+        ((Leat__TransactionCheckRequest *)m)->partitions.data[3] ^= 1;
+    return STATUS_OK;
+}
+
+static enum status name_a_later_coordinator(int32_t caller, int32_t callee,
+                                            ProtobufCMessage *m)
+{
+    if (m->descriptor == &leat__transaction_check_request__descriptor)
+        ((Leat__TransactionCheckRequest *)m)->coordinator_epoch++;
+    return STATUS_OK;
+}
+
+START_TEST(a_coordinator_with_older_metadata_confirms_nothing)
+{
+    fleet_filter_calls(scene, name_an_unknown_topic);
+    EXPECT(scene_send(&producer, "t"), "NOT_ENOUGH_REPLICAS");
+    fleet_filter_calls(scene, name_a_later_coordinator);
+    EXPECT(scene_send(&producer, "t"), "NOT_ENOUGH_REPLICAS");
+    EXPECT(scene_describe(&producer), "state='empty'");
+}
+END_TEST
+
+START_TEST(a_follower_waits_for_its_format)
+{
+    struct fake_media_mood *mood = fake_media_mood(fake_wire_media(fleet_wire(scene, 4)));
+
+    mood->transactions = STATUS_AGAIN;
+    fleet_produce(scene, 2, "t", 1);
+    scene_await(2);
+    scene_send(&producer, "t");
+    ck_assert_int_eq(log_end(fleet_partition(scene, 4, "t")->log), 1);
+    mood->transactions = STATUS_OK;
+    fleet_pass_ms(scene, 1500);
+    ck_assert_int_eq(log_end(fleet_partition(scene, 4, "t")->log), 2);
+}
+END_TEST
+
+START_TEST(replicas_agree_after_an_unclean_election_lost_a_marker)
+{
+    scene_send(&producer, "t");
+    fleet_cut(scene, 4, 2);
+    fleet_cut(scene, 4, 3);
+    scene_finish(&producer, true);
+    fleet_pass_in_steps(scene, 6000, 10);
+    EXPECT(scene_describe(&producer), "state='committed'");
+    transactions_settle(
+        (struct transactions *)log_transactions(fleet_partition(scene, 3, "t")->log), 2,
+        0);
+    for (int32_t id = 2; id <= 3; id++) {
+        fleet_stop(scene, id);
+        fleet_pass_in_steps(scene, 4000, 10);
+    }
+    fleet_elect(scene, "t", true);
+    fleet_heal(scene);
+    fleet_start(scene, 3);
+    fleet_pass_in_steps(scene, 6000, 10);
+    for (int32_t id = 3; id <= 4; id++)
+        ck_assert_uint_eq(transactions_aborted_count(
+                              log_transactions(fleet_partition(scene, id, "t")->log)),
+                          1);
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_checked_fixture(tc, scene_begin, scene_end);
+    tcase_add_test(tc, a_new_coordinator_completes_a_decided_transaction);
+    tcase_add_test(tc, a_marker_counts_once_it_is_replicated);
+    tcase_add_test(tc, a_late_marker_does_not_end_the_next_transaction);
+    tcase_add_test(tc, a_confirmation_is_void_after_the_marker);
+    tcase_add_test(tc, a_coordinator_with_older_metadata_confirms_nothing);
+    tcase_add_test(tc, a_follower_waits_for_its_format);
+    tcase_add_test(tc, replicas_agree_after_an_unclean_election_lost_a_marker);
+}

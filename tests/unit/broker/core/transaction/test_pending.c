@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Offsets within transactions. */
+#include "broker/core/group/state/group.h"
+#include "tests/unit/broker/core/transaction/scene.h"
+
+#include <stdlib.h>
+
+static void collect_record(void *to, struct bytes record)
+{
+    write_u32(to, (uint32_t)record.len);
+    write_bytes(to, record.data, record.len);
+}
+
+/* The coordinator goes on with what a snapshot holds. */
+static void reload_from_snapshot(void)
+{
+    struct groups *gs = (struct groups *)scene_groups();
+    struct groups_trial *trial = groups_trial_new(gs);
+    struct writer snapshot = writer_growing();
+
+    groups_snapshot(gs, collect_record, &snapshot);
+    groups_release(gs);
+    groups_init(gs);
+    for (struct reader r = reader_of(snapshot.data, snapshot.len); reader_left(&r) > 0;) {
+        const struct bytes record = read_bytes(&r, read_u32(&r));
+
+        ck_assert_int_eq(groups_apply(gs, record), STATUS_OK);
+        ck_assert_int_eq(groups_trial_apply(trial, record), STATUS_OK);
+    }
+    ck_assert_int_eq(groups_trial_check(trial), STATUS_OK);
+    groups_trial_free(trial);
+    writer_release(&snapshot);
+}
+
+START_TEST(the_offset_that_was_written_last_wins)
+{
+    struct scene_producer other;
+
+    scene_init(&other, 1);
+    scene_commit_offset(NULL, 1);
+    scene_commit_offset(&producer, 2);
+    scene_commit_offset(&other, 4);
+    scene_commit_offset(&producer, 3);
+    reload_from_snapshot();
+    EXPECT(scene_stable_offset(), "UNSTABLE_OFFSET_COMMIT");
+    scene_finish(_i ? &other : &producer, true);
+    scene_finish(_i ? &producer : &other, true);
+    EXPECT(scene_stable_offset(), "offset=3");
+
+    scene_commit_offset(&producer, 6);
+    scene_commit_offset(NULL, 5);
+    scene_finish(&producer, true);
+    EXPECT(scene_stable_offset(), "offset=5");
+    scene_commit_offset(&producer, 7);
+    scene_finish(&producer, false);
+    EXPECT(scene_stable_offset(), "offset=5");
+}
+END_TEST
+
+START_TEST(a_live_group_takes_offsets_without_a_member)
+{
+    Leat__GroupJoinRequest join = LEAT__GROUP_JOIN_REQUEST__INIT;
+    char *topic = "t";
+
+    join.group = group_in_partition(0, 0);
+    join.topics = &topic;
+    join.n_topics = 1;
+    scene_ask(RPC_GROUP_JOIN, &join.base);
+    EXPECT(scene_commit_offset(NULL, 1), "NON_EMPTY_GROUP");
+    scene_commit_offset(&producer, 2);
+    scene_finish(&producer, true);
+    EXPECT(scene_stable_offset(), "offset=2");
+}
+END_TEST
+
+START_TEST(a_deleted_topic_needs_no_marker_and_loses_its_offsets)
+{
+    scene_send(&producer, "t");
+    scene_commit_offset(&producer, 2);
+    ck_assert_uint_eq(scene_groups()->unused_count, 0);
+    ask_delete(fleet_wire(scene, 1), "t");
+    fleet_pass_ms(scene, 100);
+    ck_assert_uint_eq(scene_groups()->pending_count, 0);
+    EXPECT_NO(scene_describe(&producer), "topic='t'");
+    scene_finish(&producer, true);
+    EXPECT(scene_describe(&producer), "state='committed'");
+}
+END_TEST
+
+static enum status apply_state(const char *id, const struct transaction_state *s)
+{
+    const struct bytes record = transaction_record(id, s, (struct participants){0});
+    const enum status st = groups_apply((struct groups *)scene_groups(), record);
+
+    free((void *)record.data);
+    return st;
+}
+
+START_TEST(contradicting_records_are_refused)
+{
+    struct transaction_state s = {.phase = TRANSACTION_EMPTY,
+                                  .producer = {producer.is.producer_id, 0}};
+
+    ck_assert_int_eq(apply_state("other", &s), STATUS_CORRUPT);
+    ck_assert_int_eq(apply_state("other", NULL), STATUS_CORRUPT);
+    s.phase = TRANSACTION_ABORTED + 1;
+    ck_assert_int_eq(apply_state(producer.id, &s), STATUS_UNSUPPORTED_VERSION);
+}
+END_TEST
+
+START_TEST(what_the_coordinator_has_lost_is_aborted)
+{
+    struct transaction_state s = {.phase = TRANSACTION_EMPTY,
+                                  .producer = {producer.is.producer_id, 0}};
+
+    scene_send(&producer, "t");
+    scene_commit_offset(&producer, 2);
+    ck_assert_int_eq(apply_state(producer.id, &s), STATUS_OK);
+    scene_renew(&producer); /* now its log says the same */
+    scene_move_coordinator(4);
+    fleet_pass_ms(scene, 2000);
+    EXPECT(scene_read("t", 0), "aborted_offsets=0}");
+    EXPECT(fake_wire_logged(fleet_wire(scene, 2)), "transaction_orphaned");
+    EXPECT(scene_stable_offset(), "{offset=-1");
+}
+END_TEST
+
+/* The next transaction has a batch in the partition (1), or only its marker. */
+START_TEST(what_was_lost_does_not_join_the_next_transaction)
+{
+    struct transaction_state s = {.phase = TRANSACTION_EMPTY,
+                                  .number = 1,
+                                  .producer = {producer.is.producer_id, 0}};
+
+    scene_send(&producer, "t");
+    scene_commit_offset(&producer, 2);
+    ck_assert_int_eq(apply_state(producer.id, &s), STATUS_OK);
+    scene_renew(&producer);
+    scene_add(&producer, "t", group_in_partition(0, 0));
+    if (_i == 1)
+        EXPECT(scene_send(&producer, "t"), "base_offset=2");
+    scene_finish(&producer, true);
+    EXPECT(scene_read("t", 0), "aborted_offsets=0}");
+    EXPECT_NO(scene_read("t", 2), "aborted");
+    EXPECT(scene_stable_offset(), "{offset=-1");
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_checked_fixture(tc, scene_begin, scene_end);
+    tcase_add_loop_test(tc, the_offset_that_was_written_last_wins, 0, 2);
+    tcase_add_test(tc, a_live_group_takes_offsets_without_a_member);
+    tcase_add_test(tc, a_deleted_topic_needs_no_marker_and_loses_its_offsets);
+    tcase_add_test(tc, contradicting_records_are_refused);
+    tcase_add_test(tc, what_the_coordinator_has_lost_is_aborted);
+    tcase_add_loop_test(tc, what_was_lost_does_not_join_the_next_transaction, 0, 2);
+}

@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Transactions through crashes, compaction and retention. */
+#include "proto/record/build.h"
+#include "proto/record/iterate.h"
+#include "storage/segment/transactions.h"
+#include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
+#include "tests/unit/storage/store/table_scene.h"
+#include "proto/base/check.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { WRITERS = 4, KEYS = 50, OFFSETS_MAX = 4000 };
+
+static struct table *t;
+static int64_t written[WRITERS][KEYS], newest[KEYS]; /* offsets + 1 */
+static bool is_aborted[OFFSETS_MAX];
+static unsigned open_writer[OFFSETS_MAX]; /* + 1 */
+
+static void append_record(unsigned writer, uint8_t key, size_t bytes)
+{
+    static const uint8_t value[256 * 1024];
+    struct build build;
+    struct bytes data;
+    struct batch b;
+
+    build_init(&build);
+    build_begin(&build);
+    build_add(&build, t->scene.now.wall_ms, (struct bytes){&key, 1},
+              (struct bytes){value, bytes}, NULL, 0);
+    CHECK(!build_finish(&build, CODEC_NONE, (struct build_producer){.id = -1}, &data));
+    store_u16((uint8_t *)data.data + BATCH_AT_ATTRIBUTES, BATCH_TRANSACTIONAL);
+    batch_stamp_producer((uint8_t *)data.data, data.len, PRODUCER_TRANSACTIONAL + writer,
+                         0, 0);
+    CHECK(!batch_parse(data, &b));
+    log_append(t->log, &b, data.data, 1, t->scene.now.wall_ms);
+    build_release(&build);
+}
+
+static void append_marker(unsigned writer, bool is_commit)
+{
+    uint8_t data[MARKER_BYTES];
+    struct batch b =
+        marker_build((struct marker){PRODUCER_TRANSACTIONAL + writer, 0, is_commit},
+                     t->scene.now.wall_ms, data);
+
+    log_append(t->log, &b, data, 1, t->scene.now.wall_ms);
+}
+
+static void model_end_transaction(unsigned writer, bool is_commit)
+{
+    append_marker(writer, is_commit);
+    for (int key = 0; is_commit && key < KEYS; key++)
+        if (written[writer][key] > newest[key])
+            newest[key] = written[writer][key];
+    memset(written[writer], 0, sizeof written[writer]);
+    for (int i = 0; i < OFFSETS_MAX; i++)
+        if (open_writer[i] == writer + 1) {
+            open_writer[i] = 0;
+            is_aborted[i] = !is_commit;
+        }
+}
+
+static void commit_and_tick(int seconds)
+{
+    scene_settle(&t->scene);
+    log_mark_committed(t->log, log_end(t->log));
+    log_hold(t->log, transactions_stable_end(log_transactions(t->log), log_end(t->log)));
+    while (seconds-- > 0)
+        table_tick(t);
+}
+
+static bool is_listed_as_aborted(const struct batch *b)
+{
+    int64_t upto = b->base_offset + 1;
+    const struct transaction_ranges aborted =
+        transactions_list_aborted(log_transactions(t->log), b->base_offset, &upto, 1);
+    bool is_listed = false;
+
+    for (size_t i = 0; i < aborted.count; i++)
+        is_listed |= aborted.items[i].producer_id == b->producer_id;
+    free(aborted.items);
+    return is_listed;
+}
+
+/* Returns the number of markers. A replica that copies the log must get the same table.
+ */
+static int check_against_model(void)
+{
+    struct transactions *copy = NULL;
+    int64_t found[KEYS] = {0};
+    int markers = 0;
+
+    for (int64_t at = 0; at < log_end(t->log);) {
+        struct log_read read;
+        struct iterate it;
+        struct record r;
+
+        scene_read(&t->scene, 0, at, INT64_MAX, 1, &read);
+        CHECK(!read.status &&
+              !iterate_begin(&it, (struct bytes){read.slices[0].data, read.slices[0].len},
+                             1 << 20));
+        transactions_record(&copy, &it.batch);
+        markers += batch_is_marker(&it.batch);
+        if (!batch_is_marker(&it.batch) && iterate_next(&it, &r) == STATUS_OK) {
+            ck_assert_int_eq(is_listed_as_aborted(&it.batch), is_aborted[r.offset]);
+            if (!is_aborted[r.offset] && open_writer[r.offset] == 0)
+                found[r.key.data[0]] = r.offset + 1;
+        }
+        at = batch_next_offset(&it.batch);
+        iterate_end(&it);
+        log_read_release(&read);
+    }
+    ck_assert_mem_eq(found, newest, sizeof newest);
+    ck_assert_int_eq(transactions_stable_end(copy, log_end(t->log)),
+                     transactions_stable_end(log_transactions(t->log), log_end(t->log)));
+    transactions_free(copy);
+    return markers;
+}
+
+/* Case 0 has batches that are written past the journal, and segments of 8 MiB. */
+START_TEST(a_compacted_log_keeps_the_committed_values)
+{
+    t = table_open((uint64_t)_i, _i == 0 ? 8 << 20 : 4096);
+    t->scene.config.delete_retention_ms = 0;
+    table_restart(t);
+    for (int step = 1; step <= 1200; step++) {
+        const unsigned writer = (unsigned)prng_below(&t->prng, WRITERS);
+        const uint8_t key = (uint8_t)prng_below(&t->prng, KEYS);
+
+        if (prng_below(&t->prng, 3) == 0) {
+            model_end_transaction(writer, key % 2);
+        } else {
+            open_writer[log_end(t->log)] = writer + 1;
+            append_record(writer, key, (size_t)key * (_i == 0 ? 3000 : 3));
+            written[writer][key] = log_end(t->log);
+        }
+        commit_and_tick(step % 20 == 0 ? 3 : 0);
+        if (step % 173 == 0) {
+            scene_crash(&t->scene, SIMDISK_POWER);
+            ck_assert_int_eq(scene_open(&t->scene), STATUS_OK);
+            t->log = scene_log(&t->scene, 0);
+            check_against_model();
+        }
+    }
+    commit_and_tick(90);
+    ck_assert_int_lt(check_against_model(), 150); /* of 400 */
+    ck_assert_uint_eq(t->failed_runs, 0);
+    table_close(t);
+}
+END_TEST
+
+START_TEST(aborted_transactions_are_limited_until_they_are_trimmed)
+{
+    enum { LIMIT = 16384 };
+
+    thresholds_set("storage/store/log_transactions.c", "ABORTED_MAX", LIMIT);
+    t = table_open(1, 1 << 20);
+    t->scene.logs[0].keyed = false;
+    table_restart(t);
+    for (int i = 1; i <= LIMIT; i++) {
+        CHECK(log_admit_transaction(t->log) == STATUS_OK);
+        append_record(0, 0, 0);
+        append_marker(0, false);
+        if (i % 1000 == 0 || i >= LIMIT - 1)
+            commit_and_tick(1);
+    }
+    table_restart(t);
+    commit_and_tick(1);
+    ck_assert_int_eq(log_admit_transaction(t->log), STATUS_TOO_MANY);
+    ck_assert_int_eq(log_admit_transaction(scene_log(&t->scene, 1)), STATUS_OK);
+    log_trim(t->log, LIMIT);
+    commit_and_tick(15);
+    ck_assert_int_eq(log_admit_transaction(t->log), STATUS_OK);
+    table_close(t);
+    thresholds_draw(0);
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_loop_test(tc, a_compacted_log_keeps_the_committed_values, 0, 4);
+    tcase_add_test(tc, aborted_transactions_are_limited_until_they_are_trimmed);
+}
