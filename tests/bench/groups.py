@@ -190,8 +190,9 @@ def print_figures() -> None:
     figures.clear()
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__,
+def run_parts(parts: dict[str, Callable[[Session, list[type[Broker]]], None]],
+              description: str | None) -> None:
+    parser = argparse.ArgumentParser(description=description,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", metavar="PART", help="default: all of them")
     parser.add_argument("--rounds", type=int, default=ROUNDS)
@@ -199,8 +200,8 @@ def main() -> None:
     parser.add_argument("--no-kafka", action="store_true")
     parser.add_argument("--port", type=int, default=21000, help="the first of 100 ports")
     chosen = parser.parse_args()
-    if set(chosen.parts) - set(PARTS):
-        parser.error(f"the parts are: {' '.join(PARTS)}")
+    if set(chosen.parts) - set(parts):
+        parser.error(f"the parts are: {' '.join(parts)}")
     OtherLeat.leatd = chosen.other
     kinds: list[type[Broker]] = [Leat, *([OtherLeat] if chosen.other else [])]
     if not chosen.no_kafka:
@@ -212,14 +213,14 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="leat-bench-", dir="/var/tmp") as name:
         session = Session(pathlib.Path(name), chosen.port, pathlib.Path(name) / "results",
                           chosen.rounds)
-        for part in chosen.parts or PARTS:
+        for part in chosen.parts or parts:
             session.begin(part)
             try:
-                PARTS[part](session, kinds)
+                parts[part](session, kinds)
             finally:
                 session.end()
             print_figures()
 
 
 if __name__ == "__main__":
-    main()
+    run_parts(PARTS, __doc__)
