@@ -86,7 +86,7 @@ static void on_compacted(void *ctx, struct log *log, const struct store_compacti
         node_log(n, LOG_LEVEL_INFO, "log_compacted",
                  "%s/%d is compacted up to offset %" PRId64 ": %" PRIu64
                  " bytes became %" PRIu64 " in %" PRId64 " ms; %" PRIu64
-                 " superseded, deleted or keyless records were removed",
+                 " superseded, deleted, aborted or keyless records were removed",
                  topic_name(n, p), (int)p->number, c->clean_end, c->bytes_before,
                  c->bytes_after, c->took_ms, c->records_removed);
 }
