@@ -388,6 +388,16 @@ static void change_audit_reset(struct request *r, const struct image *image,
     change_audit_end_topics(r, &topics);
 }
 
+static void change_audit_abort(struct request *r, const Leat__TransactionAbortRequest *q)
+{
+    if (q->transactional_id[0] != '\0')
+        change_audit_item(r, "abort the transaction of %.256s", q->transactional_id);
+    else
+        change_audit_item(r,
+                          "abort the transaction of producer %" PRId64 " with epoch %d",
+                          q->producer_id, q->producer_epoch);
+}
+
 static bool change_audit_is_dry_run(const ProtobufCMessage *m)
 {
     const ProtobufCFieldDescriptor *f =
@@ -429,6 +439,7 @@ void change_audit_begin(struct request *r, const struct image *image)
                           REQUEST_AS(Leat__GroupDeleteRequest, r)->group);
         break;
     case RPC_GROUP_RESET: change_audit_reset(r, image, q); break;
+    case RPC_TRANSACTION_ABORT: change_audit_abort(r, q); break;
     default: break; /* test_audit.c fails for a request that needs a right to change */
     }
 }
