@@ -226,6 +226,7 @@ broker_core_sources = files(
   'records/replica_ack.c',
   'records/replica_fetch.c',
   'records/send_throttle.c',
+  'records/skipped_tail.c',
   'records/strangers.c',
   'recovery/overlay.c',
   'recovery/plan.c',

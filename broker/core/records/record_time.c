@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/records/record_time.h"
 
+#include "broker/core/records/skipped_tail.h"
 #include "broker/core/records/records_inner.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "proto/record/marker.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -15,12 +17,14 @@ enum {
     UNUSED_MS = 60000, /* several periods of the sampler */
     PAUSE_MIN_MS = 5,
     READ_BYTES_PER_MS = 2000,
+    SKIPS_MAX = 8, /* batches without records before the one whose time counts */
 };
 
 struct record_time {
     int64_t offset;
     int64_t timestamp_ms; /* -1: unknown */
     int64_t asked_ms;     /* mono; the last time */
+    int64_t skips_to;     /* the end of its batch, if consumers skip that; else 0 */
     uint32_t ask_count;
     bool is_read; /* also if in vain */
 };
@@ -31,6 +35,7 @@ struct record_times {
     int32_t leader_epoch;     /* under another one the log may have been truncated */
     struct record_time *list; /* by offset */
     size_t count, capacity;
+    struct skipped_tail tails[2]; /* by read_committed */
     bool is_queued;
     TAILQ_ENTRY(record_times) link;
 };
@@ -42,6 +47,16 @@ static int64_t record_time_of_batch(const struct batch *b)
                            b->base_timestamp >= 0 && b->base_timestamp < b->max_timestamp;
 
     return has_first ? b->base_timestamp : b->max_timestamp;
+}
+
+static void record_time_set(struct record_time *e, const struct log *log,
+                            const struct batch *b)
+{
+    const bool is_skipped = batch_is_transactional(b) && skipped_tail_takes(log, b, true);
+
+    e->timestamp_ms = record_time_of_batch(b);
+    e->skips_to = is_skipped ? batch_next_offset(b) : 0;
+    e->is_read = true;
 }
 
 /* The index of the first entry at or after `offset`. */
@@ -72,21 +87,42 @@ static void record_times_drop_unused(struct record_times *t, int64_t now_ms)
 
 /* ---- reading ---- */
 
+static void record_time_note_tail(struct record_time_reader *r, int64_t from,
+                                  const struct batch *header)
+{
+    if (r->skipped_from < 0)
+        r->skipped_from = from;
+    if (header->base_offset <= r->read.offset &&
+        !skipped_tail_takes(r->reading->partition->log, header, r->tail->read_committed))
+        r->skipped_from = batch_next_offset(header);
+}
+
+/* A read that finds no header completes the tail. */
+static void record_time_extend_tail(const struct record_time_reader *r)
+{
+    const int64_t from = r->read.offset + 1;
+
+    if (r->tail->range.is_partial && r->tail->range.from == from)
+        skipped_tail_extend(
+            r->tail, r->reading->partition->log,
+            r->skipped_from >= 0 && r->skipped_from < from ? r->skipped_from : from);
+}
+
 static void record_time_on_header(struct log_header_read *read, int64_t from,
                                   const struct batch *header)
 {
     struct record_time_reader *r = container_of(read, struct record_time_reader, read);
     struct record_times *t = r->reading;
 
-    if (t == NULL)
+    if (t == NULL || t->partition->log == NULL)
         return;
+    if (r->tail != NULL)
+        record_time_note_tail(r, from, header);
     if (from <= read->offset)
         r->passed_ms = record_time_of_batch(header);
     for (size_t i = record_times_search(t, from);
-         i < t->count && t->list[i].offset < batch_next_offset(header); i++) {
-        t->list[i].timestamp_ms = record_time_of_batch(header);
-        t->list[i].is_read = true;
-    }
+         i < t->count && t->list[i].offset < batch_next_offset(header); i++)
+        record_time_set(&t->list[i], t->partition->log, header);
 }
 
 /* A read that did not reach its offset would not do so another time either. */
@@ -102,6 +138,9 @@ static void record_time_on_read(struct log_header_read *read)
         t->list[i].timestamp_ms = r->passed_ms;
         t->list[i].is_read = true;
     }
+    if (t != NULL && t->partition->log != NULL && !read->is_interrupted &&
+        r->tail != NULL)
+        record_time_extend_tail(r);
     r->reading = NULL;
     r->bytes_read += read->bytes;
     if (!r->node->stopping)
@@ -115,8 +154,6 @@ static const struct record_time *record_times_choose(const struct record_times *
 {
     const struct record_time *best = NULL;
 
-    if (t->partition->log == NULL || t->partition->leader_epoch != t->leader_epoch)
-        return NULL;
     for (size_t i = 0; i < t->count; i++) {
         const struct record_time *e = &t->list[i];
 
@@ -127,22 +164,34 @@ static const struct record_time *record_times_choose(const struct record_times *
     return best;
 }
 
+/* False if there is nothing to read. */
+static bool record_time_plan_read(struct record_time_reader *r, struct record_times *t,
+                                  int64_t now_ms)
+{
+    const struct record_time *e = record_times_choose(t, now_ms);
+    struct skipped_tail *tail = &t->tails[!t->tails[0].range.is_partial];
+
+    r->tail = tail->range.is_partial ? tail : NULL;
+    if (t->partition->log == NULL || t->partition->leader_epoch != t->leader_epoch ||
+        (r->tail == NULL && e == NULL))
+        return false;
+    r->reading = t;
+    r->passed_ms = r->skipped_from = -1;
+    r->read.offset = r->tail != NULL ? tail->range.from - 1 : e->offset;
+    return true;
+}
+
 static void record_time_read_next(struct node *n, struct timer *timer)
 {
     struct record_time_reader *r = container_of(timer, struct record_time_reader, timer);
     struct record_times *t;
 
     while (!n->stopping && (t = TAILQ_FIRST(&r->queue)) != NULL) {
-        const struct record_time *e = record_times_choose(t, n->now.mono_ms);
-
         TAILQ_REMOVE(&r->queue, t, link);
-        t->is_queued = e != NULL;
-        if (e == NULL)
+        t->is_queued = record_time_plan_read(r, t, n->now.mono_ms);
+        if (!t->is_queued)
             continue;
         TAILQ_INSERT_TAIL(&r->queue, t, link);
-        r->reading = t;
-        r->passed_ms = -1;
-        r->read.offset = e->offset;
         log_read_headers(t->partition->log, &r->read);
         return;
     }
@@ -196,7 +245,8 @@ static struct record_times *record_times_of(struct node *n, struct partition *p)
         p->record_times = must_alloc(sizeof *p->record_times);
         *p->record_times = (struct record_times){.partition = p,
                                                  .reader = &n->records->time_reader,
-                                                 .leader_epoch = p->leader_epoch};
+                                                 .leader_epoch = p->leader_epoch,
+                                                 .tails[true].read_committed = true};
     }
     return p->record_times;
 }
@@ -251,8 +301,8 @@ static int64_t record_times_estimate(const struct record_times *t, int64_t offse
     return time_ms <= wall_ms ? time_ms : -1;
 }
 
-static int64_t record_time_find_on_disk(struct node *n, struct partition *p,
-                                        int64_t offset)
+static struct record_time record_time_find_on_disk(struct node *n, struct partition *p,
+                                                   int64_t offset)
 {
     struct record_times *t = record_times_of(n, p);
     struct record_time *e = record_times_entry(t, offset, n->now.mono_ms);
@@ -260,27 +310,49 @@ static int64_t record_time_find_on_disk(struct node *n, struct partition *p,
     if (e != NULL) {
         e->asked_ms = n->now.mono_ms;
         if (e->timestamp_ms >= 0)
-            return e->timestamp_ms;
+            return *e;
         e->ask_count++;
         if (!e->is_read)
             record_times_enqueue(n, t);
     }
-    return record_times_estimate(t, offset, node_stamp_time(n).wall_ms);
+    return (struct record_time){
+        .timestamp_ms = record_times_estimate(t, offset, node_stamp_time(n).wall_ms)};
+}
+
+enum status record_time_find_end(struct node *n, struct partition *p, bool read_committed,
+                                 int64_t *end)
+{
+    *end = read_committed ? partition_stable_end(p) : p->high_watermark;
+    if (log_transactions(p->log) == NULL)
+        return STATUS_OK;
+    struct record_times *t = record_times_of(n, p);
+    struct skipped_tail *tail = &t->tails[read_committed];
+
+    skipped_tail_search(tail, p->log, *end);
+    *end = tail->range.from > log_start(p->log) ? tail->range.from : log_start(p->log);
+    if (!tail->range.is_partial)
+        return STATUS_OK;
+    record_times_enqueue(n, t);
+    return STATUS_OFFSET_NOT_AVAILABLE;
 }
 
 int64_t record_time_find(struct node *n, struct partition *p, int64_t offset)
 {
-    struct log_read read = {
-        .from = offset, .upto = p->high_watermark, .max_bytes = 1, .first_whole = true};
-    int64_t time_ms;
+    const int64_t stable_end = partition_stable_end(p);
+    struct record_time found;
+    int64_t records_end;
     struct batch b;
 
-    if (log_read_hot(p->log, &read) && read.slice_count > 0) {
-        CHECK(!batch_parse((struct bytes){read.slices[0].data, read.slices[0].len}, &b));
-        time_ms = record_time_of_batch(&b);
-    } else {
-        time_ms = record_time_find_on_disk(n, p, offset);
+    record_time_find_end(n, p, true, &records_end);
+    if (records_end <= offset && offset < stable_end)
+        offset = stable_end;
+    for (int skips = 0; offset < p->high_watermark; skips++, offset = found.skips_to) {
+        if (skipped_tail_peek(p->log, offset, &b))
+            record_time_set(&found, p->log, &b);
+        else
+            found = record_time_find_on_disk(n, p, offset);
+        if (found.skips_to == 0 || skips == SKIPS_MAX)
+            return found.timestamp_ms;
     }
-    log_read_release(&read);
-    return time_ms;
+    return INT64_MAX;
 }
