@@ -8,6 +8,7 @@
 #include "tests/support/thresholds.h"
 #include "tests/unit/storage/store/table_scene.h"
 #include "proto/base/check.h"
+#include "proto/base/memory.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -72,6 +73,14 @@ static void commit_and_tick(int seconds)
         table_tick(t);
 }
 
+static void crash_and_recover(void)
+{
+    scene_crash(&t->scene, SIMDISK_POWER);
+    t->scene.failures = 0;
+    ck_assert_int_eq(scene_open(&t->scene), STATUS_OK);
+    t->log = scene_log(&t->scene, 0);
+}
+
 static bool is_listed_as_aborted(const struct batch *b)
 {
     int64_t upto = b->base_offset + 1;
@@ -123,6 +132,10 @@ static int check_against_model(void)
 /* Case 0 has batches that are written past the journal, and segments of 8 MiB. */
 START_TEST(a_compacted_log_keeps_the_committed_values)
 {
+    memset(written, 0, sizeof written);
+    memset(newest, 0, sizeof newest);
+    memset(is_aborted, 0, sizeof is_aborted);
+    memset(open_writer, 0, sizeof open_writer);
     t = table_open((uint64_t)_i, _i == 0 ? 8 << 20 : 4096);
     t->scene.config.delete_retention_ms = 0;
     table_restart(t);
@@ -139,15 +152,28 @@ START_TEST(a_compacted_log_keeps_the_committed_values)
         }
         commit_and_tick(step % 20 == 0 ? 3 : 0);
         if (step % 173 == 0) {
-            scene_crash(&t->scene, SIMDISK_POWER);
-            ck_assert_int_eq(scene_open(&t->scene), STATUS_OK);
-            t->log = scene_log(&t->scene, 0);
+            crash_and_recover();
             check_against_model();
         }
     }
     commit_and_tick(90);
     ck_assert_int_lt(check_against_model(), 150); /* of 400 */
     ck_assert_uint_eq(t->failed_runs, 0);
+    table_close(t);
+}
+END_TEST
+
+START_TEST(a_crash_before_the_first_checkpoint_keeps_transactions)
+{
+    t = must_zalloc(sizeof *t);
+    scene_begin(&t->scene, 0);
+    t->log = scene_log(&t->scene, 0);
+    ck_assert_int_eq(log_admit_transaction(t->log), STATUS_AGAIN);
+    store_raise_format(t->scene.store, t->scene.options.format = STORE_FORMAT_NEWEST);
+    append_record(0, 0, 0);
+    scene_settle(&t->scene);
+    crash_and_recover();
+    ck_assert_uint_eq(transactions_open_count(log_transactions(t->log)), 1);
     table_close(t);
 }
 END_TEST
@@ -182,5 +208,6 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_compacted_log_keeps_the_committed_values, 0, 4);
+    tcase_add_test(tc, a_crash_before_the_first_checkpoint_keeps_transactions);
     tcase_add_test(tc, aborted_transactions_are_limited_until_they_are_trimmed);
 }
