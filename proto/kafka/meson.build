@@ -8,6 +8,7 @@ kafka_schema = files(
   'schema/records.schema',
   'schema/security.schema',
   'schema/topics.schema',
+  'schema/transactions.schema',
 )
 
 kafka_generated = custom_target(

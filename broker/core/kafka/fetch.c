@@ -2,7 +2,7 @@
  *
  * Fetch: waiting, watermarks and limits are the native request's. What a session asks for
  * is made one question again (fetch_sessions.h), and of the answer only the news are
- * told. There are no transactions: everything that is committed is stable. */
+ * told. */
 #include "broker/core/kafka/fetch_sessions.h"
 #include "broker/core/kafka/leaders.h"
 #include "broker/core/metadata/image.h"
@@ -41,6 +41,17 @@ static void take(struct loot *loot, size_t bytes, struct kafka_records *out)
     }
 }
 
+static void fetch_copy_aborted(struct kafka_call *c, const Leat__FetchResult *in,
+                               struct kafka_fetch_partition_result *out)
+{
+    out->n_aborted_transactions = in->n_aborted_producers;
+    out->aborted_transactions =
+        KAFKA_ANSWER(fetch_aborted_transaction, c, in->n_aborted_producers);
+    for (size_t i = 0; i < in->n_aborted_producers; i++)
+        out->aborted_transactions[i] = (struct kafka_fetch_aborted_transaction){
+            in->aborted_producers[i], in->aborted_offsets[i]};
+}
+
 static void tell(struct kafka_call *c, const Leat__FetchResult *in, struct loot *loot,
                  struct kafka_fetch_partition_result *out)
 {
@@ -53,7 +64,7 @@ static void tell(struct kafka_call *c, const Leat__FetchResult *in, struct loot 
     if (out->error)
         return;
     out->high_watermark = in->high_watermark;
-    out->last_stable_offset = in->high_watermark;
+    out->last_stable_offset = in->high_watermark - in->unstable;
     out->log_start_offset = in->log_start;
     if (in->preferred_replica != 0)
         out->preferred_read_replica = optional_id_decode(in->preferred_replica);
@@ -62,6 +73,8 @@ static void tell(struct kafka_call *c, const Leat__FetchResult *in, struct loot 
         out->diverging_epoch->epoch = in->diverging_epoch;
         out->diverging_epoch->end_offset = in->diverging_end;
     }
+    if (in->n_aborted_producers > 0)
+        fetch_copy_aborted(c, in, out);
     take(loot, in->batch_bytes, &out->records);
 }
 
@@ -218,6 +231,7 @@ KAFKA_HANDLER(fetch)
         return;
     in = f->question;
     q = KAFKA_NATIVE(Leat__FetchRequest, leat__fetch_request, c);
+    q->read_committed = in->isolation_level != 0;
     q->max_wait_ms = in->max_wait_ms;
     q->min_bytes = (uint32_t)kafka_positive(in->min_bytes);
     q->max_bytes = (uint32_t)kafka_positive(in->max_bytes);

@@ -329,10 +329,12 @@ bool fetch_asked_tell(struct fetch_asked *a, const struct kafka_fetch_partition_
     const bool is_news = r->error != 0 || r->records.slice_count > 0 ||
                          r->diverging_epoch != NULL || r->preferred_read_replica >= 0 ||
                          r->high_watermark != a->high_watermark ||
+                         r->last_stable_offset != a->last_stable_offset ||
                          r->log_start_offset != a->log_start;
 
     /* What is told after an error counts as new. */
     a->high_watermark = r->error != 0 ? -1 : r->high_watermark;
+    a->last_stable_offset = r->last_stable_offset;
     a->log_start = r->log_start_offset;
     return is_news;
 }

@@ -26,6 +26,7 @@ enum { KAFKA_FETCH_BY_ID = 13 }; /* from this version on topics are named by the
 struct fetch_asked {
     struct kafka_fetch_partition question;
     int64_t high_watermark; /* that the client was told last; -1: an error */
+    int64_t last_stable_offset;
     int64_t log_start;
     struct uuid topic_id;
     size_t key_length;

@@ -132,8 +132,9 @@ static void tell_offsets(struct kafka_call *c, const Leat__OffsetFetchResponse *
         out->topics[i].partitions = rows;
         for (size_t k = 0; k < t->n_partitions; k++) {
             rows[k].partition = t->partitions[k]->partition;
-            if (t->partitions[k]->error == STATUS_TOPIC_AUTHORIZATION_FAILED)
-                rows[k].error = STATUS_TOPIC_AUTHORIZATION_FAILED;
+            if (t->partitions[k]->error == STATUS_TOPIC_AUTHORIZATION_FAILED ||
+                t->partitions[k]->error == STATUS_UNSTABLE_OFFSET_COMMIT)
+                rows[k].error = kafka_error(t->partitions[k]->error);
             rows[k].offset = t->partitions[k]->offset;
             rows[k].leader_epoch = t->partitions[k]->leader_epoch;
             rows[k].metadata = t->partitions[k]->any_metadata.len > 0
@@ -275,6 +276,7 @@ static Leat__OffsetFetchRequest *offset_fetch_translate(
     m->group = kafka_text(g->group_id);
     m->member_id = kafka_text(g->member_epoch >= 0 ? g->member_id : NULL);
     m->member_epoch = g->member_epoch;
+    m->require_stable = KAFKA_BODY(offset_fetch_request, c)->require_stable;
     m->n_topics = g->n_topics;
     m->topics =
         KAFKA_NATIVES(Leat__TopicPartitions, leat__topic_partitions, c, g->n_topics);

@@ -7,7 +7,9 @@
 
 #include "broker/core/group/state/consumer_protocol.h"
 #include "broker/core/group/coordinator.h"
+#include "broker/core/kafka/transactions.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/settings/levels.h"
 #include "broker/core/shard/addresses.h"
 #include "broker/core/shard/node_state.h"
 
@@ -73,6 +75,8 @@ static struct kafka_coordinator coordinator_of(struct kafka_call *c, const char 
 
     if (key_type == KEY_GROUP)
         none.error = kafka_may(c, ACL_GROUP, key);
+    else if (key_type == KEY_TRANSACTION)
+        none.error = kafka_may(c, ACL_TRANSACTIONAL_ID, key);
     if (none.error)
         none.error_message = status_text((enum status)none.error);
     found.key = key;
@@ -104,27 +108,29 @@ static void tell_coordinators(struct kafka_call *c, const struct kafka_coordinat
     kafka_answer(c, out);
 }
 
+/* Producers stop at TRANSACTIONS_NOT_ALLOWED; librdkafka retries other errors for ever.
+ */
 static void on_coordinator(struct kafka_call *c, struct kafka_ask *a)
 {
+    const int8_t key_type = KAFKA_BODY(find_coordinator_request, c)->key_type;
     const enum status st = a->request.status;
-    const struct kafka_coordinator none = {
-        .error = kafka_group_error(st), .node_id = -1, .host = "", .port = -1};
-
-    tell_coordinators(c, !st || st == STATUS_COORDINATOR_NOT_AVAILABLE ? NULL : &none);
-}
-
-/* Producers end with that error; after others librdkafka's asks for ever. */
-static void refuse_key(struct kafka_call *c, int8_t key_type)
-{
     struct kafka_coordinator none = {.node_id = -1, .host = "", .port = -1};
 
-    none.error = key_type == KEY_TRANSACTION ? STATUS_TRANSACTIONS_NOT_ALLOWED
-                                             : STATUS_INVALID_REQUEST;
-    none.error_message = key_type == KEY_TRANSACTION
-                             ? "transactions are not supported"
-                             : "only consumer groups have a coordinator here";
-    tell_coordinators(c, &none);
+    if (st && st != STATUS_COORDINATOR_NOT_AVAILABLE) {
+        none.error = kafka_group_error(st);
+    } else if (key_type == KEY_TRANSACTION && !kafka_has_transactions(c)) {
+        none.error = STATUS_TRANSACTIONS_NOT_ALLOWED;
+        none.error_message = "transactions are possible once " LEVEL_WAY;
+    }
+    tell_coordinators(c, none.error ? &none : NULL);
 }
+
+static const struct kafka_coordinator unknown_key_type = {
+    .node_id = -1,
+    .host = "",
+    .port = -1,
+    .error = STATUS_INVALID_REQUEST,
+    .error_message = "only consumer groups and transactions have a coordinator here"};
 
 /* The native request only finds out whether this broker knows its cluster. */
 KAFKA_HANDLER(find_coordinator)
@@ -137,10 +143,10 @@ KAFKA_HANDLER(find_coordinator)
     if (kafka_hang_up_if_isolated(c))
         return;
     m->group = (char *)"any";
-    if (q->key_type == KEY_GROUP)
+    if (q->key_type == KEY_GROUP || q->key_type == KEY_TRANSACTION)
         kafka_ask_freely(c, RPC_FIND_COORDINATOR, &m->base, on_coordinator);
     else
-        refuse_key(c, q->key_type);
+        tell_coordinators(c, &unknown_key_type);
 }
 
 /* ---- states --------------------------------------------------------------------------

@@ -129,6 +129,7 @@ KAFKA_HANDLER(list_offsets)
             out->partitions[i]->timestamp_ms = native_time(p->timestamp, c->version);
         }
     }
+    q->read_committed = in->isolation_level != 0;
     kafka_ask(c, RPC_LIST_OFFSETS, &q->base, on_listed);
 }
 

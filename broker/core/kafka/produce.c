@@ -4,6 +4,7 @@
  * partitions; the native request is told where each of them is. */
 #include "broker/core/kafka/leaders.h"
 #include "proto/record/batch.h"
+#include "broker/core/kafka/transactions.h"
 
 /* ---- at the door ---------------------------------------------------------------------
  */
@@ -47,10 +48,14 @@ static struct refusal refusal(const struct kafka_produce_partition *p)
     if ((size_t)length + BATCH_LENGTH_OVERHEAD > data.len)
         return (struct refusal){STATUS_INVALID_RECORD,
                                 "the batch is shorter than its length field says"};
-    if (load_u16(data.data + BATCH_AT_ATTRIBUTES) & BATCH_TRANSACTIONAL)
-        return (struct refusal){STATUS_TRANSACTIONS_NOT_ALLOWED,
-                                "transactions are not supported"};
     return (struct refusal){STATUS_OK, NULL};
+}
+
+static bool produce_is_transactional(const struct kafka_produce_partition *p)
+{
+    return p->records.in.len >= BATCH_HEADER &&
+           (load_u16(p->records.in.data + BATCH_AT_ATTRIBUTES) & BATCH_TRANSACTIONAL) !=
+               0;
 }
 
 static void tell_refusal(struct refusal why, struct kafka_produce_partition_result *out)
@@ -132,6 +137,8 @@ static void tell_topic(struct kafka_call *c, const struct kafka_ask *a, size_t t
             tell(c, told, result);
         else
             tell_refusal(refusal(&q->partitions[i]), result);
+        if (result->error && produce_is_transactional(&q->partitions[i]))
+            result->error = kafka_unregistered_error(c, result->error);
         if (c->version >= PRODUCE_BY_ID)
             result->error = kafka_topic_id_error(c, result->error, q->topic_id);
         if (result->error == STATUS_UNKNOWN_TOPIC_ID)
@@ -182,6 +189,16 @@ static size_t count_partitions(const struct kafka_produce_request *q)
     return count;
 }
 
+/* As in Kafka, the id counts only if a batch is transactional. */
+static const char *produce_transactional_id(const struct kafka_produce_request *q)
+{
+    for (size_t t = 0; q->transactional_id != NULL && t < q->n_topics; t++)
+        for (size_t i = 0; i < q->topics[t].n_partitions; i++)
+            if (produce_is_transactional(&q->topics[t].partitions[i]))
+                return q->transactional_id;
+    return NULL;
+}
+
 /* Returns where the next batch is to be noted down. */
 static struct bytes *ask_topic(struct kafka_call *c, const struct kafka_produce_topic *in,
                                struct bytes *batches, Leat__ProduceTopic *out)
@@ -216,6 +233,8 @@ KAFKA_HANDLER(produce)
     if (kafka_hang_up_if_isolated(c))
         return;
     c->carrier->batches = batches;
+    q->transactional_id = kafka_text(produce_transactional_id(in));
+    q->is_version_1 = kafka_is_transaction_version_1(c);
     q->acks = in->acks;
     q->timeout_ms = in->timeout_ms;
     q->topics = KAFKA_NATIVES(Leat__ProduceTopic, leat__produce_topic, c, in->n_topics);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * InitProducerId: whoever asks is a new producer with an id of its own, also if it had
- * one before; so nothing that it may have sent as somebody else stands in its way.
+ * InitProducerId: a producer without a transactional id gets a new producer id, even if
+ * it names an earlier one.
  * DescribeProducers: whom partitions remember of them. */
-#include "broker/core/kafka/kafka.h"
+#include "broker/core/kafka/transactions.h"
 
 /* ---- InitProducerId ------------------------------------------------------------------
  */
@@ -36,25 +36,45 @@ static void on_initialised(struct kafka_call *c, struct kafka_ask *a)
     kafka_answer(c, out);
 }
 
+static void init_transactional_on_answer(struct kafka_call *c, struct kafka_ask *a)
+{
+    const Leat__TransactionInitResponse *in =
+        KAFKA_TOLD(Leat__TransactionInitResponse, a);
+    struct kafka_init_producer_id_response *out =
+        KAFKA_ANSWER(init_producer_id_response, c, 1);
+
+    out->error = kafka_transaction_error(c, a->request.status);
+    out->producer_id = out->error ? -1 : in->producer_id;
+    out->producer_epoch = (int16_t)(out->error ? -1 : in->producer_epoch);
+    kafka_answer(c, out);
+}
+
+static void init_transactional(struct kafka_call *c,
+                               const struct kafka_init_producer_id_request *in)
+{
+    Leat__TransactionInitRequest *q =
+        KAFKA_NATIVE(Leat__TransactionInitRequest, leat__transaction_init_request, c);
+
+    q->transactional_id = kafka_text(in->transactional_id);
+    q->timeout_ms = in->transaction_timeout_ms;
+    q->has_producer = in->producer_id != -1;
+    q->producer_id = in->producer_id;
+    q->producer_epoch = in->producer_epoch;
+    kafka_ask(c, RPC_TRANSACTION_INIT, &q->base, init_transactional_on_answer);
+}
+
 KAFKA_HANDLER(init_producer_id)
 {
     const struct kafka_init_producer_id_request *in =
         KAFKA_BODY(init_producer_id_request, c);
     Leat__InitProducerRequest *q;
 
-    if (in->transactional_id != NULL &&
-        kafka_may(c, ACL_TRANSACTIONAL_ID, in->transactional_id)) {
-        refuse(c, STATUS_TRANSACTIONS_NOT_ALLOWED);
+    if ((in->producer_id == -1) != (in->producer_epoch == -1)) {
+        refuse(c, STATUS_INVALID_REQUEST);
         return;
     }
     if (in->transactional_id != NULL) {
-        refuse(c, in->transactional_id[0] == '\0'
-                      ? STATUS_INVALID_REQUEST
-                      : STATUS_UNSUPPORTED_VERSION); /* there are no transactions */
-        return;
-    }
-    if ((in->producer_id == -1) != (in->producer_epoch == -1)) {
-        refuse(c, STATUS_INVALID_REQUEST);
+        init_transactional(c, in);
         return;
     }
     q = KAFKA_NATIVE(Leat__InitProducerRequest, leat__init_producer_request, c);
@@ -77,7 +97,7 @@ static Leat__ProducersResult told(const struct kafka_ask *a, size_t topic, size_
     return refused;
 }
 
-/* There are no transactions, so nobody coordinates them. */
+/* Partitions do not store the coordinator's epoch. */
 static void tell_partition(struct kafka_call *c, const Leat__ProducersResult in,
                            struct kafka_describe_producers_partition *out)
 {
@@ -93,6 +113,8 @@ static void tell_partition(struct kafka_call *c, const Leat__ProducersResult in,
         to->last_sequence = from->last_sequence;
         to->last_timestamp = from->last_append_ms;
         to->coordinator_epoch = -1;
+        if (from->is_in_transaction)
+            to->transaction_start_offset = from->transaction_start;
     }
 }
 

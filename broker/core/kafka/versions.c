@@ -46,13 +46,37 @@ static int16_t judge(struct kafka_call *c)
     return versions_check_ids(c, q);
 }
 
+/* The feature level from which a request is offered. */
+static int versions_first_level(int key)
+{
+    switch (key) {
+    case KAFKA_CONSUMER_GROUP_DESCRIBE: return LEVEL_OF_CONSUMER_PROTOCOL;
+    case KAFKA_ADD_PARTITIONS_TO_TXN:
+    case KAFKA_ADD_OFFSETS_TO_TXN:
+    case KAFKA_END_TXN:
+    case KAFKA_WRITE_TXN_MARKERS:
+    case KAFKA_TXN_OFFSET_COMMIT:
+    case KAFKA_DESCRIBE_TRANSACTIONS:
+    case KAFKA_LIST_TRANSACTIONS: return LEVEL_OF_TRANSACTIONS;
+    default: return 0;
+    }
+}
+
 /* To somebody from the future we say only how to ask this question again (KIP-511). */
 static bool is_told(const struct kafka_call *c, const struct kafka_api *api)
 {
-    if (api->key == KAFKA_CONSUMER_GROUP_DESCRIBE &&
-        node_level(c->node) < LEVEL_OF_CONSUMER_PROTOCOL)
+    if (node_level(c->node) < versions_first_level(api->key))
         return false;
     return kafka_is_served(api->key) && (c->body != NULL || api == c->api);
+}
+
+static void versions_add_feature(struct kafka_api_versions_response *a, const char *name,
+                                 int16_t version)
+{
+    a->supported_features[a->n_supported_features++] =
+        (struct kafka_supported_feature){name, version, version};
+    a->finalized_features[a->n_finalized_features++] =
+        (struct kafka_finalized_feature){name, version, version};
 }
 
 /* The cluster's feature level, as one of Kafka's features (KIP-584). */
@@ -60,20 +84,18 @@ static void tell_level(struct kafka_call *c, struct kafka_api_versions_response 
 {
     const int16_t level = (int16_t)node_level(c->node);
 
-    a->supported_features = KAFKA_ANSWER(supported_feature, c, 2);
+    a->supported_features = KAFKA_ANSWER(supported_feature, c, 3);
     a->n_supported_features = 1;
     a->supported_features[0] =
         (struct kafka_supported_feature){LEVEL_NAME, LEVEL_OLDEST, LEVEL_NEWEST};
-    a->finalized_features = KAFKA_ANSWER(finalized_feature, c, 2);
+    a->finalized_features = KAFKA_ANSWER(finalized_feature, c, 3);
     a->n_finalized_features = 1;
     a->finalized_features[0] = (struct kafka_finalized_feature){LEVEL_NAME, level, level};
     a->finalized_features_epoch = level; /* both only rise */
-    if (level < LEVEL_OF_CONSUMER_PROTOCOL)
-        return;
-    a->supported_features[a->n_supported_features++] =
-        (struct kafka_supported_feature){"group.version", 1, 1};
-    a->finalized_features[a->n_finalized_features++] =
-        (struct kafka_finalized_feature){"group.version", 1, 1};
+    if (level >= LEVEL_OF_CONSUMER_PROTOCOL)
+        versions_add_feature(a, "group.version", 1);
+    if (level >= LEVEL_OF_TRANSACTIONS)
+        versions_add_feature(a, "transaction.version", 2);
 }
 
 KAFKA_HANDLER(api_versions)
