@@ -153,5 +153,7 @@ void handle_list_offsets(struct node *n, struct request *r)
     l->query.questions = l->questions;
     l->query.done = on_answered;
     l->query.read_committed = REQUEST_AS(Leat__ListOffsetsRequest, r)->read_committed;
+    l->query.after_last_record =
+        REQUEST_AS(Leat__ListOffsetsRequest, r)->after_last_record;
     offset_query_start(n, &l->query);
 }

@@ -322,6 +322,8 @@ static void ask(struct node *n, struct errand *e)
     } else if (q->timestamp_ms >= 0) {
         look_for(l, p->log, q->timestamp_ms);
         start_reading(l);
+    } else if (l->query->after_last_record && q->timestamp_ms == OFFSET_QUERY_LATEST) {
+        answer(l, record_time_find_end(n, p, l->query->read_committed, &q->offset));
     } else {
         if (q->at_most > 0 && q->at_most < q->offset)
             q->offset = q->at_most > q->log_start ? q->at_most : q->log_start;

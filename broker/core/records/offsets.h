@@ -39,7 +39,8 @@ struct offset_query {
     size_t count;
     offset_query_done *done; /* once, later, on the asking shard */
     bool anywhere;           /* ask other brokers for what they lead */
-    bool read_committed;     /* the last stable offset is the end; not with `anywhere` */
+    bool read_committed;     /* the last stable offset is the end */
+    bool after_last_record;  /* LATEST is that of record_time_find_end */
     size_t next, pending;    /* private */
 };
 

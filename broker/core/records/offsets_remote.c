@@ -80,6 +80,8 @@ void offset_ask_leader(struct node *n, struct offset_query *q,
     topic.n_partitions = 1;
     header.topics = topics;
     header.n_topics = 1;
+    header.read_committed = q->read_committed;
+    header.after_last_record = q->after_last_record;
     r = must_zalloc(sizeof *r);
     r->node = n;
     r->query = q;
