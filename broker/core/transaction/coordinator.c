@@ -127,7 +127,7 @@ static void transaction_start_due(struct operation *op)
     } else {
         metric_add(op->replica->transactions->node->o.metrics,
                    METRIC_TRANSACTIONS_TIMED_OUT, 1);
-        transaction_force_abort(op, "its transaction.timeout.ms has passed",
+        transaction_force_abort(op, "transaction.timeout.ms has passed",
                                 transaction_start_due);
     }
 }

@@ -107,9 +107,12 @@ START_TEST(bad_batches_are_refused)
         {{.records = 1, .bytes = 9, .damaged = true}, "CORRUPT_MESSAGE"},
         {{.records = 1, .attributes = 0x20}, "INVALID_RECORD"},
         {{.records = 1, .attributes = 0x20, .codec = CODEC_LZ4}, "INVALID_RECORD"},
-        {{.records = 1, .attributes = 0x10, .producer = 7}, "TRANSACTIONS_NOT_ALLOWED"},
+        {{.records = 1, .attributes = 0x10, .producer = 7},
+         "TRANSACTIONS_NOT_ALLOWED error_message='a transactional batch needs a "
+         "transactional id in its request'"},
         {{.records = 1, .attributes = 0x10, .codec = CODEC_LZ4},
-         "TRANSACTIONS_NOT_ALLOWED"},
+         "TRANSACTIONS_NOT_ALLOWED error_message='a transactional batch needs a "
+         "transactional id in its request'"},
         {{.records = 1, .attributes = 0x08}, "INVALID_TIMESTAMP"},
         {{.records = 1, .bytes = 3000},
          "MESSAGE_TOO_LARGE error_message='the batch has 3070 bytes; the topic accepts "
