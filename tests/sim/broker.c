@@ -373,6 +373,8 @@ static void configure(struct sim_broker *b)
     set_number(c, CONFIG_LEADER_BALANCE, b->swarm->calm ? 3600000 : 7000);
     set_number(c, CONFIG_GROUP_SESSION_MIN, 100);
     set_number(c, CONFIG_GROUP_SESSION_DEFAULT, 2000); /* of the consumer protocol */
+    if (s->transactions > 0 && s->brief)
+        set_number(c, CONFIG_TRANSACTION_ID_EXPIRATION, 1000);
     c->values[CONFIG_SUPER_USERS].text = c->base[CONFIG_SUPER_USERS].text =
         "User:ANONYMOUS";
     if (s->guest == GUEST_ACL_IN_FILES)

@@ -2,9 +2,24 @@
 #include "tests/sim/history.h"
 
 #include "proto/base/memory.h"
+#include "proto/record/marker.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+static enum entry_kind entry_kind_of(const struct batch *b)
+{
+    if (!batch_is_transactional(b) || b->count == 0)
+        return ENTRY_PLAIN;
+    if (!batch_is_marker(b))
+        return ENTRY_TRANSACTIONAL;
+    return marker_is_commit(b) ? ENTRY_COMMIT : ENTRY_ABORT;
+}
+
+bool entry_is_marker(const struct entry *e)
+{
+    return e->kind == ENTRY_COMMIT || e->kind == ENTRY_ABORT;
+}
 
 struct entry entry_of(const struct batch *b)
 {
@@ -15,6 +30,7 @@ struct entry entry_of(const struct batch *b)
                           .epoch = b->leader_epoch,
                           .sequence = b->base_sequence,
                           .producer_epoch = b->producer_epoch,
+                          .kind = entry_kind_of(b),
                           .is_empty = b->count == 0,
                           .rest = b->count <= b->last_offset_delta};
 }
@@ -83,6 +99,35 @@ const struct entry *history_at(const struct history *h, int64_t offset)
     return e != NULL && e->base <= offset ? e : NULL;
 }
 
+const struct entry *history_previous_of_producer(const struct history *h,
+                                                 const struct entry *e)
+{
+    for (size_t i = (size_t)(e - h->entries); i > 0; i--)
+        if (h->entries[i - 1].producer == e->producer &&
+            h->entries[i - 1].kind != ENTRY_PLAIN)
+            return &h->entries[i - 1];
+    return NULL;
+}
+
+const struct entry *history_next_marker(const struct history *h, int64_t producer,
+                                        int64_t offset)
+{
+    for (const struct entry *e = history_from(h, offset);
+         e != NULL && e < h->entries + h->count; e++)
+        if (e->producer == producer && entry_is_marker(e))
+            return e;
+    return NULL;
+}
+
+enum entry_kind history_outcome(const struct history *h, int64_t offset)
+{
+    const struct entry *e = history_at(h, offset);
+    const struct entry *marker =
+        e != NULL ? history_next_marker(h, e->producer, offset) : NULL;
+
+    return marker != NULL ? marker->kind : ENTRY_TRANSACTIONAL;
+}
+
 static size_t slot_of(const struct seen *s, int64_t base, int32_t epoch)
 {
     uint64_t hash =
@@ -134,7 +179,7 @@ bool sequences_follow(struct sequences *s, const struct entry *e)
 {
     const int32_t next = e->sequence + (int32_t)(e->next - e->base);
 
-    if (e->producer < 0)
+    if (e->producer < 0 || entry_is_marker(e))
         return true;
     for (size_t i = 0; i < s->count; i++)
         if (s->of[i].producer == e->producer) {

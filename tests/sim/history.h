@@ -5,17 +5,26 @@
 
 #include "proto/record/batch.h"
 
+enum entry_kind {
+    ENTRY_PLAIN, /* or emptied by compaction */
+    ENTRY_TRANSACTIONAL,
+    ENTRY_COMMIT,
+    ENTRY_ABORT,
+};
+
 struct entry {
     int64_t base, next, producer;
     uint32_t crc;
     int32_t epoch, sequence;
     int16_t producer_epoch;
+    enum entry_kind kind;
     bool is_empty;
     bool rest;                     /* compaction has taken some of it */
     const struct content *content; /* of a compacted topic's batch that was seen whole */
 };
 
 struct entry entry_of(const struct batch *b);
+bool entry_is_marker(const struct entry *e);
 /* But for the epoch. What is left of a batch is the same as all of it: who looks into it
  * is oracle_keys.c. */
 bool entry_same(const struct entry *a, const struct entry *b);
@@ -35,6 +44,15 @@ void history_cut(struct history *h, int64_t end);
 const struct entry *history_at(const struct history *h, int64_t offset);
 /* The first batch that ends behind the offset, or NULL. */
 const struct entry *history_from(const struct history *h, int64_t offset);
+/* The transactional batch or marker of the same producer before `e` in `h`, or NULL. */
+const struct entry *history_previous_of_producer(const struct history *h,
+                                                 const struct entry *e);
+/* The producer's first marker from the offset on, or NULL. */
+const struct entry *history_next_marker(const struct history *h, int64_t producer,
+                                        int64_t offset);
+/* The kind of the marker for the batch at the offset; ENTRY_TRANSACTIONAL if there is
+ * none. */
+enum entry_kind history_outcome(const struct history *h, int64_t offset);
 
 /* All batches that were ever seen at an offset in a leader epoch. */
 struct seen {

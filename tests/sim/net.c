@@ -66,6 +66,10 @@ struct net {
         moment longer;
         bool lost;
     } odd[PARTIES][APIS];
+    struct disturbance {
+        int64_t one_in;
+        moment until;
+    } disturbances[PARTIES][APIS];
     TAILQ_HEAD(, call) held;
     TAILQ_HEAD(, call) all;
     uint64_t messages, losses;
@@ -187,6 +191,22 @@ static bool is_odd(struct call *c, moment at)
     return longer > 0;
 }
 
+/* False if this message is not disturbed. */
+static bool net_send_disturbed(struct call *c, moment at)
+{
+    struct net *n = c->net;
+    const struct disturbance *d = &n->disturbances[c->conn->from][c->request.row->api];
+
+    if (d->one_in == 0 || at >= d->until ||
+        !chance_one_in(&n->random, (uint64_t)d->one_in))
+        return false;
+    c->began = at + chance_log(&n->random, 4, 1000) * MILLISECOND;
+    world_set(n->world, &c->moving, c->began);
+    if (c->ask != NULL && !world_is_set(&c->failing) && chance_one_in(&n->random, 2))
+        world_set(n->world, &c->failing, at);
+    return true;
+}
+
 static size_t message_bytes(const struct call *c)
 {
     return FRAME + c->header.len + c->payload.len;
@@ -216,7 +236,7 @@ static void send(struct call *c)
     moment *last = &c->conn->last[c->answered];
 
     n->messages++;
-    if (is_odd(c, at))
+    if (is_odd(c, at) || net_send_disturbed(c, at))
         return;
     if (at <= *last)
         at = *last + 1;
@@ -585,6 +605,12 @@ void net_make_odd(struct net *n, int from, enum rpc_api api, moment longer, bool
     CHECK((int)api < APIS);
     n->odd[from][api].longer = longer;
     n->odd[from][api].lost = lost;
+}
+
+void net_disturb(struct net *n, int from, enum rpc_api api, int64_t one_in, moment until)
+{
+    CHECK((int)api < APIS);
+    n->disturbances[from][api] = (struct disturbance){one_in, until};
 }
 
 bool net_is_cut(const struct net *n, int from, int to)

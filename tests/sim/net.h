@@ -16,7 +16,7 @@
 #include "broker/core/shard/request.h"
 #include "tests/sim/world.h"
 
-enum { BROKERS_MAX = 5, CLIENTS_MAX = 18, PARTIES = BROKERS_MAX + CLIENTS_MAX };
+enum { BROKERS_MAX = 5, CLIENTS_MAX = 26, PARTIES = BROKERS_MAX + CLIENTS_MAX };
 
 struct net;
 struct conn;
@@ -80,6 +80,10 @@ void net_heal(struct net *n, int from, int to);
 /* Messages of one kind that a party asks, and their answers, take up to `longer` more and
  * overtake each other; or arrive, and their answers are lost. Zero and false: as ever. */
 void net_make_odd(struct net *n, int from, enum rpc_api api, moment longer, bool lost);
+/* Until then, one in so many (0: none) of these requests and answers is late by up to a
+ * second. In half of the cases the asker hears of a broken connection at once, so a
+ * request may arrive after its retry. */
+void net_disturb(struct net *n, int from, enum rpc_api api, int64_t one_in, moment until);
 void net_lose_nothing(struct net *n); /* from now on */
 void net_release(struct net *n);      /* somebody may hear again */
 bool net_is_cut(const struct net *n, int from, int to);

@@ -73,6 +73,7 @@ struct oracle *oracle_new(struct world *w, const struct swarm *s,
     o->violated = violated;
     o->ctx = ctx;
     map_init(&o->partitions);
+    map_init(&o->transaction_batches);
     o->ballots = ballots_new(o);
     memcpy(metadata.id, metadata_log_id.topic, sizeof metadata.id);
     o->metadata = oracle_partition(o, metadata, metadata_log_id.partition);
@@ -257,7 +258,10 @@ static void look_into(struct oracle *o, struct sim_partition *p, struct replica 
         memset(r->newest, 0, sizeof r->newest);
     keys_note(e, data);
     keys_judge(o, p, r->log.count > 0 ? history_end(&r->log) : r->log.start, data);
-    keys_read(r, data);
+    if (e->kind == ENTRY_PLAIN ||
+        (e->kind == ENTRY_TRANSACTIONAL &&
+         history_outcome(&p->committed, e->base) == ENTRY_COMMIT))
+        keys_read(r, data);
 }
 
 static void add_batch(struct oracle *o, struct sim_partition *p, struct sim_broker *b,
@@ -282,6 +286,8 @@ static void add_batch(struct oracle *o, struct sim_partition *p, struct sim_brok
                          "%s: two different batches at offset %" PRId64
                          ", epoch %d; one is on broker %d",
                          oracle_name(p), e.base, (int)e.epoch, b->number + 1);
+    if (before == NULL && e.kind == ENTRY_TRANSACTIONAL)
+        oracle_check_fencing(o, p, &r->log);
     if (before == NULL && r->role == ROLE_LEADER && e.epoch == r->epoch)
         claim_epoch(o, p, b, e.epoch);
 }
@@ -334,6 +340,8 @@ static void follow_log(struct oracle *o, struct sim_partition *p, struct sim_bro
     const int64_t readable = oracle_readable_start(p, sim_id(b->number), log);
     struct cold_read *c;
 
+    r->needs_scan |= log_end(log) < r->end || log_start(log) != r->start;
+    r->changes++;
     history_cut(&r->log, log_end(log));
     if (history_end(&r->log) < log_start(log) || log_start(log) < r->start)
         history_begin(&r->log, log_start(log));
@@ -365,6 +373,16 @@ static void follow_log(struct oracle *o, struct sim_partition *p, struct sim_bro
 static int64_t trimmed_to(const struct oracle *o, const struct sim_partition *p)
 {
     return p->topic < 0 ? 0 : o->trimmed[p->topic][p->id.partition];
+}
+
+static void oracle_add_committed(struct oracle *o, struct sim_partition *p,
+                                 const struct entry *e)
+{
+    history_add(&p->committed, e);
+    if (e->kind == ENTRY_PLAIN)
+        keys_committed(p, e);
+    else if (entry_is_marker(e))
+        oracle_marker_committed(o, p, history_at(&p->committed, e->base));
 }
 
 /* What this replica calls committed is, or becomes, the one history. */
@@ -410,8 +428,7 @@ static void compare(struct oracle *o, struct sim_partition *p, struct sim_broker
                                  "%s: committed records jump from %" PRId64
                                  " to %" PRId64,
                                  oracle_name(p), end, e->base);
-            history_add(&p->committed, e);
-            keys_committed(p, e);
+            oracle_add_committed(o, p, e);
             if (!sequences_follow(&p->sequences, e))
                 oracle_violation(o, "S11",
                                  "%s: producer %" PRId64 " sequence %d at offset %" PRId64
@@ -575,6 +592,18 @@ static bool oracle_image_is_current(const struct node *n)
     return self != NULL && uuid_equal(self->incarnation, n->o.incarnation);
 }
 
+static void oracle_watch_replica(struct oracle *o, struct sim_partition *p,
+                                 struct sim_broker *b, const struct node *n,
+                                 const struct partition *local)
+{
+    watch(o, p, b, local->log, local->role, local->leader_epoch, local->high_watermark);
+    if (o->transaction_count == 0 || o->amid)
+        return;
+    if (p->topic >= 0 && !p->removed)
+        oracle_check_ranges(o, p, b->number, local);
+    oracle_check_open(o, p, n, local);
+}
+
 static void look_at(struct oracle *o, struct sim_broker *b, struct node *n, bool learned)
 {
     const struct image *image = node_image(n);
@@ -607,13 +636,13 @@ static void look_at(struct oracle *o, struct sim_broker *b, struct node *n, bool
                 !image_has(ip->replicas, ip->replica_count, sim_id(b->number)))
                 forget_replica(&p->replicas[b->number]);
             if (local != NULL && local->log != NULL)
-                watch(o, p, b, local->log, local->role, local->leader_epoch,
-                      local->high_watermark);
+                oracle_watch_replica(o, p, b, n, local);
         }
 }
 
 void oracle_turned(struct oracle *o, struct sim_broker *b)
 {
+    oracle_follow_coordinators(o, b);
     for (int64_t i = 0; i < o->swarm->shards; i++) {
         struct node *n = b->shards[i].node;
         bool learned = node_image(n)->applied != o->looked[b->number][i];
@@ -647,6 +676,7 @@ void oracle_started(struct oracle *o, struct sim_broker *b)
         r->watermark = r->judged = 0;
         r->reading = NULL;
         r->role = ROLE_NONE;
+        r->needs_scan = true;
     }
     for (int i = 0; i < SIM_SHARDS; i++)
         o->looked[b->number][i] = -1;

@@ -5,6 +5,7 @@
 
 #include "proto/base/map.h"
 #include "proto/base/memory.h"
+#include "proto/record/marker.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -20,8 +21,7 @@ static void remember(struct oracle *o, struct sim_partition *p, int64_t base,
     o->promises[o->promise_count++] = (struct promise){p, base, *sent};
 }
 
-/* Our own copy is behind: what we do not know of may be committed all the same. */
-static bool is_reading(const struct sim_partition *p)
+bool oracle_is_reading(const struct sim_partition *p)
 {
     for (int i = 0; i < BROKERS_MAX; i++)
         if (p->replicas[i].reading != NULL)
@@ -56,9 +56,12 @@ void oracle_acked(struct oracle *o, struct uuid topic, int32_t partition, int64_
     o->acked += (uint64_t)sent->count;
     if (!all || p->removed || was_perhaps_lost(p, base, sent->crc))
         return;
-    if ((e == NULL || e->base != base || e->crc != sent->crc) && !is_reading(p) &&
+    if ((e == NULL || e->base != base || e->crc != sent->crc) && !oracle_is_reading(p) &&
         !(e == NULL && is_safe(p, &wanted)))
-        oracle_violation(o, e != NULL && sent->producer_id >= 0 ? "S12" : "S1",
+        oracle_violation(o,
+                         batch_is_transactional(sent)          ? "T7"
+                         : e != NULL && sent->producer_id >= 0 ? "S12"
+                                                               : "S1",
                          "%s: acknowledged at %" PRId64
                          ", but what is committed there is %s (committed up to %" PRId64
                          ")",
@@ -98,14 +101,14 @@ void oracle_consumed(struct oracle *o, struct uuid topic, int32_t partition, int
         }
         got = entry_of(&b);
         e = history_at(&p->committed, got.base);
-        if ((e == NULL || !oracle_entry_matches(p, e, &got)) && !is_reading(p) &&
+        if ((e == NULL || !oracle_entry_matches(p, e, &got)) && !oracle_is_reading(p) &&
             !p->removed && !(e == NULL && is_safe(p, &got)) &&
             !may_be_lost(p, got.base, got.epoch))
             oracle_violation(o, "S9",
                              "%s: a consumer got a batch at %" PRId64
                              " that is not committed",
                              oracle_name(p), got.base);
-        if (p->compacted && !is_reading(p) && !p->removed)
+        if (p->compacted && !oracle_is_reading(p) && !p->removed)
             keys_judge(o, p, next < 0 ? from : next, (struct bytes){data.data, b.size});
         if (p->compacted ? got.next <= from || got.base < next
             : next < 0   ? got.base > from || got.next <= from

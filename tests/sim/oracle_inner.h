@@ -7,6 +7,7 @@
 #include "broker/core/records/partition.h"
 #include "tests/sim/ballots.h"
 #include "tests/sim/history.h"
+#include "tests/sim/oracle_transactions.h"
 
 struct cold_read;
 
@@ -36,6 +37,10 @@ struct replica {
     struct cold_read *reading; /* by the oracle */
     bool wiped;                /* and the metadata does not know it yet */
     bool torn; /* it has lost the end of what it had, until it has everything again */
+    bool is_unstable; /* it has an open transaction or pending offsets */
+    bool
+        needs_scan; /* it was restarted, truncated or trimmed since oracle_check_ranges */
+    size_t changes; /* of any kind, since then */
 };
 
 /* Somebody was elected who had nothing after `from` that was committed. What leaders of
@@ -76,6 +81,16 @@ struct promise {
     struct batch sent;
 };
 
+struct sim_transactional_id {
+    struct sim_transaction *newest;
+    int64_t input_end; /* of its committed transactions */
+    /* From the coordinator's replica that has applied most. */
+    int64_t applied;
+    struct transaction_state state;
+    struct participant *partitions;
+    size_t partition_count;
+};
+
 enum { RECENT = 256 };
 
 struct oracle {
@@ -98,7 +113,13 @@ struct oracle {
     bool amid; /* a turn */
     size_t promise_count, promise_capacity;
     uint64_t acked, leader_changes, unclean_elections;
+    struct sim_transactional_id ids[TRANSACTIONAL_IDS];
+    struct map transaction_batches; /* struct sim_transaction by each of its batches */
+    int64_t transaction_count;
 };
+
+/* Our own copy is behind: what we do not know of may be committed all the same. */
+bool oracle_is_reading(const struct sim_partition *p);
 
 /* oracle_losses.c */
 
@@ -137,6 +158,24 @@ void keys_judge(struct oracle *o, const struct sim_partition *p, int64_t from,
 /* It was read in a replica's log; in the end, what that comes to. */
 void keys_read(struct replica *r, struct bytes batch);
 void keys_finish(struct oracle *o, const struct sim_partition *p, int32_t broker);
+
+/* ---- oracle_transactions.c, oracle_coordinators.c, oracle_ranges.c ---- */
+
+void oracle_transaction_decided(struct oracle *o, int id,
+                                const struct transaction_state *s);
+/* `marker` is the last entry of the committed history. */
+void oracle_marker_committed(struct oracle *o, struct sim_partition *p,
+                             const struct entry *marker);
+/* Call it before looking at the broker's partitions. */
+void oracle_follow_coordinators(struct oracle *o, const struct sim_broker *b);
+/* The last entry of `log` has transactional records. */
+void oracle_check_fencing(struct oracle *o, const struct sim_partition *p,
+                          const struct history *log);
+/* These two run at the end of a turn, after the replica's new batches were read. */
+void oracle_check_open(struct oracle *o, struct sim_partition *p, const struct node *n,
+                       const struct partition *local);
+void oracle_check_ranges(struct oracle *o, struct sim_partition *p, int broker,
+                         const struct partition *local);
 
 /* For a report; valid until the next call. */
 const char *oracle_name(const struct sim_partition *p);

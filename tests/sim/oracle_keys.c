@@ -3,7 +3,8 @@
  * Compacted topics: what may be missing, and what must be there. Batches are seen whole
  * once, when their leader has just appended them; from then on anything that is read at
  * an offset is what stood there, and what is missing has a newer record with its key, or
- * was a deletion. */
+ * was a deletion, or was aborted. Transactional records count from their commit marker
+ * on. */
 #include "tests/sim/oracle_inner.h"
 
 #include "proto/base/crc32c.h"
@@ -43,7 +44,7 @@ void keys_note(struct entry *e, struct bytes batch)
     struct content *c;
     struct record r;
 
-    if (e->rest || iterate_begin(&it, batch, LIMIT))
+    if (e->rest || entry_is_marker(e) || iterate_begin(&it, batch, LIMIT))
         return;
     c = must_alloc(sizeof *c + (size_t)it.batch.count * sizeof c->records[0]);
     for (c->count = 0; iterate_next(&it, &r) == STATUS_OK; c->count++)
@@ -55,8 +56,9 @@ void keys_note(struct entry *e, struct bytes batch)
 void keys_committed(struct sim_partition *p, const struct entry *e)
 {
     for (int32_t i = 0; e->content != NULL && i < e->content->count; i++)
-        p->newest[e->content->records[i].key] =
-            (struct key_state){e->base + i + 1, e->content->records[i].value};
+        if (p->newest[e->content->records[i].key].next <= e->base + i)
+            p->newest[e->content->records[i].key] =
+                (struct key_state){e->base + i + 1, e->content->records[i].value};
 }
 
 /* Compare one committed batch, from `from` on, with what is left of it: `*r` is the next
@@ -65,6 +67,9 @@ static void judge_batch(struct oracle *o, const struct sim_partition *p,
                         const struct entry *whole, int64_t from, struct iterate *it,
                         struct record *r, enum status *st)
 {
+    const bool is_aborted = whole->kind == ENTRY_TRANSACTIONAL &&
+                            history_outcome(&p->committed, whole->base) == ENTRY_ABORT;
+
     for (int32_t i = 0; i < whole->content->count; i++) {
         const struct short_record *was = &whole->content->records[i];
         const int64_t offset = whole->base + i;
@@ -76,7 +81,7 @@ static void judge_batch(struct oracle *o, const struct sim_partition *p,
                 oracle_violation(o, "S22", "%s: another record is read at %" PRId64,
                                  oracle_name(p), offset);
             *st = iterate_next(it, r);
-        } else if (offset >= from && was->value != 0 &&
+        } else if (offset >= from && !is_aborted && was->value != 0 &&
                    p->newest[was->key].next <= offset + 1) {
             oracle_violation(o, "S22",
                              "%s: the record at %" PRId64

@@ -91,7 +91,8 @@ static void judge_shard(const struct rest *t, const struct sim_broker *b, unsign
 static void judge_holdings(const struct rest *t)
 {
     const int64_t parties = t->swarm->brokers + t->swarm->producers + t->swarm->careless +
-                            t->swarm->readers + t->swarm->keepers + t->swarm->members + 1;
+                            t->swarm->readers + t->swarm->keepers + t->swarm->members +
+                            (t->swarm->transactions > 0) + 1;
 
     for (int64_t i = 0; i < t->swarm->brokers; i++) {
         const struct sim_broker *b = &t->brokers[i];

@@ -16,6 +16,7 @@
 #include "tests/sim/progress.h"
 #include "tests/sim/rest.h"
 #include "tests/sim/consumer.h"
+#include "tests/sim/transactions.h"
 #include "tests/support/thresholds.h"
 
 #include <errno.h>
@@ -47,7 +48,8 @@ struct run {
     struct member *members[CLIENTS_MAX];
     struct crew *crew;
     struct admin *admin;
-    struct guest *guest; /* or NULL */
+    struct guest *guest;                      /* or NULL */
+    struct transaction_clients *transactions; /* or NULL */
     size_t producer_count, consumer_count, keeper_count, member_count;
     int clients;
     jmp_buf out;
@@ -334,8 +336,10 @@ static void build_clients(struct run *r)
             member_new(&r->town, r->crew, r->clients++, r->o->seed);
     if (s->laggard)
         laggard_new(&r->town, r->clients++, r->o->seed);
-    if (s->guest && r->clients < CLIENTS_MAX)
+    if (s->guest)
         r->guest = guest_new(&r->town, r->clients++, r->o->seed);
+    if (s->transactions > 0)
+        r->transactions = transaction_clients_new(&r->town, r->clients, r->o->seed);
     for (int i = 0; i < (int)s->hogs; i++)
         hog_new(&r->town, r->brokers, i, r->o->seed);
 }
@@ -362,7 +366,8 @@ static bool is_well(struct run *r, char why[static 200])
     for (size_t i = 0; i < r->producer_count; i++)
         if (!producer_is_done(r->producers[i], why))
             return false;
-    if (!oracle_is_settled(r->oracle, why))
+    if (!oracle_is_settled(r->oracle, why) ||
+        (r->transactions != NULL && !transaction_clients_are_done(r->transactions, why)))
         return false;
     for (size_t i = 0; i < r->keeper_count; i++)
         if (!keeper_is_done(r->keepers[i], why))

@@ -189,6 +189,19 @@ static void swarm_draw_groups(struct swarm *s, uint64_t seed)
                      : 0;
 }
 
+/* A third of all seeds: a quarter may never reach the feature level. No other word
+ * depends on these, so transactions=0 leaves the rest of a seed as it is. */
+static void swarm_draw_transactions(struct swarm *s, uint64_t seed)
+{
+    struct prng p = world_stream(seed, "transactions", 0);
+
+    s->rivals = swarm_maybe(&p, 2, 1, 3);
+    s->txn_version = chance_range(&p, 0, 2);
+    s->late = chance_one_in(&p, 4) ? 0 : chance_log(&p, 8, 200);
+    if ((!s->old || s->upgrade > 0) && prng_below(&p, 9) < 4)
+        s->transactions = chance_range(&p, 1, 3);
+}
+
 void swarm_vary(struct swarm *s, uint64_t seed)
 {
     struct prng p = world_stream(seed, "variation", 0);
@@ -209,6 +222,7 @@ void swarm_vary(struct swarm *s, uint64_t seed)
     }
     swarm_limit_load(s, &p);
     swarm_draw_groups(s, seed);
+    swarm_draw_transactions(s, seed);
     if (chance_one_in(
             &p, 5)) /* a broker with an empty disk cannot know a cluster's setting */
         s->guest = s->old || s->wipe + s->rot + s->tear + s->scorch > 0

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A transactional producer, with one request at a time. It commits, aborts, pauses beyond
+ * its timeout, and restarts. Those with an even transactional id also consume t0/0, and
+ * commit their position within the transaction.
+ *
+ * When the town rests, it abandons its transaction. Once the coordinator has ended that,
+ * it must get another one committed, unless it is a rival: the second user of an id. */
+#pragma once
+
+#include "tests/sim/client.h"
+
+struct transactor;
+
+struct transactor *transactor_new(struct town *town, int number, uint64_t seed, int id,
+                                  bool is_rival);
+bool transactor_is_done(const struct transactor *p, char why[static 200]);
