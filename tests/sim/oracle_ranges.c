@@ -44,6 +44,17 @@ static int range_compare_markers(const void *left, const void *right)
     return (a->marker > b->marker) - (a->marker < b->marker);
 }
 
+/* After a restart the watermark may be below markers whose ranges were dropped. */
+static bool range_marker_is_committed(const struct range_scan *s,
+                                      const struct entry *marker)
+{
+    if (marker == NULL || marker->base < s->watermark)
+        return marker != NULL;
+    return marker->base < transactions_floor(log_transactions(s->log)) &&
+           (marker->base < history_end(&s->partition->committed) ||
+            may_be_lost(s->partition, marker->base, marker->epoch));
+}
+
 /* Records that are open or aborted lie in a range of the table. */
 static void range_check_batch(const struct range_scan *s, const struct entry *e)
 {
@@ -63,7 +74,7 @@ static void range_check_batch(const struct range_scan *s, const struct entry *e)
                          "%s: broker %d's table lacks the %s batch at %" PRId64,
                          oracle_name(s->partition), s->broker + 1,
                          marker == NULL ? "open" : "aborted", e->base);
-    if ((marker == NULL || marker->base >= s->watermark) && s->stable_end > e->base &&
+    if (!range_marker_is_committed(s, marker) && s->stable_end > e->base &&
         s->stable_end > log_start(s->log))
         oracle_violation(s->oracle, "T3",
                          "%s: broker %d's last stable offset is %" PRId64
