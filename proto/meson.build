@@ -25,6 +25,7 @@ proto_sources = files(
   'kafka/codec.c',
   'kafka/decode.c',
   'kafka/encode.c',
+  'record/aborted.c',
   'record/batch.c',
   'record/build.c',
   'record/compress.c',

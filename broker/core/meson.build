@@ -268,6 +268,7 @@ broker_core_sources = files(
   'rest/stats_routes.c',
   'rest/stream_route.c',
   'rest/topic_routes.c',
+  'rest/transaction_routes.c',
   'rest/user_routes.c',
   'security/acl.c',
   'security/acl_index.c',

@@ -23,7 +23,7 @@ const BACKLOG_PAGES = 25;
  * @param {string} topic
  * @param {(backlog: number) => Record<string, string | number | undefined>} startOf gives `offset` or `timestamp_ms`:
  *   at first for 0, and after a skip for the number of records that were read without catching up
- * @param {Record<string, string | undefined>} filter `partition`, `key` and `contains`
+ * @param {Record<string, string | undefined>} filter `partition`, `key`, `contains` and `isolation`
  * @param {AbortSignal} signal
  * @param {(event: FollowEvent) => void} onEvent
  */

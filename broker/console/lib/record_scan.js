@@ -17,6 +17,7 @@ const PARALLEL_REQUESTS = 3; // browsers allow six connections to a host
  * @property {string} [partition]
  * @property {string} [key]
  * @property {string} [contains]
+ * @property {string} [isolation]
  *
  * @typedef {object} Range The offsets of a partition that have not been read.
  * @property {number} partition
@@ -112,9 +113,9 @@ export class RecordScan {
    * @param {AbortSignal} signal
    */
   async #open(wanted, signal) {
-    const { from, at = 0, partition } = this.options;
+    const { from, at = 0, partition, isolation } = this.options;
     /** @type {Topic} */
-    const topic = await get(path`topics/${this.topic}`, signal);
+    const topic = await get(path`topics/${this.topic}` + query({ isolation }), signal);
     const chosen = topic.partitions.filter((row) => !partition || String(row.partition) === partition);
 
     if (chosen.length === 0) throw new ApiError(404, `the topic has no partition ${partition}`);
@@ -138,7 +139,7 @@ export class RecordScan {
    * @returns {Promise<RecordPage>}
    */
   #getPage(parameters, signal) {
-    return get(path`topics/${this.topic}/records` + query(parameters), signal);
+    return get(path`topics/${this.topic}/records` + query({ ...parameters, isolation: this.options.isolation }), signal);
   }
 
   /**

@@ -16,8 +16,9 @@ import { PublishExample } from "./topics.js";
 const LIMITS = ["100", "1000", "10000"];
 const TAIL_BYTES_MAX = 32 << 20;
 const STARTS = [["", "Newest"], ["live", "Live tail"], ["oldest", "Oldest"], ["offset", "Offset"], ["time", "Time"]];
+const ISOLATIONS = [["", "Uncommitted"], ["read_committed", "Committed"]];
 
-/** @typedef {{from: string, at: string, partition: string, key: string, contains: string, limit: string}} Search */
+/** @typedef {Record<"from" | "at" | "partition" | "key" | "contains" | "limit" | "isolation", string>} Search */
 /** @typedef {import("../lib/api.js").ApiError | undefined} Failure */
 
 /** @param {{topic: TopicStats, search: Search}} props */
@@ -46,7 +47,7 @@ function StoredRecords({ topic: { name: topic }, search }) {
   const summary = scan.isSearch ? `${plural(records.length, "result")}; ${searched}`
     : state.isBusy && records.length === 0 ? "Loading…" : plural(records.length, "record");
   const isTopicEmpty = !scan.isSearch && !search.partition && !["offset", "time"].includes(search.from)
-    && scan.unavailable.length === 0;
+    && !search.isolation && scan.unavailable.length === 0;
   const empty = isTopicEmpty && !hasMore
     ? html`<${Empty} title="This topic has no records">
         Publish one here, or from anywhere:<${PublishExample} topic=${topic} />
@@ -107,7 +108,7 @@ export function LiveError({ topic, error }) {
 }
 
 /** @param {{topic: TopicStats, search: Search}} props */
-function LiveRecords({ topic, search: { partition, key, contains, limit } }) {
+function LiveRecords({ topic, search: { partition, key, contains, limit, isolation } }) {
   const [tail, setTail] = useState({
     records: /** @type {StoredRecord[]} */ ([]), received: 0, isConnected: false, hasSkipped: false,
     error: /** @type {Failure} */ (undefined),
@@ -118,7 +119,7 @@ function LiveRecords({ topic, search: { partition, key, contains, limit } }) {
   useEffect(() => {
     const controller = new AbortController();
     const start = () => ({ offset: "latest" });
-    follow(topic.name, start, { partition, key, contains }, controller.signal, (event) => setTail((old) => ({
+    follow(topic.name, start, { partition, key, contains, isolation }, controller.signal, (event) => setTail((old) => ({
       records: keepNewest(old.records, event.records, Number(limit)),
       received: old.received + event.records.length,
       isConnected: true,
@@ -149,14 +150,14 @@ function SearchForm({ topic, search, onSubmit }) {
   const applied = useRef(search);
 
   /** @param {typeof form} values */
-  function apply({ from, partition, key, contains, limit, offset, time }) {
+  function apply({ from, partition, key, contains, limit, isolation, offset, time }) {
     const at = from === "offset" ? offset : from === "time" ? String(new Date(time).getTime() || 0) : "";
-    applied.current = { from, at, partition, key, contains, limit };
+    applied.current = { from, at, partition, key, contains, limit, isolation };
     setParameters({ ...applied.current, limit: limit === LIMITS[0] ? "" : limit });
     onSubmit();
   }
 
-  /** @param {"from" | "limit"} name a choice that applies at once */
+  /** @param {"from" | "limit" | "isolation"} name a choice that applies at once */
   const bindChoice = (name) => ({
     value: form[name],
     onValue: (/** @type {string} */ value) => {
@@ -186,6 +187,7 @@ function SearchForm({ topic, search, onSubmit }) {
       ...${bind("partition")} />
     <${Field} label="Key" placeholder="any" ...${bind("key")} />
     <${Field} label="Text" type="search" maxlength="256" placeholder="in key, value or headers" ...${bind("contains")} />
+    <${Field} label="Isolation" options=${ISOLATIONS} ...${bindChoice("isolation")} />
     <${Field} label="Limit" options=${LIMITS} ...${bindChoice("limit")} />
     <button>${form.key || form.contains ? "Search" : "Refresh"}</button>
   </form>`;
@@ -193,8 +195,8 @@ function SearchForm({ topic, search, onSubmit }) {
 
 /** @param {{topic: TopicStats}} props */
 export function Records({ topic }) {
-  const { from = "", at = "", partition = "", key = "", contains = "", limit = "" } = useRoute().parameters;
-  const search = { from, at, partition, key, contains, limit: LIMITS.includes(limit) ? limit : LIMITS[0] };
+  const { from = "", at = "", partition = "", key = "", contains = "", limit = "", isolation = "" } = useRoute().parameters;
+  const search = { from, at, partition, key, contains, limit: LIMITS.includes(limit) ? limit : LIMITS[0], isolation };
   const [submits, setSubmits] = useState(0);
   const changes = useStore(changeCount);
   const isLive = from === "live";

@@ -16,6 +16,7 @@ import { PublishDialog } from "./publish.js";
 import { Records } from "./records.js";
 import { Settings } from "./settings.js";
 import { topicRows, TopicState } from "./topics.js";
+import { OpenTransactions } from "./transactions.js";
 
 const TABS = [
   { name: "records", label: "Records", view: Records },
@@ -65,6 +66,7 @@ export function TopicPage({ name, tab }) {
       ["Records in", perSecond(topic.rates.records)],
       ["Bytes out", bytesPerSecond(topic.rates.bytesOut)],
     ]} />
+    <${OpenTransactions} topic=${name} />
     <${Tabs} tabs=${TABS.map((each) => [each.label, link("topics", name, each.name)])}
       current=${link("topics", name, current.name)} />
     <${current.view} topic=${topic} />`}`;

@@ -89,6 +89,8 @@ static void lookup_send(struct offset_lookup *l, struct lookup_row *first)
         header.topics[at]->n_partitions = 1;
         header.n_topics++;
     }
+    header.read_committed = l->read_committed;
+    header.after_last_record = l->after_last_record;
     s = gateway_send(l->call,
                      &(struct gateway_message){.to = leader,
                                                .api = RPC_LIST_OFFSETS,

@@ -26,6 +26,7 @@ struct offset_lookup {
     struct gateway_call *call;
     struct lookup_row *rows;
     size_t count;
+    bool read_committed, after_last_record; /* as in ListOffsetsRequest */
     int64_t deadline_ms;
     void (*then)(struct offset_lookup *l); /* once, perhaps inside offset_lookup_start */
     void *ctx;

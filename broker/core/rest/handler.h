@@ -31,6 +31,8 @@ struct bytes rest_parameter(const struct rest_call *c, const char *name);
 /* Leaves `*out` as it is if the query does not have it. False: the call has failed. */
 bool rest_number(struct rest_call *c, const char *name, int64_t min, int64_t max,
                  int64_t *out);
+/* The parameter `isolation`. False: the call has failed. */
+bool rest_isolation(struct rest_call *c, bool *read_committed);
 /* Pure: all of the text is a decimal integer in the range. */
 bool rest_parse_number(struct bytes text, int64_t min, int64_t max, int64_t *out);
 /* Whether Content-Type is this one, with any parameters and in any case. */

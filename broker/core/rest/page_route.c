@@ -146,7 +146,7 @@ static void page_fetched(struct reading *r, enum status status)
                                  ? "the quota consumer_byte_rate is exceeded"
                                  : NULL);
     } else if (r->advances != page->advances && now_ms < page->deadline_ms) {
-        page_resume(r); /* it has passed over deleted records */
+        page_resume(r); /* it has passed over deleted or aborted records */
     } else if (now_ms < page->wait_until_ms && !r->call->gateway.node->stopping) {
         const bool was_waiting = page->is_waiting;
 

@@ -4,6 +4,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/rest/cursor.h"
 #include "broker/core/rest/json_scan.h"
+#include "proto/record/aborted.h"
 
 #include <inttypes.h>
 
@@ -219,7 +220,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
     decoded = reader_left(&it.reader) + BATCH_HEADER;
     r->decoded_bytes += decoded;
     while (!(status = iterate_next(&it, &record))) {
-        if (record.offset < p->offset || (it.batch.attributes & BATCH_CONTROL))
+        if (record.offset < p->offset)
             continue;
         if (!reading_has_room(r, share) || !reading_may_put(r, p, &record))
             break;
@@ -238,7 +239,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
 }
 
 static enum status reading_take_batches(struct reading *r, struct reading_partition *p,
-                                        struct bytes data)
+                                        struct bytes data, struct aborted_filter *aborted)
 {
     struct partition_share share = {(int64_t)r->share_count,
                                     r->call->out.len + r->share_bytes};
@@ -249,8 +250,15 @@ static enum status reading_take_batches(struct reading *r, struct reading_partit
            r->decoded_bytes < DECODED_BYTES_MAX) {
         if (batch_parse(data, &batch) || !batch_checksum_ok(&batch, data))
             return STATUS_CORRUPT_MESSAGE;
-        r->batch_bytes = batch.size;
-        status = reading_take_batch(r, p, (struct bytes){data.data, batch.size}, &share);
+        if (!(batch.attributes & BATCH_CONTROL))
+            r->batch_bytes = batch.size;
+        if (!aborted_filter_skips(aborted, &batch)) {
+            status =
+                reading_take_batch(r, p, (struct bytes){data.data, batch.size}, &share);
+        } else if (p->offset < batch_next_offset(&batch)) {
+            p->offset = batch_next_offset(&batch);
+            r->call->gateway.carrier->used.fetched += batch.size;
+        }
         data = (struct bytes){data.data + batch.size, data.len - batch.size};
     }
     return status == STATUS_AGAIN ? STATUS_OK : status;
@@ -260,6 +268,8 @@ static enum status reading_take_result(struct reading *r, struct reading_partiti
                                        const Leat__FetchResult *result, struct bytes data)
 {
     const int64_t before = p->offset;
+    const int64_t end =
+        result->high_watermark - (r->read_committed ? result->unstable : 0);
     enum status status = (enum status)result->error;
 
     if (status == STATUS_OFFSET_OUT_OF_RANGE && p->offset < result->log_start) {
@@ -267,11 +277,18 @@ static enum status reading_take_result(struct reading *r, struct reading_partiti
         p->offset = p->skipped_to = result->log_start;
         status = STATUS_OK;
     } else if (!status) {
-        status = reading_take_batches(r, p, data);
+        struct aborted_filter aborted = {.producers = result->aborted_producers,
+                                         .first_offsets = result->aborted_offsets,
+                                         .count = result->n_aborted_offsets};
+
+        status = result->n_aborted_producers == aborted.count
+                     ? reading_take_batches(r, p, data, &aborted)
+                     : STATUS_CORRUPT_MESSAGE;
+        aborted_filter_release(&aborted);
     }
     if (p->offset != before)
         p->advanced_at = ++r->advances;
-    p->has_more = !status && p->offset < result->high_watermark;
+    p->has_more = !status && p->offset < end;
     return status;
 }
 
@@ -452,6 +469,7 @@ static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
     reading_shuffle(&g->node->random, &topic);
     header.max_wait_ms = (int32_t)wait_ms;
     header.min_bytes = 1;
+    header.read_committed = r->read_committed;
     header.max_bytes = (uint32_t)r->budget;
     header.topics = &topics;
     header.n_topics = 1;

@@ -44,6 +44,7 @@ struct reading {
     size_t count;
     bool has_all_partitions; /* it is not limited to one */
     bool embeds_json;        /* format=json */
+    bool read_committed;
     int64_t records_left;
     /* Set by the mode: which leaders are asked. The first is that of partitions[first].
      */

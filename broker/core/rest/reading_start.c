@@ -51,6 +51,8 @@ static void start_look_up(struct start *start)
     *l = (struct offset_lookup){.call = g,
                                 .rows = gateway_alloc(g, r->count * sizeof *l->rows),
                                 .deadline_ms = g->node->now.mono_ms + GATEWAY_TIMEOUT_MS,
+                                .read_committed = r->read_committed,
+                                .after_last_record = start->offset < 0,
                                 .then = start_on_offsets,
                                 .ctx = start};
     for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++) {
@@ -208,7 +210,8 @@ void reading_start(struct reading *r)
     start->cursor = c->request.last_event_id.len > 0 ? c->request.last_event_id
                                                      : rest_parameter(c, "cursor");
     r->embeds_json = bytes_equal(format, bytes_of("json"));
-    if (!rest_number(c, "partition", 0, INT32_MAX, &start->partition) ||
+    if (!rest_isolation(c, &r->read_committed) ||
+        !rest_number(c, "partition", 0, INT32_MAX, &start->partition) ||
         !rest_number(c, "timestamp_ms", 0, INT64_MAX, &start->timestamp_ms))
         return;
     if (has_time && offset.data != NULL)

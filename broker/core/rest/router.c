@@ -283,6 +283,18 @@ bool rest_number(struct rest_call *c, const char *name, int64_t min, int64_t max
     return false;
 }
 
+bool rest_isolation(struct rest_call *c, bool *read_committed)
+{
+    const struct bytes level = rest_parameter(c, "isolation");
+
+    *read_committed = bytes_equal(level, bytes_of("read_committed"));
+    if (*read_committed || level.data == NULL ||
+        bytes_equal(level, bytes_of("read_uncommitted")))
+        return true;
+    rest_fail_invalid(c, "'isolation' must be read_committed or read_uncommitted");
+    return false;
+}
+
 bool rest_has_type(const struct rest_call *c, const char *type)
 {
     const struct bytes sent = c->request.content_type;

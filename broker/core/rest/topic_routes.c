@@ -142,14 +142,16 @@ static void topic_on_metadata(struct gateway_call *g, struct gateway_step *s)
 {
     const Leat__TopicInfo *topic = rest_answered_topic(rest_of(g), s);
     struct offset_lookup *l;
+    bool read_committed;
 
-    if (topic == NULL)
+    if (topic == NULL || !rest_isolation(rest_of(g), &read_committed))
         return;
     l = gateway_alloc(g, sizeof *l);
     *l = (struct offset_lookup){
         .call = g,
         .rows = gateway_alloc(g, topic->n_partitions * sizeof *l->rows),
         .deadline_ms = g->node->now.mono_ms + DESCRIBE_OFFSETS_MS,
+        .read_committed = read_committed,
         .then = topic_on_offsets,
         .ctx = (void *)(uintptr_t)topic};
     for (; l->count < topic->n_partitions; l->count++)
