@@ -19,6 +19,8 @@ THRESHOLD(SAMPLE_PARTITIONS, 256,
           2); /* of one group; a tick asks about fewer than twice */
 THRESHOLD(GROUPS_PER_TICK, 1024, 1);
 
+enum { RETRIES_MAX = 5 };
+
 struct lag_sample {
     struct offset_query query; /* its questions are the sample, once answered */
     char *group;
@@ -26,6 +28,7 @@ struct lag_sample {
     size_t
         next_offset; /* position in the group's offsets where the next sample goes on */
     bool is_asking;
+    int retries; /* of this sample */
 };
 
 struct lag_monitor {
@@ -76,7 +79,7 @@ static int64_t lag_of_partition(const struct group *g, const struct offset_quest
     if (c == NULL || c->left_ms != 0 || q->status != STATUS_OK)
         return 0;
     from = c->offset > q->log_start ? c->offset : q->log_start;
-    return q->high_watermark > from ? q->high_watermark - from : 0;
+    return q->offset > from ? q->offset - from : 0;
 }
 
 /* Drops the partitions in which the group has reached the sample; returns the records
@@ -118,6 +121,34 @@ static void lag_sample_on_answer(struct offset_query *q)
     s->is_asking = false;
 }
 
+/* A leader is still looking for its last record on disk. */
+static bool lag_sample_is_incomplete(const struct lag_sample *s)
+{
+    for (size_t i = 0; i < s->query.count; i++)
+        if (s->query.questions[i].status == STATUS_OFFSET_NOT_AVAILABLE)
+            return true;
+    return false;
+}
+
+static void lag_sample_ask(struct lag_sample *s, struct node *n)
+{
+    struct offset_query *q = &s->query;
+
+    for (size_t i = 0; i < q->count; i++)
+        q->questions[i] = (struct offset_question){.topic_id = q->questions[i].topic_id,
+                                                   .partition = q->questions[i].partition,
+                                                   .timestamp_ms = OFFSET_QUERY_LATEST};
+    *q = (struct offset_query){.questions = q->questions,
+                               .count = q->count,
+                               .done = lag_sample_on_answer,
+                               .anywhere = true,
+                               .read_committed = true,
+                               .after_last_record = true};
+    s->taken_ms = n->now.mono_ms;
+    s->is_asking = true;
+    offset_query_start(n, q);
+}
+
 /* Keeps the partitions that are in the sample, and fills it up with others. */
 static void lag_sample_take(struct lag_sample *s, const struct group *g, struct node *n)
 {
@@ -140,17 +171,8 @@ static void lag_sample_take(struct lag_sample *s, const struct group *g, struct 
             q->questions[q->count++] = (struct offset_question){
                 .topic_id = c->at.topic, .partition = c->at.partition};
     }
-    for (size_t i = 0; i < q->count; i++)
-        q->questions[i] = (struct offset_question){.topic_id = q->questions[i].topic_id,
-                                                   .partition = q->questions[i].partition,
-                                                   .timestamp_ms = OFFSET_QUERY_LATEST};
-    *q = (struct offset_query){.questions = q->questions,
-                               .count = q->count,
-                               .done = lag_sample_on_answer,
-                               .anywhere = true};
-    s->taken_ms = n->now.mono_ms;
-    s->is_asking = true;
-    offset_query_start(n, q);
+    s->retries = 0;
+    lag_sample_ask(s, n);
 }
 
 static void lag_monitor_report_group(struct lag_monitor *m, const struct lag_sample *s,
@@ -183,6 +205,11 @@ static size_t lag_monitor_check_group(struct lag_monitor *m, const struct group 
     }
     if (s->is_asking)
         return 0;
+    if (s->retries < RETRIES_MAX && lag_sample_is_incomplete(s)) {
+        s->retries++;
+        lag_sample_ask(s, m->node);
+        return s->query.count;
+    }
     records = lag_sample_prune(s, g, m->node->image);
     if (records == 0)
         m->report(m->node, s->group, NULL);

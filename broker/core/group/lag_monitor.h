@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Finds lagging groups on the coordinator. For each group it samples the
- * high watermarks of partitions with a committed offset. A group that has not committed
- * up to a sample after group.lag.warning.ms lags, until it reaches a sample in time. This
- * depends neither on the rate of records nor on their timestamps.
+ * ends of partitions with a committed offset, as read_committed consumers see them and
+ * without trailing markers. A group that has not committed up to a sample after
+ * group.lag.warning.ms lags, until it reaches a sample in time. This depends neither on
+ * the rate of records nor on their timestamps.
  *
  * A tick asks about a bounded number of partitions. A sample of a large group covers a
  * part of its partitions: those that lagged, and then others in turn.

@@ -5,6 +5,7 @@ foreach name, how : {
   'produce_restore': fake_storage,
   'record_time': sim_storage,
   'requests': fake_storage + {'dependencies': fake_storage['dependencies'] + [fail_alloc_dep]},
+  'skipped_tail': sim_storage,
   'strangers': pure,
 }
   unit_tests += {
