@@ -9,6 +9,7 @@
 struct source_partition {
     int32_t unclean_epoch; /* of its last unclean election; 0: none known */
     int64_t moved_start;   /* its start, if that was raised during the backup; or 0 */
+    int64_t skipped_end;   /* after the last marker or aborted batch; or 0 */
 };
 
 struct source_topic {
@@ -53,7 +54,8 @@ int backup_describe(struct backup *b);
  * of its leader epoch is lowered after a known unclean election, and otherwise gets a
  * warning: the epoch means nothing in a restored topic. */
 int backup_check_commits(struct backup *b);
-/* After the records: write the commits again that a moved start has overtaken. */
+/* After the records: write the commits again that a moved start has overtaken, or
+ * that only markers and aborted records follow. */
 void backup_raise_commits(struct backup *b);
 
 /* backup_records.c: write the batches and the end of each partition. Stops with EXIT_DONE

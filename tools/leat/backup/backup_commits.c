@@ -107,6 +107,16 @@ int backup_check_commits(struct backup *b)
     return commits_await(b, 0);
 }
 
+/* A group that has read the last record would otherwise lag in the restored topic. */
+static int64_t commit_floor(const struct source_topic *t, const struct backup_commit *c)
+{
+    const struct source_partition *p = &t->partitions[c->partition];
+    const bool has_read_all = c->offset >= t->topic.partitions[c->partition].next;
+
+    return has_read_all && p->skipped_end > p->moved_start ? p->skipped_end
+                                                           : p->moved_start;
+}
+
 void backup_raise_commits(struct backup *b)
 {
     for (struct source_commits *s = b->commits; s != NULL; s = s->next) {
@@ -115,7 +125,7 @@ void backup_raise_commits(struct backup *b)
 
         for (size_t i = 0; i < s->count; i++) {
             struct backup_commit c = s->commits[i];
-            const int64_t start = t->partitions[c.partition].moved_start;
+            const int64_t start = commit_floor(t, &c);
             const int64_t first_end = t->topic.partitions[c.partition].range.end;
 
             /* A restore has lowered the first commit to `first_end` at most. */

@@ -279,6 +279,34 @@ static void backup_on_topic_deleted(struct calls *c, const char *name)
     t->is_deleted = true;
 }
 
+/* A failure costs only the warnings. */
+static void backup_warn_of_transactions(struct backup *b)
+{
+    enum { WAIT_MS = 10000 };
+    Leat__DescribeLogsRequest q = LEAT__DESCRIBE_LOGS_REQUEST__INIT;
+    struct backup_call *call = calls_ask(
+        &b->calls, &(struct backup_call_spec){.api = RPC_DESCRIBE_LOGS,
+                                              .message = &q.base,
+                                              .timeout_ms = b->calls.timeout_ms < WAIT_MS
+                                                                ? b->calls.timeout_ms
+                                                                : WAIT_MS});
+    const Leat__DescribeLogsResponse *a = (const void *)call->response;
+
+    for (size_t i = 0; !call->status && i < a->n_topics; i++) {
+        const Leat__LogTopic *t = a->topics[i];
+        size_t count = 0;
+
+        for (size_t k = 0; k < t->n_partitions; k++)
+            count += t->partitions[k]->unstable > 0;
+        if (count > 0 && map_get(&b->by_name, bytes_of(t->name)) != NULL)
+            say(b->invocation->output,
+                "warning: %s: the backup of %zu %s ends before an open transaction; see "
+                "'leat explain topic'",
+                t->name, count, plural(count, "partition", "partitions"));
+    }
+    backup_call_free(call);
+}
+
 int backup_describe(struct backup *b)
 {
     int code;
@@ -296,5 +324,7 @@ int backup_describe(struct backup *b)
     }
     if (code == EXIT_DONE)
         code = calls_await_offsets(&b->calls, 0);
+    if (code == EXIT_DONE)
+        backup_warn_of_transactions(b);
     return code == EXIT_DONE ? backup_check_commits(b) : code;
 }

@@ -4,7 +4,7 @@
 #include "tools/leat/backup/backup.h"
 
 #include "proto/base/check.h"
-#include "proto/record/batch.h"
+#include "proto/record/aborted.h"
 #include "storage/segment/damage.h"
 
 #include <fcntl.h>
@@ -91,7 +91,9 @@ static enum status copy_check_response(struct backup_call *call)
     }
     if (r->error)
         return (enum status)r->error;
-    if (r->batch_bytes != call->payload_len)
+    if (r->batch_bytes != call->payload_len ||
+        r->n_aborted_producers != r->n_aborted_offsets || r->unstable < 0 ||
+        (r->unstable > 0 && r->unstable > r->high_watermark))
         return STATUS_PROTOCOL;
     if (r->batch_bytes == 0 && c->position < c->range.end)
         return STATUS_OFFSET_NOT_AVAILABLE; /* a new leader's high watermark lags */
@@ -114,6 +116,7 @@ static void copy_fetch(struct backup *b, struct partition_copy *c)
     t.n_partitions = 1;
     q.topics = &topics;
     q.n_topics = 1;
+    q.read_committed = true;
     calls_start(&b->calls, &(struct backup_call_spec){.api = RPC_FETCH,
                                                       .message = &q.base,
                                                       .target = LEAT_RAW_LEADER,
@@ -152,17 +155,30 @@ static void copy_report_fill(struct backup *b, const struct partition_copy *c,
             : "compaction or damage (this broker's release does not tell which)");
 }
 
+/* A backup has no markers, so committed records must not look like an open transaction.
+ */
+static void copy_make_plain(uint8_t *data, const struct batch *b)
+{
+    store_u16(data + BATCH_AT_ATTRIBUTES,
+              (uint16_t)(b->attributes & ~BATCH_TRANSACTIONAL));
+    batch_stamp_producer(data, b->size, -1, -1, -1);
+}
+
 /* Moves the batches that belong in the backup to the front of `data`; returns their size.
  */
 static size_t copy_select_batches(struct backup *b, struct partition_copy *c,
-                                  uint8_t *data, size_t len, int64_t high_watermark)
+                                  uint8_t *data, size_t len, const Leat__FetchResult *r)
 {
+    const int64_t stable_end = r->high_watermark - r->unstable;
+    struct aborted_filter aborted = {.producers = r->aborted_producers,
+                                     .first_offsets = r->aborted_offsets,
+                                     .count = r->n_aborted_offsets};
     struct backup_topic *t = &c->topic->topic;
     size_t kept = 0;
     struct batch batch;
 
-    if (c->needs_new_end && c->range.end < high_watermark)
-        c->range.end = high_watermark;
+    if (c->needs_new_end && c->range.end < stable_end)
+        c->range.end = stable_end;
     c->needs_new_end = false;
     for (size_t at = 0; at < len && c->position < c->range.end; at += batch.size) {
         CHECK(batch_parse((struct bytes){data + at, len - at}, &batch) == STATUS_OK);
@@ -172,8 +188,14 @@ static size_t copy_select_batches(struct backup *b, struct partition_copy *c,
             copy_report_fill(b, c, &batch);
         c->position = batch_next_offset(&batch);
         c->last_epoch = batch.leader_epoch > 0 ? batch.leader_epoch : 0;
+        if (aborted_filter_skips(&aborted, &batch)) {
+            c->topic->partitions[c->number].skipped_end = c->position;
+            continue;
+        }
         if (batch.count == 0)
             continue;
+        if (batch.attributes & BATCH_TRANSACTIONAL)
+            copy_make_plain(data + at, &batch);
         if (kept != at)
             memmove(data + kept, data + at, batch.size);
         kept += batch.size;
@@ -182,10 +204,11 @@ static size_t copy_select_batches(struct backup *b, struct partition_copy *c,
         t->bytes += batch.size;
         b->records += (uint64_t)batch.count;
     }
-    if (c->needs_new_end && c->range.end < high_watermark)
-        c->range.end = high_watermark;
+    if (c->needs_new_end && c->range.end < stable_end)
+        c->range.end = stable_end;
     if (c->range.end < c->position)
         c->range.end = c->position;
+    aborted_filter_release(&aborted);
     return kept;
 }
 
@@ -246,8 +269,7 @@ static int copy_on_response(struct records_copy *all, struct backup_call *call)
     if (r->error)
         copy_skip_deleted(b, c, r->log_start);
     else
-        len = copy_select_batches(b, c, call->payload, call->payload_len,
-                                  r->high_watermark);
+        len = copy_select_batches(b, c, call->payload, call->payload_len, r);
     is_complete = c->position >= c->range.end && !c->needs_new_end;
     /* The next response arrives while this one is written, unless it may be large. */
     if (!is_complete && copy_response_bytes_max(c->topic) == FETCH_BYTES)

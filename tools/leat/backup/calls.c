@@ -352,6 +352,7 @@ int calls_list_offsets(struct calls *c, const char *name, struct uuid *id,
     int code = EXIT_DONE;
 
     row.timestamp_ms = -1;
+    q.read_committed = true;
     t.name = (char *)name;
     t.topic_id = (ProtobufCBinaryData){UUID_BYTES, id->id};
     t.partitions = &rows;
