@@ -12,6 +12,7 @@ client_sources = files(
   'admin/admin_problems.c',
   'admin/admin_quota.c',
   'admin/admin_topic.c',
+  'admin/admin_transaction.c',
   'admin/admin_user.c',
   'consumer/assignment.c',
   'consumer/batch.c',

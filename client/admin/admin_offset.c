@@ -43,6 +43,7 @@ struct fan {
     leat_client *client;
     const char *where;
     bool trims;
+    unsigned flags; /* enum leat_offsets_flag */
     int64_t timestamp_ms, deadline_ms;
     size_t left;
     enum status failed; /* that of no single partition: the first */
@@ -121,6 +122,8 @@ static enum status list_offsets_start(struct call *call, struct row *const *rows
     } *entries = calloc(count, sizeof *entries);
     enum status st = STATUS_NO_MEMORY;
 
+    m.read_committed = (fan->flags & LEAT_OFFSETS_COMMITTED) != 0;
+    m.after_last_record = (fan->flags & LEAT_OFFSETS_AFTER_LAST_RECORD) != 0;
     m.topics = calloc(count, sizeof(void *));
     if (entries != NULL && m.topics != NULL) {
         for (size_t i = 0; i < count; i++) {
@@ -499,13 +502,16 @@ static int fan_out(struct fan *fan, struct async *async, leat_offset *offsets,
 }
 
 static int ask_leaders(leat_client *client, leat_offset *offsets, size_t count,
-                       bool trims, int64_t timestamp_ms, int timeout_ms,
+                       bool trims, int64_t timestamp_ms, unsigned flags, int timeout_ms,
                        leat_error *error, const char *where)
 {
     struct async *async = async_of(&client);
     struct fan *fan = NULL;
     int code = client != NULL ? client_check(client, error) : LEAT_OK;
 
+    if (!code && flags > (LEAT_OFFSETS_COMMITTED | LEAT_OFFSETS_AFTER_LAST_RECORD))
+        code =
+            error_set(error, LEAT_E_INVALID_ARGUMENT, "a flag is unknown", "%s", where);
     for (size_t i = 0; i < count && !code; i++)
         if (offsets[i].topic == NULL)
             code = error_set(error, LEAT_E_INVALID_ARGUMENT, "a topic is missing", "%s",
@@ -520,6 +526,7 @@ static int ask_leaders(leat_client *client, leat_offset *offsets, size_t count,
         fan->where = where;
         fan->count = count;
         fan->trims = trims;
+        fan->flags = flags;
         fan->timestamp_ms = timestamp_ms;
         fan->deadline_ms = engine_deadline(timeout_ms);
         LIST_INIT(&fan->bulks);
@@ -532,12 +539,20 @@ static int ask_leaders(leat_client *client, leat_offset *offsets, size_t count,
 int leat_offsets_list(leat_client *client, int64_t timestamp_ms, leat_offset *offsets,
                       size_t count, int timeout_ms, leat_error *error)
 {
-    return ask_leaders(client, offsets, count, false, timestamp_ms, timeout_ms, error,
-                       "list offsets");
+    return leat_offsets_list_with(client, timestamp_ms, 0, offsets, count, timeout_ms,
+                                  error);
+}
+
+int leat_offsets_list_with(leat_client *client, int64_t timestamp_ms, unsigned flags,
+                           leat_offset *offsets, size_t count, int timeout_ms,
+                           leat_error *error)
+{
+    return ask_leaders(client, offsets, count, false, timestamp_ms, flags, timeout_ms,
+                       error, "list offsets");
 }
 
 int leat_topic_trim(leat_client *client, leat_offset *offsets, size_t count,
                     int timeout_ms, leat_error *error)
 {
-    return ask_leaders(client, offsets, count, true, 0, timeout_ms, error, "trim");
+    return ask_leaders(client, offsets, count, true, 0, 0, timeout_ms, error, "trim");
 }

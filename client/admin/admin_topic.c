@@ -90,7 +90,7 @@ static enum status fill_partition(struct leat_reply *r, const char *topic, const
     row->in_sync = reply_numbers(r, p->in_sync, p->n_in_sync);
     row->in_sync_count = p->n_in_sync;
     row->log_start = row->high_watermark = row->log_end = row->last_append_ms = -1;
-    row->copied = -1;
+    row->copied = row->stable_offset = -1;
     row->eligible = reply_numbers(r, p->eligible, p->n_eligible);
     row->eligible_count = p->n_eligible;
     row->adding = reply_numbers(r, p->adding, p->n_adding);
@@ -173,6 +173,9 @@ static void fill_log(leat_partition_row *row, const Leat__LogInfo *log)
     row->segments = log->segments;
     row->last_append_ms = log->last_append_ms;
     row->copied = log->copied;
+    if (log->unstable >= 0 && log->unstable <= log->high_watermark)
+        row->stable_offset = log->high_watermark - log->unstable;
+    row->blocking_producer = log->blocking_producer;
     row->upgrade_deletes = log->upgrade_deletes;
 }
 

@@ -25,6 +25,7 @@ static const size_t row_size[] = {
     [REPLY_VERDICT] = sizeof(leat_verdict_row),
     [REPLY_QUOTAS] = sizeof(leat_quota),
     [REPLY_DIAGNOSTICS] = sizeof(leat_diagnostics_row),
+    [REPLY_TRANSACTIONS] = sizeof(leat_transaction_row),
 };
 
 struct leat_reply *reply_new(enum reply_kind kind)
@@ -151,6 +152,11 @@ const leat_quota *leat_reply_quota(const leat_reply *reply, size_t index)
 const leat_diagnostics_row *leat_reply_diagnostics(const leat_reply *reply, size_t index)
 {
     return row_at(reply, REPLY_DIAGNOSTICS, index);
+}
+
+const leat_transaction_row *leat_reply_transaction(const leat_reply *reply, size_t index)
+{
+    return row_at(reply, REPLY_TRANSACTIONS, index);
 }
 
 char *reply_text(struct leat_reply *r, const char *text)

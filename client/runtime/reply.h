@@ -25,6 +25,7 @@ enum reply_kind {
     REPLY_VERDICT,
     REPLY_QUOTAS,
     REPLY_DIAGNOSTICS,
+    REPLY_TRANSACTIONS,
 };
 
 struct leat_reply {

@@ -241,6 +241,12 @@ class TransactionalProducer:
         self.sequences[topic, partition] += len(records)
         return offset
 
+    def add(self, topic, partition=0):
+        """Adds a partition without writing to it."""
+        response = self.client.ask("TRANSACTION_ADD", producer=self.identity(),
+                                   topics=[{"topic": topic, "partitions": [partition]}])
+        checked(response.topics[0].partitions[0])
+
     def state(self):
         return self.client.ask("TRANSACTION_DESCRIBE",
                                transactional_id=self.transactional_id).transaction.state

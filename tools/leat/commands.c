@@ -124,6 +124,8 @@ const struct command commands[] = {
          {'c', "count", "N", "exit after N records", false},
          {'e', "exit", NULL, "exit at the end of the topic", false},
          {'f', "format", "FORMAT", "output format of a record", false},
+         {0, "isolation", "committed|uncommitted",
+          "committed: no open or aborted transactions; default uncommitted", false},
          {0, "idle", "DURATION", "exit when no record has arrived for this long", false}),
      run_consume, false},
     {"top", NULL, "[brokers|topics|groups|problems]", 0, 1,
@@ -249,6 +251,19 @@ const struct command commands[] = {
      run_group_reset, false},
     {"group", "delete", "GROUP...", 1, ARGUMENTS_ANY, "delete groups and their offsets",
      NULL, NULL, NULL, run_group_delete, false},
+
+    {"transaction", "list", "[GLOB]", 0, 1, "list unfinished transactions", NULL, NULL,
+     FLAGS({0, "all", NULL, "also the transactional ids without one", false}),
+     run_transaction_list, false},
+    {"transaction", "describe", "TRANSACTION", 1, 1,
+     "show a transaction and its partitions",
+     "TRANSACTION is a transactional id. PENDING lists the partitions that do not have\n"
+     "the outcome yet; __groups stands for committed offsets.",
+     NULL, NULL, run_transaction_describe, false},
+    {"transaction", "abort", "TRANSACTION", 1, 1, "abort an open transaction",
+     "Has the effect of the transaction's timeout: read_committed consumers skip its\n"
+     "records and go on, its offsets are dropped, and its producer cannot commit it.",
+     "  leat transaction abort billing-1", NULL, run_transaction_abort, false},
 
     {"cluster", "status", "", 0, 0, "show brokers, problems, and what to do about them",
      "Empty columns are left out. UNMOVABLE counts replicas of a draining broker that "

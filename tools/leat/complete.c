@@ -163,8 +163,10 @@ static void completion_on_names(int code, leat_reply *reply, const leat_error *e
         const leat_user_row *user = leat_reply_user(reply, at);
         const leat_group_row *group = leat_reply_group(reply, at);
         const leat_partition_row *p = leat_reply_partition(reply, at);
+        const leat_transaction_row *t = leat_reply_transaction(reply, at);
         const char *name = user != NULL    ? user->user
                            : group != NULL ? group->group
+                           : t != NULL     ? t->transactional_id
                                            : p->topic;
 
         if (c->role.kind == ROLE_PARTITION)
@@ -198,6 +200,8 @@ static void completion_request_names(struct completion *c, leat_client *client)
     const int code =
         c->role.kind == ROLE_USER
             ? leat_users_describe(async, NULL, 0, &unused, BROKER_WAIT_MS, NULL)
+        : c->role.kind == ROLE_TRANSACTION
+            ? leat_transactions_list(async, true, &unused, BROKER_WAIT_MS, NULL)
         : c->role.kind == ROLE_GROUP
             ? leat_groups_list(async, &unused, BROKER_WAIT_MS, NULL)
             : leat_topics_describe(async, NULL, 0, false, false, &unused, BROKER_WAIT_MS,
@@ -281,6 +285,7 @@ static void completion_answer(struct completion *c, struct invocation *i,
     case ROLE_TOPIC:
     case ROLE_PARTITION:
     case ROLE_GROUP:
+    case ROLE_TRANSACTION:
     case ROLE_USER: completion_offer_names(c, i); break;
     }
 }

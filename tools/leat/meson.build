@@ -73,6 +73,7 @@ leat_tool = executable(
   'cmd/top_print.c',
   'cmd/top_view.c',
   'cmd/topic.c',
+  'cmd/transaction.c',
   'cmd/user.c',
   'commands.c',
   'complete.c',

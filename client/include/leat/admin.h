@@ -94,6 +94,9 @@ typedef struct leat_partition_row { /* one row per partition */
     int32_t min_in_sync; /* with fewer in sync acks=all is refused */
     int64_t copied;      /* with `logs`: up to there all of `adding` have it; else -1 */
     uint64_t upgrade_deletes; /* with `logs`: bytes that leat_cluster_upgrade deletes */
+    /* With `logs`: where read_committed consumers stop, else -1; and the producer of the
+     * oldest open transaction, else 0. */
+    int64_t stable_offset, blocking_producer;
 } leat_partition_row;
 
 /* The partitions of these topics, or of all with NULL, 0. A topic that does not exist has
@@ -170,6 +173,19 @@ LEAT_API LEAT_MUST_CHECK int leat_config_alter_all(leat_client *client,
 LEAT_API LEAT_MUST_CHECK int leat_offsets_list(leat_client *client, int64_t timestamp_ms,
                                                leat_offset *offsets, size_t count,
                                                int timeout_ms, leat_error *error);
+
+enum leat_offsets_flag {
+    LEAT_OFFSETS_COMMITTED = 1, /* a partition ends at its last stable offset */
+    /* LEAT_OFFSET_LATEST lies before the transaction markers at the end, and with
+     * LEAT_OFFSETS_COMMITTED also before the aborted records there. */
+    LEAT_OFFSETS_AFTER_LAST_RECORD = 2,
+};
+
+/* As leat_offsets_list, with any of these flags. */
+LEAT_API LEAT_MUST_CHECK int leat_offsets_list_with(leat_client *client,
+                                                    int64_t timestamp_ms, unsigned flags,
+                                                    leat_offset *offsets, size_t count,
+                                                    int timeout_ms, leat_error *error);
 
 typedef struct leat_group_row {
     const char *group;
@@ -250,6 +266,43 @@ LEAT_API LEAT_MUST_CHECK int leat_group_reset(leat_client *client, const char *g
                                               const leat_offset *partitions, size_t count,
                                               bool validate_only, leat_reply **reply,
                                               int timeout_ms, leat_error *error);
+
+typedef struct leat_transaction_row { /* a transactional id and its newest transaction */
+    const char *transactional_id;
+    /* "empty", "ongoing", "committing", "aborting", "committed" or "aborted" */
+    const char *state;
+    int64_t producer_id;
+    int32_t producer_epoch;
+    int32_t timeout_ms;
+    int64_t started_ms; /* since 1970; -1: it has had no transaction */
+    int64_t updated_ms;
+    int32_t coordinator;
+    uint32_t partition_count; /* 0 once it is finished */
+    /* Only from leat_transaction_describe: the partitions without a marker yet, of topics
+     * that the user may describe. Those of __groups stand for committed offsets. */
+    const leat_partition *pending;
+    size_t pending_count;
+} leat_transaction_row;
+
+/* The ids that the user may describe, sorted. Fails unless all coordinators answer. */
+LEAT_API LEAT_MUST_CHECK int leat_transactions_list(leat_client *client,
+                                                    bool only_unfinished,
+                                                    leat_reply **reply, int timeout_ms,
+                                                    leat_error *error);
+/* One row: that of `transactional_id` or, if it is NULL, of `producer_id`. */
+LEAT_API LEAT_MUST_CHECK int leat_transaction_describe(leat_client *client,
+                                                       const char *transactional_id,
+                                                       int64_t producer_id,
+                                                       leat_reply **reply, int timeout_ms,
+                                                       leat_error *error);
+LEAT_API const leat_transaction_row *leat_reply_transaction(const leat_reply *reply,
+                                                            size_t index);
+/* Aborts another program's open transaction as its timeout would; fails if none is open.
+ * Needs ALTER on the cluster. */
+LEAT_API LEAT_MUST_CHECK int leat_transaction_force_abort(leat_client *client,
+                                                          const char *transactional_id,
+                                                          int timeout_ms,
+                                                          leat_error *error);
 
 /* ---- the cluster, for operators ------------------------------------------------------
  */

@@ -35,6 +35,7 @@ SAMPLES = {
     "topic replicate": "t -r 1 -y", "cluster balance": "-y", "broker add": "9@127.0.0.1:9 -n",
     "group list": "", "group describe": "g", "group lag": "g",
     "group reset": "g --to latest -t t -y", "group delete": "g -y",
+    "transaction list": "", "transaction describe": "x", "transaction abort": "x -y",
     "cluster status": "", "cluster problems": "", "cluster check": "",
     "cluster wait": "", "cluster quorum": "", "cluster report": "-f -",
     "cluster upgrade": "-y", "cluster format": "--secure --out formatted",

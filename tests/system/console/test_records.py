@@ -10,6 +10,7 @@ import time
 from leat_browser import BrowserTest, expect
 from leat_gateway import ENVELOPES, Api
 from leat_system import main, until
+from leat_transactions import Client, TransactionalProducer
 
 START_MS = 1_767_225_600_000  # 2026-01-01 01:00 in the browser's time zone
 MARKUP = '<img src=x onerror="throw 1"><script>throw 2</script>'
@@ -46,6 +47,24 @@ class RecordsTest(BrowserTest):
 class Stored(RecordsTest):
     # The time limit of a load must not depend on the speed of the machine.
     init_script = "performance.now = () => window.elapsedMs ?? 0"
+
+    def test_committed_records_and_the_transaction_that_they_wait_for(self):
+        self.api.create("t")
+        producer = TransactionalProducer(self.enterContext(Client(self.node.address)), MARKUP)
+        for value, end in ("kept", producer.commit), ("aborted", producer.abort):
+            producer.send("t", value)
+            end()
+        producer.send("t", "open")
+        self.publish([{"value": "behind"}])
+        notice = self.open(self.node, "topics/t/records").locator(".notice.warn")
+        self.shows(["behind", "open", "aborted", "kept"])
+        self.fill(Isolation="Committed")
+        self.shows(["kept"])
+        expect(notice).to_contain_text(f"offset 4 of partition 0 for the transaction of {MARKUP}. It")
+        self.fill(Start="Live tail")
+        expect(self.page.get_by_text("Live", exact=True)).to_be_visible()
+        self.run_command(notice.locator("code").last.text_content(), self.node)
+        self.shows(["behind"])
 
     def test_partitions_are_merged_from_each_start(self):
         self.api.create("t", 5)

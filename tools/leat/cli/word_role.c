@@ -29,9 +29,11 @@ static void word_role_classify(struct word_role *role, const char *notation,
         const char *name;
         enum word_kind kind;
     } kinds[] = {
-        {"TOPIC/P", ROLE_PARTITION}, {"TOPIC", ROLE_TOPIC},       {"GROUP", ROLE_GROUP},
-        {"USER", ROLE_USER},         {"RESOURCE", ROLE_RESOURCE}, {"PATH", ROLE_FILE},
-        {"DIR", ROLE_FILE},          {"DATADIR", ROLE_FILE},      {"NOUN", ROLE_NOUN},
+        {"TOPIC/P", ROLE_PARTITION}, {"TOPIC", ROLE_TOPIC},
+        {"GROUP", ROLE_GROUP},       {"USER", ROLE_USER},
+        {"RESOURCE", ROLE_RESOURCE}, {"PATH", ROLE_FILE},
+        {"DIR", ROLE_FILE},          {"DATADIR", ROLE_FILE},
+        {"NOUN", ROLE_NOUN},         {"TRANSACTION", ROLE_TRANSACTION},
         {"VERB", ROLE_VERB},
     };
     const char *name = notation + strspn(notation, "[");

@@ -17,6 +17,7 @@ enum word_kind {
     ROLE_PARTITION, /* TOPIC/P */
     ROLE_GROUP,
     ROLE_USER,
+    ROLE_TRANSACTION,
     ROLE_RESOURCE, /* of an ACL */
 };
 

@@ -28,7 +28,7 @@ struct reading {
     leat_consumer *consumer;
     struct format format;
     struct trouble trouble;
-    bool json, safe, grouped, exit_at_end;
+    bool json, safe, grouped, exit_at_end, read_committed;
     int64_t left; /* records that may still be printed; -1: no limit */
     int64_t idle_ms, last_ms;
     int64_t heard_ms;      /* when of no assigned partition anything was unknown */
@@ -44,6 +44,26 @@ static void wake(void)
 {
     if (waiting != NULL)
         leat_consumer_wakeup(waiting);
+}
+
+static void consume_note_isolation(void *level, const char *key, const char *value,
+                                   const char *origin)
+{
+    if (strcmp(key, "isolation.level") == 0)
+        *(const char **)level = value;
+}
+
+/* From the flag, else from -X or the profile, which spell it with "read_". */
+static bool consume_read_isolation(struct reading *r)
+{
+    const char *level = "uncommitted";
+
+    session_each(r->i->session, consume_note_isolation, (void *)&level);
+    level = flag_text(r->i, "isolation", level);
+    if (strncmp(level, "read_", strlen("read_")) == 0)
+        level += strlen("read_");
+    r->read_committed = strcmp(level, "committed") == 0;
+    return r->read_committed || strcmp(level, "uncommitted") == 0;
 }
 
 static int read_flags(struct reading *r)
@@ -63,6 +83,8 @@ static int read_flags(struct reading *r)
         return EXIT_USAGE;
     if (r->grouped && flag_given(r->i, "partition"))
         return fail(r->i->output, EXIT_USAGE, "with -g the group chooses the partitions");
+    if (!consume_read_isolation(r))
+        return fail(r->i->output, EXIT_USAGE, "--isolation: committed or uncommitted");
     if (!format_compile(&r->format, text, why))
         return fail(r->i->output, EXIT_USAGE, "-f: %s", why);
     return EXIT_DONE;
@@ -90,6 +112,11 @@ static int open_consumer(struct reading *r)
         (session_override(r->i->session, conf, "group.id", group, &error) != LEAT_OK ||
          (sets_reset && session_override(r->i->session, conf, "auto.offset.reset", reset,
                                          &error) != LEAT_OK)))
+        code = fail_error(r->i->output, &error);
+    if (code == EXIT_DONE && flag_given(r->i, "isolation") &&
+        session_override(r->i->session, conf, "isolation.level",
+                         r->read_committed ? "read_committed" : "read_uncommitted",
+                         &error) != LEAT_OK)
         code = fail_error(r->i->output, &error);
     if (code == EXIT_DONE) {
         r->consumer = leat_consumer_open(client, conf, &error);
@@ -131,7 +158,7 @@ static int begin(struct reading *r)
             code = fail_error(r->i->output, &error);
         return code;
     }
-    code = start_resolve(r->i, &r->start);
+    code = start_resolve(r->i, r->read_committed, &r->start);
     if (code == EXIT_DONE && leat_consumer_assign(r->consumer, r->start.from,
                                                   r->start.count, &error) != LEAT_OK)
         code = fail_error(r->i->output, &error);

@@ -52,6 +52,34 @@ static void explain_partition(const leat_partition_row *row)
     putchar('\n');
 }
 
+/* `*may_ask` becomes false when a coordinator does not answer: one timeout is enough. */
+static void explain_transaction(struct invocation *i, const leat_partition_row *row,
+                                bool *may_ask)
+{
+    const leat_transaction_row *t;
+    char started[32], timeout[32];
+    leat_reply *reply = NULL;
+    leat_error error;
+
+    if (row->blocking_producer == 0 || row->stable_offset >= row->high_watermark)
+        return;
+    if (*may_ask && leat_transaction_describe(
+                        session_client(i->session), NULL, row->blocking_producer, &reply,
+                        session_timeout_ms(i->session), &error) != LEAT_OK)
+        *may_ask = error.code > 0 && !error.retriable;
+    t = leat_reply_transaction(reply, 0);
+    print("    read_committed consumers wait at offset %lld for the transaction of ",
+          (long long)row->stable_offset);
+    if (t != NULL)
+        print("%s (%s, began at %s, timeout %s): see 'leat transaction describe'\n",
+              t->transactional_id, t->state, time_text(t->started_ms, started),
+              duration_text(t->timeout_ms, timeout));
+    else
+        print("producer %lld: see 'leat transaction list'\n",
+              (long long)row->blocking_producer);
+    leat_reply_free(reply);
+}
+
 int run_explain_topic(struct invocation *i)
 {
     const char *slash = strrchr(i->arguments[0], '/');
@@ -65,6 +93,7 @@ int run_explain_topic(struct invocation *i)
     char bytes[32];
     uint64_t sum = 0;
     size_t shown = 0;
+    bool may_ask = true;
 
     snprintf(topic, sizeof topic, "%.*s",
              slash ? (int)(slash - i->arguments[0]) : (int)strlen(i->arguments[0]),
@@ -98,6 +127,7 @@ int run_explain_topic(struct invocation *i)
     for (size_t at = 0; (row = leat_reply_partition(reply, at)) != NULL; at++)
         if (only < 0 || row->partition == only) {
             explain_partition(row);
+            explain_transaction(i, row, &may_ask);
             shown++;
         }
     leat_reply_free(reply);

@@ -64,8 +64,7 @@ int run_group_list(struct invocation *i)
     return EXIT_DONE;
 }
 
-/* "orders:0,1,2 returns:0" */
-static void print_partitions(struct table *t, const leat_partition *list_of, size_t count)
+void partitions_fill_cell(struct table *t, const leat_partition *list_of, size_t count)
 {
     char *text = NULL;
     const char *last = "";
@@ -116,7 +115,7 @@ static int describe_members(struct invocation *i, const char *group)
         table_text(t, row->host);
         table_number(t, row->epoch);
         table_number(t, row->heartbeat_age_ms);
-        print_partitions(t, row->assigned, row->assigned_count);
+        partitions_fill_cell(t, row->assigned, row->assigned_count);
         text_or_absent(t, row->instance_id);
     }
     table_print(t, "the group has no members");

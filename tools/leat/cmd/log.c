@@ -3,6 +3,7 @@
  * leat log: look at a broker's files without a broker. Nothing is ever written. */
 #include "proto/record/compress.h"
 #include "proto/record/iterate.h"
+#include "proto/record/marker.h"
 #include "storage/segment/damage.h"
 #include "storage/disk/disk_posix.h"
 #include "storage/journal/journal.h"
@@ -125,11 +126,18 @@ static void print_batch(const struct batch *b, uint64_t position)
 {
     char time[32];
 
-    printf("  %lld..%lld  %d records  %zu bytes at %llu  epoch %d  codec %s  %s\n",
+    printf("  %lld..%lld  %d records  %zu bytes at %llu  epoch %d  codec %s  %s",
            (long long)b->base_offset, (long long)batch_next_offset(b) - 1, b->count,
            b->size, (unsigned long long)position, b->leader_epoch,
            codec_name((enum codec)(b->attributes & BATCH_CODEC_MASK)),
            time_text(b->max_timestamp, time));
+    if (batch_is_transactional(b) && b->count > 0)
+        printf("  %s of producer %lld",
+               !batch_is_marker(b)   ? "transaction"
+               : marker_is_commit(b) ? "commit marker"
+                                     : "abort marker",
+               (long long)b->producer_id);
+    putchar('\n');
 }
 
 static void scan_batch(struct scan *s, const char *path, struct bytes data,
@@ -139,7 +147,8 @@ static void scan_batch(struct scan *s, const char *path, struct bytes data,
 
     if (s->dump)
         print_batch(b, step->position);
-    if (s->records && !print_records((struct bytes){data.data + step->position, b->size}))
+    if (s->records && !batch_is_marker(b) &&
+        !print_records((struct bytes){data.data + step->position, b->size}))
         print("    (the records cannot be read)\n");
     if (damage_is_fill(b)) {
         scan_report_missing(s, path, b->base_offset, batch_next_offset(b),
@@ -148,7 +157,7 @@ static void scan_batch(struct scan *s, const char *path, struct bytes data,
         s->damaged += !s->dump;
     }
     s->batches++;
-    s->record_count += (uint64_t)b->count;
+    s->record_count += batch_is_marker(b) ? 0 : (uint64_t)b->count;
     s->bytes += b->size;
     if (s->left > 0)
         s->left--;

@@ -17,6 +17,9 @@ void quorum_print(const struct output *o, const leat_reply *reply);
 
 /* group.c: all groups. */
 int groups_ask(struct invocation *i, leat_reply **reply);
+/* group.c: "orders:0,1,2 returns:0". */
+struct table;
+void partitions_fill_cell(struct table *t, const leat_partition *list_of, size_t count);
 
 /* strangers.c: a line if the broker that answers serves other machines without a login.
  */
@@ -41,6 +44,10 @@ int run_group_describe(struct invocation *i);
 int run_group_lag(struct invocation *i);
 int run_group_reset(struct invocation *i);
 int run_group_delete(struct invocation *i);
+
+int run_transaction_list(struct invocation *i);
+int run_transaction_describe(struct invocation *i);
+int run_transaction_abort(struct invocation *i);
 int run_user_list(struct invocation *i);
 int run_user_add(struct invocation *i);
 int run_user_password(struct invocation *i);

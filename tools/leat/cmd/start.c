@@ -44,12 +44,13 @@ static int gather(struct invocation *i, struct start *s)
     return EXIT_DONE;
 }
 
-static int look_up(struct invocation *i, int64_t when, leat_offset *rows, size_t count)
+static int look_up(struct invocation *i, int64_t when, unsigned flags, leat_offset *rows,
+                   size_t count)
 {
     leat_error error;
 
-    if (leat_offsets_list(session_client(i->session), when, rows, count,
-                          session_timeout_ms(i->session), &error) != LEAT_OK)
+    if (leat_offsets_list_with(session_client(i->session), when, flags, rows, count,
+                               session_timeout_ms(i->session), &error) != LEAT_OK)
         return fail_error(i->output, &error);
     for (size_t n = 0; n < count; n++)
         if (rows[n].code != LEAT_OK)
@@ -58,7 +59,7 @@ static int look_up(struct invocation *i, int64_t when, leat_offset *rows, size_t
     return EXIT_DONE;
 }
 
-/* +N counts from the start, -N back from the end, a plain number is an offset. */
+/* +N counts from the start, -N back from the last record, a plain number is an offset. */
 static int resolve_number(struct invocation *i, struct start *s, const char *where)
 {
     int64_t n;
@@ -67,7 +68,7 @@ static int resolve_number(struct invocation *i, struct start *s, const char *whe
     if (!parse_number(where, -INT64_MAX, INT64_MAX, &n))
         return fail(i->output, EXIT_USAGE,
                     "-O '%s': earliest, latest, OFFSET, +N, -N or @TIME", where);
-    code = look_up(i, LEAT_OFFSET_EARLIEST, s->from, s->count);
+    code = look_up(i, LEAT_OFFSET_EARLIEST, s->flags, s->from, s->count);
     for (size_t p = 0; code == EXIT_DONE && p < s->count; p++) {
         int64_t first = s->from[p].offset, last = s->ends[p].offset;
         int64_t at = where[0] == '+' ? first + n : where[0] == '-' ? last + n : n;
@@ -77,32 +78,34 @@ static int resolve_number(struct invocation *i, struct start *s, const char *whe
     return code;
 }
 
-int start_resolve(struct invocation *i, struct start *s)
+int start_resolve(struct invocation *i, bool read_committed, struct start *s)
 {
     const char *where = flag_text(i, "offset", "earliest");
     leat_error error;
     int64_t when;
     int code;
 
-    *s = (struct start){0};
+    *s = (struct start){.flags = read_committed ? LEAT_OFFSETS_COMMITTED : 0};
     if (leat_topics_describe(session_client(i->session), i->arguments, i->argument_count,
                              true, false, &s->partitions, session_timeout_ms(i->session),
                              &error) != LEAT_OK)
         return fail_error(i->output, &error);
     code = gather(i, s);
     if (code == EXIT_DONE)
-        code = look_up(i, LEAT_OFFSET_LATEST, s->ends, s->count);
+        code = look_up(i, LEAT_OFFSET_LATEST,
+                       s->flags | (where[0] == '-' ? LEAT_OFFSETS_AFTER_LAST_RECORD : 0),
+                       s->ends, s->count);
     if (code != EXIT_DONE)
         return code;
     if (strcmp(where, "earliest") == 0)
-        return look_up(i, LEAT_OFFSET_EARLIEST, s->from, s->count);
+        return look_up(i, LEAT_OFFSET_EARLIEST, s->flags, s->from, s->count);
     if (strcmp(where, "latest") == 0)
-        return look_up(i, LEAT_OFFSET_LATEST, s->from, s->count);
+        return look_up(i, LEAT_OFFSET_LATEST, s->flags, s->from, s->count);
     if (when_in(where) == NULL)
         return resolve_number(i, s, where);
     if (!when_read(i->output, when_in(where), &when))
         return EXIT_USAGE;
-    return look_up(i, when, s->from, s->count);
+    return look_up(i, when, s->flags, s->from, s->count);
 }
 
 void start_release(struct start *s)

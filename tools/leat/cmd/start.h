@@ -10,12 +10,13 @@ struct start {
     leat_offset *from; /* one row per partition, `offset` resolved */
     leat_offset *ends;
     size_t count;
+    unsigned flags;         /* of leat_offsets_list_with */
     leat_reply *partitions; /* the topic names live here */
 };
 
 /* Look up the partitions of the command's topics and resolve -O for each. Prints its own
  * errors. */
-int start_resolve(struct invocation *i, struct start *s);
+int start_resolve(struct invocation *i, bool read_committed, struct start *s);
 void start_release(struct start *s);
 
 /* Every partition was read to where it ended. */

@@ -75,6 +75,27 @@ START_TEST(every_request_that_changes_something_is_logged_with_its_result)
 }
 END_TEST
 
+START_TEST(of_transactions_only_an_abort_by_an_operator_is_logged)
+{
+    Leat__TransactionAbortRequest q = LEAT__TRANSACTION_ABORT_REQUEST__INIT;
+    struct arena arena = {0};
+
+    for (unsigned api = RPC_TRANSACTION_INIT; api <= RPC_TRANSACTION_DESCRIBE; api++)
+        fake_wire_ask(w, 1, (enum rpc_api)api,
+                      named_native(rpc_api_row((uint16_t)api)->request, "x", &arena),
+                      (struct bytes){0});
+    ck_assert_ptr_null(strstr(logged(), "change_requested"));
+    arena_release(&arena);
+    q.producer_id = 7;
+    q.producer_epoch = 2;
+    fake_wire_ask(w, 1, RPC_TRANSACTION_ABORT, &q.base, (struct bytes){0});
+    ASSERT_CONTAINS(logged(), "abort the transaction of producer 7 with epoch 2\n");
+    q.transactional_id = answer_constant("billing");
+    fake_wire_ask(w, 1, RPC_TRANSACTION_ABORT, &q.base, (struct bytes){0});
+    ASSERT_CONTAINS(logged(), "abort the transaction of billing\n");
+}
+END_TEST
+
 START_TEST(settings_are_logged_with_their_values_but_for_secrets)
 {
     const char *text;
@@ -120,6 +141,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, every_request_that_changes_something_is_logged_with_its_result);
+    tcase_add_test(tc, of_transactions_only_an_abort_by_an_operator_is_logged);
     tcase_add_test(tc, settings_are_logged_with_their_values_but_for_secrets);
     tcase_add_test(tc, failed_items_are_counted);
     tcase_add_test(tc, each_refusal_has_a_line_with_the_whole_name);
