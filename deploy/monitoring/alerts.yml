@@ -49,6 +49,15 @@ groups:
           summary: "{{ with $labels.group }}The group {{ . }}{{ else }}A group{{ end }} is {{ $value | humanizeDuration }} behind."
           description: "'leat group lag' shows where. Check that its consumers run and commit."
 
+      # A transaction usually times out before LeatWarning would fire.
+      - alert: LeatTransactionOld
+        expr: sum by (job) (leat_transactions_old) > 0
+        for: 1m
+        labels: {urgency: ticket}
+        annotations:
+          summary: "read_committed consumers wait for a transaction that is older than transaction.warning.ms."
+          description: "'leat transaction list' names it. Restart its producer, or run 'leat transaction abort'."
+
       - alert: LeatProduceSlow
         expr: |
           histogram_quantile(0.99, sum by (job, instance, le) (

@@ -16,6 +16,7 @@ from leat_cluster import Cluster, ClusterTest, spread
 from leat_gateway import Api
 from leat_stats import HOUR_MS, commit, publish
 from leat_system import ROOT, free_port, main, until
+from leat_transactions import Client, TransactionalProducer
 
 MONITORING = ROOT / "deploy/monitoring"
 WINDOW = "4s"
@@ -94,7 +95,7 @@ class Monitoring(ClusterTest):
         super().setUp()
         self.authority = Authority(self.directory)
         self.trio = Cluster(self.directory, 3, args=[
-            "--metrics.series.max", "40", "--group.lag.warning.ms", "0",
+            "--metrics.series.max", "40", "--group.lag.warning.ms", "0", "--transaction.warning.ms", "1",
             *self.authority.broker_args("optional")])
         self.brokers.extend(self.trio.nodes)
         self.prometheus = Prometheus(self, self.trio.start())
@@ -150,6 +151,13 @@ class Monitoring(ClusterTest):
         self.expect({"LeatGroupLagging", "LeatSeriesOmitted"})
         self.api.ok("DELETE", f"/v1/groups/{too_long}")
 
+    def check_old_transaction(self):
+        with Client(self.trio.node(1).address) as client:
+            producer = TransactionalProducer(client, "billing")
+            producer.send("t", "open", partition=2)
+            self.expect({"LeatTransactionOld", "LeatWarning transaction_old"})
+            producer.commit()
+
     def check_certificate(self):
         def renew_certificate(days):
             self.authority.issue("broker", days=days)
@@ -191,6 +199,7 @@ class Monitoring(ClusterTest):
         self.check_dashboard()
         self.expect(set())
         self.check_faults_of_groups()
+        self.check_old_transaction()
         self.check_certificate()
         self.check_faults_of_brokers()
         self.assertEqual(self.seen, set(re.findall(r"alert: (\w+)",
