@@ -19,7 +19,7 @@ THRESHOLD(SAMPLE_PARTITIONS, 256,
           2); /* of one group; a tick asks about fewer than twice */
 THRESHOLD(GROUPS_PER_TICK, 1024, 1);
 
-enum { RETRIES_MAX = 5 };
+THRESHOLD(RETRIES_MAX, 5, 1);
 
 struct lag_sample {
     struct offset_query query; /* its questions are the sample, once answered */
@@ -28,7 +28,7 @@ struct lag_sample {
     size_t
         next_offset; /* position in the group's offsets where the next sample goes on */
     bool is_asking;
-    int retries; /* of this sample */
+    unsigned retries; /* of this sample */
 };
 
 struct lag_monitor {

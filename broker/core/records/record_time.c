@@ -12,12 +12,12 @@
 #include <string.h>
 
 THRESHOLD(RECORD_TIMES_MAX, 256, 1); /* of one partition */
+THRESHOLD(SKIPS_MAX, 8, 1);          /* markers and aborted batches before a record */
 
 enum {
     UNUSED_MS = 60000, /* several periods of the sampler */
     PAUSE_MIN_MS = 5,
     READ_BYTES_PER_MS = 2000,
-    SKIPS_MAX = 8, /* batches without records before the one whose time counts */
 };
 
 struct record_time {
@@ -346,7 +346,8 @@ int64_t record_time_find(struct node *n, struct partition *p, int64_t offset)
     record_time_find_end(n, p, true, &records_end);
     if (records_end <= offset && offset < stable_end)
         offset = stable_end;
-    for (int skips = 0; offset < p->high_watermark; skips++, offset = found.skips_to) {
+    for (unsigned skips = 0; offset < p->high_watermark;
+         skips++, offset = found.skips_to) {
         if (skipped_tail_peek(p->log, offset, &b))
             record_time_set(&found, p->log, &b);
         else

@@ -37,7 +37,7 @@ void record_time_reader_init(struct record_time_reader *reader);
  * records are passed over; INT64_MAX: nothing else follows. */
 int64_t record_time_find(struct node *n, struct partition *p, int64_t offset);
 
-/* The offset after the last record that a consumer gets (skipped_tail.h).
+/* The offset after the last record that a consumer gets: see skipped_tail.h.
  * OFFSET_NOT_AVAILABLE while headers are being read; `*end` is an upper bound then. */
 enum status record_time_find_end(struct node *n, struct partition *p, bool read_committed,
                                  int64_t *end);

@@ -4,7 +4,7 @@
 import json
 import pathlib
 
-from leat_cluster import ClusterTest
+from leat_cluster import Cluster
 from leat_gateway import Api
 from leat_system import SystemTest, main, until
 from leat_transactions import Client, Refused, TransactionalProducer, build_batch
@@ -139,10 +139,11 @@ class Interleaved(SystemTest):
         self.assertEqual(json.loads(self.leat("log", "verify", path, "-o", "json"))["records"], 5)
 
 
-class ThreeBrokers(ClusterTest):
+class ThreeBrokers(SystemTest):
     def test_each_broker_answers_for_the_other_leaders_and_coordinators(self):
-        cluster = self.cluster(3)
-        cluster.create("t", partitions=1)
+        cluster = Cluster(self.directory, 3)
+        self.brokers.extend(cluster.nodes)
+        cluster.start().create("t", partitions=1)
         client = self.enterContext(Client(*cluster.addresses.split(",")))
         names = [f"id{n:02}" for n in range(20)]
         producer, *_ = [TransactionalProducer(client, name) for name in names]

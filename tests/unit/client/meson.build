@@ -31,6 +31,7 @@ foreach name, more : {
   'admin/test_access': [],
   'producer/test_accumulator': [],
   'admin/test_admin': [],
+  'admin/test_admin_transaction': [],
   'consumer/test_assignment': [],
   'consumer/test_batch': [],
   'test_closing': [consumer_scene],

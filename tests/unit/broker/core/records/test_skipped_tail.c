@@ -4,7 +4,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/rest/rest.h"
 #include "broker/core/security/acl.h"
-#include "proto/record/marker.h"
+#include "proto/base/check.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/asks.h"
@@ -47,7 +47,7 @@ static int64_t send_record(size_t bytes)
     Leat__ProduceTopic topic = LEAT__PRODUCE_TOPIC__INIT, *topics = &topic;
     Leat__ProduceRequest q = LEAT__PRODUCE_REQUEST__INIT;
     const Leat__ProduceResponse *a;
-    struct writer payload = {0};
+    struct writer payload = writer_growing();
 
     row.batch_bytes = ask_add_batch(&b, &payload);
     topic.name = answer_constant("t");
