@@ -181,6 +181,20 @@ static bool record_time_plan_read(struct record_time_reader *r, struct record_ti
     return true;
 }
 
+/* A batch that is in memory may not be in its file yet. */
+static void record_time_start_read(struct record_time_reader *r, struct log *log)
+{
+    struct batch b;
+
+    if (r->tail == NULL || !skipped_tail_peek(log, r->read.offset, &b)) {
+        log_read_headers(log, &r->read);
+        return;
+    }
+    skipped_tail_search(r->tail, log, r->tail->range.to);
+    r->reading = NULL;
+    timer_set(r->node, &r->timer, r->node->now.mono_ms + 1);
+}
+
 static void record_time_read_next(struct node *n, struct timer *timer)
 {
     struct record_time_reader *r = container_of(timer, struct record_time_reader, timer);
@@ -192,7 +206,7 @@ static void record_time_read_next(struct node *n, struct timer *timer)
         if (!t->is_queued)
             continue;
         TAILQ_INSERT_TAIL(&r->queue, t, link);
-        log_read_headers(t->partition->log, &r->read);
+        record_time_start_read(r, t->partition->log);
         return;
     }
     r->is_busy = false;

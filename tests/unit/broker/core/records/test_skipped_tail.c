@@ -82,6 +82,7 @@ static void setup(void)
     const Leat__TransactionInitResponse *a;
 
     w = fake_wire_new(1);
+    node_raise_format(fake_wire_node(w, 0), 3);
     ask_create(w, "t", 1);
     pass_seconds(2);
     leat__transaction_producer__init(&producer);
@@ -109,6 +110,7 @@ static void restart(void)
 {
     fake_wire_close(w);
     fake_wire_open(w);
+    node_raise_format(fake_wire_node(w, 0), 3);
     fake_wire_run(w);
 }
 
