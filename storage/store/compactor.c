@@ -42,11 +42,11 @@ static struct store *store_of(struct compactor *c)
  * committed, or is too young. Files change as a whole. */
 static int64_t limit_of(const struct log *log, int64_t wall_ms)
 {
+    const int64_t stable_end = log_stable_end(log);
     const int64_t youngest = wall_ms - log->config.compaction_lag_ms_min;
     uint32_t n = 0;
 
-    while (log->segments[n] != log->flushing &&
-           log->segments[n]->next <= log->held_from &&
+    while (log->segments[n] != log->flushing && log->segments[n]->next <= stable_end &&
            (log->config.compaction_lag_ms_min == 0 ||
             log_segment_time(log, log->segments[n]) <= youngest))
         n++;
@@ -90,7 +90,7 @@ static void compactor_enqueue(struct compactor *c, struct log *log, int64_t limi
 {
     struct compactor_job *job = must_alloc(sizeof *job);
 
-    CHECK(!log->compacting && limit <= log->held_from && buries <= limit);
+    CHECK(!log->compacting && limit <= log_stable_end(log) && buries <= limit);
     log->compacting = true;
     *job = (struct compactor_job){.log = log_ref(log),
                                   .announced = log_announce_gaps(log, limit, buries),

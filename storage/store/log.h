@@ -99,8 +99,9 @@ void log_truncate(struct log *log, int64_t offset);
  * whole segments before it are deleted in the background. */
 void log_trim(struct log *log, int64_t offset);
 
-/* Retention and compaction touch nothing from `offset` on: it is not committed yet.
- * Nothing is held before the first call. In memory only. */
+/* Retention and compaction touch nothing from `offset` on: it is not committed yet. Nor
+ * do they touch transactions that are unfinished there. Nothing is held before the first
+ * call. In memory only. */
 void log_hold(struct log *log, int64_t offset);
 
 /* The records before `offset` (<= durable) are committed. The mark only rises, except by

@@ -57,7 +57,7 @@ static uint32_t expired(const struct log *log, int64_t retention_ms, int64_t wal
 {
     const struct retention r = {log->config.retention_bytes, retention_ms, is_lenient};
     const int64_t held_from =
-        log->durable < log->held_from ? log->durable : log->held_from;
+        log->durable < log_stable_end(log) ? log->durable : log_stable_end(log);
     struct retention_segment *list;
     uint32_t n;
 

@@ -207,6 +207,8 @@ void log_keep_house(struct log *log, int64_t wall_ms);
 
 /* log_transactions.c: drops the ranges that no reader and no truncation needs. */
 void log_settle_transactions(struct log *log);
+/* `held_from`, or where an unfinished transaction begins before it. */
+int64_t log_stable_end(const struct log *log);
 
 /* log_expiry.c: retention wants nothing any more that lies before this offset. */
 int64_t log_expired_end(const struct log *log, int64_t wall_ms);

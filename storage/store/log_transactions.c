@@ -13,6 +13,11 @@ const struct transactions *log_transactions(const struct log *log)
     return producers_transactions(log->producers);
 }
 
+int64_t log_stable_end(const struct log *log)
+{
+    return transactions_stable_end(log_transactions(log), log->held_from);
+}
+
 enum status log_admit_transaction(const struct log *log)
 {
     const struct store *s = log->store;

@@ -74,7 +74,7 @@ static bool progress_is_due(const struct log *log)
     for (uint32_t i = 0; i + 1 < log->segment_count; i++) {
         const struct segment *s = log->segments[i];
 
-        if (s->next > log->held_from)
+        if (s->next > log_stable_end(log))
             break;
         all += s->size;
         dirty += s->next > log->compacted.clean_end ? s->size : 0;

@@ -318,7 +318,7 @@ void partition_raise(struct partition *p, int64_t high_watermark)
     if (high_watermark <= before)
         return;
     p->high_watermark = high_watermark;
-    log_hold(p->log, partition_stable_end(p));
+    log_hold(p->log, high_watermark);
     log_mark_committed(p->log, high_watermark);
     if (p->machine != NULL)
         machine_commit(p->machine, high_watermark);
@@ -400,8 +400,8 @@ void partition_truncate(struct partition *p, int64_t offset)
         p->told_watermark = offset;
     if (p->start_due > offset) /* what comes now is new */
         p->start_due = offset;
+    log_hold(p->log, p->high_watermark);
     log_truncate(p->log, offset);
-    log_hold(p->log, partition_stable_end(p));
     if (p->machine != NULL)
         machine_note_truncated(p->machine, offset);
 }

@@ -68,7 +68,7 @@ static void commit_and_tick(int seconds)
 {
     scene_settle(&t->scene);
     log_mark_committed(t->log, log_end(t->log));
-    log_hold(t->log, transactions_stable_end(log_transactions(t->log), log_end(t->log)));
+    log_hold(t->log, log_end(t->log));
     while (seconds-- > 0)
         table_tick(t);
 }
@@ -178,6 +178,22 @@ START_TEST(a_crash_before_the_first_checkpoint_keeps_transactions)
 }
 END_TEST
 
+START_TEST(retention_waits_for_an_open_transaction)
+{
+    t = table_open(1, 4096);
+    t->scene.logs[0].keyed = false;
+    t->scene.config.retention_ms = 1000;
+    table_restart(t);
+    append_record(0, 0, 0);
+    commit_and_tick(20);
+    ck_assert_int_eq(log_start(t->log), 0);
+    append_marker(0, true);
+    commit_and_tick(20);
+    ck_assert_int_eq(log_start(t->log), 2);
+    table_close(t);
+}
+END_TEST
+
 START_TEST(aborted_transactions_are_limited_until_they_are_trimmed)
 {
     enum { LIMIT = 16384 };
@@ -209,5 +225,6 @@ void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_compacted_log_keeps_the_committed_values, 0, 4);
     tcase_add_test(tc, a_crash_before_the_first_checkpoint_keeps_transactions);
+    tcase_add_test(tc, retention_waits_for_an_open_transaction);
     tcase_add_test(tc, aborted_transactions_are_limited_until_they_are_trimmed);
 }
