@@ -381,7 +381,8 @@ static void start_outside(struct operation *op)
     if (rows(op)->member_epoch != -1)
         commit_refuse(op, STATUS_UNKNOWN_MEMBER,
                       "a commit from outside of the group has member epoch -1");
-    else if (rows(op)->transaction == NULL && lobby_is_attended(op->c, op->line->key))
+    else if ((rows(op)->transaction == NULL || rows(op)->instance_id[0] != '\0') &&
+             lobby_is_attended(op->c, op->line->key))
         commit_refuse(op, STATUS_NON_EMPTY_GROUP, NULL);
     else if (operation_group(op) != NULL || limits_admit_group(op))
         accept_rows(op, NULL);
