@@ -128,8 +128,13 @@ enum status produce_transaction_admit(struct node *n, struct partition *p,
             node_stamp_time(n).wall_ms);
         return STATUS_OK;
     }
-    if (!part->group->transaction->check.producer.is_version_1 &&
-        log_check_producer(p->log, b, &base, &next) == STATUS_UNKNOWN_PRODUCER)
+    st = log_check_producer(p->log, b, &base, &next);
+    if (st == STATUS_UNKNOWN_PRODUCER &&
+        !part->group->transaction->check.producer.is_version_1)
+        return STATUS_OUT_OF_ORDER_SEQUENCE;
+    /* A batch of an ended transaction must not be acknowledged for this one. */
+    if (st == STATUS_DUPLICATE_SEQUENCE && base >= log_start(p->log) &&
+        (open == NULL || base < open->first))
         return STATUS_OUT_OF_ORDER_SEQUENCE;
     st = open == NULL ? log_admit_transaction(p->log) : STATUS_OK;
     if (st == STATUS_TOO_MANY)

@@ -63,7 +63,7 @@ struct transaction_state transaction_state_of(const struct operation *op)
 }
 
 /* Random, because a counter would repeat after an unclean election. */
-int64_t transaction_fresh_id(const struct operation *op)
+struct fresh_producer transaction_fresh_id(const struct operation *op)
 {
     const struct transaction_coordinator *tc = op->replica->transactions;
     int64_t id;
@@ -73,7 +73,9 @@ int64_t transaction_fresh_id(const struct operation *op)
              (int64_t)prng_below(tc->random, PRODUCER_TRANSACTIONAL);
         id += op->replica->partition - registration_coordinator_number(id);
     } while (transaction_of_producer(tc->table, id) != NULL);
-    return id;
+    return (struct fresh_producer){id, image_topic_by_id(tc->node->image, groups_topic_id)
+                                           ->partitions[op->replica->partition]
+                                           .unclean_epoch};
 }
 
 void transaction_store(struct operation *op, struct transaction_state next,
@@ -186,11 +188,13 @@ static size_t transaction_remove_idle(struct transaction_coordinator *tc,
     size_t count = 0;
 
     for (size_t i = 0; count < max && (t = map_next(&tc->table->finished, &i)) != NULL;) {
+        const int64_t age_ms = tc->replica->now.wall_ms - t->state.updated_ms;
         struct transaction_line line;
 
-        if (tc->replica->now.wall_ms - t->state.updated_ms < idle_ms ||
-            map_get(&tc->replica->lines, bytes_of(transaction_line_key(&line, t->id))) !=
-                NULL)
+        if (age_ms >= 0 && age_ms < idle_ms)
+            break;
+        if (age_ms < 0 || map_get(&tc->replica->lines,
+                                  bytes_of(transaction_line_key(&line, t->id))) != NULL)
             continue;
         transaction_enqueue(tc, t->id, NULL, transaction_start_removal);
         count++;

@@ -16,7 +16,7 @@ void transaction_enqueue(struct transaction_coordinator *tc, const char *id,
 /* Of the operation's id. NULL, or zeroed, if that is unknown. */
 struct transaction *transaction_of_operation(const struct operation *op);
 struct transaction_state transaction_state_of(const struct operation *op);
-int64_t transaction_fresh_id(const struct operation *op);
+struct fresh_producer transaction_fresh_id(const struct operation *op);
 /* Appends the id's next state; `then` as in operation_append. */
 void transaction_store(struct operation *op, struct transaction_state next,
                        struct participants added, operation_step *then);

@@ -7,13 +7,16 @@
 /* Of one producer id. The next epoch is left for its last markers. */
 THRESHOLD(PRODUCER_EPOCHS, INT16_MAX, 3);
 
-static void transaction_raise_epoch(struct transaction_state *s, int64_t fresh_id)
+static void transaction_raise_epoch(struct transaction_state *s,
+                                    struct fresh_producer fresh)
 {
     s->previous = s->producer;
-    if (s->producer.id == 0 || s->producer.epoch >= (int32_t)PRODUCER_EPOCHS - 1)
-        s->producer = (struct producer_epoch){fresh_id, 0};
+    if (s->producer.id == 0 || s->unclean_epoch != fresh.unclean_epoch ||
+        s->producer.epoch >= (int32_t)PRODUCER_EPOCHS - 1)
+        s->producer = (struct producer_epoch){fresh.id, 0};
     else
         s->producer.epoch++;
+    s->unclean_epoch = fresh.unclean_epoch;
 }
 
 static bool transaction_is_previous(const struct transaction_state *s,
@@ -31,16 +34,16 @@ static enum status transaction_check_sender(const struct transaction_state *s,
     return producer_epoch_equal(s->producer, sender) ? STATUS_OK : STATUS_PRODUCER_FENCED;
 }
 
-void transaction_decide_abort(struct transaction_state *s, int64_t fresh_id)
+void transaction_decide_abort(struct transaction_state *s, struct fresh_producer fresh)
 {
     CHECK(s->phase == TRANSACTION_ONGOING);
     s->phase = TRANSACTION_ABORTING;
-    transaction_raise_epoch(s, fresh_id);
+    transaction_raise_epoch(s, fresh);
 }
 
 enum status transaction_decide_init(struct transaction_state *s,
                                     const struct producer_epoch *sender,
-                                    int32_t timeout_ms, int64_t fresh_id)
+                                    int32_t timeout_ms, struct fresh_producer fresh)
 {
     const bool is_known = s->producer.id != 0;
     const bool is_repeated = sender != NULL && transaction_is_previous(s, *sender);
@@ -53,10 +56,10 @@ enum status transaction_decide_init(struct transaction_state *s,
     if (is_repeated)
         return STATUS_EXISTS;
     if (s->phase == TRANSACTION_ONGOING) {
-        transaction_decide_abort(s, fresh_id);
+        transaction_decide_abort(s, fresh);
     } else {
         s->phase = TRANSACTION_EMPTY;
-        transaction_raise_epoch(s, fresh_id);
+        transaction_raise_epoch(s, fresh);
     }
     s->timeout_ms = timeout_ms;
     s->previous = sender != NULL ? *sender : (struct producer_epoch){0};
@@ -96,7 +99,8 @@ static enum status transaction_decide_repeated_end(const struct transaction_stat
 }
 
 enum status transaction_decide_end(struct transaction_state *s,
-                                   struct transaction_end end, int64_t fresh_id)
+                                   struct transaction_end end,
+                                   struct fresh_producer fresh)
 {
     const enum status st = transaction_check_sender(s, end.sender);
 
@@ -116,6 +120,6 @@ enum status transaction_decide_end(struct transaction_state *s,
     else
         s->phase = TRANSACTION_ABORTED; /* batches may still be in flight */
     if (!end.is_version_1)
-        transaction_raise_epoch(s, fresh_id);
+        transaction_raise_epoch(s, fresh);
     return STATUS_OK;
 }

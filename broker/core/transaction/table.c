@@ -123,6 +123,7 @@ struct bytes transaction_record(const char *id, const struct transaction_state *
         t.previous_epoch = state->previous.epoch;
         t.writer_id = state->writer.id;
         t.writer_epoch = state->writer.epoch;
+        t.unclean_epoch = state->unclean_epoch;
         t.timeout_ms = state->timeout_ms;
         t.started_ms = state->started_ms;
         t.updated_ms = state->updated_ms;
@@ -143,6 +144,7 @@ static enum status transaction_apply_state(struct transaction_table *table,
                                         .producer = {r->producer_id, r->producer_epoch},
                                         .previous = {r->previous_id, r->previous_epoch},
                                         .writer = {r->writer_id, r->writer_epoch},
+                                        .unclean_epoch = r->unclean_epoch,
                                         .timeout_ms = r->timeout_ms,
                                         .started_ms = r->started_ms,
                                         .updated_ms = r->updated_ms};

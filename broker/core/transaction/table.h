@@ -31,6 +31,7 @@ struct transaction_state {
     struct producer_epoch
         previous; /* the same producer before; it may not know `producer` */
     struct producer_epoch writer; /* of the newest transaction's batches */
+    int32_t unclean_epoch;        /* the partition's when the producer id was chosen */
     int32_t timeout_ms;
     int64_t started_ms, updated_ms; /* wall */
 };

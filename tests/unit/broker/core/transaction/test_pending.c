@@ -3,6 +3,8 @@
  * Offsets within transactions. */
 #include "broker/core/group/state/group.h"
 #include "tests/unit/broker/core/transaction/scene.h"
+#include "broker/core/metadata/image.h"
+#include "broker/core/node/node.h"
 
 #include <stdlib.h>
 
@@ -147,12 +149,30 @@ START_TEST(what_was_lost_does_not_join_the_next_transaction)
 }
 END_TEST
 
+/* The metadata knows of the loss (1), or does not, as after a restore from a copy. */
+START_TEST(a_lost_epoch_makes_no_batch_a_duplicate)
+{
+    const struct transaction_state s = {.phase = TRANSACTION_EMPTY,
+                                        .producer = {producer.is.producer_id, 0}};
+    const struct image *image = node_image(fake_wire_node(fleet_wire(scene, 1), 0));
+
+    scene_renew(&producer);
+    scene_send(&producer, "t");
+    scene_finish(&producer, true);
+    ck_assert_int_eq(apply_state(producer.id, &s), STATUS_OK);
+    image_topic_by_id(image, groups_topic_id)->partitions[0].unclean_epoch = _i;
+    scene_init(&producer, 0);
+    EXPECT(scene_send(&producer, "t"), _i ? "base_offset=2" : "OUT_OF_ORDER_SEQUENCE");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
     tcase_add_loop_test(tc, the_offset_that_was_written_last_wins, 0, 2);
     tcase_add_test(tc, a_live_group_takes_offsets_without_a_member);
     tcase_add_test(tc, a_deleted_topic_needs_no_marker_and_loses_its_offsets);
+    tcase_add_loop_test(tc, a_lost_epoch_makes_no_batch_a_duplicate, 0, 2);
     tcase_add_test(tc, contradicting_records_are_refused);
     tcase_add_test(tc, what_the_coordinator_has_lost_is_aborted);
     tcase_add_loop_test(tc, what_was_lost_does_not_join_the_next_transaction, 0, 2);
