@@ -41,6 +41,10 @@ struct share {
     bool committed_known;     /* before that, nothing is committed automatically */
     struct lookup *asks_committed; /* who is asking */
     struct lookup *asks_time;
+    int64_t first_read; /* the position at which reading began; -1: it has not */
+    bool is_rewinding;  /* `first_read` replaces auto.offset.reset in this lookup */
+    /* After the last record that was returned; 0 once a transaction has that offset. */
+    int64_t unsent_end;
     bool leaving; /* to be given up; nothing is read any more */
     /* What the program has read of these is lost, and it does not know yet; `lost_to` 0:
      * nothing. */
@@ -72,8 +76,9 @@ struct commit {
     struct uuid *topic_ids;     /* one per offset; zero: whatever topic bears the name */
     int32_t *epochs;            /* of the records before them; -1: unknown */
     size_t count;
-    struct arena memory; /* of all that, and of its texts */
-    int64_t sequence;
+    struct arena memory;                    /* of all that, and of its texts */
+    Leat__TransactionProducer *transaction; /* NULL: a plain commit */
+    int64_t sequence; /* 0 in a transaction, whose offsets change no share's progress */
     int64_t deadline_ms;
     bool started, sent;
     struct commit *heir; /* has taken its place; its outcome is this one's */
@@ -148,6 +153,7 @@ struct leat_consumer {
     bool commit_is_urgent;    /* the next one follows it at once */
     struct notice committed;  /* commits that the program is to hear of */
     struct engine_timer commit_timer;
+    bool dropped_unsent; /* a share with an `unsent_end` was removed */
 
     /* Looking up. */
     TAILQ_HEAD(, lookup) lookups;
@@ -237,6 +243,11 @@ STATUS_MUST_CHECK enum status commit_new(leat_consumer *c, const leat_offset *of
                                          struct commit **out);
 /* Send it as soon as none before it is in the way. */
 void commit_start(struct commit *commit, int64_t deadline_ms);
+/* A new commit for the program; with nothing to commit, OK and NULL. */
+int commit_ask(leat_consumer *c, const leat_offset *offsets, size_t count,
+               struct commit **out, leat_error *error);
+/* The outcome of an `awaited` commit, or TIMED_OUT. Releases the lock meanwhile. */
+int commit_await(struct commit *commit, int64_t deadline_ms, leat_error *error);
 /* Cancels. */
 void commit_free(struct commit *commit);
 /* Those that wait for others are looked at again. */

@@ -505,10 +505,14 @@ static bool commit_is_over(void *arg)
     return commit->finished || commit->consumer->evicted;
 }
 
-static int commit_outcome(const struct commit *commit, leat_error *error)
+int commit_await(struct commit *commit, int64_t deadline_ms, leat_error *error)
 {
     const char *group = conf_text(commit->consumer->conf, CONF_GROUP_ID);
+    struct engine *e = consumer_engine(commit->consumer);
 
+    engine_unlock(e);
+    engine_wait_for(e, commit_is_over, commit, deadline_ms);
+    engine_lock(e);
     if (!commit->finished)
         return error_set(error, LEAT_E_TIMED_OUT, commit_cause(commit), "commit %s",
                          group);
@@ -517,9 +521,8 @@ static int commit_outcome(const struct commit *commit, leat_error *error)
     return error_clear(error);
 }
 
-/* A new commit for the program; with nothing to commit, OK and NULL. */
-static int commit_ask(leat_consumer *c, const leat_offset *offsets, size_t count,
-                      struct commit **out, leat_error *error)
+int commit_ask(leat_consumer *c, const leat_offset *offsets, size_t count,
+               struct commit **out, leat_error *error)
 {
     enum status st;
 
@@ -555,10 +558,7 @@ int leat_consumer_commit(leat_consumer *c, const leat_offset *offsets, size_t co
     if (!code && commit) {
         commit->awaited = true;
         commit_start(commit, deadline_ms);
-        engine_unlock(consumer_engine(c));
-        engine_wait_for(consumer_engine(c), commit_is_over, commit, deadline_ms);
-        engine_lock(consumer_engine(c));
-        code = commit_outcome(commit, error);
+        code = commit_await(commit, deadline_ms, error);
         commit->awaited = false; /* with heritage it goes on by itself */
         if (commit->finished) {
             commit_free(commit);

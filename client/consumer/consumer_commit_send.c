@@ -49,6 +49,7 @@ static enum status commit_part_send(struct commit_part *part)
 
     arena_init(&arena, 0);
     m.group = (char *)conf_text(commit->consumer->conf, CONF_GROUP_ID);
+    m.transaction = commit->transaction;
     m.member_epoch = part->member_epoch = member->epoch;
     m.sequence = member->epoch >= 0 ? commit->sequence : 0;
     if (member->epoch >= 0)
@@ -57,7 +58,8 @@ static enum status commit_part_send(struct commit_part *part)
     if (!m.topics)
         st = STATUS_NO_MEMORY;
     for (size_t i = part->begin; i < part->end && !st; i++) {
-        commit->offsets[i].code = 0;
+        /* A transaction needs a result for each offset. */
+        commit->offsets[i].code = commit->transaction ? LEAT_E_PROTOCOL : LEAT_OK;
         m.topics[m.n_topics] = offset_topic(commit, i, &arena);
         if (!m.topics[m.n_topics++])
             st = STATUS_NO_MEMORY;

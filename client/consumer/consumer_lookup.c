@@ -89,7 +89,7 @@ void share_begin(leat_consumer *c, struct share *s, int64_t offset)
         s->rewound_sequence = c->commit_sequence;
     }
     s->asks_time = NULL;
-    s->keeps_start = false;
+    s->keeps_start = s->is_rewinding = false;
     s->kept_start = 0;
     progress_seek(&s->progress, offset >= 0 ? offset : -1);
     fetcher_seek(&c->fetcher, &s->source, offset >= 0 ? offset : -1, 0);
@@ -118,6 +118,8 @@ void share_follow_topic(leat_consumer *c, struct share *s)
     if (!known || s->stage == SHARE_ARRIVED)
         return;
     s->is_new = true;
+    s->first_read = -1;
+    s->unsent_end = 0;
     progress_start(&s->progress, -1, -1);
     share_begin(c, s, LEAT_OFFSET_COMMITTED);
 }
@@ -150,6 +152,10 @@ static void committed_is(leat_consumer *c, struct share *s,
     s->progress.committed_epoch = epoch;
     if (s->stage != SHARE_COMMITTED)
         return; /* sought meanwhile */
+    if (offset < 0 && s->is_rewinding) {
+        share_begin(c, s, s->first_read);
+        return;
+    }
     if (offset < 0) {
         share_look_as_configured(c, s, true);
         return;

@@ -42,6 +42,8 @@ static void watch_idleness(leat_consumer *c, int64_t since_ms)
 
 static void hand_out(leat_consumer *c, struct share *s, int64_t next, int32_t epoch)
 {
+    if (s->first_read < 0)
+        s->first_read = s->progress.position;
     progress_hand_out(&s->progress, next, epoch);
     c->out = s;
     c->out_since_ms = engine_now_ms();
@@ -307,6 +309,7 @@ int leat_consumer_poll(leat_consumer *c, leat_batch **batch, int timeout_ms,
     n = next_records(c, timeout_ms, error);
     if (n > 0) {
         hand_out(c, current_share(c), c->current->next, c->current->epoch);
+        c->out->unsent_end = c->current->records[c->current->count - 1].offset + 1;
         *batch = c->current;
         c->current = NULL;
         n = (int)leat_batch_len(*batch);
@@ -333,6 +336,7 @@ int leat_consumer_next(leat_consumer *c, const leat_record **record, int timeout
         *record = leat_batch_at(c->current, 0);
         c->client->records.read++;
         c->current->first++;
+        s->unsent_end = (*record)->offset + 1;
         hand_out(c, s,
                  leat_batch_len(c->current) > 0 ? (*record)->offset + 1
                                                 : c->current->next,

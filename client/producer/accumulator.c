@@ -40,6 +40,7 @@ static struct parcel *parcel_new(struct accumulator *a, struct lane *lane)
         if (p == NULL)
             return NULL;
         build_init(&p->build);
+        p->build.attributes = a->attributes;
     }
     buf_init(&p->buf, NULL, 0, free_parcel);
     p->lane = lane;

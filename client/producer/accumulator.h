@@ -137,6 +137,7 @@ struct accumulator {
     size_t bytes;
     size_t records; /* not yet told */
     bool keep_entries;
+    uint16_t attributes; /* of all batches */
     struct lane_row active;
     struct parcels spare;
     unsigned spare_count;

@@ -47,6 +47,9 @@ static bool tell_parcel(struct notice *n, int max, int *ran)
 
     if (parcel->code)
         describe(parcel, &error);
+    /* Only the abort tells a timeout from a newer producer. */
+    if (parcel->code > 0 && a->attributes & BATCH_TRANSACTIONAL)
+        error.fatal = false;
     for (; parcel->told < parcel->count; parcel->told++) {
         const struct entry *e = &parcel->entries[parcel->told];
 
@@ -76,7 +79,10 @@ void producer_tell(struct leat_producer *p, struct parcel *parcel)
     *(parcel->code ? &p->client->records.failed : &p->client->records.delivered) +=
         (uint64_t)parcel->count;
 
-    if (tickets > 0)
+    if (parcel->code)
+        producer_transaction_fail(p, parcel->code, parcel->lane->topic->name,
+                                  parcel->text);
+    if (tickets > 0 || p->transaction.is_busy)
         engine_changed(&p->client->engine);
     if (p->delivered == NULL) {
         if (parcel->code)

@@ -67,7 +67,7 @@ bool producer_has_id(struct leat_producer *p, int64_t now_ms)
 {
     Leat__InitProducerRequest q = LEAT__INIT_PRODUCER_REQUEST__INIT;
 
-    if (!p->idempotent || p->id >= 0)
+    if (!p->idempotent || p->id >= 0 || producer_has_transactions(p))
         return true;
     if (call_is_active(&p->id_call) || now_ms < p->id_retry_ms ||
         TAILQ_EMPTY(&p->accumulator.active))
@@ -101,10 +101,40 @@ void producer_retire_epochs(struct leat_producer *p, const struct lanes *t)
         p->id = -1;
 }
 
+static bool lane_is_in_transaction(const struct lane *lane,
+                                   const Leat__TransactionProducer *current)
+{
+    return lane->producer_id == current->producer_id &&
+           lane->producer_epoch == current->producer_epoch;
+}
+
+bool producer_transaction_uses(const struct leat_producer *p, const struct lanes *t)
+{
+    for (int32_t i = 0; producer_has_transactions(p) && i < t->count; i++)
+        if (lane_is_in_transaction(t->at[i], &p->transaction.producer))
+            return true;
+    return false;
+}
+
+/* Only the coordinator raises the epoch; a gap in the sequence ends the transaction. */
+static void producer_number_transaction(struct leat_producer *p)
+{
+    const Leat__TransactionProducer *current = &p->transaction.producer;
+    struct lane *lane;
+
+    TAILQ_FOREACH (lane, &p->accumulator.active, link)
+        if (!lane_is_in_transaction(lane, current))
+            lane_number(lane, current->producer_id, (int16_t)current->producer_epoch);
+}
+
 void producer_renumber(struct leat_producer *p)
 {
     struct lane *lane = TAILQ_FIRST(&p->accumulator.active);
 
+    if (producer_has_transactions(p)) {
+        producer_number_transaction(p);
+        return;
+    }
     while (lane != NULL && p->idempotent && p->id >= 0) {
         struct lane *next = TAILQ_NEXT(lane, link);
 

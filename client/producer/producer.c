@@ -47,12 +47,31 @@ static void read_conf(struct leat_producer *p)
                      p->delivered != NULL);
 }
 
+static enum status producer_reserve_timers(struct leat_producer *p)
+{
+    enum status st = timer_init(&p->client->engine, &p->timer, producer_on_timer);
+
+    if (st)
+        return st;
+    st = call_init(&p->id_call, &p->client->cluster, producer_on_id);
+    if (st)
+        goto fail_timer;
+    st = producer_transaction_init(p);
+    if (!st)
+        return STATUS_OK;
+    call_release(&p->id_call);
+fail_timer:
+    timer_release(&p->client->engine, &p->timer);
+    return st;
+}
+
 leat_producer *leat_producer_open(leat_client *client, const leat_conf *conf,
                                   leat_delivery_fn *delivered, void *producer_arg,
                                   leat_error *error)
 {
     struct leat_producer *p;
     enum status st = STATUS_NO_MEMORY;
+    const char *why = NULL;
 
     if (client_check(client, error))
         return NULL;
@@ -69,6 +88,11 @@ leat_producer *leat_producer_open(leat_client *client, const leat_conf *conf,
     p->arg = producer_arg;
     p->flush_ms = -1;
     read_conf(p);
+    if (!p->idempotent && conf_text(p->conf, CONF_TRANSACTIONAL_ID)[0] != '\0') {
+        st = STATUS_INVALID_ARGUMENT;
+        why = "a transactional.id needs acks=all and enable.idempotence=true";
+        goto fail_conf;
+    }
     map_init(&p->topics);
     task_init(&p->task, producer_ship);
     notice_init(&p->failed_notice, producer_tell_failed);
@@ -78,13 +102,7 @@ leat_producer *leat_producer_open(leat_client *client, const leat_conf *conf,
     LIST_INIT(&p->shipments);
     p->listener.changed = producer_on_metadata;
     engine_lock(&client->engine);
-    st = client->closing ? STATUS_CLOSED
-                         : timer_init(&client->engine, &p->timer, producer_on_timer);
-    if (!st) {
-        st = call_init(&p->id_call, &client->cluster, producer_on_id);
-        if (st)
-            timer_release(&client->engine, &p->timer);
-    }
+    st = client->closing ? STATUS_CLOSED : producer_reserve_timers(p);
     if (!st) {
         cluster_listen(&client->cluster, &p->listener);
         client_attach(client, &p->attachment);
@@ -100,18 +118,17 @@ fail_conf:
 fail_producer:
     free(p);
 fail:
-    error_set(error, (int)st, NULL, "open producer");
+    error_set(error, (int)st, why, "open producer");
     return NULL;
 }
 
-/* The program is inside: until it leaves, the producer stays. */
-static void enter(struct leat_producer *p)
+void producer_enter(struct leat_producer *p)
 {
     engine_enter(&p->client->engine);
     p->inside++;
 }
 
-static void leave(struct leat_producer *p)
+void producer_leave(struct leat_producer *p)
 {
     struct engine *e = &p->client->engine;
 
@@ -185,6 +202,15 @@ static enum status admit(struct leat_producer *p, const struct lanes *t,
     return st;
 }
 
+static enum status producer_accepts_records(const struct leat_producer *p)
+{
+    if (p->closing)
+        return STATUS_CLOSED;
+    return !producer_has_transactions(p) || p->transaction.stage == TRANSACTION_OPEN
+               ? STATUS_OK
+               : STATUS_BAD_STATE;
+}
+
 static enum status enqueue(struct leat_producer *p, const leat_record *record,
                            const struct item *item)
 {
@@ -192,8 +218,9 @@ static enum status enqueue(struct leat_producer *p, const leat_record *record,
     int32_t partition;
     enum status st;
 
-    if (p->closing)
-        return STATUS_CLOSED;
+    st = producer_accepts_records(p);
+    if (st)
+        return st;
     t = producer_lanes(p, record->topic);
     if (t == NULL)
         return topic_name_is_valid(record->topic) ? STATUS_NO_MEMORY
@@ -205,8 +232,9 @@ static enum status enqueue(struct leat_producer *p, const leat_record *record,
     if (lanes_unsettled(t))
         return producer_stage(p, t, record->partition, item);
     partition = partition_of(p, t, record, item->key);
-    if (p->closing)
-        return STATUS_CLOSED;
+    st = producer_accepts_records(p);
+    if (st)
+        return st;
     if (partition < 0)
         return STATUS_INVALID_ARGUMENT;
     if (partition >= t->count) {
@@ -216,29 +244,45 @@ static enum status enqueue(struct leat_producer *p, const leat_record *record,
     return producer_append(p, t->at[partition], item, 0);
 }
 
+/* A record that is refused for good fails its transaction. `topic` may be empty. */
+static int producer_refuse_record(struct leat_producer *p, enum status why,
+                                  const char *topic, leat_error *error)
+{
+    if (!producer_has_transactions(p) || why == STATUS_QUEUE_FULL || why == STATUS_CLOSED)
+        return error_set(error, (int)why, NULL, "send%s%s", *topic ? " " : "", topic);
+    if (p->transaction.stage == TRANSACTION_OPEN)
+        producer_transaction_fail(p, (int)why, *topic ? topic : "a record", "");
+    return producer_transaction_refuse(p, "send", error);
+}
+
 static int send_record(struct leat_producer *p, const leat_record *record, void *arg,
                        struct ticket *ticket, leat_error *error)
 {
     struct item item = {.arg = arg, .ticket = ticket};
     enum status st;
+    int code;
 
-    if (!well_formed(record))
-        return error_set(error, LEAT_E_INVALID_ARGUMENT, NULL, "send");
     if (client_check(p->client, error))
         return LEAT_E_FORKED;
+    if (!well_formed(record)) {
+        producer_enter(p);
+        code = producer_refuse_record(p, STATUS_INVALID_ARGUMENT, "", error);
+        producer_leave(p);
+        return code;
+    }
     item.timestamp_ms =
         record->timestamp_ms > 0 ? record->timestamp_ms : engine_wall_ms();
     item.key = view(record->key);
     item.value = view(record->value);
     item.headers = (const struct record_header *)record->headers;
     item.header_count = record->header_count;
-    enter(p);
+    producer_enter(p);
     st = enqueue(p, record, &item);
     p->client->records.queued += !st;
-    leave(p);
-    if (st)
-        return error_set(error, (int)st, NULL, "send %s", record->topic);
-    return LEAT_OK;
+    p->transaction.has_writes |= !st && producer_has_transactions(p);
+    code = st ? producer_refuse_record(p, st, record->topic, error) : LEAT_OK;
+    producer_leave(p);
+    return code;
 }
 
 int leat_producer_send(leat_producer *producer, const leat_record *record, void *arg,
@@ -247,7 +291,7 @@ int leat_producer_send(leat_producer *producer, const leat_record *record, void 
     return send_record(producer, record, arg, NULL, error);
 }
 
-static void flush_from_now(struct leat_producer *p)
+void producer_flush_from_now(struct leat_producer *p)
 {
     p->flush_ms = engine_now_ms();
     task_queue(&p->client->engine, &p->task);
@@ -258,18 +302,22 @@ struct wait {
     struct ticket ticket;
 };
 
-/* While a callback runs, ours or another thread's, nothing is dispatched: who waits for
- * the program's partitioner asks it himself. */
-static bool is_done(void *arg)
+void producer_unstage_in_callback(struct leat_producer *p)
 {
-    struct wait *w = arg;
-    struct leat_producer *p = w->producer;
     struct engine *e = &p->client->engine;
 
-    if (!w->ticket.done && e->dispatching && p->stage_notice.queued) {
+    if (e->dispatching && p->stage_notice.queued) {
         notice_withdraw(e, &p->stage_notice);
         producer_unstage(p);
     }
+}
+
+static bool is_done(void *arg)
+{
+    struct wait *w = arg;
+
+    if (!w->ticket.done)
+        producer_unstage_in_callback(w->producer);
     return w->ticket.done;
 }
 
@@ -321,19 +369,24 @@ int leat_producer_send_sync(leat_producer *producer, const leat_record *record,
 
     if (code)
         return code;
-    enter(producer);
+    producer_enter(producer);
     engine_unlock(e);
     code = send_record(producer, record, NULL, &w.ticket, error);
     engine_lock(e);
     if (!code) {
-        flush_from_now(producer);
+        producer_flush_from_now(producer);
         engine_unlock(e);
         engine_wait_for(e, is_done, &w, deadline_ms);
         engine_lock(e);
-        if (!w.ticket.done)
+        if (!w.ticket.done) {
+            producer_transaction_fail(producer, LEAT_E_TIMED_OUT, record->topic, "");
             take_back(producer, &w.ticket);
+        }
+        if (w.ticket.code && !producer->closing &&
+            producer->transaction.stage == TRANSACTION_MUST_ABORT)
+            code = producer_transaction_refuse(producer, "send", error);
     }
-    leave(producer);
+    producer_leave(producer);
     if (code)
         return code;
     if (w.ticket.code)
@@ -383,15 +436,15 @@ size_t leat_producer_flush(leat_producer *producer, int timeout_ms)
 
     if (engine_forked(e))
         return 0;
-    enter(producer);
-    flush_from_now(producer);
+    producer_enter(producer);
+    producer_flush_from_now(producer);
     engine_unlock(e);
     /* Waiting for one's own callbacks inside of one would be in vain. */
     if (!engine_is_dispatching(e))
         engine_wait_for(e, nothing_pending, producer, deadline_ms);
     engine_lock(e);
     left = producer->accumulator.records + take_untold(producer);
-    leave(producer);
+    producer_leave(producer);
     return left;
 }
 
@@ -401,9 +454,9 @@ size_t leat_producer_purge(leat_producer *producer, const char *topic)
 
     if (engine_forked(&producer->client->engine))
         return 0;
-    enter(producer);
+    producer_enter(producer);
     n = producer_purge(producer, topic);
-    leave(producer);
+    producer_leave(producer);
     return n;
 }
 
@@ -427,12 +480,13 @@ static void release(struct leat_producer *p)
 }
 
 /* Nothing of the producer happens on the turner any more. */
-static size_t stop(struct leat_producer *p)
+static size_t stop(struct leat_producer *p, int64_t deadline_ms)
 {
     struct engine *e = &p->client->engine;
     size_t left;
 
     engine_lock(e);
+    producer_transaction_close(p, deadline_ms);
     p->stopped = true;
     cluster_unlisten(&p->client->cluster, &p->listener);
     task_cancel(e, &p->task);
@@ -441,7 +495,9 @@ static size_t stop(struct leat_producer *p)
     left += producer_fail_all(p, LEAT_E_CLOSED);
     task_cancel(e, &p->task);
     call_release(&p->id_call);
+    call_release(&p->transaction.call);
     timer_release(e, &p->timer);
+    engine_changed(e);
     engine_unlock(e);
     return left;
 }
@@ -493,10 +549,10 @@ size_t leat_producer_close(leat_producer *producer, int timeout_ms)
         return leat_producer_pending(producer);
     engine_lock(e);
     producer->closing = true;
-    flush_from_now(producer);
+    producer_flush_from_now(producer);
     engine_unlock(e);
     engine_wait_for(e, nothing_pending, producer, deadline_ms);
-    failed = stop(producer);
+    failed = stop(producer, deadline_ms);
     /* Those that failed just now are still to be told. */
     if (deadline_ms < grace_ms)
         deadline_ms = grace_ms;

@@ -8,6 +8,7 @@
 #include "client/producer/accumulator.h"
 #include "client/net/call.h"
 #include "client/handle/client.h"
+#include "client/producer/transaction.h"
 
 struct shipment;
 
@@ -30,6 +31,7 @@ struct leat_producer {
     int epoch_first; /* of lanes that begin: those that were forgotten had lower ones */
     struct call id_call;
     int64_t id_retry_ms;
+    struct producer_transaction transaction; /* has its own id */
 
     struct accumulator accumulator;
     struct map topics;  /* struct lanes by name */
@@ -50,6 +52,23 @@ struct leat_producer {
     bool stopped;       /* sends nothing more */
     atomic_bool silent; /* calls nobody back any more */
 };
+
+static inline bool producer_has_transactions(const struct leat_producer *p)
+{
+    return p->transaction.stage != TRANSACTION_DISABLED;
+}
+
+/* ---- producer.c ---- */
+
+/* Take and release the lock for a thread of the program; the producer is not freed in
+ * between. */
+void producer_enter(struct leat_producer *p);
+void producer_leave(struct leat_producer *p);
+/* What is queued now does not linger. */
+void producer_flush_from_now(struct leat_producer *p);
+/* Nothing is dispatched while a callback runs, so a thread that waits for staged records
+ * calls the program's partitioner itself. May release the lock meanwhile. */
+void producer_unstage_in_callback(struct leat_producer *p);
 
 /* ---- stage.c ---- */
 
@@ -87,6 +106,8 @@ void producer_retire_epochs(struct leat_producer *p, const struct lanes *t);
 /* Lanes that a parcel was given up in begin to number anew; what was sent of them and
  * never answered cannot be sent again, so it fails. */
 void producer_renumber(struct leat_producer *p);
+/* The open transaction has written to this topic, and needs its sequence numbers. */
+bool producer_transaction_uses(const struct leat_producer *p, const struct lanes *t);
 /* The broker does not see our numbers as we do. */
 bool producer_is_out_of_step(int code);
 /* Whether a batch that a broker refused so may be stored all the same. */

@@ -109,7 +109,7 @@ static void out_of_step(struct leat_producer *p, struct parcel *parcel, int code
     struct lane *lane = parcel->lane;
 
     lane->renumber = true;
-    if (parcel->maybe_sent)
+    if (parcel->maybe_sent || producer_has_transactions(p))
         producer_fail_first(p, lane, code, text);
     else
         put_back(p, parcel, code, text);
@@ -401,6 +401,7 @@ static enum status start_call(struct shipment *s)
 
     arena_init(&a, 0);
     m.acks = s->producer->acks;
+    m.transactional_id = s->producer->transaction.producer.transactional_id;
     m.timeout_ms = (int32_t)conf_number(s->producer->conf, CONF_REQUEST_TIMEOUT);
     if (payload != NULL && fill_request(s, &a, &m)) {
         for (size_t i = 0; i < s->count; i++)
@@ -673,10 +674,15 @@ void producer_ship(struct engine_task *task)
     int64_t now = engine_now_ms();
 
     expire(p, now);
-    if (producer_has_id(p, now)) {
-        producer_renumber(p);
-        while (ship_some(p, now))
-            ;
+    if (p->transaction.stage == TRANSACTION_MUST_ABORT ||
+        p->transaction.stage == TRANSACTION_ABORT_BEGUN) {
+        producer_fail_all(p, LEAT_E_PURGED);
+        engine_changed(&p->client->engine);
+    } else if (producer_has_id(p, now)) {
+        /* ship_some releases the lock, and other lanes may become active meanwhile. */
+        do
+            producer_renumber(p);
+        while (ship_some(p, now));
     }
     /* With a later time, a batch that became ready meanwhile would get no timer. */
     schedule(p, now);

@@ -127,6 +127,7 @@ static void fail_staged(struct leat_producer *p, struct staged *s, int code)
     struct ticket *ticket = s->ticket;
 
     s->code = code;
+    producer_transaction_fail(p, code, s->topic->name, "");
     p->client->records.failed++;
     if (ticket != NULL) {
         ticket->staged = NULL;
@@ -312,7 +313,7 @@ void producer_forget_idle(struct leat_producer *p, int64_t now_ms)
 
     /* A thread that is inside may have been asked for a partition. */
     for (size_t i = 0; p->inside == 0 && (t = map_next(&p->topics, &i)) != NULL;) {
-        if (!is_idle(t, now_ms))
+        if (!is_idle(t, now_ms) || producer_transaction_uses(p, t))
             continue;
         producer_retire_epochs(p, t);
         if (p->last == t)

@@ -113,7 +113,7 @@ static void fill_header(const struct build *b, uint8_t *data, size_t size,
     batch_stamp(data, 0, -1);
     store_u32(data + BATCH_AT_LENGTH, (uint32_t)(size - BATCH_LENGTH_OVERHEAD));
     data[BATCH_AT_MAGIC] = BATCH_MAGIC;
-    store_u16(data + BATCH_AT_ATTRIBUTES, (uint16_t)codec);
+    store_u16(data + BATCH_AT_ATTRIBUTES, (uint16_t)(codec | b->attributes));
     store_u32(data + BATCH_AT_LAST_OFFSET_DELTA, (uint32_t)(b->count - 1));
     store_u64(data + BATCH_AT_BASE_TIMESTAMP, (uint64_t)b->base_timestamp);
     store_u64(data + BATCH_AT_MAX_TIMESTAMP, (uint64_t)b->max_timestamp);

@@ -14,6 +14,7 @@ struct build {
     int64_t base_timestamp;
     int64_t max_timestamp;
     int32_t count;
+    uint16_t attributes; /* beside the codec; the caller may set them after build_init */
 };
 
 void build_init(struct build *b);

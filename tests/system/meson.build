@@ -12,6 +12,7 @@ liar = executable(
   dependencies: [fake_broker_dep],
   include_directories: root,
 )
+transactor = executable('transactor', 'transactor.c', dependencies: [leat_dep])
 system_env = {
   'LEAT_TEST_BUILD': meson.project_build_root(),
   'PYTHONPATH': meson.current_source_dir(),
@@ -49,6 +50,8 @@ foreach name, how : {
   'cli/test_transactions': [['system'], 1],
   'cli/test_verify': [['system', 'threads'], 2],
   'client/test_examples': [['system'], 1],
+  'client/test_copy': [['system'], 1],
+  'client/test_transactions': [['system'], 1],
   'cluster/test_broker_zero': [['cluster'], 1],
   'cluster/test_cluster': [['cluster'], 4],
   'cluster/test_disks': [['cluster'], 2],
@@ -105,7 +108,7 @@ foreach name, how : {
       python,
       args: files(name + '.py'),
       env: system_env + shards + {'LEAT_TEST_PART': '@0@/@1@'.format(part, how[1])},
-      depends: [leatd, leat_tool, gaps, liar, examples],
+      depends: [leatd, leat_tool, gaps, liar, transactor, examples],
       suite: how[0],
       timeout: 600,
       priority: 10 * how[1],
@@ -116,6 +119,7 @@ endforeach
 if get_option('b_sanitize') == 'none'
   foreach name : [
     'client/test_consumer_model',
+    'client/test_transaction_faults',
     'client/test_embed',
     'client/test_large_group',
     'cluster/test_fault_reports',
@@ -128,13 +132,14 @@ if get_option('b_sanitize') == 'none'
     'deploy/test_debian',
     'upgrade/test_backup_releases',
     'upgrade/test_releases',
+    'upgrade/test_transaction_releases',
   ]
     test(
       'tests/system/' + name + '.py',
       python,
       args: files(name + '.py'),
       env: system_env,
-      depends: [leatd, leat_tool],
+      depends: [leatd, leat_tool, transactor, examples],
       suite: 'long',
       timeout: 0,
       priority: name == 'cluster/test_hour' ? 1 : 0, # the others run beside it

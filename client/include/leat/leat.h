@@ -94,11 +94,14 @@ enum leat_code {
     LEAT_E_ILLEGAL_SASL_STATE = 34, /* only one of broker and client wants a login */
     LEAT_E_TOPIC_EXISTS = 36,
     LEAT_E_INVALID_CONFIG = 40,
+    LEAT_E_TRANSACTIONS_NOT_ALLOWED = 53, /* by ACLs, or by the cluster's version */
     LEAT_E_SECURITY_DISABLED = 54,
     LEAT_E_SASL_AUTHENTICATION_FAILED = 58,
     LEAT_E_NON_EMPTY_GROUP = 68,
     LEAT_E_GROUP_NOT_FOUND = 69,
+    LEAT_E_PRODUCER_FENCED = 90,
     LEAT_E_RESOURCE_NOT_FOUND = 91, /* no such user, rule or quota */
+    LEAT_E_TRANSACTION_ABORTABLE = 120,
 };
 
 typedef struct leat_error {
@@ -317,7 +320,8 @@ LEAT_API size_t leat_producer_pending(const leat_producer *producer);
 LEAT_API size_t leat_producer_purge(leat_producer *producer, const char *topic);
 
 /* Flush, then fail what is left (its callbacks run). Returns how many records failed
- * here; without a `delivered` callback, since the last flush. */
+ * here; without a `delivered` callback, since the last flush. An open transaction is
+ * aborted. */
 LEAT_API size_t leat_producer_close(leat_producer *producer, int timeout_ms);
 
 /* ---- consumer ------------------------------------------------------------------------
@@ -439,6 +443,52 @@ LEAT_API void leat_consumer_wakeup(leat_consumer *consumer);
 /* Commit what is done, wait for commits that are under way, leave the group, free.
  * LEAT_OK, or why committing failed. */
 LEAT_API int leat_consumer_close(leat_consumer *consumer, int timeout_ms);
+
+/* ---- transactions --------------------------------------------------------------------
+ */
+
+/* A producer with a transactional.id sends only between begin and commit or abort.
+ * Consumers with isolation.level=read_committed get all records of a transaction or none.
+ * These functions, and the send functions of such a producer, fail in one of four ways:
+ *
+ * - error.retriable: it is not done yet. Call the same function again.
+ * - LEAT_E_TRANSACTION_ABORTABLE: a record or an offset has failed, or the transaction
+ *   has timed out. It cannot commit; abort it and begin another.
+ * - error.fatal: close the producer. If a commit fails so, its outcome is unknown.
+ * - LEAT_E_BAD_STATE: the call is out of order, or another of these functions is still
+ *   waiting, also one that dispatched the calling callback. Nothing has changed. */
+
+/* Once, before the first transaction. Fences earlier producers with the same id, and
+ * aborts their open transaction. */
+LEAT_API LEAT_MUST_CHECK int leat_producer_init_transactions(leat_producer *producer,
+                                                             int timeout_ms,
+                                                             leat_error *error);
+/* Sends no request. */
+LEAT_API LEAT_MUST_CHECK int leat_producer_begin(leat_producer *producer,
+                                                 leat_error *error);
+/* Add offsets of the consumer's group to the transaction: these, or with NULL, 0 the
+ * positions after all records that the consumer has returned. The consumer needs
+ * enable.auto.commit=false. The transaction must be aborted if this times out, or if the
+ * consumer has lost a partition after returning records whose offsets were not sent. */
+LEAT_API LEAT_MUST_CHECK int leat_producer_send_offsets(leat_producer *producer,
+                                                        leat_consumer *consumer,
+                                                        const leat_offset *offsets,
+                                                        size_t count, int timeout_ms,
+                                                        leat_error *error);
+/* Flush, then commit; dispatches meanwhile. LEAT_OK: the outcome is durable. */
+LEAT_API LEAT_MUST_CHECK int leat_producer_commit(leat_producer *producer, int timeout_ms,
+                                                  leat_error *error);
+/* Pending records fail with LEAT_E_PURGED, or LEAT_E_MAYBE_PERSISTED if they were in
+ * flight. LEAT_E_BAD_STATE while the outcome of a commit request is unknown. */
+LEAT_API LEAT_MUST_CHECK int leat_producer_abort(leat_producer *producer, int timeout_ms,
+                                                 leat_error *error);
+/* The code of the failure behind LEAT_E_TRANSACTION_ABORTABLE, until the next begin. */
+LEAT_API int leat_producer_abort_cause(leat_producer *producer);
+
+/* After an abort: each partition that was read goes back to the group's committed offset
+ * or, without one, to where this consumer began. Does not wait. */
+LEAT_API LEAT_MUST_CHECK int leat_consumer_rewind(leat_consumer *consumer,
+                                                  leat_error *error);
 
 #ifdef __cplusplus
 }

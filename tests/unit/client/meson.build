@@ -52,6 +52,8 @@ foreach name, more : {
   'producer/test_producer': [],
   'consumer/test_progress': [],
   'test_silence': [consumer_scene],
+  'consumer/test_isolation': [consumer_scene],
+  'producer/test_producer_transactions': [consumer_scene],
   'test_storm': [],
 }
   unit_tests += {
@@ -63,7 +65,7 @@ foreach name, more : {
       dependencies: [
         client_whole_dep,
         name == 'test_memory' ? secured_dep : [],
-        name.endswith('memory') ? fail_alloc_dep : [],
+        name.endswith('memory') or name.endswith('producer_transactions') ? fail_alloc_dep : [],
         check,
       ],
       link_args: {

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The consumer's part of leat_producer_send_offsets. */
+#pragma once
+
+#include "client/include/leat/leat.h"
+#include "proto/rpc/codec.h"
+
+struct transaction_offsets {
+    Leat__TransactionProducer *producer;
+    const leat_offset *offsets;
+    size_t count; /* 0: the consumer's positions */
+    int64_t deadline_ms;
+    bool was_sent; /* set if a broker may have seen a request */
+};
+
+/* Waits for the outcome. Without any lock: the producer may belong to another client. */
+int consumer_send_transaction_offsets(leat_consumer *c,
+                                      struct transaction_offsets *request,
+                                      leat_error *error);
