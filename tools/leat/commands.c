@@ -547,7 +547,11 @@ const struct command commands[] = {
      "With --compact one producer writes keyed records and tombstones to a compacted\n"
      "topic, which is scanned from its beginning again and again. Reports keys whose\n"
      "newest value is missing, deleted keys that have a value again, and offsets that\n"
-     "hold something other than what was written there.",
+     "hold something other than what was written there.\n"
+     "\n"
+     "With --transactions three producers commit and abort transactions, are fenced, or\n"
+     "time out. Reports committed records that are missing, uncommitted ones that were\n"
+     "read, and group offsets that do not match the last committed transaction.",
      "  leat verify -d 1h\n"
      "  leat verify -r 3 -c min.insync.replicas=2 --rate 20000 -o json\n"
      "  leat verify --compact -p 1 --bytes 5G --rate 5000",
@@ -558,6 +562,7 @@ const struct command commands[] = {
             false},
            {0, "compact", NULL,
             "check a compacted topic; --largest is then 4M by default", false},
+           {0, "transactions", NULL, "check transactions and read_committed", false},
            {0, "keys", "N", "with --compact: number of keys, default 100000", false},
            {0, "rate", "N", "records per second, default 2000; 0: no limit", false},
            {'p', "partitions", "N", "partitions of the topic, default 6", false},

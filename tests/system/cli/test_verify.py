@@ -47,6 +47,20 @@ class Verify(SystemTest):
             self.assertGreater(counts[trouble], 0, trouble)
         self.nothing_is_left(broker)
 
+    def test_transactions_end_in_every_way(self):
+        broker = self.broker()
+        counts = self.end(self.run_it(broker, "--transactions", "--bytes", "100K", "--rate", "0",
+                                      "--every", "100ms"), 0)
+        for outcome in ("committed", "aborted", "fenced", "timed_out"):
+            self.assertGreater(counts[f"transactions_{outcome}"], 0, outcome)
+        self.nothing_is_left(broker)
+        self.assertEqual(broker.leat("verify", "--transactions", "--compact").returncode, 2)
+
+    def test_uncommitted_records_are_noticed(self):
+        counts = self.end(self.run_it(self.broker(), "--transactions", "--bytes", "10K", "-X",
+                                      "isolation.level=read_uncommitted"), 1)
+        self.assertGreater(counts["read_uncommitted"], 0)
+
     def test_deleted_records_are_missed(self):
         """What somebody takes away is gone, whoever it was."""
         broker = self.broker()

@@ -18,6 +18,7 @@ foreach name, parts : {
   'verify/test_verify_hands': ['verify/verify_hands', 'verify/verify_tally'],
   'verify/test_verify_ledger': ['verify/verify_ledger', 'verify/verify_tally'],
   'verify/test_verify_model': ['verify/verify_model', 'verify/verify_tally', 'verify/verify_value'],
+  'verify/test_verify_round': ['verify/verify_round', 'verify/verify_tally'],
   'verify/test_verify_stamp': ['verify/verify_stamp'],
 }
   sources = [name + '.c']

@@ -18,6 +18,7 @@ enum {
     TURN_MS = 20,
     FLUSH_MS = 150000,   /* longer than the library tries */
     PATIENCE_MS = 60000, /* without anything new being read */
+    CLOSE_MS = 2000,
     LEAVE_MS = 15000,
     SESSION_MIN_MS = 1000,
     STALL_MS = 300000,    /* without an acknowledgement, where only bytes end the run */
@@ -73,6 +74,15 @@ static int verify_read_load(struct verify *v)
                     "--slow and --calm are about group members; --compact has none");
     v->plan.compacts = compacts;
     v->plan.largest = (size_t)largest;
+    v->mode = compacts ? TALLY_IN_COMPACT : TALLY_IN_GROUPS;
+    if (!flag_given(v->i, "transactions"))
+        return EXIT_DONE;
+    if (largest > 0 || flag_given(v->i, "slow") || flag_given(v->i, "calm"))
+        return fail(v->i->output, EXIT_USAGE,
+                    "--transactions cannot be combined with --compact, --largest, --slow "
+                    "or --calm");
+    v->mode = TALLY_IN_TRANSACTIONS;
+    session_prefer(v->i->session, "isolation.level", "read_committed");
     return EXIT_DONE;
 }
 
@@ -149,7 +159,7 @@ bool verify_writes_on(struct verify *v)
 
     if (v->write_began_ms == 0)
         v->write_began_ms = monotonic_ms();
-    if (session_interrupted() ||
+    if (session_interrupted() || v->stalled ||
         (v->bytes > 0 && counts[TALLY_BYTES] >= (uint64_t)v->bytes))
         return false;
     if (v->duration_ms > 0)
@@ -302,8 +312,7 @@ static void print(const struct verify *v)
         const struct tally_text *text = &tally_texts[row];
         uint64_t count = v->tally.counts[row];
 
-        if ((text->runs & (v->plan.compacts ? TALLY_IN_COMPACT : TALLY_IN_GROUPS)) == 0 ||
-            (!examples && !text->promised && count == 0))
+        if ((text->runs & v->mode) == 0 || (!examples && !text->promised && count == 0))
             continue;
         table_text(t, text->word);
         table_number(t, (int64_t)count);
@@ -364,6 +373,53 @@ static int run(struct verify *v)
     return conclude(v);
 }
 
+static int verify_open_client(struct verify *v, leat_client **client, leat_conf **conf)
+{
+    static const char *const settings[][2] = {
+        {"acks", "all"},
+        {"enable.idempotence", "true"},
+        {"enable.auto.commit", "false"},
+        {"auto.offset.reset", "earliest"},
+    };
+    leat_error error;
+
+    *conf = session_conf(v->i->session);
+    if (*conf == NULL)
+        return EXIT_USAGE;
+    for (size_t n = 0; n < sizeof settings / sizeof settings[0]; n++)
+        if (leat_conf_set(*conf, settings[n][0], settings[n][1], &error) != LEAT_OK)
+            return fail_error(v->i->output, &error);
+    leat_conf_log(*conf, crew_log_nothing, NULL);
+    *client = leat_client_open(*conf, &error);
+    return *client != NULL ? EXIT_DONE : fail_error(v->i->output, &error);
+}
+
+/* --compact and --transactions need one client, and no other process. */
+static int verify_in_one_process(struct verify *v)
+{
+    const struct crew_plan *plan = &v->plan;
+    leat_client *client = NULL;
+    leat_conf *conf = NULL;
+    int code = verify_open_client(v, &client, &conf);
+    leat_error error;
+
+    if (code == EXIT_DONE && plan->made)
+        code = keeper_create_topic(plan, client);
+    if (code == EXIT_DONE) {
+        code = plan->compacts ? verify_compact(v, client, conf)
+                              : verify_transactions(v, client, conf);
+        if (plan->made && !plan->keep &&
+            leat_topic_delete(client, plan->topic, session_timeout_ms(v->i->session),
+                              &error) != LEAT_OK)
+            say(v->i->output, "topic %s was not deleted: %s", plan->topic, error.text);
+    }
+    if (client != NULL)
+        leat_client_close(client, CLOSE_MS);
+    if (conf != NULL)
+        leat_conf_free(conf);
+    return code == EXIT_DONE ? conclude(v) : code;
+}
+
 int run_verify(struct invocation *i)
 {
     static struct verify v;
@@ -373,7 +429,7 @@ int run_verify(struct invocation *i)
     code = read_flags(&v);
     if (code != EXIT_DONE)
         return code;
-    if (flag_given(i, "dry-run") && v.plan.compacts) {
+    if (flag_given(i, "dry-run") && v.mode != TALLY_IN_GROUPS) {
         say(i->output, "would: %s topic %s, write to it, and scan it",
             v.plan.made ? "make" : "use", v.plan.topic);
         return EXIT_DONE;
@@ -388,10 +444,8 @@ int run_verify(struct invocation *i)
     progress_start(&v.progress, i->output, "verified");
     v.tally.broken = verify_tell_broken;
     v.tally.arg = &v;
-    if (v.plan.compacts) {
-        code = verify_compact(&v);
-        return code == EXIT_DONE ? conclude(&v) : code;
-    }
+    if (v.mode != TALLY_IN_GROUPS)
+        return verify_in_one_process(&v);
     code = crew_open(&v.crew, &v.plan);
     if (code == EXIT_DONE)
         code = run(&v);

@@ -11,6 +11,7 @@
 struct verify {
     struct invocation *i;
     struct crew_plan plan;
+    enum tally_runs mode;
     struct crew crew;
     struct progress progress;
     int64_t duration_ms, bytes; /* writing ends with either; 0: no limit */
@@ -48,10 +49,11 @@ int64_t verify_clock(struct verify *v);
 /* Whether to go on writing. The time counts from the first call. */
 bool verify_writes_on(struct verify *v);
 
-/* ---- verify_compact.c ---- */
+/* ---- verify_compact.c, verify_transactions.c ---- */
 
-/* A whole run with --compact. EXIT_DONE: the tally has the result. */
-int verify_compact(struct verify *v);
+/* A run on the topic, which exists. EXIT_DONE: the tally has the result. */
+int verify_compact(struct verify *v, leat_client *client, leat_conf *conf);
+int verify_transactions(struct verify *v, leat_client *client, leat_conf *conf);
 
 /* ---- verify_hear.c ---- */
 

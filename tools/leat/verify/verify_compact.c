@@ -324,27 +324,6 @@ static int compact_open_models(struct compact_run *r)
                              : fail(v->i->output, EXIT_REFUSED, "out of memory");
 }
 
-static int compact_open_client(struct compact_run *r)
-{
-    static const char *const settings[][2] = {
-        {"acks", "all"},
-        {"enable.idempotence", "true"},
-        {"enable.auto.commit", "false"},
-        {"auto.offset.reset", "earliest"},
-    };
-    leat_error error;
-
-    r->conf = session_conf(r->v->i->session);
-    if (r->conf == NULL)
-        return EXIT_USAGE;
-    for (size_t n = 0; n < sizeof settings / sizeof settings[0]; n++)
-        if (leat_conf_set(r->conf, settings[n][0], settings[n][1], &error) != LEAT_OK)
-            return fail_error(r->v->i->output, &error);
-    leat_conf_log(r->conf, crew_log_nothing, NULL);
-    r->client = leat_client_open(r->conf, &error);
-    return r->client != NULL ? EXIT_DONE : fail_error(r->v->i->output, &error);
-}
-
 static int compact_check_topic(struct compact_run *r)
 {
     leat_error error;
@@ -363,26 +342,11 @@ static int compact_check_topic(struct compact_run *r)
     return EXIT_DONE;
 }
 
-int verify_compact(struct verify *v)
+int verify_compact(struct verify *v, leat_client *client, leat_conf *conf)
 {
-    const struct crew_plan *plan = &v->plan;
-    struct compact_run r = {.v = v};
-    int code = compact_open_client(&r);
-    leat_error error;
+    struct compact_run r = {.v = v, .client = client, .conf = conf};
+    const int code = compact_check_topic(&r);
 
-    if (code == EXIT_DONE && plan->made)
-        code = keeper_create_topic(plan, r.client);
-    if (code == EXIT_DONE) {
-        code = compact_check_topic(&r);
-        if (plan->made && !plan->keep &&
-            leat_topic_delete(r.client, plan->topic, session_timeout_ms(v->i->session),
-                              &error) != LEAT_OK)
-            say(v->i->output, "topic %s was not deleted: %s", plan->topic, error.text);
-    }
-    if (r.client != NULL)
-        leat_client_close(r.client, CLOSE_MS);
-    if (r.conf != NULL)
-        leat_conf_free(r.conf);
     for (int32_t p = 0; p < PARTITIONS_MAX && r.models[p] != NULL; p++)
         model_free(r.models[p]);
     free(r.buffer);

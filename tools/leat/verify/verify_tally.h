@@ -15,8 +15,14 @@ enum tally_row {
     TALLY_ROWS,
 };
 
-/* Without and with --compact. */
-enum tally_runs { TALLY_IN_GROUPS = 1, TALLY_IN_COMPACT = 2, TALLY_IN_BOTH = 3 };
+/* The modes of leat verify, as bits. */
+enum tally_runs {
+    TALLY_IN_GROUPS = 1,
+    TALLY_IN_COMPACT = 2,
+    TALLY_IN_TRANSACTIONS = 4,
+    TALLY_IN_BOTH = TALLY_IN_GROUPS | TALLY_IN_COMPACT,
+    TALLY_IN_ALL = TALLY_IN_BOTH | TALLY_IN_TRANSACTIONS,
+};
 
 struct tally {
     uint64_t counts[TALLY_ROWS];
