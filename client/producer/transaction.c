@@ -70,7 +70,7 @@ void producer_transaction_fail(leat_producer *p, int code, const char *subject,
     if (!transaction_is_open(t))
         return;
     if (code == STATUS_INVALID_PRODUCER_EPOCH)
-        text = "it has timed out, or an operator or a newer producer has ended it";
+        text = "a timeout, an operator or a newer producer has ended the transaction";
     t->stage = TRANSACTION_MUST_ABORT;
     t->cause = code;
     snprintf(t->cause_text, sizeof t->cause_text, "abort the transaction: %.60s: %.170s",

@@ -80,7 +80,7 @@ FOLDERS = {
         "runtime": ["include"],
         "net": ["include", "runtime"],
         "handle": ["include", "runtime", "net"],
-        "producer": ["include", "runtime", "net", "handle"],
+        "producer": ["include", "runtime", "net", "handle", "consumer"],
         "consumer": ["include", "runtime", "net", "handle"],
         "admin": ["include", "runtime", "net", "handle"],
         "mock": ["include"],

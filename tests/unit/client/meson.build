@@ -71,6 +71,7 @@ foreach name, more : {
       link_args: {
         'net/test_lookup': '-Wl,--wrap=getaddrinfo',
         'producer/test_linger': '-Wl,--wrap=engine_now_ms',
+        'producer/test_producer_transactions': '-Wl,--wrap=parcel_finish',
       }.get(name, []),
     ),
   }

@@ -20,6 +20,23 @@ static leat_producer *p;
 static atomic_int commits, aborts;
 static const leat_record record = {.size = sizeof record, .topic = "out"};
 
+/* Sent while the I/O thread closes the next batch, without the lock. */
+static const leat_record *_Atomic concurrent_record;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+enum status __real_parcel_finish(struct parcel *parcel, enum codec codec);
+enum status __wrap_parcel_finish(struct parcel *parcel, enum codec codec);
+
+enum status __wrap_parcel_finish(struct parcel *parcel, enum codec codec)
+{
+    const leat_record *r = atomic_exchange(&concurrent_record, NULL);
+
+    if (r != NULL && leat_producer_send(p, r, NULL, NULL) == LEAT_OK)
+        leat_producer_flush(p, 0);
+    return __real_parcel_finish(parcel, codec);
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
 static bool answer_init(struct fake_request *r, void *arg)
 {
     Leat__TransactionInitResponse m = LEAT__TRANSACTION_INIT_RESPONSE__INIT;
@@ -62,7 +79,7 @@ static void setup(void)
     scene_setup();
     commits = aborts = 0;
     topic_of("in", 1);
-    topic_of("out", 200);
+    topic_of("out", 2);
     fake_broker_handle(broker, RPC_TRANSACTION_INIT, answer_init, NULL);
     fake_broker_handle(broker, RPC_TRANSACTION_END, answer_end, NULL);
     p = open_producer("all");
@@ -97,20 +114,18 @@ static leat_consumer *member_with_a_record(void)
     return c;
 }
 
-/* Lanes become active while the I/O thread is sending others. */
 START_TEST(each_batch_has_the_id_and_epoch_of_its_transaction)
 {
-    leat_record r = record;
+    static const leat_record second = {
+        .size = sizeof second, .topic = "out", .partition = 1};
 
     for (int n = 0; n < 4; n++) {
-        OK(leat_producer_begin(p, &error));
-        for (r.partition = 0; r.partition < 200; r.partition++) {
-            OK(leat_producer_send(p, &r, NULL, &error));
-            leat_producer_flush(p, 0);
-        }
+        concurrent_record = &second;
+        begin_and_send();
+        ck_assert_uint_eq(leat_producer_flush(p, WAIT_MS), 0);
         OK(leat_producer_commit(p, WAIT_MS, &error));
     }
-    for (int32_t partition = 0; partition < 200; partition++) {
+    for (int32_t partition = 0; partition < 2; partition++) {
         size_t len, at = 0;
         uint8_t *log = fake_broker_dump(broker, "out", partition, &len);
         struct batch b;
