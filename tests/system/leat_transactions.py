@@ -183,8 +183,8 @@ class Client:
 
     def produce(self, topic, batch, partition=0, transactional_id=""):
         """Returns the batch's offset."""
-        return self.ask_leader("PRODUCE", topic, {"partition": partition, "batch_bytes": len(batch)},
-                               payload=batch, acks=-1, timeout_ms=30000,
+        row = {"partition": partition, "batch_bytes": len(batch)}
+        return self.ask_leader("PRODUCE", topic, row, payload=batch, acks=-1, timeout_ms=30000,
                                transactional_id=transactional_id)[0].base_offset
 
     def end_offset(self, topic, partition=0, read_committed=True):

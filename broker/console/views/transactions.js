@@ -10,10 +10,11 @@ const SHOWN_MAX = 3;
 const POLL_MS = 5000;
 
 /** @typedef {{partition: number, stable_offset: number, producer_id: number}} BlockedPartition */
+/** @typedef {{transactional_id: string, state: string, started_ms: number, timeout_ms: number}} Transaction */
 
 /** @param {{rows: BlockedPartition[]}} props those of one producer */
 function OpenTransaction({ rows: [first, ...others] }) {
-  /** @type {import("../lib/poll.js").Polled<{transactional_id: string, state: string, started_ms: number, timeout_ms: number}>} */
+  /** @type {import("../lib/poll.js").Polled<Transaction>} */
   const { data } = usePoll(`producers/${first.producer_id}/transaction`, POLL_MS);
   const elsewhere = others.length > 0 ? ` and in ${plural(others.length, "other partition")}` : "";
 

@@ -50,14 +50,17 @@ class Interleaved(SystemTest):
     def test_an_old_transaction_is_found_and_aborted(self):
         self.assertNotIn("transaction", self.leat("explain", "topic", "t"))
         self.block()
-        self.assertEqual([(row["id"], row["state"]) for row in self.items("transaction", "list", "--all")],
+        rows = self.items("transaction", "list", "--all")
+        self.assertEqual([(row["id"], row["state"]) for row in rows],
                          [("audit", "aborted"), ("billing", "ongoing")])
         self.assertEqual(len(self.items("transaction", "list", "--all", "a*")), 1)
         row, = self.items("transaction", "list")
         self.assertEqual((row["producer"], row["timeout"]), (self.billing.producer_id, 600000))
-        self.assertEqual(self.items("transaction", "describe", "billing"), [{**row, "pending": "t:0"}])
+        self.assertEqual(self.items("transaction", "describe", "billing"),
+                         [{**row, "pending": "t:0"}])
         self.assertIn("billing\tongoing\t", self.leat("transaction", "list", "-o", "tsv"))
-        self.assertIn("at offset 9 for the transaction of billing", self.leat("explain", "topic", "t"))
+        self.assertIn("at offset 9 for the transaction of billing",
+                      self.leat("explain", "topic", "t"))
         until(lambda: self.leat("__complete", "zsh", "--", "2", "transaction", "abort", "")
               == "words\0billing\0")
 
@@ -151,7 +154,8 @@ class ThreeBrokers(SystemTest):
             producer.send("t", value)
             end()
         producer.send("t", "open")
-        self.assertEqual([row["id"] for row in cluster.json("transaction", "list", "--all")["items"]], names)
+        rows = cluster.json("transaction", "list", "--all")["items"]
+        self.assertEqual([row["id"] for row in rows], names)
         for api in (Api(self, node) for node in cluster.nodes):
             until(lambda api=api: api.request("GET", "/v1/topics/t").status == 200)
             self.assertEqual(api.values("t", f"offset=-1&{COMMITTED}"), ["kept"])

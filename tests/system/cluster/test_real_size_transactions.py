@@ -24,7 +24,8 @@ class Load:
 
     def __init__(self, client):
         self.client, self.bytes = client, 0
-        self.slow, *self.quick = [TransactionalProducer(client, f"p{n}", TIMEOUT_MS) for n in range(6)]
+        self.slow, *self.quick = [TransactionalProducer(client, f"p{n}", TIMEOUT_MS)
+                                  for n in range(6)]
         self.committed, self.aborted = {}, {}
         self.open = {producer: {} for producer in (self.slow, *self.quick)}
 
@@ -79,7 +80,8 @@ class CompactedTransactions(ClusterTest):
 
     def test_it_matches_the_model(self):
         cluster = self.cluster(3, ["--transaction.max.timeout.ms", str(TIMEOUT_MS)])
-        cluster.ask("topic", "create", "table", "-p", "1", "-r", "2", "-c", "cleanup.policy=compact")
+        cluster.ask("topic", "create", "table", "-p", "1", "-r", "2",
+                    "-c", "cleanup.policy=compact")
         self.move(cluster, 1, 2)
         load = Load(self.enterContext(Client(*cluster.addresses.split(","))))
         load.run_to(0.4)

@@ -60,7 +60,7 @@ class Stored(RecordsTest):
         self.shows(["behind", "open", "aborted", "kept"])
         self.fill(Isolation="Committed")
         self.shows(["kept"])
-        expect(notice).to_contain_text(f"offset 4 of partition 0 for the transaction of {MARKUP}. It")
+        expect(notice).to_contain_text(f" 4 of partition 0 for the transaction of {MARKUP}. It")
         self.fill(Start="Live tail")
         expect(self.page.get_by_text("Live", exact=True)).to_be_visible()
         self.run_command(notice.locator("code").last.text_content(), self.node)

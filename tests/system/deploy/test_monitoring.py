@@ -95,7 +95,8 @@ class Monitoring(ClusterTest):
         super().setUp()
         self.authority = Authority(self.directory)
         self.trio = Cluster(self.directory, 3, args=[
-            "--metrics.series.max", "40", "--group.lag.warning.ms", "0", "--transaction.warning.ms", "1",
+            "--metrics.series.max", "40", "--group.lag.warning.ms", "0",
+            "--transaction.warning.ms", "1",
             *self.authority.broker_args("optional")])
         self.brokers.extend(self.trio.nodes)
         self.prometheus = Prometheus(self, self.trio.start())
