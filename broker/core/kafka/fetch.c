@@ -58,8 +58,8 @@ static void tell(struct kafka_call *c, const Leat__FetchResult *in, struct loot 
     const struct kafka_fetch_request *q = KAFKA_BODY(fetch_request, c);
 
     out->error = kafka_record_error(in->error, c->version >= 6);
-    out->aborted_transactions_is_null =
-        q->isolation_level == 0 && out->error != STATUS_UNKNOWN_TOPIC_OR_PARTITION;
+    out->aborted_transactions_is_null = (q->isolation_level == 0 || out->error) &&
+                                        out->error != STATUS_UNKNOWN_TOPIC_OR_PARTITION;
     out->high_watermark = -1; /* who has an error hears nothing else */
     if (out->error)
         return;

@@ -85,7 +85,8 @@ static const char *blame_text(int32_t error)
 static bool is_unplaced(int16_t error)
 {
     return error == STATUS_CORRUPT_MESSAGE || error == STATUS_MESSAGE_TOO_LARGE ||
-           error == STATUS_RECORD_LIST_TOO_LARGE;
+           error == STATUS_RECORD_LIST_TOO_LARGE ||
+           error == STATUS_TRANSACTIONS_NOT_ALLOWED;
 }
 
 static void tell(struct kafka_call *c, const Leat__ProduceResult *in,

@@ -1,27 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * DescribeTransactions, ListTransactions. Each transactional id is answered once, so the
- * coordinators' limits bound the responses. */
+ * DescribeTransactions, ListTransactions. Each transactional id is answered once. */
 #include "broker/core/group/consumer/topic_pattern.h"
 #include "broker/core/group/coordinator.h"
 #include "broker/core/kafka/transactions.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
 #include "proto/base/map.h"
+#include "proto/base/threshold.h"
 
 #include <string.h>
 
 static const struct {
     const char *native, *kafka;
+    bool is_finished;
 } states[] = {
-    {"empty", "Empty"},
-    {"ongoing", "Ongoing"},
-    {"committing", "PrepareCommit"},
-    {"aborting", "PrepareAbort"},
-    {"committed", "CompleteCommit"},
-    {"aborted", "CompleteAbort"},
-    {"", "Dead"},
-    {"", "PrepareEpochFence"},
+    {"empty", "Empty", true},
+    {"ongoing", "Ongoing", false},
+    {"committing", "PrepareCommit", false},
+    {"aborting", "PrepareAbort", false},
+    {"committed", "CompleteCommit", true},
+    {"aborted", "CompleteAbort", true},
+    {"", "Dead", true},
+    {"", "PrepareEpochFence", false},
 };
 
 enum { STATES = sizeof states / sizeof *states };
@@ -106,7 +107,8 @@ KAFKA_HANDLER(describe_transactions)
 
 /* ---- ListTransactions ---- */
 
-enum { PATTERN_STEPS_MAX = 10 * 1000 * 1000 }; /* for all ids of one request */
+enum { PATTERN_STEPS_MAX = 10 * 1000 * 1000 };  /* for all ids of one request */
+THRESHOLD(LIST_BYTES_MAX, 64 * 1024 * 1024, 1); /* of all its pages */
 
 /* Clients ask every broker for the ids that it coordinates. */
 struct transaction_listing {
@@ -198,6 +200,8 @@ static void list_transactions_on_page(struct kafka_call *c, struct kafka_ask *a)
         list_transactions_finish(c);
         return;
     }
+    if (c->carrier->arena.used > LIST_BYTES_MAX)
+        l->answer->error = STATUS_POLICY_VIOLATION;
     for (size_t i = 0; i < in->n_transactions && !l->answer->error; i++)
         list_transactions_filter(c, in->transactions[i]);
     l->page.cursor = in->cursor;
@@ -215,11 +219,14 @@ static void list_transactions_read_states(struct kafka_call *c)
 
     out->unknown_states =
         (const char **)kafka_alloc(c, q->n_states * sizeof(const char *));
+    l->page.only_unfinished = q->n_states > 0;
     for (size_t i = 0; i < q->n_states; i++) {
         size_t k = 0;
 
         while (k < STATES && strcmp(states[k].kafka, q->states[i]) != 0)
             k++;
+        if (k < STATES && states[k].is_finished)
+            l->page.only_unfinished = false;
         if (k < STATES)
             l->wants_state[k] = true;
         else

@@ -35,11 +35,14 @@ endforeach
 consumer_scene = static_library(
   'consumerscene',
   'consumers.c',
+  'transactional.c',
   '../group/fold.c',
   dependencies: [broker_core_dep, proto_dep, check],
   include_directories: root,
 )
-foreach name : ['consumer_patterns', 'consumer_protocol', 'group_conversion', 'group_settings']
+foreach name : [
+  'consumer_patterns', 'consumer_protocol', 'group_conversion', 'group_settings', 'transaction_list', 'transactions',
+]
   unit_tests += {
     'broker/core/kafka/test_' + name + '.c': executable(
       'test_' + name,

@@ -43,11 +43,11 @@ START_TEST(coordinator_is_found)
     q->key_type = 1;
     kafka_client_ask(k, KAFKA_FIND_COORDINATOR, 1, q);
     ck_assert_str_eq(
-        hear(), "FindCoordinator#1: node_id=1 host='localhost' port=9092\n"
-                "FindCoordinator#2: coordinators={key='g' node_id=1 host='localhost' "
-                "port=9092} {key='h' node_id=1 host='localhost' port=9092}\n"
-                "FindCoordinator#3: error=TRANSACTIONS_NOT_ALLOWED "
-                "error_message='transactions are not supported' node_id=-1 port=-1\n");
+        hear(),
+        "FindCoordinator#1: node_id=1 host='localhost' port=9092\n"
+        "FindCoordinator#2: coordinators={key='g' node_id=1 host='localhost' "
+        "port=9092} {key='h' node_id=1 host='localhost' port=9092}\n"
+        "FindCoordinator#3: error_message='NONE' node_id=1 host='localhost' port=9092\n");
 }
 END_TEST
 

@@ -109,7 +109,7 @@ START_TEST(feature_level_is_one_of_kafkas_features)
     hear();
     kafka_client_ask(k, KAFKA_API_VERSIONS, 3, &q);
     a = kafka_client_answer(k);
-    ck_assert_uint_eq(a->n_finalized_features, 2);
+    ck_assert_uint_eq(a->n_finalized_features, 3);
     ck_assert_str_eq(a->finalized_features[1].name, "group.version");
     ck_assert_str_eq(a->finalized_features[0].name, "leat.level");
     ck_assert_int_eq(a->finalized_features[0].max, 3);

@@ -159,6 +159,7 @@ static int16_t version_with_names(const struct kafka_api *api)
     case KAFKA_FETCH: return KAFKA_FETCH_BY_ID - 1;
     case KAFKA_OFFSET_COMMIT:
     case KAFKA_OFFSET_FETCH: return 9;
+    case KAFKA_TXN_OFFSET_COMMIT: return 5;
     default: return api->max;
     }
 }
@@ -198,14 +199,15 @@ static const char *translated(char *said)
 /* These are for everybody, or tell whatever may be seen: the rest is left out. */
 static bool is_for_all_native(uint16_t api)
 {
-    return api == RPC_HELLO || api == RPC_LOGIN || api == RPC_GROUP_LIST;
+    return api == RPC_HELLO || api == RPC_LOGIN || api == RPC_GROUP_LIST ||
+           api == RPC_TRANSACTION_LIST;
 }
 
 static bool is_for_all_kafka(int16_t key)
 {
     return key == KAFKA_SASL_HANDSHAKE || key == KAFKA_SASL_AUTHENTICATE ||
            key == KAFKA_API_VERSIONS || key == KAFKA_DESCRIBE_CLUSTER ||
-           key == KAFKA_LIST_GROUPS;
+           key == KAFKA_LIST_GROUPS || key == KAFKA_LIST_TRANSACTIONS;
 }
 
 /* Between brokers; and PEER_PROOF, which has no handler in the core. */

@@ -33,12 +33,11 @@ START_TEST(every_producer_is_somebody_new)
     init_producer(NULL, -1, -1);
     init_producer(NULL, 1, 0);
     init_producer(NULL, 1, -1);
-    init_producer("bank", -1, -1);
-    ck_assert_str_eq(hear(),
-                     "InitProducerId#3: error=INVALID_REQUEST producer_epoch=-1\n"
-                     "InitProducerId#4: error=UNSUPPORTED_VERSION producer_epoch=-1\n"
-                     "InitProducerId#1: producer_id=0\n"
-                     "InitProducerId#2: producer_id=1\n");
+    init_producer("bank", -1, 0);
+    ck_assert_str_eq(hear(), "InitProducerId#3: error=INVALID_REQUEST producer_epoch=-1\n"
+                             "InitProducerId#4: error=INVALID_REQUEST producer_epoch=-1\n"
+                             "InitProducerId#1: producer_id=0\n"
+                             "InitProducerId#2: producer_id=1\n");
 }
 END_TEST
 
