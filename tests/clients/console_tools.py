@@ -54,12 +54,11 @@ CLASSES = {
 DIFFERENT = {
     "kafka-configs --alter --entity-type groups --entity-name sharers":
         "groups have no settings for share consumers",
-    "kafka-broker-api-versions": "shows that transactions and share groups are missing",
-    "kafka-features": "shows one feature, the level of the cluster",
+    "kafka-broker-api-versions": "shows that share groups are missing",
+    "kafka-features": "shows the cluster's level, `group.version` and `transaction.version`",
     "kafka-metadata-quorum $B describe --status": "the controllers' listener is called PLAINTEXT",
     "kafka-dump-log": "shows every record, then stumbles over the room that a running broker keeps "
                       "behind the last one",
-    "kafka-transactions $B list": "there are no transactions",
     "kafka-acls": "works where access control is on (`acl`)",
     "kafka-client-metrics --alter": "clients are not asked for their metrics",
     "kafka-share-consumer-perf-test": "there are no share groups",
@@ -189,7 +188,7 @@ def main() -> int:
             folder, args=[w for k, v in LIKE.items() for w in (f"--{k}", v)])
         try:
             broker.start()
-            settle(broker.address, options.record)
+            settle(broker.address)
             told = play(command, broker, folder)
         finally:
             if broker.process is not None:

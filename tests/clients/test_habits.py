@@ -20,7 +20,7 @@ LIBRDKAFKA = {
     "commit_with_metadata": "3 seen by ann",
     "internal_topics": "[]",
     "tutorial_settings": "made",
-    "transactions": "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
+    "transactions": "begun",
     "consumer_protocol": "first CONSUMER 1",
     "passwords": "_AUTHENTICATION",
 }

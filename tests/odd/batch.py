@@ -7,6 +7,8 @@ import gzip
 import struct
 from typing import Any
 
+from shape import Heard, resolve
+
 
 def _table() -> list[int]:
     rows = []
@@ -52,11 +54,12 @@ def payload(count: int, key: str | None, value: str | None, packed: bool) -> byt
     return gzip.compress(records, 1) if packed else records
 
 
-def encode(batch: dict[str, Any], producer_id: int) -> bytes:
+def encode(batch: dict[str, Any], heard: Heard) -> bytes:
     """Of `count` equal records. `attributes` with a codec of 1 packs them with gzip; with
     any other codec they are not what they say."""
     count = batch["count"]
     records = payload(count, batch["key"], batch["value"], batch["attributes"] & 7 == 1)
     body = HEAD.pack(batch["attributes"], count - 1, batch["time"], batch["time_max"],
-                     producer_id, batch["epoch"], batch["sequence"], count) + records
+                     resolve(batch["producer_id"], heard, 7), resolve(batch["epoch"], heard, 0),
+                     batch["sequence"], count) + records
     return struct.pack(">qiibI", 0, len(body) + 9, batch["leader_epoch"], 2, crc32c(body)) + body

@@ -66,6 +66,21 @@ SCENES = [
     ["CreateTopic", "OffsetCommit", "DeleteTopics", "OffsetFetch", "GroupDescribe",
      "GroupReset", "GroupDelete"],
 ]
+TRANSACTIONS = [
+    ["CreateTopic", "InitProducerId", "AddPartitionsToTxn", "Produce", "AddOffsetsToTxn",
+     "TxnOffsetCommit", "OffsetFetch", "ListTransactions", "EndTxn", "Fetch", "AddPartitionsToTxn",
+     "Produce", "DescribeTransactions", "WriteTxnMarkers", "DeleteRecords", "Fetch"],
+    ["CreateTopic", "TransactionInit", "TransactionAdd", "Produce", "OffsetCommit", "Trim",
+     "TransactionEnd", "Produce", "Fetch", "DeleteTopic", "TransactionDescribe",
+     "TransactionAbort"],
+]
+NEWEST_ID, NEWEST_EPOCH = ({"heard": kind, "back": 0} for kind in ("newest_id", "newest_epoch"))
+# In those scenes most fields are valid, so that transactions begin.
+IN_TRANSACTION: Message = {
+    "transactional_id": "x0", "transactional_ids": "x0", "producer_id": NEWEST_ID,
+    "producer_epoch": NEWEST_EPOCH, "transaction_timeout_ms": 2000, "timeout_ms": 2000, "acks": -1,
+    "partition": 0, "partitions": 0, "generation": -1, "member_epoch": -1, "member_id": "",
+    "isolation_level": 1, "read_committed": True, "topic_id": ""}
 NEVER = {"Hello"}  # twice on a connection
 SELDOM = {"configs", "config", "set", "unset", "append", "subtract", "assignments"}
 
@@ -99,6 +114,7 @@ class Draw:
         self.chance = random.Random(seed)
         self.oddness = 0.0
         self.left = 0
+        self.is_transactional = False
         self.topic, self.group, self.member = TOPICS[0], GROUPS[0], MEMBERS[0]
 
     def is_odd(self) -> bool:
@@ -145,6 +161,14 @@ class Draw:
                 "leader_epoch": pick([0, 1, -1])}
 
     def value(self, shape: Shape, field: Field) -> Any:
+        if self.is_transactional and not self.is_odd():
+            if field.name in IN_TRANSACTION and field.kind not in ("message", "bytes"):
+                return IN_TRANSACTION[field.name]
+            if field.kind in ("records", "batch_bytes"):
+                return self.batch() | {"attributes": 16, "producer_id": NEWEST_ID,
+                                       "epoch": NEWEST_EPOCH, "sequence": 0}
+        elif field.name in ("transaction", "transactional_id") and not self.is_odd():
+            return None if field.nullable or field.kind == "message" else ""
         if field.name in HEARD and self.chance.random() < 0.7:
             return {"heard": HEARD[field.name], "back": self.chance.choice([0, 0, 0, 1, 2, 9])}
         if field.nullable and not field.many and self.chance.random() < 0.3:
@@ -210,11 +234,15 @@ class Draw:
         if api.name == "ConsumerGroupHeartbeat" and self.chance.random() < 0.5:  # a valid join
             message.update(member_id=self.member, member_epoch=0, instance_id=None, owned=[],
                            topics=[self.topic], assignor=None)
+        if name == "CreateTopic" and self.is_transactional:
+            message = {"name": self.topic}
+        if api.name == "InitProducerId" and self.is_transactional and not self.is_odd():
+            message.update(producer_id=-1, producer_epoch=-1)
         if "incarnation" in message:  # nobody registers under our broker's own number
             message["node_id"] = native.CALLER
         small = self.left > MESSAGE_ITEMS_MAX - SMALL_ITEMS
         return Step(line, api.protocol, api.name, api.version, message,
-                    self.chance.random() < 0.5,
+                    self.chance.random() < (0.9 if self.is_transactional else 0.5),
                     self.chance.choice([1, 1, 1, 1, 5, 60]) if small else 1)
 
     def scene(self) -> Scene:
@@ -225,7 +253,9 @@ class Draw:
                   pick(["now", "now", "now", "late", "never"]))
                  for _ in range(pick([1, 2, 4]))]
         scene = Scene(lines, [])
-        for name in pick(SCENES):
+        names = pick(SCENES + TRANSACTIONS)
+        self.is_transactional = names in TRANSACTIONS
+        for name in names:
             self.oddness = 0.02
             scene.steps.append(self.step(scene, name))
             self.oddness = pick([0.05, 0.2, 0.5])

@@ -61,7 +61,7 @@ def encode_one(field: Field, value: Any, flexible: bool, heard: Heard) -> bytes:
     if field.kind == "records":
         if value is None:
             return sized(-1, False, flexible)
-        data = batch.encode(value, resolve(value["producer_id"], heard, 7))
+        data = batch.encode(value, heard)
         return sized(len(data), False, flexible) + data
     if field.kind == "f64":
         return struct.pack(">d", value)

@@ -82,7 +82,7 @@ def encode(shape: Shape, message: Message, heard: Heard, payload: bytearray) -> 
                 assert field.of is not None
                 data = encode(field.of, one, heard, payload)
             elif field.kind == "batch_bytes":
-                made = batch.encode(one, resolve(one["producer_id"], heard, 7))
+                made = batch.encode(one, heard)
                 payload += made
                 out += varint(field.number << 3) + varint(len(made))
                 continue

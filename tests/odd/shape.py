@@ -18,6 +18,7 @@ HEARD = {"topic_id": "topic_id", "member_id": "member_id",
          "generation": "generation", "member_epoch": "generation",
          "producer_id": "producer_id", "session_id": "session_id"}
 KEPT = 50
+NEW_PRODUCER = {"throttle_ms", "error", "producer_id", "producer_epoch"}  # a response's fields
 
 
 @dataclasses.dataclass
@@ -52,6 +53,9 @@ def text_bytes(text: str) -> bytes:
 
 def learn(message: Message, heard: Heard) -> None:
     """Keep what later requests may want to repeat."""
+    if message.get("producer_id", 0) > 0 and message.keys() <= NEW_PRODUCER:
+        heard["newest_id"] = [message["producer_id"]]
+        heard["newest_epoch"] = [message.get("producer_epoch", 0)]
     for name, value in message.items():
         if isinstance(value, dict):
             learn(value, heard)

@@ -10,12 +10,14 @@ Ends with 1 if an answer differs and on_purpose.py has no reason for it.
 """
 import argparse
 import concurrent.futures
+import contextlib
 import itertools
 import json
 import pathlib
 import re
 import sys
 import tempfile
+import threading
 import time
 import traceback
 from collections.abc import Iterator
@@ -30,6 +32,7 @@ import records  # noqa: F401
 import security  # noqa: F401
 import settings  # noqa: F401
 import topics  # noqa: F401
+import transactions
 import wire
 from leat_system import Broker
 from on_purpose import REASONS, reason
@@ -56,14 +59,13 @@ class SmallKafka(Kafka):  # type: ignore[misc]
                 "share.coordinator.state.topic.num.partitions=1")
 
 
-def settle(address: str, is_kafka: bool) -> None:
+def settle(address: str) -> None:
     """Coordinators need a moment after a start, and say so."""
     asked: list[tuple[str, int, Message]] = [
         ("InitProducerId", 4, {"transaction_timeout_ms": 1000}),
-        ("FindCoordinator", 2, {"key": "x"}), ("OffsetFetch", 7, {"group_id": "x"})]
-    if is_kafka:
-        asked += [("FindCoordinator", 2, {"key": "x", "key_type": 1}),
-                  ("InitProducerId", 4, {"transactional_id": "x", "transaction_timeout_ms": 1000})]
+        ("FindCoordinator", 2, {"key": "x"}), ("OffsetFetch", 7, {"group_id": "x"}),
+        ("FindCoordinator", 2, {"key": "x", "key_type": 1}),
+        ("InitProducerId", 4, {"transactional_id": "x", "transaction_timeout_ms": 1000})]
     broker = Connection(address)
     for api, version, message in asked:
         while broker.ask(api, version, message)["error"] in (5, 14, 15, 16):
@@ -93,16 +95,23 @@ def play(address: str, number: int, offered: dict[int, range]) -> Answers:
 
 def ask(address: str, wanted: list[str], is_kafka: bool) -> dict[str, Answers]:
     """By request, question and version."""
-    settle(address, is_kafka)
+    settle(address)
     broker = Connection(address)
     offered = {a["key"]: range(a["min"], a["max"] + 1)
                for a in broker.ask("ApiVersions", 0, {})["apis"]}
     broker.close()
     numbers = [n for n, (api, _, _) in enumerate(SCENES) if not wanted or api in wanted]
     found: dict[str, Answers] = {}
+    one_at_a_time = threading.Lock()
+
+    def play_scene(number: int) -> Answers:
+        """Kafka verifies concurrent transactions together, with the error codes of one version."""
+        is_alone = is_kafka and SCENES[number][2].__module__ == transactions.__name__
+        with one_at_a_time if is_alone else contextlib.nullcontext():
+            return play(address, number, offered)
+
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
-        for n, answers in zip(numbers, pool.map(lambda n: play(address, n, offered), numbers),
-                              strict=True):
+        for n, answers in zip(numbers, pool.map(play_scene, numbers), strict=True):
             found.setdefault(SCENES[n][0], {}).update(answers)
     return found
 

@@ -306,7 +306,7 @@ def odd_values(s: Scene, field: Any, now: Any) -> Iterator[tuple[str, Callable[[
     elif field.type in TEXTS:
         yield "unknown", lambda: s.name("nobody")
         yield "empty", lambda: ""
-        if field.name != "group_id":  # groups like others, which several scenes would share
+        if field.name not in ("group_id", "transactional_id"):  # several scenes would share them
             yield "= .", lambda: "."
             yield "= ..", lambda: ".."
         yield "of 249 characters", lambda: s.long(249)
