@@ -1,5 +1,5 @@
-# test_clients.py, test_access.py and test_consumer_protocol.py, once for each client in the tables
-# of programs.py. It installs what is missing.
+# test_clients.py, test_access.py, test_consumer_protocol.py and test_transactions.py, once for each
+# client in the tables of programs.py. It installs what is missing.
 client_tests = []
 foreach line : run_command(python, files('programs.py'), check: true).stdout().strip().split('\n')
   words = line.split()
@@ -12,6 +12,8 @@ endforeach
 # The Testcontainers recipes take minutes to build, Streams and Connect to run.
 client_tests += [
   ['test_processors.py', files('test_processors.py'), 'rare'],
+  ['test_processors_exactly_once.py', files('test_processors_exactly_once.py'), 'rare'],
+  ['test_transactions_tool.py', files('test_transactions_tool.py'), 'rare'],
   ['test_openapi.py', files('test_openapi.py'), 'rare'],
   ['test_recipes.py', [files('test_recipes.py'), 'Examples', 'Restore'], 'clients'],
   ['test_recipes.py', [files('test_recipes.py'), 'Recipes'], 'rare'],

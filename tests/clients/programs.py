@@ -150,6 +150,18 @@ def java(version):
     return ready
 
 
+def maven_project(source):
+    """A folder with the programs of `source`, compiled, and the libraries of its pom.xml in jars/."""
+    pom, programs = source / "pom.xml", sorted(source.glob("*.java"))
+
+    def install(folder):
+        run("mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies",
+            f"-DoutputDirectory={folder}/jars")
+        build_program("javac", "-nowarn", "-d", folder, "-cp", f"{folder}/jars/*", *programs)
+
+    return installed(place(source), "".join(path.read_text() for path in (pom, *programs)), install)
+
+
 def beside_kafkajs(program):
     """With the packages that the larger program has."""
     packages = pathlib.Path(npm(HERE / "kafkajs/client.js")[1]).parent / "node_modules"
@@ -221,18 +233,31 @@ MEMBERS = {
     "java-4": ("members/Member.java", beside_java),
 }
 
+# Transactional producers: transactions/README.md.
+TRANSACTIONS = {
+    "confluent-kafka": ("transactions/confluent.py", CLIENTS["confluent-kafka"].install),
+    "franz-go": ("transactions/franz-go/main.go", go),
+    "java-4": ("transactions/Transactions.java", beside_java),
+    "sarama": ("transactions/sarama/main.go", go),
+    "kafkajs": ("transactions/kafkajs.js", beside_kafkajs),
+    "aiokafka": ("transactions/aio_kafka.py", CLIENTS["aiokafka"].install),
+}
+
 # Their tests are in the suite `rare`, which only `tests/run long` includes.
 RARE = ("aiokafka", "java-3.9", "kafka-go", "python3-confluent-kafka", "sarama")
+RARE_PROGRAMS = ("transactions/Transactions.java", "transactions/kafkajs.js")
 
 if __name__ == "__main__":
     programs = [(name, client.program, client.install, "test_clients.py")
                 for name, client in CLIENTS.items()]
     programs += [(name, *program, "test_access.py") for name, program in ACCESS.items()]
     programs += [(name, *program, "test_consumer_protocol.py") for name, program in MEMBERS.items()]
+    programs += [(name, *program, "test_transactions.py") for name, program in TRANSACTIONS.items()]
     for name, program, install, test in programs:
+        is_rare = name in RARE or program in RARE_PROGRAMS
         if "--install" not in sys.argv:
-            print(name, program, test, "rare" if name in RARE else "clients")
-        elif name not in RARE:
+            print(name, program, test, "rare" if is_rare else "clients")
+        elif not is_rare:
             try:
                 install(HERE / program)
             except Missing as reason:

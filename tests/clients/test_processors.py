@@ -18,22 +18,9 @@ import urllib.request
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
 from leat_cluster import ClusterTest
 from leat_system import clean_environment, free_port, until
-from programs import HERE, Missing, installed, run
+from programs import HERE, Missing, maven_project
 
-VERSION = "4.1.0"
 LONG = 90  # seconds: a worker of Connect alone takes twenty to start on a small machine
-
-
-def ready():
-    """The folder with the jars and the compiled program."""
-    source = HERE / "processors"
-
-    def install(folder):
-        run("mvn", "-q", "-B", "-f", source / "pom.xml", "dependency:copy-dependencies",
-            f"-Dkafka.version={VERSION}", f"-DoutputDirectory={folder}/jars")
-        run("javac", "-nowarn", "-d", folder, "-cp", f"{folder}/jars/*", source / "WordCount.java")
-
-    return installed("processors", VERSION + (source / "WordCount.java").read_text(), install)
 
 
 class Processors(ClusterTest):
@@ -102,7 +89,7 @@ class Processors(ClusterTest):
         (folder / "worker.properties").write_text(
             "".join(f"{key}={value}\n" for key, value in settings.items()))
         (folder / "plugins").mkdir()
-        shutil.copy(FOLDER / f"jars/connect-file-{VERSION}.jar", folder / "plugins")
+        shutil.copy(next(FOLDER.glob("jars/connect-file-*.jar")), folder / "plugins")
         self.java("org.apache.kafka.connect.cli.ConnectDistributed", folder / "worker.properties")
 
         def ask(connector, **config):
@@ -137,7 +124,7 @@ class Processors(ClusterTest):
 
 if __name__ == "__main__":
     try:
-        FOLDER = ready()
+        FOLDER = maven_project(HERE / "processors")
     except Missing as reason:
         print(f"NOT RUN: {reason}")
         sys.exit(77)
