@@ -57,23 +57,40 @@ void oracle_follow_coordinators(struct oracle *o, const struct sim_broker *b)
     }
 }
 
+void oracle_refresh_coordinators(struct oracle *o)
+{
+    for (int i = 0; i < o->swarm->brokers; i++)
+        if (o->brokers[i].life != BROKER_DOWN)
+            oracle_follow_coordinators(o, &o->brokers[i]);
+}
+
+static bool oracle_marker_is_due(const struct oracle *o, struct participant at,
+                                 struct producer_epoch writer)
+{
+    for (const struct sim_transactional_id *id = o->ids; id < o->ids + TRANSACTIONAL_IDS;
+         id++)
+        for (size_t i = 0; i < id->partition_count; i++)
+            if (producer_epoch_equal(id->state.writer, writer) &&
+                memcmp(&id->partitions[i], &at, sizeof at) == 0)
+                return true;
+    return false;
+}
+
 static void oracle_expect_unfinished(struct oracle *o, const struct sim_partition *p,
                                      const struct partition *local,
                                      struct producer_epoch writer)
 {
     const struct participant at = participant_of(local->topic_id, local->number);
 
-    for (const struct sim_transactional_id *id = o->ids; id < o->ids + TRANSACTIONAL_IDS;
-         id++)
-        for (size_t i = 0; i < id->partition_count; i++)
-            if (producer_epoch_equal(id->state.writer, writer) &&
-                memcmp(&id->partitions[i], &at, sizeof at) == 0)
-                return;
-    oracle_violation(
-        o, "T4",
-        "%s: producer %" PRId64
-        " has an open transaction of epoch %d, and no coordinator owes a marker",
-        oracle_name(p), writer.id, (int)writer.epoch);
+    if (oracle_marker_is_due(o, at, writer))
+        return;
+    oracle_refresh_coordinators(o);
+    if (!oracle_marker_is_due(o, at, writer))
+        oracle_violation(
+            o, "T4",
+            "%s: producer %" PRId64
+            " has an open transaction of epoch %d, and no coordinator owes a marker",
+            oracle_name(p), writer.id, (int)writer.epoch);
 }
 
 /* A leader may inherit a batch that its predecessor lacked when the transaction ended.

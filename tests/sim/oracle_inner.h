@@ -168,6 +168,9 @@ void oracle_marker_committed(struct oracle *o, struct sim_partition *p,
                              const struct entry *marker);
 /* Call it before looking at the broker's partitions. */
 void oracle_follow_coordinators(struct oracle *o, const struct sim_broker *b);
+/* Of all brokers. A follower's request can commit a record, and release an answer, before
+ * the coordinator's next turn. */
+void oracle_refresh_coordinators(struct oracle *o);
 /* The last entry of `log` has transactional records. */
 void oracle_check_fencing(struct oracle *o, const struct sim_partition *p,
                           const struct history *log);

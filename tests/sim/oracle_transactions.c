@@ -83,6 +83,8 @@ static const struct sim_transaction *oracle_transaction_of_batch(
 static void oracle_expect_outcome(struct oracle *o, const struct sim_transaction *t,
                                   enum outcome seen, const char *where)
 {
+    if (t->outcome != seen)
+        oracle_refresh_coordinators(o);
     if (t->outcome != seen && !t->is_excused)
         oracle_violation(o, "T1",
                          "transaction %" PRId64 " of %s (producer %" PRId64
@@ -136,6 +138,7 @@ void oracle_transaction_decided(struct oracle *o, int id,
 
 void oracle_transaction_ended(struct oracle *o, struct sim_transaction *t)
 {
+    oracle_refresh_coordinators(o);
     /* It may never have reached the coordinator. */
     if (t->outcome == OUTCOME_NONE && t->requested == OUTCOME_ABORT)
         t->outcome = OUTCOME_ABORT;
