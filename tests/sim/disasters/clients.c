@@ -113,7 +113,7 @@ static void lane_on_tick(struct event *e)
     const struct sim_broker *b =
         &s->cluster.brokers[chance_range(&s->random, 0, scene_brokers(s) - 1)];
     const struct image_partition *p = NULL;
-    char marker[MARKER_BYTES + 1];
+    char marker[LEDGER_MARKER_BYTES + 1];
 
     world_set(&s->cluster.world, e,
               s->cluster.world.now + chance_range(&s->random, 100, 400) * MILLISECOND);

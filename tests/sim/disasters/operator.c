@@ -133,7 +133,7 @@ bool operator_create_topic(struct scene *s, const char *name, int32_t partitions
 void operator_mark_metadata(struct scene *s)
 {
     const size_t entry = s->entry_count++;
-    char marker[MARKER_BYTES + 1];
+    char marker[LEDGER_MARKER_BYTES + 1];
 
     CHECK(entry < ENTRIES_MAX);
     s->entries[entry].lane = METADATA_LANE;

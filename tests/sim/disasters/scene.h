@@ -18,7 +18,7 @@ enum {
     LANES = PARTITIONS + 1,
     METADATA_LANE = LANES, /* its entries are the names of topics */
     ENTRIES_MAX = 1 << 14,
-    MARKER_BYTES = 16,
+    LEDGER_MARKER_BYTES = 16,
 };
 
 /* ---- volume.c ---- */
@@ -39,7 +39,7 @@ enum presence { IN_LOG = 1, IN_QUARANTINE = 2 };
 
 /* Sets the `enum presence` bits of each entry, by what a recovery of the disk finds. */
 void volume_find_markers(const struct simdisk *disk, uint8_t found[static ENTRIES_MAX]);
-void marker_format(size_t entry, char out[static MARKER_BYTES + 1]);
+void marker_format(size_t entry, char out[static LEDGER_MARKER_BYTES + 1]);
 
 /* ---- the scene ---- */
 

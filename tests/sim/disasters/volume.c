@@ -15,9 +15,9 @@ enum { PATH_MAX_BYTES = 512 };
 
 static const char marker_prefix[] = "MARKER__";
 
-void marker_format(size_t entry, char out[static MARKER_BYTES + 1])
+void marker_format(size_t entry, char out[static LEDGER_MARKER_BYTES + 1])
 {
-    snprintf(out, MARKER_BYTES + 1, "%s%08x", marker_prefix, (unsigned)entry);
+    snprintf(out, LEDGER_MARKER_BYTES + 1, "%s%08x", marker_prefix, (unsigned)entry);
 }
 
 /* `data` is NULL for a directory, which comes before its content. */
@@ -99,11 +99,11 @@ static void volume_search_file(void *ctx, const char *path, const uint8_t *data,
         return;
     for (const uint8_t *at = data, *end = data + length;
          (at = memmem(at, (size_t)(end - at), marker_prefix, prefix_bytes)) != NULL &&
-         end - at >= MARKER_BYTES;
-         at += MARKER_BYTES) {
-        char digits[MARKER_BYTES] = "";
+         end - at >= LEDGER_MARKER_BYTES;
+         at += LEDGER_MARKER_BYTES) {
+        char digits[LEDGER_MARKER_BYTES] = "";
 
-        memcpy(digits, at + prefix_bytes, MARKER_BYTES - prefix_bytes);
+        memcpy(digits, at + prefix_bytes, LEDGER_MARKER_BYTES - prefix_bytes);
         found[strtoul(digits, NULL, 16) % ENTRIES_MAX] |=
             is_set_aside ? IN_QUARANTINE : IN_LOG;
     }
