@@ -44,6 +44,7 @@ class TransactionsTool(ClusterTest):  # type: ignore[misc]
         row, = self.tool(f"describe-producers {place}")
         self.assertEqual(row["CurrentTransactionStartOffset"], "0")
         self.assertEqual(self.tool("find-hanging --topic t --max-transaction-timeout 0"), [])
+        self.assertEqual(self.tool("find-hanging --broker-id 1 --max-transaction-timeout 0"), [])
 
         self.tool(f"abort {place} --start-offset 0")
         until(lambda: [client.end_offset("t", partition) for partition in range(3)] == [2, 2, 2])

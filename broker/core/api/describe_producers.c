@@ -37,12 +37,14 @@ struct census {
 };
 
 static void look(const struct node *n, const struct partition *p, size_t room,
-                 struct census_row *row)
+                 bool any_replica, struct census_row *row)
 {
     enum status st = partition_ready(p);
     size_t count;
 
     row->result->error = st || node_is_heard(n) ? st : STATUS_NOT_LEADER;
+    if (any_replica && p->role == ROLE_FOLLOWER)
+        row->result->error = STATUS_OK;
     if (row->result->error)
         return;
     count = log_producer_count(p->log);
@@ -65,7 +67,9 @@ static void visit(struct node *n, struct tour *tour)
             node_partition(n, row->topic_id, row->result->partition);
 
         if (p != NULL)
-            look(n, p, ANSWER_PRODUCERS / c->count, row);
+            look(n, p, ANSWER_PRODUCERS / c->count,
+                 REQUEST_AS(Leat__DescribeProducersRequest, c->request)->any_replica,
+                 row);
     }
 }
 

@@ -150,6 +150,7 @@ KAFKA_HANDLER(describe_producers)
     Leat__DescribeProducersRequest *q =
         KAFKA_NATIVE(Leat__DescribeProducersRequest, leat__describe_producers_request, c);
 
+    q->any_replica = true; /* kafka-transactions asks a broker about all its replicas */
     q->topics =
         KAFKA_NATIVES(Leat__ProducersTopic, leat__producers_topic, c, in->n_topics);
     for (; q->n_topics < in->n_topics; q->n_topics++) {
