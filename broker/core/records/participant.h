@@ -8,6 +8,8 @@
 #include "proto/base/bytes.h"
 #include "proto/base/uuid.h"
 
+#include <string.h>
+
 struct participant {
     struct uuid topic_id;
     uint8_t number[4]; /* big-endian */
@@ -33,6 +35,12 @@ static inline struct participant participant_of(struct uuid topic_id, int32_t pa
 static inline int32_t participant_number(const struct participant *p)
 {
     return (int32_t)load_u32(p->number);
+}
+
+/* For qsort: by topic, then by number. */
+static inline int participant_compare(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct participant));
 }
 
 /* An incomplete one at the end is ignored. */

@@ -7,7 +7,6 @@
 #include "proto/base/threshold.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 THRESHOLD(PAGE_IDS, 2048, 1);
 
@@ -52,11 +51,6 @@ static bool transaction_fill_topic(struct request *r, struct participants of_top
     return row->topic != NULL && row->partitions != NULL;
 }
 
-static int transaction_compare_participants(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(struct participant));
-}
-
 static bool transaction_fill_topics(struct request *r, const struct transaction *t,
                                     Leat__TransactionInfo *out)
 {
@@ -72,7 +66,7 @@ static bool transaction_fill_topics(struct request *r, const struct transaction 
         if (!p->has_marker)
             all[count++] = p->at;
     if (fits)
-        qsort(all, count, sizeof *all, transaction_compare_participants);
+        qsort(all, count, sizeof *all, participant_compare);
     for (size_t first = 0, end = 0; fits && first < count; first = end) {
         while (end < count && uuid_equal(all[end].topic_id, all[first].topic_id))
             end++;

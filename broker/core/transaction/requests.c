@@ -7,6 +7,7 @@
 #include "proto/base/threshold.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 THRESHOLD(PARTICIPANTS_MAX, 65536, 2048); /* their markers fit into one request */
 
@@ -76,6 +77,18 @@ void transaction_start_init(struct operation *op)
 
 /* ---- partitions ---- */
 
+/* Returns how many are left. */
+static size_t transaction_drop_repeated(struct participant *items, size_t count)
+{
+    size_t kept = 0;
+
+    qsort(items, count, sizeof *items, participant_compare);
+    for (size_t i = 0; i < count; i++)
+        if (kept == 0 || participant_compare(&items[kept - 1], &items[i]) != 0)
+            items[kept++] = items[i];
+    return kept;
+}
+
 /* Makes sure that the open transaction has these partitions. */
 static void transaction_join(struct operation *op,
                              const Leat__TransactionProducer *producer,
@@ -93,6 +106,7 @@ static void transaction_join(struct operation *op,
     for (size_t i = 0; i < wanted.count; i++)
         if (!is_open || transaction_find_partition(t, &wanted.items[i]) == NULL)
             added[count++] = wanted.items[i];
+    count = transaction_drop_repeated(added, count);
     if (st && !is_open)
         operation_refuse(op, st, NULL);
     else if (is_open && count == 0)

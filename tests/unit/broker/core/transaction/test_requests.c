@@ -2,6 +2,22 @@
 #include "broker/core/group/state/group.h"
 #include "tests/unit/broker/core/transaction/scene.h"
 
+static const char *describe_producers_on_follower(void)
+{
+    Leat__DescribeProducersRequest q = LEAT__DESCRIBE_PRODUCERS_REQUEST__INIT;
+    Leat__ProducersTopic t = LEAT__PRODUCERS_TOPIC__INIT, *list[] = {&t};
+    int32_t partition = 0;
+
+    t.name = "t";
+    t.partitions = &partition;
+    t.n_partitions = q.n_topics = 1;
+    q.topics = list;
+    q.any_replica = true;
+    fake_wire_ask(fleet_wire(scene, 3), 0, RPC_DESCRIBE_PRODUCERS, &q.base,
+                  (struct bytes){0});
+    return scene_await(3);
+}
+
 START_TEST(readers_wait_for_the_commit)
 {
     EXPECT_NO(scene_send(&producer, "t"), "error");
@@ -11,6 +27,7 @@ START_TEST(readers_wait_for_the_commit)
     EXPECT(scene_describe(&producer), "topic='u'");
     ask_producers(fleet_wire(scene, 2), "t", 0);
     EXPECT(scene_await(2), "is_in_transaction");
+    EXPECT(describe_producers_on_follower(), "is_in_transaction");
     ask_logs(fleet_wire(scene, 1));
     EXPECT(scene_await(1), "unstable=1 blocking_producer=");
     ask_fetch(fleet_wire(scene, 2), &(struct ask_fetch){.topic = "t",
@@ -189,16 +206,20 @@ START_TEST(a_transaction_has_a_limit_of_partitions)
     Leat__TopicPartitions t = LEAT__TOPIC_PARTITIONS__INIT, *list[] = {&t};
 
     thresholds_set("broker/core/transaction/requests.c", "PARTICIPANTS_MAX", 2048);
-    t.topic = "t";
+    ask_create(fleet_wire(scene, 1), "wide", 2049);
+    scene_await(1);
+    for (int32_t i = 0; i < 2049; i++)
+        partitions[i] = i;
+    t.topic = "wide";
     t.partitions = partitions;
     t.n_partitions = 2049;
     q.topics = list;
     q.n_topics = 1;
     q.producer = &producer.is;
     EXPECT(scene_ask(RPC_TRANSACTION_ADD, &q.base), "at most 2048 partitions");
-    t.n_partitions--;
+    partitions[2048] = 0; /* a repeated one does not count */
     scene_ask(RPC_TRANSACTION_ADD, &q.base);
-    EXPECT(scene_describe(&producer), "partition_count=1 ");
+    EXPECT(scene_describe(&producer), "partition_count=2048 ");
 }
 END_TEST
 
