@@ -185,9 +185,33 @@ START_TEST(a_producer_with_an_open_transaction_stays)
 }
 END_TEST
 
+START_TEST(transactions_are_read_after_all_producers_have_expired)
+{
+    const struct batch open =
+        batch_of_entry((struct entry){PRODUCER_TRANSACTIONAL, ENTRY_RECORD}, 0);
+    const struct batch marker =
+        batch_of_entry((struct entry){PRODUCER_TRANSACTIONAL, ENTRY_ABORT}, 1);
+    struct transactions *t = NULL;
+    struct producers *stored = NULL;
+    struct writer w = writer_growing();
+
+    transactions_record(&t, &open);
+    transactions_record(&t, &marker);
+    transactions_write(&w, t, 2);
+    struct reader r = reader_of(w.data, w.len);
+
+    ck_assert(producers_read_transactions(&r, 2, &stored));
+    ck_assert_uint_eq(transactions_aborted_count(producers_transactions(stored)), 1);
+    producers_free(stored);
+    transactions_free(t);
+    writer_release(&w);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, the_table_agrees_with_a_scan, 0, 20);
     tcase_add_loop_test(tc, a_marker_has_the_record_of_kafka, 0, 2);
     tcase_add_test(tc, a_producer_with_an_open_transaction_stays);
+    tcase_add_test(tc, transactions_are_read_after_all_producers_have_expired);
 }

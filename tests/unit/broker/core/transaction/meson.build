@@ -9,6 +9,7 @@ foreach name : ['delivery', 'pending', 'requests']
     'broker/core/transaction/test_' + name + '.c': executable(
       'test_' + name,
       'test_' + name + '.c',
+      link_args: name == 'requests' ? '-Wl,--wrap=request_alloc' : [],
       kwargs: fake_storage + {'link_with': [transaction_scene, fleet, fake_node]},
     ),
   }

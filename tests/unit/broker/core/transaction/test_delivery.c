@@ -177,6 +177,39 @@ START_TEST(replicas_agree_after_an_unclean_election_lost_a_marker)
 }
 END_TEST
 
+START_TEST(a_transaction_stays_open_while_it_has_no_coordinator)
+{
+    fleet_move(scene, "t", (const int32_t[]){2, 3}, 2);
+    scene_move_coordinator(4);
+    scene_send(&producer, "t");
+    fleet_stop(scene, 4);
+    fleet_pass_in_steps(scene, 6000, 10);
+    EXPECT(scene_read("t", 0), "high_watermark=1 unstable=1}");
+}
+END_TEST
+
+static void report_removed_markers(Leat__ReplicaFetchResponse *a, struct writer *payload)
+{
+    for (size_t i = 0; i < a->n_partitions; i++)
+        a->partitions[i]->sparse_end = a->partitions[i]->buried_end = 5;
+}
+
+START_TEST(a_follower_that_may_have_missed_a_marker_copies_the_log_again)
+{
+    scene_send(&producer, "t");
+    struct log *log = fleet_partition(scene, 4, "t")->log;
+    const int64_t written_ms = log_last_append_ms(log);
+
+    log_accept_gaps(log, 5, 5);
+    fleet_stop(scene, 4);
+    fleet_pass_in_steps(scene, 4000, 10);
+    fleet_forge_answers(scene, 2, report_removed_markers);
+    fleet_start(scene, 4);
+    fleet_pass_in_steps(scene, 4000, 10);
+    ck_assert_int_gt(log_last_append_ms(fleet_partition(scene, 4, "t")->log), written_ms);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
@@ -187,4 +220,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_coordinator_with_older_metadata_confirms_nothing);
     tcase_add_test(tc, a_follower_waits_for_its_format);
     tcase_add_test(tc, replicas_agree_after_an_unclean_election_lost_a_marker);
+    tcase_add_test(tc, a_transaction_stays_open_while_it_has_no_coordinator);
+    tcase_add_test(tc, a_follower_that_may_have_missed_a_marker_copies_the_log_again);
 }

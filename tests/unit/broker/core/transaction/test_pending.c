@@ -5,6 +5,9 @@
 #include "tests/unit/broker/core/transaction/scene.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/node/node.h"
+#include "broker/core/coordinator/queue.h"
+#include "broker/core/group/coordinator.h"
+#include "broker/core/shard/node_state.h"
 
 #include <stdlib.h>
 
@@ -106,6 +109,10 @@ START_TEST(contradicting_records_are_refused)
 
     ck_assert_int_eq(apply_state("other", &s), STATUS_CORRUPT);
     ck_assert_int_eq(apply_state("other", NULL), STATUS_CORRUPT);
+    /* A PendingOffset without an offset. */
+    ck_assert_int_eq(groups_apply((struct groups *)scene_groups(),
+                                  (struct bytes){(const uint8_t[]){0x8a, 1, 0}, 3}),
+                     STATUS_CORRUPT);
     s.phase = TRANSACTION_ABORTED + 1;
     ck_assert_int_eq(apply_state(producer.id, &s), STATUS_UNSUPPORTED_VERSION);
 }
@@ -166,6 +173,33 @@ START_TEST(a_lost_epoch_makes_no_batch_a_duplicate)
 }
 END_TEST
 
+static struct operation *blocker;
+
+static void block_group(struct operation *op)
+{
+    blocker = op;
+}
+
+static void release_group(struct node *n, struct timer *t)
+{
+    operation_finish(blocker);
+}
+
+START_TEST(offsets_that_waited_until_after_the_marker_are_refused)
+{
+    struct node *n = fake_wire_node(fleet_wire(scene, 1), 0);
+    struct timer release = {.fire = release_group};
+
+    scene_commit_offset(&producer, 1);
+    fleet_pass_in_steps(scene, SCENE_TIMEOUT_MS - 1000, 100);
+    operation_enqueue(coordinator_replica(n->coordinators[0]), group_in_partition(0, 0),
+                      NULL, true, NULL, block_group);
+    timer_set(n, &release, n->now.mono_ms + 2000);
+    EXPECT(scene_commit_offset(&producer, 2), "COORDINATOR_LOADING");
+    EXPECT(scene_stable_offset(), "{offset=-1");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
@@ -176,4 +210,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, contradicting_records_are_refused);
     tcase_add_test(tc, what_the_coordinator_has_lost_is_aborted);
     tcase_add_loop_test(tc, what_was_lost_does_not_join_the_next_transaction, 0, 2);
+    tcase_add_test(tc, offsets_that_waited_until_after_the_marker_are_refused);
 }

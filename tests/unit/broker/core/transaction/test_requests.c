@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/group/state/group.h"
 #include "tests/unit/broker/core/transaction/scene.h"
+#include "broker/core/metadata/image.h"
+#include "broker/core/shard/node_state.h"
+#include "broker/core/shard/request.h"
 
 static const char *describe_producers_on_follower(void)
 {
@@ -285,6 +288,74 @@ START_TEST(each_request_needs_an_acl_on_the_id)
 }
 END_TEST
 
+static unsigned failing_api, allocations_left;
+
+void *real_request_alloc(struct request *r, size_t size) __asm__("__real_request_alloc");
+void *failing_request_alloc(struct request *r,
+                            size_t size) __asm__("__wrap_request_alloc");
+
+void *failing_request_alloc(struct request *r, size_t size)
+{
+    return r->row->api == failing_api && allocations_left > 0 && --allocations_left == 0
+               ? NULL
+               : real_request_alloc(r, size);
+}
+
+/* False once the request was served without a failed allocation. */
+static bool check_throttled(const char *said)
+{
+    const bool has_failed = allocations_left == 0;
+
+    scene_check_text(said, "THROTTLED", has_failed, __LINE__);
+    allocations_left = 0;
+    return has_failed;
+}
+
+/* Lets each allocation of the request fail in turn. */
+#define EXPECT_THROTTLED_UNTIL_SERVED(api, request)                              \
+    for (unsigned nth = 1;                                                       \
+         failing_api = (api), allocations_left = nth, check_throttled(request);) \
+    nth++
+
+START_TEST(a_request_without_memory_is_refused_and_can_be_repeated)
+{
+    const Leat__TransactionListRequest list = LEAT__TRANSACTION_LIST_REQUEST__INIT;
+
+    EXPECT_THROTTLED_UNTIL_SERVED(
+        RPC_PRODUCE, scene_send(&(struct scene_producer){.is = producer.is}, "t"));
+    EXPECT_THROTTLED_UNTIL_SERVED(RPC_TRANSACTION_ADD, scene_add(&producer, "u", ""));
+    EXPECT_THROTTLED_UNTIL_SERVED(RPC_TRANSACTION_DESCRIBE, scene_describe(&producer));
+    EXPECT_THROTTLED_UNTIL_SERVED(RPC_TRANSACTION_LIST,
+                                  scene_ask(RPC_TRANSACTION_LIST, &list.base));
+    EXPECT_THROTTLED_UNTIL_SERVED(RPC_TRANSACTION_END, scene_finish(&producer, false));
+    EXPECT_THROTTLED_UNTIL_SERVED(RPC_FETCH, scene_read("t", 0));
+    EXPECT(scene_read("t", 0), "aborted_offsets=0}} [0..0] [1..1]\n");
+}
+END_TEST
+
+START_TEST(a_batch_is_refused_below_the_feature_level)
+{
+    for (unsigned shard = 0; shard < 2; shard++)
+        fake_wire_node(fleet_wire(scene, 2), shard)->image->level = 2;
+    EXPECT(scene_send(&producer, "t"), "'leat cluster upgrade'");
+    ck_assert_str_eq(fleet_log(scene, 2, "t"), "0..0/0");
+}
+END_TEST
+
+START_TEST(an_id_from_the_future_does_not_delay_the_expiry_of_others)
+{
+    struct scene_producer other;
+
+    scene_init(&other, 1);
+    transaction_find(&scene_groups()->transactions, producer.id)->state.updated_ms +=
+        60000;
+    ask_set(fleet_wire(scene, 1), "transactional.id.expiration.ms", "1s");
+    fleet_pass_in_steps(scene, 12000, 100);
+    EXPECT(scene_describe(&producer), "state='empty'");
+    EXPECT(scene_describe(&other), "NOT_FOUND");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
@@ -299,4 +370,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_transaction_has_a_limit_of_partitions);
     tcase_add_test(tc, idle_ids_are_evicted_and_expire);
     tcase_add_test(tc, each_request_needs_an_acl_on_the_id);
+    tcase_add_test(tc, a_request_without_memory_is_refused_and_can_be_repeated);
+    tcase_add_test(tc, a_batch_is_refused_below_the_feature_level);
+    tcase_add_test(tc, an_id_from_the_future_does_not_delay_the_expiry_of_others);
 }
