@@ -97,7 +97,9 @@ static bool is_permanent(int cause)
 {
     return cause == LEAT_E_MESSAGE_TOO_LARGE || cause == LEAT_E_INVALID_ARGUMENT ||
            cause == LEAT_E_INVALID_TOPIC || cause == LEAT_E_TOPIC_AUTHORIZATION_FAILED ||
-           cause == LEAT_E_GROUP_AUTHORIZATION_FAILED;
+           cause == LEAT_E_GROUP_AUTHORIZATION_FAILED || cause == LEAT_E_INVALID_RECORD ||
+           cause == LEAT_E_INVALID_TIMESTAMP || cause == LEAT_E_RECORD_LIST_TOO_LARGE ||
+           cause == LEAT_E_POLICY_VIOLATION;
 }
 
 static int copy_until_stopped(struct copier *c, const char *from)

@@ -56,6 +56,7 @@ leat_tool = executable(
   'cmd/overview_groups.c',
   'cmd/partition.c',
   'cmd/partition_moves.c',
+  'cmd/pending_offsets.c',
   'cmd/problems.c',
   'cmd/produce.c',
   'cmd/produce_input.c',

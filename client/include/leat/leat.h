@@ -86,19 +86,23 @@ enum leat_code {
     LEAT_E_UNKNOWN_TOPIC_OR_PARTITION = 3,
     LEAT_E_MESSAGE_TOO_LARGE = 10,
     LEAT_E_INVALID_TOPIC = 17,
+    LEAT_E_RECORD_LIST_TOO_LARGE = 18,
     LEAT_E_UNKNOWN_MEMBER = 25,
     LEAT_E_TOPIC_AUTHORIZATION_FAILED = 29,
     LEAT_E_GROUP_AUTHORIZATION_FAILED = 30,
     LEAT_E_CLUSTER_AUTHORIZATION_FAILED = 31,
+    LEAT_E_INVALID_TIMESTAMP = 32,
     LEAT_E_UNSUPPORTED_SASL_MECHANISM = 33,
     LEAT_E_ILLEGAL_SASL_STATE = 34, /* only one of broker and client wants a login */
     LEAT_E_TOPIC_EXISTS = 36,
     LEAT_E_INVALID_CONFIG = 40,
+    LEAT_E_POLICY_VIOLATION = 44,
     LEAT_E_TRANSACTIONS_NOT_ALLOWED = 53, /* by ACLs, or by the cluster's version */
     LEAT_E_SECURITY_DISABLED = 54,
     LEAT_E_SASL_AUTHENTICATION_FAILED = 58,
     LEAT_E_NON_EMPTY_GROUP = 68,
     LEAT_E_GROUP_NOT_FOUND = 69,
+    LEAT_E_INVALID_RECORD = 87, /* no key for a compacted topic, for instance */
     LEAT_E_PRODUCER_FENCED = 90,
     LEAT_E_RESOURCE_NOT_FOUND = 91, /* no such user, rule or quota */
     LEAT_E_TRANSACTION_ABORTABLE = 120,
@@ -321,7 +325,8 @@ LEAT_API size_t leat_producer_purge(leat_producer *producer, const char *topic);
 
 /* Flush, then fail what is left (its callbacks run). Returns how many records failed
  * here; without a `delivered` callback, since the last flush. An open transaction is
- * aborted. */
+ * aborted if no record is pending after the flush and the coordinator is reached in time.
+ * Otherwise it stays open until its timeout, or until a producer with its id starts. */
 LEAT_API size_t leat_producer_close(leat_producer *producer, int timeout_ms);
 
 /* ---- consumer ------------------------------------------------------------------------
@@ -486,7 +491,8 @@ LEAT_API LEAT_MUST_CHECK int leat_producer_abort(leat_producer *producer, int ti
 LEAT_API int leat_producer_abort_cause(leat_producer *producer);
 
 /* After an abort: each partition that was read goes back to the group's committed offset
- * or, without one, to where this consumer began. Does not wait. */
+ * or, without one, to where this consumer began. So committed input is read again if the
+ * group's offset was deleted or has expired. Does not wait. */
 LEAT_API LEAT_MUST_CHECK int leat_consumer_rewind(leat_consumer *consumer,
                                                   leat_error *error);
 

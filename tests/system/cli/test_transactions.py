@@ -70,7 +70,9 @@ class Interleaved(SystemTest):
         self.leat("transaction", "abort", "billing", code=USAGE)
         self.leat("transaction", "abort", "billing", "-n")
         self.assertEqual(self.billing.state(), "ongoing")
-        self.leat("transaction", "abort", "billing", "-y")
+        self.leat("transaction", "abort", "audit", "-n", code=REFUSED)
+        self.leat("transaction", "abort", "nobody", "-n", code=NOT_FOUND)
+        self.assertIn("aborting", self.leat("transaction", "abort", "billing", "-y", "-o", "json"))
         until(lambda: "asks to abort the transaction of billing" in self.node.log())
         self.assertRaises(Refused, self.billing.commit)
         TransactionalProducer(self.client, "late", timeout_ms=1).add("t")
@@ -81,6 +83,19 @@ class Interleaved(SystemTest):
         self.leat("transaction", "abort", "nobody", "-y", code=NOT_FOUND)
         self.leat("transaction", "describe", "nobody", code=NOT_FOUND)
         self.leat("transaction", "describe", "", code=USAGE)
+
+    def test_the_wait_for_pending_offsets_is_explained(self):
+        for producer, group in (self.billing, "G"), (self.audit, "other"):
+            self.client.ask("OFFSET_COMMIT", group=group, member_epoch=-1,
+                            transaction=producer.identity(),
+                            topics=[{"name": "t", "partitions": [{"partition": 0, "offset": 7}]}])
+        text = self.leat("explain", "group", "G")
+        self.assertRegex(text, r"t/0 waits for a transaction's offsets.*\n +candidate: billing ")
+        self.assertNotIn("audit", text)
+        until(lambda: "t/0: timed out waiting for a transaction's offsets" in self.node.leat(
+            "consume", "t", "-g", "G", "-e", "--timeout", "1s").stderr)
+        self.billing.commit()
+        self.assertNotIn("transaction", self.leat("explain", "group", "G"))
 
     def await_metrics(self, **values):
         wanted = {f"leat_transactions_{name}": value for name, value in values.items()}

@@ -67,6 +67,15 @@ class Copiers:
 
 
 class Copy(SystemTest):
+    def test_a_record_that_is_always_refused_ends_the_program(self):
+        broker = self.broker()
+        broker.leat("topic", "create", "from", check=True)
+        broker.leat("topic", "create", "to", "-c", "cleanup.policy=compact", check=True)
+        broker.leat("produce", "from", input="no key\n", check=True)
+        copiers = Copiers(self, broker.leat, broker.address)
+        copiers.start("one")
+        self.assertEqual(copiers.processes["one"].wait(60), 1)
+
     def test_each_record_is_copied_once(self):
         broker = self.broker(args=["--group.heartbeat.interval.ms", "100"])
         broker.leat("topic", "create", "from", "to", "-p", "3", check=True)

@@ -5,6 +5,7 @@
 #include "tools/leat/output/format.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/output/progress.h"
+#include "tools/leat/cmd/pending_offsets.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
@@ -265,6 +266,21 @@ static bool is_in_trouble(struct reading *r)
     return r->trouble.since_ms > 0;
 }
 
+static int consume_fail_waiting(struct reading *r, const leat_offset *at)
+{
+    const char *group = flag_text(r->i, "group", NULL);
+    char topic[256]; /* a rebalance during the request may free the name */
+
+    snprintf(topic, sizeof topic, "%s", at->topic);
+    if (pending_offset_exists(r->i, group, topic, at->partition))
+        return fail(r->i->output, EXIT_UNREACHABLE,
+                    "%s/%d: timed out waiting for a transaction's offsets: see 'leat "
+                    "explain group %s'",
+                    topic, at->partition, group);
+    return fail(r->i->output, EXIT_UNREACHABLE, "%s/%d: the leader does not respond",
+                topic, at->partition);
+}
+
 /* Whoever wants no more than what is there is not kept waiting for brokers for ever, and
  * never told that there was nothing. */
 static bool is_over(struct reading *r, int *code)
@@ -281,8 +297,7 @@ static bool is_over(struct reading *r, int *code)
     if (silent == NULL)
         r->heard_ms = now;
     if (now - r->heard_ms >= patience_ms) {
-        *code = fail(r->i->output, EXIT_UNREACHABLE, "%s/%d: the leader does not respond",
-                     silent->topic, silent->partition);
+        *code = consume_fail_waiting(r, silent);
         return true;
     }
     if (!is_in_trouble(r))

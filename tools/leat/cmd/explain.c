@@ -2,6 +2,7 @@
  *
  * leat explain: the state of a topic or group in sentences, with what to do next. */
 #include "tools/leat/cmd/lag.h"
+#include "tools/leat/cmd/pending_offsets.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/units.h"
@@ -241,6 +242,7 @@ int run_explain_group(struct invocation *i)
               "topic grow)\n",
               members - lag.count,
               plural(members - lag.count, "member has", "members have"));
+    pending_offsets_explain(i, group);
     lag_release(&lag);
     return EXIT_DONE;
 }

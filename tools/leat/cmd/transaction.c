@@ -5,6 +5,7 @@
 #include "tools/leat/cmd/run.h"
 
 #include <fnmatch.h>
+#include <string.h>
 
 static const struct column transaction_columns[] = {
     {"id", COLUMN_TEXT},    {"state", COLUMN_TEXT},        {"started_at", COLUMN_TIME},
@@ -82,14 +83,37 @@ int run_transaction_describe(struct invocation *i)
     return EXIT_DONE;
 }
 
+static int transaction_check_open(struct invocation *i, const char *id)
+{
+    leat_client *client = session_client(i->session);
+    const char *state;
+    leat_reply *reply;
+    leat_error error;
+    int code = EXIT_DONE;
+
+    if (client == NULL)
+        return EXIT_REFUSED;
+    if (leat_transaction_describe(client, id, 0, &reply, session_timeout_ms(i->session),
+                                  &error) != LEAT_OK)
+        return fail_error(i->output, &error);
+    state = leat_reply_transaction(reply, 0)->state;
+    if (strcmp(state, "ongoing") != 0)
+        code = fail(i->output, EXIT_REFUSED,
+                    "%s has no open transaction: its state is %s", id, state);
+    leat_reply_free(reply);
+    return code;
+}
+
 int run_transaction_abort(struct invocation *i)
 {
     const char *id = i->arguments[0];
     leat_client *client;
     leat_error error;
-    bool go;
-    const int code = session_confirm(i, &go, "abort the open transaction of %s", id);
+    bool go = false;
+    int code = flag_given(i, "dry-run") ? transaction_check_open(i, id) : EXIT_DONE;
 
+    if (code == EXIT_DONE)
+        code = session_confirm(i, &go, "abort the open transaction of %s", id);
     if (!go)
         return code;
     client = session_client(i->session);
@@ -98,6 +122,9 @@ int run_transaction_abort(struct invocation *i)
     if (leat_transaction_force_abort(client, id, session_timeout_ms(i->session),
                                      &error) != LEAT_OK)
         return fail_error(i->output, &error);
-    done(i->output, "aborted", id, "aborted the transaction of %s", id);
+    done(i->output, "aborting", id,
+         "aborting the transaction of %s: 'leat transaction describe' shows the "
+         "partitions that are still pending",
+         id);
     return EXIT_DONE;
 }
