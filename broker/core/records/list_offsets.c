@@ -155,5 +155,6 @@ void handle_list_offsets(struct node *n, struct request *r)
     l->query.read_committed = REQUEST_AS(Leat__ListOffsetsRequest, r)->read_committed;
     l->query.after_last_record =
         REQUEST_AS(Leat__ListOffsetsRequest, r)->after_last_record;
+    l->query.reads_last_batch = r->peer < 0; /* brokers ask periodically, for lag */
     offset_query_start(n, &l->query);
 }

@@ -16,7 +16,8 @@
 #include <stdlib.h>
 
 THRESHOLD(READ_BYTES, 64 * 1024, 64);
-THRESHOLD(UNDER_WAY_MAX, 16, 1); /* questions of one query, so many reads */
+THRESHOLD(UNDER_WAY_MAX, 16, 1);     /* questions of one query, so many reads */
+THRESHOLD(EMPTY_BATCHES_MAX, 64, 2); /* that are skipped at the end of a log */
 
 enum {
     UNFOLDED_MAX = 64 * 1024 * 1024, /* for one question */
@@ -34,7 +35,7 @@ struct lookup {
 
     struct work work;
     struct log_read read;
-    unsigned reads_repeated;
+    unsigned reads_repeated, empty_batches;
     size_t slice;      /* which one of what was read is being looked at */
     struct bytes rest; /* of it */
     bool skims;        /* is within a batch */
@@ -267,6 +268,70 @@ static void start_reading(struct lookup *l)
         work_start(l->node, &l->work);
 }
 
+/* ---- empty batches at the end, which a restore writes in place of markers ---- */
+
+/* Moves the answer before the batch that was read, if that is empty. */
+static bool lookup_skip_empty_batch(struct lookup *l)
+{
+    struct offset_question *q = l->question;
+    const struct slice *s = l->read.slices;
+    struct batch b;
+    const bool is_empty = !l->read.status && l->read.slice_count > 0 &&
+                          !batch_parse((struct bytes){s->data, s->len}, &b) &&
+                          b.count == 0 && b.base_offset < q->offset;
+
+    log_read_release(&l->read);
+    if (is_empty)
+        q->offset = b.base_offset > q->log_start ? b.base_offset : q->log_start;
+    return is_empty && ++l->empty_batches < EMPTY_BATCHES_MAX;
+}
+
+static void lookup_read_last_batch(struct lookup *l)
+{
+    const struct offset_question *q = l->question;
+    struct partition *p = node_partition(l->node, q->topic_id, q->partition);
+    const enum status st =
+        p ? partition_ready(p) : node_absent(l->node, q->topic_id, q->partition);
+
+    while (!st && q->offset > q->log_start) {
+        l->read = (struct log_read){.from = q->offset - 1,
+                                    .upto = q->offset,
+                                    .max_bytes = 1,
+                                    .first_whole = true,
+                                    .done = on_read};
+        if (!log_read_hot(p->log, &l->read)) {
+            log_read_cold(p->log, &l->read);
+            return;
+        }
+        if (!lookup_skip_empty_batch(l))
+            break;
+    }
+    answer(l, st);
+}
+
+static bool lookup_on_last_batch(struct node *n, struct work *w, int64_t *bytes)
+{
+    struct lookup *l = container_of(w, struct lookup, work);
+
+    *bytes -= BATCH_HEADER;
+    if (lookup_skip_empty_batch(l) && !n->stopping)
+        lookup_read_last_batch(l);
+    else
+        answer(l, n->stopping ? STATUS_SHUTTING_DOWN : STATUS_OK);
+    return false;
+}
+
+static void lookup_find_records_end(struct lookup *l, struct partition *p)
+{
+    if (l->query->reads_last_batch && log_transactions(p->log) == NULL) {
+        l->work.run = lookup_on_last_batch;
+        lookup_read_last_batch(l);
+    } else {
+        answer(l, record_time_find_end(l->node, p, l->query->read_committed,
+                                       &l->question->offset));
+    }
+}
+
 /* ---- questions -----------------------------------------------------------------------
  */
 
@@ -323,7 +388,7 @@ static void ask(struct node *n, struct errand *e)
         look_for(l, p->log, q->timestamp_ms);
         start_reading(l);
     } else if (l->query->after_last_record && q->timestamp_ms == OFFSET_QUERY_LATEST) {
-        answer(l, record_time_find_end(n, p, l->query->read_committed, &q->offset));
+        lookup_find_records_end(l, p);
     } else {
         if (q->at_most > 0 && q->at_most < q->offset)
             q->offset = q->at_most > q->log_start ? q->at_most : q->log_start;

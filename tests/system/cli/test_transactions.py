@@ -145,6 +145,11 @@ class Interleaved(SystemTest):
             self.assertEqual(self.client.end_offset("old.t", read_committed=read_committed), 9)
         self.assertEqual([self.items("group", "describe", group)[0]["committed"]
                           for group in ("early", "current", "uncommitted")], [3, 9, 9])
+        for is_on_disk in False, True:
+            if is_on_disk:
+                self.node.restart()
+            self.assertEqual(self.leat("consume", "old.t", "-e", "-O", "-1"), "second\n")
+            self.assertEqual(Api(self, self.node).values("old.t", "offset=-1"), ["second"])
 
     def test_log_dump_names_markers_and_verify_does_not_count_them(self):
         self.assertEqual(self.node.stop(), 0)

@@ -214,6 +214,28 @@ START_TEST(a_batch_that_storage_could_not_read_is_refused)
 }
 END_TEST
 
+START_TEST(the_last_record_is_found_before_empty_batches)
+{
+    Leat__ListOffsetsRequest q = LEAT__LIST_OFFSETS_REQUEST__INIT;
+    Leat__ListOffsetsTopic t = LEAT__LIST_OFFSETS_TOPIC__INIT, *topics[] = {&t};
+    Leat__ListOffsetsPartition p = LEAT__LIST_OFFSETS_PARTITION__INIT, *list[] = {&p};
+
+    p.timestamp_ms = -1;
+    t.name = "t";
+    t.partitions = list;
+    t.n_partitions = q.n_topics = 1;
+    q.topics = topics;
+    q.after_last_record = true;
+    for (int offset = 0; offset <= 65; offset++) { /* at most 64 are skipped */
+        make_batch(offset, offset == 0, 1, CODEC_NONE);
+        send_batch("t");
+        fake_media_mood(fake_wire_media(w))->cold = offset % 2;
+        fake_wire_ask(w, 0, RPC_LIST_OFFSETS, &q.base, (struct bytes){0});
+        assert_says(run_and_read(), offset < 65 ? "{offset=1 " : "{offset=2 ");
+    }
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -224,4 +246,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_topic_takes_either_a_restore_or_clients);
     tcase_add_test(tc, malformed_batches_are_refused);
     tcase_add_test(tc, a_batch_that_storage_could_not_read_is_refused);
+    tcase_add_test(tc, the_last_record_is_found_before_empty_batches);
 }
