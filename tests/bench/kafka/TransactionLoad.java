@@ -36,6 +36,7 @@ public class TransactionLoad {
             } else {
                 producer.beginTransaction();
                 count += sendFor(producer, topic, transactionMs);
+                producer.flush(); // docs/develop/kafka-clients.md
                 producer.commitTransaction();
             }
         } while (System.nanoTime() - began < seconds * 1e9);
