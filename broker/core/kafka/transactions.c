@@ -172,5 +172,6 @@ KAFKA_HANDLER(end_txn)
     m->producer = kafka_transaction_producer(c, q->transactional_id, q->producer_id,
                                              q->producer_epoch);
     m->commit = q->commit;
+    m->fences_late_commit = true;
     kafka_ask(c, RPC_TRANSACTION_END, &m->base, end_txn_on_answer);
 }

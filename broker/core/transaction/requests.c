@@ -263,6 +263,9 @@ void transaction_start_end(struct operation *op)
         a->producer_id = s.producer.id;
         a->producer_epoch = s.producer.epoch;
     }
+    if (st == STATUS_INVALID_TRANSACTION_STATE && q->commit && q->fences_late_commit &&
+        producer_epoch_equal(s.previous, end.sender))
+        st = STATUS_PRODUCER_FENCED;
     transaction_carry_out(op, st, s, transaction_answer_and_deliver);
 }
 

@@ -90,6 +90,8 @@ END_TEST
 
 START_TEST(the_timeout_survives_a_new_coordinator)
 {
+    Leat__TransactionEndRequest late = LEAT__TRANSACTION_END_REQUEST__INIT;
+
     ask_set(fleet_wire(scene, 4), "transaction.warning.ms", "1s");
     scene_send(&producer, "t");
     fleet_pass_in_steps(scene, SCENE_TIMEOUT_MS - 4000, 50);
@@ -100,6 +102,9 @@ START_TEST(the_timeout_survives_a_new_coordinator)
     fleet_pass_in_steps(scene, 1000, 50);
     EXPECT(scene_read("t", 0), "aborted_offsets=0}");
     EXPECT(scene_finish(&producer, true), "INVALID_TRANSACTION_STATE");
+    late.producer = &producer.is;
+    late.commit = late.fences_late_commit = true;
+    EXPECT(scene_ask(RPC_TRANSACTION_END, &late.base), "PRODUCER_FENCED");
     EXPECT(scene_renew(&producer), "producer_epoch=1");
 }
 END_TEST
