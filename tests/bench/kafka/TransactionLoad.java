@@ -48,6 +48,7 @@ public class TransactionLoad {
             Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", in.next()));
             String topic = in.next();
             int transactionMs = in.nextInt(), seconds = in.nextInt();
+            settings.put("buffer.memory", 1 << 20); // flushing the default 32 MiB takes longer than a transaction
             if (transactionMs >= 0)
                 settings.put("transactional.id", "java");
             try (var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer())) {
