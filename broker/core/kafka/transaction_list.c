@@ -25,6 +25,8 @@ static const struct {
     {"", "PrepareEpochFence", false},
 };
 
+THRESHOLD(LIST_BYTES_MAX, 64 * 1024 * 1024, 1); /* memory of one request */
+
 enum { STATES = sizeof states / sizeof *states };
 
 /* The answer is this broker's own, so the state is known. */
@@ -76,6 +78,10 @@ static void describe_transactions_begin_row(struct kafka_call *c, size_t row)
     Leat__TransactionDescribeRequest *m = KAFKA_NATIVE(
         Leat__TransactionDescribeRequest, leat__transaction_describe_request, c);
 
+    if (c->carrier->arena.used > LIST_BYTES_MAX) {
+        answer->transactions[row].error = STATUS_POLICY_VIOLATION;
+        return;
+    }
     m->transactional_id = kafka_text(answer->transactions[row].transactional_id);
     kafka_ask(c, RPC_TRANSACTION_DESCRIBE, &m->base, describe_transactions_on_answer)
         ->index = row;
@@ -107,8 +113,7 @@ KAFKA_HANDLER(describe_transactions)
 
 /* ---- ListTransactions ---- */
 
-enum { PATTERN_STEPS_MAX = 10 * 1000 * 1000 };  /* for all ids of one request */
-THRESHOLD(LIST_BYTES_MAX, 64 * 1024 * 1024, 1); /* of all its pages */
+enum { PATTERN_STEPS_MAX = 10 * 1000 * 1000 }; /* for all ids of one request */
 
 /* Clients ask every broker for the ids that it coordinates. */
 struct transaction_listing {

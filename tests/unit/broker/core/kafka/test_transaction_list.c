@@ -107,6 +107,7 @@ START_TEST(a_list_has_all_pages_or_an_error)
     restart_with_threshold("broker/core/kafka/transaction_list.c", "LIST_BYTES_MAX", 1);
     ck_assert_str_eq(txn_ask_text(KAFKA_LIST_TRANSACTIONS, 0, &(list_request){0}),
                      "error=POLICY_VIOLATION\n");
+    ck_assert_int_eq(describe("x0")->error, STATUS_POLICY_VIOLATION);
 }
 END_TEST
 
