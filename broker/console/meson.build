@@ -48,7 +48,7 @@ console_files = custom_target(
     'views/settings.js',
     'views/topic.js',
     'views/topics.js',
-  'views/transactions.js',
+    'views/transactions.js',
   ),
   output: 'console_files.c',
   command: [find_program('embed_files.py'), '@OUTPUT@', '@INPUT@'],

@@ -221,7 +221,7 @@ void reading_start(struct reading *r)
                  start, offset.data != NULL ? offset : bytes_of(r->mode->default_offset)))
         rest_fail_invalid(c,
                           "'offset' must be earliest, latest, an offset, or -N for the "
-                          "last N records of each partition");
+                          "last N offsets of each partition");
     else if (format.data != NULL && !r->embeds_json &&
              !bytes_equal(format, bytes_of("text")))
         rest_fail_invalid(c, "'format' must be text or json");
