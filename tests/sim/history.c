@@ -183,18 +183,21 @@ bool sequences_follow(struct sequences *s, const struct entry *e)
         return true;
     for (size_t i = 0; i < s->count; i++)
         if (s->of[i].producer == e->producer) {
-            bool follows = e->producer_epoch == s->of[i].epoch
-                               ? e->sequence == s->of[i].next
-                               : e->producer_epoch > s->of[i].epoch && e->sequence == 0;
+            bool follows =
+                e->producer_epoch == s->of[i].epoch
+                    ? e->sequence == s->of[i].next || (e->sequence > s->of[i].next &&
+                                                       e->sequence <= s->of[i].lost_end)
+                    : e->producer_epoch > s->of[i].epoch && e->sequence == 0;
 
             s->of[i].epoch = e->producer_epoch;
             s->of[i].next = next;
+            s->of[i].lost_end = 0;
             return follows;
         }
     if (s->count == s->capacity) {
         s->capacity = s->capacity ? s->capacity * 2 : 16;
         s->of = must_realloc(s->of, s->capacity * sizeof *s->of);
     }
-    s->of[s->count++] = (struct sequence){e->producer, e->producer_epoch, next};
+    s->of[s->count++] = (struct sequence){e->producer, e->producer_epoch, next, 0};
     return e->sequence == 0 || s->has_lost;
 }

@@ -71,6 +71,8 @@ struct sequences {
         int64_t producer;
         int16_t epoch;
         int32_t next;
+        int32_t
+            lost_end; /* an unclean election has lost the sequences from `next` to here */
     } * of;
     size_t count, capacity;
     bool has_lost; /* then a producer may have begun before what is left */

@@ -9,6 +9,7 @@
 #include "storage/store/store.h"
 
 #include <string.h>
+#include <stdlib.h>
 
 /* Up to where this copy is the committed history, on its disk. */
 static int64_t agrees_until(const struct history *committed, const struct replica *r)
@@ -24,13 +25,24 @@ static int64_t agrees_until(const struct history *committed, const struct replic
     return history_end(committed);
 }
 
-/* Producers go on from where the new leader knows them, or wherever they are. */
+/* Producers go on from where the new leader knows them, or wherever they are. A replica
+ * that was truncated by more than five of their batches expects the oldest of those. */
 static void count_sequences_again(struct sim_partition *p)
 {
-    p->sequences.count = 0;
-    p->sequences.has_lost = true;
+    const struct sequences before = p->sequences;
+
+    p->sequences = (struct sequences){.has_lost = true};
     for (size_t i = 0; i < p->committed.count; i++)
         sequences_follow(&p->sequences, &p->committed.entries[i]);
+    for (size_t i = 0; i < p->sequences.count; i++)
+        for (size_t k = 0; k < before.count; k++) {
+            struct sequence *now = &p->sequences.of[i];
+            const struct sequence *was = &before.of[k];
+
+            if (now->producer == was->producer && now->epoch == was->epoch)
+                now->lost_end = was->next > was->lost_end ? was->next : was->lost_end;
+        }
+    free(before.of);
 }
 
 static void forget_promises(struct oracle *o, const struct sim_partition *p, int64_t from)
