@@ -32,19 +32,19 @@ static void on_signal(int sig)
     stopping = 1;
 }
 
-static void report(const leat_error *error)
+static void print_error(const leat_error *error)
 {
     fprintf(stderr, "%s: %s\n", error->where, error->text);
 }
 
 /* Init, commit and abort are repeated until their outcome is known. */
-static int complete(struct copier *c, int (*step)(leat_producer *, int, leat_error *))
+static int retry_step(struct copier *c, int (*step)(leat_producer *, int, leat_error *))
 {
     int code;
 
     while ((code = step(c->producer, WAIT_MS, &c->error)) != LEAT_OK &&
            c->error.retriable && !stopping)
-        report(&c->error);
+        print_error(&c->error);
     return code;
 }
 
@@ -80,7 +80,7 @@ static int copy_some(struct copier *c)
         if (n < 0 && !c->error.retriable)
             return c->error.code;
         if (n < 0)
-            report(&c->error);
+            print_error(&c->error);
         if (n <= 0)
             break;
         code = send_batch(c, batch);
@@ -89,7 +89,7 @@ static int copy_some(struct copier *c)
     if (code == LEAT_OK && batches > 0)
         code = leat_producer_send_offsets(c->producer, c->consumer, NULL, 0, WAIT_MS,
                                           &c->error);
-    return code == LEAT_OK ? complete(c, leat_producer_commit) : code;
+    return code == LEAT_OK ? retry_step(c, leat_producer_commit) : code;
 }
 
 /* The same records would fail again. */
@@ -105,7 +105,7 @@ static bool is_permanent(int cause)
 static int copy_until_stopped(struct copier *c, const char *from)
 {
     /* This aborts what a killed instance with the same ID has left open. */
-    int code = complete(c, leat_producer_init_transactions);
+    int code = retry_step(c, leat_producer_init_transactions);
 
     if (code == LEAT_OK)
         code = leat_consumer_subscribe(c->consumer, &from, 1, &c->error);
@@ -114,15 +114,15 @@ static int copy_until_stopped(struct copier *c, const char *from)
         if (code != LEAT_E_TRANSACTION_ABORTABLE ||
             is_permanent(leat_producer_abort_cause(c->producer)))
             continue;
-        report(&c->error);
-        code = complete(c, leat_producer_abort);
+        print_error(&c->error);
+        code = retry_step(c, leat_producer_abort);
         if (code == LEAT_OK)
             code = leat_consumer_rewind(c->consumer, &c->error);
     }
     return code;
 }
 
-static int configure(leat_conf *conf, int argc, char **argv, leat_error *error)
+static int apply_settings(leat_conf *conf, int argc, char **argv, leat_error *error)
 {
     const char *const settings[][2] = {
         {"bootstrap.servers", argv[1]},
@@ -159,13 +159,13 @@ int main(int argc, char **argv)
     c.to = argv[5];
     signal(SIGINT, on_signal);
     signal(SIGTERM, on_signal);
-    failed = configure(conf, argc, argv, &c.error) != LEAT_OK ||
+    failed = apply_settings(conf, argc, argv, &c.error) != LEAT_OK ||
              !(c.client = leat_client_open(conf, &c.error)) ||
              !(c.producer = leat_producer_open(c.client, NULL, NULL, NULL, &c.error)) ||
              !(c.consumer = leat_consumer_open(c.client, NULL, &c.error)) ||
              copy_until_stopped(&c, argv[4]) != LEAT_OK;
     if (failed)
-        report(&c.error);
+        print_error(&c.error);
     leat_client_close(c.client, WAIT_MS); /* aborts an open transaction */
     leat_conf_free(conf);
     return failed;
