@@ -224,6 +224,7 @@ void handle_describe_cluster(struct controller *c, struct request *r)
     a->under_min_in_sync = (uint64_t)t->under_min_in_sync;
     a->moving = (uint64_t)t->moving;
     a->metadata_offset = image->applied;
+    a->level = node_level(r->node);
     if (!controller_tell_levels(c, r, a)) {
         request_refuse_memory(r);
         return;

@@ -118,7 +118,6 @@ bool controller_tell_levels(struct controller *c, struct request *r,
 {
     int now = c->o.image->level;
 
-    out->level = now;
     if (!c->active)
         return true;
     out->levels = request_alloc(r, (size_t)(LEVEL_NEWEST - now + 1) * sizeof(void *));

@@ -98,7 +98,7 @@ static void tell_level(struct kafka_call *c, struct kafka_api_versions_response 
         versions_add_feature(a, "transaction.version", 2);
 }
 
-KAFKA_HANDLER(api_versions)
+static void versions_answer(struct kafka_call *c)
 {
     struct kafka_api_versions_response *a = KAFKA_ANSWER(api_versions_response, c, 1);
     const struct kafka_api *api;
@@ -118,4 +118,25 @@ KAFKA_HANDLER(api_versions)
                 (struct kafka_api_version){api->key, api->offer_min, api->max};
     tell_level(c, a);
     kafka_answer(c, a);
+}
+
+static void versions_on_metadata(struct kafka_call *c, struct kafka_ask *a)
+{
+    if (node_level_is_known(c->node))
+        versions_answer(c);
+    else
+        kafka_hang_up(c, "this broker does not know its cluster's feature level yet, so "
+                         "the client must ask another one");
+}
+
+/* Clients keep the answer for the connection. A metadata request waits, for a limited
+ * time, until the broker has joined its cluster. */
+KAFKA_HANDLER(api_versions)
+{
+    static const Leat__MetadataRequest no_topics = LEAT__METADATA_REQUEST__INIT;
+
+    if (node_level_is_known(c->node) || c->body == NULL)
+        versions_answer(c);
+    else
+        kafka_ask_freely(c, RPC_METADATA, &no_topics.base, versions_on_metadata);
 }

@@ -158,7 +158,8 @@ void handle_group(struct node *n, struct request *r)
                              r->row->api != RPC_CLASSIC_SYNC &&
                              internal_partition_count(&internal_groups, n->image) > 1;
 
-    if (node_level(n) < LEVEL_OF_TRANSACTIONS && coordinator_is_transactional(r))
+    if (node_level(n) < LEVEL_OF_TRANSACTIONS && node_level_is_known(n) &&
+        coordinator_is_transactional(r))
         request_refuse(r, STATUS_TRANSACTIONS_NOT_ALLOWED,
                        "transactions are possible once " LEVEL_WAY);
     else if (partition == COORDINATOR_SEVERAL)

@@ -116,8 +116,6 @@ static inline struct inner *inner(const struct node *n)
 void node_watch_image(void *ctx, enum image_change change, struct topic *topic,
                       int32_t partition, int64_t offset);
 void node_open_partitions(struct node *n);
-/* What the metadata says of this broker is about this process. */
-bool node_is_known(const struct node *n);
 /* The image was replaced as a whole: what both know goes on, what is gone goes. */
 void node_adopt_image(struct node *n, struct image *before);
 /* What the metadata say for all brokers holds here, too. */

@@ -170,13 +170,6 @@ static void give_up(struct node *n, struct topic *topic, int32_t number)
  * one epoch would name two different records. Nor may an old leader be followed, or a
  * replica be dropped that went and came back since: what is on disk belongs to the newest
  * state, not to those that are replayed on the way there. */
-bool node_is_known(const struct node *n)
-{
-    const struct image_broker *self = image_broker(n->image, n->o.node_id);
-
-    return self != NULL && uuid_equal(self->incarnation, n->o.incarnation);
-}
-
 static void node_follow_replica(struct node *n, struct topic *topic, int32_t number)
 {
     struct image_partition *ip = &topic->partitions[number];

@@ -276,7 +276,7 @@ static bool repair_link_shows_range(const struct repair_link *l, const struct ba
 {
     return batch_checksum_ok(b, data) && batch_next_offset(b) > l->offset &&
            (b->base_offset < l->range_end ||
-            (!l->is_probe && l->node->image->level >= LEVEL_OF_REPAIR_FETCHES));
+            (!l->is_probe && node_level(l->node) >= LEVEL_OF_REPAIR_FETCHES));
 }
 
 /* If a replica in sync ends before a leader's damaged range, that range was never

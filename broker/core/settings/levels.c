@@ -37,6 +37,15 @@ const struct level_row *level_row(int level)
     return &rows[level];
 }
 
+int level_of_format(unsigned format)
+{
+    int level = LEVEL_OLDEST;
+
+    while (level_row(level)->format < format)
+        level++;
+    return level;
+}
+
 int level_at_birth(const struct uuid *cluster_id)
 {
     uint32_t mark = load_u32(cluster_id->id);

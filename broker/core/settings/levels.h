@@ -54,6 +54,8 @@ struct level_row {
 };
 
 const struct level_row *level_row(int level);
+/* The lowest level at which data directories get this format. */
+int level_of_format(unsigned format);
 
 /* A cluster can be told to begin lower, so that older brokers may join it: by the first
  * four bytes of its id, the one thing that all of its brokers are told and that the

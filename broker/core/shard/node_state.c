@@ -2,7 +2,9 @@
 #include "broker/core/shard/node_state.h"
 
 #include "broker/core/metadata/image.h"
+#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -41,9 +43,27 @@ bool node_is_isolated(const struct node *n)
            n->view.heard_until_ms < n->now.mono_ms - ISOLATED_AFTER_MS;
 }
 
+bool node_is_known(const struct node *n)
+{
+    const struct image_broker *self = image_broker(n->image, n->o.node_id);
+
+    return self != NULL && uuid_equal(self->incarnation, n->o.incarnation);
+}
+
+/* The format is no lower bound for ever: `leat cluster recover` may have gone back to
+ * metadata from before an upgrade. */
 int node_level(const struct node *n)
 {
-    return n->image->level;
+    const int stored = level_of_format(n->o.format);
+
+    if (n->image->level >= stored || node_is_known(n) || PLANT(56))
+        return n->image->level;
+    return stored;
+}
+
+bool node_level_is_known(const struct node *n)
+{
+    return node_level(n) == LEVEL_NEWEST || node_is_known(n) || PLANT(56);
 }
 
 struct instant node_stamp_time(const struct node *n)

@@ -106,8 +106,15 @@ bool node_is_heard(const struct node *n);
 /* It reaches no controller, and its lease expired longer ago than an election takes. The
  * other brokers may have a controller and new leaders. */
 bool node_is_isolated(const struct node *n);
-/* The feature level in force, by what this shard knows of the metadata. */
+/* This shard's metadata includes the registration of this process, and so everything that
+ * was committed before the start. */
+bool node_is_known(const struct node *n);
+/* The feature level in force. Until node_is_known it is at least the level that the data
+ * directory's format proves. `image->level` is for code that runs only after that. */
 int node_level(const struct node *n);
+/* False while replaying the metadata may still raise node_level. No answer may deny a
+ * feature then: clients keep such answers. */
+bool node_level_is_known(const struct node *n);
 
 /* `now` for timestamps that are replicated. While this broker's clock is known to be
  * behind, it has the cluster's wall time: other brokers would expire the data early. */

@@ -3,6 +3,8 @@
  * The port is open, and the broker does not know its cluster yet: who asks for metadata
  * waits for it, but not for ever. Then its connection is closed. */
 #include "broker/core/metadata/image.h"
+#include "broker/core/settings/levels.h"
+#include "broker/core/shard/node_state.h"
 #include "tests/unit/broker/core/kafka/scene.h"
 #include "tests/support/suite.h"
 
@@ -52,6 +54,13 @@ static bool hang_up(void *ctx)
     return true;
 }
 
+static unsigned stored_format;
+
+static void set_stored_format(struct node_options *o)
+{
+    o->format = stored_format;
+}
+
 static void scene_alone(void)
 {
     static const struct voter controllers[] = {{.node_id = 2, .at = {"b2", 9092}},
@@ -62,7 +71,8 @@ static void scene_alone(void)
                                                       .controllers = controllers,
                                                       .controller_count = 2,
                                                       .call = never_answer,
-                                                      .hang_up = hang_up});
+                                                      .hang_up = hang_up,
+                                                      .adjust = set_stored_format});
     k = kafka_client_new(w);
 }
 
@@ -95,8 +105,117 @@ START_TEST(stopping_broker_lets_everybody_go)
 }
 END_TEST
 
+/* ---- the feature level ---- */
+
+static void ask_versions(void)
+{
+    const struct kafka_api_versions_request q = {"leat-test", "1.0.0", NULL, -1};
+
+    kafka_client_ask(k, KAFKA_API_VERSIONS, 3, &q);
+}
+
+static void expect_transactions_offered(void)
+{
+    const char *answer = hear();
+
+    ck_assert_msg(strstr(answer, "key=26") && strstr(answer, "'transaction.version'"),
+                  "%s", answer);
+}
+
+START_TEST(versions_are_answered_once_the_broker_has_joined)
+{
+    struct node *n;
+
+    stored_format = 0;
+    scene_alone();
+    ask_versions();
+    ck_assert_str_eq(hear(), "");
+    n = fake_wire_node(w, 0);
+    n->image->level = LEVEL_NEWEST;
+    n->view.knows = true;
+    expect_transactions_offered();
+    scene_end();
+}
+END_TEST
+
+START_TEST(restarted_broker_offers_transactions_without_a_quorum)
+{
+    stored_format = level_row(LEVEL_NEWEST)->format;
+    scene_alone();
+    kafka_client_use_shard(k, (unsigned)_i);
+    ask_versions();
+    expect_transactions_offered();
+    scene_end();
+}
+END_TEST
+
+START_TEST(versions_are_withheld_while_the_level_may_be_higher)
+{
+    stored_format = level_row(_i)->format;
+    scene_alone();
+    ask_versions();
+    fake_wire_pass_ms(w, PATIENCE_MS - 1);
+    ck_assert_str_eq(hear(), "");
+    fake_wire_pass_ms(w, 1);
+    ck_assert_ptr_nonnull(strstr(hear(), "does not know its cluster's feature level"));
+    scene_end();
+}
+END_TEST
+
+START_TEST(restarted_broker_describes_its_stored_level)
+{
+    const Leat__DescribeClusterRequest q = LEAT__DESCRIBE_CLUSTER_REQUEST__INIT;
+
+    stored_format = level_row(_i)->format;
+    scene_alone();
+    fake_wire_ask(w, 0, RPC_DESCRIBE_CLUSTER, &q.base, (struct bytes){0});
+    fake_wire_run(w);
+    ck_assert_int_eq(((const Leat__DescribeClusterResponse *)fake_wire_answer(w))->level,
+                     _i);
+    scene_end();
+}
+END_TEST
+
+START_TEST(forwarded_transaction_is_retriable_on_an_empty_disk)
+{
+    Leat__TransactionAbortRequest q = LEAT__TRANSACTION_ABORT_REQUEST__INIT;
+
+    q.transactional_id = (char *)"x";
+    stored_format = 0;
+    scene_alone();
+    fake_wire_pose_as(w, 2);
+    fake_wire_ask(w, 0, RPC_TRANSACTION_ABORT, &q.base, (struct bytes){0});
+    fake_wire_run(w);
+    ck_assert_ptr_nonnull(strstr(fake_wire_said(w), "NOT_COORDINATOR"));
+    scene_end();
+}
+END_TEST
+
+/* As after a recovery from metadata that is older than an upgrade. */
+START_TEST(replayed_metadata_overrides_the_stored_level)
+{
+    struct node *n;
+
+    scene_begin();
+    fake_wire_run(w);
+    n = fake_wire_node(w, 0);
+    n->o.format = level_row(LEVEL_NEWEST)->format;
+    n->image->level = 2;
+    ck_assert_int_eq(node_level(n), 2);
+    scene_end();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, versions_are_answered_once_the_broker_has_joined);
+    tcase_add_loop_test(tc, restarted_broker_offers_transactions_without_a_quorum, 0, 2);
+    tcase_add_loop_test(tc, versions_are_withheld_while_the_level_may_be_higher,
+                        LEVEL_OLDEST, LEVEL_NEWEST);
+    tcase_add_loop_test(tc, restarted_broker_describes_its_stored_level, LEVEL_OLDEST,
+                        LEVEL_NEWEST + 1);
+    tcase_add_test(tc, forwarded_transaction_is_retriable_on_an_empty_disk);
+    tcase_add_test(tc, replayed_metadata_overrides_the_stored_level);
     tcase_add_test(tc, first_answer_names_the_controller);
     tcase_add_test(tc, without_a_cluster_the_wait_ends);
     tcase_add_test(tc, stopping_broker_lets_everybody_go);

@@ -139,7 +139,6 @@ START_TEST(only_the_active_controller_describes_further_levels)
     node->controller->active = false;
     ck_assert(controller_tell_levels(node->controller, &(struct request){0}, &out));
     node->controller->active = true;
-    ck_assert_int_eq(out.level, 2);
     ck_assert_uint_eq(out.n_levels, 0);
 }
 END_TEST
