@@ -137,6 +137,8 @@ static _Noreturn void child(const struct batch_options *b, uint64_t first, uint6
         struct run_options o = {.quiet = b->wanted != NULL};
         static struct told t;
 
+        if (b->parts > 0 && seed % b->parts != b->part - 1)
+            continue;
         memset(&t, 0, sizeof t);
         t.seed = seed;
         CHECK(batch_prepare(b, seed, &o));
@@ -272,9 +274,12 @@ static void print_sum(const struct sum *s, double took)
 /* How many steps the sweep has: the life without a crash tells. */
 static uint64_t sweep_steps(const struct batch_options *b)
 {
-    struct job j = start(b, 0, 0);
+    struct batch_options whole = *b;
     struct told t = {0};
+    struct job j;
 
+    whole.parts = 0;
+    j = start(&whole, 0, 0);
     CHECK(read(j.pipe, &t, sizeof t) == sizeof t);
     close(j.pipe);
     waitpid(j.pid, NULL, 0);

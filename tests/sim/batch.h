@@ -18,6 +18,7 @@ struct batch_options {
     bool basic;           /* without swarm_vary */
     uint64_t first, last; /* seeds */
     uint64_t sweep;       /* instead: each so manieth disk operation of seed `first` */
+    unsigned part, parts; /* only this share, from 1, of seeds or crashes; 0, 0: all */
     unsigned jobs;
     int seconds;        /* 0: no limit */
     const char *wanted; /* stop only at these violations, "S1,S2"; the exit status is 0

@@ -33,6 +33,7 @@ static int usage(void)
          "  --jobs N           processes at a time with --seeds (2)\n"
          "  --seconds S        stop --seeds after so long\n"
          "  --sweep N          --seeds A..A with a crash at every Nth disk operation\n"
+         "  --part K/N         run the Kth of N shares of the seeds or crashes\n"
          "  --wanted S1,S2     stop --seeds at such a violation only, and be content\n"
          "  --keep-going       do not stop --seeds at the first violation\n"
          "  --shrink           after a violation: find a small case, print it\n"
@@ -53,6 +54,12 @@ static int run_one(struct run_options *o, bool shrink)
            o->seed, result.violated ? result.id : "ok", result.events,
            (double)result.at / 1e9, result.acked, result.hash);
     return result.violated ? 1 : 0;
+}
+
+static bool parse_part(const char *text, struct batch_options *b)
+{
+    return sscanf(text, "%u/%u", &b->part, &b->parts) == 2 && b->part >= 1 &&
+           b->part <= b->parts;
 }
 
 int main(int argc, char **argv)
@@ -96,6 +103,8 @@ int main(int argc, char **argv)
             many.seconds = (int)strtol(value, NULL, 10);
         else if (strcmp(argv[i], "--sweep") == 0 && ++i)
             many.sweep = strtoull(value, NULL, 10);
+        else if (strcmp(argv[i], "--part") == 0 && parse_part(value, &many))
+            i++;
         else if (strcmp(argv[i], "--wanted") == 0 && ++i)
             many.wanted = value;
         else if (strcmp(argv[i], "--plant") == 0 && ++i)
