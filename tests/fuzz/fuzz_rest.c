@@ -90,7 +90,7 @@ static void check_request(struct bytes text)
     CHECK(len <= text.len && http_peek_path(text).len <= text.len);
     if (len > 0 && http_head_parse((struct bytes){text.data, len}, &head) == NULL &&
         cursor_parse(head.last_event_id, &cursor))
-        CHECK(cursor.count > 0 && cursor.positions[0].offset >= 0);
+        CHECK(cursor.count > 0 && cursor.positions[0].at.offset >= 0);
     memcpy(body, text.data + len, text.len - len);
     for (size_t arrived = 1; arrived <= text.len - len; arrived++) {
         const struct http_chunks_progress p = http_chunks_decode(chunks, body, arrived);
@@ -133,6 +133,7 @@ bool fuzz_seed(unsigned n, struct writer *out)
         [KIND_KEY_FIELD] = "{\"id\":\"a\",\"b\":{}}\n{\"id\":2}",
         [KIND_REQUEST] =
             ("POST /v1/topics/t/records?key=a HTTP/1.1\r\nLast-Event-ID: 3fa85f64.0:1,2:3"
+             ",1000000:4,2000002:1,3000002:2"
              "\r\nTransfer-Encoding: chunked\r\n\r\n2;a=b\r\nxy\r\n0\r\nT: 1\r\n\r\n"),
     };
 

@@ -40,6 +40,7 @@ static void lookup_on_answer(struct gateway_call *c, struct gateway_step *s)
                 row->offset = result->offset;
                 row->log_start = result->log_start;
                 row->high_watermark = result->high_watermark;
+                row->previous_epoch = result->previous_epoch;
             }
             at++;
             row->is_settled = !gateway_may_retry(c, row->status, l->deadline_ms);

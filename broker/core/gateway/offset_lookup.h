@@ -14,6 +14,7 @@ struct lookup_row {
 
     enum status status;
     int64_t offset, log_start, high_watermark;
+    int32_t previous_epoch; /* of the record before `offset`; 0: unknown */
 
     /* private */
     bool is_settled;

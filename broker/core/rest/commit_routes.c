@@ -118,7 +118,10 @@ static void commit_on_topic(struct gateway_call *g, struct gateway_step *s)
         header->topics[i]->name = topic->name;
         header->topics[i]->topic_id = topic->topic_id;
         header->topics[i]->partitions[0]->partition = cursor->positions[i].partition;
-        header->topics[i]->partitions[0]->offset = cursor->positions[i].offset;
+        header->topics[i]->partitions[0]->offset = cursor->positions[i].at.offset;
+        if (cursor->positions[i].at.epoch > 0)
+            header->topics[i]->partitions[0]->leader_epoch =
+                cursor->positions[i].at.epoch;
     }
     gateway_request(g, RPC_OFFSET_COMMIT, &header->base, commit_on_answer);
 }

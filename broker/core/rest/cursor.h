@@ -1,20 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A cursor is a reader's position in a topic, as text: the beginning of the topic's id,
- * then the next offset of each partition. "3fa85f64.0:17,1:5" */
+ * then entries KEY:VALUE with ascending keys. "3fa85f64.0:17,1:5,1000000:3"
+ *
+ * A key is a partition plus a million times an `enum cursor_field`. Every partition has
+ * an entry for its offset. Another field has one only where its value differs from that
+ * of the previous partition, or from 0 for the first.
+ *
+ * 0.17.0 knows only offsets, and takes the other entries for partitions that do not
+ * exist. It reads from such a cursor if that has at most CURSOR_PARTITIONS_MAX entries,
+ * but reports an error when it commits one. */
 #pragma once
 
+#include "broker/core/rest/read_position.h"
 #include "broker/core/rest/rest.h"
 #include "proto/base/uuid.h"
 
 enum { CURSOR_PARTITIONS_MAX = 1000 }; /* so that it fits into a URL and a header */
+
+/* The members of struct read_position. Clients store the numbers. */
+enum cursor_field { CURSOR_OFFSET, CURSOR_EPOCH, CURSOR_OLDER_EPOCH, CURSOR_OLDER_END };
 
 struct cursor {
     uint32_t topic; /* cursor_topic */
     size_t count;
     struct cursor_position {
         int32_t partition; /* ascending */
-        int64_t offset;
+        struct read_position at;
     } positions[CURSOR_PARTITIONS_MAX];
 };
 
@@ -22,7 +34,8 @@ struct cursor {
 extern const struct rest_error cursor_is_stale;
 
 uint32_t cursor_topic(const struct uuid *id);
+/* Fields that the text lacks are 0, and unknown ones are ignored. */
 bool cursor_parse(struct bytes text, struct cursor *out);
-/* The beginning, and then each position in order. */
-void cursor_write_topic(struct writer *w, const struct uuid *id);
-void cursor_write_position(struct writer *w, int32_t partition, int64_t offset);
+/* Writes the fields up to `last`. Those after CURSOR_EPOCH are left out if there would be
+ * more than CURSOR_PARTITIONS_MAX entries with them. */
+void cursor_write(struct writer *w, const struct cursor *cursor, enum cursor_field last);

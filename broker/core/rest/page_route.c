@@ -58,15 +58,20 @@ static void page_respond(struct reading *r)
     page_open(out);
     json_put_close(out, ']');
     json_put_open(out, "skipped", '[');
-    for (size_t i = 0; i < r->count; i++)
-        if (r->partitions[i].skipped_from >= 0)
-            reading_put_skipped(r, &r->partitions[i]);
+    for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++)
+        if (p->skipped.to > 0)
+            reading_put_range(r, p->partition, &p->skipped);
+    json_put_close(out, ']');
+    json_put_open(out, "rewound", '[');
+    for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++)
+        if (p->rewound.to > 0)
+            reading_put_range(r, p->partition, &p->rewound);
     json_put_close(out, ']');
     json_put_number(out, "examined", page_of(r)->limit - r->records_left);
     if (!r->has_all_partitions)
-        json_put_number(out, "next_offset", r->partitions[0].offset);
+        json_put_number(out, "next_offset", r->partitions[0].at.offset);
     write_text(out, ",\"cursor\":\"");
-    reading_put_cursor(r);
+    reading_put_cursor(r, false);
     write_text(out, "\"}");
     rest_respond(r->call, 200);
 }
@@ -146,7 +151,7 @@ static void page_fetched(struct reading *r, enum status status)
                                  ? "the quota consumer_byte_rate is exceeded"
                                  : NULL);
     } else if (r->advances != page->advances && now_ms < page->deadline_ms) {
-        page_resume(r); /* it has passed over deleted or aborted records */
+        page_resume(r); /* it has rewound, or passed deleted or aborted records */
     } else if (now_ms < page->wait_until_ms && !r->call->gateway.node->stopping) {
         const bool was_waiting = page->is_waiting;
 

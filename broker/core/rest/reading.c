@@ -4,9 +4,11 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/rest/cursor.h"
 #include "broker/core/rest/json_scan.h"
+#include "proto/base/mark.h"
 #include "proto/record/aborted.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 enum {
     DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024, /* of one batch */
@@ -15,7 +17,8 @@ enum {
     LARGE_RECORD_BYTES = 256 * 1024,           /* its output needs a reservation */
     RECORD_FRAMING_BYTES = 7,                  /* at least, in a batch */
     RELAY_MARGIN_MS = 3000,
-    SHARES_MIN = 16, /* of a fetch, unless fewer partitions have records */
+    EPOCH_WAIT_MS = 3000, /* for metadata with a position's leader epoch */
+    SHARES_MIN = 16,      /* of a fetch, unless fewer partitions have records */
 };
 
 /* ---- output ---- */
@@ -67,24 +70,43 @@ void reading_put_record(struct reading *r, int32_t partition, const struct recor
     json_put_close(out, '}');
 }
 
-void reading_put_skipped(struct reading *r, struct reading_partition *p)
+void reading_put_range(struct reading *r, int32_t partition, struct reading_range *range)
 {
     struct writer *out = &r->call->out;
 
     json_put_open(out, NULL, '{');
-    json_put_number(out, "partition", p->partition);
-    json_put_number(out, "offset", p->skipped_from);
-    json_put_number(out, "count", p->skipped_to - p->skipped_from);
+    json_put_number(out, "partition", partition);
+    json_put_number(out, "offset", range->from);
+    json_put_number(out, "count", range->to - range->from);
     json_put_close(out, '}');
-    p->skipped_from = -1;
+    *range = (struct reading_range){0};
 }
 
-void reading_put_cursor(const struct reading *r)
+void reading_put_cursor(const struct reading *r, bool is_short)
 {
-    cursor_write_topic(&r->call->out, &r->topic_id);
+    const enum cursor_field last = is_short ? CURSOR_EPOCH : CURSOR_OLDER_END;
+    struct cursor cursor; /* too large to be zeroed for each event */
+
+    CHECK(r->count <= CURSOR_PARTITIONS_MAX);
+    cursor.topic = cursor_topic(&r->topic_id);
+    cursor.count = r->count;
     for (size_t i = 0; i < r->count; i++)
-        cursor_write_position(&r->call->out, r->partitions[i].partition,
-                              r->partitions[i].offset);
+        cursor.positions[i] =
+            (struct cursor_position){r->partitions[i].partition, r->partitions[i].at};
+    cursor_write(&r->call->out, &cursor, r->omits_epochs ? CURSOR_OFFSET : last);
+}
+
+/* A client may take its cursor to any broker, and 0.17.0 cannot commit one with epochs.
+ */
+static bool reading_must_omit_epochs(const struct node *n)
+{
+    for (size_t i = 0; i < n->image->broker_count; i++) {
+        const char *version = n->image->brokers[i].version;
+
+        if (strcmp(version, "0.17.0") == 0)
+            return strcmp(version, LEAT_VERSION) != 0;
+    }
+    return false;
 }
 
 /* ---- memory and quota ---- */
@@ -220,11 +242,11 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
     decoded = reader_left(&it.reader) + BATCH_HEADER;
     r->decoded_bytes += decoded;
     while (!(status = iterate_next(&it, &record))) {
-        if (record.offset < p->offset)
+        if (record.offset < p->at.offset)
             continue;
         if (!reading_has_room(r, share) || !reading_may_put(r, p, &record))
             break;
-        p->offset = record.offset + 1;
+        read_position_advance(&p->at, record.offset + 1, it.batch.leader_epoch);
         share->records--;
         r->records_left--;
         /* Quotas count stored bytes, as for other consumers. */
@@ -232,8 +254,9 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
             reading_record_bytes(&record) * data.len / decoded + 1;
         r->mode->put(r, p->partition, &record);
     }
-    if (status == STATUS_AGAIN && p->offset < batch_next_offset(&it.batch))
-        p->offset = batch_next_offset(&it.batch); /* compaction has left gaps */
+    if (status == STATUS_AGAIN) /* compaction may have left a gap at the end */
+        read_position_advance(&p->at, batch_next_offset(&it.batch),
+                              it.batch.leader_epoch);
     iterate_end(&it);
     return status == STATUS_AGAIN ? STATUS_OK : status ? status : STATUS_AGAIN;
 }
@@ -255,8 +278,8 @@ static enum status reading_take_batches(struct reading *r, struct reading_partit
         if (!aborted_filter_skips(aborted, &batch)) {
             status =
                 reading_take_batch(r, p, (struct bytes){data.data, batch.size}, &share);
-        } else if (p->offset < batch_next_offset(&batch)) {
-            p->offset = batch_next_offset(&batch);
+        } else if (p->at.offset < batch_next_offset(&batch)) {
+            read_position_advance(&p->at, batch_next_offset(&batch), batch.leader_epoch);
             r->call->gateway.carrier->used.fetched += batch.size;
         }
         data = (struct bytes){data.data + batch.size, data.len - batch.size};
@@ -264,31 +287,53 @@ static enum status reading_take_batches(struct reading *r, struct reading_partit
     return status == STATUS_AGAIN ? STATUS_OK : status;
 }
 
+static void reading_extend_range(struct reading_range *range, int64_t from, int64_t to)
+{
+    if (from == to)
+        return;
+    if (range->to == 0 || from < range->from)
+        range->from = from;
+    if (to > range->to)
+        range->to = to;
+}
+
 static enum status reading_take_result(struct reading *r, struct reading_partition *p,
                                        const Leat__FetchResult *result, struct bytes data)
 {
-    const int64_t before = p->offset;
+    const int64_t before = p->at.offset;
     const int64_t end =
         result->high_watermark - (r->read_committed ? result->unstable : 0);
     enum status status = (enum status)result->error;
 
-    if (status == STATUS_OFFSET_OUT_OF_RANGE && p->offset < result->log_start) {
-        p->skipped_from = p->skipped_from < 0 ? p->offset : p->skipped_from;
-        p->offset = p->skipped_to = result->log_start;
+    if (status == STATUS_OFFSET_OUT_OF_RANGE && p->at.offset < result->log_start) {
+        reading_extend_range(&p->skipped, before, result->log_start);
+        p->at = (struct read_position){.offset = result->log_start};
         status = STATUS_OK;
+    } else if (status == STATUS_UNKNOWN_LEADER_EPOCH ||
+               status == STATUS_FENCED_LEADER_EPOCH) {
+        status = STATUS_NOT_LEADER;
+        if (node_is_heard(r->call->gateway.node))
+            p->epoch_retries++;
+    } else if (!status && result->diverging_epoch != 0) {
+        read_position_rewind(&p->at, result->diverging_epoch, result->diverging_end,
+                             result->log_start);
+        reading_extend_range(&p->rewound, p->at.offset, before);
     } else if (!status) {
         struct aborted_filter aborted = {.producers = result->aborted_producers,
                                          .first_offsets = result->aborted_offsets,
                                          .count = result->n_aborted_offsets};
 
+        if (p->at.epoch == 0 && result->previous_epoch > 0)
+            p->at.epoch = result->previous_epoch;
+        p->epoch_retries = 0;
         status = result->n_aborted_producers == aborted.count
                      ? reading_take_batches(r, p, data, &aborted)
                      : STATUS_CORRUPT_MESSAGE;
         aborted_filter_release(&aborted);
     }
-    if (p->offset != before)
+    if (p->at.offset != before || result->diverging_epoch != 0)
         p->advanced_at = ++r->advances;
-    p->has_more = !status && p->offset < end;
+    p->has_more = !status && p->at.offset < end;
     return status;
 }
 
@@ -306,7 +351,7 @@ static void reading_fail(struct reading *r, const struct reading_partition *p,
 {
     const struct rest_error e = rest_error_of(
         status, gateway_format(&r->call->gateway, "%s/%d at offset %" PRId64 ": %s",
-                               r->call->names[0], p->partition, p->offset,
+                               r->call->names[0], p->partition, p->at.offset,
                                status == STATUS_MESSAGE_TOO_LARGE
                                    ? "a batch decompresses to more than 64 MiB"
                                    : status_text(status)));
@@ -407,16 +452,41 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
     }
 }
 
+/* NULL if the topic has been deleted. */
+static const struct image_partition *reading_metadata(const struct reading *r,
+                                                      const struct reading_partition *p)
+{
+    const struct topic *topic =
+        image_topic_by_id(r->call->gateway.node->image, r->topic_id);
+
+    return topic != NULL && p->partition < topic->partition_count
+               ? &topic->partitions[p->partition]
+               : NULL;
+}
+
+/* The epoch that the leader must have. A deposed one lacks the records of later epochs,
+ * and would report a divergence. If the position's epoch stays unknown to a broker that
+ * the controller hears, as after a restore of the volumes, the divergence is real. */
+static int32_t reading_leader_epoch(const struct reading *r,
+                                    const struct reading_partition *p)
+{
+    const struct image_partition *known = reading_metadata(r, p);
+
+    if (known == NULL || p->at.epoch == 0)
+        return 0;
+    return p->at.epoch > known->leader_epoch &&
+                   p->epoch_retries < EPOCH_WAIT_MS / GATEWAY_RETRY_MS
+               ? p->at.epoch
+               : known->leader_epoch;
+}
+
 /* Without a leader this broker is asked, and tells the error. */
 static int32_t reading_leader(const struct reading *r, const struct reading_partition *p)
 {
-    const struct node *n = r->call->gateway.node;
-    const struct topic *topic = image_topic_by_id(n->image, r->topic_id);
-    const int32_t leader = topic != NULL && p->partition < topic->partition_count
-                               ? topic->partitions[p->partition].leader
-                               : -1;
+    const struct image_partition *known = reading_metadata(r, p);
 
-    return leader >= 0 ? leader : n->o.node_id;
+    return known != NULL && known->leader >= 0 ? known->leader
+                                               : r->call->gateway.node->o.node_id;
 }
 
 static bool reading_is_due(const struct reading *r, const struct reading_partition *p,
@@ -462,13 +532,16 @@ static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
         if (!reading_is_due(r, p, only_with_more) || reading_leader(r, p) != leader)
             continue;
         partition->partition = p->partition;
-        partition->offset = p->offset;
+        partition->offset = p->at.offset;
+        partition->last_epoch = PLANT(57) ? 0 : p->at.epoch;
+        partition->leader_epoch = reading_leader_epoch(r, p);
         partition->max_bytes = (uint32_t)r->share_bytes;
         topic.n_partitions++;
     }
     reading_shuffle(&g->node->random, &topic);
     header.max_wait_ms = (int32_t)wait_ms;
     header.min_bytes = 1;
+    header.wants_previous_epoch = true;
     header.read_committed = r->read_committed;
     header.max_bytes = (uint32_t)r->budget;
     header.topics = &topics;
@@ -506,6 +579,7 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
         due += reading_is_due(r, &r->partitions[i], only_with_more);
         active += r->partitions[i].has_more;
     }
+    r->omits_epochs = reading_must_omit_epochs(r->call->gateway.node);
     if (r->is_blocked || due == 0)
         return;
     r->allowance_wait = NULL;

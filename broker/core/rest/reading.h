@@ -6,18 +6,24 @@
 #pragma once
 
 #include "broker/core/rest/handler.h"
+#include "broker/core/rest/read_position.h"
 #include "proto/record/iterate.h"
 
 enum { READING_BYTES = 1024 * 1024 }; /* of one fetch, and about as much of its output */
 
+/* Offsets that the client has yet to be told of; none if `to` is 0. */
+struct reading_range {
+    int64_t from, to;
+};
+
 struct reading_partition {
     int32_t partition;
-    int64_t offset; /* the next one to read */
-    int64_t
-        skipped_from; /* records from here were deleted before they were read; or -1 */
-    int64_t skipped_to;
+    unsigned epoch_retries; /* fetches that failed because at.epoch is not known yet */
+    struct read_position at;
+    struct reading_range skipped;     /* deleted before they were read */
+    struct reading_range rewound;     /* read again, because the log has diverged */
     bool has_more;                    /* by the last fetch */
-    uint64_t advanced_at;             /* reading.advances when its offset last moved */
+    uint64_t advanced_at;             /* reading.advances when `at` last moved */
     const struct gateway_step *fetch; /* or NULL */
 };
 
@@ -56,10 +62,11 @@ struct reading {
     bool is_paused;  /* set by the mode: what is fetched now is dropped */
     bool is_blocked; /* it waits for memory or quota; `resume` follows */
     size_t fetches;
-    uint64_t advances; /* counts the times that an offset has moved */
+    uint64_t advances; /* counts the times that a position has moved */
 
     /* private */
     bool is_delayed;
+    bool omits_epochs; /* from cursors */
     size_t budget, share_count, share_bytes, decoded_bytes;
     size_t batch_bytes;    /* of the latest batch that was read */
     size_t reserved_bytes; /* for the output of a large record, */
@@ -81,5 +88,7 @@ void reading_resume_later(struct reading *r);
 /* As an element or a document. */
 void reading_put_record(struct reading *r, int32_t partition,
                         const struct record *record);
-void reading_put_skipped(struct reading *r, struct reading_partition *p);
-void reading_put_cursor(const struct reading *r);
+/* Also empties the range. */
+void reading_put_range(struct reading *r, int32_t partition, struct reading_range *range);
+/* A short cursor has no older epochs, so a rewind from it may repeat more records. */
+void reading_put_cursor(const struct reading *r, bool is_short);

@@ -25,7 +25,7 @@ static void start_on_offsets(struct offset_lookup *l)
     const struct lookup_row *row = l->rows;
 
     for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++) {
-        if (p->offset >= 0)
+        if (p->at.offset >= 0)
             continue;
         if (row->status) {
             rest_fail_status(r->call, row->status,
@@ -33,9 +33,13 @@ static void start_on_offsets(struct offset_lookup *l)
                                             row->partition, status_text(row->status)));
             return;
         }
-        p->offset = row->offset + start->offset;
-        if (p->offset < row->log_start)
-            p->offset = row->log_start;
+        p->at.offset = row->offset + start->offset;
+        if (p->at.offset > row->log_start) {
+            p->at.epoch = row->previous_epoch;
+            p->at.older_end = p->at.offset;
+        } else {
+            p->at.offset = row->log_start;
+        }
         row++;
     }
     r->mode->resume(r);
@@ -56,9 +60,9 @@ static void start_look_up(struct start *start)
                                 .then = start_on_offsets,
                                 .ctx = start};
     for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++) {
-        if (p->offset < 0 && start->is_absolute)
-            p->offset = start->offset;
-        else if (p->offset < 0)
+        if (p->at.offset < 0 && start->is_absolute)
+            p->at.offset = p->at.older_end = start->offset;
+        else if (p->at.offset < 0)
             l->rows[l->count++] =
                 (struct lookup_row){.topic = r->call->names[0],
                                     .partition = p->partition,
@@ -92,8 +96,10 @@ static void start_on_committed(struct gateway_call *g, struct gateway_step *s)
             rest_fail_status(rest_of(g), (enum status)result->error, NULL);
             return;
         }
-        if (p != NULL)
-            p->offset = result->offset;
+        if (p != NULL && result->offset >= 0)
+            p->at = (struct read_position){
+                .offset = result->offset,
+                .epoch = result->leader_epoch > 0 ? result->leader_epoch : 0};
     }
     start_look_up(start);
 }
@@ -135,7 +141,7 @@ static void start_at_cursor(struct start *start)
         struct reading_partition *p = start_partition(r, cursor.positions[i].partition);
 
         if (p != NULL)
-            p->offset = cursor.positions[i].offset;
+            p->at = cursor.positions[i].at;
     }
     start->is_absolute = false;
     start->offset = 0;
@@ -173,8 +179,7 @@ static void start_on_topic(struct gateway_call *g, struct gateway_step *s)
     for (size_t i = 0; i < r->count; i++)
         r->partitions[i] = (struct reading_partition){
             .partition = r->has_all_partitions ? (int32_t)i : (int32_t)start->partition,
-            .offset = -1,
-            .skipped_from = -1};
+            .at.offset = -1};
     if (start->cursor.len > 0)
         start_at_cursor(start);
     else if (group.data != NULL)

@@ -15,6 +15,8 @@ enum {
     BACKLOG_BYTES_MAX = 256 * 1024,
     /* With more partitions only the last event of each write has an id. */
     ID_PER_EVENT_PARTITIONS_MAX = 32,
+    /* With more partitions records have short ids, and a full one ends each write. */
+    FULL_ID_PARTITIONS_MAX = 4,
 };
 
 struct stream {
@@ -29,29 +31,36 @@ static struct stream *stream_of(struct reading *r)
     return container_of(r, struct stream, reading);
 }
 
-static void stream_put_id(struct reading *r)
+static void stream_put_id(struct reading *r, bool is_short)
 {
     write_text(&r->call->out, "id: ");
-    reading_put_cursor(r);
+    reading_put_cursor(r, is_short);
     write_u8(&r->call->out, '\n');
 }
 
-static void stream_put_skipped(struct reading *r)
+static void stream_put_range(struct reading *r, const char *name, int32_t partition,
+                             struct reading_range *range)
 {
-    for (size_t i = 0; i < r->count; i++) {
-        if (r->partitions[i].skipped_from < 0)
-            continue;
-        write_text(&r->call->out, "event: skipped\ndata: ");
-        reading_put_skipped(r, &r->partitions[i]);
-        write_text(&r->call->out, "\n\n");
+    if (range->to == 0)
+        return;
+    write_format(&r->call->out, "event: %s\ndata: ", name);
+    reading_put_range(r, partition, range);
+    write_text(&r->call->out, "\n\n");
+}
+
+static void stream_put_ranges(struct reading *r)
+{
+    for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++) {
+        stream_put_range(r, "rewound", p->partition, &p->rewound);
+        stream_put_range(r, "skipped", p->partition, &p->skipped);
     }
 }
 
 static void stream_put(struct reading *r, int32_t partition, const struct record *record)
 {
     if (r->count <= ID_PER_EVENT_PARTITIONS_MAX) {
-        stream_put_skipped(r); /* the id lies behind those records */
-        stream_put_id(r);
+        stream_put_ranges(r); /* the id lies behind those records */
+        stream_put_id(r, r->count > FULL_ID_PARTITIONS_MAX);
     }
     write_text(&r->call->out, "data: ");
     reading_put_record(r, partition, record);
@@ -110,8 +119,7 @@ static void stream_add_partitions(struct reading *r)
     grown = gateway_alloc(g, count * sizeof *grown);
     r->partitions = memcpy(grown, r->partitions, r->count * sizeof *grown);
     for (; r->count < count; r->count++)
-        grown[r->count] = (struct reading_partition){.partition = (int32_t)r->count,
-                                                     .skipped_from = -1};
+        grown[r->count] = (struct reading_partition){.partition = (int32_t)r->count};
 }
 
 static void stream_on_tick(struct gateway_call *g, struct gateway_step *s)
@@ -135,7 +143,7 @@ static void stream_begin(struct stream *stream)
     c->status = 200;
     c->content_type = "text/event-stream";
     write_text(&c->out, "retry: 1000\n");
-    stream_put_id(&stream->reading);
+    stream_put_id(&stream->reading, false);
     write_u8(&c->out, '\n');
     gateway_delay(&c->gateway, TICK_MS, stream_on_tick)->ctx = stream;
 }
@@ -169,12 +177,11 @@ static void stream_fetched(struct reading *r, enum status status)
     struct stream *stream = stream_of(r);
     struct writer *out = &r->call->out;
 
-    stream_put_skipped(r);
+    stream_put_ranges(r);
     if (!stream->has_begun) {
         stream_begin(stream);
-    } else if (r->advances != stream->advances &&
-               r->count > ID_PER_EVENT_PARTITIONS_MAX) {
-        stream_put_id(r);
+    } else if (r->advances != stream->advances && r->count > FULL_ID_PARTITIONS_MAX) {
+        stream_put_id(r, false);
         write_u8(out, '\n');
     }
     stream->advances = r->advances;

@@ -136,5 +136,91 @@ class Relay(ClusterTest):
         self.check_failover(lambda node: node.pause())
 
 
+class UncleanElection(ClusterTest):
+    """Brokers 2 and 3 have the replicas of t/0, and broker 1 serves HTTP."""
+
+    def setUp(self):
+        super().setUp()
+        self.c = self.cluster(3, args=["--http.allow.anonymous", "true"])
+        self.c.create("t", 1, 2, **{"min.insync.replicas": "1"})
+        self.c.ask("partition", "move", "t/0", "--to", "2,3", "-y")
+        self.c.ask("partition", "moves", "--watch")
+        self.api = Api(self, self.c.node(1))
+
+    def produce(self, name, count):
+        values = [f"{name}{n}" for n in range(count)]
+        self.c.ask("produce", "t", "--timeout", "60s", input="\n".join(values))
+        return values
+
+    def replace_leader(self, old, new):
+        self.c.node(old).kill()
+        self.c.node(new).start()
+
+        def is_elected():
+            self.c.leat("partition", "elect", "t/0", "--unclean", "-y")
+            return self.c.leaders("t") == {0: new}
+        until(is_elected, 90)
+
+    def cursor(self, query=""):
+        return self.api.ok("GET", f"{RECORDS}?{query}")["cursor"]
+
+    def check_page(self, query, values, *rewound):
+        page = self.api.ok("GET", f"{RECORDS}?{query}")
+        self.assertEqual([record["value"] for record in page["records"]], values)
+        self.assertEqual([(r["offset"], r["count"]) for r in page["rewound"]], list(rewound))
+        after = self.api.ok("GET", f"{RECORDS}?cursor={page['cursor']}")
+        self.assertEqual((after["records"], after["rewound"]), ([], []))
+
+    def test_readers_go_back_to_where_the_logs_diverge(self):
+        first = self.c.leaders("t")[0]
+        second = 5 - first
+        shared = self.produce("shared", 10)
+        intact = self.cursor()
+        self.c.node(second).stop()
+        lost = self.produce("lost", 10)
+        read, latest = self.cursor(), self.cursor("offset=latest")
+        self.api.ok("POST", "/v1/groups/g/offsets", {"topic": "t", "cursor": read})
+        running = self.api.follow("t", "offset=earliest")
+        self.assertEqual(running.values(20), shared + lost)
+        event_id = running.last_id
+
+        self.replace_leader(first, second)
+        self.check_page(f"cursor={read}", [], (10, 10))  # beyond the new leader's end
+        new = self.produce("new", 30)
+        self.check_page(f"cursor={intact}", new)
+        for query in f"cursor={read}", f"cursor={latest}", "group=g":
+            self.check_page(query, new, (10, 10))
+        for events in running, self.api.follow("t", last_id=event_id):
+            self.assertEqual(events.next(),
+                             ("rewound", {"partition": 0, "offset": 10, "count": 10}))
+            self.assertEqual(events.values(30), new)
+
+        # The first leader has none of the second one's epoch, and more of the one before.
+        read, late = self.cursor(), self.cursor("offset=15")
+        self.api.ok("POST", "/v1/groups/g/offsets", {"topic": "t", "cursor": read})
+        self.replace_leader(second, first)
+        self.check_page(f"cursor={read}", lost, (10, 30))
+        self.check_page(f"cursor={late}", lost[5:], (15, 25))
+        self.check_page("group=g", shared + lost, (0, 40))
+
+    def test_a_deposed_leader_does_not_rewind_a_newer_cursor(self):
+        self.produce("old", 10)
+        deposed = self.c.node(self.c.leaders("t")[0])
+        clients = [Api(self, deposed) for _ in range(4)]
+        for client in clients:
+            client.ok("GET", RECORDS)
+        deposed.pause()
+        until(lambda: self.c.leaders("t")[0] == 5 - deposed.id, 90)
+        new = self.produce("new", 10)
+        cursor = self.cursor("offset=10&limit=5")
+        for client in clients:
+            client.connection.request("GET", f"{RECORDS}?cursor={cursor}")
+        deposed.resume()
+        for client in clients:
+            page = json.load(client.connection.getresponse())
+            self.assertEqual(page.get("rewound"), [], page)
+            self.assertEqual([record["value"] for record in page["records"]], new[5:])
+
+
 if __name__ == "__main__":
     main()

@@ -210,6 +210,43 @@ class Read(HttpTest):
         self.api.create("t")
         self.api.fails(409, "STALE_CURSOR", "GET", f"{RECORDS}?cursor={cursor}")
 
+    def test_the_format_of_cursors(self):
+        self.api.create("t", 3)
+        for partition in 0, 1:
+            self.publish_lines("ab", f"partition={partition}")
+        topic, entries = self.api.ok("GET", RECORDS)["cursor"].split(".")
+        self.assertEqual(entries, "0:2,1:2,2:0,1000000:1,1000002:0")
+        for valid in "0:2,1:1,2:0", "0:2,1:1,1000000:1", "0:2,1:1,9000000:7":
+            page = self.api.ok("GET", f"{RECORDS}?cursor={topic}.{valid}")
+            self.assertEqual(([r["value"] for r in page["records"]], page["cursor"]),
+                             (["b"], f"{topic}.{entries}"))
+        for invalid in "1000000:1", "9000000:1", "0:2,1000001:1", "0:2,1000000:2147483648":
+            self.api.fails(400, "INVALID_REQUEST", "GET", f"{RECORDS}?cursor={topic}.{invalid}")
+
+        # An epoch that no leader has reached, as after the volume was restored from a copy.
+        page = self.api.ok("GET", f"{RECORDS}?partition=1&cursor={topic}.0:2,1:2,1000000:9")
+        self.assertEqual((page["rewound"], len(page["records"])),
+                         ([{"partition": 1, "offset": 0, "count": 2}], 2))
+
+    def test_a_wide_cursor_keeps_its_epochs_within_the_released_limit_of_entries(self):
+        self.api.create("t", 500)
+        self.api.ok("POST", RECORDS, json.dumps([{"partition": n, "value": "a"}
+                                                 for n in range(0, 500, 2)]), ENVELOPES)
+        cursor = self.api.ok("GET", f"{RECORDS}?offset=latest")["cursor"]
+        self.assertEqual([int(entry.split(":")[0]) for entry in cursor[9:].split(",")],
+                         [*range(500), *range(1000000, 1000500)])
+        self.assertEqual(self.api.ok("GET", f"{RECORDS}?cursor={cursor}")["cursor"], cursor)
+
+    def test_a_full_id_follows_records_with_short_ids(self):
+        self.api.create("t", 5)
+        self.publish_lines("a", "partition=4")
+        events = self.api.follow("t")
+        self.publish_lines("b", "partition=4")
+        self.assertEqual(events.values(1), ["b"])
+        short = events.last_id
+        self.assertEqual(short[9:], "0:0,1:0,2:0,3:0,4:2,1000004:1")
+        self.assertEqual(events.block(), {"id": f"{short},3000004:1"})
+
     def test_a_waiting_read_ends_with_the_first_record_or_its_time(self):
         self.api.create("t", 3)
         self.assertEqual(self.api.ok("GET", f"{RECORDS}?wait_ms=150")["records"], [])
