@@ -11,6 +11,7 @@ proto_sources = files(
   'base/conf_lint.c',
   'base/crc32c.c',
   'base/heap.c',
+  'base/invariant.c',
   'base/map.c',
   'base/mark.c',
   'base/memory.c',

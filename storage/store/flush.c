@@ -11,6 +11,7 @@
 #include "storage/store/bulk.h"
 #include "storage/store/flush_job.h"
 #include "storage/journal/hot_buffer.h"
+#include "storage/store/log_invariant.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -336,6 +337,7 @@ static void on_sealed(struct disk_op *op)
         s->reserved = s->written = s->size;
         store_mark_unsynced(f->store, s);
         f->log->flushing = log_segment_after(f->log, s);
+        DEBUG_INVARIANT(log_invariant, f->log);
     }
     flush_let_go(f);
     if (status != STATUS_OK)
@@ -442,6 +444,7 @@ static void advance(struct log *log, struct segment *s, uint64_t upto)
     }
     CHECK(log->flushed <= log->durable);
     CHECK(s->flushed <= s->size);
+    DEBUG_INVARIANT(log_invariant, log);
 }
 
 /* The segment's file has the piece. */

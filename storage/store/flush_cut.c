@@ -5,6 +5,7 @@
 #include "storage/store/flush_job.h"
 
 #include "proto/base/check.h"
+#include "storage/store/log_invariant.h"
 
 #include <stdlib.h>
 
@@ -122,6 +123,7 @@ static void cut_step(struct flush *f)
 
 void flush_begin_cut(struct flush *f)
 {
+    CHECK_INVARIANT(log_invariant, f->log);
     f->cut = f->log->cut;
     f->log->cut = NULL;
     f->gone = 0;

@@ -6,6 +6,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "storage/store/bulk.h"
+#include "storage/store/log_invariant.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -334,6 +335,7 @@ static void append(struct log *log, const struct batch *b, const uint8_t *data,
         flush_queue(log);
     else
         store_promise(log->store, log, seq);
+    DEBUG_INVARIANT(log_invariant, log);
 }
 
 void log_append(struct log *log, struct batch *b, const uint8_t *data,
@@ -358,6 +360,7 @@ void log_begin_epoch(struct log *log, int32_t epoch)
 {
     settle_doubt(log, epoch);
     epochs_note(&log->epochs, epoch, log->end);
+    DEBUG_INVARIANT(log_invariant, log);
 }
 
 void log_begin_at(struct log *log, int64_t offset, int32_t epoch,
@@ -382,6 +385,7 @@ void log_begin_at(struct log *log, int64_t offset, int32_t epoch,
                       NULL);
     writer_release(&known);
     store_mark_dirty(log->store, log);
+    DEBUG_INVARIANT(log_invariant, log);
 }
 
 bool log_has_begun(const struct log *log)
@@ -402,6 +406,7 @@ bool log_on_durable(struct log *log, int64_t end, uint64_t bytes)
         return false;
     CHECK(end <= log->end);
     log->durable = end;
+    DEBUG_INVARIANT(log_invariant, log);
     return true;
 }
 
@@ -505,6 +510,7 @@ void log_truncate(struct log *log, int64_t offset)
     uint64_t position;
     journal_seq seq;
 
+    CHECK_INVARIANT(log_invariant, log);
     CHECK(offset >= log->start);
     CHECK(offset <= log->end);
     if (offset == log->end)
@@ -551,6 +557,7 @@ void log_truncate(struct log *log, int64_t offset)
         log->cut->seq = seq;
     store_promise(log->store, log, seq);
     store_mark_dirty(log->store, log);
+    DEBUG_INVARIANT(log_invariant, log);
 }
 
 /* How many of the oldest segments lie wholly before `start` and are done with. */
@@ -568,14 +575,16 @@ static uint32_t superfluous(const struct log *log, int64_t start)
 /* Tell the journal where the log starts, then let the first `n` segments go. */
 static void move_start(struct log *log, uint32_t n)
 {
-    journal_seq seq =
-        store_journal(log->store,
-                      &(struct journal_frame){.kind = JOURNAL_START,
-                                              .log = log->id,
-                                              .offset = log->start,
-                                              .segment = log->segments[n]->base},
-                      NULL);
+    journal_seq seq;
 
+    CHECK_INVARIANT(log_invariant, log);
+    CHECK(n == 0 || log->segments[n]->base <= log->start);
+    seq = store_journal(log->store,
+                        &(struct journal_frame){.kind = JOURNAL_START,
+                                                .log = log->id,
+                                                .offset = log->start,
+                                                .segment = log->segments[n]->base},
+                        NULL);
     for (uint32_t i = 0; i < n; i++) {
         reaper_add_segment(log, log->segments[i], seq);
         drop_segment(log->segments[i]);
@@ -584,6 +593,7 @@ static void move_start(struct log *log, uint32_t n)
     memmove(log->segments, log->segments + n,
             log->segment_count * sizeof(struct segment *));
     store_mark_dirty(log->store, log);
+    DEBUG_INVARIANT(log_invariant, log);
 }
 
 void log_trim(struct log *log, int64_t offset)
@@ -591,6 +601,7 @@ void log_trim(struct log *log, int64_t offset)
     CHECK(offset <= log->durable);
     if (offset <= log->start)
         return;
+    CHECK_INVARIANT(log_invariant, log);
     log->start = offset;
     epochs_trim(&log->epochs, offset);
     /* The segment that is being written never goes: when all of it is given up, appends
@@ -659,6 +670,7 @@ void log_replace_segments(struct log *log, struct segment **old, uint32_t count,
     while (log->hot_first < log->hot_end &&
            log_hot(log, log->hot_first)->base < fresh->next)
         hot_drop(log);
+    DEBUG_INVARIANT(log_invariant, log);
 }
 
 /* ---- housekeeping -------------------------------------------------------------------
@@ -701,6 +713,7 @@ void log_keep_house(struct log *log, int64_t wall_ms)
         log_trim(log, expired);
     else if ((n = superfluous(log, log->start)) > 0)
         move_start(log, n);
+    DEBUG_INVARIANT(log_invariant, log);
 }
 
 struct log_state log_file_state(const struct log *log)
@@ -762,29 +775,4 @@ void log_end_for_epoch(const struct log *log, int32_t epoch, int32_t *found_epoc
 const struct epochs *log_epochs(const struct log *log)
 {
     return &log->epochs;
-}
-
-enum status log_check_producer(const struct log *log, const struct batch *b,
-                               int64_t *base, int64_t *next)
-{
-    return producers_check(log->producers, b, base, next);
-}
-
-size_t log_producer_count(const struct log *log)
-{
-    return producers_count(log->producers);
-}
-
-size_t log_producers(const struct log *log, struct producer_seen *out, size_t max)
-{
-    return producers_list(log->producers, out, max);
-}
-
-struct producers *log_take_producers(struct log *log)
-{
-    struct producers *producers = log->producers;
-
-    CHECK(log->start == log->end);
-    log->producers = NULL;
-    return producers;
 }

@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "storage/store/log_invariant.h"
 #include "storage/store/scrub.h"
 #include "storage/store/store_inner.h"
 
@@ -184,6 +185,7 @@ static void repair_shrink_gap(struct repair *r, struct gap *gap)
     r->log->repaired_next = r->next;
     r->log->compact_after_ms = 0; /* compaction may have waited for this */
     log_suspect(r->log, r->from); /* the scrub reads it back */
+    DEBUG_INVARIANT(log_invariant, r->log);
 }
 
 static void repair_finish(struct repair *r)
@@ -252,6 +254,7 @@ enum status repair_start(struct repair *r, struct log *log, int64_t after,
     if (len == 0)
         return STATUS_CORRUPT;
     CHECK(gap->position + len <= gap->end || gap->end == s->size);
+    CHECK_INVARIANT(log_invariant, log);
     log->is_repairing = true;
     r->log = log_ref(log);
     r->segment = segment_ref(s);

@@ -5,6 +5,7 @@
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "storage/store/log_invariant.h"
 #include "storage/store/store_inner.h"
 
 #include <stdlib.h>
@@ -405,6 +406,7 @@ static void rewrite_rename(struct rewrite *w)
     CHECK(w->state == REWRITE_SYNCING_DIR && w->holds && !w->is_renamed);
     rewrite_check_verified(w);
     CHECK(!rewrite_is_obsolete(w));
+    CHECK_INVARIANT(log_invariant, w->log);
     path_rewrite(w->path, &w->log->id, w->fresh->base);
     path_segment(w->path2, &w->log->id, w->fresh->base);
     rewrite_submit(

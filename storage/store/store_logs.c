@@ -3,6 +3,7 @@
  * Opens, deletes and restarts the logs of a store. */
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "storage/store/log_invariant.h"
 #include "storage/store/store_inner.h"
 
 #include <stdlib.h>
@@ -56,6 +57,7 @@ enum status store_log_open(struct store *s, struct log_id id,
     }
     CHECK(map_put(&s->logs, log_id_key(&log->id), log));
     *out = log;
+    DEBUG_INVARIANT(log_invariant, log);
     return STATUS_OK;
 }
 
@@ -70,7 +72,7 @@ void store_forget_log(struct store *s, struct log *log)
     log_unref(log);
 }
 
-void store_log_delete(struct store *s, struct log *log)
+static void store_journal_deletion(struct store *s, struct log *log)
 {
     journal_seq seq = store_journal(
         s,
@@ -88,6 +90,13 @@ void store_log_delete(struct store *s, struct log *log)
     store_forget_log(s, log);
 }
 
+void store_log_delete(struct store *s, struct log *log)
+{
+    CHECK_INVARIANT(log_invariant, log);
+    CHECK(map_get(&s->logs, log_id_key(&log->id)) == log);
+    store_journal_deletion(s, log);
+}
+
 void quarantine_unopened_log(struct store *s, struct log_id id,
                              enum deletion_reason reason)
 {
@@ -98,7 +107,7 @@ void quarantine_unopened_log(struct store *s, struct log_id id,
     log->quarantine_reason = reason;
     checkpoint_forget(&s->known, &id);
     CHECK(map_put(&s->logs, log_id_key(&log->id), log));
-    store_log_delete(s, log);
+    store_journal_deletion(s, log);
 }
 
 void store_log_discard(struct store *s, struct log_id id)

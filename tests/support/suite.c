@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/suite.h"
 
+#include "proto/base/invariant.h"
 #include "proto/base/mark.h"
 
 #include <errno.h>
@@ -45,6 +46,7 @@ int main(void)
     if (getenv("LEAT_PLANT") != NULL)
         plant_chosen = (int)strtol(getenv("LEAT_PLANT"), NULL, 10);
 #endif
+    full_checks_enabled = true;
     suite = suite_create(program_invocation_short_name);
     add_tests(another_case("tests"));
     runner = srunner_create(suite);

@@ -55,6 +55,7 @@ foreach name : [
   'store/test_log_cached',
   'store/test_log_committed',
   'store/test_log_headers',
+  'store/test_log_invariant',
   'store/test_log_load',
   'store/test_log_read',
   'store/test_log_replica',
