@@ -91,6 +91,7 @@ broker_core_sources = files(
   'group/state/consumer_protocol.c',
   'group/state/decide.c',
   'group/state/group.c',
+  'group/state/group_invariant.c',
   'group/state/partition_epochs.c',
   'group/state/partition_set.c',
   'group/state/pending.c',
@@ -145,6 +146,7 @@ broker_core_sources = files(
   'metadata/change_settings.c',
   'metadata/drain.c',
   'metadata/elect.c',
+  'metadata/election_invariant.c',
   'metadata/image.c',
   'metadata/image_apply.c',
   'metadata/image_cluster.c',
@@ -215,6 +217,7 @@ broker_core_sources = files(
   'records/offsets.c',
   'records/offsets_remote.c',
   'records/partition.c',
+  'records/partition_invariant.c',
   'records/produce.c',
   'records/produce_append.c',
   'records/produce_look.c',
@@ -320,6 +323,7 @@ broker_core_sources = files(
   'transaction/dispatch.c',
   'transaction/requests.c',
   'transaction/table.c',
+  'transaction/transaction_invariant.c',
 )
 
 openapi = custom_target(

@@ -4,6 +4,7 @@
 #include "broker/core/metadata/change_inner.h"
 
 #include "broker/core/metadata/elect.h"
+#include "broker/core/metadata/election_invariant.h"
 #include "broker/core/metadata/placement.h"
 #include "proto/base/check.h"
 #include "proto/base/name.h"
@@ -53,6 +54,7 @@ static void add_partition(struct change *c, const struct image *image,
         p.eligible = replicas;
         p.eligible_count = count;
     }
+    DEBUG_INVARIANT(election_invariant, NULL, &p);
     change_partition(c, *id, number, &p);
     if (c->round != NULL) {
         c->round->partitions++;

@@ -4,6 +4,7 @@
  * at the end, when all of them are known. */
 #include "broker/core/metadata/change_inner.h"
 
+#include "broker/core/metadata/election_invariant.h"
 #include "broker/core/metadata/min_in_sync.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
@@ -220,6 +221,7 @@ static enum status renew_partitions(struct change *c, const struct topic *topic)
                                  "leader; change min.insync.replicas when they are back",
                                  topic->name, i);
         p.partition_epoch++;
+        DEBUG_INVARIANT(election_invariant, &topic->partitions[i], &p);
         change_partition(c, topic->id, i, &p);
     }
     return STATUS_OK;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/metadata/elect.h"
 
+#include "broker/core/metadata/election_invariant.h"
 #include "broker/core/metadata/id_set.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
@@ -456,11 +457,11 @@ bool draft_finish(struct draft *d, const struct image_partition *before)
         p->move_rate = 0; /* it was the move's */
     if (is_same(p, before) && !d->new_epoch && !d->touched)
         return false;
-    CHECK(p->leader < 0 || image_has(p->in_sync, p->in_sync_count, p->leader));
     p->partition_epoch = before->partition_epoch + 1;
     if (p->leader != before->leader || d->new_epoch ||
         !set_covers(p->replicas, p->replica_count, before->replicas,
                     before->replica_count))
         p->leader_epoch = before->leader_epoch + 1;
+    CHECK_INVARIANT(election_invariant, before, p);
     return true;
 }

@@ -2,6 +2,7 @@
  *
  * One record of the metadata log after the other. The log is ours, so a record that
  * cannot follow the ones before it is damage, not a request to be refused. */
+#include "broker/core/metadata/election_invariant.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/metadata/image_groups.h"
 #include "broker/core/metadata/image_topic.h"
@@ -14,8 +15,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-
-enum { REPLICAS_MAX = 32 };
 
 static void tell(const struct image_watcher *watcher, enum image_change change,
                  struct topic *topic, int32_t partition, int64_t offset)
@@ -65,31 +64,21 @@ static void copy_numbers(const int32_t *numbers, size_t count, int32_t **to,
     *to_count = count;
 }
 
-static bool are_replicas(const Leat__Metadata__Partition *r, const int32_t *numbers,
-                         size_t count)
+static bool partition_record_is_valid(const Leat__Metadata__Partition *r)
 {
-    for (size_t i = 0; i < count; i++)
-        if (!image_has(r->replicas, r->n_replicas, numbers[i]) ||
-            image_has(numbers + i + 1, count - i - 1, numbers[i]))
-            return false;
-    return true;
-}
+    const struct image_partition p = {.leader = r->leader,
+                                      .replicas = r->replicas,
+                                      .replica_count = r->n_replicas,
+                                      .in_sync = r->in_sync,
+                                      .in_sync_count = r->n_in_sync,
+                                      .eligible = r->eligible,
+                                      .eligible_count = r->n_eligible,
+                                      .adding = r->adding,
+                                      .adding_count = r->n_adding,
+                                      .removing = r->removing,
+                                      .removing_count = r->n_removing};
 
-/* Everybody is a replica, nobody both in sync and merely eligible, and a leader is in
- * sync. */
-static bool makes_sense(const Leat__Metadata__Partition *r)
-{
-    if (r->n_replicas == 0 || r->n_replicas > REPLICAS_MAX ||
-        !are_replicas(r, r->replicas, r->n_replicas) ||
-        !are_replicas(r, r->in_sync, r->n_in_sync) ||
-        !are_replicas(r, r->eligible, r->n_eligible) ||
-        !are_replicas(r, r->adding, r->n_adding) ||
-        !are_replicas(r, r->removing, r->n_removing))
-        return false;
-    for (size_t i = 0; i < r->n_eligible; i++)
-        if (image_has(r->in_sync, r->n_in_sync, r->eligible[i]))
-            return false;
-    return r->leader < 0 || image_has(r->in_sync, r->n_in_sync, r->leader);
+    return election_invariant(NULL, &p, INVARIANT_CHEAP) == NULL;
 }
 
 /* Partitions come in order, so a new one is the next number. */
@@ -133,7 +122,7 @@ static enum status apply_partition(struct image *image, int64_t offset,
     struct image_partition *p;
     bool is_new;
 
-    if (topic == NULL || !makes_sense(r))
+    if (topic == NULL || !partition_record_is_valid(r))
         return STATUS_CORRUPT;
     is_new = r->partition == topic->partition_count;
     p = partition_slot(image, topic, r->partition);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/metadata/min_in_sync.h"
 
+#include "broker/core/metadata/election_invariant.h"
 #include "proto/base/check.h"
 
 #include <string.h>
@@ -62,6 +63,7 @@ size_t min_in_sync_change(struct change *c, const struct topic *topic,
         if (p.in_sync_count >= minimum)
             p.eligible_count = 0;
         p.partition_epoch++;
+        DEBUG_INVARIANT(election_invariant, &topic->partitions[n], &p);
         change_partition(c, topic->id, n, &p);
     }
     return 1 + (size_t)topic->partition_count;

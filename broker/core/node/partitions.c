@@ -4,6 +4,7 @@
  * the metadata tells of it and deletes it when the metadata has forgotten it. */
 #include "broker/core/group/coordinator.h"
 #include "broker/core/metadata/elect.h"
+#include "broker/core/records/partition_invariant.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/node/inner.h"
@@ -118,6 +119,9 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
     const bool is_kept = reason != DELETION_TOPIC_DELETED &&
                          (log == NULL || p->damaged_ms > 0 || p->is_left_behind);
 
+    CHECK_INVARIANT(partition_invariant, p);
+    CHECK(reason != DELETION_REPLICA_MOVED ||
+          !image_has(ip->replicas, ip->replica_count, n->o.node_id));
     node_forget_damage(n, topic, number);
     node_forget_conflict(n, topic, p);
     ip->local = NULL;
@@ -266,11 +270,13 @@ void node_trim(const struct image_partition *ip)
     if (p->start_due > ip->start) /* it was forgotten again: see image_apply.c */
         p->start_due = ip->start;
     upto = p->start_due < p->high_watermark ? p->start_due : p->high_watermark;
+    CHECK_INVARIANT(partition_invariant, p);
     log_report_deletion(p->log, DELETION_TRIM, log_start(p->log), upto);
     if (upto > log_start(p->log))
         log_trim(p->log, upto);
     if (log_start(p->log) >= p->start_due)
         p->start_due = 0;
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 /* A setting may have changed how many must be in sync. */

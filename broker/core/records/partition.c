@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/leader.h"
+#include "broker/core/records/partition_invariant.h"
 #include "broker/core/records/record_time.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
@@ -40,6 +41,7 @@ void partition_adopt(struct partition *p, struct log *log)
     p->high_watermark = log_start(log);
     log_hold(log, p->high_watermark);
     log_set_owner(log, p);
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 /* ---- waiting -------------------------------------------------------------------------
@@ -101,6 +103,7 @@ void partition_await(struct partition *p, enum ack ack, struct ack_waiter *w)
         TAILQ_INSERT_AFTER(&p->waiting[ack], before, w, link);
     else
         TAILQ_INSERT_HEAD(&p->waiting[ack], w, link);
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 void partition_forget(struct partition *p, enum ack ack, struct ack_waiter *w)
@@ -162,6 +165,7 @@ void partition_conflicts(struct partition *p)
 {
     CHECK(p->role == ROLE_FOLLOWER && p->leader_epoch > 0);
     partition_set_conflict(p, p->leader_epoch);
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 static void leave_role(struct partition *p)
@@ -272,6 +276,7 @@ void partition_update(struct partition *p, const struct partition_news *news,
     p->host->follows(p->host->ctx, p);
     if (p->role == ROLE_LEADER)
         p->host->wants_change(p->host->ctx, p);
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 enum status partition_ready(const struct partition *p)
@@ -324,6 +329,7 @@ void partition_raise(struct partition *p, int64_t high_watermark)
         machine_commit(p->machine, high_watermark);
     answer_waiters(&p->waiting[ACK_ALL], high_watermark, STATUS_OK);
     tell_watchers(p, false);
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 void partition_durable(struct partition *p, struct instant now)
@@ -347,6 +353,7 @@ void partition_appended(struct partition *p)
 {
     see_lag(p);
     tell_watchers(p, true);
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 void partition_append_marker(struct partition *p, struct marker marker, int64_t wall_ms)
@@ -366,6 +373,7 @@ void partition_evidence(struct partition *p)
     if (leader_has_outsiders(p->leader))
         p->host->wants_change(p->host->ctx, p);
     see_lag(p);
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 void partition_told(struct partition *p, int64_t high_watermark)
@@ -382,6 +390,7 @@ void partition_append_replica(struct partition *p, const struct batch *b,
     log_append_replica(p->log, b, data, now.wall_ms);
     if (p->machine != NULL)
         machine_note(p->machine, b, data);
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 void partition_matches(struct partition *p)
@@ -392,6 +401,7 @@ void partition_matches(struct partition *p)
 
 void partition_truncate(struct partition *p, int64_t offset)
 {
+    CHECK_INVARIANT(partition_invariant, p);
     CHECK(p->role == ROLE_FOLLOWER);
     CHECK(offset >= p->high_watermark || p->recovering);
     if (p->high_watermark > offset)
@@ -404,6 +414,7 @@ void partition_truncate(struct partition *p, int64_t offset)
     log_truncate(p->log, offset);
     if (p->machine != NULL)
         machine_note_truncated(p->machine, offset);
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 /* A log that begins at `offset`, where all before it is committed. */
@@ -414,11 +425,14 @@ static void take_log(struct partition *p, struct log *log, int64_t offset)
     log_hold(log, offset);
     p->high_watermark = p->told_watermark = offset;
     p->start_due = 0;
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 void partition_reset(struct partition *p, struct store *store, int64_t offset,
                      struct producers *producers)
 {
+    CHECK_INVARIANT(partition_invariant, p);
+    CHECK(p->role == ROLE_FOLLOWER);
     CHECK(p->machine == NULL);
     p->reset_epoch = p->leader_epoch;
     take_log(p, store_log_restart(store, p->log, offset, -1, producers), offset);

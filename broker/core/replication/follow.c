@@ -5,6 +5,7 @@
 #include "broker/core/replication/fetcher_inner.h"
 
 #include "broker/core/metadata/image.h"
+#include "broker/core/records/partition_invariant.h"
 #include "broker/core/replication/snapshot_link.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
@@ -72,6 +73,16 @@ static bool is_counted_on(const struct node *n, const struct partition *p)
     return image_has(ip->in_sync, ip->in_sync_count, n->o.node_id);
 }
 
+/* Only the current leader's answer, in the current leader epoch, may delete records. */
+static void follow_check_before_deletion(const struct following *g)
+{
+    const struct partition *p = g->partition;
+
+    CHECK_INVARIANT(partition_invariant, p);
+    CHECK(p->role == ROLE_FOLLOWER && p->following == g);
+    CHECK(p->leader_id == g->fetcher->leader && p->leader_epoch == g->leader_epoch);
+}
+
 /* An unclean election came after the newest committed record here. */
 static bool follow_loss_is_accepted(const struct partition *p, int32_t unclean_epoch)
 {
@@ -85,6 +96,14 @@ static bool follow_loss_is_accepted(const struct partition *p, int32_t unclean_e
     return tail_epoch < unclean_epoch || (epoch >= 0 && end >= partition_committed(p));
 }
 
+/* Some records from `offset` on are committed, so only an unclean election may delete
+ * them. */
+static bool follow_must_keep(const struct following *g, int64_t offset)
+{
+    return offset < partition_committed(g->partition) &&
+           node_level(g->fetcher->all->node) >= LEVEL_OF_CONFLICTS && !PLANT(32);
+}
+
 /* The leader lacks the records from `offset` on. False if some of them are committed and
  * nobody has accepted their loss: they stay, and the controller stops that leader. */
 static bool follow_may_discard(struct following *g, int64_t offset)
@@ -93,8 +112,7 @@ static bool follow_may_discard(struct following *g, int64_t offset)
     struct partition *p = g->partition;
     const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
 
-    if (offset >= partition_committed(p) || node_level(n) < LEVEL_OF_CONFLICTS ||
-        PLANT(32))
+    if (!follow_must_keep(g, offset))
         return true;
     if (follow_loss_is_accepted(p, topic->partitions[p->number].unclean_epoch)) {
         p->recovering = true;
@@ -126,6 +144,7 @@ static void begin_anew(struct following *g, int64_t start, struct bytes known,
     struct node *n = g->fetcher->all->node;
     struct producers *producers = NULL;
 
+    follow_check_before_deletion(g);
     pause(g, BACKOFF_MOST_MS);
     if (is_counted_on(n, p)) {
         MARK("follower must leave the set before it begins anew");
@@ -155,6 +174,8 @@ static void forget(struct following *g)
     struct partition *p = g->partition;
     struct node *n = g->fetcher->all->node;
 
+    follow_check_before_deletion(g);
+    CHECK(p->machine != NULL);
     if (is_counted_on(n, p)) {
         pause(g, BACKOFF_MOST_MS); /* leave first, truncate second */
         return;
@@ -175,6 +196,11 @@ static void follow_truncate(struct following *g, int64_t offset)
     const bool is_uncommitted = !p->recovering && p->high_watermark > log_start(p->log) &&
                                 is_counted_on(g->fetcher->all->node, p);
 
+    follow_check_before_deletion(g);
+    CHECK(offset >= log_start(p->log) && offset < log_end(p->log));
+    CHECK(offset >= transactions_floor(log_transactions(p->log)));
+    CHECK(p->machine == NULL || offset >= machine_applied(p->machine));
+    CHECK(p->recovering || !follow_must_keep(g, offset));
     if (!is_uncommitted && !quarantine_tail(p->log, offset, reason)) {
         ask_again(g);
         return;
@@ -276,6 +302,7 @@ static bool append_all(struct following *g, const Leat__ReplicaFetchResult *r,
             return false;
         if (begins_within(p, &b)) {
             MARK("follower begins within a batch");
+            follow_check_before_deletion(g);
             partition_reset(p, n->store, b.base_offset, log_take_producers(p->log));
             expect_gaps(p, r);
             g->acked = -1;
@@ -303,14 +330,18 @@ static bool follow_lacks_format(const struct log *log, struct bytes data)
     return false;
 }
 
-static void follow_start(struct partition *p, int64_t start)
+static void follow_start(struct following *g, int64_t start)
 {
+    struct partition *p = g->partition;
     int64_t upto = start < p->high_watermark ? start : p->high_watermark;
 
     if (p->machine != NULL || upto <= log_start(p->log))
         return;
+    follow_check_before_deletion(g);
+    CHECK(g->validated);
     log_report_deletion(p->log, DELETION_LEADER_START, log_start(p->log), upto);
     log_trim(p->log, upto);
+    DEBUG_INVARIANT(partition_invariant, p);
 }
 
 /* What a move brings here may be copied slowly. Once it has all that is committed it may
@@ -404,7 +435,7 @@ void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
         g->validated = true;
         partition_matches(p);
         partition_told(p, r->high_watermark);
-        follow_start(p, r->log_start);
+        follow_start(g, r->log_start);
         pay(g, data.len);
         fetchers_durable(g->fetcher->all, p);
     }

@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/partition.h"
+#include "broker/core/records/partition_invariant.h"
 #include "broker/core/records/records.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
@@ -79,6 +80,8 @@ static void snapshot_link_go_on_forgetting(struct snapshot_link *s)
         s->busy = s->forgetting = false; /* it may lead by now, with what it has */
         return;
     }
+    if (!s->has_begun)
+        CHECK_INVARIANT(partition_invariant, p);
     over = machine_forget(s->forgets, &begun);
     s->has_begun |= begun;
     if (begun)
@@ -166,6 +169,7 @@ static void on_piece(struct peer_call *c)
     if (take(s, c, &whole) || p == NULL || s->node->stopping) {
         end(s); /* the fetcher comes back */
     } else if (whole) {
+        CHECK_INVARIANT(partition_invariant, p);
         s->install.data = (struct bytes){s->content.data, s->content.len};
         s->install.done = on_installed;
         machine_install(p->machine, &s->install);

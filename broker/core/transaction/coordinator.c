@@ -5,6 +5,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/transaction/coordinator_inner.h"
+#include "broker/core/transaction/transaction_invariant.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -84,6 +85,8 @@ void transaction_store(struct operation *op, struct transaction_state next,
     next.updated_ms = op->replica->now.wall_ms;
     const struct bytes record = transaction_record(transaction_id_of(op), &next, added);
 
+    DEBUG_INVARIANT(transaction_invariant, op->replica->transactions->table,
+                    transaction_of_operation(op), &next);
     operation_append(op, &record, 1, then);
     free((void *)record.data);
 }
@@ -101,6 +104,7 @@ void transaction_watch_timeout(struct transaction_coordinator *tc, struct transa
         CHECK(heap_set(&tc->table->due, &t->due,
                        now.mono_ms + (left_ms > 0 ? left_ms : 0)));
     t->watched = t->state.number;
+    DEBUG_INVARIANT(transaction_invariant, tc->table, t, NULL);
 }
 
 void transaction_force_abort(struct operation *op, const char *why, operation_step *then)
@@ -174,6 +178,8 @@ static void transaction_start_removal(struct operation *op)
         transaction_record(transaction_id_of(op), NULL, (struct participants){0});
 
     CHECK(!transaction_is_unfinished(&transaction_of_operation(op)->state));
+    CHECK_INVARIANT(transaction_invariant, op->replica->transactions->table,
+                    transaction_of_operation(op), NULL);
     operation_append(op, &record, 1, operation_finish);
     free((void *)record.data);
 }

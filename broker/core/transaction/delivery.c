@@ -3,6 +3,7 @@
  * Sends a decided transaction's markers to the leaders of its partitions. */
 #include "broker/core/shard/metrics.h"
 #include "broker/core/transaction/coordinator_inner.h"
+#include "broker/core/transaction/transaction_invariant.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -79,6 +80,7 @@ static void delivery_end_attempt(struct operation *op, operation_step *then)
         CHECK(heap_set(&tc->table->due, &t->due,
                        tc->replica->now.mono_ms + t->retry_pause_ms));
     }
+    DEBUG_INVARIANT(transaction_invariant, tc->table, t, NULL);
     then(op);
 }
 

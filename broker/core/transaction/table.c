@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/transaction/table.h"
 
+#include "broker/core/transaction/transaction_invariant.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/record/marker.h"
@@ -177,6 +178,7 @@ static enum status transaction_apply_state(struct transaction_table *table,
         transaction_add_partitions(t, participants_from(r->added.data, r->added.len));
     else
         transaction_clear_partitions(t);
+    DEBUG_INVARIANT(transaction_invariant, table, t, NULL);
     return STATUS_OK;
 }
 
@@ -190,7 +192,9 @@ enum status transaction_table_apply(struct transaction_table *table,
     t = transaction_find(table, record->remove_transaction->id);
     if (t == NULL || transaction_is_unfinished(&t->state))
         return STATUS_CORRUPT;
+    CHECK_INVARIANT(transaction_invariant, table, t, NULL);
     transaction_remove(table, t);
+    DEBUG_INVARIANT(transaction_invariant, table, NULL, NULL);
     return STATUS_OK;
 }
 

@@ -8,6 +8,7 @@
 #include "broker/core/group/state/consumer_protocol.h"
 #include "broker/core/group/operation/limits.h"
 #include "broker/core/group/operation/lobby.h"
+#include "broker/core/group/state/group_invariant.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
@@ -148,6 +149,7 @@ static void expire(struct operation *op)
         operation_finish(op);
         return;
     }
+    CHECK_INVARIANT(group_invariant, &op->c->groups, g);
     records_init(&records);
     wants = group_wants(g, lobby_find(op->c, g->name));
     for (size_t i = 0; records.arena.used < GROUP_BATCH_BYTES &&

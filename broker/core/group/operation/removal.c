@@ -2,6 +2,7 @@
  *
  * Removes a group: on request, when it has expired, or to make room. */
 #include "broker/core/group/operation/lobby.h"
+#include "broker/core/group/state/group_invariant.h"
 #include "proto/base/check.h"
 
 static void deleted(struct operation *op)
@@ -20,8 +21,11 @@ static void deleted(struct operation *op)
 
 static void remove_group(struct operation *op)
 {
+    const struct group *g = operation_group(op);
     struct records records;
 
+    CHECK(g != NULL && g->members.count == 0);
+    CHECK_INVARIANT(group_invariant, &op->c->groups, g);
     records_init(&records);
     records_remove_group(&records, op->line->key);
     operation_propose(op, &records, deleted);

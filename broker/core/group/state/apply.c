@@ -3,6 +3,7 @@
  * What each record of the group log changes. */
 #include "broker/core/group/state/group_inner.h"
 
+#include "broker/core/group/state/group_invariant.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "broker/core/group/state/pending.h"
@@ -36,6 +37,7 @@ static enum status apply_group(struct groups *gs, const Leat__Group__Group *r)
         g->epoch = r->epoch;
     if (r->active_ms > g->active_ms)
         g->active_ms = r->active_ms;
+    DEBUG_INVARIANT(group_invariant, gs, g);
     return STATUS_OK;
 }
 
@@ -45,6 +47,7 @@ static enum status apply_remove_group(struct groups *gs, const char *name)
 
     if (g == NULL)
         return STATUS_CORRUPT;
+    CHECK_INVARIANT(group_invariant, gs, g);
     group_free(gs, g);
     return STATUS_OK;
 }
@@ -146,6 +149,7 @@ static enum status apply_member(struct groups *gs, const Leat__Group__Member *r)
     apply_rebalance(g, r->rebalance);
     g->has_new_reason |= r->rebalance != NULL;
     group_advance(g, r->epoch);
+    DEBUG_INVARIANT(group_invariant, gs, g);
     return STATUS_OK;
 }
 
@@ -165,6 +169,7 @@ static enum status apply_remove_member(struct groups *gs,
     if (r->at_ms > g->active_ms)
         g->active_ms = r->at_ms;
     group_advance(g, r->epoch);
+    DEBUG_INVARIANT(group_invariant, gs, g);
     return STATUS_OK;
 }
 
@@ -244,6 +249,7 @@ static enum status apply_assignment(struct groups *gs, const Leat__Group__Assign
     stale = g->stale;
     group_advance(g, r->epoch);
     g->stale = stale;
+    DEBUG_INVARIANT(group_invariant, gs, g);
     return STATUS_OK;
 }
 
@@ -301,6 +307,7 @@ static enum status apply_offset(struct groups *gs, const Leat__Group__Record *re
         apply_offset_value(gs, g, &at, r);
         pending_drop_partition(gs, g, &at);
     }
+    DEBUG_INVARIANT(group_invariant, gs, g);
     return STATUS_OK;
 }
 
@@ -315,10 +322,12 @@ static enum status apply_remove_offset(struct groups *gs,
 
     if (g == NULL || !key_from(r->topic_id, r->partition, &at))
         return STATUS_CORRUPT;
+    CHECK_INVARIANT(group_invariant, gs, g);
     pending_drop_partition(gs, g, &at);
     o = offset_remove(gs, g, &at);
     if (o != NULL)
         offset_free(o);
+    DEBUG_INVARIANT(group_invariant, gs, g);
     return STATUS_OK;
 }
 
@@ -334,6 +343,7 @@ static void group_drop_topic(struct groups *gs, struct group *g, struct uuid top
 {
     struct member *m;
 
+    CHECK_INVARIANT(group_invariant, gs, g);
     offsets_remove_topic(gs, g, topic);
     pending_drop_topic(gs, g, &topic);
     for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;) {
@@ -355,6 +365,7 @@ static void group_drop_topic(struct groups *gs, struct group *g, struct uuid top
     }
     g->stale = true;
     g->has_targets = false;
+    DEBUG_INVARIANT(group_invariant, gs, g);
 }
 
 static enum status apply_remove_topic(struct groups *gs, ProtobufCBinaryData id)

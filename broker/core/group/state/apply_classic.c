@@ -3,6 +3,7 @@
  * What records about classic members change. */
 #include "broker/core/group/state/group_inner.h"
 
+#include "broker/core/group/state/group_invariant.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -86,6 +87,7 @@ enum status apply_generation(struct groups *gs, const Leat__Group__Generation *r
     g->is_consumer = false;
     apply_rebalance(g, r->rebalance);
     group_advance(g, r->generation);
+    DEBUG_INVARIANT(group_invariant, gs, g);
     return STATUS_OK;
 }
 
@@ -103,6 +105,7 @@ enum status apply_shares(struct groups *gs, const Leat__Group__Shares *r)
         give(gs, m, r->shares[i]->assignment);
     }
     g->generation.given = true;
+    DEBUG_INVARIANT(group_invariant, gs, g);
     return STATUS_OK;
 }
 
@@ -123,5 +126,6 @@ enum status apply_convert(struct groups *gs, const Leat__Group__Convert *r)
     group_forget_generation(g);
     g->is_consumer = g->stale = true;
     g->has_targets = false;
+    DEBUG_INVARIANT(group_invariant, gs, g);
     return STATUS_OK;
 }

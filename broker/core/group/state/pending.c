@@ -2,6 +2,7 @@
 #include "broker/core/group/state/pending.h"
 
 #include "broker/core/group/state/group_inner.h"
+#include "broker/core/group/state/group_invariant.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -110,10 +111,12 @@ void pending_resolve(struct groups *gs, const Leat__Group__ResolveOffsets *r)
 
     while ((producer = pending_find_producer(gs, r->producer_id)) != NULL) {
         struct pending_offset *o = TAILQ_FIRST(&producer->offsets);
+        const struct group *g = o->partition->group;
 
         if (r->commit && producer->epoch == r->producer_epoch)
             pending_commit(gs, o);
         pending_drop(gs, o);
+        DEBUG_INVARIANT(group_invariant, gs, g);
     }
 }
 

@@ -2,6 +2,7 @@
 #include "broker/core/group/state/split.h"
 
 #include "broker/core/group/state/group_inner.h"
+#include "broker/core/group/state/group_invariant.h"
 #include "broker/core/group/state/records.h"
 #include "proto/base/check.h"
 #include "proto/base/threshold.h"
@@ -66,6 +67,7 @@ static void split_freeze(struct groups *gs, int64_t served_ms)
 
         if (partition == 0)
             continue;
+        CHECK_INVARIANT(group_invariant, gs, g);
         group_snapshot(g, split_export_record, &gs->split.exports[partition]);
         map_remove(&gs->by_name, bytes_of(g->name));
         group_free(gs, g);
@@ -79,6 +81,7 @@ static void split_forget_groups(struct groups *gs)
     struct group *g;
 
     for (size_t i = 0; (g = map_next(&gs->by_name, &i)) != NULL;) {
+        CHECK_INVARIANT(group_invariant, gs, g);
         map_remove(&gs->by_name, bytes_of(g->name));
         group_free(gs, g);
     }
