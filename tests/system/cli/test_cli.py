@@ -36,6 +36,33 @@ class Cli(SystemTest):
                   input="".join(f"k{n}:v{n}\n" for n in range(count)))
 
 
+class DryRun(Cli):
+    def test_no_file_is_changed(self):
+        home = pathlib.Path(self.directory, "home")
+        home.mkdir()
+
+        def run(line):
+            return subprocess.run([program("leat"), *line.split()], cwd=home, check=True, text=True,
+                                  env=clean_environment(XDG_CONFIG_HOME=str(home)),
+                                  capture_output=True).stderr
+
+        def files():
+            return {path: path.is_file() and path.read_bytes() for path in home.rglob("*")}
+
+        for line in ("cluster format --secure --node 1@localhost:9092 --out c",
+                     "cluster certificate app --authority c --out d",
+                     "profile create p acks=all", "profile use p", "profile delete p"):
+            before = files()
+            self.assertIn("would: ", run(f"{line} -n"))
+            self.assertEqual(files(), before, line)
+            run(line)
+            self.assertNotEqual(files(), before, line)
+
+    def test_a_benchmark_is_refused(self):
+        for verb in "produce", "consume", "e2e":
+            self.leat("bench", verb, "-n", code=2)
+
+
 class Topics(Cli):
     def test_the_life_of_a_topic(self):
         self.leat("topic", "create", "t", "-p", "2", "-c", "retention.ms=7d", "-n")
@@ -131,6 +158,27 @@ class Groups(Cli):
         self.assertEqual(seen, [f"v{n}" for n in range(100)])
         self.assertEqual(self.leat("consume", "t", "-g", "g", "-e"), "")
         self.assertEqual(self.items("group", "lag", "--over", "0"), [])
+
+    def test_a_dry_run_prints_the_waiting_records_and_commits_nothing(self):
+        self.fill("t", 100, partitions=3)
+        self.leat("consume", "t", "-g", "g", "-c", "30")
+        waiting = self.leat("consume", "t", "-g", "g", "-e", "-n").split()
+        self.assertEqual(len(waiting), 70)
+        self.leat("consume", "t", "-X", "group.id=g", "-X", "enable.auto.commit=true", "-e", "-n")
+        self.leat("consume", "^t", "-g", "g", "-e", "-n", code=2)
+        self.assertCountEqual(self.leat("consume", "t", "-g", "g", "-e").split(), waiting)
+        self.assertEqual(self.leat("consume", "t", "-g", "new", "-O", "latest", "-e", "-n"), "")
+        self.assertEqual(len(self.items("group", "list")), 1)
+
+    def test_a_dry_run_does_not_join(self):
+        self.fill("t", 1)
+        with subprocess.Popen([program("leat"), "-b", self.b.address, "consume", "t", "-g", "g",
+                               "-n"], stdout=subprocess.PIPE, env=clean_environment()) as reader:
+            try:
+                self.assertEqual(reader.stdout.readline(), b"v0\n")
+                self.assertEqual(self.items("group", "list"), [])
+            finally:
+                reader.kill()
 
     def test_an_empty_topic_ends_at_once(self):
         self.leat("topic", "create", "t", "-p", "3")

@@ -247,6 +247,12 @@ class Leaving(Operator):
         self.join(4)
         self.leat("broker", "drain", "2", "--watch", says="broker 2 has no replicas any more")
         self.assertEqual(self.homes("t"), {1, 3, 4})
+        self.leat("cluster", "quorum", "--remove", "2", "-n", says="would: remove voter 2")
+        self.leat("cluster", "quorum", "--add", "4", "-n", says="add voter 4, for a quorum of 4")
+        for flag, node in ("--remove", "4"), ("--add", "1"), ("--add", "9"):
+            self.leat("cluster", "quorum", flag, node, "-n", code=REFUSED)
+        self.assertEqual([v["node"] for v in self.items("cluster", "quorum") if v["voter"]],
+                         [1, 2, 3])
         self.leat("cluster", "quorum", "--remove", "2", says="broker 2 is no longer a voter")
         self.leat("cluster", "status", says="'leat cluster quorum --add 4'")
         self.leat("cluster", "quorum", "--add", "4", says="broker 4 is a voter now")

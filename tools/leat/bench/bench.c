@@ -87,6 +87,9 @@ int bench_open(struct bench *b, struct invocation *i)
     int code;
 
     *b = (struct bench){.i = i};
+    if (flag_given(i, "dry-run"))
+        return fail(i->output, EXIT_USAGE,
+                    "a benchmark has no dry run: leave --dry-run out");
     code = read_flags(b);
     if (code != EXIT_DONE)
         return code;

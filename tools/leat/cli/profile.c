@@ -373,6 +373,8 @@ int run_profile_create(struct invocation *i)
     const size_t most = sizeof i->arguments / sizeof i->arguments[0];
     int code = EXIT_DONE;
 
+    if (session_dry_run(i, "create or replace profile %s", name))
+        return EXIT_DONE;
     if (flag_given(i, "password-file") && i->argument_count < most) {
         code = password_new(i, name, password + strlen(PASSWORD_KEY));
         i->arguments[i->argument_count++] = password;
@@ -390,8 +392,11 @@ int run_profile_create(struct invocation *i)
 int run_profile_use(struct invocation *i)
 {
     struct rewrite r = {.use = i->arguments[0], .must_be = i->arguments[0]};
-    int code = rewrite(i->output, &r);
+    int code;
 
+    if (session_dry_run(i, "use profile %s", i->arguments[0]))
+        return EXIT_DONE;
+    code = rewrite(i->output, &r);
     if (code == EXIT_DONE)
         done(i->output, "used", i->arguments[0], "using profile %s", i->arguments[0]);
     return code;
@@ -400,8 +405,11 @@ int run_profile_use(struct invocation *i)
 int run_profile_delete(struct invocation *i)
 {
     struct rewrite r = {.drop = i->arguments[0], .must_be = i->arguments[0]};
-    int code = rewrite(i->output, &r);
+    int code;
 
+    if (session_dry_run(i, "delete profile %s", i->arguments[0]))
+        return EXIT_DONE;
+    code = rewrite(i->output, &r);
     if (code == EXIT_DONE)
         done(i->output, "deleted", i->arguments[0], "deleted profile %s",
              i->arguments[0]);

@@ -363,6 +363,20 @@ bool session_interrupted(void)
     return interrupted != 0;
 }
 
+bool session_dry_run(const struct invocation *i, const char *plan, ...)
+{
+    char text[1024];
+    va_list args;
+
+    if (!flag_given(i, "dry-run"))
+        return false;
+    va_start(args, plan);
+    vsnprintf(text, sizeof text, plan, args);
+    va_end(args);
+    say(i->output, "would: %s", text);
+    return true;
+}
+
 int session_confirm(const struct invocation *i, bool *go, const char *plan, ...)
 {
     char text[1024], answer[16], *safe;
@@ -372,10 +386,8 @@ int session_confirm(const struct invocation *i, bool *go, const char *plan, ...)
     vsnprintf(text, sizeof text, plan, args);
     va_end(args);
     *go = false;
-    if (flag_given(i, "dry-run")) {
-        say(i->output, "would: %s", text);
+    if (session_dry_run(i, "%s", text))
         return EXIT_DONE;
-    }
     *go = flag_given(i, "yes");
     if (*go)
         return EXIT_DONE;

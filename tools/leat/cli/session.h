@@ -67,3 +67,7 @@ void session_on_interrupt(void (*wake)(void));
  * `*go` = false. Returns EXIT_USAGE when refused. */
 int session_confirm(const struct invocation *i, bool *go, const char *plan, ...)
     __attribute__((format(printf, 3, 4)));
+/* For a change that needs no confirmation: with --dry-run, prints the plan and returns
+ * true. */
+bool session_dry_run(const struct invocation *i, const char *plan, ...)
+    __attribute__((format(printf, 2, 3)));

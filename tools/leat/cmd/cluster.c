@@ -307,6 +307,40 @@ static int print_quorum(struct invocation *i, leat_client *client)
     return EXIT_DONE;
 }
 
+/* The request has no validate-only form, so only the membership is checked. */
+static int quorum_print_plan(struct invocation *i, leat_client *client, int64_t add,
+                             int64_t remove)
+{
+    const bool adds = add >= 0;
+    const int64_t node = adds ? add : remove;
+    const leat_quorum_row *row;
+    bool is_voter = false, is_observer = false;
+    size_t voters = 0;
+    leat_reply *reply;
+    leat_error error;
+
+    if (adds && remove >= 0)
+        return fail(i->output, EXIT_USAGE, "give either --add or --remove");
+    if (leat_quorum_describe(client, &reply, session_timeout_ms(i->session), &error) !=
+        LEAT_OK)
+        return fail_error(i->output, &error);
+    for (size_t at = 0; (row = leat_reply_quorum(reply, at)) != NULL; at++) {
+        voters += row->voter;
+        is_voter |= row->node_id == node && row->voter;
+        is_observer |= row->node_id == node && !row->voter;
+    }
+    leat_reply_free(reply);
+    if (adds && (is_voter || !is_observer))
+        return fail(i->output, EXIT_REFUSED, "broker %" PRId64 " is %s", node,
+                    is_voter ? "a voter already" : "not connected to the controller");
+    if (!adds && (!is_voter || voters == 1))
+        return fail(i->output, EXIT_REFUSED, "broker %" PRId64 " is %s", node,
+                    is_voter ? "the last voter" : "not a voter");
+    say(i->output, "would: %s voter %" PRId64 ", for a quorum of %zu",
+        adds ? "add" : "remove", node, adds ? voters + 1 : voters - 1);
+    return EXIT_DONE;
+}
+
 int run_cluster_quorum(struct invocation *i)
 {
     leat_client *client;
@@ -321,6 +355,8 @@ int run_cluster_quorum(struct invocation *i)
         return EXIT_REFUSED;
     if (add < 0 && remove < 0)
         return print_quorum(i, client);
+    if (flag_given(i, "dry-run"))
+        return quorum_print_plan(i, client, add, remove);
     if (leat_quorum_alter(client, optional_id_encode((int32_t)add),
                           optional_id_encode((int32_t)remove),
                           session_timeout_ms(i->session), &error) != LEAT_OK)

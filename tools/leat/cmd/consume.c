@@ -30,7 +30,9 @@ struct reading {
     struct format format;
     struct trouble trouble;
     bool json, safe, grouped, exit_at_end, read_committed;
-    int64_t left; /* records that may still be printed; -1: no limit */
+    bool is_member; /* a dry run reads the group's offsets, but neither joins nor commits
+                     */
+    int64_t left;   /* records that may still be printed; -1: no limit */
     int64_t idle_ms, last_ms;
     int64_t heard_ms;      /* when of no assigned partition anything was unknown */
     struct start start;    /* without a group: the partitions and where they end */
@@ -75,6 +77,7 @@ static int read_flags(struct reading *r)
     r->json = r->i->output->format == OUTPUT_JSON;
     r->safe = screen_is(STDOUT_FILENO);
     r->grouped = flag_given(r->i, "group");
+    r->is_member = r->grouped && !flag_given(r->i, "dry-run");
     r->exit_at_end = flag_given(r->i, "exit");
     idle = flag_text(r->i, "idle", NULL);
     r->idle_ms = -1;
@@ -84,6 +87,10 @@ static int read_flags(struct reading *r)
         return EXIT_USAGE;
     if (r->grouped && flag_given(r->i, "partition"))
         return fail(r->i->output, EXIT_USAGE, "with -g the group chooses the partitions");
+    for (unsigned n = 0; r->grouped && !r->is_member && n < r->i->argument_count; n++)
+        if (r->i->arguments[n][0] == '^')
+            return fail(r->i->output, EXIT_USAGE,
+                        "--dry-run takes no pattern: name the topics");
     if (!consume_read_isolation(r))
         return fail(r->i->output, EXIT_USAGE, "--isolation: committed or uncommitted");
     if (!format_compile(&r->format, text, why))
@@ -119,6 +126,10 @@ static int open_consumer(struct reading *r)
                          r->read_committed ? "read_committed" : "read_uncommitted",
                          &error) != LEAT_OK)
         code = fail_error(r->i->output, &error);
+    if (code == EXIT_DONE && flag_given(r->i, "dry-run") &&
+        session_override(r->i->session, conf, "enable.auto.commit", "false", &error) !=
+            LEAT_OK)
+        code = fail_error(r->i->output, &error);
     if (code == EXIT_DONE) {
         r->consumer = leat_consumer_open(client, conf, &error);
         if (r->consumer == NULL)
@@ -149,17 +160,18 @@ static int find_coordinator(struct reading *r)
 static int begin(struct reading *r)
 {
     leat_error error;
-    int code;
+    int code = r->grouped ? find_coordinator(r) : EXIT_DONE;
 
-    if (r->grouped) {
-        code = find_coordinator(r);
-        if (code == EXIT_DONE &&
-            leat_consumer_subscribe(r->consumer, r->i->arguments, r->i->argument_count,
+    if (code != EXIT_DONE)
+        return code;
+    if (r->is_member) {
+        if (leat_consumer_subscribe(r->consumer, r->i->arguments, r->i->argument_count,
                                     &error) != LEAT_OK)
             code = fail_error(r->i->output, &error);
         return code;
     }
-    code = start_resolve(r->i, r->read_committed, &r->start);
+    code = r->grouped ? start_at_committed(r->i, &r->start)
+                      : start_resolve(r->i, r->read_committed, &r->start);
     if (code == EXIT_DONE && leat_consumer_assign(r->consumer, r->start.from,
                                                   r->start.count, &error) != LEAT_OK)
         code = fail_error(r->i->output, &error);
@@ -350,13 +362,13 @@ static int finish(struct reading *r, int code)
     int closed;
 
     waiting = NULL;
-    if (r->grouped &&
+    if (r->is_member &&
         leat_consumer_commit(r->consumer, NULL, 0, time_left_ms(end_ms), &error) !=
             LEAT_OK &&
         (code == EXIT_DONE || code == EXIT_INTERRUPTED))
         code = fail_error(r->i->output, &error);
     closed = leat_consumer_close(r->consumer, time_left_ms(end_ms));
-    if (closed != LEAT_OK && r->grouped &&
+    if (closed != LEAT_OK && r->is_member &&
         (code == EXIT_DONE || code == EXIT_INTERRUPTED))
         code = fail(r->i->output, exit_code_of(closed), "leaving the group: %s",
                     leat_code_text(closed));

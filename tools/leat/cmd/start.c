@@ -78,19 +78,36 @@ static int resolve_number(struct invocation *i, struct start *s, const char *whe
     return code;
 }
 
-int start_resolve(struct invocation *i, bool read_committed, struct start *s)
+static int start_list_partitions(struct invocation *i, struct start *s)
 {
-    const char *where = flag_text(i, "offset", "earliest");
     leat_error error;
-    int64_t when;
-    int code;
 
-    *s = (struct start){.flags = read_committed ? LEAT_OFFSETS_COMMITTED : 0};
     if (leat_topics_describe(session_client(i->session), i->arguments, i->argument_count,
                              true, false, &s->partitions, session_timeout_ms(i->session),
                              &error) != LEAT_OK)
         return fail_error(i->output, &error);
-    code = gather(i, s);
+    return gather(i, s);
+}
+
+int start_at_committed(struct invocation *i, struct start *s)
+{
+    int code;
+
+    *s = (struct start){0};
+    code = start_list_partitions(i, s);
+    for (size_t n = 0; n < s->count; n++)
+        s->from[n].offset = LEAT_OFFSET_COMMITTED;
+    return code;
+}
+
+int start_resolve(struct invocation *i, bool read_committed, struct start *s)
+{
+    const char *where = flag_text(i, "offset", "earliest");
+    int64_t when;
+    int code;
+
+    *s = (struct start){.flags = read_committed ? LEAT_OFFSETS_COMMITTED : 0};
+    code = start_list_partitions(i, s);
     if (code == EXIT_DONE)
         code = look_up(i, LEAT_OFFSET_LATEST,
                        s->flags | (where[0] == '-' ? LEAT_OFFSETS_AFTER_LAST_RECORD : 0),

@@ -17,6 +17,8 @@ struct start {
 /* Look up the partitions of the command's topics and resolve -O for each. Prints its own
  * errors. */
 int start_resolve(struct invocation *i, bool read_committed, struct start *s);
+/* The same partitions, each from the group's offset. `ends` are not looked up. */
+int start_at_committed(struct invocation *i, struct start *s);
 void start_release(struct start *s);
 
 /* Every partition was read to where it ended. */

@@ -5,6 +5,7 @@
 #include "tools/leat/cli/new_file.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/setup/run.h"
+#include "tools/leat/cli/session.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -54,6 +55,10 @@ int run_cluster_certificate(struct invocation *i)
         return fail(i->output, EXIT_NOT_FOUND,
                     "%s lacks ca.crt or ca.key: give their directory with --authority",
                     from);
+    if (session_dry_run(i, "write new keys and certificates to %s", out)) {
+        authority_free(a);
+        return EXIT_DONE;
+    }
     if (mkdir(out, 0755) != 0 && errno != EEXIST)
         code = fail(i->output, EXIT_REFUSED, "%s cannot be created: %s", out,
                     strerror(errno));

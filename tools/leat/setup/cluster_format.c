@@ -278,6 +278,9 @@ int run_cluster_format(struct invocation *i)
                 i->output, EXIT_USAGE,
                 "the id 0 needs feature level 3 or later: number the brokers from 1, "
                 "or leave --level out");
+    if (session_dry_run(i, "write the files of a new cluster to %s",
+                        flag_text(i, "out", ".")))
+        return EXIT_DONE;
     if (choose_places(i, &p) && write_files(i, &p, &how)) {
         explain(i, &p, &how);
         code = EXIT_DONE;
