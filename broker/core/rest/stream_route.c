@@ -90,7 +90,8 @@ static bool stream_flush(struct stream *stream)
     if (c->out.len > 0)
         stream->sent_ms = c->gateway.node->now.mono_ms;
     backlog = c->flush(c);
-    c->out.len = 0;
+    if (!c->out.failed) /* the front end must still see a failure */
+        writer_release(&c->out);
     stream->reading.is_paused = backlog > BACKLOG_BYTES_MAX;
     if (backlog == SIZE_MAX || c->gateway.node->stopping) {
         gateway_finish(&c->gateway);

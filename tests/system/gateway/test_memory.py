@@ -79,6 +79,15 @@ class Memory(SystemTest):
         if not sanitized():
             self.assertLess(self.node._stat("VmHWM:"), 150 << 10)
 
+    def test_streams_that_have_caught_up_keep_no_output(self):
+        values = ["x" * 100_000] * 9
+        self.api.ok("POST", f"{RECORDS}?lines=true", "\n".join(values))
+        before_kib = self.node._stat("VmRSS:")
+        for _ in range(100):  # they stay open until the test ends
+            self.assertEqual(self.api.follow("t", "offset=earliest").values(9), values)
+        if not sanitized():
+            self.assertLess(self.node._stat("VmRSS:") - before_kib, 32 << 10)
+
 
 if __name__ == "__main__":
     main()
