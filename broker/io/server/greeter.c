@@ -15,7 +15,7 @@
 
 enum { LESS_IMPORTANT = 5 };
 
-STAILQ_HEAD(secures, secure);
+TAILQ_HEAD(secures, secure);
 
 struct greeter {
     pthread_t thread;
@@ -25,7 +25,17 @@ struct greeter {
     pthread_cond_t news;
     bool stopping;
     struct secures waiting, back;
+    size_t waiting_count;
 };
+
+/* The caller holds the lock. */
+static void greeter_dequeue(struct greeter *g, struct secure *s)
+{
+    CHECK(s->is_queued && g->waiting_count > 0);
+    TAILQ_REMOVE(&g->waiting, s, away_link);
+    s->is_queued = false;
+    g->waiting_count--;
+}
 
 /* ---- the thread ----------------------------------------------------------------------
  */
@@ -36,11 +46,11 @@ static struct secure *wait_for_work(struct greeter *g)
     struct secure *s;
 
     pthread_mutex_lock(&g->lock);
-    while (STAILQ_EMPTY(&g->waiting) && !g->stopping)
+    while (TAILQ_EMPTY(&g->waiting) && !g->stopping)
         pthread_cond_wait(&g->news, &g->lock);
-    s = g->stopping ? NULL : STAILQ_FIRST(&g->waiting);
+    s = g->stopping ? NULL : TAILQ_FIRST(&g->waiting);
     if (s != NULL)
-        STAILQ_REMOVE_HEAD(&g->waiting, away_link);
+        greeter_dequeue(g, s);
     pthread_mutex_unlock(&g->lock);
     return s;
 }
@@ -58,7 +68,7 @@ static void *run(void *arg)
     while ((s = wait_for_work(g)) != NULL) {
         secure_shake(s);
         pthread_mutex_lock(&g->lock);
-        STAILQ_INSERT_TAIL(&g->back, s, away_link);
+        TAILQ_INSERT_TAIL(&g->back, s, away_link);
         atomic_store(&g->has_some, true);
         pthread_mutex_unlock(&g->lock);
         CHECK(write(g->wake_fd, &one, sizeof one) == sizeof one);
@@ -73,8 +83,8 @@ struct greeter *greeter_new(int wake_fd)
     sigset_t all, before;
 
     g->wake_fd = wake_fd;
-    STAILQ_INIT(&g->waiting);
-    STAILQ_INIT(&g->back);
+    TAILQ_INIT(&g->waiting);
+    TAILQ_INIT(&g->back);
     pthread_mutex_init(&g->lock, NULL);
     pthread_cond_init(&g->news, NULL);
     sigfillset(&all);
@@ -88,8 +98,8 @@ static void free_all(struct secures *list)
 {
     struct secure *s;
 
-    while ((s = STAILQ_FIRST(list)) != NULL) {
-        STAILQ_REMOVE_HEAD(list, away_link);
+    while ((s = TAILQ_FIRST(list)) != NULL) {
+        TAILQ_REMOVE(list, s, away_link);
         CHECK(s->greets == NULL);
         secure_free(s);
     }
@@ -104,7 +114,7 @@ void greeter_free(struct greeter *g)
     pthread_cond_signal(&g->news);
     pthread_mutex_unlock(&g->lock);
     pthread_join(g->thread, NULL);
-    free_all(&g->waiting);
+    CHECK(g->waiting_count == 0); /* their connections have been closed */
     free_all(&g->back);
     pthread_mutex_destroy(&g->lock);
     pthread_cond_destroy(&g->news);
@@ -115,9 +125,36 @@ void greeter_give(struct greeter *g, struct secure *s)
 {
     s->is_away = true;
     pthread_mutex_lock(&g->lock);
-    STAILQ_INSERT_TAIL(&g->waiting, s, away_link);
+    if (s->is_answered)
+        TAILQ_INSERT_HEAD(&g->waiting, s, away_link);
+    else
+        TAILQ_INSERT_TAIL(&g->waiting, s, away_link);
+    s->is_queued = true;
+    g->waiting_count++;
     pthread_cond_signal(&g->news);
     pthread_mutex_unlock(&g->lock);
+}
+
+/* Takes `s` back, unless the thread has begun its step. */
+static void greeter_cancel(struct greeter *g, struct secure *s)
+{
+    pthread_mutex_lock(&g->lock);
+    if (s->is_queued) {
+        greeter_dequeue(g, s);
+        s->is_away = false;
+    }
+    pthread_mutex_unlock(&g->lock);
+}
+
+/* Most handshakes wait for the thread, not for their clients. */
+static bool greeter_is_overloaded(struct greeter *g)
+{
+    bool is_overloaded;
+
+    pthread_mutex_lock(&g->lock);
+    is_overloaded = g->waiting_count > GREETINGS_MAX / 2;
+    pthread_mutex_unlock(&g->lock);
+    return is_overloaded;
 }
 
 struct secure *greeter_take(struct greeter *g)
@@ -127,10 +164,10 @@ struct secure *greeter_take(struct greeter *g)
     if (!atomic_load_explicit(&g->has_some, memory_order_relaxed))
         return NULL;
     pthread_mutex_lock(&g->lock);
-    s = STAILQ_FIRST(&g->back);
+    s = TAILQ_FIRST(&g->back);
     if (s != NULL)
-        STAILQ_REMOVE_HEAD(&g->back, away_link);
-    atomic_store(&g->has_some, !STAILQ_EMPTY(&g->back));
+        TAILQ_REMOVE(&g->back, s, away_link);
+    atomic_store(&g->has_some, !TAILQ_EMPTY(&g->back));
     pthread_mutex_unlock(&g->lock);
     if (s != NULL)
         s->is_away = false;
@@ -144,7 +181,12 @@ void greetings_begin(struct connections *s, struct connection *c)
 {
     struct secure *oldest = TAILQ_FIRST(&s->greetings);
 
-    if (s->greeting_count == GREETINGS_MAX)
+    if (s->greeting_count == GREETINGS_MAX && s->greeter != NULL &&
+        greeter_is_overloaded(s->greeter))
+        connection_abort(
+            TAILQ_LAST(&s->greetings, greetings)->greets,
+            "too many TLS handshakes are queued, and this one is the newest");
+    else if (s->greeting_count == GREETINGS_MAX)
         connection_abort(
             oldest->greets,
             "too many TLS handshakes are in progress, and this one is the oldest");
@@ -157,6 +199,8 @@ void greetings_end(struct connections *s, struct secure *secure)
 {
     if (secure == NULL || secure->greets == NULL)
         return;
+    if (secure->is_away)
+        greeter_cancel(s->greeter, secure);
     secure->greets = NULL;
     TAILQ_REMOVE(&s->greetings, secure, greeting_link);
     s->greeting_count--;
@@ -166,6 +210,7 @@ static void go_on(struct connection *c)
 {
     struct secure *secure = c->out.secure;
 
+    secure->is_answered |= tls_output(secure->tls).len > 0;
     output_note(&c->out);
     connection_touch(c);
     if (secure->status)

@@ -5,8 +5,9 @@
  * in already does not wait for those who knock.
  *
  * An unfinished handshake costs memory as well, about 50 KB in OpenSSL. So there are only
- * so many at a time: when one too many comes, the one that has taken longest has to go.
- * Whoever means it is through long before. */
+ * so many at a time: one more closes the oldest, whose client is probably stalled. If
+ * most of them wait for the thread, the oldest is about to finish, and the newest is
+ * closed. */
 #pragma once
 
 #include "broker/io/net/secure.h"
@@ -22,7 +23,8 @@ TAILQ_HEAD(greetings, secure);
 struct greeter *greeter_new(int wake_fd);
 void greeter_free(struct greeter *g); /* NULL is fine */
 
-/* It has received something for the handshake: it is away until greeter_take. */
+/* It has received something for the handshake: it is away until greeter_take. A handshake
+ * that has been answered goes before new ones. */
 void greeter_give(struct greeter *g, struct secure *s);
 /* The next one that is back, or NULL. */
 struct secure *greeter_take(struct greeter *g);
@@ -30,7 +32,8 @@ struct secure *greeter_take(struct greeter *g);
 /* ---- for connections -----------------------------------------------------------------
  */
 
-/* A handshake has begun; is over, or its connection is. */
+/* A handshake has begun; is over, or its connection is. A queued one leaves the queue,
+ * and is no longer away. */
 void greetings_begin(struct connections *s, struct connection *c);
 void greetings_end(struct connections *s, struct secure *secure);
 /* Go on with those that are back. */

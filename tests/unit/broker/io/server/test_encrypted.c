@@ -333,6 +333,104 @@ START_TEST(unfinished_handshakes_are_bounded)
 }
 END_TEST
 
+static struct secure *await_handshake_step(struct greeter *g)
+{
+    struct secure *s;
+
+    for (unsigned ms = 0; (s = greeter_take(g)) == NULL; ms++) {
+        ck_assert_uint_lt(ms, PATIENCE_MS);
+        usleep(1000);
+    }
+    return s;
+}
+
+/* A handshake without a connection. */
+static struct secure *queue_handshake(struct greeter *g)
+{
+    struct secure *s = secure_new(call(nobody), (struct bytes){0});
+
+    greeter_give(g, s);
+    return s;
+}
+
+/* The thread blocks in its write to a full eventfd, until the test reads that. */
+static int start_blocked_greeter(struct scene *t)
+{
+    const int wake_fd = eventfd(0, EFD_CLOEXEC);
+
+    ck_assert_int_eq(eventfd_write(wake_fd, UINT64_MAX - 1), 0);
+    t->set.greeter = greeter_new(wake_fd);
+    queue_handshake(t->set.greeter);
+    secure_free(await_handshake_step(t->set.greeter));
+    return wake_fd;
+}
+
+/* Returns the broker's side of the handshake. */
+static struct secure *send_client_hello(struct scene *t)
+{
+    struct tls *tls = call(nobody);
+
+    send_all(t, tls, SIZE_MAX);
+    tls_free(tls);
+    return TAILQ_LAST(&t->set.greetings, greetings);
+}
+
+START_TEST(closed_handshake_leaves_the_queue)
+{
+    struct scene *t = scene_with("required", "none");
+    const int wake_fd = start_blocked_greeter(t);
+    struct secure *next;
+    eventfd_t count;
+
+    ck_assert(send_client_hello(t)->is_away);
+    next = queue_handshake(t->set.greeter);
+    scene_pass(t, CONNECTION_GREETING_MS);
+    ck_assert(connections_are_drained(&t->set));
+    ck_assert_int_eq(eventfd_read(wake_fd, &count), 0);
+    ck_assert_ptr_eq(await_handshake_step(t->set.greeter), next);
+    secure_free(next);
+    scene_end(t);
+    close(wake_fd);
+}
+END_TEST
+
+/* The oldest handshake keeps its place at the limit, and an answered one goes first. */
+START_TEST(overload_lets_begun_handshakes_finish)
+{
+    struct scene *t = scene_with("required", "none");
+    const int wake_fd = start_blocked_greeter(t);
+    struct greeter *g = t->set.greeter;
+    struct secure *answered = secure_new(call(nobody), (struct bytes){0});
+    const struct secure *oldest = send_client_hello(t);
+    int peers[2];
+    eventfd_t count;
+
+    for (size_t i = 0; i < GREETINGS_MAX / 2; i++)
+        queue_handshake(g);
+    t->set.greeting_count += GREETINGS_MAX - 2;
+    for (size_t i = 0; i < 2; i++) {
+        peers[i] = scene_connect(t);
+        send_client_hello(t);
+        ck_assert_uint_eq(t->set.greeting_count, GREETINGS_MAX);
+    }
+    ck_assert_ptr_eq(TAILQ_FIRST(&t->set.greetings), oldest);
+    t->set.greeting_count -= GREETINGS_MAX - 2;
+    scene_pass(t, CONNECTION_GREETING_MS);
+
+    answered->is_answered = true;
+    greeter_give(g, answered);
+    ck_assert_int_eq(eventfd_read(wake_fd, &count), 0);
+    ck_assert_ptr_eq(await_handshake_step(g), answered);
+    secure_free(answered);
+    for (size_t i = 0; i < GREETINGS_MAX / 2; i++)
+        secure_free(await_handshake_step(g));
+    close(peers[0]);
+    close(peers[1]);
+    scene_end(t);
+    close(wake_fd);
+}
+END_TEST
+
 /* The end is told, so that nobody takes a cut for it. */
 START_TEST(stop_says_goodbye)
 {
@@ -365,5 +463,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, handshakes_are_made_elsewhere);
     tcase_add_test(tc, who_goes_meanwhile_is_forgotten);
     tcase_add_test(tc, unfinished_handshakes_are_bounded);
+    tcase_add_test(tc, closed_handshake_leaves_the_queue);
+    tcase_add_test(tc, overload_lets_begun_handshakes_finish);
     tcase_add_test(tc, stop_says_goodbye);
 }
