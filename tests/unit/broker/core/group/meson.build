@@ -20,6 +20,7 @@ foreach name : [
   'operation/test_unused',
   'state/test_assign',
   'state/test_group',
+  'state/test_group_invariant',
   'state/test_protocols',
   'state/test_reconcile',
   'state/test_split',

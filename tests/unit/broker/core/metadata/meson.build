@@ -3,6 +3,7 @@ foreach name, how : {
   'contradictions': pure,
   'elect': pure,
   'elect_compare': pure,
+  'election_invariant': pure,
   'image': pure,
   'image_security': pure,
   'image_tally': pure,

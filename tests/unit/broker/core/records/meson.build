@@ -1,6 +1,7 @@
 foreach name, how : {
   'fetch': fake_storage,
   'leader': pure,
+  'partition_invariant': fake_storage + {'sources': '../replication/fleet.c'},
   'produce': fake_storage,
   'produce_restore': fake_storage,
   'record_time': sim_storage,

@@ -4,7 +4,7 @@ transaction_scene = static_library(
   dependencies: [broker_core_dep, proto_dep, check],
   include_directories: root,
 )
-foreach name : ['delivery', 'pending', 'requests']
+foreach name : ['delivery', 'pending', 'requests', 'transaction_invariant']
   unit_tests += {
     'broker/core/transaction/test_' + name + '.c': executable(
       'test_' + name,
