@@ -2,6 +2,8 @@
 #include "tests/sim/world.h"
 
 #include "proto/base/check.h"
+#include "proto/base/invariant.h"
+#include "proto/base/mark.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -25,6 +27,11 @@ int32_t sim_first_id = 1;
 
 void world_init(struct world *w, uint64_t seed)
 {
+#ifdef LEAT_PLANTS
+    full_checks_enabled = plant_chosen == 0; /* a plant tests the simulator's oracles */
+#else
+    full_checks_enabled = true;
+#endif
     memset(w, 0, sizeof *w);
     heap_init(&w->events);
     w->ties = world_stream(seed, "ties", 0);
