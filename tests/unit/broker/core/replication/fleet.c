@@ -126,6 +126,14 @@ static void carry(void *ctx, struct peer_call *call)
     CHECK(!rpc_unpack(c->request.row->request, (struct bytes){packed.data, packed.len},
                       &c->request.arena, &m));
     c->request.header = m;
+    if (call->request_payload.len > 0) {
+        uint8_t *copy = arena_alloc(&c->request.arena, call->request_payload.len);
+
+        CHECK(copy != NULL);
+        memcpy(copy, call->request_payload.data, call->request_payload.len);
+        c->request.payload =
+            (struct slice){.data = copy, .len = call->request_payload.len};
+    }
     if (call->api == RPC_REPLICA_FETCH)
         f->named += ((const Leat__ReplicaFetchRequest *)(const void *)m)->n_partitions;
     if (call->api == RPC_REPLICA_FETCH || call->api == RPC_REPLICA_ACK)
