@@ -259,6 +259,23 @@ static bool publish_follows_failure(const struct publish *p,
            b[-1].status && (p->checks_all_first || status_is_retriable(b[-1].status));
 }
 
+/* Gives an error to a batch that must not or cannot be sent in this round. */
+static void publish_check_batch(struct publish *p, const struct topic *topic,
+                                struct publish_batch *b)
+{
+    if (publish_follows_failure(p, b)) {
+        b->status = b[-1].status;
+        b->message = b[-1].message;
+        b->is_settled = true;
+    } else if (topic == NULL) {
+        publish_note_error(p, b, STATUS_UNKNOWN_TOPIC_OR_PARTITION, NULL);
+    } else if (b->bytes_max > publish_payload_bytes_max(p->call->node)) {
+        publish_note_error(p, b, STATUS_MESSAGE_TOO_LARGE, NULL);
+    } else if (publish_leader(topic, b) < 0) {
+        publish_note_error(p, b, STATUS_LEADER_NOT_AVAILABLE, NULL);
+    }
+}
+
 static void publish_round(struct publish *p)
 {
     const struct topic *topic = publish_topic(p);
@@ -267,24 +284,16 @@ static void publish_round(struct publish *p)
     p->has_failed_attempt = false;
     if (topic == NULL)
         p->deadline_ms = 0; /* it was deleted */
+    /* All are checked first, because a request also carries its leader's later batches.
+     */
+    for (struct publish_batch *b = p->batches; b < p->batches + p->batch_count; b++)
+        if (!b->is_settled)
+            publish_check_batch(p, topic, b);
     for (struct publish_batch *b = p->batches; b < p->batches + p->batch_count; b++) {
         const int32_t leader = publish_leader(topic, b);
 
-        if (b->is_settled || b->step != NULL)
-            continue;
-        if (publish_follows_failure(p, b)) {
-            b->status = b[-1].status;
-            b->message = b[-1].message;
-            b->is_settled = true;
-            continue;
-        }
-        if (topic == NULL)
-            publish_note_error(p, b, STATUS_UNKNOWN_TOPIC_OR_PARTITION, NULL);
-        else if (b->bytes_max > publish_payload_bytes_max(p->call->node))
-            publish_note_error(p, b, STATUS_MESSAGE_TOO_LARGE, NULL);
-        else if (leader < 0)
-            publish_note_error(p, b, STATUS_LEADER_NOT_AVAILABLE, NULL);
-        else if (!publish_has_request_to(p, b, leader))
+        if (!b->is_settled && b->step == NULL && leader >= 0 &&
+            !publish_has_request_to(p, b, leader))
             publish_send(p, topic, b);
     }
     if (p->requests > 0)
