@@ -216,10 +216,8 @@ void lobby_visit(struct operation *op)
         begin(op, l);
         return;
     }
-    if (l->gathering && classic_gathered(&all, now_ms) == GATHERED_AGAIN) {
-        l->gathering = false;
-        lobby_gather(op->c, l);
-    }
+    if (l->gathering && classic_gathered(&all, now_ms) == GATHERED_AGAIN)
+        lobby_gather_again(op->c, l);
     if (!l->gathering && l->sync_until_ms <= now_ms) {
         put_out_silent(op, l);
         return;

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { GATHER_AGAIN_MIN_MS = 1000 };
+
 struct lobby *lobby_find(const struct coordinator *c, const char *group)
 {
     return map_get(&c->lobbies, bytes_of(group));
@@ -166,6 +168,18 @@ void lobby_gather(struct coordinator *c, struct lobby *l)
     metric_add(c->o.metrics, METRIC_REBALANCES, 1);
     while ((op = lobby_take_first(&l->syncs)) != NULL)
         operation_refuse(op, STATUS_REBALANCE_IN_PROGRESS, NULL);
+}
+
+void lobby_gather_again(struct coordinator *c, struct lobby *l)
+{
+    /* With rebalance timeouts of 0 the new round would end at once, again and again. */
+    const int64_t earliest_ms = c->replica.now.mono_ms + GATHER_AGAIN_MIN_MS;
+
+    CHECK(l->gathering && l->joins.count == 0);
+    l->gathering = false;
+    lobby_gather(c, l);
+    if (l->until_ms < earliest_ms)
+        l->until_ms = l->latest_ms = earliest_ms;
 }
 
 void lobby_join(struct coordinator *c, struct lobby *l, struct operation *op)

@@ -86,6 +86,8 @@ void lobby_lose(struct coordinator *c, const char *group, const char *id);
 void lobby_dismiss(struct coordinator *c, const char *group);
 /* Everybody shall join again, unless that is under way already. */
 void lobby_gather(struct coordinator *c, struct lobby *l);
+/* No member joined in time, and static members remain: another round begins. */
+void lobby_gather_again(struct coordinator *c, struct lobby *l);
 
 /* Something has changed: a generation may be able to begin, the alarm be another one, or
  * the lobby empty. `l` may be gone after this. */
