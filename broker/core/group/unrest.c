@@ -40,8 +40,12 @@ static void add_given(struct inquiry *q, struct bytes given)
     while (consumer_next(&list, &t)) {
         const struct topic *topic = image_topic(q->c->o.image, t.name);
 
-        for (size_t at = 0; topic != NULL && at + 4 <= t.partitions.len; at += 4)
-            add(q, topic->id, (int32_t)load_u32(t.partitions.data + at));
+        for (size_t at = 0; topic != NULL && at + 4 <= t.partitions.len; at += 4) {
+            const uint32_t partition = load_u32(t.partitions.data + at);
+
+            if (partition < (uint32_t)topic->partition_count)
+                add(q, topic->id, (int32_t)partition);
+        }
     }
 }
 
