@@ -1,0 +1,8 @@
+# Calls of HTTP and MQTT clients among three brokers.
+unit_tests += {
+  'broker/core/gateway/test_gateway.c': executable(
+    'test_gateway',
+    'test_gateway.c',
+    kwargs: fake_storage + {'link_with': [fleet, fake_node]},
+  ),
+}
