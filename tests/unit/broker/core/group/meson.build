@@ -11,12 +11,15 @@ group_scene = static_library(
   dependencies: [broker_core_dep, proto_dep, check],
   include_directories: root,
 )
+group_wraps = {'test_answer_memory': '-Wl,--wrap=arena_alloc,--wrap=arena_zalloc,--wrap=arena_text'}
 foreach name : [
   'classic/test_classic',
   'classic/test_classic_storm',
   'consumer/test_instance',
   'offsets/test_commits',
+  'offsets/test_reset',
   'operation/test_limits',
+  'operation/test_lobby',
   'operation/test_unused',
   'state/test_assign',
   'state/test_group',
@@ -24,7 +27,9 @@ foreach name : [
   'state/test_protocols',
   'state/test_reconcile',
   'state/test_split',
+  'test_answer_memory',
   'test_coordinator',
+  'test_monitoring',
   'test_migration',
   'test_storm',
   'test_unrest',
@@ -34,7 +39,8 @@ foreach name : [
       name.split('/')[-1],
       name + '.c',
       link_with: group_scene,
-      link_args: '-Wl,--undefined=node_call', # the scene's, not the core's
+      # The scene's node_call, not the core's.
+      link_args: ['-Wl,--undefined=node_call', group_wraps.get(name, [])],
       kwargs: pure,
     ),
   }

@@ -27,10 +27,13 @@ struct scene_log {
     struct writer *entries;
     size_t count, durable;
     int32_t epochs; /* given out so far */
+    bool is_full;   /* its snapshot may not grow */
 };
 
 /* All entries become one, which holds a snapshot; they are durable. */
 void scene_log_fold(struct machine *m);
+/* The only entry that is not durable is removed, and ends with `status`. */
+void scene_log_discard(struct machine *m, enum status status);
 
 struct scene {
     struct image image;

@@ -73,7 +73,7 @@ static size_t list_protocols(const struct fellow *f, char names[static 64],
     return n;
 }
 
-static struct call *send_join(struct scene *s, const struct fellow *f)
+struct call *fellow_send_join(struct scene *s, const struct fellow *f)
 {
     Leat__ClassicJoinRequest q = LEAT__CLASSIC_JOIN_REQUEST__INIT;
     Leat__ClassicProtocol items[8], *list[8];
@@ -87,7 +87,9 @@ static struct call *send_join(struct scene *s, const struct fellow *f)
     q.protocols = list;
     q.n_protocols = list_protocols(f, names, items, list);
     q.session_timeout_ms = f->session_ms > 0 ? f->session_ms : 10000;
-    q.rebalance_timeout_ms = 60000;
+    q.rebalance_timeout_ms = f->rebalance_ms == 0  ? 60000
+                             : f->rebalance_ms < 0 ? 0
+                                                   : f->rebalance_ms;
     q.named_first = !f->old;
     q.may_skip = f->skips;
     return scene_send(s, RPC_CLASSIC_JOIN, &q);
@@ -99,12 +101,12 @@ struct call *fellow_join(struct scene *s, struct fellow *f, const char *group)
     struct call *call;
 
     f->group = group;
-    call = send_join(s, f);
+    call = fellow_send_join(s, f);
     a = (const void *)call->r.answer;
     if (a == NULL || a->error != STATUS_MEMBER_ID_REQUIRED)
         return call;
     snprintf(f->id, sizeof f->id, "%s", a->member_id);
-    return send_join(s, f);
+    return fellow_send_join(s, f);
 }
 
 const char *fellow_hear(struct fellow *f, const struct call *joined)
@@ -126,6 +128,39 @@ const char *fellow_hear(struct fellow *f, const struct call *joined)
                  (int)m->metadata.len, (const char *)m->metadata.data);
     }
     return joined->text;
+}
+
+struct fellow fellow_consumer(const char *name)
+{
+    static const uint8_t subscription[] = "\0\0\0\0\0\1\0\6orders\377\377\377\377";
+    static const uint8_t assignment[] =
+        "\0\0\0\0\0\1\0\6orders\0\0\0\1\0\0\0\0\377\377\377\377";
+
+    return (struct fellow){.name = name,
+                           .type = "consumer",
+                           .says = {subscription, sizeof subscription - 1},
+                           .gives = {assignment, sizeof assignment - 1}};
+}
+
+void fellow_join_alone(struct scene *s, struct fellow *f, const char *group)
+{
+    const struct call *call = fellow_join(s, f, group);
+
+    scene_pass_ms(s, 3000);
+    fellow_hear(f, call);
+    CHECK(f->leads);
+}
+
+struct call *scene_send_consumer_join(struct scene *s, const char *group)
+{
+    Leat__GroupJoinRequest q = LEAT__GROUP_JOIN_REQUEST__INIT;
+
+    q.group = (char *)group;
+    q.member_id = "new";
+    q.consumer_protocol = true;
+    q.topics = (char *[]){"orders"};
+    q.n_topics = 1;
+    return scene_send(s, RPC_GROUP_JOIN, &q);
 }
 
 struct call *fellow_sync(struct scene *s, const struct fellow *f)

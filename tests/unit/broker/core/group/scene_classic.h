@@ -16,6 +16,7 @@ struct fellow {
     const char *knows;    /* protocols, the most wanted one first; NULL: "range" */
     const char *type;     /* NULL: "test" */
     int32_t session_ms;   /* 0: 10 s */
+    int32_t rebalance_ms; /* 0: 60 s; -1: it sends 0 */
     bool old;             /* of a version that takes no id before it joins */
     bool skips;           /* of a version that knows skip_assignment */
     const char *group;
@@ -28,6 +29,15 @@ struct fellow {
     } known[16];
 };
 
+/* A Kafka consumer that subscribes to "orders", and assigns partition 0 when it leads. */
+struct fellow fellow_consumer(const char *name);
+/* Joins an empty group and waits for its generation; it has not synced yet. */
+void fellow_join_alone(struct scene *s, struct fellow *f, const char *group);
+/* Sends the join of a member with the consumer protocol, which converts the group. */
+struct call *scene_send_consumer_join(struct scene *s, const char *group);
+
+/* One request; a newcomer gets only its id. */
+struct call *fellow_send_join(struct scene *s, const struct fellow *f);
 /* Join; who is only told its id joins again at once. The answer comes when it comes. */
 struct call *fellow_join(struct scene *s, struct fellow *f, const char *group);
 /* "generation 2 range: a leads b a" (the leader sees all), or a status. */

@@ -90,6 +90,17 @@ void scene_log_fold(struct machine *m)
     log->count = log->durable = m->applied = 1;
 }
 
+void scene_log_discard(struct machine *m, enum status status)
+{
+    struct scene_log *log = m->log.kept;
+    struct machine_entry *e = TAILQ_FIRST(&m->entries);
+
+    CHECK(log->count == log->durable + 1);
+    writer_release(&log->entries[--log->count]);
+    TAILQ_REMOVE(&m->entries, e, link);
+    e->done(e, status);
+}
+
 struct log *machine_log(const struct machine *m)
 {
     return (struct log *)&m->log;
@@ -123,7 +134,8 @@ enum status machine_admit_growth(struct machine *m, uint64_t bytes, uint64_t lim
 {
     for (size_t i = 0; i < m->log.kept->count; i++)
         bytes += m->log.kept->entries[i].len;
-    return bytes + reserve <= limit ? STATUS_OK : STATUS_TOO_MANY;
+    return bytes + reserve <= limit && !m->log.kept->is_full ? STATUS_OK
+                                                             : STATUS_TOO_MANY;
 }
 
 void machine_propose(struct machine *m, const struct bytes *records, size_t count,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/broker/core/group/scene.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -605,6 +606,115 @@ START_TEST(joining_again_fences_the_former_self)
 }
 END_TEST
 
+START_TEST(refusals_say_what_is_wrong_with_a_request)
+{
+    const Leat__MetadataRequest foreign = LEAT__METADATA_REQUEST__INIT;
+    struct worker a = {.name = "a"};
+    char name[251] = "";
+
+    ck_assert_str_eq(scene_send_join(&s, &a, "g", name)->why,
+                     "the name of subscribed topic 1 is empty");
+    memset(name, 'x', sizeof name - 1);
+    ck_assert_str_eq(scene_send_join(&s, &a, "g", name)->why,
+                     "the name of subscribed topic 1 is longer than 249 bytes");
+    ck_assert_str_eq(scene_leave(&s, &a), "UNKNOWN_MEMBER");
+    ck_assert_str_eq(scene_describe(&s, ""), "INVALID_GROUP");
+    ck_assert_str_eq(scene_send(&s, RPC_METADATA, &foreign)->text, "UNKNOWN_API");
+}
+END_TEST
+
+START_TEST(release_that_is_being_written_at_the_timeout_keeps_the_member)
+{
+    struct worker a = {.name = "a", .patience_ms = 1000}, b = {.name = "b"};
+
+    scene_join(&s, &a, "g", "orders");
+    scene_join(&s, &b, "g", "orders");
+    scene_beat(&s, &a);
+    scene_pass_ms(&s, 999);
+    scene_send_beat(&s, &a);
+    scene_pass_ms(&s, 1);
+    ck_assert_str_eq(scene_beat(&s, &a), "orders 0 1");
+}
+END_TEST
+
+START_TEST(deleted_topic_is_hidden_before_its_removal_is_durable)
+{
+    struct worker a = {.name = "a"};
+
+    scene_join(&s, &a, "g", "orders");
+    scene_commit(&s, &a, "g", "orders", 0, 5);
+    scene_remove_topic(&s, "orders");
+    if (_i == 0)
+        ck_assert_str_eq(scene_committed(&s, "g"), "");
+    else
+        ck_assert_str_eq(scene_describe(&s, "g"), "reconciling sticky: a [] -> []");
+}
+END_TEST
+
+START_TEST(owned_partitions_of_an_unknown_topic_do_not_delay_a_release)
+{
+    struct worker a = {.name = "a"}, b = {.name = "b"};
+
+    scene_join(&s, &a, "g", "orders");
+    scene_join(&s, &b, "g", "orders");
+    scene_beat(&s, &a);
+    a.topic = "unknown";
+    a.owned_count = 4;
+    ck_assert_str_eq(scene_beat(&s, &a), "orders 0 1");
+    ck_assert_str_eq(scene_beat(&s, &b), "orders 2 3");
+}
+END_TEST
+
+START_TEST(no_rebalance_reason_is_written_after_the_last_member_has_left)
+{
+    Leat__GroupLeaveRequest q = LEAT__GROUP_LEAVE_REQUEST__INIT;
+    struct worker a = {.name = "a"};
+    size_t entries;
+
+    scene_join(&s, &a, "g", "orders");
+    q.group = "g";
+    q.member_id = a.id;
+    scene_send(&s, RPC_GROUP_LEAVE, &q);
+    entries = s.log.count;
+    scene_topic(&s, "orders", 5);
+    ck_assert_str_eq(scene_describe(&s, "g"),
+                     "reconciling sticky: a [orders 0 1 2 3] -> [orders 0 1 2 3 4]");
+    ck_assert_uint_eq(s.log.count, entries);
+}
+END_TEST
+
+START_TEST(stopped_coordinator_expires_no_member)
+{
+    struct worker a = {.name = "a"};
+    size_t entries;
+
+    scene_join(&s, &a, "g", "orders");
+    entries = s.log.count;
+    coordinator_stop(s.c);
+    for (int i = 0; i < 100; i++)
+        scene_stand_still_ms(&s, 1000);
+    ck_assert_uint_eq(s.log.count, entries);
+}
+END_TEST
+
+START_TEST(expiry_is_postponed_in_several_batches_after_an_outage)
+{
+    size_t entries;
+
+    scene_commit(&s, NULL, "g", "orders", 0, 5);
+    scene_commit(&s, NULL, "h", "orders", 0, 6);
+    entries = s.log.count;
+    s.now.wall_ms += 2 * config_number(&s.config, CONFIG_OFFSETS_RETENTION);
+    thresholds_set("broker/core/group/operation/idle.c", "BATCH_BYTES", 1);
+    scene_crash(&s);
+    thresholds_draw(0);
+    ck_assert_uint_eq(s.log.count, entries + 2);
+    scene_pass_ms(&s, 30000);
+    ck_assert_str_eq(scene_committed(&s, "g"), "orders/0=5");
+    ck_assert_str_eq(scene_committed(&s, "h"), "orders/0=6");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -635,4 +745,11 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, bad_joins_are_refused_at_the_door);
     tcase_add_test(tc, groups_and_members_are_bounded);
     tcase_add_test(tc, joining_again_fences_the_former_self);
+    tcase_add_test(tc, refusals_say_what_is_wrong_with_a_request);
+    tcase_add_test(tc, release_that_is_being_written_at_the_timeout_keeps_the_member);
+    tcase_add_loop_test(tc, deleted_topic_is_hidden_before_its_removal_is_durable, 0, 2);
+    tcase_add_test(tc, owned_partitions_of_an_unknown_topic_do_not_delay_a_release);
+    tcase_add_test(tc, no_rebalance_reason_is_written_after_the_last_member_has_left);
+    tcase_add_test(tc, stopped_coordinator_expires_no_member);
+    tcase_add_test(tc, expiry_is_postponed_in_several_batches_after_an_outage);
 }

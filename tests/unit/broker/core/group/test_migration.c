@@ -13,10 +13,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define BYTES(text)  ((struct bytes){(const uint8_t *)(text), sizeof(text) - 1})
-#define SUBSCRIPTION BYTES("\0\0\0\0\0\1\0\6orders\377\377\377\377")
-#define ASSIGNMENT   BYTES("\0\0\0\0\0\1\0\6orders\0\0\0\1\0\0\0\0\377\377\377\377")
-
 enum { TARGET = 5, OTHER = 9, DAY_MS = 86400000 };
 enum { NATIVE, CLASSIC, MIXED, MANUAL, MOVED, FRESH = MOVED, NAMES };
 
@@ -29,13 +25,8 @@ static struct groups before; /* the source's, at the split */
 
 static void join_classic(struct fellow *f, const char *group)
 {
-    struct call *call;
-
-    *f = (struct fellow){
-        .name = "old", .type = "consumer", .says = SUBSCRIPTION, .gives = ASSIGNMENT};
-    call = fellow_join(&source, f, group);
-    scene_pass_ms(&source, 3000);
-    fellow_hear(f, call);
+    *f = fellow_consumer("old");
+    fellow_join_alone(&source, f, group);
     fellow_sync(&source, f);
     scene_durable(&source);
 }

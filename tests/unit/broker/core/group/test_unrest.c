@@ -2,7 +2,7 @@
  *
  * Members that are too slow for their group come and go for ever; who only has nothing to
  * read may come and go as well. */
-#include "tests/unit/broker/core/group/scene.h"
+#include "tests/unit/broker/core/group/scene_classic.h"
 #include "tests/support/suite.h"
 
 static struct scene s;
@@ -108,6 +108,30 @@ START_TEST(nothing_is_reported_once_the_broker_stops)
 }
 END_TEST
 
+/* The assignment names partitions 0, 1 and -1, of which only the first exists. */
+START_TEST(classic_group_is_reported_once_by_its_existing_partitions)
+{
+    static const uint8_t assignment[] =
+        "\0\0\0\0\0\1\0\6orders\0\0\0\3\0\0\0\0\0\0\0\1\377\377\377\377";
+
+    for (int i = 0; i < 3; i++) {
+        struct fellow f = fellow_consumer("a");
+
+        f.gives = (struct bytes){assignment, sizeof assignment - 1};
+        fellow_join_alone(&s, &f, "g");
+        fellow_sync(&s, &f);
+        fellow_leave(&s, &f);
+        scene_durable(&s);
+    }
+    scene_pass_ms(&s, 10000);
+    ck_assert_uint_eq(s.asked->count, 1);
+    scene_answer_query(&s);
+    ck_assert_str_eq(s.unstable, "g 3");
+    scene_pass_ms(&s, 10000);
+    ck_assert_ptr_null(s.asked);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -116,4 +140,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, who_stayed_for_long_left_in_peace);
     tcase_add_test(tc, nothing_is_reported_by_who_does_not_lead);
     tcase_add_test(tc, nothing_is_reported_once_the_broker_stops);
+    tcase_add_test(tc, classic_group_is_reported_once_by_its_existing_partitions);
 }

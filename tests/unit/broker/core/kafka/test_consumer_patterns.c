@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * KIP-848: subscriptions by regular expression. */
+#include "broker/core/group/consumer/subscription.h"
 #include "broker/core/group/consumer/topic_pattern.h"
+#include "broker/core/group/coordinator.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/kafka/consumers.h"
@@ -324,6 +326,38 @@ START_TEST(topics_that_change_during_a_scan_are_found_by_the_next)
 }
 END_TEST
 
+START_TEST(scan_restarts_when_the_image_is_replaced)
+{
+    struct coordinator *c = consumers_coordinator();
+    size_t slices = 0;
+
+    consumer_join(&a);
+    finish_scans();
+    coordinator_topic_names_changed(c, false);
+    subscription_is_due(c,
+                        group_member(groups_find(&c->groups, "g"), "a")); /* begins it */
+    for (int i = 0; i < 5; i++)
+        subscriptions_scan(c);
+    coordinator_topic_names_changed(c, true);
+    for (; c->scanning > 0; slices++)
+        subscriptions_scan(c);
+    ck_assert_uint_eq(slices, c->o.image->by_name.count + 1);
+    ck_assert_str_eq(consumer_report(&a), "u1 0");
+}
+END_TEST
+
+/* Another broker, with another version of PCRE2, may have admitted it. */
+START_TEST(member_keeps_its_topics_if_its_stored_pattern_does_not_compile)
+{
+    consumer_join(&a);
+    group_member(groups_find(&consumers_coordinator()->groups, "g"), "a")->pattern[0] =
+        '(';
+    consumers_create_topic("u2", 1);
+    ck_assert_str_eq(consumer_report(&a), "unchanged");
+    ck_assert_str_eq(consumer_owns(&a), "u1 0");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     TCase *sliced = another_case("small slices");
@@ -332,6 +366,7 @@ void add_tests(TCase *tc)
     tcase_add_test(sliced, join_does_not_wait_for_a_long_scan);
     tcase_add_test(sliced, matches_are_kept_while_a_new_coordinator_scans);
     tcase_add_test(sliced, topics_that_change_during_a_scan_are_found_by_the_next);
+    tcase_add_test(sliced, scan_restarts_when_the_image_is_replaced);
     tcase_add_checked_fixture(tc, begin, consumers_end);
     tcase_add_test(tc, pattern_matches_whole_names);
     tcase_add_test(tc, nested_repetition_takes_few_steps);
@@ -347,4 +382,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, pattern_matches_only_topics_that_the_member_may_describe);
     tcase_add_test(tc, unused_pattern_is_forgotten);
     tcase_add_test(tc, named_topic_stays_when_the_pattern_that_matched_it_goes);
+    tcase_add_test(tc, member_keeps_its_topics_if_its_stored_pattern_does_not_compile);
 }

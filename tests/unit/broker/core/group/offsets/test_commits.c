@@ -386,6 +386,70 @@ START_TEST(long_names_come_with_the_level)
 }
 END_TEST
 
+START_TEST(commit_whose_records_are_discarded_is_refused)
+{
+    const struct call *call = scene_send_commit(&s, NULL, "g", "orders", 0, 5);
+
+    scene_log_discard(coordinator_machine(s.c), STATUS_NOT_LEADER);
+    ck_assert_str_eq(call->text, "NOT_LEADER");
+    ck_assert_str_eq(scene_commit(&s, NULL, "g", "orders", 1, 6), "OK");
+    ck_assert_str_eq(scene_committed(&s, "g"), "orders/1=6");
+}
+END_TEST
+
+START_TEST(deletion_of_offsets_names_the_unknown_partitions)
+{
+    Leat__OffsetDeleteRequest q = LEAT__OFFSET_DELETE_REQUEST__INIT;
+    Leat__TopicPartitions topic = LEAT__TOPIC_PARTITIONS__INIT, *topics = &topic;
+
+    scene_commit(&s, NULL, "g", "orders", 0, 5);
+    topic.topic = "orders";
+    topic.partitions = (int32_t[]){-1, 3, 4};
+    topic.n_partitions = 3;
+    q.group = "g";
+    q.topics = &topics;
+    q.n_topics = 1;
+    ck_assert_str_eq(scene_send(&s, RPC_OFFSET_DELETE, &q)->text,
+                     "UNKNOWN_TOPIC_OR_PARTITION OK UNKNOWN_TOPIC_OR_PARTITION");
+}
+END_TEST
+
+/* They expire with the group at every feature level, so an upgrade deletes none. */
+START_TEST(offsets_of_an_empty_group_are_not_overdue)
+{
+    scene_commit(&s, NULL, "g", "orders", 0, 5);
+    scene_pass_ms(&s, 120000);
+    keep_offsets("1m");
+    ck_assert_uint_eq(coordinator_overdue_bytes(s.c), 0);
+}
+END_TEST
+
+START_TEST(offset_does_not_expire_while_a_transaction_may_change_it)
+{
+    Leat__Group__PendingOffset pending = LEAT__GROUP__PENDING_OFFSET__INIT;
+    Leat__Group__Offset offset = LEAT__GROUP__OFFSET__INIT;
+    struct worker a = {.name = "a"};
+    struct records records;
+
+    s.image.level = LEVEL_NEWEST;
+    keep_offsets("1m");
+    scene_commit(&s, NULL, "g", "orders", 0, 5);
+    scene_join(&s, &a, "g", "other");
+    offset.group = "g";
+    pending.offset = &offset;
+    pending.producer_id = 7;
+    records_init(&records);
+    records_pending_offset(&records, &pending,
+                           image_topic(&s.image, bytes_of("orders"))->id);
+    operation_propose_only(s.c, &records);
+    live_ms(&a, 120000);
+    ck_assert_str_eq(scene_committed(&s, "g"), "orders/0=5");
+    coordinator_append_marker(s.c, (struct marker){.producer_id = 7}, s.now);
+    live_ms(&a, 20000);
+    ck_assert_str_eq(scene_committed(&s, "g"), "");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -404,4 +468,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, offsets_expire_where_a_living_group_has_left);
     tcase_add_test(tc, who_is_away_for_a_moment_loses_no_offset);
     tcase_add_test(tc, long_names_come_with_the_level);
+    tcase_add_test(tc, commit_whose_records_are_discarded_is_refused);
+    tcase_add_test(tc, deletion_of_offsets_names_the_unknown_partitions);
+    tcase_add_test(tc, offsets_of_an_empty_group_are_not_overdue);
+    tcase_add_test(tc, offset_does_not_expire_while_a_transaction_may_change_it);
 }

@@ -652,9 +652,72 @@ START_TEST(old_snapshot_leaves_no_room_for_late_commits)
     m = member_of(&w, "m1");
     ck_assert(member_may_commit(m, CLAIM_CURRENT, &p));
     ck_assert(!member_may_commit(m, CLAIM_PREVIOUS, &p));
+    ck_assert(!member_may_commit(m, CLAIM_FENCED, &p));
     check_durable(&w);
     share_release(&one);
     world_release(&w);
+}
+END_TEST
+
+static enum status apply_message(struct groups *gs, Leat__Group__Record__KindCase kind,
+                                 void *message)
+{
+    Leat__Group__Record record = LEAT__GROUP__RECORD__INIT;
+    uint8_t packed[128];
+
+    record.kind_case = kind;
+    record.group = message; /* the kinds share a union */
+    return groups_apply(
+        gs, (struct bytes){packed, leat__group__record__pack(&record, packed)});
+}
+
+#define APPLY(kind, message) \
+    apply_message(&gs, LEAT__GROUP__RECORD__KIND_##kind, &(message))
+
+START_TEST(records_with_a_short_topic_id_are_corrupt)
+{
+    static uint8_t id[UUID_BYTES] = {1};
+    const enum status expected = _i == 0 ? STATUS_OK : STATUS_CORRUPT;
+    Leat__Group__Group group = LEAT__GROUP__GROUP__INIT;
+    Leat__Group__Member member = LEAT__GROUP__MEMBER__INIT;
+    Leat__Group__Assignment assignment = LEAT__GROUP__ASSIGNMENT__INIT;
+    Leat__Group__Partitions partitions = LEAT__GROUP__PARTITIONS__INIT,
+                            *list = &partitions;
+    Leat__Group__RemoveOffset offset = LEAT__GROUP__REMOVE_OFFSET__INIT;
+    Leat__Group__RemoveTopic topic = LEAT__GROUP__REMOVE_TOPIC__INIT;
+    struct groups gs;
+
+    group.name = member.group = assignment.group = offset.group = "g";
+    group.assignor = "range";
+    member.member_id = assignment.member_id = "m";
+    member.epoch = assignment.previous_epoch = 1;
+    assignment.epoch = 2;
+    assignment.assigned = &list;
+    assignment.n_assigned = 1;
+    partitions.topic_id = offset.topic_id = topic.topic_id =
+        (ProtobufCBinaryData){sizeof id - (size_t)_i, id};
+    groups_init(&gs);
+    ck_assert(!APPLY(GROUP, group) && !APPLY(MEMBER, member));
+    ck_assert_int_eq(APPLY(ASSIGNMENT, assignment), expected);
+    ck_assert_int_eq(APPLY(REMOVE_OFFSET, offset), expected);
+    ck_assert_int_eq(APPLY(REMOVE_TOPIC, topic), expected);
+    groups_release(&gs);
+}
+END_TEST
+
+START_TEST(leader_epoch_that_begins_before_the_previous_one_is_corrupt)
+{
+    Leat__Group__LeaderEpoch epoch = LEAT__GROUP__LEADER_EPOCH__INIT;
+    struct groups gs;
+
+    groups_init(&gs);
+    epoch.epoch = 1;
+    epoch.offset = 10;
+    ck_assert_int_eq(APPLY(LEADER_EPOCH, epoch), STATUS_OK);
+    epoch.epoch = 2;
+    epoch.offset = 9;
+    ck_assert_int_eq(APPLY(LEADER_EPOCH, epoch), STATUS_CORRUPT);
+    groups_release(&gs);
 }
 END_TEST
 
@@ -666,4 +729,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, records_that_cannot_follow_are_corrupt);
     tcase_add_test(tc, whatever_was_applied_can_be_told);
     tcase_add_test(tc, old_snapshot_leaves_no_room_for_late_commits);
+    tcase_add_loop_test(tc, records_with_a_short_topic_id_are_corrupt, 0, 2);
+    tcase_add_test(tc, leader_epoch_that_begins_before_the_previous_one_is_corrupt);
 }
