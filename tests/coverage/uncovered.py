@@ -4,8 +4,8 @@
 
 Without arguments: build build/coverage, run the unit tests of storage and broker and the runs
 in simulations.txt, and print the uncovered lines and the coverage of each folder. The exit
-status is 1 if a test fails, a required folder has an uncovered line that exempt.txt does not
-list, or an entry there is stale.
+status is 1 if a test fails or does not run, a required file or folder has no data, a required
+folder has an uncovered line that exempt.txt does not list, or an entry there is stale.
 
 With --test, --sim or --no-run only those are built and run, and uncovered lines do not fail:
 
@@ -16,6 +16,7 @@ import concurrent.futures
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import time
@@ -32,6 +33,8 @@ SIMULATOR = "tests/sim/leat-sim"
 DISASTERS = ["tests/sim/leat-disasters", "1..100"]
 UNIT_TESTS = ("tests/unit/storage/", "tests/unit/broker/")
 TIMEOUT_S = 3600
+# The summary of a unit test or a simulation that ran at least one case, and to the end.
+SUMMARY = re.compile(r"^(100%: Checks: [1-9]|[1-9]\d* seeds, 0 |seed \d+: ok,)", re.MULTILINE)
 
 
 class Command(NamedTuple):
@@ -79,11 +82,23 @@ def run_test(command: Command) -> bool:
                           cwd=BUILD, env={**os.environ, **command.environment},
                           check=False, text=True, errors="replace", stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    result = "ok" if done.returncode == 0 else "FAILED"
+    passed = done.returncode == 0 and SUMMARY.search(done.stdout) is not None
+    result = "ok" if passed else "FAILED"
     print(f"{result:7}{time.monotonic() - started:4.0f} s ", *command.arguments, file=sys.stderr)
-    if done.returncode != 0:
-        print(done.stdout[-2000:], file=sys.stderr)
-    return done.returncode == 0
+    if not passed:
+        reason = f"exit status {done.returncode}" if done.returncode else "it reported no test"
+        print(done.stdout[-2000:], reason, sep="\n", file=sys.stderr)
+    return passed
+
+
+def unmeasured_paths(lines: list[Line]) -> list[str]:
+    """The required sources that gcov does not report, and required folders without a source."""
+    measured = {line.file for line in lines}
+    paths = []
+    for folder in exemptions.REQUIRED:
+        files = sorted(str(path.relative_to(ROOT)) for path in (ROOT / folder).rglob("*.c"))
+        paths += [file for file in files if file not in measured] if files else [folder]
+    return paths
 
 
 def print_lines(lines: list[Line]) -> None:
@@ -128,6 +143,8 @@ def parse_options() -> argparse.Namespace:
 def main() -> int:
     options = parse_options()
     whole = not (options.test or options.sim or options.no_run)
+    if whole and options.add:
+        sys.exit("coverage: --add needs --test or --sim; a whole run uses no earlier counters")
     try:
         entries = exemptions.parse((HERE / "exempt.txt").read_text())
     except ValueError as error:
@@ -155,11 +172,15 @@ def main() -> int:
     print_folders([line for line in lines if line.file.startswith(shown)])
     if not whole:
         return int(failed_tests > 0)
+    unmeasured = unmeasured_paths(lines)
+    for path in unmeasured:
+        print(f"no coverage data: {path}")
     for entry in stale:
         print(f"stale in exempt.txt: {entry.file} {entry.function}: {entry.text}")
     print(f"\n{len(required)} required lines not run, {len(entries) - len(stale)} exempt, "
-          f"{len(stale)} stale entries, {failed_tests} failed tests")
-    return int(bool(required or stale or failed_tests))
+          f"{len(stale)} stale entries, {len(unmeasured)} paths without data, "
+          f"{failed_tests} failed tests")
+    return int(bool(required or stale or unmeasured or failed_tests))
 
 
 if __name__ == "__main__":
