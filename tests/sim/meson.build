@@ -95,16 +95,19 @@ test(
   suite: 'sim',
   timeout: 1800, # it runs at low priority, beside the system tests
 )
-if not sanitized
-  test('tests/sim/gate', find_program('gate'), args: [leat_sim, '160'], suite: 'search', timeout: 0)
-endif
-test(
-  'tests/sim/fresh',
-  find_program('fresh'),
-  args: [leat_sim, sanitized ? '200' : '5000'],
-  suite: 'search',
-  timeout: 0,
-)
+# The script, its seeds, and the number of parts in which they run.
+foreach row : sanitized ? [['fresh', '200', 1]] : [['gate', '160', 2], ['fresh', '5000', 10]]
+  foreach part : range(1, row[2] + 1)
+    test(
+      'tests/sim/' + row[0],
+      files(row[0]),
+      args: [leat_sim, row[1]],
+      env: {'LEAT_TEST_PART': '@0@/@1@'.format(part, row[2])},
+      suite: 'search',
+      timeout: 0,
+    )
+  endforeach
+endforeach
 
 # How long partitions cannot be written to, at most: milliseconds of virtual time.
 foreach kind, limit : {'stop': '50', 'kill': '3000', 'power': '3600'}

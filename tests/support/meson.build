@@ -9,7 +9,7 @@ check = declare_dependency(
     dependencies: check,
     include_directories: root,
   ),
-  link_args: '-Wl,--wrap=_mark_point',
+  link_args: ['-Wl,--wrap=_mark_point', cc.get_supported_link_arguments('-fuse-ld=mold')], # 300 programs
   include_directories: root,
   dependencies: check,
 )

@@ -25,7 +25,7 @@ system_shards = {'none': {}, 'thread': {'LEAT_TEST_SHARDS': '2'}}.get(
 )
 
 # `system` runs sanitized; `plain` has what also, or only, makes sense without sanitizers: memory,
-# full sizes, installation.
+# full sizes, installation. `quick` is the first tier's: Debian's packages only, and no root.
 # Suites, and into how many parts a test is cut that would be waited for. Most of their time all
 # of them wait, so tests/run has many at once, and the longest first.
 foreach name, how : {
@@ -62,6 +62,7 @@ foreach name, how : {
   'cluster/test_matrix': [['cluster'], 4],
   'cluster/test_matrix_faults': [['cluster'], 3],
   'cluster/test_problems': [['cluster'], 1],
+  'cluster/test_protocols': [['quick'], 1],
   'cluster/test_real_size_small': [['cluster'], 2],
   'cluster/test_recover': [['cluster'], 1],
   'cluster/test_stall': [['cluster'], 1],
@@ -116,33 +117,34 @@ foreach name, how : {
   endforeach
 endforeach
 
-if get_option('b_sanitize') == 'none'
-  foreach name : [
-    'client/test_consumer_model',
-    'client/test_transaction_faults',
-    'client/test_embed',
-    'client/test_large_group',
-    'cluster/test_fault_reports',
-    'cluster/test_hour',
-    'cluster/test_real_size',
-    'cluster/test_real_size_transactions',
-    'deploy/test_archive',
-    'deploy/test_clean_debian',
-    'deploy/test_compilers',
-    'deploy/test_debian',
-    'upgrade/test_backup_releases',
-    'upgrade/test_releases',
-    'upgrade/test_transaction_releases',
-  ]
+# tests/run_tiers.py divides these into jobs.
+foreach name : sanitized ? [] : [
+  'client/test_consumer_model',
+  'client/test_transaction_faults',
+  'client/test_embed',
+  'client/test_large_group',
+  'cluster/test_fault_reports',
+  'cluster/test_hour',
+  'cluster/test_real_size',
+  'cluster/test_real_size_transactions',
+  'deploy/test_archive',
+  'deploy/test_clean_debian',
+  'deploy/test_compilers',
+  'deploy/test_debian',
+  'upgrade/test_backup_releases',
+  'upgrade/test_releases',
+  'upgrade/test_transaction_releases',
+]
+  parts = {'deploy/test_clean_debian': 4, 'deploy/test_compilers': 3}.get(name, 1)
+  foreach part : range(1, parts + 1)
     test(
       'tests/system/' + name + '.py',
       python,
       args: files(name + '.py'),
-      env: system_env,
-      depends: [leatd, leat_tool, transactor, examples],
+      env: system_env + {'LEAT_TEST_PART': '@0@/@1@'.format(part, parts)},
+      depends: [leatd, leat_tool, gaps, liar, transactor, examples],
       suite: 'long',
       timeout: 0,
-      priority: name == 'cluster/test_hour' ? 1 : 0, # the others run beside it
     )
   endforeach
-endif
+endforeach

@@ -6,8 +6,7 @@ what they need.
 One system runs, in this order:
 - the README's commands that build, start a broker, and write and read a record;
 - deploy/archive/build, which packs that build, and the commands of the archive's README;
-- tests/run for the house checks that need no build, and for one program of each of its builds:
-  release, asan, tsan and fuzz. All of tests/run would take an hour of CPU;
+- tests/run, and one program of each of its other builds: asan, tsan and fuzz;
 - with the README's build, the system tests that depend most on the versions of OpenSSL and Python,
   and deploy/cluster-demo;
 - the linters, on Debian 13 only, where they are newer than those that the rules were written for.
@@ -19,9 +18,8 @@ import unittest
 
 from leat_build import ROOT
 from leat_root import SOURCES, Root
+from leat_system import main
 
-CHECKS = " ".join(f"tools/check/{name}.py"
-                  for name in ("docs", "layers", "thresholds", "tidy", "tree", "words"))
 UNIT_TEST = "tests/unit/proto/test_snappy.c"
 SYSTEM_TESTS = ("test_client_certificates.py", "test_secure.py", "test_tls.py Clients",
                 "test_token_keys.py")
@@ -70,12 +68,10 @@ class CleanDebian:
         self.assertIn("hello\n", told)
 
     def run_tests(self, root: Root) -> None:
-        for words, result in ((f"{CHECKS} {UNIT_TEST}", UNIT_TEST),
-                              (f"asan {UNIT_TEST}", UNIT_TEST), (f"tsan {UNIT_TEST}", UNIT_TEST),
-                              ("fuzz tests/fuzz/fuzz_frame.c", "fuzz / tests/fuzz/fuzz_frame.c")):
+        for words in ("", f"asan {UNIT_TEST}", f"tsan {UNIT_TEST}", "fuzz tests/fuzz/fuzz_frame.c"):
             with self.subTest(f"tests/run {words}"):
                 told = root.run(f"LEAT_FUZZ_SECONDS=1 tests/run {words}")
-                self.assertRegex(told, rf"{result} +OK")
+                self.assertRegex(told, r"\n[1-9]\d* passed, 0 failed")
 
     def system_tests(self, root: Root) -> None:
         for name in SYSTEM_TESTS:
@@ -100,11 +96,7 @@ class CleanDebian:
         if not (ROOT / ".git").is_dir():
             self.skipTest("NOT RUN: the linters need the history")
         root.copy(ROOT / ".git")
-        told = root.run(script("deploy/packages lint",
-                               "ninja -C build/release $(tests/needed.py build/release lint)",
-                               "tests/lint build/release"))
-        if reason := re.search("NOT RUN.*", told):
-            self.skipTest(reason[0])
+        root.run("tests/run lint")
 
     def test_debian_packages(self) -> None:
         root = self.clean("packages")
@@ -125,4 +117,4 @@ class Debian13(CleanDebian, unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    main()

@@ -19,6 +19,7 @@ import subprocess
 import unittest
 
 from leat_root import HOME, Root
+from leat_system import main
 
 BUILD = "build/warnings"
 INSTALL = "DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends"
@@ -51,7 +52,6 @@ class Compilers(unittest.TestCase):
         cls.addClassCleanup(cls.root.close)
         cls.root.run(f"""
             deploy/packages test
-            {INSTALL} librdkafka-dev
             [ -f {BUILD}/build.ninja ] || meson setup {BUILD} -Dtests=enabled -Dwerror=true
             ninja -C {BUILD} build.ninja
             ninja -C {BUILD} $(ninja -C {BUILD} --quiet -t targets all |
@@ -131,4 +131,4 @@ class Debian13(Compilers):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    main()

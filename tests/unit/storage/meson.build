@@ -84,6 +84,7 @@ foreach name : [
   elif name != 'store/test_store_crash'
     unit_tests += {'storage/' + name + '.c': program}
   else
+    store_crash = program
     # SWEEP_SEED is the first seed, SWEEP_SEEDS the last.
     foreach first, last : sanitized ? {'1': '3'} : {'1': '6', '7': '12'}
       test(

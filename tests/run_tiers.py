@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which tests belong to which suite, tier and job. The meson.build files give each test its suites.
+A test that no tier includes fails every run (`unassigned_tests`)."""
+import dataclasses
+import fnmatch
+
+from run_process import CORES
+from run_trees import Test
+
+
+@dataclasses.dataclass(frozen=True)
+class Selection:
+    """The tests of a tree that have one of `suites`, and whose file's path ends like one of `only`
+    and none of `without`. All three are lists of words."""
+    tree: str
+    suites: str
+    only: str = "*"
+    without: str = ""
+
+    def includes(self, test: Test) -> bool:
+        def matches(patterns: str) -> bool:
+            return any(fnmatch.fnmatch("/" + test.file, "*/" + p) for p in patterns.split())
+
+        return (test.tree == self.tree and not test.suites.isdisjoint(self.suites.split())
+                and matches(self.only) and not matches(self.without))
+
+
+# Unit tests that are too expensive for the first tier; `ci` has them.
+SLOW = "test_store_crash.c test_compaction_sizes.c test_recovery.c"
+# Unit tests that take more than about 5 s with sanitizers; `long` has them.
+SLOW_SANITIZED = ""
+# Tests with real brokers that are too expensive for `ci`; `long` has them.
+SLOW_SYSTEM = "test_syscalls.py test_access_stays.py test_secure_rolling.py"
+
+QUICK = [Selection("release", "check unit quick", without=SLOW)]
+CI = [
+    Selection("release", "unit", only=SLOW),
+    Selection("release", "sim", without="unit/*"),
+    Selection("release", "lint plain cluster clients", without=SLOW_SYSTEM),
+    Selection("asan", "unit system", without=SLOW_SANITIZED),
+]
+
+SUITES = {
+    "check": ("includes, symbols, layout, generated pages; and lint",
+              Selection("release", "check lint_all")),
+    "lint": ("clang-tidy, ruff, mypy, eslint and tsc on files newer than the first release",
+             Selection("release", "lint_all")),
+    "unit": ("unit tests and crash sweeps", Selection("release", "unit")),
+    "system": ("tests with one real broker", Selection("release", "system plain")),
+    "plain": ("those of them that measure memory, use full sizes or install",
+              Selection("release", "plain")),
+    "cluster": ("three real brokers under load: killed, paused, partitioned, wiped; the console",
+                Selection("release", "cluster quick")),
+    "clients": ("Kafka's client libraries, from Debian, PyPI, npm, Go and Maven",
+                Selection("release", "clients")),
+    "rare": ("Kafka Streams, Connect, Flink, Testcontainers and other tools",
+             Selection("release", "rare")),
+    "sim": ("clusters on virtual time: regressions, crash sweeps, 40 seeds",
+            Selection("release", "sim")),
+    "asan": ("unit and system under AddressSanitizer and UBSan; odd requests",
+             Selection("asan", "unit system")),
+    "tsan": ("everything with threads under ThreadSanitizer", Selection("tsan", "threads")),
+    "clang": ("compile the whole tree with clang", Selection("clang", "")),
+    "fuzz": ("10 s of each fuzz target (LEAT_FUZZ_SECONDS changes that)",
+             Selection("fuzz", "fuzz")),
+    "coverage": ("the lines of storage and broker/core that no unit test or simulation runs",
+                 Selection("release", "coverage")),
+    "plants": ("planted bugs, each of which the simulator or a unit test must find",
+               Selection("plants", "plants")),
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class Job:
+    """A piece of `long`. With `parts`, it is that many jobs, which share the selected tests."""
+    name: str
+    selection: Selection
+    parts: int = 1
+    width: int = 2 * CORES  # tests at a time
+    minutes: int = 10  # on two cores; used for the time budget until the job has been measured
+    part: int = 0
+
+
+def long_release(only: str) -> Selection:
+    return Selection("release", "long search", only)
+
+
+def long_asan(only: str) -> Selection:
+    return Selection("asan", "long search", only)
+
+
+# The lanes run side by side, each one job at a time.
+LANES = {
+    # One job that needs little CPU time.
+    "hour": [Job("hour", long_release("test_hour.py"), minutes=61)],
+    # Real brokers, which have deadlines.
+    "brokers": [
+        Job("history", long_release("test_history.py"), width=1),
+        Job("system", Selection("release", "system")),
+        Job("slow-system", Selection("release", "cluster clients", SLOW_SYSTEM)),
+        Job("tsan", SUITES["tsan"][1], width=CORES + 1),
+        Job("upgrades", long_release("upgrade/*"), width=2),
+        Job("libleat", long_release("system/client/*"), width=2),
+        Job("fault-reports", long_release("test_fault_reports.py")),
+        Job("access", long_release("clients/access/*")),
+        Job("rare", SUITES["rare"][1], width=2),
+        Job("real-size", long_release("test_real_size*"), parts=2, width=1),
+        Job("asan-system", long_asan("system/* odd/*")),
+    ],
+    # Computation and builds, at a low priority.
+    "compute": [
+        Job("coverage", SUITES["coverage"][1]),
+        Job("plants", SUITES["plants"][1], parts=2, width=1),
+        Job("asan-unit", Selection("asan", "unit", SLOW_SANITIZED), width=CORES),
+        Job("asan-unit-slow", Selection("asan", "search", "unit/*", "test_store_crash.c"),
+            width=CORES),
+        Job("sim-gate", long_release("sim/gate"), parts=2, width=1),
+        Job("sim-disasters", long_release("days.c outages.c"), width=CORES),
+        Job("lint", SUITES["lint"][1]),
+        Job("clang", SUITES["clang"][1]),
+        Job("fuzz", SUITES["fuzz"][1], width=CORES),
+        Job("mutants", long_release("mutate.py"), width=1),
+        Job("store-sweeps", long_release("unit/*"), width=CORES),
+        Job("asan-store-sweeps", long_asan("test_store_crash.c"), width=CORES),
+        Job("asan-sim", long_asan("sim/*"), width=CORES),
+        Job("sim-fresh", long_release("sim/fresh"), parts=10, width=1),
+        Job("archives", long_release("test_archive.py")),
+        Job("debian-packages", long_release("test_debian.py")),
+        Job("clean-debian", long_release("test_clean_debian.py"), parts=4),
+        Job("compilers", long_release("test_compilers.py"), parts=3),
+    ],
+}
+
+
+def lane_jobs(lane: str) -> list[Job]:
+    return [job if job.parts == 1 else dataclasses.replace(job, name=f"{job.name}-{n + 1}", part=n)
+            for job in LANES[lane] for n in range(job.parts)]
+
+
+JOBS = {job.name: job for lane in LANES for job in lane_jobs(lane)}
+
+# The suites that matter in a tree. In the release tree, all do.
+REQUIRED = [Selection("asan", "unit system long search"), SUITES["tsan"][1], SUITES["fuzz"][1],
+            SUITES["plants"][1]]
+
+
+def unassigned_tests(tests: list[Test]) -> list[Test]:
+    assigned = [*QUICK, *CI, *(job.selection for job in JOBS.values())]
+    return [test for test in tests
+            if (test.tree == "release" or any(s.includes(test) for s in REQUIRED))
+            and not any(s.includes(test) for s in assigned)]

@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""tests/run on a small project: it is green only if every test has run and passed."""
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
+import unittest
+
+from run_results import count_cases
+
+HERE = pathlib.Path(__file__).resolve().parent
+TIERS = """
+CI = QUICK
+LANES = {"compute": [Job("a", long_release("a"), minutes=1), Job("b", long_release("b"))]}
+JOBS = {job.name: job for job in lane_jobs("compute")}
+"""
+
+
+class Counting(unittest.TestCase):
+    def test_status_and_output_give_the_counts(self) -> None:
+        checks = "100%: Checks: 3, Failures: 0, Errors: 0\n"
+        skip = "a ... skipped '{}'\nRan 2 tests in 1s\nOK (skipped=1)\n"
+        for status, text, is_strict, expected in [
+            (0, checks, False, (3, 0, 0)),
+            (-11, checks, False, (3, 1, 0)),
+            (None, checks, False, (3, 1, 0)),
+            (0, "33%: Checks: 3, Failures: 1, Errors: 1\n", False, (1, 2, 0)),
+            (1, "Ran 1 test in 1s\nFAILED (failures=2, errors=1)\n", False, (0, 3, 0)),
+            (0, "Running suite(s): test_log\n", False, (0, 1, 0)),
+            (0, "Ran 0 tests in 0s\nOK\n", False, (0, 1, 0)),
+            (0, "Ran 0 tests in 0s\nOK (skipped=1)\n", False, (0, 1, 0)),
+            (0, skip.format("it numbers nothing"), True, (1, 0, 1)),
+            (0, skip.format("NOT RUN: go is not installed"), False, (1, 0, 1)),
+            (0, skip.format("NOT RUN: go is not installed"), True, (1, 1, 0)),
+            (0, skip.format("another reason"), False, (1, 1, 0)),
+            (77, "", False, (0, 1, 0)),
+        ]:
+            with self.subTest(status=status, text=text, is_strict=is_strict):
+                got = count_cases(status, text, needs_summary=True, is_strict=is_strict)
+                self.assertEqual((got.passed, len(got.failures), len(got.skips)), expected)
+
+
+class Runner(unittest.TestCase):
+    def setUp(self) -> None:
+        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.write_script("deploy/packages", "")
+        (self.root / "tests").mkdir()
+        for path in [*HERE.glob("run*"), HERE / "skips.txt"]:
+            shutil.copy(path, self.root / "tests")
+        self.append("tests/run_tiers.py", TIERS)
+        self.append("meson_options.txt", "option('tests', type: 'feature')")
+        self.append("meson.build", "project('small')")
+        self.append(".gitignore", "build")
+        self.add_test("good", "unit", "")
+
+    def append(self, name: str, text: str) -> None:
+        with (self.root / name).open("a") as file:
+            print(text, file=file)
+
+    def write_script(self, name: str, text: str) -> None:
+        path = self.root / name
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(f"#!/bin/sh\n{text}\n")
+        path.chmod(0o755)
+
+    def add_test(self, name: str, suite: str, text: str, more: str = "") -> None:
+        self.write_script(name, text)
+        self.append("meson.build", f"test('{name}', files('{name}'), suite: '{suite}', {more})")
+
+    def expect(self, words: str, status: int, pattern: str, **env: str) -> None:
+        done = subprocess.run(["tests/run", *words.split()], cwd=self.root, text=True, check=False,
+                              env={**os.environ, "CI": "", **env}, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT)
+        self.assertEqual(done.returncode, status, done.stdout)
+        self.assertRegex(done.stdout, pattern)
+
+    def commit(self) -> str:
+        return subprocess.check_output(
+            "git init -q && git add . && git -c user.name=a -c user.email=a@example.org "
+            "commit -qm change && git rev-parse HEAD", shell=True, cwd=self.root, text=True,
+            env={"PATH": os.environ["PATH"]})[:12]
+
+    def test_a_killed_or_silent_test_fails(self) -> None:
+        self.add_test("killed", "unit", "kill -9 $$")
+        self.add_test("test_silent", "unit", "")
+        self.expect("", 1, "\n1 passed, 2 failed\n$")
+        self.expect("good", 0, "\n1 passed, 0 failed\n$")
+        self.expect("fuzz unknown", 2, "'unknown' is no file")
+        self.expect("sim unit", 1, "no test matches")
+
+    def test_a_hanging_test_is_ended(self) -> None:
+        self.add_test("hangs", "quick", "tail -f /dev/null", "timeout: 1")
+        self.expect("", 1, "hangs: timeout")
+
+    def test_a_killed_runner_is_not_green(self) -> None:
+        self.add_test("killer", "unit", "kill -9 $PPID")
+        self.expect("", -signal.SIGKILL, "^(?!(?s:.*)passed)")
+
+    def test_a_failed_build_fails(self) -> None:
+        self.add_test("late", "unit", "", "depends: custom_target(output: 'x', command: 'false')")
+        self.expect("", 1, "failed: build release\n.*\n0 passed, 1 failed")
+
+    def test_a_test_in_no_tier_fails(self) -> None:
+        self.add_test("forgotten", "long", "")
+        self.expect("", 1, "forgotten is in no tier")
+
+    def test_a_missing_tool_fails_only_in_ci(self) -> None:
+        self.add_test("client", "unit", "echo NOT RUN: go is not installed; exit 77")
+        self.expect("", 0, "1 passed, 0 failed, 1 skipped")
+        self.expect("", 1, "1 passed, 1 failed", CI="true")
+        self.expect("ci", 1, "1 passed, 1 failed")
+
+    def test_long_resumes_and_keeps_results(self) -> None:
+        seeds = self.root / "build/seeds"
+        self.add_test("a", "search", f'echo $LEAT_TEST_FIRST_SEED >>"{seeds}"')
+        self.add_test("b", "search", '[ -z "$DIE" ] || kill -9 $PPID')
+        first = self.commit()
+        self.write_script("a", "false")  # not committed yet, so not tested
+        self.expect("long --for 9m", 1, f"\na +passed +{first}.*\nb +not run +never")
+        self.expect("long", 1, "\nb +FAILED +never", DIE="1")
+        self.expect("long", 1, "1 passed, 1 failed, 0 not run")
+        self.assertEqual(len(seeds.read_text().split()), 1)
+        self.expect("long a b", 0, f"\nb +passed, 1 failed before +{first}")
+        self.assertRegex(seeds.read_text(), r"^(\d+)\n\1\n$")
+        second = self.commit()
+        self.expect("long --status", 1, f"\na +not run +{first}")
+        self.expect("long", 1, f"\na +FAILED +{first}.*\nb +passed +{second}")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
