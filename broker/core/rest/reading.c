@@ -104,7 +104,7 @@ static bool reading_must_omit_epochs(const struct node *n)
         const char *version = n->image->brokers[i].version;
 
         if (strcmp(version, "0.17.0") == 0)
-            return strcmp(version, LEAT_VERSION) != 0;
+            return true;
     }
     return false;
 }
