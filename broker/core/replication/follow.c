@@ -280,6 +280,13 @@ static void expect_gaps(const struct partition *p, const Leat__ReplicaFetchResul
         log_accept_gaps(p->log, r->sparse_end, r->buried_end);
 }
 
+/* The log's end must rise with every batch. No checksum covers the base offset. */
+static bool follow_offsets_are_valid(const struct batch *b)
+{
+    return b->base_offset >= 0 && b->last_offset_delta >= 0 &&
+           b->base_offset < INT64_MAX - b->last_offset_delta;
+}
+
 static bool goes_on(const struct log *log, const struct batch *b)
 {
     return b->base_offset == log_end(log) ||
@@ -298,7 +305,8 @@ static bool append_all(struct following *g, const Leat__ReplicaFetchResult *r,
     while (data.len > 0) {
         struct batch b;
 
-        if (batch_parse(data, &b) || !batch_checksum_ok(&b, data))
+        if (batch_parse(data, &b) || !batch_checksum_ok(&b, data) ||
+            !follow_offsets_are_valid(&b))
             return false;
         if (begins_within(p, &b)) {
             MARK("follower begins within a batch");

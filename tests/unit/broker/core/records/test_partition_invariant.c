@@ -3,6 +3,7 @@
  * Each condition of a partition's invariant is reported, and stops a truncation. */
 #include "broker/core/records/partition_invariant.h"
 #include "broker/core/replication/fetcher_inner.h"
+#include "tests/support/opaque_batch.h"
 #include "tests/support/violation.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 
@@ -88,6 +89,25 @@ START_TEST(a_release_truncates_only_a_consistent_follower_of_the_current_leader)
 }
 END_TEST
 
+/* The first batch would end before it begins, the second beyond the largest offset. */
+START_TEST(a_leaders_batch_cannot_move_the_logs_end_backwards)
+{
+    Leat__ReplicaFetchResult r = LEAT__REPLICA_FETCH_RESULT__INIT;
+    struct following *g = follower->following;
+    uint8_t data[BATCH_HEADER] = {0};
+
+    r.diverging_end = -1;
+    r.sparse_end = INT64_MAX;
+    opaque_batch_write(data, sizeof data, 0);
+    batch_stamp(data, _i == 0 ? 5 : INT64_MAX, leader->leader_epoch);
+    store_u32(data + BATCH_AT_LAST_OFFSET_DELTA, _i == 0 ? (uint32_t)-3 : 0);
+    store_u32(data + BATCH_AT_CRC,
+              crc32c(0, data + BATCH_AT_ATTRIBUTES, sizeof data - BATCH_AT_ATTRIBUTES));
+    following_take(g, &r, (struct bytes){data, sizeof data});
+    ck_assert(g->got_bad_batch);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, partition_setup, partition_teardown);
@@ -95,4 +115,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, state_that_contradicts_the_role_is_reported);
     tcase_add_test(tc,
                    a_release_truncates_only_a_consistent_follower_of_the_current_leader);
+    tcase_add_loop_test(tc, a_leaders_batch_cannot_move_the_logs_end_backwards, 0, 2);
 }
