@@ -6,6 +6,7 @@
  *     replay_X --seeds DIR     write the seeds, for libFuzzer to begin with
  *     replay_X FILE...         these inputs, such as one that crashed */
 #include "proto/base/check.h"
+#include "proto/base/invariant.h"
 #include "proto/base/prng.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -97,6 +98,7 @@ int main(int argc, char **argv)
     const char *folder = argc == 3 && strcmp(argv[1], "--seeds") == 0 ? argv[2] : NULL;
     unsigned count = 0;
 
+    full_checks_enabled = true;
     if (argc > 1 && folder == NULL) {
         for (int i = 1; i < argc; i++)
             replay_file(argv[i]);
