@@ -9,6 +9,27 @@ import threading
 from confluent_kafka import Consumer, KafkaException, TopicPartition
 
 
+class RedeliveryFilter:
+    """librdkafka pauses all partitions for a rebalance callback, and resumes at the application's
+    position. poll() advances that only after it has dequeued a record, so a pause in between
+    delivers the record twice. Only that repeat is dropped: of the last record before a callback,
+    as the next record of a partition that the member has kept."""
+
+    def __init__(self) -> None:
+        self.last: dict[tuple[str, int], int] = {}  # at most one entry
+        self.may_repeat: dict[tuple[str, int], int] = {}
+
+    def note_callback(self, moved: list[TopicPartition]) -> None:
+        self.may_repeat |= self.last
+        self.last = {}
+        for each in moved:
+            self.may_repeat.pop((each.topic, each.partition), None)
+
+    def admit(self, topic: str, partition: int, offset: int) -> bool:
+        self.last = {(topic, partition): offset}
+        return self.may_repeat.pop((topic, partition), None) != offset
+
+
 def main() -> None:
     brokers, group, name, subscription, protocol, assignor, instance = sys.argv[1:]
     config = {"bootstrap.servers": brokers, "group.id": group, "client.id": name,
@@ -27,9 +48,11 @@ def main() -> None:
         os.write(1, " ".join(map(str, (name, *words))).encode() + b"\n")
 
     def report(event: str, _: Consumer, partitions: list[TopicPartition]) -> None:
+        redeliveries.note_callback(partitions)
         for partition in partitions:
             emit(event, partition.topic, partition.partition)
 
+    redeliveries = RedeliveryFilter()
     stopped = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stopped.set())
     consumer = Consumer(config)
@@ -45,7 +68,8 @@ def main() -> None:
                 raise KafkaException(error)
             print(error, file=sys.stderr)
             continue
-        emit("record", record.topic(), record.partition(), record.offset())
+        if redeliveries.admit(record.topic(), record.partition(), record.offset()):
+            emit("record", record.topic(), record.partition(), record.offset())
         try:
             consumer.commit(record, asynchronous=False)
         except KafkaException as failure:
