@@ -623,7 +623,7 @@ START_TEST(refusals_say_what_is_wrong_with_a_request)
 }
 END_TEST
 
-START_TEST(release_that_is_being_written_at_the_timeout_keeps_the_member)
+START_TEST(release_that_waits_for_a_commit_at_the_timeout_keeps_the_member)
 {
     struct worker a = {.name = "a", .patience_ms = 1000}, b = {.name = "b"};
 
@@ -631,6 +631,7 @@ START_TEST(release_that_is_being_written_at_the_timeout_keeps_the_member)
     scene_join(&s, &b, "g", "orders");
     scene_beat(&s, &a);
     scene_pass_ms(&s, 999);
+    scene_send_commit(&s, &a, "g", "orders", 3, 5);
     scene_send_beat(&s, &a);
     scene_pass_ms(&s, 1);
     ck_assert_str_eq(scene_beat(&s, &a), "orders 0 1");
@@ -746,7 +747,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, groups_and_members_are_bounded);
     tcase_add_test(tc, joining_again_fences_the_former_self);
     tcase_add_test(tc, refusals_say_what_is_wrong_with_a_request);
-    tcase_add_test(tc, release_that_is_being_written_at_the_timeout_keeps_the_member);
+    tcase_add_test(tc, release_that_waits_for_a_commit_at_the_timeout_keeps_the_member);
     tcase_add_loop_test(tc, deleted_topic_is_hidden_before_its_removal_is_durable, 0, 2);
     tcase_add_test(tc, owned_partitions_of_an_unknown_topic_do_not_delay_a_release);
     tcase_add_test(tc, no_rebalance_reason_is_written_after_the_last_member_has_left);

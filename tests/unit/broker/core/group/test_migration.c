@@ -728,6 +728,19 @@ static void add_for_any_page_size(TCase *tc, void (*setup)(void))
     tcase_add_test(tc, retention_counts_only_time_in_which_groups_were_served);
 }
 
+START_TEST(description_goes_to_partition_0_until_the_split)
+{
+    Leat__GroupDescribeRequest q = LEAT__GROUP_DESCRIBE_REQUEST__INIT;
+    const struct request r = {.row = rpc_api_row(RPC_GROUP_DESCRIBE), .header = &q.base};
+
+    q.groups = (char *[]){other};
+    q.n_groups = 1;
+    ck_assert_int_eq(coordinator_partition_for(&source.image, &r), 0);
+    scene_split_metadata(&source);
+    ck_assert_int_eq(coordinator_partition_for(&source.image, &r), OTHER);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     TCase *small = another_case("small pages");
@@ -747,4 +760,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(small, import_survives_a_fault_after_each_page, 0, FAULTS);
     tcase_add_loop_test(small, new_leader_of_either_partition_restarts_the_copy, 0, 2);
     tcase_add_test(tc, records_that_contradict_a_members_protocol_are_refused);
+    tcase_add_test(tc, description_goes_to_partition_0_until_the_split);
 }
