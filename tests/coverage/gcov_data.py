@@ -4,6 +4,7 @@ import dataclasses
 import json
 import pathlib
 import subprocess
+import sys
 from collections.abc import Iterator
 
 MEASURED = ("storage/", "broker/core/")
@@ -37,11 +38,13 @@ def reset_counters(build: pathlib.Path, *, only_outdated: bool) -> None:
 
 def read_lines(root: pathlib.Path, build: pathlib.Path) -> list[Line]:
     """Every executable line. The counts of a header's line are summed over its users."""
-    output = subprocess.run(
+    done = subprocess.run(
         ["gcov", "--json-format", "--stdout", "--branch-probabilities", *current_notes(build)],
-        cwd=build, check=True, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL).stdout
+        cwd=build, check=False, text=True, capture_output=True)
+    if done.returncode != 0:
+        sys.exit(f"{done.stderr[-2000:]}\ncoverage: gcov failed")
     lines: dict[tuple[str, int], Line] = {}
-    for unit in output.splitlines():
+    for unit in done.stdout.splitlines():
         for source in json.loads(unit)["files"]:
             file = source["file"].removeprefix("../../")
             if not file.startswith(MEASURED) or not file.endswith((".c", ".h")):
