@@ -52,11 +52,8 @@ static void migration_start_freeze(struct operation *op)
 {
     struct records records;
 
-    /* An earlier leadership of the same epoch may have proposed it. */
-    if (op->c->groups.split.is_frozen) {
-        operation_finish(op);
-        return;
-    }
+    /* migration_advance has waited for what an earlier leadership proposed. */
+    CHECK(!op->c->groups.split.is_frozen);
     records_init(&records);
     migration_record(&records, LEAT__GROUP__SPLIT__STEP__FROZEN, 0,
                      groups_served_ms(&op->c->groups));
@@ -259,10 +256,7 @@ static void import_start(struct operation *op)
 {
     struct import *import;
 
-    if (op->c->groups.split.is_imported) { /* see migration_start_freeze */
-        operation_finish(op);
-        return;
-    }
+    CHECK(!op->c->groups.split.is_imported); /* see migration_start_freeze */
     import = op->work = operation_alloc(op, sizeof *import);
     import->op = op;
     import_ask_page(op);

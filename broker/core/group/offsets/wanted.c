@@ -145,10 +145,7 @@ static void expire(struct operation *op)
     struct committed *o;
     struct map wants;
 
-    if (g == NULL || !is_settled(op->c, g)) {
-        operation_finish(op);
-        return;
-    }
+    CHECK(g != NULL && is_settled(op->c, g)); /* it began in an empty queue */
     CHECK_INVARIANT(group_invariant, &op->c->groups, g);
     records_init(&records);
     wants = group_wants(g, lobby_find(op->c, g->name));

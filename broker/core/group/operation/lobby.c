@@ -382,10 +382,7 @@ void lobbies_end(struct coordinator *c, enum status why)
 
 void lobbies_release(struct coordinator *c)
 {
-    struct lobby *l;
-
-    for (size_t i = 0; (l = map_next(&c->lobbies, &i)) != NULL;)
-        lobby_free(c, l);
+    CHECK(c->lobbies.count == 0); /* lobbies_end has run */
     map_release(&c->lobbies);
     heap_release(&c->alarms);
 }

@@ -49,15 +49,12 @@ void request_group_delete(struct coordinator *c, struct request *r)
         operation_begin(c, q->group, r, true, NULL, start_delete);
 }
 
-/* While this stood in line, somebody may have joined or committed. */
+/* It begins only in an empty queue, so the group is as idle_sweep found it. */
 void operation_expire_group(struct operation *op)
 {
     const struct group *g = operation_group(op);
 
-    if (g == NULL || !group_is_idle(op->c, g)) {
-        operation_finish(op);
-        return;
-    }
+    CHECK(g != NULL && group_is_idle(op->c, g));
     CHECK(g->members.count == 0);
     if (!g->is_unused)
         idle_log_expiry(op->c, g->name, g->offsets.count,
