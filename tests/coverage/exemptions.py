@@ -6,7 +6,8 @@ from typing import NamedTuple
 from gcov_data import Line
 
 REQUIRED = ("storage/", *(f"broker/core/{folder}/" for folder in (
-    "records", "replication", "quorum", "cluster", "node", "metadata", "transaction")))
+    "records", "replication", "quorum", "cluster", "node", "metadata", "transaction",
+    "group", "coordinator", "recovery", "gateway")))
 UNREACHABLE = re.compile(r'CHECK\((false|!"[^"]*")\);( */\*.*\*/)?')
 
 
