@@ -154,7 +154,12 @@ def join_new(s: Scene) -> None:
 
     def after(message: Message, joined: Message) -> Any:
         group = message["group_id"] or ""
-        said = s.do("DescribeGroups", version=5, groups=[group])["groups"][0]
+
+        def describe() -> Any:
+            return s.do("DescribeGroups", version=5, groups=[group])["groups"][0]
+        if message.get("rebalance_timeout_ms") in (0, 1):  # its expiry would race with the request
+            s.until(lambda: describe()["state"] in ("Empty", "Dead"))
+        said = describe()
         leave(s, group, joined.get("member_id", ""))
         return {**said, "members": len(said["members"])}
     s.odd(fresh, then=after)

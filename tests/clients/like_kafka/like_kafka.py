@@ -1,16 +1,21 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The same questions to Leat and to Kafka: like_kafka.py [--record] [REQUEST...]
+"""The same questions to Leat and to Kafka: like_kafka.py [--record | --accept] [REQUEST...]
 
 Without --record a leatd is started and asked, and what it says is compared with Kafka's answers,
 which lie in answers/, a file for each request. With --record they are made anew: Kafka is fetched
 from Maven Central and started here, on a port of 127.0.0.1.
 
-Ends with 1 if an answer differs and on_purpose.py has no reason for it.
+An answer that differs needs a rule in on_purpose.py, and must equal the one in leat_answers/.
+--accept rewrites that folder from the answers that have a rule; review its diff.
+
+Ends with 1 for any other answer, and if a rule or an answer in leat_answers/ is unused.
 """
 import argparse
+import collections
 import concurrent.futures
 import contextlib
+import dataclasses
 import itertools
 import json
 import pathlib
@@ -41,6 +46,7 @@ from scene import SCENES, Answers, Scene
 from wire import APIS, Connection, Message
 
 ANSWERS = HERE / "answers"
+LEAT_ANSWERS = HERE / "leat_answers"
 AT_ONCE = 8  # scenes; they mostly wait
 LIKE = {"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "6000"}
 
@@ -118,18 +124,20 @@ def ask(address: str, wanted: list[str], is_kafka: bool) -> dict[str, Answers]:
 
 # ---- the recording: a line for each question, versions with the same answer together ----
 
-def write(api: str, answers: Answers) -> None:
+def write(folder: pathlib.Path, api: str, answers: Answers) -> None:
     lines = []
     for question, by_version in sorted(answers.items()):
-        spans = {f"{(same := list(group))[0][0]}-{same[-1][0]}": told for told, group in
-                 itertools.groupby(sorted(by_version.items()), key=lambda row: row[1])}
+        # Version minus index is constant as long as no version is missing.
+        rows = [(v, v - n, told) for n, (v, told) in enumerate(sorted(by_version.items()))]
+        spans = {f"{(same := list(group))[0][0]}-{same[-1][0]}": told for (_, told), group in
+                 itertools.groupby(rows, key=lambda row: row[1:])}
         lines.append(f"{json.dumps(question)}: {json.dumps(spans, separators=(',', ':'))}")
-    (ANSWERS / f"{api}.json").write_text("{\n" + ",\n".join(lines) + "\n}\n", encoding="ascii")
+    (folder / f"{api}.json").write_text("{\n" + ",\n".join(lines) + "\n}\n", encoding="ascii")
 
 
-def read(api: str) -> Answers:
+def read(folder: pathlib.Path, api: str) -> Answers:
     answers: Answers = {}
-    for question, spans in json.loads((ANSWERS / f"{api}.json").read_text()).items():
+    for question, spans in json.loads((folder / f"{api}.json").read_text()).items():
         for span, told in spans.items():
             first, last = map(int, span.split("-"))
             answers.setdefault(question, {}).update(dict.fromkeys(range(first, last + 1), told))
@@ -161,54 +169,92 @@ def difference(kafka: Any, ours: Any) -> list[tuple[str, Any, Any]]:
     return silent or [row for row in rows if row[0].endswith("error")] or rows
 
 
-def compare(api: str, kafka: Answers, ours: Answers) -> tuple[int, dict[str, int], list[str]]:
-    """How many answers are equal; how many differ for which reason; what differs without."""
-    equal, excused, other = 0, {}, {}  # type: int, dict[str, int], dict[str, list[int]]
+def describe(name: str, expected: Any, ours: Any) -> str:
+    return "; ".join(f"{field or 'all'}: {name} {a!r}, we {b!r}"
+                     for field, a, b in difference(expected, ours)[:4])
+
+
+@dataclasses.dataclass
+class Comparison:
+    """Of one request. `reasons` has an item for each answer in `intended`."""
+    equal: int = 0
+    intended: Answers = dataclasses.field(default_factory=dict)
+    reasons: list[str] = dataclasses.field(default_factory=list)
+    failures: dict[str, list[int]] = dataclasses.field(default_factory=dict)  # and their versions
+
+    def fail(self, question: str, version: int, text: str) -> None:
+        self.failures.setdefault(f"{question}\n    {text}", []).append(version)
+
+
+def compare(api: str, kafka: Answers, ours: Answers) -> Comparison:
+    found = Comparison()
     offered = {version for by_version in kafka.values() for version in by_version}
     for question, by_version in ours.items():
         for version, told in by_version.items():
             if version not in offered:  # by Kafka any more: old clients ask us alone
                 continue
-            if version not in kafka.get(question, {}):
-                other.setdefault(f"{api}, {question}: Kafka was not asked, use --record",
-                                 []).append(version)
-                continue
             said = json.loads(json.dumps(told))
-            if said == kafka[question][version]:
-                equal += 1
-                continue
-            rows = difference(kafka[question][version], said)
-            why = reason(api, question, rows)
-            if why:
-                excused[why] = excused.get(why, 0) + 1
+            if version not in kafka.get(question, {}):
+                found.fail(question, version, "Kafka was not asked, use --record")
+            elif said == kafka[question][version]:
+                found.equal += 1
+            elif why := reason(api, question, difference(kafka[question][version], said)):
+                found.reasons.append(why)
+                found.intended.setdefault(question, {})[version] = said
             else:
-                line = "; ".join(f"{n or 'all'}: Kafka {a!r}, we {b!r}" for n, a, b in rows[:4])
-                other.setdefault(f"{api}, {question}\n    {line}", []).append(version)
-    return equal, excused, [f"{text} (versions {min(v)}-{max(v)})" for text, v in other.items()]
+                found.fail(question, version, describe("Kafka", kafka[question][version], said))
+    return found
+
+
+def check_stated(found: Comparison, stated: Answers) -> None:
+    """The intended differences must be exactly the stated ones."""
+    for question in sorted(stated.keys() | found.intended.keys()):
+        expected, said = stated.get(question, {}), found.intended.get(question, {})
+        for version in sorted(expected.keys() | said.keys()):
+            if version not in said:
+                found.fail(question, version, "the answer in leat_answers/ is unused")
+            elif version not in expected:
+                found.fail(question, version, f"not in leat_answers/: {said[version]!r}")
+            elif said[version] != expected[version]:
+                found.fail(question, version, describe("stated", expected[version], said[version]))
+
+
+def accept(ours: dict[str, Answers]) -> None:
+    for api, answers in ours.items():
+        if intended := compare(api, read(ANSWERS, api), answers).intended:
+            write(LEAT_ANSWERS, api, intended)
+        else:
+            (LEAT_ANSWERS / f"{api}.json").unlink(missing_ok=True)
 
 
 def report(ours: dict[str, Answers], is_all: bool) -> int:
-    equal, excused, other = 0, {}, []  # type: int, dict[str, int], list[str]
+    stated = {path.stem: read(LEAT_ANSWERS, path.stem) for path in LEAT_ANSWERS.glob("*.json")}
+    excused: collections.Counter[str] = collections.Counter()
+    equal, failures = 0, []
     for api, answers in sorted(ours.items()):
-        same, why, rest = compare(api, read(api), answers)
-        equal += same
-        other += rest
-        for text, count in why.items():
-            excused[text] = excused.get(text, 0) + count
-    for text, count in sorted(excused.items(), key=lambda row: -row[1]):
+        found = compare(api, read(ANSWERS, api), answers)
+        check_stated(found, stated.pop(api, {}))
+        equal += found.equal
+        excused.update(found.reasons)
+        failures += [f"{api}, {text} (versions {min(v)}-{max(v)})"
+                     for text, v in found.failures.items()]
+    if is_all:
+        failures += [f"unused file: leat_answers/{api}.json" for api in stated]
+        failures += [f"unused rule in on_purpose.py: {row.why}"
+                     for row in REASONS if row.why not in excused]
+    for text, count in excused.most_common():
         print(f"{count:5} differ: {text}")
-    for row in REASONS if is_all else ():
-        if row.why not in excused:
-            print(f"no longer needed in on_purpose.py: {row.why}")
-    print("\n".join(other))
-    print(f"{equal} answers are Kafka's, {sum(excused.values())} differ on purpose, "
-          f"{len(other)} questions are answered otherwise")
-    return 1 if other else 0
+    print("\n".join(failures))
+    print(f"{equal} answers are Kafka's, {excused.total()} differ on purpose, "
+          f"{len(failures)} failures")
+    return 1 if failures else 0
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("--record", action="store_true", help="ask Kafka, and keep its answers")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--record", action="store_true", help="ask Kafka, and keep its answers")
+    mode.add_argument("--accept", action="store_true", help="keep Leat's answers that have a rule")
     parser.add_argument("request", nargs="*", help="only these, as in Metadata")
     options = parser.parse_args()
     if options.record:
@@ -226,11 +272,13 @@ def main() -> int:
         finally:
             if broker.process is not None:
                 broker.kill()
+    if options.accept:
+        accept(told)
     if not options.record:
         return report(told, not options.request)
     ANSWERS.mkdir(exist_ok=True)
     for api, answers in told.items():
-        write(api, answers)
+        write(ANSWERS, api, answers)
     return 0
 
 

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where Leat answers otherwise than Kafka, and why that is meant so."""
+"""Where Leat answers otherwise than Kafka, and why that is meant so.
+
+A rule only gives the reason. Leat's whole answer to each such question, in each version, is in
+leat_answers/, and no other passes.
+"""
 import dataclasses
 import re
 from typing import Any
@@ -7,7 +11,7 @@ from typing import Any
 
 @dataclasses.dataclass
 class Different:
-    """All rows of a difference match; what is not said here may be anything."""
+    """Patterns that all rows of a difference match. An absent field, or no error, is 0."""
     why: str
     api: str = ""
     question: str = ""
@@ -26,9 +30,15 @@ REASONS = [
               kafka="^(UNKNOWN_SERVER_ERROR|no answer)$"),
 
     Different("a NUL in a name is told as U+0001", kafka="\0", ours="\1"),
-    Different("what is asked twice is answered twice", question=" twice$"),
+    Different("what is asked twice is answered twice",
+              "^(DescribeLogDirs|ElectLeaders|Produce|Fetch|ListOffsets|DeleteRecords)$",
+              " twice$", r"\[1\]|^items$|base_offset$"),
+    Different("a repeated resource is described once", "DescribeConfigs", "resources twice$",
+              r"^resources\[1\]", ours="^0$"),
+    Different("a partition that is named twice is not reassigned", "AlterPartitionReassignments",
+              " twice$", kafka="^0$", ours="^INVALID_REQUEST$"),
     Different("a topic without partitions is answered as it was asked for",
-              question="topics.partitions empty$"),
+              question="topics.partitions empty$", field="(name|topic_id)$"),
 
     # Transactions.
     Different("versions 4 and 5 of AddPartitionsToTxn are for use between Kafka's brokers",
@@ -61,24 +71,27 @@ REASONS = [
     Different("who has only been told its id makes no group yet", "JoinGroup", field="state$",
               kafka="^Empty$", ours="^(Dead|0)$"),
     Different("a group has a name", "Group|Offset|FindCoord",
-              "group_id (empty|null)|groups = ''|key empty|keys = ''"),
+              "group_id (empty|null)|groups = ''|key empty|keys = ''",
+              ours="^(INVALID_GROUP_ID|GROUP_ID_NOT_FOUND|Dead)$"),
     Different("the name of a group has no NUL", "Group|Offset|Heart", "with a NUL",
               ours="^INVALID_GROUP_ID$"),
     Different("a negative offset other than -2 removes the committed one, with its metadata",
-              "OffsetCommit", r"offset = (?!-2\b)"),
-    Different("an empty instance id is none", question="instance_id empty$"),
+              "OffsetCommit", r"offset = (?!-2\b)", ours="^(-1|0)$"),
+    Different("an empty instance id is none", question="instance_id empty$",
+              ours="^(0|MEMBER_ID_REQUIRED)$"),
     Different("a member's protocols and instance have names of at most 249 bytes", "JoinGroup",
-              "of 250 characters$"),
-    Different("nobody could join again in that time", "JoinGroup", "rebalance_timeout_ms = "),
+              "of 250 characters$", ours="^INVALID_REQUEST$"),
+    Different("a negative rebalance timeout means the session timeout", "JoinGroup",
+              "rebalance_timeout_ms = (-|lowest)", ours="^(CompletingRebalance|1)$"),
     Different("a group that is not there has no members", "OffsetCommit",
               kafka="^ILLEGAL_GENERATION$", ours="^UNKNOWN_MEMBER_ID$"),
     Different("a member of a group that is gone joins again, in the newest versions, too",
               "OffsetCommit", kafka="^GROUP_ID_NOT_FOUND$",
               ours="^(ILLEGAL_GENERATION|UNKNOWN_MEMBER_ID)$"),
     Different("a commit's metadata come back as the bytes that they were", "OffsetCommit",
-              "metadata that is no UTF-8$"),
+              "metadata that is no UTF-8$", field="metadata$"),
     Different("leaders' epochs begin at 1, so there is one below the first", "OffsetCommit",
-              "leader_epoch one too low$"),
+              "leader_epoch one too low$", ours="^<epoch -1>$"),
 
     # The consumer protocol.
     Different("a member's epoch rises when its assignment changes, not once it has revoked",
@@ -140,24 +153,28 @@ REASONS = [
 
     # Topics, settings, the cluster.
     Different("a topic that is made by asking for it is there at once", "Metadata",
-              "it is made|topics.name (unknown|of 249)"),
-    Different("metrics do not mix up names with dots and underscores", "CreateTopics", "of twins$"),
+              "it is made|topics.name (unknown|of 249)", ours="^0$"),
+    Different("metrics do not mix up names with dots and underscores", "CreateTopics", "of twins$",
+              ours="^0$"),
     Different("a topic that is only checked gets no id", "CreateTopics", "validate_only true",
               "topic_id$"),
     Different("units and capitals are understood", "Configs|CreateTopics",
-              "=7d$|=COMPACT$|=GZIP$|=TRUE$"),
+              "=7d$|=COMPACT$|=GZIP$|=TRUE$", ours="^(0|true)$"),
     Different("a setting is told as it is kept, however it was written", "CreateTopics",
               "setting: ", "value$"),
     Different("a limit that cannot hold is refused", "Configs|CreateTopics",
               "retention.bytes=-2$|max.message.bytes=2147483647$|min.insync.replicas=2$",
               ours="^INVALID_CONFIG$"),
     Different("a setting of older Kafkas is taken, and does nothing", "Configs|CreateTopics",
-              "message.downconversion.enable"),
-    Different("an empty list of assignments is none", "CreatePartitions", "assignments empty$"),
-    Different("a topic that is not there is called that", "AlterConfigs", "that is not there$"),
+              "message.downconversion.enable", ours="^0$"),
+    Different("an empty list of assignments is none", "CreatePartitions", "assignments empty$",
+              ours="^0$"),
+    Different("a topic that is not there is called that", "AlterConfigs", "that is not there$",
+              ours="^UNKNOWN_TOPIC_OR_PARTITION$"),
     Different("what a list already lacks or has is no error", "IncrementalAlterConfigs",
-              "operation 2 of cleanup.policy with ''"),
-    Different("all brokers' settings may be replaced as a whole", "^AlterConfigs", "all brokers$"),
+              "operation 2 of cleanup.policy with ''", ours="^0$"),
+    Different("all brokers' settings may be replaced as a whole", "^AlterConfigs", "all brokers$",
+              ours="^0$"),
     Different("settings change while brokers run where Kafka's need a restart",
               "IncrementalAlterConfigs", "of a broker: ", kafka="^INVALID", ours="^0$"),
     Different("what no broker can change is an invalid setting, not an invalid request",
@@ -165,36 +182,43 @@ REASONS = [
               ours="^INVALID_CONFIG$"),
     Different("a broker's setting that does not exist is refused", "IncrementalAlterConfigs",
               "no.such.setting|max.connections.per.ip", ours="^INVALID_CONFIG$"),
-    Different("Kafka stores its default of min.insync.replicas as if somebody had set it",
-              "DescribeConfigs", "what tools show|with synonyms"),
+    Different("Kafka stores its default of min.insync.replicas as if somebody had set it, and its "
+              "segment.bytes is an int, not a long",
+              "DescribeConfigs", "what tools show|with synonyms", field="source$|type$|synonyms"),
     Different("a setting that follows from others has a value", "DescribeConfigs", "broker$",
               "value$"),
-    Different("a cursor may name a topic that has gone since: what comes after it is told",
-              "DescribeTopicPartitions", "cursor|topics.name"),
+    Different("a cursor beyond a topic's partitions continues with the next topic",
+              "DescribeTopicPartitions", "cursor.partition = highest$",
+              field=r"^next_cursor|^topics\[1\]"),
     Different("controllers have no listener of their own", "DescribeQuorum",
               field=r"listeners\[0\]\.name$", ours="^PLAINTEXT$"),
     Different("elections are told of where one was needed or refused", "ElectLeaders",
-              "topics null$"),
+              "topics null$", ours="^0$"),
     Different("the id of a topic is told where it was asked for", "DeleteTopics",
-              "once by name and once by id"),
+              "once by name and once by id", field="topic_id$"),
 
     # Records in and out.
     Different("what came twice stands twice, so the next one has a later place", "Produce",
               "acks = 1$", "base_offset$"),
-    Different("nobody who comes as a client is a replica", "Fetch", "replica_id = "),
-    Different("a consumer is told where its log and ours part, or its epoch is known here",
-              "Fetch", "last_fetched_epoch = "),
-    Different("a leader numbers the batch anew, whatever it had", "Produce", "from offset 5"),
+    Different("nobody who comes as a client is a replica", "Fetch", "replica_id = ", ours="^0$"),
+    Different("a fetch from the start of the log has no earlier record that could diverge",
+              "Fetch", "last_fetched_epoch = ", ours="^0$"),
+    Different("a leader numbers the batch anew, whatever it had", "Produce", "from offset 5",
+              ours="^0$"),
     Different("no consumer could tell two records of one offset apart", "Produce",
-              "two records of one offset"),
-    Different("bytes behind a batch belong to nobody", "Produce", "a byte too many"),
-    Different("only a broker says that a time is the broker's", "Produce", "the broker's time"),
-    Different("by default clocks may differ as much as they like", "Produce", "from tomorrow"),
+              "two records of one offset", ours="^INVALID_RECORD$"),
+    Different("bytes behind a batch belong to nobody", "Produce", "a byte too many",
+              ours="^INVALID_RECORD$"),
+    Different("only a broker says that a time is the broker's", "Produce", "the broker's time",
+              ours="^INVALID_TIMESTAMP$"),
+    Different("by default clocks may differ as much as they like", "Produce", "from tomorrow",
+              ours="^0$"),
     Different("a batch that was repeated was not appended a second time", "Produce",
               "first again", "log_append_ms$"),
-    Different("a producer's number needs an epoch", "Produce", "no epoch"),
+    Different("a producer's number needs an epoch", "Produce", "no epoch", ours="^INVALID_RECORD$"),
     Different("it may have overtaken another batch, and comes again", "Produce",
-              "(unknown producer|first,) in the middle"),
+              "(unknown producer|first,) in the middle",
+              ours="^(NOT_LEADER_OR_FOLLOWER|KAFKA_STORAGE_ERROR)$"),
     Different("where the log begins is told", "Produce", "two at once|two batches",
               "log_start_offset$"),
     Different("it is the broker's clock that says when somebody wrote last", "DescribeProducers",
@@ -206,6 +230,7 @@ REASONS = [
               "DUPLICATE_RESOURCE|RESOURCE_NOT_FOUND"),
     Different("a password is kept with a salt", "AlterUserScram", "salt empty", "error$"),
 ]
+assert len({r.why for r in REASONS}) == len(REASONS), "rules are counted by their reasons"
 
 
 def reason(api: str, question: str, rows: list[tuple[str, Any, Any]]) -> str | None:
