@@ -47,3 +47,27 @@ foreach one : sanitized ? [] : client_tests
     )
   endif
 endforeach
+
+history_libleat = executable(
+  'history_libleat',
+  'history/libleat.c',
+  dependencies: [leat_dep, dependency('threads')],
+)
+test(
+  'tests/clients/history/test_checker.py',
+  python,
+  args: files('history/test_checker.py'),
+  env: system_env,
+  suite: 'check',
+)
+if not sanitized
+  test(
+    'tests/clients/test_history.py',
+    python,
+    args: files('test_history.py'),
+    env: system_env + {'LEAT_TEST_SHARDS': '2'},
+    depends: [leatd, leat_tool, history_libleat],
+    suite: 'long',
+    timeout: 900,
+  )
+endif

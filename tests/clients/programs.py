@@ -243,6 +243,13 @@ TRANSACTIONS = {
     "aiokafka": ("transactions/aio_kafka.py", CLIENTS["aiokafka"].install),
 }
 
+# Writers and readers with default settings: history/README.md. Meson builds the one for libleat.
+HISTORY = {
+    "librdkafka": ("history/confluent.py", CLIENTS["confluent-kafka"].install),
+    "franz-go": ("history/franz-go/main.go", go),
+    "java": ("history/History.java", beside_java),
+}
+
 # Their tests are in the suite `rare`, which only `tests/run long` includes.
 RARE = ("aiokafka", "java-3.9", "kafka-go", "python3-confluent-kafka", "sarama")
 RARE_PROGRAMS = ("transactions/Transactions.java", "transactions/kafkajs.js")
