@@ -143,7 +143,7 @@ static void call(struct wire *wire, struct peer_call *c)
     q->ask.done = on_answered;
     net_ask(s->owner->net, s->owner->number, to - 1,
             (unsigned)(s - s->owner->shards) + (moves_much(c->api) ? SIM_SHARDS : 0),
-            &q->ask, c->header, (struct bytes){0});
+            &q->ask, c->header, c->request_payload);
 }
 
 static bool allow(struct wire *wire, struct allowance *a)
@@ -334,10 +334,11 @@ void sim_broker_deliver(struct sim_broker *b, unsigned way, struct request *r)
 static void admit(struct door *d, struct request *r)
 {
     struct sim_shard *s = container_of(d, struct sim_shard, door);
+    net_front_end *front_end = net_front_end_of(r);
 
     s->owner->in_server++;
     s->owner->asked[r->row->api]++;
-    node_request(s->node, r, sim_broker_now(s->owner));
+    (front_end != NULL ? front_end : node_request)(s->node, r, sim_broker_now(s->owner));
 }
 
 /* ---- life ----------------------------------------------------------------------------

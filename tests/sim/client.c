@@ -2,6 +2,7 @@
 #include "tests/sim/client.h"
 
 #include "proto/base/check.h"
+#include "tests/sim/kafka_link.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -20,6 +21,13 @@ void *answer_unpack(const struct ask *a, struct arena *arena)
     arena_init(arena, 16 << 20);
     CHECK(!rpc_unpack(rpc_api_row((uint16_t)a->api)->response, a->answer, arena, &m));
     return m;
+}
+
+void client_ask(struct client *c, int broker, unsigned way, struct ask *a,
+                const ProtobufCMessage *header, struct bytes payload)
+{
+    if (!c->speaks_kafka || !kafka_link_ask(c->kafka, broker, way, a, header, payload))
+        net_ask(c->town->net, c->party, broker, way, a, header, payload);
 }
 
 int client_any(struct client *c)
@@ -69,7 +77,7 @@ static void learn(struct client *c, const Leat__TopicInfo *t)
 
 static void ask_again(struct client *c, moment in)
 {
-    if (!world_is_set(&c->again) && c->metadata.call == NULL)
+    if (!world_is_set(&c->again) && !ask_is_pending(&c->metadata))
         world_set(c->town->world, &c->again, c->town->world->now + in);
 }
 
@@ -101,8 +109,7 @@ static void on_again(struct event *e)
     c->metadata.api = RPC_METADATA;
     c->metadata.timeout_ms = 1000;
     c->metadata.done = on_metadata;
-    net_ask(c->town->net, c->party, client_any(c), 0, &c->metadata, &q.base,
-            (struct bytes){0});
+    client_ask(c, client_any(c), 0, &c->metadata, &q.base, (struct bytes){0});
 }
 
 void client_refresh(struct client *c)
@@ -115,6 +122,8 @@ void client_init(struct client *c, struct town *town, int number, uint64_t seed)
     c->town = town;
     c->party = BROKERS_MAX + number;
     c->random = world_stream(seed, "client", number);
+    c->kafka = kafka_link_new(c, seed);
+    c->speaks_kafka = (int64_t)((seed + (uint64_t)number) % 2) < town->swarm->kafka;
     c->again.run = on_again;
     CHECK(c->party < PARTIES);
     client_refresh(c);

@@ -27,6 +27,8 @@ struct client {
     struct town *town;
     int party;
     struct prng random;
+    struct kafka_link *kafka;
+    bool speaks_kafka; /* drawn by client_init; may change between requests */
     struct {
         bool known;
         struct uuid id;
@@ -42,6 +44,9 @@ struct client {
 };
 
 void client_init(struct client *c, struct town *town, int number, uint64_t seed);
+/* As net_ask, in the client's protocol. Requests without a translation stay native. */
+void client_ask(struct client *c, int broker, unsigned way, struct ask *a,
+                const ProtobufCMessage *header, struct bytes payload);
 /* Somebody said that the view is wrong. */
 void client_refresh(struct client *c);
 /* The broker to ask about a partition, 0 to 4; -1 while unknown. */

@@ -96,5 +96,5 @@ void committed_read_start(struct committed_read *r, int topic, int32_t partition
     r->ask.api = RPC_FETCH;
     r->ask.timeout_ms = q.max_wait_ms + 1000;
     r->ask.done = committed_read_on_answer;
-    net_ask(c->town->net, c->party, broker, 1, &r->ask, &q.base, (struct bytes){0});
+    client_ask(c, broker, 1, &r->ask, &q.base, (struct bytes){0});
 }

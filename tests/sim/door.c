@@ -56,7 +56,8 @@ void door_arrive(struct door *d, struct request *r, int64_t now_ms)
     struct visit *v = must_zalloc(sizeof *v);
 
     v->request = r;
-    v->bytes = FRAME_HEAD + rpc_packed_size(r->header) + r->payload.len;
+    v->bytes = FRAME_HEAD + (r->header != NULL ? rpc_packed_size(r->header) : 0) +
+               r->payload.len;
     v->seat.first = r->peer >= 0;
     v->claim.seat = &v->seat;
     TAILQ_INSERT_TAIL(&d->visits, v, link);

@@ -50,7 +50,7 @@ static void ask(struct keeper *k, enum rpc_api api, int to, const ProtobufCMessa
     k->ask.api = api;
     k->ask.timeout_ms = 2000;
     k->ask.done = done;
-    net_ask(k->client.town->net, k->client.party, to, 0, &k->ask, q, (struct bytes){0});
+    client_ask(&k->client, to, 0, &k->ask, q, (struct bytes){0});
 }
 
 static void on_found(struct ask *a)
@@ -201,7 +201,7 @@ struct keeper *keeper_new(struct town *town, int number, uint64_t seed)
     client_init(&k->client, town, number, seed);
     snprintf(k->group, sizeof k->group, "g%d", number);
     topic_name(0, k->topic);
-    k->is_released = number % 2 == 0;
+    k->is_released = number % 2 == 0 && !k->client.speaks_kafka;
     k->coordinator = -1;
     k->acked = k->tried = -1;
     k->step.run = on_step;

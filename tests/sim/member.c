@@ -39,8 +39,8 @@ void member_ask(struct member *m, struct ask *a, enum rpc_api api, int to,
     a->api = api;
     a->timeout_ms = 1500;
     a->done = done;
-    net_ask(m->client.town->net, m->client.party, to,
-            a == &m->voice ? HEARTBEATS : OFFSETS, a, q, (struct bytes){0});
+    client_ask(&m->client, to, a == &m->voice ? HEARTBEATS : OFFSETS, a, q,
+               (struct bytes){0});
 }
 
 bool member_is_still(struct member *m, struct event *e)
@@ -98,6 +98,8 @@ static void name_anew(struct member *m)
                       t != swarm_unclean_topic(m->client.town->swarm) &&
                       (t == 0 || !chance_one_in(&m->client.random, 3));
     m->speaks = member_draw_protocol(m);
+    m->client.speaks_kafka =
+        m->client.town->swarm->kafka > 0 && m->speaks != SPEAKS_NATIVE;
     m->is_released = m->speaks == SPEAKS_NATIVE && m->life % 2 == 0;
     m->is_eager = m->instance[0] != '\0' || m->life % 2 == 0;
     if (m->speaks == SPEAKS_CLASSIC)
@@ -429,7 +431,7 @@ static void on_speak(struct event *e)
 {
     struct member *m = container_of(e, struct member, speak);
 
-    if (m->voice.call != NULL || member_is_still(m, e) ||
+    if (ask_is_pending(&m->voice) || member_is_still(m, e) ||
         (m->stage == STAGE_OUT && m->lost))
         return;
     if (m->coordinator < 0) {

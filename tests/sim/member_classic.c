@@ -153,6 +153,8 @@ static void classic_sync(struct member *m, const Leat__ClassicJoinResponse *a)
         share->assignment = (ProtobufCBinaryData){w.len, w.data};
     }
     q.shares = list;
+    if (m->client.speaks_kafka)
+        q.protocol = a->protocol;
     q.group = CREW;
     q.member_id = m->id;
     q.instance_id = m->instance;

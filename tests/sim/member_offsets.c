@@ -282,7 +282,7 @@ void member_write(struct event *e)
     const struct town *t = m->client.town;
     const bool hurries = member_any(m, portion_is_leaving) || m->quits || t->resting;
 
-    if (m->book.call != NULL || member_is_still(m, e))
+    if (ask_is_pending(&m->book) || member_is_still(m, e))
         return;
     if (m->stage != STAGE_IN || m->coordinator < 0) {
         member_write_in(m, member_soon(m));

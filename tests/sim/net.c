@@ -11,15 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    WAYS = 4,
-    MILLION = 1000000,
-    ARENA_ROOM = 16 * 1024 * 1024,
-    APIS = 96,
-    FRAME = 66
-};
+enum { MILLION = 1000000, ARENA_ROOM = 16 * 1024 * 1024, APIS = 96, FRAME = 66 };
 
 struct conn {
+    uint64_t id;
     int from, to;
     unsigned way;
     bool open;
@@ -51,6 +46,8 @@ struct call {
     struct lent_part *lent;
     size_t lent_count;
     struct request request;
+    net_front_end *front_end;
+    const char *name;
     char host[16];
     TAILQ_ENTRY(call) link, held_link, all_link;
 };
@@ -72,7 +69,7 @@ struct net {
     } disturbances[PARTIES][APIS];
     TAILQ_HEAD(, call) held;
     TAILQ_HEAD(, call) all;
-    uint64_t messages, losses;
+    uint64_t messages, losses, connections;
     struct net_requests requests;
 };
 
@@ -259,13 +256,19 @@ static void tell(const struct call *c, const ProtobufCMessage *m)
 {
     struct world *w = c->net->world;
     const int32_t asker = number_of(c->conn->from), server = number_of(c->conn->to);
-    const char *what = c->request.row->name;
-    struct writer text;
+    const char *what = c->name;
 
     if (c->answered)
         world_pass(w, server, asker, what, c->status ? status_name(c->status) : "done");
     else
         world_pass(w, asker, server, what, "");
+    net_print_message(w, m);
+}
+
+void net_print_message(const struct world *w, const ProtobufCMessage *m)
+{
+    struct writer text;
+
     if (!w->loud || m == NULL)
         return;
     text = writer_growing();
@@ -278,7 +281,7 @@ static void arrive_at_server(struct call *c)
 {
     struct net *n = c->net;
     struct request *r = &c->request;
-    ProtobufCMessage *header;
+    ProtobufCMessage *header = NULL;
     unsigned life;
 
     if (!n->o.is_up(n->o.ctx, c->conn->to, &life)) {
@@ -290,8 +293,9 @@ static void arrive_at_server(struct call *c)
         return;
     }
     arena_init(&r->arena, ARENA_ROOM);
-    CHECK(!rpc_unpack(r->row->request, (struct bytes){c->header.data, c->header.len},
-                      &r->arena, &header));
+    if (c->front_end == NULL)
+        CHECK(!rpc_unpack(r->row->request, (struct bytes){c->header.data, c->header.len},
+                          &r->arena, &header));
     r->header = header;
     r->payload = c->payload;
     c->payload = (struct slice){0};
@@ -343,7 +347,7 @@ static void on_moving(struct event *e)
     }
     pace_moved(&c->conn->pace, 0, true, c->began / MILLISECOND);
     pace_moved(&c->conn->pace, message_bytes(c), false, c->net->world->now / MILLISECOND);
-    if (c->answered && !net_read_lent(c)) {
+    if (c->answered && ((c->front_end != NULL && c->status) || !net_read_lent(c))) {
         c->busy = true;
         conn_break(c->net, c->conn, false);
         call_done(c, STATUS_CLOSED);
@@ -406,6 +410,7 @@ static struct conn *connection(struct net *n, int from, int to, unsigned way)
     if (*slot == NULL) {
         *slot = must_zalloc(sizeof **slot);
         **slot = (struct conn){.from = from, .to = to, .way = way % WAYS, .open = true};
+        (*slot)->id = ++n->connections;
         (*slot)->refs = 1;
         (*slot)->last[0] = n->world->now + 2 * latency(n); /* the handshake */
         TAILQ_INIT(&(*slot)->calls);
@@ -446,10 +451,13 @@ void net_ask(struct net *n, int from, int to, unsigned way, struct ask *a,
     c->failing.run = on_failing;
     c->deadline.run = on_deadline;
     c->header = writer_growing();
-    rpc_pack(header, &c->header);
+    if (a->front_end == NULL)
+        rpc_pack(header, &c->header);
     CHECK(!writer_status(&c->header));
     c->payload = copy_payload(payload);
     r->row = rpc_api_row((uint16_t)a->api);
+    c->front_end = a->front_end;
+    c->name = a->front_end != NULL ? a->name : r->row->name;
     r->client_id = from < BROKERS_MAX ? "broker" : "client";
     r->peer = from < BROKERS_MAX ? sim_id(from) : -1;
     r->host = "10.0.0.9:9";
@@ -463,10 +471,25 @@ void net_ask(struct net *n, int from, int to, unsigned way, struct ask *a,
     send(c);
 }
 
+uint64_t net_connection_id(const struct net *n, int from, int to, unsigned way)
+{
+    const struct conn *c = n->conns[from][to][way % WAYS];
+
+    return c != NULL ? c->id : 0;
+}
+
+net_front_end *net_front_end_of(struct request *r)
+{
+    return container_of(r, struct call, request)->front_end;
+}
+
 void net_forget(struct net *n, struct ask *a)
 {
     struct call *c = a->call;
 
+    if (a->translator != NULL)
+        *a->translator = NULL;
+    a->translator = NULL;
     if (c == NULL)
         return;
     a->call = NULL;
@@ -490,7 +513,8 @@ static void pack_answer(struct call *c)
     struct buf *b;
 
     c->header.len = 0;
-    rpc_pack(r->answer, &c->header);
+    if (c->front_end == NULL)
+        rpc_pack(r->answer, &c->header);
     CHECK(!writer_status(&c->header));
     for (size_t i = 0; i < r->slice_count; i++)
         bytes += r->slices[i].len;

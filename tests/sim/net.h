@@ -22,11 +22,22 @@ struct net;
 struct conn;
 struct call;
 
+enum { WAYS = 4 }; /* connections between the same two */
+
+/* Hands a request to the node, and ends with its wire's `answer`. Other than
+ * node_request, it takes a frame from `r->payload` and leaves one in `r->slices`, or
+ * closes the connection by setting `r->status`. */
+typedef void net_front_end(struct node *n, struct request *r, struct instant now);
+
 /* Who asks. */
 struct ask {
     enum rpc_api api;
     int64_t timeout_ms;
     const struct acl_client *who; /* NULL: it may do everything */
+    /* Not NULL: a frame of another protocol, without a header. Faults treat it as `api`,
+     * and logs show it as `name`. */
+    net_front_end *front_end;
+    const char *name;
     /* The answer, valid inside `done`; `message` is a row->response in `arena`, NULL
      * unless status is OK. */
     void (*done)(struct ask *a);
@@ -35,7 +46,15 @@ struct ask {
     struct bytes payload;
     int64_t moving_ms; /* from the answer's first byte to its last */
     struct call *call; /* the net's: NULL when it is not under way */
+    /* While other asks are under way for this one: their pointer to it, which net_forget
+     * clears. */
+    struct ask **translator;
 };
+
+static inline bool ask_is_pending(const struct ask *a)
+{
+    return a->call != NULL || a->translator != NULL;
+}
 
 struct net_options {
     moment latency;
@@ -64,6 +83,12 @@ void net_ask(struct net *n, int from, int to, unsigned way, struct ask *a,
              const ProtobufCMessage *header, struct bytes payload);
 /* The asker is gone: `done` will not run. */
 void net_forget(struct net *n, struct ask *a);
+/* Differs for each connection; 0 while none is open. */
+uint64_t net_connection_id(const struct net *n, int from, int to, unsigned way);
+/* Of a request that was delivered; NULL if it is native. */
+net_front_end *net_front_end_of(struct request *r);
+/* With --log full. */
+void net_print_message(const struct world *w, const ProtobufCMessage *m);
 /* The node has finished a request that was delivered. */
 void net_answer(struct net *n, struct request *r);
 

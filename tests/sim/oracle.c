@@ -648,6 +648,8 @@ void oracle_turned(struct oracle *o, struct sim_broker *b)
         bool learned = node_image(n)->applied != o->looked[b->number][i];
 
         o->looked[b->number][i] = node_image(n)->applied;
+        if (node_image(n)->level > o->level)
+            o->level = node_image(n)->level;
         look_at(o, b, n, learned);
         if (learned)
             look_at_brokers(o, node_image(n));
@@ -680,6 +682,7 @@ void oracle_started(struct oracle *o, struct sim_broker *b)
     }
     for (int i = 0; i < SIM_SHARDS; i++)
         o->looked[b->number][i] = -1;
+    o->level_at_start[b->number] = o->level;
     ballots_started(o->ballots, b);
     oracle_turned(o, b);
 }

@@ -57,6 +57,10 @@ bool oracle_may_lose(struct oracle *o, struct uuid topic, int32_t partition, int
 
 /* The newest metadata that any broker has; NULL while all are down. */
 const struct image *oracle_image(const struct oracle *o);
+/* The highest feature level that was in force anywhere before the broker's last start. */
+int oracle_level_at_start(const struct oracle *o, int broker);
+/* Of the topic t<n> that has or had this id; -1 for others. */
+int oracle_topic_number(struct oracle *o, struct uuid topic);
 /* The end of what is committed, as far as any broker knew. */
 int64_t oracle_committed(struct oracle *o, struct uuid topic, int32_t partition);
 /* The leader epoch of the committed record before `offset`; 0 if there is none. */

@@ -122,6 +122,16 @@ void oracle_consumed(struct oracle *o, struct uuid topic, int32_t partition, int
     }
 }
 
+int oracle_level_at_start(const struct oracle *o, int broker)
+{
+    return o->level_at_start[broker];
+}
+
+int oracle_topic_number(struct oracle *o, struct uuid topic)
+{
+    return oracle_partition(o, topic, 0)->topic;
+}
+
 int64_t oracle_committed(struct oracle *o, struct uuid topic, int32_t partition)
 {
     return history_end(&oracle_partition(o, topic, partition)->committed);

@@ -110,7 +110,8 @@ struct oracle {
     bool wiped[BROKERS_MAX]; /* the metadata does not know its new disk yet */
     struct sim_partition *metadata;
     struct ballots *ballots;
-    bool amid; /* a turn */
+    int level, level_at_start[BROKERS_MAX]; /* the highest in any image */
+    bool amid;                              /* a turn */
     size_t promise_count, promise_capacity;
     uint64_t acked, leader_changes, unclean_elections;
     struct sim_transactional_id ids[TRANSACTIONAL_IDS];

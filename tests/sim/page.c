@@ -134,8 +134,7 @@ static void fetch(struct page *g, int from)
     g->ask.api = RPC_FETCH;
     g->ask.timeout_ms = q.max_wait_ms + 1000;
     g->ask.done = on_fetched;
-    net_ask(c->town->net, c->party, from, (unsigned)g->partition, &g->ask, &q.base,
-            (struct bytes){0});
+    client_ask(c, from, (unsigned)g->partition, &g->ask, &q.base, (struct bytes){0});
 }
 
 static void on_step(struct event *e)

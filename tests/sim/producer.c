@@ -222,8 +222,8 @@ static void ship(struct lane *l, struct shipment *s, int leader)
     s->ask.done = on_produced;
     s->under_way = true;
     s->tries++;
-    net_ask(c->town->net, c->party, leader, (unsigned)l->partition, &s->ask, &q.base,
-            (struct bytes){s->data, s->batch.size});
+    client_ask(c, leader, (unsigned)l->partition, &s->ask, &q.base,
+               (struct bytes){s->data, s->batch.size});
 }
 
 /* What is sent again waits for those before it, as with all clients that number their
@@ -347,8 +347,8 @@ static void on_name_again(struct event *e)
     p->naming.api = RPC_INIT_PRODUCER;
     p->naming.timeout_ms = 2000;
     p->naming.done = on_named;
-    net_ask(p->client.town->net, p->client.party, client_any(&p->client), 0, &p->naming,
-            &q.base, (struct bytes){0});
+    client_ask(&p->client, client_any(&p->client), 0, &p->naming, &q.base,
+               (struct bytes){0});
 }
 
 struct producer *producer_new(struct town *town, int number, uint64_t seed, bool careful)

@@ -25,7 +25,7 @@ static int32_t leader_of(const struct quorum *q)
 }
 
 /* A broker that has just come back may not know the newest epoch yet. */
-void rest_begin(struct rest *t, struct net_requests requests)
+void rest_start(struct rest *t, struct net_requests requests)
 {
     t->epoch = t->leader = -1;
     for (int64_t i = 0; i < t->swarm->brokers; i++) {

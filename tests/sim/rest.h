@@ -19,6 +19,6 @@ struct rest {
     struct net_requests requests;
 };
 
-void rest_begin(struct rest *t, struct net_requests requests);
+void rest_start(struct rest *t, struct net_requests requests);
 /* REST_SECONDS later. */
 void rest_judge(const struct rest *t, struct net_requests requests);

@@ -465,7 +465,7 @@ static bool stay_at_rest(struct run *r)
     net_lose_nothing(r->net);
     if (!run_until(r, r->world.now + SETTLE_SECONDS * SECOND) || !become_well(r))
         return false;
-    rest_begin(&rest, net_requests(r->net));
+    rest_start(&rest, net_requests(r->net));
     if (!run_until(r, r->world.now + REST_SECONDS * SECOND))
         return false;
     rest_judge(&rest, net_requests(r->net));

@@ -212,6 +212,7 @@ void swarm_vary(struct swarm *s, uint64_t seed)
     s->laggard = chance_one_in(&p, 2);
     s->restarts = chance_one_in(&p, 4);
     s->progress = 1;
+    s->kafka = 1;
     s->scatter = s->replication > 1 && chance_one_in(&p, 6);
     s->dark_end |= s->scatter; /* its logs are read again, after that */
     if (s->compacted && s->records == 0 && chance_one_in(&p, 6)) {

@@ -71,7 +71,7 @@ static void transaction_operator_on_step(struct event *e)
     all->abort = (struct ask){.api = RPC_TRANSACTION_ABORT,
                               .timeout_ms = 2000,
                               .done = transaction_operator_on_answer};
-    net_ask(t->net, c->party, client_any(c), 2, &all->abort, &q.base, (struct bytes){0});
+    client_ask(c, client_any(c), 2, &all->abort, &q.base, (struct bytes){0});
 }
 
 struct transaction_clients *transaction_clients_new(struct town *town, int number,

@@ -41,6 +41,8 @@ static void transactor_restart(struct transactor *p)
 
     p->producer = (struct producer_epoch){0};
     p->is_version_1 = version == 0 ? chance_one_in(&c->random, 2) : version == 1;
+    /* Kafka's version 1 has no topic ids, which kafka_records.c may need. */
+    c->speaks_kafka = p->prefers_kafka && !(p->is_version_1 && c->town->swarm->admins);
     p->timeout_ms =
         p->rest == REST_NO ? (int32_t)chance_log(&c->random, 200, 5000) : 10000;
     transactor_go(p, STEP_INIT);
@@ -215,7 +217,7 @@ static void transactor_run_step(struct transactor *p)
     case STEP_END: transactor_send_end(p); break;
     }
     /* The abort races with the write. */
-    if (p->ask.call != NULL &&
+    if (ask_is_pending(&p->ask) &&
         (p->step == STEP_PRODUCE || p->step == STEP_COMMIT_OFFSET) &&
         transactor_chance(p, 25)) {
         net_forget(p->client.town->net, &p->ask);
@@ -262,6 +264,7 @@ struct transactor *transactor_new(struct town *town, int number, uint64_t seed, 
     struct transactor *p = must_zalloc(sizeof *p);
 
     client_init(&p->client, town, number, seed);
+    p->prefers_kafka = p->client.speaks_kafka;
     p->id = id;
     p->is_rival = is_rival;
     p->has_input = id % 2 == 0;

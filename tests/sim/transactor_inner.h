@@ -39,7 +39,7 @@ struct transactor_sequence {
 struct transactor {
     struct client client;
     int id;
-    bool is_rival, has_input;
+    bool is_rival, has_input, prefers_kafka;
     enum transactor_step step;
     unsigned failures; /* of this step */
     enum status last;

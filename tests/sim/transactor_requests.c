@@ -88,8 +88,8 @@ static void transactor_ask(struct transactor *p, int broker, enum rpc_api api,
 
     p->ask.api = api;
     p->ask.timeout_ms = REQUEST_TIMEOUT_MS;
-    net_ask(c->town->net, c->party, broker >= 0 ? broker : client_any(c),
-            api == RPC_PRODUCE ? 1 : 2, &p->ask, q, payload);
+    client_ask(c, broker >= 0 ? broker : client_any(c), api == RPC_PRODUCE ? 1 : 2,
+               &p->ask, q, payload);
 }
 
 /* Some requests go to any broker, which forwards them or is a deposed coordinator. */
@@ -306,7 +306,9 @@ static enum status transactor_take_message(struct transactor *p, const void *mes
     case STEP_END: transactor_take_epoch(p, end->producer_id, end->producer_epoch); break;
     case STEP_FETCH_OFFSET: return transactor_take_offset(p, message);
     case STEP_PRODUCE: return transactor_take_produced(p, message);
-    case STEP_ADD_PARTITIONS: return (enum status)add->topics[0]->partitions[0]->error;
+    case STEP_ADD_PARTITIONS:
+        return add->n_topics > 0 ? (enum status)add->topics[0]->partitions[0]->error
+                                 : STATUS_OK;
     case STEP_COMMIT_OFFSET: return (enum status)commit->topics[0]->partitions[0]->error;
     case STEP_ADD_GROUP:
     case STEP_BEGIN:
