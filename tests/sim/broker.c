@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/broker.h"
 
+#include "broker/core/gateway/call.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
@@ -70,7 +71,9 @@ static void answer(struct wire *wire, struct request *r)
     b->asked[r->row->api]--;
     /* What is true when it is promised may not be any more at the turn's end: the same
      * turn can bring another leader, or take the topic away. */
-    if ((r->row->api == RPC_PRODUCE || r->row->api == RPC_FETCH) && !r->status)
+    if ((r->row->api == RPC_PRODUCE || r->row->api == RPC_FETCH ||
+         (r->row->api == RPC_RELAY && b->swarm->http)) &&
+        !r->status)
         b->hooks->promises(b->hooks->ctx, b);
     if (r->row->api == RPC_VOTE)
         b->hooks->voted(b->hooks->ctx, b, r);
@@ -567,17 +570,8 @@ void sim_broker_resume(struct sim_broker *b)
     sleep_well(b);
 }
 
-static void stop_shards(struct sim_broker *b)
+static void sim_broker_drain(struct sim_broker *b, struct instant now)
 {
-    const struct instant now = sim_broker_now(b);
-
-    b->stopping = true;
-    simdisk_release(b->disk);
-    simdisk_behaviour(b->disk)->descriptors_max = 0;
-    for (int64_t i = 0; i < b->swarm->shards; i++) {
-        node_stop(b->shards[i].node, now);
-        door_close(&b->shards[i].door);
-    }
     for (int quiet = 0, n = 0; quiet < QUIET_TURNS && n < TURNS_MAX && !b->failed;
          quiet++, n++) {
         net_hang_up(b->net, b->number);
@@ -588,6 +582,28 @@ static void stop_shards(struct sim_broker *b)
         for (int64_t i = 0; i < b->swarm->shards; i++)
             node_turn_end(b->shards[i].node, now);
     }
+}
+
+static void stop_shards(struct sim_broker *b)
+{
+    struct instant now = sim_broker_now(b);
+
+    b->stopping = true;
+    simdisk_release(b->disk);
+    simdisk_behaviour(b->disk)->descriptors_max = 0;
+    for (int64_t i = 0; i < b->swarm->shards; i++) {
+        node_stop(b->shards[i].node, now);
+        door_close(&b->shards[i].door);
+    }
+    sim_broker_drain(b, now);
+    if (!b->swarm->http || b->in_server == 0 || b->failed)
+        return;
+    /* A real broker's timers go on while it stops, which ends HTTP requests between
+     * attempts. */
+    now.mono_ms += GATEWAY_RETRY_MS;
+    for (int64_t i = 0; i < b->swarm->shards; i++)
+        node_tick(b->shards[i].node, now);
+    sim_broker_drain(b, now);
 }
 
 /* The end of an orderly stop: everything is answered, flushed and closed at once. */

@@ -20,7 +20,7 @@ struct entry {
     enum entry_kind kind;
     bool is_empty;
     bool rest;                     /* compaction has taken some of it */
-    const struct content *content; /* of a compacted topic's batch that was seen whole */
+    const struct content *content; /* if it was seen whole, with compaction or HTTP */
 };
 
 struct entry entry_of(const struct batch *b);

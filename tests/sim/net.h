@@ -16,7 +16,7 @@
 #include "broker/core/shard/request.h"
 #include "tests/sim/world.h"
 
-enum { BROKERS_MAX = 5, CLIENTS_MAX = 26, PARTIES = BROKERS_MAX + CLIENTS_MAX };
+enum { BROKERS_MAX = 5, CLIENTS_MAX = 29, PARTIES = BROKERS_MAX + CLIENTS_MAX };
 
 struct net;
 struct conn;

@@ -32,7 +32,7 @@ bool oracle_is_reading(const struct sim_partition *p)
 /* The watermark that we have seen may be older than the one that was promised on: one
  * poll of the disk can move it and then take the partition away. What makes a record safe
  * can be seen all the same: it is on the disks of all that are in sync. */
-static bool is_safe(const struct sim_partition *p, const struct entry *e)
+bool oracle_entry_is_safe(const struct sim_partition *p, const struct entry *e)
 {
     for (size_t i = 0; i < p->in_sync_count; i++) {
         const struct replica *r = &p->replicas[sim_number(p->in_sync[i])];
@@ -57,7 +57,7 @@ void oracle_acked(struct oracle *o, struct uuid topic, int32_t partition, int64_
     if (!all || p->removed || was_perhaps_lost(p, base, sent->crc))
         return;
     if ((e == NULL || e->base != base || e->crc != sent->crc) && !oracle_is_reading(p) &&
-        !(e == NULL && is_safe(p, &wanted)))
+        !(e == NULL && oracle_entry_is_safe(p, &wanted)))
         oracle_violation(o,
                          batch_is_transactional(sent)          ? "T7"
                          : e != NULL && sent->producer_id >= 0 ? "S12"
@@ -102,7 +102,7 @@ void oracle_consumed(struct oracle *o, struct uuid topic, int32_t partition, int
         got = entry_of(&b);
         e = history_at(&p->committed, got.base);
         if ((e == NULL || !oracle_entry_matches(p, e, &got)) && !oracle_is_reading(p) &&
-            !p->removed && !(e == NULL && is_safe(p, &got)) &&
+            !p->removed && !(e == NULL && oracle_entry_is_safe(p, &got)) &&
             !may_be_lost(p, got.base, got.epoch))
             oracle_violation(o, "S9",
                              "%s: a consumer got a batch at %" PRId64

@@ -10,6 +10,7 @@
 #include "tests/sim/oracle_transactions.h"
 
 struct cold_read;
+struct record;
 
 /* The newest record of a key: the offset after it (0: there is none), and its value in
  * short (0: the key is deleted). */
@@ -121,6 +122,8 @@ struct oracle {
 
 /* Our own copy is behind: what we do not know of may be committed all the same. */
 bool oracle_is_reading(const struct sim_partition *p);
+/* It is on the disks of all replicas in sync. */
+bool oracle_entry_is_safe(const struct sim_partition *p, const struct entry *e);
 
 /* oracle_losses.c */
 
@@ -153,6 +156,13 @@ bool oracle_entry_matches(const struct sim_partition *p, const struct entry *com
 /* Remember what is in a whole batch. */
 void keys_note(struct entry *e, struct bytes batch);
 void keys_committed(struct sim_partition *p, const struct entry *e);
+/* A record's key and value in short; never 0. */
+uint64_t keys_digest(const struct record *r);
+/* The same of a record in the batch; 0 if keys_note has not seen it. */
+uint64_t keys_digest_at(const struct entry *e, int64_t offset);
+/* The record is a deletion, or a newer one with its key is committed. */
+bool keys_is_obsolete(const struct sim_partition *p, const struct entry *e,
+                      int64_t offset);
 /* Somebody who asked for `from` was given this batch next. */
 void keys_judge(struct oracle *o, const struct sim_partition *p, int64_t from,
                 struct bytes batch);

@@ -31,6 +31,29 @@ static struct short_record in_short(const struct record *r)
         r->key.len == 1 ? r->key.data[0] % SIM_KEYS : 0};
 }
 
+static uint64_t keys_pack(struct short_record r)
+{
+    return (uint64_t)(r.key + 1) << 32 | r.value;
+}
+
+uint64_t keys_digest(const struct record *r)
+{
+    return keys_pack(in_short(r));
+}
+
+uint64_t keys_digest_at(const struct entry *e, int64_t offset)
+{
+    return e->content != NULL ? keys_pack(e->content->records[offset - e->base]) : 0;
+}
+
+bool keys_is_obsolete(const struct sim_partition *p, const struct entry *e,
+                      int64_t offset)
+{
+    const struct short_record *r = &e->content->records[offset - e->base];
+
+    return r->value == 0 || p->newest[r->key].next > offset + 1;
+}
+
 bool oracle_entry_matches(const struct sim_partition *p, const struct entry *committed,
                           const struct entry *read)
 {
@@ -81,8 +104,7 @@ static void judge_batch(struct oracle *o, const struct sim_partition *p,
                 oracle_violation(o, "S22", "%s: another record is read at %" PRId64,
                                  oracle_name(p), offset);
             *st = iterate_next(it, r);
-        } else if (offset >= from && !is_aborted && was->value != 0 &&
-                   p->newest[was->key].next <= offset + 1) {
+        } else if (offset >= from && !is_aborted && !keys_is_obsolete(p, whole, offset)) {
             oracle_violation(o, "S22",
                              "%s: the record at %" PRId64
                              " is missing, and is the newest of key %d",

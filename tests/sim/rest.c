@@ -92,7 +92,7 @@ static void judge_holdings(const struct rest *t)
 {
     const int64_t parties = t->swarm->brokers + t->swarm->producers + t->swarm->careless +
                             t->swarm->readers + t->swarm->keepers + t->swarm->members +
-                            (t->swarm->transactions > 0) + 1;
+                            (t->swarm->transactions > 0) + t->swarm->http + 1;
 
     for (int64_t i = 0; i < t->swarm->brokers; i++) {
         const struct sim_broker *b = &t->brokers[i];

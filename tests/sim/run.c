@@ -9,6 +9,7 @@
 #include "tests/sim/bounds.h"
 #include "tests/sim/guest.h"
 #include "tests/sim/hogs.h"
+#include "tests/sim/http_client.h"
 #include "tests/sim/keeper.h"
 #include "tests/sim/laggard.h"
 #include "tests/sim/member.h"
@@ -49,6 +50,7 @@ struct run {
     struct crew *crew;
     struct admin *admin;
     struct guest *guest;                      /* or NULL */
+    struct http_client *http;                 /* or NULL */
     struct transaction_clients *transactions; /* or NULL */
     size_t producer_count, consumer_count, keeper_count, member_count;
     int clients;
@@ -338,6 +340,8 @@ static void build_clients(struct run *r)
         laggard_new(&r->town, r->clients++, r->o->seed);
     if (s->guest)
         r->guest = guest_new(&r->town, r->clients++, r->o->seed);
+    if (s->http)
+        r->http = http_client_new(&r->town, r->clients++, r->o->seed);
     if (s->transactions > 0)
         r->transactions = transaction_clients_new(&r->town, r->clients, r->o->seed);
     for (int i = 0; i < (int)s->hogs; i++)
@@ -375,7 +379,8 @@ static bool is_well(struct run *r, char why[static 200])
     for (size_t i = 0; i < r->consumer_count; i++)
         if (!consumer_is_done(r->consumers[i], why))
             return false;
-    return members_are_done(r->members, r->member_count, why);
+    return (r->http == NULL || http_client_is_done(r->http, why)) &&
+           members_are_done(r->members, r->member_count, why);
 }
 
 /* Nothing new is begun; what was begun must end well. A slow reader with much before it

@@ -179,6 +179,14 @@ static void swarm_limit_load(struct swarm *s, struct prng *p)
         s->think_us = min_of(think_us, 1000000);
 }
 
+static void swarm_draw_protocols(struct swarm *s, uint64_t seed)
+{
+    struct prng p = world_stream(seed, "protocols", 0);
+
+    s->kafka = 1;
+    s->http = s->unclean || chance_one_in(&p, 3);
+}
+
 static void swarm_draw_groups(struct swarm *s, uint64_t seed)
 {
     struct prng p = world_stream(seed, "groups", 0);
@@ -212,7 +220,6 @@ void swarm_vary(struct swarm *s, uint64_t seed)
     s->laggard = chance_one_in(&p, 2);
     s->restarts = chance_one_in(&p, 4);
     s->progress = 1;
-    s->kafka = 1;
     s->scatter = s->replication > 1 && chance_one_in(&p, 6);
     s->dark_end |= s->scatter; /* its logs are read again, after that */
     if (s->compacted && s->records == 0 && chance_one_in(&p, 6)) {
@@ -222,6 +229,7 @@ void swarm_vary(struct swarm *s, uint64_t seed)
         s->think_us = chance_range(&p, 200000, 600000);
     }
     swarm_limit_load(s, &p);
+    swarm_draw_protocols(s, seed);
     swarm_draw_groups(s, seed);
     swarm_draw_transactions(s, seed);
     if (chance_one_in(
