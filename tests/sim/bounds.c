@@ -59,7 +59,7 @@ void bounds_judge(struct oracle *o, const struct sim_broker *b)
     const struct swarm *s = b->swarm;
     const int64_t parties = s->brokers + s->producers + s->careless + s->readers +
                             s->keepers + s->members + s->laggard + s->http +
-                            3 * s->transactions + 1;
+                            3 * swarm_transactional_ids(s) + 1;
     const int64_t batches =
         (s->producers + s->careless) * TOPICS_MAX * swarm_lanes(s) * s->window;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/crew.h"
 
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 
 #include <inttypes.h>
@@ -170,16 +171,26 @@ static void doubt_remove(struct place *p, size_t i)
     p->doubts[i] = p->doubts[--p->doubt_count];
 }
 
-static bool is_in_doubt(const struct place *p, int64_t offset)
+static bool commit_is_visible(struct crew *c, const struct commit *m)
+{
+    return m->transaction == NULL ||
+           oracle_transaction_outcome(c->town->oracle, m->transaction) == OUTCOME_COMMIT;
+}
+
+static bool is_in_doubt(struct crew *c, const struct place *p, int64_t offset)
 {
     for (size_t i = 0; i < p->doubt_count; i++)
-        if (p->doubts[i].offset == offset)
+        if (p->doubts[i].offset == offset && commit_is_visible(c, &p->doubts[i]))
             return true;
     return false;
 }
 
 static void doubt_add(struct place *p, const struct commit *m)
 {
+    for (size_t i = p->doubt_count; i-- > 0;)
+        if (p->doubts[i].transaction != NULL &&
+            p->doubts[i].transaction->outcome == OUTCOME_ABORT)
+            doubt_remove(p, i);
     if (p->doubt_count == DOUBTS_MAX)
         doubt_remove(p, 0);
     p->doubts[p->doubt_count++] = *m;
@@ -189,7 +200,8 @@ static void settle(struct place *p, const struct commit *m)
 {
     for (size_t i = 0; i < p->doubt_count; i++)
         if (p->doubts[i].life == m->life && p->doubts[i].first == m->first &&
-            p->doubts[i].offset == m->offset) {
+            p->doubts[i].offset == m->offset &&
+            p->doubts[i].transaction == m->transaction) {
             doubt_remove(p, i);
             return;
         }
@@ -215,11 +227,11 @@ static bool is_refused(enum status st)
 }
 
 void crew_commit(struct crew *c, int topic, int32_t partition, const struct hold *h,
-                 int64_t offset, struct commit *out)
+                 int64_t offset, struct sim_transaction *transaction, struct commit *out)
 {
     struct place *p = &c->places[topic][partition];
 
-    *out = (struct commit){h->life, h->first, offset, h->contested, false};
+    *out = (struct commit){h->life, h->first, offset, h->contested, false, transaction};
     doubt_add(p, out);
 }
 
@@ -242,6 +254,25 @@ void crew_committed(struct crew *c, int topic, int32_t partition, const struct c
         p->acked = m->offset;
 }
 
+/* A commit that may have been overtaken stays in doubt. */
+void crew_transaction_committed(struct crew *c, int topic, int32_t partition,
+                                const struct commit *m, bool is_concurrent)
+{
+    if (m->late || (!is_concurrent && m->offset >= c->places[topic][partition].acked))
+        crew_committed(c, topic, partition, m, STATUS_OK);
+}
+
+static void doubt_supersede(struct crew *c, struct place *p, size_t i)
+{
+    struct sim_transaction *t = p->doubts[i].transaction;
+
+    if (t != NULL && oracle_transaction_outcome(c->town->oracle, t) == OUTCOME_NONE) {
+        MARK("a partition changes its owner during a member's transaction");
+        t->is_superseded = true;
+    }
+    doubt_remove(p, i);
+}
+
 void crew_read(struct crew *c, int topic, int32_t partition, const struct hold *h,
                int64_t offset)
 {
@@ -249,7 +280,7 @@ void crew_read(struct crew *c, int topic, int32_t partition, const struct hold *
 
     if (p == NULL || !h->on || !same_hold(&p->owner, h->life, h->first))
         return;
-    if (offset != p->acked && !is_in_doubt(p, offset))
+    if (offset != p->acked && !is_in_doubt(c, p, offset))
         oracle_violation(c->town->oracle, "S10",
                          "t%d/%d: offset %" PRId64 " is committed, says the group to the "
                          "member's life %u, but %" PRId64 " was acknowledged last",
@@ -260,7 +291,7 @@ void crew_read(struct crew *c, int topic, int32_t partition, const struct hold *
         if (same_hold(h, p->doubts[i].life, p->doubts[i].first))
             i++;
         else
-            doubt_remove(p, i);
+            doubt_supersede(c, p, i);
 }
 
 struct crew *crew_new(struct town *town)

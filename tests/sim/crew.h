@@ -14,12 +14,15 @@
  *   S10  What the owner of a partition reads is what was acknowledged last, or a commit
  *        since whose outcome nobody knows. What it tried before, and what former owners
  *        tried, is settled by then: it cannot come late.
+ *   T10  The same holds for commits in transactions: one that is undecided when the next
+ *        owner has read its offset is never committed.
  *
  * Nothing of this is asked of topics that an operator removes: what groups are told and
  * say names topics, not their ids. */
 #pragma once
 
 #include "tests/sim/client.h"
+#include "tests/sim/oracle_transactions.h"
 
 struct crew;
 
@@ -40,6 +43,7 @@ struct commit {
     int64_t offset;
     bool late;        /* it was sent when somebody else had been told of the partition */
     bool is_numbered; /* set by the member: older commits cannot overtake it */
+    struct sim_transaction *transaction; /* or NULL */
 };
 
 struct crew *crew_new(struct town *town);
@@ -64,9 +68,13 @@ void crew_let_go(struct crew *c, int topic, int32_t partition, struct hold *h);
 void crew_contested(struct crew *c, int topic, int32_t partition, const struct hold *h);
 
 void crew_commit(struct crew *c, int topic, int32_t partition, const struct hold *h,
-                 int64_t offset, struct commit *out);
+                 int64_t offset, struct sim_transaction *transaction, struct commit *out);
 void crew_committed(struct crew *c, int topic, int32_t partition, const struct commit *m,
                     enum status st);
+/* Instead of that, the commit's transaction is acknowledged. `is_concurrent`: the member
+ * has a request about offsets in flight, which may have come before or after. */
+void crew_transaction_committed(struct crew *c, int topic, int32_t partition,
+                                const struct commit *m, bool is_concurrent);
 /* The holder asked for what is committed, and had asked when it held it already. */
 void crew_read(struct crew *c, int topic, int32_t partition, const struct hold *h,
                int64_t offset);

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "tests/sim/crew.h"
+#include "tests/sim/transactor.h"
 
 struct member;
 
@@ -19,3 +20,5 @@ struct member *member_new(struct town *town, struct crew *crew, int number,
 /* All are in, each partition that somebody wants has one owner, who has committed all of
  * it, and the group calls itself stable. If not, `why` says what is missing. */
 bool members_are_done(struct member *const *members, size_t n, char why[static 200]);
+/* From now on a transactor takes its offsets from the result, and commits them. */
+struct offset_source *member_use_transactions(struct member *m);

@@ -45,14 +45,15 @@ struct member {
     uint32_t life;
     bool wants[TOPICS_MAX];
     int32_t session_ms;
-    int32_t patience_ms; /* max.poll.interval.ms */
-    bool threaded;       /* it speaks while the program works */
-    bool steady;         /* little happens to it */
-    enum speaks speaks;  /* in this life */
-    bool is_released;    /* it sends everything to one broker, as released libleat does */
-    bool must_confirm;   /* consumer protocol: it has an assignment to acknowledge, */
-    bool is_confirming;  /* and does so in the heartbeat that is under way */
-    bool must_repeat;    /* the same: a request has failed, so the next is complete */
+    int32_t patience_ms;    /* max.poll.interval.ms */
+    bool threaded;          /* it speaks while the program works */
+    bool uses_transactions; /* for its commits, until the town rests */
+    bool steady;            /* little happens to it */
+    enum speaks speaks;     /* in this life */
+    bool is_released;   /* it sends everything to one broker, as released libleat does */
+    bool must_confirm;  /* consumer protocol: it has an assignment to acknowledge, */
+    bool is_confirming; /* and does so in the heartbeat that is under way */
+    bool must_repeat;   /* the same: a request has failed, so the next is complete */
     bool is_eager, must_rejoin;      /* classic protocol */
     struct partition_flags assigned; /* as it was last told */
     enum stage stage;
@@ -88,6 +89,16 @@ struct owned_list {
     int32_t numbers[TOPICS_MAX][PARTITIONS_MAX];
     char names[TOPICS_MAX][8];
     size_t count;
+};
+
+/* An OffsetCommit, with all that it points at. */
+struct commit_request {
+    Leat__OffsetCommitRequest q;
+    Leat__OffsetTopic topics[TOPICS_MAX], *topic_list[TOPICS_MAX];
+    Leat__OffsetPartition rows[TOPICS_MAX][PARTITIONS_MAX];
+    Leat__OffsetPartition *lists[TOPICS_MAX][PARTITIONS_MAX];
+    char names[TOPICS_MAX][8], member_id[64];
+    struct uuid ids[TOPICS_MAX];
 };
 
 /* In ascending order of topics. */
@@ -140,5 +151,9 @@ bool portion_is_leaving(const struct portion *p);
 
 /* Done, and not committed. */
 bool portion_is_dirty(const struct portion *p);
+/* It has been held without interruption since that commit. */
+bool portion_made_commit(const struct portion *p, const struct commit *c);
+/* For all dirty portions; it has no sequence yet. */
+void member_build_commit(struct member *m, struct commit_request *r);
 /* Its next question about offsets. */
 void member_write(struct event *e);

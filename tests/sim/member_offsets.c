@@ -68,6 +68,11 @@ bool member_any(struct member *m, bool (*is_so)(const struct portion *p))
     return false;
 }
 
+bool portion_made_commit(const struct portion *p, const struct commit *c)
+{
+    return p->hold.on && p->hold.life == c->life && p->hold.first == c->first;
+}
+
 static void was_committed(struct member *m, struct portion *p, enum status st)
 {
     const struct commit *c = &p->commit;
@@ -76,7 +81,7 @@ static void was_committed(struct member *m, struct portion *p, enum status st)
     crew_committed(m->crew, p->page.topic, p->page.partition, c, st);
     if (st)
         client_refresh(&m->client); /* the topic may be another one now */
-    if (!st && p->hold.on && p->hold.life == c->life && p->hold.first == c->first)
+    if (!st && portion_made_commit(p, c))
         p->committed = c->offset;
 }
 
@@ -123,46 +128,57 @@ static void on_committed(struct ask *a)
     member_write_in(m, member_soon(m));
 }
 
-static void commit(struct member *m)
+void member_build_commit(struct member *m, struct commit_request *r)
 {
-    Leat__OffsetCommitRequest q = LEAT__OFFSET_COMMIT_REQUEST__INIT;
-    Leat__OffsetTopic topics[TOPICS_MAX], *topic_list[TOPICS_MAX];
-    Leat__OffsetPartition rows[TOPICS_MAX][PARTITIONS_MAX];
-    Leat__OffsetPartition *lists[TOPICS_MAX][PARTITIONS_MAX];
-    char names[TOPICS_MAX][8];
+    Leat__OffsetCommitRequest *q = &r->q;
     struct portion *p;
 
+    leat__offset_commit_request__init(q);
     for (int i = 0; (p = member_next_held(m, &i)) != NULL;) {
         const int t = p->page.topic;
-        Leat__OffsetTopic *topic = &topics[t];
+        Leat__OffsetTopic *topic = &r->topics[t];
+        Leat__OffsetPartition *row = &r->rows[t][p->page.partition];
 
         if (!portion_is_dirty(p))
             continue;
-        if (q.n_topics == 0 || topic_list[q.n_topics - 1] != topic) {
+        if (q->n_topics == 0 || r->topic_list[q->n_topics - 1] != topic) {
             leat__offset_topic__init(topic);
-            topic_name(t, names[t]);
-            topic->name = names[t];
-            topic->topic_id = (ProtobufCBinaryData){UUID_BYTES, p->id.id};
-            topic->partitions = lists[t];
-            topic_list[q.n_topics++] = topic;
+            topic_name(t, r->names[t]);
+            r->ids[t] = p->id;
+            topic->name = r->names[t];
+            topic->topic_id = (ProtobufCBinaryData){UUID_BYTES, r->ids[t].id};
+            topic->partitions = r->lists[t];
+            r->topic_list[q->n_topics++] = topic;
         }
-        lists[t][topic->n_partitions] = &rows[t][topic->n_partitions];
-        leat__offset_partition__init(&rows[t][topic->n_partitions]);
-        rows[t][topic->n_partitions].partition = p->page.partition;
-        rows[t][topic->n_partitions].offset = p->done;
-        rows[t][topic->n_partitions++].leader_epoch =
-            p->done_epoch > 0 ? p->done_epoch : -1;
-        crew_commit(m->crew, t, p->page.partition, &p->hold, p->done, &p->commit);
-        p->commit.is_numbered = m->speaks == SPEAKS_NATIVE;
+        topic->partitions[topic->n_partitions++] = row;
+        leat__offset_partition__init(row);
+        row->partition = p->page.partition;
+        row->offset = p->done;
+        row->leader_epoch = p->done_epoch > 0 ? p->done_epoch : -1;
+    }
+    q->group = CREW;
+    q->member_id = memcpy(r->member_id, m->id, sizeof r->member_id);
+    q->member_epoch = m->epoch;
+    q->classic = m->speaks != SPEAKS_NATIVE;
+    q->topics = r->topic_list;
+}
+
+static void commit(struct member *m)
+{
+    struct commit_request r;
+    struct portion *p;
+
+    for (int i = 0; (p = member_next_held(m, &i)) != NULL;) {
+        if (!portion_is_dirty(p))
+            continue;
+        crew_commit(m->crew, p->page.topic, p->page.partition, &p->hold, p->done, NULL,
+                    &p->commit);
+        p->commit.is_numbered = m->speaks == SPEAKS_NATIVE && !m->uses_transactions;
         p->committing = true;
     }
-    q.group = CREW;
-    q.member_id = m->id;
-    q.member_epoch = m->epoch;
-    q.sequence = m->speaks == SPEAKS_NATIVE ? ++m->sequence : 0;
-    q.classic = m->speaks != SPEAKS_NATIVE;
-    q.topics = topic_list;
-    member_ask(m, &m->book, RPC_OFFSET_COMMIT, m->coordinator, &q.base, on_committed);
+    member_build_commit(m, &r);
+    r.q.sequence = m->speaks == SPEAKS_NATIVE ? ++m->sequence : 0;
+    member_ask(m, &m->book, RPC_OFFSET_COMMIT, m->coordinator, &r.q.base, on_committed);
 }
 
 /* ---- committed offsets ---------------------------------------------------------------
@@ -238,6 +254,7 @@ static void look(struct member *m)
         owned_add(&list, t, p->page.partition);
     }
     q.group = CREW;
+    q.require_stable = swarm_transactional_members(m->client.town->swarm) > 0;
     q.topics = list.topics;
     q.n_topics = list.count;
     if (list.count > 0)
@@ -286,7 +303,7 @@ void member_write(struct event *e)
         return;
     if (m->stage != STAGE_IN || m->coordinator < 0) {
         member_write_in(m, member_soon(m));
-    } else if (member_any(m, portion_is_dirty) &&
+    } else if (member_any(m, portion_is_dirty) && (!m->uses_transactions || t->resting) &&
                (hurries || t->world->now >= m->commits_at)) {
         m->commits_at =
             t->world->now + chance_log(&m->client.random, 100, 5000) * MILLISECOND;

@@ -44,7 +44,11 @@ static void mark_leaving(struct member *m)
             continue;
         p->leaving = true;
         page_end(&p->page);
-        m->commits_until = member_world(m)->now + 30 * SECOND;
+        /* A short wait leaves transactions open while the partition changes its owner. */
+        m->commits_until =
+            member_world(m)->now +
+            (m->uses_transactions ? chance_log(&m->client.random, 1, 2000) * MILLISECOND
+                                  : 30 * SECOND);
         member_write_in(m, 0);
     }
 }

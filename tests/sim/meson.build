@@ -29,6 +29,7 @@ leat_sim = executable(
   'member_classic.c',
   'member_end.c',
   'member_offsets.c',
+  'member_transaction.c',
   'member_work.c',
   'net.c',
   'oracle.c',

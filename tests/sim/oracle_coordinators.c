@@ -38,7 +38,7 @@ static void oracle_copy_transaction(struct oracle *o, int number,
  * committed, so no decision is missed. */
 void oracle_follow_coordinators(struct oracle *o, const struct sim_broker *b)
 {
-    for (int i = 0; i < o->swarm->transactions; i++) {
+    for (int i = 0; i < swarm_transactional_ids(o->swarm); i++) {
         const char *name = sim_transactional_id(i);
         const int32_t number = internal_partition_after_split(name);
         struct node *n =

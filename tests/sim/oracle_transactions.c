@@ -23,7 +23,7 @@ static const char *const outcome_names[] = {[OUTCOME_NONE] = "undecided",
 
 char *sim_transactional_id(int id)
 {
-    static char names[TRANSACTIONAL_IDS][3] = {"x0", "x1", "x2"};
+    static char names[TRANSACTIONAL_IDS][3] = {"x0", "x1", "x2", "x3", "x4"};
 
     return names[id];
 }
@@ -126,6 +126,12 @@ void oracle_transaction_decided(struct oracle *o, int id,
         t->outcome = outcome;
         if (outcome == OUTCOME_COMMIT && t->has_input)
             oracle_count_input(o, t);
+        if (outcome == OUTCOME_COMMIT && t->is_superseded)
+            oracle_violation(o, "T10",
+                             "transaction %" PRId64
+                             " of %s commits an offset after the partition's next owner "
+                             "has fetched it",
+                             t->serial, sim_transactional_id(id));
     }
     if (outcome == t->requested || (outcome == OUTCOME_ABORT && !keeps_epoch))
         return;
@@ -134,6 +140,12 @@ void oracle_transaction_decided(struct oracle *o, int id,
                          t->serial, sim_transactional_id(id), outcome_names[outcome]);
     MARK("a late end request of version 1 ends another transaction");
     t->is_excused = true;
+}
+
+enum outcome oracle_transaction_outcome(struct oracle *o, const struct sim_transaction *t)
+{
+    oracle_refresh_coordinators(o);
+    return t->outcome;
 }
 
 void oracle_transaction_ended(struct oracle *o, struct sim_transaction *t)

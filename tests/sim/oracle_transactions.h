@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What transactional clients report to the oracle. The invariants are T1 to T9 of
+ * What transactional clients report to the oracle. The invariants are T1 to T10 of
  * README.md. */
 #pragma once
 
 #include "broker/core/transaction/table.h"
 #include "tests/sim/oracle.h"
 
-enum { TRANSACTIONAL_IDS = 3 };
+enum { TRANSACTIONAL_IDS = 5 };
 
 /* Bits. */
 enum outcome { OUTCOME_NONE = 0, OUTCOME_ABORT = 1, OUTCOME_COMMIT = 2 };
@@ -21,6 +21,9 @@ struct sim_transaction {
     unsigned late_ends; /* outcomes of this epoch's end requests that may still arrive */
     bool has_input;     /* its batches are the output for these offsets of t0/0 */
     int64_t input_from, input_to;
+
+    /* Set by the crew: the next owner of one of its offsets has begun without it. */
+    bool is_superseded;
 
     /* Set by the oracle. */
     int id;
@@ -46,6 +49,9 @@ void oracle_transaction_offset_fetched(struct oracle *o, int id, int64_t serial)
 void oracle_transaction_read(struct oracle *o, struct participant at,
                              const struct batch *b, bool is_skipped);
 
+/* As far as any coordinator has decided it. */
+enum outcome oracle_transaction_outcome(struct oracle *o,
+                                        const struct sim_transaction *t);
 /* By the newest state that any coordinator has applied. */
 bool oracle_transaction_is_unfinished(const struct oracle *o, int id);
 /* Nothing is unfinished, unstable or pending. If something is, `why` names it. */

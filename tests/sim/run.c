@@ -343,7 +343,8 @@ static void build_clients(struct run *r)
     if (s->http)
         r->http = http_client_new(&r->town, r->clients++, r->o->seed);
     if (s->transactions > 0)
-        r->transactions = transaction_clients_new(&r->town, r->clients, r->o->seed);
+        r->transactions =
+            transaction_clients_new(&r->town, r->clients, r->o->seed, r->members);
     for (int i = 0; i < (int)s->hogs; i++)
         hog_new(&r->town, r->brokers, i, r->o->seed);
 }

@@ -208,6 +208,8 @@ static void swarm_draw_transactions(struct swarm *s, uint64_t seed)
     s->late = chance_one_in(&p, 4) ? 0 : chance_log(&p, 8, 200);
     if ((!s->old || s->upgrade > 0) && prng_below(&p, 9) < 4)
         s->transactions = chance_range(&p, 1, 3);
+    s->pipeline = chance_one_in(&p, 2);
+    s->txn_members = chance_range(&p, 1, 2);
 }
 
 void swarm_vary(struct swarm *s, uint64_t seed)
@@ -247,6 +249,16 @@ int64_t swarm_records(const struct swarm *s)
 int64_t swarm_batch_bytes(const struct swarm *s)
 {
     return swarm_records(s) * (s->value_bytes + RECORD_OVERHEAD);
+}
+
+int64_t swarm_transactional_members(const struct swarm *s)
+{
+    return s->transactions > 0 ? min_of(s->txn_members, s->members) : 0;
+}
+
+int64_t swarm_transactional_ids(const struct swarm *s)
+{
+    return s->transactions + swarm_transactional_members(s);
 }
 
 int32_t swarm_lanes(const struct swarm *s)

@@ -34,6 +34,9 @@ void swarm_vary(struct swarm *s, uint64_t seed);
 int64_t swarm_records(const struct swarm *s);
 /* No batch of a producer is larger. */
 int64_t swarm_batch_bytes(const struct swarm *s);
+int64_t swarm_transactional_members(const struct swarm *s);
+/* Those of members come last. */
+int64_t swarm_transactional_ids(const struct swarm *s);
 /* Partitions of a topic that clients use; an operator may add some to the first ones. */
 int32_t swarm_lanes(const struct swarm *s);
 /* The topic t<n> that may be led uncleanly, -1: none. */

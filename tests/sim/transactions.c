@@ -67,7 +67,7 @@ static void transaction_operator_on_step(struct event *e)
               t->world->now + chance_log(&c->random, 100, 4000) * MILLISECOND);
     net_forget(t->net, &all->abort);
     q.transactional_id = sim_transactional_id(
-        (int)chance_range(&c->random, 0, t->swarm->transactions - 1));
+        (int)chance_range(&c->random, 0, swarm_transactional_ids(t->swarm) - 1));
     all->abort = (struct ask){.api = RPC_TRANSACTION_ABORT,
                               .timeout_ms = 2000,
                               .done = transaction_operator_on_answer};
@@ -75,7 +75,8 @@ static void transaction_operator_on_step(struct event *e)
 }
 
 struct transaction_clients *transaction_clients_new(struct town *town, int number,
-                                                    uint64_t seed)
+                                                    uint64_t seed,
+                                                    struct member *const *members)
 {
     struct transaction_clients *all = must_zalloc(sizeof *all);
     const struct swarm *s = town->swarm;
@@ -89,10 +90,13 @@ struct transaction_clients *transaction_clients_new(struct town *town, int numbe
     if (s->admins)
         world_set(town->world, &all->next_abort, SECOND);
     for (int id = 0; id < s->transactions; id++) {
-        all->producers[id] = transactor_new(town, number++, seed, id, false);
+        all->producers[id] = transactor_new(town, number++, seed, id, false, NULL);
         if (id < s->rivals)
-            transactor_new(town, number++, seed, id, true);
+            transactor_new(town, number++, seed, id, true, NULL);
     }
+    for (int id = (int)s->transactions; id < swarm_transactional_ids(s); id++)
+        all->producers[id] = transactor_new(town, number++, seed, id, false,
+                                            member_use_transactions(*members++));
     for (int broker = 0; broker < s->brokers; broker++) {
         net_disturb(town->net, broker, RPC_TRANSACTION_CHECK, s->late,
                     s->seconds * SECOND);
@@ -107,7 +111,7 @@ bool transaction_clients_are_done(const struct transaction_clients *all,
 {
     if (!oracle_transactions_are_settled(all->client.town->oracle, why))
         return false;
-    for (int id = 0; id < all->client.town->swarm->transactions; id++)
+    for (int id = 0; id < swarm_transactional_ids(all->client.town->swarm); id++)
         if (!transactor_is_done(all->producers[id], why))
             return false;
     return true;

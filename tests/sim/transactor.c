@@ -24,7 +24,11 @@ static void transactor_go(struct transactor *p, enum transactor_step step)
 {
     p->step = step;
     p->failures = 0;
-    transactor_wait(p, 0, 100);
+    /* Rebalances get time to happen before and after a member's offsets are sent. */
+    if (p->member_offsets != NULL && (step == STEP_COMMIT_OFFSET || step == STEP_END))
+        transactor_wait(p, 10, p->timeout_ms / 2);
+    else
+        transactor_wait(p, 0, 100);
 }
 
 /* Never while the town rests. */
@@ -58,6 +62,7 @@ static void transactor_begin(struct transactor *p)
     t->has_input = p->has_input;
     t->input_from = p->input.offset;
     p->transaction = t;
+    p->member_offsets = NULL;
     p->rounds_left = chance_range(&p->client.random, 1, 3);
     transactor_go(p, p->has_input ? STEP_READ : STEP_BUILD);
 }
@@ -88,16 +93,24 @@ static void transactor_choose_end(struct transactor *p)
     transactor_end(p, transactor_chance(p, 4) ? OUTCOME_ABORT : OUTCOME_COMMIT);
 }
 
+static void transactor_on_last_round(struct transactor *p)
+{
+    if (p->member != NULL && p->rest == REST_NO)
+        p->member_offsets = p->member->take(p->member, p->transaction);
+    if (p->has_input || p->member_offsets != NULL)
+        transactor_go(p, p->is_version_1 ? STEP_ADD_GROUP : STEP_COMMIT_OFFSET);
+    else
+        transactor_choose_end(p);
+}
+
 static void transactor_on_produced(struct transactor *p)
 {
     if (transactor_first_unacknowledged(p) != NULL)
         transactor_go(p, STEP_PRODUCE);
     else if (--p->rounds_left > 0)
         transactor_go(p, STEP_BUILD);
-    else if (p->has_input)
-        transactor_go(p, p->is_version_1 ? STEP_ADD_GROUP : STEP_COMMIT_OFFSET);
     else
-        transactor_choose_end(p);
+        transactor_on_last_round(p);
 }
 
 static void transactor_on_ended(struct transactor *p)
@@ -107,6 +120,8 @@ static void transactor_on_ended(struct transactor *p)
     oracle_transaction_ended(p->client.town->oracle, p->transaction);
     if (is_commit)
         MARK("a producer commits a transaction");
+    if (is_commit && p->member_offsets != NULL)
+        p->member->committed(p->member);
     if (is_commit && p->rest == REST_COMMITTING)
         p->rest = REST_DONE;
     if (p->needs_epoch)
@@ -158,8 +173,8 @@ static void transactor_on_failure(struct transactor *p)
 {
     if (p->step == STEP_END)
         p->late_ends |= p->transaction->requested;
-    p->needs_epoch |=
-        p->has_input && (p->step == STEP_END || p->step == STEP_COMMIT_OFFSET);
+    p->needs_epoch |= (p->has_input || p->member != NULL) &&
+                      (p->step == STEP_END || p->step == STEP_COMMIT_OFFSET);
     client_refresh(&p->client);
     if (++p->failures > FAILURES_MAX && p->step > STEP_BUILD && p->step < STEP_END)
         transactor_give_up(p);
@@ -167,21 +182,54 @@ static void transactor_on_failure(struct transactor *p)
         transactor_wait(p, p->failures > 3 ? 100 : 1, 300);
 }
 
-static void transactor_on_answer(struct ask *a)
+static bool transactor_is_refused(enum status st)
 {
-    struct transactor *p = container_of(a, struct transactor, ask);
-    const enum status st = p->last = transactor_take_answer(p);
+    return st == STATUS_PRODUCER_FENCED || st == STATUS_INVALID_PRODUCER_EPOCH ||
+           st == STATUS_INVALID_PRODUCER_ID_MAPPING ||
+           st == STATUS_INVALID_TRANSACTION_STATE || st == STATUS_UNKNOWN_MEMBER ||
+           st == STATUS_ILLEGAL_GENERATION || st == STATUS_FENCED_MEMBER_EPOCH ||
+           st == STATUS_STALE_MEMBER_EPOCH;
+}
 
+static void transactor_finish_step(struct transactor *p, enum status st)
+{
+    p->last = st;
     note(p->client.town->world, p->client.party + 95, "transaction step", p->step, st,
          p->transaction != NULL ? p->transaction->serial : 0);
     if (!st)
         transactor_on_success(p);
-    else if (st == STATUS_PRODUCER_FENCED || st == STATUS_INVALID_PRODUCER_EPOCH ||
-             st == STATUS_INVALID_PRODUCER_ID_MAPPING ||
-             st == STATUS_INVALID_TRANSACTION_STATE)
+    else if (transactor_is_refused(st))
         transactor_on_refusal(p);
     else
         transactor_on_failure(p);
+}
+
+static void transactor_on_answer(struct ask *a)
+{
+    struct transactor *p = container_of(a, struct transactor, ask);
+
+    transactor_finish_step(p, transactor_take_answer(p, a));
+}
+
+static bool transactor_is_waiting(const struct transactor *p)
+{
+    for (int i = 0; i < ROUND_BATCHES; i++)
+        if (ask_is_pending(&p->batches[i].ask))
+            return true;
+    return ask_is_pending(&p->ask);
+}
+
+static void transactor_on_pipelined_answer(struct ask *a)
+{
+    struct transactor *p = container_of(a, struct transactor_batch, ask)->owner;
+    const enum status st = transactor_take_answer(p, a);
+
+    if (st && !transactor_is_refused(p->pipeline_error))
+        p->pipeline_error = st;
+    if (!transactor_is_waiting(p))
+        transactor_finish_step(p, p->pipeline_error);
+    else if (!st)
+        MARK("a transactional batch is acknowledged with others in flight");
 }
 
 /* Reads the input, or builds a round. */
@@ -217,10 +265,12 @@ static void transactor_run_step(struct transactor *p)
     case STEP_END: transactor_send_end(p); break;
     }
     /* The abort races with the write. */
-    if (ask_is_pending(&p->ask) &&
+    if (transactor_is_waiting(p) &&
         (p->step == STEP_PRODUCE || p->step == STEP_COMMIT_OFFSET) &&
         transactor_chance(p, 25)) {
         net_forget(p->client.town->net, &p->ask);
+        for (int i = 0; i < ROUND_BATCHES; i++)
+            net_forget(p->client.town->net, &p->batches[i].ask);
         transactor_give_up(p);
     }
 }
@@ -256,7 +306,7 @@ static void transactor_on_timer(struct event *e)
 }
 
 struct transactor *transactor_new(struct town *town, int number, uint64_t seed, int id,
-                                  bool is_rival)
+                                  bool is_rival, struct offset_source *member)
 {
     static const enum rpc_api disturbed[] = {RPC_TRANSACTION_INIT, RPC_TRANSACTION_ADD,
                                              RPC_TRANSACTION_END, RPC_PRODUCE,
@@ -267,12 +317,16 @@ struct transactor *transactor_new(struct town *town, int number, uint64_t seed, 
     p->prefers_kafka = p->client.speaks_kafka;
     p->id = id;
     p->is_rival = is_rival;
-    p->has_input = id % 2 == 0;
+    p->has_input = id % 2 == 0 && member == NULL;
+    p->member = member;
     p->input = (struct committed_read){.client = &p->client, .done = transactor_on_read};
     p->ask.done = transactor_on_answer;
     p->timer.run = transactor_on_timer;
-    for (int i = 0; i < ROUND_BATCHES; i++)
+    for (int i = 0; i < ROUND_BATCHES; i++) {
         build_init(&p->batches[i].build);
+        p->batches[i].owner = p;
+        p->batches[i].ask.done = transactor_on_pipelined_answer;
+    }
     for (size_t i = 0; i < sizeof disturbed / sizeof *disturbed; i++)
         net_disturb(town->net, p->client.party, disturbed[i], town->swarm->late,
                     town->swarm->seconds * SECOND);

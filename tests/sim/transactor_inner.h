@@ -8,7 +8,7 @@
 #include "tests/sim/oracle_transactions.h"
 #include "tests/sim/transactor.h"
 
-enum { ROUND_BATCHES = 3 };
+enum { ROUND_PARTITIONS = 3, ROUND_BATCHES = 5 };
 
 enum transactor_step {
     STEP_INIT = 1,
@@ -29,6 +29,8 @@ struct transactor_batch {
     struct bytes data; /* in `build` */
     struct batch header;
     bool is_unacknowledged;
+    struct transactor *owner;
+    struct ask ask; /* in a pipelined round */
 };
 
 struct transactor_sequence {
@@ -48,6 +50,7 @@ struct transactor {
     moment paused_until;
     enum { REST_NO, REST_WAITING, REST_COMMITTING, REST_DONE } rest;
     struct committed_read input;
+    struct offset_source *member; /* or NULL */
 
     /* Until it restarts. */
     bool is_version_1;
@@ -62,7 +65,10 @@ struct transactor {
 
     /* A transaction has rounds, each with batches for some partitions of one topic. */
     struct sim_transaction *transaction;
+    const Leat__OffsetCommitRequest *member_offsets; /* or NULL */
     int64_t rounds_left;
+    bool is_pipelined; /* each batch has a request, and all are sent at once */
+    enum status pipeline_error;
     int topic;
     struct uuid topic_id;
     struct transactor_batch batches[ROUND_BATCHES];
@@ -74,12 +80,12 @@ void transactor_build_round(struct transactor *p);
 const struct transactor_batch *transactor_first_unacknowledged(
     const struct transactor *p);
 
-/* Each sends the request of a step through `p->ask`. */
+/* Each sends the request of a step through `p->ask`, or the batches' asks. */
 void transactor_send_init(struct transactor *p);
 void transactor_send_offset_fetch(struct transactor *p);
 void transactor_send_add(struct transactor *p);
 void transactor_send_produce(struct transactor *p);
 void transactor_send_offset_commit(struct transactor *p);
 void transactor_send_end(struct transactor *p);
-/* Applies the answer in `p->ask`, and returns an error if it has any. */
-enum status transactor_take_answer(struct transactor *p);
+/* Applies the answer in `a`, and returns an error if it has any. */
+enum status transactor_take_answer(struct transactor *p, const struct ask *a);

@@ -58,14 +58,17 @@ void transactor_build_round(struct transactor *p)
     struct client *c = &p->client;
     const int32_t partitions = c->topics[p->topic].count;
     const int64_t first = chance_range(&c->random, 0, partitions - 1);
-    const int64_t count = chance_range(&c->random, 1, ROUND_BATCHES);
+    int64_t count = chance_range(&c->random, 1, ROUND_PARTITIONS);
+    const int64_t spread = count < partitions ? count : partitions;
 
+    p->is_pipelined = c->town->swarm->pipeline && chance_one_in(&c->random, 2);
+    count = p->is_pipelined ? chance_range(&c->random, 2, ROUND_BATCHES) : spread;
     p->topic_id = c->topics[p->topic].id;
     for (int i = 0; i < ROUND_BATCHES; i++) {
         struct transactor_batch *b = &p->batches[i];
 
-        b->partition = (int32_t)((first + i) % partitions);
-        b->is_unacknowledged = i < count && i < partitions;
+        b->partition = (int32_t)((first + i % spread) % partitions);
+        b->is_unacknowledged = i < count;
         if (b->is_unacknowledged)
             transactor_build_batch(p, b);
     }
@@ -81,15 +84,16 @@ const struct transactor_batch *transactor_first_unacknowledged(const struct tran
 
 /* ---- requests ---- */
 
-static void transactor_ask(struct transactor *p, int broker, enum rpc_api api,
-                           const ProtobufCMessage *q, struct bytes payload)
+static void transactor_ask(struct transactor *p, struct ask *a, int broker,
+                           enum rpc_api api, const ProtobufCMessage *q,
+                           struct bytes payload)
 {
     struct client *c = &p->client;
 
-    p->ask.api = api;
-    p->ask.timeout_ms = REQUEST_TIMEOUT_MS;
-    client_ask(c, broker >= 0 ? broker : client_any(c), api == RPC_PRODUCE ? 1 : 2,
-               &p->ask, q, payload);
+    a->api = api;
+    a->timeout_ms = REQUEST_TIMEOUT_MS;
+    client_ask(c, broker >= 0 ? broker : client_any(c), api == RPC_PRODUCE ? 1 : 2, a, q,
+               payload);
 }
 
 /* Some requests go to any broker, which forwards them or is a deposed coordinator. */
@@ -103,7 +107,7 @@ static void transactor_ask_coordinator(struct transactor *p, const char *name,
                               internal_partition_after_split(name))
             : NULL;
 
-    transactor_ask(p, leader != NULL ? sim_number(leader->node_id) : -1, api, q,
+    transactor_ask(p, &p->ask, leader != NULL ? sim_number(leader->node_id) : -1, api, q,
                    (struct bytes){0});
 }
 
@@ -159,33 +163,35 @@ void transactor_send_add(struct transactor *p)
     t.topic_id = (ProtobufCBinaryData){UUID_BYTES, p->topic_id.id};
     t.partitions = partitions;
     for (int i = 0; i < ROUND_BATCHES; i++)
-        if (p->batches[i].is_unacknowledged)
+        if (p->batches[i].is_unacknowledged &&
+            !image_has(partitions, t.n_partitions, p->batches[i].partition))
             partitions[t.n_partitions++] = p->batches[i].partition;
     q.producer = &producer;
     q.topics = topics;
     if (p->step == STEP_ADD_GROUP)
-        q.group = sim_transactional_group(p->id);
+        q.group =
+            p->member != NULL ? p->member_offsets->group : sim_transactional_group(p->id);
     else
         q.n_topics = 1;
     transactor_ask_coordinator(p, producer.transactional_id, RPC_TRANSACTION_ADD,
                                &q.base);
 }
 
-/* The unacknowledged batches of one leader. */
-void transactor_send_produce(struct transactor *p)
+/* In a pipelined round only `first`; else all unacknowledged batches of its leader. */
+static void transactor_send_batches(struct transactor *p, struct ask *a,
+                                    const struct transactor_batch *first)
 {
     Leat__ProduceRequest q = LEAT__PRODUCE_REQUEST__INIT;
     Leat__ProduceTopic t = LEAT__PRODUCE_TOPIC__INIT, *topics[] = {&t};
     Leat__ProducePartition rows[ROUND_BATCHES], *parts[ROUND_BATCHES];
-    const int leader = client_leader(&p->client, p->topic,
-                                     transactor_first_unacknowledged(p)->partition);
+    const int leader = client_leader(&p->client, p->topic, first->partition);
     struct writer payload = writer_growing();
     char name[8];
 
     for (int i = 0; i < ROUND_BATCHES; i++) {
         const struct transactor_batch *b = &p->batches[i];
 
-        if (!b->is_unacknowledged ||
+        if (!b->is_unacknowledged || (p->is_pipelined && b != first) ||
             client_leader(&p->client, p->topic, b->partition) != leader)
             continue;
         leat__produce_partition__init(&rows[i]);
@@ -204,18 +210,37 @@ void transactor_send_produce(struct transactor *p)
     q.is_version_1 = p->is_version_1;
     q.topics = topics;
     q.n_topics = 1;
-    transactor_ask(p, leader, RPC_PRODUCE, &q.base,
+    transactor_ask(p, a, leader, RPC_PRODUCE, &q.base,
                    (struct bytes){payload.data, payload.len});
     writer_release(&payload);
 }
 
+void transactor_send_produce(struct transactor *p)
+{
+    if (!p->is_pipelined) {
+        transactor_send_batches(p, &p->ask, transactor_first_unacknowledged(p));
+        return;
+    }
+    p->pipeline_error = STATUS_OK;
+    for (struct transactor_batch *b = p->batches; b < p->batches + ROUND_BATCHES; b++)
+        if (b->is_unacknowledged)
+            transactor_send_batches(p, &b->ask, b);
+}
+
+static void transactor_send_offsets(struct transactor *p, Leat__OffsetCommitRequest q)
+{
+    Leat__TransactionProducer producer = transactor_identity(p);
+
+    q.transaction = &producer;
+    transactor_ask_coordinator(p, q.group, RPC_OFFSET_COMMIT, &q.base);
+}
+
 /* The offset's metadata names the transaction. */
-void transactor_send_offset_commit(struct transactor *p)
+static void transactor_send_input_offset(struct transactor *p)
 {
     Leat__OffsetCommitRequest q = LEAT__OFFSET_COMMIT_REQUEST__INIT;
     Leat__OffsetTopic t = LEAT__OFFSET_TOPIC__INIT, *topics[] = {&t};
     Leat__OffsetPartition row = LEAT__OFFSET_PARTITION__INIT, *rows[] = {&row};
-    Leat__TransactionProducer producer = transactor_identity(p);
     char serial[24];
 
     snprintf(serial, sizeof serial, "%" PRId64, p->transaction->serial);
@@ -225,12 +250,19 @@ void transactor_send_offset_commit(struct transactor *p)
     t.name = "t0";
     t.partitions = rows;
     t.n_partitions = 1;
-    q.transaction = &producer;
     q.group = sim_transactional_group(p->id);
     q.member_epoch = -1;
     q.topics = topics;
     q.n_topics = 1;
-    transactor_ask_coordinator(p, q.group, RPC_OFFSET_COMMIT, &q.base);
+    transactor_send_offsets(p, q);
+}
+
+void transactor_send_offset_commit(struct transactor *p)
+{
+    if (p->member != NULL)
+        transactor_send_offsets(p, *p->member_offsets);
+    else
+        transactor_send_input_offset(p);
 }
 
 void transactor_send_end(struct transactor *p)
@@ -258,7 +290,7 @@ static void transactor_take_epoch(struct transactor *p, int64_t id, int32_t epoc
     p->needs_epoch = false;
 }
 
-static enum status transactor_take_produced(struct transactor *p,
+static enum status transactor_take_produced(struct transactor *p, const struct ask *ask,
                                             const Leat__ProduceResponse *a)
 {
     enum status st = STATUS_OK;
@@ -270,7 +302,8 @@ static enum status transactor_take_produced(struct transactor *p,
             st = (enum status)row->error;
         for (struct transactor_batch *b = p->batches; b < p->batches + ROUND_BATCHES;
              b++) {
-            if (row->error || !b->is_unacknowledged || b->partition != row->partition)
+            if (row->error || !b->is_unacknowledged || b->partition != row->partition ||
+                (p->is_pipelined && ask != &b->ask))
                 continue;
             b->is_unacknowledged = false;
             oracle_acked(p->client.town->oracle, p->topic_id, b->partition,
@@ -292,11 +325,20 @@ static enum status transactor_take_offset(struct transactor *p,
     return (enum status)row->error;
 }
 
-static enum status transactor_take_message(struct transactor *p, const void *message)
+static enum status transactor_commit_error(const Leat__OffsetCommitResponse *a)
+{
+    for (size_t t = 0; t < a->n_topics; t++)
+        for (size_t i = 0; i < a->topics[t]->n_partitions; i++)
+            if (a->topics[t]->partitions[i]->error)
+                return (enum status)a->topics[t]->partitions[i]->error;
+    return STATUS_OK;
+}
+
+static enum status transactor_take_message(struct transactor *p, const struct ask *a,
+                                           const void *message)
 {
     const Leat__TransactionInitResponse *init = message;
     const Leat__TransactionAddResponse *add = message;
-    const Leat__OffsetCommitResponse *commit = message;
     const Leat__TransactionEndResponse *end = message;
 
     switch (p->step) {
@@ -305,11 +347,11 @@ static enum status transactor_take_message(struct transactor *p, const void *mes
         break;
     case STEP_END: transactor_take_epoch(p, end->producer_id, end->producer_epoch); break;
     case STEP_FETCH_OFFSET: return transactor_take_offset(p, message);
-    case STEP_PRODUCE: return transactor_take_produced(p, message);
+    case STEP_PRODUCE: return transactor_take_produced(p, a, message);
     case STEP_ADD_PARTITIONS:
         return add->n_topics > 0 ? (enum status)add->topics[0]->partitions[0]->error
                                  : STATUS_OK;
-    case STEP_COMMIT_OFFSET: return (enum status)commit->topics[0]->partitions[0]->error;
+    case STEP_COMMIT_OFFSET: return transactor_commit_error(message);
     case STEP_ADD_GROUP:
     case STEP_BEGIN:
     case STEP_READ:
@@ -318,14 +360,14 @@ static enum status transactor_take_message(struct transactor *p, const void *mes
     return STATUS_OK;
 }
 
-enum status transactor_take_answer(struct transactor *p)
+enum status transactor_take_answer(struct transactor *p, const struct ask *a)
 {
-    enum status st = p->ask.status;
+    enum status st = a->status;
     struct arena arena;
 
     if (st)
         return st;
-    st = transactor_take_message(p, answer_unpack(&p->ask, &arena));
+    st = transactor_take_message(p, a, answer_unpack(a, &arena));
     arena_release(&arena);
     return st;
 }
