@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Both earlier releases against this one: their data directories, a mixed cluster with 0.8.0, and
+"""The earlier releases against this one: their data directories, a mixed cluster with 0.8.0, and
 programs that were linked against their libleat."""
 import os
 import pathlib
@@ -11,11 +11,11 @@ import leat_build
 import leat_system
 from cluster import test_recover
 from upgrade import test_group_migration, test_upgrade
-from leat_cluster import Cluster, spread
+from leat_cluster import Cluster, ClusterTest, spread
 from leat_gateway import Api
 from leat_secure import Secured
 from leat_system import SystemTest, until
-from releases import FIRST, SECOND
+from releases import FIRST, SECOND, THIRD
 from upgrade.test_upgrade import identity, make_level1
 
 
@@ -52,6 +52,40 @@ class RecoverSecond(test_recover.Releases):
 
 class MigrationWithSecond(test_group_migration.Migration):
     release = SECOND
+
+
+class CursorsWithThird(ClusterTest):
+    def test_cursors_work_through_an_upgrade_and_a_rollback(self):
+        old, records = THIRD.program("leatd"), "/v1/topics/t/records"
+        cluster = self.cluster(3, args=["--http.allow.anonymous", "true"], leatd=old)
+        cluster.create("t", 1)
+        cluster.ask("produce", "t", input="a\nb\n")
+        first, second, third = cluster.nodes
+
+        def install(node, leatd):
+            node.stop()
+            node.leatd = leatd
+            node.start()
+            until(lambda: cluster.in_sync("t"), 60)
+            spread(cluster.ask)
+            return Api(self, node).ok("GET", f"{records}?limit=1")["cursor"]
+
+        released = Api(self, first).ok("GET", f"{records}?limit=1")["cursor"]
+        for node in first, second:
+            self.assertEqual(install(node, None), released)
+        with_epoch = install(third, None)
+        self.assertEqual(with_epoch, f"{released},1000000:1")
+        install(first, old)
+        for node in first, second:
+            for cursor in released, with_epoch:
+                api = Api(self, node)
+                page = api.ok("GET", f"{records}?cursor={cursor}")
+                self.assertEqual([record["value"] for record in page["records"]], ["b"])
+                self.assertEqual(api.follow("t", last_id=cursor).values(1), ["b"])
+                Api(self, first).ok("POST", "/v1/groups/g/offsets",
+                                    {"topic": "t", "cursor": page["cursor"]})
+        Api(self, first).fails(404, "UNKNOWN_TOPIC_OR_PARTITION", "POST", "/v1/groups/g/offsets",
+                               {"topic": "t", "cursor": with_epoch})
 
 
 class ForwardedGroupRequests(SystemTest):
