@@ -3,8 +3,9 @@
 
 A condition is an operand of && or ||, a comparison, or what if, while, for or ?: tests. It
 is negated, made true or false, or its bound is moved (< and <=, > and >=). A statement is
-deleted; declarations and `return VALUE` cannot be. CHECK, MARK and PLANT are left alone: in
-a correct program they do nothing."""
+deleted; declarations and `return VALUE` cannot be. CHECK, MARK, PLANT, calls of invariant
+functions and an `if` that guards only one of these are left alone: in a correct program they
+do nothing."""
 import collections
 import dataclasses
 import hashlib
@@ -46,10 +47,11 @@ Site = list[Mutant]  # the mutants of one condition or statement
 class Parser:
     """Relies on the house layout: a function's body begins with a brace in column 0."""
 
-    def __init__(self, file: str, text: str) -> None:
+    def __init__(self, file: str, text: str, assertions: frozenset[str]) -> None:
         self.file, self.text, self.function = file, text, ""
         self.matches = [m for m in TOKEN.finditer(text) if m["skip"] is None]
         self.tokens = [m[0] for m in self.matches]
+        self.inert = INERT | assertions | {t for t in self.tokens if "invariant" in t.lower()}
         self.sites: list[Site] = []
         self.seen: collections.Counter[str] = collections.Counter()
         self.partner: dict[int, int] = {}
@@ -118,13 +120,13 @@ class Parser:
         if is_tested or self.find(lo, hi, COMPARISONS):
             self.add_condition(lo, hi)
         for i in self.find(lo, hi, OPENERS):
-            if self.tokens[i - 1] not in INERT:
+            if self.tokens[i - 1] not in self.inert:
                 self.expression(i + 1, self.partner[i])
 
     def simple_statement(self, lo: int) -> int:
         end = self.next_token(lo, ";")
         first, second = self.tokens[lo], self.tokens[lo + 1]
-        if lo == end or first in (*INERT, "static") or self.tokens[lo:lo + 2] == ["enum", "{"]:
+        if lo == end or first in (*self.inert, "static") or (first, second) == ("enum", "{"):
             return end + 1
         is_declaration = WORD.fullmatch(first) and (WORD.fullmatch(second) or second == "*")
         returns_value = first == "return" and second != ";"
@@ -142,6 +144,10 @@ class Parser:
             return lo + 1
         if first == "case" or (WORD.fullmatch(first) and second == ":"):
             return self.next_token(lo, ":") + 1
+        if first == "if" and self.tokens[self.partner[lo + 1] + 1] in self.inert:
+            after = self.next_token(lo, ";") + 1
+            if self.tokens[after] != "else":
+                return after
         if first in ("if", "while", "switch") or (second == "(" and "FOREACH" in first):
             self.expression(lo + 2, self.partner[lo + 1], is_tested=first in ("if", "while"))
             return self.partner[lo + 1] + 1
@@ -156,14 +162,18 @@ class Parser:
             if self.tokens[body - 1] != ")" or self.text[self.matches[body].start() - 1] != "\n":
                 continue
             self.function = self.tokens[self.partner[body - 1] - 1]
-            at = body + 1
+            at, sites_before = body + 1, len(self.sites)
             while at < self.partner[body]:
                 at = self.statement(at)
+            calls = {self.tokens[i - 1] for i in self.find(body + 1, at, {"("})}
+            if (len(self.sites) == sites_before and "CHECK" in calls and calls <= self.inert
+                    and "return" not in self.tokens[body:at]):
+                self.inert.add(self.function)  # it holds nothing but assertions
         return self.sites
 
 
-def find_sites(file: str, text: str) -> list[Site]:
-    return Parser(file, text).parse()
+def find_sites(file: str, text: str, assertions: frozenset[str] = frozenset()) -> list[Site]:
+    return Parser(file, text, assertions).parse()
 
 
 def draw(sites: Iterable[Site], seed: int) -> list[Mutant]:

@@ -11,9 +11,13 @@ import time
 
 POLL_S = 0.2
 ASLEEP_S = 15  # without any CPU time: it waits for something that never comes
-WALL_S = 900
+WALL_S = 900  # depends on the load of the machine, so it never kills a mutant
 MEMORY_BYTES = 3 << 30
 LEAK_STATUS = 23
+
+
+class Inconclusive(Exception):
+    """The run cannot give a score."""
 
 
 @dataclasses.dataclass
@@ -36,8 +40,8 @@ class Outcome:
     output: str
 
 
-def watch(pid: int) -> bool:
-    """Waits for the process to end. False if it must be killed."""
+def watch(pid: int) -> str | None:
+    """Waits for the process to end. Returns "hang" or "timeout" if it must be killed."""
     started = busy = time.monotonic()
     ticks = ""
     ended = os.pidfd_open(pid)
@@ -47,10 +51,12 @@ def watch(pid: int) -> bool:
             now, used = time.monotonic(), " ".join(fields[11:13])
             if fields[0] != "S" or used != ticks:
                 busy, ticks = now, used
-            if (now - busy > ASLEEP_S or now - started > WALL_S
+            if (now - busy > ASLEEP_S
                     or int(fields[21]) * os.sysconf("SC_PAGESIZE") > MEMORY_BYTES):
-                return False
-        return True
+                return "hang"
+            if now - started > WALL_S:
+                return "timeout"
+        return None
     finally:
         os.close(ended)
 
@@ -61,14 +67,16 @@ def run(trial: Trial, scratch: pathlib.Path, environment: dict[str, str]) -> Out
             trial.command, cwd=folder, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
             env={**os.environ, **trial.environment, **environment, "TMPDIR": folder,
                  "LSAN_OPTIONS": f"exitcode={LEAK_STATUS}:symbolize=0:malloc_context_size=2"})
-        has_ended = watch(process.pid)
-        if not has_ended:
+        exceeded = watch(process.pid)
+        if exceeded:
             os.kill(process.pid, signal.SIGKILL)
         _, status, usage = os.wait4(process.pid, 0)
         process.returncode = code = os.waitstatus_to_exitcode(status)
         output.seek(max(0, output.tell() - 20000))
         text = output.read().decode(errors="replace")
-    failure = ("hang" if not has_ended or code == -signal.SIGXCPU
+    if exceeded == "timeout":
+        raise Inconclusive(f"{trial} did not end in {WALL_S} s; the machine may be overloaded")
+    failure = ("hang" if exceeded or code == -signal.SIGXCPU
                else "leak" if code == LEAK_STATUS and "detected memory leaks" in text
                else "failure" if code != 0 else None)
     return Outcome(failure, usage.ru_utime + usage.ru_stime, text)

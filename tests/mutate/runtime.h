@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Included by `cc` into each file of storage in the scratch tree. At most one mutant is
+ * Included by `cc` into each mutated file in the scratch tree. At most one mutant is
  * on. While none is, the program notes which mutants would have changed what it does. */
 #pragma once
 

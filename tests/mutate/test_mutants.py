@@ -5,9 +5,12 @@ import pathlib
 import subprocess
 import tempfile
 import unittest
+import unittest.mock
 
 import mutants
+import mutate
 import runner
+import subjects
 
 HERE = pathlib.Path(__file__).resolve().parent
 SOURCE = """#include <stdio.h>
@@ -72,6 +75,69 @@ class Mutants(unittest.TestCase):
         self.assertIsNone(run("continue;", "delete").failure)
         self.assertEqual(run("sum += i != 0 ? 10 : 1;", "delete").failure, "failure")
         self.assertEqual(run("i < n", "true").failure, "hang")
+
+    def test_invariants_and_their_calls_are_not_mutated(self) -> None:
+        (self.folder / "storage").mkdir()
+        (self.folder / "storage/log_invariants.c").write_text(
+            "static void step(void)\n{\n}\nvoid log_verify(int a)\n{\n}\n")
+        (self.folder / "storage/log.c").write_text("""void sane(int a)\n{ CHECK(a); }
+            void f(void)\n{
+            log_verify(a < b); check_invariant(); sane(a); step();
+            if (slow) log_verify(1);
+            if (rare) MARK("x"); else n++; }""")
+        sources = subjects.read_sources(self.folder, subjects.SUBJECTS["storage"])
+        self.assertEqual(list(sources), ["storage/log.c"])
+        sites = mutants.find_sites("log.c", sources["storage/log.c"],
+                                   subjects.invariant_names(self.folder))
+        self.assertEqual([site[0].original for site in sites], ["step();", "rare", "n++;"])
+
+    def test_the_paths_of_each_subject_exist(self) -> None:
+        for subject in subjects.SUBJECTS.values():
+            for path in (*subject.paths, *subject.tests, *subjects.EXCLUDED_TESTS):
+                self.assertTrue((HERE.parent.parent / path).exists(), path)
+
+
+class Verdicts(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def failure_of(self, script: str) -> str | None:
+        trial = runner.Trial("unit", ["sh", "-c", script], {})
+        return mutate.confirmed_failure(7, trial, self.folder)
+
+    def test_only_a_failure_that_repeats_is_a_kill(self) -> None:
+        self.assertEqual(self.failure_of('[ "$MUTANT_ON" != 7 ]'), "failure")
+        self.assertIsNone(self.failure_of("! mkdir ../failed-once"))
+
+    def test_a_failure_without_a_mutant_ends_the_run(self) -> None:
+        with self.assertRaisesRegex(runner.Inconclusive, "without a mutant"):
+            self.failure_of("false")
+
+    def test_a_timeout_ends_the_run(self) -> None:
+        with (unittest.mock.patch.object(runner, "WALL_S", 0),
+              self.assertRaisesRegex(runner.Inconclusive, "did not end")):
+            self.failure_of("exec sleep 1000")
+
+    def test_a_program_without_tests_ends_the_run(self) -> None:
+        with self.assertRaisesRegex(runner.Inconclusive, "no test function"):
+            mutate.list_trials("true", "", self.folder)
+
+    def test_the_last_part_reports_all_mutants(self) -> None:
+        self.assertEqual([mutate.part_numbers(4, part, 3) for part in (1, 2, 3)], [
+            {0: False, 3: False}, {1: False}, {0: True, 1: True, 2: False, 3: True}])
+
+    def test_a_result_is_reused_only_under_its_key(self) -> None:
+        self.assertEqual(mutate.stored(self.folder, "a", lambda: 1), 1)
+        self.assertEqual(mutate.stored(self.folder, "a", lambda: 2), 1)
+        self.assertEqual(mutate.stored(self.folder, "b", lambda: 3), 3)
+        self.assertEqual(mutate.stored(self.folder, "a", lambda: 4, reuse=False), 4)
+
+    def test_the_threshold_is_exact_and_needs_verdicts(self) -> None:
+        killed, survived = [mutate.Verdict(True, "")], [mutate.Verdict(False, "")]
+        self.assertTrue(mutate.meets_threshold(killed * 255 + survived * 45, 300, 85))
+        self.assertFalse(mutate.meets_threshold(killed * 254 + survived * 46, 300, 85))
+        self.assertFalse(mutate.meets_threshold(survived * 46, 300, 85))
+        self.assertFalse(mutate.meets_threshold([], 300, 85))
 
 
 if __name__ == "__main__":
