@@ -299,6 +299,130 @@ START_TEST(a_leader_that_lacks_committed_records_is_replaced_only_on_request)
 }
 END_TEST
 
+/* ---- the bounds of each comparison, between the logs of brokers 1 and 2 ---- */
+
+struct tail_pair {
+    int32_t epoch_1, end_1, epoch_2, end_2;
+    int32_t leader;                                  /* expected */
+    int32_t previous_epoch, previous_end, committed; /* of broker 2 */
+    int32_t unclean_epoch, start, start_epoch, recently_in_sync;
+};
+
+static struct elect_rules rules_for_pair(const struct tail_pair *pair, size_t eligible)
+{
+    struct elect_rules r;
+
+    begin(1);
+    set_record(0, eligible, -1);
+    record.p.unclean_epoch = pair->unclean_epoch;
+    record.p.start = pair->start;
+    record.p.start_epoch = pair->start_epoch;
+    r = rules();
+    r.recently_in_sync = pair->recently_in_sync;
+    r.tails[0] = (struct replica_tail){1, pair->epoch_1, -1, pair->end_1, 0, 0};
+    r.tails[1] =
+        (struct replica_tail){2,           pair->epoch_2,      pair->previous_epoch,
+                              pair->end_2, pair->previous_end, pair->committed};
+    r.doubts[0] = (struct doubt){1, pair->epoch_1, pair->end_1, true};
+    r.doubts[1] = (struct doubt){2, pair->epoch_2, pair->end_2, true};
+    r.tail_count = r.doubt_count = 2;
+    return r;
+}
+
+static const struct tail_pair continuations[] = {
+    {2, 10, 2, 10, .leader = 1},
+    {2, 10, 2, 11, .leader = 2},
+    {2, 0, 3, 1, .leader = 2},
+    {2, 10, 3, 20, .leader = 2, .previous_epoch = 2, .previous_end = 10},
+    {2, 10, 3, 20, .leader = 1, .previous_epoch = 2, .previous_end = 9},
+    {2, 10, 3, 20, .leader = 1, .previous_epoch = 1, .previous_end = 10},
+    {-1, 10, 3, 20, .leader = 1, .previous_epoch = -1, .previous_end = 10},
+    /* A trim shows what was committed. */
+    {2, 10, 3, 11, .leader = 2, .start = 11, .start_epoch = 2},
+    {2, 10, 3, 11, .leader = 1, .start = 10, .start_epoch = 2},
+    {2, 10, 3, 11, .leader = 1, .start = 12, .start_epoch = 2},
+    {2, 10, 3, 11, .leader = 1, .start = 11, .start_epoch = 1},
+    /* One log is empty. */
+    {-1, 10, 3, 11, .leader = 2, .committed = 10, .unclean_epoch = 3},
+    {-1, 10, 3, 11, .leader = 1, .committed = 10, .unclean_epoch = 4},
+    {-1, 10, 3, 10, .leader = 1, .committed = 10},
+    {2, 10, -1, 11, .leader = 2, .committed = 11, .recently_in_sync = 2},
+    {2, 10, -1, 11, .leader = 1, .committed = 10, .recently_in_sync = 2},
+    {2, 10, -1, 11, .leader = 1, .committed = 11},
+    {2, 10, -1, 11, .leader = 1, .committed = 11, .unclean_epoch = 2,
+     .recently_in_sync = 2},
+    {2, 10, -1, 11, .leader = 2, .committed = 11, .unclean_epoch = 3,
+     .recently_in_sync = 2},
+    /* More was committed in another epoch. */
+    {2, 10, 3, 20, .leader = 2, .committed = 11},
+    {2, 10, 3, 20, .leader = 1, .committed = 10},
+    {2, 10, 1, 20, .leader = 1, .committed = 11},
+    {2, 10, 3, 20, .leader = 1, .committed = 11, .unclean_epoch = 4},
+};
+
+START_TEST(the_eligible_replica_yields_only_to_proof_that_it_is_old)
+{
+    const struct elect_rules r = rules_for_pair(&continuations[_i], 1);
+
+    draft_elect(&record, &r);
+    ck_assert_int_eq(record.p.leader, continuations[_i].leader);
+}
+END_TEST
+
+static const struct tail_pair furthest[] = {
+    {2, 10, 2, 10, .leader = 1},  {2, 10, 2, 11, .leader = 2},
+    {2, 10, 3, 5, .leader = 2},   {3, 5, 2, 10, .leader = 1},
+    {2, 10, -1, 11, .leader = 2}, {-1, 11, 2, 10, .leader = 1},
+};
+
+START_TEST(logs_rank_by_epoch_if_both_have_one_and_then_by_end)
+{
+    struct elect_rules r = rules_for_pair(&furthest[_i / 2], _i % 2 ? 0 : 2);
+
+    r.unclean = true;
+    draft_elect(&record, &r);
+    ck_assert_int_eq(record.p.leader, furthest[_i / 2].leader);
+    ck_assert_int_eq(record.p.recovering, _i % 2);
+}
+END_TEST
+
+START_TEST(a_longer_log_is_awaited_unless_its_broker_is_gone_or_faulty)
+{
+    struct elect_rules r = rules_for_pair(&continuations[1], 1);
+
+    brokers[1].state = BROKER_FENCED;
+    r.patient = true;
+    r.gone = _i == 1 ? 2 : -1;
+    r.faulty[0] = 2;
+    r.faulty_count = _i == 2;
+    draft_elect(&record, &r);
+    ck_assert_int_eq(record.p.leader, _i == 0 ? -1 : 1);
+}
+END_TEST
+
+START_TEST(a_change_of_any_one_field_raises_the_partition_epoch)
+{
+    struct draft d;
+
+    set_record(1, 1, 1);
+    record.p.adding[record.p.adding_count++] = 3;
+    record.p.recovering = true;
+    draft_init(&d, &record.p);
+    ck_assert(!draft_finish(&d, &record.p));
+    d.p.recovering = _i != 0;
+    d.p.move_rate = _i == 1;
+    d.p.adding_count = _i != 2;
+    d.p.eligible_count = _i != 3;
+    d.p.removing[0] = 2;
+    d.p.removing_count = _i == 4;
+    d.touched = _i == 5;
+    d.new_epoch = _i == 6;
+    ck_assert(draft_finish(&d, &record.p));
+    ck_assert_int_eq(d.p.partition_epoch, 1);
+    ck_assert_int_eq(d.p.leader_epoch, record.p.leader_epoch + d.new_epoch);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_log_that_continues_two_old_copies_leads);
@@ -314,4 +438,11 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, nobody_leads_who_may_still_say_that_he_is_in_doubt);
     tcase_add_test(tc, a_restarted_replica_leads_once_its_log_was_compared_with_another);
     tcase_add_test(tc, a_leader_that_lacks_committed_records_is_replaced_only_on_request);
+    tcase_add_loop_test(tc, the_eligible_replica_yields_only_to_proof_that_it_is_old, 0,
+                        sizeof continuations / sizeof *continuations);
+    tcase_add_loop_test(tc, logs_rank_by_epoch_if_both_have_one_and_then_by_end, 0,
+                        2 * (sizeof furthest / sizeof *furthest));
+    tcase_add_loop_test(tc, a_longer_log_is_awaited_unless_its_broker_is_gone_or_faulty,
+                        0, 3);
+    tcase_add_loop_test(tc, a_change_of_any_one_field_raises_the_partition_epoch, 0, 7);
 }

@@ -25,3 +25,29 @@ unit_tests += {
     kwargs: fake_storage,
   ),
 }
+
+# One shard whose metadata and peers the test plays.
+shard_scene = static_library(
+  'shardscene',
+  'shard_scene.c',
+  dependencies: [broker_core_dep, proto_dep],
+  include_directories: root,
+)
+shard_scene_wraps = declare_dependency(link_args: [
+  '-Wl,--wrap=log_hold,--wrap=log_share,--wrap=store_admit,--wrap=store_room',
+  '-Wl,--wrap=log_report_deletion,--wrap=quarantine_tail,--undefined=quarantine_log',
+])
+on_shard_scene = fake_storage + {
+  'link_with': [shard_scene, fake_node],
+  'dependencies': fake_storage['dependencies'] + [shard_scene_wraps],
+}
+foreach name : ['accounting', 'fetch_look', 'fetch_read', 'offsets', 'partition_roles', 'registration', 'time_reader']
+  unit_tests += {
+    'broker/core/records/test_' + name + '.c': executable(
+      'test_' + name,
+      'test_' + name + '.c',
+      link_args: name == 'time_reader' ? '-Wl,--wrap=log_read_headers,--wrap=log_indexed_time' : [],
+      kwargs: on_shard_scene,
+    ),
+  }
+endforeach

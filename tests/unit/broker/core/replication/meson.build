@@ -17,3 +17,21 @@ foreach name : ['catch_up', 'conflicts', 'coordinators', 'faults', 'healing', 'i
     ),
   }
 endforeach
+
+# Each with the calls that it intercepts.
+foreach name, wraps : {
+  'fetcher': [],
+  'follow': [],
+  'isr_link': [],
+  'repair_link': '-Wl,--wrap=repair_prepare,--wrap=repair_start,--wrap=repair_examine_again',
+  'snapshot_link': '-Wl,--wrap=machine_install,--wrap=machine_forget,--wrap=machine_log,--wrap=machine_applied',
+}
+  unit_tests += {
+    'broker/core/replication/test_' + name + '.c': executable(
+      'test_' + name,
+      'test_' + name + '.c',
+      link_args: wraps,
+      kwargs: on_shard_scene,
+    ),
+  }
+endforeach
