@@ -24,7 +24,7 @@ if get_option('b_sanitize') == 'none' and get_option('buildtype') == 'release'
 endif
 
 if get_option('b_sanitize') != 'none' or get_option('debug')
-  add_project_arguments('-DLEAT_INSPECT', language: 'c') # broker/core/shard/inspect.c
+  add_project_arguments('-DLEAT_INSPECT', language: 'c') # proto/base/invariant.h
 endif
 
 if get_option('b_sanitize') != 'none' # reports name every function

@@ -109,12 +109,6 @@ static void wire_call(struct wire *w, struct peer_call *c)
     peers_call(s->peers, c, s->now);
 }
 
-#ifdef LEAT_INSPECT
-#define INSPECT request_inspect
-#else
-#define INSPECT NULL
-#endif
-
 /* Wake those who sleep over mail of ours. Who has a full mailbox gets the rest later. */
 static void deliver(struct shard *s)
 {
@@ -737,7 +731,7 @@ static void *shard_main(void *arg)
 
 void shard_init(struct shard *s)
 {
-    s->wire = (struct wire){wire_answer, wire_post, wire_call, wire_allow, INSPECT, true};
+    s->wire = (struct wire){wire_answer, wire_post, wire_call, wire_allow, true};
     s->mail = aligned_alloc(_Alignof(struct mailbox), s->count * sizeof *s->mail);
     s->doorbell = aligned_alloc(_Alignof(struct doorbell), sizeof *s->doorbell);
     CHECK(s->mail != NULL && s->doorbell != NULL);

@@ -438,7 +438,7 @@ static enum status open_nodes(struct sim_broker *b, bool doubtful, char why[stat
         snprintf(at->host, sizeof at->host, "broker-%d", b->number + 1);
         at->port = (uint16_t)(9001 + b->number);
         o.listeners.count = 1;
-        s->wire = (struct wire){answer, post, call, allow, request_inspect, true};
+        s->wire = (struct wire){answer, post, call, allow, true};
         s->door.admit = admit;
         door_open(&s->door, b->config);
         s->owner = b;

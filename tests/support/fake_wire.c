@@ -189,8 +189,7 @@ struct fake_wire *fake_wire_new_at(unsigned shards, const struct fake_wire_place
     w->logged = writer_growing();
     w->room = SIZE_MAX;
     for (unsigned i = 0; i < shards; i++) {
-        w->shards[i].wire =
-            (struct wire){answer, post, call, allow, request_inspect, true};
+        w->shards[i].wire = (struct wire){answer, post, call, allow, true};
         w->shards[i].owner = w;
         w->shards[i].disk = fake_media_disk(w->media);
         w->shards[i].inbox_last = &w->shards[i].inbox;

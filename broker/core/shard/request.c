@@ -3,6 +3,7 @@
 
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
+#include "proto/base/invariant.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -90,12 +91,10 @@ void request_finish(struct request *r)
 
 void request_answer(struct request *r, ProtobufCMessage *answer)
 {
-    const struct wire *wire = r->node->o.wire;
-
     r->status = STATUS_OK;
     r->answer = answer;
-    if (wire->inspect != NULL)
-        wire->inspect(r);
+    if (full_checks_enabled)
+        request_inspect(r);
     request_finish(r);
 }
 

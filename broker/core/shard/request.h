@@ -136,7 +136,7 @@ static inline char *answer_constant(const char *text)
 }
 /* Does the answer point at anything else? `where` names the first field that does. */
 bool request_borrows(const struct request *r, char *where, size_t size);
-void request_inspect(const struct request *r); /* abort if so; see wire.h */
+void request_inspect(const struct request *r); /* abort if so */
 
 /* Send it to its wire, by way of its home shard, with what stands under "the answer". */
 void request_finish(struct request *r);

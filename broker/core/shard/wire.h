@@ -39,9 +39,6 @@ struct wire {
      * also asks here for its client's quota, and may get 0 bytes (records/fetch.h). */
     bool (*allow)(struct wire *w, struct allowance *a);
 
-    /* request_inspect, in tests and in builds for finding faults; else NULL. */
-    void (*inspect)(const struct request *r);
-
     /* Slices of answers may lie in files (disk_lend). */
     bool sends_files;
 };

@@ -409,7 +409,6 @@ struct quorums *quorums_new(unsigned nodes, unsigned voters, uint64_t seed)
 
         m->owner = s;
         m->wire.call = call;
-        m->wire.inspect = request_inspect;
         m->node.o.wire = &m->wire;
         m->node.o.metrics = &m->metrics;
         m->configured = voters;

@@ -124,7 +124,7 @@ struct scripted *scripted_new(unsigned voters)
     s->sim = simdisk_new(&(struct simdisk_options){.seed = 1, .patience = 1});
     s->now = (struct instant){1000, 1700000000000};
     s->arena_limit = SIZE_MAX;
-    s->wire = (struct wire){.call = scripted_on_call, .inspect = request_inspect};
+    s->wire = (struct wire){.call = scripted_on_call};
     s->node.o.wire = &s->wire;
     s->node.o.metrics = &s->metrics;
     arena_init(&s->arena, 0);
