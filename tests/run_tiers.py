@@ -37,6 +37,7 @@ CI = [
     Selection("release", "unit", only=SLOW),
     Selection("release", "sim", without="unit/*"),
     Selection("release", "lint plain cluster clients", without=SLOW_SYSTEM),
+    Selection("release", "rare", without="clients/test_*"),
     Selection("asan", "unit system", without=SLOW_SANITIZED),
 ]
 
