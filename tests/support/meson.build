@@ -7,6 +7,7 @@ check = declare_dependency(
     'leatsuite',
     'suite.c',
     dependencies: check,
+    link_with: proto_lib,
     include_directories: root,
   ),
   link_args: ['-Wl,--wrap=_mark_point', cc.get_supported_link_arguments('-fuse-ld=mold')], # 300 programs
