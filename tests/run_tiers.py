@@ -120,7 +120,7 @@ LANES = {
         Job("lint", SUITES["lint"][1]),
         Job("clang", SUITES["clang"][1]),
         Job("fuzz", SUITES["fuzz"][1], width=CORES),
-        Job("mutants", long_release("mutate.py"), width=1),
+        Job("mutants", long_release("mutate.py"), parts=3, width=1),
         Job("store-sweeps", long_release("unit/*"), width=CORES),
         Job("asan-store-sweeps", long_asan("test_store_crash.c"), width=CORES),
         Job("asan-sim", long_asan("sim/*"), width=CORES),
