@@ -36,6 +36,11 @@ int password_new(struct invocation *i, const char *user,
     return EXIT_USAGE;
 }
 
+bool session_dry_run(const struct invocation *i, const char *plan, ...)
+{
+    return false;
+}
+
 void session_each(const struct session *s,
                   void (*each)(void *to, const char *key, const char *value,
                                const char *origin),
