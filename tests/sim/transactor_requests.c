@@ -2,6 +2,7 @@
 #include "tests/sim/transactor_inner.h"
 
 #include "broker/core/group/coordinator.h"
+#include "broker/core/records/strangers.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -215,6 +216,23 @@ static void transactor_send_batches(struct transactor *p, struct ask *a,
     writer_release(&payload);
 }
 
+/* A retry waits for the earlier batches of its partition, as in real clients. In version
+ * 1 only a new leader notices that a producer's first batch was overtaken (strangers.h).
+ */
+static bool transactor_must_hold_back(const struct transactor *p,
+                                      const struct transactor_batch *b)
+{
+    const bool leaders_are_new =
+        p->client.town->world->now < STRANGERS_DOUBT_MS / 2 * MILLISECOND;
+
+    for (const struct transactor_batch *earlier = p->batches; earlier < b; earlier++)
+        if (earlier->is_unacknowledged && earlier->partition == b->partition)
+            return p->failures > 0 ||
+                   (p->is_version_1 && earlier->header.base_sequence == 0 &&
+                    !leaders_are_new);
+    return false;
+}
+
 void transactor_send_produce(struct transactor *p)
 {
     if (!p->is_pipelined) {
@@ -223,7 +241,7 @@ void transactor_send_produce(struct transactor *p)
     }
     p->pipeline_error = STATUS_OK;
     for (struct transactor_batch *b = p->batches; b < p->batches + ROUND_BATCHES; b++)
-        if (b->is_unacknowledged)
+        if (b->is_unacknowledged && !transactor_must_hold_back(p, b))
             transactor_send_batches(p, &b->ask, b);
 }
 
