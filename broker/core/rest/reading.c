@@ -87,12 +87,14 @@ void reading_put_cursor(const struct reading *r, bool is_short)
     const enum cursor_field last = is_short ? CURSOR_EPOCH : CURSOR_OLDER_END;
     struct cursor cursor; /* too large to be zeroed for each event */
 
-    CHECK(r->count <= CURSOR_PARTITIONS_MAX);
+    CHECK(r->count + r->unknown_count <= CURSOR_PARTITIONS_MAX);
     cursor.topic = cursor_topic(&r->topic_id);
     cursor.count = r->count;
     for (size_t i = 0; i < r->count; i++)
         cursor.positions[i] =
             (struct cursor_position){r->partitions[i].partition, r->partitions[i].at};
+    for (size_t i = 0; i < r->unknown_count; i++)
+        cursor.positions[cursor.count++] = r->unknown[i];
     cursor_write(&r->call->out, &cursor, r->omits_epochs ? CURSOR_OFFSET : last);
 }
 

@@ -48,6 +48,10 @@ struct reading {
     struct uuid topic_id;
     struct reading_partition *partitions; /* ascending */
     size_t count;
+    /* The cursor's positions in partitions that this broker does not know yet. They are
+     * passed on unchanged, or the next broker would read those from their start. */
+    struct cursor_position *unknown;
+    size_t unknown_count;
     bool has_all_partitions; /* it is not limited to one */
     bool embeds_json;        /* format=json */
     bool read_committed;

@@ -122,6 +122,20 @@ static void start_request_committed(struct start *start, const char *group)
     gateway_request(g, RPC_OFFSET_FETCH, &header.base, start_on_committed)->ctx = start;
 }
 
+static void start_keep_unknown_positions(struct reading *r, const struct cursor *cursor)
+{
+    for (size_t i = 0; r->has_all_partitions && i < cursor->count; i++) {
+        const size_t partition = (size_t)cursor->positions[i].partition;
+
+        if (partition < r->count || partition >= CURSOR_PARTITIONS_MAX)
+            continue;
+        if (r->unknown == NULL)
+            r->unknown = gateway_alloc(&r->call->gateway,
+                                       (cursor->count - i) * sizeof *r->unknown);
+        r->unknown[r->unknown_count++] = cursor->positions[i];
+    }
+}
+
 /* A partition that the cursor lacks has been added since, so all of it is new. */
 static void start_at_cursor(struct start *start)
 {
@@ -143,6 +157,7 @@ static void start_at_cursor(struct start *start)
         if (p != NULL)
             p->at = cursor.positions[i].at;
     }
+    start_keep_unknown_positions(start->reading, &cursor);
     start->is_absolute = false;
     start->offset = 0;
     start->timestamp_ms = LOOKUP_EARLIEST;

@@ -121,6 +121,11 @@ static void stream_add_partitions(struct reading *r)
     r->partitions = memcpy(grown, r->partitions, r->count * sizeof *grown);
     for (; r->count < count; r->count++)
         grown[r->count] = (struct reading_partition){.partition = (int32_t)r->count};
+    while (r->unknown_count > 0 && (size_t)r->unknown->partition < count) {
+        grown[r->unknown->partition].at = r->unknown->at;
+        r->unknown++;
+        r->unknown_count--;
+    }
 }
 
 static void stream_on_tick(struct gateway_call *g, struct gateway_step *s)

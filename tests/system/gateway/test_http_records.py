@@ -228,6 +228,20 @@ class Read(HttpTest):
         self.assertEqual((page["rewound"], len(page["records"])),
                          ([{"partition": 1, "offset": 0, "count": 2}], 2))
 
+    def test_a_cursor_keeps_partitions_that_the_broker_does_not_know_yet(self):
+        self.api.create("t", 1)
+        topic = self.api.ok("GET", RECORDS)["cursor"].split(".")[0]
+        page = self.api.ok("GET", f"{RECORDS}?cursor={topic}.0:0,1:8,999:5,1000:1,1000001:3")
+        self.assertEqual(page["cursor"], f"{topic}.0:0,1:8,999:5,1000001:3")
+
+        events = self.api.follow("t", f"cursor={topic}.0:0,1:0,2:5")
+        self.api.ok("PATCH", "/v1/topics/t", {"partitions": 2})
+        self.publish_lines("a", "partition=1")
+        self.assertEqual(events.values(1), ["a"])
+        self.assertEqual(events.last_id, f"{topic}.0:0,1:1,2:5,1000001:1,1000002:0")
+        self.api.ok("PATCH", "/v1/topics/t", {"partitions": 3})
+        self.assertIn("t/2 at offset 5", events.next()[1]["message"])  # beyond its end
+
     def test_a_wide_cursor_keeps_its_epochs_within_the_released_limit_of_entries(self):
         self.api.create("t", 500)
         self.api.ok("POST", RECORDS, json.dumps([{"partition": n, "value": "a"}
