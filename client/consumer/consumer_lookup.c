@@ -508,12 +508,14 @@ void consumer_lookup_timer(struct engine_timer *t)
 void consumer_metadata(struct cluster_listener *l, enum status status)
 {
     leat_consumer *c = container_of(l, leat_consumer, listener);
+    const struct cluster *cluster = &c->client->cluster;
     struct share *s;
 
-    if (status)
-        consumer_report(c, status, c->client->cluster.last_text, "metadata", "");
-    else
+    /* The restart of one broker is no error: the request is repeated at another. */
+    if (!status)
         consumer_known_update(c);
+    else if (!status_is_retriable(status) || cluster->failures >= cluster->nodes.count)
+        consumer_report(c, status, cluster->last_text, "metadata", "");
     for (size_t i = 0; (s = map_next(&c->shares, &i));)
         share_follow_topic(c, s);
     patterns_look(&c->patterns);

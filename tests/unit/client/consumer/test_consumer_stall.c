@@ -157,6 +157,36 @@ START_TEST(an_idle_leader_does_not_starve_another)
 }
 END_TEST
 
+/* A consumer knows two brokers, and the next `losses` metadata requests are lost. */
+static leat_consumer *open_and_lose_metadata(int losses)
+{
+    leat_consumer *c = open_with(NULL);
+
+    topic_of("orders", 2);
+    topic_of("refunds", 2);
+    append("orders", 0, 1);
+    append("refunds", 0, 1);
+    fake_broker_spoil(broker, add_second_node, NULL);
+    assign(c, "orders", 0, 0);
+    ck_assert_int_eq(next_offset(c), 0);
+    fake_broker_fail(broker, RPC_METADATA, 0, losses, FAKE_DROP_UNSEEN, 0);
+    assign(c, "refunds", 0, 0);
+    return c;
+}
+
+START_TEST(a_metadata_request_lost_at_one_of_two_brokers_is_not_reported)
+{
+    ck_assert_int_eq(next_offset(open_and_lose_metadata(1)), 0);
+}
+END_TEST
+
+START_TEST(metadata_requests_lost_at_all_brokers_are_reported)
+{
+    expect_error(open_and_lose_metadata(2), LEAT_E_UNREACHABLE, "");
+    ck_assert_str_eq(error.where, "metadata");
+}
+END_TEST
+
 /* As a released broker with many shards does: a whole large batch for each partition.
  * Only the frame's head and header are sent; the client does not wait for more. */
 static bool answer_oversized(struct fake_request *r, void *arg)
@@ -223,5 +253,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, topics_that_cannot_be_listed_are_reported);
     tcase_add_test(tc, a_buffer_full_of_kept_batches_is_reported);
     tcase_add_test(tc, an_idle_leader_does_not_starve_another);
+    tcase_add_test(tc, a_metadata_request_lost_at_one_of_two_brokers_is_not_reported);
+    tcase_add_test(tc, metadata_requests_lost_at_all_brokers_are_reported);
     tcase_add_test(tc, an_answer_above_the_frame_limit_is_fetched_partition_by_partition);
 }
