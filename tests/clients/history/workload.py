@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 
 from checker import Anomaly, Assigned, Operation, Reads, Record
+from deadlock import DeadlockDetector
 from leat_system import clean_environment, until
 
 TOPIC, PARTITIONS = "history", 3
@@ -45,6 +46,8 @@ class Program:
         with open(self.output, "ab") as out, open(self.errors, "ab") as err:
             self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=out,
                                             stderr=err, bufsize=0, env=clean_environment())
+        self.assigned: set[int] = set()  # to this process so far
+        self.deadlock = DeadlockDetector(self.process.pid)
 
     def kill(self) -> None:
         with self.process:
@@ -115,6 +118,9 @@ class Workload:
         for line in program.new_lines():
             self._record_line(program, line)
         if status is None:
+            if program.name == "librdkafka-reader" and program.deadlock.poll():
+                print(f"{program.name} has deadlocked, and is restarted", flush=True)
+                self._restart_program(program)
             return
         # The coordinator fences a producer whose transaction times out. Nothing else may be fatal.
         may_be_fenced = (program.role == "transactional"
@@ -145,8 +151,9 @@ class Workload:
                 program.reads.append(Record(int(partition), int(offset), value))
                 program.last_offsets[int(partition)] = int(offset)
             case ["assigned", partition]:
-                if Assigned(int(partition)) in program.reads:
+                if int(partition) in program.assigned:
                     self._record_reader_failure(program, f"partition {partition} was reassigned")
+                program.assigned.add(int(partition))
                 program.reads.append(Assigned(int(partition)))
             case ["error", *_]:
                 self._record_reader_failure(program, line)
@@ -211,15 +218,19 @@ class Workload:
     def _await_none(self, find_stalled: Callable[[], list[str]]) -> None:
         def is_over() -> bool:
             with self.lock:
-                stalled[:] = find_stalled()
+                slowest[:], stalled[:] = stalled, find_stalled()
             return not stalled or self.ticks.done()
 
         stalled: list[str] = []
+        slowest: list[str] = []
+        began = time.monotonic()
         with contextlib.suppress(AssertionError):
             until(is_over, STALL_S)
         if self.ticks.done():
             self.ticks.result()
         assert not stalled, f"stalled for {STALL_S} s: {'; '.join(stalled)}"
+        if (seconds := time.monotonic() - began) > 20:
+            print(f"    waited {seconds:.0f} s for {'; '.join(slowest)}", flush=True)
 
     def await_writes(self, *groups: list[Program]) -> None:
         """Until each group of writers has had three new writes acknowledged in each partition."""
