@@ -223,12 +223,13 @@ class Workload:
 
         stalled: list[str] = []
         slowest: list[str] = []
+        limit_s = STALL_S * (2 if self.has_fault else 1)  # requests may time out in succession
         began = time.monotonic()
         with contextlib.suppress(AssertionError):
-            until(is_over, STALL_S)
+            until(is_over, limit_s)
         if self.ticks.done():
             self.ticks.result()
-        assert not stalled, f"stalled for {STALL_S} s: {'; '.join(stalled)}"
+        assert not stalled, f"stalled for {limit_s} s: {'; '.join(stalled)}"
         if (seconds := time.monotonic() - began) > 20:
             print(f"    waited {seconds:.0f} s for {'; '.join(slowest)}", flush=True)
 
