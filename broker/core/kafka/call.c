@@ -91,7 +91,7 @@ static struct kafka_ask *ask(struct kafka_call *c, const struct acl_client *who,
     r->who = who;
     r->peer = -1;
     r->is_direct = api != RPC_TRANSACTION_ABORT; /* sent to a partition's leader */
-    r->is_patient = api == RPC_METADATA;
+    r->is_patient = api == RPC_METADATA || api == RPC_FIND_COORDINATOR;
     r->arrived = c->carrier->arrived;
     r->finished = come_home;
     r->carrier = c->carrier;

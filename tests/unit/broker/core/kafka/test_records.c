@@ -569,11 +569,29 @@ START_TEST(an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver)
 }
 END_TEST
 
+/* It has no lease and no contact yet; the node's next turn brings both. */
+START_TEST(a_starting_broker_names_the_coordinator_once_it_has_joined)
+{
+    struct kafka_find_coordinator_request *find;
+
+    scene_end();
+    w = fake_wire_new(1);
+    k = kafka_client_new(w);
+    lose_controller(2001);
+    fake_wire_node(w, 0)->view.knows = false;
+    find = KAFKA_ASK(k, find_coordinator_request, 1);
+    find->key = "g";
+    kafka_client_ask(k, KAFKA_FIND_COORDINATOR, 2, find);
+    ck_assert_ptr_nonnull(strstr(hear(), "node_id=1"));
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
     tcase_add_loop_test(
         tc, an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver, 0, 2);
+    tcase_add_test(tc, a_starting_broker_names_the_coordinator_once_it_has_joined);
     tcase_add_test(tc, batches_lie_between_the_names_of_their_partitions);
     tcase_add_test(tc, a_broker_that_stops_sends_producers_away);
     tcase_add_test(tc, old_clients_hear_less);
