@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/http_client.h"
 
+#include "broker/core/metadata/image.h"
 #include "broker/core/rest/json_scan.h"
+#include "broker/core/settings/levels.h"
 #include "proto/auth/base64.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -33,6 +35,7 @@ struct http_client {
 
     struct http_request get;
     bool read_committed;
+    bool may_skip; /* it has read a topic with unclean elections before level 4 */
     char cursor[2048];
     struct record_view views[PARTITIONS_MAX];
 };
@@ -101,6 +104,7 @@ static json_t *http_take_response(struct http_client *h, struct http_request *r)
     if (t->world->loud)
         printf("%30s%.*s", "", (int)body.len, (const char *)body.data);
     if (r->status == 503 || r->status == 429 || r->status == 404 ||
+        (r->status == 409 && r == &h->get && h->may_skip) ||
         (r->status / 100 == 4 && !http_is_checked(h)))
         return NULL;
     json = json_loadb((const char *)body.data, body.len, JSON_ALLOW_NUL, NULL);
@@ -237,11 +241,11 @@ static void http_on_page(struct ask *a)
     json_t *page = http_take_response(h, &h->get);
     const char *cursor = json_string_value(json_object_get(page, "cursor"));
 
-    if (h->get.status == 409) /* the topic was created again */
+    if (h->get.status == 409) /* the topic was created again, or see `may_skip` */
         h->cursor[0] = '\0';
     if (page == NULL)
         return;
-    if (http_is_checked(h))
+    if (http_is_checked(h) && !h->may_skip)
         http_check_page(h, page);
     CHECK(cursor != NULL && strlen(cursor) < sizeof h->cursor);
     snprintf(h->cursor, sizeof h->cursor, "%s", cursor);
@@ -260,6 +264,8 @@ static void http_read(struct event *e)
 
     if (!http_knows_topic(h, &h->get))
         return;
+    h->may_skip |= h->topic == swarm_unclean_topic(c->town->swarm) &&
+                   oracle_image(c->town->oracle)->level < LEVEL_OF_CURSOR_EPOCHS;
     frame = http_begin_frame(h);
     write_format(&frame, "limit=%" PRId64, chance_log(&c->random, 1, 10000));
     write_format(&frame, "&wait_ms=%" PRId64, chance_range(&c->random, 0, 500));
@@ -297,7 +303,8 @@ bool http_client_is_done(struct http_client *h, char why[static 200])
     if (h->line_count > 0 || h->get.status != 200)
         return snprintf(why, 200, "L4 over HTTP, POST gets %d and GET gets %d",
                         h->post.status, h->get.status) < 0;
-    for (int32_t i = 0; http_is_checked(h) && i < swarm_lanes(h->client.town->swarm);
+    for (int32_t i = 0;
+         http_is_checked(h) && !h->may_skip && i < swarm_lanes(h->client.town->swarm);
          i++) {
         const int64_t offset =
             oracle_record_awaited(h->client.town->oracle, http_view(h, i));

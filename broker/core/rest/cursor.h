@@ -7,9 +7,7 @@
  * an entry for its offset. Another field has one only where its value differs from that
  * of the previous partition, or from 0 for the first.
  *
- * 0.17.0 knows only offsets, and takes the other entries for partitions that do not
- * exist. It reads from such a cursor if that has at most CURSOR_PARTITIONS_MAX entries,
- * but reports an error when it commits one. */
+ * Below feature level 4 only the offsets are written. */
 #pragma once
 
 #include "broker/core/rest/read_position.h"

@@ -4,11 +4,11 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/rest/cursor.h"
 #include "broker/core/rest/json_scan.h"
+#include "broker/core/settings/levels.h"
 #include "proto/base/mark.h"
 #include "proto/record/aborted.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 enum {
     DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024, /* of one batch */
@@ -82,6 +82,12 @@ void reading_put_range(struct reading *r, int32_t partition, struct reading_rang
     *range = (struct reading_range){0};
 }
 
+bool reading_stores_epochs(const struct reading *r)
+{
+    return r->cursor_had_epochs ||
+           node_level(r->call->gateway.node) >= LEVEL_OF_CURSOR_EPOCHS;
+}
+
 void reading_put_cursor(const struct reading *r, bool is_short)
 {
     const enum cursor_field last = is_short ? CURSOR_EPOCH : CURSOR_OLDER_END;
@@ -95,20 +101,7 @@ void reading_put_cursor(const struct reading *r, bool is_short)
             (struct cursor_position){r->partitions[i].partition, r->partitions[i].at};
     for (size_t i = 0; i < r->unknown_count; i++)
         cursor.positions[cursor.count++] = r->unknown[i];
-    cursor_write(&r->call->out, &cursor, r->omits_epochs ? CURSOR_OFFSET : last);
-}
-
-/* A client may take its cursor to any broker, and 0.17.0 cannot commit one with epochs.
- */
-static bool reading_must_omit_epochs(const struct node *n)
-{
-    for (size_t i = 0; i < n->image->broker_count; i++) {
-        const char *version = n->image->brokers[i].version;
-
-        if (strcmp(version, "0.17.0") == 0)
-            return true;
-    }
-    return false;
+    cursor_write(&r->call->out, &cursor, reading_stores_epochs(r) ? last : CURSOR_OFFSET);
 }
 
 /* ---- memory and quota ---- */
@@ -581,7 +574,6 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
         due += reading_is_due(r, &r->partitions[i], only_with_more);
         active += r->partitions[i].has_more;
     }
-    r->omits_epochs = reading_must_omit_epochs(r->call->gateway.node);
     if (r->is_blocked || due == 0)
         return;
     r->allowance_wait = NULL;

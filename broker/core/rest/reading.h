@@ -70,7 +70,7 @@ struct reading {
 
     /* private */
     bool is_delayed;
-    bool omits_epochs; /* from cursors */
+    bool cursor_had_epochs; /* so the cluster has that level, even if this broker lags */
     size_t budget, share_count, share_bytes, decoded_bytes;
     size_t batch_bytes;    /* of the latest batch that was read */
     size_t reserved_bytes; /* for the output of a large record, */
@@ -96,3 +96,5 @@ void reading_put_record(struct reading *r, int32_t partition,
 void reading_put_range(struct reading *r, int32_t partition, struct reading_range *range);
 /* A short cursor has no older epochs, so a rewind from it may repeat more records. */
 void reading_put_cursor(const struct reading *r, bool is_short);
+/* Whether cursors carry leader epochs, and those of committed offsets are used. */
+bool reading_stores_epochs(const struct reading *r);

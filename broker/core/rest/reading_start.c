@@ -99,7 +99,9 @@ static void start_on_committed(struct gateway_call *g, struct gateway_step *s)
         if (p != NULL && result->offset >= 0)
             p->at = (struct read_position){
                 .offset = result->offset,
-                .epoch = result->leader_epoch > 0 ? result->leader_epoch : 0};
+                .epoch = result->leader_epoch > 0 && reading_stores_epochs(start->reading)
+                             ? result->leader_epoch
+                             : 0};
     }
     start_look_up(start);
 }
@@ -156,6 +158,7 @@ static void start_at_cursor(struct start *start)
 
         if (p != NULL)
             p->at = cursor.positions[i].at;
+        start->reading->cursor_had_epochs |= cursor.positions[i].at.epoch > 0;
     }
     start_keep_unknown_positions(start->reading, &cursor);
     start->is_absolute = false;

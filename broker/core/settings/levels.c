@@ -29,6 +29,10 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                      "without a rebalance; consumers may use group.protocol=consumer; "
                      "producers may use transactions",
            .format = 3},
+    [4] = {.brings = "data directories get format 4, which 0.17.0 and older releases "
+                     "cannot open; HTTP cursors and event ids carry leader epochs, so "
+                     "that readers skip no records after an unclean election",
+           .format = 4},
 };
 
 const struct level_row *level_row(int level)

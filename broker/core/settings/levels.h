@@ -17,7 +17,7 @@
 
 #include <stdbool.h>
 
-enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = 3 /* that this build knows */ };
+enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = 4 /* that this build knows */ };
 enum { LEVEL_SECURITY = 2 }; /* users, rules and quotas are metadata */
 
 /* From which level on the metadata have addresses for each listener. */
@@ -37,6 +37,9 @@ enum { LEVEL_OF_BROKER_ZERO = 3 };
 enum { LEVEL_OF_COORDINATORS = 3, LEVEL_OF_CONSUMER_PROTOCOL = 3 };
 /* Older brokers know no markers, and would compact aborted records as committed ones. */
 enum { LEVEL_OF_TRANSACTIONS = 3 };
+
+/* Older brokers cannot commit an HTTP cursor that has leader epochs. */
+enum { LEVEL_OF_CURSOR_EPOCHS = 4 };
 
 /* How a refusal ends: "... is possible once" */
 #define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' has been run"

@@ -121,7 +121,7 @@ class Packages(SystemTest):
         self.machine.run("systemctl", "start", "leatd")
         self.assertEqual(make_level1.answers(self), told)
         self.leat("cluster", "upgrade", "-y")
-        until(lambda: "version = 3\n" in (data / "identity").read_text(), what="format 3")
+        until(lambda: "version = 4\n" in (data / "identity").read_text(), what="format 4")
         self.machine.run("systemctl", "restart", "leatd")
         self.assertEqual(make_level1.answers(self), told)
 

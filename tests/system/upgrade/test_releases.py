@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The earlier releases against this one: their data directories, a mixed cluster with 0.8.0, and
+"""The earlier releases against this one: their data directories, mixed clusters, and
 programs that were linked against their libleat."""
 import os
 import pathlib
@@ -46,6 +46,10 @@ class MixedWithSecond(test_upgrade.Mixed):
     release = SECOND
 
 
+class MixedWithThird(test_upgrade.Mixed):
+    release = THIRD
+
+
 class RecoverSecond(test_recover.Releases):
     release = SECOND
 
@@ -71,21 +75,16 @@ class CursorsWithThird(ClusterTest):
             return Api(self, node).ok("GET", f"{records}?limit=1")["cursor"]
 
         released = Api(self, first).ok("GET", f"{records}?limit=1")["cursor"]
-        for node in first, second:
-            self.assertEqual(install(node, None), released)
-        with_epoch = install(third, None)
-        self.assertEqual(with_epoch, f"{released},1000000:1")
-        install(first, old)
-        for node in first, second:
-            for cursor in released, with_epoch:
-                api = Api(self, node)
-                page = api.ok("GET", f"{records}?cursor={cursor}")
-                self.assertEqual([record["value"] for record in page["records"]], ["b"])
-                self.assertEqual(api.follow("t", last_id=cursor).values(1), ["b"])
-                Api(self, first).ok("POST", "/v1/groups/g/offsets",
-                                    {"topic": "t", "cursor": page["cursor"]})
-        Api(self, first).fails(404, "UNKNOWN_TOPIC_OR_PARTITION", "POST", "/v1/groups/g/offsets",
-                               {"topic": "t", "cursor": with_epoch})
+        for node, leatd in zip([first, second, third, first, first], [None] * 3 + [old, None],
+                               strict=True):
+            self.assertEqual(install(node, leatd), released)
+        cluster.ask("cluster", "upgrade", "-y")
+        api, with_epoch = Api(self, first), f"{released},1000000:1"
+        until(lambda: api.ok("GET", f"{records}?limit=1")["cursor"] == with_epoch)
+        for cursor in released, with_epoch:
+            self.assertEqual(api.follow("t", last_id=cursor).values(1), ["b"])
+            api.ok("POST", "/v1/groups/g/offsets", {"topic": "t", "cursor": cursor})
+            self.assertEqual(api.values("t", "group=g"), ["b"])
 
 
 class ForwardedGroupRequests(SystemTest):
@@ -185,13 +184,13 @@ class FirstRelease(SystemTest):
         self.leat(broker, "produce", "orders", "-K", ":", input="new:of this release\n")
         told = make_level1.answers(broker)
         self.assertIn(f"version = {self.release.level}\n", identity(broker))
-        self.assertEqual(journal_versions(broker), {1})
+        self.assertEqual(journal_versions(broker), {1} if self.release.level < 3 else {2})
         self.switch(broker, old)
         self.assertEqual(make_level1.answers(broker), told)
 
         self.switch(broker, None)
-        self.assertIn("level 3: ", self.leat(broker, "cluster", "upgrade", "-y"))
-        until(lambda: "version = 3\n" in identity(broker), what="format 3")
+        self.assertIn("level 4: ", self.leat(broker, "cluster", "upgrade", "-y"))
+        until(lambda: "version = 4\n" in identity(broker), what="format 4")
         self.switch(broker, None)
         self.assertIn(2, journal_versions(broker))
         self.assertEqual(make_level1.answers(broker), told)
@@ -218,7 +217,7 @@ class FirstRelease(SystemTest):
     def test_its_tool_works_with_either_libleat(self):
         tool = self.release.program("leat")
         broker = self.broker()
-        until(lambda: "version = 3\n" in identity(broker), what="format 3")
+        until(lambda: "version = 4\n" in identity(broker), what="format 4")
         ours = leat_build.built("client")
         for topic, libraries in (("its", ""), ("ours", ours)):
             env = leat_system.clean_environment(LD_LIBRARY_PATH=libraries, LD_BIND_NOW="1",
@@ -242,6 +241,11 @@ class FirstRelease(SystemTest):
 
 class SecondRelease(FirstRelease):
     release = SECOND
+
+
+class ThirdRelease(FirstRelease):
+    release = THIRD
+    test_directory_that_a_record_has_closed_opens = None  # its journals have a salt
 
 
 if __name__ == "__main__":

@@ -41,7 +41,7 @@ class Directory(SystemTest):
         broker, told = self.old_directory()
         self.assertEqual(make_level1.answers(broker), told)
         self.assertIn("version = 1\n", identity(broker))
-        self.assertIn("all brokers support level 3", self.leat(broker, "cluster", "status"))
+        self.assertIn("all brokers support level 4", self.leat(broker, "cluster", "status"))
 
         plan = self.leat(broker, "cluster", "upgrade", "--dry-run")
         for words in ("level 2: data directories", "level 3: data directories",
@@ -50,9 +50,9 @@ class Directory(SystemTest):
         self.leat(broker, "cluster", "upgrade", code=2)  # nobody is here to ask
         self.assertIn("version = 1\n", identity(broker))
         self.leat(broker, "cluster", "upgrade", "-y")
-        until(lambda: "version = 3\n" in identity(broker), what="format 3")
+        until(lambda: "version = 4\n" in identity(broker), what="format 4")
         self.leat(broker, "cluster", "upgrade", "-y")  # once more does no harm
-        self.assertIn("feature level 3", self.leat(broker, "cluster", "status"))
+        self.assertIn("feature level 4", self.leat(broker, "cluster", "status"))
 
         broker.restart()
         self.assertEqual(make_level1.answers(broker), told)
@@ -91,8 +91,8 @@ class Directory(SystemTest):
 
     def test_new_directory_is_of_the_newest_level(self):
         broker = self.broker()
-        until(lambda: "version = 3\n" in identity(broker), what="format 3")
-        self.assertIn("feature level 3", self.leat(broker, "cluster", "status"))
+        until(lambda: "version = 4\n" in identity(broker), what="format 4")
+        self.assertIn("feature level 4", self.leat(broker, "cluster", "status"))
 
     def test_new_cluster_leaves_room_for_the_release_before(self):
         folder = pathlib.Path(self.directory) / "formatted"
@@ -101,7 +101,7 @@ class Directory(SystemTest):
         config = folder / "node-1.conf"
         id = next(line for line in config.read_text().splitlines() if line.startswith("cluster.id"))
         broker = self.broker(args=["--cluster.id", id.split()[-1]])
-        self.assertIn("feature level 1; all brokers support level 3",
+        self.assertIn("feature level 1; all brokers support level 4",
                       self.leat(broker, "cluster", "status"))
         checked = subprocess.run([first_release(), "--config", str(config), "--check"],
                                  capture_output=True, text=True)
@@ -109,7 +109,7 @@ class Directory(SystemTest):
 
     def test_release_before_says_why_it_does_not_open_it(self):
         broker = self.broker()
-        until(lambda: "version = 3\n" in identity(broker), what="format 3")
+        until(lambda: "version = 4\n" in identity(broker), what="format 4")
         broker.leatd = first_release()
         broker.stop()
         broker.launch()
@@ -197,7 +197,7 @@ class Mixed(ClusterTest):
 
         self.all.ask("cluster", "upgrade", "-y")
         for node in self.all.nodes:
-            until(lambda: "version = 3\n" in identity(node), what="format 3")
+            until(lambda: "version = 4\n" in identity(node), what="format 4")
         self.old_one_stays_out(three, first)
 
     def old_one_stays_out(self, node, first):

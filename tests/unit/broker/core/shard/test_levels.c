@@ -57,10 +57,10 @@ START_TEST(older_release_is_told_why_it_is_not_let_in)
     const char *said = register_process(1, 0);
 
     ck_assert_msg(strstr(said, "broker 2 (version 0.0.9) cannot join: it does not "
-                               "support the cluster's feature level 3") != NULL,
+                               "support the cluster's feature level 4") != NULL,
                   "%s", said);
     ck_assert(!is_in(register_process(1, 2)));
-    ck_assert(is_in(register_process(2, 3)));
+    ck_assert(is_in(register_process(2, LEVEL_NEWEST)));
 }
 END_TEST
 
@@ -68,23 +68,24 @@ START_TEST(second_process_on_a_copy_is_kept_out)
 {
     const char *said;
 
-    ck_assert(is_in(register_process(1, 3)));
-    ck_assert(is_in(register_process(2, 3))); /* the first one may have ended */
-    said = register_process(1, 3);            /* it has not */
+    ck_assert(is_in(register_process(1, LEVEL_NEWEST)));
+    ck_assert(
+        is_in(register_process(2, LEVEL_NEWEST))); /* the first one may have ended */
+    said = register_process(1, LEVEL_NEWEST);      /* it has not */
     ck_assert_msg(is_in(said) && strstr(said, "rival=true") != NULL, "%s", said);
-    said = register_process(2, 3);
+    said = register_process(2, LEVEL_NEWEST);
     ck_assert_msg(strstr(said, "on a copy of the same data directory") != NULL, "%s",
                   said);
-    ck_assert(!is_in(register_process(2, 3)));
+    ck_assert(!is_in(register_process(2, LEVEL_NEWEST)));
     fake_wire_pass_ms(w, 10000); /* now it has */
-    ck_assert(is_in(register_process(2, 3)));
+    ck_assert(is_in(register_process(2, LEVEL_NEWEST)));
 }
 END_TEST
 
 START_TEST(restarted_process_is_let_in_each_time)
 {
     for (uint8_t process = 1; process < 20; process++)
-        ck_assert(is_in(register_process(process, 3)));
+        ck_assert(is_in(register_process(process, LEVEL_NEWEST)));
 }
 END_TEST
 
