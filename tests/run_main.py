@@ -27,6 +27,9 @@ from run_trees import StepFailed, Test, configure_tree
 
 IS_CI = os.environ.get("CI") == "true"
 
+# They narrow a single test, and must not narrow a tier or a suite.
+FILTERS = ("LEAT_TEST_PART", "LEAT_HOUR_SECONDS", "LEAT_REAL_SIZE_BYTES", "CK_RUN_CASE", "SEED")
+
 
 class UsageError(Exception):
     pass
@@ -42,6 +45,8 @@ def run_tests(tests: list[Test], trees: list[str], is_strict: bool, width: int =
 
 
 def select_tests(selections: list[Selection]) -> tuple[list[Test], list[str]]:
+    for name in FILTERS:
+        os.environ.pop(name, None)
     trees = list(dict.fromkeys(selection.tree for selection in selections))
     known = [test for tree in trees for test in configure_tree(tree)]
     if unassigned := unassigned_tests(known):

@@ -27,8 +27,6 @@ class Selection:
 
 # Unit tests that are too expensive for the first tier; `ci` has them.
 SLOW = "test_store_crash.c test_compaction_sizes.c test_recovery.c"
-# Unit tests that take more than about 5 s with sanitizers; `long` has them.
-SLOW_SANITIZED = ""
 # Tests with real brokers that are too expensive for `ci`; `long` has them.
 SLOW_SYSTEM = "test_syscalls.py test_access_stays.py test_secure_rolling.py"
 
@@ -38,7 +36,7 @@ CI = [
     Selection("release", "sim", without="unit/*"),
     Selection("release", "lint plain cluster clients", without=SLOW_SYSTEM),
     Selection("release", "rare", without="clients/test_*"),
-    Selection("asan", "unit system", without=SLOW_SANITIZED),
+    Selection("asan", "unit system"),
 ]
 
 SUITES = {
@@ -52,9 +50,9 @@ SUITES = {
               Selection("release", "plain")),
     "cluster": ("three real brokers under load: killed, paused, partitioned, wiped; the console",
                 Selection("release", "cluster quick")),
-    "clients": ("Kafka's client libraries, from Debian, PyPI, npm, Go and Maven",
+    "clients": ("the common Kafka clients, from Debian, PyPI, npm, Go and Maven",
                 Selection("release", "clients")),
-    "rare": ("Kafka Streams, Connect, Flink, Testcontainers and other tools",
+    "rare": ("the other Kafka clients; Streams, Connect, Flink and Testcontainers",
              Selection("release", "rare")),
     "sim": ("clusters on virtual time: regressions, crash sweeps, 40 seeds",
             Selection("release", "sim")),
@@ -104,7 +102,7 @@ LANES = {
         Job("libleat", long_release("system/client/*"), width=2),
         Job("fault-reports", long_release("test_fault_reports.py")),
         Job("access", long_release("clients/access/*")),
-        Job("rare", SUITES["rare"][1], width=2),
+        Job("frameworks", Selection("release", "rare", "clients/test_*"), width=2),
         Job("real-size", long_release("test_real_size*"), parts=2, width=1),
         Job("asan-system", long_asan("system/* odd/*")),
     ],
@@ -112,9 +110,7 @@ LANES = {
     "compute": [
         Job("coverage", SUITES["coverage"][1]),
         Job("plants", SUITES["plants"][1], parts=2, width=1),
-        Job("asan-unit", Selection("asan", "unit", SLOW_SANITIZED), width=CORES),
-        Job("asan-unit-slow", Selection("asan", "search", "unit/*", "test_store_crash.c"),
-            width=CORES),
+        Job("asan-unit", Selection("asan", "search", "unit/*", "test_store_crash.c"), width=CORES),
         Job("sim-gate", long_release("sim/gate"), parts=2, width=1),
         Job("sim-disasters", long_release("days.c outages.c"), width=CORES),
         Job("lint", SUITES["lint"][1]),

@@ -91,6 +91,11 @@ class Runner(unittest.TestCase):
         self.expect("fuzz unknown", 2, "'unknown' is no file")
         self.expect("sim unit", 1, "no test matches")
 
+    def test_an_exported_filter_applies_only_to_single_files(self) -> None:
+        self.add_test("whole", "unit", '[ -z "$LEAT_TEST_PART" ]')
+        self.expect("", 0, "2 passed", LEAT_TEST_PART="1/2")
+        self.expect("whole", 1, "1 failed", LEAT_TEST_PART="1/2")
+
     def test_a_hanging_test_is_ended(self) -> None:
         self.add_test("hangs", "quick", "tail -f /dev/null", "timeout: 1")
         self.expect("", 1, "hangs: timeout")
