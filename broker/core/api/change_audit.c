@@ -398,7 +398,7 @@ static void change_audit_abort(struct request *r, const Leat__TransactionAbortRe
                           q->producer_id, q->producer_epoch);
 }
 
-static bool change_audit_is_dry_run(const ProtobufCMessage *m)
+bool change_is_dry_run(const ProtobufCMessage *m)
 {
     const ProtobufCFieldDescriptor *f =
         protobuf_c_message_descriptor_get_field_by_name(m->descriptor, "validate_only");
@@ -415,7 +415,7 @@ void change_audit_begin(struct request *r, const struct image *image)
     const void *q = r->header;
 
     if (r->who == NULL || r->is_forwarded || api == RPC_PRODUCE || api == RPC_FETCH ||
-        change_audit_is_dry_run(r->header))
+        change_is_dry_run(r->header))
         return;
     switch ((int)api) {
     case RPC_CREATE_TOPIC: change_audit_create_topic(r, q); break;

@@ -209,10 +209,28 @@ START_TEST(with_a_controller_the_status_comes_from_there)
 }
 END_TEST
 
+/* A deposed controller cannot commit either, and its metadata may be stale. */
+START_TEST(a_change_without_effect_is_confirmed_only_by_a_commit)
+{
+    ask_acl();
+    run();
+    ASSERT_CONTAINS(said(), "metadata_offset=");
+    fleet_hold_disk(f, 1, true);
+    ask_acl();
+    run();
+    ck_assert_str_eq(said(), "");
+    fleet_hold_disk(f, 1, false);
+    run();
+    ASSERT_CONTAINS(said(), "metadata_offset=");
+    ck_assert_uint_eq(image_of(1)->setting_count, 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_loop_test(tc, a_change_is_answered_once_the_asked_broker_has_it, 0, 4);
+    tcase_add_test(tc, a_change_without_effect_is_confirmed_only_by_a_commit);
     tcase_add_test(tc, a_move_is_answered_when_this_broker_knows_it);
     tcase_add_test(tc,
                    a_committed_change_is_answered_even_if_the_metadata_does_not_arrive);
