@@ -250,7 +250,7 @@ HISTORY = {
     "java": ("history/History.java", beside_java),
 }
 
-# Their tests are in the suite `rare`, which only `tests/run long` includes.
+# Their tests are in the suite `rare`.
 RARE = ("aiokafka", "java-3.9", "kafka-go", "python3-confluent-kafka", "sarama")
 RARE_PROGRAMS = ("transactions/Transactions.java", "transactions/kafkajs.js")
 
