@@ -6,7 +6,6 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/leader.h"
-#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/rpc/optional_id.h"
@@ -251,19 +250,6 @@ static int32_t nearer(const struct node *n, const struct fetch *f,
     return 0;
 }
 
-/* A committed offset may name an epoch that has no records here: an empty one, or another
- * cluster's. Only an unclean election replaces records that a consumer has read. */
-static bool fetch_epoch_is_only_absent(const struct node *n, const struct fetch *f,
-                                       const struct fetch_part *part,
-                                       const struct partition *p)
-{
-    const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
-
-    return !fetch_is_for_repair(f) && node_level(n) >= LEVEL_OF_CONFLICTS &&
-           part->offset <= part->diverging_end && topic != NULL &&
-           topic->partitions[p->number].unclean_epoch <= part->diverging_epoch;
-}
-
 /* The offset must lie in the log; between watermark and end it only has to wait. */
 static void look_for_consumer(struct node *n, const struct fetch *f,
                               struct fetch_part *part, struct partition *p)
@@ -295,7 +281,6 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
         check_history(part, p->log);
     else if (f->wants_previous_epoch && part->offset <= part->upto)
         part->previous_epoch = partition_epoch_before(p, part->offset);
-    part->diverges = part->diverges && !fetch_epoch_is_only_absent(n, f, part, p);
     if (part->diverges)
         return;
     /* With too few in sync a new leader's watermark does not catch up, and consumers

@@ -447,9 +447,8 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
     }
 }
 
-/* NULL if the topic has been deleted. */
-static const struct image_partition *reading_metadata(const struct reading *r,
-                                                      const struct reading_partition *p)
+const struct image_partition *reading_metadata(const struct reading *r,
+                                               const struct reading_partition *p)
 {
     const struct topic *topic =
         image_topic_by_id(r->call->gateway.node->image, r->topic_id);

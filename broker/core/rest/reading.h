@@ -98,3 +98,6 @@ void reading_put_range(struct reading *r, int32_t partition, struct reading_rang
 void reading_put_cursor(const struct reading *r, bool is_short);
 /* Whether cursors carry leader epochs, and those of committed offsets are used. */
 bool reading_stores_epochs(const struct reading *r);
+/* NULL if the topic has been deleted. */
+const struct image_partition *reading_metadata(const struct reading *r,
+                                               const struct reading_partition *p);

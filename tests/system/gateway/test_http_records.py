@@ -228,6 +228,15 @@ class Read(HttpTest):
         self.assertEqual((page["rewound"], len(page["records"])),
                          ([{"partition": 1, "offset": 0, "count": 2}], 2))
 
+    def test_a_commit_with_an_epoch_that_has_no_records_does_not_rewind(self):
+        self.api.create("t")
+        self.publish_lines("abc")
+        topic = self.api.ok("GET", RECORDS)["cursor"].split(".")[0]
+        self.api.ok("POST", "/v1/groups/g/offsets",
+                    {"topic": "t", "cursor": f"{topic}.0:2,1000000:2"})
+        page = Api(self, self.node.restart().restart()).ok("GET", f"{RECORDS}?group=g")
+        self.assertEqual(([r["value"] for r in page["records"]], page["rewound"]), (["c"], []))
+
     def test_a_cursor_keeps_partitions_that_the_broker_does_not_know_yet(self):
         self.api.create("t", 1)
         topic = self.api.ok("GET", RECORDS)["cursor"].split(".")[0]

@@ -156,23 +156,6 @@ START_TEST(a_consumer_outside_the_log_is_told_a_divergence_if_it_names_an_epoch)
 }
 END_TEST
 
-/* Epoch 2 ends at 8, and epoch 3 has no records. */
-static const struct {
-    int32_t offset, unclean_epoch, level, peer;
-    bool diverges;
-} absent_epochs[] = {{8, 0, 3, -1, false}, {6, 2, 3, -1, false}, {9, 0, 3, -1, true},
-                     {8, 3, 3, -1, true},  {8, 0, 2, -1, true},  {8, 0, 3, 2, true}};
-
-START_TEST(an_absent_epoch_is_a_divergence_only_after_an_unclean_election)
-{
-    scene.records[0].unclean_epoch = absent_epochs[_i].unclean_epoch;
-    scene.image.level = absent_epochs[_i].level;
-    request.peer = absent_epochs[_i].peer;
-    ck_assert_int_eq(look_as_consumer(absent_epochs[_i].offset, 3), STATUS_OK);
-    ck_assert_int_eq(part.diverges, absent_epochs[_i].diverges);
-}
-END_TEST
-
 START_TEST(a_follower_serves_consumers_with_a_rack_while_it_is_in_sync)
 {
     scene_elect(3);
@@ -200,7 +183,6 @@ START_TEST(a_consumer_is_sent_to_an_active_replica_in_its_rack_that_has_the_offs
         fetch.rack = scene.brokers[2].rack = _i == 2 ? "r1" : "";
     if (_i == 4)
         scene.brokers[2].state = BROKER_STOPPING;
-    scene.records[0].unclean_epoch = 4;
     ck_assert_int_eq(look_as_consumer(_i == 5 ? 9 : 8, _i == 6 ? 3 : 0), STATUS_OK);
     ck_assert_int_eq(part.preferred_replica, _i == 0 ? 3 : 0);
     scene_elect(2);
@@ -231,9 +213,6 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, scene_close);
-    tcase_add_loop_test(tc,
-                        an_absent_epoch_is_a_divergence_only_after_an_unclean_election, 0,
-                        sizeof absent_epochs / sizeof *absent_epochs);
     tcase_add_loop_test(tc, a_replica_counts_only_if_its_history_matches, 0,
                         sizeof replicas / sizeof *replicas);
     tcase_add_loop_test(tc, an_empty_eligible_replica_continues_if_there_is_one_history,

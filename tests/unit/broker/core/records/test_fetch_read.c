@@ -112,7 +112,6 @@ START_TEST(an_error_or_a_divergence_ends_the_wait_and_is_not_read)
     parts[1].offset = 2;
     parts[1].leader_epoch = _i == 0 ? 5 : 0;
     parts[1].last_epoch = _i == 1 ? 7 : 0;
-    scene.records[1].unclean_epoch = 8;
     ck_assert_str_eq(read_round(10000), "404");
     ck_assert(group->failed);
     parts[1].leader_epoch = parts[1].last_epoch = 0;
