@@ -398,24 +398,13 @@ static void change_audit_abort(struct request *r, const Leat__TransactionAbortRe
                           q->producer_id, q->producer_epoch);
 }
 
-bool change_is_dry_run(const ProtobufCMessage *m)
-{
-    const ProtobufCFieldDescriptor *f =
-        protobuf_c_message_descriptor_get_field_by_name(m->descriptor, "validate_only");
-    protobuf_c_boolean value = false;
-
-    if (f != NULL)
-        memcpy(&value, (const char *)m + f->offset, sizeof value);
-    return value;
-}
-
 void change_audit_begin(struct request *r, const struct image *image)
 {
     const enum rpc_api api = (enum rpc_api)r->row->api;
     const void *q = r->header;
 
     if (r->who == NULL || r->is_forwarded || api == RPC_PRODUCE || api == RPC_FETCH ||
-        change_is_dry_run(r->header))
+        request_is_dry_run(r))
         return;
     switch ((int)api) {
     case RPC_CREATE_TOPIC: change_audit_create_topic(r, q); break;

@@ -12,6 +12,3 @@ struct image;
 /* For a request that was authorized, on the shard where it arrived. Does nothing for
  * brokers' requests, dry runs, and requests that change nothing. */
 void change_audit_begin(struct request *r, const struct image *image);
-
-/* Whether a request has `validate_only` set. */
-bool change_is_dry_run(const ProtobufCMessage *m);

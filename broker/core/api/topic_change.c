@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/api/topic_change.h"
 
-#include "broker/core/api/change_audit.h"
 #include "proto/base/check.h"
 
 static void on_barrier(struct barrier *b)
@@ -30,19 +29,6 @@ static void on_done(struct proposal *p, enum status status)
         finish(t);
 }
 
-/* A deposed controller may find nothing to change only because its metadata is stale. So
- * a success always needs a commit, if only of a record without effect. */
-static enum status topic_change_decide(struct proposal *p, struct change *c)
-{
-    struct topic_change *t = container_of(p, struct topic_change, proposal);
-    const enum status st = t->decide(p, c);
-
-    if (st || c->count > 0 || change_is_dry_run(t->request->header))
-        return st;
-    change_cluster_setting(c, "", NULL);
-    return c->failed ? STATUS_THROTTLED : STATUS_OK;
-}
-
 void topic_change_start(struct node *n, struct request *r, struct topic_change *t,
                         const char *topic, ProtobufCMessage *answer,
                         enum status (*decide)(struct proposal *p, struct change *c))
@@ -58,10 +44,10 @@ void topic_change_start(struct node *n, struct request *r, struct topic_change *
     t->barrier = barrier;
     t->request = r;
     t->answer = answer;
-    t->decide = decide;
-    t->proposal.decide = topic_change_decide;
+    t->proposal.decide = decide;
     t->proposal.done = on_done;
     t->proposal.topic = topic;
+    t->proposal.request = r;
     t->proposal.change = change_of(&r->arena);
     quorum_propose(n->quorum, &t->proposal);
 }

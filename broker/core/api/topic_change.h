@@ -13,7 +13,6 @@ struct topic_change {
     struct request *request;
     ProtobufCMessage *answer; /* filled by decide */
     int64_t *metadata_offset; /* in it: as far as the change reaches */
-    enum status (*decide)(struct proposal *p, struct change *c);
     struct barrier *barrier;
 };
 

@@ -97,6 +97,7 @@ static void start(struct controller *c, struct task *t, struct arena *arena)
     t->controller = c;
     t->proposal.decide = decide;
     t->proposal.done = done;
+    t->proposal.request = t->request;
     t->proposal.change = change_of(arena);
     c->tasks++;
     quorum_propose(c->o.quorum, &t->proposal);

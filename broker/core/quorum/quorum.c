@@ -324,6 +324,17 @@ static void on_applied(struct machine_entry *entry, enum status status)
         p->done(p, status == STATUS_NOT_LEADER ? STATUS_NOT_CONTROLLER : status);
 }
 
+/* A deposed leader may find nothing to change only because its metadata is stale. So a
+ * client's success always needs a commit, if only of a record without effect. */
+static enum status proposal_require_commit(struct proposal *p)
+{
+    if (p->change.count > 0 || p->request == NULL ||
+        p->request->row->senders == RPC_FROM_BROKERS || request_is_dry_run(p->request))
+        return STATUS_OK;
+    change_cluster_setting(&p->change, "", NULL);
+    return p->change.failed ? STATUS_THROTTLED : STATUS_OK;
+}
+
 static void take_turn(struct quorum *q, struct proposal *p)
 {
     const int64_t topics = q->round.topics, partitions = q->round.partitions;
@@ -332,6 +343,8 @@ static void take_turn(struct quorum *q, struct proposal *p)
 
     p->change.round = &q->round;
     st = p->decide(p, &p->change);
+    if (!st)
+        st = proposal_require_commit(p);
     if (!st)
         st = quorum_admit_change(q, p);
     if (st || p->change.count == 0) { /* it takes no room from the others */

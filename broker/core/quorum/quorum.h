@@ -90,6 +90,7 @@ struct proposal {
     /* It changes this topic alone, so it may be decided together with changes of other
      * topics, and they share a commit. NULL: it is decided alone. Valid until `done`. */
     const char *topic;
+    const struct request *request; /* that asks for it, or NULL */
 
     /* The quorum's own. */
     struct quorum *quorum;

@@ -7,6 +7,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 _Thread_local const struct request *request_at_work
     __attribute__((tls_model("initial-exec")));
@@ -154,4 +155,16 @@ struct request *request_carrier(struct request *r)
     if (r->carrier != NULL)
         return r->carrier;
     return r->finished == NULL ? r : NULL;
+}
+
+bool request_is_dry_run(const struct request *r)
+{
+    const ProtobufCMessage *m = r->header;
+    const ProtobufCFieldDescriptor *f =
+        protobuf_c_message_descriptor_get_field_by_name(m->descriptor, "validate_only");
+    protobuf_c_boolean value = false;
+
+    if (f != NULL)
+        memcpy(&value, (const char *)m + f->offset, sizeof value);
+    return value;
 }

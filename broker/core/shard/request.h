@@ -150,6 +150,9 @@ void request_refuse(struct request *r, enum status status, const char *format, .
 /* For when the arena gave nothing. */
 void request_refuse_memory(struct request *r);
 
+/* Whether its header has `validate_only` set. */
+bool request_is_dry_run(const struct request *r);
+
 /* Carry a whole request to shard 0 and let `run` handle it there; request_answer brings
  * it home. */
 void request_travel(struct node *n, struct request *r,

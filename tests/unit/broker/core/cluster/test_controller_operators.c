@@ -74,10 +74,14 @@ START_TEST(a_move_that_is_invalid_or_only_validated_changes_nothing)
 {
     Leat__PartitionMove move = move_of(IDS(4, 5)), *moves = &move;
     Leat__MovePartitionsRequest q = request_of(&moves, 1);
+    const struct image_partition *p;
     int64_t applied;
+    int32_t epoch;
 
     begin();
     propose("__groups", IDS(1, 2));
+    p = image_topic(scene_image(), bytes_of("t"))->partitions;
+    epoch = p->partition_epoch;
     applied = scene_image()->applied;
     ASSERT_CONTAINS(scene_move("t", IDS(4, 4)), "a broker is named twice");
     ASSERT_CONTAINS(scene_move("t", NULL, 0), "name at least one broker");
@@ -89,8 +93,10 @@ START_TEST(a_move_that_is_invalid_or_only_validated_changes_nothing)
     move.rate = 0;
     q.validate_only = true;
     ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
-                     "outcomes={topic='t' leader=2} metadata_offset=51");
-    ck_assert_int_eq(scene_image()->applied, applied);
+                     "outcomes={topic='t' leader=2} metadata_offset=57");
+    /* Each of the six outcomes was confirmed by one record without effect. */
+    ck_assert_int_eq(scene_image()->applied, applied + 6);
+    ck_assert_int_eq(p->partition_epoch, epoch);
 }
 END_TEST
 
@@ -105,9 +111,10 @@ START_TEST(a_move_that_was_planned_from_other_replicas_is_refused)
     move.n_expected_replicas = 1;
     ASSERT_CONTAINS(scene_ask(0, RPC_MOVE_PARTITIONS, &q), "have changed");
     move.n_expected_replicas = 2;
-    for (int attempt = 0; attempt < 2; attempt++)
-        ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
-                         "outcomes={topic='t' leader=2} metadata_offset=50");
+    ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
+                     "outcomes={topic='t' leader=2} metadata_offset=51");
+    ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
+                     "outcomes={topic='t' leader=2} metadata_offset=52");
     move.replicas = other;
     ASSERT_CONTAINS(scene_ask(0, RPC_MOVE_PARTITIONS, &q), "have changed");
 }

@@ -354,11 +354,11 @@ START_TEST(records_can_be_given_up)
     ck_assert_str_eq(
         fake_wire_said(w),
         "trim#3: partitions={log_start=3} metadata_offset=25\n"
-        "trim#4: partitions={log_start=3} metadata_offset=25\n"
-        "trim#5: partitions={error=OFFSET_OUT_OF_RANGE log_start=-1} metadata_offset=25\n"
-        "trim#6: partitions={log_start=5} metadata_offset=26\n"
+        "trim#4: partitions={log_start=3} metadata_offset=26\n"
+        "trim#5: partitions={error=OFFSET_OUT_OF_RANGE log_start=-1} metadata_offset=27\n"
+        "trim#6: partitions={log_start=5} metadata_offset=28\n"
         "trim#7: partitions={partition=1 error=UNKNOWN_TOPIC_OR_PARTITION log_start=-1} "
-        "metadata_offset=26\n"
+        "metadata_offset=29\n"
         "trim#8: UNKNOWN_TOPIC_OR_PARTITION, there is no topic 'u'\n"
         "describe_logs#9: topics={name='t' partitions={log_start=5 high_watermark=5 "
         "log_end=5 bytes=146 segments=1 leader_epoch=1 last_append_ms=1700000000000}}\n");
