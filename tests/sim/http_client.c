@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/http_client.h"
 
-#include "broker/core/metadata/image.h"
 #include "broker/core/rest/json_scan.h"
 #include "broker/core/settings/levels.h"
 #include "proto/auth/base64.h"
@@ -265,7 +264,7 @@ static void http_read(struct event *e)
     if (!http_knows_topic(h, &h->get))
         return;
     h->may_skip |= h->topic == swarm_unclean_topic(c->town->swarm) &&
-                   oracle_image(c->town->oracle)->level < LEVEL_OF_CURSOR_EPOCHS;
+                   oracle_level(c->town->oracle) < LEVEL_OF_CURSOR_EPOCHS;
     frame = http_begin_frame(h);
     write_format(&frame, "limit=%" PRId64, chance_log(&c->random, 1, 10000));
     write_format(&frame, "&wait_ms=%" PRId64, chance_range(&c->random, 0, 500));

@@ -59,6 +59,8 @@ bool oracle_may_lose(struct oracle *o, struct uuid topic, int32_t partition, int
 const struct image *oracle_image(const struct oracle *o);
 /* The highest feature level that was in force anywhere before the broker's last start. */
 int oracle_level_at_start(const struct oracle *o, int broker);
+/* The highest feature level that any broker has applied. */
+int oracle_level(const struct oracle *o);
 /* Of the topic t<n> that has or had this id; -1 for others. */
 int oracle_topic_number(struct oracle *o, struct uuid topic);
 /* The end of what is committed, as far as any broker knew. */

@@ -122,6 +122,11 @@ void oracle_consumed(struct oracle *o, struct uuid topic, int32_t partition, int
     }
 }
 
+int oracle_level(const struct oracle *o)
+{
+    return o->level;
+}
+
 int oracle_level_at_start(const struct oracle *o, int broker)
 {
     return o->level_at_start[broker];
