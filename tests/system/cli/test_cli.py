@@ -57,6 +57,7 @@ class DryRun(Cli):
             self.assertEqual(files(), before, line)
             run(line)
             self.assertNotEqual(files(), before, line)
+        self.assertIn("would: ", run("-n dev -- false"))
 
     def test_a_benchmark_is_refused(self):
         for verb in "produce", "consume", "e2e":

@@ -151,6 +151,7 @@ class Looking(Operator):
             (USAGE, "--all", "partition cancel"),
             (DONE, "nothing to do", "partition cancel --all"),
             (REFUSED, "leads already", "partition elect t/0"),
+            (DONE, "would: elect", "partition elect t/0 -n"),
             (REFUSED, "no such partition", "partition elect none/0"),
             (USAGE, "pass -y", "partition elect t/0 --unclean"),
             (REFUSED, "has a leader", "partition elect t/0 --unclean -y"),

@@ -3,6 +3,7 @@
  * leat dev: a broker that is there for one command, or for one shell. It keeps everything
  * in memory, and when the command ends, or we do, it is gone without a trace. */
 #include "tools/leat/cli/command.h"
+#include "tools/leat/cli/session.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cmd/run.h"
 
@@ -153,9 +154,12 @@ static int run_command(const struct invocation *i, const char *address)
 int run_dev(struct invocation *i)
 {
     char address[ADDRESS] = "";
-    const pid_t broker = start_broker(i, address);
+    pid_t broker;
     int code;
 
+    if (session_dry_run(i, "start a temporary broker and run the command"))
+        return EXIT_DONE;
+    broker = start_broker(i, address);
     if (broker < 0)
         return fail(i->output, EXIT_REFUSED, "cannot start a process");
     if (address[0] == '\0') {

@@ -237,6 +237,9 @@ int run_partition_elect(struct invocation *i)
             return EXIT_USAGE;
         one.topic = topic;
     }
+    if (session_dry_run(i, "elect the preferred leader of %s",
+                        i->argument_count > 0 ? i->arguments[0] : "every partition"))
+        return EXIT_DONE;
     client = session_client(i->session);
     if (client == NULL)
         return EXIT_REFUSED;
