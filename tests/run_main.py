@@ -28,7 +28,8 @@ from run_trees import StepFailed, Test, configure_tree
 IS_CI = os.environ.get("CI") == "true"
 
 # They narrow a single test, and must not narrow a tier or a suite.
-FILTERS = ("LEAT_TEST_PART", "LEAT_HOUR_SECONDS", "LEAT_REAL_SIZE_BYTES", "CK_RUN_CASE", "SEED")
+FILTERS = ("LEAT_TEST_PART", "LEAT_HOUR_SECONDS", "LEAT_REAL_SIZE_BYTES", "CK_RUN_CASE", "SEED",
+           "SEEDS", "LEAT_SEED")
 
 
 class UsageError(Exception):
@@ -60,8 +61,8 @@ def select_tests(selections: list[Selection]) -> tuple[list[Test], list[str]]:
 def run_files(tree: str, words: list[str]) -> int:
     for word in words:
         if not os.path.isfile(word):
-            raise UsageError(f"'{word}' is no file, and the arguments are not all suites: "
-                             + " ".join(SUITES))
+            raise UsageError(f"'{word}' is no file. Give one tier (ci, long), or files, or "
+                             "suites: " + " ".join(SUITES))
     known = configure_tree(tree)
     tests: list[Test] = []
     for word in words:
@@ -110,7 +111,7 @@ def run_command(words: list[str], budget_s: float | None, only_status: bool) -> 
             tests, trees = select_tests([job.selection])
             return run_tests(tests[job.part::job.parts], trees, is_strict=True, width=job.width)
         case ["job", *_]:
-            raise UsageError("name one job; tests/run long --status lists them")
+            raise UsageError("name one of these jobs: " + " ".join(JOBS))
         case _ if all(word in SUITES for word in words):
             return run_tests(*select_tests([SUITES[word][1] for word in words]), IS_CI)
         case ["asan" | "tsan" | "fuzz" as tree, *files]:

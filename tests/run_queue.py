@@ -2,8 +2,10 @@
 """Builds what some tests need, runs the tests of all trees as one queue, and reports."""
 import collections
 import concurrent.futures
+import os
 import pathlib
 import resource
+import tempfile
 import threading
 import time
 
@@ -51,8 +53,12 @@ class Run:
     def run_test(self, test: Test, niceness: int) -> None:
         log = log_path(test.name)
         factor = TIMEOUT_FACTOR_BROKERS if test.suites & BROKER_SUITES else TIMEOUT_FACTOR
-        done = execute(test.command, log, folder=tree_folder(test.tree), env=ENV | test.env,
-                       timeout_s=test.timeout_s * factor or TIMEOUT_DEFAULT_S, niceness=niceness)
+        # An interrupted test does not remove its brokers' data.
+        with tempfile.TemporaryDirectory(prefix="leat-", ignore_cleanup_errors=True) as scratch:
+            os.chmod(scratch, 0o711)  # some tests start servers as other users
+            done = execute(test.command, log, folder=tree_folder(test.tree),
+                           env=ENV | test.env | {"TMPDIR": scratch}, niceness=niceness,
+                           timeout_s=test.timeout_s * factor or TIMEOUT_DEFAULT_S)
         counts = count_cases(
             done.status, log.read_text(errors="replace"), is_strict=self.is_strict,
             needs_summary=any(pathlib.Path(word).name.startswith("test_")

@@ -97,8 +97,10 @@ class Runner(unittest.TestCase):
         self.expect("whole", 1, "1 failed", LEAT_TEST_PART="1/2")
 
     def test_a_hanging_test_is_ended(self) -> None:
-        self.add_test("hangs", "quick", "tail -f /dev/null", "timeout: 1")
-        self.expect("", 1, "hangs: timeout")
+        self.add_test("hangs", "quick", "tail -f $(mktemp)", "timeout: 1")
+        (self.root / "tmp").mkdir()
+        self.expect("", 1, "hangs: timeout", TMPDIR=str(self.root / "tmp"))
+        self.assertEqual(list(self.root.glob("tmp/*")), [])
 
     def test_a_killed_runner_is_not_green(self) -> None:
         self.add_test("killer", "unit", "kill -9 $PPID")
