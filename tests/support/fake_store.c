@@ -699,10 +699,13 @@ const struct fake_media_reads *fake_media_reads(const struct fake_media *m)
     return &m->reads;
 }
 
-/* There are no files, so there is no cache. */
 bool log_read_cached(struct log *log, struct log_read *read)
 {
-    return false;
+    if (!log->store->disk->media->mood.cached)
+        return false;
+    read->log = log;
+    gather(read);
+    return true;
 }
 
 size_t log_bytes_from(const struct log *log, int64_t offset, size_t most)

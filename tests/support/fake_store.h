@@ -25,6 +25,7 @@ void fake_media_disk_free(struct disk *d);
 struct fake_media_mood {
     bool held;                /* nothing becomes durable and no operation completes */
     bool cold;                /* reads do not find what they want in memory */
+    bool cached;              /* but in the page cache */
     bool unreadable;          /* reads fail as they do after a disk error */
     bool full;                /* appends are not welcome */
     bool crowded;             /* the journal has no room */

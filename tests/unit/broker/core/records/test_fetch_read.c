@@ -107,6 +107,14 @@ START_TEST(a_cold_read_lends_files_only_to_a_connection_that_can_send_them)
 }
 END_TEST
 
+START_TEST(a_read_from_the_page_cache_does_not_wait_for_the_disk)
+{
+    scene.media->mood.cold = scene.media->mood.cached = scene.wire.sends_files = true;
+    ck_assert_str_eq(read_round(10000), "444");
+    ck_assert_uint_eq(completions, 0);
+}
+END_TEST
+
 START_TEST(an_error_or_a_divergence_ends_the_wait_and_is_not_read)
 {
     parts[1].offset = 2;
@@ -246,6 +254,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, the_budget_passes_from_part_to_part);
+    tcase_add_test(tc, a_read_from_the_page_cache_does_not_wait_for_the_disk);
     tcase_add_test(tc, a_cold_part_gets_its_whole_share_or_nothing);
     tcase_add_loop_test(
         tc, a_cold_read_lends_files_only_to_a_connection_that_can_send_them, 0, 3);
