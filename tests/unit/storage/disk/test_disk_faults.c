@@ -8,7 +8,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <liburing.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -81,21 +83,22 @@ static void write_and_read_back(bool sync)
     ck_assert_mem_eq(back, data, BYTES);
 }
 
-static int lowest_free_descriptor(void)
+static int count_open_descriptors(void)
 {
-    const int fd = open("/dev/null", O_RDONLY);
+    int count = 0;
 
-    close(fd);
-    return fd;
+    for (int fd = 0; fd < 256; fd++)
+        count += fcntl(fd, F_GETFD) >= 0;
+    return count;
 }
 
 START_TEST(a_listing_that_fails_anywhere_is_an_error)
 {
     struct disk_op list = {.kind = DISK_LIST, .path = "."};
-    int free_before;
+    int open_before;
 
     begin(_i, 0);
-    free_before = lowest_free_descriptor();
+    open_before = count_open_descriptors();
     for (unsigned skip = 0; skip < 8; skip++) { /* ".", "..", "f" and the end */
         syscall_fail(CALL_READDIR, skip / 2, 1, skip % 2 ? EIO : ENOENT);
         ck_assert_int_eq(disk_call(disk, &list), STATUS_IO);
@@ -103,7 +106,7 @@ START_TEST(a_listing_that_fails_anywhere_is_an_error)
     }
     syscall_fail(CALL_FDOPENDIR, 0, 1, ENOMEM);
     ck_assert_int_eq(disk_call(disk, &list), STATUS_NO_MEMORY);
-    ck_assert_int_eq(lowest_free_descriptor(), free_before);
+    ck_assert_int_eq(count_open_descriptors(), open_before);
     syscall_fail(CALL_READDIR, 3, 1, EINTR);
     ck_assert_int_eq(disk_call(disk, &list), STATUS_OK);
     ck_assert_mem_eq(list.names, "f\0", 3);
@@ -185,11 +188,15 @@ START_TEST(an_interrupted_call_is_repeated_and_a_failed_one_reported)
     ck_assert_ptr_nonnull(strstr(disk_why(disk, STATUS_IO), operations[_i].said));
     syscall_fail(operations[_i].call, 0, 1, EDQUOT);
     ck_assert_int_eq(call(op), STATUS_NO_SPACE);
+    ck_assert_ptr_nonnull(strstr(disk_why(disk, STATUS_NO_SPACE), strerror(EDQUOT)));
     syscall_fail(operations[_i].call, 0, 1, ENOENT);
     ck_assert_int_eq(call(op), op.path != NULL ? STATUS_NOT_FOUND : STATUS_IO);
     syscall_fail(operations[_i].call, 0, 2, EINTR);
     ck_assert_int_eq(disk_call(disk, &op), STATUS_OK);
     ck_assert_uint_eq(syscall_count(operations[_i].call), 3);
+    /* Neither a missing file nor a success replaces the last failure. */
+    ck_assert_ptr_nonnull(
+        strstr(disk_why(disk, STATUS_IO), strerror(op.path != NULL ? EDQUOT : ENOENT)));
     if (op.kind == DISK_OPEN)
         close(op.file);
     free(op.names);
@@ -349,7 +356,7 @@ END_TEST
 
 START_TEST(a_disk_that_cannot_be_opened_leaks_nothing)
 {
-    const int free_before = lowest_free_descriptor();
+    const int open_before = count_open_descriptors();
     enum status st;
 
     syscall_faults_reset();
@@ -365,7 +372,7 @@ START_TEST(a_disk_that_cannot_be_opened_leaks_nothing)
     ck_assert_int_eq(disk_uring_open(".", &disk), STATUS_UNSUPPORTED_VERSION);
     syscall_fail(CALL_RING_SUBMIT, 2, 1, EAGAIN);
     ck_assert_int_eq(disk_uring_open(".", &disk), STATUS_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(lowest_free_descriptor(), free_before);
+    ck_assert_int_eq(count_open_descriptors(), open_before);
 }
 END_TEST
 
@@ -380,6 +387,122 @@ START_TEST(a_kernel_without_the_newer_ring_flags_gets_a_ring)
     ck_assert_int_ge(fcntl(disk_uring_fd(disk), F_GETFD), 0);
     ck_assert_int_eq(call((struct disk_op){.kind = DISK_SPACE}), STATUS_OK);
     disk_close(disk);
+}
+END_TEST
+
+START_TEST(a_closed_disk_leaves_no_descriptor)
+{
+    const int open_before = count_open_descriptors();
+
+    begin(_i, 0);
+    write_and_read_back(false);
+    end();
+    ck_assert_int_eq(count_open_descriptors(), open_before);
+}
+END_TEST
+
+START_TEST(a_file_is_opened_only_as_its_flags_say)
+{
+    static const struct {
+        const char *path;
+        unsigned flags;
+        enum status status;
+        int access;
+    } cases[] = {
+        {"missing", 0, STATUS_NOT_FOUND, 0},
+        {"missing", DISK_READ_ONLY | DISK_DIRECT, STATUS_NOT_FOUND, 0},
+        {"f", DISK_CREATE | DISK_EXCLUSIVE, STATUS_EXISTS, 0},
+        {"f", DISK_DIRECTORY, STATUS_IO, 0},
+        {"f", DISK_CREATE, STATUS_OK, O_RDWR},
+        {"f", DISK_READ_ONLY, STATUS_OK, O_RDONLY},
+        {"f", DISK_DIRECT, STATUS_OK, O_RDWR},
+        {".", DISK_DIRECTORY, STATUS_OK, O_RDONLY},
+    };
+
+    begin(_i, 0);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct disk_op op = {
+            .kind = DISK_OPEN, .path = cases[i].path, .flags = cases[i].flags};
+
+        ck_assert_int_eq(disk_call(disk, &op), cases[i].status);
+        if (op.status != STATUS_OK)
+            continue;
+        ck_assert_int_eq(fcntl(op.file, F_GETFL) & (O_ACCMODE | O_DIRECT),
+                         cases[i].access | (op.direct ? O_DIRECT : 0));
+        ck_assert_int_eq(fcntl(op.file, F_GETFD), FD_CLOEXEC);
+        close(op.file);
+    }
+    end();
+}
+END_TEST
+
+START_TEST(a_reused_operation_keeps_no_earlier_result)
+{
+    struct iovec iov = {data, BYTES};
+    struct disk_op op = {
+        .kind = DISK_WRITE, .file = DISK_NO_FILE, .iov = &iov, .iov_count = 1};
+
+    begin(_i, 0);
+    ck_assert_int_eq(disk_call(disk, &op), STATUS_IO);
+    op.file = file;
+    for (; op.offset < 2 * BYTES; op.offset += BYTES) {
+        ck_assert_int_eq(disk_call(disk, &op), STATUS_OK);
+        ck_assert_uint_eq(op.bytes, BYTES);
+    }
+    ck_assert_int_eq(lseek(file, 0, SEEK_END), 2 * BYTES);
+    op.kind = DISK_SYNC;
+    ck_assert_int_eq(disk_call(disk, &op), STATUS_OK);
+    ck_assert_uint_eq(op.bytes, 0);
+    end();
+}
+END_TEST
+
+/* The fallback to system calls gives the same results, but blocks the shard. */
+START_TEST(a_ring_makes_no_blocking_call_and_submits_nothing_when_idle)
+{
+    struct io_uring_probe *probe = io_uring_get_probe();
+
+    begin(URING, 0);
+    if (strcmp(disk->kind, "io_uring") == 0 && probe != NULL &&
+        io_uring_opcode_supported(probe, IORING_OP_FALLOCATE)) {
+        write_and_read_back(true);
+        ck_assert_int_eq(
+            call((struct disk_op){.kind = DISK_ALLOCATE, .file = file, .length = BYTES}),
+            STATUS_OK);
+        ck_assert_int_eq(call((struct disk_op){.kind = DISK_SYNC, .file = file}),
+                         STATUS_OK);
+        for (enum faulty_call c = CALL_PREAD; c <= CALL_FALLOCATE; c++)
+            ck_assert_uint_eq(syscall_count(c), 0);
+        syscall_faults_reset();
+        ck_assert_uint_eq(disk_poll(disk, false), 0);
+        ck_assert_uint_eq(syscall_count(CALL_RING_SUBMIT), 0);
+    }
+    io_uring_free_probe(probe);
+    end();
+}
+END_TEST
+
+/* A signal that the disk's thread does not block would end this process. SIGTERM and
+ * SIGINT are left out: libcheck would forward them to the whole process group. */
+START_TEST(signals_are_left_to_the_thread_that_opened_the_disk)
+{
+    static const int signals[] = {SIGHUP, SIGQUIT, SIGPIPE, SIGUSR1, SIGUSR2};
+    sigset_t all, original, after_open;
+
+    sigemptyset(&all);
+    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
+        sigaddset(&all, signals[i]);
+    pthread_sigmask(SIG_UNBLOCK, &all, &original);
+    begin(POSIX, 0);
+    pthread_sigmask(SIG_BLOCK, &all, &after_open);
+    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++) {
+        ck_assert(!sigismember(&after_open, signals[i]));
+        ck_assert_int_eq(kill(getpid(), signals[i]), 0);
+        ck_assert_int_eq(call((struct disk_op){.kind = DISK_SPACE}), STATUS_OK);
+        ck_assert_int_eq(sigtimedwait(&all, NULL, &(struct timespec){0}), signals[i]);
+    }
+    pthread_sigmask(SIG_SETMASK, &original, NULL);
+    end();
 }
 END_TEST
 
@@ -400,4 +523,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, helpers_report_a_failed_close_or_read);
     tcase_add_test(tc, a_disk_that_cannot_be_opened_leaks_nothing);
     tcase_add_test(tc, a_kernel_without_the_newer_ring_flags_gets_a_ring);
+    tcase_add_loop_test(tc, a_closed_disk_leaves_no_descriptor, 0, KINDS);
+    tcase_add_loop_test(tc, a_file_is_opened_only_as_its_flags_say, 0, KINDS);
+    tcase_add_loop_test(tc, a_reused_operation_keeps_no_earlier_result, 0, KINDS);
+    tcase_add_test(tc, a_ring_makes_no_blocking_call_and_submits_nothing_when_idle);
+    tcase_add_test(tc, signals_are_left_to_the_thread_that_opened_the_disk);
 }

@@ -362,6 +362,42 @@ START_TEST(a_full_socket_takes_nothing_and_the_loan_stays_valid)
 }
 END_TEST
 
+START_TEST(a_read_error_fails_the_loan_but_an_interruption_does_not)
+{
+    struct slice s;
+
+    if (!begin())
+        return;
+    s = lend_batches(1);
+    write_file();
+    syscall_fail(CALL_PREADV2, 0, 1, EOPNOTSUPP);
+    syscall_fail(CALL_PREAD, 0, 1, _i == 0 ? EIO : EINTR);
+    ck_assert_int_eq(disk_loan_read(loan_of(&s), back, BATCH), _i == 0 ? -1 : 0);
+    slice_release(&s);
+    end();
+}
+END_TEST
+
+/* The sender reads nothing into the cache here. The counter makes readers check again. */
+START_TEST(only_damage_in_cached_pages_invalidates_earlier_checks)
+{
+    const unsigned refills = atomic_load(&disk_loan_refills);
+    const bool is_damaged = _i == 1;
+    struct slice s;
+
+    if (!begin())
+        return;
+    s = lend_batches(BATCHES);
+    data[500] ^= is_damaged;
+    write_file();
+    disk_loans_note_eviction(cached);
+    fill_cache();
+    ck_assert_int_eq(deliver(&s, false), !is_damaged);
+    ck_assert_uint_eq(atomic_load(&disk_loan_refills) - refills, is_damaged);
+    end();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_truncation_revokes_only_the_loans_that_it_cuts, 0, 4);
@@ -377,4 +413,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, loans_share_descriptors_within_a_budget, 0, 2);
     tcase_add_test(tc, nothing_is_lent_without_a_descriptor);
     tcase_add_test(tc, a_full_socket_takes_nothing_and_the_loan_stays_valid);
+    tcase_add_loop_test(tc, a_read_error_fails_the_loan_but_an_interruption_does_not, 0,
+                        2);
+    tcase_add_loop_test(tc, only_damage_in_cached_pages_invalidates_earlier_checks, 0, 2);
 }
