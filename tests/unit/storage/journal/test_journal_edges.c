@@ -225,6 +225,112 @@ START_TEST(a_frame_does_not_depend_on_what_its_buffer_held)
 }
 END_TEST
 
+START_TEST(statistics_count_groups_frames_and_bytes)
+{
+    enum { PAYLOAD = JOURNAL_BUFFER * 3 / 4 };
+    struct journal_stats stats;
+
+    boot(4);
+    for (uint64_t n = 1; n <= 3; n++) {
+        fill_buffer();
+        journal_stats(scene.journal, &stats);
+        ck_assert_uint_eq(stats.groups, n);
+        ck_assert_uint_eq(stats.frames, n);
+        ck_assert_uint_eq(stats.writes, n);
+        ck_assert_uint_eq(stats.bytes_payload, n * PAYLOAD);
+        ck_assert_uint_eq(stats.bytes_written, n * (PAYLOAD + DISK_ALIGN));
+        ck_assert_uint_eq(stats.hot_bytes, n * JOURNAL_BUFFER);
+    }
+    shut_down();
+}
+END_TEST
+
+/* A checkpoint releases less than has been flushed by the time it ends. */
+START_TEST(a_release_does_not_undo_a_later_flush)
+{
+    journal_seq first;
+
+    boot(4);
+    first = fill_buffer();
+    for (int i = 0; i < 3; i++)
+        journal_flushed(scene.journal, fill_buffer() + 1);
+    journal_release(scene.journal, first);
+    ck_assert_uint_eq(journal_pressure(scene.journal, 0), 0);
+    shut_down();
+}
+END_TEST
+
+START_TEST(a_header_is_written_once_for_each_release)
+{
+    struct journal_files f;
+
+    open_files(&f);
+    for (journal_seq oldest = 5; oldest < 8; oldest++) {
+        journal_files_release(&f, oldest);
+        journal_files_tell(&f);
+        journal_files_tell(&f);
+        ck_assert_uint_eq(simdisk_pending(scene.sim), 1);
+        ck_assert_uint_lt(f.told, oldest);
+        while (f.preparing != NULL)
+            disk_poll(scene.disk, true);
+        ck_assert_uint_eq(f.told, oldest);
+        journal_files_tell(&f);
+        ck_assert_uint_eq(simdisk_pending(scene.sim), 0);
+    }
+    close_files(&f);
+}
+END_TEST
+
+START_TEST(a_file_that_cannot_grow_is_used_if_the_waiting_group_fits)
+{
+    static const struct {
+        uint64_t room, group;
+        bool is_used;
+    } cases[] = {{DISK_ALIGN, 0, true},
+                 {DISK_ALIGN, DISK_ALIGN, true},
+                 {DISK_ALIGN, 2 * DISK_ALIGN, false},
+                 {0, 0, false}};
+    struct journal_files f;
+    struct journal_file *file;
+
+    open_files(&f);
+    file = run_out_of_space(&f);
+    file->length = JOURNAL_HEADER + cases[_i].room;
+    journal_files_release(&f, 8);
+    simdisk_fail(scene.sim, DISK_ALLOCATE, 1, STATUS_NO_SPACE);
+    journal_files_for(&f, cases[_i].group);
+    journal_files_work(&f, false);
+    ck_assert_ptr_eq(f.preparing, file);
+    while (f.preparing != NULL)
+        disk_poll(scene.disk, true);
+    ck_assert_int_eq(file->state,
+                     cases[_i].is_used ? JOURNAL_FILE_READY : JOURNAL_FILE_FREE);
+    ck_assert_uint_eq(file->length, JOURNAL_HEADER + cases[_i].room);
+    ck_assert_int_eq(f.broken, STATUS_OK);
+    close_files(&f);
+}
+END_TEST
+
+START_TEST(a_torn_group_is_recognised_despite_one_damaged_byte)
+{
+    struct journal_group_header h = {
+        .generation = 3, .sequence = 9, .previous = 77, .length = JOURNAL_GROUP_HEADER};
+    uint8_t group[JOURNAL_GROUP_HEADER];
+
+    for (size_t at = 0; at < sizeof group; at++) {
+        journal_group_seal(group, &h);
+        group[at] ^= 1;
+        ck_assert(journal_group_was_begun(group, 3, 9, 77));
+    }
+    /* A group from an earlier use of the file is not the expected one. */
+    ck_assert(!journal_group_was_begun(group, 4, 9, 78));
+    ck_assert(!journal_group_was_begun(group, 4, 10, 77));
+    h.previous = 0;
+    journal_group_seal(group, &h);
+    ck_assert(!journal_group_was_begun(group, 4, 9, 0));
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, only_memory_above_the_limit_is_evicted);
@@ -237,4 +343,10 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, on_a_full_disk_a_free_file_takes_a_group_that_just_fits);
     tcase_add_test(tc, statistics_say_whether_a_write_is_under_way);
     tcase_add_test(tc, a_frame_does_not_depend_on_what_its_buffer_held);
+    tcase_add_test(tc, statistics_count_groups_frames_and_bytes);
+    tcase_add_test(tc, a_release_does_not_undo_a_later_flush);
+    tcase_add_test(tc, a_header_is_written_once_for_each_release);
+    tcase_add_loop_test(tc, a_file_that_cannot_grow_is_used_if_the_waiting_group_fits, 0,
+                        4);
+    tcase_add_test(tc, a_torn_group_is_recognised_despite_one_damaged_byte);
 }

@@ -113,6 +113,28 @@ START_TEST(foreign_entries_are_refused)
 }
 END_TEST
 
+START_TEST(a_repeated_position_is_skipped_and_a_step_back_ends_the_file)
+{
+    static const struct {
+        struct index_entry second;
+        uint32_t taken;
+    } cases[] = {
+        {{11, 300, 50}, 3}, {{10, 200, 50}, 2}, {{11, 200, 50}, 2}, {{9, 200, 50}, 1},
+        {{10, 300, 50}, 1}, {{11, 199, 50}, 1}, {{11, 300, 49}, 1},
+    };
+    const struct index_entry entries[] = {{10, 200, 50}, cases[_i].second, {20, 400, 60}};
+    uint8_t file[3 * INDEX_ENTRY_BYTES];
+    struct index x;
+
+    for (size_t i = 0; i < 3; i++)
+        index_entry_encode(file + i * INDEX_ENTRY_BYTES, 0, entries[i]);
+    index_init(&x);
+    index_decode(&x, (struct bytes){file, sizeof file}, 0, 1, 400);
+    ck_assert_uint_eq(x.count, cases[_i].taken);
+    index_release(&x);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, lookups_land_at_or_before_the_target);
@@ -120,4 +142,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, cut_forgets_what_lies_above);
     tcase_add_test(tc, damage_ends_the_file);
     tcase_add_test(tc, foreign_entries_are_refused);
+    tcase_add_loop_test(tc, a_repeated_position_is_skipped_and_a_step_back_ends_the_file,
+                        0, 7);
 }

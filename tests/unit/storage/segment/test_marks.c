@@ -71,9 +71,26 @@ START_TEST(marks_stay_in_order)
 }
 END_TEST
 
+START_TEST(repeated_reads_add_no_marks)
+{
+    struct marks m = {0};
+
+    for (int reader = 0; reader < 3; reader++) {
+        marks_pass(&m, (struct marked){0, 0}, false);
+        marks_pass(&m, (struct marked){1, MARKS_APART - 1}, false); /* too near */
+        marks_pass(&m, (struct marked){2, MARKS_APART}, false);
+        marks_pass(&m, (struct marked){3, MARKS_APART + 1}, true);
+        ck_assert_uint_eq(m.count, 3);
+        ck_assert_uint_eq(m.all[1].offset, 2);
+    }
+    marks_release(&m);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, ends_of_reads_are_found);
     tcase_add_test(tc, answers_end_at_marks);
     tcase_add_test(tc, marks_stay_in_order);
+    tcase_add_test(tc, repeated_reads_add_no_marks);
 }
