@@ -223,6 +223,9 @@ START_TEST(a_cut_file_costs_what_was_behind_the_cut)
             op.offset = position + (seed % 3 == 0 ? 0 : 99);
         }
         ck_assert_int_eq(disk_call(s.disk, &op), STATUS_OK);
+        op.kind = DISK_CLOSE;
+        if (seed % 3 != 2)
+            ck_assert_int_eq(disk_call(s.disk, &op), STATUS_OK);
         for (int round = 0; round < 2; round++) {
             told_count = 0;
             ck_assert_int_eq(scene_open(&s), STATUS_OK);
@@ -256,6 +259,8 @@ START_TEST(a_file_cut_while_it_is_read_ends_early)
     ck_assert_int_eq(read_all(&s, 30000), 0);
     ck_assert_int_eq(disk_call(s.disk, &open), STATUS_OK);
     op.file = open.file;
+    ck_assert_int_eq(disk_call(s.disk, &op), STATUS_OK);
+    op.kind = DISK_CLOSE;
     ck_assert_int_eq(disk_call(s.disk, &op), STATUS_OK);
     ck_assert_int_ge(read_all(&s, 30000), RECORDS);
     ck_assert(is_told(s.logs[LOG].batches[20].base));

@@ -141,8 +141,11 @@ void scene_begin(struct scene *s, uint64_t seed)
 
 void scene_end(struct scene *s)
 {
-    if (s->store != NULL)
+    if (s->store != NULL) {
         ck_assert_int_eq(scene_close(s), STATUS_OK);
+        /* An injected failure of a close leaves the file open. */
+        ck_assert_uint_le(simdisk_descriptors(s->sim), simdisk_counts(s->sim)->errors);
+    }
     for (unsigned n = 0; n < SCENE_LOGS; n++) {
         free_batches(s->logs[n].batches, s->logs[n].count);
         forget_old(&s->logs[n]);
