@@ -1,6 +1,7 @@
 # `storage` is linked whole, so an upward call would not link.
 storage_scenes = static_library(
   'storagescenes',
+  'disk/disk_trace.c',
   'journal/journal_scene.c',
   'machine/machine_scene.c',
   'recovery/start_scene.c',
@@ -30,6 +31,7 @@ foreach name : [
   'machine/test_machine_snapshot',
   'recovery/test_recover',
   'recovery/test_start_edges',
+  'recovery/test_sync_many',
   'segment/test_damage',
   'segment/test_epochs',
   'segment/test_index',
@@ -42,6 +44,7 @@ foreach name : [
   'store/test_bulk',
   'store/test_checkpoint',
   'store/test_compact',
+  'store/test_compact_transactions',
   'store/test_compaction_edges',
   'store/test_compaction_faults',
   'store/test_compaction_sizes',
@@ -65,6 +68,7 @@ foreach name : [
   'store/test_quarantine',
   'store/test_reaper',
   'store/test_repair',
+  'store/test_scrub',
   'store/test_store',
   'store/test_store_boundaries',
   'store/test_store_crash',

@@ -5,6 +5,7 @@
 #include "storage/machine/snapshot.h"
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
+#include "tests/unit/storage/disk/disk_trace.h"
 #include "tests/unit/storage/recovery/start_scene.h"
 
 #include <string.h>
@@ -230,6 +231,11 @@ START_TEST(a_sweep_passes_a_missing_snapshot_but_ends_at_a_failed_removal)
         disk_poll(start.disk, true);
     ck_assert_int_eq(sweep_status, _i ? STATUS_IO : STATUS_OK);
     ck_assert_uint_eq(swept_files, _i ? 0 : 1);
+    snapshot_sweep(&sweep, start.disk); /* a second one removes the rest */
+    while (simdisk_pending(start.sim) > 0)
+        disk_poll(start.disk, true);
+    ck_assert_int_eq(sweep_status, STATUS_OK);
+    ck_assert_uint_eq(swept_files, 2);
     start_end();
 }
 END_TEST
@@ -272,6 +278,118 @@ START_TEST(the_committed_offset_does_not_lie_behind_a_lost_end)
 }
 END_TEST
 
+/* Its entries would point into the batches that are appended later. */
+START_TEST(a_replayed_truncation_removes_the_index_of_its_segment)
+{
+    char index[PATH_BYTES];
+    uint8_t entry[INDEX_ENTRY_BYTES];
+    uint64_t length;
+
+    start_begin(1, NULL);
+    start_plain_segment(0, 30);
+    path_index(index, &start.id, 0);
+    index_entry_encode(entry, 0, (struct index_entry){20, 2 * SIZE, 0});
+    start_write(index, 0, entry, sizeof entry);
+    start_checkpoint((struct log_state){.position = 3 * SIZE, .next = 30});
+    start_journal(&(struct journal_frame){.kind = JOURNAL_TRUNCATE,
+                                          .offset = 10,
+                                          .position = _i == 0 ? SIZE : LOG_UNKNOWN},
+                  1);
+    ck_assert_int_eq(store_recover(start.disk, &start.recovery, start.why), STATUS_OK);
+    simdisk_crash(start.sim, SIMDISK_POWER);
+    ck_assert_ptr_null(simdisk_peek(start.sim, index, &length));
+    ck_assert_ptr_nonnull(simdisk_peek(start.sim, start_segment_path(0), &length));
+    ck_assert_uint_eq(length, SIZE);
+    start_end();
+}
+END_TEST
+
+START_TEST(the_first_frame_after_a_deletion_says_where_the_log_starts)
+{
+    const int64_t base = _i == 0 ? 0 : 50;
+    struct writer w = writer_growing();
+    const struct journal_frame frames[] = {{.kind = JOURNAL_DELETE},
+                                           {.kind = JOURNAL_APPEND,
+                                            .offset = base,
+                                            .segment = base,
+                                            .payload = {add_batch(&w, base, 1), SIZE}}};
+
+    start_begin(1, NULL);
+    start_plain_segment(0, 30);
+    start_journal(frames, 2);
+    writer_release(&w);
+    ck_assert_int_eq(start_open(), STATUS_OK);
+    ck_assert_int_eq(log_start(start.log), base);
+    ck_assert_int_eq(log_end(start.log), base + 10);
+    ck_assert_uint_eq(log_segment_count(start.log), 1);
+    start_end();
+}
+END_TEST
+
+/* Otherwise a power cut could leave the file in a directory that does not exist. */
+START_TEST(a_segment_is_quarantined_only_into_a_durable_directory)
+{
+    start_begin(1, NULL);
+    start_plain_segment(0, 20);
+    start_plain_segment(20, 30);
+    start_checkpoint((struct log_state){.position = 2 * SIZE, .next = 20});
+    ck_assert(!store_open(&start.store, start.disk, &store_options_default));
+    disk_trace_begin(start.disk, NULL);
+    ck_assert(
+        !store_log_open(start.store, start.id, &log_config_default, false, &start.log));
+    disk_trace_end(start.disk);
+    ck_assert_uint_lt(disk_trace_first(DISK_MAKE_DIR, NULL),
+                      disk_trace_first(DISK_OPEN, PATH_LOGS));
+    ck_assert_uint_lt(disk_trace_first(DISK_SYNC, NULL),
+                      disk_trace_first(DISK_RENAME, start_segment_path(20)));
+    ck_assert_uint_ge(disk_trace_count(DISK_SYNC, NULL), 2);
+    ck_assert_uint_eq(start_quarantined_bytes("beyond-end", 20), SIZE);
+    start_end();
+}
+END_TEST
+
+START_TEST(a_scan_reports_its_first_failure)
+{
+    struct scan scan = {.limit = SIZE};
+    enum scan_end end;
+
+    start_begin(1, NULL);
+    start_plain_segment(0, 10);
+    scan.disk = start.disk;
+    scan.path = start_segment_path(0);
+    if (_i < 2) /* the open or the read */
+        simdisk_fail_at(start.sim, simdisk_ops(start.sim) + (uint64_t)_i,
+                        STATUS_NO_MEMORY);
+    simdisk_fail(start.sim, DISK_CLOSE, 1, STATUS_IO);
+    ck_assert_int_eq(scan_run(&scan, &end), _i < 2 ? STATUS_NO_MEMORY : STATUS_IO);
+    start_end();
+}
+END_TEST
+
+/* Folders with other names never expire. */
+START_TEST(a_quarantine_folder_is_named_by_a_time_and_a_log)
+{
+#define TOPIC "40404040404040404040404040404040"
+    static const char *const wrong[] = {"",
+                                        "17",
+                                        "17-0",
+                                        (TOPIC "-0"),
+                                        ("17" TOPIC "-0"),
+                                        ("x-" TOPIC "-0"),
+                                        ("17-" TOPIC "-x"),
+                                        ("17-" TOPIC)};
+    int64_t ms;
+
+    ck_assert(path_parse_quarantine("17-0.1-beyond-end-" TOPIC "-3", &ms));
+    ck_assert_int_eq(ms, 17);
+    ck_assert(path_parse_quarantine("18-" TOPIC "-0", &ms));
+    ck_assert_int_eq(ms, 18);
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        ck_assert_msg(!path_parse_quarantine(wrong[i], &ms), "%s", wrong[i]);
+#undef TOPIC
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_leader_of_an_older_epoch_overrules_a_doubtful_one);
@@ -288,4 +406,10 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(
         tc, a_sweep_passes_a_missing_snapshot_but_ends_at_a_failed_removal, 0, 2);
     tcase_add_loop_test(tc, the_committed_offset_does_not_lie_behind_a_lost_end, 0, 2);
+    tcase_add_loop_test(tc, a_replayed_truncation_removes_the_index_of_its_segment, 0, 2);
+    tcase_add_loop_test(tc, the_first_frame_after_a_deletion_says_where_the_log_starts, 0,
+                        2);
+    tcase_add_test(tc, a_segment_is_quarantined_only_into_a_durable_directory);
+    tcase_add_loop_test(tc, a_scan_reports_its_first_failure, 0, 3);
+    tcase_add_test(tc, a_quarantine_folder_is_named_by_a_time_and_a_log);
 }

@@ -378,6 +378,51 @@ START_TEST(small_writes_behind_a_burst_do_not_count_as_a_slow_disk)
 }
 END_TEST
 
+/* A direct write then needs no copy of them. */
+START_TEST(large_batches_are_aligned_in_memory_as_in_their_file)
+{
+    struct scene s;
+    const struct log *log;
+
+    begin(&s, 1);
+    log = s.logs[0].log;
+    for (size_t i = 0; i < 3; i++) {
+        const uint64_t position = log_active(log)->size;
+        const struct hot *h;
+
+        scene_append(&s, 0, 100, RECORD + i);
+        h = log_hot(log, log->hot_end - 1);
+        ck_assert(h->kept);
+        ck_assert_uint_eq((uintptr_t)h->data % DISK_ALIGN, position % DISK_ALIGN);
+    }
+    scene_settle(&s);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(unwritten_batches_stop_counting_when_they_are_truncated_or_deleted)
+{
+    struct scene s;
+    struct log *log;
+
+    begin(&s, 1);
+    log = log_ref(s.logs[0].log);
+    burst(&s);
+    ck_assert_uint_gt(log->loose_bytes, 0);
+    ck_assert_uint_eq(s.store->loose_bytes, log->loose_bytes);
+    if (_i == 0)
+        scene_truncate(&s, 0, 0);
+    else
+        scene_delete(&s, 0);
+    ck_assert_uint_eq(log->loose_bytes, 0);
+    ck_assert_uint_eq(s.store->loose_bytes, 0);
+    ck_assert_uint_eq(s.store->kept_bytes, 0);
+    log_unref(log);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, small_writes_behind_a_burst_do_not_count_as_a_slow_disk);
@@ -393,4 +438,7 @@ void add_tests(TCase *tc)
                         4);
     tcase_add_test(tc, a_crash_settles_where_the_log_ends);
     tcase_add_test(tc, a_burst_stays_in_memory_until_its_own_note_is_durable);
+    tcase_add_test(tc, large_batches_are_aligned_in_memory_as_in_their_file);
+    tcase_add_loop_test(
+        tc, unwritten_batches_stop_counting_when_they_are_truncated_or_deleted, 0, 2);
 }

@@ -120,6 +120,30 @@ START_TEST(a_copy_that_cannot_be_read_is_not_taken_for_damaged)
 }
 END_TEST
 
+START_TEST(an_epoch_without_a_flushed_record_is_left_out)
+{
+    const int64_t offset = 8 + _i / 2; /* the files end at 9 */
+
+    encode(1 + (unsigned)_i % 2, (struct epoch_start){5, offset});
+    ck_assert_int_eq(decode(), STATUS_OK);
+    ck_assert_int_eq(epochs_last(&checkpoint_get(&logs, &id)->epochs),
+                     offset < 9 ? 5 : 4);
+}
+END_TEST
+
+START_TEST(the_deletion_of_an_unknown_log_changes_nothing)
+{
+    const struct log_id unknown = {.partition = 4};
+
+    encode(1 + (unsigned)_i, (struct epoch_start){5, 2});
+    checkpoint_add_deleted(&w, &unknown);
+    ck_assert_int_eq(decode(), STATUS_OK);
+    checkpoint_forget(&logs, &unknown);
+    ck_assert_uint_eq(logs.count, 1);
+    ck_assert_int_eq(checkpoint_get(&logs, &id)->state.next, 9);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
@@ -128,4 +152,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_deletion_removes_what_was_known, 1, 3);
     tcase_add_test(tc, encoding_without_memory_leaves_a_failed_writer);
     tcase_add_test(tc, a_copy_that_cannot_be_read_is_not_taken_for_damaged);
+    tcase_add_loop_test(tc, an_epoch_without_a_flushed_record_is_left_out, 0, 6);
+    tcase_add_loop_test(tc, the_deletion_of_an_unknown_log_changes_nothing, 0, 2);
 }

@@ -4,6 +4,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/record/build.h"
 #include "storage/store/store_inner.h"
+#include "tests/support/opaque_batch.h"
 #include "tests/support/suite.h"
 #include "tests/unit/storage/store/table_scene.h"
 
@@ -342,6 +343,7 @@ START_TEST(compaction_goes_on_behind_damage_when_the_key_map_is_full)
     ck_assert(simdisk_flip(t->scene.sim, path, 100, 1));
     damaged->damage.gap_count = 0;
     pass_hours(t, 24);
+    ck_assert_int_eq(t->log->compact_resume, 0);
     ck_assert_int_eq(log_buried_end(t->log), log_active(t->log)->base);
     ck_assert_int_eq(table_check(t, log_active(t->log)->base), 0);
     segment_unref(damaged);
@@ -463,6 +465,22 @@ START_TEST(a_failed_write_or_rename_of_the_new_file_stops_the_store)
 }
 END_TEST
 
+/* The body is no valid record, so decoding it would be reported. */
+START_TEST(the_audit_checks_an_unfiltered_batch_by_its_checksum_alone)
+{
+    uint8_t data[100] = {0};
+    struct compact_audit audit;
+
+    opaque_batch_write(data, sizeof data, 7);
+    data[sizeof data - 1] = (uint8_t)_i;
+    compact_audit_init(&audit, (struct compact_audit_range){0}, 7);
+    ck_assert_uint_eq(compact_audit_read_batch(&audit, (struct bytes){data, sizeof data}),
+                      0);
+    ck_assert_int_eq(audit.fault != NULL, _i);
+    ck_assert_int_eq(audit.next, _i == 0 ? 8 : 7);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_segment_is_due_exactly_at_the_minimum_lag);
@@ -483,5 +501,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, the_digest_tells_an_empty_value_from_a_tombstone);
     tcase_add_test(tc, a_time_in_the_future_does_not_keep_tombstones_for_ever);
     tcase_add_loop_test(tc, a_failed_write_or_rename_of_the_new_file_stops_the_store, 0,
+                        2);
+    tcase_add_loop_test(tc, the_audit_checks_an_unfiltered_batch_by_its_checksum_alone, 0,
                         2);
 }

@@ -227,6 +227,8 @@ START_TEST(a_batch_that_would_grow_stays_whole_until_a_tombstone_deletes_from_it
     compact_sealed_segments(t);
     ck_assert_int_eq(first_batch(t).count, DENSE_RECORDS - 1);
     ck_assert_uint_gt(first_batch(t).size, before);
+    ck_assert_uint_gt(t->report.bytes_after, t->report.bytes_before);
+    ck_assert_uint_eq(t->scene.store->stats.compaction_bytes_freed, 0);
     table_close(t);
 }
 END_TEST

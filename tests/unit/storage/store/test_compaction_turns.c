@@ -5,6 +5,7 @@
 #include "proto/record/build.h"
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 #include "tests/unit/storage/store/table_scene.h"
 
 enum { KIB = 1024, MIB = 1024 * 1024, LOGS_MAX = 1000 };
@@ -231,6 +232,44 @@ START_TEST(a_run_goes_on_after_a_truncation_of_the_tail)
 }
 END_TEST
 
+START_TEST(deleting_another_log_does_not_stop_a_paused_run)
+{
+    struct table *t;
+
+    thresholds_set("storage/store/compactor.c", "BYTES_PER_TICK", 64 * KIB);
+    t = table_open(1, 128 * KIB);
+    open_logs(t, 1);
+    table_fill(t, 2);
+    while (!t->scene.store->compactor.paused)
+        table_tick(t);
+    store_log_delete(t->scene.store, logs[0]);
+    ck_assert(t->scene.store->compactor.paused);
+    table_compact(t);
+    ck_assert_int_eq(t->report.status, STATUS_OK);
+    table_close(t);
+    thresholds_draw(0);
+}
+END_TEST
+
+/* The key map is full one record before the second segment, at it, or one record into it.
+ */
+START_TEST(a_run_copies_only_the_segments_that_it_has_mapped)
+{
+    struct table *t = table_open(1, 32 * KIB);
+    uint64_t bytes;
+    int64_t keys;
+
+    table_fill(t, 4);
+    keys = t->log->segments[1]->base - 1 + _i;
+    bytes = t->log->segments[0]->size + (_i == 2 ? t->log->segments[1]->size : 0);
+    t->scene.store->options.compact_bytes = (size_t)keys * KEY_MAP_KEY_BYTES;
+    table_compact(t);
+    ck_assert_int_eq(t->report.clean_end, keys);
+    ck_assert_uint_eq(t->report.bytes_before, bytes);
+    table_close(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_thousand_small_logs_are_compacted_within_a_minute);
@@ -242,4 +281,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_run_goes_on_after_a_trim, 1, 2);
     tcase_add_loop_test(tc, a_run_goes_on_after_a_trim, 6, 7);
     tcase_add_test(tc, a_run_goes_on_after_a_truncation_of_the_tail);
+    tcase_add_test(tc, deleting_another_log_does_not_stop_a_paused_run);
+    tcase_add_loop_test(tc, a_run_copies_only_the_segments_that_it_has_mapped, 0, 3);
 }

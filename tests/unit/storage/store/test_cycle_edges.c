@@ -4,6 +4,7 @@
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
+#include "tests/unit/storage/disk/disk_trace.h"
 #include "tests/unit/storage/store/store_scene.h"
 
 /* The checkpoint names them, and a power cut can still undo the trim or deletion. */
@@ -181,6 +182,49 @@ START_TEST(a_sync_that_meets_a_cut_does_not_stop_the_store)
 }
 END_TEST
 
+START_TEST(a_directory_is_synced_only_after_its_names_changed)
+{
+    const struct log_id id = scene_id(0);
+    char dir[PATH_BYTES];
+    struct scene s;
+
+    scene_begin(&s, 2);
+    path_log(dir, &id);
+    for (int cycle = 0; cycle < 3; cycle++) { /* the last one starts a second segment */
+        disk_trace_begin(s.disk, NULL);
+        scene_append(&s, 0, cycle == 2 ? 64 : 1, 1000);
+        scene_pass_seconds(&s, 12);
+        disk_trace_end(s.disk);
+        ck_assert(!s.logs[0].log->dirty);
+        ck_assert_uint_eq(disk_trace_count(DISK_OPEN, dir), cycle != 1);
+        ck_assert_uint_eq(disk_trace_count(DISK_OPEN, PATH_LOGS), cycle == 0);
+    }
+    scene_end(&s);
+}
+END_TEST
+
+START_TEST(no_checkpoint_follows_a_failed_directory_sync)
+{
+    const bool is_deleted = _i == 2; /* which is no failure */
+    struct scene s;
+
+    scene_begin(&s, 2);
+    scene_append(&s, 0, 1, 100);
+    scene_pass_seconds(&s, 12);
+    s.logs[0].log->dir_unsynced = s.store->wants_cycle = true;
+    store_mark_dirty(s.store, s.logs[0].log);
+    simdisk_fail(s.sim, _i == 0 ? DISK_SYNC : DISK_OPEN, 1,
+                 is_deleted ? STATUS_NOT_FOUND : STATUS_IO);
+    disk_trace_begin(s.disk, NULL);
+    scene_drain(&s);
+    disk_trace_end(s.disk);
+    ck_assert_uint_eq(s.failures, !is_deleted);
+    ck_assert_int_eq(disk_trace_count(DISK_RENAME, NULL) > 0, is_deleted);
+    ck_assert_int_eq(scene_close(&s) == STATUS_OK, is_deleted);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_segment_that_is_dropped_during_a_cycle_is_still_synced, 0,
@@ -189,4 +233,6 @@ void add_tests(TCase *tc)
                         2);
     tcase_add_loop_test(tc, a_trim_does_not_stop_the_cycle_on_a_full_disk, 0, 3);
     tcase_add_test(tc, a_sync_that_meets_a_cut_does_not_stop_the_store);
+    tcase_add_test(tc, a_directory_is_synced_only_after_its_names_changed);
+    tcase_add_loop_test(tc, no_checkpoint_follows_a_failed_directory_sync, 0, 3);
 }

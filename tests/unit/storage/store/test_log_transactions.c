@@ -4,6 +4,7 @@
 #include "proto/record/build.h"
 #include "proto/record/iterate.h"
 #include "storage/segment/transactions.h"
+#include "storage/store/log_inner.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/storage/store/table_scene.h"
@@ -221,10 +222,67 @@ START_TEST(aborted_transactions_are_limited_until_they_are_trimmed)
 }
 END_TEST
 
+static bool has_batch_at(int64_t offset)
+{
+    struct log_read read;
+    struct batch b;
+
+    scene_read(&t->scene, 0, offset, INT64_MAX, 1, &read);
+    ck_assert_int_eq(read.status, STATUS_OK);
+    ck_assert(!batch_parse((struct bytes){read.slices[0].data, read.slices[0].len}, &b));
+    log_read_release(&read);
+    return b.base_offset == offset && b.count > 0;
+}
+
+/* The second transaction, at offsets 2 and 3, is aborted or has its record superseded. */
+START_TEST(a_marker_is_removed_one_run_after_its_last_record)
+{
+    t = table_open(1, 4096);
+    t->scene.config.delete_retention_ms = 0;
+    table_restart(t);
+    log_hold(t->log, 0);
+    for (uint8_t n = 0; n < 12; n++) {
+        append_record(0, _i == 1 && n == 2 ? 1 : n, 500);
+        append_marker(0, _i == 1 || n != 1);
+    }
+    scene_pass_seconds(&t->scene, 12);
+    commit_and_tick(0);
+    table_compact(t);
+    for (int64_t offset = 0; offset < log_end(t->log); offset++)
+        ck_assert_int_eq(has_batch_at(offset), offset != 2);
+    table_compact(t);
+    for (int64_t offset = 0; offset < log_end(t->log); offset++)
+        ck_assert_int_eq(has_batch_at(offset), offset != 2 && offset != 3);
+    table_close(t);
+}
+END_TEST
+
+/* Until then a truncation or a checkpoint may need it as an open one. */
+START_TEST(a_transaction_is_kept_until_its_marker_is_committed_and_flushed)
+{
+    t = table_open(1, 4096);
+    append_record(0, 0, 0);
+    append_marker(0, true);
+    if (_i == 0)
+        scene_pass_seconds(&t->scene, 12);
+    else
+        commit_and_tick(0);
+    ck_assert_int_eq(t->log->flushed, _i == 0 ? 2 : 0);
+    log_settle_transactions(t->log);
+    ck_assert_int_eq(transactions_floor(log_transactions(t->log)), 0);
+    commit_and_tick(15);
+    ck_assert_int_eq(transactions_floor(log_transactions(t->log)), 2);
+    table_close(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_compacted_log_keeps_the_committed_values, 0, 4);
     tcase_add_test(tc, a_crash_before_the_first_checkpoint_keeps_transactions);
     tcase_add_test(tc, retention_waits_for_an_open_transaction);
     tcase_add_test(tc, aborted_transactions_are_limited_until_they_are_trimmed);
+    tcase_add_loop_test(tc, a_marker_is_removed_one_run_after_its_last_record, 0, 2);
+    tcase_add_loop_test(
+        tc, a_transaction_is_kept_until_its_marker_is_committed_and_flushed, 0, 2);
 }

@@ -2,7 +2,9 @@
  *
  * Removals in the background never meet a name that has another meaning by then. */
 #include "storage/segment/paths.h"
+#include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
+#include "tests/unit/storage/disk/disk_trace.h"
 #include "tests/unit/storage/store/store_scene.h"
 
 #include <string.h>
@@ -88,10 +90,42 @@ START_TEST(the_name_of_a_deleted_log_keeps_its_reason)
 }
 END_TEST
 
+START_TEST(files_are_removed_only_after_the_trim_or_deletion_is_durable)
+{
+    const bool is_deletion = _i == 1;
+    const struct log_id id = scene_id(0);
+    char path[PATH_BYTES];
+    struct scene s;
+    uint64_t length;
+
+    scene_begin(&s, 2);
+    fill_log(&s);
+    path_segment(path, &id, 0);
+    simdisk_hold(s.sim, DISK_WRITE, "journal", 100);
+    disk_trace_begin(s.disk, NULL);
+    if (is_deletion)
+        scene_delete(&s, 0);
+    else
+        scene_trim(&s, 0, 90);
+    reaper_run(s.store);
+    scene_drain(&s);
+    ck_assert_uint_gt(simdisk_held(s.sim), 0);
+    ck_assert_ptr_nonnull(simdisk_peek(s.sim, path, &length));
+    simdisk_release(s.sim);
+    scene_drain(&s);
+    disk_trace_end(s.disk);
+    ck_assert_ptr_null(simdisk_peek(s.sim, path, &length));
+    ck_assert_uint_eq(disk_trace_count(DISK_LIST, NULL), is_deletion);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(
         tc, a_trimmed_segment_of_a_deleted_log_is_not_removed_from_the_next_log, 1, 5);
     tcase_add_test(tc, a_directory_left_by_an_earlier_run_does_not_stop_a_deletion);
     tcase_add_test(tc, the_name_of_a_deleted_log_keeps_its_reason);
+    tcase_add_loop_test(tc, files_are_removed_only_after_the_trim_or_deletion_is_durable,
+                        0, 2);
 }

@@ -7,6 +7,7 @@
 #include "storage/store/repair.h"
 #include "storage/store/log_inner.h"
 #include "tests/support/suite.h"
+#include "tests/unit/storage/disk/disk_trace.h"
 #include "tests/unit/storage/store/store_scene.h"
 
 #include <string.h>
@@ -494,8 +495,12 @@ START_TEST(a_failed_step_leaves_the_range_damaged)
     begin();
     damage_batches(5, 1);
     simdisk_fail(s->sim, steps[_i], 1, STATUS_IO);
+    disk_trace_begin(s->disk, NULL);
     start_repair(replica_batches(5, 1));
     ck_assert_int_eq(await_repair(), STATUS_IO);
+    disk_trace_end(s->disk);
+    for (int step = 0; step < 3; step++)
+        ck_assert_uint_eq(disk_trace_count(steps[step], NULL), step <= _i);
     expect_range(5, 1);
     ck_assert_uint_eq(s->failures, 0);
     scene_end(s);
@@ -583,6 +588,28 @@ START_TEST(a_repair_writes_nothing_while_compaction_replaces_a_file)
 }
 END_TEST
 
+START_TEST(a_repair_waits_for_a_truncation_but_not_for_appends)
+{
+    begin();
+    damage_batches(5, 1);
+    simdisk_hold(s->sim, _i == 0 ? DISK_WRITE : DISK_TRUNCATE, PATH_LOGS, 1);
+    if (_i == 0)
+        scene_append(s, 0, RECORDS, 700);
+    else
+        scene_truncate(s, 0, (BATCHES - 1) * RECORDS);
+    scene_pass_seconds(s, 12);
+    ck_assert_uint_eq(simdisk_held(s->sim), 1);
+    if (_i == 0)
+        expect_range(5, 1);
+    else
+        expect_no_range(STATUS_AGAIN);
+    simdisk_release(s->sim);
+    scene_drain(s);
+    expect_range(5, 1);
+    scene_end(s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, ranges_are_repaired_one_after_the_other_and_in_parts);
@@ -605,4 +632,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_repair_that_a_truncation_crosses_is_begun_again);
     tcase_add_test(tc, a_repair_lets_compaction_try_again_at_once);
     tcase_add_test(tc, a_repair_writes_nothing_while_compaction_replaces_a_file);
+    tcase_add_loop_test(tc, a_repair_waits_for_a_truncation_but_not_for_appends, 0, 2);
 }
