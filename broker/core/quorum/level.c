@@ -7,6 +7,10 @@
 #include "broker/core/quorum/records.h"
 #include "broker/core/settings/levels.h"
 
+#include <stdio.h>
+
+enum { REFUSAL_LOG_INTERVAL_MS = 60000 };
+
 void level_open(struct quorum *q)
 {
     q->level = q->o.image->level;
@@ -40,6 +44,23 @@ void level_cut(struct quorum *q, int64_t end)
 bool level_is_old(const struct quorum *q, int level)
 {
     return level < q->level;
+}
+
+/* Releases below LEVEL_OF_CONFLICTS register without an accepted fetch, so the controller
+ * reports them. Later ones never get that far. */
+void level_log_refusal(struct quorum *q, int32_t node_id, int level)
+{
+    char text[160];
+
+    if (level < LEVEL_OF_CONFLICTS || q->now.mono_ms < q->refusal_quiet_until_ms ||
+        q->o.on_log == NULL)
+        return;
+    q->refusal_quiet_until_ms = q->now.mono_ms + REFUSAL_LOG_INTERVAL_MS;
+    snprintf(text, sizeof text,
+             "broker %d cannot join: it does not support the cluster's feature level %d; "
+             "install a newer release there",
+             node_id, q->level);
+    q->o.on_log(q->o.ctx, LOG_LEVEL_WARN, "broker_refused", text);
 }
 
 int quorum_level_of(const struct quorum *q, int32_t node_id)

@@ -95,8 +95,9 @@ struct quorum {
     struct founding founding;
     bool has_conflict; /* it takes no part in the quorum until it is restarted */
     int level; /* the highest feature level that the log names, committed or not, */
-    int64_t level_at; /* and where */
-    bool began;       /* the log: as the leader that this node still is */
+    int64_t level_at;               /* and where */
+    bool began;                     /* the log: as the leader that this node still is */
+    int64_t refusal_quiet_until_ms; /* level_log_refusal */
     struct vote_file file;
     uint64_t writing; /* version of the state that is on its way to the file */
     bool open;
@@ -246,6 +247,8 @@ void level_appended(struct quorum *q, int64_t offset, struct bytes record);
 void level_cut(struct quorum *q, int64_t end);
 /* It would stop at what the log holds. */
 bool level_is_old(const struct quorum *q, int level);
+/* Says, at most once a minute, that such a broker has asked for the log. */
+void level_log_refusal(struct quorum *q, int32_t node_id, int level);
 /* As the leader of a cluster that has nothing yet. */
 void level_begin(struct quorum *q);
 /* Broker 0 is a configured voter, and no broker has registered yet. Older releases refuse

@@ -287,14 +287,16 @@ void on_fetch(struct quorum *q, struct request *r)
     leat__quorum_fetch_response__init(&p->answer);
     p->answer.diverging_end = -1;
     raft_hear(&q->raft, f->epoch, -1, &nowhere, q->now);
-    if (!leads_in(q, f->epoch))
+    if (!leads_in(q, f->epoch)) {
         finish(q, p,
                f->epoch < q->raft.state.epoch ? STATUS_FENCED_LEADER_EPOCH
                                               : STATUS_NOT_LEADER);
-    else if (level_is_old(q, p->level))
+    } else if (level_is_old(q, p->level)) {
+        level_log_refusal(q, p->from.node_id, p->level);
         finish(q, p, STATUS_UNSUPPORTED_VERSION);
-    else
+    } else {
         fetch(q, p, f);
+    }
 }
 
 /* ---- snapshots -----------------------------------------------------------------------

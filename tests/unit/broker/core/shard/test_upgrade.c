@@ -143,11 +143,26 @@ START_TEST(only_the_active_controller_describes_further_levels)
 }
 END_TEST
 
+START_TEST(refused_metadata_fetch_is_logged_once_a_minute)
+{
+    node->image->level = node->quorum->level = 4;
+    for (int minute = 0; minute < 2; minute++) {
+        report_level(3);
+        expect_words(fake_wire_logged(w), "broker_refused: broker 2 cannot join");
+        fake_wire_pass_ms(w, 59999);
+        report_level(3);
+        ck_assert_ptr_null(strstr(fake_wire_logged(w), "broker_refused"));
+        fake_wire_pass_ms(w, 1);
+    }
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, level_waits_for_every_broker);
     tcase_add_test(tc, active_broker_that_has_not_reported_is_waited_for);
+    tcase_add_test(tc, refused_metadata_fetch_is_logged_once_a_minute);
     tcase_add_test(tc, levels_are_described_completely_or_not_at_all);
     tcase_add_test(tc, only_the_active_controller_describes_further_levels);
 }
