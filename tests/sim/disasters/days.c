@@ -274,14 +274,29 @@ static void day_of_lost_volumes(struct scene *s)
 /* ---- disks that take no writes -------------------------------------------------------
  */
 
+enum { FULL_DISK_FREE_BYTES = 512 * 1024 }; /* less than disk.reserve */
+
+/* A full disk stays full, also if its broker frees space. */
+static void day_pass_unwritable(struct scene *s, int broker, int seconds)
+{
+    struct sim_broker *b = &s->cluster.brokers[broker];
+    const moment end = s->cluster.world.now + seconds * SECOND;
+
+    while (s->cluster.world.now < end) {
+        if (b->capacity > 0 && b->capacity > simdisk_used(b->disk) + FULL_DISK_FREE_BYTES)
+            sim_broker_fill(b, FULL_DISK_FREE_BYTES);
+        sim_cluster_pass(&s->cluster, 1);
+    }
+}
+
 static void day_expect_handover(struct scene *s, int broker)
 {
     const struct sim_broker *controller;
     moment since;
 
-    sim_cluster_pass(&s->cluster, (HANDOVER_SECONDS - 2) * SECOND);
+    day_pass_unwritable(s, broker, HANDOVER_SECONDS - 2);
     since = s->cluster.world.now;
-    sim_cluster_pass(&s->cluster, 2 * SECOND);
+    day_pass_unwritable(s, broker, 2);
     controller = operator_find_controller(s);
     if (controller == NULL || controller->number == broker)
         scene_violation(s, "D4", "nobody has taken over the controller's role");
@@ -326,7 +341,7 @@ static void day_of_unwritable_disk(struct scene *s)
         simdisk_hold(b->disk, DISK_WRITE, "", UINT32_MAX);
     } else {
         note(&s->cluster.world, 0, "full", broker + 1, 0, 0);
-        sim_broker_fill(b, 512 * 1024); /* less than disk.reserve */
+        sim_broker_fill(b, FULL_DISK_FREE_BYTES);
     }
     day_expect_handover(s, broker);
     simdisk_release(b->disk);
