@@ -82,10 +82,14 @@ class Clients(SystemTest):
         self.assertEqual(knock(app).returncode, 0, knock(app).stderr)
         self.assertNotEqual(knock(app, stranger.chain).returncode, 0)
         self.refused(broker, "does not trust")
-        for pair, sentence in ((None, "no certificate"), (old, "expired"),
-                               (forged, "not signed by a CA")):
+        for pair, sentence in ((None, "no certificate"), (old, "expired")):
             self.assertNotEqual(knock(pair).returncode, 0, sentence)
             self.refused(broker, sentence)
+        self.assertNotEqual(knock(forged).returncode, 0)
+        # Debian 13's librdkafka withholds a certificate whose CA the broker has not named.
+        self.assertIn("alert unknown ca",
+                      s_client(broker, "-ign_eof", "-cert", forged.chain, "-key", forged.key))
+        self.refused(broker, "not signed by a CA")
         self.assertNotEqual(knock(None, security_protocol="plaintext").returncode, 0)
         self.refused(broker, "TLS required")
         self.assertIn("Verify return code: 0", s_client(
