@@ -32,7 +32,8 @@ class Protocols(SystemTest):
                 capture_output=True, check=False).returncode == 0
 
         def post(value):
-            return api.request("POST", f"/v1/topics/{TOPIC}/records", value).status == 200
+            return api.request("POST", f"/v1/topics/{TOPIC}/records", value,
+                               {"Idempotency-Key": value}).status == 200
 
         def publish(value):
             port = str(address_of(gateway, "mqtt")[1])
