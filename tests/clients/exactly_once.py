@@ -94,6 +94,8 @@ class ExactlyOnceTest(ClusterTest):  # type: ignore[misc]
 
         def is_copied() -> bool:
             self.supervise()
+            if self.reader.poll() is not None:
+                self.fail("kcat has exited: " + (self.folder / "reader.log").read_text()[-1500:])
             return wanted <= set((self.folder / "output").read_text().split())
         try:
             until(is_copied, TIMEOUT_S, f"the output {when}")
@@ -122,8 +124,9 @@ class ExactlyOnceTest(ClusterTest):  # type: ignore[misc]
             (file.open("ab"), "{0}\n") if file else (self.input_topic(), "{0} {0}\n")))
         feeder.start()
         self.addCleanup(self.input_ends.set)
-        with open(self.folder / "output", "wb") as out:
-            self.spawn(self.consumer(), stdout=out, stderr=subprocess.DEVNULL)
+        with open(self.folder / "output", "wb") as out, \
+                open(self.folder / "reader.log", "wb") as errors:
+            self.reader = self.spawn(self.consumer(), stdout=out, stderr=errors)
         self.start_program()
         self.await_output("at the start")
         self.kill_program()

@@ -9,7 +9,7 @@ import sys
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "system"))
 from leat_certificates import Authority
-from leat_cluster import ClusterTest, spread
+from leat_cluster import ClusterTest
 from leat_gateway import MQTT, address_of
 from leat_login import PASSWORD, USER, secured
 from leat_pages import Page
@@ -87,7 +87,6 @@ class Clients(ClusterTest):
     def test_every_acknowledged_message_survives_a_killed_broker(self):
         cluster = self.cluster(3, args=["--mqtt.listen", "0.0.0.0:1883"], needs_network=True)
         cluster.create("mqtt", 3)
-        spread(cluster.ask)
         cluster.ask("produce", "mqtt", "-k", "mosquitto-5", input="-1\n")
         partition = int(cluster.ask("consume", "mqtt", "-e", "-f", "%p"))
         victim = cluster.node(cluster.leaders("mqtt")[partition])

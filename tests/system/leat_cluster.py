@@ -205,9 +205,13 @@ class Cluster:
         return json.loads(self.ask(*args, "-o", "json"))
 
     def create(self, topic, partitions=6, replication=3, **settings):
+        """Returns when every running broker knows the topic: kcat exits if one does not."""
         settings = {"min.insync.replicas": "2", "segment.bytes": "1M", **settings}
         self.ask("topic", "create", topic, "-p", str(partitions), "-r", str(replication),
                  *(word for k, v in settings.items() for word in ("-c", f"{k}={v}")))
+        for node in filter(Node.running, self.nodes):
+            until(lambda: self.leat("topic", "describe", topic, "-b", node.public).returncode == 0,
+                  what=f"topic {topic} on broker {node.id}")
 
     def partitions(self, topic):
         return self.json("topic", "describe", topic)["items"]

@@ -8,7 +8,7 @@ import struct
 import subprocess
 import threading
 
-from leat_cluster import Cluster, spread
+from leat_cluster import Cluster
 from leat_gateway import MQTT, Api, address_of
 from leat_system import Peer, SystemTest, built, clean_environment, kafka_frame, main, until
 
@@ -61,7 +61,6 @@ class Protocols(SystemTest):
     def test_acknowledged_records_survive_the_loss_of_their_leader(self):
         cluster, stop = self.cluster, threading.Event()
         cluster.create(TOPIC, partitions=1)
-        spread(cluster.ask)
         leader = cluster.node(cluster.leaders(TOPIC)[0])
         gateway = next(node for node in cluster.nodes if node is not leader)
         writers = self.writers(gateway)

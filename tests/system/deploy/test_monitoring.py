@@ -12,7 +12,7 @@ import urllib.parse
 import urllib.request
 
 from leat_certificates import Authority
-from leat_cluster import Cluster, ClusterTest, spread
+from leat_cluster import Cluster, ClusterTest
 from leat_gateway import Api
 from leat_stats import HOUR_MS, commit, publish
 from leat_system import ROOT, free_port, main, until
@@ -102,7 +102,6 @@ class Monitoring(ClusterTest):
         self.prometheus = Prometheus(self, self.trio.start())
         self.trio.ask("cluster", "wait", "--count", "3", "--healthy", "--timeout", "60s")
         self.trio.create("t", 3)
-        spread(self.trio.ask)
         self.api = Api(self, self.trio.node(1))
         commit(self.api, "g", "t", {0: 0})
         self.since, self.before, self.seen = time.time(), set(), set()

@@ -6,7 +6,7 @@ import itertools
 import json
 import threading
 
-from leat_cluster import ClusterTest, spread
+from leat_cluster import ClusterTest
 from leat_gateway import ENVELOPES, Api
 from leat_system import main, until
 
@@ -18,7 +18,6 @@ class Relay(ClusterTest):
     def begin(self, *args):
         cluster = self.cluster(3, args=["--http.allow.anonymous", "true", *args])
         cluster.create("t", **{"segment.bytes": "64M"})
-        spread(cluster.ask)
         return cluster
 
     def test_every_route_works_at_every_broker(self):
@@ -50,7 +49,6 @@ class Relay(ClusterTest):
     def test_a_large_record_keeps_its_memory_while_other_leaders_answer(self):
         cluster, value = self.begin("--memory.requests", "16M"), "x" * 3_000_000
         cluster.create("large", **{"max.message.bytes": "8M", "segment.bytes": "64M"})
-        spread(cluster.ask)
         Api(self, cluster.nodes[0]).ok("POST", "/v1/topics/large/records?partition=0", value)
         for node in cluster.nodes:
             api = Api(self, node)

@@ -3,7 +3,7 @@
 """/v1/stats: sizes, traffic and lag, from any broker and while one does not answer."""
 import pathlib
 
-from leat_cluster import ClusterTest, spread
+from leat_cluster import ClusterTest
 from leat_gateway import Api
 from leat_login import PASSWORD, USER, Issuer, login, secured
 from leat_stats import HOUR_MS, basic, commit, publish
@@ -151,7 +151,6 @@ class ThreeBrokers(ClusterTest):
         cluster = self.cluster(3, args=["--http.allow.anonymous", "true",
                                         "--broker.session.timeout.ms", "60000"])
         cluster.create("t", 3)
-        spread(cluster.ask)
         apis = {node.id: Api(self, node) for node in cluster.nodes}
         for partition in range(3):
             publish(apis[1], "t", partition, HOUR_MS, 0)
