@@ -292,6 +292,35 @@ static void reading_extend_range(struct reading_range *range, int64_t from, int6
         range->to = to;
 }
 
+/* NULL if the topic has been deleted. */
+static const struct image_partition *reading_metadata(const struct reading *r,
+                                                      const struct reading_partition *p)
+{
+    const struct topic *topic =
+        image_topic_by_id(r->call->gateway.node->image, r->topic_id);
+
+    return topic != NULL && p->partition < topic->partition_count
+               ? &topic->partitions[p->partition]
+               : NULL;
+}
+
+static void reading_rewind(const struct reading *r, struct reading_partition *p,
+                           const Leat__FetchResult *result)
+{
+    const struct image_partition *known = reading_metadata(r, p);
+    const int64_t before = p->at.offset;
+
+    /* A commit may name an epoch without records, or another cluster's. So unless there
+     * was an unclean election, it goes back no further than the leader says. */
+    if (p->is_unverified_commit && known != NULL && known->unclean_epoch == 0)
+        p->at.older_end = before;
+    read_position_rewind(&p->at, result->diverging_epoch, result->diverging_end,
+                         result->log_start);
+    if (p->is_unverified_commit)
+        p->at.older_end = 0; /* where the group began is unknown */
+    reading_extend_range(&p->rewound, p->at.offset, before);
+}
+
 static enum status reading_take_result(struct reading *r, struct reading_partition *p,
                                        const Leat__FetchResult *result, struct bytes data)
 {
@@ -310,9 +339,7 @@ static enum status reading_take_result(struct reading *r, struct reading_partiti
         if (node_is_heard(r->call->gateway.node))
             p->epoch_retries++;
     } else if (!status && result->diverging_epoch != 0) {
-        read_position_rewind(&p->at, result->diverging_epoch, result->diverging_end,
-                             result->log_start);
-        reading_extend_range(&p->rewound, p->at.offset, before);
+        reading_rewind(r, p, result);
     } else if (!status) {
         struct aborted_filter aborted = {.producers = result->aborted_producers,
                                          .first_offsets = result->aborted_offsets,
@@ -326,6 +353,8 @@ static enum status reading_take_result(struct reading *r, struct reading_partiti
                      : STATUS_CORRUPT_MESSAGE;
         aborted_filter_release(&aborted);
     }
+    if (!status)
+        p->is_unverified_commit = false;
     if (p->at.offset != before || result->diverging_epoch != 0)
         p->advanced_at = ++r->advances;
     p->has_more = !status && p->at.offset < end;
@@ -445,17 +474,6 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
         reading_release(r);
         r->mode->fetched(r, status);
     }
-}
-
-const struct image_partition *reading_metadata(const struct reading *r,
-                                               const struct reading_partition *p)
-{
-    const struct topic *topic =
-        image_topic_by_id(r->call->gateway.node->image, r->topic_id);
-
-    return topic != NULL && p->partition < topic->partition_count
-               ? &topic->partitions[p->partition]
-               : NULL;
 }
 
 /* The epoch that the leader must have. A deposed one lacks the records of later epochs,

@@ -23,6 +23,7 @@ struct reading_partition {
     struct reading_range skipped;     /* deleted before they were read */
     struct reading_range rewound;     /* read again, because the log has diverged */
     bool has_more;                    /* by the last fetch */
+    bool is_unverified_commit;        /* `at` is a group's, and no leader has seen it */
     uint64_t advanced_at;             /* reading.advances when `at` last moved */
     const struct gateway_step *fetch; /* or NULL */
 };
@@ -98,6 +99,3 @@ void reading_put_range(struct reading *r, int32_t partition, struct reading_rang
 void reading_put_cursor(const struct reading *r, bool is_short);
 /* Whether cursors carry leader epochs, and those of committed offsets are used. */
 bool reading_stores_epochs(const struct reading *r);
-/* NULL if the topic has been deleted. */
-const struct image_partition *reading_metadata(const struct reading *r,
-                                               const struct reading_partition *p);

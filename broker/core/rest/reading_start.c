@@ -3,7 +3,6 @@
  * Where a reading starts: at a cursor, else at the group's committed offsets, else at an
  * offset or a time. */
 #include "broker/core/gateway/offset_lookup.h"
-#include "broker/core/metadata/image.h"
 #include "broker/core/rest/cursor.h"
 #include "broker/core/rest/reading.h"
 
@@ -81,23 +80,6 @@ static struct reading_partition *start_partition(const struct reading *r,
     return at >= 0 && at < (int64_t)r->count ? &r->partitions[at] : NULL;
 }
 
-/* A commit may name an epoch without records, or another cluster's. So unless there was
- * an unclean election, a divergence leads back no further than the leader says. */
-static struct read_position start_committed_position(
-    const struct reading *r, const Leat__OffsetFetchResult *commit)
-{
-    const struct image_partition *metadata =
-        reading_metadata(r, start_partition(r, commit->partition));
-    struct read_position at = {.offset = commit->offset};
-
-    if (commit->leader_epoch <= 0 || !reading_stores_epochs(r))
-        return at;
-    at.epoch = commit->leader_epoch;
-    if (metadata != NULL && metadata->unclean_epoch == 0)
-        at.older_end = at.offset;
-    return at;
-}
-
 static void start_on_committed(struct gateway_call *g, struct gateway_step *s)
 {
     const Leat__OffsetFetchResponse *answer =
@@ -114,8 +96,12 @@ static void start_on_committed(struct gateway_call *g, struct gateway_step *s)
             rest_fail_status(rest_of(g), (enum status)result->error, NULL);
             return;
         }
-        if (p != NULL && result->offset >= 0)
-            p->at = start_committed_position(start->reading, result);
+        if (p == NULL || result->offset < 0)
+            continue;
+        p->at.offset = result->offset;
+        if (result->leader_epoch > 0 && reading_stores_epochs(start->reading))
+            p->at.epoch = result->leader_epoch;
+        p->is_unverified_commit = true;
     }
     start_look_up(start);
 }

@@ -237,6 +237,17 @@ class Read(HttpTest):
         page = Api(self, self.node.restart().restart()).ok("GET", f"{RECORDS}?group=g")
         self.assertEqual(([r["value"] for r in page["records"]], page["rewound"]), (["c"], []))
 
+    def test_a_cursor_from_a_commit_rewinds_below_that_commit(self):
+        self.api.create("t")
+        self.publish_lines("abc")
+        self.api.ok("POST", "/v1/groups/g/offsets",
+                    {"topic": "t", "cursor": self.api.ok("GET", RECORDS)["cursor"]})
+        resumed = self.api.ok("GET", f"{RECORDS}?group=g")["cursor"]
+        lost = resumed.replace("1000000:1", "1000000:9")  # an epoch that the leader lacks
+        page = self.api.ok("GET", f"{RECORDS}?cursor={lost}")
+        self.assertEqual(([r["value"] for r in page["records"]], page["rewound"]),
+                         (list("abc"), [{"partition": 0, "offset": 0, "count": 3}]))
+
     def test_a_cursor_keeps_partitions_that_the_broker_does_not_know_yet(self):
         self.api.create("t", 1)
         topic = self.api.ok("GET", RECORDS)["cursor"].split(".")[0]
