@@ -11,7 +11,7 @@
   tests/run SUITE...        the suites below
   tests/run [BUILD] FILE... tests, or the tests of source files; BUILD is asan, tsan or fuzz
 
-LEAT_SHARDS gives all brokers that many shards. tests/README.md has more."""
+LEAT_SHARDS gives all brokers that many shards, except in long. tests/README.md has more."""
 import argparse
 import os
 import pathlib
@@ -19,7 +19,7 @@ import re
 import sys
 
 import run_long
-from run_process import CORES, ROOT, stop_on_signals
+from run_process import CORES, ROOT, report, stop_on_signals
 from run_queue import Run, prepare_tests, report_total
 from run_results import Counts
 from run_tiers import CI, JOBS, QUICK, SUITES, Job, Selection, unassigned_tests
@@ -27,9 +27,10 @@ from run_trees import StepFailed, Test, configure_tree
 
 IS_CI = os.environ.get("CI") == "true"
 
-# They narrow a single test, and must not narrow a tier or a suite.
-FILTERS = ("LEAT_TEST_PART", "LEAT_HOUR_SECONDS", "LEAT_REAL_SIZE_BYTES", "CK_RUN_CASE", "SEED",
-           "SEEDS", "LEAT_SEED")
+# These shorten a test or give it another program, so they apply only to single files.
+TEST_VARIABLES = re.compile(r"LEAT_.*|CK_.*|SEEDS?")
+KEPT_IN_JOBS = ("LEAT_TEST_FIRST_SEED", "LEAT_TEST_PORTS")
+KEPT_IN_SUITES = (*KEPT_IN_JOBS, "LEAT_SHARDS", "LEAT_FUZZ_SECONDS")
 
 
 class UsageError(Exception):
@@ -45,9 +46,12 @@ def run_tests(tests: list[Test], trees: list[str], is_strict: bool, width: int =
     return report_total(total)
 
 
-def select_tests(selections: list[Selection]) -> tuple[list[Test], list[str]]:
-    for name in FILTERS:
-        os.environ.pop(name, None)
+def select_tests(selections: list[Selection],
+                 kept: tuple[str, ...] = KEPT_IN_SUITES) -> tuple[list[Test], list[str]]:
+    for name in list(os.environ):
+        if TEST_VARIABLES.fullmatch(name) and name not in kept:
+            report(f"{name} is ignored; it applies when you name a test's file")
+            del os.environ[name]
     trees = list(dict.fromkeys(selection.tree for selection in selections))
     known = [test for tree in trees for test in configure_tree(tree)]
     if unassigned := unassigned_tests(known):
@@ -108,7 +112,7 @@ def run_command(words: list[str], budget_s: float | None, only_status: bool) -> 
             return run_tests(*select_tests(CI), is_strict=True)
         case ["job", name] if name in JOBS:
             job = JOBS[name]
-            tests, trees = select_tests([job.selection])
+            tests, trees = select_tests([job.selection], KEPT_IN_JOBS)
             return run_tests(tests[job.part::job.parts], trees, is_strict=True, width=job.width)
         case ["job", *_]:
             raise UsageError("name one of these jobs: " + " ".join(JOBS))

@@ -92,8 +92,9 @@ class Runner(unittest.TestCase):
         self.expect("sim unit", 1, "no test matches")
 
     def test_an_exported_filter_applies_only_to_single_files(self) -> None:
-        self.add_test("whole", "unit", '[ -z "$LEAT_TEST_PART" ]')
-        self.expect("", 0, "2 passed", LEAT_TEST_PART="1/2")
+        self.add_test("whole", "unit", '[ -z "$LEAT_TEST_PART$LEAT_TEST_LEATD" ]')
+        self.expect("", 0, "LEAT_TEST_LEATD is ignored(?s:.*)2 passed", LEAT_TEST_PART="1/2",
+                    LEAT_TEST_LEATD="/usr/bin/leatd")
         self.expect("whole", 1, "1 failed", LEAT_TEST_PART="1/2")
 
     def test_a_hanging_test_is_ended(self) -> None:
@@ -122,7 +123,7 @@ class Runner(unittest.TestCase):
 
     def test_long_resumes_and_keeps_results(self) -> None:
         seeds = self.root / "build/seeds"
-        self.add_test("a", "search", f'echo $LEAT_TEST_FIRST_SEED >>"{seeds}"')
+        self.add_test("a", "search", f'echo $LEAT_TEST_FIRST_SEED$LEAT_SHARDS >>"{seeds}"')
         self.add_test("b", "search", '[ -z "$DIE" ] || kill -9 $PPID')
         first = self.commit()
         self.write_script("a", "false")  # not committed yet, so not tested
@@ -130,7 +131,7 @@ class Runner(unittest.TestCase):
         self.expect("long", 1, "\nb +FAILED +never", DIE="1")
         self.expect("long", 1, "1 passed, 1 failed, 0 not run")
         self.assertEqual(len(seeds.read_text().split()), 1)
-        self.expect("long a b", 0, f"\nb +passed, 1 failed before +{first}")
+        self.expect("long a b", 0, f"\nb +passed, 1 failed before +{first}", LEAT_SHARDS="1")
         self.assertRegex(seeds.read_text(), r"^(\d+)\n\1\n$")
         second = self.commit()
         self.expect("long --status", 1, f"\na +not run +{first}")
