@@ -46,6 +46,10 @@ static int16_t judge(struct kafka_call *c)
     return versions_check_ids(c, q);
 }
 
+/* The highest level that changes the requests or Kafka's features in the answer. */
+enum { VERSIONS_LAST_LEVEL = LEVEL_OF_TRANSACTIONS };
+enum { FEATURES_SINCE_VERSION = 3 };
+
 /* The feature level from which a request is offered. */
 static int versions_first_level(int key)
 {
@@ -65,7 +69,8 @@ static int versions_first_level(int key)
 /* To somebody from the future we say only how to ask this question again (KIP-511). */
 static bool is_told(const struct kafka_call *c, const struct kafka_api *api)
 {
-    if (node_level(c->node) < versions_first_level(api->key))
+    if (node_level_is_known(c->node) &&
+        node_level(c->node) < versions_first_level(api->key))
         return false;
     return kafka_is_served(api->key) && (c->body != NULL || api == c->api);
 }
@@ -129,13 +134,15 @@ static void versions_on_metadata(struct kafka_call *c, struct kafka_ask *a)
                          "the client must ask another one");
 }
 
-/* Clients keep the answer for the connection. A metadata request waits, for a limited
- * time, until the broker has joined its cluster. */
+/* Clients keep the answer for the connection, so one that could lack a feature is held.
+ * A metadata request waits, for a limited time, until the broker has joined its cluster.
+ * Other answers are not held: kafka-python gives up on the whole cluster after 2 s. */
 KAFKA_HANDLER(api_versions)
 {
     static const Leat__MetadataRequest no_topics = LEAT__METADATA_REQUEST__INIT;
 
-    if (node_level_is_known(c->node) || c->body == NULL)
+    if (node_level_is_known(c->node) || node_level(c->node) >= VERSIONS_LAST_LEVEL ||
+        c->version < FEATURES_SINCE_VERSION || c->body == NULL)
         versions_answer(c);
     else
         kafka_ask_freely(c, RPC_METADATA, &no_topics.base, versions_on_metadata);

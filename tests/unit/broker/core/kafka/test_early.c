@@ -140,16 +140,28 @@ END_TEST
 
 START_TEST(restarted_broker_offers_transactions_without_a_quorum)
 {
-    stored_format = level_row(LEVEL_NEWEST)->format;
+    stored_format = level_row(LEVEL_OF_TRANSACTIONS + _i / 2)->format;
     scene_alone();
-    kafka_client_use_shard(k, (unsigned)_i);
+    kafka_client_use_shard(k, (unsigned)_i % 2);
     ask_versions();
     expect_transactions_offered();
     scene_end();
 }
 END_TEST
 
-START_TEST(versions_are_withheld_while_the_level_may_be_higher)
+START_TEST(versions_without_features_offer_every_request_on_an_empty_disk)
+{
+    const struct kafka_api_versions_request q = {.node_id = -1};
+
+    stored_format = 0;
+    scene_alone();
+    kafka_client_ask(k, KAFKA_API_VERSIONS, 2, &q);
+    ck_assert_ptr_nonnull(strstr(hear(), "key=26"));
+    scene_end();
+}
+END_TEST
+
+START_TEST(versions_are_withheld_while_a_feature_may_be_missing)
 {
     stored_format = level_row(_i)->format;
     scene_alone();
@@ -209,9 +221,10 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, versions_are_answered_once_the_broker_has_joined);
-    tcase_add_loop_test(tc, restarted_broker_offers_transactions_without_a_quorum, 0, 2);
-    tcase_add_loop_test(tc, versions_are_withheld_while_the_level_may_be_higher,
-                        LEVEL_OLDEST, LEVEL_NEWEST);
+    tcase_add_loop_test(tc, restarted_broker_offers_transactions_without_a_quorum, 0, 4);
+    tcase_add_test(tc, versions_without_features_offer_every_request_on_an_empty_disk);
+    tcase_add_loop_test(tc, versions_are_withheld_while_a_feature_may_be_missing,
+                        LEVEL_OLDEST, LEVEL_OF_TRANSACTIONS);
     tcase_add_loop_test(tc, restarted_broker_describes_its_stored_level, LEVEL_OLDEST,
                         LEVEL_NEWEST + 1);
     tcase_add_test(tc, forwarded_transaction_is_retriable_on_an_empty_disk);
