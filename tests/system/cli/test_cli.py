@@ -58,6 +58,8 @@ class DryRun(Cli):
             run(line)
             self.assertNotEqual(files(), before, line)
         self.assertIn("would: ", run("-n dev -- false"))
+        for line in "cluster format --secure --out c", "profile use p", "profile delete p":
+            self.assertRaises(subprocess.CalledProcessError, run, f"{line} -n")
 
     def test_a_benchmark_is_refused(self):
         for verb in "produce", "consume", "e2e":

@@ -239,6 +239,7 @@ struct rewrite {
     const char *use;     /* the new current profile */
     const char *must_be; /* a section that has to be there */
     struct writer more;  /* what comes behind the rest */
+    bool is_dry_run;     /* everything is checked, and nothing written */
 };
 
 static bool is(struct bytes b, const char *text)
@@ -315,7 +316,7 @@ static int rewrite(const struct output *o, const struct rewrite *r)
     size_t len;
     int code;
 
-    if (!file_path(path, sizeof path, true))
+    if (!file_path(path, sizeof path, !r->is_dry_run))
         return fail(o, EXIT_REFUSED, "neither HOME nor XDG_CONFIG_HOME is set");
     text = file_text(path, &len);
     if (text == NULL)
@@ -326,7 +327,7 @@ static int rewrite(const struct output *o, const struct rewrite *r)
     file = conf_of((struct bytes){(const uint8_t *)text, len});
     if (code == EXIT_DONE)
         code = change(o, r, path, &file, &out);
-    if (code == EXIT_DONE)
+    if (code == EXIT_DONE && !r->is_dry_run)
         code =
             out.failed ? fail(o, EXIT_REFUSED, "out of memory") : replace(o, path, &out);
     writer_release(&out);
@@ -391,26 +392,24 @@ int run_profile_create(struct invocation *i)
 
 int run_profile_use(struct invocation *i)
 {
-    struct rewrite r = {.use = i->arguments[0], .must_be = i->arguments[0]};
-    int code;
+    struct rewrite r = {.use = i->arguments[0],
+                        .must_be = i->arguments[0],
+                        .is_dry_run = flag_given(i, "dry-run")};
+    int code = rewrite(i->output, &r);
 
-    if (session_dry_run(i, "use profile %s", i->arguments[0]))
-        return EXIT_DONE;
-    code = rewrite(i->output, &r);
-    if (code == EXIT_DONE)
+    if (code == EXIT_DONE && !session_dry_run(i, "use profile %s", i->arguments[0]))
         done(i->output, "used", i->arguments[0], "using profile %s", i->arguments[0]);
     return code;
 }
 
 int run_profile_delete(struct invocation *i)
 {
-    struct rewrite r = {.drop = i->arguments[0], .must_be = i->arguments[0]};
-    int code;
+    struct rewrite r = {.drop = i->arguments[0],
+                        .must_be = i->arguments[0],
+                        .is_dry_run = flag_given(i, "dry-run")};
+    int code = rewrite(i->output, &r);
 
-    if (session_dry_run(i, "delete profile %s", i->arguments[0]))
-        return EXIT_DONE;
-    code = rewrite(i->output, &r);
-    if (code == EXIT_DONE)
+    if (code == EXIT_DONE && !session_dry_run(i, "delete profile %s", i->arguments[0]))
         done(i->output, "deleted", i->arguments[0], "deleted profile %s",
              i->arguments[0]);
     return code;

@@ -215,6 +215,26 @@ int run_partition_cancel(struct invocation *i)
     return move(i, &m, 1, "cancelled", "cancelled the move of");
 }
 
+/* The request has no validate-only form, so only the partition's existence is checked. */
+static int elect_print_plan(struct invocation *i, const leat_offset *one)
+{
+    const leat_partition_row *row;
+    bool exists = one->topic == NULL;
+    leat_reply *reply;
+    const int code = describe(i, &reply);
+
+    if (code != EXIT_DONE)
+        return code;
+    for (size_t at = 0; !exists && (row = leat_reply_partition(reply, at)) != NULL; at++)
+        exists = row->partition == one->partition && strcmp(row->topic, one->topic) == 0;
+    leat_reply_free(reply);
+    if (!exists)
+        return fail(i->output, EXIT_REFUSED, "%s: no such partition", i->arguments[0]);
+    session_dry_run(i, "elect the preferred leader of %s",
+                    one->topic != NULL ? i->arguments[0] : "every partition");
+    return EXIT_DONE;
+}
+
 int run_partition_elect(struct invocation *i)
 {
     bool unclean = flag_given(i, "unclean"), go = true;
@@ -237,9 +257,8 @@ int run_partition_elect(struct invocation *i)
             return EXIT_USAGE;
         one.topic = topic;
     }
-    if (session_dry_run(i, "elect the preferred leader of %s",
-                        i->argument_count > 0 ? i->arguments[0] : "every partition"))
-        return EXIT_DONE;
+    if (flag_given(i, "dry-run"))
+        return elect_print_plan(i, &one);
     client = session_client(i->session);
     if (client == NULL)
         return EXIT_REFUSED;

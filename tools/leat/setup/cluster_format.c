@@ -260,6 +260,18 @@ static void explain(struct invocation *i, const struct plan *p, const struct wri
              secure ? "\n" : "", (int)how->len, (const char *)how->data);
 }
 
+static int format_print_plan(struct invocation *i)
+{
+    const char *out = flag_text(i, "out", ".");
+    char path[PATH_BYTES + 32];
+
+    snprintf(path, sizeof path, "%s/cluster.secret", out);
+    if (access(path, F_OK) == 0)
+        return fail(i->output, EXIT_REFUSED, "%s exists already", path);
+    session_dry_run(i, "write the files of a new cluster to %s", out);
+    return EXIT_DONE;
+}
+
 int run_cluster_format(struct invocation *i)
 {
     static struct plan p;
@@ -278,9 +290,8 @@ int run_cluster_format(struct invocation *i)
                 i->output, EXIT_USAGE,
                 "the id 0 needs feature level 3 or later: number the brokers from 1, "
                 "or leave --level out");
-    if (session_dry_run(i, "write the files of a new cluster to %s",
-                        flag_text(i, "out", ".")))
-        return EXIT_DONE;
+    if (flag_given(i, "dry-run"))
+        return format_print_plan(i);
     if (choose_places(i, &p) && write_files(i, &p, &how)) {
         explain(i, &p, &how);
         code = EXIT_DONE;
