@@ -41,10 +41,11 @@ SHARDS = {"LEAT_SHARDS": SHARDS} if SHARDS else {}
 
 
 def clean_environment(**extra):
-    """Ours without anybody's LEAT_ settings."""
+    """Ours without the user's LEAT_ settings and profiles."""
     kept = {k: v for k, v in os.environ.items()
             if not k.startswith("LEAT_") or k.startswith("LEAT_TEST_")}
-    return {**kept, **extra}
+    absent = os.path.join(tempfile.gettempdir(), f"leat-no-profiles-{os.getpid()}")
+    return {**kept, "XDG_CONFIG_HOME": absent, **extra}
 
 
 def has_ipv6():
