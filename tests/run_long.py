@@ -73,7 +73,7 @@ def check_out_commit(commit: str) -> None:
     git("-C", SOURCE, "checkout", "--quiet", "--force", "--detach", commit)
 
 
-def run_job(job: Job, commit: str, niceness: int) -> None:
+def run_job(job: Job, commit: str, niceness: int) -> Attempt:
     log = HOME / commit / f"{job.name}.{len(read_attempts(job, commit)) + 1}.txt"
     report(f"{job.name}: started; its output goes to {log.relative_to(ROOT)}")
     done = execute([SOURCE / "tests/run", "job", job.name], log, niceness=niceness,
@@ -81,31 +81,37 @@ def run_job(job: Job, commit: str, niceness: int) -> None:
     text = log.read_text(errors="replace")
     passed = done.status == 0 and bool(re.search(r"^\d+ passed, 0 failed.*\n\Z", text, re.M))
     for failed in re.findall(r"^    \(all of it: (build/log/.*)\)$", text, re.M):
-        shutil.copy(SOURCE / failed, log.with_suffix("." + pathlib.Path(failed).name))
+        copy = log.with_suffix("." + pathlib.Path(failed).name)
+        shutil.copy(SOURCE / failed, copy)
+        text = text.replace(failed, str(copy.relative_to(ROOT)))
+    log.write_text(text)
     attempt = Attempt(commit, passed, time.time(), done.seconds, done.cpu_seconds)
     write_atomically(log.with_suffix(".json"), json.dumps(dataclasses.asdict(attempt)))
     report(f"{job.name}: " + (f"passed in {done.seconds / 60:.1f} min" if passed
                               else "FAILED" + log_tail(log)))
+    return attempt
 
 
-def run_lane(lane: str, due: list[Job], commit: str, deadline: float) -> None:
+def run_lane(lane: str, due: list[Job], commit: str, budget_s: float) -> None:
     """Jobs whose last pass is oldest go first. One that is not expected to fit is left out."""
     passes = {job: last_pass(job) for job in lane_jobs(lane) if job in due}
     for job, last in sorted(passes.items(), key=lambda row: row[1].ended if row[1] else 0):
-        if time.monotonic() + (last.seconds if last else job.minutes * 60) <= deadline:
-            run_job(job, commit, 10 if lane == "compute" else 0)
+        expected_s = last.seconds if last else job.minutes * 60
+        if expected_s <= budget_s:
+            budget_s -= run_job(job, commit, 10 if lane == "compute" else 0).seconds
+        else:
+            report(f"{job.name}: left out; it is expected to take {expected_s / 60:.1f} min")
 
 
 def run_jobs(jobs: list[Job], commit: str, budget_s: float, repeats: bool) -> None:
     """Runs those without a result for this commit; with `repeats`, all."""
-    deadline = time.monotonic() + budget_s
     if git("status", "--porcelain", "--untracked-files=no"):
         report(f"Testing commit {commit}, without the uncommitted changes.")
     with locked(HOME / "lock"), concurrent.futures.ThreadPoolExecutor(len(LANES)) as pool:
         check_out_commit(commit)
         first_seed(commit)
         due = [job for job in jobs if repeats or not read_attempts(job, commit)]
-        for lane in [pool.submit(run_lane, lane, due, commit, deadline) for lane in LANES]:
+        for lane in [pool.submit(run_lane, lane, due, commit, budget_s) for lane in LANES]:
             lane.result()
 
 

@@ -65,8 +65,8 @@ def select_tests(selections: list[Selection],
 def run_files(tree: str, words: list[str]) -> int:
     for word in words:
         if not os.path.isfile(word):
-            raise UsageError(f"'{word}' is no file. Give one tier (ci, long), or files, or "
-                             "suites: " + " ".join(SUITES))
+            raise UsageError(f"'{word}' is no file. Give a tier (ci, long) alone, or only files, "
+                             "or only suites: " + " ".join(SUITES))
     known = configure_tree(tree)
     tests: list[Test] = []
     for word in words:

@@ -127,15 +127,17 @@ class Runner(unittest.TestCase):
         self.add_test("b", "search", '[ -z "$DIE" ] || kill -9 $PPID')
         first = self.commit()
         self.write_script("a", "false")  # not committed yet, so not tested
-        self.expect("long --for 9m", 1, f"\na +passed +{first}.*\nb +not run +never")
-        self.expect("long", 1, "\nb +FAILED +never", DIE="1")
+        self.expect("long --for 9m", 1,
+                    f"b: left out(?s:.*)\na +passed +{first}.*\nb +not run +never")
+        self.expect("long --for 10m", 1, "\nb +FAILED +never", DIE="1")
         self.expect("long", 1, "1 passed, 1 failed, 0 not run")
         self.assertEqual(len(seeds.read_text().split()), 1)
         self.expect("long a b", 0, f"\nb +passed, 1 failed before +{first}", LEAT_SHARDS="1")
         self.assertRegex(seeds.read_text(), r"^(\d+)\n\1\n$")
         second = self.commit()
         self.expect("long --status", 1, f"\na +not run +{first}")
-        self.expect("long", 1, f"\na +FAILED +{first}.*\nb +passed +{second}")
+        self.expect("long", 1, f"all of it: build/long/{second}/a.1.release-a.txt(?s:.*)"
+                               f"\na +FAILED +{first}.*\nb +passed +{second}")
 
 
 if __name__ == "__main__":
