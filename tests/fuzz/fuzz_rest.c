@@ -133,7 +133,7 @@ bool fuzz_seed(unsigned n, struct writer *out)
         [KIND_KEY_FIELD] = "{\"id\":\"a\",\"b\":{}}\n{\"id\":2}",
         [KIND_REQUEST] =
             ("POST /v1/topics/t/records?key=a HTTP/1.1\r\nLast-Event-ID: 3fa85f64.0:1,2:3"
-             ",1000000:4,2000002:1,3000002:2"
+             ",1000000:4,2000000:1,3000002:1,4000002:2"
              "\r\nTransfer-Encoding: chunked\r\n\r\n2;a=b\r\nxy\r\n0\r\nT: 1\r\n\r\n"),
     };
 

@@ -54,7 +54,7 @@ static bool cursor_add_entry(struct cursor *cursor, int64_t key, int64_t value)
         if (cursor->count == CURSOR_PARTITIONS_MAX)
             return false;
         cursor->positions[cursor->count++] =
-            (struct cursor_position){partition, {value, -1, -1, -1}};
+            (struct cursor_position){partition, {value, -1, -1, -1, -1}};
         return true;
     }
     p = bsearch(&partition, cursor->positions, cursor->count, sizeof *p,
@@ -63,6 +63,8 @@ static bool cursor_add_entry(struct cursor *cursor, int64_t key, int64_t value)
         return false;
     if (field == CURSOR_EPOCH)
         p->at.epoch = (int32_t)value;
+    else if (field == CURSOR_UNVERIFIED)
+        p->at.unverified = (int32_t)value;
     else if (field == CURSOR_OLDER_EPOCH)
         p->at.older_epoch = (int32_t)value;
     else
@@ -79,6 +81,8 @@ static void cursor_fill_omitted(struct cursor *cursor)
 
         if (at->epoch < 0)
             at->epoch = previous.epoch;
+        if (at->unverified < 0)
+            at->unverified = previous.unverified;
         if (at->older_epoch < 0)
             at->older_epoch = previous.older_epoch;
         if (at->older_end < 0)
@@ -119,6 +123,7 @@ static int64_t cursor_field_value(const struct read_position *at, enum cursor_fi
 {
     const int64_t values[] = {[CURSOR_OFFSET] = at->offset,
                               [CURSOR_EPOCH] = at->epoch,
+                              [CURSOR_UNVERIFIED] = at->unverified,
                               [CURSOR_OLDER_EPOCH] = at->older_epoch,
                               [CURSOR_OLDER_END] = at->older_end};
 
@@ -154,7 +159,7 @@ void cursor_write(struct writer *w, const struct cursor *cursor, enum cursor_fie
     write_format(w, "%08" PRIx32 ".", cursor->topic);
     for (enum cursor_field field = CURSOR_OFFSET; field <= last; field++) {
         entries += cursor_write_field(w, cursor, field);
-        if (field <= CURSOR_EPOCH)
+        if (field <= CURSOR_UNVERIFIED)
             required_len = w->len;
     }
     if (entries > CURSOR_PARTITIONS_MAX)

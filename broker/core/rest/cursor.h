@@ -17,7 +17,13 @@
 enum { CURSOR_PARTITIONS_MAX = 1000 }; /* so that it fits into a URL and a header */
 
 /* The members of struct read_position. Clients store the numbers. */
-enum cursor_field { CURSOR_OFFSET, CURSOR_EPOCH, CURSOR_OLDER_EPOCH, CURSOR_OLDER_END };
+enum cursor_field {
+    CURSOR_OFFSET,
+    CURSOR_EPOCH,
+    CURSOR_UNVERIFIED,
+    CURSOR_OLDER_EPOCH,
+    CURSOR_OLDER_END
+};
 
 struct cursor {
     uint32_t topic; /* cursor_topic */
@@ -34,6 +40,6 @@ extern const struct rest_error cursor_is_stale;
 uint32_t cursor_topic(const struct uuid *id);
 /* Fields that the text lacks are 0, and unknown ones are ignored. */
 bool cursor_parse(struct bytes text, struct cursor *out);
-/* Writes the fields up to `last`. Those after CURSOR_EPOCH are left out if there would be
- * more than CURSOR_PARTITIONS_MAX entries with them. */
+/* Writes the fields up to `last`. Those after CURSOR_UNVERIFIED are left out if there
+ * would be more than CURSOR_PARTITIONS_MAX entries with them. */
 void cursor_write(struct writer *w, const struct cursor *cursor, enum cursor_field last);

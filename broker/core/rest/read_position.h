@@ -14,6 +14,8 @@ struct read_position {
      * `older_end` is where the reader began, or 0 if that is unknown. */
     int32_t older_epoch;
     int64_t older_end;
+    /* 1: `epoch` is that of a group's commit, and no leader has checked it yet. */
+    int32_t unverified;
 };
 
 /* Records of `epoch` were read up to `next`. Does nothing if the position is there

@@ -90,7 +90,7 @@ bool reading_stores_epochs(const struct reading *r)
 
 void reading_put_cursor(const struct reading *r, bool is_short)
 {
-    const enum cursor_field last = is_short ? CURSOR_EPOCH : CURSOR_OLDER_END;
+    const enum cursor_field last = is_short ? CURSOR_UNVERIFIED : CURSOR_OLDER_END;
     struct cursor cursor; /* too large to be zeroed for each event */
 
     CHECK(r->count + r->unknown_count <= CURSOR_PARTITIONS_MAX);
@@ -309,15 +309,17 @@ static void reading_rewind(const struct reading *r, struct reading_partition *p,
 {
     const struct image_partition *known = reading_metadata(r, p);
     const int64_t before = p->at.offset;
+    const bool is_commit = p->at.unverified > 0;
 
     /* A commit may name an epoch without records, or another cluster's. So unless there
      * was an unclean election, it goes back no further than the leader says. */
-    if (p->is_unverified_commit && known != NULL && known->unclean_epoch == 0)
+    if (is_commit && known != NULL && known->unclean_epoch == 0)
         p->at.older_end = before;
     read_position_rewind(&p->at, result->diverging_epoch, result->diverging_end,
                          result->log_start);
-    if (p->is_unverified_commit)
+    if (is_commit)
         p->at.older_end = 0; /* where the group began is unknown */
+    p->at.unverified = 0;
     reading_extend_range(&p->rewound, p->at.offset, before);
 }
 
@@ -348,13 +350,12 @@ static enum status reading_take_result(struct reading *r, struct reading_partiti
         if (p->at.epoch == 0 && result->previous_epoch > 0)
             p->at.epoch = result->previous_epoch;
         p->epoch_retries = 0;
+        p->at.unverified = 0;
         status = result->n_aborted_producers == aborted.count
                      ? reading_take_batches(r, p, data, &aborted)
                      : STATUS_CORRUPT_MESSAGE;
         aborted_filter_release(&aborted);
     }
-    if (!status)
-        p->is_unverified_commit = false;
     if (p->at.offset != before || result->diverging_epoch != 0)
         p->advanced_at = ++r->advances;
     p->has_more = !status && p->at.offset < end;

@@ -23,7 +23,6 @@ struct reading_partition {
     struct reading_range skipped;     /* deleted before they were read */
     struct reading_range rewound;     /* read again, because the log has diverged */
     bool has_more;                    /* by the last fetch */
-    bool is_unverified_commit;        /* `at` is a group's, and no leader has seen it */
     uint64_t advanced_at;             /* reading.advances when `at` last moved */
     const struct gateway_step *fetch; /* or NULL */
 };

@@ -101,7 +101,7 @@ static void start_on_committed(struct gateway_call *g, struct gateway_step *s)
         p->at.offset = result->offset;
         if (result->leader_epoch > 0 && reading_stores_epochs(start->reading))
             p->at.epoch = result->leader_epoch;
-        p->is_unverified_commit = true;
+        p->at.unverified = p->at.epoch > 0;
     }
     start_look_up(start);
 }

@@ -20,6 +20,28 @@ class Relay(ClusterTest):
         cluster.create("t", **{"segment.bytes": "64M"})
         return cluster
 
+    def test_a_cursor_from_before_a_leaders_first_answer_repeats_nothing(self):
+        # The commit names an epoch without records, and the stream begins without that leader.
+        cluster = self.cluster(3, args=["--http.allow.anonymous", "true"])
+        cluster.create("t", 3, 1, **{"min.insync.replicas": "1"})
+        leaders = cluster.leaders("t")
+        late = next(p for p in leaders if cluster.node(leaders[p]) is not cluster.coordinator("g"))
+        node, api = cluster.node(leaders[late]), Api(self, cluster.coordinator("g"))
+        api.ok("POST", f"{RECORDS}?lines=true&partition={late}", "a\nb\nc\n")
+        for _ in range(2):
+            node.restart()
+            until(lambda: cluster.in_sync("t", 1))
+        epoch = cluster.partitions("t")[late]["epoch"] - 1
+        api.ok("POST", "/v1/groups/g/offsets",
+               {"offsets": [{"topic": "t", "partition": late, "offset": 2, "leader_epoch": epoch}]})
+        node.pause()
+        events = api.follow("t", "group=g")
+        cursor = until(lambda: events.block().get("id"))
+        node.resume()
+        until(lambda: cluster.in_sync("t", 1))
+        page = api.ok("GET", f"{RECORDS}?partition={late}&cursor={cursor}")
+        self.assertEqual(([r["value"] for r in page["records"]], page["rewound"]), (["c"], []))
+
     def test_every_route_works_at_every_broker(self):
         cluster = self.begin()
         for node in cluster.nodes:

@@ -279,7 +279,7 @@ class Read(HttpTest):
         self.assertEqual(events.values(1), ["b"])
         short = events.last_id
         self.assertEqual(short[9:], "0:0,1:0,2:0,3:0,4:2,1000004:1")
-        self.assertEqual(events.block(), {"id": f"{short},3000004:1"})
+        self.assertEqual(events.block(), {"id": f"{short},4000004:1"})
 
     def test_a_waiting_read_ends_with_the_first_record_or_its_time(self):
         self.api.create("t", 3)
