@@ -154,6 +154,7 @@ class Looking(Operator):
             (DONE, "would: elect", "partition elect t/0 -n"),
             (REFUSED, "no such partition", "partition elect none/0"),
             (REFUSED, "no such partition", "partition elect none/0 -n"),
+            (REFUSED, "no such partition", "partition elect none/0 --unclean -n"),
             (USAGE, "pass -y", "partition elect t/0 --unclean"),
             (REFUSED, "has a leader", "partition elect t/0 --unclean -y"),
             (USAGE, "--node", "cluster format"),

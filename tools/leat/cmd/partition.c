@@ -215,8 +215,11 @@ int run_partition_cancel(struct invocation *i)
     return move(i, &m, 1, "cancelled", "cancelled the move of");
 }
 
+#define UNCLEAN_PLAN \
+    "elect any running replica: records that only the others have are permanently lost"
+
 /* The request has no validate-only form, so only the partition's existence is checked. */
-static int elect_print_plan(struct invocation *i, const leat_offset *one)
+static int elect_print_plan(struct invocation *i, const leat_offset *one, bool unclean)
 {
     const leat_partition_row *row;
     bool exists = one->topic == NULL;
@@ -230,8 +233,11 @@ static int elect_print_plan(struct invocation *i, const leat_offset *one)
     leat_reply_free(reply);
     if (!exists)
         return fail(i->output, EXIT_REFUSED, "%s: no such partition", i->arguments[0]);
-    session_dry_run(i, "elect the preferred leader of %s",
-                    one->topic != NULL ? i->arguments[0] : "every partition");
+    if (unclean)
+        session_dry_run(i, UNCLEAN_PLAN);
+    else
+        session_dry_run(i, "elect the preferred leader of %s",
+                        one->topic != NULL ? i->arguments[0] : "every partition");
     return EXIT_DONE;
 }
 
@@ -244,21 +250,19 @@ int run_partition_elect(struct invocation *i)
     leat_reply *reply;
     leat_error error;
 
-    if (unclean) {
-        int code = session_confirm(i, &go,
-                                   "elect any running replica: records that only the "
-                                   "others have are permanently lost");
-
-        if (!go)
-            return code;
-    }
     if (i->argument_count > 0) {
         if (!parse_partition(i, i->arguments[0], topic, &one.partition))
             return EXIT_USAGE;
         one.topic = topic;
     }
     if (flag_given(i, "dry-run"))
-        return elect_print_plan(i, &one);
+        return elect_print_plan(i, &one, unclean);
+    if (unclean) {
+        int code = session_confirm(i, &go, UNCLEAN_PLAN);
+
+        if (!go)
+            return code;
+    }
     client = session_client(i->session);
     if (client == NULL)
         return EXIT_REFUSED;
