@@ -28,7 +28,7 @@ from run_trees import StepFailed, Test, configure_tree
 IS_CI = os.environ.get("CI") == "true"
 
 # These shorten a test or give it another program, so they apply only to single files.
-TEST_VARIABLES = re.compile(r"LEAT_.*|CK_.*|SEEDS?")
+TEST_VARIABLES = re.compile(r"(LEAT|CK|SWEEP)_.*|SEEDS?|[AL]SAN_OPTIONS")
 KEPT_IN_JOBS = ("LEAT_TEST_FIRST_SEED", "LEAT_TEST_PORTS")
 KEPT_IN_SUITES = (*KEPT_IN_JOBS, "LEAT_SHARDS", "LEAT_FUZZ_SECONDS")
 
