@@ -118,7 +118,7 @@ LANES = {
         Job("fuzz", SUITES["fuzz"][1], width=CORES),
         Job("mutants", long_release("mutate.py"), parts=3, width=1),
         Job("store-sweeps", long_release("unit/*"), width=CORES),
-        Job("asan-store-sweeps", long_asan("test_store_crash.c"), width=CORES),
+        Job("asan-store-sweeps", long_asan("test_store_crash.c"), parts=2, width=CORES),
         Job("asan-sim", long_asan("sim/*"), width=CORES),
         Job("sim-fresh", long_release("sim/fresh"), parts=10, width=1),
         Job("archives", long_release("test_archive.py")),

@@ -104,13 +104,19 @@ foreach name : [
         },
       )
     endforeach
-    test(
-      'tests/unit/storage/store/test_store_crash.c',
-      program,
-      suite: 'search',
-      timeout: 0,
-      env: {'SWEEP_SEED': sanitized ? '4' : '13', 'SWEEP_SEEDS': sanitized ? '40' : '300'},
-    )
+    searched = {'13': '156', '157': '300'}
+    if sanitized
+      searched = {'4': '12', '13': '21', '22': '30', '31': '40'}
+    endif
+    foreach first, last : searched
+      test(
+        'tests/unit/storage/store/test_store_crash.c',
+        program,
+        suite: 'search',
+        timeout: 0,
+        env: {'SWEEP_SEED': first, 'SWEEP_SEEDS': last},
+      )
+    endforeach
   endif
 endforeach
 
