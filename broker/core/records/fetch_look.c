@@ -265,6 +265,11 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
     part->unstable = p->high_watermark - partition_stable_end(p);
     if (f->read_committed)
         part->upto -= part->unstable;
+    /* A new leader may have that offset, and the consumer would reset its position. */
+    if (part->offset > log_end(p->log) && !node_is_heard(n) && !fetch_is_for_repair(f)) {
+        part->status = STATUS_NOT_LEADER;
+        return;
+    }
     if (part->offset < part->log_start || part->offset > log_end(p->log)) {
         /* A new leader, or a follower, may not know yet how much is committed. */
         part->status = part->offset > part->log_start && p->role == ROLE_FOLLOWER

@@ -210,6 +210,16 @@ START_TEST(a_leader_that_may_not_know_the_end_says_so_only_there)
 }
 END_TEST
 
+START_TEST(a_leader_without_a_lease_calls_no_offset_too_high)
+{
+    ck_assert_int_eq(look_as_consumer(13, 0), STATUS_OFFSET_OUT_OF_RANGE);
+    scene.node.view.heard_until_ms = 0;
+    ck_assert_int_eq(look_as_consumer(13, 0), STATUS_NOT_LEADER);
+    ck_assert_int_eq(look_as_consumer(13, 6), STATUS_NOT_LEADER);
+    ck_assert_int_eq(look_as_consumer(3, 0), STATUS_OFFSET_OUT_OF_RANGE);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, scene_close);
@@ -222,6 +232,7 @@ void add_tests(TCase *tc)
                    a_replica_is_told_of_compaction_and_gets_producers_within_the_budget);
     tcase_add_test(tc, a_replica_needs_an_assignment_and_the_current_leader);
     tcase_add_test(tc, a_waiting_fetch_is_evidence_only_once);
+    tcase_add_test(tc, a_leader_without_a_lease_calls_no_offset_too_high);
     tcase_add_test(tc,
                    a_consumer_outside_the_log_is_told_a_divergence_if_it_names_an_epoch);
     tcase_add_test(tc, a_follower_serves_consumers_with_a_rack_while_it_is_in_sync);
