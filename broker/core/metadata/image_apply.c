@@ -333,6 +333,8 @@ static enum status apply(struct image *image, int64_t offset,
                     r->broker_addresses->node_id);
     case LEAT__METADATA__RECORD__KIND_GROUP_SETTING:
         return image_apply_group_setting(image, r->group_setting);
+    case LEAT__METADATA__RECORD__KIND_DELETION_SETTINGS:
+        return STATUS_UNSUPPORTED_VERSION;
     case LEAT__METADATA__RECORD__KIND__NOT_SET:
     case _LEAT__METADATA__RECORD__KIND__CASE_IS_INT_SIZE: break;
     }
