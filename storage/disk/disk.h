@@ -43,6 +43,7 @@ enum disk_kind {
     DISK_STAT,     /* path -> length, made_ms, written_ms; NOT_FOUND */
     DISK_MAKE_DIR, /* path; EXISTS */
     DISK_RENAME,   /* path -> path2, replacing it */
+    DISK_LINK,     /* path2 becomes another name of the file at path; EXISTS */
     DISK_REMOVE,   /* path: a file or an empty directory */
     DISK_LIST,     /* path -> names: all of them or an error */
     DISK_SPACE,    /* -> free bytes of the file system in `length`, all in `offset` */

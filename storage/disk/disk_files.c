@@ -65,6 +65,7 @@ static const char *verb_of(enum disk_kind kind)
     case DISK_STAT: return "look at";
     case DISK_MAKE_DIR: return "make the directory";
     case DISK_RENAME: return "rename";
+    case DISK_LINK: return "link";
     case DISK_REMOVE: return "remove";
     case DISK_LIST: return "list";
     case DISK_SPACE: return "ask for the free space of";
@@ -310,6 +311,7 @@ static int carry_out(int root, struct disk_op *op)
     case DISK_STAT: return stat_path(root, op);
     case DISK_MAKE_DIR: return mkdirat(root, op->path, 0750) == 0 ? 0 : errno;
     case DISK_RENAME: return renameat(root, op->path, root, op->path2) == 0 ? 0 : errno;
+    case DISK_LINK: return linkat(root, op->path, root, op->path2, 0) == 0 ? 0 : errno;
     case DISK_REMOVE: return remove_path(root, op->path);
     case DISK_LIST: return list_names(root, op);
     case DISK_SPACE: return free_space(root, op);

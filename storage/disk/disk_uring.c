@@ -11,6 +11,7 @@
 #include <liburing.h>
 #include <limits.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 enum { ENTRIES = 256, COMPLETIONS = 2048, RING_FAILED = INT_MIN };
@@ -44,6 +45,7 @@ static bool is_for_ring(enum disk_kind kind)
     case DISK_STAT:
     case DISK_MAKE_DIR:
     case DISK_RENAME:
+    case DISK_LINK:
     case DISK_LIST:
     case DISK_SPACE: return false;
     }
@@ -149,6 +151,10 @@ static bool goes_on(const struct uring_disk *u, struct disk_op *op, int result)
         return false;
     if (result == -EINTR || result == -EAGAIN)
         return true;
+    if (result == -ECANCELED) { /* the kernel could not start a worker thread */
+        disk_carry_out(u->root, op);
+        return false;
+    }
     if (op->kind == DISK_REMOVE && (result == -EISDIR || result == -EPERM) &&
         op->progress == 0) {
         op->progress = 1;
@@ -235,6 +241,7 @@ static void uring_close(struct disk *d)
     close(u->ring.ring_fd);
     u->ring.ring_fd = -1;
     io_uring_queue_exit(&u->ring);
+    flock(u->root, LOCK_UN); /* the kernel frees the ring later */
     close(u->root);
     free(u);
 }
@@ -302,6 +309,26 @@ static bool find_out(struct uring_disk *u)
     return result != RING_FAILED;
 }
 
+/* Requests outlive a killed process. The kernel releases a ring's registered files only
+ * after its last request, and with them their locks. */
+static void uring_lock_root(struct uring_disk *u)
+{
+    if (flock(u->root, LOCK_SH | LOCK_NB) == 0)
+        (void)io_uring_register_files(&u->ring, &u->root, 1);
+}
+
+bool disk_uring_is_in_use(const char *root)
+{
+    const int fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_locked;
+
+    if (fd < 0)
+        return false;
+    is_locked = flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    close(fd);
+    return is_locked;
+}
+
 enum status disk_uring_open(const char *root, struct disk **out)
 {
     struct io_uring ring;
@@ -330,6 +357,7 @@ enum status disk_uring_open_on(struct io_uring *ring, const char *root, struct d
     }
     if (!find_out(u))
         goto fail_root;
+    uring_lock_root(u);
     *out = &u->disk;
     return STATUS_OK;
 

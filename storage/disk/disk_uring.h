@@ -19,3 +19,7 @@ STATUS_MUST_CHECK enum status disk_uring_open_on(struct io_uring *ring, const ch
 
 /* Readable when completions wait: for the event loop. */
 int disk_uring_fd(struct disk *d);
+
+/* Whether a ring may still write below `root`: one that is open, or that of a killed
+ * process whose last requests have not completed. */
+bool disk_uring_is_in_use(const char *root);

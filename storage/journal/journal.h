@@ -38,10 +38,11 @@ enum frame_kind {
     JOURNAL_START = 3,    /* the log starts at `offset` now (retention, trim). With a
                            * payload: it has just begun there, and knows these producers */
     JOURNAL_DELETE = 4,   /* the log is gone */
-    JOURNAL_COMPACT = 5,  /* before `offset` records may be missing from now on, before
-                           * `segment` deletions (compact.h) */
-    JOURNAL_PLACED = 6,   /* `segment` has all before `offset`, up to `position` (bulk.h).
-                           * Payload: headers of the batches that only it has */
+    JOURNAL_COMPACT =
+        5,              /* before `offset` records may be missing from now on, before
+                         * `segment` deletions; `position`: copied_clean_end (compact.h) */
+    JOURNAL_PLACED = 6, /* `segment` has all before `offset`, up to `position` (bulk.h).
+                         * Payload: headers of the batches that only it has */
 };
 
 /* Which log: topic id and partition, the same 20 bytes everywhere on disk. */

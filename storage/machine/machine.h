@@ -144,7 +144,8 @@ bool machine_is_large(const struct machine *m);
 /* The log is damaged before `offset`. What it held was applied, so a snapshot takes the
  * place of that part; replicas that lack it get the snapshot. */
 void machine_renew_log(struct machine *m, int64_t offset);
-/* Write a snapshot if one is due and trim the log up to it. Asynchronous inside. */
+/* Write a snapshot if one is due and trim the log up to it, or scrub the newest: a
+ * damaged one makes another due. Asynchronous inside. */
 void machine_tick(struct machine *m, struct instant now);
 
 /* ---- snapshots on their way between replicas -----------------------------------------

@@ -7,6 +7,7 @@
 #include "proto/record/build.h"
 #include "storage/segment/deletion.h"
 #include "storage/machine/machine.h"
+#include "storage/machine/snapshot_scrub.h"
 
 /* A batch that is in the log but not committed yet, as far as the machine was told. */
 struct pending {
@@ -27,6 +28,7 @@ enum machine_job {
     MACHINE_JOB_WRITE,   /* its own snapshot */
     MACHINE_JOB_INSTALL, /* another replica's */
     MACHINE_JOB_SWEEP,
+    MACHINE_JOB_SCRUB,
 };
 
 struct machine {
@@ -54,6 +56,9 @@ struct machine {
     int64_t retry_ms;
     struct snapshot_write write;
     struct snapshot_sweep sweep;
+    struct snapshot_scrub scrub;
+    int64_t scrub_ms;                  /* the snapshot is not scrubbed before (mono) */
+    bool is_snapshot_damaged;          /* the newest */
     enum deletion_reason sweep_reason; /* not NONE: it uses the quarantine */
     struct machine_install *install;   /* waits, or is under way */
     unsigned reading;                  /* pieces of snapshots */

@@ -10,7 +10,7 @@
 
 #include <inttypes.h>
 
-enum { RETRY_MS = 10 * 1000 };
+enum { RETRY_MS = 10 * 1000, SCRUB_EVERY_MS = 10 * 1000 };
 
 static void machine_begin_install(struct machine *m);
 
@@ -136,7 +136,8 @@ static void machine_begin_write(struct machine *m, enum machine_job job,
                                              enum status status))
 {
     CHECK(m->job == MACHINE_JOB_NONE);
-    CHECK(m->writing.offset > m->snapshot.offset);
+    CHECK(m->writing.offset > m->snapshot.offset ||
+          (m->writing.offset == m->snapshot.offset && m->is_snapshot_damaged));
     m->job = job;
     m->has_files = true;
     m->trial = m->options.verbs->trial_new(m->options.ctx, job == MACHINE_JOB_WRITE);
@@ -183,7 +184,7 @@ static void machine_on_written(struct snapshot_write *w, enum status status)
     } else {
         m->snapshot = m->writing;
         m->bytes_since -= m->bytes_written;
-        m->wants_snapshot = false;
+        m->wants_snapshot = m->is_snapshot_damaged = false;
         machine_trim_log(m, before);
         trim_damaged(m);
     }
@@ -198,20 +199,56 @@ static void emit(void *to, struct bytes record)
 bool machine_is_large(const struct machine *m)
 {
     return m->bytes_since >= m->options.snapshot_bytes || m->wants_snapshot ||
+           m->is_snapshot_damaged ||
            (m->damaged_end > m->snapshot.offset && m->damaged_end <= m->applied);
 }
 
 static bool is_due(const struct machine *m, struct instant now)
 {
     return m->job == MACHINE_JOB_NONE && !m->failed && machine_is_large(m) &&
-           m->applied > m->snapshot.offset && now.mono_ms >= m->retry_ms &&
-           m->applied <= log_durable(m->log);
+           (m->applied > m->snapshot.offset || m->is_snapshot_damaged) &&
+           now.mono_ms >= m->retry_ms && m->applied <= log_durable(m->log);
+}
+
+static void machine_on_scrubbed(struct snapshot_scrub *s, enum status status)
+{
+    struct machine *m = container_of(s, struct machine, scrub);
+
+    CHECK(m->job == MACHINE_JOB_SCRUB);
+    m->job = MACHINE_JOB_NONE;
+    if (status) {
+        m->is_snapshot_damaged = true;
+        m->retry_ms = 0;
+        machine_report(m, MACHINE_WARN, "snapshot_damaged",
+                       "%s is damaged (%s), and is written again from memory; check the "
+                       "disk",
+                       s->path, disk_why(m->disk, status));
+    }
+    if (m->install != NULL)
+        machine_begin_install(m);
+}
+
+/* A snapshot takes at most a sixteenth of the store's scrub rate. */
+static void machine_scrub_if_due(struct machine *m, struct instant now)
+{
+    const int64_t rate = store_scrub_rate(m->store);
+
+    if (m->job != MACHINE_JOB_NONE || m->snapshot.offset == 0 || m->forgetting ||
+        m->is_snapshot_damaged || rate == 0 || now.mono_ms < m->scrub_ms)
+        return;
+    m->scrub_ms =
+        now.mono_ms + SCRUB_EVERY_MS + (int64_t)m->snapshot.size * 16 * 1000 / rate;
+    m->job = MACHINE_JOB_SCRUB;
+    m->scrub.done = machine_on_scrubbed;
+    snapshot_scrub(&m->scrub, m->disk, m->options.name, &m->snapshot);
 }
 
 void machine_tick(struct machine *m, struct instant now)
 {
-    if (!is_due(m, now))
+    if (!is_due(m, now)) {
+        machine_scrub_if_due(m, now);
         return;
+    }
     m->content = writer_growing();
     snapshot_begin(&m->content, m->applied, m->applied_epoch);
     m->options.verbs->snapshot(m->options.ctx, emit, &m->content);
@@ -257,7 +294,7 @@ static void machine_reset_state(struct machine *m, int64_t offset, int32_t epoch
     m->applied = offset;
     m->applied_epoch = epoch;
     m->bytes_since = 0;
-    m->wants_snapshot = false;
+    m->wants_snapshot = m->is_snapshot_damaged = false;
     m->damaged_end = 0;
 }
 
@@ -415,6 +452,8 @@ void machine_read_snapshot(struct machine *m, struct machine_read *r)
         read_end(r, STATUS_NOT_FOUND);
         return;
     }
+    if (r->position == 0) /* the receiver refuses a damaged one, and asks again */
+        m->scrub_ms = 0;
     r->offset = m->snapshot.offset;
     r->epoch = m->snapshot.epoch;
     r->size = m->snapshot.size;

@@ -107,13 +107,25 @@ static enum status make_dir(struct disk *d)
     return st != STATUS_OK && st != STATUS_EXISTS ? st : disk_sync_dir(d, ".");
 }
 
+bool snapshot_take_checksum(struct bytes *data, uint32_t *checksum)
+{
+    if (data->len < HEADER || load_u32(data->data) != MAGIC)
+        return false;
+    *checksum = load_u32(data->data + 4);
+    *data = (struct bytes){data->data + CHECKED_FROM, data->len - CHECKED_FROM};
+    return true;
+}
+
 enum status snapshot_check(struct bytes data, struct snapshot_head *head)
 {
-    struct reader r = reader_of(data.data, data.len);
+    struct bytes checked = data;
+    struct reader r;
+    uint32_t checksum;
 
-    if (data.len < HEADER || read_u32(&r) != MAGIC ||
-        read_u32(&r) != crc32c(0, r.at, reader_left(&r)))
+    if (!snapshot_take_checksum(&checked, &checksum) ||
+        checksum != crc32c(0, checked.data, checked.len))
         return STATUS_CORRUPT;
+    r = reader_of(checked.data, checked.len);
     head->offset = read_i64(&r);
     head->epoch = (int32_t)read_u32(&r);
     head->size = data.len;

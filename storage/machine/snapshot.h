@@ -28,6 +28,9 @@ struct snapshot_head {
     uint64_t size; /* of the file */
 };
 
+/* Takes magic and checksum off the beginning of a file, and leaves the bytes that the
+ * checksum covers. False if it is no snapshot. */
+bool snapshot_take_checksum(struct bytes *data, uint32_t *checksum);
 /* CORRUPT unless `data` is a whole snapshot. */
 STATUS_MUST_CHECK enum status snapshot_check(struct bytes data,
                                              struct snapshot_head *head);

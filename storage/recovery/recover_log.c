@@ -6,6 +6,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "proto/record/batch.h"
+#include "storage/segment/damage.h"
 #include "storage/segment/paths.h"
 #include "storage/segment/scan.h"
 #include "storage/recovery/sync_many.h"
@@ -301,7 +302,7 @@ static void cut_sent(struct recover_log *l, int64_t offset)
 static void note_sent(struct recover_log *l, const struct batch *b)
 {
     cut_sent(l, b->base_offset);
-    if (b->producer_id < 0)
+    if (b->producer_id < 0 && !damage_is_marked_fill(b))
         return;
     if (l->sent_count == l->sent_capacity) {
         l->sent_capacity = l->sent_capacity ? l->sent_capacity * 2 : 16;
@@ -481,6 +482,7 @@ static void on_compact(struct recover_log *l, const struct journal_frame *f)
         c->sparse_end = f->offset;
     if (f->segment > c->buried_end)
         c->buried_end = f->segment;
+    c->copied_clean_end = (int64_t)f->position;
 }
 
 /* First out of sight under another name, so that a crash leaves no half of it. With a

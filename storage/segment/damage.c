@@ -107,8 +107,52 @@ void damage_note_read(struct damage *d, uint64_t from, uint64_t upto)
 /* ---- gaps ----------------------------------------------------------------------------
  */
 
+void damage_remove_gap(struct damage *d, struct gap *gap)
+{
+    d->gap_count--;
+    memmove(gap, gap + 1, (size_t)(d->gaps + d->gap_count - gap) * sizeof *gap);
+}
+
+bool damage_note_batch(struct damage *d, uint64_t position, const struct batch *b)
+{
+    bool continues = false;
+
+    for (uint32_t i = d->gap_count; i-- > 0;) {
+        struct gap *g = &d->gaps[i];
+
+        if (g->position != position || g->end < position + b->size ||
+            g->next < batch_next_offset(b) ||
+            (g->from != b->base_offset && !g->is_unreadable))
+            continue;
+        g->position += b->size;
+        g->from = batch_next_offset(b);
+        if (g->position == g->end && (g->from == g->next || g->is_unreadable))
+            damage_remove_gap(d, g);
+        else
+            continues = true;
+    }
+    return continues;
+}
+
+/* Returns whether one of the removed gaps was the same as `gap`. */
+static bool damage_remove_unreadable(struct damage *d, const struct gap *gap)
+{
+    bool is_known = false;
+
+    for (uint32_t i = d->gap_count; i-- > 0;) {
+        struct gap *g = &d->gaps[i];
+
+        if (!g->is_unreadable || g->position < gap->position || g->position >= gap->end)
+            continue;
+        is_known |= gap->is_unreadable && g->from == gap->from && g->next == gap->next;
+        damage_remove_gap(d, g);
+    }
+    return is_known;
+}
+
 bool damage_note_gap(struct damage *d, const struct gap *gap)
 {
+    const bool is_known = damage_remove_unreadable(d, gap);
     uint32_t at = d->gap_count;
 
     while (at > 0 && d->gaps[at - 1].position >= gap->position) {
@@ -125,7 +169,7 @@ bool damage_note_gap(struct damage *d, const struct gap *gap)
     memmove(d->gaps + at + 1, d->gaps + at, (d->gap_count - at) * sizeof *d->gaps);
     d->gaps[at] = *gap;
     d->gap_count++;
-    return true;
+    return !is_known;
 }
 
 const struct gap *damage_next(const struct damage *d, uint64_t position, int64_t offset)
@@ -164,6 +208,12 @@ void damage_cut(struct damage *d, uint64_t position, int64_t next)
     }
 }
 
+static void damage_sign_fill(uint8_t fill[static BATCH_HEADER])
+{
+    store_u32(fill + BATCH_AT_CRC,
+              crc32c(0, fill + BATCH_AT_ATTRIBUTES, BATCH_HEADER - BATCH_AT_ATTRIBUTES));
+}
+
 int64_t damage_fill(uint8_t out[static BATCH_HEADER], int64_t from, int64_t next,
                     int32_t epoch)
 {
@@ -180,8 +230,7 @@ int64_t damage_fill(uint8_t out[static BATCH_HEADER], int64_t from, int64_t next
     store_u64(out + BATCH_AT_PRODUCER_ID, (uint64_t)-1);
     store_u16(out + BATCH_AT_PRODUCER_EPOCH, (uint16_t)-1);
     store_u32(out + BATCH_AT_BASE_SEQUENCE, (uint32_t)-1);
-    store_u32(out + BATCH_AT_CRC,
-              crc32c(0, out + BATCH_AT_ATTRIBUTES, BATCH_HEADER - BATCH_AT_ATTRIBUTES));
+    damage_sign_fill(out);
     batch_stamp(out, from, epoch);
     return next;
 }
@@ -190,4 +239,21 @@ bool damage_is_fill(const struct batch *b)
 {
     return b->count == 0 && b->base_timestamp == -1 && b->max_timestamp == -1 &&
            b->producer_id == -1;
+}
+
+bool damage_is_marked_fill(const struct batch *b)
+{
+    return damage_is_fill(b) && (b->attributes & DAMAGE_FILL_MARK) != 0;
+}
+
+/* A batch without a producer has no other use for its producer epoch. */
+void damage_set_fill_committed(uint8_t fill[static BATCH_HEADER])
+{
+    store_u16(fill + BATCH_AT_PRODUCER_EPOCH, 0);
+    damage_sign_fill(fill);
+}
+
+bool damage_is_fill_committed(const struct batch *fill)
+{
+    return fill->producer_epoch == 0;
 }

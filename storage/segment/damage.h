@@ -10,7 +10,8 @@
  * As long as another replica may have the records, nobody is given what lies behind a
  * gap. Where none has, consumers and followers get an empty batch in its place. They
  * know such batches from compacted logs and go on behind it; an error would hold them up
- * for ever, and leaving the offsets out would look to a follower like a fault. */
+ * for ever, and leaving the offsets out would look to a follower like a fault. A gap that
+ * comes from a read error is never skipped, because the error may pass. */
 #pragma once
 
 #include "proto/record/batch.h"
@@ -18,6 +19,8 @@
 struct gap {
     uint64_t position, end; /* equal if there are no bytes: a file was cut */
     int64_t from, next;     /* equal if nothing is missing */
+    bool is_unreadable;     /* a read failed, so the records may be intact */
+    bool has_fill;          /* this replica never received some of the records */
 };
 
 enum {
@@ -52,6 +55,8 @@ struct damage {
     uint32_t gap_count;
     struct span refused; /* the disk does not give these bytes, */
     int64_t refused_ms;  /* since then (mono); 0: it gives all */
+    int64_t retry_ms;    /* when an unreadable gap is read again (mono) */
+    uint32_t retries;
 };
 
 void damage_release(struct damage *d);
@@ -68,8 +73,13 @@ void damage_forget_checked(struct damage *d);
 /* The disk gave these bytes. */
 void damage_note_read(struct damage *d, uint64_t from, uint64_t upto);
 
-/* False if all of that gap is known. */
+/* False if all of that gap is known. It replaces the unreadable gaps that begin in it. */
 bool damage_note_gap(struct damage *d, const struct gap *gap);
+/* `gap` is one of `d`. */
+void damage_remove_gap(struct damage *d, struct gap *gap);
+/* The intact batch `b` was read at `position`: gaps that begin with it shrink. True if
+ * the rest of such a gap follows it. */
+bool damage_note_batch(struct damage *d, uint64_t position, const struct batch *b);
 /* The first gap that whoever reads on at `position` comes to, or is in; NULL if there is
  * none. One without bytes counts only if it hides something from `offset` on. */
 const struct gap *damage_next(const struct damage *d, uint64_t position, int64_t offset);
@@ -80,6 +90,12 @@ void damage_cut(struct damage *d, uint64_t position, int64_t next);
 /* Whether damage_fill has made this batch, here or on another broker. Up to 0.8.0 it set
  * no DAMAGE_FILL_MARK, and compaction left the same of a batch without timestamps. */
 bool damage_is_fill(const struct batch *b);
+/* The same, but only with DAMAGE_FILL_MARK. */
+bool damage_is_marked_fill(const struct batch *b);
+
+/* The maker of a fill knows that no aborted or open transaction overlaps its offsets. */
+void damage_set_fill_committed(uint8_t fill[static BATCH_HEADER]);
+bool damage_is_fill_committed(const struct batch *fill);
 
 /* A batch without records that stands for the offsets from `from` to before `next`, or as
  * many of them as one may. Returns the offset that follows. */

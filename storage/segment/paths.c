@@ -72,6 +72,12 @@ void path_index(char out[static PATH_BYTES], const struct log_id *id, int64_t ba
     segment_path(out, id, base, ".index");
 }
 
+void path_aborted_index(char out[static PATH_BYTES], const struct log_id *id,
+                        int64_t base)
+{
+    segment_path(out, id, base, ".aborted");
+}
+
 void path_rewrite(char out[static PATH_BYTES], const struct log_id *id, int64_t base)
 {
     segment_path(out, id, base, ".log.tmp");
@@ -177,6 +183,11 @@ bool path_parse_segment(const char *name, int64_t *base, bool *is_index)
 bool path_parse_rewrite(const char *name, int64_t *base)
 {
     return parse_base(name, base) && strcmp(name + 20, ".log.tmp") == 0;
+}
+
+bool path_parse_aborted_index(const char *name, int64_t *base)
+{
+    return parse_base(name, base) && strcmp(name + 20, ".aborted") == 0;
 }
 
 bool path_parse_number(const char *name, const char *prefix, unsigned *number)

@@ -3,7 +3,7 @@
  * Where everything lies below the data directory. Names are made of ids and numbers only:
  * no user's string ever reaches a path.
  *
- *     logs/<32 hex topic id>-<partition>/<20-digit base offset>.log and .index
+ *     logs/<32 hex topic id>-<partition>/<20-digit base offset>.log, .index and .aborted
  *     logs/.../<base offset>.log.tmp a segment that compaction writes
  *     logs/...-deleted               a deleted log on its way out
  *     quarantine/                    see quarantine.h
@@ -31,6 +31,9 @@ void path_quarantined(char out[static PATH_BYTES], const struct log_id *id,
 void path_segment(char out[static PATH_BYTES], const struct log_id *id, int64_t base);
 /* "logs/<id>/<base>.index" */
 void path_index(char out[static PATH_BYTES], const struct log_id *id, int64_t base);
+/* "logs/<id>/<base>.aborted" */
+void path_aborted_index(char out[static PATH_BYTES], const struct log_id *id,
+                        int64_t base);
 
 /* "logs/<id>/<base>.log.tmp" */
 void path_rewrite(char out[static PATH_BYTES], const struct log_id *id, int64_t base);
@@ -47,6 +50,8 @@ bool path_parse_quarantine(const char *name, int64_t *wall_ms);
 bool path_parse_segment(const char *name, int64_t *base, bool *is_index);
 /* "<base>.log.tmp" taken apart; false for any other name. */
 bool path_parse_rewrite(const char *name, int64_t *base);
+/* "<base>.aborted" taken apart; false for any other name. */
+bool path_parse_aborted_index(const char *name, int64_t *base);
 /* "<prefix>-<number>" taken apart; false for any other name. */
 bool path_parse_number(const char *name, const char *prefix, unsigned *number);
 

@@ -5,6 +5,7 @@
 #include "proto/base/map.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "storage/segment/damage.h"
 #include "storage/segment/transactions.h"
 
 #include <stdlib.h>
@@ -244,6 +245,8 @@ void producers_record(struct producers **table, const struct batch *b, int64_t w
     struct producers *t = *table;
     struct producer *p;
 
+    if (t != NULL && b->count == 0 && damage_is_marked_fill(b))
+        transactions_record_loss(t->transactions, b);
     if (!is_sequenced(b) && !batch_is_marker(b))
         return;
     if (t == NULL)

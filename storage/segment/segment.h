@@ -62,7 +62,8 @@ struct segment {
     int64_t hint_offset;
     uint64_t hint_position;
 
-    struct prefetch *prefetch; /* the store's; NULL: none is under way */
+    struct prefetch *prefetch;           /* the store's; NULL: none is under way */
+    struct aborted_index *aborted_index; /* the store's; NULL: it is not in memory */
 
     disk_file file;
     disk_file cached;   /* the same through the system's cache (segment_cached), and */

@@ -5,6 +5,7 @@
 #include "proto/base/map.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "storage/segment/damage.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -28,7 +29,8 @@ struct transactions {
     struct map by_producer;                   /* struct open_range */
     TAILQ_HEAD(open_ranges, open_range) open; /* by first offset */
     struct range_list ended[RANGE_OPEN];
-    int64_t floor;
+    struct range_list unknown; /* several may end at one offset */
+    int64_t floor, dropped_end;
 };
 
 static struct bytes transactions_key(const int64_t *producer_id)
@@ -105,6 +107,7 @@ void transactions_free(struct transactions *t)
     map_release(&t->by_producer);
     free(t->ended[RANGE_ABORTED].items);
     free(t->ended[RANGE_COMMITTED].items);
+    free(t->unknown.items);
     free(t);
 }
 
@@ -135,6 +138,59 @@ void transactions_record(struct transactions **table, const struct batch *b)
     }
 }
 
+static void transactions_raise_floor(struct transactions *t, int64_t offset)
+{
+    if (t->floor < offset)
+        t->floor = offset;
+}
+
+/* Recovery and the rebuilding of an index find a range again. */
+static void transactions_add_unknown(struct transactions *t,
+                                     struct transaction_range range)
+{
+    struct range_list *l = &t->unknown;
+    const size_t at = range_list_find(l, range.marker);
+
+    for (size_t i = at; i < l->end && l->items[i].marker == range.marker; i++)
+        if (l->items[i].producer_id == range.producer_id) {
+            if (l->items[i].first > range.first)
+                l->items[i].first = range.first;
+            return;
+        }
+    range_list_add(l, range);
+    memmove(l->items + at + 1, l->items + at, (l->end - 1 - at) * sizeof range);
+    l->items[at] = range;
+}
+
+void transactions_end_unknown(struct transactions *t, int64_t producer_id, int64_t offset)
+{
+    struct transaction_range range = *transactions_find_open(t, producer_id);
+
+    MARK("a transaction's outcome is unknown");
+    range.marker = offset;
+    transactions_add_unknown(t, range);
+    transactions_remove_open(t, producer_id);
+}
+
+void transactions_record_loss(struct transactions *t, const struct batch *fill)
+{
+    const struct transaction_range *open;
+
+    while ((open = transactions_next_open(t, NULL)) != NULL) {
+        transactions_raise_floor(t, fill->base_offset + 1);
+        if (damage_is_fill_committed(fill))
+            transactions_remove_open(t, open->producer_id);
+        else
+            transactions_end_unknown(t, open->producer_id, fill->base_offset);
+    }
+}
+
+void transactions_merge_unknown(struct transactions *t, const struct transactions *from)
+{
+    for (size_t i = from->unknown.begin; i < from->unknown.end; i++)
+        transactions_add_unknown(t, from->unknown.items[i]);
+}
+
 void transactions_truncate(struct transactions *t, int64_t offset)
 {
     const struct open_range *last;
@@ -162,8 +218,7 @@ static void transactions_drop_before(struct transactions *t, struct range_list *
 
     if (begin == l->begin)
         return;
-    if (t->floor <= l->items[begin - 1].marker)
-        t->floor = l->items[begin - 1].marker + 1;
+    transactions_raise_floor(t, l->items[begin - 1].marker + 1);
     l->begin = begin;
     if (begin < left)
         return;
@@ -179,6 +234,34 @@ void transactions_settle(struct transactions *t, int64_t committed_end,
         return;
     transactions_drop_before(t, &t->ended[RANGE_COMMITTED], committed_end);
     transactions_drop_before(t, &t->ended[RANGE_ABORTED], aborted_end);
+    if (t->dropped_end < aborted_end)
+        t->dropped_end = aborted_end;
+    transactions_raise_floor(t, aborted_end);
+}
+
+void transactions_drop_unknown(struct transactions *t, int64_t offset)
+{
+    if (t != NULL)
+        transactions_drop_before(t, &t->unknown, offset);
+}
+
+static void range_list_add_overlapping(struct range_list *to, const struct range_list *l,
+                                       size_t begin, int64_t upto)
+{
+    for (size_t i = begin; i < l->end && l->items[i].oldest < upto; i++)
+        if (l->items[i].first < upto)
+            range_list_add(to, l->items[i]);
+}
+
+struct transactions *transactions_copy_aborted(const struct transactions *t, int64_t from,
+                                               int64_t upto)
+{
+    struct transactions *copy = transactions_new();
+
+    if (t != NULL)
+        range_list_add_overlapping(&copy->ended[RANGE_ABORTED], &t->ended[RANGE_ABORTED],
+                                   range_list_find(&t->ended[RANGE_ABORTED], from), upto);
+    return copy;
 }
 
 /* ---- questions ---- */
@@ -211,9 +294,23 @@ size_t transactions_open_count(const struct transactions *t)
     return t != NULL ? t->by_producer.count : 0;
 }
 
-size_t transactions_aborted_count(const struct transactions *t)
+size_t transactions_aborted_count(const struct transactions *t, int64_t from)
 {
-    return t != NULL ? t->ended[RANGE_ABORTED].end - t->ended[RANGE_ABORTED].begin : 0;
+    return t != NULL ? t->ended[RANGE_ABORTED].end -
+                           range_list_find(&t->ended[RANGE_ABORTED], from)
+                     : 0;
+}
+
+int64_t transactions_dropped_end(const struct transactions *t)
+{
+    return t != NULL ? t->dropped_end : 0;
+}
+
+const struct transaction_range *transactions_first_unknown(const struct transactions *t)
+{
+    return t != NULL && t->unknown.begin < t->unknown.end
+               ? &t->unknown.items[t->unknown.begin]
+               : NULL;
 }
 
 const struct transaction_range *transactions_find_open(const struct transactions *t,
@@ -245,6 +342,7 @@ static int transactions_compare_first(const void *left, const void *right)
 }
 
 struct transaction_ranges transactions_list_aborted(const struct transactions *t,
+                                                    const struct transactions *unknown,
                                                     int64_t from, int64_t *upto,
                                                     size_t markers_max)
 {
@@ -259,15 +357,21 @@ struct transaction_ranges transactions_list_aborted(const struct transactions *t
     if (l->end - begin >= markers_max &&
         l->items[begin + markers_max - 1].marker < *upto && !PLANT(48))
         *upto = l->items[begin + markers_max - 1].marker + 1;
-    for (size_t i = begin; i < l->end && l->items[i].oldest < *upto; i++)
-        if (l->items[i].first < *upto)
-            range_list_add(&found, l->items[i]);
+    const struct range_list *u = &unknown->unknown;
+    const size_t first_unknown = range_list_find(u, from + 1);
+
+    if (first_unknown < u->end && u->items[first_unknown].marker < *upto)
+        *upto = u->items[first_unknown].marker;
+    range_list_add_overlapping(&found, l, begin, *upto);
+    for (size_t i = first_unknown; i < u->end; i++)
+        if (u->items[i].first < *upto)
+            range_list_add(&found, u->items[i]);
     if (found.end > 1)
         qsort(found.items, found.end, sizeof *found.items, transactions_compare_first);
     return (struct transaction_ranges){found.items, found.end};
 }
 
-/* ---- in a checkpoint ---- */
+/* ---- in a checkpoint or an index file ---- */
 
 static void transactions_write_range(struct writer *w,
                                      const struct transaction_range *range,
@@ -291,13 +395,20 @@ void transactions_write(struct writer *w, const struct transactions *t, int64_t 
 {
     const struct open_range *o;
 
-    write_i64(w, t->floor);
+    write_i64(w, t->floor < upto ? t->floor : upto);
     for (enum range_kind kind = RANGE_ABORTED; kind < RANGE_OPEN; kind++)
         for (size_t i = t->ended[kind].begin; i < t->ended[kind].end; i++)
             transactions_write_range(w, &t->ended[kind].items[i], kind, upto);
     TAILQ_FOREACH (o, &t->open, link)
         transactions_write_range(w, &o->range, RANGE_OPEN, upto);
     write_u8(w, RANGE_END);
+    write_i64(w, t->dropped_end);
+    for (size_t i = t->unknown.begin; i < t->unknown.end; i++) {
+        write_i64(w, t->unknown.items[i].producer_id);
+        write_i64(w, t->unknown.items[i].first);
+        write_i64(w, t->unknown.items[i].marker);
+    }
+    write_i64(w, -1);
 }
 
 static bool transactions_read_range(struct reader *r, struct transactions *t,
@@ -329,6 +440,19 @@ static bool transactions_read_range(struct reader *r, struct transactions *t,
     return true;
 }
 
+/* The part that 0.17.0 neither writes nor reads. */
+static void transactions_read_extension(struct reader *r, struct transactions *t)
+{
+    struct transaction_range range = {0};
+
+    t->dropped_end = read_i64(r);
+    while ((range.producer_id = read_i64(r)) >= 0 && !r->failed) {
+        range.first = range.oldest = read_i64(r);
+        range.marker = read_i64(r);
+        transactions_add_unknown(t, range);
+    }
+}
+
 struct transactions *transactions_read(struct reader *r, int64_t upto)
 {
     struct transactions *t = transactions_new();
@@ -338,6 +462,8 @@ struct transactions *transactions_read(struct reader *r, int64_t upto)
     do
         kind = read_u8(r);
     while (kind < RANGE_END && transactions_read_range(r, t, kind, upto));
+    if (kind == RANGE_END && reader_left(r) > 0)
+        transactions_read_extension(r, t);
     if (kind == RANGE_END && !r->failed)
         return t;
     transactions_free(t);

@@ -95,7 +95,7 @@ static void write_compacted(struct writer *w, const struct compacted *c)
 
 static struct compacted read_compacted(struct reader *r)
 {
-    struct compacted c;
+    struct compacted c = {0};
 
     c.clean_end = read_i64(r);
     c.sparse_end = read_i64(r);
@@ -103,6 +103,27 @@ static struct compacted read_compacted(struct reader *r)
     c.graves_end = read_i64(r);
     c.graves_ms = read_i64(r);
     return c;
+}
+
+/* The optional end of the section. Logs that were never compacted go without. */
+static void write_compaction_hints(struct writer *w, const struct log_state *s)
+{
+    if (s->compacted.sparse_end == 0)
+        return;
+    write_i64(w, s->compacted.aged_end);
+    write_i64(w, s->compacted.tombstones_from);
+    write_i64(w, s->compacted.copied_clean_end);
+    write_u64(w, s->clean_bytes);
+}
+
+static void read_compaction_hints(struct reader *r, struct log_state *s)
+{
+    if (reader_left(r) < 4 * sizeof(int64_t))
+        return;
+    s->compacted.aged_end = read_i64(r);
+    s->compacted.tombstones_from = read_i64(r);
+    s->compacted.copied_clean_end = read_i64(r);
+    s->clean_bytes = read_u64(r);
 }
 
 /* Those that began before `next`. */
@@ -130,6 +151,7 @@ static void add_sections(struct writer *w, const struct log_id *id,
     section_end(w, at);
     at = section_begin(w, SECTION_COMPACTED);
     write_compacted(w, &state->compacted);
+    write_compaction_hints(w, state);
     section_end(w, at);
     at = section_begin(w, SECTION_EPOCHS);
     write_epochs(w, epochs, state->next);
@@ -340,6 +362,7 @@ static enum status read_section(struct reader *r, struct map *logs,
         break;
     case SECTION_COMPACTED:
         draft->state.compacted = read_compacted(&in);
+        read_compaction_hints(&in, &draft->state);
         good = *open && !in.failed;
         break;
     case SECTION_EPOCHS: good = *open && epochs_read(&in, &draft->epochs); break;

@@ -26,6 +26,7 @@ struct log_state {
     int64_t next;      /* the offset that follows them */
     int64_t committed; /* log_committed; it may lie behind `next`, in the journal */
     struct compacted compacted;
+    uint64_t clean_bytes; /* log_clean_bytes; 0: not known */
 };
 
 struct checkpoint_log {

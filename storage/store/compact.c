@@ -1,12 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/store/compact.h"
 
-int64_t compact_buries(const struct log_config *config, const struct compacted *c,
-                       int64_t shared_end, int64_t wall_ms)
+bool compact_age(const struct log_config *config, struct compacted *c, int64_t wall_ms)
 {
-    const bool is_time = wall_ms - c->graves_ms >= config->delete_retention_ms;
+    const int64_t before = c->aged_end;
 
-    return is_time && shared_end >= c->graves_end ? c->graves_end : 0;
+    if (c->graves_end == 0)
+        c->aged_end = c->clean_end;
+    else if (c->graves_end > c->aged_end &&
+             wall_ms - c->graves_ms >= config->delete_retention_ms)
+        c->aged_end = c->graves_end;
+    if (c->graves_end == 0 || c->graves_end > c->aged_end ||
+        c->graves_end >= c->clean_end)
+        return c->aged_end != before;
+    c->graves_end = c->clean_end;
+    c->graves_ms = wall_ms;
+    return true;
+}
+
+int64_t compact_buries(const struct compacted *c, int64_t removable_end)
+{
+    const int64_t end = c->aged_end < removable_end ? c->aged_end : removable_end;
+
+    return c->graves_end != 0 && c->tombstones_from < end ? end : 0;
 }
 
 bool compact_is_due(const struct log_config *config, const struct compact_bytes *b,
@@ -53,15 +69,19 @@ size_t compact_group(const struct compact_segment *s, size_t count, uint64_t byt
     return n;
 }
 
-void compact_finished(struct compacted *c, int64_t clean_end, int64_t buried, bool graves,
+void compact_finished(struct compacted *c, int64_t clean_end, int64_t tombstones_from,
                       int64_t wall_ms)
 {
     c->clean_end = clean_end;
-    if (buried > c->buried_end)
-        c->buried_end = buried;
-    if (!graves) {
+    c->tombstones_from = tombstones_from;
+    if (c->graves_end > c->aged_end && c->graves_end <= tombstones_from)
+        c->aged_end = c->graves_end; /* no tombstone is left that waits for it */
+    /* Damage that was found since can move `clean_end` back. */
+    if (c->aged_end > clean_end)
+        c->aged_end = clean_end;
+    if (tombstones_from == INT64_MAX) {
         c->graves_end = 0;
-    } else if (c->graves_end == 0 || buried == c->graves_end) {
+    } else if (c->graves_end <= c->aged_end || c->graves_end > clean_end) {
         c->graves_end = clean_end;
         c->graves_ms = wall_ms;
     }

@@ -19,12 +19,11 @@
  *   - the last of a segment file: files still join without a gap, so that a missing one
  * shows.
  *
- * A record without a value deletes its key, and must outlive the records that it deletes:
- * in this log, and with everybody who reads it or copies it. It goes when all of this is
- * true: the log was cleaned past it; delete.retention.ms have passed since; and every
- * replica has what was there then. For that, one place of the log at a time is remembered
- * with the time at which it was clean up to there. So a deletion may stay for twice as
- * long, never shorter.
+ * A tombstone must outlive the records that it deletes: in this log, in every replica,
+ * and with everybody who reads one of them. It goes only when all replicas compacted past
+ * it at least delete.retention.ms ago (struct horizon in log.h). One offset of the log at
+ * a time is remembered with the time at which it was clean up to there, so a tombstone
+ * may stay twice as long. Replicas that have not compacted as far are asked to.
  *
  * A batch that its producer compressed better than the broker can would grow by losing
  * records. It stays whole instead, unless that would keep a tombstone or a record that a
@@ -52,15 +51,21 @@ struct compacted {
     int64_t buried_end; /* deletions before it may be gone */
     int64_t graves_end; /* 0, or: the log was clean up to here, with deletions in it, */
     int64_t graves_ms;  /* at this wall time */
+    /* Older releases drop the following; 0 is safe for each. */
+    int64_t aged_end;         /* it was clean up to here delete.retention.ms ago */
+    int64_t tombstones_from;  /* with `graves_end`: none that could go is before it */
+    int64_t copied_clean_end; /* proto/record/compacted_copy.h */
 };
 
 /* ---- when ---------------------------------------------------------------------------
  */
 
-/* Up to where deletions may go now; 0: none may. Every replica has what is before
- * `shared_end`. */
-int64_t compact_buries(const struct log_config *config, const struct compacted *c,
-                       int64_t shared_end, int64_t wall_ms);
+/* Brings `aged_end` up to date. True if `c` has changed. */
+bool compact_age(const struct log_config *config, struct compacted *c, int64_t wall_ms);
+
+/* Up to where tombstones may go now; 0 if there are none before that offset.
+ * `removable_end` is the horizon of all replicas. */
+int64_t compact_buries(const struct compacted *c, int64_t removable_end);
 
 /* What there is to clean, before the limit. */
 struct compact_bytes {
@@ -100,7 +105,7 @@ struct compact_segment {
 
 size_t compact_group(const struct compact_segment *s, size_t count, uint64_t bytes_max);
 
-/* A run up to `clean_end` is over, at `wall_ms`; deletions before `buried` are gone,
- * `graves` says whether others are left. */
-void compact_finished(struct compacted *c, int64_t clean_end, int64_t buried, bool graves,
+/* A run up to `clean_end` is over, at `wall_ms`. The oldest tombstone that it has kept is
+ * at `tombstones_from`; INT64_MAX if it has kept none. */
+void compact_finished(struct compacted *c, int64_t clean_end, int64_t tombstones_from,
                       int64_t wall_ms);

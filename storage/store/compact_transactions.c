@@ -26,15 +26,21 @@ static int compact_transactions_compare(const void *left, const void *right)
     return (a->first > b->marker) - (a->marker < b->first);
 }
 
-void compact_transactions_init(struct compact_transactions *c,
-                               const struct transactions *table, int64_t limit)
+void compact_transactions_init(struct compact_transactions *c)
 {
-    *c = (struct compact_transactions){
-        .aborted = transactions_list_aborted(table, 0, &limit, SIZE_MAX)};
+    *c = (struct compact_transactions){0};
+    map_init(&c->producers);
+}
+
+void compact_transactions_take_aborted(struct compact_transactions *c,
+                                       struct transaction_ranges *aborted)
+{
+    free(c->aborted.items);
+    c->aborted = *aborted;
+    *aborted = (struct transaction_ranges){0};
     if (c->aborted.count > 1)
         qsort(c->aborted.items, c->aborted.count, sizeof *c->aborted.items,
               compact_transactions_compare);
-    map_init(&c->producers);
 }
 
 void compact_transactions_release(struct compact_transactions *c)

@@ -23,10 +23,13 @@ struct compact_transactions {
     int64_t seen_end; /* behind the last batch that was noted */
 };
 
-/* For a run that ends at `limit`. Keeps no pointer to the table. */
-void compact_transactions_init(struct compact_transactions *c,
-                               const struct transactions *table, int64_t limit);
+void compact_transactions_init(struct compact_transactions *c);
 void compact_transactions_release(struct compact_transactions *c);
+
+/* Takes over the aborted transactions of the batches that follow, and empties the list.
+ */
+void compact_transactions_take_aborted(struct compact_transactions *c,
+                                       struct transaction_ranges *aborted);
 
 /* Whether the batch has records of an aborted transaction. */
 bool compact_transactions_is_aborted(const struct compact_transactions *c,

@@ -73,7 +73,7 @@ static struct compact_bytes weigh(const struct log *log, int64_t limit)
 
 /* Up to where deletions may go now. Their time counts from when the clock was set, if
  * that has happened since. */
-static int64_t buries_of(const struct store *s, struct log *log)
+static int64_t buries_of(struct store *s, struct log *log)
 {
     const int64_t wall_ms = s->now.wall_ms;
     struct compacted *c = &log->compacted;
@@ -82,20 +82,24 @@ static int64_t buries_of(const struct store *s, struct log *log)
         c->graves_ms = wall_ms;
     if (!log_clock_is_steady(log, wall_ms, log->config.delete_retention_ms))
         return 0;
-    return compact_buries(&log->config, c, log->shared_end, wall_ms);
+    if (compact_age(&log->config, c, wall_ms))
+        store_mark_dirty(s, log);
+    return compact_buries(c, PLANT(61) ? INT64_MAX : log->horizon.removable_end);
 }
 
 static void compactor_enqueue(struct compactor *c, struct log *log, int64_t limit,
-                              int64_t buries)
+                              int64_t buries, bool is_due)
 {
     struct compactor_job *job = must_alloc(sizeof *job);
 
     CHECK(!log->compacting && limit <= log_stable_end(log) && buries <= limit);
     log->compacting = true;
     *job = (struct compactor_job){.log = log_ref(log),
-                                  .announced = log_announce_gaps(log, limit, buries),
+                                  .raises_buried_end = buries > log_buried_end(log),
                                   .limit = limit,
-                                  .buries = buries};
+                                  .buries = buries,
+                                  .is_due = is_due};
+    job->announced = log_announce_gaps(log, limit, buries);
     if (c->first == NULL)
         c->first = job;
     else
@@ -124,8 +128,10 @@ static void compactor_drop_job(struct compactor *c)
 void compactor_consider(struct store *s, struct log *log)
 {
     const int64_t wall_ms = s->now.wall_ms;
+    const int64_t wanted = log->horizon.wanted_end;
     struct compact_bytes b;
     int64_t limit, buries;
+    bool is_due;
 
     if (PLANT(42) && (s->compactor.first != NULL || s->compactor.log != NULL))
         return;
@@ -139,8 +145,10 @@ void compactor_consider(struct store *s, struct log *log)
     buries = buries_of(s, log);
     if (buries > limit)
         buries = 0;
-    if (buries > 0 || compact_is_due(&log->config, &b, wall_ms))
-        compactor_enqueue(&s->compactor, log, limit, buries);
+    is_due = compact_is_due(&log->config, &b, wall_ms);
+    if (buries > 0 || is_due ||
+        (wanted > log->compacted.clean_end && wanted > log->start && wanted <= limit))
+        compactor_enqueue(&s->compactor, log, limit, buries, is_due);
 }
 
 /* ---- the end ------------------------------------------------------------------------
@@ -193,8 +201,10 @@ static void succeed(struct compactor *c)
         else
             c->log->compact_after_ms = s->now.mono_ms + RETRY_MS; /* it is still due */
     }
-    compact_finished(&c->log->compacted, clean_end, c->rule.buries, c->graves,
-                     s->now.wall_ms);
+    compact_finished(&c->log->compacted, clean_end, c->tombstones_from, s->now.wall_ms);
+    /* Otherwise replicas would ask each other for new runs without end. */
+    if (c->is_due)
+        c->log->wanted_end = clean_end;
     /* A later run may remove markers, so the same checkpoint must lack their ranges. */
     log_settle_transactions(c->log);
     store_mark_dirty(s, c->log);
@@ -228,6 +238,12 @@ static void stop(struct compactor *c, enum status status)
 /* ---- reading ------------------------------------------------------------------------
  */
 
+static void compactor_note_tombstone(struct compactor *c, int64_t offset)
+{
+    if (c->tombstones_from > offset)
+        c->tombstones_from = offset;
+}
+
 /* True if the segment has damaged records. The run then removes no more tombstones. */
 static bool compactor_note_damage(struct compactor *c, const struct segment *s)
 {
@@ -236,7 +252,7 @@ static bool compactor_note_damage(struct compactor *c, const struct segment *s)
     if (c->damaged_from > s->base)
         c->damaged_from = s->base;
     c->rule.buries = 0;
-    c->graves = true;
+    compactor_note_tombstone(c, s->base);
     return true;
 }
 
@@ -272,6 +288,7 @@ static void read_on(struct compactor *c)
                                 .upto = maps ? c->limit : c->group_end,
                                 .max_bytes = PIECE,
                                 .first_whole = true,
+                                .aborts_max = PIECE / BATCH_HEADER,
                                 .done = on_read};
     s->under_way++;
     log_read_cold(c->log, &c->read);
@@ -362,7 +379,8 @@ static bool compactor_keeps(void *ctx, const struct record *r)
     const bool stays = pass->keeps_all || compact_keeps(&c->rule, r, newest.offset);
 
     c->unfolded += r->key.len + r->value.len + r->headers.len;
-    c->graves |= stays && r->value.data == NULL && r->offset < c->rule.upto;
+    if (stays && r->value.data == NULL && r->offset < c->rule.upto)
+        compactor_note_tombstone(c, r->offset);
     pass->deletes |= !stays && (r->value.data == NULL || newest.is_tombstone);
     if (c->writes)
         compact_audit_record(&c->rewrite.audit, r, newest, stays);
@@ -380,7 +398,9 @@ static bool compactor_keeps_all_or_none(void *ctx, const struct record *r)
     return pass->keeps_all;
 }
 
-/* A marker is never emptied: its header would not tell the outcome any more. */
+/* A marker is never emptied: its header would not tell the outcome any more. It goes only
+ * in a run that raises `buried_end`, by which a copy with its transaction open notices.
+ */
 static bool compactor_keeps_marker(struct compactor *c, const struct batch *b)
 {
     const unsigned seen = compact_transactions_note(&c->transactions, b, 0);
@@ -388,9 +408,11 @@ static bool compactor_keeps_marker(struct compactor *c, const struct batch *b)
     if ((seen & COMPACT_KEEPS_RECORDS) != 0 || b->base_offset >= c->rule.upto ||
         compact_needs(b, &c->log->epochs, c->log->producers, c->group_end))
         return true;
-    if (seen == 0 && b->base_offset < c->rule.buries)
+    if (seen == 0 && b->base_offset < c->rule.buries && c->raises_buried_end)
         return false;
-    c->graves = true;
+    compactor_note_tombstone(c, b->base_offset > log_buried_end(c->log)
+                                    ? b->base_offset
+                                    : log_buried_end(c->log));
     return true;
 }
 
@@ -616,7 +638,7 @@ static void compactor_count_trailing_bytes(struct compactor *c)
         c->rewrite.audit.source_bytes += s->size - s->hint_position;
 }
 
-static enum status compactor_take_read(struct compactor *c, const struct log_read *read)
+static enum status compactor_take_read(struct compactor *c, struct log_read *read)
 {
     take_batch *take = c->step == COMPACTOR_MAPS ? map_batch : copy_batch;
     enum status st = read->status;
@@ -624,6 +646,7 @@ static enum status compactor_take_read(struct compactor *c, const struct log_rea
     if (st == STATUS_OK && read->bytes == 0)
         st = STATUS_CORRUPT; /* a file's last batch is missing */
     c->unfolded = 0;
+    compact_transactions_take_aborted(&c->transactions, &read->aborted);
     for (size_t i = 0; i < read->slice_count && st == STATUS_OK; i++)
         st = take_slice(c, (struct bytes){read->slices[i].data, read->slices[i].len},
                         take);
@@ -683,9 +706,11 @@ static void compactor_begin_run(struct compactor *c)
     c->damaged_from = INT64_MAX;
     c->began_ms = s->now.mono_ms;
     c->rule = (struct compact_rule){.upto = job.limit, .buries = job.buries};
-    c->graves = false;
+    c->tombstones_from = INT64_MAX;
+    c->is_due = job.is_due;
+    c->raises_buried_end = job.raises_buried_end;
     c->at = c->map_from = compactor_choose_map_start(c);
-    compact_transactions_init(&c->transactions, log_transactions(c->log), c->limit);
+    compact_transactions_init(&c->transactions);
     c->rewrite.done = on_rewritten;
     c->report = (struct store_compaction){0};
     c->moved += BYTES_PER_TICK / RUNS_PER_TICK;

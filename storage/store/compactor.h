@@ -34,6 +34,8 @@ struct compactor_job {
     struct log *log; /* with a reference */
     journal_seq announced;
     int64_t limit, buries;
+    bool is_due; /* by its dirty part, not only for tombstones */
+    bool raises_buried_end;
 };
 
 struct compactor {
@@ -51,7 +53,8 @@ struct compactor {
     int64_t map_from; /* the first offset that goes into `newest` */
     struct compact_rule rule;
     struct compact_transactions transactions;
-    bool graves;          /* some deletions stay */
+    int64_t tombstones_from;        /* the oldest that stays; INT64_MAX: none */
+    bool is_due, raises_buried_end; /* as its job */
     int64_t damaged_from; /* base of the first damaged segment met; INT64_MAX: none */
     struct log_read read;
     unsigned cuts;     /* the log's, when the read began */

@@ -26,6 +26,8 @@ THRESHOLD(BULK_PIECE, 2 * 1024 * 1024, 2 * DISK_ALIGN);
 THRESHOLD(PIECES_MAX, 8, 1);
 THRESHOLD(RESERVE_MIN, 64 * 1024, DISK_ALIGN);
 THRESHOLD(RESERVE_MAX, 64 * 1024 * 1024, DISK_ALIGN);
+/* Failed reads of a segment's last block, one a second, before it may be overwritten. */
+THRESHOLD(TAIL_TRIES, 3, 1);
 
 static void begin_piece(struct flush *f);
 
@@ -80,7 +82,7 @@ static bool index_is_due(const struct log *log)
 
 bool flush_is_wanted(const struct log *log)
 {
-    if (log->closed)
+    if (log->closed || log->is_flush_paused)
         return false;
     if (log->cut != NULL)
         return log->cut->seq <= log->store->durable && !log->is_repairing;
@@ -647,23 +649,56 @@ static void fill(struct flush *f)
         write_piece(f);
 }
 
+/* The block in which the segment ends must be written again, and cannot be read. Zeros
+ * replace its records only if they are trimmed or can be repaired from another replica.
+ */
+static bool flush_may_discard_tail(const struct log *log)
+{
+    return log->tail_failures >= TAIL_TRIES &&
+           (log->is_replicated || log->start >= log->flushed);
+}
+
 static void on_tail_read(struct disk_op *op)
 {
     struct flush *f = container_of(op, struct flush, op);
-    enum status status = op->status;
+    struct log *log = f->log;
+    const bool has_failed = op->status != STATUS_OK || op->bytes < f->piece.len;
 
     store_done(f->store);
-    if (status == STATUS_OK && op->bytes < f->piece.len)
-        status = STATUS_IO;
-    if (status == STATUS_OK && f->cuts == f->log->cuts) {
+    if (f->cuts != log->cuts) {
+        flush_let_go(f);
+        flush_next_step(f);
+        return;
+    }
+    log->tail_failures = has_failed ? log->tail_failures + 1 : 0;
+    if (has_failed)
+        log_suspect(log, log->flushed - 1);
+    if (flush_may_discard_tail(log))
+        memset(f->staging->data, 0, f->piece.len);
+    if (!has_failed || flush_may_discard_tail(log)) {
         fill(f);
         return;
     }
     flush_let_go(f);
-    if (status != STATUS_OK)
-        give_up(f, status, "read the end of a segment");
-    else
-        flush_next_step(f);
+    if (f->store->closing) {
+        give_up(f, STATUS_IO, "read the end of a segment");
+        return;
+    }
+    log->is_flush_paused = f->store->has_paused_flush = true;
+    bulk_settle(log);
+    flush_finish(f);
+}
+
+void flush_resume(struct store *s)
+{
+    struct log *log;
+
+    for (size_t i = 0; s->has_paused_flush && (log = map_next(&s->logs, &i)) != NULL;) {
+        if (log->is_flush_paused)
+            flush_queue(log);
+        log->is_flush_paused = false;
+    }
+    s->has_paused_flush = false;
 }
 
 static void on_piece_opened(struct segment_wait *w, enum status status)

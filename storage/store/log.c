@@ -37,7 +37,7 @@ struct log *log_new(struct store *store, const struct log_id *id,
     log->config = *config;
     log->refs = 1;
     log->held_from = INT64_MAX;
-    log->shared_end = INT64_MAX;
+    log->horizon.removable_end = INT64_MAX;
     log->last_append_ms = -1;
     log->tail_epoch = -1;
     return log;
@@ -59,6 +59,7 @@ void log_unref(struct log *log)
     CHECK(log->cut == NULL);
     epochs_release(&log->epochs);
     producers_free(log->producers);
+    free(log->trim_check);
     free(log->segments);
     free(log->hot);
     free(log);
@@ -360,6 +361,7 @@ void log_begin_epoch(struct log *log, int32_t epoch)
 {
     settle_doubt(log, epoch);
     epochs_note(&log->epochs, epoch, log->end);
+    log_end_copy(log);
     DEBUG_INVARIANT(log_invariant, log);
 }
 
@@ -613,47 +615,6 @@ void log_trim(struct log *log, int64_t offset)
     move_start(log, superfluous(log, offset));
 }
 
-/* ---- gaps ---------------------------------------------------------------------------
- */
-
-int64_t log_sparse_end(const struct log *log)
-{
-    return log->compacted.sparse_end;
-}
-
-int64_t log_buried_end(const struct log *log)
-{
-    return log->compacted.buried_end;
-}
-
-journal_seq log_announce_gaps(struct log *log, int64_t sparse_end, int64_t buried_end)
-{
-    struct compacted *c = &log->compacted;
-
-    if (c->sparse_end < sparse_end)
-        c->sparse_end = sparse_end;
-    if (c->buried_end < buried_end)
-        c->buried_end = buried_end;
-    store_mark_dirty(log->store, log);
-    return store_journal(log->store,
-                         &(struct journal_frame){.kind = JOURNAL_COMPACT,
-                                                 .log = log->id,
-                                                 .offset = c->sparse_end,
-                                                 .segment = c->buried_end},
-                         NULL);
-}
-
-void log_accept_gaps(struct log *log, int64_t sparse_end, int64_t buried_end)
-{
-    if (sparse_end > log->compacted.sparse_end || buried_end > log->compacted.buried_end)
-        log_announce_gaps(log, sparse_end, buried_end);
-}
-
-void log_share(struct log *log, int64_t offset)
-{
-    log->shared_end = offset;
-}
-
 void log_replace_segments(struct log *log, struct segment **old, uint32_t count,
                           struct segment *fresh)
 {
@@ -661,6 +622,7 @@ void log_replace_segments(struct log *log, struct segment **old, uint32_t count,
 
     for (uint32_t i = 0; i < count; i++) {
         CHECK(log->segments[n + i] == old[i]);
+        reaper_add_aborted_index(log, old[i], 0);
         drop_segment(old[i]);
     }
     log->segments[n] = fresh;
@@ -687,31 +649,29 @@ void log_keep_house(struct log *log, int64_t wall_ms)
 {
     const int64_t silent_ms = log->config.producer_expiration_ms;
     struct segment *active = log_active(log);
-    int64_t expired;
     uint32_t n;
 
     if (silent_ms > 0 && log_clock_is_steady(log, wall_ms, silent_ms))
         producers_expire(log->producers, silent_ms, wall_ms);
     log_settle_transactions(log);
-    for (uint32_t i = 0; i < log->segment_count; i++)
+    for (uint32_t i = 0; i < log->segment_count; i++) {
         if (log->segments[i]->size > 0)
             begin_time(&log->segments[i]->written_ms, wall_ms);
+        scrub_retry_unreadable(log, log->segments[i]);
+    }
     if (active->size > 0)
         begin_time(&active->begun_ms, wall_ms);
-    if (active->size > 0 && is_old(log, active, wall_ms)) {
+    if (active->size > 0 && (is_old(log, active, wall_ms) || log_lags_horizon(log) ||
+                             log_has_many_aborts(log))) {
         log_add_segment(log, log->end);
         store_mark_dirty(log->store, log);
     }
+    aborted_index_write_next(log);
     /* Compaction and retention wait for the seal, and an idle shard runs no cycle. */
     if (log->flushing != log_active(log) && flush_is_wanted(log))
         flush_queue(log);
-    expired = log_expired_end(log, wall_ms);
-    if (expired > log->start && expired == log->end)
-        MARK("all that a log has is too old");
-    log_report_deletion(log, DELETION_RETENTION, log->start, expired);
-    if (expired > log->start)
-        log_trim(log, expired);
-    else if ((n = superfluous(log, log->start)) > 0)
+    log_expire(log, wall_ms);
+    if ((n = superfluous(log, log->start)) > 0)
         move_start(log, n);
     DEBUG_INVARIANT(log_invariant, log);
 }
@@ -729,6 +689,7 @@ struct log_state log_file_state(const struct log *log)
         .next = log->flushed,
         .committed = log->committed,
         .compacted = log->compacted,
+        .clean_bytes = log_clean_bytes(log),
     };
 }
 

@@ -21,12 +21,12 @@
 #include "proto/record/batch.h"
 #include "storage/journal/journal.h"
 #include "storage/segment/deletion.h"
+#include "storage/segment/transactions.h"
 
 struct epochs;
 struct log;
 struct producers;
 struct producer_seen;
-struct transactions;
 
 /* A topic's settings as far as storage cares. -1 in retention means no limit. */
 struct log_config {
@@ -99,6 +99,17 @@ void log_truncate(struct log *log, int64_t offset);
  * whole segments before it are deleted in the background. */
 void log_trim(struct log *log, int64_t offset);
 
+enum trim_verdict {
+    TRIM_ALLOWED = 1,
+    TRIM_UNDECIDED, /* ask again: a read is under way, or the time is close or unknown */
+    TRIM_REFUSED,
+};
+
+/* Whether the log's own retention settings allow deleting the records before `offset`,
+ * which lies behind its start and need not be a segment's end. May begin to read batch
+ * headers. */
+enum trim_verdict log_verify_trim(struct log *log, int64_t offset);
+
 /* Retention and compaction touch nothing from `offset` on: it is not committed yet. Nor
  * do they touch transactions that are unfinished there. Nothing is held before the first
  * call. In memory only. */
@@ -119,14 +130,35 @@ int64_t log_sparse_end(const struct log *log);
 /* Before it deletions may be missing: records without a value. */
 int64_t log_buried_end(const struct log *log);
 
-/* As a follower: the leader's log, of which this one is to be a copy, is sparse up to
- * there, and has lost deletions up to there. */
-void log_accept_gaps(struct log *log, int64_t sparse_end, int64_t buried_end);
+/* No record of it has a tombstone before this offset (proto/record/compacted_copy.h). */
+int64_t log_clean_end(const struct log *log);
 
-/* As a leader: every replica has what is before `offset`. Deletions behind it stay, for
- * those who have not got them yet. Nothing is behind it before the first call. In memory
- * only. */
-void log_share(struct log *log, int64_t offset);
+/* As a follower, before it appends: the leader's log, of which this one is to be a copy,
+ * has these three offsets. */
+void log_accept_gaps(struct log *log, int64_t sparse_end, int64_t buried_end,
+                     int64_t clean_end);
+
+/* What replicas tell each other about tombstones and markers. */
+struct horizon {
+    /* Those before it may be removed: compaction passed them delete.retention.ms ago. */
+    int64_t removable_end;
+    /* Some before it wait for that, so the log is to be compacted up to here. */
+    int64_t wanted_end;
+};
+
+/* The horizon that holds for two sets of replicas together. */
+static inline struct horizon horizon_merge(struct horizon a, struct horizon b)
+{
+    return (struct horizon){a.removable_end < b.removable_end ? a.removable_end
+                                                              : b.removable_end,
+                            a.wanted_end > b.wanted_end ? a.wanted_end : b.wanted_end};
+}
+
+/* Of this replica alone; zeros if it is not compacted. */
+struct horizon log_own_horizon(const struct log *log);
+/* Of all replicas. Before the first call the log has no others. In memory only. */
+void log_set_horizon(struct log *log, struct horizon all);
+struct horizon log_horizon(const struct log *log);
 
 /* ---- reading -------------------------------------------------------------------------
  */
@@ -155,6 +187,9 @@ struct log_read {
      * (disk_lend), and what is read stays in the system's cache for others. */
     bool lends;
     size_t enough_bytes; /* with `lends`: to wait for more than that is not worth it */
+    /* Not 0: the answer lists aborted transactions. `upto` is lowered so that at most so
+     * many of them end before it, and to the end of what one index covers. */
+    size_t aborts_max;
     log_read_done *done;
 
     /* The answer: slices in order, each one or more whole batches, the first one with
@@ -164,13 +199,16 @@ struct log_read {
     struct slice *slices;
     size_t slice_count;
     size_t bytes;
+    struct transaction_ranges aborted; /* those that overlap [from, upto) */
 
     /* The log's own. */
     struct log *log;
     bool place_only; /* where a batch ends is asked, not what is in it */
     bool is_prefetch;
+    bool is_rebuild;         /* for an aborted index, so it needs none */
+    bool has_listed_aborted; /* `aborted` is valid */
     size_t slice_capacity;
-    STAILQ_ENTRY(log_read) prefetch_link;
+    STAILQ_ENTRY(log_read) prefetch_link; /* also while it waits for an aborted index */
 };
 
 /* Read from the hot tail if `from` is there: true, and the answer is complete; `done`
@@ -198,8 +236,13 @@ void log_read_release(struct log_read *read);
  * meets it ends with CORRUPT, as another replica may have the records. */
 
 /* No other replica has them: from now on reads give an empty batch in their place, which
- * consumers and followers pass (damage.h). */
+ * consumers and followers pass (damage.h). Records that cannot be read are not passed:
+ * reads end there with STORAGE_FAILED until the disk gives them again. */
 void log_pass_gaps(struct log *log, bool pass);
+
+/* Whether another replica has all committed records. Only then may the write-behind
+ * overwrite a last block that it cannot read; otherwise it waits for the disk. */
+void log_set_replicated(struct log *log, bool is_replicated);
 
 /* A reader reports that the batch at `offset` arrived damaged. Its segment is checked
  * again before more of it is sent, and the scrub reads that place at once. Any offset is
@@ -208,6 +251,12 @@ void log_suspect(struct log *log, int64_t offset);
 
 /* The first records from the log's start on that are missing; false if none are. */
 bool log_first_gap(const struct log *log, int64_t *from, int64_t *next);
+/* The same for those that are missing because of read errors. */
+bool log_first_unreadable(const struct log *log, int64_t *from, int64_t *next);
+
+/* When the log was opened, compacted segments were larger than its checkpoint says: files
+ * were restored from an older copy. It is compacted again from its start. */
+bool log_was_restored(const struct log *log);
 
 /* For a copy that begins at `offset`: not batches, but what the log knew of its producers
  * there, as producers_read takes it. Gives nothing without memory. */
@@ -282,11 +331,15 @@ size_t log_producers(const struct log *log, struct producer_seen *out, size_t ma
 /* An empty log gives up its table to the one that takes its place (store_log_restart). */
 struct producers *log_take_producers(struct log *log);
 
-/* Its open and aborted transactions (transactions.h), valid until the log changes. The
- * log must not be truncated below their floor. */
+/* Its open transactions, and the ended ones that no segment's index has (transactions.h);
+ * valid until the log changes. The log must not be truncated below their floor. */
 const struct transactions *log_transactions(const struct log *log);
-/* Whether a transaction may begin in it. AGAIN until the store has format 3. TOO_MANY:
- * the store keeps as many aborted transactions as it can, and this log more than most. */
+/* For a transactional batch that a read with `aborts_max`, or log_read_headers, is giving
+ * right now. */
+bool log_batch_is_aborted(struct log *log, const struct batch *b);
+/* Whether a transaction may begin in it. AGAIN until the store has format 3. TOO_MANY,
+ * below format 4: the store keeps as many aborted transactions as it can, and this log
+ * more than most. */
 STATUS_MUST_CHECK enum status log_admit_transaction(const struct log *log);
 
 /* Reports a deletion (deletion.h); nothing if the range is empty. */

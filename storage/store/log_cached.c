@@ -164,7 +164,8 @@ bool log_read_cached(struct log *log, struct log_read *r)
     uint64_t from;
 
     if (!r->lends || r->from < log->start || r->from >= committed(log, r->upto) ||
-        r->upto > log->end || r->from < log->compacted.sparse_end)
+        r->upto > log->end || r->from < log->compacted.sparse_end ||
+        !log_list_aborted(log, r))
         return false;
     s = log->segments[log_find_segment(log, r->from)];
     if (s->cached == DISK_NO_FILE ||

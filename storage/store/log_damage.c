@@ -10,7 +10,7 @@
 bool log_batch_is_fill(const struct log *log, const struct batch *b)
 {
     return damage_is_fill(b) &&
-           ((b->attributes & DAMAGE_FILL_MARK) != 0 ||
+           (damage_is_marked_fill(b) ||
             log->segments[log_find_segment(log, b->base_offset)]->max_timestamp >= 0);
 }
 
@@ -42,18 +42,36 @@ void log_suspect(struct log *log, int64_t offset)
     scrub_suspect(log, s, offset);
 }
 
-bool log_first_gap(const struct log *log, int64_t *from, int64_t *next)
+void log_set_replicated(struct log *log, bool is_replicated)
+{
+    log->is_replicated = is_replicated;
+}
+
+static bool log_find_gap(const struct log *log, bool only_unreadable, int64_t *from,
+                         int64_t *next)
 {
     for (uint32_t i = 0; i < log->segment_count; i++) {
         const struct damage *d = &log->segments[i]->damage;
 
-        for (uint32_t j = 0; j < d->gap_count; j++) {
-            if (d->gaps[j].from == d->gaps[j].next || d->gaps[j].next <= log->start)
+        for (const struct gap *g = d->gaps; g != NULL && g < d->gaps + d->gap_count;
+             g++) {
+            if (g->from == g->next || g->next <= log->start ||
+                (only_unreadable && !g->is_unreadable))
                 continue;
-            *from = d->gaps[j].from;
-            *next = d->gaps[j].next;
+            *from = g->from;
+            *next = g->next;
             return true;
         }
     }
     return false;
+}
+
+bool log_first_gap(const struct log *log, int64_t *from, int64_t *next)
+{
+    return log_find_gap(log, false, from, next);
+}
+
+bool log_first_unreadable(const struct log *log, int64_t *from, int64_t *next)
+{
+    return log_find_gap(log, true, from, next);
 }

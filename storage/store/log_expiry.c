@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What of a log has outlived its use. */
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "storage/segment/retention.h"
 #include "storage/store/store_inner.h"
@@ -11,6 +12,11 @@ void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps 
 {
     s->is_clock_suspect = is_suspect;
     s->clock_steps = *steps;
+}
+
+void store_set_clock_unwitnessed(struct store *s, bool is_unwitnessed)
+{
+    s->is_clock_unwitnessed = is_unwitnessed;
 }
 
 bool log_clock_is_steady(const struct log *log, int64_t wall_ms, int64_t ms)
@@ -24,13 +30,13 @@ bool log_clock_is_steady(const struct log *log, int64_t wall_ms, int64_t ms)
 /* What retention and compaction may know of a segment. Before the clock was set nobody
  * knew how late it was. */
 static struct retention_segment summary_of(const struct log *log, const struct segment *s,
-                                           bool is_lenient)
+                                           int64_t max_timestamp, bool is_lenient)
 {
     const int64_t set_ms = log->store->clock_set_ms;
     const struct clock_steps *steps = &log->store->clock_steps;
     const int64_t written_ms = clock_steps_apply(steps, s->written_ms, 0);
     struct retention_segment r = {
-        s->size, clock_steps_apply(steps, s->max_timestamp, written_ms), written_ms};
+        s->size, clock_steps_apply(steps, max_timestamp, written_ms), written_ms};
 
     if (r.written_ms >= 0 && r.written_ms < set_ms)
         r.written_ms = set_ms;
@@ -39,11 +45,18 @@ static struct retention_segment summary_of(const struct log *log, const struct s
     return r;
 }
 
-int64_t log_segment_time(const struct log *log, const struct segment *s)
+int64_t log_records_time(const struct log *log, const struct segment *s,
+                         int64_t max_timestamp)
 {
-    const struct retention_segment r = summary_of(log, s, log->config.is_lenient);
+    const struct retention_segment r =
+        summary_of(log, s, max_timestamp, log->config.is_lenient);
 
     return log->store->is_clock_suspect ? INT64_MAX : retention_time(&r);
+}
+
+int64_t log_segment_time(const struct log *log, const struct segment *s)
+{
+    return log_records_time(log, s, s->max_timestamp);
 }
 
 static int64_t end_of(const struct log *log, uint32_t segments)
@@ -65,7 +78,8 @@ static uint32_t expired(const struct log *log, int64_t retention_ms, int64_t wal
         return 0;
     list = must_alloc(log->segment_count * sizeof *list);
     for (n = 0; n < log->segment_count; n++)
-        list[n] = summary_of(log, log->segments[n], is_lenient);
+        list[n] = summary_of(log, log->segments[n], log->segments[n]->max_timestamp,
+                             is_lenient);
     n = (uint32_t)retention_choose(&r, list, n, wall_ms);
     free(list);
     while (n > 0 && end_of(log, n) > held_from)
@@ -73,11 +87,53 @@ static uint32_t expired(const struct log *log, int64_t retention_ms, int64_t wal
     return n;
 }
 
-int64_t log_expired_end(const struct log *log, int64_t wall_ms)
+static int64_t log_expired_end(const struct log *log, int64_t retention_ms,
+                               int64_t wall_ms)
 {
-    const int64_t ms = log->store->is_clock_suspect ? -1 : log->config.retention_ms;
+    return end_of(log, expired(log, retention_ms, wall_ms, log->config.is_lenient));
+}
 
-    return end_of(log, expired(log, ms, wall_ms, log->config.is_lenient));
+static void log_expire_before(struct log *log, int64_t end, enum deletion_reason reason)
+{
+    if (end > log->start && end == log->end)
+        MARK("all that a log has is too old");
+    log_report_deletion(log, reason, log->start, end);
+    if (end > log->start)
+        log_trim(log, end);
+}
+
+/* False until the segments that expired during the stop are in the quarantine. A running
+ * broker deletes within seconds, so these are the ones that are overdue. */
+static bool log_quarantine_overdue(struct log *log, int64_t wall_ms)
+{
+    const int64_t end =
+        log_expired_end(log, log->config.retention_ms, wall_ms - CLOCK_TOLERANCE_MS);
+
+    if (end > log->start && end <= log->flushed &&
+        end > log_expired_end(log, -1, wall_ms))
+        log_expire_before(log, quarantine_segments(log, end, DELETION_UNCONFIRMED_CLOCK),
+                          DELETION_UNCONFIRMED_CLOCK);
+    else if (log_stable_end(log) >= log->opened_end)
+        log->opened_end = 0;
+    else
+        return true;
+    return log->opened_end == 0;
+}
+
+void log_expire(struct log *log, int64_t wall_ms)
+{
+    const struct store *s = log->store;
+
+    if (!s->is_clock_suspect && !s->is_clock_unwitnessed)
+        log->opened_end = 0;
+    if (!s->is_clock_suspect && log->opened_end > 0 &&
+        !log_quarantine_overdue(log, wall_ms))
+        return;
+    log_expire_before(log,
+                      log_expired_end(log,
+                                      s->is_clock_suspect ? -1 : log->config.retention_ms,
+                                      wall_ms),
+                      DELETION_RETENTION);
 }
 
 uint64_t log_overdue_bytes(const struct log *log, int64_t wall_ms)

@@ -21,6 +21,7 @@ struct header_walk {
     uint64_t position; /* of the next header */
     int64_t from;      /* behind the last batch with records */
     struct buf *piece;
+    struct log_read index_read; /* brings the segment's aborted index into memory */
     struct segment_wait wait;
     struct disk_op op;
     struct iovec iov;
@@ -136,6 +137,18 @@ static void header_walk_continue(struct header_walk *w)
     segment_use(w->segment, &w->wait);
 }
 
+static void header_walk_on_index(struct log_read *read)
+{
+    struct header_walk *w = container_of(read, struct header_walk, index_read);
+
+    store_done(w->log->store);
+    log_read_release(read);
+    if (header_walk_is_interrupted(w))
+        header_walk_end(w);
+    else
+        header_walk_continue(w);
+}
+
 void log_read_headers(struct log *log, struct log_header_read *read)
 {
     struct segment *s = log->segments[log_find_segment(log, read->offset)];
@@ -150,5 +163,15 @@ void log_read_headers(struct log *log, struct log_header_read *read)
                               .position = e.position,
                               .from = s->base + e.offset};
     read->bytes = 0;
-    header_walk_continue(w);
+    w->index_read = (struct log_read){.from = w->from,
+                                      .upto = w->from + 1,
+                                      .aborts_max = 1,
+                                      .done = header_walk_on_index};
+    if (log_list_aborted(log, &w->index_read)) {
+        log_read_release(&w->index_read);
+        header_walk_continue(w);
+        return;
+    }
+    log->store->under_way++;
+    log_read_cold(log, &w->index_read);
 }

@@ -52,6 +52,7 @@ struct log_quarantined {
     int64_t from, end;
     unsigned cuts; /* of the log at that time */
     bool is_copying;
+    int64_t head_end; /* of the segments that were last linked (quarantine_segments) */
 };
 
 struct log {
@@ -69,7 +70,10 @@ struct log {
     int64_t end;
     int64_t committed;  /* log_mark_committed */
     int64_t held_from;  /* retention and compaction stay before it */
-    int64_t shared_end; /* every replica has what is before it */
+    int64_t opened_end; /* its end when it was opened; 0 once retention has passed that */
+    struct horizon horizon;        /* log_set_horizon */
+    int64_t wanted_end;            /* of its own horizon (log_own_horizon) */
+    struct trim_check *trim_check; /* or NULL (log_verify_trim) */
     struct compacted compacted;
     int64_t last_append_ms;
     struct epochs epochs;
@@ -127,6 +131,11 @@ struct log {
     int64_t repaired_from, repaired_next; /* the offsets that were repaired last */
     int64_t examined_from;                /* repair_examine_again */
     bool passes_gaps;                     /* log_pass_gaps */
+    bool is_replicated;                   /* log_set_replicated */
+    bool was_restored;                    /* log_was_restored */
+    bool is_flush_paused;                 /* until flush_resume */
+    unsigned tail_failures;               /* consecutive failed reads of the last block */
+    unsigned index_writes;                /* aborted indexes that are being written */
     int64_t compact_after_ms; /* it failed: not again before this moment (mono) */
     int64_t compact_resume; /* where the key map was full behind damage; 0: it was not */
     TAILQ_ENTRY(log) dirty_link;
@@ -188,6 +197,12 @@ struct segment *log_segment_after(const struct log *log, const struct segment *s
  * takes over the reference; what was in memory of them is forgotten. */
 void log_replace_segments(struct log *log, struct segment **old, uint32_t count,
                           struct segment *fresh);
+/* Bytes of the sealed segments that begin before `compacted.clean_end`. */
+uint64_t log_clean_bytes(const struct log *log);
+/* The log is led here. An unfinished copy gives up what it knew of later offsets. */
+void log_end_copy(struct log *log);
+/* The horizon wants records compacted that lie in the active segment. */
+bool log_lags_horizon(const struct log *log);
 /* Raise log_sparse_end and log_buried_end, in memory at once and with a frame in the
  * group that is returned. */
 journal_seq log_announce_gaps(struct log *log, int64_t sparse_end, int64_t buried_end);
@@ -207,14 +222,24 @@ void log_keep_house(struct log *log, int64_t wall_ms);
 
 /* log_transactions.c: drops the ranges that no reader and no truncation needs. */
 void log_settle_transactions(struct log *log);
+/* The table keeps too many aborted transactions that end in the active segment. */
+bool log_has_many_aborts(const struct log *log);
+/* Fills `read->aborted` if the read wants that. False if the index of the segment with
+ * `read->from` must be loaded first. */
+bool log_list_aborted(struct log *log, struct log_read *read);
+/* The read knows that no aborted or open transaction overlaps these offsets of it. */
+bool log_read_is_committed(const struct log_read *read, int64_t from, int64_t next);
 /* `held_from`, or where an unfinished transaction begins before it. */
 int64_t log_stable_end(const struct log *log);
 
-/* log_expiry.c: retention wants nothing any more that lies before this offset. */
-int64_t log_expired_end(const struct log *log, int64_t wall_ms);
+/* log_expiry.c: trims what retention does not keep. */
+void log_expire(struct log *log, int64_t wall_ms);
 /* The wall time that a segment's age counts from, for retention and compaction; -1: not
  * known. */
 int64_t log_segment_time(const struct log *log, const struct segment *s);
+/* The same for some of its records, of which that is the largest timestamp. */
+int64_t log_records_time(const struct log *log, const struct segment *s,
+                         int64_t max_timestamp);
 /* The wall clock is trusted, and was not set during the last `ms`. */
 bool log_clock_is_steady(const struct log *log, int64_t wall_ms, int64_t ms);
 

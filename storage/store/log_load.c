@@ -12,6 +12,7 @@
 #include "storage/segment/scan.h"
 #include "storage/store/store_inner.h"
 #include "storage/segment/superseded.h"
+#include "storage/segment/transactions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -91,7 +92,8 @@ static enum status load_quarantine_segment(struct load *l, int64_t base)
     return st;
 }
 
-/* The bases of the segment files, in order. What compaction had not finished goes. */
+/* The bases of the segment files, in order. What compaction had not finished goes, and
+ * so do the aborted indexes of segments that are gone. */
 static enum status list_segments(struct load *l)
 {
     char path[PATH_BYTES];
@@ -118,9 +120,16 @@ static enum status list_segments(struct load *l)
         }
         bases[n++] = base;
     }
-    free(op.names);
     if (n > 1)
         qsort(bases, n, sizeof *bases, by_base);
+    for (const char *name = op.names; *name != '\0' && !st; name += strlen(name) + 1) {
+        if (!path_parse_aborted_index(name, &base) ||
+            (n > 0 && bsearch(&base, bases, n, sizeof base, by_base) != NULL))
+            continue;
+        path_aborted_index(path, &l->log->id, base);
+        st = disk_remove(l->disk, path);
+    }
+    free(op.names);
     if (st) {
         free(bases);
         return st;
@@ -207,7 +216,7 @@ static enum status load_index(struct load *l, uint64_t position_max, bool *is_go
     st = disk_read_all(l->disk, path, INDEX_FILE_MAX, &data, &len);
     *is_good = st == STATUS_NOT_FOUND;
     if (st)
-        return st == STATUS_NOT_FOUND || st == STATUS_TOO_MANY ? STATUS_OK : st;
+        return st == STATUS_NO_FILES || st == STATUS_NO_MEMORY ? st : STATUS_OK;
     good = index_decode(&s->index, (struct bytes){data, len}, s->base,
                         (uint64_t)l->log->config.index_interval_bytes, position_max);
     free(data);
@@ -361,6 +370,8 @@ static void join_segments(struct log *log)
         s->next = next;
         if (found != next && after != NULL && s->max_timestamp < after->max_timestamp)
             s->max_timestamp = after->max_timestamp;
+        if (found != next && after != NULL && s->written_ms < after->written_ms)
+            s->written_ms = after->written_ms;
         if (found != next)
             scrub_suspect(log, s, found < next ? found : s->base);
         after = s;
@@ -451,6 +462,19 @@ static enum status load_unknown(struct load *l)
     return STATUS_OK;
 }
 
+/* Compaction only shrinks files. Older ones hold superseded and aborted records again. */
+static void load_check_for_restore(struct log *log, uint64_t clean_bytes)
+{
+    const struct compacted c = log->compacted;
+
+    log->was_restored = clean_bytes > 0 && log_clean_bytes(log) > clean_bytes;
+    if (!log->was_restored)
+        return;
+    MARK("compacted segments were restored from a copy");
+    log->compacted =
+        (struct compacted){.sparse_end = c.sparse_end, .buried_end = c.buried_end};
+}
+
 enum status log_load(struct log *log, struct disk *d, struct checkpoint_log *known)
 {
     const struct store_options *o = &log->store->options;
@@ -483,6 +507,13 @@ enum status log_load(struct log *log, struct disk *d, struct checkpoint_log *kno
     if (!l.reads_all)
         log->committed =
             known->state.committed < log->end ? known->state.committed : log->end;
+    log->opened_end = log->end;
+    log->wanted_end = log->compacted.clean_end;
+    /* Checkpoints of older releases do not say that these ranges are dropped. */
+    transactions_settle(producers_transactions(log->producers), 0,
+                        log->compacted.clean_end);
+    if (!l.reads_all)
+        load_check_for_restore(log, known->state.clean_bytes);
     join_segments(log);
     epochs_truncate(&log->epochs, log->end); /* it brought no record */
     log->tail_epoch = epochs_last(&log->epochs);

@@ -63,6 +63,9 @@ void log_read_release(struct log_read *read)
     read->slices = NULL;
     read->slice_count = read->slice_capacity = 0;
     read->bytes = 0;
+    free(read->aborted.items);
+    read->aborted = (struct transaction_ranges){0};
+    read->has_listed_aborted = false;
 }
 
 void log_read_begin(struct log *log, struct log_read *r)
@@ -137,7 +140,7 @@ bool log_read_hot(struct log *log, struct log_read *r)
     bool is_lost = false;
 
     if (has_batches) {
-        if (r->from < log_hot_offset(log))
+        if (r->from < log_hot_offset(log) || !log_list_aborted(log, r))
             return false;
         first = hot_find(log, r->from);
         is_lost = first < log->hot_end && hot_is_fill(log, log_hot(log, first));
@@ -455,6 +458,8 @@ static bool fill_gap(struct cold *c, const struct gap *gap)
     buf = buf_new(BATCH_HEADER);
     CHECK(buf != NULL);
     c->after = damage_fill(buf->data, from, next, epoch >= 0 ? epoch : 0);
+    if (log_read_is_committed(r, from, c->after))
+        damage_set_fill_committed(buf->data);
     log_read_add(r, slice_of(buf, buf->data, BATCH_HEADER));
     buf_unref(buf);
     return true;
@@ -471,6 +476,10 @@ static void pass_gap(struct cold *c, const struct gap *gap)
         return;
     }
     while (gap->next > c->after) {
+        if (gap->is_unreadable) {
+            finish(c, STATUS_STORAGE_FAILED);
+            return;
+        }
         if (!c->log->passes_gaps || c->read->stops_at_damage) {
             finish(c, STATUS_CORRUPT);
             return;
@@ -756,6 +765,8 @@ void log_read_cold(struct log *log, struct log_read *r)
 {
     struct segment *s = log->segments[log_find_segment(log, r->from)];
 
-    if (!prefetch_join(s, r))
+    if (!log_list_aborted(log, r))
+        aborted_index_await(log, s, r);
+    else if (!prefetch_join(s, r))
         log_read_segment(log, s, r);
 }

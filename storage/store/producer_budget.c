@@ -63,7 +63,7 @@ void producer_budget_tick(struct store *s)
     s->aborted_transactions = 0;
     for (size_t i = 0; (log = map_next(&s->logs, &i)) != NULL;) {
         count += producers_count(log->producers);
-        s->aborted_transactions += transactions_aborted_count(log_transactions(log));
+        s->aborted_transactions += transactions_aborted_count(log_transactions(log), 0);
     }
     if (count <= max)
         return;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A job brings one thing into a new quarantine folder: a log's directory or a file by
- * renaming it, the tail of a log by copying it. Each kind of job is a list of steps. */
+ * renaming it, the tail of a log by copying it, its oldest segments by linking them. Each
+ * kind of job is a list of steps. */
 #include "storage/store/quarantine_inner.h"
 
 #include "proto/base/check.h"
@@ -25,6 +26,7 @@ enum job_step {
     JOB_SYNC_QUARANTINE,
     JOB_RENAME,
     JOB_COPY,
+    JOB_LINK,
     JOB_SYNC_FOLDER,
     JOB_SYNC_SOURCE,
     JOB_DONE,
@@ -38,6 +40,9 @@ static const enum job_step file_steps[] = {
     JOB_RENAME,          JOB_SYNC_FOLDER, JOB_SYNC_SOURCE, JOB_DONE};
 static const enum job_step tail_steps[] = {
     JOB_MAKE_QUARANTINE, JOB_SYNC_ROOT, JOB_MAKE_FOLDER, JOB_SYNC_QUARANTINE, JOB_COPY,
+    JOB_SYNC_FOLDER,     JOB_DONE};
+static const enum job_step segment_steps[] = {
+    JOB_MAKE_QUARANTINE, JOB_SYNC_ROOT, JOB_MAKE_FOLDER, JOB_SYNC_QUARANTINE, JOB_LINK,
     JOB_SYNC_FOLDER,     JOB_DONE};
 
 struct quarantine_job {
@@ -56,8 +61,8 @@ struct quarantine_job {
     quarantine_done *done; /* a file */
     void *ctx;
 
-    struct log *log;       /* a tail; with a reference */
-    int64_t at;            /* the next offset to copy */
+    struct log *log;       /* a tail or segments; with a reference */
+    int64_t at;            /* the next offset to copy or link */
     unsigned failed_reads; /* at that offset */
     bool is_partial;
     uint64_t position;
@@ -265,6 +270,43 @@ static void tail_read(struct quarantine_job *job)
     log_read_cold(log, &job->read);
 }
 
+/* ---- linking segments ---- */
+
+static void job_link_next(struct quarantine_job *job);
+
+/* A file that is missing has no records to keep. */
+static void job_on_linked(struct disk_op *op)
+{
+    struct quarantine_job *job = container_of(op, struct quarantine_job, op);
+
+    if (op->status == STATUS_NOT_FOUND)
+        op->status = STATUS_OK;
+    if (job_completed(op)->status != STATUS_OK)
+        job_finish(job);
+    else
+        job_link_next(job);
+}
+
+static void job_link_next(struct quarantine_job *job)
+{
+    const struct log *log = job->log;
+    const struct segment *s;
+
+    if (log->closed || job->at >= log->quarantined.head_end || job->at >= log->end) {
+        job->step++;
+        job_take_step(job);
+        return;
+    }
+    s = log->segments[log_find_segment(log, job->at)];
+    job->at = s->next;
+    path_segment(job->source, &log->id, s->base);
+    snprintf(job->path, sizeof job->path, "%s%s", job->folder, strrchr(job->source, '/'));
+    job_submit(job, (struct disk_op){.kind = DISK_LINK,
+                                     .path = job->source,
+                                     .path2 = job->path,
+                                     .done = job_on_linked});
+}
+
 /* ---- the steps -----------------------------------------------------------------------
  */
 
@@ -323,6 +365,7 @@ static void job_take_step(struct quarantine_job *job)
                  job->at);
         job_open(job, job->path, DISK_CREATE | DISK_EXCLUSIVE);
         break;
+    case JOB_LINK: job_link_next(job); break;
     case JOB_SYNC_FOLDER: job_sync_directory(job, job->folder); break;
     case JOB_SYNC_SOURCE:
         *strrchr(job->source, '/') = '\0';
@@ -393,12 +436,33 @@ bool quarantine_tail(struct log *log, int64_t from, enum deletion_reason reason)
         return true;
     }
     MARK("a log's tail goes to the quarantine");
-    *saved = (struct log_quarantined){from, log->end, log->cuts, true};
+    *saved = (struct log_quarantined){
+        .from = from, .end = log->end, .cuts = log->cuts, .is_copying = true};
     job = job_new(s, tail_steps, "", log->id, reason);
     job->log = log_ref(log);
     job->at = from;
     quarantine_run(s);
     return false;
+}
+
+int64_t quarantine_segments(struct log *log, int64_t end, enum deletion_reason reason)
+{
+    struct log_quarantined *saved = &log->quarantined;
+    struct quarantine_job *job;
+
+    CHECK(end > log->start && end <= log->flushed);
+    if (saved->is_copying)
+        return log->start;
+    if (saved->head_end > log->start)
+        return saved->head_end < end ? saved->head_end : end;
+    MARK("expired segments go to the quarantine");
+    saved->head_end = end;
+    saved->is_copying = true;
+    job = job_new(log->store, segment_steps, "", log->id, reason);
+    job->log = log_ref(log);
+    job->at = log->start;
+    quarantine_run(log->store);
+    return log->start;
 }
 
 void quarantine_log_files(struct log *log, enum deletion_reason reason)

@@ -23,6 +23,11 @@
  * left out, and that is reported. */
 bool quarantine_tail(struct log *log, int64_t from, enum deletion_reason reason);
 
+/* Before log_trim(log, end), at a segment's end: gives the files before `end` a second
+ * name in the quarantine. Returns the offset up to which that is durable or has failed;
+ * call again for the rest. */
+int64_t quarantine_segments(struct log *log, int64_t end, enum deletion_reason reason);
+
 /* Before store_log_delete or store_log_restart: false until all of the log is durable in
  * its segment files; call again. After true the caller must delete or restart the log at
  * once, and its directory goes to the quarantine, also if the process crashes first. */

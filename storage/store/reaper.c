@@ -48,6 +48,19 @@ static struct removal *removal_new(journal_seq after)
     return v;
 }
 
+void reaper_add_aborted_index(struct log *log, const struct segment *segment,
+                              journal_seq after)
+{
+    struct removal *v;
+
+    if (log_transactions(log) == NULL)
+        return;
+    v = removal_new(after);
+    v->log = log_ref(log);
+    path_aborted_index(v->path, &segment->id, segment->base);
+    TAILQ_INSERT_TAIL(&log->store->reaper.queue, v, link);
+}
+
 void reaper_add_segment(struct log *log, struct segment *segment, journal_seq after)
 {
     struct store *s = log->store;
@@ -61,6 +74,7 @@ void reaper_add_segment(struct log *log, struct segment *segment, journal_seq af
     path_segment(data->path, &segment->id, segment->base);
     TAILQ_INSERT_TAIL(&s->reaper.queue, index, link);
     TAILQ_INSERT_TAIL(&s->reaper.queue, data, link);
+    reaper_add_aborted_index(log, segment, after);
     s->stats.segments_deleted++;
 }
 
@@ -141,7 +155,7 @@ static void rename_next(struct store *s)
 
     /* A job may still be writing into the directory. */
     if (v == NULL || r->renaming || v->after > s->durable || v->log->flush != NULL ||
-        v->log->compacting || v->log->is_repairing)
+        v->log->compacting || v->log->is_repairing || v->log->index_writes > 0)
         return;
     /* The removal of one of its segments must not reach the next log of this name. */
     if (r->removing && TAILQ_FIRST(&r->queue)->log == v->log)

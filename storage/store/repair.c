@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/record/marker.h"
 #include "storage/store/log_invariant.h"
 #include "storage/store/scrub.h"
 #include "storage/store/store_inner.h"
@@ -99,6 +100,9 @@ static size_t repair_fit(const struct log *log, const struct segment *s,
         if (batch_parse(rest, &b) || !batch_checksum_ok(&b, rest) ||
             !log_batch_follows(log, *next, &b))
             return 0;
+        /* The table of transactions lacks it, so only a copy of the whole log helps. */
+        if (gap->has_fill && batch_is_transactional(&b))
+            return 0;
         if (b.base_offset >= gap->next) { /* the gap's last offsets were compacted away */
             *next = gap->next;
             break;
@@ -149,12 +153,6 @@ static void repair_extend_segment(struct repair *r)
     r->log->store->wants_cycle = true;
 }
 
-static void repair_forget_gap(struct damage *d, struct gap *gap)
-{
-    d->gap_count--;
-    memmove(gap, gap + 1, (size_t)(d->gaps + d->gap_count - gap) * sizeof *gap);
-}
-
 bool repair_examine_again(struct log *log, int64_t from)
 {
     struct segment *s;
@@ -164,7 +162,7 @@ bool repair_examine_again(struct log *log, int64_t from)
         from == log->examined_from)
         return false;
     log->examined_from = from;
-    repair_forget_gap(&s->damage, gap);
+    damage_remove_gap(&s->damage, gap);
     log_suspect(log, from);
     return true;
 }
@@ -174,12 +172,15 @@ static void repair_shrink_gap(struct repair *r, struct gap *gap)
     MARK("a damaged range is repaired");
     gap->position += r->iov.iov_len;
     gap->from = r->next;
+    /* As the file's time: the repaired records may be newer than the segment's others. */
+    if (r->segment->written_ms < r->log->store->now.wall_ms)
+        r->segment->written_ms = r->log->store->now.wall_ms;
     if (gap->position > gap->end) {
         gap->end = gap->position;
         repair_extend_segment(r);
     }
     if (gap->position == gap->end && gap->from == gap->next)
-        repair_forget_gap(&r->segment->damage, gap);
+        damage_remove_gap(&r->segment->damage, gap);
     if (r->log->repaired_next != r->from)
         r->log->repaired_from = r->from;
     r->log->repaired_next = r->next;

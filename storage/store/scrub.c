@@ -18,6 +18,7 @@ enum {
     /* Active segments are part of a pass at most this often, so that an idle broker with
      * little data does not read it every second. */
     ACTIVE_EVERY_MS = 10000,
+    RETRY_MS = 3000, /* between two reads of a segment's unreadable gaps */
 };
 
 static struct store *store_of(struct scrub *u)
@@ -53,6 +54,21 @@ void scrub_suspect(struct log *log, struct segment *segment, int64_t offset)
     go_on(u);
 }
 
+void scrub_retry_unreadable(struct log *log, struct segment *segment)
+{
+    struct damage *d = &segment->damage;
+    const int64_t now_ms = log->store->now.mono_ms;
+
+    for (uint32_t i = 0; i < d->gap_count && now_ms >= d->retry_ms; i++) {
+        const struct gap *gap = &d->gaps[d->retries++ % d->gap_count];
+
+        if (!gap->is_unreadable)
+            continue;
+        d->retry_ms = now_ms + RETRY_MS;
+        scrub_suspect(log, segment, gap->from);
+    }
+}
+
 /* From a place that the index knows on. Where the write-behind is at work, the file ends
  * with what it has brought there. */
 static void begin(struct scrub *u, struct log *log, struct segment *segment,
@@ -65,7 +81,7 @@ static void begin(struct scrub *u, struct log *log, struct segment *segment,
     u->next = segment->base + from.offset;
     u->limit = segment->flushed;
     u->end = segment == log->flushing ? log->flushed : segment->next;
-    u->in_gap = u->has_jumped = u->careful = u->is_outdated = false;
+    u->in_gap = u->has_jumped = u->careful = u->is_outdated = u->is_in_old_gap = false;
     u->need = 0;
 }
 
@@ -119,6 +135,8 @@ static struct segment *scrub_next_segment(const struct scrub *u)
         if (s == log->flushing &&
             (!u->includes_active || log->cut != NULL || s->flushed == 0))
             break;
+        if (s->base >= u->walked_end)
+            break;
         if (s->base >= u->walked_upto && s->next > s->base)
             return s;
     }
@@ -138,10 +156,13 @@ static void walk_next_log(struct scrub *u)
     }
     u->walked = map_next(&store_of(u)->logs, &u->log_at);
     u->walked_upto = 0;
-    if (u->walked != NULL)
-        log_ref(u->walked);
-    else
-        u->log_at = 0;
+    if (u->walked != NULL) {
+        u->walked_end = log_ref(u->walked)->end;
+        return;
+    }
+    u->log_at = 0;
+    if (u->includes_active)
+        store_of(u)->stats.scrub_pass_ms = now_ms;
 }
 
 static void begin_next(struct scrub *u)
@@ -239,12 +260,15 @@ static bool look_at_batch(struct scrub *u, struct bytes data, bool file_ends)
             u->gap = u->jump;
         }
         step_over(u, size);
+        u->gap.has_fill |= damage_is_fill(&b);
         return true;
     }
     u->has_jumped = !u->in_gap && b.base_offset > u->next;
     u->jump = (struct gap){.position = u->position, .from = u->next};
     if (u->in_gap)
         close_gap(u, b.base_offset);
+    u->is_in_old_gap =
+        !PLANT(62) && damage_note_batch(&u->segment->damage, u->position, &b);
     u->position += b.size;
     u->next = batch_next_offset(&b);
     return true;
@@ -252,7 +276,7 @@ static bool look_at_batch(struct scrub *u, struct bytes data, bool file_ends)
 
 static bool has_seen_enough(const struct scrub *u)
 {
-    return u->urgent && !u->in_gap &&
+    return u->urgent && !u->in_gap && !u->is_in_old_gap &&
            (u->has_jumped ? u->jump.from : u->next) > u->suspects[0].offset;
 }
 
@@ -295,7 +319,7 @@ static void look(struct scrub *u, size_t bytes)
  */
 
 /* Nothing could be read from here on. Smaller pieces tell where exactly; and only if that
- * lasts is the place as good as damaged. */
+ * lasts does the place become an unreadable gap. */
 static void stumble(struct scrub *u)
 {
     struct damage *d = &u->segment->damage;
@@ -314,6 +338,7 @@ static void stumble(struct scrub *u)
         finish(u);
     } else {
         step_over(u, 0);
+        u->gap.is_unreadable = !PLANT(62);
     }
 }
 
@@ -452,13 +477,18 @@ void scrub_tick(struct store *s)
     bool busy = used - u->used_by_others > (uint64_t)u->rate;
 
     u->used_by_others = used;
-    u->left = busy ? 0 : u->rate;
+    u->left = busy ? (u->rate + 1) / 2 : u->rate;
     go_on(u);
 }
 
 void store_scrub(struct store *s, int64_t bytes_per_second)
 {
     s->scrub.rate = bytes_per_second;
+}
+
+int64_t store_scrub_rate(const struct store *s)
+{
+    return s->scrub.rate;
 }
 
 uint64_t store_await_scrub(struct store *s)

@@ -4,7 +4,8 @@
  * has two reasons. Somebody met damage while reading: then it looks at once how far that
  * goes. Or nobody did: then it goes through all segment files, slowly, again and again,
  * so that damage is found while another replica is whole and not on the day when it is
- * needed. It rests while others use the disk.
+ * needed. It reads at half its rate while others use the disk. A gap that reads well
+ * again is forgotten.
  *
  * It walks from batch to batch. Where none follows that is whole, the next place to look
  * is where the damaged batch's own header says that it ends, but never beyond the next
@@ -37,6 +38,7 @@ struct scrub {
     uint64_t position, limit; /* of the next batch; of the good bytes */
     int64_t next, end;        /* the offsets there */
     bool in_gap;
+    bool is_in_old_gap; /* the next batch lies in a gap of an earlier examination */
     struct gap gap;
     bool has_jumped; /* offsets are missing before the last batch, so its own is unproven
                       */
@@ -56,12 +58,15 @@ struct scrub {
     size_t log_at;
     struct log *walked;   /* with a reference */
     int64_t walked_upto;  /* segments with a lower base offset are done */
+    int64_t walked_end;   /* the log's end at first: a pass must end although logs grow */
     bool includes_active; /* this pass reads the segments that still grow */
     int64_t active_due_ms;
 };
 
 /* Somebody read `segment` and did not find the batch that must stand at `offset`. */
 void scrub_suspect(struct log *log, struct segment *segment, int64_t offset);
+/* Call often. Every few seconds one unreadable gap of the segment is read again. */
+void scrub_retry_unreadable(struct log *log, struct segment *segment);
 /* The scrub waits while the log that it looks at is being repaired. This ends the wait.
  * `changed`: the segment that the repair has changed, or NULL. */
 void scrub_after_repair(struct store *s, const struct segment *changed);

@@ -353,6 +353,7 @@ static void store_init(struct store *s, struct disk *d, const struct store_optio
     TAILQ_INIT(&s->cycle.syncs_left);
     reaper_init(&s->reaper);
     TAILQ_INIT(&s->quarantine.jobs);
+    TAILQ_INIT(&s->aborted_indexes.list);
     pieces_open(s);
     flush_open(s);
     bulk_open(s);
@@ -550,11 +551,12 @@ void store_tick(struct store *s, struct instant now)
     if (s->failed)
         return;
     if (s->now.mono_ms == 0)
-        s->cycle.begun_ms = now.mono_ms;
+        s->cycle.begun_ms = s->stats.scrub_pass_ms = now.mono_ms;
     else
         watch_clock(s, now);
     s->now = now;
     s->no_space = false;
+    flush_resume(s);
     ask_space(s);
     journal_trim(s->journal);
     pieces_trim(s);
@@ -562,6 +564,7 @@ void store_tick(struct store *s, struct instant now)
     producer_budget_tick(s);
     compactor_tick(s);
     scrub_tick(s);
+    aborted_indexes_tick(s);
     quarantine_tick(s);
     store_turn_end(s);
     flush_trim(s);
@@ -598,6 +601,7 @@ static void settle(struct store *s)
 {
     s->closing = true;
     compactor_forget(s, NULL);
+    flush_resume(s);
     while (!s->failed && !s->no_space && !is_settled(s)) {
         store_turn_end(s);
         /* No file can be had for what waits, and nothing would change that. */
@@ -649,6 +653,7 @@ enum status store_close(struct store *s)
     drop_unsynced(&s->cycle.unsynced);
     cycle_release(s);
     scrub_release(s);
+    aborted_indexes_release(s);
     drop_logs(s);
     reaper_release(&s->reaper);
     reaper_init(&s->reaper);

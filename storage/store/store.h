@@ -133,8 +133,9 @@ STATUS_MUST_CHECK enum status store_admit(const struct store *s);
 bool store_awaits_disk(const struct store *s);
 
 /* How much of the segments is read each second to see whether it is whole; 0: nothing.
- * While others move more than that, it waits. */
+ * While others move more than that, half as much is read. */
 void store_scrub(struct store *s, int64_t bytes_per_second);
+int64_t store_scrub_rate(const struct store *s);
 /* For a start: blocks until every place where a read failed has been examined. Returns
  * the number of damaged ranges found so far; a read can pass those. */
 uint64_t store_await_scrub(struct store *s);
@@ -170,6 +171,9 @@ bool store_has_backlog(const struct store *s);
  * tombstones or producer state, and nothing within min.compaction.lag.ms. Time that
  * `steps` skipped does not count as age. Until the first call the clock is trusted. */
 void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps *steps);
+/* No other broker confirms the clock, so a long stop and a wrong clock look alike: what
+ * is overdue when a log's retention first runs goes to the quarantine. */
+void store_set_clock_unwitnessed(struct store *s, bool is_unwitnessed);
 
 /* Now and then (every second or so): roll by age, retention, write-behind of the idle,
  * free space. */
@@ -182,6 +186,7 @@ struct store_stats {
     uint64_t free_bytes, disk_bytes; /* of the file system, when it was last asked */
     uint64_t segment_bytes_written, segment_syncs, cold_reads, cold_read_bytes, hot_reads;
     uint64_t segments_deleted, scrubbed_bytes;
+    int64_t scrub_pass_ms; /* end of the last full pass, or the first tick (mono) */
     uint64_t compactions, compaction_bytes_read, compaction_bytes_freed;
 };
 

@@ -5,6 +5,7 @@
  * durable (tell the owner), flushed (hot batches may go) and evicted (they are gone). */
 #pragma once
 
+#include "storage/store/aborted_index.h"
 #include "storage/store/checkpoint_copy.h"
 #include "storage/store/compactor.h"
 #include "storage/store/log_inner.h"
@@ -146,6 +147,7 @@ struct store {
     struct quarantine quarantine;
     struct compactor compactor;
     struct scrub scrub;
+    struct aborted_indexes aborted_indexes;
     struct hot_pool *small_pieces; /* that files are read into */
     struct hot_pool *large_pieces;
     unsigned prefetches; /* under way (prefetch.h) */
@@ -162,15 +164,17 @@ struct store {
     bool logs_dir_made;
     bool logs_dir_unsynced;
     bool failed;
-    size_t aborted_transactions; /* of all logs, at the last tick */
+    size_t aborted_transactions; /* in the tables of all logs, at the last tick */
     bool no_space; /* a write met a full disk; tried again at the next tick */
     bool holds;    /* the owner waits for more before the next commit */
     bool closing;
-    size_t under_way; /* operations besides those of `files` */
-    size_t house_at;  /* the log that the next tick's house-keeping begins with */
+    bool has_paused_flush; /* flush_resume */
+    size_t under_way;      /* operations besides those of `files` */
+    size_t house_at;       /* the log that the next tick's house-keeping begins with */
     struct instant now;
     int64_t clock_set_ms;  /* then the wall clock was last found to have been set */
     bool is_clock_suspect; /* store_set_clock */
+    bool is_clock_unwitnessed;
     struct clock_steps clock_steps;
     disk_file root; /* the data directory, for syncing names in it */
     struct disk_op space_op;
@@ -228,6 +232,8 @@ void flush_unqueue(struct log *log);
 bool flush_is_wanted(const struct log *log);
 void flush_run(struct store *s);
 bool flush_is_idle(const struct store *s);
+/* Queues the logs whose last block could not be read. */
+void flush_resume(struct store *s);
 /* Another group is durable, and with it notes (bulk.h) of what the log's segment has;
  * jobs may have waited for one. */
 void flush_noted(struct log *log);
@@ -255,6 +261,8 @@ void cycle_advance(struct store *s);
 void reaper_init(struct reaper *r);
 void reaper_release(struct reaper *r);
 void reaper_add_segment(struct log *log, struct segment *segment, journal_seq after);
+void reaper_add_aborted_index(struct log *log, const struct segment *segment,
+                              journal_seq after);
 void reaper_add_log(struct store *s, struct log *log, journal_seq after);
 void reaper_add_directory(struct store *s, const char *path);
 /* A directory that a deleted log was renamed to: it is removed, or goes to the

@@ -49,6 +49,8 @@ enum status store_log_open(struct store *s, struct log_id id,
         }
         checkpoint_forget(&s->known, &id);
         log->recovered = true;
+        if (log->was_restored)
+            store_mark_dirty(s, log);
     } else {
         log->flushing = log_add_segment(log, 0);
         log->barred = s->last_deletion;

@@ -72,14 +72,14 @@ static size_t settings(const struct swarm *s, int topic, Leat__ConfigEntry *e)
         char *key, *value;
     } rows[] = {
         {true, "min.insync.replicas", min},
-        {true, "segment.bytes", segment},
+        {!s->differ, "segment.bytes", segment},
         {s->index_bytes > 0, "index.interval.bytes", interval},
         {topic == swarm_unclean_topic(s), "unclean.leader.election.enable", "true"},
         {s->hasty != 0, "flush.messages", "9223372036854775807"},
         {swarm_expires(s, topic), "retention.ms", "1000"},
         {swarm_compacts(s, topic), "cleanup.policy", "compact"},
-        {swarm_compacts(s, topic), "segment.ms", "2000"},
-        {swarm_compacts(s, topic), "min.cleanable.dirty.ratio", "0.1"},
+        {swarm_compacts(s, topic) && !s->differ, "segment.ms", "2000"},
+        {swarm_compacts(s, topic) && !s->differ, "min.cleanable.dirty.ratio", "0.1"},
         {swarm_compacts(s, topic), "delete.retention.ms", "1000"},
     };
     size_t count = 0;

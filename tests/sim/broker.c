@@ -7,6 +7,7 @@
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "storage/store/store.h"
 #include "storage/recovery/store_recover.h"
@@ -352,6 +353,28 @@ static void set_number(struct config *c, enum config_key key, int64_t v)
     c->values[key].number = c->base[key].number = v;
 }
 
+static void set_topic_default(struct config *c, const char *key, const char *value)
+{
+    char why[160];
+
+    CHECK(!config_set(c, bytes_of(key), value, CONFIG_FROM_FILE, why));
+}
+
+/* Replicas get other segment boundaries, and compact at other times. */
+static void configure_differences(const struct sim_broker *b, struct config *c)
+{
+    static const char *const ratios[] = {"0.1", "0.95", "0.5"};
+    static const char *const roll_times[] = {"2000", "1000", "4500", "3000"};
+    char bytes[24];
+
+    snprintf(bytes, sizeof bytes, "%lld",
+             (long long)b->swarm->segment_kb * 1024 + b->number * 24000LL);
+    set_topic_default(c, "segment.bytes", bytes);
+    set_topic_default(c, "min.cleanable.dirty.ratio", ratios[b->number % 3]);
+    if (b->swarm->compacted || b->swarm->brief)
+        set_topic_default(c, "segment.ms", roll_times[b->number % 4]);
+}
+
 static void configure(struct sim_broker *b)
 {
     const struct swarm *s = b->swarm;
@@ -383,6 +406,10 @@ static void configure(struct sim_broker *b)
         "User:ANONYMOUS";
     if (s->guest == GUEST_ACL_IN_FILES)
         set_number(c, CONFIG_ACL, ACL_MODE_ENFORCE);
+    if (s->differ)
+        configure_differences(b, c);
+    if (b->has_forgotten_retention)
+        set_topic_default(c, "retention.ms", "1000");
     b->config = c;
 }
 
@@ -473,6 +500,10 @@ void sim_broker_start(struct sim_broker *b)
     if (b->life != BROKER_DOWN)
         return;
     world_unset(b->world, &b->comeback);
+    if (simdisk_has_late_write(b->disk) && !PLANT(64)) { /* as data_dir_open waits */
+        world_set(b->world, &b->comeback, b->world->now + 50 * MILLISECOND);
+        return;
+    }
     b->failed = b->leaving = b->stopping = b->dark = b->format_raised = false;
     b->in_server = 0;
     memset(b->asked, 0, sizeof b->asked);

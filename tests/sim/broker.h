@@ -64,12 +64,13 @@ struct sim_broker {
     struct sim_shard shards[SIM_SHARDS];
     struct event turn, disk_ready, comeback, leave_over;
     bool failed, leaving, stopping, ambushed;
-    bool dark;              /* it is down for want of power */
-    bool absent;            /* for good, as far as the others can know */
-    bool rotten;            /* bits turned on its disk, and it was not opened since */
-    bool was_damaged;       /* one of its disks, ever */
-    bool was_full;          /* its disk had a limit during this life */
-    bool is_starting;       /* inside sim_broker_start */
+    bool dark;        /* it is down for want of power */
+    bool absent;      /* for good, as far as the others can know */
+    bool rotten;      /* bits turned on its disk, and it was not opened since */
+    bool was_damaged; /* one of its disks, ever */
+    bool has_forgotten_retention; /* its default keeps records for one second */
+    bool was_full;                /* its disk had a limit during this life */
+    bool is_starting;             /* inside sim_broker_start */
     bool is_healed;         /* its disks have no more stragglers and listing errors */
     unsigned orderly_stops; /* in a row */
     unsigned in_server;     /* requests that the node has, and by api */

@@ -38,7 +38,7 @@ struct trouble {
     struct lasting *lasting;
     struct planned *plan;
     size_t planned;
-    bool over, has_leapt, has_wiped;
+    bool over, has_leapt, has_wiped, has_forgotten;
     bool spent; /* a disk was damaged, and may be lost by that: no other one may be */
     uint64_t counts[SWARM_COUNT - SWARM_kill];
 };
@@ -240,6 +240,14 @@ static void begin(struct lasting *l)
     case SWARM_odd: make_odd(l, true); break;
     case SWARM_full: sim_broker_fill(b, (uint64_t)(f->b % (1 << 20)) + 1); break;
     case SWARM_stall: fault_stall(b, f->b); break;
+    case SWARM_late_write:
+        if (b->life != BROKER_DOWN)
+            simdisk_hold(b->disk, DISK_WRITE, f->b % 4 > 0 ? "logs/" : "journal-", 1);
+        break;
+    case SWARM_unreadable:
+        simdisk_refuse_reads(b->disk, ".log", (uint64_t)(f->b % 3) * DISK_ALIGN,
+                             f->b / 3 % 2 ? UINT64_MAX : 4 * DISK_ALIGN);
+        break;
     case SWARM_files:
         simdisk_behaviour(b->disk)->descriptors_max =
             simdisk_descriptors(b->disk) + 1 + (unsigned)(f->b % 3);
@@ -258,6 +266,12 @@ static void end(struct lasting *l)
     case SWARM_full: sim_broker_fill(b, 0); break;
     case SWARM_odd: make_odd(l, false); break;
     case SWARM_stall: fault_end_stall(l, b); break;
+    case SWARM_late_write:
+        simdisk_land_late_write(b->disk);
+        simdisk_release(b->disk);
+        sim_broker_wake(b);
+        break;
+    case SWARM_unreadable: simdisk_refuse_reads(b->disk, NULL, 0, 0); break;
     case SWARM_files: simdisk_behaviour(b->disk)->descriptors_max = 0; break;
     default: heal(l); break;
     }
@@ -281,6 +295,12 @@ static void on_over(struct event *e)
     struct trouble *t = l->trouble;
 
     note(t->world, 0, "over", l->fault.a, 0, 0);
+    if (l->fault.kind == SWARM_late_write &&
+        simdisk_detach_held_write(t->brokers[l->fault.a].disk)) {
+        sim_broker_kill(&t->brokers[l->fault.a], SIMDISK_PROCESS, 10 * MILLISECOND);
+        world_set(t->world, e, t->world->now + l->fault.length);
+        return;
+    }
     /* A flapping link is down about as often as it is up. */
     if (l->fault.kind == SWARM_flap && l->fault.b % 16 > 0) {
         l->fault.b--;
@@ -455,6 +475,38 @@ static bool fault_leap(struct trouble *t, const struct fault *f)
     return true;
 }
 
+/* The metadata must have a longer retention that stays: at least one other broker's. */
+static bool fault_forget(struct trouble *t, const struct fault *f)
+{
+    struct sim_broker *b = &t->brokers[f->a];
+    const struct image *image;
+    size_t reported = 0;
+
+    if (t->has_forgotten || b->life == BROKER_DOWN)
+        return false;
+    image = node_image(b->shards[0].node);
+    for (size_t i = 0; i < image->broker_count; i++)
+        reported += image->brokers[i].has_settings;
+    if (reported < 3)
+        return false;
+    t->has_forgotten = b->has_forgotten_retention = true;
+    sim_broker_kill(b, SIMDISK_PROCESS, f->length);
+    return true;
+}
+
+/* The broker may give up the last block of a replicated log, which then is damage. */
+static bool fault_unreadable(struct trouble *t, const struct fault *f)
+{
+    struct fault longer = *f;
+
+    if (t->spent || (t->swarm->old && t->swarm->compacted && t->swarm->admins == 0))
+        return false;
+    t->spent = t->brokers[f->a].was_damaged = true;
+    longer.length = f->b % 2 ? f->length : f->length + 12 * SECOND;
+    last(t, &longer);
+    return true;
+}
+
 static void blackout(struct trouble *t, const struct fault *f)
 {
     for (int64_t i = 0; i < t->swarm->brokers; i++)
@@ -491,6 +543,8 @@ static bool strike(struct trouble *t, const struct fault *f)
     case SWARM_decay: return fault_decay(t, f);
     case SWARM_scorch: return fault_scorch(t, f);
     case SWARM_leap: return fault_leap(t, f);
+    case SWARM_forget: return fault_forget(t, f);
+    case SWARM_unreadable: return fault_unreadable(t, f);
     case SWARM_reset: net_break(t->net, (int)f->a, false); break;
     case SWARM_deaf: net_break(t->net, (int)f->a, true); break;
     case SWARM_sync_error:

@@ -68,7 +68,8 @@ static void range_check_batch(const struct range_scan *s, const struct entry *e)
             bsearch(&(struct transaction_range){.marker = marker->base}, s->aborted.items,
                     s->aborted.count, sizeof *range, range_compare_markers);
     if ((marker == NULL ||
-         (marker->kind == ENTRY_ABORT && marker->base >= s->log->compacted.clean_end)) &&
+         (marker->kind == ENTRY_ABORT && marker->base >= s->log->compacted.clean_end &&
+          marker->base >= transactions_dropped_end(log_transactions(s->log)))) &&
         (range == NULL || range->first > e->base))
         oracle_violation(s->oracle, "T6",
                          "%s: broker %d's table lacks the %s batch at %" PRId64,
@@ -120,17 +121,18 @@ void oracle_check_ranges(struct oracle *o, struct sim_partition *p, int broker,
     int64_t end = log_end(local->log), gap_from, gap_next;
 
     if ((!r->needs_scan && r->changes <= r->log.count * SCAN_STRIDE / 1000) ||
-        history_end(&r->log) != end || log_first_gap(local->log, &gap_from, &gap_next))
+        history_end(&r->log) != end || transactions_first_unknown(table) != NULL ||
+        log_first_gap(local->log, &gap_from, &gap_next))
         return;
-    const struct range_scan s = {.oracle = o,
-                                 .partition = p,
-                                 .broker = broker,
-                                 .batches = &r->log,
-                                 .log = local->log,
-                                 .aborted =
-                                     transactions_list_aborted(table, 0, &end, SIZE_MAX),
-                                 .stable_end = partition_stable_end(local),
-                                 .watermark = local->high_watermark};
+    const struct range_scan s = {
+        .oracle = o,
+        .partition = p,
+        .broker = broker,
+        .batches = &r->log,
+        .log = local->log,
+        .aborted = transactions_list_aborted(table, table, 0, &end, SIZE_MAX),
+        .stable_end = partition_stable_end(local),
+        .watermark = local->high_watermark};
 
     r->needs_scan = false;
     r->changes = 0;

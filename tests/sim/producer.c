@@ -74,13 +74,24 @@ static void drop(struct lane *l, struct shipment *s)
     free(s);
 }
 
-/* Few keys, and now and then one is deleted. */
+/* Few keys, and now and then one is deleted. With `differ`, a window of keys moves on,
+ * and those at its lower end are deleted for good. */
 static void add_keyed(struct producer *p, int64_t time, struct bytes value)
 {
-    const uint8_t key = (uint8_t)prng_below(&p->client.random, SIM_KEYS);
+    enum { WINDOW = 8, DELETED = 2 };
+    const struct town *t = p->client.town;
+    uint8_t key = (uint8_t)prng_below(&p->client.random, SIM_KEYS);
+    bool is_tombstone = chance_one_in(&p->client.random, 6);
 
+    if (t->swarm->differ) {
+        const moment lowest = t->world->now * SIM_KEYS / (t->swarm->seconds * SECOND);
+
+        is_tombstone = key % WINDOW < DELETED;
+        key = (uint8_t)(key % WINDOW +
+                        (lowest < SIM_KEYS - WINDOW ? lowest : SIM_KEYS - WINDOW));
+    }
     build_add(&p->build, time, (struct bytes){&key, 1},
-              chance_one_in(&p->client.random, 6) ? (struct bytes){0} : value, NULL, 0);
+              is_tombstone ? (struct bytes){0} : value, NULL, 0);
 }
 
 static struct shipment *pack(struct lane *l)

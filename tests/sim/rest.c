@@ -113,7 +113,7 @@ static const bool may_outlast_faults[PROBLEM_KINDS] = {
     [PROBLEM_CLOCK_DISAGREES] = true, [PROBLEM_GROUP_LAGGING] = true,
     [PROBLEM_GROUP_UNSTABLE] = true,  [PROBLEM_DISK_SLOW] = true,
     [PROBLEM_JOURNAL_FULL] = true,    [PROBLEM_FILES_SHORT] = true,
-    [PROBLEM_VOTER_SINGLE] = true,
+    [PROBLEM_VOTER_SINGLE] = true,    [PROBLEM_SETTINGS_DIFFER] = true,
 };
 
 static void rest_judge_problems(const struct rest *t)

@@ -212,6 +212,16 @@ static void swarm_draw_transactions(struct swarm *s, uint64_t seed)
     s->txn_members = chance_range(&p, 1, 2);
 }
 
+static void swarm_draw_differences(struct swarm *s, uint64_t seed)
+{
+    struct prng p = world_stream(seed, "differences", 0);
+
+    s->differ = s->brokers > 1 && chance_one_in(&p, 2);
+    s->forget = swarm_maybe(&p, 4, 1, 4);
+    s->unreadable = swarm_maybe(&p, 4, 1, 4);
+    s->late_write = swarm_maybe(&p, 4, 1, 4);
+}
+
 void swarm_vary(struct swarm *s, uint64_t seed)
 {
     struct prng p = world_stream(seed, "variation", 0);
@@ -234,6 +244,7 @@ void swarm_vary(struct swarm *s, uint64_t seed)
     swarm_draw_protocols(s, seed);
     swarm_draw_groups(s, seed);
     swarm_draw_transactions(s, seed);
+    swarm_draw_differences(s, seed);
     if (chance_one_in(
             &p, 5)) /* a broker with an empty disk cannot know a cluster's setting */
         s->guest = s->old || s->wipe + s->rot + s->tear + s->scorch > 0

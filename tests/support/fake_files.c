@@ -121,6 +121,7 @@ enum status fake_files_do(struct fake_files *all, struct disk_op *op, bool full)
         if (f != NULL)
             remove_file(all, f);
         return f ? STATUS_OK : STATUS_NOT_FOUND;
+    case DISK_LINK: return STATUS_IO; /* the fake store expires nothing */
     case DISK_RENAME:
         f = find_file(all, op->path2);
         if (f != NULL)

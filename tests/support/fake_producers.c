@@ -37,3 +37,26 @@ enum status log_admit_transaction(const struct log *log)
 {
     return log->store->disk->media->mood.transactions;
 }
+
+void fake_list_aborted(const struct log *log, struct log_read *read)
+{
+    const struct transactions *table = log_transactions(log);
+
+    if (read->aborts_max > 0)
+        read->aborted =
+            transactions_list_aborted(table, table, read->from, &read->upto,
+                                      log->passes_gaps ? 1 : read->aborts_max);
+}
+
+bool log_batch_is_aborted(struct log *log, const struct batch *b)
+{
+    struct log_read read = {
+        .from = b->base_offset, .upto = b->base_offset + 1, .aborts_max = 1};
+    bool is_aborted = false;
+
+    fake_list_aborted(log, &read);
+    for (size_t i = 0; i < read.aborted.count; i++)
+        is_aborted |= read.aborted.items[i].producer_id == b->producer_id;
+    log_read_release(&read);
+    return is_aborted;
+}

@@ -368,6 +368,15 @@ void store_scrub(struct store *s, int64_t bytes_per_second)
 {
 }
 
+int64_t store_scrub_rate(const struct store *s)
+{
+    return 0;
+}
+
+void store_set_clock_unwitnessed(struct store *s, bool is_unwitnessed)
+{
+}
+
 uint64_t store_await_scrub(struct store *s)
 {
     return 0;
@@ -592,17 +601,6 @@ int64_t log_buried_end(const struct log *log)
     return log->buried_end;
 }
 
-void log_accept_gaps(struct log *log, int64_t sparse_end, int64_t buried_end)
-{
-    log->sparse_end = sparse_end > log->sparse_end ? sparse_end : log->sparse_end;
-    log->buried_end = buried_end > log->buried_end ? buried_end : log->buried_end;
-}
-
-void log_share(struct log *log, int64_t offset)
-{
-    CHECK(offset >= 0);
-}
-
 void log_hold(struct log *log, int64_t offset)
 {
     CHECK(offset <= log->durable);
@@ -662,6 +660,7 @@ static void gather(struct log_read *read)
         read->status = STATUS_OFFSET_OUT_OF_RANGE;
         return;
     }
+    fake_list_aborted(log, read);
     read->slices = must_alloc(log->count * sizeof *read->slices + 1);
     for (size_t i = 0; i < log->count; i++) {
         struct stored_batch *b = &log->batches[i];
@@ -733,6 +732,8 @@ void log_read_release(struct log_read *read)
     free(read->slices);
     read->slices = NULL;
     read->slice_count = 0;
+    free(read->aborted.items);
+    read->aborted = (struct transaction_ranges){0};
 }
 
 void log_read_producers(const struct log *log, int64_t offset, struct log_read *read)

@@ -32,6 +32,8 @@ struct fake_media_mood {
     bool broken;              /* the next journal write fails */
     bool no_new_logs;         /* logs cannot be made */
     enum status transactions; /* what log_admit_transaction says */
+    enum trim_verdict trims;  /* what log_verify_trim says; 0: allowed */
+    struct horizon horizon;   /* of each log by itself */
 };
 
 /* What the broker has asked of its logs. */

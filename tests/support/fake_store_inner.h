@@ -22,7 +22,8 @@ struct log {
     struct stored_batch *batches;
     size_t count, capacity;
     int64_t start, committed, durable, end, append_ms;
-    int64_t sparse_end, buried_end;
+    int64_t sparse_end, buried_end, clean_end;
+    struct horizon horizon;
     int64_t gap_from, gap_next; /* equal: there is none */
     bool passes_gaps;
     int32_t tail_epoch;
@@ -60,3 +61,6 @@ struct store {
     TAILQ_HEAD(, cold_read) cold;
     bool committing, failed;
 };
+
+/* fake_producers.c: fills `read->aborted` if the read wants that. */
+void fake_list_aborted(const struct log *log, struct log_read *read);

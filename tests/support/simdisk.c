@@ -63,6 +63,21 @@ static bool simdisk_transfer_part(struct simdisk *s, struct disk_op *op)
            op->bytes == before + blocks * DISK_ALIGN;
 }
 
+void simdisk_refuse_reads(struct simdisk *s, const char *part, uint64_t from,
+                          uint64_t upto)
+{
+    snprintf(s->refused_part, sizeof s->refused_part, "%s", part != NULL ? part : "");
+    s->refused_from = from;
+    s->refused_upto = part != NULL ? upto : 0;
+}
+
+static bool simdisk_refuses(struct simdisk *s, const struct disk_op *op)
+{
+    return op->kind == DISK_READ && op->offset < s->refused_upto &&
+           op->offset + simdisk_op_bytes(op) > s->refused_from &&
+           strstr(simdisk_op_handle(s, op)->path, s->refused_part) != NULL;
+}
+
 /* False if the operation has more to do. */
 static bool simdisk_take_effect(struct simdisk *s, struct disk_op *op)
 {
@@ -84,6 +99,9 @@ static bool simdisk_take_effect(struct simdisk *s, struct disk_op *op)
     } else if (s->fail_count > 0 && op->kind == s->fail_kind) {
         s->fail_count--;
         op->status = s->fail_status;
+        s->counts.errors++;
+    } else if (simdisk_refuses(s, op)) {
+        op->status = STATUS_IO;
         s->counts.errors++;
     } else if (simdisk_transfer_part(s, op)) {
         return false;
@@ -218,6 +236,7 @@ void simdisk_free(struct simdisk *s)
     names_release(&s->names);
     while (!TAILQ_EMPTY(&s->inodes))
         medium_free_inode(s, TAILQ_FIRST(&s->inodes));
+    writer_release(&s->late_bytes);
     free(s->disk.held); /* if nobody called disk_close */
     free(s);
 }
@@ -315,6 +334,36 @@ void simdisk_set_capacity(struct simdisk *s, uint64_t bytes)
     s->options.capacity = bytes;
 }
 
+bool simdisk_detach_held_write(struct simdisk *s)
+{
+    const struct disk_op *op = TAILQ_FIRST(&s->held);
+
+    if (op == NULL || op->kind != DISK_WRITE || s->late_file != NULL || s->dead)
+        return false;
+    s->late_file = simdisk_handle(s, op->file)->inode;
+    s->late_position = op->offset;
+    writer_release(&s->late_bytes);
+    s->late_bytes = writer_growing();
+    for (unsigned i = 0; i < op->iov_count; i++)
+        write_bytes(&s->late_bytes, op->iov[i].iov_base, op->iov[i].iov_len);
+    return true;
+}
+
+bool simdisk_has_late_write(const struct simdisk *s)
+{
+    return s->late_file != NULL;
+}
+
+void simdisk_land_late_write(struct simdisk *s)
+{
+    if (s->late_file == NULL)
+        return;
+    medium_write(s, s->late_file, s->late_position, s->late_bytes.data, s->late_bytes.len,
+                 false);
+    cache_evict(s->late_file, s->late_position, s->late_bytes.len);
+    s->late_file = NULL;
+}
+
 void simdisk_crash(struct simdisk *s, enum simdisk_crash_kind kind)
 {
     struct inode *n;
@@ -331,6 +380,7 @@ void simdisk_crash(struct simdisk *s, enum simdisk_crash_kind kind)
     cache_end_loans(s);
     if (kind == SIMDISK_POWER) {
         s->ruined[0] = '\0';
+        s->late_file = NULL;
         TAILQ_FOREACH (n, &s->inodes, link)
             medium_lose_power(s, n);
         names_lose(&s->names, &s->random, s->options.chaotic_names);

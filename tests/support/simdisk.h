@@ -111,6 +111,10 @@ void simdisk_fail(struct simdisk *s, enum disk_kind kind, unsigned count,
 /* The operation with this number (from simdisk_ops) ends with `status`. It has no effect,
  * except that IO leaves any sectors of a write. */
 void simdisk_fail_at(struct simdisk *s, uint64_t op, enum status status);
+/* From now on, reads that touch these bytes of a file whose path contains `part` fail
+ * with IO. NULL ends that. It outlasts crashes. */
+void simdisk_refuse_reads(struct simdisk *s, const char *part, uint64_t from,
+                          uint64_t upto);
 void simdisk_set_capacity(struct simdisk *s, uint64_t bytes);
 /* Files are made and written to at this time from now on. Before the first call nobody
  * knows when they were. */
@@ -126,6 +130,13 @@ void simdisk_hold(struct simdisk *s, enum disk_kind kind, const char *prefix,
 unsigned simdisk_held(const struct simdisk *s);
 /* Ends the hold: the held operations become pending and complete in later polls. */
 void simdisk_release(struct simdisk *s);
+
+/* Before a process is killed: a write that is held back outlives it, as a request of
+ * io_uring does. False if there is none, or one has outlived a process already. */
+bool simdisk_detach_held_write(struct simdisk *s);
+/* What disk_uring_is_in_use says of a real directory. A power cut ends it. */
+bool simdisk_has_late_write(const struct simdisk *s);
+void simdisk_land_late_write(struct simdisk *s);
 
 enum simdisk_crash_kind { SIMDISK_POWER, SIMDISK_PROCESS };
 

@@ -5,6 +5,7 @@
  * simdisk_cache.c is the page cache. */
 #pragma once
 
+#include "proto/base/bytes.h"
 #include "proto/base/check.h"
 #include "tests/support/simdisk.h"
 #include "tests/support/simdisk_content.h"
@@ -75,6 +76,11 @@ struct simdisk {
     enum status fail_status;
     uint64_t fail_at;
     enum status fail_at_status; /* OK: none planned */
+    struct inode *late_file;    /* NULL: there is no late write */
+    uint64_t late_position;
+    struct writer late_bytes;
+    char refused_part[SIMDISK_TEXT];
+    uint64_t refused_from, refused_upto;
 };
 
 static inline struct simdisk *simdisk_of(struct disk *d)

@@ -246,6 +246,19 @@ static enum status simdisk_make_dir(struct simdisk *s, const char *path)
     return STATUS_OK;
 }
 
+static enum status simdisk_link(struct simdisk *s, const char *from, const char *to)
+{
+    const struct name *source = names_find(&s->names, from);
+
+    if (source == NULL || !names_parent_exists(&s->names, to))
+        return STATUS_NOT_FOUND;
+    if (names_find(&s->names, to) != NULL)
+        return STATUS_EXISTS;
+    CHECK(!source->is_dir);
+    names_change(&s->names, NULL, to, source->inode, false);
+    return STATUS_OK;
+}
+
 static enum status simdisk_rename(struct simdisk *s, const char *from, const char *to)
 {
     const struct name *n = names_find(&s->names, from), *other;
@@ -284,6 +297,7 @@ enum status simdisk_carry_out(struct simdisk *s, struct disk_op *op)
     case DISK_STAT: return simdisk_stat(s, op);
     case DISK_MAKE_DIR: return simdisk_make_dir(s, op->path);
     case DISK_RENAME: return simdisk_rename(s, op->path, op->path2);
+    case DISK_LINK: return simdisk_link(s, op->path, op->path2);
     case DISK_REMOVE: return simdisk_remove(s, op->path);
     case DISK_LIST: return simdisk_list(s, op);
     case DISK_SPACE: return simdisk_space(s, op);

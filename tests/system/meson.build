@@ -55,6 +55,7 @@ foreach name, how : {
   'cluster/test_broker_zero': [['cluster'], 1],
   'cluster/test_cluster': [['cluster'], 4],
   'cluster/test_disks': [['cluster'], 2],
+  'cluster/test_deletion': [['cluster'], 2],
   'cluster/test_grow': [['cluster'], 1],
   'cluster/test_health': [['cluster'], 1],
   'cluster/test_last_copy': [['cluster'], 1],

@@ -57,7 +57,8 @@ def added(source: str) -> dict[str, tuple[str, str]]:
 
 def metrics(root: pathlib.Path) -> dict[str, tuple[str, str]]:
     source = "".join(code(path) for path in sorted((root / SERVER).glob("*.c")))
-    found = {name: (kind, text) for _, name, kind, text in rows(root / TABLE, "METRIC")}
+    found = {name: ("GAUGE" if kind == "MAXIMUM" else kind, text)
+             for _, name, kind, text in rows(root / TABLE, "METRIC")}
     found |= added(source)
     strings = "\n".join(literals(source))
     named = set(re.findall(r"\b(?:leat|process)_\w+", strings))

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/api/api.h"
+#include "broker/core/metadata/image_deletion.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/listener_config.h"
 #include "broker/core/settings/topic_config.h"
@@ -83,7 +84,12 @@ static bool add_topic_key(const struct node *n, struct request *r,
     char value[96], fallback[96];
 
     out->key = answer_constant(row->name);
-    out->value = answer_text(r, topic_setting(topic, &c->topic_defaults, key, value));
+    if (key < TOPIC_TEXT_FIRST)
+        topic_config_format(key, image_topic_value(n->image, c, n->o.node_id, topic, key),
+                            value, sizeof value);
+    out->value = answer_text(
+        r, key < TOPIC_TEXT_FIRST ? value
+                                  : topic_setting(topic, &c->topic_defaults, key, value));
     out->default_value =
         answer_text(r, topic_setting(NULL, &c->topic_defaults, key, fallback));
     out->origin =

@@ -4,6 +4,7 @@
  * shard trims when the record reaches its image. First the owners are asked how far their
  * logs reach, because nothing above the watermark may be given up. */
 #include "broker/core/api/topic_change.h"
+#include "broker/core/metadata/image_deletion.h"
 #include "broker/core/records/offsets.h"
 #include "broker/core/settings/config.h"
 
@@ -22,15 +23,22 @@ static enum status decide(struct proposal *p, struct change *c)
 {
     struct trimming *t = container_of(p, struct trimming, change.proposal);
     struct request *r = t->change.request;
+    const Leat__TrimRequest *q = REQUEST_AS(Leat__TrimRequest, r);
+    const struct topic *topic = image_topic_by_id(r->node->image, t->topic_id);
 
     for (size_t i = 0; i < t->query.count; i++) {
-        Leat__TrimResult *result = t->answer.partitions[i];
+        const Leat__TrimResult *result = t->answer.partitions[i];
+        const int64_t asked = q->partitions[i]->before_offset;
+        const int64_t before = asked == -1 ? result->log_start : asked;
         enum status st;
 
-        if (result->error || result->log_start == t->query.questions[i].log_start)
+        /* Followers may keep what the leader has deleted, until a record says otherwise.
+         */
+        if (result->error ||
+            (before <= t->query.questions[i].log_start &&
+             (topic == NULL || before <= topic->partitions[result->partition].start)))
             continue;
-        st = change_trim(c, r->node->image, t->topic_id, result->partition,
-                         result->log_start);
+        st = change_trim(c, r->node->image, t->topic_id, result->partition, before);
         if (st)
             return st;
     }
@@ -82,8 +90,8 @@ void handle_trim(struct node *n, struct request *r)
                        "'%s' is an internal topic: only brokers trim it", topic->name);
         return;
     }
-    if (!(topic_config_get(&topic->config, &n->o.config->topic_defaults,
-                           TOPIC_KEY_CLEANUP_POLICY) &
+    if (!(image_topic_value(n->image, n->o.config, n->o.node_id, topic,
+                            TOPIC_KEY_CLEANUP_POLICY) &
           CLEANUP_DELETE)) {
         request_refuse(r, STATUS_POLICY_VIOLATION,
                        "records of '%.64s' cannot be deleted: its cleanup.policy does "

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/cluster/controller_inner.h"
 
+#include "broker/core/metadata/image_deletion.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
@@ -166,8 +167,8 @@ struct elect_rules controller_elect_rules(const struct controller *c,
         .min_in_sync = partition_min_in_sync(topic, p),
         .gone = -1,
         .come = -1,
-        .unclean = topic_config_get(&topic->config, &c->o.config->topic_defaults,
-                                    TOPIC_KEY_UNCLEAN_ELECTION) != 0,
+        .unclean = image_topic_value(c->o.image, c->o.config, c->o.node_id, topic,
+                                     TOPIC_KEY_UNCLEAN_ELECTION) != 0,
     };
 
     controller_add_faults(c, topic, p, &r);

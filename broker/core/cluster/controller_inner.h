@@ -114,6 +114,15 @@ void controller_add_faults(const struct controller *c, const struct topic *topic
 bool controller_end_doubts(struct controller *c);
 int64_t controller_next_doubt(const struct controller *c);
 
+/* broker_settings.c. The heartbeat's broker is registered. */
+bool heartbeat_has_new_settings(const struct controller *c,
+                                const Leat__BrokerHeartbeatRequest *q);
+void heartbeat_record_settings(const struct controller *c, struct change *change,
+                               const Leat__BrokerHeartbeatRequest *q);
+/* `b` registers with another directory, or an older copy: it is to restore its settings.
+ */
+void registration_keep_settings(struct change *change, const struct image_broker *b);
+
 /* clocks.c */
 void session_hear_clock(struct session *s, int64_t wall_ms, struct instant now);
 /* `own` is the session of a registered broker. False if it reports no time. */

@@ -2,6 +2,7 @@
 #include "broker/core/cluster/findings.h"
 
 #include "broker/core/metadata/elect.h"
+#include "broker/core/metadata/image_deletion.h"
 #include "broker/core/metadata/placement.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
@@ -60,8 +61,42 @@ void findings_add_broker(struct findings *f, enum problem_kind kind, int32_t nod
 /* ---- brokers -------------------------------------------------------------------------
  */
 
+/* Names the first broker with settings, and the first that differs from it. */
+static void findings_add_setting(struct findings *f, const struct image *image,
+                                 enum deletion_key key)
+{
+    const struct image_broker *named[2] = {NULL, NULL};
+    int64_t values[3] = {0}; /* theirs, and the one in force */
+    char texts[3][48];
+
+    for (size_t i = 0; i < image->broker_count; i++) {
+        const struct image_broker *b = &image->brokers[i];
+        const int64_t value = image_broker_deletion_value(image, b, key);
+
+        if (!b->has_settings)
+            continue;
+        if (named[0] == NULL) {
+            named[0] = b;
+            values[0] = values[2] = value;
+        } else if (named[1] == NULL && value != values[0]) {
+            named[1] = b;
+            values[1] = value;
+        }
+        values[2] = deletion_key_keep_more(key, values[2], value);
+    }
+    if (named[1] == NULL)
+        return;
+    for (size_t i = 0; i < 3; i++)
+        quantity_format(deletion_key_quantity(key), values[i], texts[i], sizeof texts[i]);
+    findings_add(f, PROBLEM_SETTINGS_DIFFER, -1, deletion_key_name(key),
+                 "broker %d has '%s' and broker %d has '%s'; '%s' applies",
+                 named[0]->node_id, texts[0], named[1]->node_id, texts[1], texts[2]);
+}
+
 void findings_add_brokers(struct findings *f, const struct image *image)
 {
+    for (enum deletion_key key = 0; key < DELETION_KEYS; key++)
+        findings_add_setting(f, image, key);
     for (size_t i = 0; i < image->broker_count; i++) {
         const struct image_broker *b = &image->brokers[i];
         const struct broker_load load = tally_load(&image->tally, b->node_id);

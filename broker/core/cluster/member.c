@@ -358,6 +358,7 @@ static void add_addresses(const struct member_link *m, Leat__BrokerHeartbeatRequ
 static void send_heartbeat(struct member_link *m)
 {
     Leat__BrokerHeartbeatRequest q = LEAT__BROKER_HEARTBEAT_REQUEST__INIT;
+    struct bytes settings;
     struct arena arena;
 
     q.node_id = m->o.node_id;
@@ -376,6 +377,9 @@ static void send_heartbeat(struct member_link *m)
     member_add_tails(m, &q, &arena);
     add_addresses(m, &q, &arena);
     q.problems = m->o.problems(m->o.ctx, &arena);
+    settings = m->o.deletion_settings(m->o.ctx, &arena);
+    q.deletion_settings =
+        (ProtobufCBinaryData){settings.len, (uint8_t *)(uintptr_t)settings.data};
     m->has_more_doubts = q.has_more_doubts;
     m->telling = m->news;
     m->news = false;

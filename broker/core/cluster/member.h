@@ -44,6 +44,8 @@ struct member_options {
     bool (*is_full)(void *ctx);
     /* What is wrong here, for the controller; lives in `arena`. */
     Leat__Problems *(*problems)(void *ctx, struct arena *arena);
+    /* Its deletion settings, packed in `arena`; empty if the metadata has them. */
+    struct bytes (*deletion_settings)(void *ctx, struct arena *arena);
     /* node_call on the node. */
     void (*call)(void *ctx, struct peer_call *c);
     /* This broker was registered, fenced, unfenced, or may stop now. */

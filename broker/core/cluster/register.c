@@ -180,6 +180,8 @@ static enum status decide_registration(struct task *t, struct change *change)
     change_broker(change, reg->wish);
     if (b != NULL && b->draining)
         change_broker_state(change, b->node_id, BROKER_FENCED, true);
+    if (reg->lost || reg->is_stale)
+        registration_keep_settings(change, b);
     controller_each(c, change, enter, reg);
     return STATUS_OK;
 }
@@ -427,6 +429,7 @@ static enum status decide_heartbeat(struct task *t, struct change *change)
         return STATUS_STALE_BROKER_EPOCH;
     if (has_moved(h, b))
         change_broker_addresses(change, id, &h->addresses);
+    heartbeat_record_settings(c, change, h->q);
     w.comes = wants_to_serve(h, b);
     w.faults = &controller_session(c, id)->faults;
     w.conflicts = &controller_session(c, id)->conflicts;
@@ -517,8 +520,8 @@ void handle_heartbeat(struct controller *c, struct request *r)
     h->task.decide = decide_heartbeat;
     h->task.finish = finish_heartbeat;
     if (wants_to_serve(h, b) || h->faults_changed || has_moved(h, b) ||
-        heartbeat_needs_handover(h, b) || heartbeat_needs_other_leader(h) ||
-        (q->want_fence && b->state != BROKER_FENCED))
+        heartbeat_has_new_settings(c, q) || heartbeat_needs_handover(h, b) ||
+        heartbeat_needs_other_leader(h) || (q->want_fence && b->state != BROKER_FENCED))
         task_start(c, r, &h->task);
     else
         finish_heartbeat(&h->task);

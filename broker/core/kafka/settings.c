@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/kafka/settings.h"
 
+#include "broker/core/metadata/image_deletion.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
 
@@ -100,8 +101,9 @@ struct kafka_setting kafka_topic_setting(struct kafka_call *c, const struct topi
             c, "%s", topic_setting(topic, &config->topic_defaults, key, scratch));
     } else {
         s.below_value = number(c, &row->quantity, topic_value(NULL, below, key), 1);
-        s.value = number(c, &row->quantity,
-                         topic_value(topic, &config->topic_defaults, key), 1);
+        s.value = number(
+            c, &row->quantity,
+            image_topic_value(c->node->image, config, c->node->o.node_id, topic, key), 1);
     }
     s.source = own ? KAFKA_SOURCE_TOPIC : source_of(&config->topic_origins[key]);
     return s;

@@ -88,6 +88,8 @@ void change_broker_state(struct change *c, int32_t node_id, enum broker_state st
                          bool draining);
 void change_broker_addresses(struct change *c, int32_t node_id,
                              const struct listeners *l);
+void change_deletion_settings(struct change *c, int32_t node_id,
+                              const struct deletion_settings *s, bool must_restore);
 void change_remove_broker(struct change *c, int32_t node_id);
 /* For all brokers; NULL: each follows its own file again. */
 void change_cluster_setting(struct change *c, const char *key, const char *value);

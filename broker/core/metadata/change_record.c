@@ -3,6 +3,7 @@
  * The records that a change consists of, packed one after the other. */
 #include "broker/core/metadata/change.h"
 
+#include "broker/core/metadata/image_deletion.h"
 #include "proto/rpc/metadata.pb-c.h"
 
 #include <stdio.h>
@@ -187,6 +188,18 @@ void change_broker_state(struct change *c, int32_t node_id, enum broker_state st
     to.draining = draining;
     r.kind_case = LEAT__METADATA__RECORD__KIND_BROKER_STATE;
     r.broker_state = &to;
+    add(c, &r);
+}
+
+void change_deletion_settings(struct change *c, int32_t node_id,
+                              const struct deletion_settings *s, bool must_restore)
+{
+    Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
+    Leat__Metadata__DeletionSettings to =
+        deletion_settings_record(s, node_id, must_restore);
+
+    r.kind_case = LEAT__METADATA__RECORD__KIND_DELETION_SETTINGS;
+    r.deletion_settings = &to;
     add(c, &r);
 }
 

@@ -9,6 +9,7 @@
 #include "broker/core/metadata/image_security.h"
 #include "broker/core/metadata/image_tally.h"
 #include "broker/core/metadata/terms.h"
+#include "broker/core/settings/deletion_settings.h"
 #include "broker/core/settings/listeners.h"
 #include "broker/core/settings/topic_config.h"
 #include "broker/core/metadata/voter.h"
@@ -65,6 +66,10 @@ struct image_broker {
     /* Where clients find it that came by a listener with a name. */
     struct image_address *addresses;
     size_t address_count;
+    /* They outlive its process and its directory (image_deletion.h). */
+    struct deletion_settings settings;
+    bool has_settings;
+    bool must_restore_settings; /* its directory was replaced since it reported them */
 };
 
 struct image_address {

@@ -282,6 +282,13 @@ static enum status apply_level(struct image *image, const Leat__Metadata__Level 
     return STATUS_OK;
 }
 
+static enum status told_settings(enum status st, const struct image_watcher *watcher)
+{
+    if (!st)
+        tell(watcher, IMAGE_SETTINGS, NULL, -1, 0);
+    return st;
+}
+
 static enum status told_security(enum status st, const struct image_watcher *watcher)
 {
     if (!st)
@@ -309,8 +316,9 @@ static enum status apply(struct image *image, int64_t offset,
         return told(image_apply_state(image, r->broker_state), watcher,
                     r->broker_state->node_id);
     case LEAT__METADATA__RECORD__KIND_REMOVE_BROKER:
-        return told(image_apply_removal(image, r->remove_broker), watcher,
-                    r->remove_broker->node_id);
+        return told_settings(told(image_apply_removal(image, r->remove_broker), watcher,
+                                  r->remove_broker->node_id),
+                             watcher);
     case LEAT__METADATA__RECORD__KIND_PRODUCER_IDS:
         return apply_ids(image, r->producer_ids);
     case LEAT__METADATA__RECORD__KIND_VOTERS: return image_apply_voters(image, r->voters);
@@ -334,7 +342,8 @@ static enum status apply(struct image *image, int64_t offset,
     case LEAT__METADATA__RECORD__KIND_GROUP_SETTING:
         return image_apply_group_setting(image, r->group_setting);
     case LEAT__METADATA__RECORD__KIND_DELETION_SETTINGS:
-        return STATUS_UNSUPPORTED_VERSION;
+        return told_settings(image_apply_deletion_settings(image, r->deletion_settings),
+                             watcher);
     case LEAT__METADATA__RECORD__KIND__NOT_SET:
     case _LEAT__METADATA__RECORD__KIND__CASE_IS_INT_SIZE: break;
     }

@@ -275,6 +275,7 @@ static void emit_broker(struct image_emission *s, const struct image_broker *b)
     r.broker_state = &state;
     image_emit(s, &r);
     emit_addresses(s, b);
+    image_emit_deletion_settings(s, b);
 }
 
 static void emit_voters(struct image_emission *s, const struct image *image)

@@ -37,6 +37,11 @@ STATUS_MUST_CHECK enum status image_apply_voters(struct image *image,
 STATUS_MUST_CHECK enum status image_apply_addresses(
     struct image *image, const Leat__Metadata__BrokerAddresses *r);
 
+/* image_deletion.c */
+STATUS_MUST_CHECK enum status image_apply_deletion_settings(
+    struct image *image, const Leat__Metadata__DeletionSettings *r);
+void image_emit_deletion_settings(struct image_emission *s, const struct image_broker *b);
+
 /* image_security.c */
 void image_emit_security(struct image_emission *e, const struct image_security *s);
 STATUS_MUST_CHECK enum status image_apply_user_keys(struct image_security *s,

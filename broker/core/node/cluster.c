@@ -231,6 +231,7 @@ static void open_member(struct node *n)
         .is_stalled = node_is_stalled,
         .is_full = node_is_full,
         .tails = node_add_tails,
+        .deletion_settings = node_pack_deletion_settings,
         .problems = node_tell_problems,
         .call = call,
         .changed = on_member_changed,

@@ -13,7 +13,7 @@
  * kept.
  * - no replica has it: nothing is given up. One may come back with the records, so
  * readers wait for a while; then they pass the gap, and the operator is told which
- * records they were. */
+ * records they were. A range that the disk fails to read is never passed. */
 #include "broker/core/node/inner.h"
 
 #include "broker/core/quorum/quorum.h"
@@ -104,15 +104,26 @@ static void tell(struct node *n, struct topic *topic, int32_t number, int64_t fr
 {
     const struct image_partition *ip = &topic->partitions[number];
     bool lost = is_lost(n, ip);
+    int64_t unreadable_from = -1, unreadable_next;
     char place[PROBLEM_PLACE];
 
     node_name_partition(place, topic, number);
     if (lost)
         MARK("readers pass a gap");
     log_pass_gaps(ip->local->log, lost);
-    problem_end(n, lost ? PROBLEM_LOG_DAMAGED : PROBLEM_RECORDS_MISSING, place);
-    problem_begin(n, lost ? PROBLEM_RECORDS_MISSING : PROBLEM_LOG_DAMAGED, place,
-                  "offsets %" PRId64 " to %" PRId64, from, next - 1);
+    if (log_first_unreadable(ip->local->log, &unreadable_from, &unreadable_next))
+        problem_begin(n, PROBLEM_RECORDS_UNREADABLE, place,
+                      "offsets %" PRId64 " to %" PRId64, unreadable_from,
+                      unreadable_next - 1);
+    else
+        problem_end(n, PROBLEM_RECORDS_UNREADABLE, place);
+    if (!lost || unreadable_from == from)
+        problem_end(n, PROBLEM_RECORDS_MISSING, place);
+    if (lost || unreadable_from == from)
+        problem_end(n, PROBLEM_LOG_DAMAGED, place);
+    if (unreadable_from != from)
+        problem_begin(n, lost ? PROBLEM_RECORDS_MISSING : PROBLEM_LOG_DAMAGED, place,
+                      "offsets %" PRId64 " to %" PRId64, from, next - 1);
 }
 
 static void forget(struct node *n, struct topic *topic, int32_t number)
@@ -129,6 +140,7 @@ static void forget(struct node *n, struct topic *topic, int32_t number)
     inner(n)->faults_changed = true;
     problem_end(n, PROBLEM_LOG_DAMAGED, place);
     problem_end(n, PROBLEM_RECORDS_MISSING, place);
+    problem_end(n, PROBLEM_RECORDS_UNREADABLE, place);
 }
 
 static void damage_ask_others(struct node *n, const struct image_partition *ip)
@@ -171,6 +183,9 @@ void node_see_damage(struct node *n, struct topic *topic, int32_t number)
     bool damaged =
         p->log != NULL && p->machine == NULL && log_first_gap(p->log, &from, &next);
 
+    if (p->log != NULL)
+        log_set_replicated(p->log, p->machine == NULL &&
+                                       others_in_sync(n, &topic->partitions[number]));
     if (!damaged) {
         if (p->damaged_ms > 0)
             forget(n, topic, number);

@@ -16,6 +16,8 @@
 /* A disk that is short of something may have it soon; a damaged log is read whole to find
  * out whether an operator has brought its files back. */
 enum { RETRY_MS = 1000, RETRY_DAMAGED_MS = 60000 };
+/* A log that cannot be read for so long is copied again like a damaged one. */
+enum { UNREADABLE_MS = 60000 };
 
 static void complain(struct node *n, const struct topic *topic, int32_t number,
                      enum status why)
@@ -56,6 +58,12 @@ struct log *node_open_log(struct node *n, struct topic *topic, int32_t number,
     struct log *log;
 
     *why = store_log_open(n->store, node_log_id(&topic->id, number), &config, true, &log);
+    if (*why == STATUS_OK && log_was_restored(log))
+        node_log(
+            n, LOG_LEVEL_WARN, "log_restored",
+            "the log of %s/%d has segment files from before its last compaction: it is "
+            "compacted again, and its aborted transactions are looked up anew",
+            topic->name, number);
     if (*why == before)
         return before ? NULL : log;
     inner(n)->faults_changed = true;
@@ -78,6 +86,7 @@ static void wait_to_retry(const struct node *n, struct partition *p)
 void node_note_fault(struct node *n, struct partition *p, enum status why)
 {
     p->fault = why;
+    p->fault_ms = n->now.mono_ms;
     inner(n)->offline += why != STATUS_OK;
     wait_to_retry(n, p);
 }
@@ -89,13 +98,17 @@ void node_forget_fault(struct node *n, const struct topic *topic, int32_t number
     inner(n)->faults_changed = true;
 }
 
-/* True if it is open now. */
+/* False if the log is still there, and does not open. */
 static bool retry(struct node *n, struct topic *topic, int32_t number)
 {
     struct partition *p = topic->partitions[number].local;
     struct log *log = node_open_log(n, topic, number, &p->fault);
 
     wait_to_retry(n, p);
+    if (log == NULL && node_may_copy_anew(n, &topic->partitions[number])) {
+        node_follow_partition(n, topic, number);
+        return true;
+    }
     if (log == NULL)
         return false;
     partition_adopt(p, log);
@@ -105,10 +118,11 @@ static bool retry(struct node *n, struct topic *topic, int32_t number)
     return true;
 }
 
-/* One that is not damaged and still does not open tells that the disk has not got better:
- * the others need not be tried. */
+/* One that is not damaged and still does not open tells that the disk may not have got
+ * better, so the others wait. The next call begins behind it. */
 void node_retry_partitions(struct node *n)
 {
+    size_t due = 0;
     struct topic *topic;
 
     for (size_t i = 0;
@@ -116,12 +130,15 @@ void node_retry_partitions(struct node *n)
         for (int32_t number = 0; number < topic->partition_count; number++) {
             struct partition *p = topic->partitions[number].local;
 
-            if (p == NULL || p->log != NULL || n->now.mono_ms < p->retry_ms)
+            if (p == NULL || p->log != NULL || due++ < inner(n)->offline_tried ||
+                n->now.mono_ms < p->retry_ms || retry(n, topic, number) ||
+                p->fault == STATUS_CORRUPT)
                 continue;
-            if (!retry(n, topic, number) && p->fault != STATUS_CORRUPT)
-                return;
+            inner(n)->offline_tried = due < inner(n)->offline ? due : 0;
+            return;
         }
     }
+    inner(n)->offline_tried = 0;
 }
 
 /* The log is damaged, another broker leads, and this one is neither in sync nor eligible:
@@ -133,7 +150,9 @@ bool node_may_copy_anew(const struct node *n, const struct image_partition *ip)
 
     if (p->log != NULL)
         return p->damaged_ms > 0 && node_is_superfluous(n, ip);
-    return p->fault == STATUS_CORRUPT && ip->leader >= 0 && ip->leader != id &&
+    return (p->fault == STATUS_CORRUPT ||
+            (p->fault == STATUS_IO && n->now.mono_ms - p->fault_ms >= UNREADABLE_MS)) &&
+           ip->leader >= 0 && ip->leader != id &&
            !image_has(ip->in_sync, ip->in_sync_count, id) &&
            !image_has(ip->eligible, ip->eligible_count, id);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/node/housekeeping.h"
 
+#include "broker/core/metadata/image_deletion.h"
 #include "broker/core/node/health.h"
 #include "broker/core/group/coordinator.h"
 #include "broker/core/group/lag_monitor.h"
@@ -69,6 +70,7 @@ static void look_at_store(struct node *n)
     metric_set(m, METRIC_COLD_READS, s.cold_reads);
     metric_set(m, METRIC_HOT_READS, s.hot_reads);
     metric_set(m, METRIC_SCRUBBED, s.scrubbed_bytes);
+    metric_set(m, METRIC_SCRUB_AGE, (uint64_t)(n->now.mono_ms - s.scrub_pass_ms) / 1000);
     /* Facts of the whole process are told by one shard, for the reader adds them up. */
     if (n->o.shard == 0) {
         metric_set(m, METRIC_DISK_SIZE, s.disk_bytes);
@@ -80,9 +82,21 @@ static void look_at_store(struct node *n)
     node_watch_disk(n, &s);
 }
 
+/* For so long a replica that does not fetch holds the tombstone horizon. */
+static int64_t housekeeping_away_ms(const struct node *n, const struct topic *topic)
+{
+    const int64_t lag_ms = config_number(n->o.config, CONFIG_REPLICA_LAG_MAX);
+    const int64_t kept_ms = image_topic_value(n->image, n->o.config, n->o.node_id, topic,
+                                              TOPIC_KEY_DELETE_RETENTION_MS);
+
+    return kept_ms > lag_ms ? kept_ms : lag_ms;
+}
+
 static void look_at_topic(struct node *n, const struct topic *topic,
                           struct replica_look *l)
 {
+    const int64_t away_ms = housekeeping_away_ms(n, topic);
+
     for (int32_t k = 0; k < topic->partition_count; k++) {
         const struct image_partition *ip = &topic->partitions[k];
         struct partition *p = ip->local;
@@ -90,8 +104,12 @@ static void look_at_topic(struct node *n, const struct topic *topic,
         if (p == NULL)
             continue;
         node_trim(ip);
+        if (p->log != NULL)
+            node_report_replica_problems(n, topic, p);
         if (p->role == ROLE_LEADER)
-            log_share(p->log, leader_shared_end(p->leader));
+            log_set_horizon(
+                p->log, horizon_merge(log_own_horizon(p->log),
+                                      leader_horizon(p->leader, ip, away_ms, n->now)));
         if (p->role == ROLE_LEADER && inner(n)->probes_transactions)
             transaction_watch_partition(n, p);
         l->leaders += p->role == ROLE_LEADER;
@@ -161,6 +179,7 @@ static void fire(struct node *n, struct timer *t)
 {
     store_scrub(n->store, scrub_rate(n));
     store_set_clock(n->store, node_clock_is_suspect(n), &n->clock.steps);
+    store_set_clock_unwitnessed(n->store, !n->clock.is_witnessed);
     store_tick(n->store, n->now);
     if (inner(n)->offline > 0)
         node_retry_partitions(n);
@@ -168,6 +187,7 @@ static void fire(struct node *n, struct timer *t)
     if (n->quorum != NULL) {
         node_look_behind(n);
         tell_recovery(n);
+        node_report_deletion_settings(n);
         security_checks_tick(n);
         health_tick(inner(n)->health);
     }

@@ -10,6 +10,7 @@
 #include "broker/core/node/housekeeping.h"
 #include "broker/core/node/node.h"
 #include "broker/core/records/records.h"
+#include "broker/core/settings/dynamic.h"
 #include "broker/core/shard/node_state.h"
 #include "broker/core/shard/problems.h"
 #include "proto/base/check.h"
@@ -56,7 +57,14 @@ struct inner {
     TAILQ_HEAD(, request) early;
     struct timer early_end;
 
-    size_t offline; /* partitions whose log could not be opened */
+    size_t offline;       /* partitions whose log could not be opened */
+    size_t offline_tried; /* so many of them are skipped by the next retry */
+    struct settings_restore {
+        struct dynamic_change change;
+        struct deletion_settings settings;
+        struct node *node; /* NULL unless the change is under way */
+        bool is_done;
+    } settings_restore;
     size_t damaged; /* partitions whose log lacks records */
     struct tail_reports {
         bool is_due, has_reported;
@@ -263,3 +271,13 @@ void forwards_turn(struct node *n);
 /* False: there is no reason to wait any more. */
 bool node_wait_early(struct node *n, struct request *r);
 void node_early_turn(struct node *n);
+
+/* deletion_settings.c, on shard 0. The first runs once a second and after each change. */
+void node_report_deletion_settings(struct node *n);
+struct bytes node_pack_deletion_settings(void *node, struct arena *arena);
+
+/* replica_problems.c. The first needs an open log. */
+void node_report_replica_problems(struct node *n, const struct topic *topic,
+                                  struct partition *p);
+void node_forget_replica_problems(struct node *n, const struct topic *topic,
+                                  struct partition *p);

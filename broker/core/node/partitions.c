@@ -3,6 +3,7 @@
  * Partitions follow the image: a node keeps one for each that it owns, opens its log when
  * the metadata tells of it and deletes it when the metadata has forgotten it. */
 #include "broker/core/group/coordinator.h"
+#include "broker/core/metadata/image_deletion.h"
 #include "broker/core/metadata/elect.h"
 #include "broker/core/records/partition_invariant.h"
 #include "broker/core/settings/config.h"
@@ -44,28 +45,35 @@ static void node_warn_of_segment_bytes(struct node *n, const struct topic *topic
              topic->name, (long long)bytes);
 }
 
+static int64_t node_topic_value(const struct node *n, const struct topic *topic,
+                                enum topic_key key)
+{
+    return image_topic_value(n->image, n->o.config, n->o.node_id, topic, key);
+}
+
 struct log_config node_log_config(const struct node *n, const struct topic *topic)
 {
-    const struct topic_config *c = &topic->config;
-    const struct topic_config *d = &n->o.config->topic_defaults;
-    const int64_t policy = topic_config_get(c, d, TOPIC_KEY_CLEANUP_POLICY);
+    const int64_t policy = node_topic_value(n, topic, TOPIC_KEY_CLEANUP_POLICY);
     const bool deletes = policy & CLEANUP_DELETE;
-    const int64_t segment_ms = topic_config_get(c, d, TOPIC_KEY_SEGMENT_MS);
+    const int64_t segment_ms = node_topic_value(n, topic, TOPIC_KEY_SEGMENT_MS);
 
     return (struct log_config){
-        .segment_bytes = topic_config_get(c, d, TOPIC_KEY_SEGMENT_BYTES),
+        .segment_bytes = node_topic_value(n, topic, TOPIC_KEY_SEGMENT_BYTES),
         .segment_ms = segment_ms > SEGMENT_MS_MIN ? segment_ms : SEGMENT_MS_MIN,
         .retention_bytes =
-            deletes ? topic_config_get(c, d, TOPIC_KEY_RETENTION_BYTES) : -1,
-        .retention_ms = deletes ? topic_config_get(c, d, TOPIC_KEY_RETENTION_MS) : -1,
-        .index_interval_bytes = topic_config_get(c, d, TOPIC_KEY_INDEX_INTERVAL_BYTES),
+            deletes ? node_topic_value(n, topic, TOPIC_KEY_RETENTION_BYTES) : -1,
+        .retention_ms = deletes ? node_topic_value(n, topic, TOPIC_KEY_RETENTION_MS) : -1,
+        .index_interval_bytes =
+            node_topic_value(n, topic, TOPIC_KEY_INDEX_INTERVAL_BYTES),
         .producer_expiration_ms = config_number(n->o.config, CONFIG_PRODUCER_EXPIRATION),
         .is_lenient = node_level(n) == LEVEL_OLDEST,
         .compacts = policy & CLEANUP_COMPACT,
-        .dirty_ppm_min = topic_config_get(c, d, TOPIC_KEY_MIN_CLEANABLE_DIRTY_RATIO),
-        .compaction_lag_ms_max = topic_config_get(c, d, TOPIC_KEY_MAX_COMPACTION_LAG_MS),
-        .compaction_lag_ms_min = topic_config_get(c, d, TOPIC_KEY_MIN_COMPACTION_LAG_MS),
-        .delete_retention_ms = topic_config_get(c, d, TOPIC_KEY_DELETE_RETENTION_MS),
+        .dirty_ppm_min = node_topic_value(n, topic, TOPIC_KEY_MIN_CLEANABLE_DIRTY_RATIO),
+        .compaction_lag_ms_max =
+            node_topic_value(n, topic, TOPIC_KEY_MAX_COMPACTION_LAG_MS),
+        .compaction_lag_ms_min =
+            node_topic_value(n, topic, TOPIC_KEY_MIN_COMPACTION_LAG_MS),
+        .delete_retention_ms = node_topic_value(n, topic, TOPIC_KEY_DELETE_RETENTION_MS),
     };
 }
 
@@ -124,6 +132,7 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
           !image_has(ip->replicas, ip->replica_count, n->o.node_id));
     node_forget_damage(n, topic, number);
     node_forget_conflict(n, topic, p);
+    node_forget_replica_problems(n, topic, p);
     ip->local = NULL;
     partition_free(p, why);
     if (log == NULL) {
@@ -241,23 +250,13 @@ static void configure(struct node *n, struct topic *topic)
     }
 }
 
-/* Records behind the log's present end, or of a later leader epoch than the trim, are
- * new, whatever their offsets. */
 void node_note_start(const struct image_partition *ip)
 {
     struct partition *p = ip->local;
-    int64_t start;
-    int32_t epoch;
 
-    if (p == NULL || p->log == NULL || p->machine != NULL)
-        return;
-    log_end_for_epoch(p->log, ip->start_epoch, &epoch, &start);
-    if (PLANT(35))
-        start = log_end(p->log);
-    if (start > ip->start)
-        start = ip->start;
-    if (start > log_start(p->log))
-        p->start_due = start;
+    if (p != NULL && p->log != NULL && p->machine == NULL &&
+        partition_trimmed_end(p, ip) > log_start(p->log))
+        p->start_due = partition_trimmed_end(p, ip);
 }
 
 void node_trim(const struct image_partition *ip)
@@ -303,8 +302,10 @@ void node_follow_settings(struct node *n)
 {
     struct topic *topic;
 
-    if (n->o.shard == 0)
+    if (n->o.shard == 0) {
         config_follow_cluster(n->o.config, n->image->settings, n->image->setting_count);
+        node_report_deletion_settings(n);
+    }
     for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)
         configure(n, topic);
 }

@@ -27,13 +27,14 @@ struct fetch_part {
     struct uuid topic_id;
     int32_t partition;
     int64_t offset;
-    int32_t leader_epoch;  /* that the asker knows; 0: unknown */
-    int32_t last_epoch;    /* of the record before `offset`; 0 (a replica: -1): unknown */
-    int64_t durable;       /* a replica: what it has on disk */
-    bool counted;          /* a replica: its leader has taken note of it */
-    bool is_unsettled;     /* `status` is no reason to answer before the deadline */
-    bool doubts_producers; /* a replica: see ReplicaFetchPartition */
-    bool got_bad_batch;    /* a replica: at `offset`, and the log was not told yet */
+    int32_t leader_epoch; /* that the asker knows; 0: unknown */
+    int32_t last_epoch;   /* of the record before `offset`; 0 (a replica: -1): unknown */
+    int64_t durable;      /* a replica: what it has on disk */
+    struct horizon own_horizon; /* a replica */
+    bool counted;               /* a replica: its leader has taken note of it */
+    bool is_unsettled;          /* `status` is no reason to answer before the deadline */
+    bool doubts_producers;      /* a replica: see ReplicaFetchPartition */
+    bool got_bad_batch;         /* a replica: at `offset`, and the log was not told yet */
     bool is_throttled; /* a replica: gets no records in this round (send_throttle.h) */
     int64_t send_rate; /* a replica: at which its bytes are charged; 0: not at all */
     size_t bytes_max;
@@ -51,12 +52,11 @@ struct fetch_part {
     int32_t diverging_epoch;
     int64_t diverging_end;
     int64_t snapshot_offset; /* a replica of a state machine: begin there */
-    int64_t sparse_end,
-        buried_end;            /* a replica: what compaction took (storage/store/log.h) */
+    int64_t sparse_end, buried_end, clean_end; /* of compaction (storage/store/log.h) */
+    struct horizon horizon;                    /* a replica: of all replicas */
     int32_t previous_epoch;    /* a consumer: the `last_epoch` that it lacks; or 0 */
     int32_t preferred_replica; /* read there (optional_id.h); 0: here */
     struct log_read read;
-    struct transaction_ranges aborted; /* with read_committed; released with `read` */
 };
 
 /* The parts that one shard owns, and one round of reading them. */

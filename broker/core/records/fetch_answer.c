@@ -61,14 +61,16 @@ static void add_result(const struct fetch_part *part, Leat__FetchResult *out)
         return;
     }
     out->batch_bytes = (uint32_t)part->read.bytes;
+    out->clean_end = part->clean_end;
+    out->buried_end = part->buried_end;
 }
 
 static bool fetch_add_aborted(struct request *r, const struct fetch_part *part,
                               Leat__FetchResult *out)
 {
-    const size_t count = part->aborted.count, bytes = 2 * count * sizeof(int64_t);
+    const size_t count = part->read.aborted.count, bytes = 2 * count * sizeof(int64_t);
 
-    if (count == 0 || out->batch_bytes == 0)
+    if (count == 0 || out->batch_bytes == 0 || part->read.aborts_max == 0)
         return true;
     arena_lift(&r->arena); /* the records bound the list */
     out->aborted_producers = request_alloc(r, bytes);
@@ -77,8 +79,8 @@ static bool fetch_add_aborted(struct request *r, const struct fetch_part *part,
     out->aborted_offsets = out->aborted_producers + count;
     out->n_aborted_producers = out->n_aborted_offsets = count;
     for (size_t i = 0; i < count; i++) {
-        out->aborted_producers[i] = part->aborted.items[i].producer_id;
-        out->aborted_offsets[i] = part->aborted.items[i].first;
+        out->aborted_producers[i] = part->read.aborted.items[i].producer_id;
+        out->aborted_offsets[i] = part->read.aborted.items[i].first;
     }
     return true;
 }

@@ -78,7 +78,8 @@ static void take_note(struct node *n, const struct fetch *f, struct fetch_part *
                                       .broker_epoch = f->broker_epoch,
                                       .offset = part->offset,
                                       .durable = part->durable,
-                                      .our_end = log_end(p->log)};
+                                      .our_end = log_end(p->log),
+                                      .horizon = part->own_horizon};
 
     if (part->counted)
         return;
@@ -205,7 +206,7 @@ static void look_for_replica(struct node *n, struct fetch_group *g,
     part->high_watermark = p->high_watermark;
     part->upto = log_end(p->log);
     part->sparse_end = log_sparse_end(p->log);
-    part->buried_end = log_buried_end(p->log);
+    part->horizon = log_horizon(p->log);
 }
 
 /* ---- consumers -----------------------------------------------------------------------
@@ -309,8 +310,11 @@ void fetch_look(struct node *n, struct fetch_group *g, struct fetch_part *part,
         part->status = node_absent(n, part->topic_id, part->partition);
         return;
     }
-    if (p->log != NULL)
+    if (p->log != NULL) {
         part->log_start = log_start(p->log);
+        part->buried_end = log_buried_end(p->log);
+        part->clean_end = log_clean_end(p->log);
+    }
     if (g->fetch->replica)
         look_for_replica(n, g, part, p);
     else

@@ -4,8 +4,6 @@
 #include "proto/base/check.h"
 #include "proto/base/threshold.h"
 
-#include <stdlib.h>
-
 /* Bytes of a read for each aborted transaction that may end in it. */
 THRESHOLD(BYTES_PER_ABORT, 1024, 1);
 THRESHOLD(SHARE_MIN, 1088 * 1024, 256); /* a batch of the default max.message.bytes */
@@ -27,6 +25,7 @@ static void fetch_on_log_changed(struct fetch_group *g, struct fetch_part *part)
 static void count_result(struct fetch_group *g, struct fetch_part *part)
 {
     g->found += part->read.bytes;
+    g->cut |= part->read.upto < part->upto; /* by the list of aborted transactions */
     send_throttle_charge(g->node, part);
     if (part->read.status == STATUS_NOT_FOUND)
         fetch_on_log_changed(g, part);
@@ -42,6 +41,11 @@ static void on_cold(struct log_read *read)
     struct fetch_part *part = container_of(read, struct fetch_part, read);
     struct fetch_group *g = part->group;
 
+    /* Compaction may have removed more while the read waited. */
+    if (read->bytes > 0) {
+        part->sparse_end = log_sparse_end(read->log);
+        part->buried_end = log_buried_end(read->log);
+    }
     count_result(g, part);
     CHECK(g->reading > 0);
     if (--g->reading == 0)
@@ -107,20 +111,6 @@ static void read_cold(struct fetch_group *g, struct fetch_part *part, struct log
     log_read_cold(log, read);
 }
 
-/* The read ends early if the list would be long. Where damage may have taken a marker,
- * it ends there: the client would skip the producer's next transaction, too. */
-static void fetch_list_aborted(struct fetch_group *g, struct fetch_part *part,
-                               const struct partition *p)
-{
-    const size_t markers_max =
-        p->damaged_ms != 0 ? 1 : part->read.max_bytes / BYTES_PER_ABORT + 1;
-
-    CHECK(part->aborted.items == NULL);
-    part->aborted = transactions_list_aborted(log_transactions(p->log), part->offset,
-                                              &part->read.upto, markers_max);
-    g->cut |= part->read.upto < part->upto;
-}
-
 /* What a part leaves goes to the next. A cold one gets its share or waits for another
  * round, which begins with others. */
 static void read_part(struct fetch_group *g, struct fetch_part *part, size_t behind,
@@ -145,7 +135,7 @@ static void read_part(struct fetch_group *g, struct fetch_part *part, size_t beh
                                    .stops_at_damage = fetch_is_for_repair(g->fetch),
                                    .done = on_cold};
     if (g->fetch->read_committed)
-        fetch_list_aborted(g, part, p);
+        part->read.aborts_max = limit / BYTES_PER_ABORT + 1;
     if (log_read_hot(p->log, &part->read)) {
         count_result(g, part);
         limit = part->read.bytes;
@@ -212,9 +202,7 @@ void fetch_read_release(struct fetch_group *g)
     for (size_t i = 0; i < g->count; i++) {
         struct log_read *read = &g->parts[i]->read;
 
-        free(g->parts[i]->aborted.items);
-        g->parts[i]->aborted = (struct transaction_ranges){0};
-        if (read->slices == NULL) /* of thousands, all but a few */
+        if (read->slices == NULL && !read->has_listed_aborted) /* all but a few */
             continue;
         log_read_release(read);
         *read = (struct log_read){0};

@@ -21,6 +21,8 @@ struct replica {
     int64_t caught_up_ms; /* it holds all that we had then */
     int64_t mark;         /* our end at a fetch of it: what it has to reach, */
     int64_t mark_ms;      /* and when that was */
+    int64_t fetched_ms;   /* its newest fetch, or when it became a replica here */
+    struct horizon horizon;
 };
 
 /* DOUBTFUL: an attempt may still be on its way, unheard of. WITHDRAWN: the same, and we
@@ -75,6 +77,7 @@ static void take_replicas(struct leader *l, const struct image_partition *record
                               .matched = -1,
                               .claimed = -1,
                               .caught_up_ms = now.mono_ms,
+                              .fetched_ms = now.mono_ms,
                               .mark = INT64_MAX};
         for (size_t j = 0; j < count; j++)
             if (before[j].id == r->id)
@@ -174,6 +177,8 @@ bool leader_on_fetch(struct leader *l, const struct leader_fetch *f, struct inst
     if (f->offset < r->asked && !is_waited_for(l, r->id))
         r->matched = r->claimed = -1;
     r->asked = f->offset;
+    r->fetched_ms = now.mono_ms;
+    r->horizon = f->horizon;
     /* Within a leader epoch what was validated only grows; an acknowledgement may have
      * overtaken this fetch. */
     if (f->offset > r->matched)
@@ -223,14 +228,25 @@ int64_t leader_watermark(const struct leader *l, int64_t ours, int64_t before,
     return watermark(ends, l->replica_count, before);
 }
 
-int64_t leader_shared_end(const struct leader *l)
+struct horizon leader_horizon(const struct leader *l,
+                              const struct image_partition *record, int64_t away_ms,
+                              struct instant now)
 {
-    int64_t end = INT64_MAX;
+    struct horizon all = {.removable_end = INT64_MAX};
 
-    for (size_t i = 0; i < l->replica_count; i++)
-        if (l->replicas[i].id != l->self && l->replicas[i].asked < end)
-            end = l->replicas[i].asked;
-    return end;
+    for (size_t i = 0; i < l->replica_count; i++) {
+        const struct replica *r = &l->replicas[i];
+
+        if (r->id == l->self)
+            continue;
+        if (now.mono_ms - r->fetched_ms < away_ms || is_waited_for(l, r->id) ||
+            !leader_matches_record(l, record) ||
+            image_has(record->eligible, record->eligible_count, r->id))
+            all = horizon_merge(all, r->horizon);
+        else
+            MARK("a replica that is away does not hold the horizon");
+    }
+    return all;
 }
 
 bool leader_has_in_sync(const struct leader *l, int32_t node_id)

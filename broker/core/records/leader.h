@@ -17,6 +17,7 @@
 
 #include "proto/base/status.h"
 #include "proto/base/time.h"
+#include "storage/store/log.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,6 +43,7 @@ struct leader_fetch {
     int64_t offset;  /* its log end: validated against ours by the caller */
     int64_t durable; /* it claims */
     int64_t our_end;
+    struct horizon horizon; /* its own */
 };
 
 /* A replica fetched, with what it has proved to be the same as ours. False: it is none of
@@ -96,9 +98,12 @@ bool leader_propose(struct leader *l, const struct image *image, int64_t our_end
 void leader_answered(struct leader *l, enum status status, int32_t partition_epoch,
                      const int32_t *in_sync, size_t count);
 
-/* All replicas have what is before this offset of our log; what they last asked for
- * tells. 0 while one has not asked yet in this epoch. */
-int64_t leader_shared_end(const struct leader *l);
+/* The tombstone horizon of the other replicas; nothing is removable while one has not
+ * fetched in this epoch. One that could not be elected and has not fetched for `away_ms`
+ * is left out: if it misses a tombstone, it copies the log again. */
+struct horizon leader_horizon(const struct leader *l,
+                              const struct image_partition *record, int64_t away_ms,
+                              struct instant now);
 
 /* For fetches that want a nearer replica, and for operators. */
 int64_t leader_replica_end(const struct leader *l, int32_t node_id); /* -1: unknown */

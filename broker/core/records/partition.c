@@ -40,6 +40,7 @@ void partition_adopt(struct partition *p, struct log *log)
     p->log = log;
     p->high_watermark = log_start(log);
     log_hold(log, p->high_watermark);
+    log_set_horizon(log, (struct horizon){0});
     log_set_owner(log, p);
     DEBUG_INVARIANT(partition_invariant, p);
 }
@@ -161,6 +162,20 @@ int64_t partition_committed(const struct partition *p)
     return log_committed(p->log) > least ? log_committed(p->log) : least;
 }
 
+/* Records behind the log's present end, or of a later leader epoch than the trim, are
+ * new, whatever their offsets. */
+int64_t partition_trimmed_end(const struct partition *p,
+                              const struct image_partition *record)
+{
+    int64_t end;
+    int32_t epoch;
+
+    log_end_for_epoch(p->log, record->start_epoch, &epoch, &end);
+    if (PLANT(35))
+        end = log_end(p->log);
+    return end < record->start ? end : record->start;
+}
+
 void partition_conflicts(struct partition *p)
 {
     CHECK(p->role == ROLE_FOLLOWER && p->leader_epoch > 0);
@@ -173,6 +188,7 @@ static void leave_role(struct partition *p)
     enum role role = p->role;
 
     p->role = ROLE_NONE;
+    p->refused_start = 0;
     if (role == ROLE_LEADER) {
         leader_free(p->leader);
         p->leader = NULL;
@@ -208,7 +224,6 @@ static void begin_to_lead(struct partition *p, const struct partition_news *news
                           struct instant now)
 {
     log_begin_epoch(p->log, p->leader_epoch);
-    log_share(p->log, 0); /* what the others have is not known yet */
     p->epoch_start = log_end(p->log);
     p->elected_ms = now.mono_ms;
     p->leader = leader_new(news->node_id, news->record, p->epoch_start, now);
@@ -222,7 +237,6 @@ static void begin_to_lead(struct partition *p, const struct partition_news *news
 /* What a leader told counts in its epoch only. */
 static void begin_to_follow(struct partition *p)
 {
-    log_share(p->log, INT64_MAX);
     p->told_watermark = p->high_watermark;
     p->role = ROLE_FOLLOWER;
 }
@@ -237,6 +251,7 @@ static void take_role(struct partition *p, const struct partition_news *news,
         MARK("leadership of the process before is not continued");
     if (p->log == NULL || (!news->known && !PLANT(12)))
         return;
+    log_set_horizon(p->log, (struct horizon){0}); /* the replicas may be others now */
     if (p->leader_id != news->node_id)
         begin_to_follow(p);
     else if (new_epoch)
@@ -423,6 +438,7 @@ static void take_log(struct partition *p, struct log *log, int64_t offset)
     p->log = log;
     log_set_owner(log, p);
     log_hold(log, offset);
+    log_set_horizon(log, (struct horizon){0});
     p->high_watermark = p->told_watermark = offset;
     p->start_due = 0;
     DEBUG_INVARIANT(partition_invariant, p);

@@ -99,8 +99,12 @@ struct partition {
     int32_t number;
     struct log *log; /* NULL: could not be opened, because of `fault` */
     enum status fault;
-    int64_t retry_ms;   /* without a log: when it is tried again */
-    int64_t start_due;  /* records before it were given up and must go; 0: none */
+    int64_t retry_ms;  /* without a log: when it is tried again */
+    int64_t start_due; /* records before it were given up and must go; 0: none */
+    /* A follower: its leader's log start, which its own settings contradict; 0: none. */
+    int64_t refused_start, refused_ms;
+    bool has_problems;  /* node/replica_problems.c */
+    int64_t fault_ms;   /* without a log: since when */
     int64_t damaged_ms; /* since then the log lacks records; 0: it does not */
     struct healing healing;
     bool is_left_behind; /* last known to be neither in sync nor being added, or not known
@@ -196,6 +200,10 @@ int32_t partition_epoch_before(const struct partition *p, int64_t offset);
 /* The records before this offset are known to be committed, those that were deleted or
  * replaced by a snapshot included. */
 int64_t partition_committed(const struct partition *p);
+
+/* The records of the log before this offset were given up by a trim in the metadata. */
+int64_t partition_trimmed_end(const struct partition *p,
+                              const struct image_partition *record);
 
 /* As a follower: a verified batch at the log's end; a cut; the log begins anew. The
  * machine, if there is one, hears of it. Cutting below the watermark is the caller's

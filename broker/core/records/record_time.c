@@ -49,8 +49,7 @@ static int64_t record_time_of_batch(const struct batch *b)
     return has_first ? b->base_timestamp : b->max_timestamp;
 }
 
-static void record_time_set(struct record_time *e, const struct log *log,
-                            const struct batch *b)
+static void record_time_set(struct record_time *e, struct log *log, const struct batch *b)
 {
     const bool is_skipped = batch_is_transactional(b) && skipped_tail_takes(log, b, true);
 

@@ -26,6 +26,7 @@ static bool plan(struct node *n, struct fetch *f, const Leat__ReplicaFetchReques
 
         part->offset = in->offset;
         part->durable = in->durable;
+        part->own_horizon = (struct horizon){in->removable_end, in->wanted_end};
         part->got_bad_batch = in->got_bad_batch;
         part->doubts_producers = in->doubts_producers;
         part->leader_epoch = in->leader_epoch;
@@ -45,6 +46,9 @@ static void add_result(const struct fetch_part *part, Leat__ReplicaFetchResult *
     out->diverging_end = -1;
     out->sparse_end = part->sparse_end;
     out->buried_end = part->buried_end;
+    out->clean_end = part->clean_end;
+    out->removable_end = part->horizon.removable_end;
+    out->wanted_end = part->horizon.wanted_end;
     out->batch_bytes = (uint32_t)part->read.bytes;
     if ((!part->status || part->status == STATUS_OFFSET_OUT_OF_RANGE) && part->diverges) {
         out->diverging_epoch = part->diverging_epoch;

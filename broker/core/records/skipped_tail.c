@@ -5,31 +5,21 @@
 #include "proto/base/threshold.h"
 #include "storage/segment/transactions.h"
 
-#include <stdlib.h>
-
 THRESHOLD(SEARCH_BATCHES, 256, 1);
 
-bool skipped_tail_takes(const struct log *log, const struct batch *b, bool read_committed)
+bool skipped_tail_takes(struct log *log, const struct batch *b, bool read_committed)
 {
-    int64_t upto = b->base_offset + 1;
-    struct transaction_ranges aborted;
-    bool is_aborted = false;
-
-    if (b->count == 0 || batch_is_marker(b))
-        return true;
-    if (!read_committed || !batch_is_transactional(b))
-        return false;
-    aborted = transactions_list_aborted(log_transactions(log), b->base_offset, &upto, 1);
-    for (size_t i = 0; i < aborted.count; i++)
-        is_aborted |= aborted.items[i].producer_id == b->producer_id;
-    free(aborted.items);
-    return is_aborted;
+    return b->count == 0 || batch_is_marker(b) ||
+           (read_committed && batch_is_transactional(b) && log_batch_is_aborted(log, b));
 }
 
 bool skipped_tail_peek(struct log *log, int64_t offset, struct batch *out)
 {
-    struct log_read read = {
-        .from = offset, .upto = log_end(log), .max_bytes = 1, .first_whole = true};
+    struct log_read read = {.from = offset,
+                            .upto = log_end(log),
+                            .max_bytes = 1,
+                            .first_whole = true,
+                            .aborts_max = 1};
     const bool is_hot = log_read_hot(log, &read) && read.slice_count > 0;
 
     if (is_hot)

@@ -20,8 +20,7 @@ struct skipped_tail {
 };
 
 /* Whether a consumer gets no record of this batch. */
-bool skipped_tail_takes(const struct log *log, const struct batch *b,
-                        bool read_committed);
+bool skipped_tail_takes(struct log *log, const struct batch *b, bool read_committed);
 
 /* The header of the batch at `offset`, if that is in memory. */
 bool skipped_tail_peek(struct log *log, int64_t offset, struct batch *out);

@@ -305,6 +305,7 @@ static enum status overlay_run(struct overlay *o, struct disk_op *op)
     case DISK_RENAME:
     case DISK_REMOVE:
     case DISK_LIST: return overlay_run_on_path(o, op);
+    case DISK_LINK: return STATUS_IO; /* only retention links, and it does not run here */
     case DISK_READ:
     case DISK_WRITE: return overlay_transfer(o, op);
     case DISK_ALLOCATE:

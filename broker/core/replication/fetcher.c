@@ -297,6 +297,7 @@ static void name_part(struct following *g, const struct config *c,
                       Leat__ReplicaFetchPartition *out)
 {
     struct partition *p = g->partition;
+    const struct horizon horizon = log_own_horizon(p->log);
 
     leat__replica_fetch_partition__init(out);
     out->topic_id = (ProtobufCBinaryData){UUID_BYTES, p->topic_id.id};
@@ -310,6 +311,8 @@ static void name_part(struct following *g, const struct config *c,
     out->max_bytes = (uint32_t)config_number(c, CONFIG_REPLICA_FETCH_BYTES);
     out->doubts_producers =
         out->last_epoch < 0 && out->offset > 0 && p->reset_epoch != p->leader_epoch;
+    out->removable_end = horizon.removable_end;
+    out->wanted_end = horizon.wanted_end;
     out->got_bad_batch = g->got_bad_batch;
     g->got_bad_batch = false;
     g->in_fetch = true;

@@ -11,12 +11,13 @@
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
+#include "proto/record/compacted_copy.h"
 #include "storage/machine/machine.h"
 #include "storage/segment/producers.h"
 #include "storage/store/quarantine.h"
 #include "storage/segment/transactions.h"
 
-enum { ASK_AGAIN_LEAST_MS = 2, ASK_AGAIN_MOST_MS = 128 };
+enum { ASK_AGAIN_LEAST_MS = 2, ASK_AGAIN_MOST_MS = 128, TRIM_RETRY_MS = 250 };
 
 int64_t fetcher_cut(const struct log *log, int32_t leader_found, int64_t leader_end)
 {
@@ -259,25 +260,31 @@ static bool begins_within(const struct partition *p, const struct batch *b)
            batch_next_offset(b) > end;
 }
 
-/* What was deleted, and deleted before all that we have yet to get, may still be here,
- * and the record that says so is gone. Under one leader epoch the leader waits for us
- * with that (log_share). The same holds for the marker of an open transaction. */
+/* The leader has removed tombstones of values that may be here, or the marker of a
+ * transaction that is open here. */
 static bool has_missed_deletions(const struct following *g,
                                  const Leat__ReplicaFetchResult *r)
 {
     const struct log *log = g->partition->log;
+    const bool is_new = !g->validated || r->buried_end != g->buried_end;
 
-    return !g->validated && log_end(log) > log_start(log) &&
-           log_end(log) < r->buried_end &&
-           (log_buried_end(log) < r->buried_end ||
-            transactions_open_count(log_transactions(log)) > 0);
+    if (log_end(log) == log_start(log) || log_end(log) >= r->buried_end)
+        return false;
+    if (is_new && transactions_open_count(log_transactions(log)) > 0)
+        return true;
+    return (is_new || r->clean_end != g->clean_end) &&
+           compacted_copy_misses_tombstones(PLANT(61) ? log_buried_end(log)
+                                                      : log_clean_end(log),
+                                            log_end(log), r->buried_end);
 }
 
 /* Where the leader's log is sparse, ours will be. */
 static void expect_gaps(const struct partition *p, const Leat__ReplicaFetchResult *r)
 {
-    if (log_end(p->log) < r->sparse_end)
-        log_accept_gaps(p->log, r->sparse_end, r->buried_end);
+    const bool has_gaps = log_end(p->log) < r->sparse_end;
+
+    log_accept_gaps(p->log, has_gaps ? r->sparse_end : 0, has_gaps ? r->buried_end : 0,
+                    r->clean_end);
 }
 
 /* The log's end must rise with every batch. No checksum covers the base offset. */
@@ -338,12 +345,38 @@ static bool follow_lacks_format(const struct log *log, struct bytes data)
     return false;
 }
 
+/* The leader's word does not suffice: a trim in the metadata, or retention as it is set
+ * here, must allow that the records before `upto` go. */
+static bool follow_may_trim(struct following *g, int64_t upto)
+{
+    const struct node *n = g->fetcher->all->node;
+    struct partition *p = g->partition;
+    const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
+    enum trim_verdict verdict;
+
+    if (upto <= partition_trimmed_end(p, &topic->partitions[p->number]) || PLANT(60))
+        return true;
+    if (n->now.mono_ms < g->trim_retry_ms)
+        return false;
+    verdict = log_verify_trim(p->log, upto);
+    if (verdict == TRIM_ALLOWED)
+        return true;
+    MARK("follower keeps what its leader has deleted");
+    g->trim_retry_ms = n->now.mono_ms + TRIM_RETRY_MS;
+    if (p->refused_start <= log_start(p->log))
+        p->refused_ms = n->now.mono_ms;
+    /* A log that is behind may be too short for retention.bytes. */
+    p->refused_start =
+        verdict == TRIM_REFUSED && log_end(p->log) >= p->told_watermark ? upto : 0;
+    return false;
+}
+
 static void follow_start(struct following *g, int64_t start)
 {
     struct partition *p = g->partition;
     int64_t upto = start < p->high_watermark ? start : p->high_watermark;
 
-    if (p->machine != NULL || upto <= log_start(p->log))
+    if (p->machine != NULL || upto <= log_start(p->log) || !follow_may_trim(g, upto))
         return;
     follow_check_before_deletion(g);
     CHECK(g->validated);
@@ -441,6 +474,9 @@ void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
         pause(g, BACKOFF_MOST_MS);
     } else {
         g->validated = true;
+        g->buried_end = r->buried_end;
+        g->clean_end = r->clean_end;
+        log_set_horizon(p->log, (struct horizon){r->removable_end, r->wanted_end});
         partition_matches(p);
         partition_told(p, r->high_watermark);
         follow_start(g, r->log_start);

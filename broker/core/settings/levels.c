@@ -29,9 +29,13 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                      "without a rebalance; consumers may use group.protocol=consumer; "
                      "producers may use transactions",
            .format = 3},
-    [4] = {.brings = "data directories get format 4, which 0.17.0 and older releases "
-                     "cannot open; HTTP cursors and event ids carry leader epochs, so "
-                     "that readers skip no records after an unclean election",
+    [4] = {.brings =
+               "data directories get format 4, which 0.17.0 and older releases "
+               "cannot open; HTTP cursors and event ids carry leader epochs, so "
+               "that readers skip no records after an unclean election; where "
+               "brokers differ in a default that removes data, such as retention.ms, "
+               "the value that keeps most applies on all of them; aborted "
+               "transactions are indexed beside their segments, without a limit",
            .format = 4},
 };
 

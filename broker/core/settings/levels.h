@@ -40,6 +40,8 @@ enum { LEVEL_OF_TRANSACTIONS = 3 };
 
 /* Older brokers cannot commit an HTTP cursor that has leader epochs. */
 enum { LEVEL_OF_CURSOR_EPOCHS = 4 };
+/* Older brokers do not know the record with a broker's deletion settings. */
+enum { LEVEL_OF_DELETION_SETTINGS = 4 };
 
 /* How a refusal ends: "... is possible once" */
 #define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' has been run"

@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/memory.h"
+#include "storage/disk/disk_uring.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -15,7 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { IDENTITY_MAX = 1024 };
+enum { IDENTITY_MAX = 1024, OLD_WRITES_WAIT_MS = 60 * 1000, OLD_WRITES_POLL_MS = 2 };
 
 size_t identity_format(int version, struct uuid cluster_id, struct uuid directory,
                        int32_t node_id, char *out, size_t size)
@@ -141,6 +142,25 @@ static enum status take_lock(struct data_dir *d, char why[static 256])
     }
     note_holder(fd);
     d->lock_fd = fd;
+    return STATUS_OK;
+}
+
+/* A write of a killed process that landed after the recovery would erase newer records.
+ */
+static enum status data_dir_await_old_writes(const struct data_dir *d,
+                                             char why[static 256])
+{
+    for (int waited_ms = 0; disk_uring_is_in_use(d->path);
+         waited_ms += OLD_WRITES_POLL_MS) {
+        if (waited_ms >= OLD_WRITES_WAIT_MS) {
+            snprintf(why, 256,
+                     "writes of the previous process to this data directory have not "
+                     "completed after %d s; check the disk (dmesg), and start again",
+                     OLD_WRITES_WAIT_MS / 1000);
+            return STATUS_BUSY;
+        }
+        usleep(OLD_WRITES_POLL_MS * 1000);
+    }
     return STATUS_OK;
 }
 
@@ -306,6 +326,9 @@ enum status data_dir_open(struct data_dir *d, const char *path, int32_t node_id,
     st = take_lock(d, why);
     if (st)
         goto fail_path;
+    st = data_dir_await_old_writes(d, why);
+    if (st)
+        goto fail_lock;
     st = identify(d, fresh, directory, why);
     if (st)
         goto fail_lock;

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum metric_kind { KIND_COUNTER, KIND_GAUGE };
+enum metric_kind { KIND_COUNTER, KIND_GAUGE, KIND_MAXIMUM };
 
 struct metric_row {
     const char *name;
@@ -33,8 +33,14 @@ static uint64_t sum(const struct metrics_view *view, enum metric_id id)
 {
     uint64_t total = 0;
 
-    for (unsigned i = 0; i < view->shard_count; i++)
-        total += metric_get(view->shards[i], id);
+    for (unsigned i = 0; i < view->shard_count; i++) {
+        const uint64_t value = metric_get(view->shards[i], id);
+
+        if (rows[id].kind != KIND_MAXIMUM)
+            total += value;
+        else if (total < value)
+            total = value;
+    }
     return total;
 }
 

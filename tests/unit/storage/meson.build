@@ -40,6 +40,7 @@ foreach name : [
   'segment/test_producers',
   'segment/test_retention',
   'segment/test_transactions',
+  'store/test_aborted_index',
   'store/test_backlog',
   'store/test_bulk',
   'store/test_checkpoint',
@@ -53,6 +54,7 @@ foreach name : [
   'store/test_cycle_edges',
   'store/test_damaged_offsets',
   'store/test_expiry',
+  'store/test_horizon',
   'store/test_large_files',
   'store/test_log',
   'store/test_log_cached',
@@ -73,6 +75,8 @@ foreach name : [
   'store/test_store_boundaries',
   'store/test_store_crash',
   'store/test_store_edges',
+  'store/test_unreadable',
+  'store/test_verified_deletion',
 ]
   program = executable(
     name.split('/')[-1],

@@ -95,11 +95,6 @@ bool group_is_opaque(const struct group *g, const struct lobby *l)
 /* ---- what has been left --------------------------------------------------------------
  */
 
-static int64_t kept_ms(const struct coordinator *c)
-{
-    return config_number(c->o.config, CONFIG_OFFSETS_RETENTION);
-}
-
 /* While classic members meet, some of them may not have said yet what they want. */
 static bool is_settled(const struct coordinator *c, const struct group *g)
 {
@@ -119,13 +114,13 @@ static bool is_left(const struct coordinator *c, const struct map *wants,
 
 static bool is_old(const struct coordinator *c, const struct committed *o)
 {
-    return c->replica.now.wall_ms - o->committed_ms > kept_ms(c);
+    return c->replica.now.wall_ms - o->committed_ms > idle_retention_ms(c);
 }
 
 static bool is_over(const struct coordinator *c, const struct committed *o)
 {
     return idle_clock_is_trusted(c) && is_old(c, o) && o->left_ms > 0 &&
-           c->replica.now.mono_ms - o->left_ms > kept_ms(c) / AWAY_PART;
+           c->replica.now.mono_ms - o->left_ms > idle_retention_ms(c) / AWAY_PART;
 }
 
 /* What another leader saw meanwhile is not known. */

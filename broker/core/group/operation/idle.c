@@ -12,6 +12,7 @@
  * after GROUP_UNUSED_MS, or when a new group needs its place. */
 #include "broker/core/group/operation/lobby.h"
 
+#include "broker/core/metadata/image_deletion.h"
 #include "broker/core/settings/choices.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
@@ -25,9 +26,10 @@ enum { SHORT = 100 }; /* such a part of the retention is let go */
 
 THRESHOLD(BATCH_BYTES, 1024 * 1024, 1);
 
-static int64_t kept_ms(const struct coordinator *c)
+int64_t idle_retention_ms(const struct coordinator *c)
 {
-    return config_number(c->o.config, CONFIG_OFFSETS_RETENTION);
+    return image_deletion_value(c->o.image, c->o.config, c->o.node_id,
+                                DELETION_KEY_OFFSETS_RETENTION);
 }
 
 /* ---- time that does not count --------------------------------------------------------
@@ -65,7 +67,7 @@ static void pass_over(struct coordinator *c, int64_t by_ms)
     const struct group *g;
     struct records records;
 
-    if (by_ms <= kept_ms(c) / SHORT)
+    if (by_ms <= idle_retention_ms(c) / SHORT)
         return;
     records_init(&records);
     for (size_t i = 0; (g = map_next(&c->groups.by_name, &i)) != NULL;) {
@@ -105,7 +107,8 @@ bool group_is_idle(const struct coordinator *c, const struct group *g)
 
     return c->idle_waits == 0 && g->pending.count == 0 && idle_clock_is_trusted(c) &&
            !lobby_is_attended(c, g->name) &&
-           (idle_ms > kept_ms(c) || (g->is_unused && idle_ms > GROUP_UNUSED_MS));
+           (idle_ms > idle_retention_ms(c) ||
+            (g->is_unused && idle_ms > GROUP_UNUSED_MS));
 }
 
 /* The group goes to the end of the list, so that the next call takes another one while
@@ -140,7 +143,8 @@ static void idle_note_served(struct coordinator *c)
 
     if (c->o.image->level < LEVEL_OF_COORDINATORS || c->groups.by_name.count == 0 ||
         c->idle_waits > 0 ||
-        c->replica.now.wall_ms - groups_served_ms(&c->groups) <= kept_ms(c) / SHORT / 2)
+        c->replica.now.wall_ms - groups_served_ms(&c->groups) <=
+            idle_retention_ms(c) / SHORT / 2)
         return;
     records_init(&records);
     records_served(&records, c->replica.now.wall_ms);

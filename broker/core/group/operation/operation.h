@@ -128,6 +128,8 @@ void idle_log_expiry(const struct coordinator *c, const char *group, size_t offs
                      const char *why);
 void idle_sweep(struct coordinator *c); /* now and then */
 bool idle_clock_is_trusted(const struct coordinator *c);
+/* offsets.retention.ms as it applies in the cluster. */
+int64_t idle_retention_ms(const struct coordinator *c);
 /* Begin to remove the oldest unused group; there is one. */
 void idle_evict_unused(struct coordinator *c);
 /* Nobody is there or on the way in, and nothing has happened for offsets.retention.ms, or

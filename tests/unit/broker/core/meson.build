@@ -9,6 +9,7 @@ fake_node = static_library(
   'fakenode',
   'asks.c',
   '../../../support/fake_files.c',
+  '../../../support/fake_deletion.c',
   '../../../support/fake_producers.c',
   '../../../support/fake_quarantine.c',
   '../../../support/fake_store.c',

@@ -644,8 +644,45 @@ START_TEST(a_read_that_meets_damage_before_the_snapshot_is_repeated_at_the_start
 }
 END_TEST
 
+/* A flipped bit in the header or in a later piece, a read error, a missing file. */
+START_TEST(a_damaged_snapshot_is_written_again_from_memory)
+{
+    char path[SNAPSHOT_PATH];
+    struct counter c;
+    uint64_t len;
+
+    counter_begin(&c, 1, 1);
+    c.padding = 40000;
+    store_scrub(c.store, INT32_MAX);
+    add(&c, 7, 1);
+    for (int i = 0; i < 30; i++) {
+        c.now.mono_ms += 1000;
+        turns(&c, 20);
+    }
+    snapshot_path(path, "sum", machine_snapshot_offset(c.machine));
+    ck_assert(simdisk_peek(c.sim, path, &len) != NULL && len > 256 * 1024);
+    ck_assert_ptr_null(strstr(c.reports, "snapshot_damaged"));
+    if (_i < 2)
+        ck_assert(simdisk_flip(c.sim, path, _i == 0 ? 0 : len - 1, 1));
+    else if (_i == 2)
+        simdisk_fail(c.sim, DISK_READ, 1, STATUS_IO);
+    else
+        ck_assert(!disk_remove(c.disk, path));
+    for (int i = 0; i < 30; i++) {
+        c.now.mono_ms += 1000;
+        turns(&c, 20);
+    }
+    assert_contains(c.reports, "snapshot_damaged");
+    counter_close(&c);
+    ck_assert_int_eq(counter_open(&c), STATUS_OK);
+    ck_assert_uint_eq(c.sum, 7);
+    counter_end(&c);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(tc, a_damaged_snapshot_is_written_again_from_memory, 0, 4);
     tcase_add_loop_test(tc, a_record_that_cannot_be_applied_stops_the_machine, 0, 3);
     tcase_add_test(tc, a_skipped_contradiction_is_reported);
     tcase_add_test(tc, a_snapshot_of_a_newer_release_is_named_at_the_start);

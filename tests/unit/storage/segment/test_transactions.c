@@ -57,7 +57,7 @@ static void check_committed_read(const struct transactions *t, int64_t from,
     int64_t upto = transactions_stable_end(t, model_end);
     const bool has_records = from < upto;
     const struct transaction_ranges aborted =
-        transactions_list_aborted(t, from, &upto, markers_max);
+        transactions_list_aborted(t, t, from, &upto, markers_max);
     bool skips[MODEL_PRODUCERS] = {0}, is_right = has_records == (from < upto);
     size_t next = 0;
 
@@ -83,8 +83,10 @@ static struct transactions *reload_table(struct transactions *t, int64_t upto)
     transactions_free(t);
     for (size_t i = 0; i < w.len; i++) {
         struct reader cut = reader_of(w.data, i), changed = reader_of(w.data, w.len);
+        struct transactions *shorter = transactions_read(&cut, upto);
 
-        if (transactions_read(&cut, upto) != NULL)
+        transactions_free(shorter);
+        if ((shorter != NULL) != (i == w.len - 16)) /* where 0.17.0's table ends */
             ck_abort_msg("%zu of %zu bytes were accepted", i, w.len);
         w.data[i] ^= 1;
         transactions_free(transactions_read(&changed, upto));
@@ -201,7 +203,7 @@ START_TEST(transactions_are_read_after_all_producers_have_expired)
     struct reader r = reader_of(w.data, w.len);
 
     ck_assert(producers_read_transactions(&r, 2, &stored));
-    ck_assert_uint_eq(transactions_aborted_count(producers_transactions(stored)), 1);
+    ck_assert_uint_eq(transactions_aborted_count(producers_transactions(stored), 0), 1);
     producers_free(stored);
     transactions_free(t);
     writer_release(&w);

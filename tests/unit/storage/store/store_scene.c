@@ -473,6 +473,19 @@ static void on_read(struct log_read *read)
     read->max_bytes = 0; /* the mark that it is done */
 }
 
+void scene_await_read(struct scene *s, struct log *log, struct log_read *read)
+{
+    const size_t max = read->max_bytes;
+
+    read->done = on_read;
+    if (log_read_hot(log, read) || log_read_cached(log, read))
+        return;
+    log_read_cold(log, read);
+    ck_assert_uint_eq(read->max_bytes, max);
+    while (read->max_bytes != 0)
+        disk_poll(s->disk, true);
+}
+
 void scene_read(struct scene *s, unsigned n, int64_t from, int64_t upto, size_t max,
                 struct log_read *out)
 {
@@ -481,14 +494,8 @@ void scene_read(struct scene *s, unsigned n, int64_t from, int64_t upto, size_t 
                              .max_bytes = max,
                              .first_whole = true,
                              .lends = true,
-                             .enough_bytes = max / 2,
-                             .done = on_read};
-    if (log_read_hot(s->logs[n].log, out) || log_read_cached(s->logs[n].log, out))
-        return;
-    log_read_cold(s->logs[n].log, out);
-    ck_assert_uint_eq(out->max_bytes, max);
-    while (out->max_bytes != 0)
-        disk_poll(s->disk, true);
+                             .enough_bytes = max / 2};
+    scene_await_read(s, s->logs[n].log, out);
 }
 
 /* The batch that contains `offset`; `count` if there is none. */

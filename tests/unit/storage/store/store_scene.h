@@ -99,6 +99,8 @@ void scene_compact(struct scene *s);
 /* One read, hot or cold. Release it. */
 void scene_read(struct scene *s, unsigned n, int64_t from, int64_t upto, size_t max,
                 struct log_read *out);
+/* The same for a read that the caller has set up, apart from `done`. */
+void scene_await_read(struct scene *s, struct log *log, struct log_read *read);
 /* Read log `n` from its start to its end and compare with the model, which must agree on
  * the end as well. */
 void scene_verify(struct scene *s, unsigned n);

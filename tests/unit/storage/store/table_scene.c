@@ -182,3 +182,42 @@ int table_check(struct table *t, int64_t clean_end)
     ck_assert_int_eq(tally.values, values);
     return tally.superseded;
 }
+
+void table_append_record(struct table *t, unsigned writer, uint8_t key, size_t bytes)
+{
+    static const uint8_t value[256 * 1024];
+    struct build build;
+    struct bytes data;
+    struct batch b;
+
+    build_init(&build);
+    build_begin(&build);
+    build_add(&build, t->scene.now.wall_ms, (struct bytes){&key, 1},
+              (struct bytes){value, bytes}, NULL, 0);
+    CHECK(!build_finish(&build, CODEC_NONE, (struct build_producer){.id = -1}, &data));
+    store_u16((uint8_t *)data.data + BATCH_AT_ATTRIBUTES, BATCH_TRANSACTIONAL);
+    batch_stamp_producer((uint8_t *)data.data, data.len, PRODUCER_TRANSACTIONAL + writer,
+                         t->producer_epoch, 0);
+    CHECK(!batch_parse(data, &b));
+    log_append(t->log, &b, data.data, 1, t->scene.now.wall_ms);
+    build_release(&build);
+}
+
+void table_append_marker(struct table *t, unsigned writer, bool is_commit)
+{
+    uint8_t data[MARKER_BYTES];
+    struct batch b =
+        marker_build((struct marker){PRODUCER_TRANSACTIONAL + writer, 0, is_commit},
+                     t->scene.now.wall_ms, data);
+
+    log_append(t->log, &b, data, 1, t->scene.now.wall_ms);
+}
+
+void table_commit(struct table *t, int seconds)
+{
+    scene_settle(&t->scene);
+    log_mark_committed(t->log, log_end(t->log));
+    log_hold(t->log, log_end(t->log));
+    while (seconds-- > 0)
+        table_tick(t);
+}

@@ -25,6 +25,7 @@ struct table {
     int32_t value_min, value_max;
     enum codec codec;
     unsigned tombstone_one_in; /* 0: none */
+    int16_t producer_epoch;    /* of table_append_record */
 
     struct table_row rows[TABLE_KEYS_MAX];
     unsigned runs, failed_runs;     /* of any log of the store */
@@ -52,3 +53,9 @@ void table_compact(struct table *t);
  * deleted key has no value left. Returns the number of superseded records before
  * `clean_end`. */
 int table_check(struct table *t, int64_t clean_end);
+
+/* A transactional batch with one record, and a marker; the table does not follow them. */
+void table_append_record(struct table *t, unsigned writer, uint8_t key, size_t bytes);
+void table_append_marker(struct table *t, unsigned writer, bool is_commit);
+/* All of the log is durable and committed; then so many seconds pass. */
+void table_commit(struct table *t, int seconds);

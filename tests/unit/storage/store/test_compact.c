@@ -146,28 +146,39 @@ START_TEST(work_is_done_when_it_is_worth_it)
 END_TEST
 
 /* The life of a deletion at offset 30: cleaned past at 1000, kept for 100 at least. */
+static int64_t buries_at(struct compacted *c, int64_t removable_end, int64_t wall_ms)
+{
+    compact_age(&(struct log_config){.delete_retention_ms = 100}, c, wall_ms);
+    return compact_buries(c, removable_end);
+}
+
 START_TEST(deletions_outlive_what_they_delete)
 {
-    const struct log_config config = {.delete_retention_ms = 100};
     struct compacted c = {0};
 
-    ck_assert_int_eq(compact_buries(&config, &c, INT64_MAX, 900), 0);
-    compact_finished(&c, 50, 0, true, 1000);
+    ck_assert_int_eq(buries_at(&c, INT64_MAX, 900), 0);
+    compact_finished(&c, 50, 20, 1000);
     ck_assert_int_eq(c.clean_end, 50);
-    ck_assert_int_eq(compact_buries(&config, &c, INT64_MAX, 1099), 0);
+    ck_assert_int_eq(buries_at(&c, INT64_MAX, 1099), 0);
     /* Another run in between starts no new wait, and what it adds waits for the next one.
      */
-    compact_finished(&c, 80, 0, true, 1050);
-    ck_assert_int_eq(compact_buries(&config, &c, INT64_MAX, 1099), 0);
-    ck_assert_int_eq(compact_buries(&config, &c, 49, 1100), 0); /* a replica lacks some */
-    ck_assert_int_eq(compact_buries(&config, &c, 50, 1100), 50);
-    compact_finished(&c, 90, 50, true, 1200);
-    ck_assert_int_eq(c.buried_end, 50);
-    ck_assert_int_eq(compact_buries(&config, &c, INT64_MAX, 1299), 0);
-    ck_assert_int_eq(compact_buries(&config, &c, INT64_MAX, 1300), 90);
-    compact_finished(&c, 90, 90, false, 1300);
-    ck_assert_int_eq(c.buried_end, 90);
-    ck_assert_int_eq(compact_buries(&config, &c, INT64_MAX, 9999), 0);
+    compact_finished(&c, 80, 20, 1050);
+    ck_assert_int_eq(buries_at(&c, INT64_MAX, 1099), 0);
+    ck_assert_int_eq(buries_at(&c, 20, 1100), 0); /* a replica has compacted less */
+    ck_assert_int_eq(buries_at(&c, 21, 1100), 21);
+    ck_assert_int_eq(buries_at(&c, 60, 1100), 50);
+    compact_finished(&c, 90, 60, 1150);
+    ck_assert_int_eq(buries_at(&c, INT64_MAX, 1199), 0);
+    ck_assert_int_eq(buries_at(&c, INT64_MAX, 1200), 80);
+    compact_finished(&c, 90, 85, 1200);
+    ck_assert_int_eq(buries_at(&c, INT64_MAX, 1299), 0);
+    ck_assert_int_eq(buries_at(&c, INT64_MAX, 1300), 90);
+    compact_finished(&c, 95, INT64_MAX, 1300);
+    ck_assert_int_eq(buries_at(&c, INT64_MAX, 1300), 0);
+    ck_assert_int_eq(c.aged_end,
+                     95); /* without tombstones it holds no other replica up */
+    compact_finished(&c, 40, 40, 1400); /* damage was found */
+    ck_assert_int_eq(c.aged_end, 40);
 }
 END_TEST
 

@@ -33,7 +33,7 @@ static unsigned note_batch(struct batch b, unsigned seen)
 
 START_TEST(a_marker_reports_the_batches_of_its_own_transaction)
 {
-    compact_transactions_init(&run, NULL, 100);
+    compact_transactions_init(&run);
     note_batch(record_at(1, 0), KEEPS);
     note_batch(record_at(2, 1), HAD);
     note_batch(record_at(1, 2), HAD);
@@ -47,7 +47,7 @@ END_TEST
 
 START_TEST(a_repeated_group_starts_from_the_same_state)
 {
-    compact_transactions_init(&run, NULL, 100);
+    compact_transactions_init(&run);
     note_batch(record_at(1, 9), KEEPS);
     for (int pass = 0; pass < 3; pass++) {
         compact_transactions_begin_group(&run, 10);
@@ -71,10 +71,13 @@ START_TEST(only_records_of_aborted_transactions_count_as_aborted)
         record_at(1, 9),        marker_at(1, 10, false),
     };
     struct transactions *table = NULL;
+    struct transaction_ranges aborted;
 
     for (size_t i = 0; i < sizeof log / sizeof *log; i++)
         transactions_record(&table, &log[i]);
-    compact_transactions_init(&run, table, 11);
+    aborted = transactions_list_aborted(table, table, 0, &(int64_t){11}, SIZE_MAX);
+    compact_transactions_init(&run);
+    compact_transactions_take_aborted(&run, &aborted);
     transactions_free(table);
     for (size_t i = 0; i < sizeof log / sizeof *log; i++)
         ck_assert_int_eq(compact_transactions_is_aborted(&run, &log[i]),

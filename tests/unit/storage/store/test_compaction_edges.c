@@ -103,7 +103,7 @@ START_TEST(tombstones_stay_while_a_run_cannot_reach_them_all)
     t->tombstone_one_in = 10;
     table_fill(t, 4);
     table_compact(t);
-    log_share(t->log, INT64_MAX);
+    log_set_horizon(t->log, (struct horizon){.removable_end = INT64_MAX});
     log_hold(t->log, t->log->segments[1]->base);
     t->scene.now.wall_ms += HOUR_MS;
     t->scene.now.mono_ms += HOUR_MS;
@@ -284,7 +284,7 @@ START_TEST(a_damaged_segment_is_left_alone_until_it_is_repaired)
     t->scene.config.segment_bytes = MIB;
     t->scene.config.delete_retention_ms = HOUR_MS;
     reconfigure(t);
-    log_share(t->log, INT64_MAX);
+    log_set_horizon(t->log, (struct horizon){.removable_end = INT64_MAX});
     log_pass_gaps(t->log, _i < 3); /* a follower passes none */
     first = segment_ref(t->log->segments[0]);
     damaged = segment_ref(t->log->segments[1]);
@@ -329,7 +329,7 @@ START_TEST(compaction_goes_on_behind_damage_when_the_key_map_is_full)
     t->scene.store->options.compact_bytes = (size_t)32 * KEY_MAP_KEY_BYTES;
     t->scene.config.delete_retention_ms = HOUR_MS;
     reconfigure(t);
-    log_share(t->log, INT64_MAX);
+    log_set_horizon(t->log, (struct horizon){.removable_end = INT64_MAX});
     damaged = segment_ref(t->log->segments[0]);
     last = segment_ref(t->log->segments[4]);
     path_segment(path, &damaged->id, damaged->base);
@@ -436,7 +436,7 @@ START_TEST(a_time_in_the_future_does_not_keep_tombstones_for_ever)
     t->tombstone_one_in = 10;
     table_fill(t, 2);
     table_compact(t);
-    log_share(t->log, INT64_MAX);
+    log_set_horizon(t->log, (struct horizon){.removable_end = INT64_MAX});
     t->log->compacted.graves_ms += INT64_C(365) * 24 * HOUR_MS;
     pass_hours(t, 2);
     ck_assert_int_eq(log_buried_end(t->log), t->report.clean_end);

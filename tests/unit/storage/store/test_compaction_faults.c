@@ -466,13 +466,13 @@ START_TEST(expired_tombstones_start_no_run_while_some_are_held_back)
     begin();
     table_compact(table);
     compacted = &table->log->compacted;
-    log_share(table->log, log_end(table->log));
+    log_set_horizon(table->log, (struct horizon){.removable_end = log_end(table->log)});
     compacted->graves_ms -= table->log->config.delete_retention_ms;
     compacted->graves_end++; /* in the active segment */
     for (int i = 0; i < 60; i++)
         table_tick(table);
     ck_assert_uint_eq(table->runs, 1);
-    compacted->graves_end--;
+    compacted->aged_end = --compacted->graves_end;
     table_compact(table);
     ck_assert_int_gt(compacted->buried_end, 0);
     table_close(table);

@@ -154,10 +154,11 @@ START_TEST(deletions_go_when_their_time_has_come)
     ck_assert_int_gt(tally(&s, clean).deletions, 0);
     ck_assert_int_eq(log_buried_end(s.logs[0].log), 0);
     pass(&s, HOUR);
-    log_share(s.logs[0].log, 10); /* a replica has not seen them */
+    log_set_horizon(s.logs[0].log,
+                    (struct horizon){0}); /* a replica has not compacted them */
     scene_compact(&s);
     ck_assert_int_eq(log_buried_end(s.logs[0].log), 0);
-    log_share(s.logs[0].log, clean);
+    log_set_horizon(s.logs[0].log, (struct horizon){.removable_end = clean});
     scene_restart(&s);
     scene_compact(&s);
     ck_assert_int_gt(log_buried_end(s.logs[0].log), 0);
@@ -304,7 +305,8 @@ static void follow(struct scene *s, int64_t upto)
         struct log_read r;
         struct bytes data;
 
-        log_accept_gaps(follower, log_sparse_end(leader), log_buried_end(leader));
+        log_accept_gaps(follower, log_sparse_end(leader), log_buried_end(leader),
+                        log_clean_end(leader));
         scene_read(s, 0, log_end(follower), upto, 2000, &r);
         ck_assert_int_eq(r.status, STATUS_OK);
         ck_assert_uint_gt(r.bytes, 0);
@@ -392,6 +394,7 @@ START_TEST(a_new_copy_survives_a_crash)
 
     begin(&s, 13);
     fill(&s, 120);
+    scene_compact(&s);
     pass(&s, HOUR);
     scene_compact(&s);
     ck_assert_int_gt(log_buried_end(s.logs[0].log), 0);

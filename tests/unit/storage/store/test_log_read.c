@@ -459,10 +459,10 @@ START_TEST(a_gap_grows_and_is_cut_with_its_file)
 {
     struct damage d = {0};
 
-    ck_assert(damage_note_gap(&d, &(struct gap){100, 200, 1, 2}));
-    ck_assert(damage_note_gap(&d, &(struct gap){500, 600, 5, 6}));
-    ck_assert(damage_note_gap(&d, &(struct gap){100, 300, 1, 3}));
-    ck_assert(!damage_note_gap(&d, &(struct gap){100, 200, 1, 2}));
+    ck_assert(damage_note_gap(&d, &(struct gap){100, 200, 1, 2, false, false}));
+    ck_assert(damage_note_gap(&d, &(struct gap){500, 600, 5, 6, false, false}));
+    ck_assert(damage_note_gap(&d, &(struct gap){100, 300, 1, 3, false, false}));
+    ck_assert(!damage_note_gap(&d, &(struct gap){100, 200, 1, 2, false, false}));
     ck_assert_uint_eq(d.gap_count, 2);
     damage_cut(&d, 599, 6);
     ck_assert_uint_eq(damage_next(&d, 0, 0)->end, 300);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Transactions through crashes, compaction and retention. */
-#include "proto/record/build.h"
 #include "proto/record/iterate.h"
 #include "storage/segment/transactions.h"
 #include "storage/store/log_inner.h"
@@ -21,39 +20,9 @@ static int64_t written[WRITERS][KEYS], newest[KEYS]; /* offsets + 1 */
 static bool is_aborted[OFFSETS_MAX];
 static unsigned open_writer[OFFSETS_MAX]; /* + 1 */
 
-static void append_record(unsigned writer, uint8_t key, size_t bytes)
-{
-    static const uint8_t value[256 * 1024];
-    struct build build;
-    struct bytes data;
-    struct batch b;
-
-    build_init(&build);
-    build_begin(&build);
-    build_add(&build, t->scene.now.wall_ms, (struct bytes){&key, 1},
-              (struct bytes){value, bytes}, NULL, 0);
-    CHECK(!build_finish(&build, CODEC_NONE, (struct build_producer){.id = -1}, &data));
-    store_u16((uint8_t *)data.data + BATCH_AT_ATTRIBUTES, BATCH_TRANSACTIONAL);
-    batch_stamp_producer((uint8_t *)data.data, data.len, PRODUCER_TRANSACTIONAL + writer,
-                         0, 0);
-    CHECK(!batch_parse(data, &b));
-    log_append(t->log, &b, data.data, 1, t->scene.now.wall_ms);
-    build_release(&build);
-}
-
-static void append_marker(unsigned writer, bool is_commit)
-{
-    uint8_t data[MARKER_BYTES];
-    struct batch b =
-        marker_build((struct marker){PRODUCER_TRANSACTIONAL + writer, 0, is_commit},
-                     t->scene.now.wall_ms, data);
-
-    log_append(t->log, &b, data, 1, t->scene.now.wall_ms);
-}
-
 static void model_end_transaction(unsigned writer, bool is_commit)
 {
-    append_marker(writer, is_commit);
+    table_append_marker(t, writer, is_commit);
     for (int key = 0; is_commit && key < KEYS; key++)
         if (written[writer][key] > newest[key])
             newest[key] = written[writer][key];
@@ -65,15 +34,6 @@ static void model_end_transaction(unsigned writer, bool is_commit)
         }
 }
 
-static void commit_and_tick(int seconds)
-{
-    scene_settle(&t->scene);
-    log_mark_committed(t->log, log_end(t->log));
-    log_hold(t->log, log_end(t->log));
-    while (seconds-- > 0)
-        table_tick(t);
-}
-
 static void crash_and_recover(void)
 {
     scene_crash(&t->scene, SIMDISK_POWER);
@@ -82,16 +42,26 @@ static void crash_and_recover(void)
     t->log = scene_log(&t->scene, 0);
 }
 
-static bool is_listed_as_aborted(const struct batch *b)
+/* One batch, with the aborted transactions that overlap it. */
+static void read_listing(int64_t from, struct log_read *read)
 {
-    int64_t upto = b->base_offset + 1;
-    const struct transaction_ranges aborted =
-        transactions_list_aborted(log_transactions(t->log), b->base_offset, &upto, 1);
+    *read = (struct log_read){.from = from,
+                              .upto = INT64_MAX,
+                              .max_bytes = 1,
+                              .first_whole = true,
+                              .aborts_max = 1};
+    scene_await_read(&t->scene, t->log, read);
+}
+
+static bool is_listed_as_aborted(const struct log_read *read, const struct batch *b)
+{
     bool is_listed = false;
 
-    for (size_t i = 0; i < aborted.count; i++)
-        is_listed |= aborted.items[i].producer_id == b->producer_id;
-    free(aborted.items);
+    for (size_t i = 0; i < read->aborted.count; i++)
+        is_listed |= read->aborted.items[i].producer_id == b->producer_id &&
+                     read->aborted.items[i].first <= b->base_offset &&
+                     read->aborted.items[i].marker >= b->base_offset;
+    ck_assert_int_eq(log_batch_is_aborted(t->log, b), is_listed);
     return is_listed;
 }
 
@@ -108,14 +78,15 @@ static int check_against_model(void)
         struct iterate it;
         struct record r;
 
-        scene_read(&t->scene, 0, at, INT64_MAX, 1, &read);
+        read_listing(at, &read);
         CHECK(!read.status &&
               !iterate_begin(&it, (struct bytes){read.slices[0].data, read.slices[0].len},
                              1 << 20));
         transactions_record(&copy, &it.batch);
         markers += batch_is_marker(&it.batch);
         if (!batch_is_marker(&it.batch) && iterate_next(&it, &r) == STATUS_OK) {
-            ck_assert_int_eq(is_listed_as_aborted(&it.batch), is_aborted[r.offset]);
+            ck_assert_int_eq(is_listed_as_aborted(&read, &it.batch),
+                             is_aborted[r.offset]);
             if (!is_aborted[r.offset] && open_writer[r.offset] == 0)
                 found[r.key.data[0]] = r.offset + 1;
         }
@@ -131,7 +102,7 @@ static int check_against_model(void)
 }
 
 /* Case 0 has batches that are written past the journal, and segments of 8 MiB. */
-START_TEST(a_compacted_log_keeps_the_committed_values)
+START_TEST(a_log_keeps_the_committed_values)
 {
     memset(written, 0, sizeof written);
     memset(newest, 0, sizeof newest);
@@ -139,6 +110,7 @@ START_TEST(a_compacted_log_keeps_the_committed_values)
     memset(open_writer, 0, sizeof open_writer);
     t = table_open((uint64_t)_i, _i == 0 ? 8 << 20 : 4096);
     t->scene.config.delete_retention_ms = 0;
+    t->scene.logs[0].keyed = _i < 4; /* otherwise the segments' indexes have the aborts */
     table_restart(t);
     for (int step = 1; step <= 1200; step++) {
         const unsigned writer = (unsigned)prng_below(&t->prng, WRITERS);
@@ -148,17 +120,19 @@ START_TEST(a_compacted_log_keeps_the_committed_values)
             model_end_transaction(writer, key % 2);
         } else {
             open_writer[log_end(t->log)] = writer + 1;
-            append_record(writer, key, (size_t)key * (_i == 0 ? 3000 : 3));
+            table_append_record(t, writer, key, (size_t)key * (_i == 0 ? 3000 : 3));
             written[writer][key] = log_end(t->log);
         }
-        commit_and_tick(step % 20 == 0 ? 3 : 0);
+        table_commit(t, step % 20 == 0 ? 3 : 0);
         if (step % 173 == 0) {
             crash_and_recover();
             check_against_model();
         }
     }
-    commit_and_tick(90);
-    ck_assert_int_lt(check_against_model(), 150); /* of 400 */
+    table_commit(t, 90);
+    ck_assert_int_lt(check_against_model(), _i < 4 ? 150 : 500); /* of 400 */
+    ck_assert_uint_lt(transactions_aborted_count(log_transactions(t->log), 0),
+                      _i > 0 ? 20 : 200);
     ck_assert_uint_eq(t->failed_runs, 0);
     table_close(t);
 }
@@ -171,7 +145,7 @@ START_TEST(a_crash_before_the_first_checkpoint_keeps_transactions)
     t->log = scene_log(&t->scene, 0);
     ck_assert_int_eq(log_admit_transaction(t->log), STATUS_AGAIN);
     store_raise_format(t->scene.store, t->scene.options.format = STORE_FORMAT_NEWEST);
-    append_record(0, 0, 0);
+    table_append_record(t, 0, 0, 0);
     scene_settle(&t->scene);
     crash_and_recover();
     ck_assert_uint_eq(transactions_open_count(log_transactions(t->log)), 1);
@@ -185,37 +159,38 @@ START_TEST(retention_waits_for_an_open_transaction)
     t->scene.logs[0].keyed = false;
     t->scene.config.retention_ms = 1000;
     table_restart(t);
-    append_record(0, 0, 0);
-    commit_and_tick(20);
+    table_append_record(t, 0, 0, 0);
+    table_commit(t, 20);
     ck_assert_int_eq(log_start(t->log), 0);
-    append_marker(0, true);
-    commit_and_tick(20);
+    table_append_marker(t, 0, true);
+    table_commit(t, 20);
     ck_assert_int_eq(log_start(t->log), 2);
     table_close(t);
 }
 END_TEST
 
-START_TEST(aborted_transactions_are_limited_until_they_are_trimmed)
+START_TEST(format_3_limits_aborted_transactions_until_they_are_trimmed)
 {
     enum { LIMIT = 16384 };
 
     thresholds_set("storage/store/log_transactions.c", "ABORTED_MAX", LIMIT);
-    t = table_open(1, 1 << 20);
+    t = table_open(1, 1 << 30);
     t->scene.logs[0].keyed = false;
+    t->scene.options.format = 3;
     table_restart(t);
     for (int i = 1; i <= LIMIT; i++) {
         CHECK(log_admit_transaction(t->log) == STATUS_OK);
-        append_record(0, 0, 0);
-        append_marker(0, false);
+        table_append_record(t, 0, 0, 0);
+        table_append_marker(t, 0, false);
         if (i % 1000 == 0 || i >= LIMIT - 1)
-            commit_and_tick(1);
+            table_commit(t, 1);
     }
     table_restart(t);
-    commit_and_tick(1);
+    table_commit(t, 1);
     ck_assert_int_eq(log_admit_transaction(t->log), STATUS_TOO_MANY);
     ck_assert_int_eq(log_admit_transaction(scene_log(&t->scene, 1)), STATUS_OK);
     log_trim(t->log, LIMIT);
-    commit_and_tick(15);
+    table_commit(t, 15);
     ck_assert_int_eq(log_admit_transaction(t->log), STATUS_OK);
     table_close(t);
     thresholds_draw(0);
@@ -242,11 +217,11 @@ START_TEST(a_marker_is_removed_one_run_after_its_last_record)
     table_restart(t);
     log_hold(t->log, 0);
     for (uint8_t n = 0; n < 12; n++) {
-        append_record(0, _i == 1 && n == 2 ? 1 : n, 500);
-        append_marker(0, _i == 1 || n != 1);
+        table_append_record(t, 0, _i == 1 && n == 2 ? 1 : n, 500);
+        table_append_marker(t, 0, _i == 1 || n != 1);
     }
     scene_pass_seconds(&t->scene, 12);
-    commit_and_tick(0);
+    table_commit(t, 0);
     table_compact(t);
     for (int64_t offset = 0; offset < log_end(t->log); offset++)
         ck_assert_int_eq(has_batch_at(offset), offset != 2);
@@ -261,16 +236,16 @@ END_TEST
 START_TEST(a_transaction_is_kept_until_its_marker_is_committed_and_flushed)
 {
     t = table_open(1, 4096);
-    append_record(0, 0, 0);
-    append_marker(0, true);
+    table_append_record(t, 0, 0, 0);
+    table_append_marker(t, 0, true);
     if (_i == 0)
         scene_pass_seconds(&t->scene, 12);
     else
-        commit_and_tick(0);
+        table_commit(t, 0);
     ck_assert_int_eq(t->log->flushed, _i == 0 ? 2 : 0);
     log_settle_transactions(t->log);
     ck_assert_int_eq(transactions_floor(log_transactions(t->log)), 0);
-    commit_and_tick(15);
+    table_commit(t, 15);
     ck_assert_int_eq(transactions_floor(log_transactions(t->log)), 2);
     table_close(t);
 }
@@ -278,10 +253,10 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
-    tcase_add_loop_test(tc, a_compacted_log_keeps_the_committed_values, 0, 4);
+    tcase_add_loop_test(tc, a_log_keeps_the_committed_values, 0, 6);
     tcase_add_test(tc, a_crash_before_the_first_checkpoint_keeps_transactions);
     tcase_add_test(tc, retention_waits_for_an_open_transaction);
-    tcase_add_test(tc, aborted_transactions_are_limited_until_they_are_trimmed);
+    tcase_add_test(tc, format_3_limits_aborted_transactions_until_they_are_trimmed);
     tcase_add_loop_test(tc, a_marker_is_removed_one_run_after_its_last_record, 0, 2);
     tcase_add_loop_test(
         tc, a_transaction_is_kept_until_its_marker_is_committed_and_flushed, 0, 2);

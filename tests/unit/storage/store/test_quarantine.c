@@ -3,6 +3,7 @@
  * What goes to the quarantine is there, byte for byte, before the log loses it, and stays
  * for its time. */
 #include "storage/segment/paths.h"
+#include "storage/store/log_inner.h"
 #include "storage/store/quarantine.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
@@ -138,6 +139,8 @@ static void delete_log(struct log *log)
 {
     for (int i = 0; !quarantine_log(log, DELETION_DAMAGED) && s->failures == 0; i++) {
         ck_assert_int_lt(i, 100000);
+        if (log->is_flush_paused) /* the disk died at a read, which is retried */
+            return;
         scene_turn(s);
     }
     if (s->failures > 0)

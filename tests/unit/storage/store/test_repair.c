@@ -186,7 +186,7 @@ START_TEST(other_batches_than_were_there_are_refused)
               2 * RECORDS); /* it reaches beyond the range */
     reseal_batch(data, 2 * size);
     expect_refusal((struct bytes){data, 2 * size});
-    log_accept_gaps(s->logs[0].log, 20, 0); /* a part, compacted here */
+    log_accept_gaps(s->logs[0].log, 20, 0, 0); /* a part, compacted here */
     expect_refusal(replica_batches(5, 1));
     start_repair(replica_batches(5, 2));
     ck_assert_int_eq(await_repair(), STATUS_OK);
@@ -204,7 +204,7 @@ START_TEST(a_compacted_range_is_repaired_if_no_other_batch_belongs_into_it)
 
     begin();
     log = scene_log(s, 1);
-    log_accept_gaps(log, 20, 0);
+    log_accept_gaps(log, 20, 0, 0);
     for (size_t i = 0; i < BATCHES; i += i == 1 ? 3 : 1) {
         struct batch b;
 
@@ -370,7 +370,7 @@ START_TEST(a_stored_stand_in_for_lost_records_is_a_damaged_range)
 
     begin();
     log = scene_log(s, 1);
-    log_accept_gaps(log, is_compacted ? 6 : 0, 0);
+    log_accept_gaps(log, is_compacted ? 6 : 0, 0, 0);
     for (size_t i = 0; i < 10; i += i == 1 ? 2 : 1) {
         const struct bytes batch = replica_batches(i, 1);
 

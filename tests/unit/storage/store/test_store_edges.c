@@ -202,8 +202,8 @@ START_TEST(a_cut_keeps_only_the_gaps_that_lie_wholly_before_it)
 {
     struct damage d = {0};
 
-    ck_assert(damage_note_gap(&d, &(struct gap){100, 200, 10, 20}));
-    ck_assert(damage_note_gap(&d, &(struct gap){300, 400, 30, 40}));
+    ck_assert(damage_note_gap(&d, &(struct gap){100, 200, 10, 20, false, false}));
+    ck_assert(damage_note_gap(&d, &(struct gap){300, 400, 30, 40, false, false}));
     damage_cut(&d, 400, 35);
     ck_assert_uint_eq(d.gap_count, 2);
     ck_assert_int_eq(d.gaps[1].next, 35);
@@ -258,10 +258,10 @@ START_TEST(announced_gaps_never_shrink)
     struct scene s;
     struct log *log = begin_cold_log(&s);
 
-    log_accept_gaps(log, 100, 0);
-    log_accept_gaps(log, 50, 10);
+    log_accept_gaps(log, 100, 0, 0);
+    log_accept_gaps(log, 50, 10, 0);
     ck_assert_int_eq(log_sparse_end(log), 100);
-    log_accept_gaps(log, 110, 5);
+    log_accept_gaps(log, 110, 5, 0);
     ck_assert_int_eq(log_buried_end(log), 10);
     scene_end(&s);
 }

@@ -108,6 +108,11 @@ static void on_clock_comparison(void *ctx, const struct clock_comparison *c,
     comparison = *c;
 }
 
+static struct bytes no_deletion_settings(void *ctx, struct arena *arena)
+{
+    return (struct bytes){0};
+}
+
 static struct listeners told;
 
 static void begin(void)
@@ -126,6 +131,7 @@ static void begin(void)
         .is_full = member_is_full,
         .tails = member_list_tails,
         .problems = no_problems,
+        .deletion_settings = no_deletion_settings,
         .call = on_call,
         .changed = on_changed,
         .on_clock_comparison = on_clock_comparison,

@@ -5,6 +5,7 @@ foreach name, how : {
   'elect_compare': pure,
   'election_invariant': pure,
   'image': pure,
+  'image_deletion': pure,
   'image_security': pure,
   'image_tally': pure,
   'placement': pure,

@@ -415,7 +415,8 @@ START_TEST(committed_offsets_do_not_expire_by_a_wrong_clock)
     Leat__OffsetPartition row = LEAT__OFFSET_PARTITION__INIT, *rows = &row;
 
     begin(3);
-    ask_set(fleet_wire(f, 1), "offsets.retention.ms", "1m");
+    for (int32_t id = 1; id <= 3; id++)
+        ask_set(fleet_wire(f, id), "offsets.retention.ms", "1m");
     q.group = (char *)"g";
     q.member_epoch = -1;
     q.topics = &topics;

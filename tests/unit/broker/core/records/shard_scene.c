@@ -13,7 +13,6 @@ static struct writer batch, text;
 /* ---- storage ---- */
 
 void __wrap_log_hold(struct log *log, int64_t offset);
-void __wrap_log_share(struct log *log, int64_t offset);
 void __wrap_log_report_deletion(const struct log *log, enum deletion_reason reason,
                                 int64_t from, int64_t next);
 bool __wrap_quarantine_tail(struct log *log, int64_t from, enum deletion_reason reason);
@@ -24,11 +23,6 @@ uint64_t __wrap_store_room(const struct store *s);
 void __wrap_log_hold(struct log *log, int64_t offset)
 {
     scene.held = offset;
-}
-
-void __wrap_log_share(struct log *log, int64_t offset)
-{
-    scene.shared = offset;
 }
 
 void __wrap_log_report_deletion(const struct log *log, enum deletion_reason reason,

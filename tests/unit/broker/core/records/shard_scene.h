@@ -34,7 +34,7 @@ struct shard_scene {
     size_t call_count;
     const char *event;                /* the last one logged, or "" */
     int conflicts;                    /* partitions that have one */
-    int64_t held, shared;             /* by the last log_hold and log_share */
+    int64_t held;                     /* by the last log_hold */
     int64_t deleted_from, deleted_to; /* by the last log_report_deletion */
     enum deletion_reason deleted_for;
     unsigned quarantined_tails;

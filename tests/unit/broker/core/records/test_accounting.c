@@ -197,7 +197,7 @@ START_TEST(a_replica_gets_what_it_asks_for_without_a_quota)
     Leat__ReplicaFetchPartition part = LEAT__REPLICA_FETCH_PARTITION__INIT,
                                 *parts = &part;
 
-    log_accept_gaps(p->log, 4, 2);
+    log_accept_gaps(p->log, 4, 2, 0);
     part.topic_id = (ProtobufCBinaryData){UUID_BYTES, scene.topic.id.id};
     part.partition = 1;
     part.leader_epoch = 6;
@@ -222,9 +222,9 @@ START_TEST(an_acknowledgement_counts_in_its_leader_and_broker_epoch)
     Leat__ReplicaAckPartition part = LEAT__REPLICA_ACK_PARTITION__INIT, *parts = &part;
 
     scene_fill(p, 6, 6);
-    ck_assert(leader_on_fetch(p->leader, &(struct leader_fetch){2, 7, 6, 4, 6},
+    ck_assert(leader_on_fetch(p->leader, &(struct leader_fetch){2, 7, 6, 4, 6, {0}},
                               scene.node.now));
-    ck_assert(leader_on_fetch(p->leader, &(struct leader_fetch){3, 7, 6, 6, 6},
+    ck_assert(leader_on_fetch(p->leader, &(struct leader_fetch){3, 7, 6, 6, 6, {0}},
                               scene.node.now));
     part.topic_id = (ProtobufCBinaryData){UUID_BYTES, scene.topic.id.id};
     part.partition = 1;

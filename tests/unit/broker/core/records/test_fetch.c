@@ -494,7 +494,7 @@ START_TEST(deleted_topic_ends_the_wait)
         fake_wire_said(w),
         "fetch#4: topics={name='t' partitions={partition=1 high_watermark=2 "
         "batch_bytes=95}} [0..1]\n"
-        "delete_topic#5: topic_id=<16> name='t' partitions=3 metadata_offset=27\n"
+        "delete_topic#5: topic_id=<16> name='t' partitions=3 metadata_offset=28\n"
         "fetch#3: topics={name='t' partitions={error=UNKNOWN_TOPIC_OR_PARTITION}}\n");
 }
 END_TEST

@@ -112,7 +112,7 @@ END_TEST
 
 START_TEST(a_replica_is_told_of_compaction_and_gets_producers_within_the_budget)
 {
-    log_accept_gaps(p->log, 8, 6);
+    log_accept_gaps(p->log, 8, 6, 0);
     look_as_replica(2, 0, -1);
     ck_assert(part.sparse_end == 8 && part.read.bytes > 0 &&
               group.found == part.read.bytes);
@@ -137,7 +137,7 @@ END_TEST
 START_TEST(a_waiting_fetch_is_evidence_only_once)
 {
     look_as_replica(2, 8, 2);
-    ck_assert(leader_on_fetch(p->leader, &(struct leader_fetch){2, 7, 12, 12, 12},
+    ck_assert(leader_on_fetch(p->leader, &(struct leader_fetch){2, 7, 12, 12, 12, {0}},
                               scene.node.now));
     look_again();
     ck_assert_int_eq(leader_replica_end(p->leader, 2), 12);

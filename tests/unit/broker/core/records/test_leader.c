@@ -99,19 +99,38 @@ static const char *proposed(void)
     return text;
 }
 
-/* Deletions wait for whoever has not got them: also for one who begins anew. */
-START_TEST(what_all_have_is_what_they_asked_for_last)
+static void report_horizon(int32_t broker, int64_t removable_end, int64_t wanted_end,
+                           int64_t at_ms)
+{
+    const struct leader_fetch f = {.node_id = broker,
+                                   .broker_epoch = 10 * broker,
+                                   .horizon = {removable_end, wanted_end}};
+
+    ck_assert(leader_on_fetch(l, &f, (struct instant){.mono_ms = at_ms}));
+}
+
+static struct horizon horizon_at(int64_t at_ms)
+{
+    return leader_horizon(l, &record, 1000, (struct instant){.mono_ms = at_ms});
+}
+
+START_TEST(the_horizon_waits_for_every_replica_that_fetches_or_could_lead)
 {
     lead("12");
-    ck_assert_int_eq(leader_shared_end(l), 0);
-    fetch(2, 80, 80, 100, 1);
-    ck_assert_int_eq(leader_shared_end(l), 0); /* broker 3 has not asked yet */
-    fetch(3, 60, 60, 100, 1);
-    ck_assert_int_eq(leader_shared_end(l), 60);
-    fetch(3, 100, 90, 100, 2);
-    ck_assert_int_eq(leader_shared_end(l), 80);
-    fetch(2, 10, 0, 100, 3);
-    ck_assert_int_eq(leader_shared_end(l), 10);
+    report_horizon(2, 80, 90, 1);
+    ck_assert_int_eq(horizon_at(1).removable_end, 0); /* broker 3 has not fetched yet */
+    report_horizon(3, 60, 70, 2);
+    ck_assert(horizon_at(1001).removable_end == 60 && horizon_at(1001).wanted_end == 90);
+    ck_assert_int_eq(horizon_at(1002).removable_end, 80); /* broker 2 is in sync */
+    record.partition_epoch++; /* who is eligible is not known */
+    ck_assert_int_eq(horizon_at(1002).removable_end, 60);
+    record.partition_epoch--;
+    record.eligible = &(int32_t){3};
+    record.eligible_count = 1;
+    ck_assert_int_eq(horizon_at(1002).removable_end, 60);
+    record.eligible_count = 0;
+    report_horizon(3, 0, 0, 1002); /* it copies the log again */
+    ck_assert_int_eq(horizon_at(1002).removable_end, 0);
 }
 END_TEST
 
@@ -743,7 +762,7 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
-    tcase_add_test(tc, what_all_have_is_what_they_asked_for_last);
+    tcase_add_test(tc, the_horizon_waits_for_every_replica_that_fetches_or_could_lead);
     tcase_add_test(tc, both_sides_of_the_evidence_must_meet);
     tcase_add_test(tc, fetch_does_not_take_back_what_was_acknowledged);
     tcase_add_test(tc, nothing_counts_before_a_fetch_was_found_right);

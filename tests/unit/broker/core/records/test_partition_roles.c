@@ -103,11 +103,11 @@ END_TEST
 START_TEST(the_log_is_told_what_it_must_keep)
 {
     ck_assert_int_eq(scene.held, 0);
-    ck_assert_int_eq(scene.shared, INT64_MAX);
+    log_set_horizon(p->log, (struct horizon){.removable_end = 5});
     log_mark_committed(p->log, 4);
     partition_conflicts(p);
     scene_elect(1);
-    ck_assert_int_eq(scene.shared, 0);
+    ck_assert_int_eq(log_horizon(p->log).removable_end, 0);
     ck_assert_int_eq(scene.held, 4);
     ck_assert_int_eq(scene.conflicts, 0);
     ck_assert_int_eq(log_last_epoch(p->log), 6);

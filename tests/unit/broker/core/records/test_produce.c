@@ -672,7 +672,7 @@ START_TEST(deleted_topic_ends_the_wait)
         fake_wire_said(w),
         "produce#3: topics={name='t' "
         "partitions={error=UNKNOWN_TOPIC_OR_PARTITION base_offset=-1}}\n"
-        "delete_topic#2: topic_id=<16> name='t' partitions=3 metadata_offset=27\n");
+        "delete_topic#2: topic_id=<16> name='t' partitions=3 metadata_offset=28\n");
 }
 END_TEST
 

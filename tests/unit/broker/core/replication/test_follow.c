@@ -151,7 +151,7 @@ END_TEST
 START_TEST(a_truncation_into_compacted_records_restarts_the_log)
 {
     leave_in_sync();
-    log_accept_gaps(p->log, 4 + _i, 0);
+    log_accept_gaps(p->log, 4 + _i, 0, 0);
     result.log_start = 2;
     take_divergence(1, 4);
     ck_assert_int_eq(log_end(p->log), _i ? 0 : 4);
@@ -186,15 +186,49 @@ START_TEST(committed_records_after_the_leaders_start_conflict_unless_compacted)
 }
 END_TEST
 
+/* The leader has removed tombstones up to 9, or 8. An earlier one was as clean as this.
+ */
+static const struct {
+    bool is_validated;
+    int64_t known_buried_end, known_clean_end, buried_end, copied_clean_end;
+    bool restarts;
+} sources[] = {{false, 9, 0, 9, 0, true},  {true, 9, 0, 9, 0, false},
+               {false, 0, 0, 8, 0, false}, {false, 0, 0, 9, 9, false},
+               {false, 9, 0, 9, 8, true},  {true, 8, 0, 9, 0, true},
+               {true, 9, 5, 9, 0, true}};
+
 START_TEST(a_log_that_has_missed_tombstones_restarts)
 {
     leave_in_sync();
-    g->validated = _i == 1;
-    result.buried_end = _i == 2 ? 8 : 9;
-    p->log->buried_end = _i == 3 ? 9 : 0;
+    g->validated = sources[_i].is_validated;
+    g->buried_end = p->log->buried_end = sources[_i].known_buried_end;
+    g->clean_end = sources[_i].known_clean_end;
+    p->log->clean_end = sources[_i].copied_clean_end;
+    result.buried_end = sources[_i].buried_end;
     take_empty();
-    ck_assert_int_eq(log_end(p->log), _i == 0 ? 0 : 8);
-    ck_assert_int_eq(has_deleted(DELETION_MISSED_TOMBSTONES, 0, 8), _i == 0);
+    ck_assert_int_eq(log_end(p->log), sources[_i].restarts ? 0 : 8);
+    ck_assert_int_eq(has_deleted(DELETION_MISSED_TOMBSTONES, 0, 8), sources[_i].restarts);
+}
+END_TEST
+
+/* Refused, undecided, refused while it is behind, refused but recorded in the metadata.
+ */
+START_TEST(the_leaders_start_is_verified_before_anything_goes)
+{
+    scene.media->mood.trims = _i == 1 ? TRIM_UNDECIDED : TRIM_REFUSED;
+    scene.records[0].start = _i == 3 ? 6 : 4;
+    scene.records[0].start_epoch = 3;
+    result.log_start = 6;
+    result.high_watermark = _i == 2 ? 20 : 8;
+    take_empty();
+    ck_assert_int_eq(log_start(p->log), _i == 3 ? 6 : 0);
+    ck_assert_int_eq(p->refused_start, _i == 0 ? 6 : 0);
+    scene.media->mood.trims = TRIM_ALLOWED;
+    take_empty();
+    ck_assert_int_eq(log_start(p->log), _i == 3 ? 6 : 0);
+    scene.node.now.mono_ms += 1000;
+    take_empty();
+    ck_assert_int_eq(log_start(p->log), 6);
 }
 END_TEST
 
@@ -309,7 +343,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_log_restarts_only_outside_the_in_sync_replicas);
     tcase_add_loop_test(
         tc, committed_records_after_the_leaders_start_conflict_unless_compacted, 0, 3);
-    tcase_add_loop_test(tc, a_log_that_has_missed_tombstones_restarts, 0, 4);
+    tcase_add_loop_test(tc, a_log_that_has_missed_tombstones_restarts, 0,
+                        sizeof sources / sizeof *sources);
+    tcase_add_loop_test(tc, the_leaders_start_is_verified_before_anything_goes, 0, 4);
     tcase_add_loop_test(tc, a_batch_must_continue_the_offsets_and_epochs, 0,
                         sizeof batches / sizeof *batches);
     tcase_add_test(tc, an_empty_log_takes_a_batch_that_spans_its_start);

@@ -16,8 +16,9 @@ static void catch_up(int32_t follower)
     for (int i = 0; i < 2; i++) {
         struct partition *each = scene.records[i].local;
 
-        ck_assert(leader_on_fetch(
-            each->leader, &(struct leader_fetch){follower, 7, 2, 2, 2}, scene.node.now));
+        ck_assert(leader_on_fetch(each->leader,
+                                  &(struct leader_fetch){follower, 7, 2, 2, 2, {0}},
+                                  scene.node.now));
         partition_evidence(each);
     }
 }

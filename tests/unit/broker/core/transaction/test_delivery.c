@@ -172,7 +172,7 @@ START_TEST(replicas_agree_after_an_unclean_election_lost_a_marker)
     fleet_pass_in_steps(scene, 6000, 10);
     for (int32_t id = 3; id <= 4; id++)
         ck_assert_uint_eq(transactions_aborted_count(
-                              log_transactions(fleet_partition(scene, id, "t")->log)),
+                              log_transactions(fleet_partition(scene, id, "t")->log), 0),
                           1);
 }
 END_TEST
@@ -200,7 +200,7 @@ START_TEST(a_follower_that_may_have_missed_a_marker_copies_the_log_again)
     struct log *log = fleet_partition(scene, 4, "t")->log;
     const int64_t written_ms = log_last_append_ms(log);
 
-    log_accept_gaps(log, 5, 5);
+    log_accept_gaps(log, 5, 5, 0);
     fleet_stop(scene, 4);
     fleet_pass_in_steps(scene, 4000, 10);
     fleet_forge_answers(scene, 2, report_removed_markers);
