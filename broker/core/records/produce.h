@@ -120,6 +120,8 @@ bool produce_transaction_plan(struct produce *p);
 /* Registers the group's partitions. False: it waits for the coordinator, and then goes on
  * by itself. */
 bool produce_transaction_register(struct node *n, struct produce_group *g);
+/* The coordinator has refused the transaction, so its batches will not be sent again. */
+bool produce_transaction_is_denied(const struct produce_group *g);
 /* Whether a verified batch with the transactional attribute, or of a transactional
  * producer, may be appended now. */
 enum status produce_transaction_admit(struct node *n, struct partition *p,

@@ -186,7 +186,8 @@ static void note_refused(struct node *n, struct produce_part *part)
         return;
     part->log_start = log_start(p->log);
     if (batch_parse((struct bytes){part->batch, part->batch_bytes}, &b) ||
-        b.producer_id < 0 || b.base_sequence < 0)
+        b.producer_id < 0 || b.base_sequence < 0 ||
+        produce_transaction_is_denied(part->group))
         return;
     st = log_check_producer(p->log, &b, &base, &next);
     if (st == STATUS_UNKNOWN_PRODUCER || (st == STATUS_OK && b.base_sequence == 0))

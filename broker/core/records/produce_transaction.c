@@ -66,6 +66,12 @@ bool produce_transaction_register(struct node *n, struct produce_group *g)
     return registration_begin(n, &g->transaction->check);
 }
 
+bool produce_transaction_is_denied(const struct produce_group *g)
+{
+    return g->transaction != NULL && g->transaction->check.status != STATUS_OK &&
+           g->transaction->check.status != STATUS_AGAIN;
+}
+
 static enum status produce_transaction_refuse(struct produce_part *part,
                                               enum status status, const char *reason)
 {
@@ -100,7 +106,7 @@ static enum status produce_transaction_check_request(const struct node *n,
         return produce_transaction_refuse(
             part, STATUS_INVALID_RECORD,
             "the batches of a transactional request need one producer id and epoch");
-    if (t->check.status != STATUS_OK && t->check.status != STATUS_AGAIN)
+    if (produce_transaction_is_denied(part->group))
         return t->check.status;
     if (registration_number(p, &t->check.producer) == 0)
         return produce_transaction_refuse(

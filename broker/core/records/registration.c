@@ -98,6 +98,7 @@ void registration_end(struct node *n, struct partition *p, int64_t producer_id,
 
     if (q != NULL && q->ended < number && !PLANT(50))
         q->ended = number;
+    strangers_forget_producer(&p->strangers, producer_id);
     if (!PLANT(51))
         free(map_remove(&p->registrations, registration_key(&producer_id)));
 }
@@ -110,6 +111,7 @@ void registrations_release(struct partition *p)
         free(r);
     map_release(&p->registrations);
     map_init(&p->registrations);
+    strangers_forget_transactional(&p->strangers);
 }
 
 /* ---- asking the coordinator ---- */

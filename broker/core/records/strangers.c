@@ -2,6 +2,7 @@
 #include "broker/core/records/strangers.h"
 
 #include "proto/base/memory.h"
+#include "proto/record/marker.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -70,12 +71,24 @@ void strangers_refused(struct strangers *s, const struct batch *b, int64_t now_m
     s->list[s->count++] = now;
 }
 
-void strangers_taken(struct strangers *s, const struct batch *b)
+void strangers_forget_producer(struct strangers *s, int64_t producer_id)
 {
-    const size_t i = find(s, b->producer_id);
+    const size_t i = find(s, producer_id);
 
     if (i < s->count)
         forget(s, i);
     if (s->count == 0)
         strangers_release(s);
+}
+
+void strangers_taken(struct strangers *s, const struct batch *b)
+{
+    strangers_forget_producer(s, b->producer_id);
+}
+
+void strangers_forget_transactional(struct strangers *s)
+{
+    for (size_t i = s->count; i > 0; i--)
+        if (producer_is_transactional(s->list[i - 1].id))
+            forget(s, i - 1);
 }

@@ -43,3 +43,8 @@ STATUS_MUST_CHECK enum status strangers_check(const struct strangers *s,
 /* His batch was refused, whatever the reason; and: one was taken. */
 void strangers_refused(struct strangers *s, const struct batch *b, int64_t now_ms);
 void strangers_taken(struct strangers *s, const struct batch *b);
+
+/* The producer's transaction has ended, so its refused batch will not be sent again. */
+void strangers_forget_producer(struct strangers *s, int64_t producer_id);
+/* Likewise for all transactional producers, whose markers go to another leader now. */
+void strangers_forget_transactional(struct strangers *s);

@@ -210,6 +210,50 @@ START_TEST(a_follower_that_may_have_missed_a_marker_copies_the_log_again)
 }
 END_TEST
 
+static void send_refused_first_batch(void)
+{
+    const struct ask_batch batch = {.records = 1,
+                                    .attributes = BATCH_TRANSACTIONAL,
+                                    .damaged = true,
+                                    .producer = producer.is.producer_id};
+
+    ask_produce(fleet_wire(scene, 2),
+                &(struct ask_produce){.topic = "t",
+                                      .acks = -1,
+                                      .batches = &batch,
+                                      .count = 1,
+                                      .transactional_id = producer.id,
+                                      .is_version_1 = true});
+    EXPECT(scene_await(2), "CORRUPT_MESSAGE");
+    producer.sequences[0] = 1;
+}
+
+/* The marker follows the refusal (0), goes to another leader (1), or precedes it (2). */
+START_TEST(a_refused_first_batch_does_not_block_the_next_transaction)
+{
+    producer.is.is_version_1 = true;
+    scene_add(&producer, "t", "");
+    if (_i < 2) {
+        send_refused_first_batch();
+        EXPECT(scene_send(&producer, "t"), "error=");
+    }
+    if (_i == 1)
+        fleet_move(scene, "t", (const int32_t[]){3, 2, 4}, 3);
+    fleet_elect(scene, "t", false);
+    EXPECT(fleet_tell(scene, "t"), _i == 1 ? "leader 3" : "leader 2");
+    scene_finish(&producer, false);
+    if (_i == 1)
+        fleet_move(scene, "t", (const int32_t[]){2, 3, 4}, 3);
+    if (_i == 2)
+        send_refused_first_batch();
+    fleet_elect(scene, "t", false);
+    EXPECT(fleet_tell(scene, "t"), "leader 2");
+    fleet_pass_in_steps(scene, STRANGERS_DOUBT_MS, 100);
+    scene_add(&producer, "t", "");
+    EXPECT_NO(scene_send(&producer, "t"), "error=");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
@@ -222,4 +266,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, replicas_agree_after_an_unclean_election_lost_a_marker);
     tcase_add_test(tc, a_transaction_stays_open_while_it_has_no_coordinator);
     tcase_add_test(tc, a_follower_that_may_have_missed_a_marker_copies_the_log_again);
+    tcase_add_loop_test(tc, a_refused_first_batch_does_not_block_the_next_transaction, 0,
+                        3);
 }
