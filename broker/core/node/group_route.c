@@ -146,16 +146,24 @@ static void group_route_on_shard(struct node *n, struct request *r)
         coordinator_request(c, r, node_stamp_time(n));
 }
 
+/* A request that waits for other members would fill the connection that all share. A
+ * producer's first init cannot be recognized as a repetition: if the network has delayed
+ * it, it would fence the producer that the client has got from the new coordinator. */
+static bool group_route_must_be_direct(const struct request *r)
+{
+    if (r->row->api == RPC_TRANSACTION_INIT)
+        return !REQUEST_AS(Leat__TransactionInitRequest, r)->has_producer;
+    return r->row->api == RPC_CLASSIC_JOIN || r->row->api == RPC_CLASSIC_SYNC;
+}
+
 void handle_group(struct node *n, struct request *r)
 {
     const int32_t partition = coordinator_partition_for(n->image, r);
     const struct image_broker *leader =
         internal_leader(&internal_groups, n->image, partition);
-    /* Before the split, other brokers may run a release that cannot be forwarded to. A
-     * request that waits for other members would fill the connection that all share. */
+    /* Before the split, other brokers may run a release that cannot be forwarded to. */
     const bool may_forward = !r->is_direct && r->peer < 0 &&
-                             r->row->api != RPC_CLASSIC_JOIN &&
-                             r->row->api != RPC_CLASSIC_SYNC &&
+                             !group_route_must_be_direct(r) &&
                              internal_partition_count(&internal_groups, n->image) > 1;
 
     if (node_level(n) < LEVEL_OF_TRANSACTIONS && node_level_is_known(n) &&

@@ -520,6 +520,21 @@ START_TEST(groups_max_counts_the_groups_of_all_brokers)
 }
 END_TEST
 
+START_TEST(first_init_of_a_producer_is_not_forwarded)
+{
+    Leat__TransactionInitRequest q = LEAT__TRANSACTION_INIT_REQUEST__INIT;
+
+    q.timeout_ms = 1000;
+    q.transactional_id = groups[ASKED];
+    ASSERT_CONTAINS(ask(RPC_TRANSACTION_INIT, &q), "producer_id=");
+    q.transactional_id = groups[REMOTE];
+    ASSERT_CONTAINS(ask(RPC_TRANSACTION_INIT, &q), "NOT_COORDINATOR");
+    ck_assert_uint_eq(fleet_calls(f, RPC_RELAY), 0);
+    q.has_producer = true;
+    ASSERT_CONTAINS(ask(RPC_TRANSACTION_INIT, &q), "producer_id=");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -544,4 +559,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, gathering_without_memory_is_refused, 0, 2);
     tcase_add_test(tc, groups_max_counts_the_groups_of_all_brokers);
     tcase_add_test(tc, direct_description_is_complete_or_refused_with_any_memory);
+    tcase_add_test(tc, first_init_of_a_producer_is_not_forwarded);
 }
