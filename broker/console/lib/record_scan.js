@@ -151,8 +151,9 @@ export class RecordScan {
     const { at, key, contains } = this.options;
 
     if (range.needsSeek) {
-      const { records } = await this.#getPage({ partition, timestamp_ms: at, limit: 1 }, signal);
-      range.low = records[0]?.offset ?? range.high;
+      const first = await this.#getPage({ partition, timestamp_ms: at, limit: 1 }, signal);
+      // A page that ran out of time among aborted records has none, but is not the end.
+      range.low = first.records[0]?.offset ?? (first.examined > 0 ? first.next_offset : undefined) ?? range.high;
       range.needsSeek = false;
       return;
     }

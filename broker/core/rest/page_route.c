@@ -23,6 +23,7 @@ struct page {
     uint64_t advances; /* at its beginning */
     unsigned rounds;
     bool is_waiting, has_first;
+    bool is_unfinished; /* time ran out while it passed records that are never returned */
 };
 
 static struct page *page_of(struct reading *r)
@@ -67,7 +68,9 @@ static void page_respond(struct reading *r)
         if (p->rewound.to > 0)
             reading_put_range(r, p->partition, &p->rewound);
     json_put_close(out, ']');
-    json_put_number(out, "examined", page_of(r)->limit - r->records_left);
+    /* Clients take 0 for the end of the topic. */
+    json_put_number(out, "examined",
+                    page_of(r)->is_unfinished ? 1 : page_of(r)->limit - r->records_left);
     if (!r->has_all_partitions)
         json_put_number(out, "next_offset", r->partitions[0].at.offset);
     write_text(out, ",\"cursor\":\"");
@@ -150,8 +153,10 @@ static void page_fetched(struct reading *r, enum status status)
                              page->error == STATUS_THROTTLED
                                  ? "the quota consumer_byte_rate is exceeded"
                                  : NULL);
-    } else if (r->advances != page->advances && now_ms < page->deadline_ms) {
-        page_resume(r); /* it has rewound, or passed deleted or aborted records */
+    } else if (r->advances != page->advances) {
+        /* It has rewound, or passed deleted or aborted records. */
+        page->is_unfinished = now_ms >= page->deadline_ms;
+        (page->is_unfinished ? page_respond : page_resume)(r);
     } else if (now_ms < page->wait_until_ms && !r->call->gateway.node->stopping) {
         const bool was_waiting = page->is_waiting;
 

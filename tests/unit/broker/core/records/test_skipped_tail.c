@@ -223,6 +223,8 @@ static void http_on_done(struct gateway_call *g)
     arena_release(&g->carrier->arena);
 }
 
+static int64_t http_stall_ms; /* between the start of a request and its next step */
+
 /* The body and then the status; valid until the next call. */
 static const char *http(struct rest_request request)
 {
@@ -236,6 +238,10 @@ static const char *http(struct rest_request request)
 
     who = acl_client("User:alice", origin_of_host("10.0.0.7:1"), "");
     rest_begin(fake_wire_node(w, 0), &c, fake_wire_now(w));
+    fake_wire_clock(
+        w, (struct instant){.mono_ms = fake_wire_now(w).mono_ms + http_stall_ms,
+                            .wall_ms = fake_wire_now(w).wall_ms + http_stall_ms});
+    http_stall_ms = 0;
     pass_seconds(1);
     ck_assert_int_ne(c.status, 0);
     snprintf(text, sizeof text, "%s", (const char *)c.out.data);
@@ -315,6 +321,17 @@ START_TEST(the_open_transaction_is_named)
 }
 END_TEST
 
+START_TEST(a_page_that_runs_out_of_time_is_not_the_end)
+{
+    const char *const path = "/v1/topics/t/records";
+    const char *const query = "partition=0&offset=1&isolation=read_committed";
+
+    ASSERT_CONTAINS(get(path, query), "\"examined\":0,\"next_offset\":6");
+    http_stall_ms = GATEWAY_TIMEOUT_MS;
+    ASSERT_CONTAINS(get(path, query), "\"examined\":1,\"next_offset\":6");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
@@ -325,4 +342,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, only_a_group_with_an_unread_record_lags, 0, 2);
     tcase_add_test(tc, a_page_of_committed_records_ends_at_the_stable_offset);
     tcase_add_test(tc, the_open_transaction_is_named);
+    tcase_add_test(tc, a_page_that_runs_out_of_time_is_not_the_end);
 }
