@@ -42,6 +42,9 @@ enum { LEVEL_OF_TRANSACTIONS = 3 };
 enum { LEVEL_OF_CURSOR_EPOCHS = 4 };
 /* Older brokers do not know the record with a broker's deletion settings. */
 enum { LEVEL_OF_DELETION_SETTINGS = 4 };
+/* Older brokers apply a transaction's pending offsets in log order, whatever their
+ * sequence. */
+enum { LEVEL_OF_PENDING_ORDER = 4 };
 
 /* How a refusal ends: "... is possible once" */
 #define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' has been run"
