@@ -78,6 +78,7 @@ struct commit {
     size_t count;
     struct arena memory;                    /* of all that, and of its texts */
     Leat__TransactionProducer *transaction; /* NULL: a plain commit */
+    int64_t transaction_sequence;           /* among the requests of that producer */
     int64_t sequence; /* 0 in a transaction, whose offsets change no share's progress */
     int64_t deadline_ms;
     bool started, sent;

@@ -52,6 +52,8 @@ static enum status commit_part_send(struct commit_part *part)
     m.transaction = commit->transaction;
     m.member_epoch = part->member_epoch = member->epoch;
     m.sequence = member->epoch >= 0 ? commit->sequence : 0;
+    if (commit->transaction)
+        m.sequence = commit->transaction_sequence;
     if (member->epoch >= 0)
         m.member_id = (char *)member->member_id;
     m.topics = arena_alloc(&arena, (part->end - part->begin) * sizeof(void *));

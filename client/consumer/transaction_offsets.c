@@ -49,6 +49,7 @@ static int commit_in_transaction(struct commit *commit,
     int code;
 
     commit->transaction = request->producer;
+    commit->transaction_sequence = request->sequence;
     commit->deadline_ms = request->deadline_ms;
     commit->awaited = request->was_sent = true;
     code = (int)commit_send(commit);

@@ -9,7 +9,8 @@
 struct transaction_offsets {
     Leat__TransactionProducer *producer;
     const leat_offset *offsets;
-    size_t count; /* 0: the consumer's positions */
+    size_t count;     /* 0: the consumer's positions */
+    int64_t sequence; /* larger in each request of the producer */
     int64_t deadline_ms;
     bool was_sent; /* set if a broker may have seen a request */
 };

@@ -347,6 +347,7 @@ int leat_producer_send_offsets(leat_producer *p, leat_consumer *consumer,
     if (code)
         return code;
     if (t->stage == TRANSACTION_OPEN) {
+        request.sequence = ++t->offsets_sequence;
         producer_flush_from_now(p); /* a commit usually follows */
         engine_unlock(&p->client->engine);
         code = consumer_send_transaction_offsets(consumer, &request, &failure);

@@ -22,9 +22,10 @@ enum transaction_stage {
 struct producer_transaction {
     enum transaction_stage stage;
     Leat__TransactionProducer producer;
-    bool has_writes; /* the coordinator may know of it */
-    bool is_busy;    /* a function of the API is waiting */
-    int cause;       /* of MUST_ABORT or FATAL */
+    int64_t offsets_sequence; /* of the newest leat_producer_send_offsets */
+    bool has_writes;          /* the coordinator may know of it */
+    bool is_busy;             /* a function of the API is waiting */
+    int cause;                /* of MUST_ABORT or FATAL */
     char cause_text[256];
 
     /* The request outlives a function that times out; the next one takes its result. */

@@ -115,7 +115,7 @@ static void add_row(struct operation *op, const struct topic *t,
         offset.committer = (char *)COMMITTER_EARLIEST;
     }
     if (rows(op)->transaction != NULL)
-        transactional_commit_add(records, rows(op)->transaction, &offset, t->id);
+        transactional_commit_add(records, op->request, &offset, t->id);
     else
         records_offset(records, &offset, t->id);
 }
@@ -339,7 +339,8 @@ static void start_member(struct operation *op);
 /* One that comes behind a newer one waits until that is applied, and then compares. */
 static void accept_in_order(struct operation *op, struct member *m)
 {
-    int64_t sequence = rows(op)->sequence;
+    /* In a transaction the producer numbers the requests: state/pending.h. */
+    const int64_t sequence = rows(op)->transaction == NULL ? rows(op)->sequence : 0;
 
     if (sequence > 0 && sequence < m->sequence && !op->alone) {
         operation_stand_alone(op, start_member);

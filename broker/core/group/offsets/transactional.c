@@ -4,6 +4,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/records.h"
 #include "broker/core/records/registration.h"
+#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 
 struct transactional_commit {
@@ -71,15 +72,21 @@ bool transactional_commit_is_registered(const struct request *r)
     return t->number != 0 && t->number == transactional_commit_number(t);
 }
 
-void transactional_commit_add(struct records *records,
-                              const Leat__TransactionProducer *producer,
+void transactional_commit_add(struct records *records, const struct request *r,
                               Leat__Group__Offset *offset, struct uuid topic)
 {
+    const Leat__OffsetCommitRequest *q = REQUEST_AS(Leat__OffsetCommitRequest, r);
+    const Leat__TransactionProducer *producer = q->transaction;
+    const struct coordinator *c = ((const struct transactional_commit *)r->work)->c;
     Leat__Group__PendingOffset pending = LEAT__GROUP__PENDING_OFFSET__INIT;
 
     offset->sequence = 0; /* its member may join again before it counts */
     pending.offset = offset;
     pending.producer_id = producer->producer_id;
     pending.producer_epoch = producer->producer_epoch;
+    if (c->o.image->level >= LEVEL_OF_PENDING_ORDER) {
+        pending.leader_epoch = c->replica.leader_epoch;
+        pending.sequence = q->sequence;
+    }
     records_pending_offset(records, &pending, topic);
 }

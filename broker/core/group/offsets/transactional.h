@@ -14,6 +14,5 @@ void transactional_commit_register(struct coordinator *c, struct request *r,
 /* False once the transaction for which it was registered has its marker. */
 bool transactional_commit_is_registered(const struct request *r);
 
-void transactional_commit_add(struct records *records,
-                              const Leat__TransactionProducer *producer,
+void transactional_commit_add(struct records *records, const struct request *r,
                               Leat__Group__Offset *offset, struct uuid topic);

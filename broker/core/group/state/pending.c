@@ -23,6 +23,7 @@ struct pending_offset {
     struct pending_producer *producer;
     TAILQ_ENTRY(pending_offset) of_partition;
     TAILQ_ENTRY(pending_offset) of_producer;
+    int64_t sequence; /* 0: not numbered */
     size_t len;
     uint8_t record[]; /* packed, as in the log */
 };
@@ -164,6 +165,11 @@ void pending_add(struct groups *gs, struct group *g, const struct topic_partitio
     TAILQ_FOREACH (replaced, &o->partition->offsets, of_partition)
         if (replaced->producer == o->producer)
             break;
+    o->sequence = r->sequence;
+    if (replaced != NULL && o->sequence > 0 && o->sequence < replaced->sequence) {
+        free(o);
+        return;
+    }
     TAILQ_INSERT_TAIL(&o->partition->offsets, o, of_partition);
     TAILQ_INSERT_TAIL(&o->producer->offsets, o, of_producer);
     gs->pending_count++;

@@ -2,7 +2,8 @@
  *
  * Offsets that open transactions have committed. Of several offsets for one partition the
  * one that was written last wins. So whatever sets or removes a committed offset also
- * drops the pending ones that were written before it. */
+ * drops the pending ones that were written before it. Within one transaction, a delayed
+ * request does not replace one with a higher sequence. */
 #pragma once
 
 #include "broker/core/group/state/group.h"

@@ -366,6 +366,39 @@ START_TEST(closing_ends_the_commit_of_another_thread)
 }
 END_TEST
 
+static bool accept_offset_unstored(struct fake_request *r, void *last)
+{
+    atomic_store((_Atomic int64_t *)last,
+                 ((const Leat__OffsetCommitRequest *)r->message)->sequence);
+    Leat__OffsetCommitResponse m = LEAT__OFFSET_COMMIT_RESPONSE__INIT;
+    Leat__OffsetCommitTopicResult topic = LEAT__OFFSET_COMMIT_TOPIC_RESULT__INIT,
+                                  *topics = &topic;
+    Leat__OffsetCommitResult row = LEAT__OFFSET_COMMIT_RESULT__INIT, *rows = &row;
+
+    topic.name = (char *)"in";
+    topic.partitions = &rows;
+    m.topics = &topics;
+    m.n_topics = topic.n_partitions = 1;
+    fake_answer(r, &m.base, (struct bytes){0});
+    return true;
+}
+
+START_TEST(offsets_are_numbered_by_the_producer)
+{
+    static _Atomic int64_t last;
+    const leat_offset offset = {.topic = "in", .offset = 1};
+
+    fake_broker_handle(broker, RPC_OFFSET_COMMIT, accept_offset_unstored, &last);
+    OK(leat_producer_begin(p, &error));
+    for (int n = 1; n <= 2; n++) {
+        leat_consumer *c = open_with(CONF("enable.auto.commit", "false"));
+
+        OK(leat_producer_send_offsets(p, c, &offset, 1, WAIT_MS, &error));
+        ck_assert_int_eq(last, n);
+    }
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, scene_teardown);
@@ -385,4 +418,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_rewind_without_a_committed_offset_skips_nothing);
     tcase_add_test(tc, a_failed_allocation_never_commits_a_part);
     tcase_add_test(tc, closing_ends_the_commit_of_another_thread);
+    tcase_add_test(tc, offsets_are_numbered_by_the_producer);
 }

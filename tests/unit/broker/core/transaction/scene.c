@@ -197,6 +197,7 @@ const char *scene_commit_offset(struct scene_producer *p, int64_t offset)
     q.group = group_in_partition(0, 0);
     q.member_epoch = -1;
     q.transaction = p != NULL ? &p->is : NULL;
+    q.sequence = p != NULL ? p->offsets_sequence : 0;
     return scene_ask(RPC_OFFSET_COMMIT, &q.base);
 }
 

@@ -16,7 +16,8 @@ enum { SCENE_TIMEOUT_MS = 20000 };
 struct scene_producer {
     Leat__TransactionProducer is;
     char id[16];
-    int32_t sequences[2]; /* in "t" and "u" */
+    int32_t sequences[2];     /* in "t" and "u" */
+    int64_t offsets_sequence; /* of its next request with offsets */
 };
 
 extern struct fleet *scene;

@@ -200,6 +200,22 @@ START_TEST(offsets_that_waited_until_after_the_marker_are_refused)
 }
 END_TEST
 
+/* The coordinator stays (0) or moves (1). Kafka's clients do not number requests (2). */
+START_TEST(a_delayed_request_does_not_replace_a_later_offset)
+{
+    producer.offsets_sequence = 1;
+    scene_commit_offset(&producer, 9);
+    producer.offsets_sequence = 2;
+    scene_commit_offset(&producer, 5);
+    if (_i == 1)
+        scene_move_coordinator(4);
+    producer.offsets_sequence = _i == 2 ? 0 : 1;
+    EXPECT(scene_commit_offset(&producer, 9), "partitions={}");
+    scene_finish(&producer, true);
+    EXPECT(scene_stable_offset(), _i == 2 ? "{offset=9" : "{offset=5");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
@@ -211,4 +227,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, what_the_coordinator_has_lost_is_aborted);
     tcase_add_loop_test(tc, what_was_lost_does_not_join_the_next_transaction, 0, 2);
     tcase_add_test(tc, offsets_that_waited_until_after_the_marker_are_refused);
+    tcase_add_loop_test(tc, a_delayed_request_does_not_replace_a_later_offset, 0, 3);
 }
