@@ -128,7 +128,7 @@ struct share *consumer_add(leat_consumer *c, const char *topic, int32_t partitio
     progress_start(&s->progress, -1, -1);
     s->topic_id = known->id;
     s->stage = SHARE_ARRIVED;
-    s->first_read = -1;
+    s->rewind_offset = -1;
     fetcher_add(&c->fetcher, &s->source, known, partition);
     return s;
 }
@@ -142,6 +142,7 @@ void consumer_remove(leat_consumer *c, struct share *s)
     if (s->lost_to != 0)
         TAILQ_REMOVE(&c->losses, s, lost_link);
     c->dropped_unsent |= s->unsent_end > 0;
+    share_settle_sent(s);
     map_remove(&c->shares, s->key);
     topic_hold(s->source.topic);
     fetcher_remove(&c->fetcher, &s->source);

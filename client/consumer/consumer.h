@@ -41,8 +41,13 @@ struct share {
     bool committed_known;     /* before that, nothing is committed automatically */
     struct lookup *asks_committed; /* who is asking */
     struct lookup *asks_time;
-    int64_t first_read; /* the position at which reading began; -1: it has not */
-    bool is_rewinding;  /* `first_read` replaces auto.offset.reset in this lookup */
+    /* Where a rewind goes if the group has no offset: the last one known to be committed,
+     * or the position at which reading began. -1: it has not. */
+    int64_t rewind_offset;
+    bool is_rewinding; /* `rewind_offset` replaces auto.offset.reset in this lookup */
+    /* Becomes `rewind_offset` if `sent_outcome`, which may be NULL, is a commit. */
+    int64_t sent_offset;
+    struct transaction_outcome *sent_outcome;
     /* After the last record that was returned; 0 once a transaction has that offset. */
     int64_t unsent_end;
     bool leaving; /* to be given up; nothing is read any more */
@@ -266,6 +271,8 @@ void consumer_end_commits(leat_consumer *c, int64_t deadline_ms);
 bool consumer_commits_by_itself(const leat_consumer *c);
 /* An automatic commit is due now rather than at the end of its interval. */
 void consumer_commit_soon(leat_consumer *c);
+/* What became of another topic's offsets says nothing of this one's. */
+bool share_is_of_topic(const struct share *s, struct uuid id);
 /* Where the commit speaks of this partition; its `count` if it does not. */
 size_t commit_index(const struct commit *commit, const char *topic, int32_t partition);
 /* It is over, with `status` for all offsets, or with OK the code that each one has. */
@@ -312,3 +319,10 @@ void consumer_membership(leat_consumer *c);
 void consumer_lose_all(leat_consumer *c);
 void consumer_remove_leaving(leat_consumer *c);
 void consumer_leave_all(leat_consumer *c);
+
+/* ---- transaction_offsets.c ---- */
+
+/* The group's offset for the share is `offset` now. */
+void share_note_committed(struct share *s, int64_t offset);
+/* Releases `sent_outcome`, and takes `sent_offset` if that is committed by now. */
+void share_settle_sent(struct share *s);

@@ -190,8 +190,7 @@ enum status commit_new(leat_consumer *c, const leat_offset *offsets, size_t coun
 
 /* ---- the end ---- */
 
-/* What became of another topic's offsets says nothing of this one's. */
-static bool is_of_topic(const struct share *s, struct uuid id)
+bool share_is_of_topic(const struct share *s, struct uuid id)
 {
     return uuid_is_zero(id) || uuid_equal(s->topic_id, id);
 }
@@ -202,13 +201,15 @@ static void progress_follow(struct commit *commit, bool begin)
         const leat_offset *o = &commit->offsets[i];
         struct share *s = consumer_share(commit->consumer, o->topic, o->partition);
 
-        if (!s || !is_of_topic(s, commit->topic_ids[i]) ||
+        if (!s || !share_is_of_topic(s, commit->topic_ids[i]) ||
             commit->sequence <= s->rewound_sequence)
             continue;
         if (begin)
             progress_commit_begin(&s->progress, o->offset);
         else
             progress_commit_end(&s->progress, o->offset, commit->epochs[i], o->code == 0);
+        if (!begin && o->code == 0)
+            share_note_committed(s, o->offset);
     }
 }
 

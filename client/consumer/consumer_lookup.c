@@ -118,7 +118,8 @@ void share_follow_topic(leat_consumer *c, struct share *s)
     if (!known || s->stage == SHARE_ARRIVED)
         return;
     s->is_new = true;
-    s->first_read = -1;
+    share_settle_sent(s);
+    s->rewind_offset = -1;
     s->unsent_end = 0;
     progress_start(&s->progress, -1, -1);
     share_begin(c, s, LEAT_OFFSET_COMMITTED);
@@ -153,7 +154,7 @@ static void committed_is(leat_consumer *c, struct share *s,
     if (s->stage != SHARE_COMMITTED)
         return; /* sought meanwhile */
     if (offset < 0 && s->is_rewinding) {
-        share_begin(c, s, s->first_read);
+        share_begin(c, s, s->rewind_offset);
         return;
     }
     if (offset < 0) {
@@ -164,6 +165,7 @@ static void committed_is(leat_consumer *c, struct share *s,
         share_look(c, s, SHARE_TIME, LEAT_OFFSET_EARLIEST);
         return;
     }
+    share_note_committed(s, offset);
     progress_resume(&s->progress, offset, epoch > 0 ? epoch : 0);
     share_read(c, s);
 }

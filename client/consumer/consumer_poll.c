@@ -42,8 +42,8 @@ static void watch_idleness(leat_consumer *c, int64_t since_ms)
 
 static void hand_out(leat_consumer *c, struct share *s, int64_t next, int32_t epoch)
 {
-    if (s->first_read < 0)
-        s->first_read = s->progress.position;
+    if (s->rewind_offset < 0)
+        s->rewind_offset = s->progress.position;
     progress_hand_out(&s->progress, next, epoch);
     c->out = s;
     c->out_since_ms = engine_now_ms();

@@ -7,7 +7,72 @@
 
 #include "client/consumer/consumer.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
+
+struct transaction_outcome {
+    atomic_size_t references;
+    atomic_bool is_committed;
+};
+
+/* NULL without memory. */
+static struct transaction_outcome *transaction_outcome_new(void)
+{
+    struct transaction_outcome *outcome = malloc(sizeof *outcome);
+
+    if (outcome) {
+        atomic_init(&outcome->references, 1);
+        atomic_init(&outcome->is_committed, false);
+    }
+    return outcome;
+}
+
+static void transaction_outcome_unref(struct transaction_outcome *outcome)
+{
+    if (atomic_fetch_sub(&outcome->references, 1) == 1)
+        free(outcome);
+}
+
+void transaction_outcome_end(struct transaction_outcome *outcome, bool is_committed)
+{
+    if (!outcome)
+        return;
+    atomic_store(&outcome->is_committed, is_committed);
+    transaction_outcome_unref(outcome);
+}
+
+static bool share_sent_is_committed(const struct share *s)
+{
+    return s->sent_outcome && atomic_load(&s->sent_outcome->is_committed);
+}
+
+void share_settle_sent(struct share *s)
+{
+    if (share_sent_is_committed(s) && s->rewind_offset >= 0)
+        s->rewind_offset = s->sent_offset;
+    if (s->sent_outcome)
+        transaction_outcome_unref(s->sent_outcome);
+    s->sent_outcome = NULL;
+}
+
+void share_note_committed(struct share *s, int64_t offset)
+{
+    if (share_sent_is_committed(s))
+        share_settle_sent(s);
+    if (s->rewind_offset >= 0)
+        s->rewind_offset = offset;
+}
+
+static void share_note_sent(struct share *s, int64_t offset,
+                            struct transaction_outcome *outcome)
+{
+    share_settle_sent(s);
+    atomic_fetch_add(&outcome->references, 1);
+    s->sent_outcome = outcome;
+    s->sent_offset = offset;
+    if (offset >= s->unsent_end)
+        s->unsent_end = 0;
+}
 
 static int consumer_check_unsent(leat_consumer *c, leat_error *error)
 {
@@ -59,8 +124,8 @@ static int commit_in_transaction(struct commit *commit,
         const leat_offset *o = &commit->offsets[i];
         struct share *s = consumer_share(commit->consumer, o->topic, o->partition);
 
-        if (s && o->offset >= s->unsent_end)
-            s->unsent_end = 0;
+        if (s && share_is_of_topic(s, commit->topic_ids[i]))
+            share_note_sent(s, o->offset, request->outcome);
     }
     commit_free(commit);
     return code;
@@ -75,6 +140,10 @@ int consumer_send_transaction_offsets(leat_consumer *c,
 
     if (!c || (request->count > 0 && !request->offsets))
         return error_set(error, LEAT_E_INVALID_ARGUMENT, NULL, "commit");
+    if (!request->outcome)
+        request->outcome = transaction_outcome_new();
+    if (!request->outcome)
+        return error_set(error, LEAT_E_NO_MEMORY, NULL, "commit");
     code = consumer_enter(c, error);
     if (code)
         return code;
@@ -98,9 +167,11 @@ int consumer_send_transaction_offsets(leat_consumer *c,
 static void share_rewind(leat_consumer *c, struct share *s)
 {
     s->unsent_end = 0;
+    if (share_sent_is_committed(s))
+        share_settle_sent(s);
     if (s->leaving) {
         progress_seek(&s->progress, -1);
-    } else if (s->first_read >= 0) {
+    } else if (s->rewind_offset >= 0) {
         share_begin(c, s, LEAT_OFFSET_COMMITTED);
         s->is_rewinding = true;
     }

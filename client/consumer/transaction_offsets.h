@@ -6,7 +6,15 @@
 #include "client/include/leat/leat.h"
 #include "proto/rpc/codec.h"
 
+/* Tells consumers whether the transaction that has their offsets was committed. It is
+ * reference counted and needs no lock, since either side may be closed first. */
+struct transaction_outcome;
+
+/* The producer's transaction has ended: releases its reference. NULL is fine. */
+void transaction_outcome_end(struct transaction_outcome *outcome, bool is_committed);
+
 struct transaction_offsets {
+    struct transaction_outcome *outcome; /* the producer's reference; created if NULL */
     Leat__TransactionProducer *producer;
     const leat_offset *offsets;
     size_t count;     /* 0: the consumer's positions */

@@ -495,7 +495,7 @@ static size_t stop(struct leat_producer *p, int64_t deadline_ms)
     left += producer_fail_all(p, LEAT_E_CLOSED);
     task_cancel(e, &p->task);
     call_release(&p->id_call);
-    call_release(&p->transaction.call);
+    producer_transaction_release(p);
     timer_release(e, &p->timer);
     engine_changed(e);
     engine_unlock(e);

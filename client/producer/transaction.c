@@ -171,6 +171,8 @@ static bool transaction_wait(leat_producer *p, bool (*done)(void *), int64_t dea
 
 static int transaction_become_idle(struct producer_transaction *t, leat_error *error)
 {
+    transaction_outcome_end(t->outcome, t->stage == TRANSACTION_COMMIT_SENT);
+    t->outcome = NULL;
     t->stage = TRANSACTION_IDLE;
     t->has_writes = false;
     return error_clear(error);
@@ -269,6 +271,12 @@ enum status producer_transaction_init(leat_producer *p)
     return call_init(&t->call, &p->client->cluster, transaction_on_answer);
 }
 
+void producer_transaction_release(leat_producer *p)
+{
+    transaction_outcome_end(p->transaction.outcome, false);
+    call_release(&p->transaction.call);
+}
+
 /* ---- the API ---- */
 
 /* Takes the lock unless it fails. */
@@ -347,11 +355,13 @@ int leat_producer_send_offsets(leat_producer *p, leat_consumer *consumer,
     if (code)
         return code;
     if (t->stage == TRANSACTION_OPEN) {
+        request.outcome = t->outcome;
         request.sequence = ++t->offsets_sequence;
         producer_flush_from_now(p); /* a commit usually follows */
         engine_unlock(&p->client->engine);
         code = consumer_send_transaction_offsets(consumer, &request, &failure);
         engine_lock(&p->client->engine);
+        t->outcome = request.outcome;
         t->has_writes |= request.was_sent;
     }
     if (code)

@@ -22,10 +22,11 @@ enum transaction_stage {
 struct producer_transaction {
     enum transaction_stage stage;
     Leat__TransactionProducer producer;
-    int64_t offsets_sequence; /* of the newest leat_producer_send_offsets */
-    bool has_writes;          /* the coordinator may know of it */
-    bool is_busy;             /* a function of the API is waiting */
-    int cause;                /* of MUST_ABORT or FATAL */
+    int64_t offsets_sequence;            /* of the newest leat_producer_send_offsets */
+    struct transaction_outcome *outcome; /* NULL: it has no offsets */
+    bool has_writes;                     /* the coordinator may know of it */
+    bool is_busy;                        /* a function of the API is waiting */
+    int cause;                           /* of MUST_ABORT or FATAL */
     char cause_text[256];
 
     /* The request outlives a function that times out; the next one takes its result. */
@@ -39,8 +40,9 @@ struct producer_transaction {
     } result;
 };
 
-/* Nothing to release after NO_MEMORY; otherwise call_release. */
+/* Nothing to release after NO_MEMORY. */
 STATUS_MUST_CHECK enum status producer_transaction_init(leat_producer *p);
+void producer_transaction_release(leat_producer *p);
 /* Aborts an open transaction, so that its readers need not wait for its timeout. Releases
  * the lock meanwhile. */
 void producer_transaction_close(leat_producer *p, int64_t deadline_ms);

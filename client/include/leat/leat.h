@@ -491,8 +491,8 @@ LEAT_API LEAT_MUST_CHECK int leat_producer_abort(leat_producer *producer, int ti
 LEAT_API int leat_producer_abort_cause(leat_producer *producer);
 
 /* After an abort: each partition that was read goes back to the group's committed offset
- * or, without one, to where this consumer began. So committed input is read again if the
- * group's offset was deleted or has expired. Does not wait. */
+ * or, without one, to the last offset that was committed through this consumer, or else
+ * to where it began. Does not wait. */
 LEAT_API LEAT_MUST_CHECK int leat_consumer_rewind(leat_consumer *consumer,
                                                   leat_error *error);
 

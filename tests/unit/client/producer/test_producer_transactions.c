@@ -399,6 +399,36 @@ START_TEST(offsets_are_numbered_by_the_producer)
 }
 END_TEST
 
+/* The group never has an offset, as if it were deleted after each commit. */
+START_TEST(a_rewind_without_a_committed_offset_repeats_no_committed_input)
+{
+    static _Atomic int64_t sequence;
+    leat_consumer *c = open_with(CONF("enable.auto.commit", "false"));
+
+    fake_broker_handle(broker, RPC_OFFSET_COMMIT, accept_offset_unstored, &sequence);
+    append("in", 0, 5);
+    assign(c, "in", 0, 0);
+    for (int64_t offset = 0; offset < 3; offset++) {
+        /* An abort without offsets, an abort with offsets, a commit. */
+        for (int round = 0; round < 3; round++) {
+            OK(leat_producer_begin(p, &error));
+            ck_assert_int_eq(next_offset(c), offset);
+            if (round > 0)
+                OK(leat_producer_send_offsets(p, c, NULL, 0, WAIT_MS, &error));
+            OK((round < 2 ? leat_producer_abort : leat_producer_commit)(p, WAIT_MS,
+                                                                        &error));
+            if (round < 2)
+                OK(leat_consumer_rewind(c, &error));
+        }
+    }
+    ck_assert_int_eq(next_offset(c), 3);
+    OK(leat_consumer_commit(c, &(leat_offset){.topic = "in", .offset = 4}, 1, WAIT_MS,
+                            &error));
+    OK(leat_consumer_rewind(c, &error));
+    ck_assert_int_eq(next_offset(c), 4);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, scene_teardown);
@@ -419,4 +449,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_failed_allocation_never_commits_a_part);
     tcase_add_test(tc, closing_ends_the_commit_of_another_thread);
     tcase_add_test(tc, offsets_are_numbered_by_the_producer);
+    tcase_add_test(tc, a_rewind_without_a_committed_offset_repeats_no_committed_input);
 }
