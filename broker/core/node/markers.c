@@ -60,13 +60,12 @@ void markers_append(struct node *n, struct partition *p,
 {
     const struct transaction_range *open =
         transactions_find_open(log_transactions(p->log), q->producer_id);
-    struct marker marker = {q->producer_id, (int16_t)q->producer_epoch, q->commit};
+    struct marker marker = {q->producer_id, (int16_t)q->producer_epoch,
+                            transaction_watch_marker(n, p, q)};
 
     if (p->machine != NULL) {
         coordinator_append_marker(n->coordinators[p->number], marker, node_stamp_time(n));
     } else if (open != NULL || markers_may_append_unneeded(n, p)) {
-        /* Records of another epoch have lost their marker in an unclean election. */
-        marker.is_commit &= open == NULL || open->producer_epoch == q->producer_epoch;
         marker.producer_epoch = (int16_t)(q->producer_epoch + (q->raises_epoch ? 1 : 0));
         partition_append_marker(p, marker, node_stamp_time(n).wall_ms);
     }

@@ -9,7 +9,6 @@
 #include "proto/base/memory.h"
 #include "storage/segment/transactions.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -19,20 +18,48 @@ struct transaction_probe {
     int32_t leader_epoch;
 };
 
-/* The epoch of the producer's open transaction; -1 if it has none. */
-static int32_t transaction_open_epoch(const struct node *n, const struct partition *p,
-                                      int64_t producer_id)
+struct open_transaction {
+    int32_t producer_epoch; /* -1: there is none */
+    int32_t began_epoch;    /* as for registration_may_lack_marker */
+};
+
+static struct open_transaction transaction_find_open(const struct node *n,
+                                                     const struct partition *p,
+                                                     int64_t producer_id)
 {
+    const struct open_transaction none = {.producer_epoch = -1};
+
     if (p->machine != NULL) {
         const struct pending_producer *pending = pending_find_producer(
             coordinator_groups(n->coordinators[p->number]), producer_id);
 
-        return pending != NULL ? pending->epoch : -1;
+        return pending != NULL
+                   ? (struct open_transaction){pending->epoch, pending->began_epoch}
+                   : none;
     }
     const struct transaction_range *open =
         transactions_find_open(log_transactions(p->log), producer_id);
 
-    return open != NULL ? open->producer_epoch : -1;
+    return open != NULL ? (struct open_transaction){open->producer_epoch,
+                                                    registration_began_epoch(p, open)}
+                        : none;
+}
+
+/* A commit that raises the epoch is of version 2, where no other transaction has that
+ * epoch. An abort that raises it may be a timeout in version 1. */
+bool transaction_watch_marker(struct node *n, const struct partition *p,
+                              const Leat__TransactionMarkersRequest *q)
+{
+    const struct open_transaction open = transaction_find_open(n, p, q->producer_id);
+    const bool is_probe = q->number == 0;
+    const bool is_orphan = open.producer_epoch >= 0 &&
+                           (is_probe || open.producer_epoch != q->producer_epoch ||
+                            (!(q->commit && q->raises_epoch) &&
+                             registration_may_lack_marker(n, p, open.began_epoch)));
+
+    if (is_orphan)
+        registration_log_orphan(n, p, q->producer_id);
+    return q->commit && !is_orphan;
 }
 
 /* A producer's checks are made one at a time, so no transaction was registered during
@@ -50,14 +77,9 @@ static void transaction_probe_on_checked(struct node *n, struct registration_che
 
     if (check->status != STATUS_OK && check->status != STATUS_AGAIN && p != NULL &&
         p->leader_epoch == probe->leader_epoch && !markers_admit(n, p) &&
-        transaction_open_epoch(n, p, abort.producer_id) == abort.producer_epoch) {
-        node_log(n, LOG_LEVEL_WARN, "transaction_orphaned",
-                 "%s/%d aborts a transaction of producer %" PRId64
-                 " that is not open at its coordinator, as after an unclean election",
-                 image_topic_by_id(n->image, p->topic_id)->name, (int)p->number,
-                 abort.producer_id);
+        transaction_find_open(n, p, abort.producer_id).producer_epoch ==
+            abort.producer_epoch)
         markers_append(n, p, &abort);
-    }
     inner(n)->transaction_probes--;
     free(probe);
 }

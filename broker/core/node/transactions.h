@@ -20,5 +20,10 @@ void markers_append(struct node *n, struct partition *p,
  * open transactions that the present coordinator has not confirmed, and aborts those
  * that it does not know: an unclean election has lost their marker or their state. */
 void transaction_watch_partition(struct node *n, struct partition *p);
+/* Whether the marker `q` may commit. It does not if the open records or offsets may
+ * belong to an earlier transaction whose marker was lost; that is logged, also for an
+ * abort. */
+bool transaction_watch_marker(struct node *n, const struct partition *p,
+                              const Leat__TransactionMarkersRequest *q);
 /* Once a second for each coordinator: gauges, and the problem transaction_old. */
 void transaction_watch_coordinator(struct node *n, int32_t partition);

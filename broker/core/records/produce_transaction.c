@@ -129,11 +129,20 @@ enum status produce_transaction_admit(struct node *n, struct partition *p,
     /* An unclean election has lost that marker; the records must not join this
      * transaction. */
     if (open != NULL && open->producer_epoch != b->producer_epoch) {
+        registration_log_orphan(n, p, b->producer_id);
         partition_append_marker(
             p, (struct marker){b->producer_id, open->producer_epoch, false},
             node_stamp_time(n).wall_ms);
         return STATUS_OK;
     }
+    /* These may be this transaction's own records, so they stay open until its marker:
+     * a retry must not succeed without them. */
+    if (open != NULL && part->group->transaction->check.producer.is_version_1 &&
+        registration_may_lack_marker(n, p, registration_began_epoch(p, open)))
+        return produce_transaction_refuse(
+            part, STATUS_TRANSACTION_ABORTABLE,
+            "the producer has open records from before an unclean election; abort the "
+            "transaction");
     st = log_check_producer(p->log, b, &base, &next);
     if (st == STATUS_UNKNOWN_PRODUCER &&
         !part->group->transaction->check.producer.is_version_1)

@@ -8,7 +8,9 @@
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/record/marker.h"
+#include "storage/segment/transactions.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -112,6 +114,35 @@ void registrations_release(struct partition *p)
     map_release(&p->registrations);
     map_init(&p->registrations);
     strangers_forget_transactional(&p->strangers);
+}
+
+/* ---- after an unclean election ---- */
+
+bool registration_may_lack_marker(const struct node *n, const struct partition *p,
+                                  int32_t began_epoch)
+{
+    const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
+
+    return began_epoch > 0 && began_epoch < topic->partitions[p->number].unclean_epoch;
+}
+
+int32_t registration_began_epoch(const struct partition *p,
+                                 const struct transaction_range *open)
+{
+    const int64_t start = log_start(p->log);
+
+    return partition_epoch_before(p, (open->first > start ? open->first : start) + 1);
+}
+
+void registration_log_orphan(struct node *n, const struct partition *p,
+                             int64_t producer_id)
+{
+    node_log(
+        n, LOG_LEVEL_WARN, "transaction_orphaned",
+        "%s/%d aborts a transaction of producer %" PRId64
+        " whose outcome is not known, as after an unclean election; other partitions "
+        "may have committed it",
+        image_topic_by_id(n->image, p->topic_id)->name, (int)p->number, producer_id);
 }
 
 /* ---- asking the coordinator ---- */

@@ -17,6 +17,7 @@ struct image;
 struct image_partition;
 struct node;
 struct partition;
+struct transaction_range;
 
 enum { TRANSACTIONAL_ID_MAX = 1024 };
 
@@ -61,6 +62,18 @@ bool registration_is_newer(const struct partition *p, int64_t producer_id,
  * which are still in flight become void. */
 void registration_end(struct node *n, struct partition *p, int64_t producer_id,
                       int64_t number);
+
+/* Whether the producer's open transaction in `p` began under a leader epoch before the
+ * partition's last unclean election, which may have lost its marker. In version 1 nothing
+ * tells it from the producer's next transaction. `began_epoch` 0: unknown. */
+bool registration_may_lack_marker(const struct node *n, const struct partition *p,
+                                  int32_t began_epoch);
+/* The leader epoch of an open transaction's first record in `p`; 0: unknown. */
+int32_t registration_began_epoch(const struct partition *p,
+                                 const struct transaction_range *open);
+/* Logs that `p` aborts records or offsets whose outcome it cannot know. */
+void registration_log_orphan(struct node *n, const struct partition *p,
+                             int64_t producer_id);
 
 /* The leadership ends. */
 void registrations_release(struct partition *p);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/group/offsets/transactional.h"
 
+#include "broker/core/group/state/pending.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/records.h"
 #include "broker/core/records/registration.h"
@@ -24,6 +25,21 @@ static int64_t transactional_commit_number(const struct transactional_commit *t)
     return p != NULL ? registration_number(p, &t->check.producer) : 0;
 }
 
+/* As for batches in records/produce_transaction.c. */
+static bool transactional_commit_follows_orphans(const struct transactional_commit *t)
+{
+    const struct node *n = t->request->node;
+    const Leat__TransactionProducer *producer = &t->check.producer;
+    const struct pending_producer *pending =
+        pending_find_producer(&t->c->groups, producer->producer_id);
+
+    return t->number != 0 && producer->is_version_1 && pending != NULL &&
+           pending->epoch == producer->producer_epoch &&
+           registration_may_lack_marker(
+               n, node_partition(n, groups_topic_id, t->c->replica.partition),
+               pending->began_epoch);
+}
+
 static void transactional_commit_on_checked(struct node *n,
                                             struct registration_check *check)
 {
@@ -36,6 +52,11 @@ static void transactional_commit_on_checked(struct node *n,
                        check->status == STATUS_AGAIN ? STATUS_COORDINATOR_LOADING
                                                      : check->status,
                        NULL);
+    else if (transactional_commit_follows_orphans(t))
+        request_refuse(
+            t->request, STATUS_TRANSACTION_ABORTABLE,
+            "the producer has pending offsets from before an unclean election; "
+            "abort the transaction");
     else
         t->resume(t->c, t->request, node_stamp_time(n));
 }

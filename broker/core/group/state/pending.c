@@ -161,6 +161,9 @@ void pending_add(struct groups *gs, struct group *g, const struct topic_partitio
 
     o->len = leat__group__record__pack(record, o->record);
     o->producer = pending_get_producer(gs, r->producer_id, r->producer_epoch);
+    if (o->producer->began_epoch == 0 ||
+        (r->leader_epoch > 0 && r->leader_epoch < o->producer->began_epoch))
+        o->producer->began_epoch = r->leader_epoch;
     o->partition = pending_get_partition(g, at);
     TAILQ_FOREACH (replaced, &o->partition->offsets, of_partition)
         if (replaced->producer == o->producer)

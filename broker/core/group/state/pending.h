@@ -15,6 +15,7 @@ struct pending_offset;
 struct pending_producer {
     int64_t id;
     int32_t epoch;
+    int32_t began_epoch; /* the lowest leader epoch of its offsets; 0: unknown */
     TAILQ_HEAD(, pending_offset) offsets; /* never empty */
 };
 

@@ -254,6 +254,49 @@ START_TEST(a_refused_first_batch_does_not_block_the_next_transaction)
 }
 END_TEST
 
+/* Broker 4 misses the marker of an aborted transaction, and is elected. By then the next
+ * transaction has added the partition, so the coordinator confirms a probe. */
+static void lose_abort_marker(void)
+{
+    producer.is.is_version_1 = true;
+    scene_add(&producer, "t", "");
+    scene_send(&producer, "t");
+    fleet_cut(scene, 4, 2);
+    fleet_cut(scene, 4, 3);
+    scene_finish(&producer, false);
+    fleet_pass_in_steps(scene, 6000, 10);
+    EXPECT(scene_describe(&producer), "state='aborted'");
+    scene_add(&producer, "t", "");
+    for (int32_t id = 2; id <= 3; id++) {
+        fleet_stop(scene, id);
+        fleet_pass_in_steps(scene, 4000, 10);
+    }
+    fleet_elect(scene, "t", true);
+    fleet_heal(scene);
+    fleet_start(scene, 3);
+    fleet_pass_in_steps(scene, 4000, 10);
+    EXPECT(scene_read("t", 0), "high_watermark=1 unstable=1}");
+}
+
+/* The next transaction sends a batch and retries it (1), or only commits. */
+START_TEST(records_without_a_marker_do_not_take_the_next_outcome)
+{
+    lose_abort_marker();
+    for (int attempt = 0; attempt < 2 * _i; attempt++)
+        EXPECT(scene_send(&producer, "t"), "TRANSACTION_ABORTABLE");
+    EXPECT_NO(fake_wire_logged(fleet_wire(scene, 4)), "transaction_orphaned");
+    EXPECT(scene_finish(&producer, _i == 0), "producer_id=");
+    EXPECT(scene_read("t", 0), "aborted_offsets=0}");
+    EXPECT(fake_wire_logged(fleet_wire(scene, 4)), "transaction_orphaned");
+    scene_add(&producer, "t", "");
+    EXPECT(scene_send(&producer, "t"), "base_offset=2");
+    EXPECT(scene_send(&producer, "t"), "base_offset=3");
+    scene_finish(&producer, true);
+    EXPECT_NO(scene_read("t", 2), "aborted");
+    EXPECT_NO(fake_wire_logged(fleet_wire(scene, 4)), "transaction_orphaned");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
@@ -268,4 +311,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_follower_that_may_have_missed_a_marker_copies_the_log_again);
     tcase_add_loop_test(tc, a_refused_first_batch_does_not_block_the_next_transaction, 0,
                         3);
+    tcase_add_loop_test(tc, records_without_a_marker_do_not_take_the_next_outcome, 0, 2);
 }

@@ -216,6 +216,26 @@ START_TEST(a_delayed_request_does_not_replace_a_later_offset)
 }
 END_TEST
 
+/* The producer has version 1 (1) or 2. */
+START_TEST(offsets_from_before_an_unclean_election_commit_only_in_version_2)
+{
+    struct node *n = fake_wire_node(fleet_wire(scene, 1), 0);
+    struct image_partition *groups =
+        image_topic_by_id(n->image, groups_topic_id)->partitions;
+
+    producer.is.is_version_1 = _i;
+    scene_add(&producer, "t", group_in_partition(0, 0));
+    EXPECT(scene_commit_offset(&producer, 2), "partitions={}");
+    groups->unclean_epoch = groups->leader_epoch + 1;
+    EXPECT(scene_commit_offset(&producer, 3),
+           _i ? "TRANSACTION_ABORTABLE" : "partitions={}");
+    scene_finish(&producer, true);
+    EXPECT(scene_stable_offset(), _i ? "{offset=-1" : "{offset=3");
+    scene_check_text(fake_wire_logged(fleet_wire(scene, 1)), "transaction_orphaned", _i,
+                     __LINE__);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
@@ -228,4 +248,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, what_was_lost_does_not_join_the_next_transaction, 0, 2);
     tcase_add_test(tc, offsets_that_waited_until_after_the_marker_are_refused);
     tcase_add_loop_test(tc, a_delayed_request_does_not_replace_a_later_offset, 0, 3);
+    tcase_add_loop_test(
+        tc, offsets_from_before_an_unclean_election_commit_only_in_version_2, 0, 2);
 }
