@@ -196,6 +196,21 @@ static void transaction_answer_add(struct operation *op)
     operation_answer(op, &a->base);
 }
 
+/* An unclean election may have lost a transaction that has records and no markers. In
+ * version 1 the next one would have its epoch, so the producer must get a new id first.
+ */
+static bool transaction_may_have_lost_state(const struct operation *op,
+                                            const Leat__TransactionProducer *producer)
+{
+    const struct transaction_state s = transaction_state_of(op);
+    const struct participant own =
+        participant_of(groups_topic_id, op->replica->partition);
+
+    return producer->is_version_1 &&
+           producer_epoch_equal(s.producer, transaction_sender(producer)) &&
+           s.unclean_epoch != transaction_locate(op, &own)->unclean_epoch;
+}
+
 void transaction_start_add(struct operation *op)
 {
     struct request *r = op->request;
@@ -218,6 +233,10 @@ void transaction_start_add(struct operation *op)
         fits = transaction_resolve_topic(r, q->topics[i], &add);
     if (!fits || add.count < rows) {
         operation_answer(op, fits ? &add.answer->base : NULL);
+        return;
+    }
+    if (transaction_may_have_lost_state(op, q->producer)) {
+        operation_refuse(op, STATUS_INVALID_PRODUCER_ID_MAPPING, NULL);
         return;
     }
     if (q->group[0] != '\0')

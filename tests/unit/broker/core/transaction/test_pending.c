@@ -236,6 +236,20 @@ START_TEST(offsets_from_before_an_unclean_election_commit_only_in_version_2)
 }
 END_TEST
 
+START_TEST(version_1_needs_a_new_id_after_an_unclean_election_of_its_coordinator)
+{
+    const struct image *image = node_image(fake_wire_node(fleet_wire(scene, 1), 0));
+    const int64_t before = producer.is.producer_id;
+
+    producer.is.is_version_1 = true;
+    image_topic_by_id(image, groups_topic_id)->partitions[0].unclean_epoch = 1;
+    EXPECT(scene_add(&producer, "t", ""), "INVALID_PRODUCER_ID_MAPPING");
+    scene_renew(&producer);
+    ck_assert_int_ne(producer.is.producer_id, before);
+    EXPECT(scene_add(&producer, "t", ""), "partitions={}");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
@@ -250,4 +264,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_delayed_request_does_not_replace_a_later_offset, 0, 3);
     tcase_add_loop_test(
         tc, offsets_from_before_an_unclean_election_commit_only_in_version_2, 0, 2);
+    tcase_add_test(tc,
+                   version_1_needs_a_new_id_after_an_unclean_election_of_its_coordinator);
 }
