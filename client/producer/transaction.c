@@ -274,6 +274,7 @@ enum status producer_transaction_init(leat_producer *p)
 void producer_transaction_release(leat_producer *p)
 {
     transaction_outcome_end(p->transaction.outcome, false);
+    p->transaction.outcome = NULL;
     call_release(&p->transaction.call);
 }
 
@@ -356,12 +357,16 @@ int leat_producer_send_offsets(leat_producer *p, leat_consumer *consumer,
         return code;
     if (t->stage == TRANSACTION_OPEN) {
         request.outcome = t->outcome;
+        t->outcome = NULL; /* a close by another thread must not release it */
         request.sequence = ++t->offsets_sequence;
         producer_flush_from_now(p); /* a commit usually follows */
         engine_unlock(&p->client->engine);
         code = consumer_send_transaction_offsets(consumer, &request, &failure);
         engine_lock(&p->client->engine);
-        t->outcome = request.outcome;
+        if (p->stopped)
+            transaction_outcome_end(request.outcome, false);
+        else
+            t->outcome = request.outcome;
         t->has_writes |= request.was_sent;
     }
     if (code)
