@@ -20,6 +20,7 @@
 #include "broker/io/sys/log_sink.h"
 #include "broker/io/auth/logins.h"
 #include "broker/io/http/metrics_page.h"
+#include "broker/io/peer/cluster_probe.h"
 #include "broker/io/sys/process.h"
 #include "broker/io/sys/processors.h"
 #include "broker/io/sys/reload.h"
@@ -390,8 +391,7 @@ static bool is_our_cluster(const struct broker *b, struct uuid told)
              is_set
                  ? "the data directory belongs to cluster %s, but cluster.id says %s"
                  : "the data directory belongs to cluster %s (%s would be derived from "
-                   "the secret): to join another cluster, use an empty directory; to "
-                   "keep this one, give new brokers its id as cluster.id",
+                   "the secret): to join another cluster, use an empty directory",
              theirs, ours);
     if (is_set)
         SAY(ERROR, "broker.start", text, TEXT("data", b->dir.path));
@@ -425,6 +425,39 @@ static bool open_data(struct broker *b)
         return true;
     data_dir_close(&b->dir);
     return false;
+}
+
+/* After a rotation the secret no longer gives the cluster's id, but the other brokers do.
+ * Before the ports are open, so that brokers that start together do not wait for each
+ * other. */
+static bool broker_adopt_cluster_id(struct broker *b)
+{
+    const struct peers_options options = {
+        .config = b->config,
+        .secret = &b->secret,
+        .certificates = b->certificates,
+        .node_id = (int32_t)config_number(b->config, CONFIG_NODE_ID),
+        .shard = b->count};
+    char why[256], text[UUID_TEXT];
+    struct uuid id;
+
+    if (config_text(b->config, CONFIG_CLUSTER_ID)[0] != '\0' ||
+        !controllers_are_others(b->bootstrap, b->bootstrap_count, options.node_id) ||
+        !data_dir_is_unused(&b->dir) ||
+        !cluster_probe_id(options, b->bootstrap, b->bootstrap_count, &id) ||
+        uuid_equal(id, b->dir.cluster_id))
+        return true;
+    if (data_dir_join(&b->dir, id, why)) {
+        SAY(ERROR, "broker.start", why, TEXT("data", b->dir.path));
+        return false;
+    }
+    secret_split(&b->secret, id);
+    b->secret.cluster_id = id;
+    uuid_format(id, text);
+    SAY(INFO, "broker.cluster",
+        "the empty data directory takes the cluster id of the other brokers",
+        TEXT("cluster", text), TEXT("data", b->dir.path));
+    return true;
 }
 
 /* What clients are told must be something they can connect to. */
@@ -660,7 +693,7 @@ int broker_run(struct options *o, int64_t started_us)
     b.count = shard_count(b.config);
     budget_fit(&o->config, b.count, memory_usable());
     if (!audit_file_open(config_text(b.config, CONFIG_AUDIT_FILE), b.reload) ||
-        !read_certificates(&b) ||
+        !read_certificates(&b) || !broker_adopt_cluster_id(&b) ||
         !first_users_open(&b.first_users, b.config, b.dir.path) ||
         !logins_open(&b.logins, b.config, &b.secret, b.dir.directory))
         goto fail_events;

@@ -100,7 +100,7 @@ static void tell(struct link *l, const char *why)
 
 void link_break(struct link *l, enum status status, const char *why)
 {
-    if (why != NULL)
+    if (why != NULL && l->peers->o.on_cluster_id == NULL)
         tell(l, why);
     if (l->state != LINK_OPEN || why != NULL) {
         l->retry_ms = l->peers->now.mono_ms + l->backoff_ms;

@@ -20,7 +20,8 @@ enum {
 /* ---- the greeting --------------------------------------------------------------------
  */
 
-static const char *check_hello(struct link *l, const Leat__HelloResponse *h)
+static const char *check_hello(struct link *l, const Leat__HelloResponse *h,
+                               const struct secret *secret)
 {
     struct acquaintance *a = &l->acquaintance;
 
@@ -35,10 +36,25 @@ static const char *check_hello(struct link *l, const Leat__HelloResponse *h)
         return "the broker has no cluster secret and accepts no other brokers";
     memcpy(a->listener_nonce, h->nonce.data, NONCE_BYTES);
     a->listener = h->node_id;
-    if (!secret_check(l->peers->o.secret, a, SPEAKER_LISTENER, h->proof.data,
-                      h->proof.len))
+    if (!secret_check(secret, a, SPEAKER_LISTENER, h->proof.data, h->proof.len))
         return "the broker has a different cluster secret";
     return NULL;
+}
+
+/* How the secret's file is split depends on the cluster's id. */
+static const char *link_report_cluster_id(struct link *l, const Leat__HelloResponse *h)
+{
+    const struct peers_options *o = &l->peers->o;
+    struct uuid *id = &l->acquaintance.cluster_id;
+    struct secret secret = *o->secret;
+
+    if (uuid_from((struct bytes){h->cluster_id.data, h->cluster_id.len}, id)) {
+        secret_split(&secret, *id);
+        if (check_hello(l, h, &secret) == NULL)
+            o->on_cluster_id(o->ctx, *id);
+    }
+    explicit_bzero(&secret, sizeof secret);
+    return "only the cluster's id was asked for";
 }
 
 static void take_refusal(struct link *l, struct bytes header)
@@ -66,8 +82,13 @@ static void take_hello(struct link *l, struct bytes header)
     ProtobufCMessage *m;
 
     arena_init(&arena, ARENA_BYTES);
-    if (!rpc_unpack(&leat__hello_response__descriptor, header, &arena, &m))
-        why = check_hello(l, (const Leat__HelloResponse *)(const void *)m);
+    if (!rpc_unpack(&leat__hello_response__descriptor, header, &arena, &m)) {
+        const Leat__HelloResponse *hello = (const void *)m;
+
+        why = l->peers->o.on_cluster_id != NULL
+                  ? link_report_cluster_id(l, hello)
+                  : check_hello(l, hello, l->peers->o.secret);
+    }
     arena_release(&arena);
     if (why == NULL)
         link_prove(l);

@@ -29,6 +29,10 @@ struct peers_options {
     struct uuid cluster_id;
     int32_t node_id;
     unsigned shard;
+    /* If set, links only greet: each reports the cluster id with which its broker has
+     * proved the secret, and its calls fail. Failures are not logged. */
+    void (*on_cluster_id)(void *ctx, struct uuid id);
+    void *ctx;
 };
 
 struct peers *peers_new(const struct peers_options *o);

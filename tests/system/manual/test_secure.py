@@ -5,6 +5,7 @@ are run by security/test_audit_log.py and security/test_secure_rolling.py."""
 import json
 import pathlib
 import re
+import shutil
 import signal
 import ssl
 import subprocess
@@ -100,6 +101,10 @@ class SecuredCluster(Pages):
                 until(lambda node=node, step=step: len(node.events("secret.changed")) == step, 30)
                 self.assertEqual(node.event("secret.changed")["accepted"], accepted)
         self.nodes[2].restart().event("broker.cluster")
+        self.leat("-P", "secure", "cluster", "wait", "--count", "3", "--healthy", "--timeout=50s")
+        self.nodes[2].stop()
+        shutil.rmtree(self.nodes[2].data)
+        self.nodes[2].start()
         self.leat("-P", "secure", "cluster", "wait", "--count", "3", "--healthy", "--timeout=50s")
 
         (self.here / "admin.password").write_text("another one\n")
