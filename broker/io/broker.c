@@ -10,6 +10,7 @@
 #include "broker/io/net/certificates.h"
 #include "broker/io/sys/clock.h"
 #include "broker/io/controllers.h"
+#include "broker/io/controllers_watch.h"
 #include "broker/io/datadir/data_dir.h"
 #include "broker/io/sys/fatal.h"
 #include "broker/io/auth/first_users.h"
@@ -550,6 +551,7 @@ static void make_shards(struct broker *b)
             .certificates = b->certificates,
             .logins = b->logins,
             .first_users = &b->first_users.change,
+            .controllers_watch = b->controllers_watch,
             .bootstrap = b->bootstrap,
             .bootstrap_count = b->bootstrap_count,
             .has_other_cluster_id = b->has_other_cluster_id,
@@ -600,6 +602,7 @@ static void open_events(struct broker *b)
     b->reload = reload_new(b->base, RELOAD_MS);
     secret_watch(&b->secret, config_text(b->config, CONFIG_CLUSTER_SECRET),
                  b->dir.cluster_id, b->reload);
+    b->controllers_watch = controllers_watch_new(b->options, b->reload);
     event_add(b->news, NULL);
     event_add(b->terminate, NULL);
     event_add(b->interrupt, NULL);
@@ -612,6 +615,7 @@ static void close_events(struct broker *b)
     http_free(b->http);
     metrics_sample_free(b->metrics_sample);
     reload_free(b->reload);
+    controllers_watch_free(b->controllers_watch);
     event_free(b->news);
     event_free(b->waiting);
     event_free(b->drained);

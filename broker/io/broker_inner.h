@@ -28,6 +28,7 @@ struct broker {
     struct first_users first_users;
     struct voter *bootstrap; /* the first controllers, as configured */
     size_t bootstrap_count;
+    struct controllers_watch *controllers_watch;
     bool has_other_cluster_id; /* as in node_options */
     struct uuid incarnation;
     char *temporary; /* --dev */

@@ -9,6 +9,7 @@ broker_io_lib = static_library(
   'broker.c',
   'budget.c',
   'controllers.c',
+  'controllers_watch.c',
   'datadir/data_dir.c',
   'datadir/spare.c',
   'datadir/temporary.c',

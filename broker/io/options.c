@@ -377,7 +377,8 @@ enum status options_read(struct options *o, int argc, char **argv, char **enviro
     enum status st = STATUS_OK;
     char reason[160];
 
-    *o = (struct options){.ready_fd = -1};
+    *o = (struct options){
+        .ready_fd = -1, .argc = argc, .argv = argv, .environment = environment};
     config_init(&o->config);
     while (!st && *p.arg != NULL)
         st = read_one(&p);

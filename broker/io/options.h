@@ -27,6 +27,8 @@ struct options {
     int ready_fd;      /* -1: none */
     char *warnings[CONF_LINT_WARNINGS_MAX]; /* about lines of `file` */
     size_t warning_count;
+    int argc; /* as given to options_read; borrowed */
+    char **argv, **environment;
 };
 
 /* Read them all. INVALID_CONFIG with a sentence in `why`. The environment is a list of

@@ -4,6 +4,7 @@
 #include "broker/core/metadata/change.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/problems.h"
+#include "broker/io/controllers_watch.h"
 #include "broker/io/net/certificates.h"
 #include "broker/io/shard_recover.h"
 #include "broker/io/sys/clock.h"
@@ -572,6 +573,7 @@ static void let_time_pass(struct shard *s)
         if (s->index == 0) {
             certificates_mind(s->certificates, s->node, s->now.wall_ms);
             logins_update_problems(s->logins, s->node);
+            controllers_watch_update_problem(s->controllers_watch, s->node);
         }
         if (s->index == 0 && !s->spared && !s->stopping)
             s->spared = spare_keep(s->data);

@@ -64,6 +64,7 @@ struct shard {
     const struct voter *bootstrap;     /* the first controllers */
     struct logins *logins;             /* NULL: nobody has to log in */
     const struct change *first_users;
+    struct controllers_watch *controllers_watch;
     size_t bootstrap_count;
     bool has_other_cluster_id;
     uint64_t seed, journal_seed;

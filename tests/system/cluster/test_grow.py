@@ -115,10 +115,12 @@ class Grow(SystemTest):
                        for row in self.rows("partition list")} == {(3, 2)}, 30,
               "three in-sync replicas and a minimum of two")
         controllers = said[said.index("controllers = "):].splitlines()[0]
+        until(lambda: "controllers_outdated" in self.leat("cluster problems -o json"), 30)
         for broker in first, *others:
             lines = broker.config.read_text().splitlines()
             broker.config.write_text("".join(
                 (controllers if line.startswith("controllers") else line) + "\n" for line in lines))
+        until(lambda: "controllers_outdated" not in self.leat("cluster problems -o json"), 60)
         first.restart()
         self.leat("cluster wait --count 3 --healthy --timeout 60s")
         first.stop()
