@@ -46,6 +46,10 @@ static void fetch_snapshot_of_groups(struct node *n, struct request *r)
     const Leat__FetchSnapshotRequest *q = REQUEST_AS(Leat__FetchSnapshotRequest, r);
     struct piece *p = request_alloc(r, sizeof *p);
 
+    if (n->coordinators[q->partition] == NULL) {
+        request_refuse(r, STATUS_STORAGE_FAILED, "this replica is damaged");
+        return;
+    }
     if (p == NULL) {
         request_refuse_memory(r);
         return;

@@ -175,6 +175,17 @@ static void tell_recovery(struct node *n)
     }
 }
 
+static void housekeeping_report_lag(struct node *n, const char *group, const char *detail)
+{
+    char place[PROBLEM_PLACE];
+
+    snprintf(place, sizeof place, "group %s", group);
+    if (detail == NULL)
+        problem_end(n, PROBLEM_GROUP_LAGGING, place);
+    else
+        problem_begin(n, PROBLEM_GROUP_LAGGING, place, "%s", detail);
+}
+
 static void fire(struct node *n, struct timer *t)
 {
     store_scrub(n->store, scrub_rate(n));
@@ -193,6 +204,9 @@ static void fire(struct node *n, struct timer *t)
     }
     for (size_t i = 0; i < NODE_COORDINATORS; i++)
         if (n->coordinators[i] != NULL) {
+            if (inner(n)->lag_monitors[i] == NULL)
+                inner(n)->lag_monitors[i] =
+                    lag_monitor_new(n, n->coordinators[i], housekeeping_report_lag);
             coordinator_housekeep(n->coordinators[i]);
             transaction_watch_coordinator(n, (int32_t)i);
             lag_monitor_tick(inner(n)->lag_monitors[i]);
@@ -202,27 +216,12 @@ static void fire(struct node *n, struct timer *t)
     timer_set(n, t, n->now.mono_ms + EVERY_MS);
 }
 
-static void housekeeping_report_lag(struct node *n, const char *group, const char *detail)
-{
-    char place[PROBLEM_PLACE];
-
-    snprintf(place, sizeof place, "group %s", group);
-    if (detail == NULL)
-        problem_end(n, PROBLEM_GROUP_LAGGING, place);
-    else
-        problem_begin(n, PROBLEM_GROUP_LAGGING, place, "%s", detail);
-}
-
 void housekeeping_start(struct node *n)
 {
     if (n->quorum != NULL) {
         inner(n)->log_may_enforce_acls = security_checks_log_may_enforce(n);
         inner(n)->health = health_new(n);
     }
-    for (size_t i = 0; i < NODE_COORDINATORS; i++)
-        if (n->coordinators[i] != NULL)
-            inner(n)->lag_monitors[i] =
-                lag_monitor_new(n, n->coordinators[i], housekeeping_report_lag);
     inner(n)->housekeeping.fire = fire;
     fire(n, &inner(n)->housekeeping);
 }

@@ -94,10 +94,24 @@ static struct partition *open_partition(struct node *n, struct topic *topic,
     return p;
 }
 
+/* groups_damage.c replaces it; the log is not retried. */
+static struct partition *open_damaged_groups(struct node *n, int32_t number)
+{
+    struct partition *p = partition_new(groups_topic_id, number, NULL, &inner(n)->host);
+
+    node_note_fault(n, p, STATUS_CORRUPT);
+    p->retry_ms = INT64_MAX;
+    inner(n)->faults_changed = true;
+    return p;
+}
+
 /* The groups' log is their machine's. What the machine has applied was committed. */
 static struct partition *open_groups(struct node *n, struct topic *topic, int32_t number)
 {
     const struct coordinator *c = node_coordinator_of(n, topic->id, number);
+
+    if (c == NULL)
+        return open_damaged_groups(n, number);
     struct machine *m = coordinator_machine(c);
     struct partition *p =
         partition_new(topic->id, number, machine_log(m), &inner(n)->host);
@@ -137,6 +151,8 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
     partition_free(p, why);
     if (log == NULL) {
         node_forget_fault(n, topic, number);
+        if (topic_is_internal(topic))
+            return;
         node_log(n, LOG_LEVEL_WARN, "records_deleted",
                  "%s/%d: the log cannot be opened and is deleted: %s", topic->name,
                  number, deletion_row(reason)->sentence);
@@ -190,7 +206,8 @@ static void node_follow_replica(struct node *n, struct topic *topic, int32_t num
                                         partition_min_in_sync(topic, ip)};
 
     if (image_has(ip->replicas, ip->replica_count, n->o.node_id)) {
-        if (ip->local != NULL && news.known && node_may_copy_anew(n, ip))
+        if (ip->local != NULL && news.known && !topic_is_internal(topic) &&
+            node_may_copy_anew(n, ip))
             give_up(n, topic, number);
         if (ip->local == NULL) {
             ip->local = topic_is_internal(topic) ? open_groups(n, topic, number)
