@@ -178,6 +178,7 @@ broker_core_sources = files(
   'node/group_gather.c',
   'node/group_route.c',
   'node/groups.c',
+  'node/groups_damage.c',
   'node/health.c',
   'node/housekeeping.c',
   'node/markers.c',

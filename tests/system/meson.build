@@ -54,6 +54,7 @@ foreach name, how : {
   'client/test_transactions': [['system'], 1],
   'cluster/test_broker_zero': [['cluster'], 1],
   'cluster/test_cluster': [['cluster'], 4],
+  'cluster/test_damaged_groups': [['cluster'], 1],
   'cluster/test_disks': [['cluster'], 2],
   'cluster/test_deletion': [['cluster'], 2],
   'cluster/test_empty_disk': [['cluster'], 1],

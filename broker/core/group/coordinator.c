@@ -289,6 +289,8 @@ enum status coordinator_open(struct coordinator **out,
     return STATUS_OK;
 
 fail:
+    on_reset(c);
+    show_metrics(c); /* a part of the snapshot may have been counted */
     groups_release(&c->groups);
     free(c);
     return st;

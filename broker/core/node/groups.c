@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The coordinators of this shard, one for each partition of __groups that it owns. All
- * are opened at the start, whether or not the metadata has such a partition here. */
+ * are opened at the start, whether or not the metadata has such a partition here. One
+ * that is damaged is NULL: groups_damage.h. */
 #include "broker/core/coordinator/leadership.h"
 #include "broker/core/group/coordinator.h"
 #include "broker/core/node/group_route.h"
+#include "broker/core/node/groups_damage.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/records/offsets.h"
 
@@ -85,10 +87,10 @@ static void groups_on_log(void *ctx, int level, const char *event, const char *t
 
 /* ---- life ---- */
 
-enum status node_open_groups(struct node *n, char why[static 256])
+enum status node_open_coordinator(struct node *n, int32_t partition, char why[static 256])
 {
     struct prng random = prng_split(&n->random, 1);
-    struct coordinator_options o = {
+    const struct coordinator_options o = {
         .node = n,
         .image = n->image,
         .config = n->o.config,
@@ -105,14 +107,25 @@ enum status node_open_groups(struct node *n, char why[static 256])
         .fatal = groups_on_fatal,
         .on_log = groups_on_log,
         .ctx = n,
+        .partition = partition,
+        .random = prng_split(&random, (uint64_t)partition),
     };
+
+    return coordinator_open(&n->coordinators[partition], &o, n->now, why);
+}
+
+enum status node_open_groups(struct node *n, char why[static 256])
+{
     enum status st = STATUS_OK;
 
-    for (; o.partition < INTERNAL_PARTITIONS && !st; o.partition++) {
-        if (node_shard_of(&groups_topic_id, o.partition, n->o.shards) != n->o.shard)
+    for (int32_t partition = 0; partition < INTERNAL_PARTITIONS && !st; partition++) {
+        if (node_shard_of(&groups_topic_id, partition, n->o.shards) != n->o.shard)
             continue;
-        o.random = prng_split(&random, (uint64_t)o.partition);
-        st = coordinator_open(&n->coordinators[o.partition], &o, n->now, why);
+        st = node_open_coordinator(n, partition, why);
+        if (st == STATUS_CORRUPT) {
+            groups_damage_begin(n, partition, why);
+            st = STATUS_OK;
+        }
     }
     if (st)
         node_close_groups(n);
@@ -131,6 +144,7 @@ void node_close_groups(struct node *n)
 {
     struct coordinator *c;
 
+    groups_damage_release(n);
     for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;) {
         coordinator_close(c);
         n->coordinators[i - 1] = NULL;

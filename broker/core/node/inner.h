@@ -18,6 +18,7 @@
 #include "storage/recovery/store_recover.h"
 
 struct fetchers;
+struct groups_damage;
 struct health;
 struct isr_link;
 struct lag_monitor;
@@ -48,8 +49,9 @@ struct inner {
     size_t transaction_probes; /* under way */
     bool probes_transactions;  /* in this look; only if none were under way */
 
-    struct lag_monitor *lag_monitors[NODE_COORDINATORS]; /* as node.coordinators */
-    LIST_HEAD(, group_forward) group_forwards;           /* group_route.c */
+    struct lag_monitor *lag_monitors[NODE_COORDINATORS];    /* as node.coordinators */
+    LIST_HEAD(, group_forward) group_forwards;              /* group_route.c */
+    struct groups_damage *groups_damage[NODE_COORDINATORS]; /* or NULL */
     bool topic_changed_pending;
     struct uuid topic_changed;
 
@@ -224,6 +226,8 @@ void node_release_doubts(struct node *n);
 /* groups.c: this shard's coordinators. */
 
 STATUS_MUST_CHECK enum status node_open_groups(struct node *n, char why[static 256]);
+STATUS_MUST_CHECK enum status node_open_coordinator(struct node *n, int32_t partition,
+                                                    char why[static 256]);
 void node_stop_groups(struct node *n);
 void node_close_groups(struct node *n);
 /* Walks them: `*at` begins with 0; NULL at the end. */

@@ -41,6 +41,7 @@ foreach name, how : {
   'clock': sim_storage,
   'forward': fake_storage,
   'group_route': fake_storage,
+  'groups_damage': sim_storage,
   'health': sim_storage,
   'problem_list': sim_storage,
   'bad_answers': fake_storage,
