@@ -241,6 +241,7 @@ static const char *http(struct rest_request request)
     fake_wire_clock(
         w, (struct instant){.mono_ms = fake_wire_now(w).mono_ms + http_stall_ms,
                             .wall_ms = fake_wire_now(w).wall_ms + http_stall_ms});
+    node_clock(fake_wire_node(w, 0), fake_wire_now(w));
     http_stall_ms = 0;
     pass_seconds(1);
     ck_assert_int_ne(c.status, 0);
@@ -327,6 +328,7 @@ START_TEST(a_page_that_runs_out_of_time_is_not_the_end)
     const char *const query = "partition=0&offset=1&isolation=read_committed";
 
     ASSERT_CONTAINS(get(path, query), "\"examined\":0,\"next_offset\":6");
+    restart(); /* the read waits for the disk */
     http_stall_ms = GATEWAY_TIMEOUT_MS;
     ASSERT_CONTAINS(get(path, query), "\"examined\":1,\"next_offset\":6");
 }

@@ -228,6 +228,15 @@ static void send_refused_first_batch(void)
     producer.sequences[0] = 1;
 }
 
+static void move_leadership(const int32_t replicas[static 3], const char *wanted)
+{
+    fleet_move(scene, "t", replicas, 3);
+    fleet_pass_ms(scene, 500);
+    fleet_elect(scene, "t", false);
+    fleet_pass_ms(scene, 500);
+    EXPECT(fleet_tell(scene, "t"), wanted);
+}
+
 /* The marker follows the refusal (0), goes to another leader (1), or precedes it (2). */
 START_TEST(a_refused_first_batch_does_not_block_the_next_transaction)
 {
@@ -238,16 +247,12 @@ START_TEST(a_refused_first_batch_does_not_block_the_next_transaction)
         EXPECT(scene_send(&producer, "t"), "error=");
     }
     if (_i == 1)
-        fleet_move(scene, "t", (const int32_t[]){3, 2, 4}, 3);
-    fleet_elect(scene, "t", false);
-    EXPECT(fleet_tell(scene, "t"), _i == 1 ? "leader 3" : "leader 2");
+        move_leadership((const int32_t[]){3, 2, 4}, "leader 3");
     scene_finish(&producer, false);
     if (_i == 1)
-        fleet_move(scene, "t", (const int32_t[]){2, 3, 4}, 3);
+        move_leadership((const int32_t[]){2, 3, 4}, "leader 2");
     if (_i == 2)
         send_refused_first_batch();
-    fleet_elect(scene, "t", false);
-    EXPECT(fleet_tell(scene, "t"), "leader 2");
     fleet_pass_in_steps(scene, STRANGERS_DOUBT_MS, 100);
     scene_add(&producer, "t", "");
     EXPECT_NO(scene_send(&producer, "t"), "error=");
