@@ -32,3 +32,9 @@ int64_t registration_number(const struct partition *p,
 {
     abort();
 }
+
+bool registration_may_lack_marker(const struct node *n, const struct partition *p,
+                                  int32_t began_epoch)
+{
+    abort();
+}
