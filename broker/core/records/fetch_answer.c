@@ -53,6 +53,7 @@ static void add_result(const struct fetch_part *part, Leat__FetchResult *out)
     out->log_start = part->log_start;
     out->preferred_replica = part->preferred_replica;
     out->previous_epoch = part->previous_epoch;
+    out->is_unreadable = part->read.status == STATUS_STORAGE_FAILED;
     if (part->status)
         return;
     if (part->diverges) {

@@ -121,7 +121,8 @@ static void repair_link_fetch(struct repair_link *l, const struct image_broker *
 }
 
 enum repair_answer {
-    REPAIR_ANSWER_NONE, /* unreachable, damaged there, or not able to tell */
+    REPAIR_ANSWER_NONE,       /* unreachable, damaged there, or not able to tell */
+    REPAIR_ANSWER_UNREADABLE, /* a read error there, which may pass */
     REPAIR_ANSWER_BATCHES,
     REPAIR_ANSWER_ENDS, /* its log ends at or before the offset */
     REPAIR_ANSWER_TRIMMED,
@@ -147,6 +148,8 @@ static enum repair_answer repair_link_read_answer(const struct repair_link *l,
             answer = REPAIR_ANSWER_BATCHES;
         else if (r->error == STATUS_OK && r->high_watermark <= l->offset)
             answer = REPAIR_ANSWER_ENDS;
+        else if (r->is_unreadable)
+            answer = REPAIR_ANSWER_UNREADABLE;
         else if (r->error == STATUS_OFFSET_OUT_OF_RANGE ||
                  r->error == STATUS_OFFSET_NOT_AVAILABLE)
             answer =
@@ -301,6 +304,7 @@ static void repair_link_on_fetched(struct peer_call *c)
     enum status st = STATUS_CORRUPT;
     struct batch b;
 
+    l->is_undecided |= answer == REPAIR_ANSWER_UNREADABLE;
     if (p != NULL && repair_link_shows_uncommitted(l, p, answer))
         l->is_elsewhere = l->is_uncommitted = true;
     if (p == NULL || answer != REPAIR_ANSWER_BATCHES || batch_parse(data, &b) ||
@@ -348,7 +352,8 @@ static void repair_link_on_checked(struct peer_call *c)
     int64_t upto = l->offset, start;
 
     switch (repair_link_read_answer(l, &start)) {
-    case REPAIR_ANSWER_NONE: break;
+    case REPAIR_ANSWER_NONE:
+    case REPAIR_ANSWER_UNREADABLE: break;
     case REPAIR_ANSWER_BATCHES:
         upto =
             repair_link_intact_end((struct bytes){c->payload.data, c->payload.len}, upto);

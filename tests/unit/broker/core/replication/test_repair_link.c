@@ -10,7 +10,7 @@ static struct partition *p;
 static struct repair_link *repairs;
 static struct repair_script {
     enum status prepared, started; /* what storage returns */
-    bool examines_again;
+    bool examines_again, is_unreadable;
     struct repair *write;
     unsigned ends, progress;
 } script;
@@ -78,6 +78,7 @@ static void answer_repair(enum status error, int64_t start, int64_t end,
     Leat__FetchResult r = LEAT__FETCH_RESULT__INIT, *results = &r;
 
     r.error = error;
+    r.is_unreadable = script.is_unreadable;
     r.log_start = start;
     r.high_watermark = end;
     topic.partitions = &results;
@@ -180,6 +181,16 @@ START_TEST(a_range_that_could_not_be_tried_leaves_the_search_open)
     repair_link_repair(repairs, p);
     fail_remaining_calls();
     ck_assert_int_eq(p->healing.searched_ms, scene.node.now.mono_ms);
+}
+END_TEST
+
+START_TEST(a_read_error_of_another_replica_leaves_the_search_open)
+{
+    repair_link_repair(repairs, p);
+    script.is_unreadable = _i == 0;
+    answer_repair(STATUS_STORAGE_FAILED, 0, 30, (struct bytes){0});
+    fail_remaining_calls();
+    ck_assert_int_eq(p->healing.searched_ms, _i ? scene.node.now.mono_ms : 0);
 }
 END_TEST
 
@@ -287,6 +298,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, only_a_lasting_failure_of_the_write_counts_towards_a_copy, 0,
                         4);
     tcase_add_loop_test(tc, a_range_that_could_not_be_tried_leaves_the_search_open, 0, 2);
+    tcase_add_loop_test(tc, a_read_error_of_another_replica_leaves_the_search_open, 0, 2);
     tcase_add_loop_test(tc, three_rounds_in_which_a_probe_finds_the_range_lead_to_a_copy,
                         0, 4);
     tcase_add_loop_test(tc, a_leader_gives_up_a_range_that_was_never_committed, 0, 6);
