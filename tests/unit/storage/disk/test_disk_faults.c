@@ -52,6 +52,7 @@ static void end(void)
     ck_assert_int_eq(call((struct disk_op){.kind = DISK_CLOSE, .file = file}), STATUS_OK);
     ck_assert_int_eq(disk_remove(disk, "f"), STATUS_OK);
     disk_close(disk);
+    ck_assert(!disk_uring_is_in_use(root));
     ck_assert_int_eq(remove(root), 0);
 }
 
@@ -300,7 +301,18 @@ START_TEST(a_ring_repeats_interrupted_operations)
         ck_assert_uint_eq(syscall_count(CALL_RING_RESULT), 4);
         syscall_fail(CALL_RING_RESULT, 0, 1, EIO);
         ck_assert_int_eq(transfer(DISK_READ, false, &bytes), STATUS_IO);
+        syscall_fail(CALL_RING_RESULT, 0, 2, ECANCELED); /* no worker thread */
+        write_and_read_back(false);
     }
+    end();
+}
+END_TEST
+
+START_TEST(a_directory_is_in_use_while_its_ring_is_open)
+{
+    ck_assert(!disk_uring_is_in_use("/no/such/directory"));
+    begin(URING, 0);
+    ck_assert_int_eq(disk_uring_is_in_use(root), strcmp(disk->kind, "io_uring") == 0);
     end();
 }
 END_TEST
@@ -519,6 +531,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, optional_features_may_be_missing);
     tcase_add_loop_test(tc, a_close_is_never_repeated, 0, KINDS);
     tcase_add_loop_test(tc, a_ring_repeats_interrupted_operations, 0, 2);
+    tcase_add_test(tc, a_directory_is_in_use_while_its_ring_is_open);
     tcase_add_loop_test(tc, the_descriptor_announces_every_completion, 0, 2 * KINDS);
     tcase_add_test(tc, helpers_report_a_failed_close_or_read);
     tcase_add_test(tc, a_disk_that_cannot_be_opened_leaks_nothing);
