@@ -9,7 +9,7 @@ import { Field, useParameter } from "../ui/form.js";
 import { html } from "../ui/html.js";
 import { Card, Empty } from "../ui/parts.js";
 import { Table } from "../ui/table.js";
-import { LiveError, LiveState } from "./records.js";
+import { ISOLATIONS, LiveError, LiveState } from "./records.js";
 import { PublishExample } from "./topics.js";
 
 const LATEST_RECORDS = 3000;
@@ -25,8 +25,9 @@ const NOT_GROUPED = "(nothing)";
  * @param {TopicStats} topic
  * @param {number} periodMs 0: the latest records, however old they are
  * @param {string} partition
+ * @param {string} isolation
  */
-function useSamples(topic, periodMs, partition) {
+function useSamples(topic, periodMs, partition, isolation) {
   const empty = {
     samples: /** @type {Sample[]} */ ([]), isConnected: false, isPartial: false,
     error: /** @type {import("./records.js").Failure} */ (undefined),
@@ -44,7 +45,7 @@ function useSamples(topic, periodMs, partition) {
     let isStale = false; // the samples from before a skip stay until there are new ones
 
     setState(empty);
-    follow(topic.name, startOf, { partition }, controller.signal, ({ records, hasSkipped, error }) => {
+    follow(topic.name, startOf, { partition, isolation }, controller.signal, ({ records, hasSkipped, error }) => {
       const fromMs = periodMs > 0 ? Date.now() - periodMs : -Infinity;
       const kept = isStale && records.length > 0 ? [] : current.samples;
       const all = kept.concat(records.map(toSample)).filter(({ timeMs }) => timeMs >= fromMs);
@@ -55,7 +56,7 @@ function useSamples(topic, periodMs, partition) {
       setState(current);
     });
     return () => controller.abort();
-  }, [topic.name, periodMs, partition]);
+  }, [topic.name, periodMs, partition, isolation]);
   return state;
 }
 
@@ -82,9 +83,10 @@ function including(choices, chosen) {
 
 /** @param {{topic: TopicStats}} props */
 export function FieldChart({ topic }) {
-  const [period, by, filter, partition, chosen] = ["period", "by", "filter", "partition", "field"]
-    .map((name) => useParameter(name));
-  const state = useSamples(topic, Math.max(Math.floor(Number(period.value)) || 0, 0) * 1000, partition.value);
+  const [period, by, filter, partition, chosen, isolation] =
+    ["period", "by", "filter", "partition", "field", "isolation"].map((name) => useParameter(name));
+  const periodMs = Math.max(Math.floor(Number(period.value)) || 0, 0) * 1000;
+  const state = useSamples(topic, periodMs, partition.value, isolation.value);
   const { samples, error } = state;
   const fields = useMemo(() => listFields(samples), [samples]);
   const field = chosen.value || (fields.numeric[0] ?? "");
@@ -130,6 +132,7 @@ export function FieldChart({ topic }) {
         ...including(fields.labels, by.value === NOT_GROUPED ? "" : by.value)]} ...${by} />
       <${Field} label="Period" options=${PERIODS} ...${period} />
       <${Field} label="Partition" type="number" min="0" max=${topic.partitions - 1} placeholder="all" ...${partition} />
+      <${Field} label="Isolation" options=${ISOLATIONS} ...${isolation} />
       <${Field} label="Filter lines" type="search" ...${filter} />
     </div>
     <div class="bar"><span><${LiveState} ...${state} /> ${notes.filter(Boolean).join("; ")}</span></div>

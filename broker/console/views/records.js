@@ -16,7 +16,7 @@ import { PublishExample } from "./topics.js";
 const LIMITS = ["100", "1000", "10000"];
 const TAIL_BYTES_MAX = 32 << 20;
 const STARTS = [["", "Newest"], ["live", "Live tail"], ["oldest", "Oldest"], ["offset", "Offset"], ["time", "Time"]];
-const ISOLATIONS = [["", "Uncommitted"], ["read_committed", "Committed"]];
+export const ISOLATIONS = [["", "Uncommitted"], ["read_committed", "Committed"]];
 
 /** @typedef {Record<"from" | "at" | "partition" | "key" | "contains" | "limit" | "isolation", string>} Search */
 /** @typedef {import("../lib/api.js").ApiError | undefined} Failure */

@@ -357,6 +357,17 @@ class Live(RecordsTest):
         expect(self.cells(2)).to_have_text(["7", "900"])
         self.assertTrue(page.evaluate(DRAWS_SECOND_LINE))
 
+    def test_the_chart_can_leave_out_aborted_records(self):
+        self.api.create("t")
+        producer = TransactionalProducer(self.enterContext(Client(self.node.address)), "id")
+        for value, end in ("1", producer.commit), ("9", producer.abort):
+            producer.send("t", value)
+            end()
+        self.open(self.node, "topics/t/chart")
+        expect(self.cells(5)).to_have_text("9")
+        self.fill(Isolation="Committed")
+        expect(self.cells(5)).to_have_text("1")
+
     def test_the_chart_of_a_long_period_ends_with_the_newest_record(self):
         self.api.create("t", 2)
         for first in range(0, 150_000, 50_000):
