@@ -35,7 +35,8 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                "that readers skip no records after an unclean election; where "
                "brokers differ in a default that removes data, such as retention.ms, "
                "the value that keeps most applies on all of them; aborted "
-               "transactions are indexed beside their segments, without a limit",
+               "transactions are indexed beside their segments, without a limit; a "
+               "transaction's pending offsets keep their order and leader epoch",
            .format = 4},
 };
 
