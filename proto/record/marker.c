@@ -30,10 +30,25 @@ struct batch marker_build(struct marker m, int64_t wall_ms,
     return b;
 }
 
+void marker_set_number(uint8_t data[static MARKER_BYTES], struct batch *b, int64_t number)
+{
+    CHECK(number >= MARKER_UNNUMBERED);
+    batch_stamp_producer(data, MARKER_BYTES, b->producer_id, b->producer_epoch,
+                         (int32_t)(-2 - number % MARKER_NUMBERS));
+    CHECK(batch_parse((struct bytes){data, MARKER_BYTES}, b) == STATUS_OK);
+}
+
+int32_t marker_number(const struct batch *b)
+{
+    return b->base_sequence < -1 ? -2 - b->base_sequence : MARKER_UNNUMBERED;
+}
+
 bool marker_is_commit(const struct batch *b)
 {
-    const struct marker commit = {b->producer_id, b->producer_epoch, true};
+    const struct marker marker = {b->producer_id, b->producer_epoch, true};
     uint8_t data[MARKER_BYTES];
+    struct batch commit = marker_build(marker, b->base_timestamp, data);
 
-    return marker_build(commit, b->base_timestamp, data).crc == b->crc;
+    marker_set_number(data, &commit, marker_number(b));
+    return commit.crc == b->crc;
 }

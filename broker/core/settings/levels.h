@@ -37,6 +37,8 @@ enum { LEVEL_OF_BROKER_ZERO = 3 };
 enum { LEVEL_OF_COORDINATORS = 3, LEVEL_OF_CONSUMER_PROTOCOL = 3 };
 /* Older brokers know no markers, and would compact aborted records as committed ones. */
 enum { LEVEL_OF_TRANSACTIONS = 3 };
+/* Older brokers take a commit marker that has a number for an abort marker. */
+enum { LEVEL_OF_NUMBERED_MARKERS = 4 };
 
 /* Older brokers cannot commit an HTTP cursor that has leader epochs. */
 enum { LEVEL_OF_CURSOR_EPOCHS = 4 };
