@@ -373,10 +373,17 @@ void partition_appended(struct partition *p)
 
 void partition_append_marker(struct partition *p, struct marker marker, int64_t wall_ms)
 {
+    partition_append_numbered_marker(p, marker, MARKER_UNNUMBERED, wall_ms);
+}
+
+void partition_append_numbered_marker(struct partition *p, struct marker marker,
+                                      int64_t number, int64_t wall_ms)
+{
     uint8_t data[MARKER_BYTES];
     struct batch b = marker_build(marker, wall_ms, data);
 
     CHECK(p->role == ROLE_LEADER && p->machine == NULL);
+    marker_set_number(data, &b, number);
     log_append(p->log, &b, data, p->leader_epoch, wall_ms);
     partition_appended(p);
 }

@@ -170,6 +170,9 @@ int64_t partition_stable_end(const struct partition *p);
 
 /* As the leader, of a log without a machine. */
 void partition_append_marker(struct partition *p, struct marker marker, int64_t wall_ms);
+/* The same with a number for marker_set_number. */
+void partition_append_numbered_marker(struct partition *p, struct marker marker,
+                                      int64_t number, int64_t wall_ms);
 
 /* The log's durable end moved: move the watermark, tell those who waited. */
 void partition_durable(struct partition *p, struct instant now);
