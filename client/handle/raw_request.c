@@ -57,6 +57,7 @@ static void raw_request_on_done(struct call *call, const struct answer *answer)
     r->result.is_expired = answer->status && engine_now_ms() >= call->deadline_ms;
     if (!answer->status) {
         r->result.frame_bytes_max = call->asked->frame_bytes_max;
+        r->result.node = call->asked->node_id;
         rpc_pack(answer->message, &r->header);
         r->result.code = writer_status(&r->header);
         r->result.header = (leat_bytes){r->header.data, r->header.len};

@@ -45,6 +45,7 @@ typedef struct leat_raw_result {
     uint8_t *payload; /* the caller may change it */
     size_t payload_len;
     uint32_t frame_bytes_max; /* of the broker that answered */
+    int32_t node;             /* likewise */
 } leat_raw_result;
 
 /* NULL without memory, or if the header is no request of `api`. */
