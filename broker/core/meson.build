@@ -322,6 +322,7 @@ broker_core_sources = files(
   'stats/stats_logs.c',
   'stats/stats_queue.c',
   'stats/stats_topics.c',
+  'transaction/barrier.c',
   'transaction/coordinator.c',
   'transaction/decide.c',
   'transaction/delivery.c',

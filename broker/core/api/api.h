@@ -27,6 +27,7 @@ HANDLER(describe_producers);
 HANDLER(find_coordinator);
 HANDLER(fetch_snapshot);
 HANDLER(describe_users);
+HANDLER(export_users);
 HANDLER(alter_users);
 HANDLER(describe_acls);
 HANDLER(alter_acls);

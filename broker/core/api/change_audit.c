@@ -275,6 +275,14 @@ static void change_audit_users(struct request *r, const Leat__AlterUsersRequest 
                           q->changes[i]->user);
 }
 
+static void change_audit_export(struct request *r, const Leat__ExportUsersRequest *q)
+{
+    if (q->n_users == 0)
+        change_audit_item(r, "read the stored keys of all users");
+    for (size_t i = 0; i < q->n_users; i++)
+        change_audit_item(r, "read the stored keys of user %.256s", q->users[i]);
+}
+
 static void change_audit_rules(struct request *r, const Leat__AlterAclsRequest *q)
 {
     char rule[4 * AUDIT_NAME_MAX];
@@ -420,6 +428,7 @@ void change_audit_begin(struct request *r, const struct image *image)
     case RPC_ELECT_LEADERS: change_audit_elections(r, q); break;
     case RPC_UPGRADE_CLUSTER: change_audit_item(r, "raise the feature level"); break;
     case RPC_ALTER_USERS: change_audit_users(r, q); break;
+    case RPC_EXPORT_USERS: change_audit_export(r, q); break;
     case RPC_ALTER_ACLS: change_audit_rules(r, q); break;
     case RPC_ALTER_QUOTAS: change_audit_quotas(r, q); break;
     case RPC_OFFSET_DELETE: change_audit_offset_delete(r, image, q); break;

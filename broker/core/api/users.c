@@ -2,7 +2,8 @@
  *
  * Users: which there are, and changes to them. Each has keys for a hash or two; who has
  * lost the last ones is gone. What was made of a password comes from the client, so the
- * broker never sees it, and tells nobody more of it than the hash and its iterations. */
+ * broker never sees it. Only EXPORT_USERS returns more than the hash and its iterations.
+ */
 #include "broker/core/api/security_change.h"
 #include "broker/core/metadata/change_inner.h"
 #include "broker/core/settings/config.h"
@@ -24,16 +25,38 @@ THRESHOLD(USERS_MAX, 100000, 1000);
 /* ---- which there are -----------------------------------------------------------------
  */
 
+/* The answer may outlive the user, so it gets a copy. False without memory. */
+static bool users_export_keys(struct request *r, const struct scram_keys *keys,
+                              Leat__UserKeys *out)
+{
+    struct scram_keys *copy = request_alloc(r, sizeof *copy);
+    const size_t size = scram_digest_size(keys->hash);
+
+    if (copy != NULL) {
+        *copy = *keys;
+        out->salt = (ProtobufCBinaryData){copy->salt.len, copy->salt.bytes};
+        out->stored_key = (ProtobufCBinaryData){size, copy->stored_key};
+        out->server_key = (ProtobufCBinaryData){size, copy->server_key};
+    }
+    return copy != NULL;
+}
+
 static bool tell_keys(struct request *r, const struct image_user *u, Leat__UserInfo *out)
 {
     out->keys = ANSWER_ARRAY(Leat__UserKeys, leat__user_keys, r, USER_HASHES);
-    for (size_t i = 0; out->keys != NULL && i < USER_HASHES; i++) {
+    bool fits = out->keys != NULL;
+
+    for (size_t i = 0; fits && i < USER_HASHES; i++) {
         if (u->keys[i].salt.iterations == 0)
             continue;
-        out->keys[out->n_keys]->hash = (int32_t)u->keys[i].hash;
-        out->keys[out->n_keys++]->iterations = u->keys[i].salt.iterations;
+        Leat__UserKeys *keys = out->keys[out->n_keys++];
+
+        keys->hash = (int32_t)u->keys[i].hash;
+        keys->iterations = u->keys[i].salt.iterations;
+        if (r->row->api == RPC_EXPORT_USERS)
+            fits = users_export_keys(r, &u->keys[i], keys);
     }
-    return out->keys != NULL;
+    return fits;
 }
 
 /* `u` is NULL when there is nobody of this name. */
@@ -57,28 +80,40 @@ static bool tell_all(struct request *r, const struct image_security *s,
     return true;
 }
 
-static bool tell_some(struct request *r, const struct image_security *s,
-                      const Leat__DescribeUsersRequest *q, Leat__UserInfo **out)
+/* The rows for `names`, or for all users if there are none. False without memory. */
+static bool users_fill_rows(struct request *r, char *const *names, size_t name_count,
+                            Leat__UserInfo ***rows, size_t *row_count)
 {
-    for (size_t i = 0; i < q->n_users; i++)
-        if (!tell(r, q->users[i], image_user(s, bytes_of(q->users[i])), out[i]))
-            return false;
-    return true;
+    const struct image_security *s = &r->node->image->security;
+
+    *row_count = name_count > 0 ? name_count : s->users.count;
+    *rows = ANSWER_ARRAY(Leat__UserInfo, leat__user_info, r, *row_count);
+    bool fits = *rows != NULL && (name_count > 0 || tell_all(r, s, *rows));
+
+    for (size_t i = 0; fits && i < name_count; i++)
+        fits = tell(r, names[i], image_user(s, bytes_of(names[i])), (*rows)[i]);
+    return fits;
 }
 
 void handle_describe_users(struct node *n, struct request *r)
 {
     const Leat__DescribeUsersRequest *q = REQUEST_AS(Leat__DescribeUsersRequest, r);
-    const struct image_security *s = &n->image->security;
     Leat__DescribeUsersResponse *a =
         ANSWER_NEW(Leat__DescribeUsersResponse, leat__describe_users_response, r);
 
-    if (a != NULL) {
-        a->n_users = q->n_users > 0 ? q->n_users : s->users.count;
-        a->users = ANSWER_ARRAY(Leat__UserInfo, leat__user_info, r, a->n_users);
-    }
-    if (a != NULL && a->users != NULL &&
-        (q->n_users > 0 ? tell_some(r, s, q, a->users) : tell_all(r, s, a->users)))
+    if (a != NULL && users_fill_rows(r, q->users, q->n_users, &a->users, &a->n_users))
+        request_answer(r, &a->base);
+    else
+        request_refuse_memory(r);
+}
+
+void handle_export_users(struct node *n, struct request *r)
+{
+    const Leat__ExportUsersRequest *q = REQUEST_AS(Leat__ExportUsersRequest, r);
+    Leat__ExportUsersResponse *a =
+        ANSWER_NEW(Leat__ExportUsersResponse, leat__export_users_response, r);
+
+    if (a != NULL && users_fill_rows(r, q->users, q->n_users, &a->users, &a->n_users))
         request_answer(r, &a->base);
     else
         request_refuse_memory(r);

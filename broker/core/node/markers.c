@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A coordinator's request for markers. Each shard appends those of its partitions, and
- * waits until they are committed. */
+ * waits until they are committed. A client's barrier, which waits for markers, also
+ * enters here. */
 #include "broker/core/group/coordinator.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/node/group_route.h"
 #include "broker/core/node/transactions.h"
 #include "broker/core/records/partition.h"
 #include "broker/core/records/records.h"
 #include "broker/core/records/registration.h"
+#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -67,7 +70,9 @@ void markers_append(struct node *n, struct partition *p,
         coordinator_append_marker(n->coordinators[p->number], marker, node_stamp_time(n));
     } else if (open != NULL || markers_may_append_unneeded(n, p)) {
         marker.producer_epoch = (int16_t)(q->producer_epoch + (q->raises_epoch ? 1 : 0));
-        partition_append_marker(p, marker, node_stamp_time(n).wall_ms);
+        partition_append_numbered_marker(p, marker,
+                                         q->is_numbered ? q->number : MARKER_UNNUMBERED,
+                                         node_stamp_time(n).wall_ms);
     }
     registration_end(n, p, q->producer_id, q->number);
 }
@@ -113,7 +118,10 @@ static enum status markers_write_row(struct node *n, struct markers *all, size_t
     const struct image_partition *coordinator =
         registration_coordinator(n->image, q->producer_id);
     struct markers_row *row = &all->rows[i];
-    const enum status st = p != NULL ? markers_admit(n, p) : STATUS_NOT_LEADER;
+    /* The coordinator may have applied the new feature level before this shard. */
+    const bool may_write = !q->is_numbered || node_level(n) >= LEVEL_OF_NUMBERED_MARKERS;
+    const enum status st =
+        p != NULL && may_write ? markers_admit(n, p) : STATUS_NOT_LEADER;
 
     if (st)
         return st;
@@ -161,10 +169,10 @@ void handle_transaction_markers(struct node *n, struct request *r)
         REQUEST_AS(Leat__TransactionMarkersRequest, r);
     const struct participants partitions =
         participants_from(q->partitions.data, q->partitions.len);
-    const bool is_valid = partitions.count > 0 &&
-                          partitions.count == q->n_leader_epochs &&
-                          producer_is_transactional(q->producer_id) &&
-                          q->producer_epoch >= 0 && q->producer_epoch < INT16_MAX;
+    const bool is_valid =
+        partitions.count > 0 && partitions.count == q->n_leader_epochs &&
+        producer_is_transactional(q->producer_id) && q->producer_epoch >= 0 &&
+        q->producer_epoch < INT16_MAX && q->number >= 0;
     struct markers *all =
         request_alloc(r, sizeof *all + n->o.shards * sizeof *all->shards);
     struct markers_row *rows = request_alloc(r, partitions.count * sizeof *rows + 1);
@@ -195,4 +203,17 @@ void handle_transaction_markers(struct node *n, struct request *r)
         all->away++;
         errand_send(n, i, &all->shards[i].errand);
     }
+}
+
+/* The level is checked before forwarding: an older coordinator does not know the request.
+ */
+void handle_transaction_barrier(struct node *n, struct request *r)
+{
+    if (node_level(n) >= LEVEL_OF_NUMBERED_MARKERS)
+        handle_group(n, r);
+    else
+        request_refuse(r,
+                       node_level_is_known(n) ? STATUS_UNSUPPORTED_VERSION
+                                              : STATUS_COORDINATOR_LOADING,
+                       "a barrier for transactions is possible once " LEVEL_WAY);
 }

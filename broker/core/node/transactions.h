@@ -10,6 +10,7 @@ struct partition;
 
 /* markers.c */
 void handle_transaction_markers(struct node *n, struct request *r);
+void handle_transaction_barrier(struct node *n, struct request *r);
 /* OK if `p` can take a marker now. */
 enum status markers_admit(const struct node *n, const struct partition *p);
 /* Then: ends the producer's transaction in `p`. The request's lists are not used. */

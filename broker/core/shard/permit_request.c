@@ -148,6 +148,7 @@ enum status permit_request(struct request *r, const char **why)
     case RPC_HELLO:
     case RPC_LOGIN:
     case RPC_PEER_PROOF:
+    case RPC_TRANSACTION_BARRIER:
     /* Judged by their handlers, row by row: */
     case RPC_METADATA:
     case RPC_TRANSACTION_LIST:
@@ -203,6 +204,7 @@ enum status permit_request(struct request *r, const char **why)
     case RPC_ELECT_LEADERS:
     case RPC_UPGRADE_CLUSTER:
     case RPC_DESCRIBE_USERS:
+    case RPC_EXPORT_USERS:
     case RPC_ALTER_USERS:
     case RPC_DESCRIBE_ACLS:
     case RPC_ALTER_ACLS:

@@ -43,6 +43,9 @@ void transaction_start_check(struct operation *op);
 void transaction_start_end(struct operation *op);
 void transaction_start_abort(struct operation *op);
 
+/* barrier.c: serves a TransactionBarrierRequest. */
+void transaction_barrier(struct transaction_coordinator *tc, struct request *r);
+
 /* describe.c; `t` may be NULL. */
 void transaction_list(const struct transaction_coordinator *tc, struct request *r);
 void transaction_describe(struct request *r, const struct transaction *t);

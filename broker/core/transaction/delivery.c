@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Sends a decided transaction's markers to the leaders of its partitions. */
+#include "broker/core/settings/levels.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/transaction/coordinator_inner.h"
 #include "broker/core/transaction/transaction_invariant.h"
@@ -124,6 +125,7 @@ static void delivery_send(struct delivery_attempt *attempt,
     q.raises_epoch = !producer_epoch_equal(s.writer, s.producer);
     q.commit = s.phase == TRANSACTION_COMMITTING;
     q.number = s.number;
+    q.is_numbered = node_level(n) >= LEVEL_OF_NUMBERED_MARKERS;
     q.coordinator_epoch = op->replica->leader_epoch;
     q.partitions =
         (ProtobufCBinaryData){count * sizeof *partitions, (uint8_t *)partitions};

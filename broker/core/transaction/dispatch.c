@@ -48,14 +48,19 @@ static struct transaction_route transaction_route_of(const struct request *r)
     }
 }
 
+static int32_t transaction_named_partition(int32_t number)
+{
+    return (uint32_t)number < INTERNAL_PARTITIONS ? number : -1;
+}
+
 bool transaction_partition_for(const struct request *r, int32_t *partition)
 {
     const struct transaction_route route = transaction_route_of(r);
 
     if (r->row->api == RPC_TRANSACTION_LIST)
-        *partition = (uint32_t)FIELD(List, partition) < INTERNAL_PARTITIONS
-                         ? FIELD(List, partition)
-                         : -1;
+        *partition = transaction_named_partition(FIELD(List, partition));
+    else if (r->row->api == RPC_TRANSACTION_BARRIER)
+        *partition = transaction_named_partition(FIELD(Barrier, partition));
     else if (route.id == NULL)
         return false;
     else if (route.producer_id != 0 &&
@@ -71,6 +76,10 @@ void transaction_request(struct transaction_coordinator *tc, struct request *r)
     const struct transaction_route route = transaction_route_of(r);
     const bool is_check = r->row->api == RPC_TRANSACTION_CHECK;
 
+    if (r->row->api == RPC_TRANSACTION_BARRIER) {
+        transaction_barrier(tc, r);
+        return;
+    }
     if (route.id == NULL) {
         transaction_list(tc, r);
         return;

@@ -200,7 +200,7 @@ static const char *translated(char *said)
 static bool is_for_all_native(uint16_t api)
 {
     return api == RPC_HELLO || api == RPC_LOGIN || api == RPC_GROUP_LIST ||
-           api == RPC_TRANSACTION_LIST;
+           api == RPC_TRANSACTION_LIST || api == RPC_TRANSACTION_BARRIER;
 }
 
 static bool is_for_all_kafka(int16_t key)

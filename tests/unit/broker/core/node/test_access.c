@@ -325,6 +325,27 @@ START_TEST(a_listener_that_protects_less_than_it_seems_is_a_problem)
 }
 END_TEST
 
+START_TEST(stored_keys_are_exported_only_with_alter_on_the_cluster)
+{
+    const Leat__DescribeUsersRequest describe = LEAT__DESCRIBE_USERS_REQUEST__INIT;
+    const Leat__ExportUsersRequest export = LEAT__EXPORT_USERS_REQUEST__INIT;
+    const char *said;
+
+    change_user("bob", true);
+    change_rule(true, "User:alice", ACL_DESCRIBE, ACL_CLUSTER);
+    change_rule(true, "User:alice", ACL_ALTER_CONFIGS, ACL_CLUSTER);
+    set_in_file(2, "acl", "enforce");
+    ASSERT_CONTAINS(said = ask(2, &alice, RPC_DESCRIBE_USERS, &describe), "iterations");
+    ck_assert_ptr_null(strstr(said, "stored_key"));
+    ASSERT_CONTAINS(ask(2, &alice, RPC_EXPORT_USERS, &export),
+                    "CLUSTER_AUTHORIZATION_FAILED");
+    change_rule(true, "User:alice", ACL_ALTER, ACL_CLUSTER);
+    ASSERT_CONTAINS(ask(2, &alice, RPC_EXPORT_USERS, &export), "stored_key");
+    ASSERT_CONTAINS(fake_wire_logged(fleet_wire(f, 2)),
+                    "read the stored keys of all users");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -337,6 +358,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, settings_of_acls_need_alter_unless_there_is_no_administrator);
     tcase_add_test(tc,
                    an_overruled_file_is_a_problem_and_returning_to_it_locks_nobody_out);
+    tcase_add_test(tc, stored_keys_are_exported_only_with_alter_on_the_cluster);
     tcase_add_test(tc, the_last_administrator_cannot_be_removed);
     tcase_add_loop_test(tc, misspelt_super_users_are_a_problem, 0, 3);
     tcase_add_loop_test(tc, a_listener_that_protects_less_than_it_seems_is_a_problem, 0,

@@ -2,6 +2,7 @@
  *
  * Markers and checks that fail or come late, and what followers do about transactions. */
 #include "broker/core/records/participant.h"
+#include "broker/core/records/registration.h"
 #include "storage/segment/transactions.h"
 #include "tests/unit/broker/core/transaction/scene.h"
 
@@ -43,6 +44,57 @@ START_TEST(a_marker_counts_once_it_is_replicated)
     fleet_hold_disk(scene, 4, false);
     fleet_pass_ms(scene, 4000);
     EXPECT(scene_describe(&producer), "state='committed'");
+}
+END_TEST
+
+static void send_barrier(const struct uuid *topic, size_t len)
+{
+    Leat__TransactionBarrierRequest q = LEAT__TRANSACTION_BARRIER_REQUEST__INIT;
+
+    q.partition = registration_coordinator_number(producer.is.producer_id);
+    q.topic_ids = (ProtobufCBinaryData){len, (uint8_t *)topic};
+    fake_wire_ask(fleet_wire(scene, 1), 0, RPC_TRANSACTION_BARRIER, &q.base,
+                  (struct bytes){0});
+}
+
+static const char *ask_barrier(const char *topic)
+{
+    send_barrier(topic != NULL ? &fleet_partition(scene, 3, topic)->topic_id : NULL,
+                 topic != NULL ? UUID_BYTES : 0);
+    return scene_await(1);
+}
+
+START_TEST(a_barrier_waits_for_the_markers_of_a_decided_commit)
+{
+    scene_send(&producer, "u");
+    EXPECT_NO(ask_barrier(NULL), "CONCURRENT_TRANSACTIONS");
+    fleet_hold_disk(scene, 4, true);
+    scene_finish(&producer, true);
+    send_barrier(NULL, 0);
+    fleet_pass_ms(scene, 500);
+    ck_assert_str_eq(fake_wire_said(fleet_wire(scene, 1)), "");
+    fleet_hold_disk(scene, 4, false);
+    EXPECT_NO(scene_await(1), "CONCURRENT_TRANSACTIONS");
+    EXPECT(scene_read("u", 0), "[0..0] [1..1]");
+}
+END_TEST
+
+START_TEST(a_barrier_fails_while_a_commit_lacks_a_marker_in_its_topics)
+{
+    const struct uuid id = {0};
+
+    scene_send(&producer, "t");
+    lost = &leat__transaction_markers_request__descriptor;
+    fleet_filter_calls(scene, lose_messages);
+    scene_finish(&producer, true);
+    EXPECT(ask_barrier(NULL), "CONCURRENT_TRANSACTIONS");
+    EXPECT(ask_barrier("t"), "CONCURRENT_TRANSACTIONS");
+    EXPECT_NO(ask_barrier("u"), "CONCURRENT_TRANSACTIONS");
+    send_barrier(&id, UUID_BYTES - 1);
+    EXPECT(scene_await(1), "INVALID_REQUEST");
+    fleet_filter_calls(scene, NULL);
+    fleet_pass_ms(scene, 600);
+    EXPECT_NO(ask_barrier(NULL), "CONCURRENT_TRANSACTIONS");
 }
 END_TEST
 
@@ -307,6 +359,8 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
     tcase_add_test(tc, a_new_coordinator_completes_a_decided_transaction);
     tcase_add_test(tc, a_marker_counts_once_it_is_replicated);
+    tcase_add_test(tc, a_barrier_waits_for_the_markers_of_a_decided_commit);
+    tcase_add_test(tc, a_barrier_fails_while_a_commit_lacks_a_marker_in_its_topics);
     tcase_add_test(tc, a_late_marker_does_not_end_the_next_transaction);
     tcase_add_test(tc, a_confirmation_is_void_after_the_marker);
     tcase_add_test(tc, a_coordinator_with_older_metadata_confirms_nothing);
