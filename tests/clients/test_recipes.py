@@ -131,9 +131,8 @@ producer.flush()
 
 class Restore(SystemTest):
     def test_dumped_records_are_produced_again_unchanged(self):
-        page = (ROOT / "docs/operate/deletions.md").read_text()
         try:
-            interpreter, script = pip(PYTHON[1])(re.search(r"```python\n(.*?)```", page, re.S)[1])
+            interpreter, _ = pip(PYTHON[1])("")
         except Missing as reason:
             self.skipTest(f"NOT RUN: {reason}")
         broker = self.broker()
@@ -155,9 +154,9 @@ class Restore(SystemTest):
         ids = {row["name"]: row["id"] for row in listed["items"]}
         run(interpreter, "-c", AWKWARD_RECORDS, broker.address, str(int(time.time() - 60) * 1000))
         old = dump("old")
-        done = subprocess.run([interpreter, "-c", script, broker.address, "new", "1", "1", "254"],
-                              input=old, text=True, capture_output=True, timeout=120)
-        self.assertEqual((done.returncode, done.stdout), (0, "254 records produced\n"), done.stderr)
+        done = broker.leat("log", "salvage", str(broker.data / "logs" / f"{ids['old']}-1"), "new/1",
+                           "--from", "1", "--to", "254", check=True)
+        self.assertIn("produced 254 records", done.stdout)
         self.assertEqual(records(dump("new")), records(old)[1:-1])
 
 

@@ -46,6 +46,7 @@ foreach name, how : {
   'cli/test_every_command': [[sanitized ? 'long' : 'plain'], 1],
   'cli/test_formats': [[sanitized ? 'long' : 'plain'], 1],
   'cli/test_report': [['cluster'], 1],
+  'cli/test_salvage': [['system'], 1],
   'cli/test_top': [['cluster'], 1],
   'cli/test_transactions': [['system'], 1],
   'cli/test_verify': [['system', 'threads'], 2],

@@ -94,7 +94,7 @@ FOLDERS = {
         "bench": ["output", "cli"],
         "verify": ["output", "cli"],
         "setup": ["output", "cli"],
-        "cmd": ["output", "cli", "input", "setup"],
+        "cmd": ["output", "cli", "input", "setup", "backup"],
     },
     "broker/core/group": {
         "state": [],

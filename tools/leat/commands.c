@@ -593,13 +593,25 @@ const struct command commands[] = {
      "Reads files, not a broker; changes nothing. A damaged batch is reported, the "
      "intact\n"
      "batches after it are printed, and the exit code is 1. To read the quarantine of a\n"
-     "data directory, name it or a directory in it.",
+     "data directory, name it or a directory in it. The records of a transaction have\n"
+     "the key \"transaction\": committed, aborted, open or unknown.",
      "  leat log dump --records /var/lib/leatd/quarantine",
      FLAGS({0, "records", NULL, "every record, not only the batches", false},
            {'c', "count", "N", "exit after N batches", false}),
      run_log_dump, true},
+    {"log", "salvage", "DIR TOPIC/P", 2, 2, "produce the records of segment files again",
+     "Produces the records in one partition's folder to an existing partition, with "
+     "their\n"
+     "keys, values, headers and timestamps. Leaves out markers, aborted records, and\n"
+     "transactions whose outcome the files do not show, and counts them. Damage is\n"
+     "reported and skipped. A second run produces the records again.",
+     "  leat log salvage /var/lib/leatd/quarantine/FOLDER orders/0 --from 1500 --to 1999 "
+     "-n",
+     FLAGS({0, "from", "N", "the first offset in the files to produce", false},
+           {0, "to", "N", "the last offset in the files to produce", false}),
+     run_log_salvage, false},
     {"log", "verify", "PATH...", 1, ARGUMENTS_ANY,
-     "check every batch of segments or a data directory",
+     "check the batches and snapshots of files or a data directory",
      "Stop the broker first. Names the offsets whose records are missing; those that\n"
      "compaction removed do not count, nor does the quarantine. Exit code 1 when\n"
      "something is damaged or missing. A missing first or last segment looks like a\n"

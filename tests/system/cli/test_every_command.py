@@ -55,7 +55,7 @@ SAMPLES = {
     "explain topic": "t", "explain group": "g",
     "bench produce": "-d 100ms", "bench consume": "--records 10", "bench e2e": "-d 100ms",
     "verify": "-d 100ms --calm",
-    "log dump": ".", "log verify": ".",
+    "log dump": ".", "log salvage": ". t/0", "log verify": ".",
     "profile list": "", "profile create": "p acks=all", "profile use": "p", "profile show": "",
     "profile delete": "p",
     "completion": "bash", "man": "", "help": "", "version": "",

@@ -10,7 +10,7 @@
 #include "storage/segment/paths.h"
 #include "storage/machine/snapshot.h"
 #include "tools/leat/output/json_bytes.h"
-#include "tools/leat/cmd/log_walk.h"
+#include "tools/leat/cmd/log_reader.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
@@ -18,16 +18,14 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { RECORD_LIMIT = 64 << 20, PATH_LIMIT = 4096 };
+enum { PATH_LIMIT = 4096 };
 
 #define QUARANTINE "quarantine"
 
@@ -48,6 +46,8 @@ struct scan {
     uint64_t missing_offsets, quarantined;
     bool unclean; /* a journal has entries to replay */
     struct scan_previous previous;
+    struct log_lookahead lookahead; /* with `records`: in the folder of `previous` */
+    int64_t base;                   /* of the last segment */
 };
 
 /* What a scan finds is a line of text, so it stays out of JSON on stdout. */
@@ -96,10 +96,17 @@ static void scan_print_headers(struct bytes headers)
     putchar(']');
 }
 
-static void print_record(const struct record *r)
+static void print_record(const struct record *r, enum outcome_kind outcome)
 {
+    static const char *const outcome_names[] = {[OUTCOME_COMMITTED] = "committed",
+                                                [OUTCOME_ABORTED] = "aborted",
+                                                [OUTCOME_OPEN] = "open",
+                                                [OUTCOME_UNKNOWN] = "unknown"};
+
     printf("    {\"offset\":%lld,\"timestamp_ms\":%lld", (long long)r->offset,
            (long long)r->timestamp);
+    if (outcome != OUTCOME_PLAIN)
+        printf(",\"transaction\":\"%s\"", outcome_names[outcome]);
     json_bytes("key", r->key.data, r->key.len);
     json_bytes("value", r->value.data, r->value.len);
     printf(",\"headers\":%d", r->header_count);
@@ -108,16 +115,16 @@ static void print_record(const struct record *r)
     fputs("}\n", stdout);
 }
 
-static bool print_records(struct bytes data)
+static bool print_records(struct bytes data, enum outcome_kind outcome)
 {
     struct iterate it;
     struct record record;
-    enum status st = iterate_begin(&it, data, RECORD_LIMIT);
+    enum status st = iterate_begin(&it, data, LOG_RECORDS_BYTES_MAX);
 
     if (st)
         return false;
     while ((st = iterate_next(&it, &record)) == STATUS_OK)
-        print_record(&record);
+        print_record(&record, outcome);
     iterate_end(&it);
     return st == STATUS_AGAIN;
 }
@@ -148,7 +155,9 @@ static void scan_batch(struct scan *s, const char *path, struct bytes data,
     if (s->dump)
         print_batch(b, step->position);
     if (s->records && !batch_is_marker(b) &&
-        !print_records((struct bytes){data.data + step->position, b->size}))
+        !print_records((struct bytes){data.data + step->position, b->size},
+                       b->count > 0 ? log_lookahead_outcome(&s->lookahead, step)
+                                    : OUTCOME_PLAIN))
         print("    (the records cannot be read)\n");
     if (damage_is_fill(b)) {
         scan_report_missing(s, path, b->base_offset, batch_next_offset(b),
@@ -242,16 +251,6 @@ static bool scan_is_snapshot(const char *name)
     return dot != NULL && strcmp(dot, ".snapshot") == 0;
 }
 
-static bool segment_base(const char *name, int64_t *base)
-{
-    char *end;
-
-    if (strlen(name) != 24 || strcmp(name + 20, ".log") != 0)
-        return false;
-    *base = strtoll(name, &end, 10);
-    return end == name + 20 && *base >= 0;
-}
-
 /* Whether the directory is a quarantine entry or a deleted log: any of its files may be
  * absent. An entry's name begins with three numbers, which no log's does. */
 static bool scan_is_set_aside(const char *dir)
@@ -265,18 +264,6 @@ static bool scan_is_set_aside(const char *dir)
     is_set_aside = matched > 0 || path_is_deleted(name);
     free(real);
     return is_set_aside;
-}
-
-/* Compaction has merged this file into the one before, and the broker ended before it had
- * removed it. The merged file ends where another one begins. */
-static bool scan_is_superseded(const struct scan_previous *previous, int64_t base)
-{
-    char path[PATH_LIMIT + 32];
-
-    snprintf(path, sizeof path, "%s/%020lld.log", previous->dir,
-             (long long)previous->next_offset);
-    return previous->exists && !previous->torn && base < previous->next_offset &&
-           access(path, F_OK) == 0;
 }
 
 /* Segments of one log must follow each other without a gap. */
@@ -315,12 +302,18 @@ static void scan_segment_file(struct scan *s, const char *path, struct bytes dat
 
     snprintf(dir, sizeof dir, "%.*s", slash ? (int)(slash - path) : 1,
              slash ? path : ".");
+    if (s->records && (strcmp(dir, s->previous.dir) != 0 || base < s->base)) {
+        log_lookahead_close(&s->lookahead);
+        log_lookahead_open(&s->lookahead, dir, base);
+    }
+    s->base = base;
     if (strcmp(dir, s->previous.dir) != 0) {
         s->previous = (struct scan_previous){0};
         memcpy(s->previous.dir, dir, strlen(dir) + 1);
     }
     merged = s->previous;
-    superseded = scan_is_superseded(&merged, base);
+    superseded = merged.exists && !merged.torn &&
+                 log_file_is_superseded(dir, base, merged.next_offset);
     if (!superseded)
         check_sequence(s, path, base);
     if (s->dump)
@@ -346,39 +339,26 @@ static int scan_file(struct scan *s, const char *path)
     const bool is_snapshot = scan_is_snapshot(name);
     int64_t base = 0;
     struct bytes data;
-    struct stat st;
-    void *memory;
-    int fd;
+    int error;
 
-    if (!is_snapshot && !segment_base(name, &base))
+    if (log_file_base(name, ".aborted", &base)) /* an index that the broker can rebuild */
+        return EXIT_DONE;
+    if (!is_snapshot && !log_file_base(name, ".log", &base))
         return fail(s->i->output, EXIT_USAGE, "%s: a segment is named <20 digits>.log",
                     path);
     if (s->left == 0)
         return EXIT_DONE;
-    fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || fstat(fd, &st) != 0) {
-        int error = errno;
-
-        if (fd >= 0)
-            close(fd);
+    error = log_file_map(path, &data);
+    if (error != 0)
         return fail(s->i->output, error == ENOENT ? EXIT_NOT_FOUND : EXIT_REFUSED,
                     "%s: %s", path, strerror(error));
-    }
-    memory = st.st_size > 0
-                 ? mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0)
-                 : NULL;
-    close(fd);
-    if (memory == MAP_FAILED)
-        return fail(s->i->output, EXIT_REFUSED, "%s: %s", path, strerror(errno));
-    data = (struct bytes){memory != NULL ? memory : "", (size_t)st.st_size};
     if (is_snapshot && s->dump)
         print("%s\n", path);
     if (is_snapshot)
         scan_snapshot(s, path, data);
     else
         scan_segment_file(s, path, data, base);
-    if (memory != NULL)
-        munmap(memory, (size_t)st.st_size);
+    log_file_unmap(data);
     return EXIT_DONE;
 }
 
@@ -475,7 +455,8 @@ static int scan_entry(struct scan *s, const char *dir, const struct dirent *entr
         return scan_mention_quarantine(s, path);
     /* `logs` may be a link to another disk. */
     if (scan_is_dir(entry, path) || strcmp(name, PATH_LOGS) == 0 ||
-        segment_base(name, &base) || (scan_is_snapshot(name) && scan_is_set_aside(dir)))
+        log_file_base(name, ".log", &base) ||
+        (scan_is_snapshot(name) && (!s->dump || scan_is_set_aside(dir))))
         return scan_path(s, path);
     return EXIT_DONE;
 }
@@ -511,6 +492,7 @@ static int scan_all(struct scan *s)
 
     for (unsigned n = 0; n < s->i->argument_count && code == EXIT_DONE; n++)
         code = scan_path(s, s->i->arguments[n]);
+    log_lookahead_close(&s->lookahead);
     return code;
 }
 

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { REPLICAS_MAX = 32, NAME_BYTES = 256 };
+enum { REPLICAS_MAX = 32 };
 
 static int describe(struct invocation *i, leat_reply **reply)
 {
@@ -73,16 +73,15 @@ int run_partition_list(struct invocation *i)
     return EXIT_DONE;
 }
 
-/* "orders/3": the name goes to `topic`. */
-static bool parse_partition(struct invocation *i, const char *text, char *topic,
-                            int32_t *partition)
+bool parse_partition(struct invocation *i, const char *text, char *topic,
+                     int32_t *partition)
 {
     const char *slash = strrchr(text, '/');
     size_t len = slash ? (size_t)(slash - text) : 0;
     char *end = NULL;
     long number = slash ? strtol(slash + 1, &end, 10) : -1;
 
-    if (slash == NULL || len == 0 || len >= NAME_BYTES || end == slash + 1 ||
+    if (slash == NULL || len == 0 || len >= PARTITION_TOPIC_BYTES || end == slash + 1 ||
         *end != '\0' || number < 0 || number > INT32_MAX) {
         fail(i->output, EXIT_USAGE, "'%s': write TOPIC/PARTITION, as in orders/3", text);
         return false;
@@ -121,7 +120,7 @@ static int tell(struct invocation *i, leat_reply *reply, const char *result,
     int code = EXIT_DONE;
 
     for (size_t at = 0; (row = leat_reply_outcome(reply, at)) != NULL; at++) {
-        char name[NAME_BYTES + 16];
+        char name[PARTITION_TOPIC_BYTES + 16];
 
         snprintf(name, sizeof name, "%s/%d", row->topic, row->partition);
         if (row->code != LEAT_OK)
@@ -166,7 +165,7 @@ static int move(struct invocation *i, const leat_move *moves, size_t count,
 int run_partition_move(struct invocation *i)
 {
     int32_t replicas[REPLICAS_MAX];
-    char topic[NAME_BYTES];
+    char topic[PARTITION_TOPIC_BYTES];
     leat_move m = {.topic = topic, .replicas = replicas};
 
     if (!parse_partition(i, i->arguments[0], topic, &m.partition) ||
@@ -203,7 +202,7 @@ int partition_cancel_all(struct invocation *i)
 
 int run_partition_cancel(struct invocation *i)
 {
-    char topic[NAME_BYTES];
+    char topic[PARTITION_TOPIC_BYTES];
     leat_move m = {.topic = topic};
 
     if (flag_given(i, "all"))
@@ -246,7 +245,7 @@ int run_partition_elect(struct invocation *i)
     bool unclean = flag_given(i, "unclean"), go = true;
     leat_client *client;
     leat_offset one = {0};
-    char topic[NAME_BYTES];
+    char topic[PARTITION_TOPIC_BYTES];
     leat_reply *reply;
     leat_error error;
 

@@ -9,6 +9,13 @@
 /* The controller's memory for one request is limited. */
 enum { MOVES_PER_REQUEST = 500 };
 
+enum { PARTITION_TOPIC_BYTES = 256 };
+
+/* "orders/3": the name goes to `topic`, which has PARTITION_TOPIC_BYTES. False with the
+ * error printed. */
+bool parse_partition(struct invocation *i, const char *text, char *topic,
+                     int32_t *partition);
+
 bool partition_is_moving(const leat_partition_row *row);
 /* An estimate of what the slowest new replica lacks; -1 if it is not known. The row must
  * have been described with its logs. */

@@ -86,6 +86,7 @@ int run_config_unset(struct invocation *i);
 int run_top(struct invocation *i);
 int run_dev(struct invocation *i);
 int run_log_dump(struct invocation *i);
+int run_log_salvage(struct invocation *i);
 int run_log_verify(struct invocation *i);
 int run_explain_topic(struct invocation *i);
 int run_explain_group(struct invocation *i);
