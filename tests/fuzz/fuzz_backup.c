@@ -20,7 +20,7 @@ static void fuzz_check_frame(const struct backup_reader *r, const struct backup_
     int64_t next = 0;
     struct batch b;
 
-    if (f->kind == BACKUP_HEADER || f->kind == BACKUP_END)
+    if (f->kind == BACKUP_HEADER || f->kind == BACKUP_SECURITY || f->kind == BACKUP_END)
         return;
     CHECK(f->topic < r->topic_count);
     t = &r->topics[f->topic];
@@ -52,7 +52,7 @@ static bool fuzz_read_backup(uint8_t *data, size_t size)
         for (int32_t n = 0; n < r.topics[i].partition_count; n++) {
             const struct backup_partition *p = &r.topics[i].partitions[n];
 
-            CHECK(p->is_complete && p->next <= p->range.end);
+            CHECK(p->is_complete && (r.topics[i].is_deleted || p->next <= p->range.end));
         }
     backup_reader_release(&r);
     fclose(file);

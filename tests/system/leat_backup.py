@@ -5,7 +5,7 @@ import dataclasses
 import gzip
 import struct
 
-HEADER, TOPIC, COMMITS, BATCHES, PARTITION_END, END = range(1, 7)
+HEADER, TOPIC, COMMITS, BATCHES, PARTITION_END, END, TOPIC_DELETED, SECURITY = range(1, 9)
 GZIP, LOG_APPEND_TIME = 1, 8
 PREAMBLE = b"LEATBKUP" + struct.pack(">I", 1)
 
@@ -135,7 +135,10 @@ def decode(data):
             for _ in range(body.take("I")):
                 number, offset = body.take("iq")
                 t.commits[group, number] = (offset, body.string())
-        elif kind != HEADER:
+        elif kind == TOPIC_DELETED:
+            deleted = order[body.take("I")]
+            topics = {name: t for name, t in topics.items() if t is not deleted}
+        elif kind not in (HEADER, SECURITY):
             p = order[body.take("I")].partitions[body.take("i")]
             if kind == PARTITION_END:
                 p.start, p.end = body.take("qq")

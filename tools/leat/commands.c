@@ -153,12 +153,16 @@ const struct command commands[] = {
     {"backup", NULL, "[TOPIC...]", 0, ARGUMENTS_ANY, "write topics to a file or stdout",
      "Saves records with their offsets, topic settings and the groups' committed "
      "offsets\n"
-     "from a running cluster, with checksums. Without TOPIC: all topics. Users, ACLs\n"
-     "and quotas are not included.",
+     "from a running cluster, with checksums. Without TOPIC: all topics. From feature\n"
+     "level 4 on it holds whole transactions only, and no offset without its output.",
      "  leat backup -f all.leat\n"
      "  leat backup orders payments | zstd > shop.leat.zst",
      FLAGS({'f', "file", "PATH", "write this new file instead of stdout", false},
-           {0, "no-groups", NULL, "leave out committed offsets", false}),
+           {0, "no-groups", NULL, "leave out committed offsets", false},
+           {0, "security", NULL,
+            "include users, ACLs and quotas; the backup is a secret then", false},
+           {0, "accept-loss", NULL, "go on where the cluster has lost records to damage",
+            false}),
      run_backup, false},
     {"restore", NULL, "[TOPIC...]", 0, ARGUMENTS_ANY, "create topics from a backup",
      "Restores records at their offsets, topic settings and committed offsets. Without\n"
@@ -175,6 +179,8 @@ const struct command commands[] = {
            {'r', "replication", "N",
             "replicas of each partition; default: as in the backup", false},
            {0, "no-groups", NULL, "leave out committed offsets", false},
+           {0, "security", NULL, "also add the backup's users, ACLs and quotas", false},
+           {0, "no-topics", NULL, "with --security: restore nothing else", false},
            {0, "keep-retention", NULL,
             "do not raise retention.ms, even if it deletes restored records", false}),
      run_restore, false},

@@ -286,8 +286,13 @@ class LiveSource(BackupTest):
         self.assertIn("u was deleted during the backup", self.said)
         self.finish(named, code=NOT_FOUND)
         self.leat(source, "restore", "--prefix", "x", data=data)
-        self.assertEqual([line[1:] for line in self.records(source, "xt", "xu")],
+        self.assertIn("u is left out", self.said)
+        self.assertEqual([line[1:] for line in self.records(source, "xt")],
                          self.records(source, "t"))
+        self.leat(source, "restore", "u", data=data, code=NOT_FOUND)
+        self.assertEqual(self.topics(source), ["t", "xt"])
+        self.assertEqual([row["topic"] for row in json.loads(self.leat(
+            source, "restore", "--verify", "-o", "json", data=data))["items"]], ["t"])
 
     def test_the_minimum_in_sync_is_restored_and_a_backup_below_it_warns(self):
         cluster = self.cluster(3)
@@ -320,6 +325,36 @@ class LiveSource(BackupTest):
         self.leat(source, "restore", "--prefix", "x", data=first + self.finish(process))
         self.assertEqual([line[1:] for line in self.records(source, "xt")],
                          self.records(source, "t"))
+
+    def test_a_tombstone_that_is_removed_meanwhile_fails_the_backup(self):
+        source = self.broker()
+        self.leat(source, "topic", "create", "t", "-c", "cleanup.policy=compact", "-c",
+                  "max.compaction.lag.ms=1s", "-c", "delete.retention.ms=1s")
+        self.fill(source, "t", 8, "-K", " ")
+        process, _ = self.paused_backup(source)
+        self.leat(source, "produce", "t", "-i", "json",
+                  data=b'{"key":"0","value":null}\n{"key":"2000","value":"new"}\n')
+        self.leat(source, "produce", "t", "-k", "last", data=b"last\n")
+        until(lambda: self.leat(source, "consume", "t", "-O", "2096", "-c", "1", "-f", "%o")
+              == b"2097", 120, "the tombstone's removal")
+        self.finish(process, code=REFUSED)
+        self.assertIn("deleted keys could return", self.said)
+        self.leat(source, "backup")
+
+    def test_lost_records_fail_the_backup_unless_they_are_accepted(self):
+        source = self.broker()
+        self.leat(source, "topic", "create", "t")
+        for value in b"first", b"damaged", b"last":
+            self.leat(source, "produce", "t", data=value + b"\n")
+        source.stop()
+        path, = (p for p in source.data.glob("logs/*/*.log") if b"damaged" in p.read_bytes())
+        path.write_bytes(path.read_bytes().replace(b"damaged", b"DAMAGED"))
+        source.start()
+        self.leat(source, "backup", "-f", "b", code=REFUSED)
+        self.assertRegex(self.said, "t/0: .* lost offsets 1 to 1 .*--accept-loss")
+        data = self.leat(source, "backup", "-q", "--accept-loss")
+        self.assertIn("lost offsets 1 to 1", self.said)
+        self.assertEqual(len(decode(data)["t"].partitions[0].batches), 2)
 
     def test_a_failed_backup_has_no_end_and_leaves_no_file(self):
         source = self.broker()
@@ -461,6 +496,47 @@ class Failures(BackupTest):
         self.assertEqual(decode(alice("backup"))["t"].commits, {("g", 0): (1, b"")})
         cluster.ask("acl", "remove", "alice", "read", "t")
         alice("backup", "t", code=FORBIDDEN)
+
+
+class Security(BackupTest):
+    def test_users_acls_and_quotas_are_copied_on_request(self):
+        source, target = (Secured(self, name=name).start() for name in ("source", "target"))
+
+        def as_user(cluster, name, password, *args, **options):
+            settings = ("security.protocol=sasl_ssl", f"sasl.username={name}",
+                        f"sasl.password={password}", f"ssl.ca.location={cluster.folder}/ca.crt")
+            spread(cluster.ask)
+            return self.leat(cluster, *args, *(w for s in settings for w in ("-X", s)), **options)
+
+        source.ask("topic", "create", "t")
+        for name in "alice", "bob":
+            source.user(name, "pencil")
+            source.ask("quota", "set", "--user", name, "producer_byte_rate=1M")
+        for operation in "describe", "describe-configs", "alter-configs":
+            source.ask("acl", "add", "alice", operation, "cluster")
+        for n in range(30):  # more ACLs than one request takes
+            source.ask("acl", "add", "alice", "--producer", f"t{n}")
+        as_user(source, "alice", "pencil", "backup", "--security", code=FORBIDDEN)
+        plain, secret = (f"{self.directory}/{name}" for name in ("plain", "secret"))
+        source.ask("backup", "-f", plain)
+        source.ask("backup", "--security", "-f", secret)
+        self.assertNotIn(b"alice", pathlib.Path(plain).read_bytes())
+        self.assertEqual(target.leat("restore", "--security", "-f", plain).returncode, NOT_FOUND)
+
+        target.user("bob", "other")
+        target.ask("quota", "set", "--user", "bob", "producer_byte_rate=2M")
+        as_user(target, "bob", "other", "restore", "--security", "-f", secret, code=FORBIDDEN)
+        self.assertIn("--security restores them", target.leat("restore", "-f", secret).stderr)
+        target.ask("restore", "--security", "--no-topics", "-n", "-f", secret)
+        self.assertNotIn("alice", target.ask("user", "list"))
+        for _ in range(2):
+            target.ask("restore", "--security", "--no-topics", "-f", secret)
+        as_user(target, "alice", "pencil", "acl", "list")
+        as_user(target, "bob", "other", "topic", "list")
+        source.ask("quota", "set", "--user", "bob", "producer_byte_rate=2M")
+        for noun in "user", "acl", "quota":
+            self.assertEqual(*(sorted(cluster.ask(noun, "list", "-o", "tsv").splitlines())
+                               for cluster in (source, target)))
 
 
 if __name__ == "__main__":

@@ -136,15 +136,23 @@ class Interleaved(SystemTest):
         for group, offset in ("early", 3), ("current", 5), ("uncommitted", 11):
             self.leat("group", "reset", group, "--to", str(offset), "-t", "t", "-y")
         done = self.node.leat("backup", "t", "-f", "t.leat", cwd=self.directory, check=True)
-        self.assertIn("1 partition ends before an open transaction", done.stderr)
-        self.assertEqual(self.items("restore", "--verify", "-f", "t.leat")[0]["records"], 3)
+        self.assertNotIn("warning", done.stderr)
+        self.assertEqual(self.items("restore", "--verify", "-f", "t.leat")[0]["records"], 4)
         self.leat("restore", "-f", "t.leat", "--prefix", "old.")
         for read_committed in True, False:
             self.assertEqual(list(self.client.read("old.t", read_committed=read_committed)),
-                             [(0, None, b"plain"), (2, None, b"first"), (4, None, b"second")])
-            self.assertEqual(self.client.end_offset("old.t", read_committed=read_committed), 9)
+                             [(0, None, b"plain"), (2, None, b"first"), (4, None, b"second"),
+                              (10, None, b"behind")])
+            self.assertEqual(self.client.end_offset("old.t", read_committed=read_committed), 11)
         self.assertEqual([self.items("group", "describe", group)[0]["committed"]
-                          for group in ("early", "current", "uncommitted")], [3, 9, 9])
+                          for group in ("early", "current", "uncommitted")], [3, 5, 11])
+
+    def test_a_restored_topic_may_end_with_offsets_that_have_no_records(self):
+        self.billing.send("t", "open")
+        self.leat("group", "reset", "current", "--to", "5", "-t", "t", "-y")
+        self.leat("backup", "t", "-f", "t.leat")
+        self.leat("restore", "-f", "t.leat", "--prefix", "old.")
+        self.assertEqual(self.items("group", "describe", "current")[0]["committed"], 10)
         for is_on_disk in False, True:
             if is_on_disk:
                 self.node.restart()

@@ -1,5 +1,8 @@
 # Parts of the command-line tool that need no broker; the rest is told in tests/system.
 foreach name, parts : {
+  'backup/test_spool': ['backup/spool'],
+  'backup/test_tombstone_guard': ['backup/tombstone_guard'],
+  'backup/test_transaction_cut': ['backup/transaction_cut'],
   'bench/test_bench_use': ['bench/bench_use', 'bench/histogram', 'bench/probe'],
   'cli/test_command': ['cli/command', 'cli/units', 'cli/words'],
   'output/test_format': ['output/format', 'output/json_bytes', 'output/layout', 'output/output', 'output/screen', 'output/table'],
@@ -31,6 +34,7 @@ foreach name, parts : {
       sources,
       include_directories: root,
       dependencies: [leat_dep, check] + (name in ['cli/test_command', 'cli/test_shell_words', 'cmd/test_log_walk', 'cli/test_units'] ? [proto_dep] : [])
+        + (name.startswith('backup/') ? [proto_dep] : [])
         + (name.startswith('input/') ? [auth_dep, jansson] : []),
     ),
   }

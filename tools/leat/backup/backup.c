@@ -82,14 +82,18 @@ static int backup_write_all(struct backup *b)
     backup_write_header(w, &b->header);
     for (size_t i = 0; i < b->topic_count; i++)
         backup_write_topic(w, &b->topics[i].topic);
-    for (const struct source_commits *c = b->commits; c != NULL; c = c->next)
-        backup_write_commits(w, c->group, c->topic, c->commits, c->count);
+    backup_write_first_commits(b);
     progress_start(&b->progress, b->invocation->output, "backed up");
-    code = backup_copy_records(b);
+    code = backup_copy_stable(b);
+    if (code == EXIT_DONE)
+        code = backup_complete_transactions(b);
     progress_end(&b->progress);
+    if (code == EXIT_DONE)
+        code = backup_end_partitions(b);
     if (code != EXIT_DONE)
         return code;
-    backup_raise_commits(b);
+    backup_write_last_commits(b);
+    security_write(&b->security, w);
     backup_write_end(w);
     if (w->error == 0 &&
         (fflush(w->file) != 0 || (b->is_regular_file && fsync(fileno(w->file)) != 0)))
@@ -140,10 +144,16 @@ static int backup_write_to(struct backup *b, struct backup_destination *d)
 static void backup_report(const struct backup *b, const char *path, bool is_dry_run)
 {
     const struct output *o = b->invocation->output;
-    char topics[96], records[32], bytes[32];
+    char topics[96], records[32], bytes[32], security[SECURITY_TEXT];
+    size_t count = 0;
 
-    snprintf(topics, sizeof topics, "%zu %s and the offsets of %zu %s", b->topic_count,
-             plural(b->topic_count, "topic", "topics"), b->group_count,
+    for (size_t i = 0; i < b->topic_count; i++)
+        count += !b->topics[i].is_deleted;
+    if (b->header.has_security)
+        say(o, "the backup includes %s; keep it secret",
+            security_text(&b->security, security));
+    snprintf(topics, sizeof topics, "%zu %s and the offsets of %zu %s", count,
+             plural(count, "topic", "topics"), b->group_count,
              plural(b->group_count, "group", "groups"));
     if (b->topic_count == 0)
         print_error("leat: the backup has no topics: there are none, or this user may "
@@ -174,12 +184,17 @@ int run_backup(struct invocation *i)
         return EXIT_USAGE;
     arena_init(&b.arena, 0);
     map_init(&b.by_name);
-    code = backup_describe(&b);
+    b.header.has_security = flag_given(i, "security");
+    if (b.header.has_security)
+        code = security_fetch(&b.security, &b.calls);
+    if (code == EXIT_DONE)
+        code = backup_describe(&b);
     if (code == EXIT_DONE && !is_dry_run)
         code = backup_write_to(&b, &d);
     if (code == EXIT_DONE)
         backup_report(&b, d.path, is_dry_run);
     calls_cancel(&b.calls);
+    security_release(&b.security);
     map_release(&b.by_name);
     arena_release(&b.arena);
     return code;

@@ -117,19 +117,35 @@ static int64_t commit_floor(const struct source_topic *t, const struct backup_co
                                                            : p->moved_start;
 }
 
-void backup_raise_commits(struct backup *b)
+void backup_write_first_commits(struct backup *b)
+{
+    for (const struct source_commits *s = b->commits; s != NULL; s = s->next) {
+        const struct backup_partition *partitions = b->topics[s->topic].topic.partitions;
+        struct backup_commit first[BACKUP_COMMITS_MAX];
+
+        for (size_t i = 0; i < s->count; i++) {
+            const int64_t end = partitions[s->commits[i].partition].range.end;
+
+            first[i] = s->commits[i];
+            if (first[i].offset > end)
+                first[i].offset = end;
+        }
+        backup_write_commits(&b->writer, s->group, s->topic, first, s->count);
+    }
+}
+
+void backup_write_last_commits(struct backup *b)
 {
     for (struct source_commits *s = b->commits; s != NULL; s = s->next) {
         const struct source_topic *t = &b->topics[s->topic];
         size_t count = 0;
 
-        for (size_t i = 0; i < s->count; i++) {
+        for (size_t i = 0; i < s->count && !t->is_deleted; i++) {
             struct backup_commit c = s->commits[i];
             const int64_t start = commit_floor(t, &c);
             const int64_t first_end = t->topic.partitions[c.partition].range.end;
 
-            /* A restore has lowered the first commit to `first_end` at most. */
-            if (c.offset >= start && first_end >= start)
+            if (!b->has_new_commits && c.offset >= start && c.offset <= first_end)
                 continue;
             c.offset = c.offset > start ? c.offset : start;
             s->commits[count++] = c;

@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "tools/leat/cli/units.h"
+#include "tools/leat/output/screen.h"
 
 #include <string.h>
 
@@ -40,6 +41,18 @@ static bool backup_keeps_inherited(const char *key)
     return false;
 }
 
+static int64_t backup_tombstone_retention_ms(const struct backup_topic *t)
+{
+    const struct backup_setting *policy = backup_topic_setting(t, "cleanup.policy");
+    const struct backup_setting *retention =
+        backup_topic_setting(t, "delete.retention.ms");
+    int64_t ms;
+
+    if (policy == NULL || strstr(policy->value, "compact") == NULL)
+        return INT64_MAX;
+    return retention != NULL && parse_duration(retention->value, &ms) ? ms : 0;
+}
+
 static void backup_take_settings(struct backup *b, struct source_topic *t,
                                  const Leat__DescribeConfigResponse *a)
 {
@@ -66,6 +79,7 @@ static void backup_take_settings(struct backup *b, struct source_topic *t,
     t->topic.settings = backup_alloc(b, count * sizeof kept[0]);
     t->topic.setting_count = count;
     memcpy(t->topic.settings, kept, count * sizeof kept[0]);
+    t->tombstone_retention_ms = backup_tombstone_retention_ms(&t->topic);
 }
 
 /* Below the minimum the high watermark stands still, while acks=1 is still acknowledged.
@@ -133,6 +147,9 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
     t->topic.partition_count = (int32_t)info->n_partitions;
     t->topic.partitions =
         backup_alloc(b, info->n_partitions * sizeof *t->topic.partitions);
+    t->watermarks.partition_count = t->topic.partition_count;
+    t->watermarks.partitions =
+        backup_alloc(b, info->n_partitions * sizeof *t->watermarks.partitions);
     t->partitions = backup_alloc(b, info->n_partitions * sizeof *t->partitions);
     for (size_t i = 0; i < info->n_partitions; i++)
         t->partitions[i].unclean_epoch = info->partitions[i]->unclean_epoch;
@@ -151,21 +168,54 @@ static enum status backup_check_controller(struct backup_call *call)
     return STATUS_NOT_CONTROLLER;
 }
 
-static int backup_describe_topics(struct backup *b)
+static struct backup_call *backup_ask_topics(struct backup *b)
 {
     const struct invocation *i = b->invocation;
     Leat__MetadataRequest q = LEAT__METADATA_REQUEST__INIT;
-    const Leat__MetadataResponse *a;
-    struct backup_call *call;
-    int code = EXIT_DONE;
 
     q.topics = (char **)i->arguments;
     q.n_topics = i->argument_count;
     q.all_topics = i->argument_count == 0;
-    call = calls_ask(&b->calls,
+    return calls_ask(&b->calls,
                      &(struct backup_call_spec){.api = RPC_METADATA,
                                                 .message = &q.base,
                                                 .check = backup_check_controller});
+}
+
+int backup_check_new_partitions(struct backup *b)
+{
+    struct backup_call *call = backup_ask_topics(b);
+    const Leat__MetadataResponse *a = (const void *)call->response;
+    int code = EXIT_DONE;
+
+    progress_end(&b->progress);
+    if (call->status)
+        return calls_fail(&b->calls, call, "list topics");
+    for (size_t at = 0; at < a->n_topics && code == EXIT_DONE; at++) {
+        const Leat__TopicInfo *info = a->topics[at];
+        const struct source_topic *t = map_get(&b->by_name, bytes_of(info->name));
+
+        if (t == NULL || t->is_deleted)
+            print_error("leat: warning: %s is newer than the backup's list of topics; "
+                        "transactions in the backup lack what they wrote there",
+                        info->name);
+        else if (info->n_partitions > (size_t)t->topic.partition_count)
+            code =
+                fail(b->invocation->output, EXIT_REFUSED,
+                     "%s got more partitions during the backup, which could hold parts "
+                     "of its transactions; run it again",
+                     info->name);
+    }
+    backup_call_free(call);
+    return code;
+}
+
+static int backup_describe_topics(struct backup *b)
+{
+    struct backup_call *call = backup_ask_topics(b);
+    const Leat__MetadataResponse *a;
+    int code = EXIT_DONE;
+
     if (call->status)
         return calls_fail(&b->calls, call, "list topics");
     a = (const void *)call->response;
@@ -266,6 +316,14 @@ static int backup_describe_groups(struct backup *b)
     return code;
 }
 
+int backup_read_commits(struct backup *b)
+{
+    b->commits = NULL;
+    b->commits_tail = &b->commits;
+    b->group_count = 0;
+    return flag_given(b->invocation, "no-groups") ? EXIT_DONE : backup_describe_groups(b);
+}
+
 static void backup_on_topic_deleted(struct calls *c, const char *name)
 {
     struct backup *b = container_of(c, struct backup, calls);
@@ -273,38 +331,28 @@ static void backup_on_topic_deleted(struct calls *c, const char *name)
 
     if (!t->is_deleted)
         say(b->invocation->output,
-            "%s was deleted during the backup; its unfinished partitions will be "
-            "restored empty",
-            name);
+            "%s was deleted during the backup, and will not be restored", name);
     t->is_deleted = true;
 }
 
-/* A failure costs only the warnings. */
-static void backup_warn_of_transactions(struct backup *b)
+static int backup_list_offsets(struct backup *b, enum offsets_use use)
 {
-    enum { WAIT_MS = 10000 };
-    Leat__DescribeLogsRequest q = LEAT__DESCRIBE_LOGS_REQUEST__INIT;
-    struct backup_call *call = calls_ask(
-        &b->calls, &(struct backup_call_spec){.api = RPC_DESCRIBE_LOGS,
-                                              .message = &q.base,
-                                              .timeout_ms = b->calls.timeout_ms < WAIT_MS
-                                                                ? b->calls.timeout_ms
-                                                                : WAIT_MS});
-    const Leat__DescribeLogsResponse *a = (const void *)call->response;
+    int code = EXIT_DONE;
 
-    for (size_t i = 0; !call->status && i < a->n_topics; i++) {
-        const Leat__LogTopic *t = a->topics[i];
-        size_t count = 0;
+    for (size_t i = 0; i < b->topic_count && code == EXIT_DONE; i++) {
+        struct source_topic *t = &b->topics[i];
 
-        for (size_t k = 0; k < t->n_partitions; k++)
-            count += t->partitions[k]->unstable > 0;
-        if (count > 0 && map_get(&b->by_name, bytes_of(t->name)) != NULL)
-            say(b->invocation->output,
-                "warning: %s: the backup of %zu %s ends before an open transaction; see "
-                "'leat explain topic'",
-                t->name, count, plural(count, "partition", "partitions"));
+        if (!t->is_deleted)
+            code = calls_list_offsets(
+                &b->calls, t->topic.name, &t->id,
+                use == OFFSETS_STORE_STABLE ? &t->topic : &t->watermarks, use);
     }
-    backup_call_free(call);
+    return code == EXIT_DONE ? calls_await_offsets(&b->calls, 0) : code;
+}
+
+int backup_list_watermarks(struct backup *b)
+{
+    return backup_list_offsets(b, OFFSETS_STORE_WATERMARK);
 }
 
 int backup_describe(struct backup *b)
@@ -314,17 +362,18 @@ int backup_describe(struct backup *b)
     if (b->invocation->argument_count == 0)
         b->calls.on_topic_deleted = backup_on_topic_deleted;
     code = backup_describe_topics(b);
-    b->commits_tail = &b->commits;
-    if (code == EXIT_DONE && !flag_given(b->invocation, "no-groups"))
-        code = backup_describe_groups(b);
-    for (size_t i = 0; i < b->topic_count && code == EXIT_DONE; i++) {
+    if (code == EXIT_DONE)
+        code = backup_read_commits(b);
+    if (code == EXIT_DONE)
+        code = backup_list_offsets(b, OFFSETS_STORE_STABLE);
+    if (code == EXIT_DONE)
+        code = backup_list_watermarks(b);
+    for (size_t i = 0; i < b->topic_count; i++) {
         struct source_topic *t = &b->topics[i];
 
-        code = calls_list_offsets(&b->calls, t->topic.name, &t->id, &t->topic, false);
+        for (int32_t n = 0; n < t->topic.partition_count; n++)
+            t->partitions[n].copied.start = t->partitions[n].copied.end =
+                t->topic.partitions[n].range.start;
     }
-    if (code == EXIT_DONE)
-        code = calls_await_offsets(&b->calls, 0);
-    if (code == EXIT_DONE)
-        backup_warn_of_transactions(b);
     return code == EXIT_DONE ? backup_check_commits(b) : code;
 }

@@ -6,6 +6,7 @@
 #include "proto/base/check.h"
 #include "proto/record/aborted.h"
 #include "storage/segment/damage.h"
+#include "tools/leat/output/screen.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -19,27 +20,34 @@ enum {
     WRITEBACK_BYTES = 8 * 1024 * 1024,
 };
 
-/* A partition that is being copied. */
+/* A partition that is being read. */
 struct partition_copy {
     struct source_topic *topic; /* NULL: the slot is free */
     int32_t number;
-    struct backup_range range;
     int64_t position;
     int32_t last_epoch;
+    int64_t end;       /* that it must reach */
+    int64_t watermark; /* that it reaches unless a transaction is open */
+    int64_t asked_ms;  /* monotonic; of the request under way */
     /* Records were missing. Compaction may have removed them because of records beyond
-     * `range.end`, which the backup must include then: the next response tells how far.
-     */
+     * `end`, which the backup must include then: the next response tells how far. */
     bool needs_new_end;
 };
 
 struct records_copy {
     struct backup *backup;
+    struct tail_reader *tail; /* NULL: stable batches are read, and written at once */
     struct partition_copy slots[FETCHES_MAX];
     size_t reserved_bytes;
     size_t next_topic;
     int32_t next_partition;
     uint64_t written_back;
 };
+
+static int64_t copy_max(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
 
 static size_t copy_response_bytes_max(const struct source_topic *t)
 {
@@ -75,6 +83,17 @@ static enum status copy_check_batches(const struct partition_copy *c, struct byt
     return STATUS_OK;
 }
 
+/* Where the copy ends, given the last stable offset in this response. */
+static int64_t copy_end_for(const struct partition_copy *c, const Leat__FetchResult *r)
+{
+    const int64_t stable_end = r->high_watermark - r->unstable;
+
+    if (c->needs_new_end)
+        return copy_max(c->end, copy_max(stable_end, r->unstable > 0 ? 0 : c->watermark));
+    return copy_max(c->end, r->unstable > 0 && stable_end < c->watermark ? stable_end
+                                                                         : c->watermark);
+}
+
 static enum status copy_check_response(struct backup_call *call)
 {
     const struct partition_copy *c = call->spec.owner;
@@ -89,18 +108,23 @@ static enum status copy_check_response(struct backup_call *call)
                  "the log was truncated during the backup, as after an unclean election");
         return STATUS_OFFSET_OUT_OF_RANGE;
     }
+    if (r->error ==
+        STATUS_CORRUPT) { /* the read may succeed later, or on another replica */
+        snprintf(call->text, sizeof call->text, "%s", status_text(STATUS_CORRUPT));
+        return STATUS_STORAGE_FAILED;
+    }
     if (r->error)
         return (enum status)r->error;
     if (r->batch_bytes != call->payload_len ||
         r->n_aborted_producers != r->n_aborted_offsets || r->unstable < 0 ||
         (r->unstable > 0 && r->unstable > r->high_watermark))
         return STATUS_PROTOCOL;
-    if (r->batch_bytes == 0 && c->position < c->range.end)
+    if (r->batch_bytes == 0 && c->position < copy_end_for(c, r))
         return STATUS_OFFSET_NOT_AVAILABLE; /* a new leader's high watermark lags */
     return copy_check_batches(c, (struct bytes){call->payload, call->payload_len});
 }
 
-static void copy_fetch(struct backup *b, struct partition_copy *c)
+static void copy_fetch(struct records_copy *all, struct partition_copy *c)
 {
     Leat__FetchPartition row = LEAT__FETCH_PARTITION__INIT, *rows = &row;
     Leat__FetchTopic t = LEAT__FETCH_TOPIC__INIT, *topics = &t;
@@ -116,43 +140,56 @@ static void copy_fetch(struct backup *b, struct partition_copy *c)
     t.n_partitions = 1;
     q.topics = &topics;
     q.n_topics = 1;
-    q.read_committed = true;
-    calls_start(&b->calls, &(struct backup_call_spec){.api = RPC_FETCH,
-                                                      .message = &q.base,
-                                                      .target = LEAT_RAW_LEADER,
-                                                      .topic = t.name,
-                                                      .partition = c->number,
-                                                      .check = copy_check_response,
-                                                      .owner = c});
+    q.read_committed = all->tail == NULL;
+    c->asked_ms = monotonic_ms();
+    calls_start(&all->backup->calls,
+                &(struct backup_call_spec){.api = RPC_FETCH,
+                                           .message = &q.base,
+                                           .target = LEAT_RAW_LEADER,
+                                           .topic = t.name,
+                                           .partition = c->number,
+                                           .check = copy_check_response,
+                                           .owner = c});
 }
 
 /* Retention or a trim has overtaken the backup. The restored partition starts where the
  * source does now, so that it has no hole. */
 static void copy_skip_deleted(struct backup *b, struct partition_copy *c, int64_t start)
 {
+    struct source_partition *p = &c->topic->partitions[c->number];
+
     progress_end(&b->progress);
     say(b->invocation->output,
         "%s/%d: offsets %" PRId64 " to %" PRId64 " were deleted during the backup; the "
         "partition will be restored from offset %" PRId64,
         c->topic->topic.name, c->number, c->position, start - 1, start);
-    c->position = c->range.start = start;
-    c->last_epoch = 0;
-    if (c->range.end < start)
-        c->range.end = start;
+    p->copied = (struct backup_range){start, start};
+    p->moved_start = c->position = start;
+    p->last_epoch = c->last_epoch = 0;
+    p->guard = (struct tombstone_guard){0};
 }
 
-/* Without the mark it is from a release that sends the same for compacted records. */
-static void copy_report_fill(struct backup *b, const struct partition_copy *c,
-                             const struct batch *fill)
+/* A placeholder without the mark is from a release that sends the same for compacted
+ * records. */
+static int copy_report_loss(struct backup *b, const struct batch_selection *s,
+                            const struct batch *fill)
 {
+    const bool is_certain = (fill->attributes & DAMAGE_FILL_MARK) ||
+                            s->topic->tombstone_retention_ms == INT64_MAX;
+    char text[400];
+
     progress_end(&b->progress);
-    say(b->invocation->output,
-        "%s/%d: the cluster has lost offsets %" PRId64 " to %" PRId64
-        " to %s; the backup lacks them, too",
-        c->topic->topic.name, c->number, fill->base_offset, batch_next_offset(fill) - 1,
-        fill->attributes & DAMAGE_FILL_MARK
-            ? "disk damage"
-            : "compaction or damage (this broker's release does not tell which)");
+    snprintf(
+        text, sizeof text,
+        "%s/%d: the cluster has lost offsets %" PRId64 " to %" PRId64 " to %s",
+        s->topic->topic.name, s->number, fill->base_offset, batch_next_offset(fill) - 1,
+        is_certain ? "disk damage"
+                   : "compaction or damage (this broker's release does not tell which)");
+    if (is_certain && !flag_given(b->invocation, "accept-loss"))
+        return fail(b->invocation->output, EXIT_REFUSED,
+                    "%s; --accept-loss backs up the rest", text);
+    print_error("leat: warning: %s; the backup lacks them, too", text);
+    return EXIT_DONE;
 }
 
 /* A backup has no markers, so committed records must not look like an open transaction.
@@ -164,52 +201,120 @@ static void copy_make_plain(uint8_t *data, const struct batch *b)
     batch_stamp_producer(data, b->size, -1, -1, -1);
 }
 
-/* Moves the batches that belong in the backup to the front of `data`; returns their size.
- */
-static size_t copy_select_batches(struct backup *b, struct partition_copy *c,
-                                  uint8_t *data, size_t len, const Leat__FetchResult *r)
+static int32_t copy_epoch_of(const struct batch *b)
 {
-    const int64_t stable_end = r->high_watermark - r->unstable;
+    return b->leader_epoch > 0 ? b->leader_epoch : 0;
+}
+
+int backup_select_batch(struct backup *b, struct batch_selection *s,
+                        const struct batch *batch, bool is_included)
+{
+    struct source_partition *p = &s->topic->partitions[s->number];
+    struct backup_topic *t = &s->topic->topic;
+    uint8_t *data = s->data + s->at;
+
+    s->at += batch->size;
+    p->copied.end = batch_next_offset(batch);
+    p->last_epoch = copy_epoch_of(batch);
+    b->has_transactions |= batch_is_transactional(batch);
+    if (damage_is_fill(batch))
+        return copy_report_loss(b, s, batch);
+    if (!is_included)
+        p->skipped_end = p->copied.end;
+    if (!is_included || batch->count == 0)
+        return EXIT_DONE;
+    if (batch->attributes & BATCH_TRANSACTIONAL)
+        copy_make_plain(data, batch);
+    if (s->data + s->kept != data)
+        memmove(s->data + s->kept, data, batch->size);
+    s->kept += batch->size;
+    t->partitions[s->number].next = p->copied.end;
+    t->records += (uint64_t)batch->count;
+    t->bytes += batch->size;
+    b->records += (uint64_t)batch->count;
+    return EXIT_DONE;
+}
+
+/* The batches of a response that begin before the copy's end. */
+struct copy_extent {
+    size_t len;
+    bool has_gaps; /* compaction has removed records */
+};
+
+/* Moves the copy past them. */
+static struct copy_extent copy_advance(struct partition_copy *c,
+                                       const struct backup_call *call)
+{
+    struct copy_extent e = {0};
+    struct batch batch;
+
+    for (; e.len < call->payload_len && c->position < c->end; e.len += batch.size) {
+        CHECK(
+            batch_parse((struct bytes){call->payload + e.len, call->payload_len - e.len},
+                        &batch) == STATUS_OK);
+        const bool is_lost =
+            damage_is_fill(&batch) && (batch.attributes & DAMAGE_FILL_MARK);
+
+        e.has_gaps |= batch.base_offset > c->position ||
+                      (batch.count <= batch.last_offset_delta && !is_lost);
+        c->position = batch_next_offset(&batch);
+        c->last_epoch = copy_epoch_of(&batch);
+    }
+    return e;
+}
+
+/* Leaves the batches that belong in the backup in `s`. */
+static int copy_take_stable(struct backup *b, struct partition_copy *c,
+                            const struct backup_call *call, struct batch_selection *s)
+{
+    const Leat__FetchResult *r = copy_result(call);
+    struct source_partition *p = &c->topic->partitions[c->number];
     struct aborted_filter aborted = {.producers = r->aborted_producers,
                                      .first_offsets = r->aborted_offsets,
                                      .count = r->n_aborted_offsets};
-    struct backup_topic *t = &c->topic->topic;
-    size_t kept = 0;
+    struct guard_response response = {.source = {call->node, r->clean_end, r->buried_end},
+                                      .offset = c->position,
+                                      .asked_ms = c->asked_ms,
+                                      .now_ms = monotonic_ms()};
+    int code = EXIT_DONE;
     struct batch batch;
 
-    if (c->needs_new_end && c->range.end < stable_end)
-        c->range.end = stable_end;
-    c->needs_new_end = false;
-    for (size_t at = 0; at < len && c->position < c->range.end; at += batch.size) {
-        CHECK(batch_parse((struct bytes){data + at, len - at}, &batch) == STATUS_OK);
-        if (batch.base_offset > c->position || batch.count <= batch.last_offset_delta)
-            c->needs_new_end = true;
-        if (damage_is_fill(&batch))
-            copy_report_fill(b, c, &batch);
-        c->position = batch_next_offset(&batch);
-        c->last_epoch = batch.leader_epoch > 0 ? batch.leader_epoch : 0;
-        if (aborted_filter_skips(&aborted, &batch)) {
-            c->topic->partitions[c->number].skipped_end = c->position;
-            continue;
-        }
-        if (batch.count == 0)
-            continue;
-        if (batch.attributes & BATCH_TRANSACTIONAL)
-            copy_make_plain(data + at, &batch);
-        if (kept != at)
-            memmove(data + kept, data + at, batch.size);
-        kept += batch.size;
-        t->partitions[c->number].next = c->position;
-        t->records += (uint64_t)batch.count;
-        t->bytes += batch.size;
-        b->records += (uint64_t)batch.count;
+    c->end = copy_end_for(c, r);
+    const struct copy_extent e = copy_advance(c, call);
+
+    c->needs_new_end = response.has_gaps = e.has_gaps;
+    c->end = copy_end_for(c, r);
+    p->has_open_transaction = c->end < c->watermark;
+    b->has_transactions |= p->has_open_transaction;
+    response.has_batches = e.len > 0;
+    if (!guard_admit(&p->guard, &response, c->topic->tombstone_retention_ms)) {
+        progress_end(&b->progress);
+        return fail(
+            b->invocation->output, EXIT_REFUSED,
+            "%s/%d: compaction may have removed tombstones that the backup has not "
+            "read, so deleted keys could return; run it again, or raise the "
+            "topic's delete.retention.ms",
+            c->topic->topic.name, c->number);
     }
-    if (c->needs_new_end && c->range.end < stable_end)
-        c->range.end = stable_end;
-    if (c->range.end < c->position)
-        c->range.end = c->position;
+    while (s->at < e.len && code == EXIT_DONE) {
+        CHECK(batch_parse((struct bytes){s->data + s->at, e.len - s->at}, &batch) ==
+              STATUS_OK);
+        code = backup_select_batch(b, s, &batch, !aborted_filter_skips(&aborted, &batch));
+    }
     aborted_filter_release(&aborted);
-    return kept;
+    return code;
+}
+
+/* A gap may have held a marker, or a value whose successor is beyond the end. */
+static void copy_take_tail(struct tail_reader *tail, struct partition_copy *c,
+                           const struct backup_call *call)
+{
+    const struct copy_extent e = copy_advance(c, call);
+
+    if (copy_result(call)->error || e.has_gaps)
+        tail->is_intact = false;
+    else
+        tail->take(tail, c->topic, c->number, call->payload, e.len);
 }
 
 /* The final fsync has little left to do if the disk works meanwhile. */
@@ -224,83 +329,83 @@ static void copy_start_writeback(struct records_copy *all)
     all->written_back = b->writer.bytes;
 }
 
-static int copy_end_partition(struct backup *b, const struct partition_copy *c)
+static void copy_free_slot(struct records_copy *all, struct partition_copy *c)
 {
-    if (c->range.end > BACKUP_OFFSET_MAX)
-        return fail(b->invocation->output, EXIT_REFUSED,
-                    "%s/%d has offsets above %" PRId64 ", which a backup cannot hold",
-                    c->topic->topic.name, c->number, BACKUP_OFFSET_MAX);
-    if (c->range.start > c->topic->topic.partitions[c->number].range.start)
-        c->topic->partitions[c->number].moved_start = c->range.start;
-    backup_write_partition_end(&b->writer, c->topic->index, c->number, c->range);
-    return EXIT_DONE;
-}
-
-static int copy_free_slot(struct records_copy *all, struct partition_copy *c)
-{
-    const int code = copy_end_partition(all->backup, c);
-
     all->reserved_bytes -= copy_response_bytes_max(c->topic);
     c->topic = NULL;
-    return code;
 }
 
 static int copy_on_response(struct records_copy *all, struct backup_call *call)
 {
     struct backup *b = all->backup;
     struct partition_copy *c = call->spec.owner;
-    const Leat__FetchResult *r;
-    bool is_complete;
-    size_t len = 0;
+    struct batch_selection s = {
+        .topic = c->topic, .number = c->number, .data = call->payload};
+    int code = EXIT_DONE;
+    bool is_unread = false, goes_on;
 
     if (backup_call_shows_deleted_topic(&b->calls, call)) {
         backup_call_free(call);
         progress_end(&b->progress);
         b->calls.on_topic_deleted(&b->calls, c->topic->topic.name);
-        c->range.start = c->range.end;
-        return copy_free_slot(all, c);
+        copy_free_slot(all, c);
+        return EXIT_DONE;
     }
     if (call->status) {
         progress_end(&b->progress);
         return calls_fail(&b->calls, call, "read %s/%d at offset %" PRId64,
                           c->topic->topic.name, c->number, c->position);
     }
-    r = copy_result(call);
-    if (r->error)
-        copy_skip_deleted(b, c, r->log_start);
-    else
-        len = copy_select_batches(b, c, call->payload, call->payload_len, r);
-    is_complete = c->position >= c->range.end && !c->needs_new_end;
+    if (all->tail != NULL) {
+        copy_take_tail(all->tail, c, call);
+    } else if (copy_result(call)->error) {
+        copy_skip_deleted(b, c, copy_result(call)->log_start);
+        is_unread = c->position < c->watermark;
+    } else {
+        code = copy_take_stable(b, c, call, &s);
+    }
+    goes_on =
+        code == EXIT_DONE && (c->position < c->end || c->needs_new_end || is_unread);
     /* The next response arrives while this one is written, unless it may be large. */
-    if (!is_complete && copy_response_bytes_max(c->topic) == FETCH_BYTES)
-        copy_fetch(b, c);
-    if (len > 0)
+    if (goes_on && copy_response_bytes_max(c->topic) == FETCH_BYTES)
+        copy_fetch(all, c);
+    if (s.kept > 0)
         backup_write_batches(&b->writer, c->topic->index, c->number,
-                             (struct bytes){call->payload, len});
+                             (struct bytes){s.data, s.kept});
     backup_call_free(call);
-    if (!is_complete && copy_response_bytes_max(c->topic) > FETCH_BYTES)
-        copy_fetch(b, c);
+    if (goes_on && copy_response_bytes_max(c->topic) > FETCH_BYTES)
+        copy_fetch(all, c);
     copy_start_writeback(all);
     progress_update(&b->progress, b->records, b->writer.bytes);
-    return is_complete ? copy_free_slot(all, c) : EXIT_DONE;
+    if (!goes_on)
+        copy_free_slot(all, c);
+    return code;
+}
+
+static struct partition_copy copy_begin(const struct records_copy *all,
+                                        struct source_topic *t, int32_t number)
+{
+    const int64_t first_end = t->topic.partitions[number].range.end;
+    const int64_t watermark =
+        copy_max(first_end, t->watermarks.partitions[number].range.end);
+
+    return (struct partition_copy){.topic = t,
+                                   .number = number,
+                                   .position = t->partitions[number].copied.end,
+                                   .last_epoch = t->partitions[number].last_epoch,
+                                   .end = all->tail != NULL ? watermark : first_end,
+                                   .watermark = watermark};
 }
 
 /* Begins further partitions while there are slots and memory. */
-static int copy_fill_slots(struct records_copy *all)
+static void copy_fill_slots(struct records_copy *all)
 {
     struct backup *b = all->backup;
-    int code = EXIT_DONE;
     size_t slot = 0;
 
-    while (slot < FETCHES_MAX && all->next_topic < b->topic_count && code == EXIT_DONE) {
+    while (slot < FETCHES_MAX && all->next_topic < b->topic_count) {
         struct source_topic *t = &b->topics[all->next_topic];
-        const struct backup_range listed = t->topic.partitions[all->next_partition].range;
-        const struct backup_range range = {t->is_deleted ? listed.end : listed.start,
-                                           listed.end};
-        const struct partition_copy c = {.topic = t,
-                                         .number = all->next_partition,
-                                         .range = range,
-                                         .position = range.start};
+        const struct partition_copy c = copy_begin(all, t, all->next_partition);
 
         if (all->slots[slot].topic != NULL) {
             slot++;
@@ -313,29 +418,59 @@ static int copy_fill_slots(struct records_copy *all)
             all->next_topic++;
             all->next_partition = 0;
         }
-        if (range.start == range.end) {
-            code = copy_end_partition(b, &c);
+        if (t->is_deleted || c.position >= c.watermark)
             continue;
-        }
         all->slots[slot] = c;
         all->reserved_bytes += copy_response_bytes_max(t);
-        copy_fetch(b, &all->slots[slot]);
+        copy_fetch(all, &all->slots[slot]);
     }
-    return code;
 }
 
-int backup_copy_records(struct backup *b)
+static int copy_all_partitions(struct backup *b, struct tail_reader *tail)
 {
-    struct records_copy all = {.backup = b};
+    struct records_copy all = {
+        .backup = b, .tail = tail, .written_back = b->writer.bytes};
     struct backup_call *call;
     int code = EXIT_DONE;
 
-    while (code == EXIT_DONE && b->writer.error == 0) {
-        code = copy_fill_slots(&all);
-        if (code != EXIT_DONE || (call = calls_next(&b->calls, true)) == NULL)
+    while (code == EXIT_DONE && b->writer.error == 0 &&
+           (tail == NULL || tail->is_intact)) {
+        copy_fill_slots(&all);
+        call = calls_next(&b->calls, true);
+        if (call == NULL)
             break;
         code = copy_on_response(&all, call);
     }
     calls_cancel(&b->calls);
     return code;
+}
+
+int backup_copy_stable(struct backup *b)
+{
+    return copy_all_partitions(b, NULL);
+}
+
+int backup_read_tails(struct backup *b, struct tail_reader *reader)
+{
+    reader->is_intact = true;
+    return copy_all_partitions(b, reader);
+}
+
+int backup_end_partitions(struct backup *b)
+{
+    for (size_t i = 0; i < b->topic_count; i++) {
+        const struct source_topic *t = &b->topics[i];
+
+        if (t->is_deleted)
+            backup_write_topic_deleted(&b->writer, t->index);
+        for (int32_t n = 0; n < t->topic.partition_count && !t->is_deleted; n++) {
+            if (t->partitions[n].copied.end > BACKUP_OFFSET_MAX)
+                return fail(b->invocation->output, EXIT_REFUSED,
+                            "%s/%d has offsets above %" PRId64
+                            ", which a backup cannot hold",
+                            t->topic.name, n, BACKUP_OFFSET_MAX);
+            backup_write_partition_end(&b->writer, t->index, n, t->partitions[n].copied);
+        }
+    }
+    return EXIT_DONE;
 }

@@ -116,6 +116,7 @@ static enum status backup_call_read_result(struct backup_call *call,
     call->payload = result->payload;
     call->payload_len = result->payload_len;
     call->frame_bytes_max = result->frame_bytes_max;
+    call->node = result->node;
     return call->spec.check != NULL ? call->spec.check(call) : STATUS_OK;
 }
 
@@ -344,7 +345,7 @@ int calls_await_offsets(struct calls *c, size_t left)
 }
 
 int calls_list_offsets(struct calls *c, const char *name, struct uuid *id,
-                       struct backup_topic *topic, bool verifies)
+                       struct backup_topic *topic, enum offsets_use use)
 {
     Leat__ListOffsetsPartition row = LEAT__LIST_OFFSETS_PARTITION__INIT, *rows = &row;
     Leat__ListOffsetsTopic t = LEAT__LIST_OFFSETS_TOPIC__INIT, *topics = &t;
@@ -352,7 +353,7 @@ int calls_list_offsets(struct calls *c, const char *name, struct uuid *id,
     int code = EXIT_DONE;
 
     row.timestamp_ms = -1;
-    q.read_committed = true;
+    q.read_committed = use != OFFSETS_STORE_WATERMARK;
     t.name = (char *)name;
     t.topic_id = (ProtobufCBinaryData){UUID_BYTES, id->id};
     t.partitions = &rows;
@@ -369,7 +370,8 @@ int calls_list_offsets(struct calls *c, const char *name, struct uuid *id,
                            .target = LEAT_RAW_LEADER,
                            .topic = name,
                            .partition = row.partition,
-                           .check = verifies ? calls_verify_offsets : calls_store_offsets,
+                           .check = use == OFFSETS_VERIFY ? calls_verify_offsets
+                                                          : calls_store_offsets,
                            .owner = &topic->partitions[row.partition].range});
     }
     return code;

@@ -41,6 +41,7 @@ struct backup_call {
     uint8_t *payload;
     size_t payload_len;
     uint32_t frame_bytes_max; /* of the broker that answered */
+    int32_t node;             /* likewise */
 
     /* Private. */
     struct writer header;
@@ -93,11 +94,16 @@ struct backup_call *calls_ask_settings(struct calls *c, const char *topic, int32
 /* The only row of a ListOffsets response; NULL if it has none, or several. */
 const Leat__ListOffsetsResult *backup_call_offsets_row(const struct backup_call *call);
 
-/* Asks the leaders for start and end of each partition. With `verifies` they must equal
- * the topic's ranges; otherwise they become these. Calls are still under way when it
+enum offsets_use {
+    OFFSETS_STORE_STABLE = 1, /* start and last stable offset become the topic's ranges */
+    OFFSETS_STORE_WATERMARK,  /* start and high watermark do */
+    OFFSETS_VERIFY,           /* start and last stable offset must equal them */
+};
+
+/* Asks the leaders for start and end of each partition. Calls are still under way when it
  * returns, so that many topics overlap. Both functions return an exit code. */
 int calls_list_offsets(struct calls *c, const char *name, struct uuid *id,
-                       struct backup_topic *topic, bool verifies);
+                       struct backup_topic *topic, enum offsets_use use);
 /* Until only `left` of those calls are under way. */
 int calls_await_offsets(struct calls *c, size_t left);
 

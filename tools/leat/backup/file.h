@@ -14,6 +14,7 @@
 
 enum {
     BACKUP_VERSION = 1,
+    BACKUP_VERSION_SECURITY = 2, /* the same, and may have users, ACLs and quotas */
     BACKUP_FRAME_MAX = 66 * 1024 * 1024, /* the largest batch of a log fits */
     BACKUP_PARTITIONS_MAX = 1000000,     /* of all topics, as partitions.max */
     BACKUP_SETTINGS_MAX = 256,
@@ -30,12 +31,15 @@ enum backup_kind {
     BACKUP_BATCHES = 4,
     BACKUP_PARTITION_END = 5,
     BACKUP_END = 6,
+    BACKUP_TOPIC_DELETED = 7,
+    BACKUP_SECURITY = 8,
 };
 
 struct backup_header {
     int64_t created_ms;
     struct uuid cluster_id;
     int32_t brokers;
+    bool has_security; /* stored as the version */
 };
 
 struct backup_setting {
@@ -63,6 +67,7 @@ struct backup_topic {
     int32_t partition_count;
     uint64_t records, bytes; /* in its batches so far */
     int64_t oldest_ms;       /* lowest largest timestamp of a batch; -1: none has one */
+    bool is_deleted;         /* during the backup; known after its last frame */
 };
 
 struct backup_commit {
@@ -94,6 +99,8 @@ void backup_write_batches(struct backup_writer *w, uint32_t topic, int32_t parti
                           struct bytes batches);
 void backup_write_partition_end(struct backup_writer *w, uint32_t topic,
                                 int32_t partition, struct backup_range range);
+void backup_write_topic_deleted(struct backup_writer *w, uint32_t topic);
+void backup_write_security(struct backup_writer *w, uint8_t type, struct bytes message);
 void backup_write_end(struct backup_writer *w);
 
 /* ---- reading ---- */
@@ -107,6 +114,8 @@ struct backup_frame {
     const char *group;
     struct backup_commit commits[BACKUP_COMMITS_MAX];
     size_t commit_count;
+    uint8_t security_type; /* security.h validates these two */
+    struct bytes security_message;
 };
 
 struct backup_reader {

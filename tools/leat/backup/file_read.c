@@ -129,8 +129,8 @@ static bool backup_parse_commits(struct backup_reader *r, struct reader *in,
     f->topic = read_u32(in);
     group = read_bytes(in, read_u32(in));
     f->commit_count = read_u32(in);
-    if (in->failed || f->topic >= r->topic_count || group.len == 0 ||
-        !bytes_are_text(group) || f->commit_count < 1 ||
+    if (in->failed || f->topic >= r->topic_count || r->topics[f->topic].is_deleted ||
+        group.len == 0 || !bytes_are_text(group) || f->commit_count < 1 ||
         f->commit_count > BACKUP_COMMITS_MAX)
         return false;
     r->group = must_realloc(r->group, group.len + 1);
@@ -208,6 +208,34 @@ static bool backup_parse_partition_end(struct backup_reader *r, struct reader *i
     return true;
 }
 
+/* It replaces the ends of all the topic's partitions. */
+static bool backup_parse_topic_deleted(struct backup_reader *r, struct reader *in,
+                                       struct backup_frame *f)
+{
+    struct backup_topic *t;
+
+    f->topic = read_u32(in);
+    if (f->topic >= r->topic_count)
+        return false;
+    t = &r->topics[f->topic];
+    for (int32_t n = 0; n < t->partition_count; n++) {
+        if (t->partitions[n].is_complete)
+            return false;
+        t->partitions[n].is_complete = true;
+        r->complete_count++;
+    }
+    t->is_deleted = true;
+    return true;
+}
+
+static bool backup_parse_security(const struct backup_reader *r, struct reader *in,
+                                  struct backup_frame *f)
+{
+    f->security_type = read_u8(in);
+    f->security_message = read_bytes(in, reader_left(in));
+    return r->header.has_security && r->complete_count == r->partition_count;
+}
+
 /* The order of frames is that of FORMAT.md. */
 static bool backup_parse_body(struct backup_reader *r, struct reader *in,
                               struct backup_frame *f)
@@ -222,6 +250,8 @@ static bool backup_parse_body(struct backup_reader *r, struct reader *in,
                backup_parse_commits(r, in, f);
     case BACKUP_BATCHES: return backup_parse_batches(r, in, f);
     case BACKUP_PARTITION_END: return backup_parse_partition_end(r, in, f);
+    case BACKUP_TOPIC_DELETED: return backup_parse_topic_deleted(r, in, f);
+    case BACKUP_SECURITY: return backup_parse_security(r, in, f);
     case BACKUP_END:
         return read_u64(in) == r->bytes && r->complete_count == r->partition_count;
     }
@@ -255,6 +285,7 @@ static bool backup_read_preamble(struct backup_reader *r)
     uint8_t preamble[BACKUP_PREAMBLE] = {0};
     const bool is_whole = backup_read_exactly(r, preamble, sizeof preamble);
     const uint32_t version = load_u32(preamble + BACKUP_MAGIC_BYTES);
+    const bool is_known = version == BACKUP_VERSION || version == BACKUP_VERSION_SECURITY;
 
     if (!ferror(r->file) && memcmp(preamble, BACKUP_MAGIC, BACKUP_MAGIC_BYTES) != 0) {
         snprintf(r->why, sizeof r->why,
@@ -262,13 +293,14 @@ static bool backup_read_preamble(struct backup_reader *r)
                  "decompressed first");
         return false;
     }
-    if (is_whole && version != BACKUP_VERSION)
+    r->header.has_security = version == BACKUP_VERSION_SECURITY;
+    if (is_whole && !is_known)
         snprintf(r->why, sizeof r->why,
-                 "has format version %" PRIu32 "; this release reads version %d", version,
-                 BACKUP_VERSION);
+                 "has format version %" PRIu32 "; this release reads versions up to %d",
+                 version, BACKUP_VERSION_SECURITY);
     r->crc = crc32c(0, preamble, sizeof preamble);
     r->bytes = sizeof preamble;
-    return is_whole && version == BACKUP_VERSION;
+    return is_whole && is_known;
 }
 
 bool backup_read(struct backup_reader *r, struct backup_frame *f)
@@ -284,7 +316,7 @@ bool backup_read(struct backup_reader *r, struct backup_frame *f)
         !backup_read_exactly(r, head, sizeof head))
         return false;
     len = load_u32(head + 1);
-    if (head[0] < BACKUP_HEADER || head[0] > BACKUP_END || len > BACKUP_FRAME_MAX)
+    if (head[0] < BACKUP_HEADER || head[0] > BACKUP_SECURITY || len > BACKUP_FRAME_MAX)
         return backup_refuse_damaged(r, "has an impossible kind or length");
     r->body = buf_new(len + BACKUP_FRAME_TAIL);
     if (r->body == NULL) {

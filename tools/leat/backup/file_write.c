@@ -54,7 +54,8 @@ void backup_write_header(struct backup_writer *w, const struct backup_header *h)
     struct writer fields = writer_growing();
 
     CHECK(w->bytes == 0);
-    store_u32(preamble + BACKUP_MAGIC_BYTES, BACKUP_VERSION);
+    store_u32(preamble + BACKUP_MAGIC_BYTES,
+              h->has_security ? BACKUP_VERSION_SECURITY : BACKUP_VERSION);
     backup_write_summed(w, preamble, sizeof preamble);
     write_i64(&fields, h->created_ms);
     write_bytes(&fields, h->cluster_id.id, UUID_BYTES);
@@ -121,6 +122,22 @@ void backup_write_partition_end(struct backup_writer *w, uint32_t topic,
     write_i64(&fields, range.start);
     write_i64(&fields, range.end);
     backup_write_frame(w, BACKUP_PARTITION_END, &fields, (struct bytes){0});
+}
+
+void backup_write_topic_deleted(struct backup_writer *w, uint32_t topic)
+{
+    struct writer fields = writer_growing();
+
+    write_u32(&fields, topic);
+    backup_write_frame(w, BACKUP_TOPIC_DELETED, &fields, (struct bytes){0});
+}
+
+void backup_write_security(struct backup_writer *w, uint8_t type, struct bytes message)
+{
+    struct writer fields = writer_growing();
+
+    write_u8(&fields, type);
+    backup_write_frame(w, BACKUP_SECURITY, &fields, message);
 }
 
 void backup_write_end(struct backup_writer *w)

@@ -7,6 +7,7 @@
 #include "proto/base/memory.h"
 #include "tools/leat/backup/run.h"
 #include "tools/leat/cli/session.h"
+#include "tools/leat/output/screen.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -14,25 +15,56 @@
 #include <string.h>
 #include <unistd.h>
 
-bool restore_read(struct restore *r, struct backup_frame *f, int *code)
+static bool restore_read_frame(struct restore *r, struct backup_frame *f)
 {
-    const struct output *o = r->invocation->output;
-
-    if (!session_interrupted() && backup_read(&r->reader, f))
-        return true;
-    progress_end(&r->progress);
-    *code = session_interrupted()
-                ? fail(o, EXIT_INTERRUPTED, "interrupted")
-                : fail(o, EXIT_REFUSED, "%s %s", r->path, r->reader.why);
+    while (!session_interrupted() && backup_read(&r->reader, f)) {
+        if (f->kind != BACKUP_SECURITY)
+            return true;
+        if (!security_add(&r->security, f->security_type, f->security_message)) {
+            snprintf(r->reader.why, sizeof r->reader.why,
+                     "is damaged: a user, ACL or quota is not valid");
+            break;
+        }
+    }
     return false;
 }
 
-static bool restore_is_selected(const struct invocation *i, const char *topic)
+static bool restore_is_named(const struct invocation *i, const char *topic)
 {
     for (unsigned at = 0; at < i->argument_count; at++)
         if (strcmp(i->arguments[at], topic) == 0)
             return true;
-    return i->argument_count == 0;
+    return false;
+}
+
+bool restore_read(struct restore *r, struct backup_frame *f, int *code)
+{
+    const struct output *o = r->invocation->output;
+    const bool is_read = restore_read_frame(r, f);
+
+    if (is_read && f->kind != BACKUP_TOPIC_DELETED)
+        return true;
+    progress_end(&r->progress);
+    if (!is_read) {
+        *code = session_interrupted()
+                    ? fail(o, EXIT_INTERRUPTED, "interrupted")
+                    : fail(o, EXIT_REFUSED, "%s %s", r->path, r->reader.why);
+        return false;
+    }
+    const char *name = r->reader.topics[f->topic].name;
+
+    if (restore_is_named(r->invocation, name)) {
+        *code = fail(o, EXIT_NOT_FOUND, "topic %s was deleted during the backup", name);
+        return false;
+    }
+    say(o, "%s is left out: it was deleted during the backup", name);
+    return true;
+}
+
+static bool restore_is_selected(const struct invocation *i, const char *topic)
+{
+    return i->argument_count > 0 ? restore_is_named(i, topic)
+                                 : !flag_given(i, "no-topics");
 }
 
 static void restore_init_target(struct restore *r, struct target_topic *t,
@@ -123,7 +155,7 @@ static void restore_report(const struct restore *r, const char *verb)
     for (size_t at = 0; at < r->topic_count; at++) {
         const struct target_topic *t = &r->topics[at];
 
-        if (t->state == TARGET_SKIPPED)
+        if (t->state == TARGET_SKIPPED || t->source->is_deleted)
             continue;
         table_text(table, t->name);
         table_number(table, t->source->partition_count);
@@ -131,10 +163,47 @@ static void restore_report(const struct restore *r, const char *verb)
         table_number(table, (int64_t)t->source->records);
         table_number(table, (int64_t)t->source->bytes);
     }
-    table_print(table, "the backup has no topics");
+    table_print(table, flag_given(r->invocation, "no-topics")
+                           ? NULL
+                           : "the backup has no topics");
     uuid_format(r->reader.header.cluster_id, cluster);
     say(o, "%s the backup of cluster %s from %s", verb, cluster,
         time_text(r->reader.header.created_ms, time));
+}
+
+static int restore_plan_security(struct restore *r, bool verifies)
+{
+    if (!flag_given(r->invocation, "security"))
+        return EXIT_DONE;
+    if (!r->reader.header.has_security)
+        return fail(r->invocation->output, EXIT_NOT_FOUND,
+                    "%s has no users, ACLs and quotas: it was written without --security",
+                    r->path);
+    return verifies ? EXIT_DONE : security_check_rights(&r->calls);
+}
+
+/* After the topics: a restored ACL or quota may restrict this client. */
+static int restore_finish_security(struct restore *r, bool writes)
+{
+    const struct output *o = r->invocation->output;
+    char text[SECURITY_TEXT];
+    int code;
+
+    if (!r->reader.header.has_security)
+        return EXIT_DONE;
+    security_text(&r->security, text);
+    if (!writes || !flag_given(r->invocation, "security")) {
+        say(o, "the backup has %s; --security restores them", text);
+        return EXIT_DONE;
+    }
+    r->calls.ignores_signals = false;
+    code = security_restore(&r->security, &r->calls);
+    if (code == EXIT_DONE)
+        say(o, "restored %s", text);
+    else
+        print_error(
+            "leat: the topics are complete; repeat the rest with --security --no-topics");
+    return code;
 }
 
 static int restore_run(struct restore *r, int32_t replication)
@@ -150,10 +219,14 @@ static int restore_run(struct restore *r, int32_t replication)
         code = restore_describe_target(r);
     if (code == EXIT_DONE)
         code = restore_read_topics(r, &f, replication);
+    if (code == EXIT_DONE)
+        code = restore_plan_security(r, verifies);
     if (code == EXIT_DONE && !verifies)
         code = restore_plan(r);
     if (code == EXIT_DONE)
         code = verifies || is_dry_run ? restore_read_rest(r, &f) : restore_write(r, &f);
+    if (code == EXIT_DONE)
+        code = restore_finish_security(r, !verifies && !is_dry_run);
     if (code == EXIT_DONE)
         restore_report(r, verifies     ? "verified"
                           : is_dry_run ? "would: restore"
@@ -173,6 +246,10 @@ int run_restore(struct invocation *i)
 
     if (!flag_number(i, "replication", 0, 1, INT16_MAX, &replication))
         return EXIT_USAGE;
+    if (flag_given(i, "no-topics") &&
+        (i->argument_count > 0 || !flag_given(i, "security")))
+        return fail(i->output, EXIT_USAGE,
+                    "--no-topics needs --security, and takes no TOPIC");
     if (is_stdin && isatty(STDIN_FILENO))
         return fail(i->output, EXIT_USAGE,
                     "stdin is a terminal: give -f PATH, or use a pipe");
@@ -188,6 +265,7 @@ int run_restore(struct invocation *i)
         free(r.topics[at].partitions);
     }
     free(r.topics);
+    security_release(&r.security);
     backup_reader_release(&r.reader);
     if (!is_stdin)
         fclose(file);

@@ -7,12 +7,13 @@
 #pragma once
 
 #include "tools/leat/backup/calls.h"
+#include "tools/leat/backup/security.h"
 #include "tools/leat/output/progress.h"
 
 #include <sys/queue.h>
 
 enum target_state {
-    TARGET_SKIPPED = 1, /* not selected */
+    TARGET_SKIPPED = 1, /* not selected, or deleted during the backup */
     TARGET_PLANNED,
     TARGET_CREATING,   /* it may exist */
     TARGET_CREATED,    /* `id` is known */
@@ -56,10 +57,12 @@ struct restore {
     size_t request_bytes_max;
     size_t buffered_bytes;
     struct progress progress;
+    struct security_items security;
     uint64_t records, bytes; /* acknowledged or under way */
 };
 
-/* restore.c: false with the error printed and `*code` set. */
+/* restore.c: the next frame; those of users, ACLs and quotas go to `security` instead.
+ * False with the error printed and `*code` set. */
 bool restore_read(struct restore *r, struct backup_frame *f, int *code);
 
 /* restore_topics.c. Learn `brokers` and `request_bytes_max`. */
@@ -67,6 +70,8 @@ int restore_describe_target(struct restore *r);
 /* Check that all selected topics can be created, and change nothing. */
 int restore_plan(struct restore *r);
 int restore_create(struct restore *r);
+/* Removes a topic that was deleted during the backup. No call is under way. */
+int restore_discard(struct restore *r, struct target_topic *t);
 /* Trim, verify, apply the final settings and let clients in. */
 int restore_complete(struct restore *r);
 /* After a failure: delete the incomplete topics, and name each one that remains. */

@@ -325,16 +325,20 @@ int restore_copy_records(struct restore *r, struct backup_frame *f)
     while (f->kind != BACKUP_END) {
         const bool is_selected = r->topics[f->topic].state != TARGET_SKIPPED;
 
-        /* A commit that replaces an earlier one must not overtake it. */
-        if (f->kind == BACKUP_COMMITS && last != BACKUP_COMMITS &&
+        /* A deletion, or a commit that replaces an earlier one, must not overtake. */
+        if ((f->kind == BACKUP_TOPIC_DELETED ||
+             (f->kind == BACKUP_COMMITS && last != BACKUP_COMMITS)) &&
             (code = restore_take_responses(r, true)) != EXIT_DONE)
             break;
         last = f->kind;
-        if (is_selected && f->kind != BACKUP_COMMITS)
+        if (is_selected && f->kind == BACKUP_TOPIC_DELETED)
+            code = restore_discard(r, &r->topics[f->topic]);
+        else if (is_selected && f->kind != BACKUP_COMMITS)
             restore_queue_frame(r, f);
         else if (is_selected && has_groups)
             restore_commit(r, f);
-        code = restore_take_responses(r, false);
+        if (code == EXIT_DONE)
+            code = restore_take_responses(r, false);
         if (code != EXIT_DONE || !restore_read(r, f, &code))
             break;
     }

@@ -358,7 +358,8 @@ int restore_complete(struct restore *r)
         struct target_topic *t = &r->topics[i];
 
         if (t->state == TARGET_CREATED)
-            code = calls_list_offsets(&r->calls, t->name, &t->id, t->source, true);
+            code =
+                calls_list_offsets(&r->calls, t->name, &t->id, t->source, OFFSETS_VERIFY);
     }
     if (code == EXIT_DONE)
         code = calls_await_offsets(&r->calls, 0);
@@ -400,6 +401,19 @@ static enum status restore_delete_topic(struct restore *r, struct target_topic *
     return st == STATUS_UNKNOWN_TOPIC_OR_PARTITION || st == STATUS_UNKNOWN_TOPIC_ID
                ? STATUS_OK
                : st;
+}
+
+int restore_discard(struct restore *r, struct target_topic *t)
+{
+    enum status st;
+
+    CHECK(t->state == TARGET_CREATED);
+    st = restore_delete_topic(r, t);
+    if (st)
+        return fail(r->invocation->output, exit_code_of_partition(st), "delete %s: %s",
+                    t->name, status_text(st));
+    t->state = TARGET_SKIPPED;
+    return EXIT_DONE;
 }
 
 void restore_roll_back(struct restore *r)
