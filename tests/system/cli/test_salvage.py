@@ -6,6 +6,7 @@ import pathlib
 import struct
 
 from leat_backup import crc32c
+from leat_pages import Page
 from leat_system import SystemTest, main
 from leat_transactions import BATCH_REST, BATCH_START, Client, TransactionalProducer, sized, varint
 
@@ -128,6 +129,17 @@ class Salvage(SystemTest):
         self.segment(1, b)
         self.segment(2, c)
         self.assertEqual(self.salvage(), {"produced": 3})
+
+    def test_the_page(self):
+        self.leat("topic", "create", "orders")
+        self.segment(1499, *(batch(n, [(None, str(n), [])]) for n in range(1499, 2001)))
+        page = Page(self, "operate/deletions.md", FOLDER=self.folder,
+                    LEAT_BROKERS=self.node.address)
+        page.blocks[0] = page.blocks[0].replace("/var/lib/leatd/quarantine", '"$FOLDER"')
+        self.assertIn('"value":"1499"', page.run())
+        self.assertIn("would: produce 500 records", page.run())
+        self.assertEqual(self.leat("consume", "orders", "-e").split(),
+                         [str(n) for n in range(1500, 2000)])
 
     def test_failures_are_reported(self):
         self.leat("log", "salvage", self.folder, "t/1", code=NOT_FOUND)

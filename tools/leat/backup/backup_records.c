@@ -169,7 +169,7 @@ static void copy_skip_deleted(struct backup *b, struct partition_copy *c, int64_
     p->guard = (struct tombstone_guard){0};
 }
 
-/* A placeholder without the mark is from a release that sends the same for compacted
+/* An empty batch without the mark is from a release that sends the same for compacted
  * records. */
 static int copy_report_loss(struct backup *b, const struct batch_selection *s,
                             const struct batch *fill)

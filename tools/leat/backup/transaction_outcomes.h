@@ -29,7 +29,7 @@ struct transaction_outcomes {
 
 void outcomes_release(struct transaction_outcomes *o);
 
-/* For each batch, in the order of the log. A placeholder for lost records is a loss. */
+/* For each batch, in the order of the log. damage_is_fill means a loss. */
 void outcomes_note_batch(struct transaction_outcomes *o, const struct batch *b);
 /* Batches are missing here. The open transactions become unknown, including their later
  * batches of the same producer epoch up to the next marker. */

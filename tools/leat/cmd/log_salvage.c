@@ -189,7 +189,7 @@ static int salvage_step(struct salvage *s, const struct log_step *step)
     if (!step->has_batch || b->base_offset > s->to || batch_next_offset(b) <= s->from)
         return EXIT_DONE;
     if (damage_is_fill(b))
-        salvage_report_damage(s, step, "a placeholder for lost records");
+        salvage_report_damage(s, step, "an empty batch in place of lost records");
     else if (batch_is_marker(b))
         s->markers++;
     else if (b->count > 0)

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Markers and checks that fail or come late, and what followers do about transactions. */
+#include "broker/core/metadata/image.h"
 #include "broker/core/records/participant.h"
 #include "broker/core/records/registration.h"
+#include "broker/core/settings/levels.h"
+#include "broker/core/shard/node_state.h"
 #include "storage/segment/transactions.h"
 #include "tests/unit/broker/core/transaction/scene.h"
 
@@ -95,6 +98,26 @@ START_TEST(a_barrier_fails_while_a_commit_lacks_a_marker_in_its_topics)
     fleet_filter_calls(scene, NULL);
     fleet_pass_ms(scene, 600);
     EXPECT_NO(ask_barrier(NULL), "CONCURRENT_TRANSACTIONS");
+}
+END_TEST
+
+static void set_level(int32_t node_id, int level)
+{
+    for (unsigned shard = 0; shard < 2; shard++)
+        fake_wire_node(fleet_wire(scene, node_id), shard)->image->level = level;
+}
+
+/* Broker 1 coordinates, and broker 2 leads "t". */
+START_TEST(numbered_markers_and_barriers_need_their_feature_level)
+{
+    scene_send(&producer, "t");
+    set_level(2, LEVEL_OF_NUMBERED_MARKERS - 1);
+    scene_finish(&producer, true);
+    EXPECT(scene_describe(&producer), "state='committing'");
+    set_level(1, LEVEL_OF_NUMBERED_MARKERS - 1);
+    EXPECT(ask_barrier(NULL), "UNSUPPORTED_VERSION");
+    fleet_pass_ms(scene, 600);
+    EXPECT(scene_describe(&producer), "state='committed'");
 }
 END_TEST
 
@@ -359,6 +382,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, scene_begin, scene_end);
     tcase_add_test(tc, a_new_coordinator_completes_a_decided_transaction);
     tcase_add_test(tc, a_marker_counts_once_it_is_replicated);
+    tcase_add_test(tc, numbered_markers_and_barriers_need_their_feature_level);
     tcase_add_test(tc, a_barrier_waits_for_the_markers_of_a_decided_commit);
     tcase_add_test(tc, a_barrier_fails_while_a_commit_lacks_a_marker_in_its_topics);
     tcase_add_test(tc, a_late_marker_does_not_end_the_next_transaction);
