@@ -156,6 +156,7 @@ broker_core_sources = files(
   'metadata/image_security.c',
   'metadata/image_tally.c',
   'metadata/min_in_sync.c',
+  'metadata/partition_record.c',
   'metadata/placement.c',
   'metadata/reassign.c',
   'metadata/terms.c',

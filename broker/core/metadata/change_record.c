@@ -4,6 +4,7 @@
 #include "broker/core/metadata/change.h"
 
 #include "broker/core/metadata/image_deletion.h"
+#include "broker/core/metadata/partition_record.h"
 #include "proto/rpc/metadata.pb-c.h"
 
 #include <stdio.h>
@@ -117,31 +118,10 @@ void change_min_in_sync(struct change *c, struct uuid topic, int32_t value,
 void change_partition(struct change *c, struct uuid topic, int32_t number,
                       const struct image_partition *p)
 {
-    Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
-    Leat__Metadata__Partition partition = LEAT__METADATA__PARTITION__INIT;
+    struct partition_record r;
 
-    partition.topic_id = id_bytes(&topic);
-    partition.partition = number;
-    partition.replicas = p->replicas;
-    partition.n_replicas = p->replica_count;
-    partition.in_sync = p->in_sync;
-    partition.n_in_sync = p->in_sync_count;
-    partition.leader = p->leader;
-    partition.leader_epoch = p->leader_epoch;
-    partition.partition_epoch = p->partition_epoch;
-    partition.eligible = p->eligible;
-    partition.n_eligible = p->eligible_count;
-    partition.adding = p->adding;
-    partition.n_adding = p->adding_count;
-    partition.removing = p->removing;
-    partition.n_removing = p->removing_count;
-    partition.move_rate = p->move_rate;
-    partition.recovering = p->recovering;
-    partition.last_leader = p->last_leader;
-    partition.conflict_holder = p->conflict_holder;
-    r.kind_case = LEAT__METADATA__RECORD__KIND_PARTITION;
-    r.partition = &partition;
-    add(c, &r);
+    partition_record_init(&r, &topic, number, p);
+    add(c, &r.record);
 }
 
 void change_log_start(struct change *c, struct uuid topic, int32_t number, int64_t offset)

@@ -2,6 +2,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/metadata/image_groups.h"
 #include "broker/core/metadata/image_topic.h"
+#include "broker/core/metadata/partition_record.h"
 #include "broker/core/settings/levels.h"
 
 #include "proto/base/check.h"
@@ -30,6 +31,7 @@ void topic_free(struct topic *topic)
         free(p->eligible);
         free(p->adding);
         free(p->removing);
+        free(p->former_directories);
     }
     free(topic->partitions);
     for (size_t i = 0; i < TOPIC_TEXT_COUNT; i++)
@@ -182,32 +184,11 @@ static void emit_start(struct image_emission *s, struct topic *topic, int32_t nu
 static void emit_partition(struct image_emission *s, struct topic *topic, int32_t number)
 {
     const struct image_partition *p = &topic->partitions[number];
-    Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
-    Leat__Metadata__Partition partition = LEAT__METADATA__PARTITION__INIT;
+    struct partition_record r;
 
-    partition.topic_id = (ProtobufCBinaryData){UUID_BYTES, topic->id.id};
-    partition.partition = number;
-    partition.replicas = p->replicas;
-    partition.n_replicas = p->replica_count;
-    partition.in_sync = p->in_sync;
-    partition.n_in_sync = p->in_sync_count;
-    partition.leader = p->leader;
-    partition.leader_epoch = p->leader_epoch;
-    partition.partition_epoch = p->partition_epoch;
-    partition.eligible = p->eligible;
-    partition.n_eligible = p->eligible_count;
-    partition.adding = p->adding;
-    partition.n_adding = p->adding_count;
-    partition.removing = p->removing;
-    partition.n_removing = p->removing_count;
-    partition.move_rate = p->move_rate;
-    partition.recovering = p->recovering;
-    partition.last_leader = p->last_leader;
-    partition.unclean_epoch = p->unclean_epoch;
-    partition.conflict_holder = p->conflict_holder;
-    r.kind_case = LEAT__METADATA__RECORD__KIND_PARTITION;
-    r.partition = &partition;
-    image_emit(s, &r);
+    partition_record_init(&r, &topic->id, number, p);
+    r.partition.unclean_epoch = p->unclean_epoch;
+    image_emit(s, &r.record);
     if (p->start > 0)
         emit_start(s, topic, number);
 }

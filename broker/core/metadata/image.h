@@ -18,6 +18,14 @@
 
 struct partition;
 
+/* A data directory that holds all committed records of a partition, and whose broker has
+ * registered with another one since. */
+struct former_directory {
+    int32_t node_id;
+    struct uuid directory;
+    int64_t served_epoch; /* as in image_broker */
+};
+
 struct image_partition {
     struct partition *local; /* set by the node, on the shard that owns it; else NULL */
     int32_t leader;          /* -1: none */
@@ -38,6 +46,9 @@ struct image_partition {
     /* This, `conflict_holder` and `last_left` are encoded (proto/rpc/optional_id.h). */
     int32_t last_leader;   /* when there is none: who it was; 0 if nobody */
     int32_t unclean_epoch; /* leader epoch of the last unclean election; 0: none known */
+    int64_t unclean_end;   /* where the log that won it ended; 0: unknown */
+    struct former_directory *former_directories; /* only without a leader */
+    size_t former_directory_count;
     /* Without a leader: who has committed records that the last one lacked; 0: nobody. */
     int32_t conflict_holder;
     /* The replica that last left the in-sync set without becoming eligible, and the

@@ -6,6 +6,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/metadata/image_groups.h"
 #include "broker/core/metadata/image_topic.h"
+#include "broker/core/metadata/partition_record.h"
 #include "broker/core/settings/levels.h"
 
 #include "proto/base/check.h"
@@ -64,6 +65,16 @@ static void copy_numbers(const int32_t *numbers, size_t count, int32_t **to,
     *to_count = count;
 }
 
+static void partition_copy_directories(struct image_partition *p,
+                                       const struct former_directory *list, size_t count)
+{
+    free(p->former_directories);
+    p->former_directories = count > 0 ? must_alloc(count * sizeof *list) : NULL;
+    for (size_t i = 0; i < count; i++)
+        p->former_directories[i] = list[i];
+    p->former_directory_count = count;
+}
+
 static bool partition_record_is_valid(const Leat__Metadata__Partition *r)
 {
     const struct image_partition p = {.leader = r->leader,
@@ -119,10 +130,12 @@ static enum status apply_partition(struct image *image, int64_t offset,
                                    const struct image_watcher *watcher)
 {
     struct topic *topic = find(image, &r->topic_id);
+    struct former_directory directories[PARTITION_REPLICAS_MAX];
     struct image_partition *p;
     bool is_new;
 
-    if (topic == NULL || !partition_record_is_valid(r))
+    if (topic == NULL || !partition_record_is_valid(r) ||
+        !partition_record_read_directories(r, directories))
         return STATUS_CORRUPT;
     is_new = r->partition == topic->partition_count;
     p = partition_slot(image, topic, r->partition);
@@ -139,6 +152,7 @@ static enum status apply_partition(struct image *image, int64_t offset,
     copy_numbers(r->eligible, r->n_eligible, &p->eligible, &p->eligible_count);
     copy_numbers(r->adding, r->n_adding, &p->adding, &p->adding_count);
     copy_numbers(r->removing, r->n_removing, &p->removing, &p->removing_count);
+    partition_copy_directories(p, directories, r->n_former_directories);
     p->move_rate = r->move_rate;
     p->recovering = r->recovering;
     if (r->recovering) /* an unclean leader may give these offsets again */
@@ -147,6 +161,7 @@ static enum status apply_partition(struct image *image, int64_t offset,
         p->unclean_epoch = r->unclean_epoch;
     else if (r->recovering && r->leader >= 0)
         p->unclean_epoch = r->leader_epoch;
+    p->unclean_end = r->unclean_end;
     p->conflict_holder = r->conflict_holder;
     p->last_leader = r->last_leader;
     p->leader = r->leader;

@@ -207,6 +207,7 @@ static void plan_emit_partition(struct plan_snapshot *s, Leat__Metadata__Record 
     out.n_in_sync = d.p.in_sync_count;
     out.eligible = d.p.eligible;
     out.n_eligible = d.p.eligible_count;
+    out.n_former_directories = 0; /* the lost metadata may have elected a leader */
     out.n_adding = d.p.adding_count;
     out.n_removing = d.p.removing_count;
     out.move_rate = d.p.move_rate;
