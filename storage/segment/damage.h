@@ -46,12 +46,15 @@ struct span {
     uint64_t from, upto;
 };
 
+enum { DAMAGE_REQUESTS = 8 };
+
 struct damage {
     struct span whole[DAMAGE_SPANS];
     unsigned whole_count;
-    int64_t whole_ms;       /* when the oldest of them was noted (mono) */
-    unsigned whole_refills; /* the disk's `refills` then */
-    struct gap *gaps;       /* by position */
+    int64_t whole_ms;                   /* when the oldest of them was noted (mono) */
+    unsigned whole_refills;             /* the disk's `refills` then */
+    int64_t requested[DAMAGE_REQUESTS]; /* offsets + 1 of the last reads, newest first */
+    struct gap *gaps;                   /* by position */
     uint32_t gap_count;
     struct span refused; /* the disk does not give these bytes, */
     int64_t refused_ms;  /* since then (mono); 0: it gives all */
