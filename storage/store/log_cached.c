@@ -8,17 +8,23 @@
  * A check holds for the copy in the cache, not for the disk. So a segment's checked spans
  * are forgotten when any of their pages is found evicted, which is tested before each
  * read that could bring them back. Another process can bring them back unnoticed;
- * therefore they also expire. */
+ * therefore they also expire. A consumer that receives a damaged batch cannot report it,
+ * but asks for the same offset again; then they expire much sooner. */
 #include "proto/base/check.h"
 #include "proto/base/threshold.h"
 #include "storage/store/prefetch.h"
 #include "storage/store/store_inner.h"
+
+#include <string.h>
 
 THRESHOLD(LEND_LEAST, 64 * 1024, 64); /* less is quicker copied than sent from a file */
 /* So near the end of a growing segment the kernel must not read ahead: what is in the
  * cache holds up who writes there. */
 THRESHOLD(EXACT_BYTES, 8 * 1024 * 1024, 8 * DISK_ALIGN);
 THRESHOLD(CHECKED_MS, 60000, 100); /* how long checked spans are trusted */
+/* The same after a repeated request. Consumers that read side by side repeat requests
+ * too, and must still share checks. */
+THRESHOLD(REPEATED_CHECKED_MS, 1000, 10);
 
 enum {
     /* How far behind a read the kernel's own read-ahead is assumed to reach. */
@@ -55,6 +61,20 @@ static void cache_expire_checked(const struct log *log, struct segment *s)
     if (log->store->now.mono_ms - s->damage.whole_ms >= CHECKED_MS ||
         s->damage.whole_refills != cache_refills(log->store->disk))
         damage_forget_checked(&s->damage);
+}
+
+static void cache_note_request(const struct log *log, struct segment *s, int64_t offset)
+{
+    int64_t *requested = s->damage.requested;
+    size_t at = 0;
+
+    while (at < DAMAGE_REQUESTS - 1 && requested[at] != offset + 1)
+        at++;
+    if (requested[at] == offset + 1 &&
+        log->store->now.mono_ms - s->damage.whole_ms >= REPEATED_CHECKED_MS)
+        damage_forget_checked(&s->damage);
+    memmove(requested + 1, requested, at * sizeof *requested);
+    requested[0] = offset + 1;
 }
 
 /* Whether these checked bytes are still in the cache. If not, no span stays. */
@@ -164,11 +184,11 @@ bool log_read_cached(struct log *log, struct log_read *r)
     uint64_t from;
 
     if (!r->lends || r->from < log->start || r->from >= committed(log, r->upto) ||
-        r->upto > log->end || r->from < log->compacted.sparse_end ||
-        !log_list_aborted(log, r))
+        r->upto > log->end || !log_list_aborted(log, r))
         return false;
     s = log->segments[log_find_segment(log, r->from)];
-    if (s->cached == DISK_NO_FILE ||
+    cache_note_request(log, s, r->from);
+    if (r->from < log->compacted.sparse_end || s->cached == DISK_NO_FILE ||
         !marks_find(&s->marks, (uint64_t)(r->from - s->base), &from))
         return false;
     cache_expire_checked(log, s);

@@ -218,6 +218,30 @@ START_TEST(a_batch_that_is_asked_for_again_is_checked)
 }
 END_TEST
 
+/* The batch starts an answer, so it is sent unread. Another consumer reads in between. */
+START_TEST(a_consumer_that_retries_ends_checks_older_than_a_second)
+{
+    begin();
+    pass_ms(60000); /* all checks are made anew, at a known time */
+    ck_assert_int_eq(read_from(0, true), BATCHES);
+    ck_assert_int_eq(read_once(BAD - 1, 1, true), BAD);
+    flip_batch(BAD);
+    refill_by_another_process();
+    for (int attempt = 0; attempt < 3; attempt++) {
+        struct log_read r = {
+            .from = BAD, .upto = BATCHES, .max_bytes = FETCH, .lends = true};
+
+        ck_assert_msg(log_read_cached(stored, &r) == (attempt < 2), "attempt %d",
+                      attempt);
+        log_read_release(&r);
+        pass_ms(attempt == 0 ? 999 : 1);
+        ck_assert_int_gt(read_once(attempt + 1, 1, true), attempt + 1);
+    }
+    ck_assert_int_eq(read_from(BAD, true), BAD);
+    expect_report_and_end();
+}
+END_TEST
+
 START_TEST(a_complaint_makes_the_scrub_look)
 {
     begin();
@@ -323,6 +347,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_check_expires);
     tcase_add_test(tc, a_refill_by_a_sender_ends_all_checks);
     tcase_add_test(tc, a_batch_that_is_asked_for_again_is_checked);
+    tcase_add_test(tc, a_consumer_that_retries_ends_checks_older_than_a_second);
     tcase_add_test(tc, a_complaint_makes_the_scrub_look);
     tcase_add_test(tc, damage_in_the_cache_alone_stops_no_reader);
     tcase_add_test(tc, the_scrub_does_not_vouch_for_the_cache);
