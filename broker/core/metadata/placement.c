@@ -178,6 +178,51 @@ enum status placement_choose(const struct image *image, const struct tally *more
     return STATUS_OK;
 }
 
+/* Moves the first of `count` replica lists that `leader` leads, if any, to the front. */
+static void placement_move_to_front(int32_t *replicas, size_t count, size_t each,
+                                    int32_t leader)
+{
+    size_t found = 0;
+
+    while (found < count && replicas[found * each] != leader)
+        found++;
+    for (size_t r = 0; found < count && r < each; r++) {
+        const int32_t id = replicas[r];
+
+        replicas[r] = replicas[found * each + r];
+        replicas[found * each + r] = id;
+    }
+}
+
+void placement_spread_over_shards(int32_t *replicas, int32_t first, int32_t count,
+                                  int32_t replication, unsigned shards)
+{
+    const size_t total = (size_t)count, each = (size_t)replication;
+    int32_t *rotation;
+    size_t leaders = 0, period, shifts;
+
+    CHECK(first >= 0 && count >= 0 && replication > 0);
+    if (shards < 2 || count < 2)
+        return;
+    rotation = must_alloc(total * sizeof *rotation);
+    while (leaders < total && !image_has(rotation, leaders, replicas[leaders * each])) {
+        rotation[leaders] = replicas[leaders * each];
+        leaders++;
+    }
+    for (period = leaders; period % shards != 0;)
+        period += leaders;
+    shifts = leaders * shards / period; /* their greatest common divisor */
+    for (size_t n = 0; n < total; n++) {
+        const size_t round = n - n % leaders;
+        const size_t end = round + leaders < total ? round + leaders : total;
+        const size_t shift = ((size_t)first + round) / period % shifts;
+
+        placement_move_to_front(replicas + n * each, end - n, each,
+                                rotation[(n + shift) % leaders]);
+    }
+    free(rotation);
+}
+
 size_t placement_free(const struct image *image)
 {
     size_t count = 0;

@@ -17,6 +17,12 @@ STATUS_MUST_CHECK enum status placement_choose(const struct image *image,
                                                const struct tally *more, int32_t count,
                                                int32_t replication, int32_t *replicas);
 
+/* Reorders what placement_choose gave for the partitions from `first` on, so that each
+ * broker leads partitions on all its `shards`. Shards are assigned round robin
+ * (node_shard_of), so the rotation of leaders shifts by one whenever both repeat. */
+void placement_spread_over_shards(int32_t *replicas, int32_t first, int32_t count,
+                                  int32_t replication, unsigned shards);
+
 /* How many brokers may be given replicas: active, and not draining. */
 size_t placement_free(const struct image *image);
 /* Whether placement_replace would find one. */

@@ -201,6 +201,33 @@ START_TEST(the_partitions_of_a_failed_broker_are_shared_by_all_others)
 }
 END_TEST
 
+/* For 1 to 6 brokers and 1 to 8 shards; created at once, or grown by a round at a time.
+ */
+START_TEST(every_shard_of_every_broker_gets_a_leader)
+{
+    const int32_t count = _i % 6 + 1, shards = _i / 6 % 8 + 1, total = count * shards;
+    const int32_t at_once = _i < 48 ? total : count, each = count < 3 ? count : 3;
+    int32_t all[6 * 8 * 3], led[6 + 1][8] = {{0}}, held[6 + 1] = {0};
+
+    begin(&"------"[6 - count]);
+    for (int32_t first = 0; first < total; first += at_once) {
+        ck_assert(!placement_choose(&image, NULL, at_once, each, all + first * each));
+        for (int32_t i = 0; i < at_once * each; i++)
+            held[all[first * each + i]]++;
+        placement_spread_over_shards(all + first * each, first, at_once, each,
+                                     (unsigned)shards);
+    }
+    for (int32_t n = 0; n < total; n++) {
+        ck_assert_int_eq(++led[all[n * each]][n % shards], 1);
+        for (int32_t r = 0; r < each; r++) {
+            ck_assert(!image_has(all + n * each, (size_t)r, all[n * each + r]));
+            ck_assert_int_ge(--held[all[n * each + r]], 0);
+        }
+    }
+    end();
+}
+END_TEST
+
 /* Who is silent or leaving gets something only if there are no others. */
 START_TEST(the_unfit_come_last)
 {
@@ -274,6 +301,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_new_broker_gets_no_more_than_its_share_of_a_topic);
     tcase_add_loop_test(tc, the_partitions_of_a_failed_broker_are_shared_by_all_others, 0,
                         10);
+    tcase_add_loop_test(tc, every_shard_of_every_broker_gets_a_leader, 0, 2 * 48);
     tcase_add_test(tc, the_unfit_come_last);
     tcase_add_test(tc, a_new_home_keeps_racks_apart);
     tcase_add_test(tc, there_is_a_home_exactly_if_one_is_found);
