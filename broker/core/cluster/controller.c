@@ -226,6 +226,7 @@ struct change_rules controller_rules(const struct controller *c)
         .default_replication = (int32_t)config_number(config, CONFIG_REPLICATION),
         .node_id = c->o.node_id,
         .topic_defaults = &config->topic_defaults,
+        .shards = c->o.shards,
     };
 }
 

@@ -23,6 +23,7 @@ struct controller_options {
     const struct config *config;
     struct metrics *metrics;
     int32_t node_id;
+    unsigned shards;
     struct prng random; /* for topic ids of internal topics */
     void (*on_log)(void *ctx, int level, const char *event, const char *text);
     /* What is wrong on this broker, in `arena`; NULL without memory. */

@@ -135,6 +135,9 @@ static enum status add_partitions(struct change *c, const struct image *image,
     }
     c->is_optional = c->grows = true;
     st = choose(c, image, rules, plan, replicas);
+    if (!st && plan->given == NULL)
+        placement_spread_over_shards(replicas, from, plan->partitions, plan->replication,
+                                     rules->shards);
     for (size_t i = 0; i < count && !c->failed && !st; i++)
         add_partition(c, image, id, from + (int32_t)i, replicas + i * each, each);
     return st;

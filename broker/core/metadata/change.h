@@ -17,6 +17,8 @@ struct change_rules {
     int32_t default_replication;
     int32_t node_id; /* who holds everything before any broker has registered */
     const struct topic_config *topic_defaults;
+    unsigned
+        shards; /* of the controller; the other brokers are assumed to have as many */
 };
 
 /* What other changes add that are decided at the same time, and are not in the image. */

@@ -199,6 +199,7 @@ static void open_controller(struct node *n)
         .config = n->o.config,
         .metrics = n->o.metrics,
         .node_id = n->o.node_id,
+        .shards = n->o.shards,
         .random = prng_split(&n->random, 3),
         .on_log = on_log,
         .problems = node_tell_problems,
