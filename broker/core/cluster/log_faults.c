@@ -53,6 +53,14 @@ bool log_faults_end_before(const struct log_faults *f, struct uuid topic_id,
     return place(f, &topic_id, partition) == f->count;
 }
 
+size_t log_faults_next_page(const struct log_faults *f, const struct log_fault *last)
+{
+    const size_t at = place(f, &last->topic_id, last->partition) +
+                      (log_faults_find(f, last->topic_id, last->partition) != NULL);
+
+    return at < f->count ? at : 0;
+}
+
 void log_faults_add(struct log_faults *f, struct log_fault fault)
 {
     size_t at = place(f, &fault.topic_id, fault.partition);

@@ -41,6 +41,8 @@ void log_faults_sort(struct log_faults *f);
 /* All of them sort before this partition. */
 bool log_faults_end_before(const struct log_faults *f, struct uuid topic_id,
                            int32_t partition);
+/* The index of the first that sorts after `last`; 0 if none does. */
+size_t log_faults_next_page(const struct log_faults *f, const struct log_fault *last);
 bool log_faults_equal(const struct log_faults *a, const struct log_faults *b);
 const struct log_fault *log_faults_find(const struct log_faults *f, struct uuid topic_id,
                                         int32_t partition);

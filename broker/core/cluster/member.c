@@ -39,8 +39,10 @@ struct member_link {
     struct instant sent; /* of the call under way */
     bool calling;
     bool has_more_doubts; /* than the last heartbeat could tell */
-    bool alone;           /* by the image when it was last looked at */
-    bool misplaced;       /* the metadata do not say yet where it is */
+    bool has_more_tails;  /* likewise; the next heartbeat continues after `last_tail` */
+    struct log_fault last_tail;
+    bool alone;     /* by the image when it was last looked at */
+    bool misplaced; /* the metadata do not say yet where it is */
     bool news; /* of logs and addresses, to be told with the next heartbeat, without delay
                 */
     bool telling; /* the call under way does */
@@ -187,7 +189,7 @@ static void forget_registration(struct member_link *m)
 
 static int64_t next_heartbeat(const struct member_link *m)
 {
-    if (m->news)
+    if (m->news || m->has_more_tails)
         return 0;
     return m->leaving && !m->may_stop ? LEAVE_EVERY_MS : m->o.heartbeat_ms;
 }
@@ -298,14 +300,19 @@ static void member_add_tails(struct member_link *m, Leat__BrokerHeartbeatRequest
                              struct arena *arena)
 {
     struct log_faults tails = {0};
+    size_t first;
 
     m->o.tails(m->o.ctx, &tails);
     q->has_all_tails = tails.count <= HEARTBEAT_TAILS_MAX;
-    q->n_tails = q->has_all_tails ? tails.count : HEARTBEAT_TAILS_MAX;
+    first = q->has_all_tails ? 0 : log_faults_next_page(&tails, &m->last_tail);
+    m->has_more_tails = tails.count - first > HEARTBEAT_TAILS_MAX;
+    q->n_tails = m->has_more_tails ? HEARTBEAT_TAILS_MAX : tails.count - first;
     q->tails = arena_alloc(arena, q->n_tails * sizeof(void *));
     CHECK(q->tails != NULL);
-    for (size_t i = 0; i < q->n_tails; i++)
-        q->tails[i] = member_pack_fault(&tails.list[i], arena);
+    for (size_t i = 0; i < q->n_tails; i++) {
+        m->last_tail = tails.list[first + i];
+        q->tails[i] = member_pack_fault(&m->last_tail, arena);
+    }
     log_faults_release(&tails);
 }
 

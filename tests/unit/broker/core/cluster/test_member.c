@@ -39,6 +39,7 @@ static bool is_only_voter(void *ctx)
 }
 
 static size_t told_tails;
+static int32_t told_first_tail;
 static bool told_all_tails;
 
 static void on_call(void *ctx, struct peer_call *c)
@@ -54,6 +55,7 @@ static void on_call(void *ctx, struct peer_call *c)
     told_faults = q->n_faults;
     told_stalled = q->want_fence;
     told_tails = q->n_tails;
+    told_first_tail = q->n_tails > 0 ? q->tails[0]->partition : -1;
     told_all_tails = q->has_all_tails;
     told_more_doubts = q->has_more_doubts;
     for (size_t i = 0; i < q->n_faults; i++)
@@ -70,7 +72,7 @@ static int32_t tail_count;
 static void member_list_tails(void *ctx, struct log_faults *out)
 {
     for (int32_t i = 0; i < tail_count; i++)
-        log_faults_append(out, (struct log_fault){.partition = i});
+        log_faults_append(out, (struct log_fault){.topic_id = {{1}}, .partition = i});
 }
 
 static bool is_stalled(void *ctx)
@@ -501,6 +503,25 @@ START_TEST(a_heartbeat_says_when_it_omits_doubts)
 }
 END_TEST
 
+START_TEST(tails_that_fit_no_heartbeat_are_sent_in_pages)
+{
+    register_now();
+    tail_count = 2 * 16384 + 5;
+    for (int32_t page = 0; page < 6; page++) {
+        const int64_t before_ms = now.mono_ms;
+
+        wait_for_call();
+        ck_assert_int_eq(told_first_tail, page % 3 * 16384);
+        ck_assert_uint_eq(told_tails, page % 3 == 2 ? 5 : 16384);
+        ck_assert(!told_all_tails);
+        if (page > 0) /* only a new round waits for the heartbeat interval */
+            ck_assert_int_eq(now.mono_ms > before_ms, page == 3);
+        answer_heartbeat(false);
+    }
+    tail_count = 0;
+}
+END_TEST
+
 START_TEST(an_impossible_comparison_of_clocks_is_ignored)
 {
     Leat__BrokerHeartbeatResponse a = LEAT__BROKER_HEARTBEAT_RESPONSE__INIT;
@@ -531,6 +552,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, failed_calls_pause_ever_longer);
     tcase_add_test(tc, unheard_for_most_of_a_session_it_doubts_itself);
     tcase_add_test(tc, a_doubtful_controller_proves_little);
+    tcase_add_test(tc, tails_that_fit_no_heartbeat_are_sent_in_pages);
     tcase_add_test(tc, after_a_silence_it_learns_before_it_is_heard);
     tcase_add_test(tc, stalled_it_asks_to_be_fenced);
     tcase_add_test(tc, a_late_answer_counts_from_when_it_was_asked);
