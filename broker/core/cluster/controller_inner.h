@@ -23,7 +23,8 @@ struct session {
     bool has_more_doubts;        /* `doubts` holds only the first of them */
     bool omits_doubts;           /* and none about partitions that had a leader */
     struct log_faults tails;     /* where its logs of partitions without a leader end */
-    bool has_all_tails, is_full;
+    bool reports_tails;          /* its release does, and the missing ones will follow */
+    bool is_full;
     int64_t doubted_ms; /* since when; INT64_MAX: there are none, or no more waiting */
     bool told;          /* there was such a heartbeat; else it may be in doubt, too */
     uint8_t *problems;  /* by its newest heartbeat, a packed leat.Problems */
@@ -104,9 +105,11 @@ bool controller_fence_expired(struct controller *c);
 int64_t controller_next_expiry(const struct controller *c);
 
 /* doubts.c */
-STATUS_MUST_CHECK enum status session_hear(struct session *s,
+STATUS_MUST_CHECK enum status session_hear(const struct controller *c, struct session *s,
                                            const Leat__BrokerHeartbeatRequest *q,
-                                           struct instant now, bool *changed);
+                                           bool *changed);
+/* This controller has no heartbeat of its present process, or none for half a session. */
+bool session_is_overdue(const struct controller *c, const struct session *s);
 void session_forget(struct session *s); /* what it said of its replicas and problems */
 void controller_add_faults(const struct controller *c, const struct topic *topic,
                            const struct image_partition *p, struct elect_rules *r);

@@ -49,10 +49,34 @@ static enum status session_read_tails(const Leat__BrokerHeartbeatRequest *q,
     return STATUS_OK;
 }
 
-/* It takes the place of what the broker said before. */
-enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *q,
-                         struct instant now, bool *changed)
+/* `page` is a part of the broker's tails. Adds those of earlier pages that still hold. */
+static void session_merge_tails(const struct controller *c, const struct session *s,
+                                struct log_faults *page)
 {
+    struct log_faults all = {0};
+
+    for (size_t i = 0; i < s->tails.count; i++) {
+        const struct log_fault *tail = &s->tails.list[i];
+        const struct topic *topic = image_topic_by_id(c->o.image, tail->topic_id);
+
+        if (topic != NULL && tail->partition >= 0 &&
+            tail->partition < topic->partition_count &&
+            topic->partitions[tail->partition].leader_epoch == tail->leader_epoch &&
+            log_faults_find(page, tail->topic_id, tail->partition) == NULL)
+            log_faults_append(&all, *tail);
+    }
+    for (size_t i = 0; i < page->count; i++)
+        log_faults_append(&all, page->list[i]);
+    log_faults_sort(&all);
+    log_faults_release(page);
+    *page = all;
+}
+
+/* It takes the place of what the broker said before. */
+enum status session_hear(const struct controller *c, struct session *s,
+                         const Leat__BrokerHeartbeatRequest *q, bool *changed)
+{
+    const struct instant now = c->now;
     struct log_faults faults = {0}, doubts = {0}, conflicts = {0}, tails = {0};
     int64_t since_ms;
 
@@ -73,6 +97,8 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
         else
             log_faults_add(fault.doubtful ? &doubts : &faults, fault);
     }
+    if (!q->has_all_tails)
+        session_merge_tails(c, s, &tails);
     *changed =
         !s->told || !log_faults_equal(&faults, &s->faults) ||
         !log_faults_equal(&conflicts, &s->conflicts) ||
@@ -86,7 +112,7 @@ enum status session_hear(struct session *s, const Leat__BrokerHeartbeatRequest *
     s->conflicts = conflicts;
     s->doubts = doubts;
     s->tails = tails;
-    s->has_all_tails = q->has_all_tails;
+    s->reports_tails = q->has_all_tails || q->n_tails > 0;
     s->is_full = q->is_full;
     s->has_more_doubts = q->has_more_doubts;
     s->omits_doubts = q->omits_doubts;
@@ -104,7 +130,7 @@ void session_forget(struct session *s)
     log_faults_release(&s->doubts);
     log_faults_release(&s->tails);
     s->doubted_ms = INT64_MAX;
-    s->told = s->has_more_doubts = s->omits_doubts = s->has_all_tails = s->is_full =
+    s->told = s->has_more_doubts = s->omits_doubts = s->reports_tails = s->is_full =
         false;
     free(s->problems);
     s->problems = NULL;
@@ -117,6 +143,13 @@ static const struct session *session_of(const struct controller *c, int32_t node
         if (c->sessions[i].node_id == node_id)
             return &c->sessions[i];
     return NULL;
+}
+
+/* This broker's own process may send no further heartbeats (member.h). */
+bool session_is_overdue(const struct controller *c, const struct session *s)
+{
+    return !s->told || (s->node_id != c->o.node_id &&
+                        c->now.mono_ms - s->heard_ms >= controller_session_ms(c) / 2);
 }
 
 static bool is_over(const struct controller *c, const struct session *s)
@@ -137,8 +170,9 @@ static void session_add_tail(const struct controller *c, const struct session *s
                                   .end = tail->end,
                                   .previous_epoch = tail->previous_epoch,
                                   .previous_end = tail->previous_end,
-                                  .committed = tail->committed};
-    else if (s->has_all_tails && c->now.mono_ms - s->heard_ms < controller_session_ms(c))
+                                  .committed = tail->committed,
+                                  .is_stale = s->is_stale};
+    else if (s->reports_tails && c->now.mono_ms - s->heard_ms < controller_session_ms(c))
         r->unreported[r->unreported_count++] = s->node_id;
 }
 
@@ -181,6 +215,17 @@ static int32_t controller_recently_in_sync(const struct controller *c,
     return left != NULL && !left->is_stale ? id : -1;
 }
 
+/* The broker's last heartbeat had no room for a doubt about this partition. */
+static bool session_may_omit_doubt(const struct session *s, const struct topic *topic,
+                                   int32_t number)
+{
+    const struct image_partition *p = &topic->partitions[number];
+
+    return (s->has_more_doubts && log_faults_end_before(&s->doubts, topic->id, number)) ||
+           (s->omits_doubts && p->replica_count > 1 &&
+            image_has(p->eligible, p->eligible_count, s->node_id));
+}
+
 void controller_add_faults(const struct controller *c, const struct topic *topic,
                            const struct image_partition *p, struct elect_rules *r)
 {
@@ -189,22 +234,23 @@ void controller_add_faults(const struct controller *c, const struct topic *topic
     r->recently_in_sync = controller_recently_in_sync(c, p);
     for (size_t i = 0; i < p->replica_count; i++) {
         const struct session *s = session_of(c, p->replicas[i]);
+        const bool is_overdue = s == NULL || session_is_overdue(c, s);
         const struct log_fault *doubt;
 
-        if (s == NULL || !s->told) {
+        if (is_overdue) {
+            r->overdue[r->overdue_count++] = p->replicas[i];
             r->unheard[r->unheard_count++] = p->replicas[i];
-            continue;
         }
+        if (s == NULL || !s->told)
+            continue;
         doubt = log_faults_find(&s->doubts, topic->id, number);
-        session_add_tail(c, s, topic, number, r);
+        if (p->replica_count > 1) /* a single log is neither reported nor compared */
+            session_add_tail(c, s, topic, number, r);
         if (s->is_full)
             r->full[r->full_count++] = s->node_id;
         if (log_faults_find(&s->faults, topic->id, number) != NULL)
             r->faulty[r->faulty_count++] = s->node_id;
-        if ((s->has_more_doubts &&
-             log_faults_end_before(&s->doubts, topic->id, number)) ||
-            (s->omits_doubts && doubt == NULL && p->replica_count > 1 &&
-             image_has(p->eligible, p->eligible_count, s->node_id)))
+        if (!is_overdue && doubt == NULL && session_may_omit_doubt(s, topic, number))
             r->unheard[r->unheard_count++] = s->node_id;
         if (doubt == NULL)
             continue;

@@ -63,19 +63,28 @@ static void enter(const struct controller *c, struct change *change, struct topi
     const struct registration *reg = ctx;
     const struct image_partition *p = &topic->partitions[number];
     int32_t id = reg->wish->node_id;
+    const struct former_directory *former =
+        partition_former_directory(p, id, reg->directory);
     struct elect_rules rules;
     struct draft d;
 
     if (!image_has(p->in_sync, p->in_sync_count, id) &&
-        !image_has(p->eligible, p->eligible_count, id))
+        !image_has(p->eligible, p->eligible_count, id) && former == NULL)
         return;
     rules = controller_elect_rules(c, topic, p);
     draft_init(&d, p);
     rules.gone = id;
-    if (reg->is_stale)
+    if (former != NULL) {
+        draft_restore_directory(&d, id, reg->wish->metadata_end <= former->served_epoch);
+    } else if (reg->is_stale) {
         draft_fail(&d, id, true, &rules);
-    else if (reg->lost || reg->wish->doubtful || p->replica_count > 1)
-        draft_leave(&d, id, reg->lost, &rules);
+    } else if (reg->lost) {
+        draft_leave(&d, id, true, &rules);
+        if (c->o.image->level >= LEVEL_OF_FORMER_DIRECTORIES)
+            draft_remember_directory(&d, image_broker(c->o.image, id));
+    } else if (reg->wish->doubtful || p->replica_count > 1) {
+        draft_leave(&d, id, false, &rules);
+    }
     if (d.p.in_sync_count + d.p.eligible_count == 0 &&
         registration_proves_empty(c, reg, p))
         draft_all_eligible(&d);
@@ -493,6 +502,7 @@ void handle_heartbeat(struct controller *c, struct request *r)
     const struct image_broker *b = known(c, q);
     struct heartbeat *h = request_alloc(r, sizeof *h);
     struct session *s;
+    bool was_overdue;
 
     if (h == NULL) {
         request_refuse_memory(r);
@@ -503,16 +513,18 @@ void handle_heartbeat(struct controller *c, struct request *r)
         return;
     }
     s = controller_session(c, q->node_id);
+    was_overdue = session_is_overdue(c, s);
     s->heard_ms = c->now.mono_ms;
     s->applied = q->applied_offset;
     if (!read_addresses(q, &h->addresses)) {
         request_refuse(r, STATUS_INVALID_REQUEST, "an address is malformed");
         return;
     }
-    if (session_hear(s, q, c->now, &h->faults_changed)) {
+    if (session_hear(c, s, q, &h->faults_changed)) {
         request_refuse(r, STATUS_INVALID_REQUEST, "a topic id is malformed");
         return;
     }
+    h->faults_changed |= was_overdue; /* elections may have waited for it */
     leat__broker_heartbeat_response__init(&h->answer);
     h->q = q;
     h->task.controller = c;

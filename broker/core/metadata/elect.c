@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/election_invariant.h"
 #include "broker/core/metadata/id_set.h"
+#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/rpc/optional_id.h"
@@ -35,6 +36,10 @@ void draft_init(struct draft *d, const struct image_partition *now)
     set_copy(d->p.eligible, &d->p.eligible_count, now->eligible, now->eligible_count);
     set_copy(d->p.adding, &d->p.adding_count, now->adding, now->adding_count);
     set_copy(d->p.removing, &d->p.removing_count, now->removing, now->removing_count);
+    CHECK(now->former_directory_count <= PARTITION_REPLICAS_MAX);
+    d->p.former_directories = d->directories;
+    for (size_t i = 0; i < now->former_directory_count; i++)
+        d->directories[i] = now->former_directories[i];
 }
 
 static bool is_active(const struct elect_rules *r, int32_t id)
@@ -83,6 +88,11 @@ void draft_leave(struct draft *d, int32_t node_id, bool lost, const struct elect
     if (image_has(p->in_sync, p->in_sync_count, node_id)) {
         set_copy(left, &count, p->in_sync, p->in_sync_count);
         set_remove(left, &count, node_id);
+        if (count > 0 && set_covers(r->overdue, r->overdue_count, left, count)) {
+            MARK("all replicas stay eligible because the others are overdue");
+            count = 0;
+            draft_clear_leader(d);
+        }
         set_in_sync(d, left, count, r);
     }
     if (lost)
@@ -97,6 +107,60 @@ static bool is_counted_on(const struct image_partition *p, int32_t node_id)
 {
     return image_has(p->in_sync, p->in_sync_count, node_id) ||
            image_has(p->eligible, p->eligible_count, node_id);
+}
+
+static void draft_forget_directory(struct draft *d, size_t index)
+{
+    CHECK(index < d->p.former_directory_count);
+    d->directories[index] = d->directories[--d->p.former_directory_count];
+}
+
+void draft_remember_directory(struct draft *d, const struct image_broker *b)
+{
+    CHECK(!is_counted_on(&d->p, b->node_id));
+    CHECK(d->p.former_directory_count < PARTITION_REPLICAS_MAX);
+    d->directories[d->p.former_directory_count++] =
+        (struct former_directory){b->node_id, b->directory, b->served_epoch};
+}
+
+const struct former_directory *partition_former_directory(const struct image_partition *p,
+                                                          int32_t node_id,
+                                                          struct uuid directory)
+{
+    for (size_t i = 0; i < p->former_directory_count; i++)
+        if (p->former_directories[i].node_id == node_id &&
+            uuid_equal(p->former_directories[i].directory, directory))
+            return &p->former_directories[i];
+    return NULL;
+}
+
+void draft_restore_directory(struct draft *d, int32_t node_id, bool is_stale)
+{
+    struct image_partition *p = &d->p;
+    size_t index = 0;
+
+    CHECK(p->leader < 0 && image_has(p->replicas, p->replica_count, node_id));
+    CHECK(!is_counted_on(p, node_id));
+    while (index < p->former_directory_count && d->directories[index].node_id != node_id)
+        index++;
+    /* An older copy is forgotten too: its next start would not be recognised as old. */
+    draft_forget_directory(d, index);
+    if (!is_stale)
+        set_add(p->eligible, &p->eligible_count, node_id);
+}
+
+/* A leader may commit records that these directories lack. */
+static void draft_prune_directories(struct draft *d)
+{
+    const struct image_partition *p = &d->p;
+
+    for (size_t i = p->former_directory_count; i-- > 0;) {
+        const int32_t id = d->directories[i].node_id;
+
+        if (p->leader >= 0 || is_counted_on(p, id) ||
+            !image_has(p->replicas, p->replica_count, id))
+            draft_forget_directory(d, i);
+    }
 }
 
 static bool others_hold_all(const struct image_partition *p, int32_t node_id)
@@ -186,15 +250,36 @@ static bool epoch_follows_unclean(int32_t epoch, const struct image_partition *p
     return p->unclean_epoch > 0 && epoch >= p->unclean_epoch;
 }
 
+static bool tail_was_in_sync(const struct replica_tail *tail,
+                             const struct image_partition *p, const struct elect_rules *r)
+{
+    return tail->node_id == r->recently_in_sync ||
+           image_has(p->eligible, p->eligible_count, tail->node_id);
+}
+
+static bool tail_is_current(const struct replica_tail *tail,
+                            const struct image_partition *p)
+{
+    return p->unclean_epoch == 0 || epoch_follows_unclean(tail->last_epoch, p);
+}
+
+/* What `longer` has beyond `shorter` was given up by the last unclean election: it has
+ * not followed a leader since, and nothing shows that `shorter` has lost records. */
+static bool tail_was_given_up(const struct replica_tail *longer,
+                              const struct replica_tail *shorter,
+                              const struct image_partition *p,
+                              const struct elect_rules *r)
+{
+    return !tail_is_current(longer, p) && !tail_was_in_sync(longer, p, r) &&
+           !shorter->is_stale && shorter->end >= p->unclean_end;
+}
+
 /* `old` lacks committed records, and no unclean election has given them up. */
 static bool tail_proves_old(const struct replica_tail *proof,
                             const struct replica_tail *old,
                             const struct image_partition *p, const struct elect_rules *r)
 {
-    const bool was_in_sync = proof->node_id == r->recently_in_sync ||
-                             image_has(p->eligible, p->eligible_count, proof->node_id);
-    const bool is_current =
-        p->unclean_epoch == 0 || proof->last_epoch >= p->unclean_epoch;
+    const bool is_current = tail_is_current(proof, p);
 
     if (old->end < p->start && old->last_epoch <= p->start_epoch &&
         proof->end >= p->start)
@@ -203,10 +288,18 @@ static bool tail_proves_old(const struct replica_tail *proof,
     if (old->last_epoch < 0)
         return proof->end > old->end && proof->committed >= old->end && is_current;
     if (proof->last_epoch < 0)
-        return proof->committed > old->end && was_in_sync &&
+        return proof->committed > old->end && tail_was_in_sync(proof, p, r) &&
                !epoch_follows_unclean(old->last_epoch, p);
     return proof->committed > old->end && proof->last_epoch > old->last_epoch &&
            is_current;
+}
+
+static bool tail_replaces(const struct replica_tail *tail,
+                          const struct replica_tail *best,
+                          const struct image_partition *p, const struct elect_rules *r)
+{
+    return (tail_continues(tail, best) && !tail_was_given_up(tail, best, p, r)) ||
+           tail_proves_old(tail, best, p, r);
 }
 
 static bool rules_await_tail(const struct elect_rules *r, int32_t id)
@@ -231,8 +324,7 @@ static int32_t draft_choose_continuation(const struct draft *d,
         if (other == r->gone || image_has(r->faulty, r->faulty_count, other))
             continue;
         *wait |= rules_await_tail(r, other);
-        if (best == NULL || tail == NULL ||
-            !(tail_continues(tail, best) || tail_proves_old(tail, best, &d->p, r)))
+        if (best == NULL || tail == NULL || !tail_replaces(tail, best, &d->p, r))
             continue;
         *wait |= !is_active(r, other);
         if (is_active(r, other))
@@ -375,6 +467,20 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
     return *wait ? -1 : id;
 }
 
+/* The log of `id` is the partition's history from now on. */
+static void draft_accept_loss(struct draft *d, int32_t id, const struct elect_rules *r)
+{
+    const struct replica_tail *tail = rules_find_tail(r, id);
+
+    CHECK(r->unclean);
+    MARK("elected uncleanly");
+    set_in_sync(d, &id, 1, r);
+    d->p.eligible_count = 0;
+    d->p.recovering = true;
+    d->p.unclean_end =
+        tail != NULL && r->image->level >= LEVEL_OF_UNCLEAN_END ? tail->end : 0;
+}
+
 void draft_elect(struct draft *d, const struct elect_rules *r)
 {
     struct image_partition *p = &d->p;
@@ -396,12 +502,8 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
     }
     if (id < 0 && r->unclean && !wait) {
         id = draft_choose_unclean(d, r);
-        if (id >= 0) {
-            set_in_sync(d, &id, 1, r);
-            MARK("elected uncleanly");
-            p->eligible_count = 0;
-            p->recovering = true;
-        }
+        if (id >= 0)
+            draft_accept_loss(d, id, r);
     }
     if (id < 0)
         MARK("partition without a leader");
@@ -442,6 +544,7 @@ static bool is_same(const struct image_partition *a, const struct image_partitio
 {
     return a->leader == b->leader && a->recovering == b->recovering &&
            a->move_rate == b->move_rate &&
+           a->former_directory_count == b->former_directory_count &&
            set_equal(a->replicas, a->replica_count, b->replicas, b->replica_count) &&
            set_equal(a->in_sync, a->in_sync_count, b->in_sync, b->in_sync_count) &&
            set_equal(a->eligible, a->eligible_count, b->eligible, b->eligible_count) &&
@@ -455,6 +558,7 @@ bool draft_finish(struct draft *d, const struct image_partition *before)
 
     if (p->adding_count == 0)
         p->move_rate = 0; /* it was the move's */
+    draft_prune_directories(d);
     if (is_same(p, before) && !d->new_epoch && !d->touched)
         return false;
     p->partition_epoch = before->partition_epoch + 1;

@@ -14,8 +14,9 @@ enum { PARTITION_REPLICAS_MAX = 32 }; /* during a move: old and new ones togethe
 
 /* A partition as it may become; starts as a copy of what is. */
 struct draft {
-    struct image_partition p; /* its arrays lie in `numbers` */
+    struct image_partition p; /* its arrays lie in `numbers` and `directories` */
     int32_t numbers[5][PARTITION_REPLICAS_MAX];
+    struct former_directory directories[PARTITION_REPLICAS_MAX];
     bool touched;      /* count the partition epoch up even if nothing changes */
     bool new_epoch;    /* even if the leader stays: its process is another one */
     bool awaits_tails; /* an unclean election was put off for a replica's report */
@@ -34,6 +35,7 @@ struct replica_tail {
     int32_t node_id;
     int32_t last_epoch, previous_epoch;
     int64_t end, previous_end, committed;
+    bool is_stale; /* its directory was recognised as an older copy */
 };
 
 /* Who could lead, and what is asked for. */
@@ -49,6 +51,9 @@ struct elect_rules {
     size_t doubt_count;
     int32_t unheard[PARTITION_REPLICAS_MAX]; /* have not said yet whether they doubt */
     size_t unheard_count;
+    /* Not fenced yet, but perhaps down. They are also in `unheard`. */
+    int32_t overdue[PARTITION_REPLICAS_MAX];
+    size_t overdue_count;
     struct replica_tail
         tails[PARTITION_REPLICAS_MAX]; /* where logs end, while nobody leads */
     size_t tail_count;
@@ -75,9 +80,20 @@ void draft_clear_leader(struct draft *d);
 
 /* Somebody leaves the in-sync replicas; the set may become empty: the last one stays
  * eligible. `lost`: what it had is not there any more (a new disk, damage), so it is not
- * eligible either. */
+ * eligible either. If all others in sync are overdue, they leave too and the partition
+ * has no leader: then nothing can be committed, and all stay eligible. */
 void draft_leave(struct draft *d, int32_t node_id, bool lost,
                  const struct elect_rules *r);
+/* `b` was in sync or eligible, and has left because it registers with another directory.
+ * The old one is remembered until the partition has a leader. */
+void draft_remember_directory(struct draft *d, const struct image_broker *b);
+/* NULL unless the partition remembers this directory of that broker. */
+const struct former_directory *partition_former_directory(const struct image_partition *p,
+                                                          int32_t node_id,
+                                                          struct uuid directory);
+/* The broker is back with its remembered directory. It is eligible again, unless that is
+ * an older copy. */
+void draft_restore_directory(struct draft *d, int32_t node_id, bool is_stale);
 /* Its log does not open, or lacks records. Under the same epoch the leader would go by
  * what it was told of that log, so a damaged one takes a new epoch with it. As long as
  * somebody else could lead, a damaged one is lost; the last that could stays eligible
@@ -98,8 +114,8 @@ void draft_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
  * none. Who is in sync has everything; of the eligible ones a replica in doubt leads only
  * if no other one can, and then the one whose log goes furthest. A single one waits for
  * the others while `patient`. If any replica's log continues that one's, it leads
- * instead. An unclean election waits for the active replicas' reports, and takes the log
- * that goes furthest. */
+ * instead, unless an unclean election gave its records up. An unclean election waits for
+ * the active replicas' reports, and takes the log that goes furthest. */
 void draft_elect(struct draft *d, const struct elect_rules *r);
 /* The leader's disk is full: an in-sync replica with room leads; false if there is none.
  */

@@ -34,6 +34,7 @@ static const char *election_invariant_step(const struct image_partition *before,
     if (p->recovering && !before->recovering)
         INVARIANT(p->leader >= 0 && p->in_sync_count + p->eligible_count == 1);
     INVARIANT(p->leader < 0 || p->conflict_holder == 0);
+    INVARIANT(p->leader < 0 || p->former_directory_count == 0);
     for (size_t i = 0; i < p->adding_count; i++)
         INVARIANT(!image_has(p->removing, p->removing_count, p->adding[i]));
     return NULL;

@@ -10,7 +10,7 @@ foreach name, how : {
     ),
   }
 endforeach
-foreach name : ['controller_brokers', 'controller_operators', 'controller_zero', 'findings', 'upkeep']
+foreach name : ['controller_brokers', 'controller_elections', 'controller_operators', 'controller_zero', 'findings', 'upkeep']
   unit_tests += {
     'broker/core/cluster/test_' + name + '.c': executable(
       'test_' + name,

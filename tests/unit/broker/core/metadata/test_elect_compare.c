@@ -138,11 +138,11 @@ START_TEST(a_log_that_continues_a_restarted_replica_leads)
     ck_assert_int_eq(elect_with(&r), -1);
     r.gone = 3;
     ck_assert_int_eq(elect_with(&r), 1);
-    r.tails[1] = (struct replica_tail){2, 3, 2, 50, 9, 10};
+    r.tails[1] = (struct replica_tail){2, 3, 2, 50, 9, 10, false};
     ck_assert_int_eq(elect_with(&r), 1);
     r.tails[1].previous_end = 10;
     ck_assert_int_eq(elect_with(&r), 2);
-    r.tails[1] = (struct replica_tail){2, 4, 3, 50, 40, 11};
+    r.tails[1] = (struct replica_tail){2, 4, 3, 50, 40, 11, false};
     ck_assert_int_eq(elect_with(&r), 2);
     record.p.unclean_epoch = 5;
     ck_assert_int_eq(elect_with(&r), 1);
@@ -164,11 +164,11 @@ START_TEST(an_unclean_election_takes_the_log_that_goes_furthest)
     ck_assert_int_eq(elect_with(&r), 3);
 
     /* Broker 1 led epoch 3 without the records of the others. */
-    r.tails[0] = (struct replica_tail){1, 3, 1, 90, 10, 90};
+    r.tails[0] = (struct replica_tail){1, 3, 1, 90, 10, 90, false};
     ck_assert_int_eq(elect_with(&r), 1);
     record.p.conflict_holder = 2;
     ck_assert_int_eq(elect_with(&r), 2);
-    r.tails[2] = (struct replica_tail){3, 2, 1, 40, 30, 0};
+    r.tails[2] = (struct replica_tail){3, 2, 1, 40, 30, 0, false};
     ck_assert_int_eq(elect_with(&r), 3);
 
     /* Broker 1 does not report: at first not yet, then never. */
@@ -306,6 +306,8 @@ struct tail_pair {
     int32_t leader;                                  /* expected */
     int32_t previous_epoch, previous_end, committed; /* of broker 2 */
     int32_t unclean_epoch, start, start_epoch, recently_in_sync;
+    int32_t unclean_end;
+    bool is_stale; /* broker 1 */
 };
 
 static struct elect_rules rules_for_pair(const struct tail_pair *pair, size_t eligible)
@@ -315,14 +317,17 @@ static struct elect_rules rules_for_pair(const struct tail_pair *pair, size_t el
     begin(1);
     set_record(0, eligible, -1);
     record.p.unclean_epoch = pair->unclean_epoch;
+    record.p.unclean_end = pair->unclean_end;
     record.p.start = pair->start;
     record.p.start_epoch = pair->start_epoch;
     r = rules();
     r.recently_in_sync = pair->recently_in_sync;
-    r.tails[0] = (struct replica_tail){1, pair->epoch_1, -1, pair->end_1, 0, 0};
+    r.tails[0] =
+        (struct replica_tail){1, pair->epoch_1, -1, pair->end_1, 0, 0, pair->is_stale};
     r.tails[1] =
         (struct replica_tail){2,           pair->epoch_2,      pair->previous_epoch,
-                              pair->end_2, pair->previous_end, pair->committed};
+                              pair->end_2, pair->previous_end, pair->committed,
+                              false};
     r.doubts[0] = (struct doubt){1, pair->epoch_1, pair->end_1, true};
     r.doubts[1] = (struct doubt){2, pair->epoch_2, pair->end_2, true};
     r.tail_count = r.doubt_count = 2;
@@ -337,6 +342,14 @@ static const struct tail_pair continuations[] = {
     {2, 10, 3, 20, .leader = 1, .previous_epoch = 2, .previous_end = 9},
     {2, 10, 3, 20, .leader = 1, .previous_epoch = 1, .previous_end = 10},
     {-1, 10, 3, 20, .leader = 1, .previous_epoch = -1, .previous_end = 10},
+    /* Records that an unclean election gave up, unless broker 1 has lost some since. */
+    {2, 10, 2, 20, .leader = 1, .unclean_epoch = 3},
+    {2, 0, 2, 20, .leader = 1, .unclean_epoch = 3},
+    {2, 10, 2, 20, .leader = 1, .unclean_epoch = 3, .unclean_end = 10},
+    {2, 10, 2, 20, .leader = 2, .unclean_epoch = 3, .unclean_end = 11},
+    {2, 10, 2, 20, .leader = 2, .unclean_epoch = 3, .is_stale = true},
+    {2, 10, 2, 20, .leader = 2, .unclean_epoch = 3, .recently_in_sync = 2},
+    {2, 10, 2, 20, .leader = 2, .unclean_epoch = 2},
     /* A trim shows what was committed. */
     {2, 10, 3, 11, .leader = 2, .start = 11, .start_epoch = 2},
     {2, 10, 3, 11, .leader = 1, .start = 10, .start_epoch = 2},
