@@ -28,7 +28,7 @@ class Selection:
 # Unit tests that are too expensive for the first tier; `ci` has them.
 SLOW = "test_store_crash.c test_compaction_sizes.c test_recovery.c"
 # Tests with real brokers that are too expensive for `ci`; `long` has them.
-SLOW_SYSTEM = "test_syscalls.py test_access_stays.py test_secure_rolling.py"
+SLOW_SYSTEM = "test_syscalls.py test_access_stays.py test_secure_rolling.py test_absent_replica.py"
 
 QUICK = [Selection("release", "check unit quick", without=SLOW)]
 CI = [

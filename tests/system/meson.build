@@ -54,6 +54,7 @@ foreach name, how : {
   'client/test_examples': [['system'], 1],
   'client/test_copy': [['system'], 1],
   'client/test_transactions': [['system'], 1],
+  'cluster/test_absent_replica': [['cluster'], 1],
   'cluster/test_broker_zero': [['cluster'], 1],
   'cluster/test_cluster': [['cluster'], 4],
   'cluster/test_damaged_groups': [['cluster'], 1],

@@ -161,8 +161,8 @@ const struct command commands[] = {
            {0, "no-groups", NULL, "leave out committed offsets", false},
            {0, "security", NULL,
             "include users, ACLs and quotas; the backup is a secret then", false},
-           {0, "accept-loss", NULL, "go on where the cluster has lost records to damage",
-            false}),
+           {0, "accept-loss", NULL,
+            "leave out damaged records that a stopped replica may have", false}),
      run_backup, false},
     {"restore", NULL, "[TOPIC...]", 0, ARGUMENTS_ANY, "create topics from a backup",
      "Restores records at their offsets, topic settings and committed offsets. Without\n"

@@ -341,7 +341,7 @@ class LiveSource(BackupTest):
         self.assertIn("deleted keys could return", self.said)
         self.leat(source, "backup")
 
-    def test_lost_records_fail_the_backup_unless_they_are_accepted(self):
+    def test_records_that_every_replica_has_lost_are_left_out_with_a_warning(self):
         source = self.broker()
         self.leat(source, "topic", "create", "t")
         for value in b"first", b"damaged", b"last":
@@ -350,9 +350,7 @@ class LiveSource(BackupTest):
         path, = (p for p in source.data.glob("logs/*/*.log") if b"damaged" in p.read_bytes())
         path.write_bytes(path.read_bytes().replace(b"damaged", b"DAMAGED"))
         source.start()
-        self.leat(source, "backup", "-f", "b", code=REFUSED)
-        self.assertRegex(self.said, "t/0: .* lost offsets 1 to 1 .*--accept-loss")
-        data = self.leat(source, "backup", "-q", "--accept-loss")
+        data = self.leat(source, "backup", "-q")
         self.assertIn("lost offsets 1 to 1", self.said)
         self.assertEqual(len(decode(data)["t"].partitions[0].batches), 2)
 

@@ -16,6 +16,7 @@ struct source_partition {
     struct backup_range copied;
     int32_t last_epoch;        /* of the batch before `copied.end`; 0: unknown */
     bool has_open_transaction; /* `copied` ends before one */
+    bool has_absent_replica;   /* one is not in sync, and may have what is damaged here */
     struct tombstone_guard guard;
     int64_t first_cut;                    /* transaction_cut.h */
     struct transaction_outcomes outcomes; /* from `copied.end` on */

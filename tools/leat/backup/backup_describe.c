@@ -151,8 +151,12 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
     t->watermarks.partitions =
         backup_alloc(b, info->n_partitions * sizeof *t->watermarks.partitions);
     t->partitions = backup_alloc(b, info->n_partitions * sizeof *t->partitions);
-    for (size_t i = 0; i < info->n_partitions; i++)
-        t->partitions[i].unclean_epoch = info->partitions[i]->unclean_epoch;
+    for (size_t i = 0; i < info->n_partitions; i++) {
+        const Leat__PartitionInfo *p = info->partitions[i];
+
+        t->partitions[i].unclean_epoch = p->unclean_epoch;
+        t->partitions[i].has_absent_replica = p->n_in_sync < p->n_replicas;
+    }
     CHECK(map_put(&b->by_name, bytes_of(t->topic.name), t));
     return EXIT_DONE;
 }

@@ -108,11 +108,6 @@ static enum status copy_check_response(struct backup_call *call)
                  "the log was truncated during the backup, as after an unclean election");
         return STATUS_OFFSET_OUT_OF_RANGE;
     }
-    if (r->error ==
-        STATUS_CORRUPT) { /* the read may succeed later, or on another replica */
-        snprintf(call->text, sizeof call->text, "%s", status_text(STATUS_CORRUPT));
-        return STATUS_STORAGE_FAILED;
-    }
     if (r->error)
         return (enum status)r->error;
     if (r->batch_bytes != call->payload_len ||
@@ -185,9 +180,12 @@ static int copy_report_loss(struct backup *b, const struct batch_selection *s,
         s->topic->topic.name, s->number, fill->base_offset, batch_next_offset(fill) - 1,
         is_certain ? "disk damage"
                    : "compaction or damage (this broker's release does not tell which)");
-    if (is_certain && !flag_given(b->invocation, "accept-loss"))
+    if (is_certain && s->topic->partitions[s->number].has_absent_replica &&
+        !flag_given(b->invocation, "accept-loss"))
         return fail(b->invocation->output, EXIT_REFUSED,
-                    "%s; --accept-loss backs up the rest", text);
+                    "%s, but a replica that is not in sync may have them; start its "
+                    "broker, or back up the rest with --accept-loss",
+                    text);
     print_error("leat: warning: %s; the backup lacks them, too", text);
     return EXIT_DONE;
 }
