@@ -36,7 +36,9 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                "brokers differ in a default that removes data, such as retention.ms, "
                "the value that keeps most applies on all of them; aborted "
                "transactions are indexed beside their segments, without a limit; a "
-               "transaction's pending offsets keep their order and leader epoch",
+               "transaction's pending offsets keep their order and leader epoch; "
+               "markers carry their transaction's number, so backups hold whole "
+               "transactions; a broker's previous data directory is recognised",
            .format = 4},
 };
 
