@@ -650,12 +650,11 @@ static void fill(struct flush *f)
 }
 
 /* The block in which the segment ends must be written again, and cannot be read. Zeros
- * replace its records only if they are trimmed or can be repaired from another replica.
- */
+ * there hide the batches up to the next index entry, too. */
 static bool flush_may_discard_tail(const struct log *log)
 {
     return log->tail_failures >= TAIL_TRIES &&
-           (log->is_replicated || log->start >= log->flushed);
+           (log->is_replicated || log->start >= log->flushing->next);
 }
 
 static void on_tail_read(struct disk_op *op)

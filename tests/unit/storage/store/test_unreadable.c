@@ -124,9 +124,14 @@ START_TEST(an_unreadable_last_block_is_given_up_if_replicated_or_trimmed)
     if (_i == 0)
         log_set_replicated(stored, true);
     append_behind_unreadable_block();
-    if (_i == 1)
+    if (_i == 1) {
         scene_trim(&s, 0, stored->flushed);
-    scene_pass_seconds(&s, 2);
+        scene_pass_seconds(&s, 2);
+        ck_assert_int_lt(stored->flushed, stored->end); /* newer records are at risk */
+        scene_trim(&s, 0, stored->end);
+        scene_append(&s, 0, 1, 100);
+    }
+    scene_pass_seconds(&s, 6);
     ck_assert_int_eq(stored->flushed, stored->end);
     simdisk_refuse_reads(s.sim, NULL, 0, 0);
     store_scrub(s.store, INT32_MAX);
