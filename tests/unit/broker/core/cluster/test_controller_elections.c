@@ -173,7 +173,7 @@ START_TEST(a_directory_is_forgotten_once_another_replica_has_led)
     if (_i == 1)
         scene_fence(3);
     start_on(2, 1, 0);
-    ck_assert_uint_eq(partition(0)->former_directory_count, _i);
+    ck_assert_uint_eq(partition(0)->former_directory_count, (size_t)_i);
     scene_join(3);
     ck_assert_int_eq(partition(0)->leader, 3);
     scene_fence(3);

@@ -93,7 +93,7 @@ START_TEST(a_move_that_is_invalid_or_only_validated_changes_nothing)
     move.rate = 0;
     q.validate_only = true;
     ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
-                     "outcomes={topic='t' leader=2} metadata_offset=57");
+                     "outcomes={topic='t' leader=2} metadata_offset=58");
     /* Each of the six outcomes was confirmed by one record without effect. */
     ck_assert_int_eq(scene_image()->applied, applied + 6);
     ck_assert_int_eq(p->partition_epoch, epoch);
@@ -112,9 +112,9 @@ START_TEST(a_move_that_was_planned_from_other_replicas_is_refused)
     ASSERT_CONTAINS(scene_ask(0, RPC_MOVE_PARTITIONS, &q), "have changed");
     move.n_expected_replicas = 2;
     ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
-                     "outcomes={topic='t' leader=2} metadata_offset=51");
-    ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
                      "outcomes={topic='t' leader=2} metadata_offset=52");
+    ck_assert_str_eq(scene_ask(0, RPC_MOVE_PARTITIONS, &q),
+                     "outcomes={topic='t' leader=2} metadata_offset=53");
     move.replicas = other;
     ASSERT_CONTAINS(scene_ask(0, RPC_MOVE_PARTITIONS, &q), "have changed");
 }
@@ -339,7 +339,7 @@ START_TEST(a_change_that_lacks_memory_is_refused_whole)
 
     begin();
     ck_assert_str_eq(ask_with_least_memory(RPC_MOVE_PARTITIONS, &move),
-                     "outcomes={topic='t' leader=2} metadata_offset=50");
+                     "outcomes={topic='t' leader=2} metadata_offset=51");
     ck_assert_str_eq(scene_partition("t", 0), "leader 2 replicas 2 in-sync 2");
     drain.node_id = 5;
     ask_with_least_memory(RPC_ALTER_BROKER, &drain);

@@ -63,7 +63,7 @@ START_TEST(created_topic_is_seen_and_used_after_a_restart)
     fake_wire_run(w);
     ck_assert_str_eq(
         fake_wire_said(w),
-        "create_topic#1: topic_id=<16> partitions=2 replication=1 metadata_offset=25\n"
+        "create_topic#1: topic_id=<16> partitions=2 replication=1 metadata_offset=26\n"
         "produce#2: topics={name='t' partitions={partition=1}}\n"
         "metadata#3: cluster_id=<16> controller_id=1 brokers={node_id=1 host='localhost' "
         "port=9092} topics={name='t' topic_id=<16> partitions={leader=1 leader_epoch=3 "
@@ -88,7 +88,7 @@ START_TEST(many_partitions_are_led_again_after_a_restart)
     fake_wire_run(w);
     ck_assert_str_eq(fake_wire_said(w),
                      "create_topic#1: topic_id=<16> partitions=3000 replication=1 "
-                     "metadata_offset=3023\n"
+                     "metadata_offset=3024\n"
                      "produce#2: topics={name='t' partitions={partition=2999}}\n");
 }
 END_TEST
@@ -108,7 +108,7 @@ START_TEST(topic_is_not_told_before_it_is_durable)
         fake_wire_said(w),
         "metadata#3: cluster_id=<16> controller_id=1 brokers={node_id=1 host='localhost' "
         "port=9092} coordinator_id=1" COORDINATORS "\n"
-        "create_topic#1: topic_id=<16> partitions=1 replication=1 metadata_offset=24\n"
+        "create_topic#1: topic_id=<16> partitions=1 replication=1 metadata_offset=25\n"
         "create_topic#2: TOPIC_EXISTS, topic 't' exists already\n");
 }
 END_TEST
@@ -151,8 +151,8 @@ START_TEST(topic_grows_and_changes_its_settings)
     fake_wire_run(w);
     ck_assert_str_eq(
         fake_wire_said(w),
-        "create_topic#1: topic_id=<16> partitions=1 replication=1 metadata_offset=24\n"
-        "alter_topic#2: partitions=3 partitions_before=1 metadata_offset=27\n"
+        "create_topic#1: topic_id=<16> partitions=1 replication=1 metadata_offset=25\n"
+        "alter_topic#2: partitions=3 partitions_before=1 metadata_offset=28\n"
         "produce#4: topics={name='t' partitions={error=MESSAGE_TOO_LARGE "
         "error_message='the batch has 2070 bytes; the topic accepts at most 1024 "
         "(max.message.bytes)' "
@@ -162,7 +162,7 @@ START_TEST(topic_grows_and_changes_its_settings)
         "text='largest record batch that is accepted; more than 64MiB counts as 64MiB' "
         "dynamic=true}\n"
         "produce#3: topics={name='t' partitions={partition=2}}\n"
-        "alter_topic#6: partitions=3 partitions_before=3 metadata_offset=28\n"
+        "alter_topic#6: partitions=3 partitions_before=3 metadata_offset=29\n"
         "describe_config#9: UNKNOWN_TOPIC_OR_PARTITION, there is no topic 'u'\n"
         "describe_config#10: INVALID_CONFIG, unknown setting 'no.such.key'\n"
         "alter_topic#8: INVALID_PARTITIONS, topic 't' has 3 partitions; their number can "
@@ -201,7 +201,7 @@ START_TEST(partition_without_a_log_says_so_and_recovers)
     fake_wire_run(w);
     ck_assert_str_eq(
         fake_wire_said(w),
-        "create_topic#1: topic_id=<16> partitions=1 replication=1 metadata_offset=24\n"
+        "create_topic#1: topic_id=<16> partitions=1 replication=1 metadata_offset=25\n"
         "produce#2: topics={name='t' partitions={error=STORAGE_FAILED base_offset=-1 "
         "log_start=-1}}\n"
         "fetch#3: topics={name='t' partitions={error=STORAGE_FAILED high_watermark=-1 "
@@ -353,12 +353,12 @@ START_TEST(records_can_be_given_up)
     fake_wire_run(w);
     ck_assert_str_eq(
         fake_wire_said(w),
-        "trim#3: partitions={log_start=3} metadata_offset=25\n"
-        "trim#4: partitions={log_start=3} metadata_offset=26\n"
-        "trim#5: partitions={error=OFFSET_OUT_OF_RANGE log_start=-1} metadata_offset=27\n"
-        "trim#6: partitions={log_start=5} metadata_offset=28\n"
+        "trim#3: partitions={log_start=3} metadata_offset=26\n"
+        "trim#4: partitions={log_start=3} metadata_offset=27\n"
+        "trim#5: partitions={error=OFFSET_OUT_OF_RANGE log_start=-1} metadata_offset=28\n"
+        "trim#6: partitions={log_start=5} metadata_offset=29\n"
         "trim#7: partitions={partition=1 error=UNKNOWN_TOPIC_OR_PARTITION log_start=-1} "
-        "metadata_offset=29\n"
+        "metadata_offset=30\n"
         "trim#8: UNKNOWN_TOPIC_OR_PARTITION, there is no topic 'u'\n"
         "describe_logs#9: topics={name='t' partitions={log_start=5 high_watermark=5 "
         "log_end=5 bytes=146 segments=1 leader_epoch=1 last_append_ms=1700000000000}}\n");
@@ -399,7 +399,7 @@ START_TEST(settings_change_while_it_runs_and_are_kept)
         "alter_config#3: INVALID_CONFIG, listen cannot change while the broker runs: set "
         "it in the file and restart\n"
         "create_topic#6: TOO_MANY, there are 1 topics and topics.max is 1\n"
-        "create_topic#5: topic_id=<16> partitions=1 replication=1 metadata_offset=59\n"
+        "create_topic#5: topic_id=<16> partitions=1 replication=1 metadata_offset=60\n"
         "alter_config#7: \n");
 }
 END_TEST
