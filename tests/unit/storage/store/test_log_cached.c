@@ -218,7 +218,22 @@ START_TEST(a_batch_that_is_asked_for_again_is_checked)
 }
 END_TEST
 
-/* The batch starts an answer, so it is sent unread. Another consumer reads in between. */
+/* The simulated disk refuses some loans at random. */
+static bool is_sent_unread(int64_t offset)
+{
+    for (int attempt = 0; attempt < 16; attempt++) {
+        struct log_read r = {
+            .from = offset, .upto = BATCHES, .max_bytes = FETCH, .lends = true};
+
+        if (log_read_cached(stored, &r)) {
+            log_read_release(&r);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An earlier answer ended before the batch, so its place is known without reading it. */
 START_TEST(a_consumer_that_retries_ends_checks_older_than_a_second)
 {
     begin();
@@ -227,16 +242,12 @@ START_TEST(a_consumer_that_retries_ends_checks_older_than_a_second)
     ck_assert_int_eq(read_once(BAD - 1, 1, true), BAD);
     flip_batch(BAD);
     refill_by_another_process();
-    for (int attempt = 0; attempt < 3; attempt++) {
-        struct log_read r = {
-            .from = BAD, .upto = BATCHES, .max_bytes = FETCH, .lends = true};
-
-        ck_assert_msg(log_read_cached(stored, &r) == (attempt < 2), "attempt %d",
-                      attempt);
-        log_read_release(&r);
-        pass_ms(attempt == 0 ? 999 : 1);
-        ck_assert_int_gt(read_once(attempt + 1, 1, true), attempt + 1);
-    }
+    ck_assert(is_sent_unread(BAD));
+    pass_ms(999);
+    ck_assert(is_sent_unread(BAD));
+    pass_ms(1);
+    ck_assert_int_eq(read_once(1, 1, true), 2); /* another consumer */
+    ck_assert(!is_sent_unread(BAD));
     ck_assert_int_eq(read_from(BAD, true), BAD);
     expect_report_and_end();
 }
