@@ -155,6 +155,7 @@ static void transactions_add_unknown(struct transactions *t,
         if (l->items[i].producer_id == range.producer_id) {
             if (l->items[i].first > range.first)
                 l->items[i].first = range.first;
+            l->items[i].is_provisional &= range.is_provisional;
             return;
         }
     range_list_add(l, range);
@@ -187,8 +188,25 @@ void transactions_record_loss(struct transactions *t, const struct batch *fill)
 
 void transactions_merge_unknown(struct transactions *t, const struct transactions *from)
 {
-    for (size_t i = from->unknown.begin; i < from->unknown.end; i++)
-        transactions_add_unknown(t, from->unknown.items[i]);
+    for (size_t i = from->unknown.begin; i < from->unknown.end; i++) {
+        struct transaction_range range = from->unknown.items[i];
+
+        range.is_provisional = true;
+        transactions_add_unknown(t, range);
+    }
+}
+
+void transactions_drop_provisional(struct transactions *t)
+{
+    size_t kept;
+
+    if (t == NULL)
+        return;
+    kept = t->unknown.begin;
+    for (size_t i = kept; i < t->unknown.end; i++)
+        if (!t->unknown.items[i].is_provisional)
+            t->unknown.items[kept++] = t->unknown.items[i];
+    t->unknown.end = kept;
 }
 
 void transactions_truncate(struct transactions *t, int64_t offset)
@@ -313,6 +331,17 @@ const struct transaction_range *transactions_first_unknown(const struct transact
                : NULL;
 }
 
+bool transactions_overlap_unknown(const struct transactions *t, int64_t from,
+                                  int64_t upto)
+{
+    if (t == NULL)
+        return false;
+    for (size_t i = range_list_find(&t->unknown, from); i < t->unknown.end; i++)
+        if (t->unknown.items[i].first < upto)
+            return true;
+    return false;
+}
+
 const struct transaction_range *transactions_find_open(const struct transactions *t,
                                                        int64_t producer_id)
 {
@@ -404,6 +433,8 @@ void transactions_write(struct writer *w, const struct transactions *t, int64_t 
     write_u8(w, RANGE_END);
     write_i64(w, t->dropped_end);
     for (size_t i = t->unknown.begin; i < t->unknown.end; i++) {
+        if (t->unknown.items[i].is_provisional)
+            continue;
         write_i64(w, t->unknown.items[i].producer_id);
         write_i64(w, t->unknown.items[i].first);
         write_i64(w, t->unknown.items[i].marker);

@@ -20,6 +20,7 @@ struct transaction_range {
     int64_t marker; /* -1: open */
     int64_t oldest; /* the smallest `first` of all that were open before the marker */
     int16_t producer_epoch; /* of the first batch */
+    bool is_provisional;    /* unknown only while damage lasts; never stored */
 };
 
 /* `items` is the caller's to free; NULL if there are none. */
@@ -40,8 +41,9 @@ void transactions_record_loss(struct transactions *t, const struct batch *fill);
 /* The producer's open transaction has an unknown outcome, and no record from `offset`. */
 void transactions_end_unknown(struct transactions *t, int64_t producer_id,
                               int64_t offset);
-/* Copies the unknown ranges of `from` that `t` lacks. */
+/* Copies the unknown ranges of `from` that `t` lacks, as provisional ones. */
 void transactions_merge_unknown(struct transactions *t, const struct transactions *from);
+void transactions_drop_provisional(struct transactions *t);
 /* The log ends at `offset` now. */
 void transactions_truncate(struct transactions *t, int64_t offset);
 /* Drops committed ranges whose marker is before `committed_end`, and aborted ones whose
@@ -71,6 +73,9 @@ int64_t transactions_dropped_end(const struct transactions *t);
 /* The oldest with an unknown outcome, whose `marker` is the first lost offset; or NULL.
  */
 const struct transaction_range *transactions_first_unknown(const struct transactions *t);
+/* Whether an unknown one has a record or its `marker` in [from, upto). */
+bool transactions_overlap_unknown(const struct transactions *t, int64_t from,
+                                  int64_t upto);
 const struct transaction_range *transactions_find_open(const struct transactions *t,
                                                        int64_t producer_id);
 /* Walks the open ones, oldest first, from and to NULL. */

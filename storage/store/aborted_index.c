@@ -47,6 +47,12 @@ struct aborted_write {
 
 /* ---- writing ---- */
 
+static void aborted_index_settle(struct log *log, const struct segment *s)
+{
+    transactions_settle(producers_transactions(log->producers), 0, s->next);
+    store_mark_dirty(log->store, log);
+}
+
 static void aborted_write_end(struct aborted_write *w)
 {
     struct log *log = w->log;
@@ -56,8 +62,7 @@ static void aborted_write_end(struct aborted_write *w)
     log->index_writes--;
     log->store->aborted_indexes.writes--;
     if (is_written) {
-        transactions_settle(producers_transactions(log->producers), 0, w->segment->next);
-        store_mark_dirty(log->store, log);
+        aborted_index_settle(log, w->segment);
         aborted_index_write_next(log);
     }
     reaper_run(log->store);
@@ -131,15 +136,23 @@ void aborted_index_write_next(struct log *log)
 {
     const struct transactions *table = log_transactions(log);
     const int64_t settled = log->committed < log->flushed ? log->committed : log->flushed;
+    const int64_t dropped_end = transactions_dropped_end(table);
     struct transactions *part;
     struct segment *s;
 
     if (transactions_aborted_count(table, 0) == 0 || !aborted_index_may_write(log))
         return;
-    s = log->segments[log_find_segment(log, transactions_dropped_end(table))];
+    s = log->segments[log_find_segment(log, dropped_end)];
     if (s->base >= log->flushing->base ||
         s->next > transactions_stable_end(table, settled))
         return;
+    /* It has taken the place of a lost file behind it. The first read rebuilds the index.
+     */
+    if (dropped_end > s->base && dropped_end > log->start &&
+        dropped_end > log->compacted.clean_end) {
+        aborted_index_settle(log, s);
+        return;
+    }
     MARK("an aborted index is written");
     part = transactions_copy_aborted(table, s->base, s->next);
     aborted_write_start(log, s, part);
@@ -172,6 +185,10 @@ const struct transactions *aborted_index_get(struct log *log, struct segment *se
 
     if (x == NULL || x->table == NULL)
         return NULL;
+    if (x->rebuild.is_provisional && x->rebuild.gap_changes != log->gap_changes) {
+        aborted_index_evict(all, x);
+        return NULL;
+    }
     x->used_ms = log->store->now.mono_ms;
     TAILQ_REMOVE(&all->list, x, link);
     TAILQ_INSERT_TAIL(&all->list, x, link);
@@ -242,7 +259,7 @@ static void aborted_index_on_rebuilt(struct aborted_rebuild *b, enum status stat
 {
     struct aborted_index *x = container_of(b, struct aborted_index, rebuild);
 
-    if (status == STATUS_OK && aborted_index_may_write(x->log))
+    if (status == STATUS_OK && !b->is_provisional && aborted_index_may_write(x->log))
         aborted_write_start(x->log, x->segment, b->result);
     aborted_index_end_load(x, b->result, status);
 }

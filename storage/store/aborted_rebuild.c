@@ -17,8 +17,10 @@ static void aborted_rebuild_take_batch(struct aborted_rebuild *b,
     const struct transaction_range *open =
         transactions_find_open(b->seen, batch->producer_id);
 
-    if (damage_is_marked_fill(batch))
+    if (damage_is_marked_fill(batch)) {
+        b->is_provisional = true;
         transactions_record_loss(b->seen, batch);
+    }
     if (!batch_is_transactional(batch))
         return;
     if (open != NULL && !batch_is_marker(batch) &&
@@ -60,8 +62,9 @@ static void aborted_rebuild_keep_result(struct aborted_rebuild *b)
             transactions_end_unknown(b->seen, open->producer_id, b->segment->next);
     }
     if (transactions_first_unknown(b->seen) != NULL) {
-        transactions_merge_unknown(table, b->seen);
-        store_mark_dirty(b->log->store, b->log);
+        b->is_provisional = true;
+        if (b->gap_changes == b->log->gap_changes)
+            transactions_merge_unknown(table, b->seen);
     }
     b->result = transactions_copy_aborted(b->seen, b->segment->base, b->segment->next);
 }
@@ -121,8 +124,11 @@ void aborted_rebuild_start(struct aborted_rebuild *b, struct log *log,
                            struct segment *segment)
 {
     MARK("an aborted index is rebuilt");
-    *b = (struct aborted_rebuild){
-        .done = b->done, .log = log, .segment = segment, .at = segment->base};
+    *b = (struct aborted_rebuild){.done = b->done,
+                                  .log = log,
+                                  .segment = segment,
+                                  .at = segment->base,
+                                  .gap_changes = log->gap_changes};
     CHECK(b->at < log->flushed);
     (void)aborted_rebuild_read(b);
 }

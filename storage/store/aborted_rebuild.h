@@ -3,7 +3,7 @@
  *
  * Finds the aborted transactions of a sealed segment by reading it, and what follows it
  * until each of its transactions has ended. Those whose marker is lost are added to the
- * log's table as unknown. */
+ * log's table as unknown, provisionally. */
 #pragma once
 
 #include "storage/store/log_inner.h"
@@ -13,6 +13,8 @@ struct aborted_rebuild {
      * status of a read that failed. */
     void (*done)(struct aborted_rebuild *b, enum status status);
     struct transactions *result; /* the caller's to free; NULL unless the status is OK */
+    bool is_provisional;  /* records were missing: it holds while `gap_changes` does */
+    unsigned gap_changes; /* the log's, at the start */
 
     /* Private. */
     struct log *log;

@@ -244,10 +244,19 @@ static void compactor_note_tombstone(struct compactor *c, int64_t offset)
         c->tombstones_from = offset;
 }
 
-/* True if the segment has damaged records. The run then removes no more tombstones. */
+/* It has damaged records, or records that may be committed although they count as
+ * aborted.
+ */
+static bool compactor_must_spare(const struct log *log, const struct segment *s)
+{
+    return rewrite_must_spare(s) ||
+           transactions_overlap_unknown(log_transactions(log), s->base, s->next);
+}
+
+/* True if the segment is spared. The run then removes no more tombstones. */
 static bool compactor_note_damage(struct compactor *c, const struct segment *s)
 {
-    if (!rewrite_must_spare(s))
+    if (!compactor_must_spare(c->log, s))
         return false;
     if (c->damaged_from > s->base)
         c->damaged_from = s->base;
@@ -490,7 +499,7 @@ static uint32_t choose_group(const struct compactor *c, uint32_t first)
          i++) {
         const struct segment *s = log->segments[i];
 
-        if (rewrite_must_spare(s))
+        if (compactor_must_spare(log, s))
             break;
         list[n++] = (struct compact_segment){s->base, s->next, s->size};
     }
@@ -645,6 +654,10 @@ static enum status compactor_take_read(struct compactor *c, struct log_read *rea
 
     if (st == STATUS_OK && read->bytes == 0)
         st = STATUS_CORRUPT; /* a file's last batch is missing */
+    if (c->step == COMPACTOR_COPIES &&
+        transactions_overlap_unknown(log_transactions(c->log), c->group_base,
+                                     c->group_end))
+        st = STATUS_CORRUPT; /* found by this read */
     c->unfolded = 0;
     compact_transactions_take_aborted(&c->transactions, &read->aborted);
     for (size_t i = 0; i < read->slice_count && st == STATUS_OK; i++)

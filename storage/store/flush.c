@@ -26,8 +26,6 @@ THRESHOLD(BULK_PIECE, 2 * 1024 * 1024, 2 * DISK_ALIGN);
 THRESHOLD(PIECES_MAX, 8, 1);
 THRESHOLD(RESERVE_MIN, 64 * 1024, DISK_ALIGN);
 THRESHOLD(RESERVE_MAX, 64 * 1024 * 1024, DISK_ALIGN);
-/* Failed reads of a segment's last block, one a second, before it may be overwritten. */
-THRESHOLD(TAIL_TRIES, 3, 1);
 
 static void begin_piece(struct flush *f);
 
@@ -649,12 +647,11 @@ static void fill(struct flush *f)
         write_piece(f);
 }
 
-/* The block in which the segment ends must be written again, and cannot be read. Zeros
- * there hide the batches up to the next index entry, too. */
+/* The block in which the segment ends must be written again. Zeros there would hide the
+ * batches up to the next index entry, too, so all of the segment must be trimmed. */
 static bool flush_may_discard_tail(const struct log *log)
 {
-    return log->tail_failures >= TAIL_TRIES &&
-           (log->is_replicated || log->start >= log->flushing->next);
+    return log->tail_failures > 0 && log->start >= log->flushing->next;
 }
 
 static void on_tail_read(struct disk_op *op)

@@ -38,6 +38,7 @@ struct log *log_new(struct store *store, const struct log_id *id,
     log->refs = 1;
     log->held_from = INT64_MAX;
     log->horizon.removable_end = INT64_MAX;
+    log->expired_by = (struct retention_limits){-1, -1};
     log->last_append_ms = -1;
     log->tail_epoch = -1;
     return log;

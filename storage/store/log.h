@@ -34,6 +34,7 @@ struct log_config {
     int64_t segment_ms;
     int64_t retention_bytes;
     int64_t retention_ms;
+    bool is_bytes_agreed, is_ms_agreed; /* that value is the same on all brokers */
     int64_t index_interval_bytes;
     int64_t producer_expiration_ms; /* 0: never */
     /* As the first release did, which kept too much: the newest segment never expires,
@@ -105,10 +106,20 @@ enum trim_verdict {
     TRIM_REFUSED,
 };
 
-/* Whether the log's own retention settings allow deleting the records before `offset`,
- * which lies behind its start and need not be a segment's end. May begin to read batch
- * headers. */
-enum trim_verdict log_verify_trim(struct log *log, int64_t offset);
+/* -1: no limit. */
+struct retention_limits {
+    int64_t ms, bytes;
+};
+
+/* The values, of those that all brokers share, by which the start has last moved. The
+ * settings may have been raised since. Not stored. */
+struct retention_limits log_expired_by(const struct log *log);
+
+/* Whether the log's own retention settings, or the leader's log_expired_by, allow
+ * deleting the records before `offset`, which lies behind its start and need not be a
+ * segment's end. May begin to read batch headers. After TRIM_ALLOWED the caller trims. */
+enum trim_verdict log_verify_trim(struct log *log, int64_t offset,
+                                  struct retention_limits leaders);
 
 /* Retention and compaction touch nothing from `offset` on: it is not committed yet. Nor
  * do they touch transactions that are unfinished there. Nothing is held before the first
@@ -239,10 +250,6 @@ void log_read_release(struct log_read *read);
  * consumers and followers pass (damage.h). Records that cannot be read are not passed:
  * reads end there with STORAGE_FAILED until the disk gives them again. */
 void log_pass_gaps(struct log *log, bool pass);
-
-/* Whether another replica has all committed records. Only then may the write-behind
- * overwrite a last block that it cannot read; otherwise it waits for the disk. */
-void log_set_replicated(struct log *log, bool is_replicated);
 
 /* A reader reports that the batch at `offset` arrived damaged. Its segment is checked
  * again before more of it is sent, and the scrub reads that place at once. Any offset is

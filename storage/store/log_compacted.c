@@ -27,7 +27,7 @@ uint64_t log_clean_bytes(const struct log *log)
     uint64_t bytes = 0;
 
     for (uint32_t i = 0; log->segments[i] != log->flushing &&
-                         log->segments[i]->base < log->compacted.clean_end;
+                         log->segments[i + 1]->base <= log->compacted.clean_end;
          i++)
         bytes += log->segments[i]->size;
     return bytes;

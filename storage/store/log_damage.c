@@ -42,11 +42,6 @@ void log_suspect(struct log *log, int64_t offset)
     scrub_suspect(log, s, offset);
 }
 
-void log_set_replicated(struct log *log, bool is_replicated)
-{
-    log->is_replicated = is_replicated;
-}
-
 static bool log_find_gap(const struct log *log, bool only_unreadable, int64_t *from,
                          int64_t *next)
 {

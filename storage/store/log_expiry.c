@@ -98,8 +98,10 @@ static void log_expire_before(struct log *log, int64_t end, enum deletion_reason
     if (end > log->start && end == log->end)
         MARK("all that a log has is too old");
     log_report_deletion(log, reason, log->start, end);
-    if (end > log->start)
+    if (end > log->start) {
+        log_note_expiry(log);
         log_trim(log, end);
+    }
 }
 
 /* False until the segments that expired during the stop are in the quarantine. A running

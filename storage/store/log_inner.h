@@ -74,6 +74,7 @@ struct log {
     struct horizon horizon;        /* log_set_horizon */
     int64_t wanted_end;            /* of its own horizon (log_own_horizon) */
     struct trim_check *trim_check; /* or NULL (log_verify_trim) */
+    struct retention_limits expired_by;
     struct compacted compacted;
     int64_t last_append_ms;
     struct epochs epochs;
@@ -131,7 +132,7 @@ struct log {
     int64_t repaired_from, repaired_next; /* the offsets that were repaired last */
     int64_t examined_from;                /* repair_examine_again */
     bool passes_gaps;                     /* log_pass_gaps */
-    bool is_replicated;                   /* log_set_replicated */
+    unsigned gap_changes;                 /* log_forget_lost_outcomes */
     bool was_restored;                    /* log_was_restored */
     bool is_flush_paused;                 /* until flush_resume */
     unsigned tail_failures;               /* consecutive failed reads of the last block */
@@ -198,7 +199,13 @@ struct segment *log_segment_after(const struct log *log, const struct segment *s
 void log_replace_segments(struct log *log, struct segment **old, uint32_t count,
                           struct segment *fresh);
 /* Bytes of the sealed segments that begin before `compacted.clean_end`. */
+/* The start moves because of the present retention settings. */
+void log_note_expiry(struct log *log);
 uint64_t log_clean_bytes(const struct log *log);
+/* Damaged records are back: drops what rebuilds of aborted indexes concluded without
+ * them.
+ */
+void log_forget_lost_outcomes(struct log *log);
 /* The log is led here. An unfinished copy gives up what it knew of later offsets. */
 void log_end_copy(struct log *log);
 /* The horizon wants records compacted that lie in the active segment. */

@@ -118,7 +118,14 @@ bool log_read_is_committed(const struct log_read *r, int64_t from, int64_t next)
     for (size_t i = 0; i < r->aborted.count; i++)
         if (r->aborted.items[i].first < next && r->aborted.items[i].marker >= from)
             return false;
-    return r->has_listed_aborted && log_stable_end(r->log) >= next;
+    return r->has_listed_aborted && log_stable_end(r->log) >= next &&
+           !transactions_overlap_unknown(log_transactions(r->log), from, next);
+}
+
+void log_forget_lost_outcomes(struct log *log)
+{
+    log->gap_changes++;
+    transactions_drop_provisional(producers_transactions(log->producers));
 }
 
 bool log_batch_is_aborted(struct log *log, const struct batch *b)

@@ -60,21 +60,21 @@ static const struct trim_check *trim_check_get(struct log *log, int64_t offset,
 /* Records without a usable timestamp count from the segment's last write, which differs
  * between replicas. They contradict no leader. */
 static enum trim_verdict log_judge_age(const struct log *log, const struct segment *s,
-                                       int64_t max_timestamp)
+                                       int64_t max_timestamp, int64_t retention_ms)
 {
     const int64_t time_ms = log_records_time(log, s, max_timestamp);
     const int64_t age_ms = log->store->now.wall_ms - time_ms;
 
-    if (time_ms >= 0 && time_ms < INT64_MAX && age_ms > log->config.retention_ms)
+    if (time_ms >= 0 && time_ms < INT64_MAX && age_ms > retention_ms)
         return TRIM_ALLOWED;
     return time_ms >= 0 && time_ms == max_timestamp &&
-                   age_ms < log->config.retention_ms - CLOCK_TOLERANCE_MS
+                   age_ms < retention_ms - CLOCK_TOLERANCE_MS
                ? TRIM_REFUSED
                : TRIM_UNDECIDED;
 }
 
 static enum trim_verdict log_judge_segment_head(struct log *log, const struct segment *s,
-                                                int64_t offset)
+                                                int64_t offset, int64_t retention_ms)
 {
     const struct index_entry before =
         index_find(&s->index, (uint64_t)(offset - 1 - s->base));
@@ -82,25 +82,26 @@ static enum trim_verdict log_judge_segment_head(struct log *log, const struct se
     struct index_entry after = {.time_before = s->max_timestamp};
 
     (void)index_after(&s->index, before.position, &after);
-    if (log_judge_age(log, s, after.time_before) == TRIM_ALLOWED)
+    if (log_judge_age(log, s, after.time_before, retention_ms) == TRIM_ALLOWED)
         return TRIM_ALLOWED;
     c = trim_check_get(log, offset, before.time_before);
-    return c != NULL ? log_judge_age(log, s, c->max_timestamp) : TRIM_UNDECIDED;
+    return c != NULL ? log_judge_age(log, s, c->max_timestamp, retention_ms)
+                     : TRIM_UNDECIDED;
 }
 
-static enum trim_verdict log_judge_ages(struct log *log, int64_t offset)
+static enum trim_verdict log_judge_ages(struct log *log, int64_t offset,
+                                        int64_t retention_ms)
 {
-    enum trim_verdict verdict =
-        log->config.retention_ms < 0 ? TRIM_REFUSED : TRIM_ALLOWED;
+    enum trim_verdict verdict = retention_ms < 0 ? TRIM_REFUSED : TRIM_ALLOWED;
 
     for (uint32_t i = log_find_segment(log, log->start);
          verdict != TRIM_REFUSED && i < log->segment_count &&
          log->segments[i]->base < offset;
          i++) {
         const struct segment *s = log->segments[i];
-        const enum trim_verdict own = s->next <= offset
-                                          ? log_judge_age(log, s, s->max_timestamp)
-                                          : log_judge_segment_head(log, s, offset);
+        const enum trim_verdict own =
+            s->next <= offset ? log_judge_age(log, s, s->max_timestamp, retention_ms)
+                              : log_judge_segment_head(log, s, offset, retention_ms);
 
         if (own != TRIM_ALLOWED)
             verdict = own;
@@ -109,16 +110,48 @@ static enum trim_verdict log_judge_ages(struct log *log, int64_t offset)
 }
 
 /* Compaction makes the sizes of replicas differ. */
-enum trim_verdict log_verify_trim(struct log *log, int64_t offset)
+static enum trim_verdict log_judge_trim(struct log *log, int64_t offset,
+                                        struct retention_limits r)
 {
-    const int64_t bytes = log->config.retention_bytes;
     enum trim_verdict verdict;
 
-    CHECK(offset > log->start && offset <= log->end);
-    if (bytes >= 0 && log_bytes_from(log, offset, (size_t)bytes) >= (size_t)bytes)
+    if (r.bytes >= 0 && log_bytes_from(log, offset, (size_t)r.bytes) >= (size_t)r.bytes)
         return TRIM_ALLOWED;
-    verdict = log_judge_ages(log, offset);
-    return verdict == TRIM_REFUSED && bytes >= 0 && log->compacted.sparse_end > offset
+    verdict = log_judge_ages(log, offset, r.ms);
+    return verdict == TRIM_REFUSED && r.bytes >= 0 && log->compacted.sparse_end > offset
                ? TRIM_UNDECIDED
                : verdict;
+}
+
+enum trim_verdict log_verify_trim(struct log *log, int64_t offset,
+                                  struct retention_limits leaders)
+{
+    const struct retention_limits own = {log->config.retention_ms,
+                                         log->config.retention_bytes};
+    enum trim_verdict by_own, by_leaders;
+
+    CHECK(offset > log->start && offset <= log->end);
+    by_own = log_judge_trim(log, offset, own);
+    if (by_own == TRIM_ALLOWED) {
+        log_note_expiry(log);
+        return TRIM_ALLOWED;
+    }
+    by_leaders = log_judge_trim(log, offset, leaders);
+    if (by_leaders == TRIM_ALLOWED)
+        log->expired_by = leaders;
+    return by_leaders == TRIM_REFUSED ? by_own : by_leaders;
+}
+
+void log_note_expiry(struct log *log)
+{
+    const struct log_config *c = &log->config;
+
+    log->expired_by =
+        (struct retention_limits){c->is_ms_agreed ? c->retention_ms : -1,
+                                  c->is_bytes_agreed ? c->retention_bytes : -1};
+}
+
+struct retention_limits log_expired_by(const struct log *log)
+{
+    return log->expired_by;
 }

@@ -477,7 +477,7 @@ bool quarantine_log(struct log *log, enum deletion_reason reason)
 
     if (log->start == log->end)
         return true;
-    if ((log->dirty || log->synced_by > s->syncs_done) &&
+    if ((log->dirty || log->synced_by > s->syncs_done) && log->tail_failures == 0 &&
         store_admit(s) != STATUS_DISK_FULL) {
         s->wants_cycle = true;
         return false;

@@ -29,8 +29,9 @@ bool quarantine_tail(struct log *log, int64_t from, enum deletion_reason reason)
 int64_t quarantine_segments(struct log *log, int64_t end, enum deletion_reason reason);
 
 /* Before store_log_delete or store_log_restart: false until all of the log is durable in
- * its segment files; call again. After true the caller must delete or restart the log at
- * once, and its directory goes to the quarantine, also if the process crashes first. */
+ * its segment files, unless these cannot be written; call again. After true the caller
+ * must delete or restart the log at once, and its directory goes to the quarantine, also
+ * if the process crashes first. */
 bool quarantine_log(struct log *log, enum deletion_reason reason);
 
 /* The same without a wait: records that are not in segment files yet are not kept. */

@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 #include "proto/record/marker.h"
 #include "storage/store/log_invariant.h"
 #include "storage/store/scrub.h"
@@ -11,6 +12,10 @@
 
 #include <stdlib.h>
 #include <string.h>
+
+/* After so many failed reads of its last block, a segment is not expected to be sealed.
+ */
+THRESHOLD(TAIL_TRIES, 3, 1);
 
 static struct gap *repair_find_gap(const struct segment *s, int64_t from, int64_t next)
 {
@@ -55,6 +60,8 @@ static enum status repair_choose(struct log *log, int64_t after, struct segment 
     if (*gap == NULL)
         return STATUS_NOT_FOUND;
     if ((*gap)->from < log->repaired_next && (*gap)->next > log->repaired_from)
+        return STATUS_CORRUPT;
+    if (*s == log->flushing && log->tail_failures >= TAIL_TRIES)
         return STATUS_CORRUPT;
     if (*s == log_active(log)) {
         log_add_segment(log, log->end);
@@ -185,6 +192,7 @@ static void repair_shrink_gap(struct repair *r, struct gap *gap)
         r->log->repaired_from = r->from;
     r->log->repaired_next = r->next;
     r->log->compact_after_ms = 0; /* compaction may have waited for this */
+    log_forget_lost_outcomes(r->log);
     log_suspect(r->log, r->from); /* the scrub reads it back */
     DEBUG_INVARIANT(log_invariant, r->log);
 }

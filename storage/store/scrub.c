@@ -238,6 +238,16 @@ static void step_over(struct scrub *u, int64_t size)
         u->position = known;
 }
 
+static void scrub_note_intact_batch(struct scrub *u, const struct batch *b)
+{
+    struct damage *d = &u->segment->damage;
+    const uint32_t gaps = d->gap_count;
+
+    u->is_in_old_gap = !PLANT(62) && damage_note_batch(d, u->position, b);
+    if (u->is_in_old_gap || d->gap_count < gaps)
+        log_forget_lost_outcomes(u->log);
+}
+
 /* One batch of what was read; false if more of it must be read first. */
 static bool look_at_batch(struct scrub *u, struct bytes data, bool file_ends)
 {
@@ -267,8 +277,7 @@ static bool look_at_batch(struct scrub *u, struct bytes data, bool file_ends)
     u->jump = (struct gap){.position = u->position, .from = u->next};
     if (u->in_gap)
         close_gap(u, b.base_offset);
-    u->is_in_old_gap =
-        !PLANT(62) && damage_note_batch(&u->segment->damage, u->position, &b);
+    scrub_note_intact_batch(u, &b);
     u->position += b.size;
     u->next = batch_next_offset(&b);
     return true;

@@ -36,7 +36,13 @@ struct horizon log_horizon(const struct log *log)
     return log->horizon;
 }
 
-enum trim_verdict log_verify_trim(struct log *log, int64_t offset)
+struct retention_limits log_expired_by(const struct log *log)
+{
+    return (struct retention_limits){-1, -1};
+}
+
+enum trim_verdict log_verify_trim(struct log *log, int64_t offset,
+                                  struct retention_limits leaders)
 {
     const enum trim_verdict verdict = log->store->disk->media->mood.trims;
 
@@ -48,11 +54,7 @@ bool log_first_unreadable(const struct log *log, int64_t *from, int64_t *next)
     return log->store->disk->media->mood.unreadable && log_first_gap(log, from, next);
 }
 
-void log_set_replicated(struct log *log, bool is_replicated)
-{
-}
-
 bool log_was_restored(const struct log *log)
 {
-    return false;
+    return log->was_restored;
 }

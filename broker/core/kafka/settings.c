@@ -95,17 +95,23 @@ struct kafka_setting kafka_topic_setting(struct kafka_call *c, const struct topi
                               .below_source = source_of(&origins[key])};
     char scratch[96];
 
+    s.source = own ? KAFKA_SOURCE_TOPIC : source_of(&config->topic_origins[key]);
     if (key >= TOPIC_TEXT_FIRST) {
         s.below_value = "";
         s.value = kafka_format(
             c, "%s", topic_setting(topic, &config->topic_defaults, key, scratch));
     } else {
+        const int64_t value =
+            image_topic_value(c->node->image, config, c->node->o.node_id, topic, key);
+
         s.below_value = number(c, &row->quantity, topic_value(NULL, below, key), 1);
-        s.value = number(
-            c, &row->quantity,
-            image_topic_value(c->node->image, config, c->node->o.node_id, topic, key), 1);
+        s.value = number(c, &row->quantity, value, 1);
+        /* Another broker's default keeps more. */
+        if (value != topic_value(topic, &config->topic_defaults, key)) {
+            s.below_value = s.value;
+            s.source = s.below_source = KAFKA_SOURCE_CLUSTER;
+        }
     }
-    s.source = own ? KAFKA_SOURCE_TOPIC : source_of(&config->topic_origins[key]);
     return s;
 }
 

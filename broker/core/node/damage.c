@@ -183,9 +183,6 @@ void node_see_damage(struct node *n, struct topic *topic, int32_t number)
     bool damaged =
         p->log != NULL && p->machine == NULL && log_first_gap(p->log, &from, &next);
 
-    if (p->log != NULL)
-        log_set_replicated(p->log, p->machine == NULL &&
-                                       others_in_sync(n, &topic->partitions[number]));
     if (!damaged) {
         if (p->damaged_ms > 0)
             forget(n, topic, number);

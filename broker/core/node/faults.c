@@ -62,7 +62,7 @@ struct log *node_open_log(struct node *n, struct topic *topic, int32_t number,
         node_log(
             n, LOG_LEVEL_WARN, "log_restored",
             "the log of %s/%d has segment files from before its last compaction: it is "
-            "compacted again, and its aborted transactions are looked up anew",
+            "compacted again or, if it may lack tombstones, copied from its leader",
             topic->name, number);
     if (*why == before)
         return before ? NULL : log;

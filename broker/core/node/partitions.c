@@ -51,6 +51,13 @@ static int64_t node_topic_value(const struct node *n, const struct topic *topic,
     return image_topic_value(n->image, n->o.config, n->o.node_id, topic, key);
 }
 
+static bool node_value_is_agreed(const struct node *n, const struct topic *topic,
+                                 enum topic_key key)
+{
+    return node_level(n) >= LEVEL_OF_DELETION_SETTINGS ||
+           (topic->config.set >> key & 1) != 0;
+}
+
 struct log_config node_log_config(const struct node *n, const struct topic *topic)
 {
     const int64_t policy = node_topic_value(n, topic, TOPIC_KEY_CLEANUP_POLICY);
@@ -63,6 +70,8 @@ struct log_config node_log_config(const struct node *n, const struct topic *topi
         .retention_bytes =
             deletes ? node_topic_value(n, topic, TOPIC_KEY_RETENTION_BYTES) : -1,
         .retention_ms = deletes ? node_topic_value(n, topic, TOPIC_KEY_RETENTION_MS) : -1,
+        .is_bytes_agreed = node_value_is_agreed(n, topic, TOPIC_KEY_RETENTION_BYTES),
+        .is_ms_agreed = node_value_is_agreed(n, topic, TOPIC_KEY_RETENTION_MS),
         .index_interval_bytes =
             node_topic_value(n, topic, TOPIC_KEY_INDEX_INTERVAL_BYTES),
         .producer_expiration_ms = config_number(n->o.config, CONFIG_PRODUCER_EXPIRATION),

@@ -45,8 +45,8 @@ void node_report_replica_problems(struct node *n, const struct topic *topic,
     node_name_partition(place, topic, p->number);
     if (keeps)
         problem_begin(n, PROBLEM_DELETION_REFUSED, place,
-                      "broker %d has deleted offsets %" PRId64 " to %" PRId64,
-                      p->leader_id, log_start(p->log), p->refused_start - 1);
+                      "offsets %" PRId64 " to %" PRId64, log_start(p->log),
+                      p->refused_start - 1);
     else
         problem_end(n, PROBLEM_DELETION_REFUSED, place);
     if (unknown != NULL)

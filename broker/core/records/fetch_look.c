@@ -207,6 +207,7 @@ static void look_for_replica(struct node *n, struct fetch_group *g,
     part->upto = log_end(p->log);
     part->sparse_end = log_sparse_end(p->log);
     part->horizon = log_horizon(p->log);
+    part->expired_by = log_expired_by(p->log);
 }
 
 /* ---- consumers -----------------------------------------------------------------------

@@ -188,7 +188,6 @@ static void leave_role(struct partition *p)
     enum role role = p->role;
 
     p->role = ROLE_NONE;
-    p->refused_start = 0;
     if (role == ROLE_LEADER) {
         leader_free(p->leader);
         p->leader = NULL;

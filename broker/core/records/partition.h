@@ -101,7 +101,8 @@ struct partition {
     enum status fault;
     int64_t retry_ms;  /* without a log: when it is tried again */
     int64_t start_due; /* records before it were given up and must go; 0: none */
-    /* A follower: its leader's log start, which its own settings contradict; 0: none. */
+    /* A leader's log start that this replica has refused, even if it leads now; 0: none.
+     */
     int64_t refused_start, refused_ms;
     bool has_problems;  /* node/replica_problems.c */
     int64_t fault_ms;   /* without a log: since when */

@@ -27,6 +27,7 @@ static bool plan(struct node *n, struct fetch *f, const Leat__ReplicaFetchReques
         part->offset = in->offset;
         part->durable = in->durable;
         part->own_horizon = (struct horizon){in->removable_end, in->wanted_end};
+        part->expired_by = (struct retention_limits){-1, -1};
         part->got_bad_batch = in->got_bad_batch;
         part->doubts_producers = in->doubts_producers;
         part->leader_epoch = in->leader_epoch;
@@ -49,6 +50,8 @@ static void add_result(const struct fetch_part *part, Leat__ReplicaFetchResult *
     out->clean_end = part->clean_end;
     out->removable_end = part->horizon.removable_end;
     out->wanted_end = part->horizon.wanted_end;
+    out->expired_by_ms = (uint64_t)part->expired_by.ms + 1;
+    out->expired_by_bytes = (uint64_t)part->expired_by.bytes + 1;
     out->batch_bytes = (uint32_t)part->read.bytes;
     if ((!part->status || part->status == STATUS_OFFSET_OUT_OF_RANGE) && part->diverges) {
         out->diverging_epoch = part->diverging_epoch;

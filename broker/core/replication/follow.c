@@ -268,6 +268,8 @@ static bool has_missed_deletions(const struct following *g,
     const struct log *log = g->partition->log;
     const bool is_new = !g->validated || r->buried_end != g->buried_end;
 
+    if (log_was_restored(log) && log_buried_end(log) > log_start(log))
+        return true;
     if (log_end(log) == log_start(log) || log_end(log) >= r->buried_end)
         return false;
     if (is_new && transactions_open_count(log_transactions(log)) > 0)
@@ -345,9 +347,10 @@ static bool follow_lacks_format(const struct log *log, struct bytes data)
     return false;
 }
 
-/* The leader's word does not suffice: a trim in the metadata, or retention as it is set
- * here, must allow that the records before `upto` go. */
-static bool follow_may_trim(struct following *g, int64_t upto)
+/* The leader's word does not suffice: a trim in the metadata, or retention by this log's
+ * records and this broker's clock, must allow that the records before `upto` go. */
+static bool follow_may_trim(struct following *g, const Leat__ReplicaFetchResult *r,
+                            int64_t upto)
 {
     const struct node *n = g->fetcher->all->node;
     struct partition *p = g->partition;
@@ -358,7 +361,10 @@ static bool follow_may_trim(struct following *g, int64_t upto)
         return true;
     if (n->now.mono_ms < g->trim_retry_ms)
         return false;
-    verdict = log_verify_trim(p->log, upto);
+    verdict =
+        log_verify_trim(p->log, upto,
+                        (struct retention_limits){(int64_t)(r->expired_by_ms - 1),
+                                                  (int64_t)(r->expired_by_bytes - 1)});
     if (verdict == TRIM_ALLOWED)
         return true;
     MARK("follower keeps what its leader has deleted");
@@ -371,12 +377,14 @@ static bool follow_may_trim(struct following *g, int64_t upto)
     return false;
 }
 
-static void follow_start(struct following *g, int64_t start)
+static void follow_start(struct following *g, const Leat__ReplicaFetchResult *r)
 {
     struct partition *p = g->partition;
-    int64_t upto = start < p->high_watermark ? start : p->high_watermark;
+    int64_t upto = r->log_start < p->high_watermark ? r->log_start : p->high_watermark;
 
-    if (p->machine != NULL || upto <= log_start(p->log) || !follow_may_trim(g, upto))
+    if (upto <= log_start(p->log))
+        p->refused_start = 0;
+    if (p->machine != NULL || upto <= log_start(p->log) || !follow_may_trim(g, r, upto))
         return;
     follow_check_before_deletion(g);
     CHECK(g->validated);
@@ -479,7 +487,7 @@ void following_take(struct following *g, const Leat__ReplicaFetchResult *r,
         log_set_horizon(p->log, (struct horizon){r->removable_end, r->wanted_end});
         partition_matches(p);
         partition_told(p, r->high_watermark);
-        follow_start(g, r->log_start);
+        follow_start(g, r);
         pay(g, data.len);
         fetchers_durable(g->fetcher->all, p);
     }

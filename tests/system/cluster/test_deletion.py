@@ -61,6 +61,18 @@ class Deletion(ClusterTest):
         self.c.ask("config", "unset", "retention.ms", "-b", node.public)
         until(lambda: self.count("t") == 0 and "settings_differ" not in self.problems())
 
+    def test_a_purge_reaches_a_replica_that_was_down(self):
+        self.begin("--cluster.id", LEVEL_3_CLUSTER)
+        self.fill("t")
+        self.c.node(3).stop()
+        self.c.ask("topic", "set", "t", "retention.ms=1s", "-y")
+        until(lambda: self.count("t") == 0)
+        self.c.ask("topic", "unset", "t", "retention.ms", "-y")
+        self.c.node(3).start()
+        until(lambda: self.c.in_sync("t"))
+        self.let_lead(self.c.node(3), "t")
+        self.assertEqual(self.count("t"), 0)
+
     def test_below_level_4_followers_keep_what_their_leader_deletes(self):
         self.begin("--retention.ms", "-1", "--cluster.id", LEVEL_3_CLUSTER)
         self.fill("t")
@@ -69,6 +81,7 @@ class Deletion(ClusterTest):
         until(lambda: "deletion_refused" in self.problems())
         self.let_lead(self.c.node(1), "t")
         self.assertEqual(self.count("t"), RECORDS)
+        self.assertIn("deletion_refused", self.problems())
         self.let_lead(self.c.node(3), "t")
         self.c.ask("topic", "trim", "t", "--before", str(RECORDS), "-y")
         self.let_lead(self.c.node(2), "t")

@@ -3,6 +3,7 @@
  *
  * The index of aborted transactions beside each segment, and outcomes that are lost. */
 #include "proto/base/memory.h"
+#include "storage/store/repair.h"
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
@@ -19,6 +20,7 @@ static void setup(void)
 {
     t = table_open(1, 4096);
     t->scene.logs[0].keyed = false;
+    t->scene.config.retention_ms = -1;
     table_restart(t);
 }
 
@@ -289,8 +291,8 @@ START_TEST(segments_from_before_a_compaction_keep_their_aborts)
 }
 END_TEST
 
-/* Damages the marker at this offset of the first segment, and lets readers pass it. */
-static void lose_marker(int64_t offset)
+/* Damages the marker at this offset of the first segment, or undoes that. */
+static void flip_marker(int64_t offset)
 {
     const uint64_t round =
         (t->log->segments[0]->size / (uint64_t)t->log->segments[0]->next) * 2;
@@ -299,19 +301,25 @@ static void lose_marker(int64_t offset)
                            (uint64_t)(offset + 1) / 2 * round - 2, 1));
     log_suspect(t->log, offset);
     scene_drain(&t->scene);
+}
+
+static void lose_marker(int64_t offset)
+{
+    flip_marker(offset);
     ck_assert(log_first_gap(t->log, &(int64_t){0}, &(int64_t){0}));
     log_pass_gaps(t->log, true);
 }
 
-static struct log *copy_log(void)
+/* Copies the scene's log `from` to the next one. */
+static struct log *copy_log(unsigned from)
 {
-    struct log *copy = scene_log(&t->scene, 1);
+    struct log *copy = scene_log(&t->scene, from + 1);
 
     while (log_end(copy) < log_end(t->log)) {
         struct log_read read;
         struct batch b;
 
-        scene_read(&t->scene, 0, log_end(copy), log_end(t->log), 1, &read);
+        scene_read(&t->scene, from, log_end(copy), log_end(t->log), 1, &read);
         ck_assert(
             !batch_parse((struct bytes){read.slices[0].data, read.slices[0].len}, &b));
         log_append_replica(copy, &b, read.slices[0].data, t->scene.now.wall_ms);
@@ -330,7 +338,7 @@ START_TEST(a_copy_takes_no_outcome_from_the_next_transaction)
     write_rounds();
     table_restart(t);
     lose_marker(record + 1);
-    copy = copy_log();
+    copy = copy_log(0);
     scene_settle(&t->scene);
     if (_i >= 2) {
         scene_crash(&t->scene, SIMDISK_POWER);
@@ -341,6 +349,7 @@ START_TEST(a_copy_takes_no_outcome_from_the_next_transaction)
         log_suspect(copy, record + 1);
         scene_drain(&t->scene);
         log_pass_gaps(copy, true);
+        ck_assert_int_eq(is_skipped(copy_log(1), record, 0), _i % 2);
     }
     ck_assert_int_eq(is_skipped(copy, record, 0), _i % 2);
     ck_assert_int_eq(is_skipped(copy, record + 2, 0), !(_i % 2));
@@ -351,17 +360,99 @@ START_TEST(a_copy_takes_no_outcome_from_the_next_transaction)
 }
 END_TEST
 
-START_TEST(a_rebuild_reports_a_transaction_whose_marker_is_lost)
+static void on_repaired(struct repair *r, enum status status)
+{
+    ck_assert_int_eq(status, STATUS_OK);
+}
+
+/* The marker returns while the store runs, or while it is closed. */
+START_TEST(an_outcome_is_unknown_only_while_its_marker_is_lost)
 {
     write_rounds();
     lose_marker(1);
+    ck_assert(!disk_remove(t->scene.disk, index_path(0)));
     for (int again = 0; again < 2; again++) {
-        ck_assert(!disk_remove(t->scene.disk, index_path(0)));
         ck_assert(is_skipped(t->log, 0, 0));
         ck_assert_int_eq(transactions_first_unknown(log_transactions(t->log))->marker, 1);
-        table_commit(t, 31);
+        table_commit(t, again ? 12 : 31);
     }
     ck_assert(is_skipped(t->log, 2, 0) && !is_skipped(t->log, 4, 0));
+    if (_i == 1)
+        table_restart(t);
+    flip_marker(1);
+    ck_assert_ptr_null(transactions_first_unknown(log_transactions(t->log)));
+    expect_outcomes();
+}
+END_TEST
+
+/* The transaction begins in the first segment, and loses its marker in the second. */
+START_TEST(compaction_keeps_records_whose_outcome_is_unknown)
+{
+    uint64_t size;
+
+    while (t->log->segment_count < 2)
+        table_append_record(t, 1, 0, 500);
+    table_append_marker(t, 1, true);
+    const uint64_t marker_end = t->log->segments[1]->size;
+    const int64_t marker = log_end(t->log) - 1;
+
+    write_rounds();
+    size = t->log->segments[0]->size;
+    t->scene.logs[0].keyed = true;
+    ck_assert(simdisk_flip(t->scene.sim, segment_path(1), marker_end - 2, 1));
+    ck_assert(!disk_remove(t->scene.disk, index_path(0)));
+    table_restart(t);
+    log_suspect(t->log, marker);
+    scene_drain(&t->scene);
+    log_pass_gaps(t->log, true);
+    table_commit(t, 15);
+    ck_assert_uint_gt(t->runs, 0);
+    ck_assert_uint_eq(t->log->segments[0]->size, size);
+    ck_assert(is_skipped(t->log, 0, 1));
+}
+END_TEST
+
+/* After a repair, the first segment also covers the offsets of the second. */
+START_TEST(a_segment_that_has_replaced_a_lost_file_keeps_its_aborts)
+{
+    struct repair repair = {.done = on_repaired};
+    uint64_t len;
+
+    table_append_record(t, 0, 0, 500);
+    table_append_marker(t, 0, false);
+    while (t->log->segment_count < 4) {
+        table_append_record(t, 0, 0, 500);
+        table_append_marker(t, 0, true);
+    }
+    table_commit(t, 12);
+    const void *file = simdisk_peek(t->scene.sim, segment_path(1), &len);
+    uint8_t *lost = memcpy(must_alloc(len), file, len);
+
+    ck_assert(!disk_remove(t->scene.disk, segment_path(1)));
+    table_restart(t);
+    log_suspect(t->log, t->log->segments[0]->next - 1);
+    scene_drain(&t->scene);
+    ck_assert(!repair_start(&repair, t->log, 0, (struct bytes){lost, len}));
+    scene_drain(&t->scene);
+    free(lost);
+    write_rounds();
+    ck_assert(is_skipped(t->log, 0, 0) && !is_skipped(t->log, 2, 0));
+}
+END_TEST
+
+START_TEST(a_merge_with_dirty_records_before_a_crash_is_no_restore)
+{
+    t->scene.logs[0].keyed = true;
+    table_restart(t);
+    write_rounds();
+    table_commit(t, 15);
+    const struct segment *last =
+        t->log->segments[log_find_segment(t->log, log_clean_end(t->log) - 1)];
+    const uint64_t bytes = log_clean_bytes(t->log);
+
+    t->log->compacted.clean_end =
+        last->next - 1; /* as in the checkpoint before the run */
+    ck_assert_uint_eq(log_clean_bytes(t->log), bytes - last->size);
 }
 END_TEST
 
@@ -401,7 +492,10 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_read_of_headers_knows_the_outcomes, 0, 2);
     tcase_add_loop_test(tc, segments_from_before_a_compaction_keep_their_aborts, 0, 2);
     tcase_add_loop_test(tc, a_copy_takes_no_outcome_from_the_next_transaction, 0, 4);
-    tcase_add_test(tc, a_rebuild_reports_a_transaction_whose_marker_is_lost);
+    tcase_add_loop_test(tc, an_outcome_is_unknown_only_while_its_marker_is_lost, 0, 2);
+    tcase_add_test(tc, compaction_keeps_records_whose_outcome_is_unknown);
+    tcase_add_test(tc, a_segment_that_has_replaced_a_lost_file_keeps_its_aborts);
+    tcase_add_test(tc, a_merge_with_dirty_records_before_a_crash_is_no_restore);
     tcase_add_loop_test(tc, a_rebuild_notices_a_marker_that_is_missing_without_damage, 0,
                         2);
 }

@@ -2,6 +2,8 @@
  *
  *
  * Read errors are retried and forgotten: they hide no record and stop no store. */
+#include "storage/store/quarantine.h"
+#include "storage/store/repair.h"
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
 #include "tests/unit/storage/store/store_scene.h"
@@ -119,25 +121,32 @@ START_TEST(the_only_copy_of_an_unreadable_last_block_is_not_overwritten)
 }
 END_TEST
 
-START_TEST(an_unreadable_last_block_is_given_up_if_replicated_or_trimmed)
+START_TEST(an_unreadable_last_block_needs_a_copy_or_a_trim_of_its_segment)
 {
-    if (_i == 0)
-        log_set_replicated(stored, true);
     append_behind_unreadable_block();
-    if (_i == 1) {
-        scene_trim(&s, 0, stored->flushed);
-        scene_pass_seconds(&s, 2);
-        ck_assert_int_lt(stored->flushed, stored->end); /* newer records are at risk */
-        scene_trim(&s, 0, stored->end);
-        scene_append(&s, 0, 1, 100);
-    }
+    scene_pass_seconds(&s, 25);
+    ck_assert_int_eq(repair_prepare(stored, 0, &(struct repair_range){0}),
+                     STATUS_CORRUPT);
+    scene_trim(&s, 0, stored->flushed);
+    scene_pass_seconds(&s, 2);
+    ck_assert_int_lt(stored->flushed, stored->end); /* newer records are at risk */
+    scene_trim(&s, 0, stored->end);
+    scene_append(&s, 0, 1, 100);
     scene_pass_seconds(&s, 6);
     ck_assert_int_eq(stored->flushed, stored->end);
-    simdisk_refuse_reads(s.sim, NULL, 0, 0);
-    store_scrub(s.store, INT32_MAX);
-    scene_pass_seconds(&s, 12);
-    ck_assert_int_eq(has_gap(), _i == 0);
+    ck_assert(!has_gap());
     ck_assert_int_eq(read_status(stored->end - 1), STATUS_OK);
+}
+END_TEST
+
+START_TEST(a_log_with_an_unreadable_last_block_can_be_given_up)
+{
+    append_behind_unreadable_block();
+    ck_assert(quarantine_log(stored, DELETION_DAMAGED));
+    scene_delete(&s, 0);
+    scene_append(&s, 1, 1, 100);
+    scene_flush(&s);
+    ck_assert_int_eq(scene_log(&s, 1)->flushed, 1);
 }
 END_TEST
 
@@ -170,7 +179,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, an_unreadable_index_is_rebuilt);
     tcase_add_loop_test(tc, the_only_copy_of_an_unreadable_last_block_is_not_overwritten,
                         0, 2);
-    tcase_add_loop_test(tc, an_unreadable_last_block_is_given_up_if_replicated_or_trimmed,
-                        0, 2);
+    tcase_add_test(tc, an_unreadable_last_block_needs_a_copy_or_a_trim_of_its_segment);
     tcase_add_test(tc, the_scrub_ends_its_pass_although_the_log_grows_faster);
+    tcase_add_test(tc, a_log_with_an_unreadable_last_block_can_be_given_up);
 }

@@ -16,10 +16,12 @@ enum { MINUTE_MS = 60 * 1000, RECORDS = 200 };
 
 static struct scene s;
 static struct log *stored;
+static struct retention_limits leaders;
 
 static void fill(int64_t timestamp_shift_ms)
 {
     scene_begin(&s, 1);
+    leaders = (struct retention_limits){-1, -1};
     s.config.retention_ms = -1;
     s.config.index_interval_bytes = 16 * 1024;
     for (int n = 0; n < RECORDS; n++) {
@@ -45,11 +47,26 @@ static void retain_from(int64_t offset)
 
 static enum trim_verdict verify(int64_t offset)
 {
-    (void)log_verify_trim(stored, offset);
-    (void)log_verify_trim(stored, offset);
+    (void)log_verify_trim(stored, offset, leaders);
+    (void)log_verify_trim(stored, offset, leaders);
     scene_drain(&s);
-    return log_verify_trim(stored, offset);
+    return log_verify_trim(stored, offset, leaders);
 }
+
+START_TEST(a_retention_that_was_raised_since_still_counts_and_is_passed_on)
+{
+    fill(0);
+    s.config.is_ms_agreed = _i;
+    retain_from(10);
+    ck_assert_int_eq(verify(10), TRIM_ALLOWED);
+    ck_assert_int_eq(log_expired_by(stored).ms, _i ? s.config.retention_ms : -1);
+    leaders.ms = (RECORDS - 50) * MINUTE_MS - MINUTE_MS / 2;
+    ck_assert_int_eq(verify(60), TRIM_REFUSED);
+    ck_assert_int_eq(verify(50), TRIM_ALLOWED);
+    ck_assert_int_eq(log_expired_by(stored).ms, leaders.ms);
+    scene_end(&s);
+}
+END_TEST
 
 START_TEST(a_trim_by_age_is_verified_to_the_record)
 {
@@ -164,4 +181,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, what_expires_at_a_start_without_a_witness_is_quarantined, 0,
                         STARTS);
     tcase_add_test(tc, a_segment_that_stands_for_a_lost_file_has_the_time_of_the_next);
+    tcase_add_loop_test(
+        tc, a_retention_that_was_raised_since_still_counts_and_is_passed_on, 0, 2);
 }
