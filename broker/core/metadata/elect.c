@@ -418,6 +418,13 @@ static bool is_awaited(const struct draft *d, const struct elect_rules *r)
     return false;
 }
 
+/* More than min_in_sync are eligible only if they failed together (draft_leave). A single
+ * one that has restarted may be an old copy. */
+static bool draft_needs_two_logs(const struct draft *d, const struct elect_rules *r)
+{
+    return (int32_t)d->p.eligible_count > r->min_in_sync && is_awaited(d, r);
+}
+
 /* The first eligible one without a doubt. Else the one whose log goes furthest: a single
  * disk that lost its newest write does not overwrite what the others have. `*wait`: there
  * is somebody, but better ones may come, or a new controller has yet to hear who is in
@@ -455,14 +462,15 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
     /* Two logs reveal one old copy, unless both were torn. */
     *wait = unheard || (best != NULL && r->patient && is_awaited(d, r) &&
                         (compared < 2 || !has_restart));
-    id = best == NULL ? -1 : best->node_id;
+    id =
+        best == NULL || (compared < 2 && draft_needs_two_logs(d, r)) ? -1 : best->node_id;
     if (id >= 0 && !*wait && !PLANT(30))
         id = draft_choose_continuation(d, r, id, wait);
     if (unheard)
         MARK("nobody leads until all were heard who could");
     if (!unheard && *wait)
         MARK("nobody leads until a doubt is settled");
-    if (!*wait && best != NULL)
+    if (!*wait && id >= 0)
         MARK("the best of the doubtful leads");
     return *wait ? -1 : id;
 }

@@ -92,22 +92,50 @@ START_TEST(one_replica_that_was_heard_keeps_the_partition_online)
 }
 END_TEST
 
-START_TEST(an_only_replica_with_a_torn_journal_leads_at_once)
+/* It starts again, and reports that its log of the partition may be incomplete. */
+static void restart_in_doubt(int32_t id, bool is_torn)
 {
-    Leat__RegisterBrokerRequest q = scene_registration(2);
+    Leat__RegisterBrokerRequest q = scene_registration(id);
     Leat__ReplicaFault doubt = LEAT__REPLICA_FAULT__INIT, *list = &doubt;
     Leat__BrokerHeartbeatRequest beat;
 
-    scene_create("t", 1, IDS(2));
-    q.doubtful = doubt.doubtful = true;
-    scene_ask(2, RPC_REGISTER_BROKER, &q);
+    q.doubtful = is_torn;
+    doubt.doubtful = true;
+    doubt.is_restart = !is_torn;
+    scene_ask(id, RPC_REGISTER_BROKER, &q);
     doubt.topic_id = (ProtobufCBinaryData){UUID_BYTES, scene_topic("t")->id.id};
-    beat = scene_heartbeat(2);
+    beat = scene_heartbeat(id);
     beat.faults = &list;
     beat.n_faults = 1;
     beat.has_all_tails = true;
-    scene_ask(2, RPC_BROKER_HEARTBEAT, &beat);
+    scene_ask(id, RPC_BROKER_HEARTBEAT, &beat);
+    for (int ms = 0; !is_torn && ms < 40000; ms += SESSION_MS / 4) {
+        fake_wire_pass_ms(controller, SESSION_MS / 4);
+        scene_ask(id, RPC_BROKER_HEARTBEAT, &beat);
+    }
+}
+
+START_TEST(an_only_replica_with_a_torn_journal_leads_at_once)
+{
+    scene_create("t", 1, IDS(2));
+    restart_in_doubt(2, true);
     ck_assert_int_eq(partition(0)->leader, 2);
+}
+END_TEST
+
+/* Its volume may be an older copy. */
+START_TEST(one_of_the_replicas_that_failed_together_does_not_lead_alone)
+{
+    scene_create("t", 1, IDS(2, 3, 4));
+    fake_wire_pass_ms(controller, SESSION_MS);
+    restart_in_doubt(2, false);
+    ck_assert_int_eq(partition(0)->leader, -1);
+    if (_i == 0)
+        scene_join(3);
+    else
+        elect_uncleanly();
+    ck_assert_int_eq(partition(0)->leader, _i == 0 ? 3 : 2);
+    ck_assert_int_eq(partition(0)->recovering, _i);
 }
 END_TEST
 
@@ -289,4 +317,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_former_directory_that_contradicts_its_record_is_refused, 0,
                         5);
     tcase_add_loop_test(tc, a_partition_waits_for_the_page_with_its_logs, 0, 2);
+    tcase_add_loop_test(tc, one_of_the_replicas_that_failed_together_does_not_lead_alone,
+                        0, 2);
 }
