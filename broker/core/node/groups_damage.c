@@ -27,7 +27,8 @@ struct groups_damage {
     struct node *node;
     int32_t partition;
     enum groups_damage_step step;
-    bool is_busy; /* `consent` or `sweep` is under way */
+    bool is_busy;     /* `consent` or `sweep` is under way */
+    bool is_reported; /* a file from before that was not meant for this damage */
     struct timer timer;
     struct disk_op consent;
     struct snapshot_sweep sweep;
@@ -54,23 +55,27 @@ static void groups_damage_on_consent(struct disk_op *op)
     struct groups_damage *d = container_of(op, struct groups_damage, consent);
 
     d->is_busy = false;
-    if (!op->status)
+    if (!op->status && d->is_reported)
         groups_damage_discard(d, "the operator has accepted the loss");
+    d->is_reported |= !op->status || op->status == STATUS_NOT_FOUND;
 }
 
 /* Removing the file is the test for it, so that it counts only once. */
+static void groups_damage_take_consent(struct groups_damage *d)
+{
+    d->is_busy = true;
+    d->consent = (struct disk_op){
+        .kind = DISK_REMOVE, .path = d->consent_path, .done = groups_damage_on_consent};
+    disk_submit(d->node->o.disk, &d->consent);
+}
+
 static void groups_damage_decide(struct groups_damage *d,
                                  const struct image_partition *ip)
 {
-    if (node_may_copy_anew(d->node, ip)) {
+    if (node_may_copy_anew(d->node, ip))
         groups_damage_discard(d, "the partition is re-replicated from its leader");
-    } else if (ip->leader < 0) {
-        d->is_busy = true;
-        d->consent = (struct disk_op){.kind = DISK_REMOVE,
-                                      .path = d->consent_path,
-                                      .done = groups_damage_on_consent};
-        disk_submit(d->node->o.disk, &d->consent);
-    }
+    else if (ip->leader < 0)
+        groups_damage_take_consent(d);
 }
 
 /* ---- snapshots ---- */
@@ -177,7 +182,9 @@ static void groups_damage_on_timer(struct node *n, struct timer *t)
         return;
     switch (d->step) {
     case DAMAGE_KEPT:
-        if (is_assigned && node_is_known(n))
+        if (!d->is_reported)
+            groups_damage_take_consent(d);
+        else if (is_assigned && node_is_known(n))
             groups_damage_decide(d, &topic->partitions[d->partition]);
         break;
     case DAMAGE_REMOVE_SNAPSHOTS: groups_damage_remove_snapshots(d); break;

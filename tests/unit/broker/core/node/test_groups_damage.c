@@ -173,6 +173,9 @@ START_TEST(the_last_copy_is_kept_until_the_operator_accepts_the_loss)
     create_file(SNAPSHOT_DIR "/groups-00000000000000000001.snapshot.tmp");
     fleet_start(f, 3);
     pass(15000);
+    ck_assert(has_problem() && !is_quarantined()); /* that file was a leftover */
+    create_file("discard-groups-0");
+    pass(15000);
     ck_assert(!has_problem() && is_quarantined());
     ck_assert_ptr_null(simdisk_peek(disk(), "discard-groups-0", &length));
     ck_assert_ptr_null(strstr(committed(0), "offset=42"));
