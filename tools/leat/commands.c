@@ -162,7 +162,7 @@ const struct command commands[] = {
            {0, "security", NULL,
             "include users, ACLs and quotas; the backup is a secret then", false},
            {0, "accept-loss", NULL,
-            "leave out damaged records that a stopped replica may have", false}),
+            "go on without records or transactions that are unavailable", false}),
      run_backup, false},
     {"restore", NULL, "[TOPIC...]", 0, ARGUMENTS_ANY, "create topics from a backup",
      "Restores records at their offsets, topic settings and committed offsets. Without\n"

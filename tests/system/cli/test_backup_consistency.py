@@ -115,6 +115,27 @@ class Consistency(test_backup.BackupTest):
             if code == 0:
                 self.assertEqual(self.check(data), {"app": (2, 2)})
 
+    def test_a_deletion_after_the_copy_takes_nothing_out(self):
+        source = self.broker()
+        self.commit_behind_an_open_transaction(source)
+        for topic in "deleted", "trimmed":
+            self.leat(source, "topic", "create", topic, "-p", "1")
+            self.leat(source, "produce", topic, data=f"<{topic}>\n".encode())
+        self.fill(source, "in", 12)
+        process, data = self.start(source, "backup", "--timeout", "2s", bufsize=0), b""
+        while b"<deleted>" not in data or b"<trimmed>" not in data:
+            data += process.stdout.read(4096)
+        self.leat(source, "topic", "delete", "deleted", "-y")
+        for value in b"lost\n", b"new\n":
+            self.leat(source, "produce", "trimmed", data=value)
+        self.leat(source, "topic", "trim", "trimmed", "--before", "2", "-y")
+        data += self.finish(process)
+        self.assertIn("its records are kept", self.said)
+        self.assertIn("with a gap before offset 2", self.said)
+        self.leat(source, "restore", "deleted", "trimmed", "--prefix", "x", data=data)
+        self.assertEqual(self.leat(source, "consume", "xdeleted", "-e"), b"<deleted>\n")
+        self.assertEqual(self.leat(source, "consume", "xtrimmed", "-e"), b"<trimmed>\nnew\n")
+
     def test_many_records_behind_an_open_transaction(self):
         source = self.broker()
         self.commit_behind_an_open_transaction(source)

@@ -103,6 +103,11 @@ class Salvage(SystemTest):
                          [None, None, "committed", "aborted"])
         self.leat("log", "verify", self.folder, *sorted(self.folder.iterdir()))
 
+    def test_records_that_retention_would_delete_get_a_warning(self):
+        self.segment(0, batch(0, [(None, "old", [])], time_ms=1000))
+        self.salvage("--dry-run")
+        self.assertIn("1 of the records are older than the retention.ms", self.said)
+
     def test_a_lost_marker_is_not_replaced_by_the_next(self):
         before, after = write(0, "aborted"), [write(2, "next"), marker(3, True),
                                               write(4, "kept"), marker(5, True)]

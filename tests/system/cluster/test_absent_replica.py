@@ -21,19 +21,23 @@ class AbsentReplica(ClusterTest):
         (path,) = (p for p in leader.data.glob("logs/*/*.log") if b"damaged" in p.read_bytes())
         path.write_bytes(path.read_bytes().replace(b"damaged", b"DAMAGED"))
         leader.start()
-        until(lambda: "last" in cluster.leat("consume", "t", "-e").stdout, 240, "the skip")
+
+        def consume():
+            return cluster.leat("consume", "t", "-e", "--timeout", "5s").stdout
+
+        until(lambda: "last" in consume(), 240, "the skip")
 
         def back_up(name, *flags):
             return cluster.leat("backup", "-f", str(self.directory / name), *flags)
 
         refused = back_up("refused")
         self.assertEqual(refused.returncode, 1)
-        self.assertRegex(refused.stderr, "t/0: .* lost offsets 1 to 1 .*--accept-loss")
+        self.assertRegex(refused.stderr, "(?s)t/0: .* lost offsets 1 to 1 .*--accept-loss")
         accepted = back_up("accepted", "--accept-loss")
         self.assertEqual(accepted.returncode, 0, accepted.stderr)
         self.assertIn("lost offsets 1 to 1", accepted.stderr)
         follower.start()
-        until(lambda: "damaged" in cluster.leat("consume", "t", "-e").stdout, 120, "the repair")
+        until(lambda: "damaged" in consume(), 120, "the repair")
         whole = back_up("whole")
         self.assertEqual(whole.returncode, 0, whole.stderr)
         self.assertNotIn("lost", whole.stderr)

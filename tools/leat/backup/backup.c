@@ -89,6 +89,8 @@ static int backup_write_all(struct backup *b)
         code = backup_complete_transactions(b);
     progress_end(&b->progress);
     if (code == EXIT_DONE)
+        code = backup_check_losses(b);
+    if (code == EXIT_DONE)
         code = backup_end_partitions(b);
     if (code != EXIT_DONE)
         return code;
@@ -148,7 +150,7 @@ static void backup_report(const struct backup *b, const char *path, bool is_dry_
     size_t count = 0;
 
     for (size_t i = 0; i < b->topic_count; i++)
-        count += !b->topics[i].is_deleted;
+        count += !b->topics[i].is_deleted || b->topics[i].was_copied;
     if (b->header.has_security)
         say(o, "the backup includes %s; keep it secret",
             security_text(&b->security, security));

@@ -16,6 +16,7 @@ struct source_partition {
     struct backup_range copied;
     int32_t last_epoch;        /* of the batch before `copied.end`; 0: unknown */
     bool has_open_transaction; /* `copied` ends before one */
+    bool has_loss;             /* damaged records were left out */
     bool has_absent_replica;   /* one is not in sync, and may have what is damaged here */
     struct tombstone_guard guard;
     int64_t first_cut;                    /* transaction_cut.h */
@@ -31,6 +32,7 @@ struct source_topic {
     size_t batch_bytes_max;         /* its max.message.bytes */
     int64_t tombstone_retention_ms; /* INT64_MAX: it is not compacted */
     bool is_deleted;                /* since the backup began */
+    bool was_copied;                /* before that, so it can be restored */
 };
 
 /* Committed offsets of one group in one topic. */
@@ -57,6 +59,7 @@ struct backup {
     struct progress progress;
     uint64_t records;
     bool has_transactions; /* a partition has a transactional batch */
+    bool is_catching_up;   /* all that existed at the start is written */
     bool has_new_commits;  /* they were read again after the first were written */
     struct security_items security;
 };
@@ -68,6 +71,11 @@ int backup_describe(struct backup *b);
 int backup_read_commits(struct backup *b);
 /* After a cut: fails if a topic has grown, and warns of new topics. */
 int backup_check_new_partitions(struct backup *b);
+/* Fails if records were left out that a replica may still have, unless the user accepts
+ * that. */
+int backup_check_losses(struct backup *b);
+/* From now on a deletion in the source takes nothing out of the backup. */
+void backup_begin_catching_up(struct backup *b);
 /* Fills the topics' `watermarks`. */
 int backup_list_watermarks(struct backup *b);
 
@@ -107,9 +115,9 @@ struct batch_selection {
     size_t kept; /* bytes of the selected batches, which are moved to the front */
 };
 
-/* `batch` is the next one. Fails for lost records, unless the user accepts them. */
-int backup_select_batch(struct backup *b, struct batch_selection *s,
-                        const struct batch *batch, bool is_included);
+/* `batch` is the next one. */
+void backup_select_batch(struct backup *b, struct batch_selection *s,
+                         const struct batch *batch, bool is_included);
 /* Writes the end of each partition, or that its topic was deleted. */
 int backup_end_partitions(struct backup *b);
 

@@ -42,20 +42,29 @@ static void barrier_start_all(struct backup *b)
     free(q.topic_ids.data);
 }
 
-/* `is_supported` NULL: a source without barriers is a failure. */
-static int barrier_await(struct backup *b, bool *is_supported)
+/* `*obstacle`: why the backup goes on without a barrier. Without `obstacle` that fails.
+ */
+static int barrier_await(struct backup *b, const char **obstacle)
 {
     struct backup_call *call;
 
     barrier_start_all(b);
     while ((call = calls_next(&b->calls, true)) != NULL) {
-        if (is_supported != NULL && (call->status == STATUS_UNKNOWN_API ||
-                                     call->status == STATUS_UNSUPPORTED_VERSION)) {
-            *is_supported = false;
+        const bool is_unsupported = call->status == STATUS_UNKNOWN_API ||
+                                    call->status == STATUS_UNSUPPORTED_VERSION;
+
+        if (obstacle != NULL && call->status &&
+            (is_unsupported || flag_given(b->invocation, "accept-loss"))) {
+            *obstacle =
+                is_unsupported
+                    ? "the cluster is below feature level 4 ('leat cluster upgrade')"
+                    : "one of their coordinators or partitions is unavailable";
             calls_cancel(&b->calls);
         } else if (call->status) {
             progress_end(&b->progress);
-            return calls_fail(&b->calls, call, "wait for committed transactions");
+            return calls_fail(&b->calls, call,
+                              "wait for committed transactions (see 'leat cluster "
+                              "problems'; --accept-loss goes on without them)");
         }
         backup_call_free(call);
     }
@@ -83,40 +92,37 @@ static void tails_take(struct tail_reader *reader, struct source_topic *t, int32
     spool_add(&tails->spool, (struct spool_entry){t->index, number, len, data});
 }
 
-static int tails_write_entry(struct backup *b, const struct transaction_cut *cut,
-                             const struct spool_entry *e)
+static void tails_write_entry(struct backup *b, const struct transaction_cut *cut,
+                              const struct spool_entry *e)
 {
     struct batch_selection s = {
         .topic = &b->topics[e->topic], .number = e->partition, .data = e->data};
     const struct source_partition *p = &s.topic->partitions[s.number];
-    int code = EXIT_DONE;
     struct batch batch;
 
-    while (s.at < e->len && code == EXIT_DONE) {
+    while (s.at < e->len) {
         CHECK(batch_parse((struct bytes){s.data + s.at, e->len - s.at}, &batch) ==
               STATUS_OK);
-        code = backup_select_batch(b, &s, &batch,
-                                   !batch_is_marker(&batch) &&
-                                       cut_includes(cut, batch.producer_id,
-                                                    outcomes_find(&p->outcomes, &batch),
-                                                    p->first_cut));
+        backup_select_batch(b, &s, &batch,
+                            !batch_is_marker(&batch) &&
+                                cut_includes(cut, batch.producer_id,
+                                             outcomes_find(&p->outcomes, &batch),
+                                             p->first_cut));
     }
     if (s.kept > 0)
         backup_write_batches(&b->writer, e->topic, e->partition,
                              (struct bytes){s.data, s.kept});
     progress_update(&b->progress, b->records, b->writer.bytes);
-    return code;
 }
 
 static int tails_write(struct backup *b, struct backup_tails *tails)
 {
     struct spool_entry entry;
-    int code = EXIT_DONE;
 
-    while (code == EXIT_DONE && b->writer.error == 0 && spool_next(&tails->spool, &entry))
-        code = tails_write_entry(b, &tails->cut, &entry);
-    if (code != EXIT_DONE || tails->spool.error == 0)
-        return code;
+    while (b->writer.error == 0 && spool_next(&tails->spool, &entry))
+        tails_write_entry(b, &tails->cut, &entry);
+    if (tails->spool.error == 0)
+        return EXIT_DONE;
     progress_end(&b->progress);
     return fail(b->invocation->output, EXIT_REFUSED,
                 "the records behind open transactions cannot be kept in $TMPDIR: %s",
@@ -173,12 +179,13 @@ static int cut_attempt(struct backup *b, bool *is_complete)
     return code;
 }
 
-static void cut_warn_unsupported(struct backup *b)
+static void cut_warn_incomplete(struct backup *b, const char *obstacle)
 {
     progress_end(&b->progress);
-    print_error("leat: warning: the topics have transactions, and the cluster is below "
-                "feature level 4: the backup may hold a part of a transaction, or its "
-                "offsets without its records; see 'leat cluster upgrade'");
+    print_error(
+        "leat: warning: the topics have transactions, and %s: the backup may hold a "
+        "part of a transaction, or its offsets without its records",
+        obstacle);
     for (size_t i = 0; i < b->topic_count; i++) {
         const struct source_topic *t = &b->topics[i];
         size_t count = 0;
@@ -195,18 +202,20 @@ static void cut_warn_unsupported(struct backup *b)
 
 int backup_complete_transactions(struct backup *b)
 {
-    bool is_supported = true, is_complete = false;
+    const char *obstacle = NULL;
+    bool is_complete = false;
     int code;
 
     /* Records are below the high watermark before their transaction commits, and the
      * watermarks were listed after the committed offsets. */
     if (!b->has_transactions || b->writer.error != 0)
         return EXIT_DONE;
-    code = barrier_await(b, &is_supported);
-    if (!is_supported)
-        cut_warn_unsupported(b);
-    if (code != EXIT_DONE || !is_supported)
+    code = barrier_await(b, &obstacle);
+    if (obstacle != NULL)
+        cut_warn_incomplete(b, obstacle);
+    if (code != EXIT_DONE || obstacle != NULL)
         return code;
+    backup_begin_catching_up(b);
     /* Later offsets leave fewer records for a restored group to process again. */
     b->has_new_commits = true;
     code = cut_catch_up(b);

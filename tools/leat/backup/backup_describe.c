@@ -67,6 +67,11 @@ static void backup_take_settings(struct backup *b, struct source_topic *t,
         if (strcmp(e->key, RESTORE_MARKER) == 0 ||
             !(is_own || backup_keeps_inherited(e->key)))
             continue;
+        if (!is_own && strcmp(e->value, e->default_value) != 0)
+            print_error(
+                "leat: warning: the brokers differ in %s; a restore sets '%s' on the "
+                "topic",
+                e->key, e->value);
         kept[count++] =
             (struct backup_setting){backup_copy_text(b, bytes_of(e->key)),
                                     backup_copy_text(b, bytes_of(e->value)), is_own};
@@ -96,6 +101,15 @@ static void backup_warn_below_minimum(const struct output *o, const Leat__TopicI
             "%s: %zu %s fewer replicas in sync than min.insync.replicas; the backup "
             "lacks what was written there with acks=1 or acks=0 since then",
             info->name, count, plural(count, "partition has", "partitions have"));
+}
+
+static void backup_note_absent_replicas(struct source_topic *t,
+                                        const Leat__TopicInfo *info)
+{
+    for (size_t i = 0; i < info->n_partitions && i < (size_t)t->topic.partition_count;
+         i++)
+        t->partitions[i].has_absent_replica |=
+            info->partitions[i]->n_in_sync < info->partitions[i]->n_replicas;
 }
 
 static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
@@ -151,12 +165,9 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
     t->watermarks.partitions =
         backup_alloc(b, info->n_partitions * sizeof *t->watermarks.partitions);
     t->partitions = backup_alloc(b, info->n_partitions * sizeof *t->partitions);
-    for (size_t i = 0; i < info->n_partitions; i++) {
-        const Leat__PartitionInfo *p = info->partitions[i];
-
-        t->partitions[i].unclean_epoch = p->unclean_epoch;
-        t->partitions[i].has_absent_replica = p->n_in_sync < p->n_replicas;
-    }
+    for (size_t i = 0; i < info->n_partitions; i++)
+        t->partitions[i].unclean_epoch = info->partitions[i]->unclean_epoch;
+    backup_note_absent_replicas(t, info);
     CHECK(map_put(&b->by_name, bytes_of(t->topic.name), t));
     return EXIT_DONE;
 }
@@ -211,6 +222,38 @@ int backup_check_new_partitions(struct backup *b)
                      info->name);
     }
     backup_call_free(call);
+    return code;
+}
+
+static int backup_check_loss(struct backup *b, struct source_topic *t, int32_t number)
+{
+    struct backup_call *call = calls_ask_metadata(&b->calls, t->topic.name);
+    const Leat__MetadataResponse *a = (const void *)call->response;
+
+    if (call->status)
+        return calls_fail(&b->calls, call, "describe %s", t->topic.name);
+    if (a->n_topics == 1)
+        backup_note_absent_replicas(t, a->topics[0]);
+    backup_call_free(call);
+    if (!t->partitions[number].has_absent_replica)
+        return EXIT_DONE;
+    return fail(
+        b->invocation->output, EXIT_REFUSED,
+        "%s/%d: a replica that is not in sync may have the lost records; start its "
+        "broker, or back up the rest with --accept-loss",
+        t->topic.name, number);
+}
+
+int backup_check_losses(struct backup *b)
+{
+    int code = EXIT_DONE;
+
+    if (flag_given(b->invocation, "accept-loss"))
+        return EXIT_DONE;
+    for (struct source_topic *t = b->topics; t < b->topics + b->topic_count; t++)
+        for (int32_t n = 0; n < t->topic.partition_count && code == EXIT_DONE; n++)
+            if (t->partitions[n].has_loss && !t->is_deleted)
+                code = backup_check_loss(b, t, n);
     return code;
 }
 
@@ -333,10 +376,19 @@ static void backup_on_topic_deleted(struct calls *c, const char *name)
     struct backup *b = container_of(c, struct backup, calls);
     struct source_topic *t = map_get(&b->by_name, bytes_of(name));
 
-    if (!t->is_deleted)
-        say(b->invocation->output,
-            "%s was deleted during the backup, and will not be restored", name);
+    if (t->is_deleted)
+        return;
     t->is_deleted = true;
+    t->was_copied = b->is_catching_up;
+    say(b->invocation->output, "%s was deleted during the backup%s", name,
+        t->was_copied ? "; its records are kept, but may lack the newest transactions"
+                      : ", and will not be restored");
+}
+
+void backup_begin_catching_up(struct backup *b)
+{
+    b->is_catching_up = true;
+    b->calls.on_topic_deleted = backup_on_topic_deleted;
 }
 
 static int backup_list_offsets(struct backup *b, enum offsets_use use)

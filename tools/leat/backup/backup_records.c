@@ -148,46 +148,44 @@ static void copy_fetch(struct records_copy *all, struct partition_copy *c)
 }
 
 /* Retention or a trim has overtaken the backup. The restored partition starts where the
- * source does now, so that it has no hole. */
+ * source does now, so that it has no hole. One that was complete keeps its records,
+ * unless the hole could hide their tombstones. */
 static void copy_skip_deleted(struct backup *b, struct partition_copy *c, int64_t start)
 {
     struct source_partition *p = &c->topic->partitions[c->number];
+    const bool keeps = b->is_catching_up && c->topic->tombstone_retention_ms == INT64_MAX;
 
     progress_end(&b->progress);
     say(b->invocation->output,
         "%s/%d: offsets %" PRId64 " to %" PRId64 " were deleted during the backup; the "
-        "partition will be restored from offset %" PRId64,
-        c->topic->topic.name, c->number, c->position, start - 1, start);
-    p->copied = (struct backup_range){start, start};
-    p->moved_start = c->position = start;
+        "partition will be restored %s offset %" PRId64,
+        c->topic->topic.name, c->number, c->position, start - 1,
+        keeps ? "with a gap before" : "from", start);
+    if (keeps)
+        p->skipped_end = start;
+    else
+        p->moved_start = p->copied.start = start;
+    p->copied.end = c->position = start;
     p->last_epoch = c->last_epoch = 0;
     p->guard = (struct tombstone_guard){0};
 }
 
 /* An empty batch without the mark is from a release that sends the same for compacted
  * records. */
-static int copy_report_loss(struct backup *b, const struct batch_selection *s,
-                            const struct batch *fill)
+static void copy_report_loss(struct backup *b, const struct batch_selection *s,
+                             const struct batch *fill)
 {
     const bool is_certain = (fill->attributes & DAMAGE_FILL_MARK) ||
                             s->topic->tombstone_retention_ms == INT64_MAX;
-    char text[400];
 
+    s->topic->partitions[s->number].has_loss |= is_certain;
     progress_end(&b->progress);
-    snprintf(
-        text, sizeof text,
-        "%s/%d: the cluster has lost offsets %" PRId64 " to %" PRId64 " to %s",
+    print_error(
+        "leat: warning: %s/%d: the cluster has lost offsets %" PRId64 " to %" PRId64
+        " to %s; the backup lacks them, too",
         s->topic->topic.name, s->number, fill->base_offset, batch_next_offset(fill) - 1,
         is_certain ? "disk damage"
                    : "compaction or damage (this broker's release does not tell which)");
-    if (is_certain && s->topic->partitions[s->number].has_absent_replica &&
-        !flag_given(b->invocation, "accept-loss"))
-        return fail(b->invocation->output, EXIT_REFUSED,
-                    "%s, but a replica that is not in sync may have them; start its "
-                    "broker, or back up the rest with --accept-loss",
-                    text);
-    print_error("leat: warning: %s; the backup lacks them, too", text);
-    return EXIT_DONE;
 }
 
 /* A backup has no markers, so committed records must not look like an open transaction.
@@ -204,8 +202,8 @@ static int32_t copy_epoch_of(const struct batch *b)
     return b->leader_epoch > 0 ? b->leader_epoch : 0;
 }
 
-int backup_select_batch(struct backup *b, struct batch_selection *s,
-                        const struct batch *batch, bool is_included)
+void backup_select_batch(struct backup *b, struct batch_selection *s,
+                         const struct batch *batch, bool is_included)
 {
     struct source_partition *p = &s->topic->partitions[s->number];
     struct backup_topic *t = &s->topic->topic;
@@ -216,11 +214,11 @@ int backup_select_batch(struct backup *b, struct batch_selection *s,
     p->last_epoch = copy_epoch_of(batch);
     b->has_transactions |= batch_is_transactional(batch);
     if (damage_is_fill(batch))
-        return copy_report_loss(b, s, batch);
-    if (!is_included)
+        copy_report_loss(b, s, batch);
+    else if (!is_included)
         p->skipped_end = p->copied.end;
     if (!is_included || batch->count == 0)
-        return EXIT_DONE;
+        return;
     if (batch->attributes & BATCH_TRANSACTIONAL)
         copy_make_plain(data, batch);
     if (s->data + s->kept != data)
@@ -230,7 +228,6 @@ int backup_select_batch(struct backup *b, struct batch_selection *s,
     t->records += (uint64_t)batch->count;
     t->bytes += batch->size;
     b->records += (uint64_t)batch->count;
-    return EXIT_DONE;
 }
 
 /* The batches of a response that begin before the copy's end. */
@@ -274,7 +271,6 @@ static int copy_take_stable(struct backup *b, struct partition_copy *c,
                                       .offset = c->position,
                                       .asked_ms = c->asked_ms,
                                       .now_ms = monotonic_ms()};
-    int code = EXIT_DONE;
     struct batch batch;
 
     c->end = copy_end_for(c, r);
@@ -294,13 +290,13 @@ static int copy_take_stable(struct backup *b, struct partition_copy *c,
             "topic's delete.retention.ms",
             c->topic->topic.name, c->number);
     }
-    while (s->at < e.len && code == EXIT_DONE) {
+    while (s->at < e.len) {
         CHECK(batch_parse((struct bytes){s->data + s->at, e.len - s->at}, &batch) ==
               STATUS_OK);
-        code = backup_select_batch(b, s, &batch, !aborted_filter_skips(&aborted, &batch));
+        backup_select_batch(b, s, &batch, !aborted_filter_skips(&aborted, &batch));
     }
     aborted_filter_release(&aborted);
-    return code;
+    return EXIT_DONE;
 }
 
 /* A gap may have held a marker, or a value whose successor is beyond the end. */
@@ -459,9 +455,11 @@ int backup_end_partitions(struct backup *b)
     for (size_t i = 0; i < b->topic_count; i++) {
         const struct source_topic *t = &b->topics[i];
 
-        if (t->is_deleted)
+        if (t->is_deleted && !t->was_copied) {
             backup_write_topic_deleted(&b->writer, t->index);
-        for (int32_t n = 0; n < t->topic.partition_count && !t->is_deleted; n++) {
+            continue;
+        }
+        for (int32_t n = 0; n < t->topic.partition_count; n++) {
             if (t->partitions[n].copied.end > BACKUP_OFFSET_MAX)
                 return fail(b->invocation->output, EXIT_REFUSED,
                             "%s/%d has offsets above %" PRId64

@@ -193,13 +193,14 @@ static int restore_finish_security(struct restore *r, bool writes)
         return EXIT_DONE;
     security_text(&r->security, text);
     if (!writes || !flag_given(r->invocation, "security")) {
-        say(o, "the backup has %s; --security restores them", text);
+        say(o, "the backup has %s%s", text,
+            flag_given(r->invocation, "security") ? "" : "; --security restores them");
         return EXIT_DONE;
     }
     r->calls.ignores_signals = false;
     code = security_restore(&r->security, &r->calls);
     if (code == EXIT_DONE)
-        say(o, "restored %s", text);
+        say(o, "restored those of %s that did not exist", text);
     else
         print_error(
             "leat: the topics are complete; repeat the rest with --security --no-topics");

@@ -6,6 +6,7 @@
 #include "storage/segment/damage.h"
 #include "tools/leat/backup/calls.h"
 #include "tools/leat/cli/session.h"
+#include "tools/leat/cli/units.h"
 #include "tools/leat/cmd/log_reader.h"
 #include "tools/leat/cmd/partition.h"
 #include "tools/leat/cmd/run.h"
@@ -22,7 +23,9 @@ struct salvage {
     struct invocation *invocation;
     char topic[PARTITION_TOPIC_BYTES];
     int32_t partition;
-    int64_t from, to; /* both included */
+    int64_t from, to;   /* both included */
+    int64_t expired_ms; /* the topic's retention deletes records from before this time */
+    uint64_t expired;
     leat_client *client;
     leat_producer *producer; /* NULL: a dry run */
     struct log_reader reader;
@@ -57,6 +60,26 @@ static void salvage_on_delivery(const leat_delivery *d, void *arg)
 }
 
 /* The topic must exist: a producer could create it with other settings. */
+static void salvage_ask_retention(struct salvage *s, struct calls *calls)
+{
+    struct backup_call *call = calls_ask_settings(calls, s->topic, -1);
+    const Leat__DescribeConfigResponse *a = (const void *)call->response;
+    bool deletes = false;
+    int64_t ms = -1;
+
+    /* A user who may not describe the settings gets no warning. */
+    for (size_t i = 0; !call->status && i < a->n_entries; i++) {
+        const Leat__ConfigInfo *e = a->entries[i];
+
+        if (strcmp(e->key, "cleanup.policy") == 0)
+            deletes = strstr(e->value, "delete") != NULL;
+        else if (strcmp(e->key, "retention.ms") == 0 && !parse_duration(e->value, &ms))
+            ms = -1;
+    }
+    backup_call_free(call);
+    s->expired_ms = deletes && ms >= 0 ? backup_wall_ms() - ms : 0;
+}
+
 static int salvage_check_target(struct salvage *s)
 {
     struct backup_call *call;
@@ -76,6 +99,7 @@ static int salvage_check_target(struct salvage *s)
     if ((size_t)s->partition >= count)
         return fail(s->invocation->output, EXIT_NOT_FOUND,
                     "topic %s has no partition %" PRId32, s->topic, s->partition);
+    salvage_ask_retention(s, &calls);
     return EXIT_DONE;
 }
 
@@ -153,8 +177,8 @@ static void salvage_report_damage(struct salvage *s, const struct log_step *step
 static int salvage_batch(struct salvage *s, const struct log_step *step)
 {
     const enum outcome_kind kind = log_lookahead_outcome(&s->lookahead, step);
-    const bool is_sent =
-        s->producer != NULL && (kind == OUTCOME_PLAIN || kind == OUTCOME_COMMITTED);
+    const bool is_kept = kind == OUTCOME_PLAIN || kind == OUTCOME_COMMITTED;
+    const bool is_sent = s->producer != NULL && is_kept;
     int code = EXIT_DONE;
     struct record record;
     struct iterate it;
@@ -167,6 +191,8 @@ static int salvage_batch(struct salvage *s, const struct log_step *step)
             if (record.offset < s->from || record.offset > s->to)
                 continue;
             s->records[kind]++;
+            s->expired +=
+                is_kept && record.timestamp > 0 && record.timestamp < s->expired_ms;
             if (is_sent)
                 code = salvage_send(s, &record);
         }
@@ -250,6 +276,11 @@ static int salvage_run(struct salvage *s, const char *dir)
         code = salvage_close_producer(s, code);
     log_lookahead_close(&s->lookahead);
     salvage_report(s, is_dry_run);
+    if (s->expired > 0)
+        print_error("leat: warning: %" PRIu64
+                    " of the records are older than the retention.ms "
+                    "of %s, which deletes them again; raise it first",
+                    s->expired, s->topic);
     if (s->failed > 0)
         return fail(&text, code != EXIT_DONE ? code : exit_code_of(s->error.code),
                     "the record at offset %" PRId64
