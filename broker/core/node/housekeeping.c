@@ -104,6 +104,8 @@ static void look_at_topic(struct node *n, const struct topic *topic,
         if (p == NULL)
             continue;
         node_trim(ip);
+        if (p->role == ROLE_LEADER)
+            partition_finish_trim(p);
         if (p->log != NULL)
             node_report_replica_problems(n, topic, p);
         if (p->role == ROLE_LEADER)

@@ -450,6 +450,24 @@ static void take_log(struct partition *p, struct log *log, int64_t offset)
     DEBUG_INVARIANT(partition_invariant, p);
 }
 
+void partition_finish_trim(struct partition *p)
+{
+    const int64_t start = log_start(p->log), upto = p->undecided_start;
+    enum trim_verdict verdict;
+
+    CHECK(p->role == ROLE_LEADER);
+    if (upto <= start || upto > p->high_watermark)
+        return;
+    verdict = log_verify_trim(p->log, upto, p->undecided_limits);
+    if (verdict == TRIM_REFUSED) {
+        p->refused_start = upto;
+        p->undecided_start = 0;
+    } else if (verdict == TRIM_ALLOWED) {
+        log_report_deletion(p->log, DELETION_LEADER_START, start, upto);
+        log_trim(p->log, upto);
+    }
+}
+
 void partition_reset(struct partition *p, struct store *store, int64_t offset,
                      struct producers *producers)
 {

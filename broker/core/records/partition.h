@@ -104,6 +104,9 @@ struct partition {
     /* A leader's log start that this replica has refused, even if it leads now; 0: none.
      */
     int64_t refused_start, refused_ms;
+    /* A leader's log start that could not be verified yet, and its log_expired_by. */
+    int64_t undecided_start;
+    struct retention_limits undecided_limits;
     bool has_problems;  /* node/replica_problems.c */
     int64_t fault_ms;   /* without a log: since when */
     int64_t damaged_ms; /* since then the log lacks records; 0: it does not */
@@ -204,6 +207,10 @@ int32_t partition_epoch_before(const struct partition *p, int64_t offset);
 /* The records before this offset are known to be committed, those that were deleted or
  * replaced by a snapshot included. */
 int64_t partition_committed(const struct partition *p);
+
+/* Once a second on a leader: completes the deletion that it was verifying as a follower.
+ */
+void partition_finish_trim(struct partition *p);
 
 /* The records of the log before this offset were given up by a trim in the metadata. */
 int64_t partition_trimmed_end(const struct partition *p,

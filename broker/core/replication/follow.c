@@ -361,10 +361,10 @@ static bool follow_may_trim(struct following *g, const Leat__ReplicaFetchResult 
         return true;
     if (n->now.mono_ms < g->trim_retry_ms)
         return false;
-    verdict =
-        log_verify_trim(p->log, upto,
-                        (struct retention_limits){(int64_t)(r->expired_by_ms - 1),
-                                                  (int64_t)(r->expired_by_bytes - 1)});
+    p->undecided_limits = (struct retention_limits){(int64_t)(r->expired_by_ms - 1),
+                                                    (int64_t)(r->expired_by_bytes - 1)};
+    verdict = log_verify_trim(p->log, upto, p->undecided_limits);
+    p->undecided_start = verdict == TRIM_UNDECIDED ? upto : 0;
     if (verdict == TRIM_ALLOWED)
         return true;
     MARK("follower keeps what its leader has deleted");
@@ -383,7 +383,7 @@ static void follow_start(struct following *g, const Leat__ReplicaFetchResult *r)
     int64_t upto = r->log_start < p->high_watermark ? r->log_start : p->high_watermark;
 
     if (upto <= log_start(p->log))
-        p->refused_start = 0;
+        p->refused_start = p->undecided_start = 0;
     if (p->machine != NULL || upto <= log_start(p->log) || !follow_may_trim(g, r, upto))
         return;
     follow_check_before_deletion(g);

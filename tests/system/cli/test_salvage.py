@@ -105,6 +105,7 @@ class Salvage(SystemTest):
 
     def test_records_that_retention_would_delete_get_a_warning(self):
         self.segment(0, batch(0, [(None, "old", [])], time_ms=1000))
+        self.leat("topic", "set", "t", "retention.ms=1d", "-y")
         self.salvage("--dry-run")
         self.assertIn("1 of the records are older than the retention.ms", self.said)
 

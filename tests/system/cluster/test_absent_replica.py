@@ -28,7 +28,7 @@ class AbsentReplica(ClusterTest):
         until(lambda: "last" in consume(), 240, "the skip")
 
         def back_up(name, *flags):
-            return cluster.leat("backup", "-f", str(self.directory / name), *flags)
+            return cluster.leat("backup", "-f", f"{self.directory}/{name}", *flags)
 
         refused = back_up("refused")
         self.assertEqual(refused.returncode, 1)

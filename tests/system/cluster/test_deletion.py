@@ -71,7 +71,7 @@ class Deletion(ClusterTest):
         self.c.node(3).start()
         until(lambda: self.c.in_sync("t"))
         self.let_lead(self.c.node(3), "t")
-        self.assertEqual(self.count("t"), 0)
+        until(lambda: self.count("t") == 0)
 
     def test_below_level_4_followers_keep_what_their_leader_deletes(self):
         self.begin("--retention.ms", "-1", "--cluster.id", LEVEL_3_CLUSTER)

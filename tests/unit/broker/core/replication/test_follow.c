@@ -233,6 +233,7 @@ START_TEST(the_leaders_start_is_verified_before_anything_goes)
     take_empty();
     ck_assert_int_eq(log_start(p->log), _i == 3 ? 6 : 0);
     ck_assert_int_eq(p->refused_start, _i == 0 ? 6 : 0);
+    ck_assert_int_eq(p->undecided_start, _i == 1 ? 6 : 0);
     scene.media->mood.trims = TRIM_ALLOWED;
     take_empty();
     ck_assert_int_eq(log_start(p->log), _i == 3 ? 6 : 0);
