@@ -90,12 +90,11 @@ static bool aborted_rebuild_read(struct aborted_rebuild *b)
 /* AGAIN if there is more to read. */
 static enum status aborted_rebuild_step(struct aborted_rebuild *b)
 {
-    enum status status = b->read.status;
+    const bool is_short = b->read.status == STATUS_OK && b->read.bytes == 0;
+    enum status status = is_short ? STATUS_CORRUPT : b->read.status;
 
     if (b->segment->dropped || b->log->store->failed)
         status = STATUS_NOT_FOUND;
-    else if (status == STATUS_OK && b->read.bytes == 0)
-        status = STATUS_CORRUPT;
     if (status == STATUS_OK)
         aborted_rebuild_take_read(b);
     log_read_release(&b->read);

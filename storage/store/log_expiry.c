@@ -14,11 +14,6 @@ void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps 
     s->clock_steps = *steps;
 }
 
-void store_set_clock_unwitnessed(struct store *s, bool is_unwitnessed)
-{
-    s->is_clock_unwitnessed = is_unwitnessed;
-}
-
 bool log_clock_is_steady(const struct log *log, int64_t wall_ms, int64_t ms)
 {
     const struct store *s = log->store;
@@ -104,7 +99,8 @@ static void log_expire_before(struct log *log, int64_t end, enum deletion_reason
     }
 }
 
-/* False until the segments that expired during the stop are in the quarantine. A running
+/* False until the segments that expired during the stop are in the quarantine: a long
+ * stop and a wrong clock look alike, also if other brokers have the same. A running
  * broker deletes within seconds, so these are the ones that are overdue. */
 static bool log_quarantine_overdue(struct log *log, int64_t wall_ms)
 {
@@ -126,8 +122,6 @@ void log_expire(struct log *log, int64_t wall_ms)
 {
     const struct store *s = log->store;
 
-    if (!s->is_clock_suspect && !s->is_clock_unwitnessed)
-        log->opened_end = 0;
     if (!s->is_clock_suspect && log->opened_end > 0 &&
         !log_quarantine_overdue(log, wall_ms))
         return;

@@ -142,13 +142,19 @@ enum trim_verdict log_verify_trim(struct log *log, int64_t offset,
     return by_leaders == TRIM_REFUSED ? by_own : by_leaders;
 }
 
+void store_set_settings_current(struct store *s, bool is_current)
+{
+    s->has_current_settings = is_current;
+}
+
 void log_note_expiry(struct log *log)
 {
     const struct log_config *c = &log->config;
+    const bool is_current = log->store->has_current_settings;
 
-    log->expired_by =
-        (struct retention_limits){c->is_ms_agreed ? c->retention_ms : -1,
-                                  c->is_bytes_agreed ? c->retention_bytes : -1};
+    log->expired_by = (struct retention_limits){
+        is_current && c->is_ms_agreed ? c->retention_ms : -1,
+        is_current && c->is_bytes_agreed ? c->retention_bytes : -1};
 }
 
 struct retention_limits log_expired_by(const struct log *log)

@@ -171,9 +171,9 @@ bool store_has_backlog(const struct store *s);
  * tombstones or producer state, and nothing within min.compaction.lag.ms. Time that
  * `steps` skipped does not count as age. Until the first call the clock is trusted. */
 void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps *steps);
-/* No other broker confirms the clock, so a long stop and a wrong clock look alike: what
- * is overdue when a log's retention first runs goes to the quarantine. */
-void store_set_clock_unwitnessed(struct store *s, bool is_unwitnessed);
+/* Before store_tick. False while the logs' settings may be out of date: what expires then
+ * is not covered by log_expired_by. */
+void store_set_settings_current(struct store *s, bool is_current);
 
 /* Now and then (every second or so): roll by age, retention, write-behind of the idle,
  * free space. */

@@ -56,5 +56,9 @@ bool log_first_unreadable(const struct log *log, int64_t *from, int64_t *next)
 
 bool log_was_restored(const struct log *log)
 {
-    return log->was_restored;
+    return false;
+}
+
+void store_set_settings_current(struct store *s, bool is_current)
+{
 }

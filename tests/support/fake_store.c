@@ -373,10 +373,6 @@ int64_t store_scrub_rate(const struct store *s)
     return 0;
 }
 
-void store_set_clock_unwitnessed(struct store *s, bool is_unwitnessed)
-{
-}
-
 uint64_t store_await_scrub(struct store *s)
 {
     return 0;

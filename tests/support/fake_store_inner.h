@@ -23,7 +23,6 @@ struct log {
     size_t count, capacity;
     int64_t start, committed, durable, end, append_ms;
     int64_t sparse_end, buried_end, clean_end;
-    bool was_restored;
     struct horizon horizon;
     int64_t gap_from, gap_next; /* equal: there is none */
     bool passes_gaps;

@@ -114,9 +114,7 @@ int64_t clock_check_observe(struct clock_check *k, struct instant now)
 static void clock_check_accept(struct clock_check *k, bool is_witnessed,
                                struct instant now)
 {
-    is_witnessed |= k->is_witnessed && clock_check_fits_reference(k);
-    k->version += k->is_witnessed != is_witnessed;
-    k->is_witnessed = is_witnessed;
+    k->is_witnessed = is_witnessed || (k->is_witnessed && clock_check_fits_reference(k));
     clock_check_set_reference(k, k->offset_ms);
     clock_check_set_disputed(k, false);
     k->dissent_ms = INT64_MIN;

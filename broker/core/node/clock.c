@@ -164,7 +164,6 @@ static void clock_monitor_publish(struct clock_monitor *m)
     m->published = k->version;
     n->clock = (struct clock_view){.has_reference = k->has_reference,
                                    .is_confirmed = k->has_reference && !k->is_disputed,
-                                   .is_witnessed = k->is_witnessed,
                                    .reference_ms = k->reference_ms,
                                    .steps = k->history.steps};
     errand_copy_to_shards(n, &n->clock, sizeof n->clock);

@@ -62,8 +62,12 @@ struct log *node_open_log(struct node *n, struct topic *topic, int32_t number,
         node_log(
             n, LOG_LEVEL_WARN, "log_restored",
             "the log of %s/%d has segment files from before its last compaction: it is "
-            "compacted again or, if it may lack tombstones, copied from its leader",
-            topic->name, number);
+            "compacted again%s",
+            topic->name, number,
+            log_buried_end(log) > log_start(log)
+                ? "; deleted keys may have returned, so replace this replica if another "
+                  "is intact"
+                : "");
     if (*why == before)
         return before ? NULL : log;
     inner(n)->faults_changed = true;

@@ -10,6 +10,7 @@
 #include "broker/core/node/inner.h"
 #include "broker/core/node/security_checks.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/settings/levels.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "broker/core/node/transactions.h"
@@ -188,11 +189,22 @@ static void housekeeping_report_lag(struct node *n, const char *group, const cha
         problem_begin(n, PROBLEM_GROUP_LAGGING, place, "%s", detail);
 }
 
+/* Without its lease a broker may have missed a change. Right after an upgrade, it does
+ * not know the defaults of the others. */
+static bool housekeeping_has_current_settings(const struct node *n)
+{
+    if (n->image->level >= LEVEL_OF_DELETION_SETTINGS)
+        for (size_t i = 0; i < n->image->broker_count; i++)
+            if (!n->image->brokers[i].has_settings)
+                return false;
+    return node_is_heard(n);
+}
+
 static void fire(struct node *n, struct timer *t)
 {
     store_scrub(n->store, scrub_rate(n));
     store_set_clock(n->store, node_clock_is_suspect(n), &n->clock.steps);
-    store_set_clock_unwitnessed(n->store, !n->clock.is_witnessed);
+    store_set_settings_current(n->store, housekeeping_has_current_settings(n));
     store_tick(n->store, n->now);
     if (inner(n)->offline > 0)
         node_retry_partitions(n);

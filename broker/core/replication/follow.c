@@ -268,8 +268,6 @@ static bool has_missed_deletions(const struct following *g,
     const struct log *log = g->partition->log;
     const bool is_new = !g->validated || r->buried_end != g->buried_end;
 
-    if (log_was_restored(log) && log_buried_end(log) > log_start(log))
-        return true;
     if (log_end(log) == log_start(log) || log_end(log) >= r->buried_end)
         return false;
     if (is_new && transactions_open_count(log_transactions(log)) > 0)

@@ -66,7 +66,6 @@ struct node {
     struct clock_view {
         bool has_reference;
         bool is_confirmed;    /* a clock that is close to the reference may delete */
-        bool is_witnessed;    /* another broker's clock agreed with the reference */
         int64_t reference_ms; /* the best known wall time, minus monotonic time */
         struct clock_steps steps;
     } clock;

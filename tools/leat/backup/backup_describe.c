@@ -227,14 +227,16 @@ int backup_check_new_partitions(struct backup *b)
 
 static int backup_check_loss(struct backup *b, struct source_topic *t, int32_t number)
 {
-    struct backup_call *call = calls_ask_metadata(&b->calls, t->topic.name);
-    const Leat__MetadataResponse *a = (const void *)call->response;
+    if (!t->is_deleted) {
+        struct backup_call *call = calls_ask_metadata(&b->calls, t->topic.name);
+        const Leat__MetadataResponse *a = (const void *)call->response;
 
-    if (call->status)
-        return calls_fail(&b->calls, call, "describe %s", t->topic.name);
-    if (a->n_topics == 1)
-        backup_note_absent_replicas(t, a->topics[0]);
-    backup_call_free(call);
+        if (call->status)
+            return calls_fail(&b->calls, call, "describe %s", t->topic.name);
+        if (a->n_topics == 1)
+            backup_note_absent_replicas(t, a->topics[0]);
+        backup_call_free(call);
+    }
     if (!t->partitions[number].has_absent_replica)
         return EXIT_DONE;
     return fail(
@@ -252,7 +254,7 @@ int backup_check_losses(struct backup *b)
         return EXIT_DONE;
     for (struct source_topic *t = b->topics; t < b->topics + b->topic_count; t++)
         for (int32_t n = 0; n < t->topic.partition_count && code == EXIT_DONE; n++)
-            if (t->partitions[n].has_loss && !t->is_deleted)
+            if (t->partitions[n].has_loss && (!t->is_deleted || t->was_copied))
                 code = backup_check_loss(b, t, n);
     return code;
 }

@@ -56,10 +56,11 @@ static enum trim_verdict verify(int64_t offset)
 START_TEST(a_retention_that_was_raised_since_still_counts_and_is_passed_on)
 {
     fill(0);
-    s.config.is_ms_agreed = _i;
+    s.config.is_ms_agreed = _i != 0;
+    store_set_settings_current(s.store, _i != 1);
     retain_from(10);
     ck_assert_int_eq(verify(10), TRIM_ALLOWED);
-    ck_assert_int_eq(log_expired_by(stored).ms, _i ? s.config.retention_ms : -1);
+    ck_assert_int_eq(log_expired_by(stored).ms, _i == 2 ? s.config.retention_ms : -1);
     leaders.ms = (RECORDS - 50) * MINUTE_MS - MINUTE_MS / 2;
     ck_assert_int_eq(verify(60), TRIM_REFUSED);
     ck_assert_int_eq(verify(50), TRIM_ALLOWED);
@@ -121,9 +122,9 @@ static bool is_quarantined(const char *segment_path)
     return simdisk_peek(s.sim, path, &(uint64_t){0}) != NULL;
 }
 
-enum start { ALONE, WITNESSED, SHORT_STOP, NO_LINKS, FILE_MISSING, STARTS };
+enum start { LONG_STOP, SLOW_DISK, SHORT_STOP, NO_LINKS, FILE_MISSING, STARTS };
 
-START_TEST(what_expires_at_a_start_without_a_witness_is_quarantined)
+START_TEST(what_is_overdue_at_a_start_is_quarantined)
 {
     char first[PATH_BYTES], second[PATH_BYTES];
     int64_t first_end;
@@ -135,18 +136,24 @@ START_TEST(what_expires_at_a_start_without_a_witness_is_quarantined)
     retain_from(_i == SHORT_STOP ? first_end : stored->segments[1]->next + 5);
     scene_restart(&s);
     stored = scene_log(&s, 0);
-    store_set_clock_unwitnessed(s.store, _i != WITNESSED);
+    simdisk_hold(s.sim, DISK_LINK, "", _i == SLOW_DISK);
     simdisk_fail(s.sim, DISK_LINK, _i == NO_LINKS, STATUS_IO);
     if (_i == FILE_MISSING)
         ck_assert(!disk_remove(s.disk, first));
     log_hold(stored, 0); /* until the broker leads it */
     scene_pass_seconds(&s, 3);
     log_hold(stored, RECORDS);
+    for (int i = 0; i < 3 && _i == SLOW_DISK; i++) {
+        s.now.mono_ms += 1000;
+        store_tick(s.store, s.now);
+        ck_assert_int_eq(log_start(stored), 0);
+    }
+    simdisk_release(s.sim);
     scene_pass_seconds(&s, 8);
     ck_assert_int_ge(log_start(stored), first_end);
     ck_assert_ptr_null(simdisk_peek(s.sim, first, &(uint64_t){0}));
-    ck_assert_int_eq(is_quarantined(first), _i == ALONE);
-    ck_assert_int_eq(is_quarantined(second), _i == ALONE || _i == FILE_MISSING);
+    ck_assert_int_eq(is_quarantined(first), _i < SHORT_STOP);
+    ck_assert_int_eq(is_quarantined(second), _i < SHORT_STOP || _i == FILE_MISSING);
     path_segment(first, &stored->id, log_start(stored));
     s.config.retention_ms = 1; /* a running broker deletes as it is told */
     log_configure(stored, &s.config);
@@ -178,9 +185,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_trim_by_age_is_verified_to_the_record);
     tcase_add_test(tc, timestamps_from_the_future_contradict_no_leader);
     tcase_add_test(tc, a_trim_by_size_must_leave_retention_bytes);
-    tcase_add_loop_test(tc, what_expires_at_a_start_without_a_witness_is_quarantined, 0,
-                        STARTS);
+    tcase_add_loop_test(tc, what_is_overdue_at_a_start_is_quarantined, 0, STARTS);
     tcase_add_test(tc, a_segment_that_stands_for_a_lost_file_has_the_time_of_the_next);
     tcase_add_loop_test(
-        tc, a_retention_that_was_raised_since_still_counts_and_is_passed_on, 0, 2);
+        tc, a_retention_that_was_raised_since_still_counts_and_is_passed_on, 0, 3);
 }

@@ -211,16 +211,6 @@ START_TEST(a_log_that_has_missed_tombstones_restarts)
 }
 END_TEST
 
-START_TEST(a_log_with_restored_files_restarts_if_tombstones_were_removed)
-{
-    leave_in_sync();
-    p->log->was_restored = true;
-    p->log->buried_end = result.buried_end = _i ? 5 : 0;
-    take_empty();
-    ck_assert_int_eq(has_deleted(DELETION_MISSED_TOMBSTONES, 0, 8), _i);
-}
-END_TEST
-
 /* Refused, undecided, refused while it is behind, refused but recorded in the metadata.
  */
 START_TEST(the_leaders_start_is_verified_before_anything_goes)
@@ -365,6 +355,4 @@ void add_tests(TCase *tc)
                         0, 3);
     tcase_add_loop_test(tc, only_an_added_replica_that_lags_is_throttled, 0, 5);
     tcase_add_test(tc, the_shards_that_share_a_rate_are_counted_once_a_second);
-    tcase_add_loop_test(tc, a_log_with_restored_files_restarts_if_tombstones_were_removed,
-                        0, 2);
 }
