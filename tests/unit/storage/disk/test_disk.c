@@ -309,7 +309,11 @@ START_TEST(names_come_move_and_go)
     ck_assert_int_eq(disk_sync_dir(s.disk, "dir"), STATUS_OK);
     ck_assert_int_eq(remove_path(&s, "dir"), STATUS_EXISTS);
     ck_assert_int_eq(remove_path(&s, "dir/a"), STATUS_NOT_FOUND);
+    ck_assert_int_eq(
+        call(&s, (struct disk_op){.kind = DISK_LINK, .path = "dir/b", .path2 = "dir/c"}),
+        STATUS_OK);
     ck_assert_int_eq(remove_path(&s, "dir/b"), STATUS_OK);
+    ck_assert_int_eq(remove_path(&s, "dir/c"), STATUS_OK);
     ck_assert_int_eq(remove_path(&s, "dir"), STATUS_OK);
     ck_assert_int_eq(call(&s, (struct disk_op){.kind = DISK_OPEN, .path = "dir/b"}),
                      STATUS_NOT_FOUND);

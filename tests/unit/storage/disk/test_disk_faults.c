@@ -213,6 +213,7 @@ START_TEST(failures_on_paths_name_the_operation)
     } cases[] = {{DISK_STAT, "cannot look at f/x: "},
                  {DISK_MAKE_DIR, "cannot make the directory f/x: "},
                  {DISK_RENAME, "cannot rename f/x: "},
+                 {DISK_LINK, "cannot link f/x: "},
                  {DISK_REMOVE, "cannot remove f/x: "}};
 
     begin(_i, 0);

@@ -680,6 +680,25 @@ START_TEST(a_damaged_snapshot_is_written_again_from_memory)
 }
 END_TEST
 
+START_TEST(an_installation_waits_for_the_scrub)
+{
+    struct writer data = snapshot_of(9, 50);
+    struct counter c;
+
+    counter_begin(&c, 32, 1);
+    add(&c, 1, 2);
+    turns(&c, 50);
+    ck_assert_int_gt(machine_snapshot_offset(c.machine), 0);
+    store_scrub(c.store, INT32_MAX);
+    c.now.mono_ms += 60000;
+    machine_tick(c.machine, c.now);
+    ck_assert_int_eq(install(&c, (struct bytes){data.data, data.len}), STATUS_OK);
+    ck_assert_uint_eq(c.sum, 50);
+    writer_release(&data);
+    counter_end(&c);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, a_damaged_snapshot_is_written_again_from_memory, 0, 4);
@@ -708,4 +727,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, only_the_newest_snapshot_is_served_and_only_whole);
     tcase_add_test(tc,
                    a_read_that_meets_damage_before_the_snapshot_is_repeated_at_the_start);
+    tcase_add_test(tc, an_installation_waits_for_the_scrub);
 }

@@ -210,10 +210,42 @@ START_TEST(transactions_are_read_after_all_producers_have_expired)
 }
 END_TEST
 
+static struct transactions *table_with_unknown(int64_t producer, int64_t first)
+{
+    const struct batch b = batch_of_entry((struct entry){producer, ENTRY_RECORD}, first);
+    struct transactions *t = NULL;
+
+    transactions_record(&t, &b);
+    transactions_end_unknown(t, producer, 9);
+    return t;
+}
+
+START_TEST(only_the_unknown_ranges_of_a_rebuild_are_provisional)
+{
+    struct transactions *t = table_with_unknown(PRODUCER_TRANSACTIONAL, 5);
+
+    for (int i = 0; i < 2; i++) {
+        struct transactions *found =
+            table_with_unknown(PRODUCER_TRANSACTIONAL + i, 3 - i);
+
+        transactions_merge_unknown(t, found);
+        transactions_free(found);
+    }
+    ck_assert(transactions_overlap_unknown(t, 2, 3));
+    transactions_drop_provisional(t);
+    ck_assert(!transactions_overlap_unknown(t, 2, 3) &&
+              transactions_overlap_unknown(t, 3, 4));
+    ck_assert(transactions_overlap_unknown(t, 9, 10) &&
+              !transactions_overlap_unknown(t, 10, 11));
+    transactions_free(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, the_table_agrees_with_a_scan, 0, 20);
     tcase_add_loop_test(tc, a_marker_has_the_record_of_kafka, 0, 2);
     tcase_add_test(tc, a_producer_with_an_open_transaction_stays);
     tcase_add_test(tc, transactions_are_read_after_all_producers_have_expired);
+    tcase_add_test(tc, only_the_unknown_ranges_of_a_rebuild_are_provisional);
 }

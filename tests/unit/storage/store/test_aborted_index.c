@@ -3,6 +3,7 @@
  *
  * The index of aborted transactions beside each segment, and outcomes that are lost. */
 #include "proto/base/memory.h"
+#include "storage/store/aborted_rebuild.h"
 #include "storage/store/repair.h"
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
@@ -360,6 +361,11 @@ START_TEST(a_copy_takes_no_outcome_from_the_next_transaction)
 }
 END_TEST
 
+static void on_rebuilt(struct aborted_rebuild *b, enum status status)
+{
+    ck_assert_int_eq(status, STATUS_OK);
+}
+
 static void on_repaired(struct repair *r, enum status status)
 {
     ck_assert_int_eq(status, STATUS_OK);
@@ -412,6 +418,75 @@ START_TEST(compaction_keeps_records_whose_outcome_is_unknown)
 }
 END_TEST
 
+/* A read of the run has rebuilt an index, and found a marker to be lost. */
+START_TEST(compaction_stops_if_an_outcome_becomes_unknown_while_it_copies)
+{
+    struct transactions *found = NULL;
+
+    write_rounds();
+    const uint64_t size = t->log->segments[0]->size;
+
+    t->scene.logs[0].keyed = true;
+    table_restart(t);
+    log_hold(t->log, log_end(t->log));
+    for (int i = 0; i < 1000 && t->scene.store->compactor.step != COMPACTOR_COPIES; i++) {
+        simdisk_release(t->scene.sim);
+        simdisk_hold(t->scene.sim, DISK_READ, "logs/", 1);
+        table_tick(t);
+    }
+    ck_assert_int_eq(t->scene.store->compactor.step, COMPACTOR_COPIES);
+    simdisk_release(t->scene.sim);
+    transactions_record(&found, &(struct batch){.attributes = BATCH_TRANSACTIONAL,
+                                                .producer_id = PRODUCER_TRANSACTIONAL,
+                                                .count = 1});
+    transactions_end_unknown(found, PRODUCER_TRANSACTIONAL, 1);
+    transactions_merge_unknown(producers_transactions(t->log->producers), found);
+    transactions_free(found);
+    table_commit(t, 2);
+    ck_assert_uint_eq(t->failed_runs, 1);
+    ck_assert_uint_eq(t->log->segments[0]->size, size);
+}
+END_TEST
+
+/* The marker is only in memory. */
+START_TEST(a_rebuild_reads_beyond_the_files)
+{
+    struct aborted_rebuild rebuild = {.done = on_rebuilt};
+
+    table_append_record(t, 1, 0, 10);
+    write_rounds();
+    table_append_marker(t, 1, false);
+    aborted_rebuild_start(&rebuild, t->log, t->log->segments[0]);
+    while (rebuild.result == NULL)
+        disk_poll(t->scene.disk, true);
+    ck_assert_int_lt(t->log->flushed, log_end(t->log));
+    ck_assert_uint_eq(transactions_aborted_count(rebuild.result, log_end(t->log) - 1), 1);
+    transactions_free(rebuild.result);
+}
+END_TEST
+
+START_TEST(a_placeholder_is_not_replaced_by_a_marker_that_the_table_lacks)
+{
+    struct repair repair = {.done = on_repaired};
+    struct log_read marker;
+    struct log *copy;
+
+    write_rounds();
+    scene_read(&t->scene, 0, 1, 2, 1, &marker);
+    table_restart(t);
+    lose_marker(1);
+    copy = copy_log(0);
+    table_commit(t, 12);
+    log_suspect(copy, 1);
+    scene_drain(&t->scene);
+    ck_assert_int_eq(
+        repair_start(&repair, copy, 0,
+                     (struct bytes){marker.slices[0].data, marker.slices[0].len}),
+        STATUS_CORRUPT);
+    log_read_release(&marker);
+}
+END_TEST
+
 /* After a repair, the first segment also covers the offsets of the second. */
 START_TEST(a_segment_that_has_replaced_a_lost_file_keeps_its_aborts)
 {
@@ -437,6 +512,19 @@ START_TEST(a_segment_that_has_replaced_a_lost_file_keeps_its_aborts)
     free(lost);
     write_rounds();
     ck_assert(is_skipped(t->log, 0, 0) && !is_skipped(t->log, 2, 0));
+}
+END_TEST
+
+START_TEST(an_emptied_log_hands_over_its_transactions)
+{
+    table_append_record(t, 0, 0, 10);
+    table_commit(t, 1);
+    log_trim(t->log, 1);
+    struct producers *taken = log_take_producers(t->log);
+
+    ck_assert_uint_eq(transactions_open_count(producers_transactions(taken)), 1);
+    ck_assert_ptr_null(log_transactions(t->log));
+    producers_free(taken);
 }
 END_TEST
 
@@ -498,4 +586,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_merge_with_dirty_records_before_a_crash_is_no_restore);
     tcase_add_loop_test(tc, a_rebuild_notices_a_marker_that_is_missing_without_damage, 0,
                         2);
+    tcase_add_test(tc, a_rebuild_reads_beyond_the_files);
+    tcase_add_test(tc, a_placeholder_is_not_replaced_by_a_marker_that_the_table_lacks);
+    tcase_add_test(tc, an_emptied_log_hands_over_its_transactions);
+    tcase_add_test(tc, compaction_stops_if_an_outcome_becomes_unknown_while_it_copies);
 }

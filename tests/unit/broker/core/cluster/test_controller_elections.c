@@ -212,7 +212,7 @@ END_TEST
 
 START_TEST(the_directories_of_all_complete_replicas_are_kept_in_snapshots)
 {
-    const int64_t end = current_end(2);
+    const int64_t end = current_end(2), end_of_3 = current_end(3);
     const struct image_partition *p;
     struct image copy;
 
@@ -228,8 +228,8 @@ START_TEST(the_directories_of_all_complete_replicas_are_kept_in_snapshots)
     ck_assert_int_eq(p->former_directories[0].served_epoch, end - 1);
     ck_assert_int_eq(p->former_directories[1].node_id, 3);
     image_release(&copy);
-    start_on(2, ORIGINAL, end);
-    ck_assert_int_eq(partition(0)->leader, 2);
+    start_on(3, ORIGINAL, end_of_3);
+    ck_assert_int_eq(partition(0)->leader, 3);
 }
 END_TEST
 

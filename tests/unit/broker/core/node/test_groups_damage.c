@@ -4,6 +4,7 @@
 #include "broker/core/node/inner.h"
 #include "storage/machine/machine.h"
 #include "storage/segment/paths.h"
+#include "storage/store/log_inner.h"
 #include "storage/store/quarantine.h"
 #include "tests/support/sim_media.h"
 #include "tests/support/suite.h"
@@ -13,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum damage { SNAPSHOT_FLIPPED, LOG_FLIPPED, LOG_MISSING, DAMAGES };
+enum damage_kind { SNAPSHOT_FLIPPED, LOG_FLIPPED, LOG_MISSING, DAMAGES, FOLDER_MISSING };
 
 static struct fleet *f;
 static char damaged_path[SNAPSHOT_PATH];
@@ -107,7 +108,7 @@ static void end(void)
     fleet_free(f);
 }
 
-static void restart_damaged(enum damage damage)
+static void restart_damaged(enum damage_kind damage)
 {
     const struct log_id id = node_log_id(&groups_topic_id, 0);
     const struct partition *p = fleet_partition(f, 3, GROUPS_TOPIC);
@@ -122,7 +123,13 @@ static void restart_damaged(enum damage damage)
         snapshot_path(damaged_path, "groups", machine_snapshot_offset(p->machine));
     }
     fleet_stop(f, 3);
-    if (damage == LOG_MISSING)
+    if (damage == FOLDER_MISSING) {
+        struct disk_op move = {
+            .kind = DISK_RENAME, .path = damaged_path, .path2 = "away"};
+
+        path_log(damaged_path, &id);
+        ck_assert_int_eq(disk_call(simdisk_disk(disk()), &move), STATUS_OK);
+    } else if (damage == LOG_MISSING)
         ck_assert_int_eq(disk_remove(simdisk_disk(disk()), damaged_path), STATUS_OK);
     else
         ck_assert(simdisk_flip(disk(), damaged_path, 70, 1));
@@ -133,7 +140,7 @@ static void restart_damaged(enum damage damage)
 START_TEST(a_damaged_replica_is_copied_from_the_new_leader)
 {
     place_groups((const int32_t[]){3, 2}, 2);
-    restart_damaged((enum damage)_i);
+    restart_damaged((enum damage_kind)_i);
     pass(15000);
     ck_assert(!has_problem());
     ck_assert(is_quarantined());
@@ -153,7 +160,7 @@ START_TEST(the_last_copy_is_kept_until_the_operator_accepts_the_loss)
     uint64_t length;
 
     place_groups((const int32_t[]){3}, 1);
-    restart_damaged((enum damage)_i);
+    restart_damaged((enum damage_kind)_i);
     pass(15000);
     ck_assert(has_problem() && !is_quarantined());
     ck_assert_ptr_nonnull(simdisk_peek(disk(), damaged_path, &length));
@@ -184,6 +191,37 @@ START_TEST(the_last_copy_is_kept_until_the_operator_accepts_the_loss)
 }
 END_TEST
 
+/* The log does not open, or is not yet durable in its files. A stop comes between. */
+START_TEST(a_log_is_replaced_whatever_its_state)
+{
+    const struct log_id id = node_log_id(&groups_topic_id, 0);
+    struct log *log;
+
+    place_groups((const int32_t[]){3, 2}, 2);
+    restart_damaged(_i ? LOG_FLIPPED : FOLDER_MISSING);
+    fleet_stop(f, 3);
+    simdisk_hold(disk(), DISK_REMOVE, "discard", 1);
+    fleet_start(f, 3);
+    pass(100);
+    fleet_stop(f, 3);
+    fleet_start(f, 3);
+    struct node *n =
+        fake_wire_node(fleet_wire(f, 3), node_shard_of(&groups_topic_id, 0, 2));
+
+    for (int ms = 0; _i && ms < 8000; ms += 10) {
+        ck_assert(!store_log_open(n->store, id, &log_config_default, false, &log));
+        log->synced_by = UINT32_MAX; /* no sync covers it */
+        pass(10);
+        log->synced_by = 0;
+        ck_assert_ptr_null(n->coordinators[0]);
+    }
+    pass(15000);
+    ck_assert(!has_problem());
+    place_groups((const int32_t[]){3}, 1);
+    ASSERT_CONTAINS(committed(0), "offset=42");
+}
+END_TEST
+
 /* It is moved away before its files are removed, and later back. */
 START_TEST(a_damaged_replica_may_leave_and_return)
 {
@@ -211,4 +249,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, the_last_copy_is_kept_until_the_operator_accepts_the_loss, 0,
                         LOG_MISSING);
     tcase_add_loop_test(tc, a_damaged_replica_may_leave_and_return, 0, 2);
+    tcase_add_loop_test(tc, a_log_is_replaced_whatever_its_state, 0, 2);
 }

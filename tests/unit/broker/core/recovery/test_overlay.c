@@ -98,6 +98,7 @@ START_TEST(names_change_in_the_overlay_only)
 
     ck_assert_int_eq(on_path(d, DISK_MAKE_DIR, "dir", NULL), STATUS_EXISTS);
     ck_assert_int_eq(on_path(d, DISK_RENAME, "dir", "no/dir"), STATUS_NOT_FOUND);
+    ck_assert_int_eq(on_path(d, DISK_LINK, "dir/file", "link"), STATUS_IO);
     ck_assert(!on_path(d, DISK_RENAME, "dir", "moved"));
     ck_assert_int_eq(on_path(d, DISK_STAT, "dir/file", NULL), STATUS_NOT_FOUND);
     assert_file_is(d, "moved/file", content, sizeof content);
