@@ -236,12 +236,14 @@ static void uring_close(struct disk *d)
     struct uring_disk *u = from(d);
 
     CHECK(u->under_way == 0 && TAILQ_EMPTY(&u->held));
+    /* The kernel frees the ring later; its files would keep the mount busy. */
+    (void)io_uring_unregister_files(&u->ring);
     /* liburing would close it past ThreadSanitizer, which then takes the next file with
      * this number for the ring. */
     close(u->ring.ring_fd);
     u->ring.ring_fd = -1;
     io_uring_queue_exit(&u->ring);
-    flock(u->root, LOCK_UN); /* the kernel frees the ring later */
+    flock(u->root, LOCK_UN);
     close(u->root);
     free(u);
 }

@@ -73,7 +73,8 @@ class PowerDisk:
         """A killed broker's own mount goes a moment later than its process. Until then the disk
         without power is still there, and would be mounted once more."""
         if self.mounted:
-            run("umount", str(self.path))
+            until(lambda: subprocess.run(["umount", self.path], capture_output=True).returncode == 0,
+                  30, "the end of a killed broker's ring")
             self.mounted = False
             until(lambda: not run("losetup", "-j", str(self.image)).stdout, 30, "the end of the old mount")
 

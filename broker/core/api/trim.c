@@ -36,7 +36,8 @@ static enum status decide(struct proposal *p, struct change *c)
          */
         if (result->error ||
             (before <= t->query.questions[i].log_start &&
-             (topic == NULL || before <= topic->partitions[result->partition].start)))
+             (topic == NULL || result->partition >= topic->partition_count ||
+              before <= topic->partitions[result->partition].start)))
             continue;
         st = change_trim(c, r->node->image, t->topic_id, result->partition, before);
         if (st)
