@@ -94,7 +94,8 @@ class Salvage(SystemTest):
         self.assertEqual([r.value for r in client.read("t", 1)], [b"committed"] * 2)
 
     def test_the_outcome_is_found_beyond_the_range_and_the_file(self):
-        self.segment(10, batch(10, [(None, v, []) for v in "ab"]), write(12, "c"), write(13, "d", 1))
+        self.segment(10, batch(10, [(None, v, []) for v in "ab"]),
+                     write(12, "c"), write(13, "d", 1))
         self.segment(14, write(14, "e"), marker(15, False, 1), marker(16, True))
         (self.folder / f"{14:020}.aborted").write_bytes(b"no segment")
         self.assertEqual(self.salvage("--from", 11, "--to", 13), {"produced": 2, "aborted": 1})

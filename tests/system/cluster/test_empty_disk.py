@@ -17,7 +17,8 @@ class RotatedSecret(ClusterTest):
         identity = node.data / "identity"
 
         def cluster_id():
-            return next(line for line in identity.read_text().splitlines() if line.startswith("cluster"))
+            lines = identity.read_text().splitlines()
+            return next(line for line in lines if line.startswith("cluster"))
 
         before = cluster_id()
         for lines in ([new], [new, newer]):  # after one rotation, and during the next

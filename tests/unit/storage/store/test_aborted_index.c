@@ -34,8 +34,8 @@ static void teardown(void)
 /* Record 2n has its marker behind it, and is aborted if n is odd. */
 static void write_rounds(void)
 {
-    for (uint8_t n = 0; n < ROUNDS; n++) {
-        table_append_record(t, 0, n, 500);
+    for (int n = 0; n < ROUNDS; n++) {
+        table_append_record(t, 0, (uint8_t)n, 500);
         table_append_marker(t, 0, n % 2 == 0);
     }
     table_commit(t, 12);
