@@ -34,6 +34,8 @@ static void snapshot_scrub_on_step(struct disk_op *op)
         s->status = op->status != STATUS_OK ? op->status
                     : op->kind == DISK_OPEN ? STATUS_AGAIN
                                             : snapshot_scrub_take_piece(s, op->bytes);
+    if (op->status == STATUS_NO_FILES)
+        s->status = STATUS_OK; /* the next pass tries again */
     if (op->kind == DISK_CLOSE || (op->kind == DISK_OPEN && op->status != STATUS_OK)) {
         free(s->piece);
         s->done(s, s->status);

@@ -247,7 +247,8 @@ void progress_logged(struct progress *p, const struct sim_broker *b, int level,
         strcmp(event, "log_not_compacted") == 0 &&
         (level == LOG_LEVEL_ERROR || !progress_had_errors(&p->brokers[b->number]));
 
-    if ((level != LOG_LEVEL_WARN && level != LOG_LEVEL_ERROR) || progress_has_damage(p))
+    if ((level != LOG_LEVEL_WARN && level != LOG_LEVEL_ERROR) || progress_has_damage(p) ||
+        simdisk_is_dead(b->disk))
         return;
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         is_false |= strstr(event, words[i]) != NULL;
