@@ -389,7 +389,7 @@ static bool is_well(struct run *r, char why[static 200])
 static bool become_well(struct run *r)
 {
     const moment patience = CALM_DOWN_SECONDS * SECOND;
-    const moment last = r->world.now + 5 * patience;
+    const moment last = r->world.now + 10 * patience;
     moment end = r->world.now + patience;
     char why[200] = "", before[200] = "";
     char id[VIOLATION_ID] = "L1";

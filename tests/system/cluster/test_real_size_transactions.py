@@ -54,8 +54,10 @@ class Load:
 
 class CompactedTransactions(ClusterTest):
     def check(self, load, topic="table"):
-        """Returns how many committed records compaction has removed."""
-        stable = min((min(records) for records in load.open.values() if records),
+        """Returns how many committed records compaction has removed. A backup has no open
+        transaction, but the records behind them."""
+        stable = min((min(records) for records in load.open.values()
+                      if records and topic == "table"),
                      default=load.client.end_offset("table", read_committed=False))
         self.assertEqual(load.client.end_offset(topic), stable)
         model = sorted(item for item in load.committed.items() if item[0] < stable)
