@@ -149,11 +149,13 @@ bool decide_changes_member(const struct member *m, const struct join *update)
             !topic_names_equal(update->named, m->named));
 }
 
-static bool held_by_another(const void *member, const struct topic_partition *p)
+/* What the member itself gives up returns in a later step. It reads that again from the
+ * committed offset, so its commits from before must be refused. */
+static bool decide_must_wait_for(const void *member, const struct topic_partition *p)
 {
     const struct member *m = member;
 
-    return group_holds(m->group, m, p);
+    return group_holds(m->group, m, p) || share_has(&m->revoking, p);
 }
 
 /* `told`: what it may work on changes, so it takes a new epoch. */
@@ -183,7 +185,7 @@ static struct step decide_reconcile(const struct member *m, const struct share *
                                               .revoking = &m->revoking,
                                               .target = &m->target,
                                               .owned = owned,
-                                              .is_held = held_by_another,
+                                              .is_held = decide_must_wait_for,
                                               .ctx = m});
 }
 

@@ -627,6 +627,41 @@ START_TEST(whatever_was_applied_can_be_told)
 }
 END_TEST
 
+START_TEST(a_partition_that_returns_to_its_member_comes_with_a_later_step)
+{
+    Leat__Group__Member is = LEAT__GROUP__MEMBER__INIT;
+    Leat__Group__Assignment has = LEAT__GROUP__ASSIGNMENT__INIT;
+    struct topic_partition p = {{{1}}, 0};
+    struct share one = share_of(&p, 1), none = {0};
+    struct member *m;
+    struct records r;
+    struct world w;
+
+    world_init(&w, 1);
+    is.group = has.group = (char *)"g";
+    is.member_id = has.member_id = (char *)"m1";
+    is.epoch = has.epoch = has.previous_epoch = 5;
+    records_init(&r);
+    decide_group("g", "sticky", 0, &r);
+    records_member(&r, &is);
+    records_assignment(&r, &has, &none, &one);
+    carry_out(&w, &r);
+    m = member_of(&w, "m1");
+    for (size_t step = 0; step < 2; step++) {
+        m->group->has_targets = true;
+        share_replace(&m->target, share_of(&p, 1));
+        records_init(&r);
+        ck_assert(decide_step(m, &none, &r));
+        carry_out(&w, &r);
+        ck_assert_uint_eq(m->assigned.count, step);
+    }
+    ck_assert(member_may_commit(m, CLAIM_CURRENT, &p));
+    ck_assert(!member_may_commit(m, CLAIM_PREVIOUS, &p));
+    share_release(&one);
+    world_release(&w);
+}
+END_TEST
+
 /* A snapshot of the first release does not tell what came with a member's newest epoch.
  * Then all of it may have, and what is committed under the one before counts for none. */
 START_TEST(old_snapshot_leaves_no_room_for_late_commits)
@@ -731,4 +766,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, old_snapshot_leaves_no_room_for_late_commits);
     tcase_add_loop_test(tc, records_with_a_short_topic_id_are_corrupt, 0, 2);
     tcase_add_test(tc, leader_epoch_that_begins_before_the_previous_one_is_corrupt);
+    tcase_add_test(tc, a_partition_that_returns_to_its_member_comes_with_a_later_step);
 }
