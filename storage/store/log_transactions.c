@@ -10,7 +10,7 @@
 /* In a table each aborted transaction takes 40 bytes of memory and about 20 in every
  * checkpoint. Below format 4 a broker refuses new transactions at the first limit. */
 THRESHOLD(ABORTED_MAX, 4 * 1024 * 1024, 16 * 1024);
-/* From format 4 on, these many of a log or of a broker close the active segment. */
+/* From format 4 on, a log rolls its segment at these counts, per log and per broker. */
 THRESHOLD(LOG_ABORTS_MAX, 16 * 1024, 1);
 THRESHOLD(BROKER_ABORTS_MAX, 256 * 1024, 64);
 /* Of a read that lists them only for log_read_is_committed. */

@@ -13,8 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* After so many failed reads of its last block, a segment is not expected to be sealed.
- */
+/* Failed reads of the last block after which a repair in place is given up. */
 THRESHOLD(TAIL_TRIES, 3, 1);
 
 static struct gap *repair_find_gap(const struct segment *s, int64_t from, int64_t next)

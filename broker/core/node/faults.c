@@ -16,7 +16,7 @@
 /* A disk that is short of something may have it soon; a damaged log is read whole to find
  * out whether an operator has brought its files back. */
 enum { RETRY_MS = 1000, RETRY_DAMAGED_MS = 60000 };
-/* A log that cannot be read for so long is copied again like a damaged one. */
+/* After this time of read errors, the broker re-replicates a log that does not open. */
 enum { UNREADABLE_MS = 60000 };
 
 static void complain(struct node *n, const struct topic *topic, int32_t number,

@@ -83,7 +83,7 @@ static void look_at_store(struct node *n)
     node_watch_disk(n, &s);
 }
 
-/* For so long a replica that does not fetch holds the tombstone horizon. */
+/* How long the leader keeps tombstones for a replica that has stopped fetching. */
 static int64_t housekeeping_away_ms(const struct node *n, const struct topic *topic)
 {
     const int64_t lag_ms = config_number(n->o.config, CONFIG_REPLICA_LAG_MAX);

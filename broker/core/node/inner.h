@@ -60,7 +60,7 @@ struct inner {
     struct timer early_end;
 
     size_t offline;       /* partitions whose log could not be opened */
-    size_t offline_tried; /* so many of them are skipped by the next retry */
+    size_t offline_tried; /* the number of offline logs that the next retry skips */
     struct settings_restore {
         struct dynamic_change change;
         struct deletion_settings settings;

@@ -345,8 +345,8 @@ static bool follow_lacks_format(const struct log *log, struct bytes data)
     return false;
 }
 
-/* The leader's word does not suffice: a trim in the metadata, or retention by this log's
- * records and this broker's clock, must allow that the records before `upto` go. */
+/* The follower deletes the records before `upto` only if a trim in the metadata allows
+ * it, or retention does by this log's records and this broker's clock. */
 static bool follow_may_trim(struct following *g, const Leat__ReplicaFetchResult *r,
                             int64_t upto)
 {

@@ -2,7 +2,7 @@
  *
  *
  * Deletions that a replica does not take on trust: its leader's, and those by a clock
- * that no other broker confirms. Record n is one batch, and n minutes younger than the
+ * that may be wrong after a stop. Record n is one batch, and n minutes younger than the
  * first. */
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
