@@ -152,7 +152,7 @@ class Monitoring(ClusterTest):
         self.api.ok("DELETE", f"/v1/groups/{too_long}")
 
     def check_old_transaction(self):
-        with Client(self.trio.node(1).address) as client:
+        with Client(*self.trio.addresses.split(",")) as client:
             producer = TransactionalProducer(client, "billing")
             producer.send("t", "open", partition=2)
             self.expect({"LeatTransactionOld", "LeatWarning transaction_old"})
