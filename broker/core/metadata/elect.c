@@ -425,6 +425,15 @@ static bool draft_needs_two_logs(const struct draft *d, const struct elect_rules
     return (int32_t)d->p.eligible_count > r->min_in_sync && is_awaited(d, r);
 }
 
+/* It was restarted, and lacks records that another replica knows to be committed. */
+static bool doubt_is_old_copy(const struct doubt *doubt, const struct elect_rules *r)
+{
+    for (size_t i = 0; doubt->is_restart && i < r->tail_count; i++)
+        if (r->tails[i].committed > doubt->end)
+            return true;
+    return false;
+}
+
 /* The first eligible one without a doubt. Else the one whose log goes furthest: a single
  * disk that lost its newest write does not overwrite what the others have. `*wait`: there
  * is somebody, but better ones may come, or a new controller has yet to hear who is in
@@ -435,7 +444,7 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
     const struct image_partition *p = &d->p;
     const struct replica_tail *recent;
     const struct doubt *best = NULL;
-    bool unheard = false, has_restart = false;
+    bool unheard = false, has_restart = false, has_old_copy = false;
     size_t compared = 0;
     int32_t id;
 
@@ -453,15 +462,17 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
             return p->replicas[i];
         compared++;
         has_restart |= doubt->is_restart;
+        has_old_copy |= doubt_is_old_copy(doubt, r);
         if (best == NULL || goes_further(doubt, best, p))
             best = doubt;
     }
     recent = rules_find_tail(r, r->recently_in_sync);
     if (best != NULL && recent != NULL && (recent->end > 0 || best->end == 0))
         compared++;
-    /* Two logs reveal one old copy, unless both were torn. */
+    /* Two logs reveal one old copy, unless both were torn. If they do, its vote may have
+     * removed the metadata by which only the absent replica is complete. */
     *wait = unheard || (best != NULL && r->patient && is_awaited(d, r) &&
-                        (compared < 2 || !has_restart));
+                        (compared < 2 || !has_restart || has_old_copy));
     id =
         best == NULL || (compared < 2 && draft_needs_two_logs(d, r)) ? -1 : best->node_id;
     if (id >= 0 && !*wait && !PLANT(30))

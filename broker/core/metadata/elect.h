@@ -113,9 +113,10 @@ void draft_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
 /* See to the leader: keep it if it may lead, else elect by the rules (C1 to C6), else
  * none. Who is in sync has everything; of the eligible ones a replica in doubt leads only
  * if no other one can, and then the one whose log goes furthest. A single one waits for
- * the others while `patient`. If any replica's log continues that one's, it leads
- * instead, unless an unclean election gave its records up. An unclean election waits for
- * the active replicas' reports, and takes the log that goes furthest. */
+ * the others while `patient`, and so do two of which one is an old copy. If any replica's
+ * log continues that one's, it leads instead, unless an unclean election gave its records
+ * up. An unclean election waits for the active replicas' reports, and takes the log that
+ * goes furthest. */
 void draft_elect(struct draft *d, const struct elect_rules *r);
 /* The leader's disk is full: an in-sync replica with room leads; false if there is none.
  */

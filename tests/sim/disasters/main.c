@@ -59,11 +59,17 @@ void scene_violation(struct scene *s, const char *id, const char *format, ...)
     _exit(1);
 }
 
-static void scene_print_log(void *ctx, struct sim_broker *b, int level, const char *event,
-                            const char *text)
+static void scene_on_log(void *ctx, struct sim_broker *b, int level, const char *event,
+                         const char *text)
 {
-    printf("%10.3f broker %d %s: %s\n", (double)b->world->now / 1e9, b->number + 1, event,
-           text);
+    struct scene *s = ctx;
+
+    if (strcmp(log_mode, "faults") == 0)
+        printf("%10.3f broker %d %s: %s\n", (double)b->world->now / 1e9, b->number + 1,
+               event, text);
+    if (s->spares_records && strcmp(event, "replica_conflict") == 0)
+        scene_violation(s, "D6", "broker %d has records that an elected leader lacked",
+                        b->number + 1);
 }
 
 static _Noreturn void scene_run_seed(uint64_t seed)
@@ -83,8 +89,8 @@ static _Noreturn void scene_run_seed(uint64_t seed)
     sim_cluster_start(&s->cluster, &swarm, seed);
     s->cluster.world.loud = strcmp(log_mode, "full") == 0;
     s->cluster.world.faults = log_mode[0] != '\0';
-    if (strcmp(log_mode, "faults") == 0)
-        s->cluster.hooks.logged = scene_print_log;
+    s->cluster.hooks.ctx = s;
+    s->cluster.hooks.logged = scene_on_log;
     days_run(s);
     _exit(0);
 }

@@ -466,6 +466,33 @@ START_TEST(who_is_in_doubt_leads_only_if_nothing_better_comes)
 }
 END_TEST
 
+/* Broker 3 is down. With `_i`, broker 1 lacks a record that broker 2 knows to be
+ * committed. */
+START_TEST(an_old_copy_does_not_end_the_wait_for_an_absent_replica)
+{
+    struct elect_rules r;
+    struct draft d;
+
+    begin(1);
+    minimum = 2;
+    set_record(0, 3, -1);
+    brokers[2].state = BROKER_FENCED;
+    r = rules();
+    r.patient = true;
+    r.doubts[r.doubt_count++] = (struct doubt){1, 4, 70, true};
+    r.doubts[r.doubt_count++] = (struct doubt){2, 4, 71, true};
+    r.tails[r.tail_count++] = (struct replica_tail){
+        .node_id = 2, .last_epoch = 4, .end = 71, .committed = 70 + _i};
+    draft_init(&d, &record.p);
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, _i ? -1 : 2);
+
+    r.patient = false;
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, 2);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, nobody_leads_who_lacks_what_was_committed, 0, 10);
@@ -475,4 +502,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, another_target_does_not_drop_the_last_who_has_all);
     tcase_add_test(tc, consent_to_loss_costs_nothing_while_somebody_has_all);
     tcase_add_test(tc, who_is_in_doubt_leads_only_if_nothing_better_comes);
+    tcase_add_loop_test(tc, an_old_copy_does_not_end_the_wait_for_an_absent_replica, 0,
+                        2);
 }
