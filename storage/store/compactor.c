@@ -136,7 +136,8 @@ void compactor_consider(struct store *s, struct log *log)
     if (PLANT(42) && (s->compactor.first != NULL || s->compactor.log != NULL))
         return;
     if (log->compacting || s->closing || s->no_space || !log->config.compacts ||
-        log->cut != NULL || s->now.mono_ms < log->compact_after_ms)
+        log->cut != NULL || s->now.mono_ms < log->compact_after_ms ||
+        s->settings_state == SETTINGS_STALE)
         return;
     limit = limit_of(log, wall_ms);
     if (limit <= log->segments[0]->base)

@@ -122,6 +122,8 @@ void log_expire(struct log *log, int64_t wall_ms)
 {
     const struct store *s = log->store;
 
+    if (s->settings_state == SETTINGS_STALE)
+        return;
     if (!s->is_clock_suspect && log->opened_end > 0 &&
         !log_quarantine_overdue(log, wall_ms))
         return;

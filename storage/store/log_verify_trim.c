@@ -142,15 +142,15 @@ enum trim_verdict log_verify_trim(struct log *log, int64_t offset,
     return by_leaders == TRIM_REFUSED ? by_own : by_leaders;
 }
 
-void store_set_settings_current(struct store *s, bool is_current)
+void store_set_settings_state(struct store *s, enum settings_state state)
 {
-    s->has_current_settings = is_current;
+    s->settings_state = state;
 }
 
 void log_note_expiry(struct log *log)
 {
     const struct log_config *c = &log->config;
-    const bool is_current = log->store->has_current_settings;
+    const bool is_current = log->store->settings_state == SETTINGS_CURRENT;
 
     log->expired_by = (struct retention_limits){
         is_current && c->is_ms_agreed ? c->retention_ms : -1,

@@ -171,9 +171,16 @@ bool store_has_backlog(const struct store *s);
  * tombstones or producer state, and nothing within min.compaction.lag.ms. Time that
  * `steps` skipped does not count as age. Until the first call the clock is trusted. */
 void store_set_clock(struct store *s, bool is_suspect, const struct clock_steps *steps);
-/* Before store_tick. False while the logs' settings may be out of date: what expires then
- * is not covered by log_expired_by. */
-void store_set_settings_current(struct store *s, bool is_current);
+
+enum settings_state {
+    SETTINGS_PARTIAL, /* some brokers' defaults are unknown: log_expired_by is unlimited
+                       */
+    SETTINGS_CURRENT,
+    SETTINGS_STALE, /* a change may have been missed: nothing expires or is compacted */
+};
+
+/* Before store_tick: how far the logs' settings are known to be the cluster's. */
+void store_set_settings_state(struct store *s, enum settings_state state);
 
 /* Now and then (every second or so): roll by age, retention, write-behind of the idle,
  * free space. */

@@ -174,7 +174,7 @@ struct store {
     struct instant now;
     int64_t clock_set_ms;  /* then the wall clock was last found to have been set */
     bool is_clock_suspect; /* store_set_clock */
-    bool has_current_settings;
+    enum settings_state settings_state;
     struct clock_steps clock_steps;
     disk_file root; /* the data directory, for syncing names in it */
     struct disk_op space_op;

@@ -59,6 +59,6 @@ bool log_was_restored(const struct log *log)
     return false;
 }
 
-void store_set_settings_current(struct store *s, bool is_current)
+void store_set_settings_state(struct store *s, enum settings_state state)
 {
 }

@@ -191,20 +191,22 @@ static void housekeeping_report_lag(struct node *n, const char *group, const cha
 
 /* Without its lease a broker may have missed a change. Right after an upgrade, it does
  * not know the defaults of the others. */
-static bool housekeeping_has_current_settings(const struct node *n)
+static enum settings_state housekeeping_settings_state(const struct node *n)
 {
+    if (!node_is_heard(n))
+        return SETTINGS_STALE;
     if (n->image->level >= LEVEL_OF_DELETION_SETTINGS)
         for (size_t i = 0; i < n->image->broker_count; i++)
             if (!n->image->brokers[i].has_settings)
-                return false;
-    return node_is_heard(n);
+                return SETTINGS_PARTIAL;
+    return SETTINGS_CURRENT;
 }
 
 static void fire(struct node *n, struct timer *t)
 {
     store_scrub(n->store, scrub_rate(n));
     store_set_clock(n->store, node_clock_is_suspect(n), &n->clock.steps);
-    store_set_settings_current(n->store, housekeeping_has_current_settings(n));
+    store_set_settings_state(n->store, housekeeping_settings_state(n));
     store_tick(n->store, n->now);
     if (inner(n)->offline > 0)
         node_retry_partitions(n);

@@ -145,10 +145,12 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
     const struct log_id id = node_log_id(&p->topic_id, p->number);
     struct log *log = p->log;
     bool is_machine = p->machine != NULL;
-    /* A replica that was out of sync may have the last copy of what the leader has lost.
-     */
-    const bool is_kept = reason != DELETION_TOPIC_DELETED &&
-                         (log == NULL || p->damaged_ms > 0 || p->is_left_behind);
+    /* A replica that was out of sync may have the last copy of what the leader has lost,
+     * and one that has not accepted a deletion has the last copy of that. */
+    const bool is_kept =
+        reason != DELETION_TOPIC_DELETED &&
+        (log == NULL || p->damaged_ms > 0 || p->is_left_behind ||
+         p->refused_start > log_start(log) || p->undecided_start > log_start(log));
 
     CHECK_INVARIANT(partition_invariant, p);
     CHECK(reason != DELETION_REPLICA_MOVED ||

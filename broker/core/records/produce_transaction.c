@@ -136,12 +136,12 @@ enum status produce_transaction_admit(struct node *n, struct partition *p,
         return STATUS_OK;
     }
     /* These may be this transaction's own records, so they stay open until its marker:
-     * a retry must not succeed without them. After this error clients abort, and raise
-     * their epoch. */
+     * a retry must not succeed without them. OUT_OF_ORDER_SEQUENCE would be fatal for
+     * librdkafka, and kafka-python would commit its unsent batches with the next one. */
     if (open != NULL && part->group->transaction->check.producer.is_version_1 &&
         registration_may_lack_marker(n, p, registration_began_epoch(p, open)))
         return produce_transaction_refuse(
-            part, STATUS_OUT_OF_ORDER_SEQUENCE,
+            part, STATUS_TRANSACTION_ABORTABLE,
             "the producer has open records from before an unclean election; abort the "
             "transaction");
     st = log_check_producer(p->log, b, &base, &next);

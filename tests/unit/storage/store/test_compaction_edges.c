@@ -481,8 +481,24 @@ START_TEST(the_audit_checks_an_unfiltered_batch_by_its_checksum_alone)
 }
 END_TEST
 
+START_TEST(no_run_begins_while_the_settings_are_stale)
+{
+    struct table *t = open_dirty_table();
+
+    store_set_settings_state(t->scene.store, SETTINGS_STALE);
+    reconfigure(t);
+    scene_pass_seconds(&t->scene, 10);
+    ck_assert_int_eq(t->log->compacted.clean_end, 0);
+    store_set_settings_state(t->scene.store, SETTINGS_PARTIAL);
+    scene_pass_seconds(&t->scene, 10);
+    ck_assert_int_gt(t->log->compacted.clean_end, 0);
+    table_close(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, no_run_begins_while_the_settings_are_stale);
     tcase_add_test(tc, a_segment_is_due_exactly_at_the_minimum_lag);
     tcase_add_test(tc, tombstones_stay_while_a_run_cannot_reach_them_all);
     tcase_add_test(tc, a_run_reports_its_work_and_is_remembered);

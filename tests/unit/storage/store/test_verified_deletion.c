@@ -57,7 +57,7 @@ START_TEST(a_retention_that_was_raised_since_still_counts_and_is_passed_on)
 {
     fill(0);
     s.config.is_ms_agreed = _i != 0;
-    store_set_settings_current(s.store, _i != 1);
+    store_set_settings_state(s.store, _i != 1 ? SETTINGS_CURRENT : SETTINGS_PARTIAL);
     retain_from(10);
     ck_assert_int_eq(verify(10), TRIM_ALLOWED);
     ck_assert_int_eq(log_expired_by(stored).ms, _i == 2 ? s.config.retention_ms : -1);

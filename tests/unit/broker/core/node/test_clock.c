@@ -286,17 +286,20 @@ START_TEST(a_problem_with_the_longest_place_is_logged_with_its_whole_advice)
 END_TEST
 
 /* _i: its clock jumps meanwhile. */
-START_TEST(a_broker_that_is_cut_off_deletes_until_its_clock_jumps)
+START_TEST(a_broker_that_is_cut_off_deletes_nothing)
 {
     begin(3);
     create_short_lived(3);
     fleet_cut(f, 1, 3);
     fleet_set_clock(f, 3, _i ? NINE_DAYS : 0);
     pass(MINUTE);
-    ck_assert_str_eq(fleet_log(f, 3, "short"), _i ? "0..3/3" : "3..3/3");
+    ck_assert_str_eq(fleet_log(f, 3, "short"), "0..3/3");
     ck_assert_uint_eq(problems(), _i ? 1u << 3 : 0);
     if (_i)
         expect_logged(3, "the clock jumped, and no majority has confirmed the new time");
+    fleet_heal(f);
+    pass(MINUTE);
+    ck_assert_str_eq(fleet_log(f, 3, "short"), _i ? "0..3/3" : "3..3/3");
 }
 END_TEST
 
@@ -473,7 +476,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, two_brokers_that_disagree_both_wait);
     tcase_add_test(tc, a_problem_with_the_longest_place_is_logged_with_its_whole_advice);
     tcase_add_test(tc, the_duration_of_a_problem_does_not_include_a_jump);
-    tcase_add_loop_test(tc, a_broker_that_is_cut_off_deletes_until_its_clock_jumps, 0, 2);
+    tcase_add_loop_test(tc, a_broker_that_is_cut_off_deletes_nothing, 0, 2);
     tcase_add_loop_test(tc, retention_goes_on_beside_an_older_release, 1, 3);
     tcase_add_loop_test(tc, a_single_broker_does_not_count_the_time_that_a_jump_skipped,
                         0, 2);

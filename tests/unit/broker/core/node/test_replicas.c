@@ -10,6 +10,8 @@
 #include "tests/unit/broker/core/cluster/calls.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 
+#include <string.h>
+
 static struct fleet *f;
 
 static void pass(int64_t ms)
@@ -115,21 +117,44 @@ START_TEST(a_log_that_stays_unreadable_is_copied_again_after_a_minute)
 }
 END_TEST
 
-/* It may have missed a change of the retention. */
-START_TEST(what_expires_without_a_lease_binds_no_follower)
+/* With `_i`, the retention is raised while broker 3 is paused. */
+START_TEST(nothing_expires_by_settings_from_before_a_pause)
 {
     const struct partition *p;
 
-    ask_set(fleet_wire(f, 1), "retention.ms", "20000");
-    ask_set(fleet_wire(f, 2), "retention.ms", "20000");
-    ask_set(fleet_wire(f, 3), "retention.ms", "20000");
+    for (int32_t id = 1; id <= 3; id++)
+        ask_set(fleet_wire(f, id), "retention.ms", "20000");
     p = create_alone();
-    fleet_freeze(f, 3, _i);
-    pass(40000);
+    fleet_freeze(f, 3, true);
+    pass(10000);
+    if (_i)
+        ask_set(fleet_wire(f, 1), "retention.ms", "-1");
+    pass(30000);
     fleet_freeze(f, 3, false);
-    pass(2000);
-    ck_assert_int_eq(log_start(p->log), 4);
+    pass(10000);
+    ck_assert_int_eq(log_start(p->log), _i ? 0 : 4);
     ck_assert_int_eq(log_expired_by(p->log).ms, _i ? -1 : 20000);
+}
+END_TEST
+
+/* With `_i`, the leader has deleted records without a reason. */
+START_TEST(a_moved_replica_keeps_what_it_has_refused_to_delete)
+{
+    ask_set(fleet_wire(f, 1), "retention.ms", "-1");
+    fleet_create(f, "t", (const int32_t[]){2, 3}, 2, "1");
+    fleet_produce(f, 2, "t", 4);
+    pass(3000);
+    if (_i)
+        log_trim(fleet_partition(f, 2, "t")->log, 2);
+    fleet_produce(f, 2, "t", 1);
+    pass(3000);
+    ck_assert_str_eq(fleet_log(f, 3, "t"), "0..5/5");
+    fleet_move(f, "t", (const int32_t[]){2}, 1);
+    pass(3000);
+    ck_assert_ptr_null(fleet_partition(f, 3, "t"));
+    ck_assert_int_eq(strstr(fake_wire_logged(fleet_wire(f, 3)), "records_quarantined") !=
+                         NULL,
+                     _i > 0);
 }
 END_TEST
 
@@ -162,5 +187,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_log_with_restored_files_is_logged);
     tcase_add_test(tc, a_log_that_stays_unreadable_is_copied_again_after_a_minute);
     tcase_add_test(tc, deletion_settings_are_restored_from_the_metadata);
-    tcase_add_loop_test(tc, what_expires_without_a_lease_binds_no_follower, 0, 2);
+    tcase_add_loop_test(tc, nothing_expires_by_settings_from_before_a_pause, 0, 2);
+    tcase_add_loop_test(tc, a_moved_replica_keeps_what_it_has_refused_to_delete, 0, 2);
 }

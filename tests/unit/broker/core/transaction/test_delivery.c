@@ -363,7 +363,7 @@ START_TEST(records_without_a_marker_do_not_take_the_next_outcome)
 {
     lose_abort_marker();
     for (int attempt = 0; attempt < 2 * _i; attempt++)
-        EXPECT(scene_send(&producer, "t"), "OUT_OF_ORDER_SEQUENCE");
+        EXPECT(scene_send(&producer, "t"), "TRANSACTION_ABORTABLE");
     EXPECT_NO(fake_wire_logged(fleet_wire(scene, 4)), "transaction_orphaned");
     EXPECT(scene_finish(&producer, _i == 0), "producer_id=");
     EXPECT(scene_read("t", 0), "aborted_offsets=0}");
