@@ -262,6 +262,7 @@ broker_core_sources = files(
   'rest/event_route.c',
   'rest/group_routes.c',
   'rest/json_check.c',
+  'rest/json_compact.c',
   'rest/json_out.c',
   'rest/json_scan.c',
   'rest/kafka_metrics_route.c',

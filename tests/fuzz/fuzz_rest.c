@@ -7,6 +7,7 @@
 #include "broker/core/rest/body.h"
 #include "broker/core/rest/cursor.h"
 #include "broker/core/rest/json_check.h"
+#include "broker/core/rest/json_compact.h"
 #include "broker/core/rest/json_out.h"
 #include "broker/io/http/http_syntax.h"
 #include "proto/base/check.h"
@@ -68,13 +69,43 @@ static void check_string(struct bytes text)
     writer_release(&out);
 }
 
+static json_t *load_json(struct bytes text, json_error_t *error)
+{
+    return json_loadb((const char *)text.data, text.len,
+                      JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, error);
+}
+
+static void check_compact(struct bytes text, json_t *value)
+{
+    struct writer once = writer_growing(), twice = writer_growing();
+    json_t *compact;
+
+    json_compact(&once, text);
+    CHECK(once.len <= JSON_COMPACT_GROWTH * text.len);
+    compact = load_json((struct bytes){once.data, once.len}, NULL);
+    CHECK(json_equal(compact, value));
+    json_compact(&twice, (struct bytes){once.data, once.len});
+    CHECK(twice.len == once.len && memcmp(once.data, twice.data, once.len) == 0);
+    json_decref(compact);
+    writer_release(&once);
+    writer_release(&twice);
+}
+
+/* jansson skips white space before a value, and a NUL behind a number or a word. */
 static void check_recognized(struct bytes text)
 {
-    const size_t len = json_check_value(text);
-    json_t *value = json_loadb((const char *)text.data, len,
-                               JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL, NULL);
+    const struct json_checked checked = json_check_value(text);
+    const struct bytes valid = {text.data, checked.len};
+    json_error_t error;
+    json_t *value = load_json(checked.error == NULL ? valid : text, &error);
 
-    CHECK(len <= text.len && (len == 0 || value != NULL));
+    CHECK(checked.len <= text.len);
+    if (checked.error != NULL)
+        CHECK(value == NULL || text.data[0] <= ' ' || memchr(text.data, 0, text.len));
+    else if (value != NULL)
+        check_compact(valid, value);
+    else
+        CHECK(json_error_code(&error) == json_error_null_byte_in_key);
     json_decref(value);
 }
 

@@ -2,6 +2,7 @@
 #include "broker/core/rest/body.h"
 
 #include "broker/core/rest/handler.h"
+#include "broker/core/rest/json_compact.h"
 #include "proto/auth/base64.h"
 
 #include <stdio.h>
@@ -84,7 +85,7 @@ static bool body_add_value(struct body *b, struct json_scan *s, struct bytes val
     if (!is_json)
         return true;
     return (b->key_field != NULL ? body_scan_key_field(b, s, &r->key)
-                                 : json_scan_value(s)) &&
+                                 : json_scan_skip_value(s)) &&
            json_scan_end(s);
 }
 
@@ -198,6 +199,17 @@ static bool body_scan_number(struct json_scan *s, int64_t max, int64_t *out)
     return true;
 }
 
+static struct bytes body_compact_key(struct body *b, struct bytes sent)
+{
+    const size_t room = JSON_COMPACT_GROWTH * sent.len;
+    struct writer key = writer_fixed(body_alloc(b, room), room);
+
+    json_compact(&key, sent);
+    CHECK(!key.failed);
+    b->has_changed_key |= !bytes_equal((struct bytes){key.data, key.len}, sent);
+    return (struct bytes){key.data, key.len};
+}
+
 static bool body_scan_envelope(struct body *b, struct json_scan *s)
 {
     struct publish_record *r = body_add_record(b, s);
@@ -231,6 +243,8 @@ static bool body_scan_envelope(struct body *b, struct json_scan *s)
         else
             json_scan_fail(s, "unknown member '%.60s'", json_string_value(s->name));
     }
+    if (b->format == BODY_PROXY_JSON && r->key.data != NULL)
+        r->key = body_compact_key(b, r->key);
     if (!is_copy) /* the partition of another topic would separate the records of a key */
         r->partition = (int32_t)partition;
     if (is_ours && !value.is_given)

@@ -33,6 +33,7 @@ struct body {
 
     struct publish_record *records;
     uint32_t count;
+    bool has_changed_key; /* BODY_PROXY_JSON: one is not spelled as it was sent */
     char error[256];
 
     /* private */

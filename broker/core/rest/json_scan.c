@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { ESCAPE_BYTES = 6 }; /* the longest element whose error is reported at its start */
+
 void json_scan_release(struct json_scan *s)
 {
     json_decref(s->name);
@@ -99,55 +101,48 @@ bool json_scan_name_is(const struct json_scan *s, const char *name)
     return bytes_equal(json_bytes_of(s->name), bytes_of(name));
 }
 
-/* Takes a value that needs no decoding; NULL if it is not known to be one. */
-static json_t *json_scan_ordinary(struct json_scan *s, size_t len)
+/* json_scan.value for a valid text; NULL without memory. */
+static json_t *json_scan_decode(struct bytes raw)
 {
-    const uint8_t *from = s->text.data + s->at;
+    const char *text = (const char *)raw.data;
 
-    s->raw = (struct bytes){from, json_check_value((struct bytes){from, len})};
-    if (s->raw.len == 0 || s->raw.len > JSON_VALUE_BYTES_MAX)
-        return NULL;
-    if (*from != '"')
-        return *from == 'n' ? json_null() : json_true();
-    return memchr(from, '\\', s->raw.len) == NULL
-               ? json_stringn_nocheck((const char *)from + 1, s->raw.len - 2)
-               : NULL;
+    if (text[0] != '"')
+        return text[0] == 'n' ? json_null() : json_true();
+    return memchr(text, '\\', raw.len) == NULL
+               ? json_stringn_nocheck(text + 1, raw.len - 2)
+               : json_loadb(text, raw.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
 }
 
-bool json_scan_value(struct json_scan *s)
+bool json_scan_skip_value(struct json_scan *s)
 {
-    const size_t flags = JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK |
-                         JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL;
-    json_error_t error;
+    struct json_checked checked;
     size_t len;
 
     if (json_scan_peek(s) < 0)
         return json_scan_fail(s, "a value expected at byte %zu", s->at + 1);
     len = s->text.len - s->at;
-    if (len > JSON_VALUE_BYTES_MAX)
-        len = JSON_VALUE_BYTES_MAX + 1;
-    json_decref(s->value);
-    s->value = json_scan_ordinary(s, len);
-    if (s->value != NULL) {
-        s->at += s->raw.len;
-        return true;
-    }
-    s->value = json_loadb((const char *)s->text.data + s->at, len, flags, &error);
-    /* The cut may fall into a character of up to four bytes. */
-    s->is_too_large = len > JSON_VALUE_BYTES_MAX &&
-                      error.position > JSON_VALUE_BYTES_MAX - (s->value == NULL ? 4 : 0);
+    if (len > JSON_VALUE_BYTES_MAX + ESCAPE_BYTES)
+        len = JSON_VALUE_BYTES_MAX + ESCAPE_BYTES;
+    checked = json_check_value((struct bytes){s->text.data + s->at, len});
+    s->is_too_large = checked.len > JSON_VALUE_BYTES_MAX;
     if (s->is_too_large)
         return json_scan_fail(s, "the JSON value at byte %zu has more than %d bytes",
                               s->at + 1, JSON_VALUE_BYTES_MAX);
-    if (s->value == NULL)
-        return json_scan_fail(s, "%.150s at byte %zu", error.text,
-                              s->at + (size_t)error.position);
-    s->raw = (struct bytes){s->text.data + s->at, (size_t)error.position};
-    /* jansson skips a NUL behind a number or a word. */
-    if (memchr(s->raw.data, 0, s->raw.len) != NULL)
-        return json_scan_fail(s, "the JSON value at byte %zu has a NUL byte", s->at + 1);
-    s->at += s->raw.len;
+    if (checked.error != NULL)
+        return json_scan_fail(s, "%s at byte %zu", checked.error,
+                              s->at + checked.len + 1);
+    s->raw = (struct bytes){s->text.data + s->at, checked.len};
+    s->at += checked.len;
     return true;
+}
+
+bool json_scan_value(struct json_scan *s)
+{
+    if (!json_scan_skip_value(s))
+        return false;
+    json_decref(s->value);
+    s->value = json_scan_decode(s->raw);
+    return s->value != NULL || json_scan_fail(s, "no memory for a string");
 }
 
 bool json_scan_is_at_end(struct json_scan *s)

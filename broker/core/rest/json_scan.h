@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Walks through JSON one value at a time. jansson parses each value that json_check.h
- * does not recognize; this file only steps over the brackets, commas and colons between
- * them. So a large document can be read in slices, and the caller gets the text of a
- * value exactly as it was sent.
+ * Walks through JSON one value at a time, and builds no tree. So a large document can be
+ * read in slices, and the caller gets the text of a value exactly as it was sent.
  *
  * After an error all functions return false, and `error` says what and where. */
 #pragma once
@@ -12,8 +10,7 @@
 
 #include <jansson.h>
 
-/* Of one value. jansson needs up to 30 times as much memory, and cannot be interrupted.
- */
+/* Of one value, which is checked without interruption. */
 enum { JSON_VALUE_BYTES_MAX = 2 * 1024 * 1024 };
 
 struct json_scan {
@@ -39,6 +36,8 @@ bool json_scan_member(struct json_scan *s);
 bool json_scan_name_is(const struct json_scan *s, const char *name);
 /* Parses the value that comes next. */
 bool json_scan_value(struct json_scan *s);
+/* The same, but it sets only `raw`. */
+bool json_scan_skip_value(struct json_scan *s);
 
 /* Only white space is left. */
 bool json_scan_is_at_end(struct json_scan *s);

@@ -107,13 +107,14 @@ static void proxy_on_published(struct publish *p)
 /* ---- the body ---- */
 
 /* The key alone would be enough for a correct client. With the rest of the request in the
- * hash, a key that is reused for other records cannot make them disappear. */
-static struct siphash publish_identity(const struct rest_call *c, enum body_format format)
+ * hash, a key that is reused for other records cannot make them disappear. Older
+ * releases put other records into the batches of a body whose keys have changed. */
+static struct siphash publish_identity(const struct rest_call *c, const struct body *b)
 {
     const struct rest_request *r = &c->request;
     const struct bytes parts[] = {c->gateway.who.principal, r->idempotency_key, r->path,
                                   r->query, r->body};
-    struct siphash hash = {.low = format};
+    struct siphash hash = {.low = b->format, .high = b->has_changed_key};
 
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
         hash = siphash(hash.low, hash.high, parts[i].len > 0 ? parts[i] : bytes_of(""));
@@ -142,7 +143,7 @@ static void publish_parse(struct rest_call *c, size_t bytes)
     case BODY_DONE: break;
     }
     if (c->request.idempotency_key.len > 0) {
-        w->identity = publish_identity(c, w->body.format);
+        w->identity = publish_identity(c, &w->body);
         w->publish.identity = &w->identity;
     }
     w->publish.records = w->body.records;

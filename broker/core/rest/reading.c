@@ -32,13 +32,9 @@ static void reading_put_field(struct writer *out, const char *name,
 
 static bool reading_is_json(struct bytes text)
 {
-    struct json_scan s = {0};
-    bool is_json;
+    struct json_scan s = {.text = text};
 
-    json_scan_begin(&s, text);
-    is_json = json_scan_value(&s) && json_scan_end(&s);
-    json_scan_release(&s);
-    return is_json;
+    return json_scan_skip_value(&s) && json_scan_end(&s);
 }
 
 void reading_put_record(struct reading *r, int32_t partition, const struct record *record)

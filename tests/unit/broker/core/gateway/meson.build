@@ -5,4 +5,9 @@ unit_tests += {
     'test_gateway.c',
     kwargs: fake_storage + {'link_with': [fleet, fake_node]},
   ),
+  'broker/core/gateway/test_json.c': executable(
+    'test_json',
+    'test_json.c',
+    kwargs: fake_storage + {'link_with': [fake_node]},
+  ),
 }
