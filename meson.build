@@ -63,9 +63,26 @@ event = dependency('libevent_core')
 event_extra = dependency('libevent_extra')
 event_pthreads = dependency('libevent_pthreads')
 event_openssl = dependency('libevent_openssl')
-# It has no .pc file, so a cross file says where it is.
-library_dirs = meson.get_external_property('library_dirs', [])
-http_parser = cc.find_library('http_parser', has_headers: 'http_parser.h', dirs: library_dirs)
+# Debian 12 has no library, but the source, in the package node-llhttp.
+llhttp = dependency('libllhttp', version: '>=9', required: false)
+llhttp_is_built_here = not llhttp.found()
+if llhttp_is_built_here
+  if not import('fs').is_file('/usr/share/llhttp/llhttp.c')
+    error('llhttp is missing: install libllhttp-dev, or node-llhttp on Debian 12')
+  endif
+  llhttp_headers = include_directories('/usr/share/include/llhttp', is_system: true)
+  llhttp = declare_dependency(
+    link_with: static_library(
+      'llhttp',
+      '/usr/share/llhttp/api.c',
+      '/usr/share/llhttp/http.c',
+      '/usr/share/llhttp/llhttp.c',
+      c_args: ['-DLLHTTP_STRICT_MODE=1', '-w'],
+      include_directories: llhttp_headers,
+    ),
+    include_directories: llhttp_headers,
+  )
+endif
 uring = dependency('liburing')
 check = dependency('check', required: get_option('tests'))
 

@@ -10,9 +10,9 @@ foreach library : [
   complete = complete and found.found()
   static_libraries += found
 endforeach
-static_http_parser = cc.find_library('http_parser', static: true, dirs: library_dirs, required: false)
-static_libraries += static_http_parser
-if not complete or not static_http_parser.found()
+static_llhttp = llhttp_is_built_here ? llhttp : dependency('libllhttp', static: true, required: false)
+static_libraries += static_llhttp
+if not complete or not static_llhttp.found()
   subdir_done()
 endif
 

@@ -77,7 +77,7 @@ class Draw:
 
     def http(self) -> bytes:
         method, path, operation = self.chance.choice(self.operations)
-        query, headers, body = {}, "", b""
+        query, headers, body = {}, "Host: localhost\r\n", b""
         for parameter in map(self.resolve, operation.get("parameters", [])):
             name, value = parameter["name"], self.value(parameter["schema"])
             text = value if isinstance(value, str) else json.dumps(value)

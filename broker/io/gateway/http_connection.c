@@ -221,6 +221,10 @@ static enum head_verdict http_check_head(struct connection *c,
             connection_finish(c, NULL);
         return HEAD_ANSWERED;
     }
+    if (head->lacks_host) {
+        http_refuse_malformed(c, "an HTTP/1.1 request needs the header Host");
+        return HEAD_ANSWERED;
+    }
     if (strcmp(head->method, "OPTIONS") == 0 && http_reply_of(c, head).origin.len > 0) {
         const struct http_reply reply = http_early_reply(c, head);
 

@@ -57,6 +57,9 @@ static void response_begin(struct connection *c, struct response_head *head,
                          : "");
     if (status == 401 && (login & ~token) && !reply->has_login_form)
         write_text(w, "WWW-Authenticate: Basic realm=\"Leat\", charset=\"UTF-8\"\r\n");
+    /* A 401 needs a challenge, and browsers open no dialog for an unknown scheme. */
+    if (status == 401 && !(login & token) && reply->has_login_form)
+        write_text(w, "WWW-Authenticate: Form realm=\"Leat\"\r\n");
     if (status == 401 && (login & token))
         write_text(w, "WWW-Authenticate: Bearer realm=\"Leat\"\r\n");
     if (status == 429 || status == 503)

@@ -5,10 +5,11 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
-#include <http_parser.h>
+#include <llhttp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 
 /* ---- heads ---- */
 
@@ -27,37 +28,94 @@ size_t http_head_length(struct bytes in, size_t *scanned)
     return 0;
 }
 
+struct http_target {
+    struct bytes authority; /* data NULL: the target is not an absolute URL */
+    struct bytes path, query;
+};
+
+/* Removes what precedes the first of `delimiters` from `text`, and returns it. */
+static struct bytes target_take_until(struct bytes *text, const char *delimiters)
+{
+    struct bytes taken = {text->data, 0};
+
+    while (taken.len < text->len && strchr(delimiters, text->data[taken.len]) == NULL)
+        taken.len++;
+    *text = (struct bytes){text->data + taken.len, text->len - taken.len};
+    return taken;
+}
+
+static bool target_take_prefix(struct bytes *text, const char *prefix)
+{
+    const size_t len = strlen(prefix);
+
+    if (text->len < len || strncasecmp((const char *)text->data, prefix, len) != 0)
+        return false;
+    *text = (struct bytes){text->data + len, text->len - len};
+    return true;
+}
+
+static struct http_target target_split(struct bytes text)
+{
+    struct http_target t = {.query = bytes_of("")};
+
+    if (target_take_prefix(&text, "http://") || target_take_prefix(&text, "https://"))
+        t.authority = target_take_until(&text, "/?#");
+    t.path = target_take_until(&text, "?#");
+    if (t.path.len == 0 && t.authority.data != NULL)
+        t.path = bytes_of("/");
+    if (target_take_prefix(&text, "?"))
+        t.query = target_take_until(&text, "#");
+    return t;
+}
+
 struct bytes http_peek_path(struct bytes in)
 {
     const uint8_t *space = in.len > 0 ? memchr(in.data, ' ', in.len) : NULL;
+    struct bytes target;
 
-    for (const uint8_t *at = space != NULL ? space + 1 : NULL;
-         at != NULL && at < in.data + in.len; at++)
-        if (*at == ' ' || *at == '?' || *at == '\n')
-            return (struct bytes){space + 1, (size_t)(at - space - 1)};
-    return (struct bytes){0};
+    if (space == NULL)
+        return (struct bytes){0};
+    in = (struct bytes){space + 1, (size_t)(in.data + in.len - space - 1)};
+    target = target_take_until(&in, " ?\n");
+    return in.len > 0 ? target_split(target).path : (struct bytes){0};
 }
 
 struct head_parser {
-    http_parser parser;
+    llhttp_t parser;
     struct http_head *head;
     struct bytes target, transfer_encoding;
-    struct bytes *value; /* of the current header, if it is one that we need */
-    bool is_in_value, is_complete;
+    struct bytes value;   /* of the current header */
+    struct bytes *wanted; /* where that belongs; NULL: nowhere */
+    bool has_target;
     const char *problem;
 };
 
-static int head_on_target(http_parser *parser, const char *at, size_t len)
+static struct head_parser *head_parser_of(llhttp_t *parser)
 {
-    container_of(parser, struct head_parser, parser)->target =
-        (struct bytes){(const uint8_t *)at, len};
+    return container_of(parser, struct head_parser, parser);
+}
+
+static int head_on_target(llhttp_t *parser, const char *at, size_t len)
+{
+    struct bytes *target = &head_parser_of(parser)->target;
+
+    if (target->data == NULL)
+        target->data = (const uint8_t *)at;
+    if (len > 0 || *at == ' ') /* not for the CR of head_feed */
+        target->len = (size_t)((const uint8_t *)at + len - target->data);
     return 0;
 }
 
-/* The whole head is parsed in one call, so a name comes in one piece. */
-static int head_on_name(http_parser *parser, const char *at, size_t len)
+static int head_on_target_end(llhttp_t *parser)
 {
-    struct head_parser *p = container_of(parser, struct head_parser, parser);
+    head_parser_of(parser)->has_target = true;
+    return 0;
+}
+
+/* head_feed never divides a valid name. */
+static int head_on_name(llhttp_t *parser, const char *at, size_t len)
+{
+    struct head_parser *p = head_parser_of(parser);
     struct http_head *h = p->head;
     const struct {
         const char *name;
@@ -74,53 +132,76 @@ static int head_on_name(http_parser *parser, const char *at, size_t len)
                   {"Accept-Encoding", &h->accept_encoding},
                   {"X-Requested-With", &h->requested_with}};
 
-    p->value = NULL;
-    p->is_in_value = false;
+    p->wanted = NULL;
+    p->value = bytes_of("");
     for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++)
         if (strlen(wanted[i].name) == len && strncasecmp(wanted[i].name, at, len) == 0)
-            p->value = wanted[i].value;
-    if (p->value != NULL && p->value->data != NULL && p->value != &h->accept_encoding &&
-        p->value != &h->requested_with)
+            p->wanted = wanted[i].value;
+    if (p->wanted != NULL && p->wanted->data != NULL &&
+        p->wanted != &h->accept_encoding && p->wanted != &h->requested_with)
         p->problem = "a header that may be sent once is sent twice";
     return 0;
 }
 
-static int head_on_value(http_parser *parser, const char *at, size_t len)
+static int head_on_value(llhttp_t *parser, const char *at, size_t len)
 {
-    struct head_parser *p = container_of(parser, struct head_parser, parser);
+    struct head_parser *p = head_parser_of(parser);
 
-    if (p->is_in_value)
+    if (p->value.len == 0 && len > 0)
+        p->value.data = (const uint8_t *)at;
+    if ((const uint8_t *)at == p->value.data + p->value.len)
+        p->value.len += len;
+    else if (len > 0)
         p->problem = "a header is folded over several lines";
-    p->is_in_value = true;
-    while (len > 0 && (at[len - 1] == ' ' || at[len - 1] == '\t'))
-        len--;
-    if (p->value != NULL)
-        *p->value = (struct bytes){(const uint8_t *)at, len};
     return 0;
 }
 
-static int head_on_end(http_parser *parser)
+static int head_on_value_end(llhttp_t *parser)
 {
-    struct head_parser *p = container_of(parser, struct head_parser, parser);
+    struct head_parser *p = head_parser_of(parser);
+    struct bytes value = p->value;
 
-    p->is_complete = true;
-    p->head->method = http_method_str((enum http_method)parser->method);
-    p->head->is_chunked = parser->flags & F_CHUNKED;
-    p->head->content_length =
-        parser->flags & F_CONTENTLENGTH ? parser->content_length : 0;
-    p->head->is_old = parser->http_minor == 0;
-    p->head->is_last = p->head->is_old || !http_should_keep_alive(parser);
+    while (value.len > 0 && strchr(" \t", value.data[value.len - 1]) != NULL)
+        value.len--;
+    if (p->wanted != NULL)
+        *p->wanted = value;
     return 0;
 }
 
-static struct bytes head_target_part(struct bytes target,
-                                     const struct http_parser_url *url,
-                                     enum http_parser_url_fields field)
+/* The pause ends the parsing, also of a request that offers an upgrade. */
+static int head_on_end(llhttp_t *parser)
 {
-    return url->field_set >> field & 1
-               ? (struct bytes){target.data + url->field_data[field].off,
-                                url->field_data[field].len}
-               : bytes_of("");
+    struct http_head *head = head_parser_of(parser)->head;
+
+    head->method = llhttp_method_name((llhttp_method_t)parser->method);
+    head->is_chunked = parser->flags & F_CHUNKED;
+    head->content_length = parser->flags & F_CONTENT_LENGTH ? parser->content_length : 0;
+    head->is_old = parser->http_minor == 0;
+    head->is_last = head->is_old || !llhttp_should_keep_alive(parser);
+    return HPE_PAUSED;
+}
+
+/* llhttp refuses two things that ordinary programs send: lines that end with LF alone,
+ * which RFC 9112 lets a server accept, and unencoded UTF-8 in a URL, as from curl. So it
+ * is given the missing CR, and those bytes are skipped. */
+static llhttp_errno_t head_feed(struct head_parser *p, struct bytes head)
+{
+    const char *text = (const char *)head.data;
+    size_t from = 0;
+
+    for (size_t i = 0; i < head.len; i++) {
+        const bool is_bare_lf = text[i] == '\n' && (i == 0 || text[i - 1] != '\r');
+
+        if (!is_bare_lf && (head.data[i] < 0x80 || p->has_target))
+            continue;
+        llhttp_execute(&p->parser, text + from, i - from);
+        from = i;
+        if (is_bare_lf)
+            llhttp_execute(&p->parser, "\r", 1);
+        else if (p->target.data != NULL && !p->has_target)
+            from++;
+    }
+    return llhttp_execute(&p->parser, text + from, head.len - from);
 }
 
 bool http_peek_wants_events(struct bytes in)
@@ -133,29 +214,37 @@ bool http_peek_wants_events(struct bytes in)
 
 const char *http_head_parse(struct bytes head, struct http_head *out)
 {
-    static const http_parser_settings settings = {.on_url = head_on_target,
-                                                  .on_header_field = head_on_name,
-                                                  .on_header_value = head_on_value,
-                                                  .on_headers_complete = head_on_end};
+    static const llhttp_settings_t settings = {.on_url = head_on_target,
+                                               .on_url_complete = head_on_target_end,
+                                               .on_header_field = head_on_name,
+                                               .on_header_value = head_on_value,
+                                               .on_header_value_complete =
+                                                   head_on_value_end,
+                                               .on_headers_complete = head_on_end};
     struct head_parser p = {.head = out};
-    struct http_parser_url url;
+    struct http_target target;
+    llhttp_errno_t result;
 
     *out = (struct http_head){.method = "GET", .path = bytes_of(""), .is_last = true};
-    http_parser_init(&p.parser, HTTP_REQUEST);
-    http_parser_execute(&p.parser, &settings, (const char *)head.data, head.len);
-    if (HTTP_PARSER_ERRNO(&p.parser) != HPE_OK)
-        return http_errno_description(HTTP_PARSER_ERRNO(&p.parser));
-    if (!p.is_complete || p.parser.http_major != 1)
+    llhttp_init(&p.parser, HTTP_REQUEST, &settings);
+    result = head_feed(&p, head);
+    if (result != HPE_OK && result != HPE_PAUSED)
+        return llhttp_get_error_reason(&p.parser);
+    if (result != HPE_PAUSED || p.parser.http_major != 1)
         return "this port speaks HTTP/1.1";
     if (p.transfer_encoding.data != NULL &&
         (!out->is_chunked || p.transfer_encoding.len != strlen("chunked") || out->is_old))
         return "the only supported Transfer-Encoding is chunked";
-    http_parser_url_init(&url);
-    if (p.target.len > UINT16_MAX ||
-        http_parser_parse_url((const char *)p.target.data, p.target.len, 0, &url) != 0)
-        return "invalid URL";
-    out->path = head_target_part(p.target, &url, UF_PATH);
-    out->query = head_target_part(p.target, &url, UF_QUERY);
+    target = target_split(p.target);
+    out->lacks_host = out->host.data == NULL && !out->is_old;
+    if (target.authority.data != NULL) {
+        if (target.authority.len == 0 ||
+            memchr(target.authority.data, '@', target.authority.len) != NULL)
+            return "the URL has no host, or has a user name";
+        out->host = target.authority;
+    }
+    out->path = target.path;
+    out->query = target.query;
     out->wants_events = http_peek_wants_events(head);
     return p.problem;
 }
@@ -163,12 +252,12 @@ const char *http_head_parse(struct bytes head, struct http_head *out)
 /* ---- chunked bodies ---- */
 
 struct http_chunks {
-    http_parser parser;
+    llhttp_t parser;
     struct http_chunks_progress progress;
     uint8_t *body;
 };
 
-static int chunks_on_data(http_parser *parser, const char *at, size_t len)
+static int chunks_on_data(llhttp_t *parser, const char *at, size_t len)
 {
     struct http_chunks *c = container_of(parser, struct http_chunks, parser);
 
@@ -177,24 +266,22 @@ static int chunks_on_data(http_parser *parser, const char *at, size_t len)
     return 0;
 }
 
-static int chunks_on_end(http_parser *parser)
+static int chunks_on_end(llhttp_t *parser)
 {
     container_of(parser, struct http_chunks, parser)->progress.is_complete = true;
-    http_parser_pause(parser, 1);
-    return 0;
+    return HPE_PAUSED;
 }
 
-static const http_parser_settings chunks_settings = {
-    .on_body = chunks_on_data, .on_message_complete = chunks_on_end};
+static const llhttp_settings_t chunks_settings = {.on_body = chunks_on_data,
+                                                  .on_message_complete = chunks_on_end};
 
 struct http_chunks *http_chunks_new(void)
 {
     static const char head[] = "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
     struct http_chunks *c = must_zalloc(sizeof *c);
 
-    http_parser_init(&c->parser, HTTP_REQUEST);
-    CHECK(http_parser_execute(&c->parser, &chunks_settings, head, sizeof head - 1) ==
-          sizeof head - 1);
+    llhttp_init(&c->parser, HTTP_REQUEST, &chunks_settings);
+    CHECK(llhttp_execute(&c->parser, head, sizeof head - 1) == HPE_OK);
     return c;
 }
 
@@ -207,25 +294,68 @@ struct http_chunks_progress http_chunks_decode(struct http_chunks *c, uint8_t *b
                                                size_t len)
 {
     struct http_chunks_progress *p = &c->progress;
+    llhttp_errno_t result;
 
-    /* For the library, no bytes mean the end of the connection. */
-    if (p->is_complete || p->is_malformed || len == p->taken)
+    if (p->is_complete || p->is_malformed)
         return *p;
     c->body = body;
-    p->taken += http_parser_execute(&c->parser, &chunks_settings,
-                                    (const char *)body + p->taken, len - p->taken);
-    p->is_malformed = !p->is_complete && HTTP_PARSER_ERRNO(&c->parser) != HPE_OK;
+    result = llhttp_execute(&c->parser, (const char *)body + p->taken, len - p->taken);
+    p->is_malformed = !p->is_complete && result != HPE_OK;
+    p->taken = p->is_complete
+                   ? (size_t)(llhttp_get_error_pos(&c->parser) - (const char *)body)
+                   : len;
     return *p;
 }
 
 /* ---- responses ---- */
+
+/* llhttp has only the names of its constants. A phrase may be empty. */
+static const char *http_reason_phrase(int status)
+{
+    switch (status) {
+    case 200: return "OK";
+    case 201: return "Created";
+    case 204: return "No Content";
+    case 400: return "Bad Request";
+    case 401: return "Unauthorized";
+    case 403: return "Forbidden";
+    case 404: return "Not Found";
+    case 405: return "Method Not Allowed";
+    case 409: return "Conflict";
+    case 413: return "Payload Too Large";
+    case 415: return "Unsupported Media Type";
+    case 429: return "Too Many Requests";
+    case 431: return "Request Header Fields Too Large";
+    case 500: return "Internal Server Error";
+    case 503: return "Service Unavailable";
+    default: return "";
+    }
+}
+
+/* Formatted once a second on each thread. */
+static const char *http_date_header(void)
+{
+    static _Thread_local struct {
+        time_t second;
+        char text[48];
+    } date;
+    const time_t now = time(NULL);
+    struct tm fields;
+
+    if (now != date.second && gmtime_r(&now, &fields) != NULL)
+        strftime(date.text, sizeof date.text, "\r\nDate: %a, %d %b %Y %H:%M:%S GMT",
+                 &fields);
+    date.second = now;
+    return date.text;
+}
 
 void http_write_status(struct writer *w, int status, const char *content_type,
                        bool is_last)
 {
     json_put_digits(w, "HTTP/1.1 ", status);
     write_u8(w, ' ');
-    write_text(w, http_status_str((enum http_status)status));
+    write_text(w, http_reason_phrase(status));
+    write_text(w, http_date_header());
     if (content_type != NULL) {
         write_text(w, "\r\nContent-Type: ");
         write_text(w, content_type);

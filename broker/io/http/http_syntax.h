@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * HTTP/1.1 requests and responses as bytes. Requests are parsed by libhttp-parser, which
- * no other file includes. */
+ * HTTP/1.1 requests and responses as bytes. Requests are parsed by llhttp, which no
+ * other file includes. */
 #pragma once
 
 #include "proto/base/bytes.h"
 
-/* All of it points into the request. Of a header that was not sent, `data` is NULL. */
+/* All of it points into the request. Of a header that was not sent, `data` is NULL. An
+ * absolute URL gives `host`. */
 struct http_head {
     const char *method;
     struct bytes path, query;
@@ -15,6 +16,7 @@ struct http_head {
     struct bytes accept_encoding, requested_with;
     uint64_t content_length;
     bool is_chunked;
+    bool lacks_host; /* HTTP/1.1 requires the header, but some health checks omit it */
     bool wants_events;
     bool is_old;  /* HTTP/1.0 */
     bool is_last; /* of its connection */

@@ -82,6 +82,12 @@ class Anonymous(AccessTest):
 
 
 class Logins(AccessTest):
+    def test_a_page_with_a_login_form_gets_a_challenge_that_opens_no_dialog(self):
+        api = Api(self, self.broker(args=secured(pathlib.Path(self.directory))))
+        response = api.request("GET", "/v1/topics", None, {"X-Requested-With": "fetch"})
+        self.assertEqual((response.status, response.headers.get_all("WWW-Authenticate")),
+                         (401, ['Form realm="Leat"']))
+
     def test_each_request_has_the_rights_of_its_own_credentials(self):
         api = Api(self, self.start_with_logins("--acl", "enforce"))
         alice, bob = basic(USER, PASSWORD), basic("bob", "secret")

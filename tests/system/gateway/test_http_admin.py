@@ -127,14 +127,30 @@ class Administration(HttpTest):
                      "replicas": [{"broker": 1, "leader": True, "in_sync": True}]}
         self.assertEqual(api.ok("GET", "/topics/t/partitions/1"), partition)
         self.assertEqual(api.ok("GET", "/topics/t/partitions")[1], partition)
+        self.node.leat("topic", "trim", "t", "-p", "1", "--before", "1", "-y", check=True)
+        self.assertEqual(api.ok("GET", "/topics/t/partitions/1/offsets"),
+                         {"beginning_offset": 1, "end_offset": 3})
         self.assertIn("retention.ms", api.ok("GET", "/topics/t")["configs"])
         self.assertEqual(api.ok("GET", "/brokers"), {"brokers": [1]})
         for code, method, path, headers in (
                 (40401, "GET", "/topics/u", {}), (40402, "GET", "/topics/t/partitions/2", {}),
+                (40402, "GET", "/topics/t/partitions/2/offsets", {}),
                 (40402, "POST", "/topics/t/partitions/2", PROXY_JSON),
             (415, "POST", "/topics/t", {})):
             body = '{"records":[{"value":1}]}' if method == "POST" else None
             self.assertEqual(api.request(method, path, body, headers).body["error_code"], code)
+
+    def test_equal_json_keys_of_the_proxy_share_a_partition(self):
+        self.api.create("t", 12)
+        records = {"records": [{"key": {"room": f"küche-{n}"}, "value": 1} for n in range(20)]}
+        python, javascript = (
+            [row["partition"] for row in self.api.ok("POST", "/topics/t",
+                                                     json.dumps(records, **style).encode(),
+                                                     PROXY_JSON)["offsets"]]
+            for style in ({}, {"separators": (",", ":"), "ensure_ascii": False}))
+        self.assertEqual(python, javascript)
+        self.assertEqual({record["key"] for record in self.api.records("t")},
+                         {f'{{"room":"küche-{n}"}}' for n in range(20)})
 
     def test_brokers_and_problems(self):
         self.assertEqual([(b["id"], b["state"])
@@ -167,7 +183,7 @@ class Transport(HttpTest):
 
     def test_pipelined_chunked_and_continued_requests(self):
         self.api.create("t")
-        head = b"POST /v1/topics/t/records HTTP/1.1\r\n"
+        head = b"POST /v1/topics/t/records HTTP/1.1\r\nHost: localhost\r\n"
         peer = connect(self, self.api.address)
         peer.sendall(head + b"Expect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n")
         self.assertEqual(peer.recv(25), b"HTTP/1.1 100 Continue\r\n\r\n")
@@ -182,7 +198,7 @@ class Transport(HttpTest):
                          ["abc", *(f"{n:02}" for n in range(99)), "x" * 900000])
 
     def test_what_is_malformed_or_too_large_is_refused_before_its_body(self):
-        head = b"POST /v1/topics/t/records HTTP/1.1\r\n"
+        head = b"POST /v1/topics/t/records HTTP/1.1\r\nHost: localhost\r\n"
         for status, rest in (
                 (413, b"Content-Length: 2097153\r\n\r\n"), (431, b"X: " + b"x" * 65536),
                 (413, b"Transfer-Encoding: chunked\r\n\r\n200001\r\n" + b"x" * 2097153),
@@ -190,8 +206,9 @@ class Transport(HttpTest):
                 (400, b"Transfer-Encoding: chunked\r\nContent-Length: 1\r\n\r\n0\r\n\r\n"),
                 (400, b"Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n"),
                 (400, b"Content-Length: 1\r\nContent-Length: 2\r\n\r\nab"),
-                (400, b"Content-Length: -1\r\n\r\n"), (400, b"Host: a\r\nHost: b\r\n\r\n"),
-                (400, b"Host: a\r\n b\r\n\r\n")):
+                (400, b"Content-Length: -1\r\n\r\n"), (400, b"Host: b\r\n\r\n"),
+                (400, b"Origin: a\r\n b\r\n\r\n"), (400, b"Content-Length : 1\r\n\r\nx"),
+                (400, b"Transfer-Encoding: chunked\r\n\r\n3\r\n21.750\r\n\r\n")):
             with self.subTest(rest[:60]):
                 response = self.exchange(head, rest)
                 self.assertEqual((response.status, response.headers["Connection"]),
@@ -199,10 +216,23 @@ class Transport(HttpTest):
                 self.assertIn("hint", json.load(response))
         self.assertEqual(self.api.ok("GET", "/topics"), [])
 
+    def test_only_probes_need_no_host_and_an_absolute_url_replaces_it(self):
+        for status, request in (
+                (200, b"GET /healthz HTTP/1.1\n\n"), (200, b"GET /v1/topics HTTP/1.0\r\n\r\n"),
+                (400, b"GET /v1/topics HTTP/1.1\r\n\r\n"),
+                (200, b"GET http://localhost/v1/topics HTTP/1.1\r\nHost: other\r\n\r\n"),
+                (403, b"GET http://other/v1/topics HTTP/1.1\r\nHost: localhost\r\n\r\n")):
+            with self.subTest(request):
+                response = self.exchange(request, b"")
+                self.assertEqual(response.status, status)
+                self.assertRegex(response.headers["Date"],
+                                 r"^\w{3}, \d\d \w{3} 2\d{3} \d\d:\d\d:\d\d GMT$")
+
     def test_many_unfinished_requests_hold_little_and_block_nobody(self):
         peers = [connect(self, self.api.address) for _ in range(150)]
         for peer in peers:
-            peer.sendall(b"POST /v1/topics/t/records HTTP/1.1\r\nContent-Length: 1000000\r\n\r\nx")
+            peer.sendall(b"POST /v1/topics/t/records HTTP/1.1\r\nHost: localhost\r\n"
+                         b"Content-Length: 1000000\r\n\r\nx")
         until(lambda: self.node.metrics()["leat_connections"] == 150)
         self.api.ok("POST", "/v1/topics/t/records", "a")
         peers[0].sendall(b"x" * 999999)

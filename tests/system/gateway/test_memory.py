@@ -52,7 +52,8 @@ class Memory(SystemTest):
 
     def test_long_heads(self):
         peers = [connect(self, self.api.address) for _ in range(400)]
-        for piece in b"GET /topics HTTP/1.1\r\n\r\n", b"GET /v1/x HTTP/1.1\r\nA: " + b"a" * 60000:
+        rest = b" HTTP/1.1\r\nHost: localhost\r\n"
+        for piece in b"GET /topics" + rest + b"\r\n", b"GET /v1/x" + rest + b"A: " + b"a" * 60000:
             for peer in peers:
                 peer.sendall(piece)
                 if piece.endswith(b"\n"):
@@ -78,6 +79,15 @@ class Memory(SystemTest):
         self.assertTrue(all(self.all_at_once(16, lambda api: api.values("t") == [value])))
         if not sanitized():
             self.assertLess(self.node._stat("VmHWM:"), 150 << 10)
+
+    def test_json_is_checked_without_a_tree(self):
+        before_kib = self.node._stat("VmHWM:")
+        json_type = {"Content-Type": "application/json"}
+        self.api.fails(413, "BODY_TOO_LARGE", "POST", RECORDS,
+                       "[" + '{"t":1},' * 400_000 + "1]", json_type)
+        self.api.ok("POST", RECORDS, "[" + '{"t":1},' * 120_000 + "1e100]", json_type)
+        if not sanitized():
+            self.assertLess(self.node._stat("VmHWM:") - before_kib, 20 << 10)
 
     def test_streams_that_have_caught_up_keep_no_output(self):
         values = ["x" * 100_000] * 9

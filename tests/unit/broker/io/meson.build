@@ -11,6 +11,7 @@ io_scene = static_library(
 foreach name : [
   'auth/test_secret',
   'datadir/test_data_dir',
+  'http/test_http_syntax',
   'http/test_metrics_page',
   'net/test_certificates',
   'net/test_door',
