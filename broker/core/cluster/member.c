@@ -31,12 +31,13 @@ struct member_link {
     struct member_options o;
     struct prng random;
     struct instant now;
-    int64_t epoch;       /* -1: not registered */
-    int64_t heard_ms;    /* when the newest answered call was sent; INT64_MIN: never */
-    int64_t must_know;   /* metadata: up to there it may have been fenced unheard */
-    int64_t due_ms;      /* of the next call */
-    int64_t retry_ms;    /* the next pause after a failure */
-    struct instant sent; /* of the call under way */
+    int64_t epoch;     /* -1: not registered */
+    int64_t heard_ms;  /* when the newest answered call was sent; INT64_MIN: never */
+    int64_t must_know; /* metadata: up to there it may have been fenced unheard */
+    int64_t settings_offset; /* metadata: up to there settings had changed at heard_ms */
+    int64_t due_ms;          /* of the next call */
+    int64_t retry_ms;        /* the next pause after a failure */
+    struct instant sent;     /* of the call under way */
     bool calling;
     bool has_more_doubts; /* than the last heartbeat could tell */
     bool has_more_tails;  /* likewise; the next heartbeat continues after `last_tail` */
@@ -100,7 +101,8 @@ static void try_later(struct member_link *m)
 
 /* After a silence others may lead what this broker led, and its metadata does not tell
  * yet: what the controller knew when it answered comes first. */
-static void heard(struct member_link *m, int64_t applied, int64_t doubt_ms)
+static void heard(struct member_link *m, int64_t applied, int64_t settings_offset,
+                  int64_t doubt_ms)
 {
     /* A controller that was deposed and does not know it would answer, too. */
     int64_t at_ms = m->sent.mono_ms - doubt_ms;
@@ -108,8 +110,10 @@ static void heard(struct member_link *m, int64_t applied, int64_t doubt_ms)
     if (m->heard_ms != INT64_MIN &&
         at_ms - m->heard_ms >= m->o.session_ms * UNBROKEN_PERCENT / 100)
         m->must_know = applied;
-    if (at_ms > m->heard_ms)
+    if (at_ms > m->heard_ms) {
         m->heard_ms = at_ms;
+        m->settings_offset = settings_offset > 0 ? settings_offset : applied;
+    }
     m->retry_ms = RETRY_LEAST_MS;
 }
 
@@ -167,7 +171,7 @@ static void on_registered(struct peer_call *call)
                      "another process with node.id %lld runs on a copy of this data "
                      "directory; it cannot join while this one is up: stop it",
                      m->o.node_id);
-        heard(m, m->epoch + 1, 0);
+        heard(m, m->epoch + 1, 0, 0);
         m->due_ms = m->now.mono_ms;
         log_line(m, LOG_LEVEL_INFO, "broker_registered",
                  "registered with the controller (broker epoch %lld)", m->epoch);
@@ -225,7 +229,7 @@ static void on_heard(struct peer_call *call)
 
         m->retry_ms = RETRY_LEAST_MS;
         if (!m->stalled)
-            heard(m, a->applied_offset, a->doubt_ms);
+            heard(m, a->applied_offset, a->settings_offset, a->doubt_ms);
         member_link_pass_comparison(m, a->clocks);
         m->may_stop = a->may_stop;
         m->due_ms = m->now.mono_ms + next_heartbeat(m);
@@ -535,11 +539,21 @@ bool member_link_is_alone(const struct member_link *m)
     return m->alone;
 }
 
-int64_t member_link_heard_until(const struct member_link *m)
+static int64_t member_link_lease_end(const struct member_link *m, int64_t must_know)
 {
     if (m->alone)
         return INT64_MAX;
-    if (m->epoch < 0 || m->heard_ms == INT64_MIN || m->o.image->applied < m->must_know)
+    if (m->epoch < 0 || m->heard_ms == INT64_MIN || m->o.image->applied < must_know)
         return INT64_MIN;
     return m->heard_ms + m->o.session_ms * LEASE_PERCENT / 100;
+}
+
+int64_t member_link_heard_until(const struct member_link *m)
+{
+    return member_link_lease_end(m, m->must_know);
+}
+
+int64_t member_link_settings_until(const struct member_link *m)
+{
+    return member_link_lease_end(m, m->settings_offset);
 }

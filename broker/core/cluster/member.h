@@ -93,3 +93,6 @@ bool member_link_is_alone(const struct member_link *m);
  * elected for our partitions. INT64_MIN: expired. Compare with the current time at each
  * use: the process may have been suspended. */
 int64_t member_link_heard_until(const struct member_link *m);
+/* Likewise, until when the settings in this broker's metadata count as current. That does
+ * not need the other metadata, which a full disk may keep it from storing. */
+int64_t member_link_settings_until(const struct member_link *m);

@@ -115,10 +115,13 @@ struct topic {
 struct image {
     struct map by_name; /* struct topic, in the order of creation */
     struct map by_id;
-    int64_t partition_count;      /* of all topics but the brokers' own */
-    size_t internal_count;        /* topics that are those */
-    struct tally tally;           /* of all partitions, the brokers' own included */
-    int64_t applied;              /* next offset of the metadata log */
+    int64_t partition_count; /* of all topics but the brokers' own */
+    size_t internal_count;   /* topics that are those */
+    struct tally tally;      /* of all partitions, the brokers' own included */
+    int64_t applied;         /* next offset of the metadata log */
+    /* No record from there on has changed a setting. 0: as `applied`, after a snapshot.
+     */
+    int64_t settings_applied;
     struct image_broker *brokers; /* by node id */
     size_t broker_count;
     struct voter *voters; /* committed; empty before the first set was written */

@@ -365,6 +365,15 @@ static enum status apply(struct image *image, int64_t offset,
     return r->base.n_unknown_fields > 0 ? STATUS_UNSUPPORTED_VERSION : STATUS_CORRUPT;
 }
 
+static bool image_record_changes_settings(const Leat__Metadata__Record *r)
+{
+    return r->kind_case == LEAT__METADATA__RECORD__KIND_TOPIC_CONFIG ||
+           r->kind_case == LEAT__METADATA__RECORD__KIND_CLUSTER_SETTING ||
+           r->kind_case == LEAT__METADATA__RECORD__KIND_DELETION_SETTINGS ||
+           r->kind_case == LEAT__METADATA__RECORD__KIND_REMOVE_BROKER ||
+           r->kind_case == LEAT__METADATA__RECORD__KIND_LEVEL;
+}
+
 enum status image_apply(struct image *image, int64_t offset, struct bytes record,
                         const struct image_watcher *watcher)
 {
@@ -375,8 +384,11 @@ enum status image_apply(struct image *image, int64_t offset, struct bytes record
     if (r == NULL)
         return STATUS_CORRUPT;
     st = apply(image, offset, r, watcher);
-    leat__metadata__record__free_unpacked(r, NULL);
-    if (!st && offset >= 0)
+    if (!st && offset >= 0) {
         image->applied = offset + 1;
+        if (image->settings_applied == 0 || image_record_changes_settings(r))
+            image->settings_applied = image->applied;
+    }
+    leat__metadata__record__free_unpacked(r, NULL);
     return st;
 }

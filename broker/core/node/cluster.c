@@ -26,7 +26,8 @@
 static bool views_differ(const struct cluster_view *a, const struct cluster_view *b)
 {
     return a->controller != b->controller || a->broker_epoch != b->broker_epoch ||
-           a->heard_until_ms != b->heard_until_ms || a->knows != b->knows ||
+           a->heard_until_ms != b->heard_until_ms ||
+           a->settings_until_ms != b->settings_until_ms || a->knows != b->knows ||
            a->lacks_contact != b->lacks_contact || a->is_stuck != b->is_stuck ||
            a->controller_at.port != b->controller_at.port ||
            strcmp(a->controller_at.host, b->controller_at.host) != 0;
@@ -53,6 +54,7 @@ static void look(struct node *n)
     view.controller = quorum_leader(n->quorum, &view.controller_at);
     view.broker_epoch = member_link_epoch(inner(n)->member);
     view.heard_until_ms = member_link_heard_until(inner(n)->member);
+    view.settings_until_ms = member_link_settings_until(inner(n)->member);
     view.lacks_contact = !quorum_has_contact(
         n->quorum, n->now, config_number(n->o.config, CONFIG_BROKER_SESSION));
     /* Metadata that cannot advance would keep clients from finding the new leaders. */

@@ -189,11 +189,10 @@ static void housekeeping_report_lag(struct node *n, const char *group, const cha
         problem_begin(n, PROBLEM_GROUP_LAGGING, place, "%s", detail);
 }
 
-/* Without its lease a broker may have missed a change. Right after an upgrade, it does
- * not know the defaults of the others. */
+/* Right after an upgrade, a broker does not know the defaults of the others. */
 static enum settings_state housekeeping_settings_state(const struct node *n)
 {
-    if (!node_is_heard(n))
+    if (n->now.mono_ms >= n->view.settings_until_ms)
         return SETTINGS_STALE;
     if (n->image->level >= LEVEL_OF_DELETION_SETTINGS)
         for (size_t i = 0; i < n->image->broker_count; i++)

@@ -137,6 +137,57 @@ START_TEST(nothing_expires_by_settings_from_before_a_pause)
 }
 END_TEST
 
+START_TEST(only_a_change_of_settings_moves_their_offset)
+{
+    const struct image *image = third()->image;
+    int64_t before;
+
+    fleet_create(f, "t", (const int32_t[]){2, 3}, 2, "1");
+    before = image->settings_applied;
+    fleet_move(f, "t", (const int32_t[]){3, 2}, 2);
+    pass(1000);
+    ck_assert_int_eq(image->settings_applied, before);
+    ck_assert_int_gt(image->applied, before);
+    ask_set(fleet_wire(f, 1), "retention.ms", "-1");
+    pass(3000);
+    ck_assert_int_eq(image->settings_applied, image->applied);
+}
+END_TEST
+
+static bool lacks_settings;
+
+static enum status report_more_metadata(int32_t caller, int32_t callee,
+                                        ProtobufCMessage *m)
+{
+    if (caller == 3 && m->descriptor == &leat__broker_heartbeat_response__descriptor) {
+        Leat__BrokerHeartbeatResponse *answer = (void *)m;
+
+        answer->applied_offset += 1000;
+        answer->settings_offset += lacks_settings ? 1000 : 0;
+    }
+    return STATUS_OK;
+}
+
+/* Its heartbeats go on, as with a full disk. With `_i` it lacks a changed setting and
+ * keeps its lease; without, it lacks other metadata and loses the lease in a pause. */
+START_TEST(a_broker_whose_metadata_lags_expires_only_by_current_settings)
+{
+    const struct partition *p;
+
+    for (int32_t id = 1; id <= 3; id++)
+        ask_set(fleet_wire(f, id), "retention.ms", "20000");
+    p = create_alone();
+    lacks_settings = _i;
+    fleet_filter_calls(f, report_more_metadata);
+    fleet_freeze(f, 3, !_i);
+    pass(10000);
+    fleet_freeze(f, 3, false);
+    pass(40000);
+    ck_assert_int_eq(node_is_heard(third()), _i);
+    ck_assert_int_eq(log_start(p->log), _i ? 0 : 4);
+}
+END_TEST
+
 /* With `_i`, the leader has deleted records without a reason. */
 START_TEST(a_moved_replica_keeps_what_it_has_refused_to_delete)
 {
@@ -187,6 +238,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_log_with_restored_files_is_logged);
     tcase_add_test(tc, a_log_that_stays_unreadable_is_copied_again_after_a_minute);
     tcase_add_test(tc, deletion_settings_are_restored_from_the_metadata);
+    tcase_add_test(tc, only_a_change_of_settings_moves_their_offset);
     tcase_add_loop_test(tc, nothing_expires_by_settings_from_before_a_pause, 0, 2);
+    tcase_add_loop_test(tc, a_broker_whose_metadata_lags_expires_only_by_current_settings,
+                        0, 2);
     tcase_add_loop_test(tc, a_moved_replica_keeps_what_it_has_refused_to_delete, 0, 2);
 }
