@@ -40,6 +40,7 @@ storage_lib = static_library(
   'segment/retention.c',
   'segment/scan.c',
   'segment/segment.c',
+  'segment/single_use.c',
   'segment/superseded.c',
   'segment/transactions.c',
   'store/aborted_index.c',

@@ -104,6 +104,7 @@ LANES = {
         Job("access", long_release("clients/access/*")),
         Job("frameworks", Selection("release", "rare", "clients/test_*"), width=2),
         Job("real-size", long_release("test_real_size*"), parts=2, width=1),
+        Job("overload", long_release("test_overload.py"), parts=5, width=1),
         Job("asan-system", long_asan("system/* odd/*")),
     ],
     # Computation and builds, at a low priority.

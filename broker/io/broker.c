@@ -6,7 +6,6 @@
 #include "broker/io/broker_inner.h"
 
 #include "broker/io/sys/audit_file.h"
-#include "broker/io/budget.h"
 #include "broker/io/net/certificates.h"
 #include "broker/io/sys/clock.h"
 #include "broker/io/controllers.h"
@@ -521,13 +520,31 @@ static bool open_ports(struct broker *b)
 
 static unsigned shard_count(const struct config *c)
 {
+    const int64_t by_memory = (int64_t)(budget_limit(c) / BUDGET_LIMIT_MIN);
     int64_t wish = config_number(c, CONFIG_SHARDS);
 
-    if (wish == 0)
+    if (wish == 0) {
         wish = processors_usable() / 2;
+        wish = wish < by_memory ? wish : by_memory;
+    }
     if (wish < 1)
         wish = 1;
     return wish > SHARDS_MAX ? SHARDS_MAX : (unsigned)wish;
+}
+
+static void broker_open_budget(struct broker *b)
+{
+    const struct memory_plan plan =
+        budget_fit(b->config, b->count, budget_limit(b->config));
+    const uint64_t fixed = plan.batches + plan.requests_min +
+                           (uint64_t)config_number(b->config, CONFIG_COMPACT_BYTES);
+
+    budget_open(&b->budget, plan, b->count, &b->total);
+    if (fixed * b->count > plan.pool / 4 * 3)
+        SAY(WARN, "config.warning",
+            "the broker may exceed its memory limit: lower shards, memory.hot or "
+            "memory.compaction",
+            NUM("limit", plan.limit));
 }
 
 static void make_shards(struct broker *b)
@@ -561,6 +578,7 @@ static void make_shards(struct broker *b)
             .news_fd = b->news_fd,
             .total = &b->total,
             .quotas = b->quotas,
+            .budget = &b->budget,
             .sampler =
                 i == 0 && b->metrics_sample != NULL ? &b->metrics_sample->sampler : NULL,
             .write_metrics = broker_write_metrics,
@@ -695,7 +713,7 @@ int broker_run(struct options *o, int64_t started_us)
         goto fail_temporary;
     open_events(&b);
     b.count = shard_count(b.config);
-    budget_fit(&o->config, b.count, memory_usable());
+    broker_open_budget(&b);
     if (!audit_file_open(config_text(b.config, CONFIG_AUDIT_FILE), b.reload) ||
         !read_certificates(&b) || !broker_adopt_cluster_id(&b) ||
         !first_users_open(&b.first_users, b.config, b.dir.path) ||
@@ -714,6 +732,7 @@ fail_events:
     logins_free(b.logins);
     first_users_release(&b.first_users);
     close_events(&b);
+    budget_close(&b.budget);
     certificates_free(b.certificates);
     data_dir_close(&b.dir);
 fail_temporary:

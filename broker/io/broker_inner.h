@@ -4,6 +4,7 @@
 #pragma once
 
 #include "broker/io/broker.h"
+#include "broker/io/server/budget.h"
 #include "broker/io/datadir/data_dir.h"
 #include "broker/io/gateway/http_api.h"
 #include "broker/io/metrics_sample.h"
@@ -49,6 +50,7 @@ struct broker {
     struct shard *shards;
     unsigned count;
     atomic_uint total;
+    struct budget budget;
     struct quotas *quotas;
     _Atomic enum stage stage; /* shards read it for the pages */
     bool told_ready;

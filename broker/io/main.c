@@ -4,6 +4,7 @@
  * it cannot start or its disk fails, 2 for a wrong command line or configuration, 3 when
  * it had to stop before everything was closed. */
 #include "broker/io/broker.h"
+#include "broker/io/server/budget.h"
 #include "broker/io/sys/clock.h"
 #include "broker/io/sys/log_sink.h"
 #include "broker/io/preflight.h"
@@ -71,6 +72,7 @@ int main(int argc, char **argv)
     char why[320];
     int status;
 
+    budget_prepare_process();
     if (options_read(&o, argc, argv, environ, why))
         return refuse(why);
     status = run(&o, started_us);

@@ -55,6 +55,7 @@ void broker_write_metrics(void *ctx, struct writer *out)
         .process = {.started_ms = b->started_ms},
         .disk = b->stage == STARTING ? "" : b->shards[0].disk_kind,
         .ready = broker_is_serving(b),
+        .memory = &b->budget.memory,
         .log_lines_dropped = sink_dropped(),
         .audit_lines_dropped = sink_audit_dropped(),
     };
@@ -67,6 +68,7 @@ void broker_write_metrics(void *ctx, struct writer *out)
         view.certificate_days = &days_left;
     }
     process_look(&view.process);
+    budget_sample(&b->budget, clock_now().mono_ms);
     metrics_page(&view, out);
 }
 
@@ -118,6 +120,8 @@ static const char *operators_hand_over(void *ctx, const struct handover *h)
 
     if (b->stage != SERVING && b->stage != LEAVING)
         return stage_reasons[b->stage];
+    if (!memory_budget_admits_client(&b->budget.memory))
+        return MEMORY_REFUSAL;
     if (atomic_fetch_add(&b->total, 1) >=
         listener_clients_max(b->config, b->secret.len > 0)) {
         atomic_fetch_sub(&b->total, 1);
@@ -132,6 +136,7 @@ bool operators_open(struct broker *b)
     const int64_t wanted = config_number(b->config, CONFIG_HTTP_TLS);
     const bool can_encrypt = b->certificates != NULL && wanted != ENCRYPTION_OFF;
     const struct http_options options = {
+        .memory = &b->budget.memory,
         .pages = &b->pages,
         .encrypt = can_encrypt ? operators_start_tls : NULL,
         .hand_over =

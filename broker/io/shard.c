@@ -405,6 +405,7 @@ static enum status open_node(struct shard *s)
         .disk = s->loop.disk,
         .wire = &s->wire,
         .metrics = &s->metrics,
+        .memory = &s->budget->memory,
         .metrics_clock_us = clock_mono_us,
         .on_failed = on_failed,
         .on_log = on_log,
@@ -429,6 +430,7 @@ static void open_peers(struct shard *s)
         .config = s->config,
         .secret = s->secret,
         .certificates = s->certificates,
+        .memory = &s->budget->memory,
         .cluster_id = s->cluster_id,
         .node_id = (int32_t)config_number(s->config, CONFIG_NODE_ID),
         .shard = s->index,
@@ -480,6 +482,7 @@ static void open_entrance(struct shard *s, size_t i)
         .config = s->config,
         .metrics = &s->metrics,
         .total = s->total,
+        .memory = &s->budget->memory,
         .reserve = s->secret->len > 0 ? BROKERS_RESERVE : 0,
         .accepted = on_accepted,
         .starved = on_starved,
@@ -513,6 +516,7 @@ static void start_serving(struct shard *s)
         .config = s->config,
         .total = s->total,
         .quotas = s->quotas,
+        .budget = s->budget,
         .secret = s->secret,
         .certificates = s->certificates,
         .logins = s->logins,
@@ -718,7 +722,8 @@ static void *shard_main(void *arg)
     }
     report(s, SHARD_OPENED);
     wait_for_order(s);
-    large_keep(LARGE_KEPT);
+    large_keep(s->budget->memory.plan.cache < LARGE_KEPT ? s->budget->memory.plan.cache
+                                                         : LARGE_KEPT);
     start_serving(s);
     serve(s);
     end_calls(s);

@@ -13,6 +13,7 @@
 #include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/stats/sampler.h"
+#include "broker/io/server/budget.h"
 #include "broker/io/server/connection.h"
 #include "broker/io/net/door.h"
 #include "broker/io/server/effort.h"
@@ -74,6 +75,7 @@ struct shard {
     int news_fd; /* eventfd of the main thread: `state` has changed */
     atomic_uint *total;
     struct quotas *quotas;
+    struct budget *budget;
     struct sampler *sampler; /* shard 0, if there is a /metrics; else NULL */
     void (*write_metrics)(void *broker, struct writer *out);
     void *broker;

@@ -14,8 +14,22 @@ enum { HUGE_PAGE = 2 * 1024 * 1024 };
 /* What one or two buffers lie in. */
 struct hot_memory {
     void *data;
+    size_t bytes;
     atomic_uint buffers;
 };
+
+static atomic_size_t allocated_bytes;
+static size_t cache_limit = SIZE_MAX;
+
+void hot_buffers_limit_cache(size_t bytes)
+{
+    cache_limit = bytes;
+}
+
+size_t hot_buffers_allocated(void)
+{
+    return atomic_load_explicit(&allocated_bytes, memory_order_relaxed);
+}
 
 struct hot_pool {
     size_t bytes;                          /* of each buffer */
@@ -40,6 +54,8 @@ static struct hot_buffer *buffers_new(size_t bytes, unsigned count)
     if (is_huge)
         (void)madvise(memory->data, bytes * count, MADV_HUGEPAGE);
     atomic_init(&memory->buffers, count);
+    memory->bytes = bytes * count;
+    atomic_fetch_add_explicit(&allocated_bytes, memory->bytes, memory_order_relaxed);
     while (count-- > 0) {
         struct hot_buffer *b = must_zalloc(sizeof *b);
 
@@ -55,6 +71,8 @@ static struct hot_buffer *buffers_new(size_t bytes, unsigned count)
 static void buffer_free(struct hot_buffer *b)
 {
     if (atomic_fetch_sub_explicit(&b->memory->buffers, 1, memory_order_acq_rel) == 1) {
+        atomic_fetch_sub_explicit(&allocated_bytes, b->memory->bytes,
+                                  memory_order_relaxed);
         free(b->memory->data);
         free(b->memory);
     }
@@ -81,6 +99,11 @@ static void come_home(struct buf *buf)
 
     if (p == NULL) {
         buffer_free(b);
+        return;
+    }
+    if (hot_buffers_allocated() > cache_limit) {
+        buffer_free(b);
+        let_go(p);
         return;
     }
     b->next_free = atomic_load_explicit(&p->returned, memory_order_relaxed);
@@ -143,7 +166,9 @@ static void add_buffers(struct hot_pool *p)
 {
     const size_t outside =
         atomic_load_explicit(&p->holders, memory_order_relaxed) - 1; /* the owner */
-    const bool is_huge = p->bytes >= HUGE_PAGE / 2 && outside >= p->singles;
+    /* The memory of a pair is freed only with both. */
+    const bool is_huge = p->bytes >= HUGE_PAGE / 2 && outside >= p->singles &&
+                         hot_buffers_allocated() < cache_limit / 4;
 
     p->free_count = is_huge && p->bytes < HUGE_PAGE ? 2 : 1;
     p->free = buffers_new(p->bytes, (unsigned)p->free_count);

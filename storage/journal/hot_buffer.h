@@ -37,3 +37,9 @@ void hot_pool_trim(struct hot_pool *p);
 /* A buffer with one reference and at least `bytes` of memory; up to the pool's size it
  * comes from there. */
 struct hot_buffer *hot_buffer_new(struct hot_pool *p, size_t bytes);
+
+/* Bytes of all buffers of the process, in use or free. */
+size_t hot_buffers_allocated(void);
+/* While they are more than this, no pool keeps a buffer that comes back. Before threads
+ * start. */
+void hot_buffers_limit_cache(size_t bytes);

@@ -31,6 +31,9 @@ enum {
     PRODUCER_BATCHES = 5,
     PRODUCERS_MAX = 32768,             /* in a stored table: the releases read no more */
     PRODUCER_RETRY_MS = 5 * 60 * 1000, /* as long as clients retry by default */
+    /* The memory of an entry, with its copy in a checkpoint that is being written. */
+    PRODUCER_BYTES = 400,
+    PRODUCER_SINGLE_USE_BYTES = 100,
 };
 
 /* Ids from here on write one batch each, as HTTP requests with an Idempotency-Key do. The
@@ -40,6 +43,7 @@ enum {
 
 void producers_free(struct producers *t);
 size_t producers_count(const struct producers *t);
+size_t producers_bytes(const struct producers *t);
 /* The log's transactions, or NULL. producers_record and producers_cut keep them up to
  * date; producers_write leaves them out. */
 struct transactions *producers_transactions(const struct producers *t);
@@ -83,8 +87,8 @@ void producers_expire(struct producers *t, int64_t silent_ms, int64_t wall_ms);
 int64_t producers_oldest_ms(const struct producers *t);
 void producers_evict_oldest(struct producers *t);
 
-/* The table as it was at `upto`: its PRODUCERS_MAX newest entries, those of single use
- * last. */
+/* The table as it was at `upto`: its PRODUCERS_MAX newest entries. Those of single use
+ * are left out first. */
 void producers_write(struct writer *w, const struct producers *t, int64_t upto);
 /* The same in a buffer of its own, for a copy of the log that begins there; without
  * memory there is no buffer in it. */

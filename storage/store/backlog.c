@@ -9,12 +9,40 @@ THRESHOLD(BACKLOG_PERCENT, 125, 15); /* of hot_bytes */
  * their number. */
 THRESHOLD(BACKLOG_LOG_BYTES, 32 * 1024, 1);
 
+static uint64_t backlog_memory(const struct store *s)
+{
+    return journal_hot_bytes(s->journal) + s->kept_bytes;
+}
+
+uint64_t backlog_memory_left(const struct store *s, unsigned extra_eighths)
+{
+    const uint64_t limit = s->options.batch_bytes / 8 * (8 + extra_eighths);
+
+    if (s->options.batch_bytes == 0)
+        return UINT64_MAX;
+    if (backlog_memory(s) < limit)
+        return limit - backlog_memory(s);
+    /* The journal's newest buffer can be of any size, and only an append replaces it. */
+    return s->flushed >= s->last_seq && s->loose_bytes == 0;
+}
+
+bool backlog_allows_flush(const struct store *s, unsigned jobs, uint64_t usual_bytes)
+{
+    uint64_t staged = 0;
+
+    for (unsigned i = 0; i < jobs; i++)
+        staged += s->jobs[i].staging != NULL ? s->jobs[i].staging->capacity : usual_bytes;
+    return s->options.batch_bytes == 0 || staged <= s->options.batch_bytes / 4;
+}
+
 static bool backlog_keeps_memory(const struct store *s)
 {
     const uint64_t limit = s->options.hot_bytes * BACKLOG_PERCENT / 100 +
                            (uint64_t)s->dirty_count * BACKLOG_LOG_BYTES;
 
-    return s->kept_bytes > limit || journal_hot_bytes(s->journal) > limit;
+    return s->kept_bytes > limit || journal_hot_bytes(s->journal) > limit ||
+           (s->options.batch_bytes > 0 &&
+            backlog_memory(s) > s->options.batch_bytes / 4 * 3);
 }
 
 bool store_has_backlog(const struct store *s)

@@ -10,3 +10,11 @@
 
 /* Once per turn, before flush_run. */
 void backlog_queue_logs(struct store *s);
+
+/* Bytes that may be appended until batches take batch_bytes, and so many eighths of it
+ * more. 0 only while the disk has something to write. */
+uint64_t backlog_memory_left(const struct store *s, unsigned extra_eighths);
+
+/* Whether a further job may start: the stagings of the first `jobs` take at most a
+ * quarter of batch_bytes. A job that has none yet counts with `usual_bytes`. */
+bool backlog_allows_flush(const struct store *s, unsigned jobs, uint64_t usual_bytes);

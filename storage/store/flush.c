@@ -8,6 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "storage/store/backlog.h"
 #include "storage/store/bulk.h"
 #include "storage/store/flush_job.h"
 #include "storage/journal/hot_buffer.h"
@@ -108,7 +109,7 @@ static struct flush *free_job(struct store *s)
 {
     for (unsigned i = 0; i < JOBS_USED; i++)
         if (s->jobs[i].log == NULL)
-            return &s->jobs[i];
+            return backlog_allows_flush(s, i, FLUSH_BYTES) ? &s->jobs[i] : NULL;
     return NULL;
 }
 

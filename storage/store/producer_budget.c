@@ -27,48 +27,70 @@ static void producer_budget_queue(struct heap *tables, struct budget_table *t)
         CHECK(heap_set(tables, &t->oldest, producers_oldest_ms(t->producers)));
 }
 
-/* Returns when the most recent of the evicted was last heard. */
-static int64_t producer_budget_evict(struct store *s, size_t count)
+struct budget_excess {
+    int64_t entries, bytes;
+};
+
+/* Returns how many entries it has evicted, and when the most recent was last heard. An
+ * entry with an open transaction stays, so each of `count` is tried once at most. */
+static size_t producer_budget_evict(struct store *s, size_t count,
+                                    struct budget_excess excess, int64_t *heard_ms)
 {
     struct budget_table *all = must_zalloc(s->logs.count * sizeof *all), *t = all;
     const struct log *log;
     struct heap tables;
-    int64_t heard_ms = -1;
+    size_t evicted = 0;
 
     heap_init(&tables);
     for (size_t i = 0; (log = map_next(&s->logs, &i)) != NULL; t++) {
         t->producers = log->producers;
         producer_budget_queue(&tables, t);
     }
-    while (count-- > 0) {
+    for (; count > 0 && (excess.entries > 0 || excess.bytes > 0); count--) {
+        size_t freed;
+
         t = container_of(heap_first(&tables), struct budget_table, oldest);
-        if (heard_ms < t->oldest.at_ms)
-            heard_ms = t->oldest.at_ms;
+        if (*heard_ms < t->oldest.at_ms)
+            *heard_ms = t->oldest.at_ms;
+        freed = producers_bytes(t->producers);
         producers_evict_oldest(t->producers);
+        freed -= producers_bytes(t->producers);
+        s->stats.producer_bytes -= freed;
+        excess.bytes -= (int64_t)freed;
+        excess.entries--;
+        evicted += freed > 0;
         producer_budget_queue(&tables, t);
     }
     heap_release(&tables);
     free(all);
-    return heard_ms;
+    return evicted;
 }
 
 void producer_budget_tick(struct store *s)
 {
     const size_t max =
         BROKER_ENTRIES_MAX / (s->options.shards > 0 ? s->options.shards : 1);
+    const uint64_t bytes_max =
+        s->options.producer_bytes > 0 ? s->options.producer_bytes : INT64_MAX;
     const struct log *log;
-    size_t count = 0;
-    int64_t heard_ms;
+    size_t count = 0, evicted;
+    int64_t heard_ms = -1;
 
-    s->aborted_transactions = 0;
+    s->aborted_transactions = s->stats.producer_bytes = 0;
     for (size_t i = 0; (log = map_next(&s->logs, &i)) != NULL;) {
         count += producers_count(log->producers);
+        s->stats.producer_bytes += producers_bytes(log->producers);
         s->aborted_transactions += transactions_aborted_count(log_transactions(log), 0);
     }
-    if (count <= max)
+    if (count <= max && s->stats.producer_bytes <= bytes_max)
         return;
-    heard_ms = producer_budget_evict(s, count - max);
-    if (s->options.on_producers_evicted != NULL)
-        s->options.on_producers_evicted(s->options.ctx, count - max, max,
-                                        heard_ms < 0 ? 0 : s->now.wall_ms - heard_ms);
+    evicted = producer_budget_evict(
+        s, count,
+        (struct budget_excess){(int64_t)count - (int64_t)max,
+                               (int64_t)s->stats.producer_bytes - (int64_t)bytes_max},
+        &heard_ms);
+    if (s->options.on_producers_evicted != NULL && evicted > 0)
+        s->options.on_producers_evicted(
+            s->options.ctx, evicted, count - evicted,
+            heard_ms < 0 || heard_ms > s->now.wall_ms ? 0 : s->now.wall_ms - heard_ms);
 }

@@ -7,6 +7,7 @@
 
 #include "storage/store/store.h"
 
-/* Once per tick: while the store's logs have more entries than its part, evicts the one
- * that was silent for longest. Tells store_options.on_producers_evicted. */
+/* Once per tick: while the store's logs have more entries than its part, or they
+ * take more than store_options.producer_bytes, evicts the one that was silent for
+ * longest. Tells store_options.on_producers_evicted. */
 void producer_budget_tick(struct store *s);

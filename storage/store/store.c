@@ -458,8 +458,13 @@ struct store_fill store_fill(const struct store *s)
     const uint64_t reserve = s->options.journal_file_bytes;
 
     /* Notes of what segments have take no room worth the name. */
-    return (struct store_fill){room > reserve ? room - reserve : 0, s->last_seq,
-                               s->released < s->last_records ? s->released : s->flushed};
+    return (struct store_fill){.free = room > reserve ? room - reserve : 0,
+                               .written = s->last_seq,
+                               .released = s->released < s->last_records ? s->released
+                                                                         : s->flushed,
+                               .memory = backlog_memory_left(s, 0),
+                               .small_memory = backlog_memory_left(s, 1),
+                               .follower_memory = backlog_memory_left(s, 2)};
 }
 
 int64_t store_patience_us(const struct store *s)
@@ -579,6 +584,7 @@ void store_stats(const struct store *s, struct store_stats *out)
     out->durable = s->durable;
     out->free_bytes = s->free_bytes;
     out->disk_bytes = s->disk_bytes;
+    out->key_map_bytes = s->compactor.newest.count_max * KEY_MAP_KEY_BYTES;
     for (size_t i = 0; (log = map_next(&s->logs, &i));) {
         out->logs++;
         out->segments += log->segment_count;

@@ -41,6 +41,11 @@ struct store_options {
     uint64_t journal_file_bytes;
     unsigned journal_files_max;
     uint64_t hot_bytes;
+    /* Appends wait while batches take this much memory, and not all are in their segments
+     * (store_fill). At least 3 * hot_bytes; 0: only the journal's size limits them. */
+    uint64_t batch_bytes;
+    uint64_t
+        producer_bytes; /* of all producer tables; 0: only their entries are limited */
     uint64_t reserve_bytes; /* produce is refused when the disk has less free than this */
     size_t compact_bytes;   /* memory for the keys of a log that is being compacted */
     int64_t quarantine_ms;  /* how long quarantine folders are kept (quarantine.h) */
@@ -150,6 +155,9 @@ uint64_t store_room(const struct store *s);
 struct store_fill {
     uint64_t free;
     journal_seq written, released;
+    /* What store_options.batch_bytes has left for producers, for their small requests,
+     * and for followers. One append may exceed it. */
+    uint64_t memory, small_memory, follower_memory;
 };
 struct store_fill store_fill(const struct store *s);
 
@@ -195,6 +203,7 @@ struct store_stats {
     uint64_t segments_deleted, scrubbed_bytes;
     int64_t scrub_pass_ms; /* end of the last full pass, or the first tick (mono) */
     uint64_t compactions, compaction_bytes_read, compaction_bytes_freed;
+    uint64_t producer_bytes, key_map_bytes; /* memory */
 };
 
 void store_stats(const struct store *s, struct store_stats *out);

@@ -4,7 +4,7 @@ fuzz_targets = {
   'answers': [client_whole_dep],
   'backup': [proto_dep],
   'batch': [proto_dep],
-  'connection': [declare_dependency(link_with: io_scene), broker_io_dep, identity_dep],
+  'connection': [declare_dependency(link_with: io_scene), broker_io_dep, storage_dep, identity_dep],
   'filter': [proto_dep],
   'formats': [leat_dep, auth_dep, jansson],
   'frame': [proto_dep],

@@ -423,6 +423,19 @@ static size_t first_voters(const struct sim_broker *b, struct voter *voters)
     return b->swarm->brokers == 1 ? 0 : (size_t)b->swarm->voters;
 }
 
+/* Appends and reads for HTTP clients wait for memory as early as a budget can make them.
+ */
+static struct memory_budget *tight_budget(struct sim_broker *b)
+{
+    b->memory = (struct memory_budget){.plan = *memory_budget_plan(NULL),
+                                       .reported = b->reported};
+    b->memory.plan.limit = b->memory.plan.state_max = INT64_MAX;
+    b->memory.plan.batches =
+        3 * (uint64_t)config_number(b->config, CONFIG_HOT_BYTES) + JOURNAL_BUFFER;
+    b->memory.plan.cache = 64 * 1024;
+    return &b->memory;
+}
+
 static enum status open_nodes(struct sim_broker *b, bool doubtful, char why[static 256])
 {
     struct voter *voters = must_zalloc(sizeof *voters * BROKERS_MAX);
@@ -450,6 +463,7 @@ static enum status open_nodes(struct sim_broker *b, bool doubtful, char why[stat
             .bulk_bytes =
                 b->swarm->bulk_bytes > 0 ? (uint64_t)b->swarm->bulk_bytes : bulk_bytes,
             .seed = seed,
+            .memory = seed % 3 == 0 ? tight_budget(b) : NULL,
             .disk = simdisk_disk(b->disk),
             .wire = &s->wire,
             .metrics = s->metrics = must_zalloc(sizeof *s->metrics),

@@ -9,6 +9,7 @@
  * depends on whether the process died or the power went. */
 #pragma once
 
+#include "broker/core/shard/memory_budget.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
 #include "tests/sim/door.h"
@@ -61,6 +62,8 @@ struct sim_broker {
     enum broker_life life;
     unsigned lives;
     struct config *config;
+    struct memory_budget memory; /* only its plan; it takes no samples */
+    _Atomic uint64_t reported[SIM_SHARDS][MEMORY_PARTS];
     struct sim_shard shards[SIM_SHARDS];
     struct event turn, disk_ready, comeback, leave_over;
     bool failed, leaving, stopping, ambushed;

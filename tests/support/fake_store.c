@@ -334,7 +334,10 @@ uint64_t store_room(const struct store *s)
 
 struct store_fill store_fill(const struct store *s)
 {
-    return (struct store_fill){s->disk->media->mood.crowded ? 0 : UINT64_MAX, 0, 0};
+    return (struct store_fill){.free = s->disk->media->mood.crowded ? 0 : UINT64_MAX,
+                               .memory = UINT64_MAX,
+                               .small_memory = UINT64_MAX,
+                               .follower_memory = UINT64_MAX};
 }
 
 bool store_has_backlog(const struct store *s)

@@ -30,6 +30,7 @@ system_shards = {'none': {}, 'thread': {'LEAT_TEST_SHARDS': '2'}}.get(
 # of them wait, so tests/run has many at once, and the longest first.
 foreach name, how : {
   'broker/test_bad_frames': [['system', 'plain', 'threads'], 1],
+  'broker/test_budget': [['plain'], 1],
   'broker/test_churn': [['system', 'threads'], 1],
   'broker/test_fatal': [['system', 'plain'], 1],
   'broker/test_files': [['system', 'threads'], 1],
@@ -125,6 +126,7 @@ endforeach
 
 # tests/run_tiers.py divides these into jobs.
 foreach name : sanitized ? [] : [
+  'broker/test_overload',
   'client/test_consumer_model',
   'client/test_transaction_faults',
   'client/test_embed',
@@ -141,7 +143,11 @@ foreach name : sanitized ? [] : [
   'upgrade/test_releases',
   'upgrade/test_transaction_releases',
 ]
-  parts = {'deploy/test_clean_debian': 4, 'deploy/test_compilers': 3}.get(name, 1)
+  parts = {
+    'broker/test_overload': 5,
+    'deploy/test_clean_debian': 4,
+    'deploy/test_compilers': 3,
+  }.get(name, 1)
   foreach part : range(1, parts + 1)
     test(
       'tests/system/' + name + '.py',

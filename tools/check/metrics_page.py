@@ -25,6 +25,7 @@ LABELS = {
     "leat_request_errors_total": "api",
     "leat_request_seconds_total": "api",
     "leat_problems": "kind",
+    "leat_memory_bytes": "part",
     "leat_problem_since_seconds": "kind severity place advice node_id shard",
 }
 TEXT = """

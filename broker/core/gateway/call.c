@@ -227,6 +227,7 @@ bool gateway_may_retry(const struct gateway_call *c, enum status status,
                        int64_t deadline_ms)
 {
     return status_is_retriable(status) && !c->node->stopping &&
+           !request_is_abandoned(c->carrier) &&
            c->node->now.mono_ms + GATEWAY_RETRY_MS < deadline_ms;
 }
 

@@ -13,6 +13,7 @@
 
 struct gateway_call;
 struct gateway_step;
+struct shared_fetch;
 /* The step is freed when it returns. */
 typedef void gateway_then(struct gateway_call *c, struct gateway_step *s);
 
@@ -25,6 +26,7 @@ struct gateway_step {
     void *ctx;
     /* Of a native request: status, message and answer, when `then` runs. */
     struct request request;
+    struct shared_fetch *shared; /* of which it is a member (shared_fetch.h), or NULL */
 
     /* private */
     struct gateway_call *call;

@@ -520,6 +520,22 @@ int64_t coordinator_deadline(const struct coordinator *c)
 
 /* ---- looking in ------------------------------------------------------------------- */
 
+/* Typical sizes. What longer names and metadata take counts as MEMORY_OTHER. */
+uint64_t coordinator_memory_bytes(const struct coordinator *c)
+{
+    enum {
+        GROUP_BYTES = 1024,
+        MEMBER_BYTES = 1024,
+        OFFSET_BYTES = 192,
+        TRANSACTION_BYTES = 384
+    };
+    const struct groups *gs = &c->groups;
+
+    return gs->by_name.count * GROUP_BYTES + gs->member_count * MEMBER_BYTES +
+           gs->classic_bytes + (gs->offset_count + gs->pending_count) * OFFSET_BYTES +
+           gs->transactions.by_id.count * TRANSACTION_BYTES;
+}
+
 void coordinator_stats(const struct coordinator *c, struct coordinator_stats *out)
 {
     *out = (struct coordinator_stats){.groups = c->groups.by_name.count,

@@ -25,6 +25,7 @@ struct fetch_sessions {
     TAILQ_HEAD(, fetch_session) list; /* the longest rested first */
     struct map by_id;
     size_t bytes;
+    uint64_t bytes_max; /* by the memory budget */
 };
 
 static struct bytes id_key(const int32_t *id)
@@ -155,6 +156,7 @@ struct fetch_sessions *fetch_sessions_of(struct node *n)
         n->fetch_sessions = must_zalloc(sizeof *n->fetch_sessions);
         TAILQ_INIT(&n->fetch_sessions->list);
         map_init(&n->fetch_sessions->by_id);
+        n->fetch_sessions->bytes_max = memory_budget_plan(n->o.memory)->cache;
         n->free_fetch_sessions = sessions_free;
     }
     return n->fetch_sessions;
@@ -163,7 +165,8 @@ struct fetch_sessions *fetch_sessions_of(struct node *n)
 /* Those that rested for long go until there is room. */
 static bool make_room(struct fetch_sessions *all, size_t bytes, int64_t now_ms)
 {
-    while (all->by_id.count >= SESSIONS_MAX || all->bytes + bytes > BYTES_MAX) {
+    while (all->by_id.count >= SESSIONS_MAX || all->bytes + bytes > BYTES_MAX ||
+           all->bytes + bytes > all->bytes_max) {
         struct fetch_session *s = TAILQ_FIRST(&all->list);
 
         if (s == NULL || s->is_away || now_ms - s->used_ms < RESTED_MS)

@@ -174,6 +174,7 @@ static enum status open_quorum(struct node *n, char why[static 256])
                   .fetch_wait = fetch_wait_ms(c),
                   .request_timeout = fetch_ms},
         .journal_file_bytes = config_number(c, CONFIG_JOURNAL_FILE_BYTES),
+        .memory = n->o.memory,
         .random = prng_split(&n->random, 2),
         .committed = node_note_record,
         .batch_committed = node_broadcast,

@@ -95,6 +95,7 @@ enum status node_open_coordinator(struct node *n, int32_t partition, char why[st
         .image = n->image,
         .config = n->o.config,
         .metrics = n->o.metrics,
+        .memory = n->o.memory,
         .store = n->store,
         .disk = n->o.disk,
         .node_id = n->o.node_id,

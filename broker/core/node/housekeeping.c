@@ -49,6 +49,19 @@ static void housekeeping_publish_writes(struct histogram *h,
     atomic_store_explicit(&h->sum_us, s->write_us, memory_order_relaxed);
 }
 
+static void housekeeping_report_memory(struct node *n, const struct store_stats *s)
+{
+    struct memory_budget *b = n->o.memory;
+    uint64_t groups = 0;
+
+    for (size_t i = 0; i < NODE_COORDINATORS; i++)
+        if (n->coordinators[i] != NULL)
+            groups += coordinator_memory_bytes(n->coordinators[i]);
+    memory_budget_report(b, n->o.shard, MEMORY_GROUPS, groups);
+    memory_budget_report(b, n->o.shard, MEMORY_PRODUCERS, s->producer_bytes);
+    memory_budget_report(b, n->o.shard, MEMORY_COMPACTION, s->key_map_bytes);
+}
+
 static void look_at_store(struct node *n)
 {
     struct metrics *m = n->o.metrics;
@@ -81,6 +94,7 @@ static void look_at_store(struct node *n)
         housekeeping_check_free_space(n, &s);
     }
     node_watch_disk(n, &s);
+    housekeeping_report_memory(n, &s);
 }
 
 /* How long the leader keeps tombstones for a replica that has stopped fetching. */

@@ -76,7 +76,7 @@ struct inner {
     bool faults_changed;  /* which ones they are, or why */
     int64_t recovered_ms; /* shard 0: when a damaged checkpoint was told of */
     struct {
-        struct spell full, unwritable, slow, crowded, short_of;
+        struct spell full, unwritable, slow, crowded, short_of, memory_full;
         struct journal_stats journal; /* a second ago */
         uint64_t written, synced;     /* completed writes and syncs, a second ago */
         unsigned stalled_seconds;     /* appends waited, and none of these completed */

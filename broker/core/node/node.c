@@ -98,12 +98,12 @@ static void node_on_producers_evicted(void *ctx, size_t count, size_t max,
 
     node_log(
         ctx, may_retry ? LOG_LEVEL_WARN : LOG_LEVEL_DEBUG, "producers_evicted",
-        "a shard tracks at most %zu pairs of idempotent producer and partition, and has "
+        "a shard has memory for %zu pairs of idempotent producer and partition, and has "
         "evicted %zu that were idle for %" PRId64 " s or more%s",
         max, count, silent_ms / 1000,
-        may_retry
-            ? ": their retries would be stored twice; use fewer, longer-lived producers"
-            : "");
+        may_retry ? ": their retries would be stored twice; use fewer, longer-lived "
+                    "producers, or raise memory.limit"
+                  : "");
 }
 
 static enum status open_store(struct node *n)
@@ -115,6 +115,8 @@ static enum status open_store(struct node *n)
         .journal_file_bytes = (uint64_t)config_number(c, CONFIG_JOURNAL_FILE_BYTES),
         .journal_files_max = (unsigned)config_number(c, CONFIG_JOURNAL_FILES),
         .hot_bytes = (uint64_t)config_number(c, CONFIG_HOT_BYTES),
+        .batch_bytes = memory_budget_plan(n->o.memory)->batches,
+        .producer_bytes = memory_budget_plan(n->o.memory)->producers,
         .reserve_bytes = (uint64_t)config_number(c, CONFIG_DISK_RESERVE),
         .format = n->o.format > 0 ? n->o.format : STORE_FORMAT_OLDEST,
         .journal_seed = n->o.journal_seed,
@@ -253,6 +255,7 @@ static void node_free(struct node *n)
     writer_release(&inner(n)->news);
     free(inner(n)->missed_beats);
     free(inner(n)->hung_disks);
+    map_release(&n->shared_fetches);
     heap_release(&n->timers);
     image_release(n->image);
     free(n->image);
@@ -353,6 +356,11 @@ void node_clock(struct node *n, struct instant now)
 int64_t node_patience_us(const struct node *n)
 {
     return store_patience_us(n->store);
+}
+
+size_t node_shared_bytes(const struct node *n)
+{
+    return n->shared_bytes;
 }
 
 bool node_has_backlog(const struct node *n)

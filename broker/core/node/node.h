@@ -72,6 +72,8 @@ void node_hold(struct node *n, bool holds);
 
 /* See store_has_backlog. */
 bool node_has_backlog(const struct node *n);
+/* Bytes of output that its clients share (gateway/shared_bytes.h). */
+size_t node_shared_bytes(const struct node *n);
 
 /* Time has passed: deadlines of parked requests, sessions, retention. */
 void node_tick(struct node *n, struct instant now);

@@ -147,6 +147,23 @@ static void watch_files(struct node *n)
         problem_end(n, PROBLEM_FILES_SHORT, place);
 }
 
+static void pressure_watch_memory(struct node *n)
+{
+    const struct memory_budget *b = n->o.memory;
+    const bool refuses_clients = !memory_budget_admits_client(b);
+    const bool refuses_state = !memory_budget_admits_state(b, 0);
+
+    if (!pressure_has_lasted(&inner(n)->pressure.memory_full,
+                             refuses_clients || refuses_state, 1))
+        problem_end(n, PROBLEM_MEMORY_FULL, "");
+    else if (refuses_clients || refuses_state)
+        problem_begin(n, PROBLEM_MEMORY_FULL, "",
+                      "the limit is %" PRIu64 " MiB, and new %s are refused",
+                      memory_budget_plan(b)->limit >> 20,
+                      refuses_clients ? "connections"
+                                      : "offsets, transactional ids and topics");
+}
+
 void node_watch_disk(struct node *n, const struct store_stats *now)
 {
     watch_room(n);
@@ -156,6 +173,7 @@ void node_watch_disk(struct node *n, const struct store_stats *now)
     if (n->o.shard != 0)
         return;
     watch_space(n, now);
+    pressure_watch_memory(n);
     watch_writes(n, now);
     if (node_yields_for_hung_disk(n))
         quorum_step_down(n->quorum, -1, n->now);

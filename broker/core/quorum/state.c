@@ -6,6 +6,7 @@
 #include "broker/core/quorum/records.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/settings/machine_limits.h"
+#include "broker/core/shard/memory_budget.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -138,6 +139,8 @@ const struct machine_verbs quorum_machine_verbs = {
     .report = quorum_on_report,
 };
 
+enum { RECORD_MEMORY_BYTES = 512 }; /* that a partition takes at least */
+
 /* What the controller decides about brokers and leaders is never refused: the cluster
  * would stop working. */
 enum status quorum_admit_change(struct quorum *q, struct proposal *p)
@@ -154,6 +157,11 @@ enum status quorum_admit_change(struct quorum *q, struct proposal *p)
 
     if (c->count == 0 || !c->is_optional)
         return STATUS_OK;
+    if (c->grows &&
+        !memory_budget_admits_state(q->o.memory, c->count * RECORD_MEMORY_BYTES)) {
+        snprintf(c->why, sizeof c->why, "the metadata cannot grow: " MEMORY_REFUSAL);
+        return STATUS_THROTTLED;
+    }
     st = machine_limits_admit(q->machine, &proposal, c->why);
     return st == STATUS_AGAIN ? STATUS_THROTTLED : st;
 }

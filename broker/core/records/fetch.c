@@ -132,13 +132,49 @@ static void on_allowed(struct allowance *a)
     read_all(f);
 }
 
+/* Each shard reads at least one batch. */
+static size_t fetch_room_least(const struct fetch *f)
+{
+    return ROOM_LEAST * (f->group_count > 0 ? f->group_count : 1);
+}
+
+static bool fetch_begin_unclaimed_read(struct fetch *f)
+{
+    struct records *r = f->node->records;
+    const size_t bytes = fetch_room_least(f);
+
+    if (r->unclaimed_bytes > 0 && !f->node->stopping &&
+        r->unclaimed_bytes + bytes > memory_budget_plan(f->node->o.memory)->cache)
+        return false;
+    r->unclaimed_bytes += f->unclaimed_bytes = bytes;
+    return true;
+}
+
+static void fetch_end_unclaimed_read(struct fetch *f)
+{
+    f->node->records->unclaimed_bytes -= f->unclaimed_bytes;
+    f->unclaimed_bytes = 0;
+}
+
+static bool fetches_admit_unclaimed(struct node *n)
+{
+    struct fetch *f = TAILQ_FIRST(&n->records->unclaimed_waiting);
+
+    if (f == NULL || !fetch_begin_unclaimed_read(f))
+        return false;
+    TAILQ_REMOVE(&n->records->unclaimed_waiting, f, ready_link);
+    on_allowed(&f->allowance);
+    return true;
+}
+
 /* False: on_allowed will go on. */
 static bool is_allowed(struct fetch *f, size_t most)
 {
     struct wire *w = f->node->o.wire;
+    const size_t least = fetch_room_least(f);
 
     f->allowance = (struct allowance){.request = request_carrier(f->request),
-                                      .least = most < ROOM_LEAST ? most : ROOM_LEAST,
+                                      .least = most < least ? most : least,
                                       .most = most,
                                       .bytes = most,
                                       .ready = on_allowed};
@@ -151,10 +187,24 @@ static size_t fetch_room_wanted(const struct fetch *f)
     return f->bytes_max > 0 ? f->bytes_max : 1;
 }
 
+/* Neither this broker's own requests nor other brokers ever wait for an allowance. */
+static bool fetch_is_unclaimed(const struct fetch *f)
+{
+    return !f->replica &&
+           (f->allowance.request == NULL || f->allowance.request->peer >= 0);
+}
+
 void fetch_round(struct fetch *f)
 {
-    if (is_allowed(f, fetch_room_wanted(f)))
+    struct records *r = f->node->records;
+
+    if (!is_allowed(f, fetch_room_wanted(f)))
+        return;
+    if (!fetch_is_unclaimed(f) ||
+        (TAILQ_EMPTY(&r->unclaimed_waiting) && fetch_begin_unclaimed_read(f)))
         read_all(f);
+    else
+        TAILQ_INSERT_TAIL(&r->unclaimed_waiting, f, ready_link);
 }
 
 static bool is_enough(const struct fetch *f)
@@ -229,6 +279,7 @@ static void round_over(struct fetch *f)
 
     if (!enough && read_again(f))
         return;
+    fetch_end_unclaimed_read(f);
     if (enough || is_cut(f)) {
         if (!f->replica && !fetch_charge(f))
             return;
@@ -262,12 +313,16 @@ void fetches_run(struct node *n)
         fetch_unpark(f);
         fetch_round(f);
     }
+    while (fetches_admit_unclaimed(n))
+        continue;
 }
 
 void fetches_stop(struct node *n)
 {
     struct fetch *f;
 
+    while (fetches_admit_unclaimed(n))
+        continue;
     while ((f = TAILQ_FIRST(&n->records->parked)) != NULL) {
         fetch_unpark(f);
         timer_stop(n, &f->deadline);

@@ -91,6 +91,7 @@ struct fetch {
     size_t first_slot;         /* whose batch is sent whatever its size, in this round */
     size_t bytes_min, bytes_max;
     struct allowance allowance; /* for what this round reads */
+    size_t unclaimed_bytes;     /* its part of records.unclaimed_bytes */
     bool refused;               /* some part was, at the door */
     bool replica;               /* a follower asks, */
     int32_t node_id;            /* this one, */

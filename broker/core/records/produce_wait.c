@@ -5,6 +5,12 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 
+/* Its client waited for the answer, and has closed the connection. */
+static bool produce_is_abandoned(const struct produce_group *g)
+{
+    return g->produce->wait && request_is_abandoned(g->produce->request);
+}
+
 /* What waiting does not help against. */
 static enum status refusal(const struct node *n)
 {
@@ -23,7 +29,8 @@ static void look(struct node *n)
     const struct store_fill fill = store_fill(n->store);
 
     room_look(&n->records->room,
-              (struct room_state){fill.free, fill.written, fill.released});
+              (struct room_state){fill.free, fill.written, fill.released, fill.memory,
+                                  fill.small_memory});
 }
 
 static void wait_over(struct produce_group *g)
@@ -60,7 +67,8 @@ bool produce_begin(struct node *n, struct produce_group *g)
 
 bool produce_enter(struct node *n, struct produce_group *g)
 {
-    const enum status refused = refusal(n);
+    const enum status refused =
+        produce_is_abandoned(g) ? STATUS_REQUEST_TIMED_OUT : refusal(n);
 
     g->room = (struct room_wait){.client = bytes_of(g->produce->request->host)};
     for (size_t i = 0; i < g->count; i++)
@@ -85,6 +93,12 @@ void produces_run(struct node *n)
         room_leave(&n->records->room, w);
         go_on(container_of(w, struct produce_group, room), refused);
     }
-    while ((w = room_next(&n->records->room)) != NULL)
-        go_on(container_of(w, struct produce_group, room), STATUS_OK);
+    while ((w = room_next(&n->records->room)) != NULL) {
+        struct produce_group *g = container_of(w, struct produce_group, room);
+        const bool is_abandoned = produce_is_abandoned(g);
+
+        go_on(g, is_abandoned ? STATUS_REQUEST_TIMED_OUT : STATUS_OK);
+        if (is_abandoned)
+            look(n); /* it has not used its room */
+    }
 }

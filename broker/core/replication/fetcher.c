@@ -450,6 +450,7 @@ static uint32_t fetch_bytes(const struct fetcher *x)
     TAILQ_FOREACH (any, &f->list, link)
         flights += FLIGHTS;
     bytes = least(bytes, x->piece / (count_flying(x) + 1));
+    bytes = least(bytes, store_fill(f->node->store).follower_memory / flights + 1);
     return (uint32_t)least(bytes, store_room(f->node->store) / flights);
 }
 
@@ -557,7 +558,9 @@ static void turn(struct fetcher *x, bool may_fetch)
 
 void fetchers_turn(struct fetchers *f, struct instant now)
 {
-    bool admitted = !store_admit(f->node->store) || fetchers_lack_room(f);
+    bool admitted = (!store_admit(f->node->store) &&
+                     store_fill(f->node->store).follower_memory > 0) ||
+                    fetchers_lack_room(f);
     int64_t first = INT64_MAX;
     struct fetcher *x, *next;
 

@@ -8,7 +8,10 @@
 
 #include <jansson.h>
 
-enum { DOCUMENT_BYTES_MAX = 1024 * 1024 };
+enum {
+    DOCUMENT_BYTES_MAX = 1024 * 1024,
+    DOCUMENT_TREE_GROWTH = 80, /* bytes of memory for each byte of [{},{},...] */
+};
 
 /* The body, which must be an object; the caller releases it. */
 json_t *document_load(struct rest_call *c);

@@ -42,6 +42,11 @@ bool rest_has_type(const struct rest_call *c, const char *type);
  * audit log. False: the call has failed. */
 bool rest_require_administrator(struct rest_call *c, const char *request);
 
+/* Runs `then` once there are `bytes` of memory for decoding the body, at once (with a
+ * NULL step) if that is little. If it is more than one request may take, the call fails.
+ */
+void rest_reserve(struct rest_call *c, size_t bytes, gateway_then *then);
+
 /* ---- the response ---- */
 
 /* With the JSON in c->out. */

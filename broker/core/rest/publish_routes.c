@@ -9,7 +9,6 @@
 enum {
     PARSE_INLINE_BYTES = 4 * 1024, /* of JSON; more waits for its turn */
     PARSE_SLICE_BYTES = 64 * 1024,
-    RESERVE_FROM_BYTES = 16 * 1024,
     IDEMPOTENCY_KEY_MAX = 255,
 };
 
@@ -187,10 +186,8 @@ static void publish_body(struct rest_call *c, const struct body *body,
     if (c->request.idempotency_key.len > IDEMPOTENCY_KEY_MAX)
         rest_fail_invalid(c, "an Idempotency-Key may have at most %d bytes",
                           IDEMPOTENCY_KEY_MAX);
-    else if (memory >= RESERVE_FROM_BYTES)
-        gateway_reserve(&c->gateway, memory, publish_on_reserved);
     else
-        publish_on_reserved(&c->gateway, NULL);
+        rest_reserve(c, memory, publish_on_reserved);
 }
 
 /* ---- requests ---- */

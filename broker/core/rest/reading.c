@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/rest/reading.h"
 
+#include "broker/core/gateway/shared_fetch.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/rest/cursor.h"
 #include "broker/core/rest/json_scan.h"
+#include "broker/core/rest/reading_share.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/mark.h"
 #include "proto/record/aborted.h"
@@ -17,8 +19,9 @@ enum {
     LARGE_RECORD_BYTES = 256 * 1024,           /* its output needs a reservation */
     RECORD_FRAMING_BYTES = 7,                  /* at least, in a batch */
     RELAY_MARGIN_MS = 3000,
-    EPOCH_WAIT_MS = 3000, /* for metadata with a position's leader epoch */
-    SHARES_MIN = 16,      /* of a fetch, unless fewer partitions have records */
+    HEADER_OUTPUT_BYTES = 32, /* {"name":"","value":null} */
+    EPOCH_WAIT_MS = 3000,     /* for metadata with a position's leader epoch */
+    SHARES_MIN = 16,          /* of a fetch, unless fewer partitions have records */
 };
 
 /* ---- output ---- */
@@ -158,7 +161,7 @@ static bool reading_allow(struct reading *r, size_t most, struct delivery delive
 
     CHECK(!r->is_blocked);
     r->allowance = (struct allowance){.request = g->carrier,
-                                      .least = delivery.most > 0 ? most : most / 16,
+                                      .least = most,
                                       .delivery = delivery,
                                       .most = most,
                                       .bytes = most,
@@ -180,18 +183,37 @@ static size_t reading_record_bytes(const struct record *record)
            RECORD_FRAMING_BYTES;
 }
 
+static size_t reading_field_bound(struct bytes field)
+{
+    size_t bytes = field.len;
+
+    for (size_t i = 0; i < field.len; i++) /* at worst \u0001, and base64 */
+        bytes += field.data[i] < ' ' || field.data[i] > '~' || field.data[i] == '"' ||
+                         field.data[i] == '\\'
+                     ? 5
+                     : 0;
+    return bytes > field.len ? bytes + (field.len + 2) / 3 * 4 : bytes;
+}
+
+static size_t reading_output_bound(const struct record *record)
+{
+    return reading_field_bound(record->key) + reading_field_bound(record->value) +
+           reading_field_bound(record->headers) +
+           (size_t)record->header_count * HEADER_OUTPUT_BYTES;
+}
+
 /* A fetch claims memory only for what it brings, which may be compressed. A large record
  * comes first in its output, and is fetched again once there is memory for it. */
 static bool reading_may_put(struct reading *r, const struct reading_partition *p,
                             const struct record *record)
 {
-    const size_t bytes = reading_record_bytes(record);
-    const size_t output = 8 * bytes; /* \u0001 for each byte, and base64 */
+    size_t output;
 
-    if (bytes < LARGE_RECORD_BYTES)
+    if (reading_record_bytes(record) < LARGE_RECORD_BYTES)
         return true;
     if (r->call->out.len >= LARGE_RECORD_BYTES)
         return false;
+    output = reading_output_bound(record);
     if (r->reserved_bytes >= output)
         return true;
     r->reserved_bytes = 0;
@@ -219,13 +241,20 @@ static bool reading_has_room(const struct reading *r, const struct partition_sha
            r->call->out.len < share->until_bytes && r->call->out.len < OUTPUT_BYTES_MAX;
 }
 
+static size_t reading_decompressed_max(const struct reading *r)
+{
+    const uint64_t most = memory_budget_plan(r->call->gateway.node->o.memory)->body_max;
+
+    return most < DECOMPRESSED_BYTES_MAX ? most : DECOMPRESSED_BYTES_MAX;
+}
+
 /* AGAIN: there was no room for all of it. */
 static enum status reading_take_batch(struct reading *r, struct reading_partition *p,
                                       struct bytes data, struct partition_share *share)
 {
     struct iterate it;
     struct record record;
-    enum status status = iterate_begin(&it, data, DECOMPRESSED_BYTES_MAX);
+    enum status status = iterate_begin(&it, data, reading_decompressed_max(r));
     size_t decoded;
 
     if (status)
@@ -370,12 +399,18 @@ static bool reading_is_final(const struct reading *r, enum status status)
 static void reading_fail(struct reading *r, const struct reading_partition *p,
                          enum status status)
 {
+    struct gateway_call *g = &r->call->gateway;
+    const size_t most = reading_decompressed_max(r);
+    const char *why =
+        status != STATUS_MESSAGE_TOO_LARGE
+            ? status_text(status)
+            : gateway_format(g, "a batch decompresses to more than %zu MiB%s", most >> 20,
+                             most < DECOMPRESSED_BYTES_MAX
+                                 ? ", which is all that memory.limit allows"
+                                 : "");
     const struct rest_error e = rest_error_of(
-        status, gateway_format(&r->call->gateway, "%s/%d at offset %" PRId64 ": %s",
-                               r->call->names[0], p->partition, p->at.offset,
-                               status == STATUS_MESSAGE_TOO_LARGE
-                                   ? "a batch decompresses to more than 64 MiB"
-                                   : status_text(status)));
+        status, gateway_format(g, "%s/%d at offset %" PRId64 ": %s", r->call->names[0],
+                               p->partition, p->at.offset, why));
 
     r->mode->fail(r, &e);
 }
@@ -414,6 +449,7 @@ static void reading_note_dropped(struct reading *r, const Leat__FetchTopicResult
 
         if (at >= r->count || topic->partitions[i]->batch_bytes == 0)
             continue;
+        r->partitions[at].has_more = true;
         if (!r->has_dropped ||
             r->partitions[at].advanced_at < r->partitions[r->dropped].advanced_at)
             r->dropped = at;
@@ -421,34 +457,23 @@ static void reading_note_dropped(struct reading *r, const Leat__FetchTopicResult
     }
 }
 
-static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
+static void reading_note_errors(struct reading *r, const Leat__FetchTopicResult *topic)
 {
-    const Leat__FetchResponse *answer = GATEWAY_ANSWER(Leat__FetchResponse, s);
-    const Leat__FetchTopicResult *topic =
-        !s->request.status && answer->n_topics == 1 ? answer->topics[0] : NULL;
-    struct reading *r = s->ctx;
-    struct bytes payload = topic != NULL ? gateway_payload(s) : (struct bytes){0};
-    const bool is_taken =
-        !r->is_paused && !r->is_blocked &&
-        (payload.len == 0 ||
-         reading_allow(r, payload.len, reading_estimate(r, topic, payload)));
-    enum status status = s->request.status;
+    for (size_t i = 0; i < topic->n_partitions; i++) {
+        const size_t at =
+            (size_t)topic->partitions[i]->partition - (size_t)r->partitions[0].partition;
 
-    r->fetches--;
-    r->decoded_bytes = 0;
-    r->has_dropped &= r->partitions[r->dropped].fetch != s;
-    if (!is_taken && topic != NULL)
-        reading_note_dropped(r, topic);
-    for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++)
-        p->fetch = p->fetch != s ? p->fetch : NULL;
-    if (reading_is_final(r, status)) {
-        const struct rest_error e = rest_error_of(status, s->request.message);
-
-        r->mode->fail(r, &e);
-        return;
+        if (at < r->count && topic->partitions[i]->error)
+            r->partitions[at].permitted_at = 0;
     }
-    for (size_t i = 0;
-         is_taken && !r->is_blocked && topic != NULL && i < topic->n_partitions; i++) {
+}
+
+/* False: the call has failed. `*status` becomes the error of a partition, if one has. */
+static bool reading_take_answer(struct reading *r, const struct gateway_step *s,
+                                const Leat__FetchTopicResult *topic, struct bytes payload,
+                                enum status *status)
+{
+    for (size_t i = 0; !r->is_blocked && i < topic->n_partitions; i++) {
         const Leat__FetchResult *result = topic->partitions[i];
         const size_t at = (size_t)result->partition - (size_t)r->partitions[0].partition;
         const struct bytes data = {payload.data, result->batch_bytes};
@@ -459,12 +484,80 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
         if (data.len > 0)
             payload = (struct bytes){payload.data + data.len, payload.len - data.len};
         taken = reading_take_result(r, &r->partitions[at], result, data);
-        if (reading_is_final(r, taken)) {
+        if (reading_is_final(r, taken) && s->shared == NULL) {
             reading_fail(r, &r->partitions[at], taken);
-            return;
+            return false;
         }
-        status = taken ? taken : status;
+        if (taken)
+            r->partitions[at].permitted_at = 0;
+        *status = taken ? taken : *status;
     }
+    return true;
+}
+
+static void reading_take_shared_answer(struct reading *r, const struct gateway_step *s,
+                                       const Leat__FetchTopicResult *topic,
+                                       struct bytes payload, enum status *status)
+{
+    const uint64_t *fetched = &r->call->gateway.carrier->used.fetched;
+    const uint64_t before = *fetched;
+    const bool is_comparable = payload.len > 0 && r->call->out.len == 0;
+    struct writer state = writer_growing();
+    struct bytes key;
+
+    if (is_comparable)
+        reading_share_put_key(r, &state);
+    CHECK(!state.failed);
+    key = (struct bytes){state.data, state.len};
+    if (!is_comparable || !reading_share_reuse(r, s, key)) {
+        reading_take_answer(r, s, topic, payload, status);
+        /* A reservation has charged a part of the output to the quota already. */
+        if (is_comparable && !r->is_blocked && !*status)
+            reading_share_offer(r, s, key,
+                                r->reserved_bytes > 0 ? payload.len : *fetched - before);
+    }
+    writer_release(&state);
+}
+
+static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
+{
+    const Leat__FetchResponse *answer = GATEWAY_ANSWER(Leat__FetchResponse, s);
+    const Leat__FetchTopicResult *topic =
+        !s->request.status && answer->n_topics == 1 ? answer->topics[0] : NULL;
+    struct reading *r = s->ctx;
+    const struct bytes payload = topic != NULL ? gateway_payload(s) : (struct bytes){0};
+    const bool is_taken =
+        !r->is_paused && !r->is_blocked &&
+        (payload.len == 0 ||
+         reading_allow(r, payload.len, reading_estimate(r, topic, payload)));
+    enum status status = s->request.status;
+
+    r->fetches--;
+    r->decoded_bytes = 0;
+    r->has_dropped &= r->partitions[r->dropped].fetch != s;
+    if (topic != NULL)
+        reading_note_errors(r, topic);
+    if (!is_taken && topic != NULL)
+        reading_note_dropped(r, topic);
+    for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++) {
+        if (p->fetch != s)
+            continue;
+        p->fetch = NULL;
+        if (status)
+            p->permitted_at = 0;
+    }
+    /* After an error of a shared fetch, a fetch of its own tells whether it is final. */
+    if (reading_is_final(r, status) && s->shared == NULL) {
+        const struct rest_error e = rest_error_of(status, s->request.message);
+
+        r->mode->fail(r, &e);
+        return;
+    }
+    if (is_taken && topic != NULL && s->shared != NULL)
+        reading_take_shared_answer(r, s, topic, payload, &status);
+    else if (is_taken && topic != NULL &&
+             !reading_take_answer(r, s, topic, payload, &status))
+        return;
     if (!r->is_blocked) {
         if (r->partitions[r->reserved_for].fetch == NULL)
             r->reserved_bytes = 0;
@@ -521,22 +614,36 @@ static void reading_shuffle(struct prng *random, Leat__FetchTopic *topic)
     }
 }
 
-static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
-                         bool only_with_more)
-{
-    struct gateway_call *g = &r->call->gateway;
-    Leat__FetchRequest header = LEAT__FETCH_REQUEST__INIT;
-    Leat__FetchTopic topic = LEAT__FETCH_TOPIC__INIT, *topics = &topic;
-    struct arena scratch = {0};
-    struct gateway_step *s;
+/* A fetch of the partitions of one leader that are due. */
+struct reading_request {
+    Leat__FetchRequest header;
+    Leat__FetchTopic topic, *topics;
+    bool is_permitted; /* by the leader, under the present metadata */
+    struct writer key; /* empty: it is not shared */
+    struct arena scratch;
+};
 
-    topic.name = answer_constant(r->call->names[0]);
-    topic.topic_id = (ProtobufCBinaryData){UUID_BYTES, r->topic_id.id};
-    topic.partitions =
-        gateway_messages(&scratch, &leat__fetch_partition__descriptor, r->count);
-    for (size_t i = 0; i < r->count; i++) {
-        const struct reading_partition *p = &r->partitions[i];
-        Leat__FetchPartition *partition = topic.partitions[topic.n_partitions];
+static struct reading_partition *reading_partition_of(const struct reading *r,
+                                                      const Leat__FetchPartition *p)
+{
+    return &r->partitions[p->partition - r->partitions[0].partition];
+}
+
+static void reading_prepare(struct reading *r, struct reading_request *q, int32_t leader,
+                            bool only_with_more)
+{
+    *q = (struct reading_request){.header = LEAT__FETCH_REQUEST__INIT,
+                                  .topic = LEAT__FETCH_TOPIC__INIT,
+                                  .topics = &q->topic,
+                                  .is_permitted = true,
+                                  .key = writer_growing()};
+    q->topic.name = answer_constant(r->call->names[0]);
+    q->topic.topic_id = (ProtobufCBinaryData){UUID_BYTES, r->topic_id.id};
+    q->topic.partitions =
+        gateway_messages(&q->scratch, &leat__fetch_partition__descriptor, r->count);
+    for (const struct reading_partition *p = r->partitions; p < r->partitions + r->count;
+         p++) {
+        Leat__FetchPartition *partition = q->topic.partitions[q->topic.n_partitions];
 
         if (!reading_is_due(r, p, only_with_more) || reading_leader(r, p) != leader)
             continue;
@@ -544,29 +651,90 @@ static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
         partition->offset = p->at.offset;
         partition->last_epoch = PLANT(57) ? 0 : p->at.epoch;
         partition->leader_epoch = reading_leader_epoch(r, p);
-        partition->max_bytes = (uint32_t)r->share_bytes;
-        topic.n_partitions++;
+        q->is_permitted &= p->permitted_at == reading_metadata_version(r);
+        q->topic.n_partitions++;
     }
-    reading_shuffle(&g->node->random, &topic);
-    header.max_wait_ms = (int32_t)wait_ms;
-    header.min_bytes = 1;
-    header.wants_previous_epoch = true;
-    header.read_committed = r->read_committed;
-    header.max_bytes = (uint32_t)r->budget;
-    header.topics = &topics;
-    header.n_topics = 1;
-    s = gateway_send(g,
-                     &(struct gateway_message){.to = leader,
-                                               .api = RPC_FETCH,
-                                               .header = &header.base,
-                                               .timeout_ms = wait_ms + RELAY_MARGIN_MS},
-                     reading_on_fetched);
-    s->ctx = r;
-    r->fetches++;
-    for (size_t i = 0; i < topic.n_partitions; i++)
-        r->partitions[topic.partitions[i]->partition - r->partitions[0].partition].fetch =
-            s;
-    arena_release(&scratch);
+    q->header.min_bytes = 1;
+    q->header.wants_previous_epoch = true;
+    q->header.read_committed = r->read_committed;
+    q->header.topics = &q->topics;
+    q->header.n_topics = 1;
+    if (q->is_permitted && reading_may_share(r)) {
+        write_bytes(&q->key, &leader, sizeof leader);
+        rpc_pack(&q->header.base, &q->key);
+        CHECK(!q->key.failed);
+    }
+}
+
+/* Without `may_start` it only joins a fetch that is under way. A stream's fetch of its
+ * own does not wait, so that the next one can be shared. */
+static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
+                         bool only_with_more, bool may_start)
+{
+    struct gateway_call *g = &r->call->gateway;
+    struct reading_request q;
+    struct gateway_step *s = NULL;
+    struct bytes key;
+
+    reading_prepare(r, &q, leader, only_with_more);
+    key = (struct bytes){q.key.data, q.key.len};
+    if (key.len > 0)
+        s = shared_fetch_join(g, key, reading_on_fetched);
+    if (s == NULL && may_start) {
+        const struct gateway_message m = {.to = leader,
+                                          .api = RPC_FETCH,
+                                          .header = &q.header.base,
+                                          .timeout_ms = wait_ms + RELAY_MARGIN_MS};
+
+        for (size_t i = 0; i < q.topic.n_partitions; i++)
+            q.topic.partitions[i]->max_bytes = (uint32_t)r->share_bytes;
+        reading_shuffle(&g->node->random, &q.topic);
+        q.header.max_wait_ms =
+            r->shares_fetches && !q.is_permitted ? 0 : (int32_t)wait_ms;
+        q.header.max_bytes = (uint32_t)r->budget;
+        s = key.len > 0 ? shared_fetch_start(g, key, &m, reading_on_fetched)
+                        : gateway_send(g, &m, reading_on_fetched);
+    }
+    if (s != NULL) {
+        s->ctx = r;
+        r->fetches++;
+        for (size_t i = 0; i < q.topic.n_partitions; i++) {
+            struct reading_partition *p = reading_partition_of(r, q.topic.partitions[i]);
+
+            p->fetch = s;
+            p->permitted_at = reading_metadata_version(r); /* until it fails */
+        }
+    }
+    writer_release(&q.key);
+    arena_release(&q.scratch);
+}
+
+/* Joining needs no memory. A partition that is still due afterwards had no fetch to join.
+ */
+static void reading_join_fetches(struct reading *r, bool only_with_more)
+{
+    int32_t tried = -1;
+
+    /* Each leader once, in ascending order. */
+    for (;;) {
+        int32_t next = INT32_MAX;
+        bool is_found = false;
+
+        for (const struct reading_partition *p = r->partitions;
+             p < r->partitions + r->count; p++) {
+            const int32_t leader =
+                reading_is_due(r, p, only_with_more) ? reading_leader(r, p) : -1;
+
+            if (leader > tried && leader <= next) {
+                next = leader;
+                is_found = true;
+            }
+        }
+        if (!is_found)
+            return;
+        reading_send(r, next, 0, only_with_more, false);
+        tried = next;
+    }
 }
 
 /* A share that is smaller than a batch brings nothing, so a fetch of many partitions is
@@ -582,20 +750,33 @@ static size_t reading_count_shares(const struct reading *r, size_t active)
 void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
 {
     const bool has_waited = r->allowance_wait != NULL;
+    const size_t shards = r->call->gateway.node->o.shards;
     size_t due = 0, active = 0;
+    bool is_immediate = wait_ms == 0;
 
-    for (size_t i = 0; i < r->count; i++) {
-        due += reading_is_due(r, &r->partitions[i], only_with_more);
-        active += r->partitions[i].has_more;
+    if (r->is_blocked)
+        return;
+    /* Who has waited for memory or quota reads only as much as it was given. */
+    if (r->shares_fetches && !has_waited && r->budget > 0)
+        reading_join_fetches(r, only_with_more);
+    for (const struct reading_partition *p = r->partitions; p < r->partitions + r->count;
+         p++) {
+        if (reading_is_due(r, p, only_with_more)) {
+            due++;
+            is_immediate |= p->has_more;
+        }
+        active += p->has_more;
     }
-    if (r->is_blocked || due == 0)
+    if (due == 0)
         return;
     r->allowance_wait = NULL;
-    if (!reading_allow(r, READING_BYTES, (struct delivery){0}))
+    /* Each shard reads at least one batch. */
+    if (!reading_allow(r, READING_BYTES * (due < shards ? due : shards),
+                       (struct delivery){0}))
         return;
     r->budget = r->allowance.bytes < READING_BYTES ? r->allowance.bytes : READING_BYTES;
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */
-    if (!has_waited)
+    if (!has_waited && !is_immediate)
         reading_release(r);
     active = reading_count_shares(r, active > 0 ? active : r->count);
     r->share_bytes = r->budget / active + 1;
@@ -603,5 +784,5 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     for (const struct reading_partition *p = r->partitions; p < r->partitions + r->count;
          p++)
         if (reading_is_due(r, p, only_with_more))
-            reading_send(r, reading_leader(r, p), wait_ms, only_with_more);
+            reading_send(r, reading_leader(r, p), wait_ms, only_with_more, true);
 }

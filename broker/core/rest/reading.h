@@ -2,7 +2,8 @@
  *
  * Reads the partitions of one topic from their leaders, for a page of records
  * (page_route.c) or a stream of events (stream_route.c). There is one fetch at a time for
- * each partition, and one for all idle partitions of a leader. */
+ * each partition, and one for all idle partitions of a leader. Streams at the same
+ * position share that fetch and its output (reading_share.c). */
 #pragma once
 
 #include "broker/core/rest/handler.h"
@@ -20,10 +21,12 @@ struct reading_partition {
     int32_t partition;
     unsigned epoch_retries; /* fetches that failed because at.epoch is not known yet */
     struct read_position at;
-    struct reading_range skipped;     /* deleted before they were read */
-    struct reading_range rewound;     /* read again, because the log has diverged */
-    bool has_more;                    /* by the last fetch */
-    uint64_t advanced_at;             /* reading.advances when `at` last moved */
+    struct reading_range skipped; /* deleted before they were read */
+    struct reading_range rewound; /* read again, because the log has diverged */
+    bool has_more;                /* by the last fetch */
+    int64_t permitted_at; /* the version of the metadata at the last fetch of its own that
+                             succeeded; or 0 */
+    uint64_t advanced_at; /* reading.advances when `at` last moved */
     const struct gateway_step *fetch; /* or NULL */
 };
 
@@ -55,6 +58,7 @@ struct reading {
     bool has_all_partitions; /* it is not limited to one */
     bool embeds_json;        /* format=json */
     bool read_committed;
+    bool shares_fetches; /* set by the mode, whose `fetched` then flushes the call */
     int64_t records_left;
     /* Set by the mode: which leaders are asked. The first is that of partitions[first].
      */

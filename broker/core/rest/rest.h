@@ -23,9 +23,9 @@ struct rest_call {
     /* Set by the front end; the rest is zero. */
     struct gateway_call gateway;
     struct rest_request request;
-    /* For a response without an end: sends the head if it has not been sent, and `out`.
-     * Returns the bytes that the client has not taken yet, or SIZE_MAX if it is gone or
-     * no longer authenticated. */
+    /* For a response without an end: sends the head if it has not been sent, `shared` and
+     * `out`; it may leave them empty. Returns the bytes that the client has not taken
+     * yet, or SIZE_MAX if it is gone or no longer authenticated. */
     size_t (*flush)(struct rest_call *c);
 
     /* The response, for gateway.respond and `flush`. */
@@ -33,6 +33,8 @@ struct rest_call {
     const char *content_type;
     const char *allow; /* with 405; else NULL */
     struct writer out;
+    struct slice
+        shared; /* only for `flush`: goes before `out`; other calls send it, too */
 
     /* private */
     const struct rest_route *route;

@@ -3,6 +3,7 @@
  * From a request's path and query to its handler. */
 #include "broker/core/rest/handler.h"
 
+#include "broker/core/rest/document.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/name.h"
 
@@ -10,7 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { PARAMETERS_MAX = 300 };
+enum { PARAMETERS_MAX = 300, RESERVE_FROM_BYTES = 16 * 1024 };
 
 struct rest_route {
     enum rest_method method;
@@ -211,6 +212,34 @@ static void router_fail_no_route(struct rest_call *c)
     rest_fail(c, &e);
 }
 
+void rest_reserve(struct rest_call *c, size_t bytes, gateway_then *then)
+{
+    if (bytes > memory_budget_plan(c->gateway.node->o.memory)->request_max)
+        rest_fail(c, &(struct rest_error){413, "BODY_TOO_LARGE",
+                                          "decoding this body takes more memory than the "
+                                          "broker's memory.limit allows for one request",
+                                          "send several smaller requests"});
+    else if (bytes >= RESERVE_FROM_BYTES)
+        gateway_reserve(&c->gateway, bytes, then);
+    else
+        then(&c->gateway, NULL);
+}
+
+static void router_run_handler(struct gateway_call *g, struct gateway_step *s)
+{
+    rest_of(g)->route->handler(rest_of(g));
+}
+
+/* Publishing reserves for itself. Other bodies become trees (document.h). */
+static size_t router_document_memory(const struct rest_call *c)
+{
+    const size_t bytes = c->request.body.len;
+
+    return rest_quota(&c->request) != RPC_QUOTA_PRODUCE && bytes <= DOCUMENT_BYTES_MAX
+               ? bytes * DOCUMENT_TREE_GROWTH
+               : 0;
+}
+
 static void router_dispatch(struct gateway_call *g)
 {
     struct rest_call *c = rest_of(g);
@@ -230,7 +259,7 @@ static void router_dispatch(struct gateway_call *g)
                                           "Content-Encoding is not supported",
                                           "send the body without compression"});
     else if (router_read_names(c, names) && router_read_query(c))
-        c->route->handler(c);
+        rest_reserve(c, router_document_memory(c), router_run_handler);
 }
 
 void rest_begin(struct node *n, struct rest_call *c, struct instant now)
@@ -242,6 +271,7 @@ void rest_begin(struct node *n, struct rest_call *c, struct instant now)
 void rest_release(struct rest_call *c)
 {
     writer_release(&c->out);
+    slice_release(&c->shared);
 }
 
 struct bytes rest_parameter(const struct rest_call *c, const char *name)

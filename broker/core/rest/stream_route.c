@@ -87,9 +87,10 @@ static bool stream_flush(struct stream *stream)
     struct rest_call *c = stream->reading.call;
     size_t backlog;
 
-    if (c->out.len > 0)
+    if (c->out.len > 0 || c->shared.len > 0)
         stream->sent_ms = c->gateway.node->now.mono_ms;
     backlog = c->flush(c);
+    slice_release(&c->shared);
     if (!c->out.failed) /* the front end must still see a failure */
         writer_release(&c->out);
     stream->reading.is_paused = backlog > BACKLOG_BYTES_MAX;
@@ -167,15 +168,14 @@ static void stream_resume(struct reading *r)
 {
     struct stream *stream = stream_of(r);
 
-    /* The first fetch does not wait, so that a refusal still gets its HTTP status. */
-    if (!stream->has_begun)
-        stream_fetch(r, 0);
-    else if (!stream_flush(stream))
+    if (stream->has_begun && !stream_flush(stream))
         return;
-    else if (r->is_paused)
+    /* It may be far behind, so this fetch keeps its memory, and must not wait. And a
+     * refusal of the first one still gets its HTTP status. */
+    if (r->is_paused)
         reading_resume_later(r);
     else
-        stream_fetch(r, FETCH_WAIT_MS);
+        stream_fetch(r, 0);
 }
 
 static void stream_fetched(struct reading *r, enum status status)
@@ -205,7 +205,12 @@ void rest_stream_records(struct rest_call *c)
                                              stream_fetched, stream_fail};
     struct stream *stream = gateway_alloc(&c->gateway, sizeof *stream);
 
-    stream->reading =
-        (struct reading){.call = c, .mode = &mode, .records_left = INT64_MAX};
+    if (!memory_budget_admits_client(c->gateway.node->o.memory)) {
+        rest_fail(c, &(struct rest_error){503, "THROTTLED", MEMORY_REFUSAL,
+                                          "try again later, or at another broker"});
+        return;
+    }
+    stream->reading = (struct reading){
+        .call = c, .mode = &mode, .records_left = INT64_MAX, .shares_fetches = true};
     reading_start(&stream->reading);
 }

@@ -7,9 +7,18 @@ enum { KEPT_PART = 8, SHARE_PART = 4 };
 
 void intake_init(struct intake *i, size_t limit, size_t frame_max)
 {
-    *i = (struct intake){.limit = limit, .frame_max = frame_max};
+    *i = (struct intake){.limit = limit, .limit_max = limit, .frame_max = frame_max};
     TAILQ_INIT(&i->waiting);
     TAILQ_INIT(&i->given);
+}
+
+void intake_set_limit(struct intake *i, size_t limit, bool is_exhausted)
+{
+    if (limit > i->limit_max)
+        limit = i->limit_max;
+    i->freed |= limit > i->limit || (i->is_exhausted && !is_exhausted);
+    i->limit = limit;
+    i->is_exhausted = is_exhausted;
 }
 
 size_t intake_used(const struct intake *i)
@@ -69,6 +78,10 @@ static void book(struct intake *i, struct seat *s, size_t holds, size_t expects)
     s->expects = expects;
     put_in(i, s);
     i->freed |= sum(s) < before;
+    if (i->overdrawn == s && sum(s) <= i->large_request) {
+        i->overdrawn = NULL;
+        atomic_store(i->overdraft, false);
+    }
 }
 
 static void book_part(struct intake *i, struct seat *s, enum part part)
@@ -90,6 +103,13 @@ void intake_hold(struct intake *i, struct seat *s, size_t bytes)
     book(i, s, bytes, s->expects);
     if (bytes == 0)
         intake_taken(i, s);
+}
+
+void intake_hold_output(struct intake *i, struct seat *s, size_t bytes)
+{
+    i->freed |= bytes < s->output;
+    i->fetched = i->fetched - s->output + bytes;
+    s->output = bytes;
 }
 
 void intake_taken(struct intake *i, const struct seat *s)
@@ -152,15 +172,56 @@ static size_t intake_small_limit(const struct intake *i, const struct claim *c)
     return room_for_small(i) - (is_answer ? i->limit / KEPT_PART / KEPT_PART : 0);
 }
 
+static bool intake_needs_overdraft(const struct intake *i, const struct claim *c)
+{
+    return i->overdraft != NULL && !c->seat->first && !c->is_fetch &&
+           c->bytes + (c->again ? c->seat->holds : 0) > i->large_request;
+}
+
+/* The rules that hold even for a claim that passes the limit. A shard that has just had
+ * the overdraft lets the others take it first. */
+static bool intake_permits(const struct intake *i, const struct claim *c)
+{
+    if (i->is_exhausted)
+        return c->seat->is_broker;
+    if (i->overdrawn == c->seat)
+        return !c->by_peer || c->again || c->bytes <= SEAT_SMALL;
+    return !intake_needs_overdraft(i, c) ||
+           (i->looked_ms >= i->overdraft_after_ms && c->bytes <= i->overdraft_max &&
+            !atomic_load(i->overdraft));
+}
+
+static bool intake_is_known(const struct claim *c)
+{
+    return c->bytes / 2 <= c->seat->finished;
+}
+
+static bool intake_has_room_for_fetch(const struct intake *i, const struct claim *c)
+{
+    return !c->is_fetch || i->fetched == 0 ||
+           i->fetched + c->bytes <= i->limit / (intake_is_known(c) ? 2 : 4);
+}
+
+static bool intake_fits_reserve(const struct intake *i, const struct claim *c)
+{
+    const size_t others = i->fetched + (i->overdrawn != NULL ? sum(i->overdrawn) : 0);
+
+    if (c->is_fetch)
+        return i->reserve > 0 && intake_is_known(c);
+    return c->by_peer && minus(i->large, others) + c->bytes <= i->reserve;
+}
+
 static bool fits(const struct intake *i, const struct claim *c)
 {
-    const bool is_known = c->bytes / 2 <= c->seat->finished;
-
+    if (!intake_permits(i, c))
+        return false;
     if (c->seat->first)
         return true;
     if (stays_small(c))
         return i->small + c->bytes <= intake_small_limit(i, c);
-    return taken_with(i, c) <= (is_known ? i->limit : i->limit / 4 * 3);
+    return intake_has_room_for_fetch(i, c) &&
+           (taken_with(i, c) <= (intake_is_known(c) ? i->limit : i->limit / 4 * 3) ||
+            intake_fits_reserve(i, c));
 }
 
 /* Past the limits. Whoever had room before may have it again as long as all that is in
@@ -168,17 +229,37 @@ static bool fits(const struct intake *i, const struct claim *c)
  * then the one before him, and so on. So what has begun can end. */
 static bool may_pass(const struct intake *i, const struct claim *c)
 {
-    if (i->beyond != NULL || (!c->begun && stays_small(c)))
+    if (i->beyond != NULL || (!c->begun && stays_small(c)) || !intake_permits(i, c) ||
+        !intake_has_room_for_fetch(i, c))
         return false;
-    return c->again ? taken_with(i, c) <= i->limit + i->frame_max : taken(i) <= i->limit;
+    if (!c->again)
+        return taken(i) <= i->limit;
+    /* Under a budget the limit may have fallen. Then they go on slowly, as the disk frees
+     * what they complete. */
+    if (i->overdraft != NULL && taken_with(i, c) > i->limit + i->large_request &&
+        i->looked_ms - i->passed_ms < CLAIM_PASS_MS)
+        return false;
+    return taken_with(i, c) <= i->limit_max + i->frame_max;
 }
 
 /* What is small now may be the beginning of something large: room is left for others. */
 static size_t share_of(const struct intake *i, const struct claim *c)
 {
     const size_t full = i->large + begun(i) + i->small + i->limit / KEPT_PART;
+    const size_t used = c->is_fetch ? larger(full, i->limit / 2 + i->fetched) : full;
 
-    return c->seat->first ? c->bytes_max : minus(i->limit, full) / SHARE_PART;
+    return c->seat->first ? c->bytes_max : minus(i->limit, used) / SHARE_PART;
+}
+
+/* False if another shard has just taken it. */
+static bool intake_take_overdraft(struct intake *i, const struct claim *c)
+{
+    if (!intake_needs_overdraft(i, c) || i->overdrawn == c->seat)
+        return true;
+    if (atomic_exchange(i->overdraft, true))
+        return false;
+    i->overdrawn = c->seat;
+    return true;
 }
 
 static void give(struct intake *i, struct claim *c, int64_t now_ms)
@@ -191,6 +272,7 @@ static void give(struct intake *i, struct claim *c, int64_t now_ms)
     c->state = CLAIM_GIVEN;
     c->since_ms = now_ms;
     book(i, c->seat, c->seat->holds, c->seat->expects + c->bytes);
+    i->fetched += c->is_fetch ? c->bytes : 0;
     TAILQ_INSERT_TAIL(&i->given, c, link);
 }
 
@@ -201,7 +283,7 @@ bool intake_claim(struct intake *i, struct claim *c, size_t least, size_t most,
         return c->state == CLAIM_GIVEN;
     c->bytes = least;
     c->bytes_max = most;
-    if (fits(i, c)) {
+    if (fits(i, c) && intake_take_overdraft(i, c)) {
         give(i, c, now_ms);
         return true;
     }
@@ -227,6 +309,7 @@ bool intake_has_plenty(const struct intake *i)
 static void expect(struct intake *i, struct claim *c, size_t bytes)
 {
     book(i, c->seat, c->seat->holds, c->seat->expects - c->bytes + bytes);
+    i->fetched -= c->is_fetch ? c->bytes - bytes : 0;
     c->bytes = bytes;
 }
 
@@ -270,6 +353,7 @@ static void look_for_stopped(struct intake *i, int64_t now_ms)
     if (now_ms - i->looked_ms < CLAIM_LOOK_MS)
         return;
     i->looked_ms = now_ms;
+    i->freed |= i->overdraft != NULL; /* another shard may have returned it */
     for (; c != NULL; c = next) {
         next = TAILQ_NEXT(c, link);
         if (c->by_peer && now_ms - c->since_ms >= CLAIM_PATIENCE_MS) {
@@ -317,33 +401,54 @@ static struct claim *find_late(const struct intake *i, int64_t now_ms)
     TAILQ_FOREACH (c, &i->waiting, link) {
         if (now_ms - c->since_ms < CLAIM_LONG_MS)
             return NULL;
-        if (!c->by_peer)
+        if (!c->by_peer && intake_permits(i, c))
             return c;
+    }
+    return NULL;
+}
+
+static struct claim *intake_expire_fetch(struct intake *i, int64_t now_ms)
+{
+    struct claim *c;
+
+    if (i->reserve == 0 || i->small <= i->limit / 2)
+        return NULL;
+    TAILQ_FOREACH (c, &i->waiting, link) {
+        if (now_ms - c->since_ms < CLAIM_FETCH_MS)
+            break;
+        if (c->is_fetch) {
+            intake_drop(i, c);
+            c->bytes = 0;
+            return c;
+        }
     }
     return NULL;
 }
 
 struct claim *intake_next(struct intake *i, int64_t now_ms)
 {
-    struct claim *c;
+    struct claim *fitting, *late = NULL, *c;
 
     if (TAILQ_EMPTY(&i->waiting))
         return NULL;
     look_for_stopped(i, now_ms);
-    c = i->freed ? find_fitting(i) : NULL;
-    if (c == NULL) {
-        c = find_late(i, now_ms);
-        if (c != NULL)
-            set_apart(i, c->seat, true);
-    }
-    if (c == NULL && i->freed) {
+    if (i->overdrawn != NULL)
+        i->overdraft_after_ms = now_ms + INT64_C(2) * CLAIM_LOOK_MS;
+    c = fitting = i->freed ? find_fitting(i) : NULL;
+    if (c == NULL)
+        c = late = find_late(i, now_ms);
+    if (c == NULL && i->freed)
         c = find_passing(i);
-        i->beyond = c != NULL ? c : i->beyond;
-        i->oldest_next ^= c != NULL;
-    }
-    if (c == NULL) {
+    if (c == NULL || !intake_take_overdraft(i, c)) {
         i->freed = false;
-        return NULL;
+        return intake_expire_fetch(i, now_ms);
+    }
+    if (c == late) {
+        set_apart(i, c->seat, true);
+    } else if (c != fitting) {
+        i->beyond = c;
+        i->passed_ms = now_ms;
+        i->oldest_next = !i->oldest_next;
     }
     TAILQ_REMOVE(&i->waiting, c, link);
     give(i, c, now_ms);

@@ -25,12 +25,21 @@
  * - A sender who stops half way keeps what has arrived, and loses the room for the rest
  * to those who wait. It can always have it again: finishing gives back more than it
  * takes.
+ * - Of the requests above `large_request`, a broker has one at a time: the shard holds
+ * the overdraft until that seat is small again.
+ * - Fetched records take at most half of the limit, and those of new readers a quarter,
+ * so readers that stall leave room for the others.
+ * - The limit can fall below what waiting requests hold already. Then producers still
+ * have `reserve`, and known readers their half. Fetches that wait for memory in such
+ * numbers that they keep small requests out are given 0 bytes after a while.
+ * - While the process is out of memory nothing is given, except to other brokers.
  * - Other brokers, and those who still say who they are, never wait: what fills the
  * memory may be waiting for them.
  *
  * No clock, no sockets, no memory of its own: seats and claims are the caller's. */
 #pragma once
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -43,6 +52,8 @@ enum {
     CLAIM_BYTES_PER_MS = 64, /* who is slower has stopped */
     CLAIM_LOOK_MS = 25,      /* intake_next is to be asked so often while they do */
     CLAIM_LONG_MS = 1000,    /* for an answer */
+    CLAIM_FETCH_MS = 250,    /* for a fetch that keeps others out */
+    CLAIM_PASS_MS = 100,     /* between two claims that pass a lowered limit by far */
 };
 
 /* What a seat holds of something large that does not come on. */
@@ -55,8 +66,10 @@ enum part {
 struct seat {
     size_t holds;    /* bytes */
     size_t expects;  /* for which its claims were given room, still to come */
+    size_t output;   /* of `holds`: answers that its peer has not taken */
     size_t finished; /* the largest thing that it has sent or read to the end */
     bool first;      /* a broker, or somebody who greets */
+    bool is_broker;
     enum part part;
 };
 
@@ -64,9 +77,10 @@ enum claim_state { CLAIM_NONE, CLAIM_WAITS, CLAIM_GIVEN };
 
 struct claim {
     struct seat *seat;
-    bool by_peer; /* what comes is sent by the peer: it may stop */
-    bool begun;   /* part of it is in memory: what the seat holds includes that */
-    bool again;   /* it had room before, for the same thing */
+    bool by_peer;  /* what comes is sent by the peer: it may stop */
+    bool begun;    /* part of it is in memory: what the seat holds includes that */
+    bool again;    /* it had room before, for the same thing */
+    bool is_fetch; /* for records that are to be read */
     enum claim_state state;
     size_t bytes;     /* still to come; while it waits: how many at least */
     size_t bytes_max; /* while it waits: how many it can use */
@@ -78,6 +92,7 @@ TAILQ_HEAD(claim_list, claim);
 
 struct intake {
     size_t limit;              /* bytes */
+    size_t limit_max;          /* as it began: intake_set_limit stays below */
     size_t frame_max;          /* the largest message */
     size_t small;              /* bytes of those who hold little, */
     size_t begun;              /* of beginnings that wait for the rest, */
@@ -91,14 +106,28 @@ struct intake {
     bool oldest_next;           /* whose turn that is next */
     bool freed;                 /* something, since intake_next last said NULL */
     int64_t looked_ms;          /* for those who stopped half way */
+    int64_t passed_ms;          /* when `beyond` was last set */
+    size_t fetched;             /* bytes of output, and of fetches' claims */
+    bool is_exhausted;          /* intake_set_limit */
+    /* Set by the owner, if shards share an overdraft. */
+    atomic_bool *overdraft;
+    size_t large_request;
+    size_t overdraft_max; /* bytes that it allows now */
+    size_t reserve;
+    const struct seat *overdrawn; /* for which this shard has it, or NULL */
+    int64_t overdraft_after_ms;   /* it does not take it again before */
 };
 
 void intake_init(struct intake *i, size_t limit, size_t frame_max);
+/* What is given stays. `is_exhausted`: the process is out of memory. */
+void intake_set_limit(struct intake *i, size_t limit, bool is_exhausted);
 /* Bytes that all hold, or may still get. */
 size_t intake_used(const struct intake *i);
 
 /* A seat holds so much now. */
 void intake_hold(struct intake *i, struct seat *s, size_t bytes);
+/* So much of it is output. */
+void intake_hold_output(struct intake *i, struct seat *s, size_t bytes);
 /* It has sent, or read, something of this size to the end. */
 void intake_finished(struct seat *s, size_t bytes);
 /* Its peer has taken all answers that there were. */

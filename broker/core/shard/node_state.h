@@ -7,10 +7,12 @@
 
 #include "broker/core/settings/choices.h"
 #include "broker/core/shard/errand.h"
+#include "broker/core/shard/memory_budget.h"
 #include "broker/core/shard/options.h"
 #include "broker/core/shard/request.h"
 #include "broker/core/shard/slices.h"
 #include "proto/base/heap.h"
+#include "proto/base/map.h"
 #include "proto/base/prng.h"
 #include "storage/segment/clock_steps.h"
 
@@ -81,6 +83,9 @@ struct node {
         TAILQ_HEAD(, stats) waiting; /* valid while `waiting_count` is not 0 */
         uint32_t waiting_count, running_count;
     } stats_queues[3];
+
+    struct map shared_fetches; /* gateway/shared_fetch.h */
+    size_t shared_bytes;       /* gateway/shared_bytes.h */
 
     /* Shard 0 only. */
     struct quorum *quorum;

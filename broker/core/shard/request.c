@@ -157,6 +157,14 @@ struct request *request_carrier(struct request *r)
     return r->finished == NULL ? r : NULL;
 }
 
+bool request_is_abandoned(struct request *r)
+{
+    const struct request *carrier = request_carrier(r);
+
+    return carrier != NULL && carrier->has_gone != NULL &&
+           atomic_load_explicit(carrier->has_gone, memory_order_relaxed);
+}
+
 bool request_is_dry_run(const struct request *r)
 {
     const ProtobufCMessage *m = r->header;

@@ -53,6 +53,7 @@ struct request {
     bool is_direct;  /* about a group, and not to be forwarded to its coordinator */
     bool is_forwarded; /* by another broker, whose audit log has it */
     struct instant arrived;
+    const atomic_bool *has_gone; /* or NULL: see request_is_abandoned */
 
     /* The answer. If `status` is not OK the frame says so, with `message` (may be NULL:
      * the status' own sentence), and the rest is ignored. */
@@ -172,3 +173,7 @@ void request_used_shard(struct request *r, unsigned shard, size_t batches);
 /* The request that came by the wire, of which this is a part, or itself; NULL: the node
  * asks itself. */
 struct request *request_carrier(struct request *r);
+
+/* The client has closed its connection, so work that only serves the answer can be left
+ * out. From any shard. */
+bool request_is_abandoned(struct request *r);

@@ -3,9 +3,12 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+THRESHOLD(SMALL_BYTES, 32 * 1024, 64);
 
 struct room_client {
     struct {
@@ -50,7 +53,8 @@ static void end_round(struct room *r)
 
 void room_look(struct room *r, struct room_state now)
 {
-    if (now.released != r->state.released || now.free > r->state.free)
+    if (now.released != r->state.released || now.free > r->state.free ||
+        now.small_memory > r->state.small_memory || now.memory > r->state.memory)
         r->exhausted = false;
     r->state = now;
     end_round(r);
@@ -93,14 +97,26 @@ static struct room_client *client_of(struct room *r, struct bytes name)
     return c;
 }
 
+static uint64_t room_minus(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
 static bool take(struct room *r, struct room_client *c, uint64_t bytes)
 {
-    const uint64_t has = held(r, c), left = r->state.free;
+    struct room_state *s = &r->state;
+    const uint64_t has = held(r, c);
 
-    if (left == 0 || (has > 0 && has + bytes > left))
+    if ((bytes <= SMALL_BYTES ? s->small_memory : s->memory) == 0) {
+        r->lacks_memory = true;
+        return false;
+    }
+    if (s->free == 0 || (has > 0 && has + bytes > s->free))
         return false;
     hold(r, c, bytes);
-    r->state.free = left > bytes ? left - bytes : 0;
+    s->free = room_minus(s->free, bytes);
+    s->memory = room_minus(s->memory, bytes);
+    s->small_memory = room_minus(s->small_memory, bytes);
     return true;
 }
 
@@ -110,7 +126,9 @@ bool room_enter(struct room *r, struct room_wait *w)
 
     CHECK(w->of == NULL);
     if (TAILQ_EMPTY(&c->waits)) {
-        if (take(r, c, w->bytes))
+        if (r->lacks_memory && w->bytes > SMALL_BYTES && !TAILQ_EMPTY(&r->waiting))
+            r->exhausted = false; /* room_next decides, in the order of their turns */
+        else if (take(r, c, w->bytes))
             return true;
         TAILQ_INSERT_TAIL(&r->waiting, c, link);
     }
@@ -125,6 +143,7 @@ struct room_wait *room_next(struct room *r)
 
     if (r->exhausted)
         return NULL;
+    r->lacks_memory = false;
     TAILQ_FOREACH (c, &r->waiting, link) {
         struct room_wait *w = TAILQ_FIRST(&c->waits);
 

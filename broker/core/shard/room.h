@@ -11,6 +11,9 @@
  * switches", 1998). A client that holds nothing may bring a request of any size. What one
  * client sends goes on in its order; clients take turns.
  *
+ * Records also wait while the store has no memory for them. Then only small requests pass
+ * those that wait.
+ *
  * Whoever waits embeds a room_wait and sees to it that the wait ends: with room_next, or
  * with room_leave when its time is over. */
 #pragma once
@@ -34,6 +37,9 @@ struct room_state {
     uint64_t free;     /* bytes that producers may still bring */
     uint64_t written;  /* the newest group that anything was put into, */
     uint64_t released; /* and the newest that segments have */
+    /* Bytes that may still be appended before the store is out of memory; there is more
+     * for small requests. One request may exceed it. */
+    uint64_t memory, small_memory;
 };
 
 /* What was written lately falls into rounds, so that it can be told of each client how
@@ -48,6 +54,7 @@ struct room {
     uint64_t marks[ROOM_ROUNDS]; /* the newest group of each that is over */
     uint64_t taken;              /* in the present one */
     bool exhausted;              /* nobody who waits finds room until more is released */
+    bool lacks_memory;           /* that is why somebody waits */
 };
 
 void room_init(struct room *r);

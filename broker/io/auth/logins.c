@@ -41,7 +41,6 @@ struct logins {
     pthread_cond_t news;
     bool stopping;
     STAILQ_HEAD(, trial) queue;
-    unsigned waiting;
     uint8_t marks[MARKS][MARK];
 };
 
@@ -133,19 +132,12 @@ struct trial *checked_take(struct checked *c)
     return trial;
 }
 
-bool logins_check(struct logins *l, struct trial *trial)
+void logins_check(struct logins *l, struct trial *trial)
 {
-    bool has_room;
-
     pthread_mutex_lock(&l->lock);
-    has_room = l->waiting < LOGINS_WAITING_MAX;
-    if (has_room) {
-        STAILQ_INSERT_TAIL(&l->queue, trial, link);
-        l->waiting++;
-        pthread_cond_signal(&l->news);
-    }
+    STAILQ_INSERT_TAIL(&l->queue, trial, link);
+    pthread_cond_signal(&l->news);
     pthread_mutex_unlock(&l->lock);
-    return has_room;
 }
 
 static void check_one(struct logins *l, struct trial *trial)
@@ -202,10 +194,8 @@ static struct trial *wait_for_work(struct logins *l)
     while (STAILQ_EMPTY(&l->queue) && !l->stopping)
         pthread_cond_wait(&l->news, &l->lock);
     trial = STAILQ_FIRST(&l->queue);
-    if (trial != NULL) {
+    if (trial != NULL)
         STAILQ_REMOVE_HEAD(&l->queue, link);
-        l->waiting--;
-    }
     pthread_mutex_unlock(&l->lock);
     return trial;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What the shards of a broker share for logins. To check a password takes milliseconds by
- * design, so one thread does it for all of them, out of a queue with a limit. Of each
- * user's last good password a keyed hash is remembered: who comes again is let in at
+ * design, so one thread does it for all of them, and the shards queue their clients. Of
+ * each user's last good password a keyed hash is remembered: who comes again is let in at
  * once.
  *
  * The public keys of those who sign tokens are here, too (jwks.h). */
@@ -20,8 +20,6 @@ struct secret;
 struct logins;
 struct node;
 struct reload;
-
-enum { LOGINS_WAITING_MAX = 1024 };
 
 /* Where a shard finds its passwords again. */
 struct checked {
@@ -64,8 +62,8 @@ void logins_return(struct logins *l);
 
 /* It is the password with which this user came in before, and still has. */
 bool logins_remember(struct logins *l, const char *user, const struct password *p);
-/* False: too many wait already. */
-bool logins_check(struct logins *l, struct trial *trial);
+/* The caller limits how many it has under way. */
+void logins_check(struct logins *l, struct trial *trial);
 
 void checked_init(struct checked *c, int wake_fd);
 void checked_release(struct checked *c);

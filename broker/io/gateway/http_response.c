@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/gateway/http_connection.h"
 
+#include "broker/core/gateway/shared_bytes.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/gateway/credentials.h"
 #include "broker/io/server/connection_inner.h"
@@ -75,8 +76,21 @@ static void response_send_head(struct connection *c, const struct response_head 
     connection_touch(c);
 }
 
+/* A large body is not copied. */
+static void response_send_body(struct connection *c, struct writer *body)
+{
+    struct slice taken;
+
+    if (body->len < OUTPUT_COPY_BELOW) {
+        output_bytes(&c->out, body->data, body->len);
+        return;
+    }
+    taken = shared_bytes_take(body, NULL);
+    output_slice(&c->out, &taken);
+}
+
 static void response_end(struct connection *c, struct response_head *head,
-                         const struct http_reply *reply, const struct writer *body)
+                         const struct http_reply *reply, struct writer *body)
 {
     if (body != NULL && body->failed) {
         connection_hang_up(c, "no memory for the response");
@@ -88,7 +102,7 @@ static void response_end(struct connection *c, struct response_head *head,
         write_text(&head->out, "\r\n");
     response_send_head(c, head);
     if (body != NULL && !reply->is_head)
-        output_bytes(&c->out, body->data, body->len);
+        response_send_body(c, body);
     connection_account(c);
     if (reply->is_last)
         connection_finish(c, NULL);
@@ -147,8 +161,8 @@ void http_respond_preflight(struct connection *c, const struct http_reply *reply
 /* ---- streams: chunked, or for HTTP/1.0 as they are; the connection ends with them ----
  */
 
-static void response_send_chunk(struct connection *c, const struct http_call *h,
-                                struct bytes data)
+/* An empty chunk ends the stream. */
+static void response_send_chunk(struct connection *c, struct http_call *h)
 {
     uint8_t room[24];
     struct writer size = writer_fixed(room, sizeof room);
@@ -156,9 +170,12 @@ static void response_send_chunk(struct connection *c, const struct http_call *h,
     if (h->reply.is_head)
         return;
     if (!h->reply.is_old)
-        write_format(&size, "%zx\r\n", data.len);
+        write_format(&size, "%zx\r\n", h->rest.shared.len + h->rest.out.len);
     output_bytes(&c->out, size.data, size.len);
-    output_bytes(&c->out, data.data, data.len);
+    if (h->rest.shared.len > 0)
+        output_slice(&c->out, &h->rest.shared);
+    response_send_body(c, &h->rest.out);
+    h->rest.out.len = 0;
     output_bytes(&c->out, "\r\n", h->reply.is_old ? 0 : 2);
     connection_account(c);
     connection_touch(c);
@@ -177,6 +194,7 @@ size_t http_flush(struct rest_call *r)
     if (!h->is_streaming) {
         h->is_streaming = h->reply.is_last = true;
         ((struct http_state *)c->protocol_state)->has_stream = true;
+        connection_keep_stream(c, h->call);
         response_begin(c, &head, &h->reply, r->status, r->content_type);
         /* nginx would collect the events otherwise. */
         write_text(&head.out, "X-Accel-Buffering: no\r\n");
@@ -184,8 +202,8 @@ size_t http_flush(struct rest_call *r)
                    h->reply.is_old ? "\r\n" : "Transfer-Encoding: chunked\r\n\r\n");
         response_send_head(c, &head);
     }
-    if (r->out.len > 0)
-        response_send_chunk(c, h, (struct bytes){r->out.data, r->out.len});
+    if (r->shared.len > 0 || r->out.len > 0)
+        response_send_chunk(c, h);
     return c->state != CONNECTION_OPEN || c->eof || h->reply.is_head ||
                    credentials_have_expired(c)
                ? SIZE_MAX
@@ -206,7 +224,7 @@ void http_respond(struct gateway_call *g)
     if (response_can_be_sent(c) && h->is_streaming) {
         http_flush(r);
         if (!r->out.failed)
-            response_send_chunk(c, h, (struct bytes){0});
+            response_send_chunk(c, h);
         connection_finish(c, NULL);
     } else if (response_can_be_sent(c) &&
                !response_send_failure_event(c, &h->reply, r->status, &r->out)) {

@@ -211,6 +211,7 @@ static void mqtt_take_connect(struct connection *c, struct input in,
     struct mqtt_state *state = c->protocol_state;
     struct mqtt_connect connect;
     const struct mqtt_error e = mqtt_read_connect(frame, &connect);
+    const char *refusal;
     struct mqtt_work *w;
 
     state->peer = (struct mqtt_peer){connect.version, connect.wants_reasons,
@@ -221,8 +222,8 @@ static void mqtt_take_connect(struct connection *c, struct input in,
         return;
     }
     mqtt_set_client_id(c, connect.client_id);
-    if (!connection_has_place(c)) {
-        mqtt_fail(c, (struct mqtt_error){MQTT_UNAVAILABLE, "connections.max is reached"});
+    if ((refusal = connection_admission_refusal(c)) != NULL) {
+        mqtt_fail(c, (struct mqtt_error){MQTT_UNAVAILABLE, refusal});
         return;
     }
     w = mqtt_work_new(c);
@@ -550,6 +551,7 @@ const struct protocol mqtt_protocol = {
     .answer = mqtt_answer,
     .release = mqtt_release,
     .calls_max = CALLS_MAX,
+    .is_one_way = true,
     .start = mqtt_start,
     .demand = mqtt_demand,
     .is_busy = mqtt_is_busy,

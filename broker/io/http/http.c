@@ -7,6 +7,8 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +19,8 @@ enum {
     TLS_HANDSHAKE = 22, /* the first byte of TLS; no method of HTTP begins so */
 };
 
+enum { SILENCE_S = 1 };
+
 struct visitor {
     struct http *http;
     struct handover io;
@@ -24,6 +28,7 @@ struct visitor {
     size_t scanned; /* for http_head_length */
     size_t unsent;  /* bytes, when the timer was started */
     bool has_spoken, has_asked_for_page;
+    bool has_hello;    /* its input begins a TLS handshake, which a shard is to make */
     bool is_leaving;   /* it has its last response; what it still sends is dropped */
     bool is_shut_down; /* and that has been sent */
     bool has_ended;    /* it sends nothing more */
@@ -113,6 +118,12 @@ static bool visitor_start_tls(struct visitor *v)
     return true;
 }
 
+/* In a crowd, handshakes are left to the shards, which make them in order. */
+static bool visitor_defers_tls(const struct visitor *v)
+{
+    return v->http->o.hand_over != NULL && v->http->count > HTTP_VISITORS_MAX / 2;
+}
+
 /* One read. False: the connection has failed. */
 static bool visitor_receive(struct visitor *v)
 {
@@ -134,8 +145,10 @@ static bool visitor_receive(struct visitor *v)
     if (len == 0 || v->has_spoken)
         return status != STATUS_UNREACHABLE;
     v->has_spoken = true;
-    return to[0] != TLS_HANDSHAKE || v->http->o.encrypt == NULL ||
-           (visitor_start_tls(v) && visitor_receive(v));
+    if (to[0] != TLS_HANDSHAKE || v->http->o.encrypt == NULL)
+        return true;
+    v->has_hello = visitor_defers_tls(v);
+    return v->has_hello || (visitor_start_tls(v) && visitor_receive(v));
 }
 
 /* ---- requests ---- */
@@ -242,6 +255,9 @@ static void visitor_on_ready(evutil_socket_t fd, short what, void *arg)
     if ((!v->is_shut_down && !output_write(out, fd, &written)) ||
         ((what & EV_READ) && !v->is_leaving && !visitor_receive(v))) {
         visitor_close(v);
+    } else if (v->has_hello) {
+        if (visitor_hand_over(v) != NULL)
+            visitor_close(v);
     } else if (out->bytes > 0 && !v->is_shut_down) {
         visitor_await(v, EV_WRITE);
     } else if (v->is_leaving) {
@@ -270,13 +286,19 @@ static bool visitor_may_want_api(struct visitor *v)
     if (v->is_leaving || v->has_asked_for_page || !visitor_receive(v))
         return false;
     path = http_peek_path(visitor_received(v));
-    return path.len == 0 || rest_owns_path(path);
+    return v->has_hello || path.len == 0 || rest_owns_path(path);
 }
 
 static void http_evict_oldest(struct http *h)
 {
-    struct visitor *v = TAILQ_FIRST(&h->visitors);
+    struct visitor *v;
 
+    /* A crowd must not cut off the page of a probe or a scraper. */
+    TAILQ_FOREACH (v, &h->visitors, link)
+        if (!v->has_asked_for_page || v->io.out.bytes == 0)
+            break;
+    if (v == NULL)
+        v = TAILQ_FIRST(&h->visitors);
     if (h->o.hand_over == NULL || !visitor_may_want_api(v) ||
         visitor_hand_over(v) != NULL)
         visitor_close(v);
@@ -298,15 +320,20 @@ static void http_on_accepted(void *ctx, int fd, const char *host)
     TAILQ_INSERT_TAIL(&h->visitors, v, link);
     h->count++;
     visitor_start_timer(v);
-    event_add(v->ready, NULL);
+    visitor_on_ready(fd, EV_READ, v);
 }
 
 struct http *http_new(struct event_base *base, int fd, const struct http_options *o)
 {
     struct http *h = must_zalloc(sizeof *h);
-    const struct listener_options options = {
-        .base = base, .fd = fd, .accepted = http_on_accepted, .ctx = h};
+    const struct listener_options options = {.base = base,
+                                             .fd = fd,
+                                             .memory = o->memory,
+                                             .accepted = http_on_accepted,
+                                             .ctx = h};
 
+    /* A client takes a place only once it has sent its request, or has been silent. */
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){SILENCE_S}, sizeof(int));
     h->base = base;
     h->o = *o;
     TAILQ_INIT(&h->visitors);

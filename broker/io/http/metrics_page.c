@@ -233,6 +233,18 @@ static void process(const struct metrics_view *view, struct writer *w)
            p->open_files_max);
 }
 
+static void metrics_page_write_memory(const struct memory_budget *b, struct writer *w)
+{
+    head(w, "leat_memory_bytes", KIND_GAUGE, "memory that each part of the budget takes");
+    for (enum memory_part part = 0; part < MEMORY_PARTS; part++)
+        write_format(w, "leat_memory_bytes{part=\"%s\"} %llu\n", memory_part_name(part),
+                     (unsigned long long)memory_budget_part(b, part));
+    number(w, "leat_memory_limit_bytes", KIND_GAUGE, "memory that the broker may use",
+           b->plan.limit);
+    number(w, "leat_memory_request_max_bytes", KIND_GAUGE,
+           "largest request that the memory limit allows", b->plan.request_max);
+}
+
 void metrics_page(const struct metrics_view *view, struct writer *w)
 {
     head(w, "leat_build_info", KIND_GAUGE,
@@ -258,5 +270,7 @@ void metrics_page(const struct metrics_view *view, struct writer *w)
            view->log_lines_dropped);
     number(w, "leat_audit_lines_dropped_total", KIND_COUNTER,
            "lines of the audit log that could not be written", view->audit_lines_dropped);
+    if (view->memory != NULL)
+        metrics_page_write_memory(view->memory, w);
     process(view, w);
 }

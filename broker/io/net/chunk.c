@@ -27,6 +27,7 @@ struct shelf {
 struct chunk_pool {
     pthread_mutex_t lock;
     struct shelf shelves[SIZES];
+    size_t kept_bytes;
     size_t out;
     atomic_size_t out_bytes;
     bool closed;
@@ -34,11 +35,12 @@ struct chunk_pool {
 
 static const size_t sizes[SIZES] = {CHUNK_SMALL, CHUNK_LARGE, CHUNK_HUGE};
 
-struct chunk_pool *chunk_pool_new(void)
+struct chunk_pool *chunk_pool_new(size_t kept_bytes)
 {
     struct chunk_pool *p = must_zalloc(sizeof *p);
 
     pthread_mutex_init(&p->lock, NULL);
+    p->kept_bytes = kept_bytes;
     for (unsigned i = 0; i < SIZES; i++)
         SLIST_INIT(&p->shelves[i].free);
     return p;
@@ -86,7 +88,8 @@ static void come_back(struct buf *b)
     atomic_fetch_sub_explicit(&p->out_bytes, b->capacity, memory_order_relaxed);
     pthread_mutex_lock(&p->lock);
     p->out--;
-    keep = !p->closed && s->count < KEPT_MAX;
+    keep = !p->closed && s->count < KEPT_MAX &&
+           s->count * b->capacity < p->kept_bytes / SIZES;
     if (keep) {
         SLIST_INSERT_HEAD(&s->free, c, link);
         s->count++;

@@ -16,7 +16,8 @@ enum {
 
 struct chunk_pool;
 
-struct chunk_pool *chunk_pool_new(void);
+/* It keeps about `kept_bytes` of free chunks at most. */
+struct chunk_pool *chunk_pool_new(size_t kept_bytes);
 /* Chunks that are still out die with their last reference. */
 void chunk_pool_free(struct chunk_pool *p);
 

@@ -2,6 +2,7 @@
 #include "broker/io/net/listener.h"
 
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/memory_budget.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/sys/log_sink.h"
 #include "broker/io/sys/process.h"
@@ -17,6 +18,11 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+enum {
+    RECEIVE_BYTES_MIN = 64 * 1024, /* which the kernel doubles, to its own default */
+    SOCKET_LIMIT_MAX = 256 * 1024, /* with more memory the kernel sizes the buffers */
+};
 
 enum {
     BACKLOG = 65535, /* net.core.somaxconn has the last word */
@@ -137,19 +143,37 @@ int64_t listener_clients_max(const struct config *c, bool brokers)
     return most < left ? most : left;
 }
 
+/* Version 2 of control groups counts the sockets' buffers against the memory limit. What
+ * is on its way to the client is not limited, so distant consumers stay fast. */
+static void listener_limit_buffers(const struct listener *l, int fd)
+{
+    const uint64_t bytes = memory_budget_plan(l->o.memory)->socket;
+    const int unsent = (int)bytes,
+              received = (int)(bytes > RECEIVE_BYTES_MIN ? bytes : RECEIVE_BYTES_MIN);
+
+    if (bytes > SOCKET_LIMIT_MAX)
+        return;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &received, sizeof received);
+}
+
 /* Closed again at once if there are too many. */
 static bool is_welcome(struct listener *l, int fd, const char *host)
 {
+    bool has_memory;
     int64_t max;
 
     if (l->o.config == NULL)
         return true;
     max = config_number(l->o.config, CONFIG_CONNECTIONS_MAX);
-    if (atomic_fetch_add(l->o.total, 1) < max + l->o.reserve)
+    has_memory = memory_budget_admits_socket(l->o.memory);
+    if (atomic_fetch_add(l->o.total, 1) < max + l->o.reserve && has_memory)
         return true;
     atomic_fetch_sub(l->o.total, 1);
     metric_add(l->o.metrics, METRIC_CONNECTIONS_REFUSED, 1);
-    SAY(WARN, "connection.limit", "connection refused: connections.max is reached",
+    SAY(WARN, "connection.limit",
+        has_memory ? "connection refused: connections.max is reached"
+                   : "connection refused: " MEMORY_REFUSAL,
         TEXT("peer", host), NUM("max", max));
     close(fd);
     return false;
@@ -183,6 +207,7 @@ static void on_ready(evutil_socket_t listening, short what, void *arg)
         format_peer(&peer, host, sizeof host);
         if (!is_welcome(l, fd, host))
             continue;
+        listener_limit_buffers(l, fd);
         l->o.accepted(l->o.ctx, fd, host);
     }
 }

@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 struct config;
+struct memory_budget;
 struct metrics;
 
 /* A socket bound to `a`, or -1 with a sentence in `why`. Port 0 picks a free one, `a`
@@ -34,7 +35,8 @@ struct listener_options {
     int fd;                      /* bound; taken over */
     const struct config *config; /* NULL: whoever comes is let in, and not counted */
     struct metrics *metrics;
-    atomic_uint *total; /* connections of the process */
+    atomic_uint *total;                 /* connections of the process */
+    const struct memory_budget *memory; /* or NULL */
     /* So many above connections.max, for other brokers: the cluster must hold together
      * however many clients there are. Who turns out to be one is refused (native.c). */
     unsigned reserve;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/net/output.h"
 
+#include "broker/core/gateway/shared_bytes.h"
 #include "broker/io/net/secure.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -32,6 +33,11 @@ void output_release(struct output *o)
     for (size_t i = 0; i < o->count; i++)
         slice_release(&o->slices[o->first + i]);
     let_go(o);
+}
+
+size_t output_memory(const struct output *o)
+{
+    return o->bytes - o->foreign_bytes + o->loan_max;
 }
 
 static void push(struct output *o, struct slice s)
@@ -95,6 +101,11 @@ void output_bytes(struct output *o, const void *data, size_t len)
         memcpy(output_reserve(o, len), data, len);
 }
 
+static bool output_is_foreign(const struct slice *s)
+{
+    return disk_is_lent(s) || shared_bytes_has(s);
+}
+
 void output_slice(struct output *o, struct slice *s)
 {
     if ((s->len < OUTPUT_COPY_BELOW && !disk_is_lent(s)) || s->buf == NULL) {
@@ -103,6 +114,9 @@ void output_slice(struct output *o, struct slice *s)
         return;
     }
     o->bytes += s->len;
+    o->foreign_bytes += output_is_foreign(s) ? s->len : 0;
+    if (disk_is_lent(s) && s->len > o->loan_max)
+        o->loan_max = (uint32_t)s->len;
     push(o, *s);
     *s = (struct slice){0};
 }
@@ -113,6 +127,8 @@ static void consume(struct output *o, size_t n)
     while (n > 0) {
         struct slice *s = &o->slices[o->first];
 
+        if (output_is_foreign(s))
+            o->foreign_bytes -= n < s->len ? n : s->len;
         if (n < s->len) {
             if (disk_is_lent(s))
                 container_of(s->buf, struct disk_loan, buf)->position += n;

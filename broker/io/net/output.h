@@ -16,15 +16,20 @@ enum { OUTPUT_COPY_BELOW = 1024 };
 
 struct output {
     struct slice *slices; /* from `first`, `count` of them */
-    size_t first, count, capacity;
-    struct buf *tail; /* small pieces gather here; the last slice may end in it */
+    uint32_t first, count, capacity;
+    uint32_t loan_max; /* the largest slice in a file, since the output was last empty */
+    struct buf *tail;  /* small pieces gather here; the last slice may end in it */
     size_t tail_used;
-    size_t bytes;          /* unsent */
+    size_t bytes;         /* unsent */
+    size_t foreign_bytes; /* of these: in files, or in memory that is counted elsewhere */
     struct secure *secure; /* the connection's (secure.h); NULL: nothing is encrypted */
 };
 
 void output_init(struct output *o);
 void output_release(struct output *o);
+
+/* What it takes of memory. A slice in a file is copied if its pages are evicted. */
+size_t output_memory(const struct output *o);
 
 /* Room for `len` bytes that the caller fills before the next call. */
 uint8_t *output_reserve(struct output *o, size_t len);

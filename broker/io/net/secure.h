@@ -25,10 +25,11 @@ struct secure {
     unsigned crl_generation; /* of the certificates that it was last checked against */
     /* Until the handshake of a client is done (greeter.h): */
     struct connection *greets; /* whose; NULL: it is done, or nobody's any more */
-    bool is_away;              /* with the greeter, and not to be touched */
-    bool is_queued;            /* away, and not begun; guarded by the greeter's lock */
-    bool is_answered;          /* the broker has sent its first handshake message */
-    enum status status;        /* what became of it there */
+    int64_t begun_ms;
+    bool is_away;       /* with the greeter, and not to be touched */
+    bool is_queued;     /* away, and not begun; guarded by the greeter's lock */
+    bool is_answered;   /* the broker has sent its first handshake message */
+    enum status status; /* what became of it there */
     TAILQ_ENTRY(secure) greeting_link;
     TAILQ_ENTRY(secure) away_link;
 };

@@ -11,6 +11,7 @@
  * the node may be entered. */
 #pragma once
 
+#include "broker/core/shard/memory_budget.h"
 #include "broker/core/node/node.h"
 #include "broker/io/auth/secret.h"
 
@@ -25,7 +26,8 @@ struct peers_options {
     struct node *node;
     const struct config *config;
     const struct secret *secret;
-    struct certificates *certificates; /* NULL: TLS is off */
+    const struct memory_budget *memory; /* or NULL */
+    struct certificates *certificates;  /* NULL: TLS is off */
     struct uuid cluster_id;
     int32_t node_id;
     unsigned shard;

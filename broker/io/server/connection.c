@@ -69,8 +69,9 @@ static bool waits_for_backlog(const struct connection *c)
 /* However much room there is. */
 static bool is_held(const struct connection *c)
 {
-    return c->move.held || waits_for_login(c) || is_greeted_elsewhere(c) ||
-           quotas_hold(c) || waits_for_call(c) || waits_for_backlog(c);
+    return c->move.held || c->has_queued_hello || waits_for_login(c) ||
+           is_greeted_elsewhere(c) || quotas_hold(c) || waits_for_call(c) ||
+           waits_for_backlog(c);
 }
 
 bool connection_is_full(const struct connection *c)
@@ -133,12 +134,15 @@ static bool comes_first(const struct connection *c)
 
 void connection_account(struct connection *c)
 {
+    const size_t out = output_memory(&c->out);
     size_t in = 0;
 
     if (c->in != NULL)
         in = c->claim.state == CLAIM_GIVEN ? c->in_end - c->in_begin : c->in->capacity;
     c->seat.first = comes_first(c);
-    intake_hold(&c->set->intake, &c->seat, c->calls_cost + c->out.bytes + in);
+    c->seat.is_broker = c->peer >= 0;
+    intake_hold(&c->set->intake, &c->seat, c->calls_cost + out + in);
+    intake_hold_output(&c->set->intake, &c->seat, c->peer < 0 ? out : 0);
 }
 
 static void on_event(evutil_socket_t fd, short what, void *arg)
@@ -158,7 +162,8 @@ static void on_event(evutil_socket_t fd, short what, void *arg)
 void connection_join(struct connections *s, struct connection *c)
 {
     c->set = s;
-    c->seat = (struct seat){.finished = c->seat.finished, .first = comes_first(c)};
+    c->seat = (struct seat){
+        .finished = c->seat.finished, .first = comes_first(c), .is_broker = c->peer >= 0};
     c->claim = (struct claim){.seat = &c->seat, .by_peer = true};
     event_assign(&c->read, s->o.base, c->fd, EV_READ | EV_PERSIST, on_event, c);
     event_assign(&c->write, s->o.base, c->fd, EV_WRITE, on_event, c);
@@ -231,6 +236,7 @@ static void leave_lists(struct connection *c)
     if (c->is_backlogged)
         TAILQ_REMOVE(&s->backlogged, c, backlog_link);
     moves_forget(c);
+    greetings_leave_queue(c);
     c->is_dirty = c->is_paused = c->is_backlogged = false;
     c->queue = NULL;
 }
@@ -258,6 +264,7 @@ void connection_leave(struct connection *c)
         connection_release_input(c);
     intake_drop(&s->intake, &c->claim);
     intake_hold(&s->intake, &c->seat, 0);
+    intake_hold_output(&s->intake, &c->seat, 0);
     TAILQ_REMOVE(&s->all, c, all_link);
     count_less(s);
 }
@@ -305,6 +312,7 @@ void connection_drop(struct connection *c)
     c->fd = -1;
     leave_lists(c);
     c->state = CONNECTION_GONE;
+    atomic_store(&c->has_gone, c->protocol == NULL || !c->protocol->is_one_way);
     quotas_closed(c);
     c->closing_ms = c->set->now.mono_ms + CONNECTION_CLOSING_MS;
     connection_release_input(c);
@@ -358,6 +366,7 @@ void connection_finish(struct connection *c, const char *why)
     c->state = CONNECTION_CLOSING;
     c->closing_ms = c->set->now.mono_ms + CONNECTION_CLOSING_MS;
     event_del(&c->read);
+    greetings_leave_queue(c);
     connection_release_input(c);
     intake_drop(&c->set->intake, &c->claim);
     quotas_closed(c);
@@ -471,6 +480,7 @@ struct call *connection_call(struct connection *c)
     call->request.who = c->peer < 0 ? &c->who : NULL;
     call->request.listener = door_listener(c->door);
     call->request.arrived = s->now;
+    call->request.has_gone = &c->has_gone;
     return call;
 }
 
@@ -499,6 +509,12 @@ void connection_keep(struct connection *c, struct call *call, size_t message_byt
     c->calls++;
     c->calls_cost += call->cost;
     c->set->calls++;
+}
+
+void connection_keep_stream(struct connection *c, struct call *call)
+{
+    c->calls_cost -= call->cost;
+    call->cost = 0;
 }
 
 void connection_dispatch(struct connection *c, struct call *call)
@@ -571,6 +587,8 @@ bool connection_claim_answer(struct call *call, size_t most)
 
     if (!seat->first && most / GROWTH > seat->finished)
         most = GROWTH * seat->finished > least ? GROWTH * seat->finished : least;
+    if (call->claim.state == CLAIM_NONE)
+        call->claim.is_fetch = !a->is_unmetered && !seat->first;
     if (!intake_claim(&s->intake, &call->claim, least, most, s->now.mono_ms))
         return false;
     a->bytes = call->claim.bytes;
@@ -585,6 +603,11 @@ bool connection_allow(struct connections *s, struct allowance *a)
     quotas_charge_read(call);
     call->allowance = a;
     call->connection->seat.first = comes_first(call->connection);
+    if (call->connection->state == CONNECTION_GONE && !a->is_unmetered) {
+        intake_drop(&s->intake, &call->claim);
+        a->bytes = 0;
+        return true;
+    }
     most = a->most > 0 && !a->is_unmetered ? quotas_allow_fetch(call) : a->most;
     if (most > 0)
         return connection_claim_answer(call, most);
@@ -638,7 +661,8 @@ const char *connection_overdue(const struct connection *c, int64_t now_ms,
                                        : NULL;
     if (c->stall_ms > 0 && now_ms - c->stall_ms >= CONNECTION_STALL_MS)
         return "the client does not read its responses";
-    if (c->state < CONNECTION_OPEN && now_ms - c->opened_ms >= CONNECTION_GREETING_MS)
+    if (c->state < CONNECTION_OPEN && c->queued_ms == 0 &&
+        now_ms - c->opened_ms >= CONNECTION_GREETING_MS)
         return "the client did not finish the handshake in time";
     if (c->frame_ms > 0 && !c->is_paused &&
         now_ms - c->frame_ms >=

@@ -13,6 +13,7 @@
 
 #include "broker/core/security/acl_table.h"
 #include "broker/core/shard/intake.h"
+#include "broker/io/server/budget.h"
 #include "broker/io/net/chunk.h"
 #include "broker/io/server/greeter.h"
 #include "broker/io/net/door.h"
@@ -69,6 +70,7 @@ struct connections_options {
     const struct config *config;
     atomic_uint *total;                /* of the process: shared by all shards */
     struct quotas *quotas;             /* likewise; NULL: there are none */
+    struct budget *budget;             /* likewise; NULL: no limit */
     const struct secret *secret;       /* of the cluster */
     struct certificates *certificates; /* NULL: TLS is off */
     struct logins *logins;             /* NULL: nobody has to log in */
@@ -94,6 +96,9 @@ struct connections {
     struct buf *spare; /* a chunk that is filled up to `spare_used` */
     size_t spare_used;
     size_t frame_max, connection_max; /* bytes */
+    struct memory_budget *memory;     /* of o.budget, or NULL */
+    int64_t shed_ms;       /* when connections were last closed for their memory */
+    int64_t had_memory_ms; /* when the budget last was not exhausted */
     struct intake intake;
     struct seat strays; /* chunks of which little is needed, and of that nobody's */
     int64_t short_ms;   /* when somebody last waited long for memory; 0: nobody */
@@ -104,6 +109,7 @@ struct connections {
     struct greeter *greeter;    /* NULL: handshakes are made here */
     struct greetings greetings; /* the longest first */
     size_t greeting_count;
+    struct connection_list hellos; /* wait for their TLS handshakes to begin */
     struct connection_list all;
     struct connection_list runnable; /* have something to read or to take; */
     struct connection_list bulky; /* these the rest of a large message: they come last */
@@ -150,10 +156,15 @@ struct connection {
     int64_t paused_ms;  /* since when it is not read from, if it is not */
     int64_t stall_ms;   /* since when nothing can be sent; 0: it can */
     int64_t closing_ms; /* when it must be over */
+    int64_t queued_ms;  /* since when its handshake or login waits for its turn; 0: not */
 
     bool readable, writing, eof, running;
     bool mute; /* it is closing, and what is still under way is not answered */
     bool is_dirty, is_paused, is_backlogged;
+    bool is_beyond_budget;         /* only a broker is admitted */
+    bool has_queued_hello;         /* in connections.hellos */
+    bool was_seen_closed;          /* by a sweep */
+    atomic_bool has_gone;          /* request_is_abandoned */
     bool is_revoked;               /* its user was removed, or its certificate revoked */
     bool has_certificate;          /* the client has shown one, and it is trusted */
     bool has_asked;                /* its first request was taken */
@@ -164,7 +175,10 @@ struct connection {
     struct acl_client who;   /* User:ANONYMOUS until a login or a certificate tells */
     struct session *session; /* its login; NULL: it needs none */
     struct acquaintance *acquaintance; /* with what says that it is a broker; or NULL */
-    TAILQ_ENTRY(connection) all_link, runnable_link, dirty_link, backlog_link;
+    TAILQ_ENTRY(connection) all_link, runnable_link, dirty_link;
+    union { /* a backlog needs requests, and so a finished handshake */
+        TAILQ_ENTRY(connection) backlog_link, hello_link;
+    };
 };
 
 void connections_init(struct connections *s, const struct connections_options *o);
@@ -211,8 +225,12 @@ bool connection_allow(struct connections *s, struct allowance *a);
 /* ---- for protocols -------------------------------------------------------------------
  */
 
-/* Whether there is one for it, if it is a client. */
-bool connection_has_place(const struct connection *c);
+/* NULL if there is room for it as a client; else a sentence that names the limit. */
+const char *connection_admission_refusal(const struct connection *c);
+/* The largest request that it may send once it is open, and what that limit is. */
+size_t connection_request_bytes_max(const struct connection *c, const char **limit);
+/* `usual` bytes for decoding a request, or fewer if the memory limit says so. */
+size_t connection_arena_bytes(const struct connection *c, size_t usual);
 bool connection_is_encrypted(const struct connection *c);
 /* From now on the requests are this principal's, "User:alice". */
 void connection_name(struct connection *c, const char *principal);
@@ -225,6 +243,9 @@ struct call *connection_call(struct connection *c);
 void connection_ask(struct connection *c, struct call *call, size_t message_bytes);
 /* The same for one that the node is not asked: it ends in connection_answer, too. */
 void connection_keep(struct connection *c, struct call *call, size_t message_bytes);
+/* The call has no end, so it must not take memory from other requests. The budget finds
+ * it in MEMORY_OTHER. */
+void connection_keep_stream(struct connection *c, struct call *call);
 /* Start a kept call at once, whatever the quotas say. */
 void connection_dispatch(struct connection *c, struct call *call);
 /* Not to be asked after all. */

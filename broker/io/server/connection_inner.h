@@ -13,6 +13,11 @@ void connection_release_input(struct connection *c);
 
 /* recognise.c: sets its protocol, if the first bytes tell it already; may close it. */
 void connection_recognise(struct connection *c);
+/* Its input is a ClientHello, whose turn it is; may close it. */
+void connection_start_tls(struct connection *c);
+
+/* connections.c: only its first requests can tell. */
+bool connection_may_be_broker(const struct connection *c);
 
 /* connection.c */
 bool connection_reads(const struct connection *c); /* its state allows it */

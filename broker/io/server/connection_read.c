@@ -132,7 +132,8 @@ static bool may_go_on(struct connection *c)
     const size_t most = is_known ? c->in_whole - have(c) : CHUNK_SMALL;
 
     if (is_known && c->claim.state == CLAIM_NONE)
-        intake_hold(&c->set->intake, &c->seat, c->calls_cost + c->out.bytes + have(c));
+        intake_hold(&c->set->intake, &c->seat,
+                    c->calls_cost + output_memory(&c->out) + have(c));
     c->claim.begun = have(c) > 0;
     return intake_claim(&c->set->intake, &c->claim, is_known ? most : SEAT_FIRST, most,
                         c->set->now.mono_ms);
@@ -255,7 +256,8 @@ static void leave(struct connection *c)
         (c->in_whole > 0 || c->claim.state != CLAIM_WAITS))
         c->frame_ms = c->set->now.mono_ms;
     if (c->claim.state == CLAIM_WAITS || (is_full && n <= c->in->capacity / 2) ||
-        (n <= STASH_MAX && c->in->capacity >= CHUNK_SMALL))
+        (n <= (intake_has_plenty(&c->set->intake) ? STASH_MAX : ROOM_MIN) &&
+         c->in->capacity >= CHUNK_SMALL))
         connection_shrink(c);
 }
 

@@ -8,11 +8,12 @@
 #include "broker/core/shard/problems.h"
 #include "broker/io/net/listener.h"
 #include "broker/io/sys/log_sink.h"
+#include "broker/io/server/overload.h"
+#include "broker/io/sys/clock.h"
 #include "broker/io/server/recognise.h"
 #include "broker/io/server/session.h"
 #include "proto/base/check.h"
 
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -22,6 +23,7 @@ enum {
     SHORT_MS = 1000,
     SHORT_OVER_MS = 60000,
     TURN_BYTES = 8 * 1024 * 1024, /* so that small requests never wait long */
+    RUNS_PER_SAMPLE = 64, /* connections, between two looks at the memory budget */
 };
 
 /* Of any protocol. A chunked HTTP body may have twice its size, and a head. */
@@ -38,11 +40,15 @@ static size_t connections_message_bytes_max(const struct config *config)
 void connections_init(struct connections *s, const struct connections_options *o)
 {
     *s = (struct connections){.o = *o};
-    s->chunks = chunk_pool_new();
+    s->memory = o->budget != NULL ? &o->budget->memory : NULL;
+    s->chunks = chunk_pool_new(memory_budget_plan(s->memory)->cache);
     s->frame_max = (size_t)config_number(o->config, CONFIG_FRAME_BYTES_MAX);
     s->connection_max = (size_t)config_number(o->config, CONFIG_CONNECTION_BYTES);
     intake_init(&s->intake, (size_t)config_number(o->config, CONFIG_MEMORY_REQUESTS),
                 connections_message_bytes_max(o->config));
+    s->intake.overdraft = s->memory != NULL ? &s->memory->overdraft : NULL;
+    s->intake.large_request = memory_budget_plan(s->memory)->large_request;
+    s->intake.reserve = memory_budget_plan(s->memory)->requests_min / 2;
     TAILQ_INIT(&s->all);
     TAILQ_INIT(&s->runnable);
     TAILQ_INIT(&s->bulky);
@@ -54,6 +60,7 @@ void connections_init(struct connections *s, const struct connections_options *o
     SLIST_INIT(&s->spare_calls);
     s->scratch = writer_growing();
     TAILQ_INIT(&s->greetings);
+    TAILQ_INIT(&s->hellos);
     if (o->logins != NULL)
         s->sessions = sessions_new(o->wake_fd);
     if (o->certificates != NULL && o->wake_fd > 0)
@@ -84,7 +91,8 @@ void connections_add(struct connections *s, int fd, const char *host,
         atomic_fetch_sub(s->o.total, 1);
         return;
     }
-    connection_new(s, fd, host, door);
+    connection_new(s, fd, host, door)->is_beyond_budget =
+        !memory_budget_admits_client(s->memory);
     metric_add(s->o.metrics, METRIC_CONNECTIONS_TOTAL, 1);
 }
 
@@ -113,11 +121,34 @@ void connections_adopt(struct connections *s, struct handover *h, const struct d
     connection_make_runnable(c);
 }
 
-bool connection_has_place(const struct connection *c)
+const char *connection_admission_refusal(const struct connection *c)
 {
     const struct connections_options *o = &c->set->o;
 
-    return atomic_load(o->total) <= listener_clients_max(o->config, o->secret->len > 0);
+    if (atomic_load(o->total) > listener_clients_max(o->config, o->secret->len > 0))
+        return "connections.max is reached";
+    return c->is_beyond_budget ? MEMORY_REFUSAL : NULL;
+}
+
+bool connection_may_be_broker(const struct connection *c)
+{
+    return c->set->o.secret->len > 0 && c->door->protocol == NULL;
+}
+
+size_t connection_request_bytes_max(const struct connection *c, const char **limit)
+{
+    const uint64_t by_memory = memory_budget_plan(c->set->memory)->request_max;
+    const bool is_by_memory = c->peer < 0 && by_memory < c->set->frame_max;
+
+    *limit = is_by_memory ? "an eighth of memory.limit" : "frame.bytes.max";
+    return is_by_memory ? by_memory : c->set->frame_max;
+}
+
+size_t connection_arena_bytes(const struct connection *c, size_t usual)
+{
+    const uint64_t by_memory = memory_budget_plan(c->set->memory)->request_max;
+
+    return c->peer < 0 && by_memory < usual ? by_memory : usual;
 }
 
 static void run_one(struct connection *c)
@@ -159,20 +190,13 @@ static void run_all(struct connections *s, struct connection_list *queue, size_t
     struct connection *c;
     bool more = last != NULL;
 
-    while (more && s->received < most && (c = TAILQ_FIRST(queue)) != NULL) {
+    for (size_t count = 1; more && s->received < most && (c = TAILQ_FIRST(queue)) != NULL;
+         count++) {
         more = c != last;
         run_one(c);
+        if (count % RUNS_PER_SAMPLE == 0)
+            overload_follow_budget(s, clock_now().mono_ms);
     }
-}
-
-/* A small request that waits at the node keeps the whole chunk alive in which it came. */
-static void count_strays(struct connections *s)
-{
-    const size_t known = intake_used(&s->intake) - s->strays.holds +
-                         (s->spare != NULL ? s->spare->capacity : 0);
-    const size_t real = chunk_pool_out(s->chunks);
-
-    intake_hold(&s->intake, &s->strays, real > known ? real - known : 0);
 }
 
 void connections_set_backlog(struct connections *s, bool has_backlog)
@@ -191,7 +215,8 @@ void connections_run(struct connections *s, struct instant now)
 {
     s->now = now;
     s->received = 0;
-    count_strays(s);
+    overload_follow_budget(s, now.mono_ms);
+    overload_shed(s);
     connections_let_in(s);
     if (s->sessions != NULL)
         sessions_run(s);
@@ -229,13 +254,15 @@ bool connections_are_runnable(const struct connections *s)
 {
     return !TAILQ_EMPTY(&s->runnable) || !TAILQ_EMPTY(&s->bulky) ||
            !TAILQ_EMPTY(&s->dirty) || !TAILQ_EMPTY(&s->due) ||
-           intake_has_news(&s->intake);
+           intake_has_news(&s->intake) || greetings_may_admit(s);
 }
 
 int64_t connections_deadline(const struct connections *s)
 {
     const int64_t look_ms =
-        intake_is_short(&s->intake) ? s->now.mono_ms + CLAIM_LOOK_MS : INT64_MAX;
+        intake_is_short(&s->intake) || s->intake.is_exhausted || !TAILQ_EMPTY(&s->hellos)
+            ? s->now.mono_ms + CLAIM_LOOK_MS
+            : INT64_MAX;
 
     int64_t deadline_ms = look_ms < moves_deadline(s) ? look_ms : moves_deadline(s);
 
@@ -251,10 +278,9 @@ int64_t connections_deadline(const struct connections *s)
 static bool has_left(const struct connection *c)
 {
     const size_t held = c->out.secure != NULL ? SECURE_HELD : 0;
-    struct pollfd end = {.fd = c->fd, .events = POLLRDHUP};
     int there = 0;
 
-    return c->is_paused && c->in_whole > 0 && poll(&end, 1, 0) > 0 &&
+    return c->is_paused && c->in_whole > 0 && overload_has_closed(c) &&
            ioctl(c->fd, FIONREAD, &there) == 0 &&
            c->in_end - c->in_begin + held + (size_t)there < c->in_whole;
 }
@@ -286,6 +312,7 @@ static void sweep_one(struct connection *c, struct instant now, int64_t idle_ms)
         connection_abort(c, NULL);
         return;
     }
+    overload_notice_gone(c);
     if (c->state == CONNECTION_OPEN && c->protocol->tick != NULL)
         c->protocol->tick(c);
     if (c->frame_ms > 0 && now.mono_ms - c->traffic_ms >= 1000 &&

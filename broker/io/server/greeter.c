@@ -2,6 +2,7 @@
 #include "broker/io/server/greeter.h"
 
 #include "broker/io/server/connection_inner.h"
+#include "broker/io/server/overload.h"
 #include "broker/io/sys/fatal.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -146,15 +147,14 @@ static void greeter_cancel(struct greeter *g, struct secure *s)
     pthread_mutex_unlock(&g->lock);
 }
 
-/* Most handshakes wait for the thread, not for their clients. */
-static bool greeter_is_overloaded(struct greeter *g)
+static size_t greeter_queue_length(struct greeter *g)
 {
-    bool is_overloaded;
+    size_t count;
 
     pthread_mutex_lock(&g->lock);
-    is_overloaded = g->waiting_count > GREETINGS_MAX / 2;
+    count = g->waiting_count;
     pthread_mutex_unlock(&g->lock);
-    return is_overloaded;
+    return count;
 }
 
 struct secure *greeter_take(struct greeter *g)
@@ -177,19 +177,59 @@ struct secure *greeter_take(struct greeter *g)
 /* ---- connections ---------------------------------------------------------------------
  */
 
+void greetings_enqueue(struct connection *c)
+{
+    CHECK(!c->has_queued_hello);
+    c->has_queued_hello = true;
+    c->queued_ms = c->set->now.mono_ms;
+    TAILQ_INSERT_TAIL(&c->set->hellos, c, hello_link);
+}
+
+void greetings_leave_queue(struct connection *c)
+{
+    if (c->has_queued_hello)
+        TAILQ_REMOVE(&c->set->hellos, c, hello_link);
+    c->has_queued_hello = false;
+}
+
+static bool greetings_are_full(const struct connections *s)
+{
+    return s->greeting_count >= GREETINGS_MAX ||
+           s->greeting_count * GREETING_BYTES >= memory_budget_plan(s->memory)->cache;
+}
+
+bool greetings_may_admit(const struct connections *s)
+{
+    const struct secure *oldest = TAILQ_FIRST(&s->greetings);
+
+    if (TAILQ_EMPTY(&s->hellos) ||
+        (s->greeter != NULL && greeter_queue_length(s->greeter) >= GREETER_QUEUE_MAX))
+        return false;
+    return !greetings_are_full(s) ||
+           s->now.mono_ms - oldest->begun_ms >= GREETING_PATIENCE_MS;
+}
+
+static void greetings_admit(struct connections *s)
+{
+    for (size_t i = 0; i < GREETER_QUEUE_MAX && greetings_may_admit(s); i++) {
+        struct connection *c = TAILQ_FIRST(&s->hellos);
+
+        greetings_leave_queue(c);
+        if (!overload_end_queue_wait(c)) {
+            connection_abort(c, NULL);
+            continue;
+        }
+        if (greetings_are_full(s))
+            connection_abort(
+                TAILQ_FIRST(&s->greetings)->greets,
+                "too many TLS handshakes are in progress, and this one is the oldest");
+        connection_start_tls(c);
+    }
+}
+
 void greetings_begin(struct connections *s, struct connection *c)
 {
-    struct secure *oldest = TAILQ_FIRST(&s->greetings);
-
-    if (s->greeting_count == GREETINGS_MAX && s->greeter != NULL &&
-        greeter_is_overloaded(s->greeter))
-        connection_abort(
-            TAILQ_LAST(&s->greetings, greetings)->greets,
-            "too many TLS handshakes are queued, and this one is the newest");
-    else if (s->greeting_count == GREETINGS_MAX)
-        connection_abort(
-            oldest->greets,
-            "too many TLS handshakes are in progress, and this one is the oldest");
+    c->out.secure->begun_ms = s->now.mono_ms;
     c->out.secure->greets = c;
     TAILQ_INSERT_TAIL(&s->greetings, c->out.secure, greeting_link);
     s->greeting_count++;
@@ -217,6 +257,8 @@ static void go_on(struct connection *c)
         connection_finish(c, tls_why(secure->tls));
     else if (secure->more)
         c->readable = true; /* seen when it is read from again */
+    if (tls_is_ready(secure->tls))
+        greetings_end(c->set, secure);
 }
 
 void greetings_run(struct connections *s)
@@ -228,4 +270,5 @@ void greetings_run(struct connections *s)
             go_on(secure->greets);
         else
             secure_free(secure); /* the connection has gone */
+    greetings_admit(s);
 }

@@ -4,10 +4,10 @@
  * those of its clients, a little less important than the shard itself, so that whoever is
  * in already does not wait for those who knock.
  *
- * An unfinished handshake costs memory as well, about 50 KB in OpenSSL. So there are only
- * so many at a time: one more closes the oldest, whose client is probably stalled. If
- * most of them wait for the thread, the oldest is about to finish, and the newest is
- * closed. */
+ * An unfinished handshake costs memory as well, about 50 KB in OpenSSL. So only so many
+ * are under way. The other clients wait in the order of their hellos, and one that has
+ * gone by its turn costs nothing. If all places are taken, a client that has not answered
+ * for GREETING_PATIENCE_MS gives up its own. */
 #pragma once
 
 #include "broker/io/net/secure.h"
@@ -15,7 +15,12 @@
 struct greeter;
 struct connections;
 
-enum { GREETINGS_MAX = 1000 };
+enum {
+    GREETINGS_MAX = 1000,
+    GREETING_BYTES = 50 * 1024,
+    GREETER_QUEUE_MAX = 32, /* no further one begins while so many wait for the thread */
+    GREETING_PATIENCE_MS = 3000,
+};
 
 TAILQ_HEAD(greetings, secure);
 
@@ -32,9 +37,15 @@ struct secure *greeter_take(struct greeter *g);
 /* ---- for connections -----------------------------------------------------------------
  */
 
+/* Its input is a ClientHello. It is not read from until its handshake begins. */
+void greetings_enqueue(struct connection *c);
+void greetings_leave_queue(struct connection *c); /* if it is in it */
+/* Whether greetings_run has a handshake to begin. */
+bool greetings_may_admit(const struct connections *s);
+
 /* A handshake has begun; is over, or its connection is. A queued one leaves the queue,
  * and is no longer away. */
 void greetings_begin(struct connections *s, struct connection *c);
 void greetings_end(struct connections *s, struct secure *secure);
-/* Go on with those that are back. */
+/* Go on with those that are back, and begin those whose turn it is. */
 void greetings_run(struct connections *s);

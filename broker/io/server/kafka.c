@@ -173,7 +173,8 @@ static void ask(struct connection *c, struct input in, size_t bytes)
         return;
     }
     call = connection_call(c);
-    arena_init(&call->request.arena, ARENA_BYTES + ARENA_FACTOR * bytes);
+    arena_init(&call->request.arena,
+               connection_arena_bytes(c, ARENA_BYTES + ARENA_FACTOR * bytes));
     call->correlation = h.correlation;
     call->request.peer = -1;
     why = decode(call, &h, in, read_bytes(&r, reader_left(&r)));
@@ -216,21 +217,33 @@ static int kafka_company(const struct call *call)
     return key == KAFKA_PRODUCE || key == KAFKA_OFFSET_COMMIT ? key + 1 : COMPANY_NONE;
 }
 
-/* What a message may have, its length not included. */
-static size_t most(const struct connection *c)
+/* `bytes`: without the length in front. False: the connection ends. */
+static bool kafka_admits_size(struct connection *c, size_t bytes)
 {
-    return c->state < CONNECTION_OPEN ? connection_greeting_bytes_max(c)
-                                      : c->set->frame_max;
+    const char *setting;
+    char why[96];
+
+    if (c->state < CONNECTION_OPEN && bytes > connection_greeting_bytes_max(c))
+        snprintf(why, sizeof why,
+                 "a request before authentication is too large; a token may have 32 KiB");
+    else if (bytes > connection_request_bytes_max(c, &setting))
+        snprintf(why, sizeof why, "a request is larger than %s", setting);
+    else
+        return true;
+    connection_finish(c, why);
+    return false;
 }
 
 static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
 {
     const bool is_bare = c->session != NULL && c->session->is_bare;
+    const char *refusal;
     size_t bytes;
 
     /* The last places are kept for the brokers, which speak the other language. */
-    if (c->state == CONNECTION_NEW && !connection_has_place(c)) {
-        connection_finish(c, "connections.max is reached");
+    if (c->state == CONNECTION_NEW &&
+        (refusal = connection_admission_refusal(c)) != NULL) {
+        connection_finish(c, refusal);
         return 0;
     }
     if (c->state == CONNECTION_NEW)
@@ -242,14 +255,8 @@ static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
         connection_finish(c, "a request is shorter than a request header");
         return 0;
     }
-    if (bytes - LENGTH > most(c)) {
-        connection_finish(
-            c,
-            c->state < CONNECTION_OPEN
-                ? "a request before authentication is too large; a token may have 32 KiB"
-                : "a request is larger than frame.bytes.max");
+    if (!kafka_admits_size(c, bytes - LENGTH))
         return 0;
-    }
     if (in.len < bytes) {
         *whole = bytes;
         return 0;

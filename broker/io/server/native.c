@@ -184,8 +184,10 @@ static size_t take_preface(struct connection *c, struct input in, size_t *whole)
 static bool read_head(struct connection *c, struct input in, struct frame *f)
 {
     bool greeting = c->state == CONNECTION_GREETING;
-    size_t limit = greeting ? connection_greeting_bytes_max(c) : c->set->frame_max;
-    char text[96];
+    const char *setting = "before HELLO and the login";
+    size_t limit = greeting ? connection_greeting_bytes_max(c)
+                            : connection_request_bytes_max(c, &setting);
+    char text[160];
     enum status st;
 
     if (in.len < FRAME_HEAD)
@@ -197,8 +199,8 @@ static bool read_head(struct connection *c, struct input in, struct frame *f)
         /* Its head can be believed, so the peer may learn why. */
         *f = (struct frame){.api = load_u16(in.data + 4),
                             .correlation = load_u32(in.data + 8)};
-        snprintf(text, sizeof text, "the frame limit is %zu bytes, this one has %u",
-                 limit, load_u32(in.data));
+        snprintf(text, sizeof text, "the frame limit is %zu bytes (%s), this one has %u",
+                 limit, setting, load_u32(in.data));
         put_error(c, f, st, text);
         connection_finish(c, "a request is larger than allowed");
     } else {
@@ -262,10 +264,12 @@ static bool greeting_is_kept(struct connection *c, const struct frame *f)
 /* The last places are kept for the brokers (listener.h). */
 static bool has_place(struct connection *c, const struct frame *f)
 {
-    if (connection_has_place(c))
+    const char *refusal = connection_admission_refusal(c);
+
+    if (refusal == NULL)
         return true;
-    put_error(c, f, STATUS_THROTTLED, "connections.max is reached");
-    connection_finish(c, "connections.max is reached");
+    put_error(c, f, STATUS_THROTTLED, refusal);
+    connection_finish(c, refusal);
     return false;
 }
 
@@ -305,7 +309,8 @@ static void ask(struct connection *c, const struct frame *f, struct input in)
     }
     call = connection_call(c);
     r = &call->request;
-    arena_init(&r->arena, ARENA_BYTES + ARENA_FACTOR * (size_t)f->header_bytes);
+    arena_init(&r->arena, connection_arena_bytes(
+                              c, ARENA_BYTES + ARENA_FACTOR * (size_t)f->header_bytes));
     if (rpc_unpack(row->request, header, &r->arena, &m)) {
         put_error(c, f, STATUS_INVALID_REQUEST,
                   "the request header does not match the request type");

@@ -67,6 +67,9 @@ struct protocol {
     /* So many requests of a connection are taken at most; 0: no limit but memory. */
     size_t calls_max;
 
+    /* Its clients may send, and close without waiting for any answer. */
+    bool is_one_way;
+
     /* The rest is for protocols with a listener of their own (../gateway), which set all
      * of it, and neither `match` nor `ask`. */
 

@@ -56,13 +56,18 @@ static bool has_whole_hello(struct connection *c, struct bytes first)
     return false;
 }
 
-static void start_tls(struct connection *c, struct bytes first)
+void connection_start_tls(struct connection *c)
 {
     struct connections *s = c->set;
     const enum tls_client_auth asked =
         (enum tls_client_auth)door_number(c->door, CONFIG_CLIENT_AUTH);
     struct tls *tls = NULL;
 
+    c->is_beyond_budget = !memory_budget_admits_handshake(s->memory);
+    if (c->is_beyond_budget && !connection_may_be_broker(c)) {
+        connection_abort(c, MEMORY_REFUSAL);
+        return;
+    }
     if (tls_new(&tls, certificates_of(s->o.certificates, s->o.shard, TLS_SERVER), NULL,
                 NULL, s->now.wall_ms) ||
         !tls_ask_client(tls, asked)) {
@@ -70,7 +75,7 @@ static void start_tls(struct connection *c, struct bytes first)
         connection_abort(c, "no memory for an encrypted connection");
         return;
     }
-    output_encrypt(&c->out, secure_new(tls, first));
+    output_encrypt(&c->out, secure_new(tls, first_bytes(c)));
     greetings_begin(s, c);
     connection_release_input(c);
     /* What it has said is read again, as that of a socket. */
@@ -94,7 +99,7 @@ static bool is_in_clear(struct connection *c, struct bytes first)
         break;
     case BEGINS_TLS:
         if (has_whole_hello(c, first))
-            start_tls(c, first);
+            greetings_enqueue(c);
         return false;
     case BEGINS_PLAIN: break;
     }

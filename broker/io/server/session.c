@@ -6,6 +6,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
+#include "broker/io/server/overload.h"
 #include "broker/io/sys/log_sink.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -169,6 +170,13 @@ static void welcome(struct connection *c, struct attempt *a)
     a->then(a);
 }
 
+static void session_enqueue(struct connection *c, struct attempt *a)
+{
+    c->session->is_away = true;
+    c->queued_ms = c->set->now.mono_ms;
+    TAILQ_INSERT_TAIL(&c->set->sessions->queued, a, link);
+}
+
 static void go_on(struct connection *c, struct attempt *a, enum exchange_step step)
 {
     struct exchange *e = c->session->exchange;
@@ -184,10 +192,8 @@ static void go_on(struct connection *c, struct attempt *a, enum exchange_step st
         .password = &e->password, .user = e->user, .back = &c->set->sessions->checked};
     if (logins_remember(logins, e->user, &e->password))
         go_on(c, a, exchange_password(e, REFUSAL_NONE));
-    else if (logins_check(logins, &a->trial))
-        c->session->is_away = true;
     else
-        refuse(c, a, REFUSAL_BUSY);
+        session_enqueue(c, a);
 }
 
 static bool find_keys(void *ctx, const char *user, enum scram_hash hash,
@@ -266,6 +272,7 @@ struct sessions *sessions_new(int wake_fd)
     checked_init(&s->checked, wake_fd);
     TAILQ_INIT(&s->refused);
     TAILQ_INIT(&s->early);
+    TAILQ_INIT(&s->queued);
     return s;
 }
 
@@ -273,7 +280,7 @@ void sessions_free(struct sessions *s)
 {
     if (s == NULL)
         return;
-    CHECK(TAILQ_EMPTY(&s->refused) && TAILQ_EMPTY(&s->early));
+    CHECK(TAILQ_EMPTY(&s->refused) && TAILQ_EMPTY(&s->early) && TAILQ_EMPTY(&s->queued));
     checked_release(&s->checked);
     free(s);
 }
@@ -336,6 +343,34 @@ static void sessions_close_removed_users(struct connections *s)
     }
 }
 
+/* Those ahead of a client may have had the same password, which is remembered then. */
+static void sessions_admit(struct connections *s)
+{
+    struct sessions *all = s->sessions;
+    struct attempt *a;
+
+    while ((all->checking < SESSIONS_CHECKING_MAX || s->stopping) &&
+           (a = TAILQ_FIRST(&all->queued)) != NULL) {
+        struct connection *c = a->call->connection;
+        struct exchange *e = c->session->exchange;
+
+        TAILQ_REMOVE(&all->queued, a, link);
+        c->session->is_away = false;
+        if (!overload_end_queue_wait(c)) {
+            end_exchange(c->session);
+            login_fail(&c->session->login);
+            a->refusal = REFUSAL_BUSY;
+            a->then(a);
+        } else if (logins_remember(s->o.logins, e->user, &e->password)) {
+            go_on(c, a, exchange_password(e, REFUSAL_NONE));
+        } else {
+            c->session->is_away = true;
+            all->checking++;
+            logins_check(s->o.logins, &a->trial);
+        }
+    }
+}
+
 void sessions_run(struct connections *s)
 {
     struct trial *t;
@@ -348,9 +383,11 @@ void sessions_run(struct connections *s)
         struct connection *c = a->call->connection;
 
         c->session->is_away = false;
+        s->sessions->checking--;
         go_on(c, a, exchange_password(c->session->exchange, t->refusal));
     }
     tell_early(s, s->now.mono_ms);
+    sessions_admit(s);
     tell_refused(s, s->now.mono_ms);
 }
 
@@ -358,6 +395,9 @@ int64_t sessions_deadline(const struct connections *s)
 {
     const struct attempt *first = TAILQ_FIRST(&s->sessions->refused);
 
+    if (!TAILQ_EMPTY(&s->sessions->queued) &&
+        s->sessions->checking < SESSIONS_CHECKING_MAX)
+        return s->now.mono_ms;
     if (!TAILQ_EMPTY(&s->sessions->early))
         return s->now.mono_ms + EARLY_LOOK_MS;
     return first != NULL ? first->due_ms : INT64_MAX;
@@ -366,5 +406,6 @@ int64_t sessions_deadline(const struct connections *s)
 void sessions_end_waits(struct connections *s)
 {
     tell_early(s, INT64_MAX);
+    sessions_admit(s);
     tell_refused(s, INT64_MAX);
 }

@@ -14,7 +14,7 @@ struct session {
     struct exchange *exchange; /* while a login lasts */
     /* The metadata offset at which the user's keys were read; 0: no login by password. */
     int64_t keys_read_at;
-    bool is_away;    /* its password is being checked */
+    bool is_away;    /* its password is queued, or being checked */
     bool is_greeted; /* HELLO was answered (native.c) */
     bool is_bare;    /* tokens come without a request around them (kafka_login.c) */
 };
@@ -37,11 +37,15 @@ struct attempt {
     uint8_t room[SCRAM_MESSAGE_MAX]; /* for the answer */
 };
 
+enum { SESSIONS_CHECKING_MAX = 4 };
+
 /* Of all connections of a shard: what they wait for. */
 struct sessions {
     struct checked checked;
     TAILQ_HEAD(, attempt) refused; /* who will hear of it in a moment */
     TAILQ_HEAD(, attempt) early;   /* who came before this broker knew any users */
+    TAILQ_HEAD(, attempt) queued;  /* whose passwords wait for their turn, in order */
+    unsigned checking;             /* passwords that the thread has */
     int64_t check_users_ms; /* when connections of removed users are looked for next */
     int64_t early_until_ms; /* they wait only just after the start; 0: not set yet */
 };

@@ -88,6 +88,22 @@ class Logins(AccessTest):
         self.assertEqual((response.status, response.headers.get_all("WWW-Authenticate")),
                          (401, ['Form realm="Leat"']))
 
+    def test_a_viewer_who_loses_the_permission_leaves_the_shared_fetch(self):
+        node = self.start_with_logins("--acl", "enforce")
+        self.admin("acl", "add", "bob", "--consumer", "t", "--group", "g")
+        admin, bob = Api(self, node, basic(USER, PASSWORD)), Api(self, node, basic("bob", "secret"))
+        viewers = [api.follow("t") for api in (admin, bob, admin)]
+        admin.ok("POST", RECORDS, "shared")
+        for events in viewers:
+            self.assertEqual(events.values(1), ["shared"])
+        self.admin("acl", "remove", "bob", "--consumer", "t", "--group", "g", "-y")
+        for value in "its fetch was waiting", "hidden":
+            admin.ok("POST", RECORDS, value)
+            self.assertEqual(viewers[0].values(1) + viewers[2].values(1), [value] * 2)
+        rest = viewers[1].response.read()
+        self.assertIn(b"TOPIC_AUTHORIZATION_FAILED", rest)
+        self.assertNotIn(b"hidden", rest)
+
     def test_each_request_has_the_rights_of_its_own_credentials(self):
         api = Api(self, self.start_with_logins("--acl", "enforce"))
         alice, bob = basic(USER, PASSWORD), basic("bob", "secret")

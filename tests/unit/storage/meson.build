@@ -39,6 +39,7 @@ foreach name : [
   'segment/test_piece',
   'segment/test_producers',
   'segment/test_retention',
+  'segment/test_single_use',
   'segment/test_transactions',
   'store/test_aborted_index',
   'store/test_backlog',

@@ -226,6 +226,8 @@ static void judge_topic(struct operation *op, struct records *records,
             add_row(op, t, row, records);
             if (commit_row_grows(g, &at, row))
                 *growth = GROWTH_STORED;
+            else if (!is_plain && *growth == GROWTH_NONE)
+                *growth = GROWTH_MEMBERS; /* pending, as long as its transaction lasts */
         }
         if (commit_batch_is_full(op, records))
             return;

@@ -13,6 +13,7 @@
 struct config;
 struct disk;
 struct image;
+struct memory_budget;
 struct metrics;
 struct node;
 struct offset_query;
@@ -24,6 +25,7 @@ struct coordinator_options {
     const struct image *image;
     const struct config *config;
     struct metrics *metrics;
+    const struct memory_budget *memory; /* or NULL */
     struct store *store;
     struct disk *disk;
     struct prng random; /* for member ids */

@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/memory_budget.h"
 
 void operation_begin(struct coordinator *c, const char *group, struct request *r,
                      bool alone, const char *member_id, operation_step *start)
@@ -38,7 +39,14 @@ bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth g
     if (st)
         operation_refuse(op, st == STATUS_AGAIN ? STATUS_COORDINATOR_LOADING : st, "%s",
                          why);
-    return !st;
+    else if (growth == GROWTH_STORED
+                 ? !memory_budget_admits_state(c->o.memory, bytes)
+                 : growth == GROWTH_MEMBERS && !memory_budget_admits_members(c->o.memory))
+        operation_refuse(op, STATUS_COORDINATOR_LOADING,
+                         "groups cannot grow: " MEMORY_REFUSAL);
+    else
+        return true;
+    return false;
 }
 
 void operation_propose_checked(struct operation *op, struct records *records,

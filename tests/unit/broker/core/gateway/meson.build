@@ -5,6 +5,11 @@ unit_tests += {
     'test_gateway.c',
     kwargs: fake_storage + {'link_with': [fleet, fake_node]},
   ),
+  'broker/core/gateway/test_viewers.c': executable(
+    'test_viewers',
+    'test_viewers.c',
+    kwargs: fake_storage + {'link_with': [fleet, fake_node]},
+  ),
   'broker/core/gateway/test_json.c': executable(
     'test_json',
     'test_json.c',

@@ -25,7 +25,8 @@ static void look(void)
 {
     const uint64_t left = t.held < JOURNAL ? JOURNAL - t.held : 0;
 
-    room_look(&t.room, (struct room_state){left, t.written, t.released});
+    room_look(&t.room,
+              (struct room_state){left, t.written, t.released, UINT64_MAX, UINT64_MAX});
 }
 
 static void written(const struct room_wait *w)

@@ -311,7 +311,7 @@ START_TEST(who_goes_meanwhile_is_forgotten)
 }
 END_TEST
 
-/* When there are too many handshakes, the one that has taken longest makes room. */
+/* When there are too many handshakes, a new one waits until the oldest is overdue. */
 START_TEST(unfinished_handshakes_are_bounded)
 {
     struct scene *t = scene_with("required", "none");
@@ -323,6 +323,9 @@ START_TEST(unfinished_handshakes_are_bounded)
     t->set.greeting_count += GREETINGS_MAX - 1; /* as if there were others */
     peer = scene_connect(t);
     send_all(t, second, SIZE_MAX);
+    ck_assert(!TAILQ_EMPTY(&t->set.hellos));
+    scene_pass(t, GREETING_PATIENCE_MS);
+    ck_assert(TAILQ_EMPTY(&t->set.hellos));
     ck_assert_uint_eq(t->set.greeting_count, GREETINGS_MAX);
     ck_assert_ptr_eq(TAILQ_FIRST(&t->set.all), TAILQ_LAST(&t->set.all, connection_list));
     t->set.greeting_count -= GREETINGS_MAX - 1;
@@ -394,7 +397,8 @@ START_TEST(closed_handshake_leaves_the_queue)
 }
 END_TEST
 
-/* The oldest handshake keeps its place at the limit, and an answered one goes first. */
+/* New handshakes wait in order while the thread is behind, and an answered one goes
+ * first. */
 START_TEST(overload_lets_begun_handshakes_finish)
 {
     struct scene *t = scene_with("required", "none");
@@ -405,16 +409,20 @@ START_TEST(overload_lets_begun_handshakes_finish)
     int peers[2];
     eventfd_t count;
 
-    for (size_t i = 0; i < GREETINGS_MAX / 2; i++)
+    for (size_t i = 0; i < GREETER_QUEUE_MAX; i++)
         queue_handshake(g);
-    t->set.greeting_count += GREETINGS_MAX - 2;
     for (size_t i = 0; i < 2; i++) {
+        struct tls *tls = call(nobody);
+
         peers[i] = scene_connect(t);
-        send_client_hello(t);
-        ck_assert_uint_eq(t->set.greeting_count, GREETINGS_MAX);
+        send_all(t, tls, SIZE_MAX);
+        tls_free(tls);
+        ck_assert_uint_eq(t->set.greeting_count, 1);
     }
     ck_assert_ptr_eq(TAILQ_FIRST(&t->set.greetings), oldest);
-    t->set.greeting_count -= GREETINGS_MAX - 2;
+    ck_assert_ptr_eq(TAILQ_LAST(&t->set.hellos, connection_list),
+                     TAILQ_LAST(&t->set.all, connection_list));
+    connections_stop(&t->set, t->now);
     scene_pass(t, CONNECTION_GREETING_MS);
 
     answered->is_answered = true;
@@ -422,7 +430,7 @@ START_TEST(overload_lets_begun_handshakes_finish)
     ck_assert_int_eq(eventfd_read(wake_fd, &count), 0);
     ck_assert_ptr_eq(await_handshake_step(g), answered);
     secure_free(answered);
-    for (size_t i = 0; i < GREETINGS_MAX / 2; i++)
+    for (size_t i = 0; i < GREETER_QUEUE_MAX; i++)
         secure_free(await_handshake_step(g));
     close(peers[0]);
     close(peers[1]);

@@ -3,7 +3,7 @@
  * How many processors a broker may use, told by the files that the kernel would show it.
  */
 #include "broker/io/datadir/temporary.h"
-#include "broker/io/budget.h"
+#include "broker/io/server/budget.h"
 #include "broker/io/sys/processors.h"
 #include "tests/support/suite.h"
 
@@ -118,21 +118,22 @@ START_TEST(defaults_fit_the_memory)
 {
     const int64_t mib = 1 << 20;
     struct config c;
-    char why[160];
+    char why[256];
 
     config_init(&c);
     budget_fit(&c, 2, 4096 * (uint64_t)mib);
     ck_assert_int_eq(config_number(&c, CONFIG_MEMORY_REQUESTS), 256 * mib);
-    budget_fit(&c, 1, 224 * (uint64_t)mib); /* 168 MiB for 336 */
-    ck_assert_int_eq(config_number(&c, CONFIG_MEMORY_REQUESTS), 128 * mib);
-    ck_assert_int_eq(config_number(&c, CONFIG_COMPACT_BYTES), 32 * mib);
-    ck_assert_int_eq(config_number(&c, CONFIG_HOT_BYTES), 8 * mib);
-    ck_assert_int_eq(
-        config_set(&c, bytes_of("memory.requests"), "512MiB", CONFIG_FROM_FILE, why),
-        STATUS_OK);
-    budget_fit(&c, 1, 224 * (uint64_t)mib);
+    ck_assert_int_eq(config_number(&c, CONFIG_HTTP_BODY_BYTES), 8 * mib);
+    budget_fit(&c, 1, 128 * (uint64_t)mib);
+    ck_assert_int_eq(config_number(&c, CONFIG_MEMORY_LIMIT), 128 * mib);
+    ck_assert_int_eq(config_number(&c, CONFIG_MEMORY_REQUESTS), 60 * mib);
+    ck_assert_int_eq(config_number(&c, CONFIG_COMPACT_BYTES), 10 * mib);
+    ck_assert_int_eq(config_number(&c, CONFIG_HOT_BYTES), 5 * mib);
+    ck_assert_int_eq(config_number(&c, CONFIG_HTTP_BODY_BYTES), 4 * mib);
+    ck_assert(!config_parse(&c, bytes_of("memory.requests=512MiB\nframe.bytes.max=50MiB"),
+                            CONFIG_FROM_FILE, why));
+    ck_assert_uint_eq(budget_fit(&c, 1, 128 * (uint64_t)mib).request_max, 50 * mib);
     ck_assert_int_eq(config_number(&c, CONFIG_MEMORY_REQUESTS), 512 * mib);
-    ck_assert_int_eq(config_number(&c, CONFIG_COMPACT_BYTES), mib);
     config_release(&c);
 }
 END_TEST

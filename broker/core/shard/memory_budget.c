@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/shard/memory_budget.h"
+
+#include "proto/base/check.h"
+#include "storage/journal/journal.h"
+
+#include <stdlib.h>
+
+const char *memory_part_name(enum memory_part part)
+{
+    static const char *const names[MEMORY_PARTS] = {
+        "requests", "records",   "compaction", "connections",
+        "tls",      "producers", "groups",     "other"};
+
+    return names[part];
+}
+
+static uint64_t memory_larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t memory_minus(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t hot)
+{
+    const uint64_t buffer = JOURNAL_BUFFER, pool = limit / 8 * 5, share = pool / shards;
+    struct memory_plan p = {.limit = limit,
+                            .pool = pool,
+                            .request_max = limit / 8,
+                            .body_max = limit / 32,
+                            .socket = limit / 4096,
+                            .state_max = pool / 2,
+                            .hot = memory_larger(share / 16, buffer),
+                            .compaction = memory_larger(share / 8, buffer),
+                            .requests_min = memory_larger(share / 8, 2 * buffer),
+                            .large_request = memory_larger(share / 16, 2 * buffer),
+                            .producers = share / 6,
+                            .cache = share / 16};
+
+    p.batches = memory_larger(share / 4, 3 * (hot > 0 ? hot : p.hot) + buffer);
+    return p;
+}
+
+void memory_budget_init(struct memory_budget *b, struct memory_plan plan, unsigned shards)
+{
+    const size_t bytes = shards * sizeof *b->reported;
+
+    /* Each shard writes a cache line of its own. */
+    *b = (struct memory_budget){.plan = plan,
+                                .shards = shards,
+                                .reported = aligned_alloc(sizeof *b->reported, bytes)};
+    CHECK(b->reported != NULL);
+    for (unsigned shard = 0; shard < shards; shard++)
+        for (size_t part = 0; part < MEMORY_PARTS; part++)
+            atomic_init(&b->reported[shard][part], 0);
+}
+
+void memory_budget_release(struct memory_budget *b)
+{
+    free((void *)b->reported);
+}
+
+const struct memory_plan *memory_budget_plan(const struct memory_budget *b)
+{
+    static const struct memory_plan unlimited = {.request_max = INT64_MAX,
+                                                 .body_max = INT64_MAX,
+                                                 .socket = INT64_MAX,
+                                                 .large_request = INT64_MAX,
+                                                 .cache = INT64_MAX};
+
+    return b != NULL ? &b->plan : &unlimited;
+}
+
+void memory_budget_report(struct memory_budget *b, unsigned shard, enum memory_part part,
+                          uint64_t bytes)
+{
+    if (b != NULL)
+        atomic_store_explicit(&b->reported[shard][part], bytes, memory_order_relaxed);
+}
+
+void memory_budget_update(struct memory_budget *b, struct memory_sample sample)
+{
+    uint64_t parts[MEMORY_PARTS] = {[MEMORY_RECORDS] = sample.records,
+                                    [MEMORY_CONNECTIONS] = sample.kernel,
+                                    [MEMORY_TLS] = sample.tls};
+    uint64_t sum = 0;
+
+    for (size_t part = 0; part < MEMORY_OTHER; part++) {
+        for (unsigned shard = 0; shard < b->shards; shard++)
+            parts[part] +=
+                atomic_load_explicit(&b->reported[shard][part], memory_order_relaxed);
+        sum += parts[part];
+    }
+    parts[MEMORY_OTHER] = memory_minus(sample.process + sample.kernel, sum);
+    for (size_t part = 0; part < MEMORY_PARTS; part++)
+        atomic_store_explicit(&b->parts[part], parts[part], memory_order_relaxed);
+    atomic_store_explicit(&b->used,
+                          sample.process > 0 ? sample.process + sample.kernel : sum,
+                          memory_order_relaxed);
+}
+
+uint64_t memory_budget_part(const struct memory_budget *b, enum memory_part part)
+{
+    return atomic_load_explicit(&b->parts[part], memory_order_relaxed);
+}
+
+static uint64_t memory_of_clients(const struct memory_budget *b)
+{
+    return memory_budget_part(b, MEMORY_CONNECTIONS) + memory_budget_part(b, MEMORY_TLS);
+}
+
+static uint64_t memory_of_stored_state(const struct memory_budget *b)
+{
+    return memory_budget_part(b, MEMORY_PRODUCERS) +
+           memory_budget_part(b, MEMORY_GROUPS) + memory_budget_part(b, MEMORY_OTHER);
+}
+
+/* The store's share counts while it is unused, too: requests are about to fill it. So
+ * does half of the clients', who may come at any time. */
+uint64_t memory_budget_for_requests(const struct memory_budget *b)
+{
+    if (b == NULL)
+        return INT64_MAX;
+    const uint64_t taken = memory_larger(memory_budget_part(b, MEMORY_RECORDS),
+                                         b->plan.batches * b->shards) +
+                           memory_budget_part(b, MEMORY_COMPACTION) +
+                           memory_larger(memory_of_clients(b) + memory_of_stored_state(b),
+                                         b->plan.state_max / 2);
+
+    return memory_larger(memory_minus(b->plan.pool, taken) / b->shards,
+                         b->plan.requests_min);
+}
+
+bool memory_budget_admits_state(const struct memory_budget *b, uint64_t bytes)
+{
+    return b == NULL || memory_of_stored_state(b) + bytes <= b->plan.state_max / 4 * 3;
+}
+
+bool memory_budget_admits_members(const struct memory_budget *b)
+{
+    return b == NULL || memory_of_stored_state(b) <= b->plan.state_max;
+}
+
+static uint64_t memory_for_clients(const struct memory_budget *b)
+{
+    return memory_minus(b->plan.state_max, memory_of_stored_state(b));
+}
+
+static uint64_t memory_ceiling(const struct memory_budget *b)
+{
+    return b->plan.limit / 8 * 7;
+}
+
+/* The parts include what was promised to requests and has not arrived. */
+static uint64_t memory_unpromised(const struct memory_budget *b)
+{
+    uint64_t sum = 0;
+
+    for (enum memory_part part = 0; part < MEMORY_PARTS; part++)
+        sum += memory_budget_part(b, part);
+    return memory_minus(memory_ceiling(b), sum);
+}
+
+/* Some are always admitted, or data that was stored under a higher limit would lock the
+ * operator out. Requests give their memory back only after a while. */
+static bool memory_has_room_for_clients(const struct memory_budget *b, uint64_t extra)
+{
+    const uint64_t clients = memory_minus(memory_of_clients(b), extra);
+
+    return clients < b->plan.state_max / 4 ||
+           (clients < memory_for_clients(b) &&
+            memory_unpromised(b) + extra > b->plan.limit / 16);
+}
+
+bool memory_budget_admits_client(const struct memory_budget *b)
+{
+    return b == NULL || memory_has_room_for_clients(b, 0);
+}
+
+bool memory_budget_admits_socket(const struct memory_budget *b)
+{
+    return b == NULL || memory_has_room_for_clients(b, b->plan.state_max / 8);
+}
+
+bool memory_budget_admits_handshake(const struct memory_budget *b)
+{
+    return memory_budget_admits_client(b) ||
+           memory_budget_part(b, MEMORY_TLS) < b->plan.state_max / 8;
+}
+
+bool memory_budget_is_exhausted(const struct memory_budget *b)
+{
+    return b != NULL &&
+           atomic_load_explicit(&b->used, memory_order_relaxed) > memory_ceiling(b);
+}
+
+uint64_t memory_budget_for_large_request(const struct memory_budget *b)
+{
+    return b == NULL || memory_unpromised(b) >= b->plan.limit / 4
+               ? INT64_MAX
+               : memory_unpromised(b) / 2;
+}

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One budget for the memory of a broker (docs/deploy/sizing.md). The shards report what
+ * each part takes; what the process has besides is the part `other`. From that follows
+ * what requests may take, and whether the broker admits more clients and more state.
+ *
+ *     5/8 of the limit  the pool: all parts. Requests get what the others leave
+ *     2/8               one very large request at a time, and its copy in the store
+ *     1/8               the program, the kernel, and what is not reported yet
+ *
+ * Ownership: the shell has one budget, which outlives its shards. Any thread may call any
+ * function. A NULL budget has no limits, so that a node can run without one. */
+#pragma once
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+enum memory_part {
+    MEMORY_REQUESTS,    /* and answers */
+    MEMORY_RECORDS,     /* the store's buffers */
+    MEMORY_COMPACTION,  /* key maps */
+    MEMORY_CONNECTIONS, /* with the kernel's structures for their sockets */
+    MEMORY_TLS,
+    MEMORY_PRODUCERS, /* and idempotency keys */
+    MEMORY_GROUPS,    /* with offsets, pending offsets and transactions */
+    MEMORY_OTHER,
+    MEMORY_PARTS
+};
+
+const char *memory_part_name(enum memory_part part);
+
+/* How a limit is divided. All in bytes. */
+struct memory_plan {
+    uint64_t limit, pool;
+    uint64_t request_max; /* one request of a client, or what it is decoded into */
+    uint64_t body_max;    /* an HTTP body, or a batch that is decompressed for HTTP */
+    uint64_t socket; /* what the kernel may buffer for a connection, in each direction */
+    uint64_t state_max; /* the parts from MEMORY_CONNECTIONS on, together */
+    /* For each shard: */
+    uint64_t hot, compaction; /* the most for the defaults of these settings */
+    uint64_t batches;         /* store_options.batch_bytes */
+    uint64_t requests_min;
+    uint64_t large_request; /* a larger one needs the overdraft (intake.h) */
+    uint64_t producers;
+    uint64_t cache; /* each of: free buffers, fetch sessions, unfinished handshakes */
+};
+
+/* Pure. `hot`: memory.hot if somebody has set it, else 0. */
+struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t hot);
+
+struct memory_budget {
+    struct memory_plan plan;
+    unsigned shards;
+    _Atomic uint64_t (*reported)[MEMORY_PARTS]; /* by shard */
+    _Atomic uint64_t parts[MEMORY_PARTS];       /* as of the last update, */
+    _Atomic uint64_t used;                      /* and what of them is really in memory */
+    atomic_bool overdraft;                      /* a shard has it */
+};
+
+void memory_budget_init(struct memory_budget *b, struct memory_plan plan,
+                        unsigned shards);
+void memory_budget_release(struct memory_budget *b);
+const struct memory_plan *memory_budget_plan(const struct memory_budget *b);
+
+void memory_budget_report(struct memory_budget *b, unsigned shard, enum memory_part part,
+                          uint64_t bytes);
+
+/* What only the whole process can tell. */
+struct memory_sample {
+    uint64_t process; /* anonymous memory that is resident; 0: not known */
+    uint64_t kernel;  /* estimated: the part of MEMORY_CONNECTIONS that is the kernel's */
+    uint64_t records, tls;
+};
+
+/* The functions below answer by the last update. */
+void memory_budget_update(struct memory_budget *b, struct memory_sample sample);
+uint64_t memory_budget_part(const struct memory_budget *b, enum memory_part part);
+
+/* What each shard may take for requests. */
+uint64_t memory_budget_for_requests(const struct memory_budget *b);
+/* Whether `bytes` more of offsets, transactional ids or metadata may be stored. That
+ * leaves a quarter of state_max for clients. */
+bool memory_budget_admits_state(const struct memory_budget *b, uint64_t bytes);
+/* The same for members of groups and pending offsets, which may use that quarter. */
+bool memory_budget_admits_members(const struct memory_budget *b);
+bool memory_budget_admits_client(const struct memory_budget *b);
+/* Whether there is memory for another socket, to tell its client that it is refused, or
+ * to find that it is a broker. */
+bool memory_budget_admits_socket(const struct memory_budget *b);
+/* Sockets that wait for their handshakes cannot keep all handshakes out. */
+bool memory_budget_admits_handshake(const struct memory_budget *b);
+/* The process is about to reach the limit. */
+bool memory_budget_is_exhausted(const struct memory_budget *b);
+/* The largest request for which there is room now, with its copy. */
+uint64_t memory_budget_for_large_request(const struct memory_budget *b);
+
+#define MEMORY_REFUSAL "the broker's memory budget (memory.limit) is used up"

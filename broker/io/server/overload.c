@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/io/server/overload.h"
+
+#include "broker/io/server/connection_inner.h"
+#include "broker/core/node/node.h"
+#include "broker/core/shard/metrics.h"
+
+#include <poll.h>
+#include <sys/ioctl.h>
+
+enum { SHED_PART = 8 }; /* of the clients whose input waits, at a time */
+
+/* A small request that waits at the node keeps the whole chunk alive in which it came. */
+static void overload_count_strays(struct connections *s)
+{
+    const size_t shared = node_shared_bytes(s->o.node);
+    const size_t known = intake_used(&s->intake) - s->strays.holds +
+                         (s->spare != NULL ? s->spare->capacity : 0);
+    const size_t real = chunk_pool_out(s->chunks);
+
+    intake_hold(&s->intake, &s->strays, (real > known ? real - known : 0) + shared);
+    intake_hold_output(&s->intake, &s->strays, shared);
+}
+
+void overload_follow_budget(struct connections *s, int64_t now_ms)
+{
+    overload_count_strays(s);
+    if (s->memory == NULL)
+        return;
+    memory_budget_report(s->memory, s->o.shard, MEMORY_REQUESTS, intake_used(&s->intake));
+    memory_budget_report(s->memory, s->o.shard, MEMORY_CONNECTIONS,
+                         metric_get(s->o.metrics, METRIC_CONNECTIONS) *
+                             sizeof(struct connection));
+    budget_sample(s->o.budget, now_ms);
+    intake_set_limit(&s->intake, memory_budget_for_requests(s->memory),
+                     memory_budget_is_exhausted(s->memory));
+    s->intake.overdraft_max = memory_budget_for_large_request(s->memory);
+    if (!s->intake.is_exhausted)
+        s->had_memory_ms = now_ms;
+}
+
+static bool overload_is_stalled(const struct connection *c)
+{
+    return c->stall_ms > 0 && c->set->now.mono_ms - c->stall_ms >= OVERLOAD_STALL_MS;
+}
+
+/* Nothing of it has been answered, so its client sends it again. */
+static bool overload_has_waiting_input(const struct connection *c)
+{
+    return c->in_end > c->in_begin && c->claim.state != CLAIM_GIVEN && c->calls == 0;
+}
+
+/* The disk frees memory, too, so it gets some time first. */
+static size_t overload_count_surplus(const struct connections *s)
+{
+    const struct connection *c;
+    size_t waiting = 0;
+
+    if (s->now.mono_ms - s->had_memory_ms < OVERLOAD_STALL_MS || !s->intake.is_exhausted)
+        return 0;
+    TAILQ_FOREACH (c, &s->all, all_link)
+        waiting += c->peer < 0 && overload_has_waiting_input(c);
+    return (waiting + SHED_PART - 1) / SHED_PART;
+}
+
+void overload_shed(struct connections *s)
+{
+    struct connection *c, *previous;
+    size_t surplus;
+
+    if ((!intake_is_short(&s->intake) && !s->intake.is_exhausted) ||
+        s->now.mono_ms - s->shed_ms < OVERLOAD_SHED_MS)
+        return;
+    s->shed_ms = s->now.mono_ms;
+    surplus = overload_count_surplus(s);
+    for (c = TAILQ_LAST(&s->all, connection_list); c != NULL; c = previous) {
+        previous = TAILQ_PREV(c, connection_list, all_link);
+        if (c->peer >= 0 || c->state == CONNECTION_GONE)
+            continue;
+        if (overload_is_stalled(c)) {
+            connection_abort(
+                c, "the client does not read its responses, and memory is short");
+        } else if (surplus > 0 && overload_has_waiting_input(c)) {
+            connection_abort(c, MEMORY_REFUSAL);
+            surplus--;
+        }
+    }
+}
+
+bool overload_has_closed(const struct connection *c)
+{
+    struct pollfd end = {.fd = c->fd, .events = POLLRDHUP};
+
+    return c->state == CONNECTION_GONE || c->eof || poll(&end, 1, 0) > 0;
+}
+
+static bool overload_may_have_sent_messages(const struct connection *c)
+{
+    int unread = 0;
+
+    return c->state <= CONNECTION_OPEN && c->protocol != NULL &&
+           c->protocol->is_one_way &&
+           (c->in_end > c->in_begin || c->out.secure != NULL ||
+            (ioctl(c->fd, FIONREAD, &unread) == 0 && unread > 0));
+}
+
+bool overload_end_queue_wait(struct connection *c)
+{
+    const int64_t waited_ms = c->set->now.mono_ms - c->queued_ms;
+
+    c->opened_ms += waited_ms;
+    c->queued_ms = 0;
+    if (c->state > CONNECTION_OPEN)
+        return false;
+    /* A TLS handshake cannot end on a connection that is half closed. */
+    return (waited_ms < OVERLOAD_HALF_CLOSED_MS && c->protocol != NULL) ||
+           !overload_has_closed(c) || overload_may_have_sent_messages(c);
+}
+
+void overload_notice_gone(struct connection *c)
+{
+    if (c->protocol == NULL || c->protocol->is_one_way || c->peer >= 0 ||
+        (!c->is_paused && !c->eof) || !overload_has_closed(c))
+        return;
+    atomic_store(&c->has_gone, c->was_seen_closed);
+    c->was_seen_closed = true;
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A shard's connections and the memory budget: what they report to it, what it lets them
+ * have, and who is closed when memory stays short. Work for a client that has gone is
+ * left out. */
+#pragma once
+
+#include "broker/io/server/connection.h"
+
+enum {
+    OVERLOAD_STALL_MS =
+        1000, /* a client that reads nothing for this long holds others up */
+    OVERLOAD_SHED_MS = 100, /* between two searches for such clients */
+    /* A client that has closed only its sending side may still want a prompt answer. */
+    OVERLOAD_HALF_CLOSED_MS = 1000,
+};
+
+/* Reports the shard's memory, and takes the limit of its requests from the budget. At the
+ * start of each turn, and inside a long one. */
+void overload_follow_budget(struct connections *s, int64_t now_ms);
+
+/* While requests wait for memory: closes the clients that hold answers and read nothing.
+ * While the process is out of memory, also the newest of those whose input waits. */
+void overload_shed(struct connections *s);
+
+/* Whether the client has closed the connection, read or not. */
+bool overload_has_closed(const struct connection *c);
+/* Its handshake or login has waited for its turn since `queued_ms`, which is not counted
+ * as its own delay. False if nobody waits for it any more. */
+bool overload_end_queue_wait(struct connection *c);
+/* Once a second: its requests are abandoned if it was closed at the last time, too. */
+void overload_notice_gone(struct connection *c);

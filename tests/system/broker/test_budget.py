@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""What a broker does at the bounds of memory.limit. test_overload.py has the loads."""
+import resource
+
+import leat_swarm
+from leat_gateway import MQTT, Api
+from leat_swarm import Swarm, produce_once
+from leat_system import Broker, SystemTest, main, until
+
+MIB = 1 << 20
+RECORDS = "/v1/topics/t/records"
+
+
+def part(node, name):
+    return node.metrics()[f'leat_memory_bytes{{part="{name}"}}']
+
+
+class Budget(SystemTest):
+    def start(self, limit, *args):
+        self.node = self.broker(args=["--memory.limit", limit, *args])
+        self.api = Api(self, self.node)
+        self.api.create("t", leat_swarm.PARTITIONS)
+
+    def test_it_follows_the_limits_of_the_process(self):
+        for flag in "-d", "-v":
+            class Limited(Broker):
+                def command(self, *more, flag=flag):
+                    return ["sh", "-c", f'ulimit {flag} 400000 && exec "$@"', "sh",
+                            *super().command(*more)]
+
+            node = Limited(self.directory)
+            self.brokers.append(node)
+            self.assertLess(node.start().metrics()["leat_memory_limit_bytes"], 400000 << 10)
+            node.stop()
+
+    def test_requests_above_their_share_are_refused_with_the_cause(self):
+        self.start("32MiB")
+        self.assertEqual(self.node.metrics()["leat_memory_request_max_bytes"], 4 * MIB)
+        for path, body in (f"{RECORDS}?lines=true", b"x\n" * 90000), ("/v1/topics", b" " * 60000):
+            self.assertIn("memory.limit",
+                          str(self.api.fails(413, "BODY_TOO_LARGE", "POST", path, body)))
+        for protocol in leat_swarm.Native, leat_swarm.Kafka:
+            for size, is_stored in (3_900_000, True), (4_300_000, False):
+                with Swarm(protocol(self.node), 1, leat_swarm.produce, size, 1) as swarm:
+                    counts = swarm.counts
+                    until(lambda counts=counts: counts.stored + counts.refused + counts.closed)
+                    self.assertEqual(counts.stored > 0, is_stored)
+
+    def test_connections_are_refused_until_others_leave(self):
+        if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 8000:
+            self.skipTest("it needs 8,000 files")
+        self.start("32MiB", *MQTT, "--mqtt.rules", "#=t")
+        for protocol in leat_swarm.Native, leat_swarm.Kafka, leat_swarm.Http, leat_swarm.Mqtt:
+            with Swarm(protocol(self.node), 3000, produce_once) as swarm:
+                counts = swarm.counts
+                until(lambda c=counts: c.stored + c.refused + c.closed == 3000)
+                self.assertLess(counts.stored, 3000)
+                self.assertGreater(counts.stored, 100)
+                self.api.ok("POST", RECORDS, b"from an established client")
+            until(lambda: part(self.node, "connections") < MIB)
+        self.assertIn("memory.limit", self.node.log())
+
+    def test_groups_stop_growing_and_go_on_committing(self):
+        self.start("32MiB")
+        self.api.create("wide", 500)
+        offsets = {"offsets": [{"topic": "wide", "partition": p, "offset": 0} for p in range(500)]}
+        for number in range(200):
+            answer = self.node.leat("group", "reset", f"g{number}", "--topic", "wide", "--to",
+                                    "earliest", "--yes", "--timeout", "3s", cwd=self.directory)
+            if answer.returncode:
+                break
+            until(lambda n=number: n < 40 or part(self.node, "groups") > n * 500 * 192)
+        self.assertIn(number, range(5, 199))
+        until(lambda: "memory_full" in self.node.log())
+        self.api.ok("POST", "/v1/groups/g0/offsets", offsets)
+
+
+class Viewers(SystemTest):
+    def test_a_record_is_fetched_once_and_held_once(self):
+        node = self.broker(args=["--shards", "2"])
+        api = Api(self, node)
+        api.create("t")
+        viewers = [api.follow("t") for _ in range(200)]
+        api.ok("POST", RECORDS, b"first")
+        for events in viewers:
+            self.assertEqual(events.values(1), ["first"])
+        before = node.metrics()
+        api.ok("POST", RECORDS, b"x" * 1_000_000)
+        self.assertEqual(len(viewers[0].values(1)[0]), 1_000_000)
+        self.assertEqual(len(viewers[-1].values(1)[0]), 1_000_000)
+        after = node.metrics()
+        self.assertLess(after["leat_fetched_bytes_total"] - before["leat_fetched_bytes_total"], 3e6)
+        self.assertLess(part(node, "requests") + part(node, "other"), 32 * MIB)
+        api.ok("POST", RECORDS, b"last")
+        for events in viewers[1:-1]:
+            self.assertEqual([len(value) for value in events.values(2)], [1_000_000, 4])
+
+
+if __name__ == "__main__":
+    main()

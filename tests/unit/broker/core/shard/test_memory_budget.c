@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ *
+ * A budget of 128 MiB: a pool of 80, of which clients and state may take 40. */
+#include "broker/core/shard/intake.h"
+#include "broker/core/shard/memory_budget.h"
+#include "tests/support/suite.h"
+
+#define MIB (UINT64_C(1) << 20)
+
+static struct memory_budget budget;
+static struct intake shards[2];
+
+static void begin(void)
+{
+    memory_budget_init(&budget, memory_plan_make(128 * MIB, 2, 0), 2);
+    for (size_t i = 0; i < 2; i++) {
+        intake_init(&shards[i], 8 * MIB, 100 * MIB);
+        shards[i].overdraft = &budget.overdraft;
+        shards[i].large_request = 2 * MIB;
+        shards[i].overdraft_max = SIZE_MAX;
+        shards[i].reserve = 2 * MIB;
+    }
+}
+
+static void end(void)
+{
+    memory_budget_release(&budget);
+}
+
+static void report(enum memory_part part, uint64_t mib)
+{
+    memory_budget_report(&budget, 1, part, mib * MIB);
+    memory_budget_update(&budget, (struct memory_sample){0});
+}
+
+START_TEST(what_no_part_reports_is_other)
+{
+    memory_budget_report(&budget, 0, MEMORY_GROUPS, MIB);
+    memory_budget_report(&budget, 1, MEMORY_GROUPS, 2 * MIB);
+    memory_budget_update(&budget, (struct memory_sample){.process = 20 * MIB,
+                                                         .kernel = 4 * MIB,
+                                                         .records = 5 * MIB,
+                                                         .tls = MIB});
+    ck_assert_uint_eq(memory_budget_part(&budget, MEMORY_GROUPS), 3 * MIB);
+    ck_assert_uint_eq(memory_budget_part(&budget, MEMORY_CONNECTIONS), 4 * MIB);
+    ck_assert_uint_eq(memory_budget_part(&budget, MEMORY_OTHER), 11 * MIB);
+    ck_assert_str_eq(memory_part_name(MEMORY_OTHER), "other");
+}
+END_TEST
+
+START_TEST(requests_get_what_the_other_parts_leave)
+{
+    ck_assert_uint_eq(memory_budget_for_requests(&budget), 20 * MIB);
+    report(MEMORY_CONNECTIONS, 30);
+    ck_assert_uint_eq(memory_budget_for_requests(&budget), 15 * MIB);
+    report(MEMORY_GROUPS, 100);
+    ck_assert_uint_eq(memory_budget_for_requests(&budget), budget.plan.requests_min);
+    ck_assert_uint_eq(memory_budget_for_requests(NULL), INT64_MAX);
+}
+END_TEST
+
+START_TEST(clients_are_refused_before_sockets)
+{
+    report(MEMORY_CONNECTIONS, 39);
+    ck_assert(memory_budget_admits_client(&budget));
+    report(MEMORY_CONNECTIONS, 40);
+    ck_assert(!memory_budget_admits_client(&budget));
+    ck_assert(memory_budget_admits_socket(&budget));
+    ck_assert(memory_budget_admits_handshake(&budget));
+    report(MEMORY_TLS, 5);
+    ck_assert(!memory_budget_admits_socket(&budget));
+    ck_assert(!memory_budget_admits_handshake(&budget));
+}
+END_TEST
+
+START_TEST(requests_keep_out_only_a_crowd)
+{
+    report(MEMORY_REQUESTS, 96);
+    report(MEMORY_CONNECTIONS, 9);
+    ck_assert(memory_budget_admits_client(&budget));
+    report(MEMORY_CONNECTIONS, 10);
+    ck_assert(!memory_budget_admits_client(&budget));
+    ck_assert_uint_eq(memory_budget_for_large_request(&budget), 3 * MIB);
+    ck_assert(!memory_budget_is_exhausted(&budget));
+    report(MEMORY_REQUESTS, 103);
+    ck_assert(memory_budget_is_exhausted(&budget));
+}
+END_TEST
+
+START_TEST(stored_state_never_locks_the_operator_out)
+{
+    report(MEMORY_GROUPS, 30);
+    ck_assert(memory_budget_admits_state(&budget, 0));
+    ck_assert(!memory_budget_admits_state(&budget, 1));
+    ck_assert(memory_budget_admits_members(&budget));
+    report(MEMORY_GROUPS, 90);
+    ck_assert(!memory_budget_admits_members(&budget));
+    ck_assert(memory_budget_admits_client(&budget));
+}
+END_TEST
+
+/* ---- intakes under a budget ---- */
+
+struct client {
+    struct seat seat;
+    struct claim claim;
+};
+
+static bool sends(struct intake *i, struct client *c, size_t bytes, int64_t now_ms)
+{
+    c->claim = (struct claim){.seat = &c->seat, .by_peer = true, .begun = true};
+    return intake_claim(i, &c->claim, bytes, bytes, now_ms);
+}
+
+static bool fetches(struct intake *i, struct client *c, size_t bytes)
+{
+    c->claim = (struct claim){.seat = &c->seat, .is_fetch = true};
+    return intake_claim(i, &c->claim, bytes, bytes, 0);
+}
+
+START_TEST(a_broker_reads_one_large_request_at_a_time)
+{
+    struct client first = {0}, second = {0};
+
+    ck_assert(sends(&shards[0], &first, 3 * MIB, 0));
+    ck_assert(!sends(&shards[1], &second, 3 * MIB, 0));
+    ck_assert_ptr_null(intake_next(&shards[1], CLAIM_LOOK_MS));
+    intake_drop(&shards[0], &first.claim);
+    shards[1].overdraft_max = 3 * MIB - 1;
+    ck_assert_ptr_null(intake_next(&shards[1], 2 * (int64_t)CLAIM_LOOK_MS));
+    shards[1].overdraft_max++;
+    ck_assert_ptr_eq(intake_next(&shards[1], 3 * (int64_t)CLAIM_LOOK_MS), &second.claim);
+}
+END_TEST
+
+START_TEST(only_brokers_are_read_while_memory_is_exhausted)
+{
+    struct client client = {0}, broker = {.seat = {.first = true, .is_broker = true}};
+
+    intake_set_limit(&shards[0], 8 * MIB, true);
+    ck_assert(!sends(&shards[0], &client, 100, 0));
+    ck_assert(sends(&shards[0], &broker, 100, 0));
+    ck_assert_ptr_null(intake_next(&shards[0], 1));
+    intake_set_limit(&shards[0], 8 * MIB, false);
+    ck_assert_ptr_eq(intake_next(&shards[0], 2), &client.claim);
+}
+END_TEST
+
+START_TEST(new_readers_leave_room_for_known_ones_and_producers)
+{
+    struct client readers[3] = {0}, known = {.seat.finished = 2 * MIB}, producer = {0};
+
+    ck_assert(fetches(&shards[0], &readers[0], MIB));
+    ck_assert(fetches(&shards[0], &readers[1], MIB));
+    ck_assert(!fetches(&shards[0], &readers[2], MIB));
+    ck_assert(fetches(&shards[0], &known, 2 * MIB));
+    intake_set_limit(&shards[0], 4 * MIB, false);
+    ck_assert(sends(&shards[0], &producer, 2 * MIB, 0));
+}
+END_TEST
+
+START_TEST(fetches_that_keep_small_requests_out_get_nothing)
+{
+    struct client waiting[48] = {0}, reader = {0};
+
+    ck_assert(fetches(&shards[0], &reader, 2 * MIB));
+    for (size_t i = 0; i < 48; i++)
+        intake_hold(&shards[0], &waiting[i].seat, SEAT_SMALL);
+    ck_assert(!fetches(&shards[0], &waiting[0], MIB));
+    ck_assert_ptr_null(intake_next(&shards[0], CLAIM_FETCH_MS - 1));
+    ck_assert_ptr_eq(intake_next(&shards[0], CLAIM_FETCH_MS), &waiting[0].claim);
+    ck_assert_uint_eq(waiting[0].claim.bytes, 0);
+}
+END_TEST
+
+START_TEST(stopped_senders_pass_a_lowered_limit_slowly)
+{
+    struct client senders[5] = {0};
+    struct claim *passed;
+
+    for (size_t i = 0; i < 5; i++)
+        intake_hold(&shards[0], &senders[i].seat, MIB);
+    intake_set_limit(&shards[0], 2 * MIB, false);
+    for (size_t i = 0; i < 2; i++) {
+        senders[i].claim = (struct claim){
+            .seat = &senders[i].seat, .by_peer = true, .begun = true, .again = true};
+        ck_assert(!intake_claim(&shards[0], &senders[i].claim, MIB / 2, MIB / 2, 1000));
+    }
+    passed = intake_next(&shards[0], 1000);
+    ck_assert_ptr_nonnull(passed);
+    intake_drop(&shards[0], passed);
+    ck_assert_ptr_null(intake_next(&shards[0], 1000 + CLAIM_PASS_MS / 2));
+    ck_assert_ptr_nonnull(intake_next(&shards[0], 1000 + CLAIM_PASS_MS));
+}
+END_TEST
+
+void add_tests(TCase *tc)
+{
+    tcase_add_checked_fixture(tc, begin, end);
+    tcase_add_test(tc, what_no_part_reports_is_other);
+    tcase_add_test(tc, requests_get_what_the_other_parts_leave);
+    tcase_add_test(tc, clients_are_refused_before_sockets);
+    tcase_add_test(tc, requests_keep_out_only_a_crowd);
+    tcase_add_test(tc, stored_state_never_locks_the_operator_out);
+    tcase_add_test(tc, a_broker_reads_one_large_request_at_a_time);
+    tcase_add_test(tc, only_brokers_are_read_while_memory_is_exhausted);
+    tcase_add_test(tc, new_readers_leave_room_for_known_ones_and_producers);
+    tcase_add_test(tc, fetches_that_keep_small_requests_out_get_nothing);
+    tcase_add_test(tc, stopped_senders_pass_a_lowered_limit_slowly);
+}
