@@ -29,6 +29,7 @@ static void producer_budget_queue(struct heap *tables, struct budget_table *t)
 
 struct budget_excess {
     int64_t entries, bytes;
+    int64_t idle_bytes; /* only of entries whose producers no longer retry */
 };
 
 /* Returns how many entries it has evicted, and when the most recent was last heard. An
@@ -46,10 +47,13 @@ static size_t producer_budget_evict(struct store *s, size_t count,
         t->producers = log->producers;
         producer_budget_queue(&tables, t);
     }
-    for (; count > 0 && (excess.entries > 0 || excess.bytes > 0); count--) {
+    for (; count > 0 && (excess.entries > 0 || excess.idle_bytes > 0); count--) {
         size_t freed;
 
         t = container_of(heap_first(&tables), struct budget_table, oldest);
+        if (excess.entries <= 0 && excess.bytes <= 0 &&
+            (t->oldest.at_ms < 0 || s->now.wall_ms - t->oldest.at_ms < PRODUCER_RETRY_MS))
+            break;
         if (*heard_ms < t->oldest.at_ms)
             *heard_ms = t->oldest.at_ms;
         freed = producers_bytes(t->producers);
@@ -57,6 +61,7 @@ static size_t producer_budget_evict(struct store *s, size_t count,
         freed -= producers_bytes(t->producers);
         s->stats.producer_bytes -= freed;
         excess.bytes -= (int64_t)freed;
+        excess.idle_bytes -= (int64_t)freed;
         excess.entries--;
         evicted += freed > 0;
         producer_budget_queue(&tables, t);
@@ -82,15 +87,26 @@ void producer_budget_tick(struct store *s)
         s->stats.producer_bytes += producers_bytes(log->producers);
         s->aborted_transactions += transactions_aborted_count(log_transactions(log), 0);
     }
-    if (count <= max && s->stats.producer_bytes <= bytes_max)
+    if (count <= max && s->stats.producer_bytes <= bytes_max / 8 * 5)
         return;
     evicted = producer_budget_evict(
         s, count,
         (struct budget_excess){(int64_t)count - (int64_t)max,
-                               (int64_t)s->stats.producer_bytes - (int64_t)bytes_max},
+                               (int64_t)s->stats.producer_bytes - (int64_t)bytes_max,
+                               (int64_t)s->stats.producer_bytes -
+                                   (int64_t)(bytes_max / 8 * 5)},
         &heard_ms);
     if (s->options.on_producers_evicted != NULL && evicted > 0)
         s->options.on_producers_evicted(
             s->options.ctx, evicted, count - evicted,
             heard_ms < 0 || heard_ms > s->now.wall_ms ? 0 : s->now.wall_ms - heard_ms);
+}
+
+bool store_admit_single_use(struct store *s)
+{
+    if (s->options.producer_bytes > 0 &&
+        s->stats.producer_bytes > s->options.producer_bytes / 4 * 3)
+        return false;
+    s->stats.producer_bytes += PRODUCER_SINGLE_USE_BYTES; /* until the next tick counts */
+    return true;
 }

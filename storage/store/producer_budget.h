@@ -9,5 +9,6 @@
 
 /* Once per tick: while the store's logs have more entries than its part, or they
  * take more than store_options.producer_bytes, evicts the one that was silent for
- * longest. Tells store_options.on_producers_evicted. */
+ * longest. From 5/8 of those bytes on, it evicts entries that are older than
+ * PRODUCER_RETRY_MS. Tells store_options.on_producers_evicted. */
 void producer_budget_tick(struct store *s);

@@ -160,6 +160,9 @@ struct store_fill {
     uint64_t memory, small_memory, follower_memory;
 };
 struct store_fill store_fill(const struct store *s);
+/* Whether a leader may append the batch of a new single-use producer. They are refused
+ * before producer_bytes would evict an entry whose producer may still retry. */
+bool store_admit_single_use(struct store *s);
 
 /* End of a loop turn: start the group commit and the write-behind. */
 void store_turn_end(struct store *s);

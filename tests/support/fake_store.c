@@ -340,6 +340,11 @@ struct store_fill store_fill(const struct store *s)
                                .follower_memory = UINT64_MAX};
 }
 
+bool store_admit_single_use(struct store *s)
+{
+    return !s->disk->media->mood.has_many_producers;
+}
+
 bool store_has_backlog(const struct store *s)
 {
     return false;

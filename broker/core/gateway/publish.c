@@ -59,7 +59,9 @@ static void publish_note_error(struct publish *p, struct publish_batch *b,
         message = NULL;
     }
     b->status = status;
-    b->is_settled = !gateway_may_retry(p->call, status, p->deadline_ms);
+    /* Memory for idempotency keys stays short for minutes. */
+    b->is_settled = (status == STATUS_THROTTLED && p->identity != NULL) ||
+                    !gateway_may_retry(p->call, status, p->deadline_ms);
     if (b->is_settled)
         b->message = gateway_format(
             p->call, "%s/%d: %s", p->topic, b->partition,

@@ -160,8 +160,11 @@ static void pressure_watch_memory(struct node *n)
         problem_begin(n, PROBLEM_MEMORY_FULL, "",
                       "the limit is %" PRIu64 " MiB, and new %s are refused",
                       memory_budget_plan(b)->limit >> 20,
-                      refuses_clients ? "connections"
-                                      : "offsets, transactional ids and topics");
+                      refuses_clients                           ? "connections"
+                      : memory_budget_admits_groups(b, 0, true) ? "topics"
+                      : memory_budget_admits_groups(b, 0, false)
+                          ? "offsets, transactional ids and topics"
+                          : "group members, offsets, transactional ids and topics");
 }
 
 void node_watch_disk(struct node *n, const struct store_stats *now)

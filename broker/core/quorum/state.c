@@ -139,7 +139,7 @@ const struct machine_verbs quorum_machine_verbs = {
     .report = quorum_on_report,
 };
 
-enum { RECORD_MEMORY_BYTES = 512 }; /* that a partition takes at least */
+enum { RECORD_MEMORY_BYTES = 6144 }; /* a partition, on a broker that has a replica */
 
 /* What the controller decides about brokers and leaders is never refused: the cluster
  * would stop working. */

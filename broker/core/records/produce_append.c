@@ -13,6 +13,7 @@
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mark.h"
+#include "storage/segment/producers.h"
 
 /* The broker's clock instead of the producer's: the attribute says so, the checksum
  * covers it. */
@@ -225,6 +226,9 @@ static enum status append(struct node *n, struct produce_group *g,
     if (!st)
         st = is_restore ? restore_check_offset(part, log_end(p->log), &next)
                         : check_order(n, p, &part->head, &part->base_offset, &next);
+    if (!st && !is_restore && part->head.producer_id >= PRODUCER_SINGLE_USE &&
+        !store_admit_single_use(n->store))
+        st = STATUS_THROTTLED;
     /* Sent once more: it is answered as the first one was, or would have been. */
     if (st && st != STATUS_DUPLICATE_SEQUENCE)
         return st;

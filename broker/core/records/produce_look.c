@@ -57,6 +57,22 @@ static void set_verified(struct produce_part *part, enum status status)
     part->is_verified = true;
 }
 
+/* Compaction and Snappy need memory for all that a batch decompresses to. */
+static size_t produce_records_max(const struct node *n, const struct topic *topic,
+                                  const struct batch *b)
+{
+    const bool is_compacted =
+        topic_value(topic, &n->o.config->topic_defaults, TOPIC_KEY_CLEANUP_POLICY) &
+        CLEANUP_COMPACT;
+    const size_t most = is_compacted ? COMPACT_RECORDS_MAX : RECORDS_MAX;
+    const uint64_t by_memory = memory_budget_plan(n->o.memory)->batch_max;
+
+    return (is_compacted || (b->attributes & BATCH_CODEC_MASK) == CODEC_SNAPPY) &&
+                   by_memory < most
+               ? by_memory
+               : most;
+}
+
 /* Are there records to unfold? */
 static bool open_batch(const struct node *n, struct produce_part *part, struct survey *s)
 {
@@ -70,12 +86,7 @@ static bool open_batch(const struct node *n, struct produce_part *part, struct s
              ? restore_verify_header(data, &part->head)
              : batch_verify_records(data, &part->head, &part->records);
     if (!st)
-        st = survey_begin(
-            s, data,
-            topic_value(topic, &n->o.config->topic_defaults, TOPIC_KEY_CLEANUP_POLICY) &
-                    CLEANUP_COMPACT
-                ? COMPACT_RECORDS_MAX
-                : RECORDS_MAX);
+        st = survey_begin(s, data, produce_records_max(n, topic, &part->head));
     if (st)
         set_verified(part, st);
     return st == STATUS_OK;

@@ -408,10 +408,12 @@ static void reading_fail(struct reading *r, const struct reading_partition *p,
                              most < DECOMPRESSED_BYTES_MAX
                                  ? ", which is all that memory.limit allows"
                                  : "");
-    const struct rest_error e = rest_error_of(
+    struct rest_error e = rest_error_of(
         status, gateway_format(g, "%s/%d at offset %" PRId64 ": %s", r->call->names[0],
                                p->partition, p->at.offset, why));
 
+    if (status == STATUS_MESSAGE_TOO_LARGE)
+        e.hint = "read it with 'leat consume' or a Kafka client";
     r->mode->fail(r, &e);
 }
 

@@ -183,7 +183,8 @@ static bool intake_needs_overdraft(const struct intake *i, const struct claim *c
 static bool intake_permits(const struct intake *i, const struct claim *c)
 {
     if (i->is_exhausted)
-        return c->seat->is_broker;
+        return c->seat->is_broker ||
+               (stays_small(c) && !c->is_fetch && i->small < i->reserve / 2);
     if (i->overdrawn == c->seat)
         return !c->by_peer || c->again || c->bytes <= SEAT_SMALL;
     return !intake_needs_overdraft(i, c) ||
@@ -458,6 +459,16 @@ struct claim *intake_next(struct intake *i, int64_t now_ms)
 bool intake_is_short(const struct intake *i)
 {
     return !TAILQ_EMPTY(&i->waiting);
+}
+
+bool intake_wants_overdraft(const struct intake *i)
+{
+    const struct claim *c;
+
+    TAILQ_FOREACH (c, &i->waiting, link)
+        if (c->seat != i->overdrawn && intake_needs_overdraft(i, c))
+            return true;
+    return false;
 }
 
 bool intake_has_news(const struct intake *i)

@@ -32,7 +32,8 @@
  * - The limit can fall below what waiting requests hold already. Then producers still
  * have `reserve`, and known readers their half. Fetches that wait for memory in such
  * numbers that they keep small requests out are given 0 bytes after a while.
- * - While the process is out of memory nothing is given, except to other brokers.
+ * - While the process is out of memory only other brokers are served, and a few small
+ * requests, which may free memory.
  * - Other brokers, and those who still say who they are, never wait: what fills the
  * memory may be waiting for them.
  *
@@ -152,7 +153,8 @@ void intake_drop(struct intake *i, struct claim *c);
 struct claim *intake_next(struct intake *i, int64_t now_ms);
 /* Somebody waits, and intake_next may know more than last time. */
 bool intake_has_news(const struct intake *i);
-bool intake_is_short(const struct intake *i); /* somebody waits */
+bool intake_is_short(const struct intake *i);        /* somebody waits */
+bool intake_wants_overdraft(const struct intake *i); /* somebody waits for it */
 
 /* Pure: since when a peer has kept us waiting, which was `since_ms` before it moved these
  * bytes. Whoever is as quick as `per_ms` owes nothing; a byte now and then buys no time.

@@ -32,6 +32,7 @@ struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t ho
                             .pool = pool,
                             .request_max = limit / 8,
                             .body_max = limit / 32,
+                            .batch_max = limit / 16,
                             .socket = limit / 4096,
                             .state_max = pool / 2,
                             .hot = memory_larger(share / 16, buffer),
@@ -68,6 +69,7 @@ const struct memory_plan *memory_budget_plan(const struct memory_budget *b)
 {
     static const struct memory_plan unlimited = {.request_max = INT64_MAX,
                                                  .body_max = INT64_MAX,
+                                                 .batch_max = INT64_MAX,
                                                  .socket = INT64_MAX,
                                                  .large_request = INT64_MAX,
                                                  .cache = INT64_MAX};
@@ -140,14 +142,18 @@ bool memory_budget_admits_state(const struct memory_budget *b, uint64_t bytes)
     return b == NULL || memory_of_stored_state(b) + bytes <= b->plan.state_max / 4 * 3;
 }
 
-bool memory_budget_admits_members(const struct memory_budget *b)
+/* Partitions that were created under a higher limit must not stop all consumers. */
+bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
+                                 bool is_stored)
 {
-    return b == NULL || memory_of_stored_state(b) <= b->plan.state_max;
-}
-
-static uint64_t memory_for_clients(const struct memory_budget *b)
-{
-    return memory_minus(b->plan.state_max, memory_of_stored_state(b));
+    if (b == NULL)
+        return true;
+    if (memory_budget_part(b, MEMORY_GROUPS) + bytes <=
+            b->plan.state_max / (is_stored ? 8 : 4) &&
+        atomic_load_explicit(&b->used, memory_order_relaxed) <= b->plan.limit / 4 * 3)
+        return true;
+    return is_stored ? memory_budget_admits_state(b, bytes)
+                     : memory_of_stored_state(b) <= b->plan.state_max;
 }
 
 static uint64_t memory_ceiling(const struct memory_budget *b)
@@ -167,23 +173,11 @@ static uint64_t memory_unpromised(const struct memory_budget *b)
 
 /* Some are always admitted, or data that was stored under a higher limit would lock the
  * operator out. Requests give their memory back only after a while. */
-static bool memory_has_room_for_clients(const struct memory_budget *b, uint64_t extra)
-{
-    const uint64_t clients = memory_minus(memory_of_clients(b), extra);
-
-    return clients < b->plan.state_max / 4 ||
-           (clients < memory_for_clients(b) &&
-            memory_unpromised(b) + extra > b->plan.limit / 16);
-}
-
 bool memory_budget_admits_client(const struct memory_budget *b)
 {
-    return b == NULL || memory_has_room_for_clients(b, 0);
-}
-
-bool memory_budget_admits_socket(const struct memory_budget *b)
-{
-    return b == NULL || memory_has_room_for_clients(b, b->plan.state_max / 8);
+    return b == NULL || memory_of_clients(b) < b->plan.state_max / 4 ||
+           (memory_of_clients(b) + memory_of_stored_state(b) < b->plan.state_max &&
+            memory_unpromised(b) > b->plan.limit / 16);
 }
 
 bool memory_budget_admits_handshake(const struct memory_budget *b)

@@ -35,6 +35,7 @@ struct memory_plan {
     uint64_t limit, pool;
     uint64_t request_max; /* one request of a client, or what it is decoded into */
     uint64_t body_max;    /* an HTTP body, or a batch that is decompressed for HTTP */
+    uint64_t batch_max;   /* a produced batch that has to be decompressed whole */
     uint64_t socket; /* what the kernel may buffer for a connection, in each direction */
     uint64_t state_max; /* the parts from MEMORY_CONNECTIONS on, together */
     /* For each shard: */
@@ -55,7 +56,9 @@ struct memory_budget {
     _Atomic uint64_t (*reported)[MEMORY_PARTS]; /* by shard */
     _Atomic uint64_t parts[MEMORY_PARTS];       /* as of the last update, */
     _Atomic uint64_t used;                      /* and what of them is really in memory */
-    atomic_bool overdraft;                      /* a shard has it */
+    _Atomic int64_t
+        overdraft_wanted_ms; /* when a shard last found a request waiting for it */
+    atomic_bool overdraft;   /* a shard has it */
 };
 
 void memory_budget_init(struct memory_budget *b, struct memory_plan plan,
@@ -79,15 +82,14 @@ uint64_t memory_budget_part(const struct memory_budget *b, enum memory_part part
 
 /* What each shard may take for requests. */
 uint64_t memory_budget_for_requests(const struct memory_budget *b);
-/* Whether `bytes` more of offsets, transactional ids or metadata may be stored. That
- * leaves a quarter of state_max for clients. */
+/* Whether `bytes` more of metadata may be stored. That leaves a quarter of state_max for
+ * clients. */
 bool memory_budget_admits_state(const struct memory_budget *b, uint64_t bytes);
-/* The same for members of groups and pending offsets, which may use that quarter. */
-bool memory_budget_admits_members(const struct memory_budget *b);
+/* The same for offsets and transactional ids (`is_stored`), or for members and pending
+ * offsets, which may use that quarter. */
+bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
+                                 bool is_stored);
 bool memory_budget_admits_client(const struct memory_budget *b);
-/* Whether there is memory for another socket, to tell its client that it is refused, or
- * to find that it is a broker. */
-bool memory_budget_admits_socket(const struct memory_budget *b);
 /* Sockets that wait for their handshakes cannot keep all handshakes out. */
 bool memory_budget_admits_handshake(const struct memory_budget *b);
 /* The process is about to reach the limit. */

@@ -63,7 +63,8 @@ void transaction_start_init(struct operation *op)
                          "transaction.timeout.ms must be 1 to %" PRId64
                          " (the broker's transaction.max.timeout.ms)",
                          max_ms);
-    } else if (s.producer.id == 0 && !memory_budget_admits_state(tc->node->o.memory, 0)) {
+    } else if (s.producer.id == 0 &&
+               !memory_budget_admits_groups(tc->node->o.memory, 0, true)) {
         operation_refuse(op, STATUS_COORDINATOR_LOADING,
                          "no new transactional id: " MEMORY_REFUSAL);
     } else if (s.producer.id == 0 && !transaction_admit_id(tc)) {

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 enum {
-    RECEIVE_BYTES_MIN = 64 * 1024, /* which the kernel doubles, to its own default */
+    SEGMENT_BYTES = 64 * 1024,     /* the largest that TCP queues */
     SOCKET_LIMIT_MAX = 256 * 1024, /* with more memory the kernel sizes the buffers */
 };
 
@@ -148,8 +148,9 @@ int64_t listener_clients_max(const struct config *c, bool brokers)
 static void listener_limit_buffers(const struct listener *l, int fd)
 {
     const uint64_t bytes = memory_budget_plan(l->o.memory)->socket;
-    const int unsent = (int)bytes,
-              received = (int)(bytes > RECEIVE_BYTES_MIN ? bytes : RECEIVE_BYTES_MIN);
+    const int received = (int)(bytes > SEGMENT_BYTES ? bytes : SEGMENT_BYTES);
+    /* Below two segments, a corked one would keep the socket unwritable for 200 ms. */
+    const int unsent = 2 * received;
 
     if (bytes > SOCKET_LIMIT_MAX)
         return;
@@ -160,20 +161,16 @@ static void listener_limit_buffers(const struct listener *l, int fd)
 /* Closed again at once if there are too many. */
 static bool is_welcome(struct listener *l, int fd, const char *host)
 {
-    bool has_memory;
     int64_t max;
 
     if (l->o.config == NULL)
         return true;
     max = config_number(l->o.config, CONFIG_CONNECTIONS_MAX);
-    has_memory = memory_budget_admits_socket(l->o.memory);
-    if (atomic_fetch_add(l->o.total, 1) < max + l->o.reserve && has_memory)
+    if (atomic_fetch_add(l->o.total, 1) < max + l->o.reserve)
         return true;
     atomic_fetch_sub(l->o.total, 1);
     metric_add(l->o.metrics, METRIC_CONNECTIONS_REFUSED, 1);
-    SAY(WARN, "connection.limit",
-        has_memory ? "connection refused: connections.max is reached"
-                   : "connection refused: " MEMORY_REFUSAL,
+    SAY(WARN, "connection.limit", "connection refused: connections.max is reached",
         TEXT("peer", host), NUM("max", max));
     close(fd);
     return false;

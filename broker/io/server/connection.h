@@ -97,8 +97,9 @@ struct connections {
     size_t spare_used;
     size_t frame_max, connection_max; /* bytes */
     struct memory_budget *memory;     /* of o.budget, or NULL */
-    int64_t shed_ms;       /* when connections were last closed for their memory */
-    int64_t had_memory_ms; /* when the budget last was not exhausted */
+    int64_t shed_ms;         /* when connections were last closed for their memory */
+    size_t surplus_accepted; /* connections beyond the budget, ever */
+    int64_t had_memory_ms;   /* when the budget last was not exhausted */
     struct intake intake;
     struct seat strays; /* chunks of which little is needed, and of that nobody's */
     int64_t short_ms;   /* when somebody last waited long for memory; 0: nobody */

@@ -91,8 +91,7 @@ void connections_add(struct connections *s, int fd, const char *host,
         atomic_fetch_sub(s->o.total, 1);
         return;
     }
-    connection_new(s, fd, host, door)->is_beyond_budget =
-        !memory_budget_admits_client(s->memory);
+    overload_admit(connection_new(s, fd, host, door));
     metric_add(s->o.metrics, METRIC_CONNECTIONS_TOTAL, 1);
 }
 
@@ -310,6 +309,12 @@ static void sweep_one(struct connection *c, struct instant now, int64_t idle_ms)
     }
     if (has_left(c)) {
         connection_abort(c, NULL);
+        return;
+    }
+    if (overload_blocks_large_requests(c)) {
+        connection_abort(
+            c,
+            "the client has stopped in a large request, and others wait for its memory");
         return;
     }
     overload_notice_gone(c);

@@ -8,7 +8,10 @@
 #include <poll.h>
 #include <sys/ioctl.h>
 
-enum { SHED_PART = 8 }; /* of the clients whose input waits, at a time */
+enum {
+    SHED_PART = 8,      /* of the clients whose input waits, at a time */
+    SURPLUS_KEPT = 128, /* connections beyond the budget; up to twice as many */
+};
 
 /* A small request that waits at the node keeps the whole chunk alive in which it came. */
 static void overload_count_strays(struct connections *s)
@@ -73,6 +76,8 @@ void overload_shed(struct connections *s)
         return;
     s->shed_ms = s->now.mono_ms;
     surplus = overload_count_surplus(s);
+    if (intake_wants_overdraft(&s->intake))
+        atomic_store(&s->memory->overdraft_wanted_ms, s->now.mono_ms);
     for (c = TAILQ_LAST(&s->all, connection_list); c != NULL; c = previous) {
         previous = TAILQ_PREV(c, connection_list, all_link);
         if (c->peer >= 0 || c->state == CONNECTION_GONE)
@@ -85,6 +90,33 @@ void overload_shed(struct connections *s)
             surplus--;
         }
     }
+}
+
+void overload_admit(struct connection *c)
+{
+    struct connections *s = c->set;
+    struct connection *previous;
+    size_t kept = 0;
+
+    c->is_beyond_budget = !memory_budget_admits_client(s->memory);
+    if (!c->is_beyond_budget || ++s->surplus_accepted % SURPLUS_KEPT != 0)
+        return;
+    for (; c != NULL; c = previous) {
+        previous = TAILQ_PREV(c, connection_list, all_link);
+        if (c->is_beyond_budget && c->peer < 0 && c->state != CONNECTION_GONE &&
+            ++kept > SURPLUS_KEPT)
+            connection_abort(c, MEMORY_REFUSAL);
+    }
+}
+
+bool overload_blocks_large_requests(const struct connection *c)
+{
+    const struct connections *s = c->set;
+
+    return s->intake.overdrawn == &c->seat && c->frame_ms > 0 && !c->is_paused &&
+           s->now.mono_ms - c->traffic_ms >= 2 * (int64_t)OVERLOAD_STALL_MS &&
+           s->now.mono_ms - atomic_load(&s->memory->overdraft_wanted_ms) <
+               OVERLOAD_STALL_MS;
 }
 
 bool overload_has_closed(const struct connection *c)

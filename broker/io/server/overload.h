@@ -23,6 +23,10 @@ void overload_follow_budget(struct connections *s, int64_t now_ms);
  * While the process is out of memory, also the newest of those whose input waits. */
 void overload_shed(struct connections *s);
 
+/* A connection has been accepted. Beyond the budget it is kept to tell its client why it
+ * is refused, or to find that it is a broker; only the newest of those are. */
+void overload_admit(struct connection *c);
+
 /* Whether the client has closed the connection, read or not. */
 bool overload_has_closed(const struct connection *c);
 /* Its handshake or login has waited for its turn since `queued_ms`, which is not counted
@@ -30,3 +34,6 @@ bool overload_has_closed(const struct connection *c);
 bool overload_end_queue_wait(struct connection *c);
 /* Once a second: its requests are abandoned if it was closed at the last time, too. */
 void overload_notice_gone(struct connection *c);
+/* Once a second: whether it has stopped in the middle of the one large request that the
+ * broker reads at a time, while another waits. */
+bool overload_blocks_large_requests(const struct connection *c);

@@ -4,7 +4,7 @@
 import resource
 
 import leat_swarm
-from leat_gateway import MQTT, Api
+from leat_gateway import MQTT, Api, connect
 from leat_swarm import Swarm, produce_once
 from leat_system import Broker, SystemTest, main, until
 
@@ -60,6 +60,28 @@ class Budget(SystemTest):
                 self.api.ok("POST", RECORDS, b"from an established client")
             until(lambda: part(self.node, "connections") < MIB)
         self.assertIn("memory.limit", self.node.log())
+
+    def test_a_client_that_stops_in_a_large_request_makes_way(self):
+        self.start("32MiB")
+        protocol = leat_swarm.Kafka(self.node)
+        stopped = connect(self, protocol.address)
+        stopped.sendall(protocol.write_request(3_900_000, 0)[:3_000_000])
+        with Swarm(protocol, 1, leat_swarm.produce, 3_900_000, 1) as swarm:
+            until(lambda: swarm.counts.stored)
+        self.assertIn("stopped in a large request", self.node.log())
+
+    def test_partitions_that_do_not_fit_are_refused(self):
+        self.start("32MiB")
+        answer = self.node.leat("topic", "create", "wide", "-p", "2000", "--timeout", "3s")
+        self.assertIn("memory.limit", answer.stderr)
+
+    def test_a_compacted_topic_refuses_a_batch_that_it_could_not_compact(self):
+        self.start("32MiB")
+        self.api.create("compacted", config={"cleanup.policy": "compact"})
+        for topic, status in ("t", 0), ("compacted", 1):
+            answer = self.node.leat("produce", topic, "--key", "k", "-X", "compression.type=zstd",
+                                    input="x" * 3_000_000)
+            self.assertEqual(answer.returncode, status, answer.stderr)
 
     def test_groups_stop_growing_and_go_on_committing(self):
         self.start("32MiB")

@@ -39,9 +39,8 @@ bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth g
     if (st)
         operation_refuse(op, st == STATUS_AGAIN ? STATUS_COORDINATOR_LOADING : st, "%s",
                          why);
-    else if (growth == GROWTH_STORED
-                 ? !memory_budget_admits_state(c->o.memory, bytes)
-                 : growth == GROWTH_MEMBERS && !memory_budget_admits_members(c->o.memory))
+    else if (growth != GROWTH_NONE &&
+             !memory_budget_admits_groups(c->o.memory, bytes, growth == GROWTH_STORED))
         operation_refuse(op, STATUS_COORDINATOR_LOADING,
                          "groups cannot grow: " MEMORY_REFUSAL);
     else

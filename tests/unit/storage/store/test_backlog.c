@@ -97,6 +97,28 @@ START_TEST(segments_that_lag_behind_the_journal_are_a_backlog)
 }
 END_TEST
 
+START_TEST(appends_wait_for_the_segments_at_batch_bytes)
+{
+    begin(_i == 1);
+    scene.options.hot_bytes = MIB;
+    scene.options.batch_bytes = 8L * MIB;
+    scene_restart(&scene);
+    simdisk_hold(scene.sim, DISK_WRITE, PATH_LOGS, 1000);
+    for (int batches = 0; store_fill(scene.store).memory > 0; batches++) {
+        ck_assert_int_le(batches, 8 * MIB / BATCH);
+        append_and_write();
+    }
+    ck_assert_uint_gt(store_fill(scene.store).follower_memory, 0);
+    simdisk_release(scene.sim);
+    do
+        scene_turn(&scene);
+    while (simdisk_pending(scene.sim) > 0);
+    ck_assert_uint_gt(store_fill(scene.store).memory, 0);
+    scene_verify(&scene, BULK);
+    scene_end(&scene);
+}
+END_TEST
+
 /* A larger write would delay the journal's writes for longer. */
 START_TEST(a_log_is_written_once_it_has_128_kib)
 {
@@ -151,4 +173,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_small_batch_does_not_keep_later_ones_in_memory, 0, 2);
     tcase_add_loop_test(tc, bytes_that_wait_to_become_durable_are_a_backlog, 0, 2);
     tcase_add_test(tc, segments_that_lag_behind_the_journal_are_a_backlog);
+    tcase_add_loop_test(tc, appends_wait_for_the_segments_at_batch_bytes, 0, 2);
 }

@@ -78,6 +78,34 @@ START_TEST(the_longest_silent_of_all_logs_are_evicted)
 }
 END_TEST
 
+START_TEST(keys_are_refused_before_young_entries_are_evicted)
+{
+    int64_t admitted = 0;
+
+    scene_begin(&s, 1);
+    s.options.producer_bytes = 80 * (uint64_t)PRODUCER_SINGLE_USE_BYTES;
+    s.options.on_producers_evicted = on_evicted;
+    scene_restart(&s);
+    evicted = 0;
+    while (store_admit_single_use(s.store))
+        ck_assert(!produce_first(scene_log(&s, 0), PRODUCER_SINGLE_USE + admitted++));
+    pass_second();
+    ck_assert_int_eq(admitted, 61);
+    ck_assert_uint_eq(evicted, 0);
+    ck_assert(!store_admit_single_use(s.store));
+    s.now.wall_ms += PRODUCER_RETRY_MS;
+    pass_second();
+    ck_assert_uint_eq(evicted, 11);
+    ck_assert(store_admit_single_use(s.store));
+    for (int64_t id = 0; id < 30; id++)
+        ck_assert(!produce_first(scene_log(&s, 1), id));
+    pass_second();
+    ck_assert_uint_eq(log_producer_count(scene_log(&s, 0)), 0);
+    ck_assert_uint_eq(log_producer_count(scene_log(&s, 1)), 20);
+    scene_end(&s);
+}
+END_TEST
+
 /* Bytes of all checkpoints while 100 new producers a second write once each. */
 static uint64_t checkpoint_bytes_for(int64_t producers)
 {
@@ -116,5 +144,6 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, the_longest_silent_of_all_logs_are_evicted);
+    tcase_add_test(tc, keys_are_refused_before_young_entries_are_evicted);
     tcase_add_test(tc, checkpoints_cost_in_proportion_to_the_producers);
 }

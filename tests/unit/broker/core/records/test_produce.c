@@ -9,6 +9,7 @@
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/crc32c.h"
+#include "storage/segment/producers.h"
 #include "tests/unit/broker/core/asks.h"
 #include "tests/support/suite.h"
 
@@ -309,6 +310,22 @@ START_TEST(a_batch_sent_twice_is_stored_once)
                      "produce#5: topics={name='t' partitions={base_offset=2}}\n"
                      "produce#6: topics={name='t' partitions={base_offset=4}}\n");
     ck_assert_uint_eq(metric_get(fake_wire_metrics(w, 0), METRIC_BATCHES_IN), 3);
+}
+END_TEST
+
+START_TEST(only_new_idempotency_keys_are_refused_for_memory)
+{
+    send_as(PRODUCER_SINGLE_USE, 0);
+    fake_wire_run(w);
+    mood()->has_many_producers = true;
+    send_as(PRODUCER_SINGLE_USE, 0);
+    send(0);
+    fake_wire_run(w);
+    ck_assert_ptr_null(strstr(fake_wire_said(w), "error"));
+    send_as(PRODUCER_SINGLE_USE + 1, 0);
+    fake_wire_run(w);
+    ASSERT_CONTAINS(fake_wire_said(w), "error");
+    ck_assert_uint_eq(metric_get(fake_wire_metrics(w, 0), METRIC_BATCHES_IN), 2);
 }
 END_TEST
 
@@ -690,6 +707,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, wrong_topic_id_is_refused);
     tcase_add_test(tc, broker_chooses_partitions_of_plain_records);
     tcase_add_test(tc, a_batch_sent_twice_is_stored_once);
+    tcase_add_test(tc, only_new_idempotency_keys_are_refused_for_memory);
     tcase_add_test(tc, a_batch_sent_twice_is_answered_when_the_first_is_safe);
     tcase_add_test(tc, a_stranger_goes_on_where_it_was);
     tcase_add_test(tc, nothing_overtakes_a_refused_batch);

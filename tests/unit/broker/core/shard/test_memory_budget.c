@@ -60,16 +60,14 @@ START_TEST(requests_get_what_the_other_parts_leave)
 }
 END_TEST
 
-START_TEST(clients_are_refused_before_sockets)
+START_TEST(sockets_do_not_keep_all_handshakes_out)
 {
     report(MEMORY_CONNECTIONS, 39);
     ck_assert(memory_budget_admits_client(&budget));
     report(MEMORY_CONNECTIONS, 40);
     ck_assert(!memory_budget_admits_client(&budget));
-    ck_assert(memory_budget_admits_socket(&budget));
     ck_assert(memory_budget_admits_handshake(&budget));
     report(MEMORY_TLS, 5);
-    ck_assert(!memory_budget_admits_socket(&budget));
     ck_assert(!memory_budget_admits_handshake(&budget));
 }
 END_TEST
@@ -93,10 +91,15 @@ START_TEST(stored_state_never_locks_the_operator_out)
     report(MEMORY_GROUPS, 30);
     ck_assert(memory_budget_admits_state(&budget, 0));
     ck_assert(!memory_budget_admits_state(&budget, 1));
-    ck_assert(memory_budget_admits_members(&budget));
+    ck_assert(!memory_budget_admits_groups(&budget, 1, true));
+    ck_assert(memory_budget_admits_groups(&budget, 1, false));
     report(MEMORY_GROUPS, 90);
-    ck_assert(!memory_budget_admits_members(&budget));
+    ck_assert(!memory_budget_admits_groups(&budget, 0, false));
     ck_assert(memory_budget_admits_client(&budget));
+    report(MEMORY_GROUPS, 1);
+    memory_budget_update(&budget, (struct memory_sample){.process = 90 * MIB});
+    ck_assert(!memory_budget_admits_state(&budget, 0));
+    ck_assert(memory_budget_admits_groups(&budget, 0, true));
 }
 END_TEST
 
@@ -126,6 +129,7 @@ START_TEST(a_broker_reads_one_large_request_at_a_time)
     ck_assert(sends(&shards[0], &first, 3 * MIB, 0));
     ck_assert(!sends(&shards[1], &second, 3 * MIB, 0));
     ck_assert_ptr_null(intake_next(&shards[1], CLAIM_LOOK_MS));
+    ck_assert(intake_wants_overdraft(&shards[1]) && !intake_wants_overdraft(&shards[0]));
     intake_drop(&shards[0], &first.claim);
     shards[1].overdraft_max = 3 * MIB - 1;
     ck_assert_ptr_null(intake_next(&shards[1], 2 * (int64_t)CLAIM_LOOK_MS));
@@ -134,13 +138,15 @@ START_TEST(a_broker_reads_one_large_request_at_a_time)
 }
 END_TEST
 
-START_TEST(only_brokers_are_read_while_memory_is_exhausted)
+START_TEST(exhaustion_admits_only_brokers_and_small_requests)
 {
-    struct client client = {0}, broker = {.seat = {.first = true, .is_broker = true}};
+    struct client client = {0}, operator= {0},
+                  broker = {.seat = {.first = true, .is_broker = true}};
 
     intake_set_limit(&shards[0], 8 * MIB, true);
-    ck_assert(!sends(&shards[0], &client, 100, 0));
-    ck_assert(sends(&shards[0], &broker, 100, 0));
+    ck_assert(!sends(&shards[0], &client, MIB, 0));
+    ck_assert(sends(&shards[0], &broker, MIB, 0));
+    ck_assert(sends(&shards[0], &operator, 100, 0));
     ck_assert_ptr_null(intake_next(&shards[0], 1));
     intake_set_limit(&shards[0], 8 * MIB, false);
     ck_assert_ptr_eq(intake_next(&shards[0], 2), &client.claim);
@@ -200,11 +206,11 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, what_no_part_reports_is_other);
     tcase_add_test(tc, requests_get_what_the_other_parts_leave);
-    tcase_add_test(tc, clients_are_refused_before_sockets);
+    tcase_add_test(tc, sockets_do_not_keep_all_handshakes_out);
     tcase_add_test(tc, requests_keep_out_only_a_crowd);
     tcase_add_test(tc, stored_state_never_locks_the_operator_out);
     tcase_add_test(tc, a_broker_reads_one_large_request_at_a_time);
-    tcase_add_test(tc, only_brokers_are_read_while_memory_is_exhausted);
+    tcase_add_test(tc, exhaustion_admits_only_brokers_and_small_requests);
     tcase_add_test(tc, new_readers_leave_room_for_known_ones_and_producers);
     tcase_add_test(tc, fetches_that_keep_small_requests_out_get_nothing);
     tcase_add_test(tc, stopped_senders_pass_a_lowered_limit_slowly);

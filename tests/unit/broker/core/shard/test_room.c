@@ -168,6 +168,24 @@ START_TEST(clients_without_records_are_forgotten)
 }
 END_TEST
 
+START_TEST(without_memory_small_requests_go_first_and_large_ones_in_order)
+{
+    struct room_wait first = {.client = bytes_of("a"), .bytes = 100000};
+    struct room_wait second = {.client = bytes_of("b"), .bytes = 100000};
+    struct room_wait small = {.client = bytes_of("c"), .bytes = 10};
+
+    room_look(&t.room, (struct room_state){.free = UINT32_MAX, .small_memory = 1});
+    ck_assert(!room_enter(&t.room, &first));
+    ck_assert(room_enter(&t.room, &small));
+    ck_assert_ptr_null(room_next(&t.room));
+    room_look(&t.room, (struct room_state){.free = UINT32_MAX, .memory = 1});
+    ck_assert(!room_enter(&t.room, &second));
+    ck_assert_ptr_eq(room_next(&t.room), &first);
+    ck_assert_ptr_null(room_next(&t.room));
+    room_leave(&t.room, &second);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -177,4 +195,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, clients_take_turns_and_each_keeps_its_order);
     tcase_add_test(tc, who_leaves_makes_way);
     tcase_add_test(tc, clients_without_records_are_forgotten);
+    tcase_add_test(tc, without_memory_small_requests_go_first_and_large_ones_in_order);
 }

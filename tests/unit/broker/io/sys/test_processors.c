@@ -132,7 +132,7 @@ START_TEST(defaults_fit_the_memory)
     ck_assert_int_eq(config_number(&c, CONFIG_HTTP_BODY_BYTES), 4 * mib);
     ck_assert(!config_parse(&c, bytes_of("memory.requests=512MiB\nframe.bytes.max=50MiB"),
                             CONFIG_FROM_FILE, why));
-    ck_assert_uint_eq(budget_fit(&c, 1, 128 * (uint64_t)mib).request_max, 50 * mib);
+    ck_assert_uint_eq(budget_fit(&c, 1, 128 * (uint64_t)mib).request_max, 50 << 20);
     ck_assert_int_eq(config_number(&c, CONFIG_MEMORY_REQUESTS), 512 * mib);
     config_release(&c);
 }
