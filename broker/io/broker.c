@@ -86,8 +86,9 @@ static void tell_ready(struct broker *b)
         endpoint_format(&last->at, mqtt);
     SAY(INFO, "broker.ready", "accepting connections", TEXT("address", address),
         TEXT("http", http), TEXT("mqtt", mqtt), TEXT("data", b->dir.path),
-        NUM("shards", b->count), TEXT("disk", first->disk_kind),
-        TEXT("disk_reason", first->disk_reason),
+        NUM("shards", b->count),
+        NUM("memory_limit", (int64_t)b->budget.memory.plan.limit),
+        TEXT("disk", first->disk_kind), TEXT("disk_reason", first->disk_reason),
         NUM("recovered_frames", first->recovery.frames),
         NUM("recovered_bytes", first->recovery.bytes),
         NUM("torn_journals", first->recovery.torn), NUM("logs", first->recovery.logs),

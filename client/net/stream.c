@@ -468,7 +468,8 @@ static void lose_closed(struct connection *c)
         c->port,
         c->state == CONNECTION_READY || c->preface_in ? ""
         : c->tls == NULL
-            ? " at once: it may require TLS (security.protocol=ssl)"
+            ? " at once: it may require TLS (security.protocol=ssl), or be at "
+              "connections.max or memory.limit"
             : " at once: it may require a certificate (ssl.certificate.location)");
 }
 

@@ -172,7 +172,8 @@ static void http_refuse_malformed(struct connection *c, const char *problem)
 {
     http_refuse_last(c, NULL,
                      &(struct rest_error){400, "MALFORMED_REQUEST", problem,
-                                          "send HTTP/1.1, with a percent-encoded URL"});
+                                          "send HTTP/1.1 as RFC 9112 defines it, with a "
+                                          "Host header and a percent-encoded URL"});
 }
 
 enum head_verdict {

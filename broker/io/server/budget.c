@@ -62,21 +62,19 @@ static bool budget_is_default(const struct config *c, enum config_key key)
     return c->values[key].origin == CONFIG_FROM_DEFAULT;
 }
 
-static void budget_set_default(struct config *c, enum config_key key, uint64_t bytes)
+static void budget_set_bytes(struct config *c, enum config_key key, uint64_t bytes)
 {
     char text[32], why[160];
 
-    if (!budget_is_default(c, key))
-        return;
     snprintf(text, sizeof text, "%" PRIu64, bytes);
-    CHECK(config_set(c, bytes_of(config_row(key)->name), text, CONFIG_FROM_DEFAULT,
+    CHECK(config_set(c, bytes_of(config_row(key)->name), text, c->values[key].origin,
                      why) == STATUS_OK);
 }
 
 static void budget_lower_default(struct config *c, enum config_key key, uint64_t bytes)
 {
-    if (bytes < (uint64_t)config_number(c, key))
-        budget_set_default(c, key, bytes);
+    if (budget_is_default(c, key) && bytes < (uint64_t)config_number(c, key))
+        budget_set_bytes(c, key, bytes);
 }
 
 struct memory_plan budget_fit(struct config *c, unsigned shards, uint64_t limit)
@@ -89,7 +87,8 @@ struct memory_plan budget_fit(struct config *c, unsigned shards, uint64_t limit)
     const uint64_t frame = (uint64_t)config_number(c, CONFIG_FRAME_BYTES_MAX);
     const uint64_t body = (uint64_t)config_number(c, CONFIG_HTTP_BODY_BYTES);
 
-    budget_set_default(c, CONFIG_MEMORY_LIMIT, limit);
+    if (config_number(c, CONFIG_MEMORY_LIMIT) != (int64_t)limit)
+        budget_set_bytes(c, CONFIG_MEMORY_LIMIT, limit);
     budget_lower_default(c, CONFIG_HOT_BYTES, plan.hot);
     budget_lower_default(c, CONFIG_COMPACT_BYTES, plan.compaction);
     budget_lower_default(c, CONFIG_MEMORY_REQUESTS,

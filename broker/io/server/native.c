@@ -202,7 +202,7 @@ static bool read_head(struct connection *c, struct input in, struct frame *f)
         snprintf(text, sizeof text, "the frame limit is %zu bytes (%s), this one has %u",
                  limit, setting, load_u32(in.data));
         put_error(c, f, st, text);
-        connection_finish(c, "a request is larger than allowed");
+        connection_finish(c, text);
     } else {
         connection_finish(c, "malformed request header");
     }

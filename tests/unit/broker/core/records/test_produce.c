@@ -324,7 +324,7 @@ START_TEST(only_new_idempotency_keys_are_refused_for_memory)
     ck_assert_ptr_null(strstr(fake_wire_said(w), "error"));
     send_as(PRODUCER_SINGLE_USE + 1, 0);
     fake_wire_run(w);
-    ASSERT_CONTAINS(fake_wire_said(w), "error");
+    ck_assert_ptr_nonnull(strstr(fake_wire_said(w), "error"));
     ck_assert_uint_eq(metric_get(fake_wire_metrics(w, 0), METRIC_BATCHES_IN), 2);
 }
 END_TEST
