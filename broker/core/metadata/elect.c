@@ -310,12 +310,14 @@ static bool rules_await_tail(const struct elect_rules *r, int32_t id)
 
 /* `id` is eligible, but may be an old copy. A log that continues its log has everything
  * that it has, so that replica can lead even if it is not eligible. `*wait`: a replica
- * that is up has not been compared yet. */
+ * that is up has not been compared yet, or the best is known to be an old copy and
+ * another may come back. */
 static int32_t draft_choose_continuation(const struct draft *d,
                                          const struct elect_rules *r, int32_t id,
                                          bool *wait)
 {
     const struct replica_tail *best = rules_find_tail(r, id);
+    bool has_absent = false;
 
     for (size_t i = 0; i < d->p.replica_count; i++) {
         const int32_t other = d->p.replicas[i];
@@ -324,12 +326,14 @@ static int32_t draft_choose_continuation(const struct draft *d,
         if (other == r->gone || image_has(r->faulty, r->faulty_count, other))
             continue;
         *wait |= rules_await_tail(r, other);
+        has_absent |= !is_active(r, other);
         if (best == NULL || tail == NULL || !tail_replaces(tail, best, &d->p, r))
             continue;
         *wait |= !is_active(r, other);
         if (is_active(r, other))
             best = tail;
     }
+    *wait |= has_absent && best != NULL && best->is_stale;
     *wait &= r->patient;
     if (best == NULL || best->node_id == id)
         return id;

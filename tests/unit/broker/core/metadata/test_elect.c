@@ -493,6 +493,31 @@ START_TEST(an_old_copy_does_not_end_the_wait_for_an_absent_replica)
 }
 END_TEST
 
+/* Only broker 1 is eligible, and broker 3 is down. With `_i`, broker 1's directory is
+ * known to be an old copy. */
+START_TEST(a_known_old_copy_waits_for_a_replica_that_is_not_eligible)
+{
+    struct elect_rules r;
+    struct draft d;
+
+    begin(1);
+    set_record(0, 1, -1);
+    brokers[2].state = BROKER_FENCED;
+    r = rules();
+    r.patient = true;
+    r.doubts[r.doubt_count++] = (struct doubt){1, 4, 70, true};
+    r.tails[r.tail_count++] =
+        (struct replica_tail){.node_id = 1, .last_epoch = 4, .end = 70, .is_stale = _i};
+    draft_init(&d, &record.p);
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, _i ? -1 : 1);
+
+    r.patient = false;
+    draft_elect(&d, &r);
+    ck_assert_int_eq(d.p.leader, 1);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, nobody_leads_who_lacks_what_was_committed, 0, 10);
@@ -503,5 +528,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, consent_to_loss_costs_nothing_while_somebody_has_all);
     tcase_add_test(tc, who_is_in_doubt_leads_only_if_nothing_better_comes);
     tcase_add_loop_test(tc, an_old_copy_does_not_end_the_wait_for_an_absent_replica, 0,
+                        2);
+    tcase_add_loop_test(tc, a_known_old_copy_waits_for_a_replica_that_is_not_eligible, 0,
                         2);
 }
