@@ -29,6 +29,8 @@ class Selection:
 SLOW = "test_store_crash.c test_compaction_sizes.c test_recovery.c"
 # Tests with real brokers that are too expensive for `ci`; `long` has them.
 SLOW_SYSTEM = "test_syscalls.py test_access_stays.py test_secure_rolling.py test_absent_replica.py"
+# The same under AddressSanitizer.
+SLOW_ASAN = "security/test_tls.py cli/test_verify.py sim/smoke"
 
 QUICK = [Selection("release", "check unit quick", without=SLOW)]
 CI = [
@@ -36,7 +38,7 @@ CI = [
     Selection("release", "sim", without="unit/*"),
     Selection("release", "lint plain cluster clients", without=SLOW_SYSTEM),
     Selection("release", "rare", without="clients/test_*"),
-    Selection("asan", "unit system"),
+    Selection("asan", "unit system", without=SLOW_ASAN),
 ]
 
 SUITES = {
@@ -97,6 +99,7 @@ LANES = {
         Job("history", long_release("test_history.py"), width=1),
         Job("system", Selection("release", "system")),
         Job("slow-system", Selection("release", "cluster clients", SLOW_SYSTEM)),
+        Job("slow-asan", Selection("asan", "unit system", SLOW_ASAN)),
         Job("tsan", SUITES["tsan"][1], width=CORES + 1),
         Job("upgrades", long_release("upgrade/*"), width=2),
         Job("libleat", long_release("system/client/*"), width=2),

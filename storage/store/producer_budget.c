@@ -76,7 +76,7 @@ void producer_budget_tick(struct store *s)
     const size_t max =
         BROKER_ENTRIES_MAX / (s->options.shards > 0 ? s->options.shards : 1);
     const uint64_t bytes_max =
-        s->options.producer_bytes > 0 ? s->options.producer_bytes : INT64_MAX;
+        s->options.producer_bytes > 0 ? s->options.producer_bytes : INT64_MAX / 2;
     const struct log *log;
     size_t count = 0, evicted;
     int64_t heard_ms = -1;
@@ -92,7 +92,7 @@ void producer_budget_tick(struct store *s)
     evicted = producer_budget_evict(
         s, count,
         (struct budget_excess){(int64_t)count - (int64_t)max,
-                               (int64_t)s->stats.producer_bytes - (int64_t)bytes_max,
+                               (int64_t)s->stats.producer_bytes - 2 * (int64_t)bytes_max,
                                (int64_t)s->stats.producer_bytes -
                                    (int64_t)(bytes_max / 8 * 5)},
         &heard_ms);

@@ -7,8 +7,8 @@
 
 #include "storage/store/store.h"
 
-/* Once per tick: while the store's logs have more entries than its part, or they
- * take more than store_options.producer_bytes, evicts the one that was silent for
- * longest. From 5/8 of those bytes on, it evicts entries that are older than
- * PRODUCER_RETRY_MS. Tells store_options.on_producers_evicted. */
+/* Once per tick: while the store's logs have more entries than its part, evicts the one
+ * that was silent for longest. From 5/8 of store_options.producer_bytes on it also evicts
+ * those older than PRODUCER_RETRY_MS, and younger ones only at twice those bytes: a
+ * follower cannot refuse what its leaders admit. Tells on_producers_evicted. */
 void producer_budget_tick(struct store *s);

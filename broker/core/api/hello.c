@@ -34,6 +34,8 @@ void handle_hello(struct node *n, struct request *r)
     a->node_id = n->o.node_id;
     a->software_version = answer_constant(LEAT_VERSION);
     a->frame_bytes_max = (uint32_t)config_number(n->o.config, CONFIG_FRAME_BYTES_MAX);
+    if (a->frame_bytes_max > memory_budget_plan(n->o.memory)->request_max)
+        a->frame_bytes_max = (uint32_t)memory_budget_plan(n->o.memory)->request_max;
     a->batch_bytes_max =
         (uint32_t)topic_batch_bytes_max(&unset, &n->o.config->topic_defaults);
     request_answer(r, &a->base);

@@ -133,7 +133,7 @@ static enum status add_partitions(struct change *c, const struct image *image,
         c->failed = true;
         return STATUS_OK; /* `finished` says it */
     }
-    c->is_optional = c->grows = true;
+    c->is_optional = c->grows = c->adds_partitions = true;
     st = choose(c, image, rules, plan, replicas);
     if (!st && plan->given == NULL)
         placement_spread_over_shards(replicas, from, plan->partitions, plan->replication,

@@ -42,8 +42,9 @@ struct change {
     size_t capacity;
     uint64_t elections, unclean_elections; /* of leaders, for the metrics */
     struct unclean_election *unclean;      /* the latter, newest first */
-    bool is_optional;    /* it has records that a client asked for: they may be refused */
-    bool grows;          /* some of those make the metadata larger */
+    bool is_optional; /* it has records that a client asked for: they may be refused */
+    bool grows;       /* some of those make the metadata larger */
+    bool adds_partitions;
     bool failed;         /* the arena is at its limit */
     char why[256];       /* the sentence that belongs to a refusal */
     struct round *round; /* NULL: it is decided alone */

@@ -157,8 +157,9 @@ enum status quorum_admit_change(struct quorum *q, struct proposal *p)
 
     if (c->count == 0 || !c->is_optional)
         return STATUS_OK;
-    if (c->grows &&
-        !memory_budget_admits_state(q->o.memory, c->count * RECORD_MEMORY_BYTES)) {
+    if (c->adds_partitions
+            ? !memory_budget_admits_state(q->o.memory, c->count * RECORD_MEMORY_BYTES)
+            : c->grows && !memory_budget_admits_settings(q->o.memory)) {
         snprintf(c->why, sizeof c->why, "the metadata cannot grow: " MEMORY_REFUSAL);
         return STATUS_THROTTLED;
     }

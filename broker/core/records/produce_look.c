@@ -24,6 +24,18 @@ enum {
 /* So many clients' batches go on at a time: each may need a window of 128 MiB. */
 THRESHOLD(LOOKS_MAX, 16, 1);
 
+/* Their windows take at most a quarter of the memory limit, but one batch does not hold
+ * up all others. */
+static bool produce_may_look(const struct node *n)
+{
+    const uint64_t batch_max = memory_budget_plan(n->o.memory)->batch_max;
+    const uint64_t window = batch_max < (128 << 20) ? batch_max : 128 << 20;
+    const size_t looks = n->records->looks;
+
+    return looks < LOOKS_MAX &&
+           (looks < 2 || (looks + 1) * n->o.shards * window / 4 <= batch_max);
+}
+
 static bool is_compressed(const struct produce_part *part)
 {
     return part->batch_bytes >= BATCH_HEADER &&
@@ -57,17 +69,18 @@ static void set_verified(struct produce_part *part, enum status status)
     part->is_verified = true;
 }
 
-/* Compaction and Snappy need memory for all that a batch decompresses to. */
+/* Compaction, Snappy and zstd can need memory for all that a batch decompresses to. */
 static size_t produce_records_max(const struct node *n, const struct topic *topic,
                                   const struct batch *b)
 {
     const bool is_compacted =
         topic_value(topic, &n->o.config->topic_defaults, TOPIC_KEY_CLEANUP_POLICY) &
         CLEANUP_COMPACT;
+    const int codec = b->attributes & BATCH_CODEC_MASK;
     const size_t most = is_compacted ? COMPACT_RECORDS_MAX : RECORDS_MAX;
     const uint64_t by_memory = memory_budget_plan(n->o.memory)->batch_max;
 
-    return (is_compacted || (b->attributes & BATCH_CODEC_MASK) == CODEC_SNAPPY) &&
+    return (is_compacted || codec == CODEC_SNAPPY || codec == CODEC_ZSTD) &&
                    by_memory < most
                ? by_memory
                : most;
@@ -85,8 +98,12 @@ static bool open_batch(const struct node *n, struct produce_part *part, struct s
     st = part->group->produce->is_restore
              ? restore_verify_header(data, &part->head)
              : batch_verify_records(data, &part->head, &part->records);
-    if (!st)
-        st = survey_begin(s, data, produce_records_max(n, topic, &part->head));
+    if (!st) {
+        const size_t most = produce_records_max(n, topic, &part->head);
+
+        part->is_limited_by_memory = most == memory_budget_plan(n->o.memory)->batch_max;
+        st = survey_begin(s, data, most);
+    }
     if (st)
         set_verified(part, st);
     return st == STATUS_OK;
@@ -104,9 +121,13 @@ static bool look_into(const struct node *n, struct produce_part *part, struct su
     if (step == SKIM_PAUSE)
         return false;
     part->records = s->found;
-    set_verified(part, step == SKIM_END                     ? STATUS_OK
-                       : s->skim.status == STATUS_NO_MEMORY ? STATUS_NO_MEMORY
-                                                            : STATUS_INVALID_RECORD);
+    if (step == SKIM_END)
+        set_verified(part, STATUS_OK);
+    else if (s->skim.status == STATUS_NO_MEMORY ||
+             (s->skim.status == STATUS_MESSAGE_TOO_LARGE && part->is_limited_by_memory))
+        set_verified(part, s->skim.status); /* Kafka's producers split a large batch */
+    else
+        set_verified(part, STATUS_INVALID_RECORD);
     return true;
 }
 
@@ -164,8 +185,7 @@ static void start_looks(struct node *n)
 {
     struct work *w;
 
-    while (n->records->looks < LOOKS_MAX &&
-           (w = TAILQ_FIRST(&n->records->looks_waiting)) != NULL) {
+    while (produce_may_look(n) && (w = TAILQ_FIRST(&n->records->looks_waiting)) != NULL) {
         TAILQ_REMOVE(&n->records->looks_waiting, w, link);
         n->records->looks++;
         work_start(n, w);

@@ -161,7 +161,7 @@ static bool reading_allow(struct reading *r, size_t most, struct delivery delive
 
     CHECK(!r->is_blocked);
     r->allowance = (struct allowance){.request = g->carrier,
-                                      .least = most,
+                                      .least = delivery.most > 0 ? most : most / 16,
                                       .delivery = delivery,
                                       .most = most,
                                       .bytes = most,
@@ -413,7 +413,8 @@ static void reading_fail(struct reading *r, const struct reading_partition *p,
                                p->partition, p->at.offset, why));
 
     if (status == STATUS_MESSAGE_TOO_LARGE)
-        e.hint = "read it with 'leat consume' or a Kafka client";
+        e.hint = "read it with 'leat consume' or a Kafka client, or raise memory.limit "
+                 "if it is named";
     r->mode->fail(r, &e);
 }
 
@@ -752,7 +753,6 @@ static size_t reading_count_shares(const struct reading *r, size_t active)
 void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
 {
     const bool has_waited = r->allowance_wait != NULL;
-    const size_t shards = r->call->gateway.node->o.shards;
     size_t due = 0, active = 0;
     bool is_immediate = wait_ms == 0;
 
@@ -772,9 +772,7 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     if (due == 0)
         return;
     r->allowance_wait = NULL;
-    /* Each shard reads at least one batch. */
-    if (!reading_allow(r, READING_BYTES * (due < shards ? due : shards),
-                       (struct delivery){0}))
+    if (!reading_allow(r, READING_BYTES, (struct delivery){0}))
         return;
     r->budget = r->allowance.bytes < READING_BYTES ? r->allowance.bytes : READING_BYTES;
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */

@@ -142,6 +142,16 @@ bool memory_budget_admits_state(const struct memory_budget *b, uint64_t bytes)
     return b == NULL || memory_of_stored_state(b) + bytes <= b->plan.state_max / 4 * 3;
 }
 
+static bool memory_is_plentiful(const struct memory_budget *b)
+{
+    return atomic_load_explicit(&b->used, memory_order_relaxed) <= b->plan.limit / 4 * 3;
+}
+
+bool memory_budget_admits_settings(const struct memory_budget *b)
+{
+    return memory_budget_admits_state(b, 0) || memory_is_plentiful(b);
+}
+
 /* Partitions that were created under a higher limit must not stop all consumers. */
 bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
                                  bool is_stored)
@@ -150,7 +160,7 @@ bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
         return true;
     if (memory_budget_part(b, MEMORY_GROUPS) + bytes <=
             b->plan.state_max / (is_stored ? 8 : 4) &&
-        atomic_load_explicit(&b->used, memory_order_relaxed) <= b->plan.limit / 4 * 3)
+        memory_is_plentiful(b))
         return true;
     return is_stored ? memory_budget_admits_state(b, bytes)
                      : memory_of_stored_state(b) <= b->plan.state_max;

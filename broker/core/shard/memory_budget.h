@@ -82,11 +82,13 @@ uint64_t memory_budget_part(const struct memory_budget *b, enum memory_part part
 
 /* What each shard may take for requests. */
 uint64_t memory_budget_for_requests(const struct memory_budget *b);
-/* Whether `bytes` more of metadata may be stored. That leaves a quarter of state_max for
- * clients. */
+/* Whether `bytes` more of partitions may be stored. That leaves a quarter of state_max
+ * for clients. */
 bool memory_budget_admits_state(const struct memory_budget *b, uint64_t bytes);
-/* The same for offsets and transactional ids (`is_stored`), or for members and pending
- * offsets, which may use that quarter. */
+/* Settings, users, ACLs and quotas are admitted for longer: they can stop the growth. */
+bool memory_budget_admits_settings(const struct memory_budget *b);
+/* As admits_state, for offsets and transactional ids (`is_stored`), or for members and
+ * pending offsets, which may use that quarter. */
 bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
                                  bool is_stored);
 bool memory_budget_admits_client(const struct memory_budget *b);

@@ -195,7 +195,8 @@ void greetings_leave_queue(struct connection *c)
 static bool greetings_are_full(const struct connections *s)
 {
     return s->greeting_count >= GREETINGS_MAX ||
-           s->greeting_count * GREETING_BYTES >= memory_budget_plan(s->memory)->cache;
+           (s->greeting_count * GREETING_BYTES >= memory_budget_plan(s->memory)->cache &&
+            !memory_budget_admits_client(s->memory));
 }
 
 bool greetings_may_admit(const struct connections *s)

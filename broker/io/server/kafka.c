@@ -227,7 +227,8 @@ static bool kafka_admits_size(struct connection *c, size_t bytes)
         snprintf(why, sizeof why,
                  "a request before authentication is too large; a token may have 32 KiB");
     else if (bytes > connection_request_bytes_max(c, &setting))
-        snprintf(why, sizeof why, "a request is larger than %s", setting);
+        snprintf(why, sizeof why, "a request is larger than %s: %zu bytes", setting,
+                 bytes);
     else
         return true;
     connection_finish(c, why);

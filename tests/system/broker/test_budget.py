@@ -47,6 +47,11 @@ class Budget(SystemTest):
                     until(lambda counts=counts: counts.stored + counts.refused + counts.closed)
                     self.assertEqual(counts.stored > 0, is_stored)
 
+    def test_libleat_learns_the_request_limit(self):
+        self.start("32MiB")
+        answer = self.node.leat("produce", "t", input="x" * 5_000_000)
+        self.assertEqual(answer.returncode, 1, answer.stderr)
+
     def test_connections_are_refused_until_others_leave(self):
         if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 8000:
             self.skipTest("it needs 8,000 files")
@@ -79,9 +84,10 @@ class Budget(SystemTest):
         self.start("32MiB")
         self.api.create("compacted", config={"cleanup.policy": "compact"})
         for topic, status in ("t", 0), ("compacted", 1):
-            answer = self.node.leat("produce", topic, "--key", "k", "-X", "compression.type=zstd",
+            answer = self.node.leat("produce", topic, "--key", "k", "-X", "compression.type=gzip",
                                     input="x" * 3_000_000)
             self.assertEqual(answer.returncode, status, answer.stderr)
+        self.assertIn("memory.limit", answer.stderr)
 
     def test_groups_stop_growing_and_go_on_committing(self):
         self.start("32MiB")

@@ -97,11 +97,11 @@ START_TEST(keys_are_refused_before_young_entries_are_evicted)
     pass_second();
     ck_assert_uint_eq(evicted, 11);
     ck_assert(store_admit_single_use(s.store));
-    for (int64_t id = 0; id < 30; id++)
+    for (int64_t id = 0; id < 50; id++)
         ck_assert(!produce_first(scene_log(&s, 1), id));
     pass_second();
     ck_assert_uint_eq(log_producer_count(scene_log(&s, 0)), 0);
-    ck_assert_uint_eq(log_producer_count(scene_log(&s, 1)), 20);
+    ck_assert_uint_eq(log_producer_count(scene_log(&s, 1)), 40);
     scene_end(&s);
 }
 END_TEST

@@ -99,6 +99,7 @@ START_TEST(stored_state_never_locks_the_operator_out)
     report(MEMORY_GROUPS, 1);
     memory_budget_update(&budget, (struct memory_sample){.process = 90 * MIB});
     ck_assert(!memory_budget_admits_state(&budget, 0));
+    ck_assert(memory_budget_admits_settings(&budget));
     ck_assert(memory_budget_admits_groups(&budget, 0, true));
 }
 END_TEST
