@@ -132,16 +132,11 @@ static void on_allowed(struct allowance *a)
     read_all(f);
 }
 
-/* Each shard reads at least one batch. */
-static size_t fetch_room_least(const struct fetch *f)
-{
-    return ROOM_LEAST * (f->group_count > 0 ? f->group_count : 1);
-}
-
 static bool fetch_begin_unclaimed_read(struct fetch *f)
 {
     struct records *r = f->node->records;
-    const size_t bytes = fetch_room_least(f);
+    /* Each shard reads at least one batch. */
+    const size_t bytes = ROOM_LEAST * (f->group_count > 0 ? f->group_count : 1);
 
     if (r->unclaimed_bytes > 0 && !f->node->stopping &&
         r->unclaimed_bytes + bytes > memory_budget_plan(f->node->o.memory)->cache)
@@ -171,10 +166,9 @@ static bool fetches_admit_unclaimed(struct node *n)
 static bool is_allowed(struct fetch *f, size_t most)
 {
     struct wire *w = f->node->o.wire;
-    const size_t least = fetch_room_least(f);
 
     f->allowance = (struct allowance){.request = request_carrier(f->request),
-                                      .least = most < least ? most : least,
+                                      .least = most < ROOM_LEAST ? most : ROOM_LEAST,
                                       .most = most,
                                       .bytes = most,
                                       .ready = on_allowed};
