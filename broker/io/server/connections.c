@@ -49,6 +49,8 @@ void connections_init(struct connections *s, const struct connections_options *o
     s->intake.overdraft = s->memory != NULL ? &s->memory->overdraft : NULL;
     s->intake.large_request = memory_budget_plan(s->memory)->large_request;
     s->intake.reserve = memory_budget_plan(s->memory)->requests_min / 2;
+    if (s->intake.reserve > s->intake.limit / 4)
+        s->intake.reserve = s->intake.limit / 4;
     TAILQ_INIT(&s->all);
     TAILQ_INIT(&s->runnable);
     TAILQ_INIT(&s->bulky);
