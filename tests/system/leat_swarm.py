@@ -84,8 +84,9 @@ def record_sizes(size):
 
 def batches(size, partition):
     """(partition, batch) for so many bytes of records."""
-    built = {n: build_batch([bytes(n)]) for n in set(record_sizes(size))}
-    return sorted(((partition + i) % PARTITIONS, built[n]) for i, n in enumerate(record_sizes(size)))
+    sizes = record_sizes(size)
+    built = {n: build_batch([bytes(n)]) for n in set(sizes)}
+    return sorted(((partition + i) % PARTITIONS, built[n]) for i, n in enumerate(sizes))
 
 
 class Protocol:
@@ -120,8 +121,10 @@ class Native(Protocol):
 
     def is_stored(self, link):
         answer = yield from link.take_frame()
-        return not answer[3] & ERROR and not any(
-            row.error for row in messages.decode("ProduceResponse", answer[12:]).topics[0].partitions)
+        if answer[3] & ERROR:
+            return False
+        topic = messages.decode("ProduceResponse", answer[12:]).topics[0]
+        return not any(row.error for row in topic.partitions)
 
     def read_request(self, offset):
         return frame(FETCH, messages.encode("FetchRequest", {

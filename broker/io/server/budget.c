@@ -25,11 +25,12 @@ enum {
 
 /* ---- the limit ---- */
 
-static uint64_t budget_resource_limit(int resource)
+static uint64_t budget_resource_limit(bool of_address_space)
 {
     struct rlimit limit;
 
-    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY
+    return getrlimit(of_address_space ? RLIMIT_AS : RLIMIT_DATA, &limit) == 0 &&
+                   limit.rlim_cur != RLIM_INFINITY
                ? limit.rlim_cur
                : UINT64_MAX;
 }
@@ -38,8 +39,8 @@ static uint64_t budget_resource_limit(int resource)
  * pages, the unused ends of buffers. */
 static uint64_t budget_limit_of_process(void)
 {
-    const uint64_t data = budget_resource_limit(RLIMIT_DATA);
-    const uint64_t space = budget_resource_limit(RLIMIT_AS);
+    const uint64_t data = budget_resource_limit(false);
+    const uint64_t space = budget_resource_limit(true);
     const uint64_t mapped = space > PROGRAM_BYTES ? space - PROGRAM_BYTES : 0;
 
     return (data < mapped ? data : mapped) / 3 * 2;
@@ -140,7 +141,7 @@ static void budget_map_less(void)
     CHECK(pthread_attr_setstacksize(&attributes, STACK_BYTES) == 0);
     CHECK(pthread_setattr_default_np(&attributes) == 0);
     pthread_attr_destroy(&attributes);
-    if (budget_resource_limit(RLIMIT_AS) != UINT64_MAX)
+    if (budget_resource_limit(true) != UINT64_MAX)
         mallopt(M_ARENA_MAX, 1);
 }
 

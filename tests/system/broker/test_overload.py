@@ -77,10 +77,9 @@ class Overload(SystemTest):
         self.probe = self.enterContext(Swarm(self.protocol, 1, probe))
 
     def loads(self):
-        metrics = self.node.metrics()
-        largest = {leat_swarm.Http: min(8 * MIB, metrics["leat_memory_request_max_bytes"] // 4),
-                   leat_swarm.Mqtt: MIB}.get(type(self.protocol),
-                                             min(100 * MIB, metrics["leat_memory_request_max_bytes"]))
+        most = self.node.metrics()["leat_memory_request_max_bytes"]
+        largest = {leat_swarm.Http: min(8 * MIB, most // 4),
+                   leat_swarm.Mqtt: MIB}.get(type(self.protocol), min(100 * MIB, most))
         # Five requests of each are 20 s of the disk's time.
         loads = {"producers": [(200, produce, 900_000, 5)],
                  "connections": [(CONNECTIONS, produce_once)],
