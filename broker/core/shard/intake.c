@@ -59,6 +59,7 @@ static void take_out(struct intake *i, const struct seat *s)
 
     *account -= sum(s);
     i->begun_count -= account == &i->begun;
+    i->stopped -= s->part == PART_STOPPED ? s->holds : 0;
 }
 
 static void put_in(struct intake *i, const struct seat *s)
@@ -67,6 +68,7 @@ static void put_in(struct intake *i, const struct seat *s)
 
     *account += sum(s);
     i->begun_count += account == &i->begun;
+    i->stopped += s->part == PART_STOPPED ? s->holds : 0;
 }
 
 static void book(struct intake *i, struct seat *s, size_t holds, size_t expects)
@@ -205,7 +207,9 @@ static bool intake_has_room_for_fetch(const struct intake *i, const struct claim
 
 static bool intake_fits_reserve(const struct intake *i, const struct claim *c)
 {
-    const size_t others = i->fetched + (i->overdrawn != NULL ? sum(i->overdrawn) : 0);
+    /* What stopped senders hold is freed only once they are read to the end. */
+    const size_t others = i->fetched + (i->overdrawn != NULL ? sum(i->overdrawn) : 0) +
+                          (c->again ? i->stopped : 0);
 
     if (c->is_fetch)
         return i->reserve > 0 && intake_is_known(c);

@@ -108,6 +108,7 @@ struct intake {
     bool freed;                 /* something, since intake_next last said NULL */
     int64_t looked_ms;          /* for those who stopped half way */
     int64_t passed_ms;          /* when `beyond` was last set */
+    size_t stopped;             /* bytes that seats with PART_STOPPED hold */
     size_t fetched;             /* bytes of output, and of fetches' claims */
     bool is_exhausted;          /* intake_set_limit */
     /* Set by the owner, if shards share an overdraft. */

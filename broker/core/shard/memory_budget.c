@@ -133,7 +133,7 @@ uint64_t memory_budget_for_requests(const struct memory_budget *b)
                            memory_larger(memory_of_clients(b) + memory_of_stored_state(b),
                                          b->plan.state_max / 2);
 
-    return memory_larger(memory_minus(b->plan.pool, taken) / b->shards,
+    return memory_larger(memory_minus(b->plan.pool, taken) / 2 / b->shards,
                          b->plan.requests_min);
 }
 
@@ -166,19 +166,15 @@ bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
                      : memory_of_stored_state(b) <= b->plan.state_max;
 }
 
-static uint64_t memory_ceiling(const struct memory_budget *b)
-{
-    return b->plan.limit / 8 * 7;
-}
-
-/* The parts include what was promised to requests and has not arrived. */
+/* What is left for clients and large requests. The parts include what was promised to
+ * requests and has not arrived, but not the copy of a large one. */
 static uint64_t memory_unpromised(const struct memory_budget *b)
 {
-    uint64_t sum = 0;
+    uint64_t sum = atomic_load(&b->overdraft) ? b->plan.limit / 8 : 0;
 
     for (enum memory_part part = 0; part < MEMORY_PARTS; part++)
         sum += memory_budget_part(b, part);
-    return memory_minus(memory_ceiling(b), sum);
+    return memory_minus(b->plan.limit / 16 * 13, sum);
 }
 
 /* Some are always admitted, or data that was stored under a higher limit would lock the
@@ -199,7 +195,7 @@ bool memory_budget_admits_handshake(const struct memory_budget *b)
 bool memory_budget_is_exhausted(const struct memory_budget *b)
 {
     return b != NULL &&
-           atomic_load_explicit(&b->used, memory_order_relaxed) > memory_ceiling(b);
+           atomic_load_explicit(&b->used, memory_order_relaxed) > b->plan.limit / 8 * 7;
 }
 
 uint64_t memory_budget_for_large_request(const struct memory_budget *b)

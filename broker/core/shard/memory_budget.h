@@ -80,7 +80,8 @@ struct memory_sample {
 void memory_budget_update(struct memory_budget *b, struct memory_sample sample);
 uint64_t memory_budget_part(const struct memory_budget *b, enum memory_part part);
 
-/* What each shard may take for requests. */
+/* What each shard may take for requests: half of its share of what is left, since HTTP
+ * and MQTT copy their records into batches. */
 uint64_t memory_budget_for_requests(const struct memory_budget *b);
 /* Whether `bytes` more of partitions may be stored. That leaves a quarter of state_max
  * for clients. */

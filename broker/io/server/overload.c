@@ -35,7 +35,12 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
                          metric_get(s->o.metrics, METRIC_CONNECTIONS) *
                              sizeof(struct connection));
     budget_sample(s->o.budget, now_ms);
-    intake_set_limit(&s->intake, memory_budget_for_requests(s->memory),
+    /* A large request that waits for room gets it from the others. */
+    intake_set_limit(&s->intake,
+                     now_ms - atomic_load(&s->memory->overdraft_wanted_ms) <
+                             OVERLOAD_STALL_MS
+                         ? s->memory->plan.requests_min
+                         : memory_budget_for_requests(s->memory),
                      memory_budget_is_exhausted(s->memory));
     s->intake.overdraft_max = memory_budget_for_large_request(s->memory);
     if (!s->intake.is_exhausted)

@@ -51,9 +51,9 @@ END_TEST
 
 START_TEST(requests_get_what_the_other_parts_leave)
 {
-    ck_assert_uint_eq(memory_budget_for_requests(&budget), 20 * MIB);
+    ck_assert_uint_eq(memory_budget_for_requests(&budget), 10 * MIB);
     report(MEMORY_CONNECTIONS, 30);
-    ck_assert_uint_eq(memory_budget_for_requests(&budget), 15 * MIB);
+    ck_assert_uint_eq(memory_budget_for_requests(&budget), 15 * MIB / 2);
     report(MEMORY_GROUPS, 100);
     ck_assert_uint_eq(memory_budget_for_requests(&budget), budget.plan.requests_min);
     ck_assert_uint_eq(memory_budget_for_requests(NULL), INT64_MAX);
@@ -74,7 +74,7 @@ END_TEST
 
 START_TEST(requests_keep_out_only_a_crowd)
 {
-    report(MEMORY_REQUESTS, 96);
+    report(MEMORY_REQUESTS, 88);
     report(MEMORY_CONNECTIONS, 9);
     ck_assert(memory_budget_admits_client(&budget));
     report(MEMORY_CONNECTIONS, 10);
