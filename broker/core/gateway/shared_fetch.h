@@ -5,8 +5,8 @@
  * live viewers of a partition do. Calls of a shard join by a key; one shard sends the
  * fetch, and each other shard that has members gets one copy of the answer.
  *
- * The fetch runs in the name of the call that started it. So whoever joins must know that
- * its client may read the partitions, and must fetch alone after an error.
+ * The fetch runs in the name of the call that started it. So a joining call must know
+ * that its client may read the partitions, and must fetch alone after an error.
  *
  * A member is a step, whose `then` finds status, answer and payload as after
  * gateway_send. They are shared: read-only, and valid only inside `then`. */

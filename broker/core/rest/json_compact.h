@@ -8,7 +8,7 @@
 
 #include "proto/base/bytes.h"
 
-enum { JSON_COMPACT_GROWTH = 3 }; /* the output is at most so many times as long */
+enum { JSON_COMPACT_GROWTH = 3 }; /* maximum ratio of output to input size */
 
 /* `value` has passed json_check_value. */
 void json_compact(struct writer *out, struct bytes value);

@@ -758,7 +758,7 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
 
     if (r->is_blocked)
         return;
-    /* Who has waited for memory or quota reads only as much as it was given. */
+    /* After a wait for memory or quota, a reading stays within its own allowance. */
     if (r->shares_fetches && !has_waited && r->budget > 0)
         reading_join_fetches(r, only_with_more);
     for (const struct reading_partition *p = r->partitions; p < r->partitions + r->count;

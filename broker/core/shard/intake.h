@@ -154,8 +154,8 @@ void intake_drop(struct intake *i, struct claim *c);
 struct claim *intake_next(struct intake *i, int64_t now_ms);
 /* Somebody waits, and intake_next may know more than last time. */
 bool intake_has_news(const struct intake *i);
-bool intake_is_short(const struct intake *i);        /* somebody waits */
-bool intake_wants_overdraft(const struct intake *i); /* somebody waits for it */
+bool intake_is_short(const struct intake *i);        /* a claim is queued */
+bool intake_wants_overdraft(const struct intake *i); /* a queued claim needs it */
 
 /* Pure: since when a peer has kept us waiting, which was `since_ms` before it moved these
  * bytes. Whoever is as quick as `per_ms` owes nothing; a byte now and then buys no time.

@@ -4,7 +4,7 @@
  * each part takes; what the process has besides is the part `other`. From that follows
  * what requests may take, and whether the broker admits more clients and more state.
  *
- *     5/8 of the limit  the pool: all parts. Requests get what the others leave
+ *     5/8 of the limit  the pool: all parts. Requests get half of what is unused
  *     2/8               one very large request at a time, and its copy in the store
  *     1/8               the program, the kernel, and what is not reported yet
  *
@@ -47,7 +47,7 @@ struct memory_plan {
     uint64_t cache; /* each of: free buffers, fetch sessions, unfinished handshakes */
 };
 
-/* Pure. `hot`: memory.hot if somebody has set it, else 0. */
+/* Pure. `hot`: memory.hot if it is configured, else 0. */
 struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t hot);
 
 struct memory_budget {

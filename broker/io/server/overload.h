@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A shard's connections and the memory budget: what they report to it, what it lets them
- * have, and who is closed when memory stays short. Work for a client that has gone is
+ * have, and which are closed when memory stays short. Work for a client that has gone is
  * left out. */
 #pragma once
 
