@@ -28,6 +28,22 @@ static const struct survey *ledger_survey(const struct scene *s)
     return &survey;
 }
 
+/* A move can end on reports that its targets sent just before all of them were lost. */
+static bool ledger_has_lost_move_targets(struct scene *s, int lane)
+{
+    const struct sim_broker *controller = operator_find_controller(s);
+    const struct image_partition *p =
+        controller != NULL && lane < PARTITIONS
+            ? lane_partition(node_image(controller->shards[0].node), lane)
+            : NULL;
+
+    for (size_t i = 0; p != NULL && i < p->replica_count; i++)
+        if (!s->is_damaged[sim_number(p->replicas[i])] &&
+            !image_has(p->removing, p->removing_count, p->replicas[i]))
+            return false;
+    return p != NULL && p->removing_count > 0;
+}
+
 void ledger_note_damage(struct scene *s)
 {
     const struct survey *survey = ledger_survey(s);
@@ -35,7 +51,7 @@ void ledger_note_damage(struct scene *s)
     for (size_t i = 0; i < s->entry_count; i++) {
         struct entry *e = &s->entries[i];
 
-        if (!(survey->anywhere[i] & IN_LOG))
+        if (!(survey->anywhere[i] & IN_LOG) || ledger_has_lost_move_targets(s, e->lane))
             e->acked = 0;
         e->is_protected = false;
         e->copies = 0;
