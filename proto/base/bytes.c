@@ -48,12 +48,22 @@ static size_t character(const uint8_t *p, size_t left)
     return len;
 }
 
+static bool bytes_are_eight_ascii(const uint8_t *p)
+{
+    const uint64_t word = load_u64(p);
+
+    return (word & UINT64_C(0x8080808080808080)) == 0 && !word_has_byte(word, 0);
+}
+
 size_t bytes_text_len(struct bytes b)
 {
     size_t at = 0;
 
-    for (size_t len = 1; at < b.len && len > 0; at += len)
-        len = character(b.data + at, b.len - at);
+    for (size_t len = 1; len > 0; at += len) {
+        while (b.len - at >= 8 && bytes_are_eight_ascii(b.data + at))
+            at += 8;
+        len = at < b.len ? character(b.data + at, b.len - at) : 0;
+    }
     return at;
 }
 

@@ -114,6 +114,19 @@ static inline uint64_t load_u64(const uint8_t *p)
     return __builtin_bswap64(v);
 }
 
+/* Whether one of the eight bytes is less than `limit`, which is at most 128. */
+static inline bool word_has_byte_below(uint64_t word, uint8_t limit)
+{
+    const uint64_t ones = UINT64_MAX / 255;
+
+    return ((word - ones * limit) & ~word & ones * 0x80) != 0;
+}
+
+static inline bool word_has_byte(uint64_t word, uint8_t byte)
+{
+    return word_has_byte_below(word ^ UINT64_MAX / 255 * byte, 1);
+}
+
 static inline void store_u16(uint8_t *p, uint16_t v)
 {
     p[0] = (uint8_t)(v >> 8);

@@ -81,18 +81,39 @@ static void json_put_escape(struct writer *w, uint8_t byte)
     }
 }
 
+/* The place of the first byte from `at` on that needs an escape, or the length. */
+static size_t json_find_escape(struct bytes text, size_t at)
+{
+    for (; text.len - at >= 8; at += 8) {
+        const uint64_t word = load_u64(text.data + at);
+
+        if (word_has_byte_below(word, ' ') || word_has_byte(word, '"') ||
+            word_has_byte(word, '\\'))
+            break;
+    }
+    while (at < text.len && text.data[at] >= ' ' && text.data[at] != '"' &&
+           text.data[at] != '\\')
+        at++;
+    return at;
+}
+
 static void json_put_escaped(struct writer *w, struct bytes text)
 {
-    size_t from = 0;
-
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.data[i] >= ' ' && text.data[i] != '"' && text.data[i] != '\\')
-            continue;
-        write_bytes(w, text.data + from, i - from);
-        json_put_escape(w, text.data[i]);
-        from = i + 1;
+    for (size_t from = 0, at; from < text.len; from = at + 1) {
+        at = json_find_escape(text, from);
+        write_bytes(w, text.data + from, at - from);
+        if (at < text.len)
+            json_put_escape(w, text.data[at]);
     }
-    write_bytes(w, text.data + from, text.len - from);
+}
+
+size_t json_bytes_bound(struct bytes text)
+{
+    size_t bytes = (bytes_are_text(text) ? 1 : BYTES_AS_TEXT) * text.len;
+
+    for (size_t at = 0; (at = json_find_escape(text, at)) < text.len; at++)
+        bytes += 5; /* at worst \u0001 */
+    return bytes;
 }
 
 bool json_put_bytes(struct writer *w, const char *name, struct bytes text)

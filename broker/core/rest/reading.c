@@ -185,14 +185,10 @@ static size_t reading_record_bytes(const struct record *record)
 
 static size_t reading_field_bound(struct bytes field)
 {
-    size_t bytes = field.len;
+    const size_t bytes = json_bytes_bound(field);
 
-    for (size_t i = 0; i < field.len; i++) /* at worst \u0001, and base64 */
-        bytes += field.data[i] < ' ' || field.data[i] > '~' || field.data[i] == '"' ||
-                         field.data[i] == '\\'
-                     ? 5
-                     : 0;
-    return bytes > field.len ? bytes + (field.len + 2) / 3 * 4 : bytes;
+    /* What is no text is also written as base64. */
+    return bytes < BYTES_AS_TEXT * field.len ? bytes : bytes + (field.len + 2) / 3 * 4;
 }
 
 static size_t reading_output_bound(const struct record *record)
@@ -444,18 +440,24 @@ static struct delivery reading_estimate(const struct reading *r,
     return d;
 }
 
+/* NULL if it is not read. */
+static struct reading_partition *reading_find(const struct reading *r, int32_t partition)
+{
+    const size_t at = (size_t)partition - (size_t)r->partitions[0].partition;
+
+    return at < r->count ? &r->partitions[at] : NULL;
+}
+
 static void reading_note_dropped(struct reading *r, const Leat__FetchTopicResult *topic)
 {
     for (size_t i = 0; i < topic->n_partitions; i++) {
-        const size_t at =
-            (size_t)topic->partitions[i]->partition - (size_t)r->partitions[0].partition;
+        struct reading_partition *p = reading_find(r, topic->partitions[i]->partition);
 
-        if (at >= r->count || topic->partitions[i]->batch_bytes == 0)
+        if (p == NULL || topic->partitions[i]->batch_bytes == 0)
             continue;
-        r->partitions[at].has_more = true;
-        if (!r->has_dropped ||
-            r->partitions[at].advanced_at < r->partitions[r->dropped].advanced_at)
-            r->dropped = at;
+        p->has_more = true;
+        if (!r->has_dropped || p->advanced_at < r->partitions[r->dropped].advanced_at)
+            r->dropped = (size_t)(p - r->partitions);
         r->has_dropped = true;
     }
 }
@@ -463,11 +465,10 @@ static void reading_note_dropped(struct reading *r, const Leat__FetchTopicResult
 static void reading_note_errors(struct reading *r, const Leat__FetchTopicResult *topic)
 {
     for (size_t i = 0; i < topic->n_partitions; i++) {
-        const size_t at =
-            (size_t)topic->partitions[i]->partition - (size_t)r->partitions[0].partition;
+        struct reading_partition *p = reading_find(r, topic->partitions[i]->partition);
 
-        if (at < r->count && topic->partitions[i]->error)
-            r->partitions[at].permitted_at = 0;
+        if (p != NULL && topic->partitions[i]->error)
+            p->permitted_at = 0;
     }
 }
 
@@ -478,21 +479,21 @@ static bool reading_take_answer(struct reading *r, const struct gateway_step *s,
 {
     for (size_t i = 0; !r->is_blocked && i < topic->n_partitions; i++) {
         const Leat__FetchResult *result = topic->partitions[i];
-        const size_t at = (size_t)result->partition - (size_t)r->partitions[0].partition;
+        struct reading_partition *p = reading_find(r, result->partition);
         const struct bytes data = {payload.data, result->batch_bytes};
         enum status taken;
 
-        if (at >= r->count || data.len > payload.len)
+        if (p == NULL || data.len > payload.len)
             break;
         if (data.len > 0)
             payload = (struct bytes){payload.data + data.len, payload.len - data.len};
-        taken = reading_take_result(r, &r->partitions[at], result, data);
+        taken = reading_take_result(r, p, result, data);
         if (reading_is_final(r, taken) && s->shared == NULL) {
-            reading_fail(r, &r->partitions[at], taken);
+            reading_fail(r, p, taken);
             return false;
         }
         if (taken)
-            r->partitions[at].permitted_at = 0;
+            p->permitted_at = 0;
         *status = taken ? taken : *status;
     }
     return true;
@@ -626,12 +627,6 @@ struct reading_request {
     struct arena scratch;
 };
 
-static struct reading_partition *reading_partition_of(const struct reading *r,
-                                                      const Leat__FetchPartition *p)
-{
-    return &r->partitions[p->partition - r->partitions[0].partition];
-}
-
 static void reading_prepare(struct reading *r, struct reading_request *q, int32_t leader,
                             bool only_with_more)
 {
@@ -702,7 +697,8 @@ static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
         s->ctx = r;
         r->fetches++;
         for (size_t i = 0; i < q.topic.n_partitions; i++) {
-            struct reading_partition *p = reading_partition_of(r, q.topic.partitions[i]);
+            struct reading_partition *p =
+                reading_find(r, q.topic.partitions[i]->partition);
 
             p->fetch = s;
             p->permitted_at = reading_metadata_version(r); /* until it fails */

@@ -3,6 +3,7 @@
  * Validation of JSON, and the spelling of the REST proxy's keys. */
 #include "broker/core/rest/json_check.h"
 #include "broker/core/rest/json_compact.h"
+#include "broker/core/rest/json_out.h"
 #include "broker/core/rest/json_scan.h"
 #include "proto/base/memory.h"
 #include "tests/support/suite.h"
@@ -97,8 +98,32 @@ START_TEST(a_key_is_spelled_as_by_the_proxy)
 }
 END_TEST
 
+/* Text is scanned eight bytes at a time. */
+START_TEST(every_byte_is_written_alike_at_every_place)
+{
+    for (unsigned byte = 0; byte < 256; byte++) {
+        const bool is_plain = byte >= ' ' && byte < 128 && byte != '"' && byte != '\\';
+        uint8_t text[20], room[2][32];
+        struct writer alone = writer_fixed(room[0], sizeof room[0]);
+        struct writer among = writer_fixed(room[1], sizeof room[1]);
+
+        memset(text, 'x', sizeof text);
+        text[_i] = (uint8_t)byte;
+        ck_assert_int_eq(json_put_bytes(&among, NULL, (struct bytes){text, sizeof text}),
+                         byte < 128);
+        json_put_bytes(&alone, NULL, (struct bytes){text + _i, 1});
+        ck_assert_int_eq(alone.len == 3, is_plain);
+        ck_assert_uint_eq(among.len, alone.len + sizeof text - 1);
+        ck_assert_mem_eq(among.data + 1 + _i, alone.data + 1, alone.len - 2);
+        ck_assert_uint_ge(json_bytes_bound((struct bytes){text, sizeof text}),
+                          among.len - 2);
+    }
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(tc, every_byte_is_written_alike_at_every_place, 0, 20);
     tcase_add_loop_test(tc, an_error_names_its_cause_and_place, 0,
                         sizeof errors / sizeof *errors);
     tcase_add_loop_test(tc, the_depth_is_limited, 0, 2);
