@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/store/backlog.h"
 
+#include "proto/base/amount.h"
 #include "proto/base/mark.h"
 #include "proto/base/threshold.h"
 
@@ -14,16 +15,17 @@ static uint64_t backlog_memory(const struct store *s)
     return journal_hot_bytes(s->journal) + s->kept_bytes;
 }
 
-uint64_t backlog_memory_left(const struct store *s, unsigned extra_eighths)
+void backlog_memory_left(const struct store *s, struct store_fill *fill)
 {
-    const uint64_t limit = s->options.batch_bytes / 8 * (8 + extra_eighths);
-
-    if (s->options.batch_bytes == 0)
-        return UINT64_MAX;
-    if (backlog_memory(s) < limit)
-        return limit - backlog_memory(s);
+    const uint64_t eighth = s->options.batch_bytes / 8, used = backlog_memory(s);
     /* The journal's newest buffer can be of any size, and only an append replaces it. */
-    return s->flushed >= s->last_seq && s->loose_bytes == 0;
+    const uint64_t least = s->options.batch_bytes == 0
+                               ? UINT64_MAX
+                               : s->flushed >= s->last_seq && s->loose_bytes == 0;
+
+    fill->memory = amount_max(amount_minus(8 * eighth, used), least);
+    fill->small_memory = amount_max(amount_minus(9 * eighth, used), least);
+    fill->follower_memory = amount_max(amount_minus(10 * eighth, used), least);
 }
 
 bool backlog_allows_flush(const struct store *s, unsigned jobs, uint64_t usual_bytes)

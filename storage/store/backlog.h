@@ -11,9 +11,9 @@
 /* Once per turn, before flush_run. */
 void backlog_queue_logs(struct store *s);
 
-/* Bytes that may be appended until batches take batch_bytes, and so many eighths of it
- * more. 0 only while the disk has something to write. */
-uint64_t backlog_memory_left(const struct store *s, unsigned extra_eighths);
+/* Sets the bytes that may be appended until batches take batch_bytes, and one or two
+ * eighths more. 0 only while the disk has something to write. */
+void backlog_memory_left(const struct store *s, struct store_fill *fill);
 
 /* Whether a further job may start: the stagings of the first `jobs` take at most a
  * quarter of batch_bytes. A job that has none yet counts with `usual_bytes`. */

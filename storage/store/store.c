@@ -456,15 +456,14 @@ struct store_fill store_fill(const struct store *s)
 {
     const uint64_t room = store_room(s);
     const uint64_t reserve = s->options.journal_file_bytes;
-
     /* Notes of what segments have take no room worth the name. */
-    return (struct store_fill){.free = room > reserve ? room - reserve : 0,
-                               .written = s->last_seq,
-                               .released = s->released < s->last_records ? s->released
-                                                                         : s->flushed,
-                               .memory = backlog_memory_left(s, 0),
-                               .small_memory = backlog_memory_left(s, 1),
-                               .follower_memory = backlog_memory_left(s, 2)};
+    struct store_fill fill = {.free = room > reserve ? room - reserve : 0,
+                              .written = s->last_seq,
+                              .released = s->released < s->last_records ? s->released
+                                                                        : s->flushed};
+
+    backlog_memory_left(s, &fill);
+    return fill;
 }
 
 int64_t store_patience_us(const struct store *s)

@@ -69,19 +69,20 @@ static void set_verified(struct produce_part *part, enum status status)
     part->is_verified = true;
 }
 
-/* Compaction, Snappy and zstd can need memory for all that a batch decompresses to. */
+/* Compaction, Snappy and zstd can need memory for all that a batch decompresses to. A
+ * backup is restored whole, whatever the limit under which it was stored. */
 static size_t produce_records_max(const struct node *n, const struct topic *topic,
-                                  const struct batch *b)
+                                  const struct produce_part *part)
 {
     const bool is_compacted =
         topic_value(topic, &n->o.config->topic_defaults, TOPIC_KEY_CLEANUP_POLICY) &
         CLEANUP_COMPACT;
-    const int codec = b->attributes & BATCH_CODEC_MASK;
+    const int codec = part->head.attributes & BATCH_CODEC_MASK;
     const size_t most = is_compacted ? COMPACT_RECORDS_MAX : RECORDS_MAX;
     const uint64_t by_memory = memory_budget_plan(n->o.memory)->batch_max;
 
     return (is_compacted || codec == CODEC_SNAPPY || codec == CODEC_ZSTD) &&
-                   by_memory < most
+                   by_memory < most && !part->group->produce->is_restore
                ? by_memory
                : most;
 }
@@ -99,7 +100,7 @@ static bool open_batch(const struct node *n, struct produce_part *part, struct s
              ? restore_verify_header(data, &part->head)
              : batch_verify_records(data, &part->head, &part->records);
     if (!st) {
-        const size_t most = produce_records_max(n, topic, &part->head);
+        const size_t most = produce_records_max(n, topic, part);
 
         part->is_limited_by_memory = most == memory_budget_plan(n->o.memory)->batch_max;
         st = survey_begin(s, data, most);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/shard/intake.h"
 
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 
 enum { KEPT_PART = 8, SHARE_PART = 4 };
@@ -24,16 +25,6 @@ void intake_set_limit(struct intake *i, size_t limit, bool is_exhausted)
 size_t intake_used(const struct intake *i)
 {
     return i->small + i->large + i->begun + i->apart_bytes;
-}
-
-static size_t larger(size_t a, size_t b)
-{
-    return a > b ? a : b;
-}
-
-static size_t minus(size_t a, size_t b)
-{
-    return a > b ? a - b : 0;
 }
 
 /* ---- the books -----------------------------------------------------------------------
@@ -124,7 +115,7 @@ void intake_taken(struct intake *i, const struct seat *s)
 
 void intake_finished(struct seat *s, size_t bytes)
 {
-    s->finished = larger(s->finished, bytes);
+    s->finished = amount_max(s->finished, bytes);
 }
 
 /* ---- who may come in -----------------------------------------------------------------
@@ -133,13 +124,13 @@ void intake_finished(struct seat *s, size_t bytes)
 /* Of beginnings, what is more than each may have in any case. */
 static size_t begun(const struct intake *i)
 {
-    return minus(i->begun, i->begun_count * SEAT_FIRST);
+    return amount_minus(i->begun, i->begun_count * SEAT_FIRST);
 }
 
 /* What is kept for small requests cannot be used by others, so it counts as used. */
 static size_t taken(const struct intake *i)
 {
-    return i->large + begun(i) + larger(i->small, i->limit / KEPT_PART);
+    return i->large + begun(i) + amount_max(i->small, i->limit / KEPT_PART);
 }
 
 static bool stays_small(const struct claim *c)
@@ -162,8 +153,8 @@ static size_t taken_with(const struct intake *i, const struct claim *c)
 /* What begins small may go on as something large: that must find room, too. */
 static size_t room_for_small(const struct intake *i)
 {
-    return larger(i->limit / KEPT_PART,
-                  minus(i->limit, i->large + begun(i)) / KEPT_PART * (KEPT_PART - 1));
+    return amount_max(i->limit / KEPT_PART, amount_minus(i->limit, i->large + begun(i)) /
+                                                KEPT_PART * (KEPT_PART - 1));
 }
 
 /* Answers may wait long for the disk, so they leave room for requests. */
@@ -213,7 +204,7 @@ static bool intake_fits_reserve(const struct intake *i, const struct claim *c)
 
     if (c->is_fetch)
         return i->reserve > 0 && intake_is_known(c);
-    return c->by_peer && minus(i->large, others) + c->bytes <= i->reserve;
+    return c->by_peer && amount_minus(i->large, others) + c->bytes <= i->reserve;
 }
 
 static bool fits(const struct intake *i, const struct claim *c)
@@ -251,9 +242,9 @@ static bool may_pass(const struct intake *i, const struct claim *c)
 static size_t share_of(const struct intake *i, const struct claim *c)
 {
     const size_t full = i->large + begun(i) + i->small + i->limit / KEPT_PART;
-    const size_t used = c->is_fetch ? larger(full, i->limit / 2 + i->fetched) : full;
+    const size_t used = c->is_fetch ? amount_max(full, i->limit / 2 + i->fetched) : full;
 
-    return c->seat->first ? c->bytes_max : minus(i->limit, used) / SHARE_PART;
+    return c->seat->first ? c->bytes_max : amount_minus(i->limit, used) / SHARE_PART;
 }
 
 /* False if another shard has just taken it. */
@@ -273,7 +264,7 @@ static void give(struct intake *i, struct claim *c, int64_t now_ms)
 
     if (c->seat->part == PART_FIRST)
         book_part(i, c->seat, PART_NONE);
-    c->bytes = larger(c->bytes, share < c->bytes_max ? share : c->bytes_max);
+    c->bytes = amount_max(c->bytes, share < c->bytes_max ? share : c->bytes_max);
     c->state = CLAIM_GIVEN;
     c->since_ms = now_ms;
     book(i, c->seat, c->seat->holds, c->seat->expects + c->bytes);

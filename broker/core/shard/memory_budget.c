@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/shard/memory_budget.h"
 
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "storage/journal/journal.h"
 
@@ -9,20 +10,10 @@
 const char *memory_part_name(enum memory_part part)
 {
     static const char *const names[MEMORY_PARTS] = {
-        "requests", "records",   "compaction", "connections",
-        "tls",      "producers", "groups",     "other"};
+        "requests", "records",   "compaction", "connections", "tls",
+        "sockets",  "producers", "groups",     "other"};
 
     return names[part];
-}
-
-static uint64_t memory_larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t memory_minus(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
 }
 
 struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t hot)
@@ -35,14 +26,14 @@ struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t ho
                             .batch_max = limit / 16,
                             .socket = limit / 4096,
                             .state_max = pool / 2,
-                            .hot = memory_larger(share / 16, buffer),
-                            .compaction = memory_larger(share / 8, buffer),
-                            .requests_min = memory_larger(share / 8, 2 * buffer),
-                            .large_request = memory_larger(share / 16, 2 * buffer),
+                            .hot = amount_max(share / 16, buffer),
+                            .compaction = amount_max(share / 8, buffer),
+                            .requests_min = amount_max(share / 8, 2 * buffer),
+                            .large_request = amount_max(share / 16, 2 * buffer),
                             .producers = share / 6,
                             .cache = share / 16};
 
-    p.batches = memory_larger(share / 4, 3 * (hot > 0 ? hot : p.hot) + buffer);
+    p.batches = amount_max(share / 4, 3 * (hot > 0 ? hot : p.hot) + buffer);
     return p;
 }
 
@@ -89,7 +80,7 @@ void memory_budget_update(struct memory_budget *b, struct memory_sample sample)
     uint64_t parts[MEMORY_PARTS] = {[MEMORY_RECORDS] = sample.records,
                                     [MEMORY_CONNECTIONS] = sample.kernel,
                                     [MEMORY_TLS] = sample.tls};
-    uint64_t sum = 0;
+    uint64_t sum = 0, used;
 
     for (size_t part = 0; part < MEMORY_OTHER; part++) {
         for (unsigned shard = 0; shard < b->shards; shard++)
@@ -97,12 +88,12 @@ void memory_budget_update(struct memory_budget *b, struct memory_sample sample)
                 atomic_load_explicit(&b->reported[shard][part], memory_order_relaxed);
         sum += parts[part];
     }
-    parts[MEMORY_OTHER] = memory_minus(sample.process + sample.kernel, sum);
+    used =
+        sample.process > 0 ? sample.process + sample.kernel + parts[MEMORY_SOCKETS] : sum;
+    parts[MEMORY_OTHER] = amount_minus(used, sum);
     for (size_t part = 0; part < MEMORY_PARTS; part++)
         atomic_store_explicit(&b->parts[part], parts[part], memory_order_relaxed);
-    atomic_store_explicit(&b->used,
-                          sample.process > 0 ? sample.process + sample.kernel : sum,
-                          memory_order_relaxed);
+    atomic_store_explicit(&b->used, used, memory_order_relaxed);
 }
 
 uint64_t memory_budget_part(const struct memory_budget *b, enum memory_part part)
@@ -127,14 +118,14 @@ uint64_t memory_budget_for_requests(const struct memory_budget *b)
 {
     if (b == NULL)
         return INT64_MAX;
-    const uint64_t taken = memory_larger(memory_budget_part(b, MEMORY_RECORDS),
-                                         b->plan.batches * b->shards) +
-                           memory_budget_part(b, MEMORY_COMPACTION) +
-                           memory_larger(memory_of_clients(b) + memory_of_stored_state(b),
-                                         b->plan.state_max / 2);
+    const uint64_t taken =
+        amount_max(memory_budget_part(b, MEMORY_RECORDS), b->plan.batches * b->shards) +
+        memory_budget_part(b, MEMORY_COMPACTION) + memory_budget_part(b, MEMORY_SOCKETS) +
+        amount_max(memory_of_clients(b) + memory_of_stored_state(b),
+                   b->plan.state_max / 2);
 
-    return memory_larger(memory_minus(b->plan.pool, taken) / 2 / b->shards,
-                         b->plan.requests_min);
+    return amount_max(amount_minus(b->plan.pool, taken) / 2 / b->shards,
+                      b->plan.requests_min);
 }
 
 bool memory_budget_admits_state(const struct memory_budget *b, uint64_t bytes)
@@ -174,7 +165,7 @@ static uint64_t memory_unpromised(const struct memory_budget *b)
 
     for (enum memory_part part = 0; part < MEMORY_PARTS; part++)
         sum += memory_budget_part(b, part);
-    return memory_minus(b->plan.limit / 16 * 13, sum);
+    return amount_minus(b->plan.limit / 16 * 13, sum);
 }
 
 /* Some are always admitted, or data that was stored under a higher limit would lock the
@@ -196,6 +187,11 @@ bool memory_budget_is_exhausted(const struct memory_budget *b)
 {
     return b != NULL &&
            atomic_load_explicit(&b->used, memory_order_relaxed) > b->plan.limit / 8 * 7;
+}
+
+bool memory_budget_has_full_sockets(const struct memory_budget *b)
+{
+    return b != NULL && memory_budget_part(b, MEMORY_SOCKETS) > b->plan.limit / 4;
 }
 
 uint64_t memory_budget_for_large_request(const struct memory_budget *b)

@@ -22,6 +22,7 @@ enum memory_part {
     MEMORY_COMPACTION,  /* key maps */
     MEMORY_CONNECTIONS, /* with the kernel's structures for their sockets */
     MEMORY_TLS,
+    MEMORY_SOCKETS,   /* what the kernel buffers for clients */
     MEMORY_PRODUCERS, /* and idempotency keys */
     MEMORY_GROUPS,    /* with offsets, pending offsets and transactions */
     MEMORY_OTHER,
@@ -37,7 +38,7 @@ struct memory_plan {
     uint64_t body_max;    /* an HTTP body, or a batch that is decompressed for HTTP */
     uint64_t batch_max;   /* a produced batch that has to be decompressed whole */
     uint64_t socket; /* what the kernel may buffer for a connection, in each direction */
-    uint64_t state_max; /* the parts from MEMORY_CONNECTIONS on, together */
+    uint64_t state_max; /* connections, TLS, producers, groups and other, together */
     /* For each shard: */
     uint64_t hot, compaction; /* the most for the defaults of these settings */
     uint64_t batches;         /* store_options.batch_bytes */
@@ -97,6 +98,8 @@ bool memory_budget_admits_client(const struct memory_budget *b);
 bool memory_budget_admits_handshake(const struct memory_budget *b);
 /* The process is about to reach the limit. */
 bool memory_budget_is_exhausted(const struct memory_budget *b);
+/* Socket buffers take so much that clients that do not read have to be closed. */
+bool memory_budget_has_full_sockets(const struct memory_budget *b);
 /* The largest request for which there is room now, with its copy. */
 uint64_t memory_budget_for_large_request(const struct memory_budget *b);
 

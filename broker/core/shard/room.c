@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/shard/room.h"
 
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
@@ -97,11 +98,6 @@ static struct room_client *client_of(struct room *r, struct bytes name)
     return c;
 }
 
-static uint64_t room_minus(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 static bool take(struct room *r, struct room_client *c, uint64_t bytes)
 {
     struct room_state *s = &r->state;
@@ -114,9 +110,9 @@ static bool take(struct room *r, struct room_client *c, uint64_t bytes)
     if (s->free == 0 || (has > 0 && has + bytes > s->free))
         return false;
     hold(r, c, bytes);
-    s->free = room_minus(s->free, bytes);
-    s->memory = room_minus(s->memory, bytes);
-    s->small_memory = room_minus(s->small_memory, bytes);
+    s->free = amount_minus(s->free, bytes);
+    s->memory = amount_minus(s->memory, bytes);
+    s->small_memory = amount_minus(s->small_memory, bytes);
     return true;
 }
 

@@ -193,10 +193,10 @@ static bool budget_is_due(_Atomic int64_t *last_ms, int64_t now_ms, int64_t inte
            atomic_compare_exchange_strong(last_ms, &last, now_ms);
 }
 
-void budget_sample(struct budget *b, int64_t now_ms)
+int64_t budget_sample(struct budget *b, int64_t now_ms)
 {
-    if (!budget_is_due(&b->sampled_ms, now_ms, BUDGET_SAMPLE_MS))
-        return;
+    if (!budget_is_due(&b->begun_ms, now_ms, BUDGET_SAMPLE_MS))
+        return atomic_load(&b->sampled_ms);
     /* The C library keeps free pages, which count against the limit like any others. */
     if (memory_budget_part(&b->memory, MEMORY_OTHER) > b->memory.plan.limit / 16 &&
         budget_is_due(&b->trimmed_ms, now_ms, TRIM_MS))
@@ -207,4 +207,6 @@ void budget_sample(struct budget *b, int64_t now_ms)
                                .kernel = (uint64_t)atomic_load(b->sockets) * SOCKET_BYTES,
                                .records = hot_buffers_allocated(),
                                .tls = atomic_load(&tls_bytes)});
+    atomic_store(&b->sampled_ms, now_ms);
+    return now_ms;
 }

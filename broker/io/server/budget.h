@@ -16,7 +16,9 @@ struct budget {
     struct memory_budget memory;
     const atomic_uint *sockets;
     int statm_fd; /* -1: there is no /proc */
-    _Atomic int64_t sampled_ms, trimmed_ms;
+    _Atomic int64_t begun_ms,
+        sampled_ms; /* of the newest sample, and the newest complete one */
+    _Atomic int64_t trimmed_ms;
 };
 
 /* memory.limit, or else what the machine, the control group and the process' limits
@@ -34,5 +36,6 @@ void budget_prepare_process(void);
 void budget_open(struct budget *b, struct memory_plan plan, unsigned shards,
                  const atomic_uint *sockets);
 void budget_close(struct budget *b);
-/* From any thread: updates the budget, unless that was done within BUDGET_SAMPLE_MS. */
-void budget_sample(struct budget *b, int64_t now_ms);
+/* From any thread: updates the budget, unless that was done within BUDGET_SAMPLE_MS.
+ * Returns the time of the sample by which the budget answers. */
+int64_t budget_sample(struct budget *b, int64_t now_ms);

@@ -97,7 +97,9 @@ struct connections {
     size_t spare_used;
     size_t frame_max, connection_max; /* bytes */
     struct memory_budget *memory;     /* of o.budget, or NULL */
+    int64_t sampled_ms;      /* of the budget's sample that the intake's limits follow */
     int64_t shed_ms;         /* when connections were last closed for their memory */
+    int64_t measured_ms;     /* when their socket buffers were last measured */
     size_t surplus_accepted; /* connections beyond the budget, ever */
     int64_t had_memory_ms;   /* when the budget last was not exhausted */
     struct intake intake;
@@ -151,6 +153,8 @@ struct connection {
     struct move move;
     struct quota_client *quota; /* its limits; or NULL */
     size_t sent;                /* bytes since there was nothing to send */
+    size_t
+        socket_unsent; /* the kernel's bytes when last measured, and those sent since */
 
     int64_t opened_ms, traffic_ms; /* last byte in or out */
     int64_t frame_ms;   /* when the unfinished message began; 0: there is none */
@@ -164,6 +168,7 @@ struct connection {
     bool is_dirty, is_paused, is_backlogged;
     bool is_beyond_budget;         /* only a broker is admitted */
     bool has_queued_hello;         /* in connections.hellos */
+    bool has_socket_input;         /* much, when it was last measured */
     bool was_seen_closed;          /* by a sweep */
     atomic_bool has_gone;          /* request_is_abandoned */
     bool is_revoked;               /* its user was removed, or its certificate revoked */

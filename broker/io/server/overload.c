@@ -5,12 +5,16 @@
 #include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
 
+#include <asm/socket.h>
+#include <linux/sock_diag.h>
 #include <poll.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 
 enum {
-    SHED_PART = 8,      /* of the clients whose input waits, at a time */
-    SURPLUS_KEPT = 128, /* connections beyond the budget; up to twice as many */
+    SHED_PART = 8,            /* of the clients whose input waits, at a time */
+    SURPLUS_KEPT = 128,       /* connections beyond the budget; up to twice as many */
+    SOCKET_SMALL = 16 * 1024, /* a connection that has sent less is not measured */
 };
 
 /* A small request that waits at the node keeps the whole chunk alive in which it came. */
@@ -25,8 +29,42 @@ static void overload_count_strays(struct connections *s)
     intake_hold_output(&s->intake, &s->strays, shared);
 }
 
+static size_t overload_measure_socket(struct connection *c)
+{
+    uint32_t info[SK_MEMINFO_VARS] = {0};
+    socklen_t size = sizeof info;
+    size_t unsent;
+
+    (void)getsockopt(c->fd, SOL_SOCKET, SO_MEMINFO, info, &size);
+    unsent = info[SK_MEMINFO_WMEM_QUEUED];
+    if (unsent > SOCKET_SMALL && unsent < c->socket_unsent) /* it reads, if slowly */
+        c->traffic_ms = c->set->now.mono_ms;
+    c->socket_unsent = unsent;
+    c->has_socket_input = info[SK_MEMINFO_RMEM_ALLOC] > SOCKET_SMALL;
+    return unsent + info[SK_MEMINFO_RMEM_ALLOC] + info[SK_MEMINFO_FWD_ALLOC];
+}
+
+/* The kernel holds input only for connections that are paused or wait for their turn. */
+static void overload_measure_sockets(struct connections *s, int64_t now_ms)
+{
+    struct connection *c;
+    size_t bytes = 0;
+
+    if (now_ms - s->measured_ms < OVERLOAD_SHED_MS)
+        return;
+    s->measured_ms = now_ms;
+    TAILQ_FOREACH (c, &s->all, all_link)
+        if (c->state != CONNECTION_GONE &&
+            (c->is_paused || c->queue != NULL || c->has_socket_input ||
+             c->socket_unsent > SOCKET_SMALL))
+            bytes += overload_measure_socket(c);
+    memory_budget_report(s->memory, s->o.shard, MEMORY_SOCKETS, bytes);
+}
+
 void overload_follow_budget(struct connections *s, int64_t now_ms)
 {
+    int64_t sampled_ms;
+
     overload_count_strays(s);
     if (s->memory == NULL)
         return;
@@ -34,7 +72,11 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
     memory_budget_report(s->memory, s->o.shard, MEMORY_CONNECTIONS,
                          metric_get(s->o.metrics, METRIC_CONNECTIONS) *
                              sizeof(struct connection));
-    budget_sample(s->o.budget, now_ms);
+    overload_measure_sockets(s, now_ms);
+    sampled_ms = budget_sample(s->o.budget, now_ms);
+    if (sampled_ms == s->sampled_ms)
+        return;
+    s->sampled_ms = sampled_ms;
     /* A large request that waits for room gets it from the others. */
     intake_set_limit(&s->intake,
                      now_ms - atomic_load(&s->memory->overdraft_wanted_ms) <
@@ -47,15 +89,29 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
         s->had_memory_ms = now_ms;
 }
 
+/* Output waits here, or only in the kernel. */
 static bool overload_is_stalled(const struct connection *c)
 {
-    return c->stall_ms > 0 && c->set->now.mono_ms - c->stall_ms >= OVERLOAD_STALL_MS;
+    const int64_t since_ms = c->stall_ms > 0 ? c->stall_ms : c->traffic_ms;
+
+    return (c->stall_ms > 0 || c->socket_unsent > SOCKET_SMALL) &&
+           c->set->now.mono_ms - since_ms >= OVERLOAD_STALL_MS;
+}
+
+/* After an orderly close the kernel would keep the output for minutes. */
+static void overload_reset(struct connection *c, const char *why)
+{
+    const struct linger at_once = {.l_onoff = 1};
+
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+    connection_abort(c, why);
 }
 
 /* Nothing of it has been answered, so its client sends it again. */
 static bool overload_has_waiting_input(const struct connection *c)
 {
-    return c->in_end > c->in_begin && c->claim.state != CLAIM_GIVEN && c->calls == 0;
+    return (c->in_end > c->in_begin || c->has_socket_input) &&
+           c->claim.state != CLAIM_GIVEN && c->calls == 0;
 }
 
 /* The disk frees memory, too, so it gets some time first. */
@@ -76,10 +132,12 @@ void overload_shed(struct connections *s)
     struct connection *c, *previous;
     size_t surplus;
 
-    if ((!intake_is_short(&s->intake) && !s->intake.is_exhausted) ||
-        s->now.mono_ms - s->shed_ms < OVERLOAD_SHED_MS)
+    if (s->now.mono_ms - s->shed_ms < OVERLOAD_SHED_MS)
         return;
     s->shed_ms = s->now.mono_ms;
+    if (!intake_is_short(&s->intake) && !s->intake.is_exhausted &&
+        !memory_budget_has_full_sockets(s->memory))
+        return;
     surplus = overload_count_surplus(s);
     if (intake_wants_overdraft(&s->intake))
         atomic_store(&s->memory->overdraft_wanted_ms, s->now.mono_ms);
@@ -88,8 +146,8 @@ void overload_shed(struct connections *s)
         if (c->peer >= 0 || c->state == CONNECTION_GONE)
             continue;
         if (overload_is_stalled(c)) {
-            connection_abort(
-                c, "the client does not read its responses, and memory is short");
+            overload_reset(c,
+                           "the client does not read its responses, and memory is short");
         } else if (surplus > 0 && overload_has_waiting_input(c)) {
             connection_abort(c, MEMORY_REFUSAL);
             surplus--;

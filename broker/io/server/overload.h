@@ -19,8 +19,9 @@ enum {
  * start of each turn, and inside a long one. */
 void overload_follow_budget(struct connections *s, int64_t now_ms);
 
-/* While requests wait for memory: closes the clients that hold answers and read nothing.
- * While the process is out of memory, also the newest of those whose input waits. */
+/* While requests wait for memory or socket buffers take too much: closes the clients that
+ * hold answers and read nothing. While the process is out of memory, also the newest of
+ * those whose input waits. */
 void overload_shed(struct connections *s);
 
 /* A connection has been accepted. Beyond the budget it is kept to tell its client why it

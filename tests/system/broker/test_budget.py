@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a broker does at the bounds of memory.limit. test_overload.py has the loads."""
 import resource
+import socket
 
 import leat_swarm
 from leat_gateway import MQTT, Api, connect
@@ -88,6 +89,45 @@ class Budget(SystemTest):
                                     input="x" * 3_000_000)
             self.assertEqual(answer.returncode, status, answer.stderr)
         self.assertIn("memory.limit", answer.stderr)
+
+    def test_large_batches_are_limited_by_their_codec_and_restored_all_the_same(self):
+        def produce(node, codec, size):
+            return node.leat("produce", "t", "-X", f"compression.type={codec}", input="x" * size)
+
+        self.start("32MiB")
+        source, backup = self.broker("source"), f"{self.directory}/backup"
+        source.leat("topic", "create", "t", "-p", "1", check=True)
+        for codec in "snappy", "zstd":
+            self.assertEqual(produce(self.node, codec, 2_000_000).returncode, 0)
+            self.assertIn("memory.limit", produce(self.node, codec, 2_200_000).stderr)
+            self.assertEqual(produce(source, codec, 2_200_000).returncode, 0)
+        source.leat("backup", "t", "-f", backup, check=True)
+        self.node.leat("topic", "delete", "t", "--yes", check=True)
+        self.node.leat("restore", "-f", backup, check=True)
+        self.assertEqual(self.node.leat("consume", "t", "-O", "earliest", "-c", "2").stdout,
+                         ("x" * 2_200_000 + "\n") * 2)
+
+    def test_clients_whose_answers_fill_the_kernel_are_closed(self):
+        self.start("32MiB")
+        self.api.ok("POST", f"{RECORDS}?partition=0", b"x" * 100_000)
+        protocol = leat_swarm.Kafka(self.node)
+        request = protocol.read_request(0)
+        for _ in range(150):
+            reader = self.enterContext(socket.socket())
+            reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            reader.connect(protocol.address)
+            reader.sendall(request[:len(request) // 5])
+        until(lambda: "does not read its responses, and memory is short" in self.node.log())
+        until(lambda: part(self.node, "sockets") <= 8 * MIB)
+
+    def test_senders_are_closed_while_memory_stays_exhausted(self):
+        self.start("32MiB")
+        protocol = leat_swarm.Kafka(self.node)
+        unfinished = protocol.write_request(3_900_000, 0)[:-1]
+        protocol.write_request = lambda *_: unfinished
+        with Swarm(protocol, 400, leat_swarm.produce, 3_900_001, 1):
+            until(lambda: "memory.limit) is used up" in self.node.log())
+        self.api.ok("POST", RECORDS, b"afterwards")
 
     def test_groups_stop_growing_and_go_on_committing(self):
         self.start("32MiB")

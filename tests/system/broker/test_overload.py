@@ -98,8 +98,9 @@ class Overload(SystemTest):
         """Samples the memory and the probe's latency."""
         while not is_over():
             self.assertTrue(self.node.running(), f"exit status {self.node.process.returncode}")
-            self.used = max(self.used, self.node.used_bytes())
-            self.sockets = max(self.sockets, self.node.socket_bytes())
+            sockets = self.node.socket_bytes()
+            self.used = max(self.used, self.node.used_bytes() + sockets)
+            self.sockets = max(self.sockets, sockets)
             self.latencies[self.probe.counts.sent_at] = self.probe.counts.latency
             time.sleep(0.01)
 

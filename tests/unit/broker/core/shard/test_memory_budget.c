@@ -60,6 +60,20 @@ START_TEST(requests_get_what_the_other_parts_leave)
 }
 END_TEST
 
+START_TEST(socket_buffers_count_beside_the_process)
+{
+    report(MEMORY_SOCKETS, 8);
+    ck_assert_uint_eq(memory_budget_for_requests(&budget), 8 * MIB);
+    report(MEMORY_SOCKETS, 32);
+    ck_assert(!memory_budget_has_full_sockets(&budget));
+    report(MEMORY_SOCKETS, 33);
+    ck_assert(memory_budget_has_full_sockets(&budget));
+    memory_budget_update(&budget, (struct memory_sample){.process = 80 * MIB});
+    ck_assert_uint_eq(memory_budget_part(&budget, MEMORY_OTHER), 80 * MIB);
+    ck_assert(memory_budget_is_exhausted(&budget));
+}
+END_TEST
+
 START_TEST(sockets_do_not_keep_all_handshakes_out)
 {
     report(MEMORY_CONNECTIONS, 39);
@@ -207,6 +221,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, what_no_part_reports_is_other);
     tcase_add_test(tc, requests_get_what_the_other_parts_leave);
+    tcase_add_test(tc, socket_buffers_count_beside_the_process);
     tcase_add_test(tc, sockets_do_not_keep_all_handshakes_out);
     tcase_add_test(tc, requests_keep_out_only_a_crowd);
     tcase_add_test(tc, stored_state_never_locks_the_operator_out);

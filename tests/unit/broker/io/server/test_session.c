@@ -4,6 +4,7 @@
  * and nobody else is served at all. */
 #include "broker/core/metadata/image_topic.h"
 #include "proto/base/prng.h"
+#include "broker/io/server/overload.h"
 #include "broker/io/server/session.h"
 #include "proto/auth/bearer.h"
 #include "proto/kafka/messages.h"
@@ -13,6 +14,7 @@
 
 #include <poll.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 enum { PATIENCE_MS = 10000, DELAY_MS = 100 };
@@ -412,6 +414,25 @@ START_TEST(who_comes_early_waits)
 }
 END_TEST
 
+START_TEST(a_queued_login_is_dropped_when_its_client_has_gone)
+{
+    static const char message[] = "\0\0\0\15\0alice\0pencil";
+    const bool has_gone = _i;
+
+    kafka_choose(0, "PLAIN");
+    t->set.sessions->checking = SESSIONS_CHECKING_MAX;
+    ck_assert(scene_send(t, message, sizeof message - 1));
+    ck_assert(!TAILQ_EMPTY(&t->set.sessions->queued));
+    if (has_gone)
+        ck_assert_int_eq(shutdown(t->peer, SHUT_WR), 0);
+    scene_pass(t, OVERLOAD_HALF_CLOSED_MS);
+    t->set.sessions->checking = 0;
+    hear();
+    ck_assert_int_eq(t->closed, has_gone);
+    ck_assert_uint_eq(metric_get(&t->metrics, METRIC_LOGINS), !has_gone);
+}
+END_TEST
+
 /* Whoever cannot wait for the check of his password has lost, and nothing else is. */
 START_TEST(impatience_is_refused)
 {
@@ -503,6 +524,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, logins_are_renewed, 0, 2);
     tcase_add_test(tc, strangers_cost_little);
     tcase_add_loop_test(tc, who_comes_early_waits, 0, LANGUAGES);
+    tcase_add_loop_test(tc, a_queued_login_is_dropped_when_its_client_has_gone, 0, 2);
     tcase_add_test(tc, impatience_is_refused);
     tcase_add_loop_test(tc, logins_in_any_order_end_in_an_answer_or_a_refusal, 0, 24);
     tcase_add_loop_test(tc, a_removed_user_loses_the_connection, 0, 3);
