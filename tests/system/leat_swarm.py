@@ -167,6 +167,8 @@ class Http(Protocol):
             yield from link.receive()
         head = yield from link.take(end + 4)
         yield from link.take(int(re.search(rb"Content-Length: (\d+)", head)[1]))
+        if head[9:12] == b"503" and b"Connection: close" in head:
+            raise ConnectionRefusedError  # as the other protocols' greetings
         return head[9:12] == b"200"
 
     def read_request(self, offset):

@@ -199,6 +199,11 @@ static void stream_fetched(struct reading *r, enum status status)
         stream_fetch(r, FETCH_WAIT_MS);
 }
 
+static void stream_on_turn(struct gateway_call *g, struct gateway_step *s)
+{
+    reading_start(&((struct stream *)s->ctx)->reading);
+}
+
 void rest_stream_records(struct rest_call *c)
 {
     static const struct reading_mode mode = {"latest", stream_resume, stream_put,
@@ -212,5 +217,7 @@ void rest_stream_records(struct rest_call *c)
     }
     stream->reading = (struct reading){
         .call = c, .mode = &mode, .records_left = INT64_MAX, .shares_fetches = true};
-    reading_start(&stream->reading);
+    /* The first fetch is never shared, so a crowd's would take whole turns of the shard.
+     */
+    gateway_yield(&c->gateway, stream_on_turn)->ctx = stream;
 }

@@ -174,7 +174,7 @@ bool memory_budget_admits_client(const struct memory_budget *b)
 {
     return b == NULL || memory_of_clients(b) < b->plan.state_max / 4 ||
            (memory_of_clients(b) + memory_of_stored_state(b) < b->plan.state_max &&
-            memory_unpromised(b) > b->plan.limit / 16);
+            memory_unpromised(b) > b->plan.limit / 8);
 }
 
 bool memory_budget_admits_handshake(const struct memory_budget *b)

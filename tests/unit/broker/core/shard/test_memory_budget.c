@@ -88,6 +88,11 @@ END_TEST
 
 START_TEST(requests_keep_out_only_a_crowd)
 {
+    report(MEMORY_CONNECTIONS, 10);
+    report(MEMORY_REQUESTS, 77);
+    ck_assert(memory_budget_admits_client(&budget));
+    report(MEMORY_REQUESTS, 78);
+    ck_assert(!memory_budget_admits_client(&budget));
     report(MEMORY_REQUESTS, 88);
     report(MEMORY_CONNECTIONS, 9);
     ck_assert(memory_budget_admits_client(&budget));
