@@ -169,7 +169,8 @@ static void refuse_large(struct connection *c)
             continue;
         }
         snprintf(text, sizeof text,
-                 "the request has %zu bytes; the broker's frame.bytes.max is %u",
+                 "the request has %zu bytes; the broker's frame.bytes.max is %u, "
+                 "which a small memory.limit lowers",
                  request_size(r), c->frame_bytes_max);
         request_finish(c, r,
                        &(struct answer){.status = STATUS_FRAME_TOO_LARGE,

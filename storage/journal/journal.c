@@ -420,7 +420,7 @@ static void evict(struct journal *j)
 
     TAILQ_FOREACH (b, &j->hot, link) {
         if (left <= j->options.hot_bytes || b->last >= j->flushed ||
-            TAILQ_NEXT(b, link) == NULL)
+            (TAILQ_NEXT(b, link) == NULL && b->buf.capacity <= JOURNAL_BUFFER))
             break;
         upto = b->last;
         left -= b->buf.capacity;

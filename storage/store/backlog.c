@@ -18,7 +18,7 @@ static uint64_t backlog_memory(const struct store *s)
 void backlog_memory_left(const struct store *s, struct store_fill *fill)
 {
     const uint64_t eighth = s->options.batch_bytes / 8, used = backlog_memory(s);
-    /* The journal's newest buffer can be of any size, and only an append replaces it. */
+    /* Nothing more is freed once all is in its segments. */
     const uint64_t least = s->options.batch_bytes == 0
                                ? UINT64_MAX
                                : s->flushed >= s->last_seq && s->loose_bytes == 0;

@@ -351,6 +351,13 @@ static enum status map_records(struct compactor *c, struct skim *s)
     return step == SKIM_END ? STATUS_OK : s->status;
 }
 
+static size_t compactor_records_max(const struct compactor *c)
+{
+    const uint64_t most = c->log->store->options.decompressed_bytes;
+
+    return most > 0 && most < COMPACT_RECORDS_MAX ? most : COMPACT_RECORDS_MAX;
+}
+
 static enum status map_batch(struct compactor *c, struct bytes data,
                              const struct batch *b)
 {
@@ -359,7 +366,7 @@ static enum status map_batch(struct compactor *c, struct bytes data,
 
     if (batch_is_marker(b) || compact_transactions_is_aborted(&c->transactions, b))
         return STATUS_OK;
-    st = skim_begin(&s, data, COMPACT_RECORDS_MAX);
+    st = skim_begin(&s, data, compactor_records_max(c));
     if (st)
         return st;
     st = map_records(c, &s);
@@ -440,7 +447,7 @@ static enum status compactor_filter(struct compactor_pass *pass, struct bytes da
 {
     const struct filter f = {pass->ignores_keys ? compactor_keeps_all_or_none
                                                 : compactor_keeps,
-                             pass, COMPACT_RECORDS_MAX};
+                             pass, compactor_records_max(pass->compactor)};
     struct rewrite *w = &pass->compactor->rewrite;
 
     compact_audit_begin_batch(&w->audit, pass->keeps_all);

@@ -44,6 +44,8 @@ struct store_options {
     /* Appends wait while batches take this much memory, and not all are in their segments
      * (store_fill). At least 3 * hot_bytes; 0: only the journal's size limits them. */
     uint64_t batch_bytes;
+    uint64_t decompressed_bytes; /* of a batch that is compacted, at most; 0:
+                                    COMPACT_RECORDS_MAX */
     uint64_t
         producer_bytes; /* of all producer tables; 0: only their entries are limited */
     uint64_t reserve_bytes; /* produce is refused when the disk has less free than this */

@@ -63,7 +63,7 @@ struct sim_broker {
     unsigned lives;
     struct config *config;
     struct memory_budget memory; /* only its plan; it takes no samples */
-    _Atomic uint64_t reported[SIM_SHARDS][MEMORY_PARTS];
+    _Atomic uint64_t reported[SIM_SHARDS][MEMORY_ROW];
     struct sim_shard shards[SIM_SHARDS];
     struct event turn, disk_ready, comeback, leave_over;
     bool failed, leaving, stopping, ambushed;

@@ -79,9 +79,13 @@ static void on_compacted(void *ctx, struct log *log, const struct store_compacti
                  "minutes. Please report this",
                  topic_name(n, p), (int)p->number, c->unverified_offset, c->unverified);
     else if (c->status)
-        node_log(n, LOG_LEVEL_WARN, "log_not_compacted",
-                 "%s/%d could not be compacted (%s): trying again in ten minutes",
-                 topic_name(n, p), (int)p->number, status_text(c->status));
+        node_log(
+            n, LOG_LEVEL_WARN, "log_not_compacted",
+            "%s/%d could not be compacted (%s): trying again in ten minutes",
+            topic_name(n, p), (int)p->number,
+            c->status == STATUS_MESSAGE_TOO_LARGE
+                ? "a batch decompresses to more than 64 MiB, or an eighth of memory.limit"
+                : status_text(c->status));
     else
         node_log(n, LOG_LEVEL_INFO, "log_compacted",
                  "%s/%d is compacted up to offset %" PRId64 ": %" PRIu64
@@ -116,6 +120,7 @@ static enum status open_store(struct node *n)
         .journal_files_max = (unsigned)config_number(c, CONFIG_JOURNAL_FILES),
         .hot_bytes = (uint64_t)config_number(c, CONFIG_HOT_BYTES),
         .batch_bytes = memory_budget_plan(n->o.memory)->batches,
+        .decompressed_bytes = 2 * memory_budget_plan(n->o.memory)->batch_max,
         .producer_bytes = memory_budget_plan(n->o.memory)->producers,
         .reserve_bytes = (uint64_t)config_number(c, CONFIG_DISK_RESERVE),
         .format = n->o.format > 0 ? n->o.format : STORE_FORMAT_OLDEST,

@@ -199,19 +199,22 @@ static size_t reading_output_bound(const struct record *record)
 }
 
 /* A fetch claims memory only for what it brings, which may be compressed. A large record
- * comes first in its output, and is fetched again once there is memory for it. */
-static bool reading_may_put(struct reading *r, const struct reading_partition *p,
-                            const struct record *record)
+ * comes first in its output, and is fetched again once there is memory for it: AGAIN. */
+static enum status reading_admit_record(struct reading *r,
+                                        const struct reading_partition *p,
+                                        const struct record *record)
 {
     size_t output;
 
     if (reading_record_bytes(record) < LARGE_RECORD_BYTES)
-        return true;
+        return STATUS_OK;
     if (r->call->out.len >= LARGE_RECORD_BYTES)
-        return false;
+        return STATUS_AGAIN;
     output = reading_output_bound(record);
+    if (output / 2 > memory_budget_plan(r->call->gateway.node->o.memory)->request_max)
+        return STATUS_RECORD_LIST_TOO_LARGE;
     if (r->reserved_bytes >= output)
-        return true;
+        return STATUS_OK;
     r->reserved_bytes = 0;
     reading_release(r);
     r->reserved_bytes = output;
@@ -221,7 +224,7 @@ static bool reading_may_put(struct reading *r, const struct reading_partition *p
                                       .most = output,
                                       .is_unmetered = true,
                                       .ready = reading_on_allowance_ready};
-    return reading_ask(r);
+    return reading_ask(r) ? STATUS_OK : STATUS_AGAIN;
 }
 
 /* ---- fetching ---- */
@@ -251,6 +254,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
     struct iterate it;
     struct record record;
     enum status status = iterate_begin(&it, data, reading_decompressed_max(r));
+    enum status stop = STATUS_OK;
     size_t decoded;
 
     if (status)
@@ -260,7 +264,9 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
     while (!(status = iterate_next(&it, &record))) {
         if (record.offset < p->at.offset)
             continue;
-        if (!reading_has_room(r, share) || !reading_may_put(r, p, &record))
+        stop = reading_has_room(r, share) ? reading_admit_record(r, p, &record)
+                                          : STATUS_AGAIN;
+        if (stop)
             break;
         read_position_advance(&p->at, record.offset + 1, it.batch.leader_epoch);
         share->records--;
@@ -274,7 +280,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
         read_position_advance(&p->at, batch_next_offset(&it.batch),
                               it.batch.leader_epoch);
     iterate_end(&it);
-    return status == STATUS_AGAIN ? STATUS_OK : status ? status : STATUS_AGAIN;
+    return status == STATUS_AGAIN ? STATUS_OK : status ? status : stop;
 }
 
 static enum status reading_take_batches(struct reading *r, struct reading_partition *p,
@@ -398,7 +404,9 @@ static void reading_fail(struct reading *r, const struct reading_partition *p,
     struct gateway_call *g = &r->call->gateway;
     const size_t most = reading_decompressed_max(r);
     const char *why =
-        status != STATUS_MESSAGE_TOO_LARGE
+        status == STATUS_RECORD_LIST_TOO_LARGE
+            ? "as JSON, the record takes more than a quarter of memory.limit"
+        : status != STATUS_MESSAGE_TOO_LARGE
             ? status_text(status)
             : gateway_format(g, "a batch decompresses to more than %zu MiB%s", most >> 20,
                              most < DECOMPRESSED_BYTES_MAX
@@ -408,7 +416,7 @@ static void reading_fail(struct reading *r, const struct reading_partition *p,
         status, gateway_format(g, "%s/%d at offset %" PRId64 ": %s", r->call->names[0],
                                p->partition, p->at.offset, why));
 
-    if (status == STATUS_MESSAGE_TOO_LARGE)
+    if (status == STATUS_MESSAGE_TOO_LARGE || status == STATUS_RECORD_LIST_TOO_LARGE)
         e.hint = "read it with 'leat consume' or a Kafka client, or raise memory.limit "
                  "if it is named";
     r->mode->fail(r, &e);

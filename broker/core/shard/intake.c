@@ -22,6 +22,12 @@ void intake_set_limit(struct intake *i, size_t limit, bool is_exhausted)
     i->is_exhausted = is_exhausted;
 }
 
+void intake_pause_fetches(struct intake *i, bool pauses)
+{
+    i->freed |= i->pauses_fetches && !pauses;
+    i->pauses_fetches = pauses;
+}
+
 size_t intake_used(const struct intake *i)
 {
     return i->small + i->large + i->begun + i->apart_bytes;
@@ -175,6 +181,8 @@ static bool intake_needs_overdraft(const struct intake *i, const struct claim *c
  * the overdraft lets the others take it first. */
 static bool intake_permits(const struct intake *i, const struct claim *c)
 {
+    if (c->is_fetch && i->pauses_fetches)
+        return false;
     if (i->is_exhausted)
         return c->seat->is_broker ||
                (stays_small(c) && !c->is_fetch && i->small < i->reserve / 2);

@@ -111,6 +111,7 @@ struct intake {
     size_t stopped;             /* bytes that seats with PART_STOPPED hold */
     size_t fetched;             /* bytes of output, and of fetches' claims */
     bool is_exhausted;          /* intake_set_limit */
+    bool pauses_fetches;        /* intake_pause_fetches */
     /* Set by the owner, if shards share an overdraft. */
     atomic_bool *overdraft;
     size_t large_request;
@@ -123,6 +124,8 @@ struct intake {
 void intake_init(struct intake *i, size_t limit, size_t frame_max);
 /* What is given stays. `is_exhausted`: the process is out of memory. */
 void intake_set_limit(struct intake *i, size_t limit, bool is_exhausted);
+/* While it is set, clients' fetches wait. */
+void intake_pause_fetches(struct intake *i, bool pauses);
 /* Bytes that all hold, or may still get. */
 size_t intake_used(const struct intake *i);
 

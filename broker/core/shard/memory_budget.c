@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+STATIC_CHECK((int)MEMORY_PARTS <= (int)MEMORY_ROW);
+
 const char *memory_part_name(enum memory_part part)
 {
     static const char *const names[MEMORY_PARTS] = {
@@ -41,7 +43,6 @@ void memory_budget_init(struct memory_budget *b, struct memory_plan plan, unsign
 {
     const size_t bytes = shards * sizeof *b->reported;
 
-    /* Each shard writes a cache line of its own. */
     *b = (struct memory_budget){.plan = plan,
                                 .shards = shards,
                                 .reported = aligned_alloc(sizeof *b->reported, bytes)};
@@ -183,10 +184,12 @@ bool memory_budget_admits_handshake(const struct memory_budget *b)
            memory_budget_part(b, MEMORY_TLS) < b->plan.state_max / 8;
 }
 
-bool memory_budget_is_exhausted(const struct memory_budget *b)
+bool memory_budget_is_exhausted(const struct memory_budget *b, bool with_sockets)
 {
     return b != NULL &&
-           atomic_load_explicit(&b->used, memory_order_relaxed) > b->plan.limit / 8 * 7;
+           amount_minus(atomic_load_explicit(&b->used, memory_order_relaxed),
+                        with_sockets ? 0 : memory_budget_part(b, MEMORY_SOCKETS)) >
+               b->plan.limit / 8 * 7;
 }
 
 bool memory_budget_has_full_sockets(const struct memory_budget *b)

@@ -51,12 +51,14 @@ struct memory_plan {
 /* Pure. `hot`: memory.hot if it is configured, else 0. */
 struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t hot);
 
+enum { MEMORY_ROW = 16 }; /* a shard's parts, padded to cache lines of its own */
+
 struct memory_budget {
     struct memory_plan plan;
     unsigned shards;
-    _Atomic uint64_t (*reported)[MEMORY_PARTS]; /* by shard */
-    _Atomic uint64_t parts[MEMORY_PARTS];       /* as of the last update, */
-    _Atomic uint64_t used;                      /* and what of them is really in memory */
+    _Atomic uint64_t (*reported)[MEMORY_ROW]; /* by shard */
+    _Atomic uint64_t parts[MEMORY_PARTS];     /* as of the last update, */
+    _Atomic uint64_t used;                    /* and what of them is really in memory */
     _Atomic int64_t
         overdraft_wanted_ms; /* when a shard last found a request waiting for it */
     atomic_bool overdraft;   /* a shard has it */
@@ -96,8 +98,9 @@ bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
 bool memory_budget_admits_client(const struct memory_budget *b);
 /* Sockets that wait for their handshakes cannot keep all handshakes out. */
 bool memory_budget_admits_handshake(const struct memory_budget *b);
-/* The process is about to reach the limit. */
-bool memory_budget_is_exhausted(const struct memory_budget *b);
+/* The process is about to reach the limit; `with_sockets`, together with their buffers.
+ */
+bool memory_budget_is_exhausted(const struct memory_budget *b, bool with_sockets);
 /* Socket buffers take so much that clients that do not read have to be closed. */
 bool memory_budget_has_full_sockets(const struct memory_budget *b);
 /* The largest request for which there is room now, with its copy. */

@@ -24,7 +24,8 @@ static const struct rest_error head_too_large = {
     "send fewer or shorter headers"};
 static const struct rest_error body_too_large = {
     413, "BODY_TOO_LARGE", "the body is larger than the setting http.body.bytes.max",
-    "send it in several requests, or raise the setting"};
+    "send it in several requests, or raise the setting; by default it is at most 1/32 of "
+    "memory.limit"};
 
 /* ---- calls ---- */
 

@@ -552,8 +552,11 @@ void connection_end_call(struct connection *c, struct call *call)
 void connection_put_answer(struct connection *c, struct call *call)
 {
     if (c->state != CONNECTION_GONE && !c->mute) {
+        const size_t before = c->out.bytes;
+
         call->throttle_ms = quotas_throttle_ms(c, call);
         c->protocol->answer(c, call);
+        c->sends_one_way |= c->out.bytes == before;
         if (call->is_last)
             connection_finish(c, NULL);
         connection_touch(c);

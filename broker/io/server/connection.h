@@ -99,6 +99,8 @@ struct connections {
     struct memory_budget *memory;     /* of o.budget, or NULL */
     int64_t sampled_ms;      /* of the budget's sample that the intake's limits follow */
     int64_t shed_ms;         /* when connections were last closed for their memory */
+    size_t socket_unsent;    /* bytes of all, as last measured */
+    bool is_exhausted;       /* the budget, with the socket buffers */
     int64_t measured_ms;     /* when their socket buffers were last measured */
     size_t surplus_accepted; /* connections beyond the budget, ever */
     int64_t had_memory_ms;   /* when the budget last was not exhausted */
@@ -169,10 +171,12 @@ struct connection {
     bool is_beyond_budget;         /* only a broker is admitted */
     bool has_queued_hello;         /* in connections.hellos */
     bool has_socket_input;         /* much, when it was last measured */
+    bool sends_one_way;            /* a request of it had no answer */
     bool was_seen_closed;          /* by a sweep */
     atomic_bool has_gone;          /* request_is_abandoned */
     bool is_revoked;               /* its user was removed, or its certificate revoked */
     bool has_certificate;          /* the client has shown one, and it is trusted */
+    bool bears_short_heartbeats;   /* a Kafka client, by the name of its software */
     bool has_asked;                /* its first request was taken */
     struct connection_list *queue; /* runnable, bulky or NULL */
     char host[CONNECTION_HOST];

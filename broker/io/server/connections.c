@@ -261,7 +261,7 @@ bool connections_are_runnable(const struct connections *s)
 int64_t connections_deadline(const struct connections *s)
 {
     const int64_t look_ms =
-        intake_is_short(&s->intake) || s->intake.is_exhausted || !TAILQ_EMPTY(&s->hellos)
+        intake_is_short(&s->intake) || s->is_exhausted || !TAILQ_EMPTY(&s->hellos)
             ? s->now.mono_ms + CLAIM_LOOK_MS
             : INT64_MAX;
 

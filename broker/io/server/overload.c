@@ -40,6 +40,7 @@ static size_t overload_measure_socket(struct connection *c)
     if (unsent > SOCKET_SMALL && unsent < c->socket_unsent) /* it reads, if slowly */
         c->traffic_ms = c->set->now.mono_ms;
     c->socket_unsent = unsent;
+    c->set->socket_unsent += c->peer < 0 ? unsent : 0;
     c->has_socket_input = info[SK_MEMINFO_RMEM_ALLOC] > SOCKET_SMALL;
     return unsent + info[SK_MEMINFO_RMEM_ALLOC] + info[SK_MEMINFO_FWD_ALLOC];
 }
@@ -53,6 +54,7 @@ static void overload_measure_sockets(struct connections *s, int64_t now_ms)
     if (now_ms - s->measured_ms < OVERLOAD_SHED_MS)
         return;
     s->measured_ms = now_ms;
+    s->socket_unsent = 0;
     TAILQ_FOREACH (c, &s->all, all_link)
         if (c->state != CONNECTION_GONE &&
             (c->is_paused || c->queue != NULL || c->has_socket_input ||
@@ -83,9 +85,14 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
                              OVERLOAD_STALL_MS
                          ? s->memory->plan.requests_min
                          : memory_budget_for_requests(s->memory),
-                     memory_budget_is_exhausted(s->memory));
+                     memory_budget_is_exhausted(s->memory, false));
     s->intake.overdraft_max = memory_budget_for_large_request(s->memory);
-    if (!s->intake.is_exhausted)
+    /* Reading empties the socket buffers, and fetches fill them. */
+    s->is_exhausted = memory_budget_is_exhausted(s->memory, true);
+    intake_pause_fetches(&s->intake,
+                         s->is_exhausted && s->socket_unsent > s->memory->plan.limit / 8 /
+                                                                   s->memory->shards);
+    if (!s->is_exhausted)
         s->had_memory_ms = now_ms;
 }
 
@@ -95,7 +102,8 @@ static bool overload_is_stalled(const struct connection *c)
     const int64_t since_ms = c->stall_ms > 0 ? c->stall_ms : c->traffic_ms;
 
     return (c->stall_ms > 0 || c->socket_unsent > SOCKET_SMALL) &&
-           c->set->now.mono_ms - since_ms >= OVERLOAD_STALL_MS;
+           c->set->now.mono_ms - since_ms >=
+               (c->set->is_exhausted ? OVERLOAD_STALL_MS : OVERLOAD_SLOW_READER_MS);
 }
 
 /* After an orderly close the kernel would keep the output for minutes. */
@@ -107,11 +115,16 @@ static void overload_reset(struct connection *c, const char *why)
     connection_abort(c, why);
 }
 
-/* Nothing of it has been answered, so its client sends it again. */
-static bool overload_has_waiting_input(const struct connection *c)
+/* Its input waits, and its client would send that again. Messages without an answer are
+ * given up only if the process itself is out of memory. */
+static bool overload_may_shed_input(const struct connection *c)
 {
-    return (c->in_end > c->in_begin || c->has_socket_input) &&
-           c->claim.state != CLAIM_GIVEN && c->calls == 0;
+    if (c->peer >= 0 || c->claim.state == CLAIM_GIVEN || c->calls > 0 ||
+        c->in_end == c->in_begin)
+        return false;
+    return c->set->intake.is_exhausted ||
+           (c->has_socket_input && c->protocol != NULL && !c->protocol->is_one_way &&
+            !c->sends_one_way && !overload_has_closed(c));
 }
 
 /* The disk frees memory, too, so it gets some time first. */
@@ -120,10 +133,10 @@ static size_t overload_count_surplus(const struct connections *s)
     const struct connection *c;
     size_t waiting = 0;
 
-    if (s->now.mono_ms - s->had_memory_ms < OVERLOAD_STALL_MS || !s->intake.is_exhausted)
+    if (s->now.mono_ms - s->had_memory_ms < OVERLOAD_STALL_MS || !s->is_exhausted)
         return 0;
     TAILQ_FOREACH (c, &s->all, all_link)
-        waiting += c->peer < 0 && overload_has_waiting_input(c);
+        waiting += overload_may_shed_input(c);
     return (waiting + SHED_PART - 1) / SHED_PART;
 }
 
@@ -135,7 +148,7 @@ void overload_shed(struct connections *s)
     if (s->now.mono_ms - s->shed_ms < OVERLOAD_SHED_MS)
         return;
     s->shed_ms = s->now.mono_ms;
-    if (!intake_is_short(&s->intake) && !s->intake.is_exhausted &&
+    if (!intake_is_short(&s->intake) && !s->is_exhausted &&
         !memory_budget_has_full_sockets(s->memory))
         return;
     surplus = overload_count_surplus(s);
@@ -148,7 +161,7 @@ void overload_shed(struct connections *s)
         if (overload_is_stalled(c)) {
             overload_reset(c,
                            "the client does not read its responses, and memory is short");
-        } else if (surplus > 0 && overload_has_waiting_input(c)) {
+        } else if (surplus > 0 && overload_may_shed_input(c)) {
             connection_abort(c, MEMORY_REFUSAL);
             surplus--;
         }

@@ -10,6 +10,9 @@
 enum {
     OVERLOAD_STALL_MS =
         1000, /* a client that reads nothing for this long holds others up */
+    /* Its TCP window opens in large steps, so a slow reader gets longer, unless the
+       budget is exhausted. */
+    OVERLOAD_SLOW_READER_MS = 4000,
     OVERLOAD_SHED_MS = 100, /* between two searches for such clients */
     /* A client that has closed only its sending side may still want a prompt answer. */
     OVERLOAD_HALF_CLOSED_MS = 1000,

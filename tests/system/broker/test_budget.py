@@ -2,10 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a broker does at the bounds of memory.limit. test_overload.py has the loads."""
 import resource
+import signal
 import socket
 
 import leat_swarm
-from leat_gateway import MQTT, Api, connect
+from leat_gateway import MQTT, Api, connect, field, packet
 from leat_swarm import Swarm, produce_once
 from leat_system import Broker, SystemTest, main, until
 
@@ -106,6 +107,45 @@ class Budget(SystemTest):
         self.node.leat("restore", "-f", backup, check=True)
         self.assertEqual(self.node.leat("consume", "t", "-O", "earliest", "-c", "2").stdout,
                          ("x" * 2_200_000 + "\n") * 2)
+
+    def test_a_batch_that_was_stored_under_a_higher_limit_stops_compaction(self):
+        self.start("1GiB")
+        self.api.create("compacted", config={"cleanup.policy": "compact", "segment.ms": "1000"})
+        self.node.leat("produce", "compacted", "--key", "k", "-X", "compression.type=gzip",
+                       input="x" * 4_300_000, check=True)
+        self.node.stop()
+        self.node.start("--memory.limit", "32MiB")
+
+        def is_refused():
+            self.node.leat("produce", "compacted", "--key", "k", input="new", check=True)
+            return "an eighth of memory.limit" in self.node.log()
+
+        until(is_refused)
+
+    def test_a_large_record_leaves_memory_and_is_not_always_read_as_json(self):
+        self.start("32MiB", "--shards", "1")
+        self.api.create("large", config={"max.message.bytes": "4000000"})
+        for size in 1_000_000, 3_900_000:
+            self.node.leat("produce", "large", input="\1" * size, check=True)
+        until(lambda: part(self.node, "records") < 3_900_000)
+        path = "/v1/topics/large/records?partition=0&limit=1&offset="
+        self.assertEqual(len(self.api.ok("GET", path + "0")["records"]), 1)
+        self.assertIn("memory.limit",
+                      str(self.api.fails(413, "RECORD_LIST_TOO_LARGE", "GET", path + "1")))
+
+    def test_messages_that_wait_in_socket_buffers_are_stored(self):
+        self.start("32MiB", *MQTT, "--mqtt.rules", "#=t")
+        messages = packet(0x30, field("device") + bytes(10_000)) * 10
+        protocol = leat_swarm.Mqtt(self.node)
+        devices = [connect(self, protocol.address) for _ in range(500)]
+        for device in devices:
+            device.sendall(packet(0x10, field("MQTT") + b"\4\2\0\0" + field("")))
+            self.assertEqual(device.recv(4), b"\x20\2\0\0")
+        self.node.process.send_signal(signal.SIGSTOP)
+        for device in devices:
+            device.sendall(messages)
+        self.node.process.send_signal(signal.SIGCONT)
+        until(lambda: self.node.metrics()["leat_produced_records_total"] == 5000)
 
     def test_clients_whose_answers_fill_the_kernel_are_closed(self):
         self.start("32MiB")

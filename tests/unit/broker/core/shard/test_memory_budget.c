@@ -70,7 +70,8 @@ START_TEST(socket_buffers_count_beside_the_process)
     ck_assert(memory_budget_has_full_sockets(&budget));
     memory_budget_update(&budget, (struct memory_sample){.process = 80 * MIB});
     ck_assert_uint_eq(memory_budget_part(&budget, MEMORY_OTHER), 80 * MIB);
-    ck_assert(memory_budget_is_exhausted(&budget));
+    ck_assert(memory_budget_is_exhausted(&budget, true));
+    ck_assert(!memory_budget_is_exhausted(&budget, false));
 }
 END_TEST
 
@@ -99,9 +100,9 @@ START_TEST(requests_keep_out_only_a_crowd)
     report(MEMORY_CONNECTIONS, 10);
     ck_assert(!memory_budget_admits_client(&budget));
     ck_assert_uint_eq(memory_budget_for_large_request(&budget), 3 * MIB);
-    ck_assert(!memory_budget_is_exhausted(&budget));
+    ck_assert(!memory_budget_is_exhausted(&budget, false));
     report(MEMORY_REQUESTS, 103);
-    ck_assert(memory_budget_is_exhausted(&budget));
+    ck_assert(memory_budget_is_exhausted(&budget, false));
 }
 END_TEST
 
@@ -173,6 +174,19 @@ START_TEST(exhaustion_admits_only_brokers_and_small_requests)
 }
 END_TEST
 
+START_TEST(full_sockets_pause_fetches_and_no_senders)
+{
+    struct client reader = {0}, producer = {0};
+
+    intake_pause_fetches(&shards[0], true);
+    ck_assert(!fetches(&shards[0], &reader, MIB));
+    ck_assert(sends(&shards[0], &producer, MIB, 0));
+    ck_assert_ptr_null(intake_next(&shards[0], CLAIM_LONG_MS));
+    intake_pause_fetches(&shards[0], false);
+    ck_assert_ptr_eq(intake_next(&shards[0], CLAIM_LONG_MS), &reader.claim);
+}
+END_TEST
+
 START_TEST(new_readers_leave_room_for_known_ones_and_producers)
 {
     struct client readers[3] = {0}, known = {.seat.finished = 2 * MIB}, producer = {0};
@@ -232,6 +246,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, stored_state_never_locks_the_operator_out);
     tcase_add_test(tc, a_broker_reads_one_large_request_at_a_time);
     tcase_add_test(tc, exhaustion_admits_only_brokers_and_small_requests);
+    tcase_add_test(tc, full_sockets_pause_fetches_and_no_senders);
     tcase_add_test(tc, new_readers_leave_room_for_known_ones_and_producers);
     tcase_add_test(tc, fetches_that_keep_small_requests_out_get_nothing);
     tcase_add_test(tc, stopped_senders_pass_a_lowered_limit_slowly);
