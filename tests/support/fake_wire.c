@@ -38,6 +38,7 @@ struct fake_wire {
     struct fake_media *media;
     struct fake_wire_place place;
     int32_t asker; /* -1: a client */
+    atomic_bool *has_gone;
     const struct acl_client *who;
     const char *host; /* where clients ask from; NULL: always the same place */
     struct config config;
@@ -401,10 +402,16 @@ void fake_wire_ask(struct fake_wire *w, unsigned shard, enum rpc_api api,
     r->client_id = "test";
     r->peer = w->asker;
     r->who = w->who;
+    r->has_gone = w->has_gone;
     r->host = w->host != NULL ? w->host : "127.0.0.1:1";
     r->arrived = w->now;
     writer_release(&packed);
     node_request(w->shards[shard].node, r, w->now);
+}
+
+void fake_wire_watch_client(struct fake_wire *w, atomic_bool *has_gone)
+{
+    w->has_gone = has_gone;
 }
 
 void fake_wire_pose_as(struct fake_wire *w, int32_t peer)

@@ -59,6 +59,8 @@ void fake_wire_ask_from(struct fake_wire *w, const char *host);
 /* And from this client, Kafka's clients included; NULL: whoever may do everything. */
 void fake_wire_ask_as(struct fake_wire *w, const struct acl_client *who);
 const struct acl_client *fake_wire_asker(const struct fake_wire *w);
+/* Later requests are abandoned once this is set; NULL: never. */
+void fake_wire_watch_client(struct fake_wire *w, atomic_bool *has_gone);
 
 /* Turns, without the disk: what a broker can do while the disk is busy. */
 void fake_wire_turn(struct fake_wire *w);

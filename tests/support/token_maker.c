@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/token_maker.h"
 
-#include "proto/auth/base64.h"
+#include "proto/base/base64.h"
 #include "proto/base/check.h"
 
 #include <openssl/bn.h>

@@ -57,8 +57,25 @@ START_TEST(what_came_home_is_used_again)
 }
 END_TEST
 
+START_TEST(nothing_is_kept_above_the_limit_of_the_cache)
+{
+    struct hot_pool *p = hot_pool_open(MEGABYTE, COUNT);
+    const size_t before = hot_buffers_allocated();
+    struct hot_buffer *b[COUNT];
+
+    hot_buffers_limit_cache(before + 2 * (size_t)MEGABYTE);
+    take(p, b);
+    for (int i = 0; i < COUNT; i++)
+        buf_unref(&b[i]->buf);
+    ck_assert_uint_eq(hot_buffers_allocated() - before, 2 * (size_t)MEGABYTE);
+    hot_pool_close(p);
+    hot_buffers_limit_cache(SIZE_MAX);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, buffers_overlap_nowhere_and_go_in_any_order);
     tcase_add_test(tc, what_came_home_is_used_again);
+    tcase_add_test(tc, nothing_is_kept_above_the_limit_of_the_cache);
 }

@@ -656,7 +656,7 @@ START_TEST(a_damaged_snapshot_is_written_again_from_memory)
     store_scrub(c.store, INT32_MAX);
     add(&c, 7, 1);
     for (int i = 0; i < 30; i++) {
-        simdisk_fail(c.sim, DISK_OPEN, i >= 5 && i < 25,
+        simdisk_fail(c.sim, DISK_OPEN, i >= 5 && i < 25 ? 1000 : 0,
                      STATUS_NO_FILES); /* that is no damage */
         c.now.mono_ms += 1000;
         turns(&c, 20);

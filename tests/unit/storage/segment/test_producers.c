@@ -257,6 +257,25 @@ START_TEST(single_use_ids_do_not_displace_a_producer)
 }
 END_TEST
 
+START_TEST(single_use_ids_are_listed_and_evicted_by_age_among_producers)
+{
+    struct batch open = batch(PRODUCER_TRANSACTIONAL, 0, 0, 1);
+    struct producer_seen seen[4];
+
+    open.attributes = BATCH_TRANSACTIONAL;
+    producers_record(&t, &open, 1000);
+    end = 1;
+    sends_at(PRODUCER_SINGLE_USE, 0, 0, 1, 5000);
+    sends_at(8, 0, 0, 1, 9000);
+    ck_assert_uint_eq(producers_list(t, seen, 4), 3);
+    ck_assert(seen[0].id == 8 && seen[1].id == PRODUCER_SINGLE_USE &&
+              seen[2].id == PRODUCER_TRANSACTIONAL);
+    producers_evict_oldest(t); /* its transaction is open, so it becomes the newest */
+    ck_assert_uint_eq(producers_list(t, seen, 4), producers_count(t));
+    ck_assert_int_eq(seen[0].id, PRODUCER_TRANSACTIONAL);
+}
+END_TEST
+
 START_TEST(a_replay_keeps_no_surplus)
 {
     for (int64_t id = 0; id <= PRODUCERS_MAX; id++)
@@ -376,6 +395,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, silent_producers_are_forgotten);
     tcase_add_test(tc, too_many_producers_push_out_the_most_silent);
     tcase_add_test(tc, a_producer_that_may_retry_is_not_pushed_out);
+    tcase_add_test(tc, single_use_ids_are_listed_and_evicted_by_age_among_producers);
     tcase_add_loop_test(tc, single_use_ids_do_not_displace_a_producer, 0, 2);
     tcase_add_test(tc, a_replay_keeps_no_surplus);
     tcase_add_test(tc, expiry_finds_producers_out_of_order);

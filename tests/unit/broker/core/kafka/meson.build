@@ -41,7 +41,8 @@ consumer_scene = static_library(
   include_directories: root,
 )
 foreach name : [
-  'consumer_patterns', 'consumer_protocol', 'group_conversion', 'group_settings', 'transaction_list', 'transactions',
+  'consumer_patterns', 'consumer_protocol', 'full_memory', 'group_conversion', 'group_settings', 'transaction_list',
+  'transactions',
 ]
   unit_tests += {
     'broker/core/kafka/test_' + name + '.c': executable(

@@ -608,6 +608,28 @@ END_TEST
 
 /* The time that a request has counts for both waits: for room, and for the disk. What
  * found no room in time is not stored. */
+START_TEST(waiting_request_of_a_client_that_has_gone_is_not_stored)
+{
+    static atomic_bool has_gone;
+    const struct ask_batch batch = {.records = 1, .bytes = 1};
+
+    mood()->crowded = true;
+    fake_wire_watch_client(w, &has_gone);
+    ask_produce(w,
+                &(struct ask_produce){"t", .acks = _i == 0 ? -1 : 0, .timeout_ms = 1000,
+                                      .batches = &batch, .count = 1});
+    fake_wire_run(w);
+    atomic_store(&has_gone, true);
+    mood()->crowded = false;
+    fake_wire_pass_ms(w, 10);
+    fake_wire_watch_client(w, NULL);
+    ask_produce_to(w, "t", 0, 1);
+    fake_wire_run(w);
+    /* Without an acknowledgement it is stored all the same. */
+    ck_assert_int_eq(strstr(fake_wire_said(w), "base_offset=1}") != NULL, _i);
+}
+END_TEST
+
 START_TEST(producer_is_told_that_no_room_came_in_time)
 {
     const struct ask_batch batch = {.records = 1, .bytes = 1};
@@ -720,6 +742,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, records_unpack_to_so_much);
     tcase_add_test(tc, full_disk_refuses_and_recovers);
     tcase_add_test(tc, crowded_journal_makes_producers_wait);
+    tcase_add_loop_test(tc, waiting_request_of_a_client_that_has_gone_is_not_stored, 0,
+                        2);
     tcase_add_test(tc, producer_is_told_that_no_room_came_in_time);
     tcase_add_test(tc, who_waits_for_room_is_refused_when_none_will_come);
     tcase_add_test(tc, failed_disk_ends_all_promises);
