@@ -4,6 +4,7 @@ subdir('rpc')
 
 proto_sources = files(
   'base/arena.c',
+  'base/base64.c',
   'base/buf.c',
   'base/bytes.c',
   'base/check.c',
@@ -12,6 +13,7 @@ proto_sources = files(
   'base/crc32c.c',
   'base/heap.c',
   'base/invariant.c',
+  'base/json_string.c',
   'base/map.c',
   'base/mark.c',
   'base/memory.c',
@@ -19,6 +21,7 @@ proto_sources = files(
   'base/name.c',
   'base/pace.c',
   'base/prng.c',
+  'base/regex_text.c',
   'base/siphash.c',
   'base/status.c',
   'base/units.c',
@@ -76,7 +79,6 @@ report_dep = declare_dependency(link_with: report_lib)
 # Logins: for whoever has users, not for all who speak the protocols.
 auth_lib = static_library(
   'leatauth',
-  'auth/base64.c',
   'auth/bearer.c',
   'auth/login.c',
   'auth/plain.c',
@@ -119,9 +121,7 @@ tls_lib = static_library(
   'tls/context.c',
   'tls/explain.c',
   'tls/keystore.c',
-  'tls/pattern.c',
   'tls/pkcs12.c',
-  'tls/principal.c',
   'tls/report.c',
   'tls/revocation.c',
   'tls/source.c',
@@ -132,3 +132,17 @@ tls_lib = static_library(
   pic: true,
 )
 tls_dep = declare_dependency(link_with: tls_lib, dependencies: [proto_dep, crypto, ssl])
+
+# Names for clients' certificates: only a broker needs them, and PCRE2.
+if not meson.is_subproject()
+  pcre2 = dependency('libpcre2-8')
+  principal_lib = static_library(
+    'leatprincipal',
+    'tls/pattern.c',
+    'tls/principal.c',
+    include_directories: root,
+    dependencies: [tls_dep, pcre2],
+    pic: true,
+  )
+  principal_dep = declare_dependency(link_with: principal_lib, dependencies: [tls_dep, pcre2])
+endif

@@ -79,12 +79,12 @@ broker_io_lib = static_library(
   'sys/small_file.c',
   console_files,
   include_directories: root,
-  dependencies: [auth_broker_dep, report_dep, proto_dep, tls_dep, event, event_extra, event_openssl, llhttp, threads, crypto],
+  dependencies: [auth_broker_dep, report_dep, proto_dep, principal_dep, event, event_extra, event_openssl, llhttp, threads, crypto],
 )
 broker_io_dep = declare_dependency(
   link_with: [broker_io_lib, disk_lib],
   include_directories: root,
-  dependencies: [broker_core_dep, auth_broker_dep, report_dep, proto_dep, tls_dep, event, event_extra, event_openssl, llhttp, threads, crypto],
+  dependencies: [broker_core_dep, auth_broker_dep, report_dep, proto_dep, principal_dep, event, event_extra, event_openssl, llhttp, threads, crypto],
 )
 
 leatd = executable(

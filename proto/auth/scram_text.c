@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/auth/base64.h"
+#include "proto/base/base64.h"
 #include "proto/auth/scram_inner.h"
 #include "proto/base/check.h"
 

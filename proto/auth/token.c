@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/auth/token.h"
 
-#include "proto/auth/base64.h"
+#include "proto/base/base64.h"
 #include "proto/base/check.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/auth/token_keys.h"
 
-#include "proto/auth/base64.h"
+#include "proto/base/base64.h"
 
 #include <jansson.h>
 #include <openssl/bn.h>

@@ -48,6 +48,17 @@ static size_t character(const uint8_t *p, size_t left)
     return len;
 }
 
+size_t bytes_character(const uint8_t *p, size_t left, uint32_t *code)
+{
+    const size_t len = p[0] == 0 ? 1 : character(p, left);
+
+    if (len > 0)
+        *code = len == 1 ? p[0] : p[0] & 0x7fU >> len;
+    for (size_t i = 1; i < len; i++)
+        *code = *code << 6 | (p[i] & 0x3f);
+    return len;
+}
+
 static bool bytes_are_eight_ascii(const uint8_t *p)
 {
     const uint64_t word = load_u64(p);

@@ -29,6 +29,9 @@ int bytes_compare(struct bytes a, struct bytes b);
 bool bytes_are_text(struct bytes b);
 /* How many bytes at the beginning are. */
 size_t bytes_text_len(struct bytes b);
+/* The length of the UTF-8 character at `p`, which may be a NUL; `left` > 0. 0 if there is
+ * none, and `*code` is unchanged. */
+size_t bytes_character(const uint8_t *p, size_t left, uint32_t *code);
 /* Write all of it as text, and return its length: what is no UTF-8 becomes U+FFFD, as in
  * Java's strings, and a NUL U+0001, which no name may hold either. `out` has room for
  * BYTES_AS_TEXT times as many bytes, and one. */

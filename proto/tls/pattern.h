@@ -4,9 +4,7 @@
  * `.*?`, as little as will do, which the C library's expressions cannot: with them a user
  * would get another name, and another one's rights.
  *
- * Known: . [a-z] [^,] \d \w \s and their opposites, ^ $ | ( ) (?: ) and the repetitions
- * * + ? *? +? ??. Anything else is refused, not taken for something else. Time grows with
- * the length of the text times that of the pattern, whatever they are. */
+ * PCRE2 matches them. Nested sets and && mean something else there, and are refused. */
 #pragma once
 
 #include "proto/base/bytes.h"
@@ -23,8 +21,10 @@ void pattern_free(struct pattern *p); /* NULL is fine */
 /* ( without (?: */
 unsigned pattern_groups(const struct pattern *p);
 
-/* Whether it matches all of `text`, which has PATTERN_TEXT_MAX bytes at most. Then
+/* OK if it matches all of `text`, which has PATTERN_TEXT_MAX bytes at most. Then
  * groups[0] is the text, groups[1] what the first group matched, and so on; `data` is
- * NULL where a group had no part in it. False without memory as well. */
-bool pattern_matches(const struct pattern *p, struct bytes text,
-                     struct bytes groups[static PATTERN_GROUPS]);
+ * NULL where a group had no part in it. NOT_FOUND if it does not match. INVALID_ARGUMENT
+ * if that cannot be told: the text is no UTF-8, or takes too many steps or too much
+ * memory. From any thread. */
+STATUS_MUST_CHECK enum status pattern_match(const struct pattern *p, struct bytes text,
+                                            struct bytes groups[static PATTERN_GROUPS]);

@@ -171,33 +171,40 @@ static void change_letters(char letters, uint8_t *at, size_t len)
             at[i] = (uint8_t)(at[i] + 'A' - 'a');
 }
 
-static bool apply(const struct rule *rule, struct bytes subject, struct writer *out)
+/* As pattern_match. */
+static enum status apply(const struct rule *rule, struct bytes subject,
+                         struct writer *out)
 {
     struct bytes groups[PATTERN_GROUPS];
     const size_t begin = out->len;
+    enum status st;
 
     if (rule->pattern == NULL) {
         write_bytes(out, subject.data, subject.len);
-        return true;
+        return STATUS_OK;
     }
-    if (!pattern_matches(rule->pattern, subject, groups))
-        return false;
+    st = pattern_match(rule->pattern, subject, groups);
+    if (st)
+        return st;
     replace(rule, groups, out);
     if (!out->failed)
         change_letters(rule->letters, out->data + begin, out->len - begin);
-    return true;
+    return STATUS_OK;
 }
 
 bool principal_of(const struct principal_rules *r, struct bytes subject,
                   struct writer *out)
 {
+    enum status st = STATUS_NOT_FOUND;
+
     write_text(out, "User:");
     if (subject.data == NULL) {
         write_text(out, "ANONYMOUS");
         return true;
     }
-    for (size_t i = 0; i < r->count && subject.len <= PATTERN_TEXT_MAX; i++)
-        if (apply(&r->rules[i], subject, out))
-            return true;
-    return false;
+    /* After a rule that cannot be decided, the next one could give another's name. */
+    for (size_t i = 0;
+         st == STATUS_NOT_FOUND && i < r->count && subject.len <= PATTERN_TEXT_MAX; i++)
+        st = apply(&r->rules[i], subject, out);
+    return st == STATUS_OK;
 }

@@ -23,7 +23,7 @@ STATUS_MUST_CHECK enum status principal_rules_new(struct principal_rules **out,
 void principal_rules_free(struct principal_rules *r); /* NULL is fine */
 
 /* Append the principal of a client with this subject (tls_subject); without a
- * certificate, `subject` with NULL data, "User:ANONYMOUS". False: no rule matches, so the
- * client is nobody and must go. */
+ * certificate, `subject` with NULL data, "User:ANONYMOUS". False: no rule matches, or one
+ * cannot be decided, so the client is nobody and must go. */
 bool principal_of(const struct principal_rules *r, struct bytes subject,
                   struct writer *out);

@@ -13,7 +13,7 @@ fuzz_targets = {
   'kafka': [proto_dep, kafka_sample_dep],
   'mqtt': [broker_core_dep, storage_dep],
   'pattern': [broker_core_dep, storage_dep],
-  'principal': [tls_dep],
+  'principal': [principal_dep],
   'records': [broker_core_dep, storage_dep],
   'rest': [broker_io_dep, storage_dep],
   'scram': [auth_dep],

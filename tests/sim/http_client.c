@@ -3,7 +3,7 @@
 
 #include "broker/core/rest/json_scan.h"
 #include "broker/core/settings/levels.h"
-#include "proto/auth/base64.h"
+#include "proto/base/base64.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "tests/sim/front_end.h"

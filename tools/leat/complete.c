@@ -16,6 +16,7 @@
 #include "tools/leat/cli/word_role.h"
 #include "tools/leat/commands.h"
 #include "tools/leat/output/screen.h"
+#include "proto/base/bytes.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -56,7 +57,7 @@ static bool completion_is_printable(const char *name)
     uint32_t character;
 
     for (size_t at = 0, n; at < len; at += n) {
-        n = screen_utf8((const unsigned char *)name + at, len - at, &character);
+        n = bytes_character((const unsigned char *)name + at, len - at, &character);
         if (n == 0 || screen_obeys(character))
             return false;
     }

@@ -4,6 +4,7 @@
 #include "broker/core/kafka/kafka.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/node_state.h"
+#include "proto/base/base64.h"
 
 #include <string.h>
 
@@ -70,14 +71,10 @@ int16_t kafka_record_error(int status, bool knows_storage)
 
 const char *kafka_cluster_id(struct kafka_call *c)
 {
-    static const char digits[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     enum { DIGITS = (UUID_BYTES * 8 + 5) / 6 };
     char *text = kafka_alloc(c, DIGITS + 1);
-    uint8_t id[UUID_BYTES + 1] = {0};
+    struct writer w = writer_fixed(text, DIGITS);
 
-    memcpy(id, c->node->o.cluster_id.id, UUID_BYTES);
-    for (size_t i = 0; i < DIGITS; i++)
-        text[i] = digits[load_u16(id + i * 6 / 8) >> (10 - i * 6 % 8) & 63];
+    base64_write(&w, BASE64_URL, (struct bytes){c->node->o.cluster_id.id, UUID_BYTES});
     return text;
 }

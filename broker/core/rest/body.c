@@ -3,7 +3,7 @@
 
 #include "broker/core/rest/handler.h"
 #include "broker/core/rest/json_compact.h"
-#include "proto/auth/base64.h"
+#include "proto/base/base64.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/rest/json_out.h"
 
-#include "proto/auth/base64.h"
-
-#include <string.h>
+#include "proto/base/base64.h"
+#include "proto/base/json_string.h"
 
 static void json_put_prefix(struct writer *w, const char *name)
 {
@@ -65,60 +64,9 @@ void json_put_bool(struct writer *w, const char *name, bool value)
     write_text(w, value ? "true" : "false");
 }
 
-static void json_put_escape(struct writer *w, uint8_t byte)
-{
-    static const char plain[] = "\"\\\n\r\t", escaped[] = "\"\\nrt",
-                      hex[] = "0123456789abcdef";
-    const char *found = memchr(plain, byte, sizeof plain - 1);
-
-    if (found != NULL) {
-        write_u8(w, '\\');
-        write_u8(w, (uint8_t)escaped[found - plain]);
-    } else {
-        write_bytes(w, "\\u00", 4);
-        write_u8(w, (uint8_t)hex[byte >> 4]);
-        write_u8(w, (uint8_t)hex[byte & 15]);
-    }
-}
-
-/* The place of the first byte from `at` on that needs an escape, or the length. */
-static size_t json_find_escape(struct bytes text, size_t at)
-{
-    for (; text.len - at >= 8; at += 8) {
-        const uint64_t word = load_u64(text.data + at);
-
-        if (word_has_byte_below(word, ' ') || word_has_byte(word, '"') ||
-            word_has_byte(word, '\\'))
-            break;
-    }
-    while (at < text.len && text.data[at] >= ' ' && text.data[at] != '"' &&
-           text.data[at] != '\\')
-        at++;
-    return at;
-}
-
-static void json_put_escaped(struct writer *w, struct bytes text)
-{
-    for (size_t from = 0, at; from < text.len; from = at + 1) {
-        at = json_find_escape(text, from);
-        write_bytes(w, text.data + from, at - from);
-        if (at < text.len)
-            json_put_escape(w, text.data[at]);
-    }
-}
-
-size_t json_bytes_bound(struct bytes text)
-{
-    size_t bytes = (bytes_are_text(text) ? 1 : BYTES_AS_TEXT) * text.len;
-
-    for (size_t at = 0; (at = json_find_escape(text, at)) < text.len; at++)
-        bytes += 5; /* at worst \u0001 */
-    return bytes;
-}
-
 bool json_put_bytes(struct writer *w, const char *name, struct bytes text)
 {
-    bool is_exact = true;
+    struct json_string s = {.rest = text};
 
     json_put_prefix(w, name);
     if (text.data == NULL) {
@@ -126,20 +74,9 @@ bool json_put_bytes(struct writer *w, const char *name, struct bytes text)
         return true;
     }
     write_u8(w, '"');
-    while (text.len > 0) {
-        size_t len = bytes_text_len(text);
-
-        if (len > 0) {
-            json_put_escaped(w, (struct bytes){text.data, len});
-        } else {
-            is_exact &= text.data[0] == 0;
-            write_text(w, text.data[0] == 0 ? "\\u0000" : "\xEF\xBF\xBD");
-            len = 1;
-        }
-        text = (struct bytes){text.data + len, text.len - len};
-    }
+    json_string_write(&s, w, SIZE_MAX);
     write_u8(w, '"');
-    return is_exact;
+    return !s.has_replaced;
 }
 
 void json_put_text(struct writer *w, const char *name, const char *text)

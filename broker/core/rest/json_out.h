@@ -23,8 +23,6 @@ void json_put_bool(struct writer *w, const char *name, bool value);
 void json_put_text(struct writer *w, const char *name, const char *text);
 /* The same; false if something was replaced. */
 bool json_put_bytes(struct writer *w, const char *name, struct bytes text);
-/* The most that it writes between the quotes. */
-size_t json_bytes_bound(struct bytes text);
 void json_put_base64(struct writer *w, const char *name, struct bytes data);
 /* Valid JSON, on one line. */
 void json_put_raw(struct writer *w, const char *name, struct bytes json);

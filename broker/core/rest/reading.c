@@ -7,6 +7,7 @@
 #include "broker/core/rest/json_scan.h"
 #include "broker/core/rest/reading_share.h"
 #include "broker/core/settings/levels.h"
+#include "proto/base/json_string.h"
 #include "proto/base/mark.h"
 #include "proto/record/aborted.h"
 
@@ -185,10 +186,8 @@ static size_t reading_record_bytes(const struct record *record)
 
 static size_t reading_field_bound(struct bytes field)
 {
-    const size_t bytes = json_bytes_bound(field);
-
-    /* What is no text is also written as base64. */
-    return bytes < BYTES_AS_TEXT * field.len ? bytes : bytes + (field.len + 2) / 3 * 4;
+    return json_string_bound(field) +
+           (bytes_are_text(field) ? 0 : (field.len + 2) / 3 * 4);
 }
 
 static size_t reading_output_bound(const struct record *record)

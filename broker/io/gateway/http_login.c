@@ -8,7 +8,7 @@
 #include "broker/core/node/node.h"
 #include "broker/io/gateway/credentials.h"
 #include "broker/io/server/recognise.h"
-#include "proto/auth/base64.h"
+#include "proto/base/base64.h"
 
 #include <openssl/crypto.h>
 #include <openssl/sha.h>

@@ -7,6 +7,7 @@
 #include "broker/io/sys/log_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
+#include "proto/base/json_string.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -78,48 +79,22 @@ static void write_time(struct writer *w, int64_t wall_ms)
     write_format(w, "%s.%03dZ", text, (int)(wall_ms % 1000));
 }
 
-struct sink_character {
-    uint32_t code; /* U+FFFD for a byte that is not UTF-8 */
-    size_t len;
-    bool is_printable;
-};
-
 /* Controls, line separators and changes of direction could make a line look like another.
  */
-static struct sink_character sink_next_character(const char *text)
+static bool sink_is_unprintable(uint32_t code)
 {
-    const uint8_t *p = (const uint8_t *)text;
-    const size_t len = p[0] < 0x80 ? 1 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : 4;
-    uint32_t code = len == 1 ? p[0] : p[0] & 0x7fU >> len;
-
-    if (len > 1 && (strnlen(text, len) < len || !bytes_are_text((struct bytes){p, len})))
-        return (struct sink_character){0xfffd, 1, false};
-    for (size_t i = 1; i < len; i++)
-        code = code << 6 | (p[i] & 0x3f);
-    return (struct sink_character){
-        code, len,
-        code >= 0x20 && !(code >= 0x7f && code < 0xa0) && code != 0x061c &&
-            code != 0x200e && code != 0x200f && !(code >= 0x2028 && code <= 0x202e) &&
-            !(code >= 0x2066 && code <= 0x2069)};
+    return code < 0x20 || (code >= 0x7f && code < 0xa0) || code == 0x061c ||
+           code == 0x200e || code == 0x200f || (code >= 0x2028 && code <= 0x202e) ||
+           (code >= 0x2066 && code <= 0x2069);
 }
 
 /* Inside of double quotes; valid for JSON, and harmless for a terminal. It stops once the
  * line has `limit` bytes. */
 static void write_escaped(struct writer *w, const char *text, size_t limit)
 {
-    while (*text != '\0' && w->len < limit) {
-        const struct sink_character c = sink_next_character(text);
-
-        if (c.code == '"' || c.code == '\\')
-            write_format(w, "\\%c", *text);
-        else if (c.code == '\n')
-            write_text(w, "\\n");
-        else if (!c.is_printable)
-            write_format(w, "\\u%04x", c.code);
-        else
-            write_bytes(w, text, c.len);
-        text += c.len;
-    }
+    json_string_write(
+        &(struct json_string){.rest = bytes_of(text), .is_unsafe = sink_is_unprintable},
+        w, limit);
 }
 
 static bool is_plain(const char *text)
@@ -162,12 +137,17 @@ size_t sink_format_text(const struct sink_line *line, char *out, size_t size)
     write_time(&w, line->wall_ms);
     write_format(&w, " %-5s %s", level_names[line->level], line->event);
     if (line->sentence != NULL) {
-        write_text(&w, ": ");
-        for (const char *p = line->sentence; *p != '\0';) {
-            const struct sink_character c = sink_next_character(p);
+        const struct bytes text = bytes_of(line->sentence);
 
-            write_bytes(&w, c.is_printable ? p : "?", c.is_printable ? c.len : 1);
-            p += c.len;
+        write_text(&w, ": ");
+        for (size_t at = 0, len; at<text.len; at += len> 0 ? len : 1) {
+            uint32_t code = 0;
+
+            len = bytes_character(text.data + at, text.len - at, &code);
+            if (sink_is_unprintable(code))
+                write_u8(&w, '?');
+            else
+                write_bytes(&w, text.data + at, len);
         }
     }
     whole = w.len;

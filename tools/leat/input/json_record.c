@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/input/json_record.h"
 
-#include "proto/auth/base64.h"
+#include "proto/base/base64.h"
 #include "tools/leat/input/json_line.h"
 
 #include <stdlib.h>

@@ -3,6 +3,7 @@
 
 #include "tools/leat/output/output.h"
 #include "tools/leat/output/screen.h"
+#include "proto/base/base64.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -10,17 +11,14 @@
 
 static void print_base64(const unsigned char *p, size_t len)
 {
-    static const char digits[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    uint8_t text[4096];
 
-    for (; len > 0; p += 3) {
-        size_t n = len < 3 ? len : 3;
-        uint32_t bits =
-            (uint32_t)p[0] << 16 | (n > 1 ? (uint32_t)p[1] << 8 : 0) | (n > 2 ? p[2] : 0);
+    for (size_t n; len > 0; p += n, len -= n) {
+        struct writer w = writer_fixed(text, sizeof text);
 
-        for (size_t i = 0; i < 4; i++)
-            putchar(i <= n ? digits[bits >> (18 - 6 * i) & 63] : '=');
-        len -= n;
+        n = len < sizeof text / 4 * 3 ? len : sizeof text / 4 * 3;
+        base64_write(&w, BASE64_PADDED, (struct bytes){p, n});
+        fwrite(text, 1, w.len, stdout);
     }
 }
 
@@ -29,7 +27,7 @@ static bool is_text(const unsigned char *p, size_t len)
     uint32_t c;
 
     for (size_t at = 0, n; at < len; at += n)
-        if ((n = screen_utf8(p + at, len - at, &c)) == 0)
+        if ((n = bytes_character(p + at, len - at, &c)) == 0)
             return false;
     return true;
 }

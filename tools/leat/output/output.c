@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/output/output.h"
 
+#include "proto/base/json_string.h"
 #include "tools/leat/output/exit_code.h"
 #include "tools/leat/output/screen.h"
 
@@ -11,44 +12,23 @@
 #include <time.h>
 #include <unistd.h>
 
-/* As JSON can say it, where the character itself will not do. */
-static void json_escape(FILE *to, uint32_t c)
+static bool json_is_unsafe(uint32_t c)
 {
-    if (c == '"' || c == '\\') {
-        fprintf(to, "\\%c", (int)c);
-    } else if (c == '\n' || c == '\t') {
-        fputs(c == '\n' ? "\\n" : "\\t", to);
-    } else if (c > 0xffff) {
-        fprintf(to, "\\u%04x\\u%04x", 0xd7c0 + (c >> 10), 0xdc00 + (c & 0x3ff));
-    } else {
-        fprintf(to, "\\u%04x", c);
-    }
+    return c == 0x7f || (screen_is(STDOUT_FILENO) && screen_obeys(c));
 }
 
 void json_write(FILE *to, const void *data, size_t len)
 {
-    const bool seen = screen_is(STDOUT_FILENO);
-    const unsigned char *p = data;
-    size_t written = 0;
+    struct json_string s = {.rest = {data, len}, .is_unsafe = json_is_unsafe};
+    uint8_t piece[4096];
 
     fputc('"', to);
-    for (size_t i = 0; i < len;) {
-        uint32_t c = 0xfffd;
-        size_t n;
+    while (s.rest.len > 0) {
+        struct writer w = writer_fixed(piece, sizeof piece);
 
-        if (p[i] >= 0x20 && p[i] < 0x7f && p[i] != '"' && p[i] != '\\') {
-            i++;
-            continue;
-        }
-        n = screen_utf8(p + i, len - i, &c);
-        if (n == 0 || c < 0x80 || (seen && screen_obeys(c))) {
-            fwrite(p + written, 1, i - written, to);
-            json_escape(to, c);
-            written = i + (n > 0 ? n : 1);
-        }
-        i += n > 0 ? n : 1;
+        json_string_write(&s, &w, sizeof piece - JSON_CHARACTER_BYTES_MAX);
+        fwrite(piece, 1, w.len, to);
     }
-    fwrite(p + written, 1, len - written, to);
     fputc('"', to);
 }
 

@@ -2,6 +2,7 @@
 #include "tools/leat/output/screen.h"
 
 #include "proto/base/check.h"
+#include "proto/base/bytes.h"
 
 #include <linux/magic.h>
 #include <poll.h>
@@ -67,29 +68,6 @@ bool screen_is_gone(void)
 
 /* ---- characters ---- */
 
-size_t screen_utf8(const unsigned char *p, size_t left, uint32_t *character)
-{
-    static const unsigned char first[] = {0, 0x7f, 0x1f, 0x0f, 0x07};
-    size_t n = p[0] < 0x80                   ? 1
-               : p[0] >= 0xc2 && p[0] < 0xe0 ? 2
-               : p[0] >= 0xe0 && p[0] < 0xf0 ? 3
-               : p[0] >= 0xf0 && p[0] < 0xf5 ? 4
-                                             : 0;
-
-    if (n == 0 || n > left)
-        return 0;
-    for (size_t i = 1; i < n; i++)
-        if ((p[i] & 0xc0) != 0x80)
-            return 0;
-    if ((p[0] == 0xe0 && p[1] < 0xa0) || (p[0] == 0xed && p[1] >= 0xa0) ||
-        (p[0] == 0xf0 && p[1] < 0x90) || (p[0] == 0xf4 && p[1] >= 0x90))
-        return 0;
-    *character = p[0] & first[n];
-    for (size_t i = 1; i < n; i++)
-        *character = *character << 6 | (p[i] & 0x3f);
-    return n;
-}
-
 /* Ranges of characters, in order. */
 struct range {
     uint32_t first, last;
@@ -140,7 +118,7 @@ size_t screen_width(const char *text, size_t len)
 
     for (size_t i = 0; i < len;) {
         uint32_t c;
-        size_t n = screen_utf8(p + i, len - i, &c);
+        size_t n = bytes_character(p + i, len - i, &c);
 
         width += n > 0 ? width_of(c) : 1;
         i += n > 0 ? n : 1;
@@ -154,7 +132,7 @@ void screen_write(FILE *to, const void *data, size_t len, bool tabs)
 
     for (size_t i = 0; i < len;) {
         uint32_t c = p[i];
-        size_t n = screen_utf8(p + i, len - i, &c);
+        size_t n = bytes_character(p + i, len - i, &c);
 
         if (n > 0 && (!screen_obeys(c) || (c == '\t' && tabs)))
             fwrite(p + i, 1, n, to);

@@ -46,7 +46,5 @@ void screen_write(FILE *to, const void *data, size_t len, bool tabs);
 char *screen_text(const char *text);
 /* How many columns these bytes fill; they went through screen_text. */
 size_t screen_width(const char *text, size_t len);
-/* The character at `p` and how long it is in UTF-8; 0 if it is none. */
-size_t screen_utf8(const unsigned char *p, size_t left, uint32_t *character);
 /* A terminal would do something else with it than show it. */
 bool screen_obeys(uint32_t character);

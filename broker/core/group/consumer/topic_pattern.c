@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/regex_text.h"
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -89,42 +90,6 @@ static size_t topic_pattern_count_properties(const char *text)
     return count;
 }
 
-/* Of the `\w`, `\pL`, `\p{Lu}` or `:]` (the end of `[:alpha:]`) that begins here, or 0.
- */
-static size_t topic_pattern_class_length(const char *at)
-{
-    if (at[0] != '\\' || at[1] == '\0')
-        return at[0] == ':' && at[1] == ']' ? 2 : 0;
-    if (strchr("pP", at[1]) == NULL || at[2] == '\0')
-        return strchr("dDsSwW", at[1]) != NULL ? 2 : 0;
-    const char *end = at[2] == '{' ? strchr(at, '}') : &at[2];
-
-    return end != NULL ? (size_t)(end + 1 - at) : 0;
-}
-
-/* RE2 takes the hyphen of `[\w-.]` literally; PCRE2 does so only if it is escaped. */
-static void topic_pattern_escape_hyphens(const char *text,
-                                         char out[static 2 * PATTERN_BYTES_MAX])
-{
-    bool is_quoted = false;
-
-    while (*text != '\0') {
-        const size_t class_len = is_quoted ? 0 : topic_pattern_class_length(text);
-        const bool is_escape =
-            text[0] == '\\' && text[1] != '\0' && (!is_quoted || text[1] == 'E');
-        const size_t len = class_len > 0 ? class_len : is_escape ? 2 : 1;
-
-        if (is_escape)
-            is_quoted = text[1] == 'Q';
-        memcpy(out, text, len);
-        out += len;
-        text += len;
-        if (class_len > 0 && *text == '-')
-            *out++ = '\\';
-    }
-    *out = '\0';
-}
-
 /* The position in `text` of a position in its escaped form. */
 static size_t topic_pattern_position(const char *text, const char *escaped, size_t offset)
 {
@@ -171,7 +136,7 @@ struct topic_pattern *topic_pattern_compile(const char *text, char why[static 16
         snprintf(why, 160, "more than %d Unicode properties", PATTERN_PROPERTIES_MAX);
         return NULL;
     }
-    topic_pattern_escape_hyphens(text, escaped);
+    regex_escape_hyphens(text, escaped);
     code = topic_pattern_compile_code(text, escaped, why);
     if (code == NULL)
         return NULL;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/auth/base64.h"
+#include "proto/base/base64.h"
 #include "proto/auth/token.h"
 #include "tests/support/suite.h"
 #include "tests/support/token_maker.h"

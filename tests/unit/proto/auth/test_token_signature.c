@@ -3,7 +3,7 @@
  * Signatures of "text" in every algorithm, made with Python's cryptography package. Some
  * numbers of the keys have a leading zero too many or too few, as providers publish them.
  */
-#include "proto/auth/base64.h"
+#include "proto/base/base64.h"
 #include "proto/auth/token_keys.h"
 #include "tests/support/suite.h"
 

@@ -1,7 +1,7 @@
 foreach name, needs : {
   'begins': [],
   'context': [identity_dep],
-  'principal': [],
+  'principal': [principal_dep],
   'source': [identity_dep],
   'subject': [],
   'tls': [identity_dep],

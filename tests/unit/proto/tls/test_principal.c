@@ -114,7 +114,7 @@ static const char *match(const char *pattern, const char *text)
 
     if (pattern_new(&p, bytes_of(pattern), said))
         return said;
-    if (pattern_matches(p, bytes_of(text), groups))
+    if (pattern_match(p, bytes_of(text), groups) == STATUS_OK)
         for (unsigned i = 0; i <= pattern_groups(p); i++) {
             write_text(&w, i > 0 ? "|" : "");
             write_bytes(&w, groups[i].data, groups[i].len);
@@ -151,6 +151,10 @@ START_TEST(patterns_match_as_in_java)
         {"\u00fc", "\u00fc", "\u00fc"},
         {"a^b", "ab", ""},
         {"(x)|(y)", "y", "y||y"},
+        {"[\\w-.]+", "a-b.c", "a-b.c"},
+        {"a.b$", "a\nb", "a\nb"},
+        {"a$", "a\n", ""},
+        {"(?i)(a{2})[\u00fc]", "aA\u00fc", "aA\u00fc|aA"},
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
@@ -163,8 +167,8 @@ END_TEST
 START_TEST(what_patterns_do_not_know_is_refused)
 {
     static const char *const rows[] = {
-        "a)",  "(a",      "[a",  "*a",    "a**",    "a*+",    "a{2}",  "(?=a)",
-        "\\1", "\\bword", "a\\", "[b-a]", "[a[b]]", "[a&&b]", "(?i)a", "[\u00fc]"};
+        "a)",  "(a",    "[a",     "*a",      "a**",    "\\1",
+        "a\\", "[b-a]", "[a[b]]", "[^][b]]", "[a&&b]", "()()()()()()()()()()"};
     char wrong[PATTERN_WHY];
     struct pattern *p;
 
@@ -175,14 +179,22 @@ START_TEST(what_patterns_do_not_know_is_refused)
 }
 END_TEST
 
-/* With such a pattern Java would look for longer than the world has stood. */
-START_TEST(no_text_takes_long)
+/* Java would not finish. The next rule must not name the client instead. */
+START_TEST(a_rule_that_takes_too_long_names_nobody)
 {
-    char text[PATTERN_TEXT_MAX + 1];
+    struct writer name = writer_growing();
+    struct principal_rules *rules;
+    char subject[100], wrong[TLS_WHY];
 
-    memset(text, 'a', PATTERN_TEXT_MAX);
-    text[PATTERN_TEXT_MAX] = '\0';
-    ck_assert_str_eq(match("((a*)*)*(a|a)*b", text), "");
+    memset(subject, 'a', sizeof subject);
+    ck_assert_int_eq(
+        principal_rules_new(&rules, "RULE:((a*)*)*(a|a)*[bc]/x/, DEFAULT", wrong),
+        STATUS_OK);
+    ck_assert(principal_of(rules, bytes_of("aa"), &name));
+    ck_assert(!principal_of(
+        rules, (struct bytes){(const uint8_t *)subject, sizeof subject}, &name));
+    principal_rules_free(rules);
+    writer_release(&name);
 }
 END_TEST
 
@@ -193,5 +205,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, wrong_rules_are_refused);
     tcase_add_test(tc, patterns_match_as_in_java);
     tcase_add_test(tc, what_patterns_do_not_know_is_refused);
-    tcase_add_test(tc, no_text_takes_long);
+    tcase_add_test(tc, a_rule_that_takes_too_long_names_nobody);
 }

@@ -5,6 +5,7 @@
 #include "broker/core/rest/json_compact.h"
 #include "broker/core/rest/json_out.h"
 #include "broker/core/rest/json_scan.h"
+#include "proto/base/json_string.h"
 #include "proto/base/memory.h"
 #include "tests/support/suite.h"
 
@@ -115,7 +116,7 @@ START_TEST(every_byte_is_written_alike_at_every_place)
         ck_assert_int_eq(alone.len == 3, is_plain);
         ck_assert_uint_eq(among.len, alone.len + sizeof text - 1);
         ck_assert_mem_eq(among.data + 1 + _i, alone.data + 1, alone.len - 2);
-        ck_assert_uint_ge(json_bytes_bound((struct bytes){text, sizeof text}),
+        ck_assert_uint_ge(json_string_bound((struct bytes){text, sizeof text}),
                           among.len - 2);
     }
 }
