@@ -141,6 +141,18 @@ static void stream_on_tick(struct gateway_call *g, struct gateway_step *s)
     stream_add_partitions(&stream->reading);
 }
 
+/* Some EventSources ignore the id of an event without data. So where records have no ids,
+ * the empty line that ends the last event is taken back, for the id to join it. */
+static void stream_reopen_event(struct reading *r)
+{
+    struct rest_call *c = r->call;
+
+    if (r->count > ID_PER_EVENT_PARTITIONS_MAX && c->out.len > 0)
+        c->out.len--;
+    else if (r->count > ID_PER_EVENT_PARTITIONS_MAX && c->shared.len > 0)
+        c->shared.len--;
+}
+
 /* The first id lets a client that has seen no record yet resume without a gap. */
 static void stream_begin(struct stream *stream)
 {
@@ -149,6 +161,7 @@ static void stream_begin(struct stream *stream)
     stream->has_begun = true;
     c->status = 200;
     c->content_type = "text/event-stream";
+    stream_reopen_event(&stream->reading);
     write_text(&c->out, "retry: 1000\n");
     stream_put_id(&stream->reading, false);
     write_u8(&c->out, '\n');
@@ -181,14 +194,14 @@ static void stream_resume(struct reading *r)
 static void stream_fetched(struct reading *r, enum status status)
 {
     struct stream *stream = stream_of(r);
-    struct writer *out = &r->call->out;
 
     stream_put_ranges(r);
     if (!stream->has_begun) {
         stream_begin(stream);
     } else if (r->advances != stream->advances && r->count > FULL_ID_PARTITIONS_MAX) {
+        stream_reopen_event(r);
         stream_put_id(r, false);
-        write_u8(out, '\n');
+        write_u8(&r->call->out, '\n');
     }
     stream->advances = r->advances;
     if (!stream_flush(stream))

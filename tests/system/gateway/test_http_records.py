@@ -262,6 +262,16 @@ class Read(HttpTest):
         self.api.ok("PATCH", "/v1/topics/t", {"partitions": 3})
         self.assertIn("t/2 at offset 5", events.next()[1]["message"])  # beyond its end
 
+    def test_the_last_record_of_a_wide_stream_carries_the_id(self):
+        self.api.create("wide", 33)
+        viewers = [self.api.follow("wide") for _ in range(3)]
+        for events in viewers:
+            self.assertNotIn("data", events.block())
+        for value in "first", "second":
+            self.api.ok("POST", "/v1/topics/wide/records", value)
+            for events in viewers:
+                self.assertEqual(set(events.block()), {"data", "id"})
+
     def test_a_wide_cursor_keeps_its_epochs_within_the_released_limit_of_entries(self):
         self.api.create("t", 500)
         self.api.ok("POST", RECORDS, json.dumps([{"partition": n, "value": "a"}
