@@ -55,6 +55,7 @@ broker_core_sources = files(
   'group/classic/classic_member.c',
   'group/classic/classic_sync.c',
   'group/classic/classic_tell.c',
+  'group/classic/convert_back.c',
   'group/classic/converted.c',
   'group/classic/describe_classic.c',
   'group/classic/generation.c',
@@ -343,8 +344,6 @@ openapi = custom_target(
   output: 'openapi.c',
   command: [find_program('rest/embed.py'), 'rest_openapi', '@INPUT@', '@OUTPUT@'],
 )
-
-pcre2 = dependency('libpcre2-8')
 
 broker_core_lib = static_library(
   'leatbrokercore',

@@ -167,6 +167,7 @@ int leat_group_describe(leat_client *client, const char *group, leat_reply **rep
         a.call.repeat = true;
         m.groups = groups;
         m.n_groups = 1;
+        m.omits_subscriptions = true;
         code = admin_ask(&a, RPC_GROUP_DESCRIBE, &m.base, take_group, timeout_ms, error,
                          about(&a, "describe group", group));
     }

@@ -109,8 +109,9 @@ static bool describe_member(const struct coordinator *c, struct request *r,
     info->rack = answer_text(r, m->rack);
     info->pattern = answer_text(r, m->pattern);
     return info->rack != NULL && info->pattern != NULL &&
-           describe_names(r, member_topics(m), &info->topics, &info->n_topics) &&
-           describe_names(r, m->named, &info->named_topics, &info->n_named_topics) &&
+           (REQUEST_AS(Leat__GroupDescribeRequest, r)->omits_subscriptions ||
+            (describe_names(r, member_topics(m), &info->topics, &info->n_topics) &&
+             describe_names(r, m->named, &info->named_topics, &info->n_named_topics))) &&
            member_shares(c, r, m, info);
 }
 

@@ -111,6 +111,7 @@ static void consumer_join(struct kafka_call *c, const heartbeat_request *q)
         KAFKA_NATIVE(Leat__GroupJoinRequest, leat__group_join_request, c);
 
     m->consumer_protocol = true;
+    m->keeps_interval = c->keeps_heartbeat_interval;
     m->group = kafka_text(q->group_id);
     m->member_id = kafka_text(consumer_is_blank(q->member_id) ? "" : q->member_id);
     m->instance_id = kafka_text(q->instance_id);
@@ -158,6 +159,7 @@ static void consumer_heartbeat(struct kafka_call *c, const heartbeat_request *q)
         m->owned[i]->n_partitions = q->owned[i].n_partitions;
     }
     m->update = u;
+    u->keeps_interval = c->keeps_heartbeat_interval;
     u->has_owned = !q->owned_is_null;
     u->has_topics = !q->topics_is_null;
     u->topics = (char **)q->topics;

@@ -176,6 +176,34 @@ static bool make_room(struct fetch_sessions *all, size_t bytes, int64_t now_ms)
     return true;
 }
 
+struct fetch_session *fetch_session_take(struct node *n, int32_t id)
+{
+    struct fetch_sessions *all = fetch_sessions_of(n);
+    struct fetch_session *s = map_get(&all->by_id, id_key(&id));
+
+    if (s == NULL || s->is_away)
+        return NULL;
+    map_remove(&all->by_id, id_key(&id));
+    TAILQ_REMOVE(&all->list, s, link);
+    all->bytes -= s->bytes;
+    return s;
+}
+
+void fetch_session_put(struct node *n, struct fetch_session *s)
+{
+    struct fetch_sessions *all = fetch_sessions_of(n);
+    const bool fits = map_get(&all->by_id, id_key(&s->id)) == NULL &&
+                      make_room(all, s->bytes, n->now.mono_ms);
+
+    all->bytes += s->bytes;
+    if (!fits) {
+        session_free(all, s);
+        return;
+    }
+    CHECK(map_put(&all->by_id, id_key(&s->id), s));
+    TAILQ_INSERT_TAIL(&all->list, s, link);
+}
+
 static size_t bytes_asked(const struct kafka_fetch_request *q)
 {
     size_t bytes = 0;

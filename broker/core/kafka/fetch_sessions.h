@@ -8,11 +8,11 @@
  *     fetch of 17, epoch 1             -> t/42 has records
  *     fetch of 17, epoch 2, t/42 at 8  -> nothing, after max_wait_ms
  *
- * A session remembers what is asked for and what was told last. Each shard has its own: a
- * client that comes back by another connection may be told that its session is unknown,
- * and begins anew. They have a bounded part of memory. When that is used up, those that
- * rested for long make room; if there are none a client gets no session, and goes on
- * naming everything. */
+ * A session remembers what is asked for and what was told last. Each shard has its own,
+ * and one moves with its connection. A client that comes back by another connection may
+ * be told that its session is unknown, and begins anew. They have a bounded part of
+ * memory. When that is used up, those that rested for long make room; if there are none a
+ * client gets no session, and goes on naming everything. */
 #pragma once
 
 #include "broker/core/kafka/kafka.h"
@@ -60,6 +60,12 @@ struct fetch_session *fetch_session_begin(struct fetch_sessions *all,
 int16_t fetch_session_continue(struct fetch_sessions *all, struct kafka_call *c,
                                struct fetch_session **out);
 void fetch_session_rest(struct fetch_sessions *all, struct fetch_session *s);
+
+/* For another shard: the caller owns it, and must pass it to fetch_session_put. NULL if
+ * it is unknown or in use. */
+struct fetch_session *fetch_session_take(struct node *n, int32_t id);
+/* It is freed if there is no room for it. */
+void fetch_session_put(struct node *n, struct fetch_session *s);
 
 /* The client does not need it any more, if it is there. */
 void fetch_session_end(struct fetch_sessions *all, int32_t id);

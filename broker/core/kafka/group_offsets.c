@@ -2,6 +2,7 @@
  *
  * OffsetCommit, OffsetFetch, OffsetDelete. */
 #include "broker/core/kafka/groups.h"
+#include "broker/core/records/offsets.h"
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/node_state.h"
@@ -135,7 +136,8 @@ static void tell_offsets(struct kafka_call *c, const Leat__OffsetFetchResponse *
             if (t->partitions[k]->error == STATUS_TOPIC_AUTHORIZATION_FAILED ||
                 t->partitions[k]->error == STATUS_UNSTABLE_OFFSET_COMMIT)
                 rows[k].error = kafka_error(t->partitions[k]->error);
-            rows[k].offset = t->partitions[k]->offset;
+            rows[k].offset = t->partitions[k]->is_earliest ? OFFSET_QUERY_EARLIEST
+                                                           : t->partitions[k]->offset;
             rows[k].leader_epoch = t->partitions[k]->leader_epoch;
             rows[k].metadata = t->partitions[k]->any_metadata.len > 0
                                    ? kafka_bytes(t->partitions[k]->any_metadata)

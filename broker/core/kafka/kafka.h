@@ -40,6 +40,7 @@ struct kafka_call {
     const struct kafka_api *api;
     int16_t version;
     const void *body; /* an api->request; NULL: ApiVersions in a version unknown here */
+    bool keeps_heartbeat_interval;      /* its client may use that as a timeout, too */
     void (*done)(struct kafka_call *c); /* back to the front end; once */
 
     /* The answer: an api->response; NULL if `silent` or `hang_up`. */

@@ -134,6 +134,8 @@ static bool gather_begin_describe(struct request *r, struct group_gather *g)
 
     leat__group_describe_request__init(&g->describe);
     leat__group_describe_response__init(&g->described);
+    g->describe.omits_subscriptions =
+        REQUEST_AS(Leat__GroupDescribeRequest, r)->omits_subscriptions;
     g->describe.groups = (char **)request_alloc(r, count * sizeof(char *));
     g->described.groups = (Leat__GroupInfo **)request_alloc(r, count * sizeof(void *));
     g->described.n_groups = count;

@@ -172,6 +172,7 @@ void rest_describe_group(struct rest_call *c)
 
     header.groups = &name;
     header.n_groups = 1;
+    header.omits_subscriptions = true;
     gateway_request(&c->gateway, RPC_GROUP_DESCRIBE, &header.base, group_on_described);
 }
 

@@ -419,7 +419,7 @@ static void send_output(struct connection *c)
     if (written > 0)
         c->traffic_ms = c->set->now.mono_ms;
     c->sent += written;
-    c->socket_unsent += written;
+    c->socket_unsent += (uint32_t)written;
     if (c->out.bytes == 0) {
         intake_finished(&c->seat, c->sent);
         intake_taken(&c->set->intake, &c->seat);

@@ -143,8 +143,9 @@ struct connection {
 
     struct buf *in; /* received: in_begin .. in_end is not taken yet */
     size_t in_begin, in_end;
-    size_t in_whole;    /* bytes of the message in front, 0: unknown */
-    size_t chunk_bytes; /* how much to offer to the next read */
+    size_t in_whole;          /* bytes of the message in front, 0: unknown */
+    uint32_t chunk_bytes;     /* how much to offer to the next read */
+    int32_t fetch_session_id; /* of its last fetch in Kafka's protocol, or 0 */
     struct seat seat;
     struct claim claim; /* for the rest of that message, or for the next read */
 
@@ -155,8 +156,6 @@ struct connection {
     struct move move;
     struct quota_client *quota; /* its limits; or NULL */
     size_t sent;                /* bytes since there was nothing to send */
-    size_t
-        socket_unsent; /* the kernel's bytes when last measured, and those sent since */
 
     int64_t opened_ms, traffic_ms; /* last byte in or out */
     int64_t frame_ms;   /* when the unfinished message began; 0: there is none */
@@ -165,20 +164,22 @@ struct connection {
     int64_t closing_ms; /* when it must be over */
     int64_t queued_ms;  /* since when its handshake or login waits for its turn; 0: not */
 
-    bool readable, writing, eof, running;
-    bool mute; /* it is closing, and what is still under way is not answered */
-    bool is_dirty, is_paused, is_backlogged;
-    bool is_beyond_budget;         /* only a broker is admitted */
-    bool has_queued_hello;         /* in connections.hellos */
-    bool has_socket_input;         /* much, when it was last measured */
-    bool sends_one_way;            /* a request of it had no answer */
-    bool was_seen_closed;          /* by a sweep */
-    atomic_bool has_gone;          /* request_is_abandoned */
-    bool is_revoked;               /* its user was removed, or its certificate revoked */
-    bool has_certificate;          /* the client has shown one, and it is trusted */
-    bool bears_short_heartbeats;   /* a Kafka client, by the name of its software */
-    bool has_asked;                /* its first request was taken */
-    struct connection_list *queue; /* runnable, bulky or NULL */
+    uint32_t
+        socket_unsent; /* the kernel's bytes when last measured, and those sent since */
+    atomic_bool has_gone; /* request_is_abandoned */
+    bool readable : 1, writing : 1, eof : 1, running : 1;
+    bool mute : 1; /* it is closing, and what is still under way is not answered */
+    bool is_dirty : 1, is_paused : 1, is_backlogged : 1;
+    bool is_beyond_budget : 1; /* only a broker is admitted */
+    bool has_queued_hello : 1; /* in connections.hellos */
+    bool has_socket_input : 1; /* much, when it was last measured */
+    bool sends_one_way : 1;    /* a request of it had no answer */
+    bool was_seen_closed : 1;  /* by a sweep */
+    bool is_revoked : 1;       /* its user was removed, or its certificate revoked */
+    bool has_certificate : 1;  /* the client has shown one, and it is trusted */
+    bool bears_short_heartbeats : 1; /* a Kafka client, by the name of its software */
+    bool has_asked : 1;              /* its first request was taken */
+    struct connection_list *queue;   /* runnable, bulky or NULL */
     char host[CONNECTION_HOST];
     const char *client_id;   /* "" until it is known; lies behind `quota_id` */
     char *quota_id;          /* owned: the client id as it was sent; or NULL */

@@ -152,6 +152,19 @@ static const char *decode(struct call *call, const struct header *h, struct inpu
     return NULL;
 }
 
+/* librdkafka gives up a heartbeat after one interval, and its bindings have many names.
+ * So only clients that are known to wait are told to report more often. */
+static void kafka_note_software(struct connection *c, struct kafka_call *k)
+{
+    const struct kafka_api_versions_request *q = k->body;
+
+    if (k->api->key == KAFKA_API_VERSIONS && k->version >= 3)
+        c->bears_short_heartbeats =
+            strcmp(q->client_software_name, "apache-kafka-java") == 0 ||
+            strcmp(q->client_software_name, "kgo") == 0;
+    k->keeps_heartbeat_interval = !c->bears_short_heartbeats;
+}
+
 static void ask(struct connection *c, struct input in, size_t bytes)
 {
     struct reader r = reader_of(in.data + LENGTH, bytes - LENGTH);
@@ -183,6 +196,7 @@ static void ask(struct connection *c, struct input in, size_t bytes)
         connection_finish(c, why);
         return;
     }
+    kafka_note_software(c, kafka_of(call));
     connection_ask(c, call, bytes);
 }
 
@@ -309,6 +323,9 @@ static void kafka_put_answer(struct connection *c, struct call *call)
         put_bare(c, k);
         return;
     }
+    if (k->api->key == KAFKA_FETCH)
+        c->fetch_session_id =
+            ((const struct kafka_fetch_response *)k->answer)->session_id;
     if (call->throttle_ms > 0)
         kafka_throttle(k->api->response, k->answer, call->throttle_ms);
     w.out.len = 0;

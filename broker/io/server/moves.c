@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/server/moves.h"
 
+#include "broker/core/kafka/fetch_sessions.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/server/connection_inner.h"
 #include "proto/base/check.h"
@@ -79,6 +80,8 @@ bool moves_go(struct connection *c)
         return false;
     moves_forget(c);
     connection_leave(c);
+    if (c->fetch_session_id != 0)
+        c->move.fetch_session = fetch_session_take(s->o.node, c->fetch_session_id);
     metric_add(s->o.metrics, METRIC_CONNECTIONS_MOVED, 1);
     s->o.move(s->o.ctx, c);
     return true;
@@ -87,6 +90,9 @@ bool moves_go(struct connection *c)
 void moves_arrive(struct connection *c)
 {
     connection_join(c->move.to, c);
+    if (c->move.fetch_session != NULL)
+        fetch_session_put(c->set->o.node, c->move.fetch_session);
+    c->move.fetch_session = NULL;
     connection_account(c);
     if (c->set->stopping)
         connection_finish(c, NULL);

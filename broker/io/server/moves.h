@@ -18,6 +18,7 @@
 
 struct connection;
 struct connections;
+struct fetch_session;
 
 enum { MOVE_HELD_MS = 25 };
 
@@ -29,7 +30,8 @@ struct move {
     struct connections *to;
     int64_t held_ms;
     TAILQ_ENTRY(connection) held_link;
-    struct errand errand; /* on its way */
+    struct errand errand;                /* on its way */
+    struct fetch_session *fetch_session; /* owned, on its way; or NULL */
 };
 
 /* A request of the connection was served by these shards, a bit for each. */

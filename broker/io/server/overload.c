@@ -33,7 +33,7 @@ static size_t overload_measure_socket(struct connection *c)
 {
     uint32_t info[SK_MEMINFO_VARS] = {0};
     socklen_t size = sizeof info;
-    size_t unsent;
+    uint32_t unsent;
 
     (void)getsockopt(c->fd, SOL_SOCKET, SO_MEMINFO, info, &size);
     unsent = info[SK_MEMINFO_WMEM_QUEUED];
@@ -42,7 +42,7 @@ static size_t overload_measure_socket(struct connection *c)
     c->socket_unsent = unsent;
     c->set->socket_unsent += c->peer < 0 ? unsent : 0;
     c->has_socket_input = info[SK_MEMINFO_RMEM_ALLOC] > SOCKET_SMALL;
-    return unsent + info[SK_MEMINFO_RMEM_ALLOC] + info[SK_MEMINFO_FWD_ALLOC];
+    return (size_t)unsent + info[SK_MEMINFO_RMEM_ALLOC] + info[SK_MEMINFO_FWD_ALLOC];
 }
 
 /* The kernel holds input only for connections that are paused or wait for their turn. */

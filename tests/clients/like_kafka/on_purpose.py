@@ -105,9 +105,6 @@ REASONS = [
     Different("a group is stable if no partition has to move: members need no new epoch",
               "ConsumerGroupDescribe", "with a classic member$|is away$", "state$",
               "^Reconciling$", "^Stable$"),
-    Different("heartbeats are ten times as frequent for one interval after a join",
-              "ConsumerGroupHeartbeat", "right after a join$", "^heartbeat_interval_ms$", "^6000$",
-              "^600$"),
     Different("a heartbeat with topics and owned partitions is a full one, even without a "
               "rebalance timeout", "ConsumerGroupHeartbeat", "with topics and owned partitions$",
               "^assignment"),
@@ -133,8 +130,6 @@ REASONS = [
     Different("patterns may have possessive and long repetitions, which RE2 refuses",
               "ConsumerGroupHeartbeat", r"^pattern: join with '(a\+\+|a\{1001)",
               kafka="^INVALID_REGULAR_EXPRESSION$", ours="^0$"),
-    Different("a member may commit only partitions that it owns", "OffsetCommit",
-              "partition that it does not own$", kafka="^0$", ours="^STALE_MEMBER_EPOCH$"),
     Different("offsets may be fetched with the previous member epoch, as in a heartbeat",
               "OffsetFetch", "with a member epoch: previous$", kafka="^STALE_MEMBER_EPOCH$",
               ours="^0$"),

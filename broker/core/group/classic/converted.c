@@ -123,6 +123,8 @@ void converted_join(struct operation *op)
         operation_refuse(op, STATUS_INCONSISTENT_GROUP_PROTOCOL,
                          "the group follows the consumer protocol, and takes only "
                          "classic members that are consumers");
+    else if (convert_back(op))
+        return;
     else if (self == NULL &&
              (g->members.count >= max ||
               (classic_join_is_nameless(op) && l != NULL && l->expected.count >= max)))

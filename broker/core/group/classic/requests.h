@@ -33,6 +33,9 @@ void classic_join_give_name(struct operation *op);
 
 /* In a group that follows the consumer protocol and has members (converted.c). */
 void converted_join(struct operation *op);
+/* For a join: makes the group classic, and starts the operation again. False if it has to
+ * stay as it is. */
+bool convert_back(struct operation *op);
 void converted_sync(struct operation *op, struct member *m);
 /* If so, its rebalance timeout runs. */
 bool converted_must_rejoin(struct coordinator *c, struct member *m);

@@ -33,7 +33,8 @@ static void answer(struct operation *op, struct member *m)
     if (a != NULL) {
         leat__group_heartbeat_response__init(a);
         a->member_epoch = m->epoch;
-        a->heartbeat_interval_ms = coordinator_heartbeat_ms(op->c, m);
+        a->heartbeat_interval_ms = coordinator_heartbeat_ms(
+            op->c, m, report(op)->update != NULL && report(op)->update->keeps_interval);
         a->is_unchanged = heartbeat_omits_assignment(report(op), m);
         if (!a->is_unchanged && !member_share_to_wire(op->c, op->request, m, &m->assigned,
                                                       &a->assigned, &a->n_assigned))
@@ -167,6 +168,8 @@ static void heartbeat_update(struct operation *op, struct member *m)
     } else {
         records_init(&records);
         decide_join(m->group, &j, op->c->replica.now.wall_ms, &records);
+        if (m->pattern[0] != '\0' && m->group->matches_ms == 0)
+            m->group->matches_ms = op->c->replica.now.mono_ms;
         m->matched_version = 0;
         operation_propose_checked(op, &records, GROWTH_MEMBERS, heartbeat_continue);
     }

@@ -29,7 +29,8 @@ static void answer(struct operation *op, struct member *m)
     leat__group_join_response__init(a);
     a->member_id = answer_text(op->request, op->member_id);
     a->member_epoch = m->epoch;
-    a->heartbeat_interval_ms = coordinator_heartbeat_ms(op->c, m);
+    a->heartbeat_interval_ms = coordinator_heartbeat_ms(
+        op->c, m, REQUEST_AS(Leat__GroupJoinRequest, op->request)->keeps_interval);
     if (a->member_id == NULL || !member_share_to_wire(op->c, op->request, m, &m->assigned,
                                                       &a->assigned, &a->n_assigned))
         a = NULL;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Commit: offsets of partitions that the member works on, answered once they are durable.
+ * Commit: a member's offsets, answered once they are durable.
  * Commits of one group share its line, so many of them ride in one group commit. A large
  * one stands alone, and is written a batch at a time. Kafka's clients commit -2 to read
  * from the earliest record, and any other negative offset to remove the committed one. */
@@ -80,7 +80,7 @@ static enum status judge(const struct topic *t, const struct member *m, int32_t 
     if (row->partition < 0 || row->partition >= t->partition_count)
         return STATUS_UNKNOWN_TOPIC_OR_PARTITION;
     at = (struct topic_partition){t->id, row->partition};
-    if (m != NULL && !PLANT(21) && m->kind == MEMBER_CONSUMER &&
+    if (m != NULL && !PLANT(21) && m->kind == MEMBER_CONSUMER && epoch < m->epoch &&
         partition_epochs_find(&m->owned_since, &at) > epoch)
         return STATUS_STALE_MEMBER_EPOCH;
     if (m != NULL && !PLANT(21) && m->kind != MEMBER_CONSUMER &&
@@ -130,19 +130,6 @@ static bool is_overtaken(const struct operation *op, const struct member *m,
            strcmp(o->committer, m->id) == 0;
 }
 
-/* Applications commit a map of all partitions that they have ever read, which Kafka
- * accepts. An offset that the group has reached already is confirmed, and not stored. */
-static bool commit_row_is_repeated(const struct operation *op, const struct member *m,
-                                   const struct topic *t,
-                                   const Leat__OffsetPartition *row)
-{
-    const struct committed *o =
-        group_offset(m->group, &(struct topic_partition){t->id, row->partition});
-
-    return rows(op)->member_epoch == m->epoch && o != NULL && row->offset >= 0 &&
-           row->offset <= o->offset;
-}
-
 static bool commit_share_has_deleted_topic(const struct image *image,
                                            const struct share *s)
 {
@@ -154,7 +141,7 @@ static bool commit_share_has_deleted_topic(const struct image *image,
 }
 
 /* Clients commit before they release a deleted topic, by a name that may be a new
- * topic's, and retry STALE_MEMBER_EPOCH instead of releasing. */
+ * topic's. They get the error that they would get without the new topic. */
 static bool commit_may_mean_deleted_topic(struct operation *op, const struct member *m,
                                           const struct topic *t)
 {
@@ -202,19 +189,18 @@ static void judge_topic(struct operation *op, struct records *records,
     const bool forgets =
         is_plain && rows(op)->classic && (m == NULL || m->kind == MEMBER_CONSUMER);
     struct topic *t = NULL;
-    const enum status found =
+    enum status found =
         permit_topic(op->request, op->c->o.image, bytes_of(q->name), id, &t);
 
+    if (!found && m != NULL && id.len == 0 && commit_may_mean_deleted_topic(op, m, t))
+        found = STATUS_UNKNOWN_TOPIC_OR_PARTITION;
     while (commit->row < q->n_partitions) {
         const Leat__OffsetPartition *row = q->partitions[commit->row];
         const enum status st =
             found ? found : judge(t, m, rows(op)->member_epoch, row, forgets);
-        const bool is_obsolete = is_plain && st == STATUS_STALE_MEMBER_EPOCH &&
-                                 (commit_row_is_repeated(op, m, t, row) ||
-                                  commit_may_mean_deleted_topic(op, m, t));
         struct topic_partition at;
 
-        a->partitions[commit->row++]->error = is_obsolete ? STATUS_OK : st;
+        a->partitions[commit->row++]->error = st;
         if (st != STATUS_OK)
             continue;
         at = (struct topic_partition){t->id, row->partition};

@@ -35,8 +35,6 @@ static Leat__OffsetFetchResult *row_of(struct request *r, int32_t partition,
         return row;
     row->offset = o->offset;
     row->is_earliest = strcmp(o->committer, COMMITTER_EARLIEST) == 0;
-    if (row->is_earliest && r->carrier != NULL) /* only Kafka's requests have one */
-        row->offset = OFFSET_QUERY_EARLIEST;
     row->leader_epoch = o->leader_epoch;
     row->committed_at_ms = o->committed_ms;
     return tell_metadata(r, o->metadata, row) ? row : NULL;

@@ -93,7 +93,8 @@ bool member_is_gone(const struct member *m, int64_t at_ms);
 /* Set or lift the time by which it must have given up its revoked partitions, or have
  * joined again. `from_now`: it begins anew. */
 void member_watch_release(struct coordinator *c, struct member *m, bool from_now);
-int32_t coordinator_heartbeat_ms(const struct coordinator *c, const struct member *m);
+int32_t coordinator_heartbeat_ms(const struct coordinator *c, const struct member *m,
+                                 bool keeps_interval);
 int64_t member_idle_heartbeat_ms(const struct coordinator *c, const struct member *m);
 /* Of members with the consumer protocol. */
 int32_t coordinator_session_ms(const struct coordinator *c, const char *group);

@@ -34,13 +34,15 @@ int64_t member_idle_heartbeat_ms(const struct coordinator *c, const struct membe
 /* Who has something to give up or to get reports ten times as often, so that a rebalance
  * does not take as many rounds of idle heartbeats. So does everybody for one interval
  * after a member has joined, because members start together. */
-int32_t coordinator_heartbeat_ms(const struct coordinator *c, const struct member *m)
+int32_t coordinator_heartbeat_ms(const struct coordinator *c, const struct member *m,
+                                 bool keeps_interval)
 {
     const int64_t idle_ms = member_idle_heartbeat_ms(c, m);
     const int64_t joined_ms = m->group->last_join_ms;
 
-    if (!m->group->stale && member_is_settled(m) &&
-        (joined_ms == 0 || c->replica.now.mono_ms >= joined_ms + idle_ms))
+    if (keeps_interval ||
+        (!m->group->stale && member_is_settled(m) &&
+         (joined_ms == 0 || c->replica.now.mono_ms >= joined_ms + idle_ms)))
         return (int32_t)idle_ms;
     return (int32_t)(idle_ms / 10 > 0 ? idle_ms / 10 : 1);
 }
@@ -55,6 +57,20 @@ static bool targets_find_topic(const void *from, const char *name, struct uuid *
     *id = t->id;
     *partitions = t->partition_count;
     return true;
+}
+
+/* Members take a pattern's new matches one heartbeat at a time, each by its own
+ * permissions. Without a wait the first would get all of a new topic, for a moment. */
+static bool targets_await_matches(const struct coordinator *c, const struct group *g)
+{
+    const struct member *m;
+
+    for (size_t i = 0; g->matches_ms > 0 && (m = map_next(&g->members, &i)) != NULL;)
+        if (m->matched_version != 0 && m->matched_version != c->topics_version &&
+            !m->away &&
+            c->replica.now.mono_ms < g->matches_ms + 2 * member_idle_heartbeat_ms(c, m))
+            return true;
+    return false;
 }
 
 static bool targets_must_wait(const struct coordinator *c, const struct group *g)
@@ -89,8 +105,10 @@ void coordinator_settle(struct coordinator *c, struct group *g)
     const struct catalog catalog = {targets_find_topic, c->o.image};
     const bool is_for_topics = g->has_topic_change && !g->has_new_reason;
 
-    if (!g->stale || group_is_classic(g) || targets_must_wait(c, g))
+    if (!g->stale || group_is_classic(g) || targets_must_wait(c, g) ||
+        (g->has_targets && targets_await_matches(c, g)))
         return;
+    g->matches_ms = 0;
     g->targets_ms = c->replica.now.mono_ms;
     g->has_topic_change = g->has_new_reason = false;
     if (!group_settle(g, &catalog))

@@ -78,6 +78,7 @@ enum status apply_generation(struct groups *gs, const Leat__Group__Generation *r
             return STATUS_CORRUPT;
         give(gs, m, (ProtobufCBinaryData){0});
         m->epoch = m->previous_epoch = r->generation;
+        m->converted_epoch = 0;
     }
     replace_text(&g->generation.type, r->protocol_type);
     replace_text(&g->generation.protocol, r->protocol);
@@ -122,6 +123,7 @@ enum status apply_convert(struct groups *gs, const Leat__Group__Convert *r)
         member_forget_protocols(gs, m);
         give(gs, m, (ProtobufCBinaryData){0});
         m->kind = MEMBER_CONVERTED;
+        m->converted_epoch = 0;
     }
     group_forget_generation(g);
     g->is_consumer = g->stale = true;

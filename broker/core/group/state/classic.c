@@ -53,6 +53,9 @@ enum status classic_admit(const struct group *g, const struct claimant *who,
 
     if (st == STATUS_OK && g->is_consumer && (*out)->kind != MEMBER_CONVERTED)
         return STATUS_UNKNOWN_MEMBER;
+    if (st == STATUS_OK && (*out)->converted_epoch > 0 &&
+        who->generation == (*out)->converted_epoch)
+        return STATUS_OK;
     if (st == STATUS_OK &&
         who->generation != (g->is_consumer ? (*out)->epoch : g->generation.number))
         return STATUS_ILLEGAL_GENERATION;

@@ -67,13 +67,14 @@ struct member {
 
     /* Soft. */
     struct group *group;
-    int64_t sequence;         /* the largest of its commits that was begun */
-    bool away;                /* it has stopped, and said that it will be back */
-    bool synced;              /* a classic member has asked what it was given */
-    bool must_rejoin;         /* a CONVERTED one has been told to */
-    bool has_lost_topic;      /* CONVERTED: `assigned` has shrunk without a new epoch */
-    bool has_reported;        /* CONSUMER: this leader knows `reported`, */
-    struct share reported;    /* which it last said that it owns */
+    int64_t sequence;        /* the largest of its commits that was begun */
+    bool away;               /* it has stopped, and said that it will be back */
+    bool synced;             /* a classic member has asked what it was given */
+    bool must_rejoin;        /* a CONVERTED one has been told to */
+    int32_t converted_epoch; /* classic again: its own epoch, until the next generation */
+    bool has_lost_topic;     /* CONVERTED: `assigned` has shrunk without a new epoch */
+    bool has_reported;       /* CONSUMER: this leader knows `reported`, */
+    struct share reported;   /* which it last said that it owns */
     uint64_t matched_version; /* consumer/subscription.h */
     int64_t matched_ms;
     struct share target;      /* what it should have, see group_settle */
@@ -138,6 +139,7 @@ struct group {
     bool has_topic_change; /* seen since then */
     int32_t target_epoch;  /* the group's when they were computed, */
     int64_t targets_ms;    /* and the time, mono */
+    int64_t matches_ms;    /* mono: since then the first member has new matches; or 0 */
     int64_t last_join_ms;  /* mono; 0: none under this leader */
     struct unrest unrest;
 };

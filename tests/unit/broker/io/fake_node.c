@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/broker/io/fake_node.h"
 
+#include "broker/core/kafka/fetch_sessions.h"
 #include "broker/core/kafka/kafka.h"
 #include "broker/core/metadata/change.h"
 #include "broker/core/shard/problems.h"
@@ -176,6 +177,17 @@ void kafka_request(struct node *n, struct kafka_call *c, struct instant now)
     } else {
         answer_kafka(f, c);
     }
+}
+
+/* It has no fetch sessions. */
+struct fetch_session *fetch_session_take(struct node *n, int32_t id)
+{
+    return NULL;
+}
+
+void fetch_session_put(struct node *n, struct fetch_session *s)
+{
+    CHECK(s == NULL);
 }
 
 void kafka_release(struct kafka_call *c)

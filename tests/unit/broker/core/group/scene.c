@@ -57,9 +57,10 @@ static void append_offsets(char *text, const Leat__OffsetFetchResponse *a)
 {
     for (size_t i = 0; i < a->n_topics; i++)
         for (size_t j = 0; j < a->topics[i]->n_partitions; j++)
-            append(text, "%s%s/%d=%lld", text[0] ? " " : "", a->topics[i]->name,
+            append(text, "%s%s/%d=%lld%s", text[0] ? " " : "", a->topics[i]->name,
                    a->topics[i]->partitions[j]->partition,
-                   (long long)a->topics[i]->partitions[j]->offset);
+                   (long long)a->topics[i]->partitions[j]->offset,
+                   a->topics[i]->partitions[j]->is_earliest ? " (earliest)" : "");
 }
 
 static void append_members(char *text, const Leat__GroupInfo *g)
@@ -524,7 +525,6 @@ struct call *scene_send(struct scene *s, uint16_t api, const void *header)
     call->r.header = carry(&call->r.arena, call->r.row, header);
     call->r.host = "10.0.0.7:51312";
     call->r.arrived = s->now;
-    call->r.carrier = s->is_kafka ? &call->r : NULL;
     coordinator_request(s->c, &call->r, s->now);
     return call;
 }

@@ -34,6 +34,27 @@ static void delete_topic(const char *name)
     fake_wire_run(wire);
 }
 
+START_TEST(new_topic_is_assigned_once_all_members_have_matched_it)
+{
+    struct consumer b = {.id = "b", .pattern = "t.*"};
+
+    a.pattern = b.pattern;
+    consumers_share(&a, &b);
+    consumers_create_topic("t2", 2);
+    ck_assert_str_eq(consumer_report(&a), "unchanged");
+    if (_i == 0)
+        consumer_report(&b);
+    else
+        consumers_pass_ms(5999);
+    if (_i == 1)
+        ck_assert_str_eq(consumer_report(&a), "unchanged");
+    consumers_pass_ms(1);
+    ck_assert_str_ne(consumer_report(&a), "unchanged");
+    if (_i == 0)
+        ck_assert_str_eq(consumer_owns(&a), "t 0 1, t2 0");
+}
+END_TEST
+
 START_TEST(pattern_matches_whole_names)
 {
     static const struct {
@@ -383,4 +404,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, unused_pattern_is_forgotten);
     tcase_add_test(tc, named_topic_stays_when_the_pattern_that_matched_it_goes);
     tcase_add_test(tc, member_keeps_its_topics_if_its_stored_pattern_does_not_compile);
+    tcase_add_loop_test(tc, new_topic_is_assigned_once_all_members_have_matched_it, 0, 2);
 }

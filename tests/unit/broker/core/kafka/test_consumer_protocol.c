@@ -363,8 +363,8 @@ START_TEST(recreated_topic_is_assigned_after_the_old_one_is_released)
         consumers_restart_broker();
     ck_assert_str_eq(consumer_report(&a), "");
     ck_assert_str_eq(consumer_send(&a, consumer_bare_request(&a)), "unchanged");
-    ck_assert_int_eq(consumers_commit(9, "a", slow.epoch, 0), 0);
-    ck_assert_int_eq(consumers_commit(9, "a", a.epoch, 0), 0);
+    ck_assert_int_eq(consumers_commit(9, "a", slow.epoch, 0), 3);
+    ck_assert_int_eq(consumers_commit(9, "a", a.epoch, 0), 3);
     ck_assert_uint_eq(consumers_coordinator()->groups.offset_count, 0);
     slow.epoch = a.epoch;
     ck_assert_str_eq(consumer_report(&slow), "unchanged");
@@ -580,7 +580,7 @@ START_TEST(commit_needs_version_9_and_a_fitting_epoch)
     ck_assert_int_eq(consumers_commit(8, "b", b.epoch, 2), 35);
     ck_assert_int_eq(consumers_commit(9, "b", b.epoch + 1, 2), 113);
     ck_assert_int_eq(consumers_commit(9, "b", b.epoch - 1, 2), 113);
-    ck_assert_int_eq(consumers_commit(9, "b", b.epoch, 0), 113); /* owned by a */
+    ck_assert_int_eq(consumers_commit(9, "b", b.epoch, 0), 0); /* owned by a */
     ck_assert_int_eq(consumers_commit(9, "nobody", b.epoch, 2), 25);
     ck_assert_int_eq(consumers_commit(9, "", -1, 2), 25);
     consumer_leave(&a, -1);
@@ -601,7 +601,7 @@ START_TEST(old_epoch_commits_partitions_that_were_owned_ever_since)
     revoked = a.epoch;
     ck_assert_int_eq(consumers_commit(9, "a", first, 3), 0); /* not yet released */
     consumer_report(&a);
-    ck_assert_int_eq(consumers_commit_offset(9, "a", revoked, 3, 8), 113);
+    ck_assert_int_eq(consumers_commit_offset(9, "a", first, 3, 8), 113);
     consumer_leave(&b, -1);
     ck_assert_str_eq(consumer_report(&a), "t 0 1 2 3");
     if (_i == 1)
@@ -629,16 +629,20 @@ static int64_t fetch(const char *member_id, int32_t epoch)
                               : r->groups[0].topics[0].partitions[0].offset;
 }
 
-START_TEST(offset_of_a_released_partition_may_be_repeated)
+START_TEST(current_epoch_commits_a_released_partition)
 {
     consumers_share(&a, &b);
-    ck_assert_int_eq(consumers_commit(9, "a", a.epoch, 2), 113);
-    ck_assert_int_eq(consumers_commit(9, "b", b.epoch, 2), 0);
-    ck_assert_int_eq(consumers_commit(9, "a", a.epoch, 2), 0);
-    ck_assert_int_eq(consumers_commit_offset(9, "a", a.epoch, 2, 6), 0);
-    ck_assert_int_eq(consumers_commit_offset(9, "a", a.epoch, 2, 8), 113);
-    ck_assert_int_eq(consumers_commit_offset(9, "a", a.epoch, 2, -1), 113);
-    ck_assert_int_eq(fetch("b", b.epoch), 7);
+    for (int64_t offset = 8; offset > 5; offset--) {
+        ck_assert_int_eq(consumers_commit_offset(9, "a", a.epoch, 2, offset), 0);
+        ck_assert_int_eq(fetch("b", b.epoch), offset);
+    }
+}
+END_TEST
+
+START_TEST(commit_of_earliest_is_returned)
+{
+    ck_assert_int_eq(consumers_commit_offset(9, "", -1, 0, -2), 0);
+    ck_assert_int_eq(fetch(NULL, -1), -2);
 }
 END_TEST
 
@@ -757,6 +761,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, commit_needs_version_9_and_a_fitting_epoch);
     tcase_add_loop_test(tc, old_epoch_commits_partitions_that_were_owned_ever_since, 0,
                         2);
+    tcase_add_test(tc, commit_of_earliest_is_returned);
     tcase_add_test(tc, offset_fetch_checks_the_member_epoch);
     tcase_add_test(tc, description_has_members_assignments_and_targets);
     tcase_add_test(tc, states_and_types_are_listed);
@@ -765,7 +770,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, deleted_topic_does_not_hide_a_stale_commit_of_another);
     tcase_add_loop_test(tc, recreated_topic_is_assigned_after_the_old_one_is_released, 0,
                         2);
-    tcase_add_test(tc, offset_of_a_released_partition_may_be_repeated);
+    tcase_add_test(tc, current_epoch_commits_a_released_partition);
     tcase_add_test(tc, rack_changes_without_a_new_assignment);
     tcase_add_test(tc, group_remembers_why_it_last_rebalanced);
 }

@@ -2,6 +2,7 @@
  *
  * A consumer names its partitions once and hears only what is new. It keeps count of its
  * requests, and begins anew whenever the broker does not know what it speaks of. */
+#include "broker/core/kafka/fetch_sessions.h"
 #include "broker/core/kafka/kafka.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/node_state.h"
@@ -109,6 +110,21 @@ START_TEST(only_news_are_told)
     produce(2);
     fetch(id, 4, 0, 0, 0, NONE);
     ck_assert_str_eq(told(), "02");
+}
+END_TEST
+
+START_TEST(a_session_goes_on_after_a_move)
+{
+    const int32_t id = open_session();
+    struct node *n = fake_wire_node(w, 0);
+    struct fetch_session *s = fetch_session_take(n, id);
+
+    ck_assert_ptr_nonnull(s);
+    ck_assert_ptr_null(fetch_session_take(n, id));
+    fetch_session_put(n, s);
+    produce(2);
+    fetch(id, 1, 0, 0, 0, NONE);
+    ck_assert_str_eq(told(), "2");
 }
 END_TEST
 
@@ -226,6 +242,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, begin, scene_end);
     tcase_add_test(tc, a_session_ends_when_an_isolated_broker_hangs_up);
     tcase_add_test(tc, only_news_are_told);
+    tcase_add_test(tc, a_session_goes_on_after_a_move);
     tcase_add_test(tc, what_is_forgotten_is_not_told);
     tcase_add_test(tc, errors_are_told_each_time_and_then_their_end);
     tcase_add_test(tc, who_lost_count_begins_anew);

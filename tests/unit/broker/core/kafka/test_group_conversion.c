@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A classic group is converted to the consumer protocol while it is live, serves its
- * classic members afterwards, and becomes classic again when it is empty. */
+ * classic members afterwards, and becomes classic again when only those are left. */
 #include "broker/core/group/state/consumer_protocol.h"
 #include "broker/core/settings/config.h"
 #include "tests/support/suite.h"
@@ -438,20 +438,57 @@ START_TEST(classic_members_get_their_range_assignor_back_after_a_rollback)
 }
 END_TEST
 
-START_TEST(group_becomes_classic_again_only_when_it_is_empty)
+START_TEST(group_becomes_classic_again_while_it_runs)
 {
+    struct kafka_sync_group_assignment shares[] = {{x.id, assignment(HIGH)}};
+
     form_mixed_group();
     consumers_commit(9, "a", a.epoch, 2);
     consumer_leave(&a, -1);
     ck_assert_int_eq(heartbeat(&x), REBALANCE);
-    ck_assert_int_eq(rejoin(&x, 0), ALL);
-    ck_assert_str_eq(consumers_list(NULL), "consumer Stable");
-    ck_assert_int_eq(leave(&x), 0);
-    x.id[0] = '\0';
-    form(ALL, 0);
+    ck_assert_int_eq(join(&x), 0);
+    ck_assert_str_eq(
+        ((const struct kafka_join_group_response *)kafka_client_answer(client))->leader,
+        x.id);
+    ck_assert_int_eq(sync_with(&x, shares, 1), HIGH);
     consumers_restart_broker();
     ck_assert_str_eq(consumers_list(NULL), "classic Stable");
     ck_assert_uint_eq(consumers_coordinator()->groups.offset_count, 1);
+}
+END_TEST
+
+START_TEST(members_keep_their_partitions_until_they_join_the_classic_group)
+{
+    struct consumer b = {.id = "b"};
+
+    form_mixed_group();
+    consumer_leave(&a, -1);
+    ck_assert_int_eq(join(&y), -1);
+    ck_assert_str_eq(consumers_list(NULL), "classic PreparingRebalance");
+    ck_assert_int_eq(heartbeat(&x), REBALANCE);
+    ck_assert_int_eq(consumers_commit(8, x.id, x.generation, 0), 0);
+    if (_i == 0) {
+        const struct classic old = x;
+
+        ck_assert_int_eq(join(&x), 0);
+        ck_assert_int_eq(heartbeat(&old), ILLEGAL_GENERATION);
+    } else { /* converted once more */
+        kafka_client_ask(client, KAFKA_CONSUMER_GROUP_HEARTBEAT, 1,
+                         consumer_join_request(&b));
+        fake_wire_run(wire);
+        ck_assert_str_eq(consumer_join(&b), "t 2 3");
+    }
+}
+END_TEST
+
+START_TEST(group_stays_converted_without_a_common_assignor)
+{
+    form_mixed_group();
+    consumer_leave(&a, -1);
+    y.protocol = "roundrobin";
+    ck_assert_int_eq(join(&y), 0);
+    ck_assert_int_eq(rejoin(&x, 0), LOW);
+    ck_assert_ptr_nonnull(strstr(consumers_list(NULL), "consumer"));
 }
 END_TEST
 
@@ -476,5 +513,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, static_member_changes_its_protocol_and_keeps_its_partitions,
                         0, 2);
     tcase_add_test(tc, classic_members_get_their_range_assignor_back_after_a_rollback);
-    tcase_add_test(tc, group_becomes_classic_again_only_when_it_is_empty);
+    tcase_add_test(tc, group_becomes_classic_again_while_it_runs);
+    tcase_add_loop_test(
+        tc, members_keep_their_partitions_until_they_join_the_classic_group, 0, 2);
+    tcase_add_test(tc, group_stays_converted_without_a_common_assignor);
 }

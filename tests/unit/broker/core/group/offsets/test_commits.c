@@ -266,10 +266,7 @@ START_TEST(kafka_commit_of_earliest_is_kept_at_every_level)
     ck_assert_str_eq(scene_commit(&s, NULL, "g", "orders", 0, -2), "OK");
     ck_assert_str_eq(scene_commit(&s, NULL, "g", "orders", 1, -1), "OK");
     scene_begin_from_snapshot(&s);
-    ck_assert_str_eq(scene_committed(&s, "g"), "orders/0=-2");
-    s.is_kafka = false;
-    ck_assert_str_eq(scene_committed(&s, "g"), "orders/0=0");
-    s.is_kafka = true;
+    ck_assert_str_eq(scene_committed(&s, "g"), "orders/0=0 (earliest)");
     scene_commit(&s, NULL, "g", "orders", 0, 0);
     ck_assert_str_eq(scene_committed(&s, "g"), "orders/0=0");
 }
