@@ -20,6 +20,7 @@ client_sources = files(
   'consumer/consumer_assign.c',
   'consumer/consumer_commit.c',
   'consumer/consumer_commit_send.c',
+  'consumer/consumer_end.c',
   'consumer/consumer_known.c',
   'consumer/consumer_lookup.c',
   'consumer/consumer_poll.c',

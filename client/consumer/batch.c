@@ -304,11 +304,11 @@ static enum status record_decode(struct leat_batch *b, const struct record *in,
     return in->header_count > 0 ? headers_decode(b, in, out) : STATUS_OK;
 }
 
-/* Room for the records that are left in a record batch, up to BATCH_RECORDS_MAX. */
+/* Room for the records that are left in a record batch, up to `count_max`. */
 static enum status records_reserve(struct leat_batch *b, const struct iterate *it)
 {
     const size_t claimed = b->count + (size_t)(it->batch.count - it->done);
-    const size_t need = claimed < BATCH_RECORDS_MAX ? claimed : BATCH_RECORDS_MAX;
+    const size_t need = claimed < b->count_max ? claimed : b->count_max;
     leat_record *grown;
 
     if (need <= b->capacity)
@@ -344,7 +344,7 @@ static bool batch_is_full(const struct leat_batch *b, const struct record_reader
 {
     if (b->count == 0 || r->it.done == r->it.batch.count)
         return false;
-    return b->count == BATCH_RECORDS_MAX || b->headers.used >= BATCH_DECODED_WANTED ||
+    return b->count == b->count_max || b->headers.used >= BATCH_DECODED_WANTED ||
            (b->decoded_bytes >= BATCH_DECODED_WANTED && !record_reader_is_buffered(r));
 }
 
@@ -413,15 +413,16 @@ static enum status chunk_decode_first(struct chunk *c, const struct batch *heade
     return st;
 }
 
-enum status chunk_decode(struct chunk *c, int64_t from, const char *topic,
-                         int32_t partition, struct leat_batch **out)
+enum status chunk_decode(struct chunk *c, int64_t from, size_t records_max,
+                         const char *topic, int32_t partition, struct leat_batch **out)
 {
     struct leat_batch *b = leat_batch_new(c->haul, topic, partition);
     enum status st = STATUS_OK;
 
     if (!b)
         return STATUS_NO_MEMORY;
-    while (c->data.len > 0) {
+    b->count_max = records_max;
+    while (c->data.len > 0 && b->count < records_max) {
         struct batch header;
 
         st = batch_parse(c->data, &header);

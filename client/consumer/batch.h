@@ -88,9 +88,9 @@ STATUS_MUST_CHECK enum status chunk_mark_aborted(struct chunk *c,
 /* ---- batch ---- */
 
 enum {
-    BATCH_RECORDS_WANTED = 1000,       /* small record batches are joined up to this */
-    BATCH_RECORDS_MAX = 4096,          /* large ones are split at this, */
-    BATCH_DECODED_WANTED = 512 * 1024, /* or at so many decompressed and header bytes */
+    BATCH_RECORDS_WANTED = 1000, /* small record batches are joined up to this */
+    BATCH_DECODED_WANTED =
+        512 * 1024, /* all are split at so many decompressed and header bytes */
 };
 
 struct leat_batch {
@@ -98,7 +98,7 @@ struct leat_batch {
     leat_record *records;
     size_t first; /* records before it were handed out one by one */
     size_t count;
-    size_t capacity;
+    size_t capacity, count_max;
     int64_t next;          /* the offset at which reading goes on after it */
     int32_t epoch;         /* the leader epoch of all of them */
     struct arena headers;  /* arrays of leat_header */
@@ -110,10 +110,10 @@ struct leat_batch {
 };
 
 /* Take record batches off the front of `c`, verify them, and decode the records from
- * offset `from` on; a large batch takes several calls. `*out` is NULL if the whole chunk
- * has none. CORRUPT_MESSAGE, NO_MEMORY, UNSUPPORTED_COMPRESSION, MESSAGE_TOO_LARGE (see
- * record_reader_next): the chunk is left before the batch that could not be read; the
- * ones before it come out first. */
+ * offset `from` on, at most `records_max`; a large batch takes several calls. `*out` is
+ * NULL if the whole chunk has none. CORRUPT_MESSAGE, NO_MEMORY, UNSUPPORTED_COMPRESSION,
+ * MESSAGE_TOO_LARGE (see record_reader_next): the chunk is left before the batch that
+ * could not be read; the ones before it come out first. */
 STATUS_MUST_CHECK enum status chunk_decode(struct chunk *c, int64_t from,
-                                           const char *topic, int32_t partition,
-                                           struct leat_batch **out);
+                                           size_t records_max, const char *topic,
+                                           int32_t partition, struct leat_batch **out);

@@ -23,6 +23,19 @@ bool consumer_is_calling(const leat_consumer *c)
     return c->calling && pthread_equal(c->caller, pthread_self());
 }
 
+void consumer_begin_callback(leat_consumer *c)
+{
+    c->calling = true;
+    c->caller = pthread_self();
+    engine_unlock(consumer_engine(c));
+}
+
+void consumer_end_callback(leat_consumer *c)
+{
+    engine_lock(consumer_engine(c));
+    c->calling = false;
+}
+
 int consumer_enter(leat_consumer *c, leat_error *error)
 {
     int code = client_check(c->client, error);
@@ -128,7 +141,7 @@ struct share *consumer_add(leat_consumer *c, const char *topic, int32_t partitio
     progress_start(&s->progress, -1, -1);
     s->topic_id = known->id;
     s->stage = SHARE_ARRIVED;
-    s->rewind_offset = -1;
+    s->rewind_offset = s->told_end = -1;
     fetcher_add(&c->fetcher, &s->source, known, partition);
     return s;
 }
@@ -141,6 +154,8 @@ void consumer_remove(leat_consumer *c, struct share *s)
     }
     if (s->lost_to != 0)
         TAILQ_REMOVE(&c->losses, s, lost_link);
+    if (s->has_queued_end)
+        TAILQ_REMOVE(&c->ends, s, end_link);
     c->dropped_unsent |= s->unsent_end > 0;
     share_settle_sent(s);
     map_remove(&c->shares, s->key);
@@ -212,6 +227,7 @@ static void parts_init(leat_consumer *c)
     map_init(&c->known);
     SLIST_INIT(&c->former);
     TAILQ_INIT(&c->losses);
+    TAILQ_INIT(&c->ends);
     TAILQ_INIT(&c->commits);
     TAILQ_INIT(&c->lookups);
     atomic_init(&c->woken, false);
@@ -495,12 +511,12 @@ static void part(leat_consumer *c, enum leat_rebalance what, int64_t deadline_ms
     c->parting = 0;
 }
 
-/* Say good-bye: to the group, and to the program. Lets go of the lock meanwhile. */
-static int take_leave(leat_consumer *c, int64_t deadline_ms)
+int consumer_part(leat_consumer *c, int64_t deadline_ms)
 {
-    int code = close_commit(c, deadline_ms);
-    int left;
+    int code;
 
+    c->is_parting = true;
+    code = close_commit(c, deadline_ms);
     if (c->lost) {
         part(c, LEAT_LOST, deadline_ms);
     } else if (c->membership.state == MEMBER_IN) {
@@ -509,6 +525,16 @@ static int take_leave(leat_consumer *c, int64_t deadline_ms)
         if (!code)
             code = close_commit(c, deadline_ms);
     }
+    c->is_parting = false;
+    return code;
+}
+
+/* Say good-bye: to the group, and to the program. Lets go of the lock meanwhile. */
+static int take_leave(leat_consumer *c, int64_t deadline_ms)
+{
+    const int code = consumer_part(c, deadline_ms);
+    int left;
+
     consumer_await_commits(c, deadline_ms);
     left = close_membership(c, deadline_ms);
     consumer_end_commits(c, deadline_ms);

@@ -22,6 +22,7 @@ enum share_stage {
     SHARE_ARRIVED,   /* the program does not know of it yet */
     SHARE_COMMITTED, /* what is committed must be looked up */
     SHARE_TIME,      /* the offset at `time_ms` must be looked up */
+    SHARE_NO_OFFSET, /* auto.offset.reset=error: it waits for a seek */
     SHARE_READING,
 };
 
@@ -56,6 +57,9 @@ struct share {
     int64_t lost_from, lost_to;
     bool lost_is_bound; /* the loss begins at `lost_from` or anywhere after it */
     TAILQ_ENTRY(share) lost_link;
+    int64_t told_end; /* the program was last told of this one; -1: none since a seek */
+    bool has_queued_end;
+    TAILQ_ENTRY(share) end_link;
     struct bytes key; /* in the map: see share_key */
     uint8_t key_bytes[];
 };
@@ -134,7 +138,9 @@ struct leat_consumer {
     struct map known;   /* what existed when the subscription began: consumer_known.c */
     bool known_matched; /* the patterns' first matches are in it */
     bool lost;          /* the shares are gone, and the program does not know yet */
-    enum leat_rebalance parting; /* what it is to be told while we close; or 0 */
+    enum leat_rebalance parting; /* what it is to be told while it parts; or 0 */
+    bool is_parting;             /* from all partitions, so no rebalance goes on */
+    bool defers_rebalance;       /* until the records of `out` are done */
     enum rebalance_step step;
     struct notice rebalance;
     leat_rebalance_fn *on_rebalance;
@@ -149,7 +155,10 @@ struct leat_consumer {
     struct engine_timer idle_timer; /* max.poll.interval.ms */
     struct leat_batch *current;     /* what leat_consumer_next walks */
     uint32_t current_epoch;
-    int64_t turned_ms; /* without a thread: when there last was I/O */
+    leat_end_fn *on_end;
+    void *on_end_arg;
+    TAILQ_HEAD(, share) ends; /* that the program is to be told of */
+    int64_t turned_ms;        /* without a thread: when there last was I/O */
 
     /* Committing. */
     TAILQ_HEAD(commits, commit) commits; /* oldest first */
@@ -187,6 +196,12 @@ void consumer_exit(leat_consumer *c);
 
 /* Whether this thread is inside one of the program's callbacks. */
 bool consumer_is_calling(const leat_consumer *c);
+/* Around one of them; the lock is not held in between. */
+void consumer_begin_callback(leat_consumer *c);
+void consumer_end_callback(leat_consumer *c);
+/* Commit what is done, and tell the program that all partitions are revoked or lost.
+ * Returns the commit's code. Lets go of the lock meanwhile. */
+int consumer_part(leat_consumer *c, int64_t deadline_ms);
 
 struct engine *consumer_engine(const leat_consumer *c);
 struct share *consumer_share(const leat_consumer *c, const char *topic,
@@ -234,11 +249,20 @@ enum status consumer_matched(struct patterns *p);
 /* Give back what leat_consumer_next has not walked yet. Lets go of the lock meanwhile. */
 void consumer_drop_current(leat_consumer *c);
 void consumer_arrived(struct fetcher *f);
-bool consumer_arrived_notice(struct notice *n, int max, int *ran);
+/* The records that were returned are done. */
+void consumer_finish(leat_consumer *c);
+/* Records of this share were returned, and are not done. */
+bool consumer_works_on(const leat_consumer *c, const struct share *s);
 void consumer_idle_timer(struct engine_timer *t);
 /* Something waits for the program from now on; what did is taken. */
 void consumer_waits(leat_consumer *c);
 void consumer_is_served(leat_consumer *c);
+
+/* ---- consumer_end.c ---- */
+
+/* Its position or its high watermark has moved. */
+void share_note_end(leat_consumer *c, struct share *s);
+bool consumer_arrived_notice(struct notice *n, int max, int *ran);
 
 /* ---- consumer_commit.c ---- */
 

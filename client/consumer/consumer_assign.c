@@ -12,13 +12,34 @@
 
 /* ---- subscription and assignment ---- */
 
+/* Inside a callback nothing can be waited for. */
+static void consumer_revoke_all(leat_consumer *c)
+{
+    bool is_dispatching;
+
+    if (!c->on_rebalance || c->topic_count == 0 || c->shares.count == 0 ||
+        consumer_is_calling(c))
+        return;
+    engine_unlock(consumer_engine(c));
+    is_dispatching = engine_is_dispatching(consumer_engine(c));
+    engine_lock(consumer_engine(c));
+    if (is_dispatching) {
+        consumer_leave_all(c);
+        (void)!consumer_tell(c, c->lost ? LEAT_LOST : LEAT_REVOKED);
+    } else {
+        consumer_part(c, engine_now_ms() + conf_number(c->conf, CONF_REQUEST_TIMEOUT));
+    }
+}
+
 /* The end of whatever was read before: what is done goes to the group, the membership
  * ends, the shares go. */
 static void start_anew(leat_consumer *c, bool as_member)
 {
-    const bool member = c->membership.state == MEMBER_IN && !c->lost;
     struct commit *commit = NULL;
+    bool member;
 
+    consumer_revoke_all(c);
+    member = c->membership.state == MEMBER_IN && !c->lost;
     if (consumer_commits_by_itself(c) && (member || c->topic_count == 0) &&
         !commit_new(c, NULL, 0, true, false, &commit) && commit)
         commit_start(commit,
@@ -150,10 +171,13 @@ static int check_topics(const leat_consumer *c, const char *const *topics, size_
     for (size_t i = 0; i < count; i++)
         if (!topics[i] || (!is_pattern(topics[i]) && !topic_name_is_valid(topics[i])))
             return error_set(error, LEAT_E_INVALID_TOPIC, NULL, "subscribe");
-    for (size_t i = 0; i < count; i++)
-        if (is_pattern(topics[i]) && !pattern_is_valid(topics[i], why, sizeof why))
-            return error_set(error, LEAT_E_INVALID_ARGUMENT, why, "subscribe %.60s",
-                             topics[i]);
+    for (size_t i = 0; i < count; i++) {
+        const enum status st =
+            is_pattern(topics[i]) ? pattern_check(topics[i], why, sizeof why) : STATUS_OK;
+
+        if (st)
+            return error_set(error, (int)st, why, "subscribe %.60s", topics[i]);
+    }
     return LEAT_OK;
 }
 
@@ -282,7 +306,7 @@ int leat_consumer_position(leat_consumer *c, const char *topic, int32_t partitio
     if (!s)
         code = LEAT_E_NOT_ASSIGNED;
     else if (s->progress.position < 0)
-        code = LEAT_E_AGAIN;
+        code = s->stage == SHARE_NO_OFFSET ? LEAT_E_NO_OFFSET : LEAT_E_AGAIN;
     else
         *offset = s->progress.position;
     consumer_exit(c);

@@ -546,16 +546,14 @@ int commit_ask(leat_consumer *c, const leat_offset *offsets, size_t count,
     return error_clear(error);
 }
 
-int leat_consumer_commit(leat_consumer *c, const leat_offset *offsets, size_t count,
-                         int timeout_ms, leat_error *error)
+/* After consumer_enter. */
+static int commit_and_exit(leat_consumer *c, const leat_offset *offsets, size_t count,
+                           int timeout_ms, leat_error *error)
 {
     const int64_t deadline_ms = engine_deadline(timeout_ms);
     struct commit *commit = NULL;
-    int code = consumer_enter(c, error);
+    int code = commit_ask(c, offsets, count, &commit, error);
 
-    if (code)
-        return code;
-    code = commit_ask(c, offsets, count, &commit, error);
     if (!code && commit) {
         commit->awaited = true;
         commit_start(commit, deadline_ms);
@@ -570,6 +568,24 @@ int leat_consumer_commit(leat_consumer *c, const leat_offset *offsets, size_t co
     }
     consumer_exit(c);
     return code;
+}
+
+int leat_consumer_commit(leat_consumer *c, const leat_offset *offsets, size_t count,
+                         int timeout_ms, leat_error *error)
+{
+    const int code = consumer_enter(c, error);
+
+    return code ? code : commit_and_exit(c, offsets, count, timeout_ms, error);
+}
+
+int leat_consumer_commit_returned(leat_consumer *c, int timeout_ms, leat_error *error)
+{
+    const int code = consumer_enter(c, error);
+
+    if (code)
+        return code;
+    consumer_finish(c);
+    return commit_and_exit(c, NULL, 0, timeout_ms, error);
 }
 
 static void nothing_committed(const leat_offset *offsets, size_t count, int code,

@@ -72,7 +72,7 @@ static void share_look_as_configured(leat_consumer *c, struct share *s, bool is_
     progress_seek(&s->progress, -1);
     fetcher_seek(&c->fetcher, &s->source, -1, 0);
     s->keeps_start = is_latest || reset[0] == '@';
-    share_look(c, s, SHARE_TIME, time_ms);
+    share_look(c, s, strcmp(reset, "error") == 0 ? SHARE_NO_OFFSET : SHARE_TIME, time_ms);
 }
 
 void share_reset(leat_consumer *c, struct share *s)
@@ -91,6 +91,7 @@ void share_begin(leat_consumer *c, struct share *s, int64_t offset)
     s->asks_time = NULL;
     s->keeps_start = s->is_rewinding = false;
     s->kept_start = 0;
+    s->told_end = -1;
     progress_seek(&s->progress, offset >= 0 ? offset : -1);
     fetcher_seek(&c->fetcher, &s->source, offset >= 0 ? offset : -1, 0);
     if (offset >= 0) {
@@ -482,6 +483,10 @@ void consumer_lookup_task(struct engine_task *t)
                             s->source.topic->name);
         }
         share_watch_lookup(c, s, now_ms);
+        if (s->stage == SHARE_NO_OFFSET && !s->leaving) {
+            waiting = true;
+            share_report(c, s, STATUS_NO_OFFSET, "");
+        }
         if (needs_committed(c, s))
             ask(c, -1);
         if (needs_time(s) && share_leader(s) < 0)

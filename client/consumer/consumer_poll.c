@@ -16,17 +16,32 @@ static bool out_is_done(const leat_consumer *c)
     return !c->out || c->out->progress.done == c->out->progress.position;
 }
 
+bool consumer_works_on(const leat_consumer *c, const struct share *s)
+{
+    return c->out == s && !out_is_done(c);
+}
+
+/* What had to wait for the program's records may go on. */
+static void consumer_note_done(leat_consumer *c)
+{
+    if (c->defers_rebalance)
+        notice_post(consumer_engine(c), &c->rebalance);
+    c->defers_rebalance = false;
+    if (c->out)
+        share_note_end(c, c->out);
+}
+
 static void rest(leat_consumer *c)
 {
     c->out = NULL;
     c->out_since_ms = 0;
 }
 
-/* The program asks for more: what it has is done. */
-static void finish(leat_consumer *c)
+void consumer_finish(leat_consumer *c)
 {
     if (c->out)
         progress_finish(&c->out->progress);
+    consumer_note_done(c);
     rest(c);
 }
 
@@ -105,12 +120,6 @@ static bool something_to_return(void *arg)
            !TAILQ_EMPTY(&c->fetcher.ready);
 }
 
-bool consumer_arrived_notice(struct notice *n, int max, int *ran)
-{
-    ++*ran;
-    return true;
-}
-
 void consumer_arrived(struct fetcher *f)
 {
     leat_consumer *c = container_of(f, leat_consumer, fetcher);
@@ -153,7 +162,7 @@ static bool decoded(leat_consumer *c, const struct topic *topic, int32_t partiti
     if (!batch && next > s->progress.position) {
         /* Nothing for the program in it, so nothing that it could leave undone. */
         hand_out(c, s, next, last_epoch);
-        finish(c);
+        consumer_finish(c);
     }
     return batch != NULL;
 }
@@ -174,7 +183,8 @@ static struct leat_batch *decode_next(leat_consumer *c, uint32_t *epoch)
     *epoch = source->epoch;
     topic_hold(topic);
     engine_unlock(consumer_engine(c));
-    st = chunk_decode(chunk, from, topic->name, partition, &batch);
+    st = chunk_decode(chunk, from, (size_t)conf_number(c->conf, CONF_MAX_POLL_RECORDS),
+                      topic->name, partition, &batch);
     engine_lock(consumer_engine(c));
     valid = decoded(c, topic, partition, *epoch, chunk, st, batch);
     topic_release(topic);
@@ -279,7 +289,7 @@ static int next_records(leat_consumer *c, int timeout_ms, leat_error *error)
 {
     const int64_t deadline_ms = engine_deadline(timeout_ms);
 
-    finish(c);
+    consumer_finish(c);
     look_around(c);
     if (current_share(c))
         return 1;
@@ -360,8 +370,10 @@ int leat_consumer_ack(leat_consumer *c, const leat_record *record)
         code = LEAT_E_NOT_ASSIGNED;
     } else {
         progress_ack(&s->progress, record->offset);
-        if (out_is_done(c))
+        if (out_is_done(c)) {
             c->out_since_ms = 0;
+            consumer_note_done(c);
+        }
     }
     consumer_exit(c);
     return code;

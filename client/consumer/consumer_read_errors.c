@@ -177,11 +177,17 @@ static void consumer_on_diverged(struct fetcher *f, struct source *source, int32
     share_note_loss(c, s, position, !is_exact && p->position != end);
 }
 
+static void consumer_on_no_records(struct fetcher *f, struct source *source)
+{
+    share_note_end(consumer_of_fetcher(f), share_of_source(source));
+}
+
 void consumer_watch_fetcher(leat_consumer *c)
 {
     c->fetcher.failed = consumer_on_failed;
     c->fetcher.out_of_range = consumer_on_out_of_range;
     c->fetcher.diverged = consumer_on_diverged;
     c->fetcher.epoch_found = consumer_on_epoch_found;
+    c->fetcher.no_records = consumer_on_no_records;
     c->fetcher.blocked = consumer_on_blocked;
 }

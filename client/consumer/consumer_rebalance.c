@@ -18,7 +18,6 @@ static bool is_told(const struct share *s, enum leat_rebalance what)
 
 enum status consumer_tell(leat_consumer *c, enum leat_rebalance what)
 {
-    struct engine *e = consumer_engine(c);
     struct topic **topics; /* their names are the program's until it returns */
     leat_offset *list;
     struct share *s;
@@ -41,12 +40,9 @@ enum status consumer_tell(leat_consumer *c, enum leat_rebalance what)
         };
     }
     if (n > 0) {
-        c->calling = true;
-        c->caller = pthread_self();
-        engine_unlock(e);
+        consumer_begin_callback(c);
         c->on_rebalance(c, what, list, n, c->on_rebalance_arg);
-        engine_lock(e);
-        c->calling = false;
+        consumer_end_callback(c);
     }
     while (n > 0)
         topic_release(topics[--n]);
@@ -204,6 +200,13 @@ static bool step(leat_consumer *c)
         return false;
     if (c->step == REBALANCE_COMMITTED)
         return give_up(c);
+    /* A producer's or a commit's wait may dispatch in the middle of a batch. */
+    c->defers_rebalance =
+        c->out && consumer_works_on(c, c->out) &&
+        !assignment_contains(&c->membership.target, c->out->source.topic->name,
+                             c->out->source.partition);
+    if (c->defers_rebalance)
+        return false;
     if (mark_leaving(c)) {
         commit_leaving(c);
         return c->step == REBALANCE_COMMITTED;
@@ -222,7 +225,7 @@ bool consumer_rebalance(struct notice *n, int max, int *ran)
     if (c->parting && !c->silent && max > 0) {
         (void)!consumer_tell(c, c->parting);
         c->parting = 0;
-    } else if (!c->closing && step(c)) {
+    } else if (!c->closing && !c->is_parting && step(c)) {
         notice_post(e, n);
     } else {
         consumer_is_served(c);

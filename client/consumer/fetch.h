@@ -38,3 +38,6 @@ void fetcher_pump_later(struct fetcher *f);
 void source_leave_fetch(struct source *s);
 /* It is not asked for during a pause that grows with its failures. */
 void source_pause(struct fetcher *f, struct source *s);
+/* A fetch from `node_id` has brought no records, for a reason. If that is no leader:
+ * true, and the leader is asked instead, who alone can tell what it means. */
+bool source_leave_replica(struct fetcher *f, struct source *s, int32_t node_id);

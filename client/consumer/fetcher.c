@@ -9,6 +9,7 @@
 enum {
     FETCHES_PER_NODE = 3,
     ANSWER_BYTES = CONNECTION_FRAME_MAX / 2, /* with one batch more it is still read */
+    AVOID_REPLICAS_MS = 10000,
     SILENT_MS = 1000, /* beyond the time that the broker was given */
 };
 
@@ -80,6 +81,24 @@ static int32_t source_leader(const struct source *s)
     return s->partition < s->topic->partition_count
                ? s->topic->partitions[s->partition].leader
                : -1;
+}
+
+/* The broker that it is read from now; -1: none. */
+static int32_t source_node(const struct fetcher *f, const struct source *s,
+                           int64_t now_ms)
+{
+    return now_ms < s->replica_until_ms && now_ms >= f->rack_after_ms ? s->replica
+                                                                      : source_leader(s);
+}
+
+bool source_leave_replica(struct fetcher *f, struct source *s, int32_t node_id)
+{
+    if (s->replica_until_ms == 0 || s->replica != node_id || node_id == source_leader(s))
+        return false;
+    s->replica_until_ms = 0;
+    f->rack_after_ms = engine_now_ms() + AVOID_REPLICAS_MS;
+    fetcher_pump_later(f);
+    return true;
 }
 
 static bool source_is_full(const struct fetcher *f, const struct source *s)
@@ -251,8 +270,9 @@ static void draft_all(struct fetcher *f)
             pause_at(f, s->not_before_ms);
             continue;
         }
-        leader = source_leader(s);
+        leader = source_node(f, s, now_ms);
         if (leader < 0 || !cluster_node(f->cluster, leader)) {
+            source_leave_replica(f, s, leader);
             leaderless = true;
             source_lacks_leader(f, s, now_ms);
             continue;
@@ -276,8 +296,11 @@ static enum status fetch_send(struct fetch *x)
     struct writer header = writer_growing();
     enum status st;
 
-    st = fetch_request_pack(conf, x->sources, x->count, x->max_bytes, !x->is_single,
-                            &header);
+    st = fetch_request_pack(conf,
+                            engine_now_ms() < x->fetcher->rack_after_ms
+                                ? ""
+                                : conf_text(conf, CONF_CLIENT_RACK),
+                            x->sources, x->count, x->max_bytes, !x->is_single, &header);
     if (!st)
         st = connection_send(connection, RPC_FETCH, 0,
                              (struct bytes){header.data, header.len}, NULL, 0, expires_ms,
@@ -365,7 +388,7 @@ static void leave_former_leaders(struct fetcher *f)
     struct source *s;
 
     TAILQ_FOREACH (s, &f->sources, link) {
-        const int32_t leader = source_leader(s);
+        const int32_t leader = source_node(f, s, engine_now_ms());
 
         if (s->asked && leader >= 0 && leader != s->asked->node_id)
             source_leave_fetch(s);

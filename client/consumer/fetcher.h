@@ -37,7 +37,9 @@ struct source {
     bool ready;
     STAILQ_HEAD(, chunk) chunks;
     size_t buffered;
-    struct fetch *asked; /* the request that it is in */
+    int32_t replica;          /* that the leader has named for client.rack, */
+    int64_t replica_until_ms; /* for so long */
+    struct fetch *asked;      /* the request that it is in */
     size_t asked_at;
     int64_t not_before_ms;
     unsigned failures;
@@ -56,6 +58,7 @@ struct fetcher {
     size_t reserved; /* bytes that requests under way may bring */
     size_t lanes;    /* requests that it takes to ask for all sources; 0: to be counted */
     bool lacks_room;
+    int64_t rack_after_ms; /* a replica has failed: until then all is read from leaders */
     int64_t
         held_since_ms; /* only the program's batches fill the buffer; 0: they do not */
     TAILQ_HEAD(sources, source) sources;
@@ -67,6 +70,8 @@ struct fetcher {
 
     /* Something can be taken. */
     void (*arrived)(struct fetcher *f);
+    /* An answer had a high watermark for the source, and no records. */
+    void (*no_records)(struct fetcher *f, struct source *s);
     /* A source cannot be read: for a reason that retries do not remove, or for
      * request.timeout.ms by now. Runs again after each further attempt. `text` may be
      * empty. */
@@ -117,6 +122,7 @@ void source_retry(struct fetcher *f, struct source *s, int64_t offset, int32_t e
 /* Append the header of a request for these sources (fetcher_request.c); unless it `waits`
  * it is answered at once. NO_MEMORY. */
 STATUS_MUST_CHECK enum status fetch_request_pack(const struct leat_conf *conf,
+                                                 const char *rack,
                                                  struct source *const *sources,
                                                  size_t count, size_t max_bytes,
                                                  bool waits, struct writer *out);

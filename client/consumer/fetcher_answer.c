@@ -3,6 +3,8 @@
  * What the answer to a FETCH request, or its failure, does to the sources in it. */
 #include "client/consumer/fetch.h"
 
+#include "proto/rpc/optional_id.h"
+
 #include <string.h>
 
 /* What is allocated beside the records of an answer, with malloc's own headers. */
@@ -39,6 +41,8 @@ void fetch_fail(struct fetch *x, enum status why, const char *text)
         if (!s)
             continue;
         s->asked = NULL;
+        if (source_leave_replica(x->fetcher, s, x->node_id))
+            continue;
         source_pause(x->fetcher, s);
         source_note_failure(x->fetcher, s, why, text, x->due_ms);
     }
@@ -159,6 +163,14 @@ static void result_apply(struct fetch_walk *w, const char *topic,
     if (!s)
         return;
     source_leave_fetch(s);
+    if ((st || r->diverging_epoch != 0) && source_leave_replica(f, s, w->fetch->node_id))
+        return;
+    if (!st && r->diverging_epoch == 0 && r->preferred_replica != 0) {
+        s->replica = optional_id_decode(r->preferred_replica);
+        s->replica_until_ms =
+            engine_now_ms() + conf_number(f->conf, CONF_METADATA_MAX_AGE);
+        return;
+    }
     s->log_start = r->log_start;
     if (!st && r->diverging_epoch != 0) {
         f->diverged(f, s, r->diverging_epoch > 0 ? r->diverging_epoch : 0,
@@ -173,6 +185,8 @@ static void result_apply(struct fetch_walk *w, const char *topic,
     }
     s->failures = 0;
     s->failing_since_ms = 0;
+    if (r->batch_bytes == 0)
+        f->no_records(f, s);
 }
 
 static void fetch_walk_results(struct fetch_walk *w, const Leat__FetchResponse *m)

@@ -76,7 +76,7 @@ static enum status topics_message(const struct leat_conf *conf,
     return STATUS_OK;
 }
 
-enum status fetch_request_pack(const struct leat_conf *conf,
+enum status fetch_request_pack(const struct leat_conf *conf, const char *rack,
                                struct source *const *sources, size_t count,
                                size_t max_bytes, bool waits, struct writer *out)
 {
@@ -87,6 +87,7 @@ enum status fetch_request_pack(const struct leat_conf *conf,
     arena_init(&arena, 0);
     m.max_wait_ms = waits ? (int32_t)conf_number(conf, CONF_FETCH_MAX_WAIT) : 0;
     m.wants_previous_epoch = true;
+    m.rack = (char *)rack;
     m.read_committed = conf_reads_committed(conf);
     m.min_bytes = (uint32_t)conf_number(conf, CONF_FETCH_MIN_BYTES);
     m.max_bytes = (uint32_t)max_bytes;

@@ -127,16 +127,82 @@ void patterns_look(struct patterns *p)
 
 /* ---- patterns ---- */
 
-bool pattern_is_valid(const char *pattern, char *why, size_t why_size)
+/* What \d and its kin mean inside brackets, among the characters of topic names. */
+static const char *pattern_class(char letter)
 {
-    regex_t regex;
-    const int failed = regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB);
+    switch (letter) {
+    case 'd': return "[:digit:]";
+    case 'D': return "[:alpha:][:punct:]";
+    case 'w': return "_[:alnum:]";
+    case 'W': return "[.-.][...]";
+    case 's': return "[:space:]";
+    case 'S': return "[:graph:]";
+    default: return NULL;
+    }
+}
+
+/* Copies a bracket expression; returns what follows it. */
+static const char *pattern_put_brackets(struct writer *w, const char *at)
+{
+    size_t len = 1 + (at[1] == '^');
+
+    len += at[len] == ']';
+    write_bytes(w, at, len);
+    for (at += len; *at != '\0' && *at != ']'; at += len) {
+        const char *class = *at == '\\' ? pattern_class(at[1]) : NULL;
+        const char *end = *at == '[' && at[1] != '\0' && strchr(":.=", at[1]) != NULL
+                              ? strstr(at + 2, (const char[]){at[1], ']', '\0'})
+                              : NULL;
+
+        if (class != NULL) {
+            len = 2 + (at[2] == '-'); /* which is no range there */
+            write_format(w, "%s%s", class, len > 2 ? "[.-.]" : "");
+        } else {
+            len = end != NULL ? (size_t)(end - at) + 2 : 1;
+            write_bytes(w, at, len);
+        }
+    }
+    return at;
+}
+
+/* As regcomp. POSIX has no \d, and would take it for the letter. */
+static int pattern_compile(regex_t *regex, const char *at)
+{
+    struct writer w = writer_growing();
+    int failed;
+
+    while (*at != '\0') {
+        const size_t len = *at == '\\' && at[1] != '\0' ? 2 : 1;
+
+        if (*at == '[') {
+            at = pattern_put_brackets(&w, at);
+            continue;
+        }
+        if (len == 2 && pattern_class(at[1]) != NULL)
+            write_format(&w, "[%s]", pattern_class(at[1]));
+        else
+            write_bytes(&w, at, len);
+        at += len;
+    }
+    write_u8(&w, 0);
+    failed = w.failed ? REG_ESPACE
+                      : regcomp(regex, (const char *)w.data, REG_EXTENDED | REG_NOSUB);
+    writer_release(&w);
+    return failed;
+}
+
+enum status pattern_check(const char *pattern, char *why, size_t why_size)
+{
+    regex_t regex = {0};
+    const int failed = pattern_compile(&regex, pattern);
 
     if (failed)
         regerror(failed, &regex, why, why_size);
     else
         regfree(&regex);
-    return !failed;
+    return !failed                ? STATUS_OK
+           : failed == REG_ESPACE ? STATUS_NO_MEMORY
+                                  : STATUS_INVALID_ARGUMENT;
 }
 
 enum status patterns_add(struct patterns *p, const char *pattern)
@@ -146,7 +212,7 @@ enum status patterns_add(struct patterns *p, const char *pattern)
     if (!grown)
         return STATUS_NO_MEMORY;
     p->regexes = grown;
-    if (regcomp(&grown[p->count], pattern, REG_EXTENDED | REG_NOSUB))
+    if (pattern_compile(&grown[p->count], pattern))
         return STATUS_NO_MEMORY;
     p->count++;
     return STATUS_OK;

@@ -35,7 +35,8 @@ void patterns_release(struct patterns *p);
 bool is_pattern(const char *topic);
 
 /* If not, `why` says so. */
-bool pattern_is_valid(const char *pattern, char *why, size_t why_size);
+/* INVALID_ARGUMENT, NO_MEMORY. */
+enum status pattern_check(const char *pattern, char *why, size_t why_size);
 
 /* One that is valid. NO_MEMORY. */
 STATUS_MUST_CHECK enum status patterns_add(struct patterns *p, const char *pattern);

@@ -307,7 +307,8 @@ static bool permitted(enum conf_key key, const char *value)
 
     if (key != CONF_AUTO_OFFSET_RESET)
         return true;
-    if (strcmp(value, "earliest") == 0 || strcmp(value, "latest") == 0)
+    if (strcmp(value, "earliest") == 0 || strcmp(value, "latest") == 0 ||
+        strcmp(value, "error") == 0)
         return true;
     return value[0] == '@' && digits[0] != '\0' && strlen(digits) < 19 &&
            strspn(digits, "0123456789") == strlen(digits);
@@ -333,7 +334,8 @@ int leat_conf_set(leat_conf *conf, const char *key, const char *value, leat_erro
         if (code == LEAT_E_NO_MEMORY)
             return error_set(error, code, NULL, "conf %s", key);
         if (i == CONF_AUTO_OFFSET_RESET)
-            snprintf(text, sizeof text, "use earliest, latest or @<ms since 1970>");
+            snprintf(text, sizeof text,
+                     "use earliest, latest, error or @<ms since 1970>");
         else
             describe_range(&rows[i], text, sizeof text);
         return error_set(error, code, text, "conf %s", key);

@@ -81,6 +81,7 @@ enum leat_code {
     LEAT_E_MAYBE_PERSISTED = -20,
     LEAT_E_PURGED = -23,
     LEAT_E_TLS_FAILED = -24, /* a certificate was refused, for instance */
+    LEAT_E_NO_OFFSET = -25,  /* only with auto.offset.reset=error */
     LEAT_E_OFFSET_OUT_OF_RANGE = 1,
     LEAT_E_CORRUPT_MESSAGE = 2,
     LEAT_E_UNKNOWN_TOPIC_OR_PARTITION = 3,
@@ -350,7 +351,8 @@ enum leat_rebalance {
 typedef void leat_rebalance_fn(leat_consumer *consumer, enum leat_rebalance what,
                                const leat_offset *partitions, size_t count, void *arg);
 
-/* `conf` (NULL: the client's) gives group.id, auto.offset.reset (earliest, latest, or
+/* `conf` (NULL: the client's) gives group.id, auto.offset.reset (earliest, latest, error,
+ * or
  * @<ms since 1970>), enable.auto.commit, session.timeout.ms, group.assignor, fetch sizes
  * and waits.
  *
@@ -361,14 +363,21 @@ typedef void leat_rebalance_fn(leat_consumer *consumer, enum leat_rebalance what
 LEAT_API LEAT_MUST_CHECK leat_consumer *leat_consumer_open(leat_client *client,
                                                            const leat_conf *conf,
                                                            leat_error *error);
+/* A partition is not revoked until its records that were returned are done. */
 LEAT_API void leat_consumer_on_rebalance(leat_consumer *consumer, leat_rebalance_fn *fn,
                                          void *arg);
 
+/* `fn` (NULL: none) runs from a dispatch, such as a poll's, when all records that a
+ * partition had at its last fetch are done: once for each `end->offset`, which is the
+ * next one to be written. To make that poll return, call leat_consumer_wakeup. */
+typedef void leat_end_fn(leat_consumer *consumer, const leat_offset *end, void *arg);
+LEAT_API void leat_consumer_on_end(leat_consumer *consumer, leat_end_fn *fn, void *arg);
+
 /* Join the group and share the topics' partitions with its other members; replaces an
- * earlier subscription or assignment. A topic that begins with ^ is a pattern, an
- * extended regular expression: "^orders-(eu|us)$" means all topics that match, also those
- * that are made later (they are found within metadata.max.age.ms), but not the brokers'
- * own. */
+ * earlier subscription, whose partitions are revoked first, or an assignment. A topic
+ * that begins with ^ is a pattern, an extended regular expression with \d, \w, \s and
+ * their capitals: "^orders-(eu|us)$" means all topics that match, also those that are
+ * made later (they are found within metadata.max.age.ms), but not the brokers' own. */
 LEAT_API LEAT_MUST_CHECK int leat_consumer_subscribe(leat_consumer *consumer,
                                                      const char *const *topics,
                                                      size_t count, leat_error *error);
@@ -412,8 +421,12 @@ LEAT_API LEAT_MUST_CHECK int leat_consumer_commit(leat_consumer *consumer,
                                                   const leat_offset *offsets,
                                                   size_t count, int timeout_ms,
                                                   leat_error *error);
-/* The same without waiting: `committed` (may be NULL) runs once from a later dispatch. A
- * newer commit may take the place of older ones, which then have its outcome.
+/* All records that were returned are done: commit them, and wait. */
+LEAT_API LEAT_MUST_CHECK int leat_consumer_commit_returned(leat_consumer *consumer,
+                                                           int timeout_ms,
+                                                           leat_error *error);
+/* leat_consumer_commit without waiting: `committed` (may be NULL) runs once from a later
+ * dispatch. A newer commit may take the place of older ones, which then have its outcome.
  * LEAT_E_QUEUE_FULL: 10000 of them are not told yet. */
 LEAT_API LEAT_MUST_CHECK int leat_consumer_commit_async(leat_consumer *consumer,
                                                         const leat_offset *offsets,
@@ -428,7 +441,8 @@ LEAT_API LEAT_MUST_CHECK int leat_consumer_seek(leat_consumer *consumer,
 LEAT_API LEAT_MUST_CHECK int leat_consumer_pause(leat_consumer *consumer,
                                                  const char *topic, int32_t partition,
                                                  bool paused);
-/* The next offset that poll will return; LEAT_E_AGAIN while it is being looked up. */
+/* The next offset that poll will return; LEAT_E_AGAIN while it is being looked up,
+ * LEAT_E_NO_OFFSET while it waits for a seek. */
 LEAT_API LEAT_MUST_CHECK int leat_consumer_position(leat_consumer *consumer,
                                                     const char *topic, int32_t partition,
                                                     int64_t *offset);

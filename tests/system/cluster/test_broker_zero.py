@@ -97,6 +97,16 @@ class BrokerZero(ClusterTest):
         words = ("-C", "-t", "t", "-o", "beginning", "-c", "1", "-J", "-X", "client.rack=r0")
         until(lambda: json.loads(kcat(cluster.addresses, *words))["broker"] == 0, 30)
 
+        def read_in_rack():
+            self.assertEqual(cluster.ask("consume", "t", "-c", "4", "-X", "client.rack=r0"),
+                             "a\nb\nc\nd\n")
+
+        before = cluster.nodes[0].metrics()["leat_fetched_bytes_total"]
+        read_in_rack()
+        self.assertGreater(cluster.nodes[0].metrics()["leat_fetched_bytes_total"], before)
+        cluster.nodes[0].kill()  # the leader still names it for a while
+        read_in_rack()
+
     def test_a_single_broker_0_keeps_its_records(self):
         broker = self.broker(args=["--node.id", "0"])
         self.assertEqual(broker.leat("topic", "create", "t").returncode, 0)

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { BATCH_RECORDS_MAX = 4096 };
+
 static int freed_count;
 
 static void on_freed(void *owner)
@@ -101,7 +103,7 @@ START_TEST(records_come_out_as_they_went_in)
     const struct bytes data = scene_receive(&s);
     ck_assert_int_eq(chunk_new(s.haul, data, 40, &c), STATUS_OK);
     ck_assert_int_eq(c->next, 44);
-    ck_assert_int_eq(chunk_decode(c, 40, "orders", 3, &b), STATUS_OK);
+    ck_assert_int_eq(chunk_decode(c, 40, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     ck_assert_uint_eq(leat_batch_len(b), 4);
     for (size_t i = 0; i < 4; i++)
         assert_record(leat_batch_at(b, i), 40 + (int64_t)i);
@@ -133,7 +135,7 @@ START_TEST(records_before_the_offset_are_skipped)
     scene_add(&s, 10, 10, CODEC_LZ4);
     const struct bytes data = scene_receive(&s);
     ck_assert_int_eq(chunk_new(s.haul, data, 7, &c), STATUS_OK);
-    ck_assert_int_eq(chunk_decode(c, 7, "orders", 3, &b), STATUS_OK);
+    ck_assert_int_eq(chunk_decode(c, 7, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     ck_assert_uint_eq(leat_batch_len(b), 13);
     for (size_t i = 0; i < 13; i++)
         assert_record(leat_batch_at(b, i), 7 + (int64_t)i);
@@ -154,7 +156,7 @@ START_TEST(compressed_records_live_as_long_as_their_batch)
     scene_add(&s, 500, 400, CODEC_LZ4);
     const struct bytes data = scene_receive(&s);
     ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
-    ck_assert_int_eq(chunk_decode(c, 0, "orders", 3, &b), STATUS_OK);
+    ck_assert_int_eq(chunk_decode(c, 0, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     chunk_free(c);
     haul_unref(s.haul);
     buf_unref(s.buf);
@@ -181,7 +183,8 @@ START_TEST(a_chunk_is_read_in_portions_of_whole_batches)
     const struct bytes data = scene_receive(&s);
     ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
     while (c->data.len > 0) {
-        ck_assert_int_eq(chunk_decode(c, next, "orders", 3, &b), STATUS_OK);
+        ck_assert_int_eq(chunk_decode(c, next, BATCH_RECORDS_MAX, "orders", 3, &b),
+                         STATUS_OK);
         ck_assert_uint_le(leat_batch_len(b), BATCH_RECORDS_WANTED + 60);
         for (size_t i = 0; i < leat_batch_len(b); i++)
             assert_record(leat_batch_at(b, i), next++);
@@ -220,7 +223,8 @@ START_TEST(what_was_well_compressed_comes_in_portions)
     const struct bytes data = scene_receive(&s);
     ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
     while (next < 60) {
-        ck_assert_int_eq(chunk_decode(c, next, "orders", 3, &b), STATUS_OK);
+        ck_assert_int_eq(chunk_decode(c, next, BATCH_RECORDS_MAX, "orders", 3, &b),
+                         STATUS_OK);
         ck_assert_int_eq(leat_batch_at(b, 0)->offset, next);
         ck_assert_uint_le(leat_batch_len(b), 5);
         next = b->next;
@@ -270,7 +274,8 @@ START_TEST(a_large_batch_is_read_in_bounded_portions)
         while (c->data.len > 0) {
             struct leat_batch *b;
 
-            ck_assert_int_eq(chunk_decode(c, next, "orders", 3, &b), STATUS_OK);
+            ck_assert_int_eq(chunk_decode(c, next, BATCH_RECORDS_MAX, "orders", 3, &b),
+                             STATUS_OK);
             ck_assert_uint_le(leat_batch_len(b), BATCH_RECORDS_MAX);
             ck_assert_uint_le(atomic_load(&s.budget->used) - data.len,
                               (size_t)3 * RECORD_WINDOW_BYTES);
@@ -312,7 +317,7 @@ START_TEST(a_batch_without_a_wanted_record_hides_none_behind_it)
     scene_add(&s, 10, 3, CODEC_NONE);
     const struct bytes data = scene_receive(&s);
     ck_assert_int_eq(chunk_new(s.haul, data, 7, &c), STATUS_OK);
-    ck_assert_int_eq(chunk_decode(c, 7, "orders", 3, &b), STATUS_OK);
+    ck_assert_int_eq(chunk_decode(c, 7, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     ck_assert_ptr_nonnull(b);
     assert_record(leat_batch_at(b, 0), 10);
     leat_batch_free(b);
@@ -350,7 +355,8 @@ START_TEST(a_compressed_batch_must_hold_exactly_its_records)
     scene_seal(&s);
     const struct bytes data = scene_receive(&s);
     ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
-    ck_assert_int_eq(chunk_decode(c, 0, "orders", 3, &b), contents[_i].outcome);
+    ck_assert_int_eq(chunk_decode(c, 0, BATCH_RECORDS_MAX, "orders", 3, &b),
+                     contents[_i].outcome);
     leat_batch_free(b);
     chunk_free(c);
     free(plain);
@@ -395,10 +401,11 @@ START_TEST(a_damaged_batch_stops_what_comes_after_it)
     s.bytes.data[second + BATCH_HEADER + 9] ^= 4;
     const struct bytes data = scene_receive(&s);
     ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
-    ck_assert_int_eq(chunk_decode(c, 0, "orders", 3, &b), STATUS_OK);
+    ck_assert_int_eq(chunk_decode(c, 0, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     ck_assert_uint_eq(leat_batch_len(b), 5);
     leat_batch_free(b);
-    ck_assert_int_eq(chunk_decode(c, 5, "orders", 3, &b), STATUS_CORRUPT_MESSAGE);
+    ck_assert_int_eq(chunk_decode(c, 5, BATCH_RECORDS_MAX, "orders", 3, &b),
+                     STATUS_CORRUPT_MESSAGE);
     chunk_free(c);
     scene_end(&s);
 }
@@ -452,7 +459,8 @@ START_TEST(no_damage_is_dangerous)
 
         s.buf->data[i] ^= 0x81;
         if (!chunk_new(s.haul, data, 0, &c)) {
-            while (c->data.len > 0 && !chunk_decode(c, 0, "orders", 3, &b))
+            while (c->data.len > 0 &&
+                   !chunk_decode(c, 0, BATCH_RECORDS_MAX, "orders", 3, &b))
                 leat_batch_free(b);
             chunk_free(c);
         }
@@ -488,7 +496,7 @@ START_TEST(a_batch_may_outlive_its_budget)
     scene_add(&s, 0, 5, CODEC_NONE);
     const struct bytes data = scene_receive(&s);
     ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
-    ck_assert_int_eq(chunk_decode(c, 0, "orders", 3, &b), STATUS_OK);
+    ck_assert_int_eq(chunk_decode(c, 0, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     chunk_free(c);
     haul_unref(s.haul);
     buf_unref(s.buf);

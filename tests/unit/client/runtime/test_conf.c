@@ -93,9 +93,9 @@ START_TEST(impossible_values_name_the_range)
         {"acks", "", "use one of none|leader|all|0|1|-1"},
         {"acks", "none|leader", "use one of none|leader|all|0|1|-1"},
         {"enable.auto.commit", "maybe", "use true or false"},
-        {"auto.offset.reset", "first", "use earliest, latest or @<ms since 1970>"},
-        {"auto.offset.reset", "@", "use earliest, latest or @<ms since 1970>"},
-        {"auto.offset.reset", "@12x", "use earliest, latest or @<ms since 1970>"},
+        {"auto.offset.reset", "first", "use earliest, latest, error or @<ms since 1970>"},
+        {"auto.offset.reset", "@", "use earliest, latest, error or @<ms since 1970>"},
+        {"auto.offset.reset", "@12x", "use earliest, latest, error or @<ms since 1970>"},
     };
     char before[64];
     char after[64];
