@@ -18,7 +18,8 @@
 
 enum {
     /* What a batch may unfold to where nobody has to unfold it again. */
-    RECORDS_MAX = 1024 * 1024 * 1024
+    RECORDS_MAX = 1024 * 1024 * 1024,
+    RESTORE_FACTOR = 8,
 };
 
 /* So many clients' batches go on at a time: each may need a window of 128 MiB. */
@@ -70,21 +71,22 @@ static void set_verified(struct produce_part *part, enum status status)
 }
 
 /* Compaction, Snappy and zstd can need memory for all that a batch decompresses to. A
- * backup is restored whole, whatever the limit under which it was stored. */
+ * backup may be from a higher limit, so a restore gets as much as can be spared. */
 static size_t produce_records_max(const struct node *n, const struct topic *topic,
-                                  const struct produce_part *part)
+                                  struct produce_part *part)
 {
     const bool is_compacted =
         topic_value(topic, &n->o.config->topic_defaults, TOPIC_KEY_CLEANUP_POLICY) &
         CLEANUP_COMPACT;
     const int codec = part->head.attributes & BATCH_CODEC_MASK;
     const size_t most = is_compacted ? COMPACT_RECORDS_MAX : RECORDS_MAX;
-    const uint64_t by_memory = memory_budget_plan(n->o.memory)->batch_max;
+    const uint64_t batch_max = memory_budget_plan(n->o.memory)->batch_max;
+    const size_t factor = part->group->produce->is_restore ? RESTORE_FACTOR : 1;
 
-    return (is_compacted || codec == CODEC_SNAPPY || codec == CODEC_ZSTD) &&
-                   by_memory < most && !part->group->produce->is_restore
-               ? by_memory
-               : most;
+    part->is_limited_by_memory =
+        (is_compacted || codec == CODEC_SNAPPY || codec == CODEC_ZSTD) &&
+        batch_max < most / factor;
+    return part->is_limited_by_memory ? batch_max * factor : most;
 }
 
 /* Are there records to unfold? */
@@ -99,12 +101,8 @@ static bool open_batch(const struct node *n, struct produce_part *part, struct s
     st = part->group->produce->is_restore
              ? restore_verify_header(data, &part->head)
              : batch_verify_records(data, &part->head, &part->records);
-    if (!st) {
-        const size_t most = produce_records_max(n, topic, part);
-
-        part->is_limited_by_memory = most == memory_budget_plan(n->o.memory)->batch_max;
-        st = survey_begin(s, data, most);
-    }
+    if (!st)
+        st = survey_begin(s, data, produce_records_max(n, topic, part));
     if (st)
         set_verified(part, st);
     return st == STATUS_OK;

@@ -79,9 +79,14 @@ static void page_respond(struct reading *r)
     rest_respond(r->call, 200);
 }
 
+/* A client that steps over the record which an error names must not miss those before it.
+ */
 static void page_fail(struct reading *r, const struct rest_error *e)
 {
-    rest_fail(r->call, e);
+    if (page_has_records(page_of(r)))
+        page_respond(r);
+    else
+        rest_fail(r->call, e);
 }
 
 static void page_resume(struct reading *r)

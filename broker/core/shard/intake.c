@@ -200,8 +200,10 @@ static bool intake_is_known(const struct claim *c)
 
 static bool intake_has_room_for_fetch(const struct intake *i, const struct claim *c)
 {
+    const size_t eighths = c->is_behind ? 2 : intake_is_known(c) ? 4 : 3;
+
     return !c->is_fetch || i->fetched == 0 ||
-           i->fetched + c->bytes <= i->limit / (intake_is_known(c) ? 2 : 4);
+           i->fetched + c->bytes <= i->limit / 8 * eighths;
 }
 
 static bool intake_fits_reserve(const struct intake *i, const struct claim *c)
@@ -222,7 +224,8 @@ static bool fits(const struct intake *i, const struct claim *c)
     if (c->seat->first)
         return true;
     if (stays_small(c))
-        return i->small + c->bytes <= intake_small_limit(i, c);
+        return i->small + c->bytes <= intake_small_limit(i, c) &&
+               (!c->is_behind || intake_has_room_for_fetch(i, c));
     return intake_has_room_for_fetch(i, c) &&
            (taken_with(i, c) <= (intake_is_known(c) ? i->limit : i->limit / 4 * 3) ||
             intake_fits_reserve(i, c));
@@ -252,6 +255,8 @@ static size_t share_of(const struct intake *i, const struct claim *c)
     const size_t full = i->large + begun(i) + i->small + i->limit / KEPT_PART;
     const size_t used = c->is_fetch ? amount_max(full, i->limit / 2 + i->fetched) : full;
 
+    if (c->is_fetch && i->fetched > i->limit / (c->is_behind ? 8 : 4))
+        return 0;
     return c->seat->first ? c->bytes_max : amount_minus(i->limit, used) / SHARE_PART;
 }
 
@@ -303,6 +308,11 @@ bool intake_claim(struct intake *i, struct claim *c, size_t least, size_t most,
 bool intake_may_answer(const struct intake *i, const struct seat *s)
 {
     return s->first || sum(s) <= SEAT_SMALL || taken(i) <= i->limit;
+}
+
+bool intake_has_many_readers(const struct intake *i)
+{
+    return i->fetched > i->limit / 8;
 }
 
 bool intake_has_plenty(const struct intake *i)

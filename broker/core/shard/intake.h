@@ -27,8 +27,9 @@
  * takes.
  * - Of the requests above `large_request`, a broker has one at a time: the shard holds
  * the overdraft until that seat is small again.
- * - Fetched records take at most half of the limit, and those of new readers a quarter,
- * so readers that stall leave room for the others.
+ * - Fetched records take at most half of the limit. New readers get none above 3/8, and
+ * those that are behind none above a quarter, so slow and stalled readers leave room for
+ * the others. Grants are small before that.
  * - The limit can fall below what waiting requests hold already. Then producers still
  * have `reserve`, and known readers their half. Fetches that wait for memory in such
  * numbers that they keep small requests out are given 0 bytes after a while.
@@ -78,10 +79,11 @@ enum claim_state { CLAIM_NONE, CLAIM_WAITS, CLAIM_GIVEN };
 
 struct claim {
     struct seat *seat;
-    bool by_peer;  /* what comes is sent by the peer: it may stop */
-    bool begun;    /* part of it is in memory: what the seat holds includes that */
-    bool again;    /* it had room before, for the same thing */
-    bool is_fetch; /* for records that are to be read */
+    bool by_peer : 1;   /* what comes is sent by the peer: it may stop */
+    bool begun : 1;     /* part of it is in memory: what the seat holds includes that */
+    bool again : 1;     /* it had room before, for the same thing */
+    bool is_fetch : 1;  /* for records that are to be read */
+    bool is_behind : 1; /* a fetch whose peer has not read earlier answers yet */
     enum claim_state state;
     size_t bytes;     /* still to come; while it waits: how many at least */
     size_t bytes_max; /* while it waits: how many it can use */
@@ -146,6 +148,8 @@ bool intake_claim(struct intake *i, struct claim *c, size_t least, size_t most,
 /* Whether a request that is in memory already may go to the node at once: its answer will
  * take memory, too. Else it needs a claim. */
 bool intake_may_answer(const struct intake *i, const struct seat *s);
+/* So much is fetched that `is_behind` matters. */
+bool intake_has_many_readers(const struct intake *i);
 /* Somebody may read some more than was claimed, which saves him a turn. */
 bool intake_has_plenty(const struct intake *i);
 /* So many of its bytes are still to come; the others are in what the seat holds. */

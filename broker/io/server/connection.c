@@ -7,6 +7,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/sys/log_sink.h"
+#include "broker/io/server/overload.h"
 #include "broker/io/server/session.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -591,8 +592,12 @@ bool connection_claim_answer(struct call *call, size_t most)
 
     if (!seat->first && most / GROWTH > seat->finished)
         most = GROWTH * seat->finished > least ? GROWTH * seat->finished : least;
-    if (call->claim.state == CLAIM_NONE)
+    if (call->claim.state == CLAIM_NONE) {
         call->claim.is_fetch = !a->is_unmetered && !seat->first;
+        call->claim.is_behind = call->claim.is_fetch &&
+                                intake_has_many_readers(&s->intake) &&
+                                overload_has_unread_output(call->connection);
+    }
     if (!intake_claim(&s->intake, &call->claim, least, most, s->now.mono_ms))
         return false;
     a->bytes = call->claim.bytes;

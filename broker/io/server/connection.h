@@ -170,13 +170,15 @@ struct connection {
     bool readable : 1, writing : 1, eof : 1, running : 1;
     bool mute : 1; /* it is closing, and what is still under way is not answered */
     bool is_dirty : 1, is_paused : 1, is_backlogged : 1;
-    bool is_beyond_budget : 1; /* only a broker is admitted */
-    bool has_queued_hello : 1; /* in connections.hellos */
-    bool has_socket_input : 1; /* much, when it was last measured */
-    bool sends_one_way : 1;    /* a request of it had no answer */
-    bool was_seen_closed : 1;  /* by a sweep */
-    bool is_revoked : 1;       /* its user was removed, or its certificate revoked */
-    bool has_certificate : 1;  /* the client has shown one, and it is trusted */
+    bool is_beyond_budget : 1;  /* only a broker is admitted */
+    bool has_queued_hello : 1;  /* in connections.hellos */
+    bool has_socket_input : 1;  /* much, when it was last measured */
+    bool sends_one_way : 1;     /* a request of it had no answer */
+    bool was_seen_closed : 1;   /* by a sweep */
+    unsigned unread_rounds : 7; /* of OVERLOAD_SHED_MS, in which the kernel's output has
+                                   not shrunk */
+    bool is_revoked : 1;        /* its user was removed, or its certificate revoked */
+    bool has_certificate : 1;   /* the client has shown one, and it is trusted */
     bool bears_short_heartbeats : 1; /* a Kafka client, by the name of its software */
     bool has_asked : 1;              /* its first request was taken */
     struct connection_list *queue;   /* runnable, bulky or NULL */

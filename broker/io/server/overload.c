@@ -7,13 +7,15 @@
 
 #include <asm/socket.h>
 #include <linux/sock_diag.h>
+#include <linux/sockios.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
 enum {
-    SHED_PART = 8,            /* of the clients whose input waits, at a time */
-    SURPLUS_KEPT = 128,       /* connections beyond the budget; up to twice as many */
+    SHED_PART = 8,      /* of the clients whose input waits, at a time */
+    SURPLUS_KEPT = 128, /* connections beyond the budget; up to twice as many */
+    UNREAD_ROUNDS_MAX = 127,
     SOCKET_SMALL = 16 * 1024, /* a connection that has sent less is not measured */
 };
 
@@ -29,7 +31,7 @@ static void overload_count_strays(struct connections *s)
     intake_hold_output(&s->intake, &s->strays, shared);
 }
 
-static size_t overload_measure_socket(struct connection *c)
+static size_t overload_measure_socket(struct connection *c, int64_t rounds)
 {
     uint32_t info[SK_MEMINFO_VARS] = {0};
     socklen_t size = sizeof info;
@@ -37,8 +39,12 @@ static size_t overload_measure_socket(struct connection *c)
 
     (void)getsockopt(c->fd, SOL_SOCKET, SO_MEMINFO, info, &size);
     unsent = info[SK_MEMINFO_WMEM_QUEUED];
-    if (unsent > SOCKET_SMALL && unsent < c->socket_unsent) /* it reads, if slowly */
-        c->traffic_ms = c->set->now.mono_ms;
+    rounds += c->unread_rounds;
+    c->unread_rounds =
+        unsent <= SOCKET_SMALL || unsent < c->socket_unsent
+            ? 0
+            : (rounds < UNREAD_ROUNDS_MAX ? (unsigned)rounds : UNREAD_ROUNDS_MAX) &
+                  UNREAD_ROUNDS_MAX;
     c->socket_unsent = unsent;
     c->set->socket_unsent += c->peer < 0 ? unsent : 0;
     c->has_socket_input = info[SK_MEMINFO_RMEM_ALLOC] > SOCKET_SMALL;
@@ -48,10 +54,11 @@ static size_t overload_measure_socket(struct connection *c)
 /* The kernel holds input only for connections that are paused or wait for their turn. */
 static void overload_measure_sockets(struct connections *s, int64_t now_ms)
 {
+    const int64_t rounds = (now_ms - s->measured_ms) / OVERLOAD_SHED_MS;
     struct connection *c;
     size_t bytes = 0;
 
-    if (now_ms - s->measured_ms < OVERLOAD_SHED_MS)
+    if (rounds == 0)
         return;
     s->measured_ms = now_ms;
     s->socket_unsent = 0;
@@ -59,7 +66,7 @@ static void overload_measure_sockets(struct connections *s, int64_t now_ms)
         if (c->state != CONNECTION_GONE &&
             (c->is_paused || c->queue != NULL || c->has_socket_input ||
              c->socket_unsent > SOCKET_SMALL))
-            bytes += overload_measure_socket(c);
+            bytes += overload_measure_socket(c, c->unread_rounds > 0 ? rounds : 1);
     memory_budget_report(s->memory, s->o.shard, MEMORY_SOCKETS, bytes);
 }
 
@@ -99,11 +106,12 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
 /* Output waits here, or only in the kernel. */
 static bool overload_is_stalled(const struct connection *c)
 {
-    const int64_t since_ms = c->stall_ms > 0 ? c->stall_ms : c->traffic_ms;
+    const int64_t unread_ms = c->stall_ms > 0
+                                  ? c->set->now.mono_ms - c->stall_ms
+                                  : (int64_t)c->unread_rounds * OVERLOAD_SHED_MS;
 
-    return (c->stall_ms > 0 || c->socket_unsent > SOCKET_SMALL) &&
-           c->set->now.mono_ms - since_ms >=
-               (c->set->is_exhausted ? OVERLOAD_STALL_MS : OVERLOAD_SLOW_READER_MS);
+    return unread_ms >=
+           (c->set->is_exhausted ? OVERLOAD_STALL_MS : OVERLOAD_SLOW_READER_MS);
 }
 
 /* After an orderly close the kernel would keep the output for minutes. */
@@ -115,8 +123,8 @@ static void overload_reset(struct connection *c, const char *why)
     connection_abort(c, why);
 }
 
-/* Its input waits, and its client would send that again. Messages without an answer are
- * given up only if the process itself is out of memory. */
+/* Its input waits. Unless the process itself is out of memory, its client must be known
+ * to send that again: it has had records acknowledged, and has sent none without. */
 static bool overload_may_shed_input(const struct connection *c)
 {
     if (c->peer >= 0 || c->claim.state == CLAIM_GIVEN || c->calls > 0 ||
@@ -124,7 +132,8 @@ static bool overload_may_shed_input(const struct connection *c)
         return false;
     return c->set->intake.is_exhausted ||
            (c->has_socket_input && c->protocol != NULL && !c->protocol->is_one_way &&
-            !c->sends_one_way && !overload_has_closed(c));
+            !c->sends_one_way && c->seat.finished > SOCKET_SMALL &&
+            !overload_has_closed(c));
 }
 
 /* The disk frees memory, too, so it gets some time first. */
@@ -193,6 +202,13 @@ bool overload_blocks_large_requests(const struct connection *c)
            s->now.mono_ms - c->traffic_ms >= 2 * (int64_t)OVERLOAD_STALL_MS &&
            s->now.mono_ms - atomic_load(&s->memory->overdraft_wanted_ms) <
                OVERLOAD_STALL_MS;
+}
+
+bool overload_has_unread_output(const struct connection *c)
+{
+    int unsent = 0;
+
+    return c->out.bytes > 0 || (ioctl(c->fd, SIOCOUTQNSD, &unsent) == 0 && unsent > 0);
 }
 
 bool overload_has_closed(const struct connection *c)

@@ -31,6 +31,8 @@ void overload_shed(struct connections *s);
  * is refused, or to find that it is a broker; only the newest of those are. */
 void overload_admit(struct connection *c);
 
+/* Whether output waits for room in the client's window. */
+bool overload_has_unread_output(const struct connection *c);
 /* Whether the client has closed the connection, read or not. */
 bool overload_has_closed(const struct connection *c);
 /* Its handshake or login has waited for its turn since `queued_ms`, which is not counted

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """What a broker does at the bounds of memory.limit. test_overload.py has the loads."""
+import contextlib
 import resource
 import signal
 import socket
@@ -8,7 +9,7 @@ import socket
 import leat_swarm
 from leat_gateway import MQTT, Api, connect, field, packet
 from leat_swarm import Swarm, produce_once
-from leat_system import Broker, SystemTest, main, until
+from leat_system import Broker, SystemTest, kafka_frame, main, until
 
 MIB = 1 << 20
 RECORDS = "/v1/topics/t/records"
@@ -125,13 +126,14 @@ class Budget(SystemTest):
     def test_a_large_record_leaves_memory_and_is_not_always_read_as_json(self):
         self.start("32MiB", "--shards", "1")
         self.api.create("large", config={"max.message.bytes": "4000000"})
-        for size in 1_000_000, 3_900_000:
+        for size in 1_000_000, 1, 3_900_000:
             self.node.leat("produce", "large", input="\1" * size, check=True)
         until(lambda: part(self.node, "records") < 3_900_000)
-        path = "/v1/topics/large/records?partition=0&limit=1&offset="
-        self.assertEqual(len(self.api.ok("GET", path + "0")["records"]), 1)
+        path = "/v1/topics/large/records?partition=0&offset="
+        self.assertEqual(self.api.ok("GET", path + "0")["records"][0]["offset"], 0)
+        self.assertEqual(self.api.ok("GET", path + "1")["records"][0]["value"], "\1")
         self.assertIn("memory.limit",
-                      str(self.api.fails(413, "RECORD_LIST_TOO_LARGE", "GET", path + "1")))
+                      str(self.api.fails(413, "RECORD_LIST_TOO_LARGE", "GET", path + "2")))
 
     def test_messages_that_wait_in_socket_buffers_are_stored(self):
         self.start("32MiB", *MQTT, "--mqtt.rules", "#=t")
@@ -152,20 +154,24 @@ class Budget(SystemTest):
         self.api.ok("POST", f"{RECORDS}?partition=0", b"x" * 100_000)
         protocol = leat_swarm.Kafka(self.node)
         request = protocol.read_request(0)
-        for _ in range(150):
-            reader = self.enterContext(socket.socket())
+        readers = [self.enterContext(socket.socket()) for _ in range(150)]
+        for reader in readers:
             reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
             reader.connect(protocol.address)
             reader.sendall(request[:len(request) // 5])
-        until(lambda: "does not read its responses, and memory is short" in self.node.log())
+
+        def are_closed():
+            for reader in readers:  # what they send is no sign that they read
+                with contextlib.suppress(OSError):
+                    reader.sendall(kafka_frame(18, 0, b""))
+            return "does not read its responses, and memory is short" in self.node.log()
+
+        until(are_closed)
         until(lambda: part(self.node, "sockets") <= 8 * MIB)
 
     def test_senders_are_closed_while_memory_stays_exhausted(self):
         self.start("32MiB")
-        protocol = leat_swarm.Kafka(self.node)
-        unfinished = protocol.write_request(3_900_000, 0)[:-1]
-        protocol.write_request = lambda *_: unfinished
-        with Swarm(protocol, 400, leat_swarm.produce, 3_900_001, 1):
+        with Swarm(leat_swarm.Kafka(self.node), 400, leat_swarm.produce, 900_000, 5):
             until(lambda: "memory.limit) is used up" in self.node.log())
         self.api.ok("POST", RECORDS, b"afterwards")
 

@@ -187,14 +187,20 @@ START_TEST(full_sockets_pause_fetches_and_no_senders)
 }
 END_TEST
 
-START_TEST(new_readers_leave_room_for_known_ones_and_producers)
+START_TEST(slow_and_new_readers_leave_room_for_known_ones_and_producers)
 {
-    struct client readers[3] = {0}, known = {.seat.finished = 2 * MIB}, producer = {0};
+    struct client readers[4] = {0}, known = {.seat.finished = 2 * MIB}, producer = {0};
+    struct client slow = {
+        .claim = {.seat = &slow.seat, .is_fetch = true, .is_behind = true}};
 
     ck_assert(fetches(&shards[0], &readers[0], MIB));
+    ck_assert(!intake_has_many_readers(&shards[0]));
     ck_assert(fetches(&shards[0], &readers[1], MIB));
-    ck_assert(!fetches(&shards[0], &readers[2], MIB));
-    ck_assert(fetches(&shards[0], &known, 2 * MIB));
+    ck_assert(intake_has_many_readers(&shards[0]));
+    ck_assert(!intake_claim(&shards[0], &slow.claim, 1, MIB, 0));
+    ck_assert(fetches(&shards[0], &readers[2], MIB));
+    ck_assert(!fetches(&shards[0], &readers[3], MIB));
+    ck_assert(fetches(&shards[0], &known, MIB));
     intake_set_limit(&shards[0], 4 * MIB, false);
     ck_assert(sends(&shards[0], &producer, 2 * MIB, 0));
 }
@@ -204,7 +210,7 @@ START_TEST(fetches_that_keep_small_requests_out_get_nothing)
 {
     struct client waiting[48] = {0}, reader = {0};
 
-    ck_assert(fetches(&shards[0], &reader, 2 * MIB));
+    ck_assert(fetches(&shards[0], &reader, 3 * MIB));
     for (size_t i = 0; i < 48; i++)
         intake_hold(&shards[0], &waiting[i].seat, SEAT_SMALL);
     ck_assert(!fetches(&shards[0], &waiting[0], MIB));
@@ -247,7 +253,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_broker_reads_one_large_request_at_a_time);
     tcase_add_test(tc, exhaustion_admits_only_brokers_and_small_requests);
     tcase_add_test(tc, full_sockets_pause_fetches_and_no_senders);
-    tcase_add_test(tc, new_readers_leave_room_for_known_ones_and_producers);
+    tcase_add_test(tc, slow_and_new_readers_leave_room_for_known_ones_and_producers);
     tcase_add_test(tc, fetches_that_keep_small_requests_out_get_nothing);
     tcase_add_test(tc, stopped_senders_pass_a_lowered_limit_slowly);
 }
