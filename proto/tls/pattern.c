@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/regex_text.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,19 +20,26 @@ struct pattern {
     uint32_t groups;
 };
 
-static bool pattern_has_set_operation(const char *at)
+/* What PCRE2 may read otherwise than Java does; NULL if there is nothing. */
+static const char *pattern_find_difference(const char *at)
 {
     for (const char *first = NULL; *at != '\0'; at++) { /* of the open set's characters */
+        if (*at == '\\' && isalnum((unsigned char)at[1]) &&
+            strchr("dDsSwW", at[1]) == NULL)
+            return "of letters and digits, only d, w and s may follow a backslash";
+        if (first == NULL && *at == '(' &&
+            (at[1] == '*' || (at[1] == '?' && at[2] != ':')))
+            return "only : is supported after (?";
+        if (first != NULL && (*at == '[' || strncmp(at, "&&", 2) == 0))
+            return "[ and && are not allowed within [ ]";
         if (*at == '\\' && at[1] != '\0')
             at++;
         else if (first == NULL && *at == '[')
             first = at + 1 + (at[1] == '^');
-        else if (first != NULL && (*at == '[' || strncmp(at, "&&", 2) == 0))
-            return true;
         else if (*at == ']' && at != first)
             first = NULL;
     }
-    return false;
+    return NULL;
 }
 
 static enum status pattern_compile(struct pattern *p, const char *text,
@@ -40,6 +48,7 @@ static enum status pattern_compile(struct pattern *p, const char *text,
     const uint32_t options = PCRE2_ANCHORED | PCRE2_ENDANCHORED | PCRE2_UTF |
                              PCRE2_DOTALL | PCRE2_DOLLAR_ENDONLY |
                              PCRE2_NEVER_BACKSLASH_C;
+    const char *difference = pattern_find_difference(text);
     PCRE2_SIZE offset;
     int error;
 
@@ -47,8 +56,8 @@ static enum status pattern_compile(struct pattern *p, const char *text,
                             &offset, NULL);
     if (p->code == NULL)
         pcre2_get_error_message(error, (PCRE2_UCHAR *)why, PATTERN_WHY);
-    else if (pattern_has_set_operation(text))
-        snprintf(why, PATTERN_WHY, "[ and && are not allowed within [ ]");
+    else if (difference != NULL)
+        snprintf(why, PATTERN_WHY, "%s", difference);
     else if (pcre2_pattern_info(p->code, PCRE2_INFO_CAPTURECOUNT, &p->groups) != 0 ||
              p->groups >= PATTERN_GROUPS)
         snprintf(why, PATTERN_WHY, "it has more than 9 groups");

@@ -4,7 +4,9 @@
  * `.*?`, as little as will do, which the C library's expressions cannot: with them a user
  * would get another name, and another one's rights.
  *
- * PCRE2 matches them. Nested sets and && mean something else there, and are refused. */
+ * PCRE2 matches them. What may mean something else there is refused: flags, named groups,
+ * lookaround, nested sets, and escaped letters other than those of \d, \w, \s and their
+ * opposites. */
 #pragma once
 
 #include "proto/base/bytes.h"

@@ -154,7 +154,7 @@ START_TEST(patterns_match_as_in_java)
         {"[\\w-.]+", "a-b.c", "a-b.c"},
         {"a.b$", "a\nb", "a\nb"},
         {"a$", "a\n", ""},
-        {"(?i)(a{2})[\u00fc]", "aA\u00fc", "aA\u00fc|aA"},
+        {"(a{2})[\u00fc]", "aa\u00fc", "aa\u00fc|aa"},
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
@@ -166,9 +166,25 @@ END_TEST
 
 START_TEST(what_patterns_do_not_know_is_refused)
 {
-    static const char *const rows[] = {
-        "a)",  "(a",    "[a",     "*a",      "a**",    "\\1",
-        "a\\", "[b-a]", "[a[b]]", "[^][b]]", "[a&&b]", "()()()()()()()()()()"};
+    static const char *const rows[] = {"a)",
+                                       "(a",
+                                       "[a",
+                                       "*a",
+                                       "a**",
+                                       "\\1",
+                                       "a\\",
+                                       "[b-a]",
+                                       "[a[b]]",
+                                       "[^][b]]",
+                                       "[a&&b]",
+                                       "(?=a)",
+                                       "(?i)a",
+                                       "(?U)a",
+                                       "(?<n>a)",
+                                       "(*UCP)a",
+                                       "\\bword",
+                                       "\\p{Lower}",
+                                       "()()()()()()()()()()"};
     char wrong[PATTERN_WHY];
     struct pattern *p;
 
