@@ -14,19 +14,20 @@
 #include <string.h>
 
 /* Only each member's first assignor is known. NULL unless that is the same for all, and
- * the joiner has it, too. */
+ * the joiner has it, too. Older cooperative-sticky leaders ignore what a member with a
+ * lower generation owns, so its members must have the same. */
 static const char *convert_back_protocol(const struct operation *op,
                                          const struct group *g)
 {
     const Leat__ClassicJoinRequest *q = REQUEST_AS(Leat__ClassicJoinRequest, op->request);
-    const char *name = NULL;
-    const struct member *m;
+    const struct member *first = map_next(&g->members, &(size_t){0}), *m;
+    const char *name = first->assignor;
 
-    for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL; name = m->assignor)
-        if (m->kind != MEMBER_CONVERTED ||
-            (name != NULL && strcmp(name, m->assignor) != 0))
+    for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;)
+        if (m->kind != MEMBER_CONVERTED || strcmp(name, m->assignor) != 0 ||
+            (m->epoch != first->epoch && strcmp(name, "cooperative-sticky") == 0))
             return NULL;
-    for (size_t i = 0; name != NULL && i < q->n_protocols; i++)
+    for (size_t i = 0; i < q->n_protocols; i++)
         if (strcmp(q->protocols[i]->name, name) == 0)
             return name;
     return NULL;

@@ -47,6 +47,7 @@ static void converted_on_joined(struct operation *op)
     bool has_step;
 
     m->away = m->must_rejoin = false;
+    m->converted_epoch = 0;
     member_heard(op->c, m);
     coordinator_settle(op->c, m->group);
     records_init(&records);

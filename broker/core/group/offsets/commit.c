@@ -141,7 +141,8 @@ static bool commit_share_has_deleted_topic(const struct image *image,
 }
 
 /* Clients commit before they release a deleted topic, by a name that may be a new
- * topic's. They get the error that they would get without the new topic. */
+ * topic's, or with that one's id. They get the error that they would get without the new
+ * topic. */
 static bool commit_may_mean_deleted_topic(struct operation *op, const struct member *m,
                                           const struct topic *t)
 {
@@ -192,7 +193,7 @@ static void judge_topic(struct operation *op, struct records *records,
     enum status found =
         permit_topic(op->request, op->c->o.image, bytes_of(q->name), id, &t);
 
-    if (!found && m != NULL && id.len == 0 && commit_may_mean_deleted_topic(op, m, t))
+    if (!found && m != NULL && commit_may_mean_deleted_topic(op, m, t))
         found = STATUS_UNKNOWN_TOPIC_OR_PARTITION;
     while (commit->row < q->n_partitions) {
         const Leat__OffsetPartition *row = q->partitions[commit->row];

@@ -123,7 +123,6 @@ enum status apply_convert(struct groups *gs, const Leat__Group__Convert *r)
         member_forget_protocols(gs, m);
         give(gs, m, (ProtobufCBinaryData){0});
         m->kind = MEMBER_CONVERTED;
-        m->converted_epoch = 0;
     }
     group_forget_generation(g);
     g->is_consumer = g->stale = true;

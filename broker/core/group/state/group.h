@@ -67,14 +67,14 @@ struct member {
 
     /* Soft. */
     struct group *group;
-    int64_t sequence;        /* the largest of its commits that was begun */
-    bool away;               /* it has stopped, and said that it will be back */
-    bool synced;             /* a classic member has asked what it was given */
-    bool must_rejoin;        /* a CONVERTED one has been told to */
-    int32_t converted_epoch; /* classic again: its own epoch, until the next generation */
-    bool has_lost_topic;     /* CONVERTED: `assigned` has shrunk without a new epoch */
-    bool has_reported;       /* CONSUMER: this leader knows `reported`, */
-    struct share reported;   /* which it last said that it owns */
+    int64_t sequence;         /* the largest of its commits that was begun */
+    bool away;                /* it has stopped, and said that it will be back */
+    bool synced;              /* a classic member has asked what it was given */
+    bool must_rejoin;         /* a CONVERTED one has been told to */
+    int32_t converted_epoch;  /* classic again: its own epoch, until it gets another */
+    bool has_lost_topic;      /* CONVERTED: `assigned` has shrunk without a new epoch */
+    bool has_reported;        /* CONSUMER: this leader knows `reported`, */
+    struct share reported;    /* which it last said that it owns */
     uint64_t matched_version; /* consumer/subscription.h */
     int64_t matched_ms;
     struct share target;      /* what it should have, see group_settle */

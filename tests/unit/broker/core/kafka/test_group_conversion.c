@@ -477,7 +477,19 @@ START_TEST(members_keep_their_partitions_until_they_join_the_classic_group)
                          consumer_join_request(&b));
         fake_wire_run(wire);
         ck_assert_str_eq(consumer_join(&b), "t 2 3");
+        ck_assert_int_eq(heartbeat(&x), 0);
     }
+}
+END_TEST
+
+START_TEST(cooperative_members_of_different_generations_stay_converted)
+{
+    x.protocol = y.protocol = "cooperative-sticky";
+    form_mixed_group();
+    ck_assert_int_eq(join(&y), 0);
+    consumer_leave(&a, -1);
+    ck_assert_int_eq(rejoin(&x, LOW), LOW);
+    ck_assert_ptr_nonnull(strstr(consumers_list(NULL), "consumer"));
 }
 END_TEST
 
@@ -516,5 +528,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, group_becomes_classic_again_while_it_runs);
     tcase_add_loop_test(
         tc, members_keep_their_partitions_until_they_join_the_classic_group, 0, 2);
+    tcase_add_test(tc, cooperative_members_of_different_generations_stay_converted);
     tcase_add_test(tc, group_stays_converted_without_a_common_assignor);
 }
