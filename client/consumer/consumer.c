@@ -148,6 +148,7 @@ struct share *consumer_add(leat_consumer *c, const char *topic, int32_t partitio
 
 void consumer_remove(leat_consumer *c, struct share *s)
 {
+    c->has_lost_returned |= consumer_works_on(c, s);
     if (c->out == s) {
         c->out = NULL;
         c->out_since_ms = 0;
@@ -511,12 +512,12 @@ static void part(leat_consumer *c, enum leat_rebalance what, int64_t deadline_ms
     c->parting = 0;
 }
 
-int consumer_part(leat_consumer *c, int64_t deadline_ms)
+/* Say good-bye: to the group, and to the program. Lets go of the lock meanwhile. */
+static int take_leave(leat_consumer *c, int64_t deadline_ms)
 {
-    int code;
+    int code = close_commit(c, deadline_ms);
+    int left;
 
-    c->is_parting = true;
-    code = close_commit(c, deadline_ms);
     if (c->lost) {
         part(c, LEAT_LOST, deadline_ms);
     } else if (c->membership.state == MEMBER_IN) {
@@ -525,16 +526,6 @@ int consumer_part(leat_consumer *c, int64_t deadline_ms)
         if (!code)
             code = close_commit(c, deadline_ms);
     }
-    c->is_parting = false;
-    return code;
-}
-
-/* Say good-bye: to the group, and to the program. Lets go of the lock meanwhile. */
-static int take_leave(leat_consumer *c, int64_t deadline_ms)
-{
-    const int code = consumer_part(c, deadline_ms);
-    int left;
-
     consumer_await_commits(c, deadline_ms);
     left = close_membership(c, deadline_ms);
     consumer_end_commits(c, deadline_ms);

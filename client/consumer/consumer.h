@@ -138,7 +138,7 @@ struct leat_consumer {
     struct map known;   /* what existed when the subscription began: consumer_known.c */
     bool known_matched; /* the patterns' first matches are in it */
     bool lost;          /* the shares are gone, and the program does not know yet */
-    enum leat_rebalance parting; /* what it is to be told while it parts; or 0 */
+    enum leat_rebalance parting; /* what it is to be told while we close; or 0 */
     bool is_parting;             /* from all partitions, so no rebalance goes on */
     bool defers_rebalance;       /* until the records of `out` are done */
     enum rebalance_step step;
@@ -155,6 +155,8 @@ struct leat_consumer {
     struct engine_timer idle_timer; /* max.poll.interval.ms */
     struct leat_batch *current;     /* what leat_consumer_next walks */
     uint32_t current_epoch;
+    bool has_lost_returned; /* the partition of the last poll's records has gone before
+                               they were done */
     leat_end_fn *on_end;
     void *on_end_arg;
     TAILQ_HEAD(, share) ends; /* that the program is to be told of */
@@ -199,9 +201,6 @@ bool consumer_is_calling(const leat_consumer *c);
 /* Around one of them; the lock is not held in between. */
 void consumer_begin_callback(leat_consumer *c);
 void consumer_end_callback(leat_consumer *c);
-/* Commit what is done, and tell the program that all partitions are revoked or lost.
- * Returns the commit's code. Lets go of the lock meanwhile. */
-int consumer_part(leat_consumer *c, int64_t deadline_ms);
 
 struct engine *consumer_engine(const leat_consumer *c);
 struct share *consumer_share(const leat_consumer *c, const char *topic,

@@ -12,23 +12,15 @@
 
 /* ---- subscription and assignment ---- */
 
-/* Inside a callback nothing can be waited for. */
+/* The callback may commit, which dispatches; no other one of ours runs meanwhile. */
 static void consumer_revoke_all(leat_consumer *c)
 {
-    bool is_dispatching;
-
-    if (!c->on_rebalance || c->topic_count == 0 || c->shares.count == 0 ||
-        consumer_is_calling(c))
+    if (!c->on_rebalance || c->topic_count == 0 || c->calling)
         return;
-    engine_unlock(consumer_engine(c));
-    is_dispatching = engine_is_dispatching(consumer_engine(c));
-    engine_lock(consumer_engine(c));
-    if (is_dispatching) {
-        consumer_leave_all(c);
-        (void)!consumer_tell(c, c->lost ? LEAT_LOST : LEAT_REVOKED);
-    } else {
-        consumer_part(c, engine_now_ms() + conf_number(c->conf, CONF_REQUEST_TIMEOUT));
-    }
+    c->is_parting = true;
+    consumer_leave_all(c);
+    (void)!consumer_tell(c, c->lost ? LEAT_LOST : LEAT_REVOKED);
+    c->is_parting = false;
 }
 
 /* The end of whatever was read before: what is done goes to the group, the membership

@@ -584,6 +584,13 @@ int leat_consumer_commit_returned(leat_consumer *c, int timeout_ms, leat_error *
 
     if (code)
         return code;
+    if (c->has_lost_returned) {
+        consumer_exit(c);
+        return error_set(
+            error, LEAT_E_NOT_ASSIGNED,
+            "the partition was taken away; its records will be delivered again",
+            "commit");
+    }
     consumer_finish(c);
     return commit_and_exit(c, NULL, 0, timeout_ms, error);
 }

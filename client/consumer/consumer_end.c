@@ -49,7 +49,7 @@ bool consumer_arrived_notice(struct notice *n, int max, int *ran)
     if (s != NULL) {
         TAILQ_REMOVE(&c->ends, s, end_link);
         s->has_queued_end = false;
-        if (c->on_end != NULL && !c->closing && share_has_new_end(c, s))
+        if (c->on_end != NULL && !c->closing && !c->is_parting && share_has_new_end(c, s))
             share_tell_end(c, s);
     }
     if (!TAILQ_EMPTY(&c->ends))

@@ -88,6 +88,8 @@ void share_begin(leat_consumer *c, struct share *s, int64_t offset)
         progress_void_committed(&s->progress);
         s->rewound_sequence = c->commit_sequence;
     }
+    if (s->stage == SHARE_NO_OFFSET)
+        c->reported_code = 0; /* the next such partition is reported at once */
     s->asks_time = NULL;
     s->keeps_start = s->is_rewinding = false;
     s->kept_start = 0;

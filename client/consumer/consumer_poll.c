@@ -101,6 +101,7 @@ void consumer_idle_timer(struct engine_timer *t)
         timer_set_at(consumer_engine(c), t, since_ms + interval_ms);
         return;
     }
+    c->has_lost_returned |= !out_is_done(c);
     rest(c);
     c->waits_since_ms = 0;
     consumer_report(c, STATUS_UNKNOWN_MEMBER,
@@ -290,6 +291,7 @@ static int next_records(leat_consumer *c, int timeout_ms, leat_error *error)
     const int64_t deadline_ms = engine_deadline(timeout_ms);
 
     consumer_finish(c);
+    c->has_lost_returned = false;
     look_around(c);
     if (current_share(c))
         return 1;

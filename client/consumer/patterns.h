@@ -34,8 +34,7 @@ void patterns_release(struct patterns *p);
 /* What begins so in a list of topics is a pattern; no topic does. */
 bool is_pattern(const char *topic);
 
-/* If not, `why` says so. */
-/* INVALID_ARGUMENT, NO_MEMORY. */
+/* INVALID_ARGUMENT or NO_MEMORY, and `why` says more. */
 enum status pattern_check(const char *pattern, char *why, size_t why_size);
 
 /* One that is valid. NO_MEMORY. */

@@ -363,7 +363,7 @@ typedef void leat_rebalance_fn(leat_consumer *consumer, enum leat_rebalance what
 LEAT_API LEAT_MUST_CHECK leat_consumer *leat_consumer_open(leat_client *client,
                                                            const leat_conf *conf,
                                                            leat_error *error);
-/* A partition is not revoked until its records that were returned are done. */
+/* A rebalance revokes no partition until its records that were returned are done. */
 LEAT_API void leat_consumer_on_rebalance(leat_consumer *consumer, leat_rebalance_fn *fn,
                                          void *arg);
 
@@ -374,10 +374,12 @@ typedef void leat_end_fn(leat_consumer *consumer, const leat_offset *end, void *
 LEAT_API void leat_consumer_on_end(leat_consumer *consumer, leat_end_fn *fn, void *arg);
 
 /* Join the group and share the topics' partitions with its other members; replaces an
- * earlier subscription, whose partitions are revoked first, or an assignment. A topic
- * that begins with ^ is a pattern, an extended regular expression with \d, \w, \s and
- * their capitals: "^orders-(eu|us)$" means all topics that match, also those that are
- * made later (they are found within metadata.max.age.ms), but not the brokers' own. */
+ * earlier subscription or assignment. Unless that happens in a callback, the rebalance
+ * callback is told inside this call that the old partitions are revoked, done or not;
+ * likewise in leat_consumer_assign. A topic that begins with ^ is a pattern, an extended
+ * regular expression with \d, \w, \s and their capitals: "^orders-(eu|us)$" means all
+ * topics that match, also those that are made later (they are found within
+ * metadata.max.age.ms), but not the brokers' own. */
 LEAT_API LEAT_MUST_CHECK int leat_consumer_subscribe(leat_consumer *consumer,
                                                      const char *const *topics,
                                                      size_t count, leat_error *error);
@@ -421,7 +423,8 @@ LEAT_API LEAT_MUST_CHECK int leat_consumer_commit(leat_consumer *consumer,
                                                   const leat_offset *offsets,
                                                   size_t count, int timeout_ms,
                                                   leat_error *error);
-/* All records that were returned are done: commit them, and wait. */
+/* All records that were returned are done: commit them, and wait. LEAT_E_NOT_ASSIGNED
+ * if the partition of the last poll was taken away meanwhile. */
 LEAT_API LEAT_MUST_CHECK int leat_consumer_commit_returned(leat_consumer *consumer,
                                                            int timeout_ms,
                                                            leat_error *error);

@@ -120,6 +120,27 @@ START_TEST(a_new_subscription_or_assignment_revokes_first)
 }
 END_TEST
 
+START_TEST(records_of_a_lost_partition_are_not_confirmed)
+{
+    leat_consumer *c = open_with(NULL);
+    leat_stats stats = {.size = sizeof stats};
+    uint64_t wanted;
+
+    topic_of("orders", 1);
+    append("orders", 0, 10);
+    subscribe(c, "orders");
+    poll_count(c);
+    fake_groups_expel(groups);
+    ck_assert_int_eq(leat_client_stats(client, &stats), LEAT_OK);
+    wanted = stats.heartbeats + 10;
+    dispatch_until(has_heartbeats, &wanted);
+    ck_assert_int_eq(leat_consumer_commit_returned(c, WAIT_MS, &error),
+                     LEAT_E_NOT_ASSIGNED);
+    ck_assert_int_eq(next_offset(c), 0);
+    ck_assert_int_eq(leat_consumer_commit_returned(c, WAIT_MS, &error), LEAT_OK);
+}
+END_TEST
+
 START_TEST(reset_error_waits_for_a_seek)
 {
     leat_consumer *c = open_with(CONF("auto.offset.reset", "error"));
@@ -189,6 +210,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, max_poll_records_splits_and_joins_batches, 0, 2);
     tcase_add_loop_test(tc, a_partition_is_kept_until_its_batch_is_done, 0, 2);
     tcase_add_loop_test(tc, a_new_subscription_or_assignment_revokes_first, 0, 2);
+    tcase_add_test(tc, records_of_a_lost_partition_are_not_confirmed);
     tcase_add_loop_test(tc, reset_error_waits_for_a_seek, 0, 2);
     tcase_add_test(tc, each_end_is_told_once_after_its_records);
     tcase_add_loop_test(tc, patterns_know_perl_classes, 0,
