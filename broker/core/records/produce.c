@@ -49,7 +49,8 @@ static char *explain(struct arena *arena, const struct produce_part *part)
     if (part->status == STATUS_MESSAGE_TOO_LARGE && part->verified == part->status)
         return answer_constant(
             "the batch decompresses to more than 1/16 of the broker's "
-            "memory.limit, or 1/2 in a restore; send smaller batches, or raise it");
+            "memory.limit, or in a restore 1/2 divided by the shards; send smaller "
+            "batches, or raise it");
     if (part->status == STATUS_THROTTLED && part->head.producer_id >= PRODUCER_SINGLE_USE)
         return answer_constant("the idempotency keys of the last five minutes fill their "
                                "part of the broker's memory.limit");

@@ -19,7 +19,6 @@
 enum {
     /* What a batch may unfold to where nobody has to unfold it again. */
     RECORDS_MAX = 1024 * 1024 * 1024,
-    RESTORE_FACTOR = 8,
 };
 
 /* So many clients' batches go on at a time: each may need a window of 128 MiB. */
@@ -80,13 +79,14 @@ static size_t produce_records_max(const struct node *n, const struct topic *topi
         CLEANUP_COMPACT;
     const int codec = part->head.attributes & BATCH_CODEC_MASK;
     const size_t most = is_compacted ? COMPACT_RECORDS_MAX : RECORDS_MAX;
-    const uint64_t batch_max = memory_budget_plan(n->o.memory)->batch_max;
-    const size_t factor = part->group->produce->is_restore ? RESTORE_FACTOR : 1;
+    const struct memory_plan *plan = memory_budget_plan(n->o.memory);
+    const uint64_t batch_max =
+        part->group->produce->is_restore ? plan->restored_batch_max : plan->batch_max;
 
     part->is_limited_by_memory =
         (is_compacted || codec == CODEC_SNAPPY || codec == CODEC_ZSTD) &&
-        batch_max < most / factor;
-    return part->is_limited_by_memory ? batch_max * factor : most;
+        batch_max < most;
+    return part->is_limited_by_memory ? batch_max : most;
 }
 
 /* Are there records to unfold? */

@@ -12,6 +12,7 @@ enum {
     WAIT_MAX_MS = 30000,
     MEMORY_WAIT_MS = 60000, /* beyond the deadline */
     ROUNDS_MAX = 8,         /* once there are records */
+    SMALL_PAGE_BYTES = 64 * 1024,
 };
 
 struct page {
@@ -113,6 +114,15 @@ static void page_resume(struct reading *r)
     reading_fetch(r, page->is_waiting && left_ms > 0 ? left_ms : 0, false);
 }
 
+/* While a page waits for another fetch, its output is not charged to its connection. */
+static bool page_has_room(const struct reading *r)
+{
+    const bool has_spare = memory_budget_has_spare(r->call->gateway.node->o.memory);
+
+    return r->records_left > 0 &&
+           r->call->out.len < (has_spare ? READING_BYTES : SMALL_PAGE_BYTES);
+}
+
 static bool page_wants_more(const struct page *page)
 {
     const struct reading *r = &page->reading;
@@ -121,14 +131,14 @@ static bool page_wants_more(const struct page *page)
     for (size_t i = 0; i < r->count; i++)
         has_more |= r->partitions[i].has_more;
     return has_more && !page->is_waiting && !page->error && page->rounds < ROUNDS_MAX &&
-           r->records_left > 0 && r->call->out.len < READING_BYTES;
+           page_has_room(r);
 }
 
 /* False if there are none, or the page is full. */
 static bool page_ask_other_leaders(struct reading *r)
 {
     r->asks = ASK_OTHERS;
-    if (r->records_left > 0 && r->call->out.len < READING_BYTES)
+    if (page_has_room(r))
         reading_fetch(r, 0, false);
     return r->fetches > 0 || r->is_blocked;
 }

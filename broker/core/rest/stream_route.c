@@ -67,20 +67,6 @@ static void stream_put(struct reading *r, int32_t partition, const struct record
     write_text(&r->call->out, "\n\n");
 }
 
-static void stream_fail(struct reading *r, const struct rest_error *e)
-{
-    struct rest_call *c = r->call;
-
-    if (!stream_of(r)->has_begun) {
-        rest_fail(c, e);
-        return;
-    }
-    write_text(&c->out, "event: failure\ndata: ");
-    rest_error_write(&c->out, c->request.path, e);
-    write_text(&c->out, "\n\n");
-    gateway_finish(&c->gateway);
-}
-
 /* Sends the output. False: the stream has ended. */
 static bool stream_flush(struct stream *stream)
 {
@@ -100,6 +86,8 @@ static bool stream_flush(struct stream *stream)
     }
     return true;
 }
+
+static void stream_fail(struct reading *r, const struct rest_error *e);
 
 static void stream_add_partitions(struct reading *r)
 {
@@ -166,6 +154,23 @@ static void stream_begin(struct stream *stream)
     stream_put_id(&stream->reading, false);
     write_u8(&c->out, '\n');
     gateway_delay(&c->gateway, TICK_MS, stream_on_tick)->ctx = stream;
+}
+
+/* The records before the error are still delivered. */
+static void stream_fail(struct reading *r, const struct rest_error *e)
+{
+    struct rest_call *c = r->call;
+
+    if (!stream_of(r)->has_begun && c->out.len == 0) {
+        rest_fail(c, e);
+        return;
+    }
+    if (!stream_of(r)->has_begun)
+        stream_begin(stream_of(r));
+    write_text(&c->out, "event: failure\ndata: ");
+    rest_error_write(&c->out, c->request.path, e);
+    write_text(&c->out, "\n\n");
+    gateway_finish(&c->gateway);
 }
 
 /* A leader whose records were dropped is asked alone, or the quickest would get all of a

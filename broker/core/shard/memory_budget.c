@@ -26,6 +26,7 @@ struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t ho
                             .request_max = limit / 8,
                             .body_max = limit / 32,
                             .batch_max = limit / 16,
+                            .restored_batch_max = limit / 2 / (shards < 8 ? shards : 8),
                             .socket = limit / 4096,
                             .state_max = pool / 2,
                             .hot = amount_max(share / 16, buffer),
@@ -62,6 +63,7 @@ const struct memory_plan *memory_budget_plan(const struct memory_budget *b)
     static const struct memory_plan unlimited = {.request_max = INT64_MAX,
                                                  .body_max = INT64_MAX,
                                                  .batch_max = INT64_MAX,
+                                                 .restored_batch_max = INT64_MAX,
                                                  .socket = INT64_MAX,
                                                  .large_request = INT64_MAX,
                                                  .cache = INT64_MAX};
@@ -195,6 +197,11 @@ bool memory_budget_is_exhausted(const struct memory_budget *b, bool with_sockets
 bool memory_budget_has_full_sockets(const struct memory_budget *b)
 {
     return b != NULL && memory_budget_part(b, MEMORY_SOCKETS) > b->plan.limit / 4;
+}
+
+bool memory_budget_has_spare(const struct memory_budget *b)
+{
+    return b == NULL || memory_budget_part(b, MEMORY_OTHER) <= b->plan.limit / 16;
 }
 
 uint64_t memory_budget_for_large_request(const struct memory_budget *b)

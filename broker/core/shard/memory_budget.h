@@ -37,6 +37,7 @@ struct memory_plan {
     uint64_t request_max; /* one request of a client, or what it is decoded into */
     uint64_t body_max;    /* an HTTP body, or a batch that is decompressed for HTTP */
     uint64_t batch_max;   /* a produced batch that has to be decompressed whole */
+    uint64_t restored_batch_max; /* the same in a restore; every shard may have one */
     uint64_t socket; /* what the kernel may buffer for a connection, in each direction */
     uint64_t state_max; /* connections, TLS, producers, groups and other, together */
     /* For each shard: */
@@ -103,6 +104,8 @@ bool memory_budget_admits_handshake(const struct memory_budget *b);
 bool memory_budget_is_exhausted(const struct memory_budget *b, bool with_sockets);
 /* Socket buffers take so much that clients that do not read have to be closed. */
 bool memory_budget_has_full_sockets(const struct memory_budget *b);
+/* The part `other` is small, so optional work may hold memory that is not reported. */
+bool memory_budget_has_spare(const struct memory_budget *b);
 /* The largest request for which there is room now, with its copy. */
 uint64_t memory_budget_for_large_request(const struct memory_budget *b);
 

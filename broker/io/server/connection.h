@@ -174,8 +174,9 @@ struct connection {
     bool has_queued_hello : 1;  /* in connections.hellos */
     bool has_socket_input : 1;  /* much, when it was last measured */
     bool sends_one_way : 1;     /* a request of it had no answer */
+    bool was_acknowledged : 1;  /* a request with records had an answer */
     bool was_seen_closed : 1;   /* by a sweep */
-    unsigned unread_rounds : 7; /* of OVERLOAD_SHED_MS, in which the kernel's output has
+    unsigned unread_rounds : 6; /* of OVERLOAD_SHED_MS, in which the kernel's output has
                                    not shrunk */
     bool is_revoked : 1;        /* its user was removed, or its certificate revoked */
     bool has_certificate : 1;   /* the client has shown one, and it is trusted */

@@ -15,7 +15,7 @@
 enum {
     SHED_PART = 8,      /* of the clients whose input waits, at a time */
     SURPLUS_KEPT = 128, /* connections beyond the budget; up to twice as many */
-    UNREAD_ROUNDS_MAX = 127,
+    UNREAD_ROUNDS_MAX = 63,
     SOCKET_SMALL = 16 * 1024, /* a connection that has sent less is not measured */
 };
 
@@ -132,8 +132,7 @@ static bool overload_may_shed_input(const struct connection *c)
         return false;
     return c->set->intake.is_exhausted ||
            (c->has_socket_input && c->protocol != NULL && !c->protocol->is_one_way &&
-            !c->sends_one_way && c->seat.finished > SOCKET_SMALL &&
-            !overload_has_closed(c));
+            !c->sends_one_way && c->was_acknowledged && !overload_has_closed(c));
 }
 
 /* The disk frees memory, too, so it gets some time first. */

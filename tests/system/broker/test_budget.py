@@ -134,6 +134,9 @@ class Budget(SystemTest):
         self.assertEqual(self.api.ok("GET", path + "1")["records"][0]["value"], "\1")
         self.assertIn("memory.limit",
                       str(self.api.fails(413, "RECORD_LIST_TOO_LARGE", "GET", path + "2")))
+        events = self.api.follow("large", "offset=0")
+        self.assertEqual(events.values(2)[1], "\1")
+        self.assertEqual(events.next()[0], "failure")
 
     def test_messages_that_wait_in_socket_buffers_are_stored(self):
         self.start("32MiB", *MQTT, "--mqtt.rules", "#=t")

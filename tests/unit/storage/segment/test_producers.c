@@ -3,6 +3,7 @@
  * What a log knows of its producers: which batch may come, which came before, and what is
  * left of that when the log is cut. */
 #include "storage/segment/producers.h"
+#include "proto/record/marker.h"
 #include "tests/support/suite.h"
 
 #include <stdlib.h>
