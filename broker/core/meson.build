@@ -272,7 +272,6 @@ broker_core_sources = files(
   'rest/page_route.c',
   'rest/proxy_routes.c',
   'rest/publish_routes.c',
-  'rest/read_position.c',
   'rest/reading.c',
   'rest/reading_share.c', 'rest/reading_start.c',
   'rest/record_filter.c',

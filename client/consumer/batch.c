@@ -2,8 +2,6 @@
 #include "client/consumer/batch.h"
 
 #include "proto/base/check.h"
-#include "proto/base/map.h"
-#include "proto/record/marker.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -115,57 +113,43 @@ struct haul *haul_from_answer(struct budget *budget, struct slice *payload,
     return h;
 }
 
-/* How far whole batches that a reader at `from` can use go; `next` is the offset after
- * them. */
-static enum status batches_walk(struct bytes data, int64_t from, size_t *len,
-                                int64_t *next, int32_t *epoch, size_t *count)
+static enum status chunk_walk(struct chunk *c, const Leat__FetchResult *result,
+                              int64_t from)
 {
-    size_t at = 0;
-    int64_t low = -1;
-
-    while (at < data.len) {
-        const struct bytes rest = {data.data + at, data.len - at};
-        const int64_t size = batch_size(rest);
-        struct batch b;
-
-        /* The broker may cut the last one where the answer ends. */
-        if (at > 0 && (size == 0 || size > (int64_t)rest.len))
-            break;
-        if (batch_parse(rest, &b) || b.base_offset < 0 || b.last_offset_delta < 0 ||
-            b.base_offset > INT64_MAX - INT32_MAX - 1 || b.base_offset < low)
-            return STATUS_CORRUPT_MESSAGE;
-        low = batch_next_offset(&b);
-        *epoch = b.leader_epoch;
-        at += b.size;
-        ++*count;
-    }
-    if (low <= from)
-        return STATUS_CORRUPT_MESSAGE;
-    *len = at;
-    *next = low;
-    return STATUS_OK;
-}
-
-enum status chunk_new(struct haul *haul, struct bytes data, int64_t from,
-                      struct chunk **out)
-{
-    struct chunk *c;
-    int32_t epoch = 0;
-    size_t len, count = 0;
-    int64_t next;
+    struct partition_reader reader = partition_reader_of(result, c->data, from);
+    struct read_batch b;
     enum status st;
 
-    st = batches_walk(data, from, &len, &next, &epoch, &count);
-    if (st)
+    for (size_t i = 0; !(st = partition_reader_next(&reader, &b)); i++) {
+        if (c->is_skipped)
+            c->is_skipped[i] = b.role != BATCH_DELIVERED;
+        c->epoch = b.header.leader_epoch;
+    }
+    c->data.len -= reader.rest.len;
+    c->next = reader.offset;
+    partition_reader_release(&reader);
+    if (st != STATUS_AGAIN)
         return st;
-    c = calloc(1, sizeof *c);
+    return c->next > from ? STATUS_OK : STATUS_CORRUPT_MESSAGE;
+}
+
+enum status chunk_new(struct haul *haul, const Leat__FetchResult *result,
+                      struct bytes data, int64_t from, struct chunk **out)
+{
+    const bool has_aborts = result->n_aborted_offsets > 0;
+    struct chunk *c = calloc(1, sizeof *c + (has_aborts ? data.len / BATCH_HEADER : 0));
+    enum status st;
+
     if (!c)
         return STATUS_NO_MEMORY;
+    c->data = data;
+    c->is_skipped = has_aborts ? (bool *)(c + 1) : NULL;
+    st = chunk_walk(c, result, from);
+    if (st) {
+        free(c);
+        return st;
+    }
     c->haul = haul_ref(haul);
-    c->data = (struct bytes){data.data, len};
-    c->next = next;
-    c->epoch = epoch;
-    c->batch_count = count;
     *out = c;
     return STATUS_OK;
 }
@@ -182,50 +166,7 @@ void chunk_free(struct chunk *c)
 {
     chunk_close_reader(c);
     haul_unref(c->haul);
-    free(c->is_aborted);
     free(c);
-}
-
-static struct bytes producer_key(const int64_t *id)
-{
-    return (struct bytes){(const uint8_t *)id, sizeof *id};
-}
-
-enum status chunk_mark_aborted(struct chunk *c, const int64_t *producers,
-                               const int64_t *first_offsets, size_t count)
-{
-    struct map aborting; /* the producers that are inside an aborted transaction */
-    struct bytes rest = c->data;
-    enum status st = STATUS_OK;
-
-    if (count == 0)
-        return STATUS_OK;
-    for (size_t i = 1; i < count; i++)
-        if (first_offsets[i] < first_offsets[i - 1])
-            return STATUS_CORRUPT_MESSAGE;
-    c->is_aborted = calloc(c->batch_count, sizeof *c->is_aborted);
-    if (!c->is_aborted)
-        return STATUS_NO_MEMORY;
-    map_init(&aborting);
-    for (size_t i = 0, next = 0; i < c->batch_count && !st; i++) {
-        struct batch b;
-
-        st = batch_parse(rest, &b);
-        CHECK(!st); /* chunk_new has walked over it */
-        rest = (struct bytes){rest.data + b.size, rest.len - b.size};
-        for (; next < count && first_offsets[next] < batch_next_offset(&b); next++) {
-            const struct bytes key = producer_key(&producers[next]);
-
-            if (!map_get(&aborting, key) && !map_put(&aborting, key, c))
-                st = STATUS_NO_MEMORY;
-        }
-        c->is_aborted[i] = batch_is_transactional(&b) &&
-                           map_get(&aborting, producer_key(&b.producer_id));
-        if (c->is_aborted[i] && batch_is_marker(&b))
-            map_remove(&aborting, producer_key(&b.producer_id));
-    }
-    map_release(&aborting);
-    return st;
 }
 
 /* ---- batch ---- */
@@ -396,8 +337,9 @@ static enum status chunk_decode_first(struct chunk *c, const struct batch *heade
     if (!c->reader) {
         if (!batch_checksum_ok(header, c->data))
             return STATUS_CORRUPT_MESSAGE;
-        if (header->attributes & BATCH_CONTROL || batch_next_offset(header) <= from ||
-            (c->is_aborted && c->is_aborted[c->batches_read]))
+        if (batch_role_of(header) != BATCH_DELIVERED ||
+            batch_next_offset(header) <= from ||
+            (c->is_skipped && c->is_skipped[c->batches_read]))
             return STATUS_OK;
         st = chunk_open_reader(c);
     }

@@ -12,6 +12,7 @@
 #include "client/consumer/record_reader.h"
 #include "proto/base/arena.h"
 #include "proto/base/buf.h"
+#include "proto/reader/partition_reader.h"
 
 #include <pthread.h>
 #include <sys/queue.h>
@@ -66,24 +67,18 @@ struct chunk {
     int32_t epoch;     /* whose leader epoch this is */
     /* Of the first batch in `data`, if that was read in part; else NULL. */
     struct record_reader *reader;
-    /* One for each of its `batch_count` batches; NULL if none is aborted. */
-    bool *is_aborted;
-    size_t batch_count, batches_read;
+    bool *is_skipped; /* one for each of its batches; NULL if none is aborted */
+    size_t batches_read;
 };
 
-/* The whole batches at the front of `data`, for a reader that asked for `from`: in order,
- * none of them wholly before it. CORRUPT_MESSAGE if they are not, or if there is not even
- * one. Shares the haul. */
-STATUS_MUST_CHECK enum status chunk_new(struct haul *haul, struct bytes data,
-                                        int64_t from, struct chunk **out);
+/* The whole batches at the front of `data`, which a fetch from `from` has brought. Errors
+ * of partition_reader_next; CORRUPT_MESSAGE also if none reaches past `from`. Shares the
+ * haul. */
+STATUS_MUST_CHECK enum status chunk_new(struct haul *haul,
+                                        const Leat__FetchResult *result,
+                                        struct bytes data, int64_t from,
+                                        struct chunk **out);
 void chunk_free(struct chunk *c);
-
-/* Make chunk_decode skip aborted transactions, listed as in a FetchResult. The chunk is
- * new. NO_MEMORY, or CORRUPT_MESSAGE if the offsets are not in order. */
-STATUS_MUST_CHECK enum status chunk_mark_aborted(struct chunk *c,
-                                                 const int64_t *producers,
-                                                 const int64_t *first_offsets,
-                                                 size_t count);
 
 /* ---- batch ---- */
 

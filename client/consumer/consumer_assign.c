@@ -279,8 +279,8 @@ int leat_consumer_pause(leat_consumer *c, const char *topic, int32_t partition,
     } else if (s->source.paused != paused) {
         s->source.paused = paused;
         if (s->stage == SHARE_READING)
-            fetcher_seek(&c->fetcher, &s->source, s->progress.position,
-                         s->progress.epoch);
+            fetcher_seek(&c->fetcher, &s->source, s->progress.at.offset,
+                         s->progress.at.epoch);
     }
     consumer_exit(c);
     return code;
@@ -297,10 +297,10 @@ int leat_consumer_position(leat_consumer *c, const char *topic, int32_t partitio
     s = consumer_share(c, topic, partition);
     if (!s)
         code = LEAT_E_NOT_ASSIGNED;
-    else if (s->progress.position < 0)
+    else if (s->progress.at.offset < 0)
         code = s->stage == SHARE_NO_OFFSET ? LEAT_E_NO_OFFSET : LEAT_E_AGAIN;
     else
-        *offset = s->progress.position;
+        *offset = s->progress.at.offset;
     consumer_exit(c);
     return code;
 }
@@ -316,11 +316,11 @@ int leat_consumer_lag(leat_consumer *c, const char *topic, int32_t partition,
     s = consumer_share(c, topic, partition);
     if (!s)
         code = LEAT_E_NOT_ASSIGNED;
-    else if (s->progress.position < 0 || s->source.high_watermark < 0)
+    else if (s->progress.at.offset < 0 || s->source.high_watermark < 0)
         code = LEAT_E_AGAIN;
     else
-        *lag = s->source.high_watermark > s->progress.position
-                   ? s->source.high_watermark - s->progress.position
+        *lag = s->source.high_watermark > s->progress.at.offset
+                   ? s->source.high_watermark - s->progress.at.offset
                    : 0;
     consumer_exit(c);
     return code;
@@ -338,8 +338,8 @@ size_t leat_consumer_assignment(leat_consumer *c, leat_offset *out, size_t max)
             out[n] = (leat_offset){
                 .topic = s->source.topic->name,
                 .partition = s->source.partition,
-                .offset = s->progress.position >= 0 ? s->progress.position
-                                                    : LEAT_OFFSET_COMMITTED,
+                .offset = s->progress.at.offset >= 0 ? s->progress.at.offset
+                                                     : LEAT_OFFSET_COMMITTED,
             };
     consumer_exit(c);
     return n;

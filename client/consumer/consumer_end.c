@@ -8,8 +8,8 @@
 static bool share_has_new_end(const leat_consumer *c, const struct share *s)
 {
     return s->stage == SHARE_READING && !s->leaving && s->source.high_watermark >= 0 &&
-           s->progress.position >= s->source.high_watermark &&
-           s->progress.position != s->told_end && !consumer_works_on(c, s);
+           s->progress.at.offset >= s->source.high_watermark &&
+           s->progress.at.offset != s->told_end && !consumer_works_on(c, s);
 }
 
 void share_note_end(leat_consumer *c, struct share *s)
@@ -26,7 +26,7 @@ static void share_tell_end(leat_consumer *c, struct share *s)
     struct topic *topic = s->source.topic;
     const leat_offset end = {.topic = topic->name,
                              .partition = s->source.partition,
-                             .offset = s->progress.position};
+                             .offset = s->progress.at.offset};
     leat_end_fn *fn = c->on_end;
     void *arg = c->on_end_arg;
 

@@ -45,7 +45,7 @@ void share_ask_nothing(struct share *s)
 static void share_read(leat_consumer *c, struct share *s)
 {
     s->stage = SHARE_READING;
-    fetcher_seek(&c->fetcher, &s->source, s->progress.position, s->progress.epoch);
+    fetcher_seek(&c->fetcher, &s->source, s->progress.at.offset, s->progress.at.epoch);
 }
 
 static void share_look(leat_consumer *c, struct share *s, enum share_stage stage,

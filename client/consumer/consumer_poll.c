@@ -13,7 +13,7 @@ enum { TURN_EVERY_MS = 50, SKIPPED_CHUNKS_MAX = 64 };
 
 static bool out_is_done(const leat_consumer *c)
 {
-    return !c->out || c->out->progress.done == c->out->progress.position;
+    return !c->out || c->out->progress.done == c->out->progress.at.offset;
 }
 
 bool consumer_works_on(const leat_consumer *c, const struct share *s)
@@ -58,7 +58,7 @@ static void watch_idleness(leat_consumer *c, int64_t since_ms)
 static void hand_out(leat_consumer *c, struct share *s, int64_t next, int32_t epoch)
 {
     if (s->rewind_offset < 0)
-        s->rewind_offset = s->progress.position;
+        s->rewind_offset = s->progress.at.offset;
     progress_hand_out(&s->progress, next, epoch);
     c->out = s;
     c->out_since_ms = engine_now_ms();
@@ -134,7 +134,7 @@ void consumer_arrived(struct fetcher *f)
 
 static void read_failed(leat_consumer *c, struct share *s, enum status why)
 {
-    source_retry(&c->fetcher, &s->source, s->progress.position, s->progress.epoch);
+    source_retry(&c->fetcher, &s->source, s->progress.at.offset, s->progress.at.epoch);
     share_report(c, s, why, "");
 }
 
@@ -160,7 +160,7 @@ static bool decoded(leat_consumer *c, const struct topic *topic, int32_t partiti
     next = batch ? batch->next : chunk->next;
     last_epoch = chunk->epoch;
     source_give_back(&c->fetcher, &s->source, chunk);
-    if (!batch && next > s->progress.position) {
+    if (!batch && next > s->progress.at.offset) {
         /* Nothing for the program in it, so nothing that it could leave undone. */
         hand_out(c, s, next, last_epoch);
         consumer_finish(c);
@@ -175,7 +175,7 @@ static struct leat_batch *decode_next(leat_consumer *c, uint32_t *epoch)
     struct share *s = container_of(source, struct share, source);
     struct topic *topic = source->topic;
     const int32_t partition = source->partition;
-    const int64_t from = s->progress.position;
+    const int64_t from = s->progress.at.offset;
     struct chunk *chunk = source_take(&c->fetcher, source);
     struct leat_batch *batch = NULL;
     enum status st;

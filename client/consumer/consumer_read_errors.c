@@ -34,8 +34,8 @@ void share_report(leat_consumer *c, const struct share *s, enum status why,
                    ? "the batch there has more than 128 MiB, or a record of more than 1 "
                      "GiB; seek past it to continue"
                    : status_text(why);
-    if (s->progress.position >= 0)
-        snprintf(offset, sizeof offset, ", offset %" PRId64, s->progress.position);
+    if (s->progress.at.offset >= 0)
+        snprintf(offset, sizeof offset, ", offset %" PRId64, s->progress.at.offset);
     snprintf(sentence, sizeof sentence, "partition %d%s: %.190s",
              (int)s->source.partition, offset, text);
     consumer_report(c, why, sentence, "read", s->source.topic->name);
@@ -66,7 +66,7 @@ static void consumer_on_out_of_range(struct fetcher *f, struct source *source)
 {
     leat_consumer *c = consumer_of_fetcher(f);
     struct share *s = share_of_source(source);
-    const int64_t position = s->progress.position;
+    const int64_t position = s->progress.at.offset;
     const bool is_deleted = position < source->log_start;
 
     /* Records that were fetched before their deletion are handed out first. */
@@ -133,8 +133,8 @@ static void share_note_loss(leat_consumer *c, struct share *s, int64_t to, bool 
 
     if (is_first)
         TAILQ_INSERT_TAIL(&c->losses, s, lost_link);
-    if (is_first || s->progress.position < s->lost_from) {
-        s->lost_from = s->progress.position;
+    if (is_first || s->progress.at.offset < s->lost_from) {
+        s->lost_from = s->progress.at.offset;
         s->lost_is_bound = is_bound;
     }
     if (to > s->lost_to)
@@ -148,7 +148,7 @@ static void consumer_on_epoch_found(struct fetcher *f, struct source *source,
 {
     struct progress *p = &share_of_source(source)->progress;
 
-    if (p->position != source->offset || p->older_count > 0)
+    if (p->at.offset != source->offset || p->at.older_count > 0)
         return;
     progress_set_epoch(p, epoch);
     source->last_epoch = epoch;
@@ -160,21 +160,21 @@ static void consumer_on_diverged(struct fetcher *f, struct source *source, int32
     leat_consumer *c = consumer_of_fetcher(f);
     struct share *s = share_of_source(source);
     struct progress *p = &s->progress;
-    const int64_t position = p->position;
+    const int64_t position = p->at.offset;
     bool is_exact;
 
     /* If the question was about records that the program has not seen, it is asked again
      * about the last one that it has. */
-    if (source->offset != position || source->last_epoch != p->epoch) {
-        fetcher_seek(f, source, position, p->epoch);
+    if (source->offset != position || source->last_epoch != p->at.epoch) {
+        fetcher_seek(f, source, position, p->at.epoch);
         return;
     }
-    is_exact = progress_rewind(p, epoch, end > 0 ? end : 0, source->log_start);
-    fetcher_seek(f, source, p->position, p->epoch);
-    if (p->position == position)
+    is_exact = progress_rewind(p, epoch, end, source->log_start);
+    fetcher_seek(f, source, p->at.offset, p->at.epoch);
+    if (p->at.offset == position)
         return;
     s->rewound_sequence = c->commit_sequence;
-    share_note_loss(c, s, position, !is_exact && p->position != end);
+    share_note_loss(c, s, position, !is_exact && p->at.offset != end);
 }
 
 static void consumer_on_no_records(struct fetcher *f, struct source *source)

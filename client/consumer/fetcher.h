@@ -79,9 +79,8 @@ struct fetcher {
                    const char *text);
     /* The log has no `offset`. It is asked for again unless this says where to go on. */
     void (*out_of_range)(struct fetcher *f, struct source *s);
-    /* The log does not hold the record before `offset` that was read: up to `end` it has
-     * `epoch`, or older ones; 0, and the log's start, if it has nothing of that age. Must
-     * say where to go on. */
+    /* The log does not hold the record before `offset` that was read; the arguments are
+     * those of read_position_rewind. Must say where to go on. */
     void (*diverged)(struct fetcher *f, struct source *s, int32_t epoch, int64_t end);
     /* `last_epoch` was unknown, and the log has `epoch` there. */
     void (*epoch_found)(struct fetcher *f, struct source *s, int32_t epoch);

@@ -74,19 +74,10 @@ static enum status source_fill(struct fetcher *f, struct source *s, struct haul 
                                const Leat__FetchResult *r, struct bytes data)
 {
     struct chunk *c;
-    enum status st;
+    const enum status st = chunk_new(haul, r, data, s->offset, &c);
 
-    if (r->n_aborted_producers != r->n_aborted_offsets)
-        return STATUS_CORRUPT_MESSAGE;
-    st = chunk_new(haul, data, s->offset, &c);
     if (st)
         return st;
-    st = chunk_mark_aborted(c, r->aborted_producers, r->aborted_offsets,
-                            r->n_aborted_offsets);
-    if (st) {
-        chunk_free(c);
-        return st;
-    }
     STAILQ_INSERT_TAIL(&s->chunks, c, link);
     s->buffered += c->data.len;
     s->offset = c->next;
@@ -139,10 +130,7 @@ static enum status result_take_records(const struct fetch_walk *w, struct source
     const bool is_oversized =
         w->payload_dropped || r->batch_bytes > conf_number(f->conf, CONF_FETCH_MAX_BYTES);
 
-    s->high_watermark = r->high_watermark;
-    if (conf_reads_committed(f->conf) && r->unstable > 0 &&
-        r->unstable <= r->high_watermark)
-        s->high_watermark -= r->unstable;
+    s->high_watermark = read_end_of(r, conf_reads_committed(f->conf));
     s->oversized_bytes = is_oversized ? r->batch_bytes : 0;
     if (s->last_epoch == 0 && r->previous_epoch > 0)
         f->epoch_found(f, s, r->previous_epoch);
@@ -159,22 +147,23 @@ static void result_apply(struct fetch_walk *w, const char *topic,
     struct fetcher *f = w->fetch->fetcher;
     struct source *s = fetch_find(w, topic, r->partition);
     enum status st = (enum status)r->error;
+    enum read_verdict verdict;
 
     if (!s)
         return;
+    verdict = read_verdict_of(r, s->offset);
     source_leave_fetch(s);
-    if ((st || r->diverging_epoch != 0) && source_leave_replica(f, s, w->fetch->node_id))
+    if (verdict != READ_BATCHES && source_leave_replica(f, s, w->fetch->node_id))
         return;
-    if (!st && r->diverging_epoch == 0 && r->preferred_replica != 0) {
+    if (verdict == READ_BATCHES && r->preferred_replica != 0) {
         s->replica = optional_id_decode(r->preferred_replica);
         s->replica_until_ms =
             engine_now_ms() + conf_number(f->conf, CONF_METADATA_MAX_AGE);
         return;
     }
     s->log_start = r->log_start;
-    if (!st && r->diverging_epoch != 0) {
-        f->diverged(f, s, r->diverging_epoch > 0 ? r->diverging_epoch : 0,
-                    r->diverging_epoch > 0 ? r->diverging_end : r->log_start);
+    if (verdict == READ_DIVERGED) {
+        f->diverged(f, s, r->diverging_epoch, r->diverging_end);
         return;
     }
     if (!st)

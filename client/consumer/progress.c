@@ -3,59 +3,41 @@
 
 #include "proto/base/check.h"
 
-#include <string.h>
-
 void progress_start(struct progress *p, int64_t position, int64_t committed)
 {
     *p = (struct progress){
-        .position = position,
+        .at = read_position_at(position),
         .done = -1,
         .committed = committed,
         .committing = -1,
-        .known_from = position,
-        .origin = position,
     };
-}
-
-static void progress_end_epoch(struct progress *p)
-{
-    if (p->older_count == PROGRESS_EPOCHS_MAX) {
-        p->known_from = p->older[0].end + 1;
-        memmove(p->older, p->older + 1, --p->older_count * sizeof *p->older);
-    }
-    p->older[p->older_count++] = (struct progress_epoch){p->position, p->epoch};
 }
 
 void progress_hand_out(struct progress *p, int64_t next, int32_t epoch)
 {
-    CHECK(next > p->position);
+    CHECK(next > p->at.offset);
     /* Handing out something establishes where "done" begins. */
     if (p->done < 0)
-        p->done = p->position;
-    if (epoch != p->epoch)
-        progress_end_epoch(p);
-    p->epoch = epoch;
-    p->position = next;
+        p->done = p->at.offset;
+    read_position_advance(&p->at, next, epoch);
     p->lost.end = 0;
 }
 
 void progress_finish(struct progress *p)
 {
     if (p->done >= 0)
-        p->done = p->position;
+        p->done = p->at.offset;
 }
 
 void progress_ack(struct progress *p, int64_t offset)
 {
-    if (offset < p->position && offset >= p->done)
+    if (offset < p->at.offset && offset >= p->done)
         p->done = offset + 1;
 }
 
 void progress_seek(struct progress *p, int64_t offset)
 {
-    p->position = p->known_from = p->origin = offset;
-    p->epoch = 0;
-    p->older_count = 0;
+    p->at = read_position_at(offset);
     p->lost.end = 0;
     p->done = -1;
 }
@@ -64,19 +46,19 @@ void progress_resume(struct progress *p, int64_t committed, int32_t epoch)
 {
     progress_seek(p, committed);
     p->committed = committed;
-    p->epoch = p->committed_epoch = epoch;
-    p->origin = 0; /* where the group began is not known */
+    p->at.epoch = p->committed_epoch = epoch;
+    p->at.origin = 0; /* where the group began is not known */
 }
 
 void progress_keep_position(struct progress *p)
 {
-    p->done = p->position;
+    p->done = p->at.offset;
 }
 
 void progress_set_epoch(struct progress *p, int32_t epoch)
 {
-    CHECK(p->older_count == 0);
-    p->epoch = epoch;
+    CHECK(p->at.older_count == 0);
+    p->at.epoch = epoch;
 }
 
 void progress_void_committed(struct progress *p)
@@ -87,66 +69,24 @@ void progress_void_committed(struct progress *p)
 int32_t progress_epoch_at(const struct progress *p, int64_t offset)
 {
     /* A commit of lost records keeps their epoch, so that its reader notices the loss. */
-    if (offset > p->position)
+    if (offset > p->at.offset)
         return offset <= p->lost.end ? p->lost.epoch : 0;
-    if (offset < p->known_from)
-        return 0;
-    for (size_t i = 0; i < p->older_count; i++)
-        if (offset <= p->older[i].end)
-            return p->older[i].epoch;
-    return p->epoch;
-}
-
-/* Drop the epochs after `epoch`. Returns where the newest one left ends; -1 if none is.
- */
-static int64_t progress_drop_epochs(struct progress *p, int32_t epoch)
-{
-    int64_t end = p->position;
-
-    while (p->epoch <= 0 || p->epoch > epoch) {
-        if (p->older_count == 0) {
-            p->epoch = 0;
-            return -1;
-        }
-        p->older_count--;
-        p->epoch = p->older[p->older_count].epoch;
-        end = p->older[p->older_count].end;
-    }
-    return end;
+    return read_position_epoch_at(&p->at, offset);
 }
 
 bool progress_rewind(struct progress *p, int32_t epoch, int64_t end, int64_t log_start)
 {
-    const struct progress_epoch before = {p->position, p->epoch};
-    const int64_t ours = progress_drop_epochs(p, epoch);
-    int64_t to = ours >= 0 ? ours : p->origin;
+    const struct read_epoch before = {p->at.offset, p->at.epoch};
+    const bool is_exact = read_position_rewind(&p->at, epoch, end, log_start);
+    const int64_t to = p->at.offset;
 
-    if (end < to)
-        to = end;
-    if (to < log_start)
-        to = log_start;
-    if (to > before.end)
-        to = before.end;
-    /* Nothing that was read is lost. Only an older epoch is worth another question. */
-    if (to == before.end && ours < 0)
-        p->epoch = epoch;
-    if (to == before.end && p->epoch >= before.epoch)
-        p->epoch = 0;
-    p->position = to;
-    for (size_t i = 0; i < p->older_count; i++)
-        if (p->older[i].end > to)
-            p->older[i].end = to;
-    if (p->known_from > to || ours < 0)
-        p->known_from = to;
-    if (p->origin > to)
-        p->origin = to;
     if (before.end > p->lost.end)
         p->lost = before;
     if (p->done > to || (p->done < 0 && p->committed > to))
         p->done = to;
     if (p->committed > to || p->committing > to)
         progress_void_committed(p);
-    return ours >= 0 || epoch == 0;
+    return is_exact;
 }
 
 int64_t progress_to_commit(const struct progress *p, bool automatic)

@@ -5,36 +5,17 @@
  * what is done is ever committed. */
 #pragma once
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-
-enum { PROGRESS_EPOCHS_MAX = 6 };
-
-/* Up to `end`, the log that was read has `epoch` or older ones; epoch 0: unknown. */
-struct progress_epoch {
-    int64_t end;
-    int32_t epoch;
-};
+#include "proto/reader/read_position.h"
 
 /* All are offsets of "the next one", so "done 7" says that 0 to 6 are done. -1: none. */
 struct progress {
-    int64_t position;   /* the next record to hand out; -1: must be looked up first */
+    struct read_position
+        at;             /* the next record to hand out; -1: must be looked up first */
     int64_t done;       /* records below are done; -1: none since the start or a seek */
     int64_t committed;  /* what the group holds, as far as we know */
     int64_t committing; /* the highest one on its way to the group */
-    /* The leader epoch of the record before `position`, and of the one before
-     * `committed`; 0: unknown. A log that has another one there is not the one that was
-     * read. */
-    int32_t epoch, committed_epoch;
-
-    /* The epochs before `epoch`, oldest first, for offsets from `known_from` on. */
-    struct progress_epoch older[PROGRESS_EPOCHS_MAX];
-    size_t older_count;
-    int64_t known_from;
-    int64_t origin; /* the program wants no record that was written before this one */
-    struct progress_epoch
-        lost; /* position and epoch before a rewind, until reading goes on */
+    int32_t committed_epoch; /* of the record before `committed`; 0: unknown */
+    struct read_epoch lost;  /* the position before a rewind, until reading goes on */
 };
 
 /* Begin at `position`; the group has `committed`, or -1. */
@@ -70,11 +51,7 @@ void progress_void_committed(struct progress *p);
 /* The epoch of the record before `offset`; 0 if that is not known. */
 int32_t progress_epoch_at(const struct progress *p, int64_t offset);
 
-/* The log, which begins at `log_start`, is not the one that was read: it has `epoch`, or
- * older ones, before `end` (epoch 0: nothing of that age). Go back to where the two may
- * be the same. The next fetch, with the new `p->epoch`, confirms that or leads further
- * back. False if the epochs that were read do not reach back far enough to compare: the
- * position is then the first record that the program may have missed. */
+/* As read_position_rewind. What is done and committed goes back with the position. */
 bool progress_rewind(struct progress *p, int32_t epoch, int64_t end, int64_t log_start);
 
 /* What should be committed now, or -1 for nothing. An automatic commit never takes the

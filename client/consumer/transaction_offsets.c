@@ -95,10 +95,10 @@ static int commit_of_positions(leat_consumer *c, struct commit **out, leat_error
     if (!offsets)
         return error_set(error, LEAT_E_NO_MEMORY, NULL, "commit");
     for (size_t i = 0; (s = map_next(&c->shares, &i));) {
-        if (s->progress.position >= 0)
+        if (s->progress.at.offset >= 0)
             offsets[count++] = (leat_offset){.topic = s->source.topic->name,
                                              .partition = s->source.partition,
-                                             .offset = s->progress.position};
+                                             .offset = s->progress.at.offset};
         else if (s->unsent_end > 0)
             c->dropped_unsent = true;
     }

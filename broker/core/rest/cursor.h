@@ -10,13 +10,29 @@
  * Below feature level 4 only the offsets are written. */
 #pragma once
 
-#include "broker/core/rest/read_position.h"
 #include "broker/core/rest/rest.h"
 #include "proto/base/uuid.h"
+#include "proto/reader/read_position.h"
 
 enum { CURSOR_PARTITIONS_MAX = 1000 }; /* so that it fits into a URL and a header */
 
-/* The members of struct read_position. Clients store the numbers. */
+/* What a cursor stores of a read_position. */
+struct cursor_place {
+    int64_t offset;
+    int32_t epoch;
+    /* The epoch that was read before `epoch`, and its end. If there is none (0),
+     * `older_end` is the origin. */
+    int32_t older_epoch;
+    int64_t older_end;
+    /* 1: `epoch` is that of a group's commit, and no leader has checked it yet. */
+    int32_t unverified;
+};
+
+struct read_position cursor_place_load(const struct cursor_place *place);
+/* Clears `unverified`. */
+void cursor_place_store(struct cursor_place *place, const struct read_position *at);
+
+/* The members of struct cursor_place. Clients store the numbers. */
 enum cursor_field {
     CURSOR_OFFSET,
     CURSOR_EPOCH,
@@ -30,7 +46,7 @@ struct cursor {
     size_t count;
     struct cursor_position {
         int32_t partition; /* ascending */
-        struct read_position at;
+        struct cursor_place at;
     } positions[CURSOR_PARTITIONS_MAX];
 };
 

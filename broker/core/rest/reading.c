@@ -3,13 +3,12 @@
 
 #include "broker/core/gateway/shared_fetch.h"
 #include "broker/core/metadata/image.h"
-#include "broker/core/rest/cursor.h"
 #include "broker/core/rest/json_scan.h"
 #include "broker/core/rest/reading_share.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/json_string.h"
 #include "proto/base/mark.h"
-#include "proto/record/aborted.h"
+#include "proto/reader/partition_reader.h"
 
 #include <inttypes.h>
 
@@ -246,6 +245,14 @@ static size_t reading_decompressed_max(const struct reading *r)
     return most < DECOMPRESSED_BYTES_MAX ? most : DECOMPRESSED_BYTES_MAX;
 }
 
+static void reading_advance(struct reading_partition *p, int64_t next, int32_t epoch)
+{
+    struct read_position at = cursor_place_load(&p->at);
+
+    read_position_advance(&at, next, epoch);
+    cursor_place_store(&p->at, &at);
+}
+
 /* AGAIN: there was no room for all of it. */
 static enum status reading_take_batch(struct reading *r, struct reading_partition *p,
                                       struct bytes data, struct partition_share *share)
@@ -267,7 +274,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
                                           : STATUS_AGAIN;
         if (stop)
             break;
-        read_position_advance(&p->at, record.offset + 1, it.batch.leader_epoch);
+        reading_advance(p, record.offset + 1, it.batch.leader_epoch);
         share->records--;
         r->records_left--;
         /* Quotas count stored bytes, as for other consumers. */
@@ -276,35 +283,36 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
         r->mode->put(r, p->partition, &record);
     }
     if (status == STATUS_AGAIN) /* compaction may have left a gap at the end */
-        read_position_advance(&p->at, batch_next_offset(&it.batch),
-                              it.batch.leader_epoch);
+        reading_advance(p, batch_next_offset(&it.batch), it.batch.leader_epoch);
     iterate_end(&it);
     return status == STATUS_AGAIN ? STATUS_OK : status ? status : stop;
 }
 
 static enum status reading_take_batches(struct reading *r, struct reading_partition *p,
-                                        struct bytes data, struct aborted_filter *aborted)
+                                        const Leat__FetchResult *result,
+                                        struct bytes data)
 {
     struct partition_share share = {(int64_t)r->share_count,
                                     r->call->out.len + r->share_bytes};
+    struct partition_reader reader = partition_reader_of(result, data, p->at.offset);
     enum status status = STATUS_OK;
-    struct batch batch;
+    struct read_batch b;
 
-    while (!status && data.len > 0 && reading_has_room(r, &share) &&
-           r->decoded_bytes < DECODED_BYTES_MAX) {
-        if (batch_parse(data, &batch) || !batch_checksum_ok(&batch, data))
-            return STATUS_CORRUPT_MESSAGE;
-        if (!(batch.attributes & BATCH_CONTROL))
-            r->batch_bytes = batch.size;
-        if (!aborted_filter_skips(aborted, &batch)) {
-            status =
-                reading_take_batch(r, p, (struct bytes){data.data, batch.size}, &share);
-        } else if (p->at.offset < batch_next_offset(&batch)) {
-            read_position_advance(&p->at, batch_next_offset(&batch), batch.leader_epoch);
-            r->call->gateway.carrier->used.fetched += batch.size;
+    while (!status && reading_has_room(r, &share) &&
+           r->decoded_bytes < DECODED_BYTES_MAX &&
+           !(status = partition_reader_next(&reader, &b))) {
+        if (batch_role_of(&b.header) != BATCH_SKIPPED)
+            r->batch_bytes = b.data.len;
+        if (!batch_checksum_ok(&b.header, b.data)) {
+            status = STATUS_CORRUPT_MESSAGE;
+        } else if (b.role == BATCH_DELIVERED) {
+            status = reading_take_batch(r, p, b.data, &share);
+        } else if (p->at.offset < reader.offset) {
+            reading_advance(p, reader.offset, b.header.leader_epoch);
+            r->call->gateway.carrier->used.fetched += b.data.len;
         }
-        data = (struct bytes){data.data + batch.size, data.len - batch.size};
     }
+    partition_reader_release(&reader);
     return status == STATUS_AGAIN ? STATUS_OK : status;
 }
 
@@ -336,16 +344,17 @@ static void reading_rewind(const struct reading *r, struct reading_partition *p,
     const struct image_partition *known = reading_metadata(r, p);
     const int64_t before = p->at.offset;
     const bool is_commit = p->at.unverified > 0;
+    struct read_position at = cursor_place_load(&p->at);
 
     /* A commit may name an epoch without records, or another cluster's. So unless there
      * was an unclean election, it goes back no further than the leader says. */
     if (is_commit && known != NULL && known->unclean_epoch == 0)
-        p->at.older_end = before;
-    read_position_rewind(&p->at, result->diverging_epoch, result->diverging_end,
+        at.origin = before;
+    read_position_rewind(&at, result->diverging_epoch, result->diverging_end,
                          result->log_start);
     if (is_commit)
-        p->at.older_end = 0; /* where the group began is unknown */
-    p->at.unverified = 0;
+        at.origin = 0; /* where the group began is unknown */
+    cursor_place_store(&p->at, &at);
     reading_extend_range(&p->rewound, p->at.offset, before);
 }
 
@@ -353,38 +362,33 @@ static enum status reading_take_result(struct reading *r, struct reading_partiti
                                        const Leat__FetchResult *result, struct bytes data)
 {
     const int64_t before = p->at.offset;
-    const int64_t end =
-        result->high_watermark - (r->read_committed ? result->unstable : 0);
     enum status status = (enum status)result->error;
 
-    if (status == STATUS_OFFSET_OUT_OF_RANGE && p->at.offset < result->log_start) {
+    switch (read_verdict_of(result, before)) {
+    case READ_DELETED:
         reading_extend_range(&p->skipped, before, result->log_start);
-        p->at = (struct read_position){.offset = result->log_start};
+        p->at = (struct cursor_place){.offset = result->log_start};
         status = STATUS_OK;
-    } else if (status == STATUS_UNKNOWN_LEADER_EPOCH ||
-               status == STATUS_FENCED_LEADER_EPOCH) {
-        status = STATUS_NOT_LEADER;
-        if (node_is_heard(r->call->gateway.node))
-            p->epoch_retries++;
-    } else if (!status && result->diverging_epoch != 0) {
-        reading_rewind(r, p, result);
-    } else if (!status) {
-        struct aborted_filter aborted = {.producers = result->aborted_producers,
-                                         .first_offsets = result->aborted_offsets,
-                                         .count = result->n_aborted_offsets};
-
+        break;
+    case READ_FAILED:
+        if (status == STATUS_UNKNOWN_LEADER_EPOCH ||
+            status == STATUS_FENCED_LEADER_EPOCH) {
+            status = STATUS_NOT_LEADER;
+            p->epoch_retries += node_is_heard(r->call->gateway.node);
+        }
+        break;
+    case READ_DIVERGED: reading_rewind(r, p, result); break;
+    case READ_BATCHES:
         if (p->at.epoch == 0 && result->previous_epoch > 0)
             p->at.epoch = result->previous_epoch;
         p->epoch_retries = 0;
         p->at.unverified = 0;
-        status = result->n_aborted_producers == aborted.count
-                     ? reading_take_batches(r, p, data, &aborted)
-                     : STATUS_CORRUPT_MESSAGE;
-        aborted_filter_release(&aborted);
+        status = reading_take_batches(r, p, result, data);
+        break;
     }
     if (p->at.offset != before || result->diverging_epoch != 0)
         p->advanced_at = ++r->advances;
-    p->has_more = !status && p->at.offset < end;
+    p->has_more = !status && p->at.offset < read_end_of(result, r->read_committed);
     return status;
 }
 

@@ -6,8 +6,8 @@
  * position share that fetch and its output (reading_share.c). */
 #pragma once
 
+#include "broker/core/rest/cursor.h"
 #include "broker/core/rest/handler.h"
-#include "broker/core/rest/read_position.h"
 #include "proto/record/iterate.h"
 
 enum { READING_BYTES = 1024 * 1024 }; /* of one fetch, and about as much of its output */
@@ -20,7 +20,7 @@ struct reading_range {
 struct reading_partition {
     int32_t partition;
     unsigned epoch_retries; /* fetches that failed because at.epoch is not known yet */
-    struct read_position at;
+    struct cursor_place at;
     struct reading_range skipped; /* deleted before they were read */
     struct reading_range rewound; /* read again, because the log has diverged */
     bool has_more;                /* by the last fetch */

@@ -4,7 +4,8 @@
 #include "tools/leat/backup/backup.h"
 
 #include "proto/base/check.h"
-#include "proto/record/aborted.h"
+#include "proto/reader/partition_reader.h"
+#include "proto/reader/read_position.h"
 #include "storage/segment/damage.h"
 #include "tools/leat/output/screen.h"
 
@@ -24,8 +25,7 @@ enum {
 struct partition_copy {
     struct source_topic *topic; /* NULL: the slot is free */
     int32_t number;
-    int64_t position;
-    int32_t last_epoch;
+    struct read_position at;
     int64_t end;       /* that it must reach */
     int64_t watermark; /* that it reaches unless a transaction is open */
     int64_t asked_ms;  /* monotonic; of the request under way */
@@ -63,30 +63,44 @@ static const Leat__FetchResult *copy_result(const struct backup_call *call)
                : NULL;
 }
 
-static enum status copy_check_batches(const struct partition_copy *c, struct bytes data)
+static struct partition_reader copy_reader(const struct partition_copy *c,
+                                           const struct backup_call *call)
 {
-    int64_t next = -1;
+    return partition_reader_of(copy_result(call),
+                               (struct bytes){call->payload, call->payload_len},
+                               c->at.offset);
+}
 
-    while (data.len > 0) {
-        struct batch b;
+/* What is written must be restorable, and must not overlap what was written before. */
+static bool copy_may_write(const struct partition_copy *c, const struct read_batch *read)
+{
+    const struct batch *b = &read->header;
 
-        if (batch_parse(data, &b) || !batch_checksum_ok(&b, data) || b.count < 0 ||
-            b.last_offset_delta < 0 || b.count - 1 > b.last_offset_delta ||
-            b.base_offset < 0 || b.base_offset < next || b.base_offset > INT64_MAX / 2)
-            return STATUS_CORRUPT_MESSAGE;
-        next = batch_next_offset(&b);
-        if (next <= c->position ||
-            (b.count > 0 && b.base_offset < c->topic->topic.partitions[c->number].next))
-            return STATUS_CORRUPT_MESSAGE;
-        data = (struct bytes){data.data + b.size, data.len - b.size};
-    }
-    return STATUS_OK;
+    return batch_checksum_ok(b, read->data) && b->count >= 0 &&
+           b->count - 1 <= b->last_offset_delta && b->base_offset <= INT64_MAX / 2 &&
+           batch_next_offset(b) > c->at.offset &&
+           (b->count == 0 ||
+            b->base_offset >= c->topic->topic.partitions[c->number].next);
+}
+
+static enum status copy_check_batches(const struct partition_copy *c,
+                                      const struct backup_call *call)
+{
+    struct partition_reader reader = copy_reader(c, call);
+    struct read_batch b;
+    enum status st;
+
+    do
+        st = partition_reader_next(&reader, &b);
+    while (!st && copy_may_write(c, &b));
+    partition_reader_release(&reader);
+    return st == STATUS_AGAIN ? STATUS_OK : st ? st : STATUS_CORRUPT_MESSAGE;
 }
 
 /* Where the copy ends, given the last stable offset in this response. */
 static int64_t copy_end_for(const struct partition_copy *c, const Leat__FetchResult *r)
 {
-    const int64_t stable_end = r->high_watermark - r->unstable;
+    const int64_t stable_end = read_end_of(r, true);
 
     if (c->needs_new_end)
         return copy_max(c->end, copy_max(stable_end, r->unstable > 0 ? 0 : c->watermark));
@@ -101,22 +115,23 @@ static enum status copy_check_response(struct backup_call *call)
 
     if (r == NULL)
         return STATUS_PROTOCOL;
-    if (r->error == STATUS_OFFSET_OUT_OF_RANGE && r->log_start > c->position)
+    const enum read_verdict verdict = read_verdict_of(r, c->at.offset);
+
+    if (verdict == READ_DELETED)
         return STATUS_OK;
-    if (r->error == STATUS_OFFSET_OUT_OF_RANGE || r->diverging_epoch != 0) {
+    if (verdict == READ_DIVERGED || r->error == STATUS_OFFSET_OUT_OF_RANGE) {
         snprintf(call->text, sizeof call->text,
                  "the log was truncated during the backup, as after an unclean election");
         return STATUS_OFFSET_OUT_OF_RANGE;
     }
     if (r->error)
         return (enum status)r->error;
-    if (r->batch_bytes != call->payload_len ||
-        r->n_aborted_producers != r->n_aborted_offsets || r->unstable < 0 ||
+    if (r->batch_bytes != call->payload_len || r->unstable < 0 ||
         (r->unstable > 0 && r->unstable > r->high_watermark))
         return STATUS_PROTOCOL;
-    if (r->batch_bytes == 0 && c->position < copy_end_for(c, r))
+    if (r->batch_bytes == 0 && c->at.offset < copy_end_for(c, r))
         return STATUS_OFFSET_NOT_AVAILABLE; /* a new leader's high watermark lags */
-    return copy_check_batches(c, (struct bytes){call->payload, call->payload_len});
+    return copy_check_batches(c, call);
 }
 
 static void copy_fetch(struct records_copy *all, struct partition_copy *c)
@@ -126,9 +141,9 @@ static void copy_fetch(struct records_copy *all, struct partition_copy *c)
     Leat__FetchRequest q = LEAT__FETCH_REQUEST__INIT;
 
     row.partition = c->number;
-    row.offset = c->position;
+    row.offset = c->at.offset;
     row.max_bytes = q.max_bytes = FETCH_BYTES;
-    row.last_epoch = c->last_epoch;
+    row.last_epoch = c->at.epoch;
     t.name = (char *)c->topic->topic.name;
     t.topic_id = (ProtobufCBinaryData){UUID_BYTES, c->topic->id.id};
     t.partitions = &rows;
@@ -159,14 +174,15 @@ static void copy_skip_deleted(struct backup *b, struct partition_copy *c, int64_
     say(b->invocation->output,
         "%s/%d: offsets %" PRId64 " to %" PRId64 " were deleted during the backup; the "
         "partition will be restored %s offset %" PRId64,
-        c->topic->topic.name, c->number, c->position, start - 1,
+        c->topic->topic.name, c->number, c->at.offset, start - 1,
         keeps ? "with a gap before" : "from", start);
     if (keeps)
         p->skipped_end = start;
     else
         p->moved_start = p->copied.start = start;
-    p->copied.end = c->position = start;
-    p->last_epoch = c->last_epoch = 0;
+    c->at = read_position_at(start);
+    p->copied.end = start;
+    p->last_epoch = 0;
     p->guard = (struct tombstone_guard){0};
 }
 
@@ -197,11 +213,6 @@ static void copy_make_plain(uint8_t *data, const struct batch *b)
     batch_stamp_producer(data, b->size, -1, -1, -1);
 }
 
-static int32_t copy_epoch_of(const struct batch *b)
-{
-    return b->leader_epoch > 0 ? b->leader_epoch : 0;
-}
-
 void backup_select_batch(struct backup *b, struct batch_selection *s,
                          const struct batch *batch, bool is_included)
 {
@@ -211,7 +222,7 @@ void backup_select_batch(struct backup *b, struct batch_selection *s,
 
     s->at += batch->size;
     p->copied.end = batch_next_offset(batch);
-    p->last_epoch = copy_epoch_of(batch);
+    p->last_epoch = batch->leader_epoch > 0 ? batch->leader_epoch : 0;
     b->has_transactions |= batch_is_transactional(batch);
     if (damage_is_fill(batch))
         copy_report_loss(b, s, batch);
@@ -240,21 +251,20 @@ struct copy_extent {
 static struct copy_extent copy_advance(struct partition_copy *c,
                                        const struct backup_call *call)
 {
+    struct partition_reader reader = copy_reader(c, call);
     struct copy_extent e = {0};
-    struct batch batch;
+    struct read_batch b;
 
-    for (; e.len < call->payload_len && c->position < c->end; e.len += batch.size) {
-        CHECK(
-            batch_parse((struct bytes){call->payload + e.len, call->payload_len - e.len},
-                        &batch) == STATUS_OK);
+    while (c->at.offset < c->end && !partition_reader_next(&reader, &b)) {
         const bool is_lost =
-            damage_is_fill(&batch) && (batch.attributes & DAMAGE_FILL_MARK);
+            damage_is_fill(&b.header) && (b.header.attributes & DAMAGE_FILL_MARK);
 
-        e.has_gaps |= batch.base_offset > c->position ||
-                      (batch.count <= batch.last_offset_delta && !is_lost);
-        c->position = batch_next_offset(&batch);
-        c->last_epoch = copy_epoch_of(&batch);
+        e.len += b.data.len;
+        e.has_gaps |=
+            b.follows_gap || (b.header.count <= b.header.last_offset_delta && !is_lost);
+        read_position_advance(&c->at, reader.offset, b.header.leader_epoch);
     }
+    partition_reader_release(&reader);
     return e;
 }
 
@@ -264,14 +274,12 @@ static int copy_take_stable(struct backup *b, struct partition_copy *c,
 {
     const Leat__FetchResult *r = copy_result(call);
     struct source_partition *p = &c->topic->partitions[c->number];
-    struct aborted_filter aborted = {.producers = r->aborted_producers,
-                                     .first_offsets = r->aborted_offsets,
-                                     .count = r->n_aborted_offsets};
+    struct partition_reader reader = copy_reader(c, call);
     struct guard_response response = {.source = {call->node, r->clean_end, r->buried_end},
-                                      .offset = c->position,
+                                      .offset = c->at.offset,
                                       .asked_ms = c->asked_ms,
                                       .now_ms = monotonic_ms()};
-    struct batch batch;
+    struct read_batch batch;
 
     c->end = copy_end_for(c, r);
     const struct copy_extent e = copy_advance(c, call);
@@ -291,11 +299,10 @@ static int copy_take_stable(struct backup *b, struct partition_copy *c,
             c->topic->topic.name, c->number);
     }
     while (s->at < e.len) {
-        CHECK(batch_parse((struct bytes){s->data + s->at, e.len - s->at}, &batch) ==
-              STATUS_OK);
-        backup_select_batch(b, s, &batch, !aborted_filter_skips(&aborted, &batch));
+        CHECK(partition_reader_next(&reader, &batch) == STATUS_OK);
+        backup_select_batch(b, s, &batch.header, batch.role != BATCH_SKIPPED);
     }
-    aborted_filter_release(&aborted);
+    partition_reader_release(&reader);
     return EXIT_DONE;
 }
 
@@ -348,18 +355,18 @@ static int copy_on_response(struct records_copy *all, struct backup_call *call)
     if (call->status) {
         progress_end(&b->progress);
         return calls_fail(&b->calls, call, "read %s/%d at offset %" PRId64,
-                          c->topic->topic.name, c->number, c->position);
+                          c->topic->topic.name, c->number, c->at.offset);
     }
     if (all->tail != NULL) {
         copy_take_tail(all->tail, c, call);
     } else if (copy_result(call)->error) {
         copy_skip_deleted(b, c, copy_result(call)->log_start);
-        is_unread = c->position < c->watermark;
+        is_unread = c->at.offset < c->watermark;
     } else {
         code = copy_take_stable(b, c, call, &s);
     }
     goes_on =
-        code == EXIT_DONE && (c->position < c->end || c->needs_new_end || is_unread);
+        code == EXIT_DONE && (c->at.offset < c->end || c->needs_new_end || is_unread);
     /* The next response arrives while this one is written, unless it may be large. */
     if (goes_on && copy_response_bytes_max(c->topic) == FETCH_BYTES)
         copy_fetch(all, c);
@@ -385,8 +392,8 @@ static struct partition_copy copy_begin(const struct records_copy *all,
 
     return (struct partition_copy){.topic = t,
                                    .number = number,
-                                   .position = t->partitions[number].copied.end,
-                                   .last_epoch = t->partitions[number].last_epoch,
+                                   .at.offset = t->partitions[number].copied.end,
+                                   .at.epoch = t->partitions[number].last_epoch,
                                    .end = all->tail != NULL ? watermark : first_end,
                                    .watermark = watermark};
 }
@@ -412,7 +419,7 @@ static void copy_fill_slots(struct records_copy *all)
             all->next_topic++;
             all->next_partition = 0;
         }
-        if (t->is_deleted || c.position >= c.watermark)
+        if (t->is_deleted || c.at.offset >= c.watermark)
             continue;
         all->slots[slot] = c;
         all->reserved_bytes += copy_response_bytes_max(t);

@@ -2,6 +2,7 @@
  *
  * leat log salvage: produces the records of segment files again. */
 #include "proto/base/memory.h"
+#include "proto/reader/partition_reader.h"
 #include "proto/record/iterate.h"
 #include "storage/segment/damage.h"
 #include "tools/leat/backup/calls.h"
@@ -216,7 +217,7 @@ static int salvage_step(struct salvage *s, const struct log_step *step)
         return EXIT_DONE;
     if (damage_is_fill(b))
         salvage_report_damage(s, step, "an empty batch in place of lost records");
-    else if (batch_is_marker(b))
+    else if (batch_role_of(b) == BATCH_SKIPPED)
         s->markers++;
     else if (b->count > 0)
         return salvage_batch(s, step);

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+static const Leat__FetchResult no_aborts = LEAT__FETCH_RESULT__INIT;
+
 enum { BATCH_RECORDS_MAX = 4096 };
 
 static int freed_count;
@@ -98,10 +100,11 @@ START_TEST(records_come_out_as_they_went_in)
     struct chunk *c;
 
     scene_add(&s, 40, 4, CODEC_NONE);
-    ck_assert_int_eq(chunk_new(NULL, (struct bytes){s.bytes.data, 20}, 40, &c),
-                     STATUS_CORRUPT_MESSAGE);
+    ck_assert_int_eq(
+        chunk_new(NULL, &no_aborts, (struct bytes){s.bytes.data, 20}, 40, &c),
+        STATUS_CORRUPT_MESSAGE);
     const struct bytes data = scene_receive(&s);
-    ck_assert_int_eq(chunk_new(s.haul, data, 40, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 40, &c), STATUS_OK);
     ck_assert_int_eq(c->next, 44);
     ck_assert_int_eq(chunk_decode(c, 40, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     ck_assert_uint_eq(leat_batch_len(b), 4);
@@ -134,7 +137,7 @@ START_TEST(records_before_the_offset_are_skipped)
     scene_add(&s, 0, 10, CODEC_NONE);
     scene_add(&s, 10, 10, CODEC_LZ4);
     const struct bytes data = scene_receive(&s);
-    ck_assert_int_eq(chunk_new(s.haul, data, 7, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 7, &c), STATUS_OK);
     ck_assert_int_eq(chunk_decode(c, 7, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     ck_assert_uint_eq(leat_batch_len(b), 13);
     for (size_t i = 0; i < 13; i++)
@@ -155,7 +158,7 @@ START_TEST(compressed_records_live_as_long_as_their_batch)
     scene_add(&s, 0, 500, CODEC_LZ4);
     scene_add(&s, 500, 400, CODEC_LZ4);
     const struct bytes data = scene_receive(&s);
-    ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 0, &c), STATUS_OK);
     ck_assert_int_eq(chunk_decode(c, 0, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     chunk_free(c);
     haul_unref(s.haul);
@@ -181,7 +184,7 @@ START_TEST(a_chunk_is_read_in_portions_of_whole_batches)
     for (int i = 0; i < 50; i++)
         scene_add(&s, i * 60, 60, CODEC_NONE);
     const struct bytes data = scene_receive(&s);
-    ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 0, &c), STATUS_OK);
     while (c->data.len > 0) {
         ck_assert_int_eq(chunk_decode(c, next, BATCH_RECORDS_MAX, "orders", 3, &b),
                          STATUS_OK);
@@ -221,7 +224,7 @@ START_TEST(what_was_well_compressed_comes_in_portions)
         build_release(&build);
     }
     const struct bytes data = scene_receive(&s);
-    ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 0, &c), STATUS_OK);
     while (next < 60) {
         ck_assert_int_eq(chunk_decode(c, next, BATCH_RECORDS_MAX, "orders", 3, &b),
                          STATUS_OK);
@@ -270,7 +273,7 @@ START_TEST(a_large_batch_is_read_in_bounded_portions)
 
         scene_add_large(&s, large[i].count, large[i].bytes, (enum codec)_i);
         const struct bytes data = scene_receive(&s);
-        ck_assert_int_eq(chunk_new(s.haul, data, next, &c), STATUS_OK);
+        ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, next, &c), STATUS_OK);
         while (c->data.len > 0) {
             struct leat_batch *b;
 
@@ -316,7 +319,7 @@ START_TEST(a_batch_without_a_wanted_record_hides_none_behind_it)
     scene_seal(&s);
     scene_add(&s, 10, 3, CODEC_NONE);
     const struct bytes data = scene_receive(&s);
-    ck_assert_int_eq(chunk_new(s.haul, data, 7, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 7, &c), STATUS_OK);
     ck_assert_int_eq(chunk_decode(c, 7, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     ck_assert_ptr_nonnull(b);
     assert_record(leat_batch_at(b, 0), 10);
@@ -354,7 +357,7 @@ START_TEST(a_compressed_batch_must_hold_exactly_its_records)
                         &s.bytes));
     scene_seal(&s);
     const struct bytes data = scene_receive(&s);
-    ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 0, &c), STATUS_OK);
     ck_assert_int_eq(chunk_decode(c, 0, BATCH_RECORDS_MAX, "orders", 3, &b),
                      contents[_i].outcome);
     leat_batch_free(b);
@@ -400,7 +403,7 @@ START_TEST(a_damaged_batch_stops_what_comes_after_it)
     scene_add(&s, 5, 5, CODEC_NONE);
     s.bytes.data[second + BATCH_HEADER + 9] ^= 4;
     const struct bytes data = scene_receive(&s);
-    ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 0, &c), STATUS_OK);
     ck_assert_int_eq(chunk_decode(c, 0, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     ck_assert_uint_eq(leat_batch_len(b), 5);
     leat_batch_free(b);
@@ -419,9 +422,10 @@ START_TEST(batches_out_of_order_are_refused)
     scene_add(&s, 10, 5, CODEC_NONE);
     scene_add(&s, 10, 5, CODEC_NONE);
     const struct bytes data = scene_receive(&s);
-    ck_assert_int_eq(chunk_new(s.haul, data, 10, &c), STATUS_CORRUPT_MESSAGE);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 10, &c), STATUS_CORRUPT_MESSAGE);
     /* Nor is there progress in what lies wholly before the offset. */
-    ck_assert_int_eq(chunk_new(s.haul, data, 400, &c), STATUS_CORRUPT_MESSAGE);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 400, &c),
+                     STATUS_CORRUPT_MESSAGE);
     scene_end(&s);
 }
 END_TEST
@@ -436,7 +440,7 @@ START_TEST(what_is_cut_off_at_the_end_is_left_out)
     scene_add(&s, 5, 5, CODEC_NONE);
     data = scene_receive(&s);
     data.len -= 3;
-    ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 0, &c), STATUS_OK);
     ck_assert_int_eq(c->next, 5);
     chunk_free(c);
     scene_end(&s);
@@ -458,7 +462,7 @@ START_TEST(no_damage_is_dangerous)
         struct chunk *c;
 
         s.buf->data[i] ^= 0x81;
-        if (!chunk_new(s.haul, data, 0, &c)) {
+        if (!chunk_new(s.haul, &no_aborts, data, 0, &c)) {
             while (c->data.len > 0 &&
                    !chunk_decode(c, 0, BATCH_RECORDS_MAX, "orders", 3, &b))
                 leat_batch_free(b);
@@ -495,7 +499,7 @@ START_TEST(a_batch_may_outlive_its_budget)
 
     scene_add(&s, 0, 5, CODEC_NONE);
     const struct bytes data = scene_receive(&s);
-    ck_assert_int_eq(chunk_new(s.haul, data, 0, &c), STATUS_OK);
+    ck_assert_int_eq(chunk_new(s.haul, &no_aborts, data, 0, &c), STATUS_OK);
     ck_assert_int_eq(chunk_decode(c, 0, BATCH_RECORDS_MAX, "orders", 3, &b), STATUS_OK);
     chunk_free(c);
     haul_unref(s.haul);

@@ -24,7 +24,7 @@ START_TEST(what_was_handed_out_is_not_done)
     struct progress p = at(100, 100);
 
     progress_hand_out(&p, 110, 1);
-    ck_assert_int_eq(p.position, 110);
+    ck_assert_int_eq(p.at.offset, 110);
     ck_assert_int_eq(progress_to_commit(&p, true), -1);
     ck_assert_int_eq(progress_to_commit(&p, false), -1);
 }
@@ -137,7 +137,7 @@ END_TEST
 static int64_t rewound(struct progress p, int32_t epoch, int64_t end)
 {
     progress_rewind(&p, epoch, end, 0);
-    return p.position;
+    return p.at.offset;
 }
 
 /* Read from 100 on: epoch 3 to 110, epoch 4 to 120. Another log may have the same up to
@@ -189,7 +189,7 @@ END_TEST
 
 /* ---- a model of unclean elections ---- */
 
-enum { REPLICAS = 3, ELECTIONS = 4 * PROGRESS_EPOCHS_MAX, WRITTEN_MAX = 5 };
+enum { REPLICAS = 3, ELECTIONS = 4 * READ_EPOCHS_MAX, WRITTEN_MAX = 5 };
 enum { LOG_MAX = ELECTIONS * WRITTEN_MAX };
 
 /* A record is known by its offset and its epoch. */
@@ -204,19 +204,20 @@ static bool model_fetch(struct progress *p, const struct model_log *log,
 {
     int64_t end = 0;
 
-    while (end < log->end && log->epochs[end] <= p->epoch)
+    while (end < log->end && log->epochs[end] <= p->at.epoch)
         end++;
     const int32_t found = end > 0 ? log->epochs[end - 1] : 0;
 
-    if (p->position > 0 && p->epoch > 0 && (found != p->epoch || end < p->position)) {
+    if (p->at.offset > 0 && p->at.epoch > 0 &&
+        (found != p->at.epoch || end < p->at.offset)) {
         progress_rewind(p, found, end, 0);
         return true;
     }
-    ck_assert_int_le(p->position, log->end);
-    if (p->position == log->end)
+    ck_assert_int_le(p->at.offset, log->end);
+    if (p->at.offset == log->end)
         return false;
-    seen[p->position][log->epochs[p->position]] = true;
-    progress_hand_out(p, p->position + 1, log->epochs[p->position]);
+    seen[p->at.offset][log->epochs[p->at.offset]] = true;
+    progress_hand_out(p, p->at.offset + 1, log->epochs[p->at.offset]);
     progress_finish(p);
     return true;
 }
