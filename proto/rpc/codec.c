@@ -6,17 +6,35 @@
 #include <string.h>
 
 static const struct rpc_api_row rows[] = {
-#define API(name, number, stem, senders, route, handler, metadata, quota, ...) \
-    {number,                                                                   \
-     #stem,                                                                    \
-     &leat__##stem##_request__descriptor,                                      \
-     &leat__##stem##_response__descriptor,                                     \
-     RPC_FROM_##senders,                                                       \
-     RPC_WAIT_##metadata,                                                      \
-     RPC_QUOTA_##quota},
+#define API(name, number, stem, senders, route, handler, metadata, quota, subject, ...) \
+    {number,                                                                            \
+     #stem,                                                                             \
+     &leat__##stem##_request__descriptor,                                               \
+     &leat__##stem##_response__descriptor,                                              \
+     RPC_FROM_##senders,                                                                \
+     RPC_WAIT_##metadata,                                                               \
+     RPC_QUOTA_##quota,                                                                 \
+     RPC_ON_##subject},
 #include "proto/rpc/api.def"
 #undef API
 };
+
+const char *rpc_subject_name(const ProtobufCMessage *request)
+{
+    const ProtobufCFieldDescriptor *f = request->descriptor->fields;
+
+    CHECK(f->type == PROTOBUF_C_TYPE_STRING && f->label != PROTOBUF_C_LABEL_REPEATED);
+    return *(const char *const *)(const void *)((const char *)request + f->offset);
+}
+
+ProtobufCBinaryData *rpc_topic_id(const ProtobufCMessage *request)
+{
+    const ProtobufCFieldDescriptor *f =
+        protobuf_c_message_descriptor_get_field_by_name(request->descriptor, "topic_id");
+
+    CHECK(f != NULL && f->type == PROTOBUF_C_TYPE_BYTES);
+    return (ProtobufCBinaryData *)(void *)((char *)request + f->offset);
+}
 
 const struct rpc_api_row *rpc_api_at(size_t index)
 {

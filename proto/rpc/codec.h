@@ -23,6 +23,18 @@ enum rpc_api {
 enum rpc_senders { RPC_FROM_CLIENTS, RPC_FROM_BROKERS };
 enum rpc_wait { RPC_WAIT_NEVER, RPC_WAIT_JOINED, RPC_WAIT_APPLIED };
 enum rpc_quota { RPC_QUOTA_NONE, RPC_QUOTA_PRODUCE, RPC_QUOTA_FETCH, RPC_QUOTA_MUTATION };
+enum rpc_subject {
+    RPC_ON_NOTHING,
+    RPC_ON_ROWS,    /* several things, which its handler authorizes one by one */
+    RPC_ON_BROKERS, /* what is between brokers; refused to every client */
+    RPC_ON_CLUSTER,
+    RPC_ON_SETTINGS,    /* of a broker, the cluster or a topic */
+    RPC_ON_NEW_TOPIC,   /* rpc_subject_name */
+    RPC_ON_TOPIC,       /* that, or rpc_topic_id, with which it is forwarded */
+    RPC_ON_GROUP,       /* rpc_subject_name; topics are the handler's to authorize */
+    RPC_ON_MEMBERSHIP,  /* that, and the topics of a subscription */
+    RPC_ON_TRANSACTION, /* a transactional id if it names one, and perhaps a group */
+};
 
 struct rpc_api_row {
     uint16_t api;
@@ -32,12 +44,18 @@ struct rpc_api_row {
     enum rpc_senders senders;
     enum rpc_wait metadata;
     enum rpc_quota quota;
+    enum rpc_subject subject;
 };
 
 /* NULL for numbers that are not in the table. */
 const struct rpc_api_row *rpc_api_row(uint16_t api);
 /* Rows in table order; NULL past the end. */
 const struct rpc_api_row *rpc_api_at(size_t index);
+
+/* The first field of a request, for the subjects that name it. */
+const char *rpc_subject_name(const ProtobufCMessage *request);
+/* The field `topic_id` of a request on RPC_ON_TOPIC. As strchr, it drops the const. */
+ProtobufCBinaryData *rpc_topic_id(const ProtobufCMessage *request);
 
 /* Unpack `in` as a message of `type` into `arena`. INVALID_REQUEST if it is not one, or
  * if it would need more than the arena may hold; NO_MEMORY. */

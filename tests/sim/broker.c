@@ -645,7 +645,7 @@ static void stop_shards(struct sim_broker *b)
         return;
     /* A real broker's timers go on while it stops, which ends HTTP requests between
      * attempts. */
-    now.mono_ms += GATEWAY_RETRY_MS;
+    now.mono_ms += ROUTE_RETRY_MS;
     for (int64_t i = 0; i < b->swarm->shards; i++)
         node_tick(b->shards[i].node, now);
     sim_broker_drain(b, now);

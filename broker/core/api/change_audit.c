@@ -6,6 +6,7 @@
 #include "broker/core/settings/group_config.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/audit.h"
+#include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
 #include "proto/base/map.h"
 #include "proto/rpc/optional_id.h"
@@ -361,10 +362,10 @@ static void change_audit_end_topics(struct request *r, struct audited_topics *to
     map_release(&topics->named);
 }
 
-static void change_audit_offset_delete(struct request *r, const struct image *image,
+static void change_audit_offset_delete(struct request *r,
                                        const Leat__OffsetDeleteRequest *q)
 {
-    struct audited_topics topics = {.image = image};
+    struct audited_topics topics = {.image = r->node->image};
 
     map_init(&topics.named);
     for (size_t i = 0; i < q->n_topics; i++)
@@ -374,12 +375,11 @@ static void change_audit_offset_delete(struct request *r, const struct image *im
     change_audit_end_topics(r, &topics);
 }
 
-static void change_audit_reset(struct request *r, const struct image *image,
-                               const Leat__GroupResetRequest *q)
+static void change_audit_reset(struct request *r, const Leat__GroupResetRequest *q)
 {
     const ProtobufCEnumValue *target = protobuf_c_enum_descriptor_get_value(
         &leat__group_reset_request__target__descriptor, (int)q->target);
-    struct audited_topics topics = {.image = image};
+    struct audited_topics topics = {.image = r->node->image};
 
     change_audit_item(r, "reset the offsets of group %.256s: target %s, value %" PRId64,
                       q->group, target != NULL ? target->name : "unknown", q->value);
@@ -406,38 +406,35 @@ static void change_audit_abort(struct request *r, const Leat__TransactionAbortRe
                           q->producer_id, q->producer_epoch);
 }
 
-void change_audit_begin(struct request *r, const struct image *image)
+static void change_audit_group_delete(struct request *r,
+                                      const Leat__GroupDeleteRequest *q)
+{
+    change_audit_item(r, "delete group %.256s", q->group);
+}
+
+static void change_audit_upgrade(struct request *r, const Leat__UpgradeClusterRequest *q)
+{
+    change_audit_item(r, "raise the feature level");
+}
+
+static void change_audit_none(struct request *r, const void *q)
+{
+}
+
+void change_audit_begin(struct request *r)
 {
     const enum rpc_api api = (enum rpc_api)r->row->api;
-    const void *q = r->header;
 
     if (r->who == NULL || r->is_forwarded || api == RPC_PRODUCE || api == RPC_FETCH ||
         request_is_dry_run(r))
         return;
-    switch ((int)api) {
-    case RPC_CREATE_TOPIC: change_audit_create_topic(r, q); break;
-    case RPC_DELETE_TOPIC: change_audit_delete_topic(r, q); break;
-    case RPC_ALTER_TOPIC: change_audit_alter_topic(r, q); break;
-    case RPC_TRIM: change_audit_trim(r, q); break;
-    case RPC_ALTER_CONFIG: change_audit_config(r, q); break;
-    case RPC_ALTER_CLUSTER_CONFIG: change_audit_cluster_config(r, q); break;
-    case RPC_ALTER_GROUP_CONFIG: change_audit_group_config(r, q); break;
-    case RPC_ALTER_QUORUM: change_audit_quorum(r, q); break;
-    case RPC_ALTER_BROKER: change_audit_broker(r, q); break;
-    case RPC_MOVE_PARTITIONS: change_audit_moves(r, q); break;
-    case RPC_ELECT_LEADERS: change_audit_elections(r, q); break;
-    case RPC_UPGRADE_CLUSTER: change_audit_item(r, "raise the feature level"); break;
-    case RPC_ALTER_USERS: change_audit_users(r, q); break;
-    case RPC_EXPORT_USERS: change_audit_export(r, q); break;
-    case RPC_ALTER_ACLS: change_audit_rules(r, q); break;
-    case RPC_ALTER_QUOTAS: change_audit_quotas(r, q); break;
-    case RPC_OFFSET_DELETE: change_audit_offset_delete(r, image, q); break;
-    case RPC_GROUP_DELETE:
-        change_audit_item(r, "delete group %.256s",
-                          REQUEST_AS(Leat__GroupDeleteRequest, r)->group);
+    switch (api) {
+#define API(name, number, stem, senders, route, handler, metadata, quota, subject, \
+            audit, ...)                                                            \
+    case RPC_##name:                                                               \
+        change_audit_##audit(r, (const void *)r->header);                          \
         break;
-    case RPC_GROUP_RESET: change_audit_reset(r, image, q); break;
-    case RPC_TRANSACTION_ABORT: change_audit_abort(r, q); break;
-    default: break; /* test_audit.c fails for a request that needs a right to change */
+#include "proto/rpc/api.def" /* NOLINT(bugprone-branch-clone) */
+#undef API
     }
 }

@@ -7,9 +7,7 @@
 
 #include "broker/core/shard/request.h"
 
-struct image;
-
 /* For a request that was authorized, on the shard where it arrived. Does nothing for
  * brokers' requests, dry runs, and requests that neither change anything nor read
  * stored keys. */
-void change_audit_begin(struct request *r, const struct image *image);
+void change_audit_begin(struct request *r);

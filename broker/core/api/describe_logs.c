@@ -11,6 +11,7 @@
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/permit.h"
 #include "broker/core/shard/tour.h"
+#include "broker/core/shard/router.h"
 #include "proto/base/map.h"
 #include "storage/store/store.h"
 
@@ -25,7 +26,7 @@ enum { ASK_MS = 2000 };
 struct survey;
 
 struct survey_call {
-    struct peer_call call;
+    struct route route;
     struct survey *survey;
 };
 
@@ -130,13 +131,13 @@ static Leat__LogTopic *find(const struct survey *s, const char *name, size_t hin
     return NULL;
 }
 
-static void on_answer(struct peer_call *c)
+static void on_answer(struct route *route)
 {
-    struct survey *s = container_of(c, struct survey_call, call)->survey;
+    struct survey *s = container_of(route, struct survey_call, route)->survey;
+    const char *message;
     ProtobufCMessage *m;
 
-    if (!c->status &&
-        !rpc_unpack(s->request->row->response, c->answer, &s->request->arena, &m)) {
+    if (!route_result(route, &s->request->arena, &m, &message)) {
         const Leat__DescribeLogsResponse *a = (const void *)m;
 
         for (size_t i = 0; i < a->n_topics; i++) {
@@ -165,13 +166,12 @@ static void ask_others(struct node *n, struct survey *s)
         count++;
         s->calls_away++;
         sc->survey = s;
-        sc->call = (struct peer_call){.to = b->node_id,
-                                      .at = b->at,
-                                      .api = RPC_DESCRIBE_LOGS,
-                                      .header = s->request->header,
-                                      .timeout_ms = ASK_MS,
-                                      .done = on_answer};
-        node_call(n, &sc->call);
+        sc->route = (struct route){.to = b->node_id,
+                                   .api = RPC_DESCRIBE_LOGS,
+                                   .header = s->request->header,
+                                   .timeout_ms = ASK_MS,
+                                   .done = on_answer};
+        route_send(n, &sc->route);
     }
     if (--s->calls_away == 0)
         request_answer(s->request, &s->answer.base);

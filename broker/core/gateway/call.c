@@ -3,7 +3,6 @@
 
 #include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/node/node.h"
-#include "broker/core/node/requester.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -223,14 +222,6 @@ struct gateway_step *gateway_reserve(struct gateway_call *c, size_t bytes,
 
 /* ---- native requests ---- */
 
-bool gateway_may_retry(const struct gateway_call *c, enum status status,
-                       int64_t deadline_ms)
-{
-    return status_is_retriable(status) && !c->node->stopping &&
-           !request_is_abandoned(c->carrier) &&
-           c->node->now.mono_ms + GATEWAY_RETRY_MS < deadline_ms;
-}
-
 static bool gateway_is_misdirected(enum status status)
 {
     return status == STATUS_NOT_READY || status == STATUS_NOT_CONTROLLER ||
@@ -243,75 +234,27 @@ static void gateway_on_attempt_ended(struct request *r)
     struct gateway_step *s = container_of(r, struct gateway_step, request);
 
     if (s->is_retried && !s->call->is_finished && gateway_is_misdirected(r->status) &&
-        gateway_may_retry(s->call, r->status, s->deadline_ms))
-        gateway_set_timer(s, GATEWAY_RETRY_MS);
+        route_may_retry(s->call->carrier, r->status, s->deadline_ms))
+        gateway_set_timer(s, ROUTE_RETRY_MS);
     else
         gateway_wake(s);
 }
 
-static void gateway_fail_unreachable(struct gateway_step *s)
+static void gateway_on_routed(struct route *route)
 {
-    s->request.status = s->to == TO_COORDINATOR ? STATUS_COORDINATOR_NOT_AVAILABLE
-                                                : STATUS_LEADER_NOT_AVAILABLE;
-    s->request.message = NULL;
-}
-
-static enum status gateway_unpack_relayed(struct gateway_step *s, struct bytes packed)
-{
-    struct request *r = &s->request;
-    const ProtobufCBinaryData *header;
-    ProtobufCMessage *response;
-
-    if (rpc_unpack(&leat__relay_response__descriptor, packed, &r->arena, &response))
-        return STATUS_UNKNOWN;
-    header = &((const Leat__RelayResponse *)(const void *)response)->header;
-    return rpc_unpack(r->row->response, (struct bytes){header->data, header->len},
-                      &r->arena, &r->answer)
-               ? STATUS_UNKNOWN
-               : STATUS_OK;
-}
-
-static void gateway_on_relayed(struct peer_call *call)
-{
-    struct gateway_step *s = container_of(call, struct gateway_step, relay);
+    struct gateway_step *s = container_of(route, struct gateway_step, route);
+    const struct slice *payload = &route->call.payload;
     struct request *r = &s->request;
 
-    r->status = call->status ? call->status : gateway_unpack_relayed(s, call->answer);
-    r->message = call->status && call->message[0] != '\0'
-                     ? arena_format(&r->arena, "%s", call->message)
-                     : NULL;
-    if (call->status == STATUS_UNKNOWN_API)
-        r->message = arena_format(&r->arena,
-                                  "broker %d runs an older release, which serves no HTTP "
-                                  "or MQTT clients: upgrade it",
-                                  call->to);
-    else if (call->status < STATUS_UNKNOWN)
-        gateway_fail_unreachable(s);
-    if (!r->status && call->payload.len > 0)
-        s->received = slice_of(call->payload.buf, call->payload.data, call->payload.len);
+    r->status = route_result(route, &r->arena, &r->answer, &r->message);
+    /* The codes that HTTP clients know for these two. */
+    if (r->status == STATUS_NOT_COORDINATOR && route->call.status != r->status)
+        r->status = STATUS_COORDINATOR_NOT_AVAILABLE;
+    else if (r->status && !route->call.status)
+        r->status = STATUS_UNKNOWN;
+    if (!r->status && payload->len > 0)
+        s->received = slice_of(payload->buf, payload->data, payload->len);
     gateway_on_attempt_ended(r);
-}
-
-static void gateway_relay(struct gateway_step *s, const struct image_broker *to)
-{
-    struct node *n = s->call->node;
-    const struct request *r = &s->request;
-    Leat__RelayRequest header = LEAT__RELAY_REQUEST__INIT;
-    Leat__Requester requester;
-
-    header.api = r->row->api;
-    header.header =
-        (ProtobufCBinaryData){s->packed.len, (uint8_t *)(uintptr_t)s->packed.data};
-    requester_attach(r, &requester, &header.base);
-    s->relay = (struct peer_call){.to = to->node_id,
-                                  .at = to->at,
-                                  .api = RPC_RELAY,
-                                  .header = &header.base,
-                                  .request_payload = {r->payload.data, r->payload.len},
-                                  .timeout_ms = s->deadline_ms - n->now.mono_ms,
-                                  .done = gateway_on_relayed};
-    n->o.wire->call(n->o.wire, &s->relay);
-    s->relay.header = NULL;
 }
 
 /* The node gets a copy of the message, as an answer may point only into the arena of its
@@ -347,9 +290,8 @@ static int32_t gateway_coordinator(const struct node *n)
 static void gateway_attempt(struct gateway_step *s)
 {
     const struct request *carrier = s->call->carrier;
-    const struct node *n = s->call->node;
+    struct node *n = s->call->node;
     const int32_t to = s->to != TO_COORDINATOR ? s->to : gateway_coordinator(n);
-    const struct image_broker *broker = image_broker(n->image, to);
     struct request *r = &s->request;
 
     *r = (struct request){.row = r->row,
@@ -363,12 +305,19 @@ static void gateway_attempt(struct gateway_step *s)
                           .arrived = n->now};
     if (to == n->o.node_id) {
         gateway_run_here(s);
-    } else if (broker != NULL) {
-        gateway_relay(s, broker);
-    } else {
-        gateway_fail_unreachable(s);
-        gateway_on_attempt_ended(r);
+        return;
     }
+    s->route = (struct route){
+        .role = s->to == TO_COORDINATOR ? ROUTE_COORDINATOR : ROUTE_LEADER,
+        .to = to,
+        .api = (enum rpc_api)r->row->api,
+        .packed = s->packed,
+        .payload = {r->payload.data, r->payload.len},
+        .client = r,
+        .timeout_ms =
+            s->deadline_ms > n->now.mono_ms ? s->deadline_ms - n->now.mono_ms : 1,
+        .done = gateway_on_routed};
+    route_send(n, &s->route);
 }
 
 static struct gateway_step *gateway_prepare(struct gateway_call *c,
@@ -404,40 +353,21 @@ struct gateway_step *gateway_send(struct gateway_call *c, const struct gateway_m
     return s;
 }
 
-static void gateway_on_broker_answer(struct peer_call *call)
-{
-    struct gateway_step *s = container_of(call, struct gateway_step, relay);
-    struct request *r = &s->request;
-
-    r->status = call->status
-                    ? call->status
-                    : rpc_unpack(r->row->response, call->answer, &r->arena, &r->answer);
-    gateway_wake(s);
-}
-
 struct gateway_step *gateway_ask_broker(struct gateway_call *c,
                                         const struct gateway_message *m,
                                         gateway_then *then)
 {
-    const struct image_broker *to = image_broker(c->node->image, m->to);
     struct gateway_step *s = gateway_step_new(c, then);
 
-    s->request.row = rpc_api_row((uint16_t)m->api);
-    CHECK(s->request.row->senders == RPC_FROM_BROKERS && m->payload.len == 0);
+    CHECK(rpc_api_row((uint16_t)m->api)->senders == RPC_FROM_BROKERS &&
+          m->payload.len == 0);
     arena_init(&s->request.arena, STEP_ARENA_BYTES);
-    if (to == NULL) {
-        s->request.status = STATUS_UNREACHABLE;
-        gateway_wake(s);
-        return s;
-    }
-    s->relay = (struct peer_call){.to = m->to,
-                                  .at = to->at,
-                                  .api = m->api,
-                                  .header = m->header,
-                                  .timeout_ms = m->timeout_ms,
-                                  .done = gateway_on_broker_answer};
-    node_call(c->node, &s->relay);
-    s->relay.header = NULL;
+    s->route = (struct route){.to = m->to,
+                              .api = m->api,
+                              .header = m->header,
+                              .timeout_ms = m->timeout_ms,
+                              .done = gateway_on_routed};
+    route_send(c->node, &s->route);
     return s;
 }
 

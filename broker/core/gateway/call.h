@@ -10,6 +10,7 @@
 #pragma once
 
 #include "broker/core/shard/node_state.h"
+#include "broker/core/shard/router.h"
 
 struct gateway_call;
 struct gateway_step;
@@ -17,10 +18,7 @@ struct shared_fetch;
 /* The step is freed when it returns. */
 typedef void gateway_then(struct gateway_call *c, struct gateway_step *s);
 
-enum {
-    GATEWAY_RETRY_MS = 100,
-    GATEWAY_TIMEOUT_MS = 10000, /* of everything but publishing */
-};
+enum { GATEWAY_TIMEOUT_MS = 10000 }; /* of everything but publishing */
 
 struct gateway_step {
     void *ctx;
@@ -35,7 +33,7 @@ struct gateway_step {
     bool is_retried;
     int64_t deadline_ms;
     struct bytes packed;
-    struct peer_call relay;
+    struct route route;
     struct slice received;
     struct timer timer;
     struct work work;
@@ -105,7 +103,7 @@ struct gateway_step *gateway_send(struct gateway_call *c, const struct gateway_m
                                   gateway_then *then);
 
 /* One attempt at a request between brokers, in this broker's name: the caller has
- * authorized the client. The status is that of a peer_call. */
+ * authorized the client. The status is that of ROUTE_BROKER. */
 struct gateway_step *gateway_ask_broker(struct gateway_call *c,
                                         const struct gateway_message *m,
                                         gateway_then *then);
@@ -126,7 +124,3 @@ struct gateway_step *gateway_reserve(struct gateway_call *c, size_t bytes,
 /* Ends when gateway_wake is called, which must happen exactly once. */
 struct gateway_step *gateway_wait(struct gateway_call *c, gateway_then *then);
 void gateway_wake(struct gateway_step *s);
-
-/* Whether an error of a partition may be gone at another attempt before `deadline_ms`. */
-bool gateway_may_retry(const struct gateway_call *c, enum status status,
-                       int64_t deadline_ms);

@@ -4,15 +4,10 @@
 #include "broker/core/metadata/image.h"
 #include "proto/base/check.h"
 
-/* For what it does not know, this broker is asked: it tells the right error. */
 static int32_t lookup_leader(const struct node *n, const struct lookup_row *row)
 {
-    const struct topic *topic = image_topic(n->image, bytes_of(row->topic));
-
-    return topic != NULL && row->partition < topic->partition_count &&
-                   topic->partitions[row->partition].leader >= 0
-               ? topic->partitions[row->partition].leader
-               : n->o.node_id;
+    return route_leader_of(n, image_topic(n->image, bytes_of(row->topic)),
+                           row->partition);
 }
 
 static void lookup_on_backoff(struct gateway_call *c, struct gateway_step *s)
@@ -43,7 +38,7 @@ static void lookup_on_answer(struct gateway_call *c, struct gateway_step *s)
                 row->previous_epoch = result->previous_epoch;
             }
             at++;
-            row->is_settled = !gateway_may_retry(c, row->status, l->deadline_ms);
+            row->is_settled = !route_may_retry(c->carrier, row->status, l->deadline_ms);
         }
         is_complete &= row->is_settled;
     }
@@ -52,7 +47,7 @@ static void lookup_on_answer(struct gateway_call *c, struct gateway_step *s)
     if (is_complete)
         l->then(l);
     else
-        gateway_delay(c, GATEWAY_RETRY_MS, lookup_on_backoff)->ctx = l;
+        gateway_delay(c, ROUTE_RETRY_MS, lookup_on_backoff)->ctx = l;
 }
 
 static bool lookup_is_due(const struct node *n, const struct lookup_row *row,

@@ -61,7 +61,7 @@ static void publish_note_error(struct publish *p, struct publish_batch *b,
     b->status = status;
     /* Memory for idempotency keys stays short for minutes. */
     b->is_settled = (status == STATUS_THROTTLED && p->identity != NULL) ||
-                    !gateway_may_retry(p->call, status, p->deadline_ms);
+                    !route_may_retry(p->call->carrier, status, p->deadline_ms);
     if (b->is_settled)
         b->message = gateway_format(
             p->call, "%s/%d: %s", p->topic, b->partition,
@@ -81,7 +81,7 @@ static void publish_request_ended(struct publish *p)
     if (--p->requests > 0)
         return;
     if (p->has_failed_attempt)
-        gateway_delay(p->call, GATEWAY_RETRY_MS, publish_on_backoff)->ctx = p;
+        gateway_delay(p->call, ROUTE_RETRY_MS, publish_on_backoff)->ctx = p;
     else
         publish_round(p);
 }
@@ -301,7 +301,7 @@ static void publish_round(struct publish *p)
     if (p->requests > 0)
         return;
     if (p->has_failed_attempt)
-        gateway_delay(p->call, GATEWAY_RETRY_MS, publish_on_backoff)->ctx = p;
+        gateway_delay(p->call, ROUTE_RETRY_MS, publish_on_backoff)->ctx = p;
     else
         publish_end(p);
 }
@@ -317,9 +317,9 @@ static void publish_on_metadata_delay(struct gateway_call *c, struct gateway_ste
 
 static void publish_await_metadata(struct publish *p, enum status status)
 {
-    if (gateway_may_retry(p->call, status,
-                          p->call->carrier->arrived.mono_ms + GATEWAY_TIMEOUT_MS))
-        gateway_delay(p->call, GATEWAY_RETRY_MS, publish_on_metadata_delay)->ctx = p;
+    if (route_may_retry(p->call->carrier, status,
+                        p->call->carrier->arrived.mono_ms + GATEWAY_TIMEOUT_MS))
+        gateway_delay(p->call, ROUTE_RETRY_MS, publish_on_metadata_delay)->ctx = p;
     else
         publish_fail(p, status, NULL);
 }

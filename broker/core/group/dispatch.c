@@ -11,17 +11,6 @@
 
 #include <string.h>
 
-/* Of a request that is about one group: its first field. */
-static const char *dispatch_group_name(const struct request *r)
-{
-    const ProtobufCFieldDescriptor *field = &r->header->descriptor->fields[0];
-    const char *name;
-
-    CHECK(field->type == PROTOBUF_C_TYPE_STRING && strcmp(field->name, "group") == 0);
-    memcpy((void *)&name, (const char *)r->header + field->offset, sizeof name);
-    return name;
-}
-
 static int32_t dispatch_list_partition(const Leat__GroupListRequest *q, int32_t count)
 {
     if (q->n_partitions == 0)
@@ -68,7 +57,8 @@ static int32_t dispatch_partition(const struct request *r, int32_t count)
     case RPC_GROUP_EXPORT:
     case RPC_GROUP_USAGE: return 0;
     default:
-        return count > 1 ? internal_partition_after_split(dispatch_group_name(r)) : 0;
+        return count > 1 ? internal_partition_after_split(rpc_subject_name(r->header))
+                         : 0;
     }
 }
 
@@ -130,7 +120,7 @@ void coordinator_request(struct coordinator *c, struct request *r, struct instan
     }
     if (api == RPC_GROUP_JOIN || api == RPC_CLASSIC_JOIN || api == RPC_OFFSET_COMMIT ||
         api == RPC_GROUP_RESET)
-        usage_refresh_for(c, dispatch_group_name(r));
+        usage_refresh_for(c, rpc_subject_name(r->header));
     switch ((int)api) {
     case RPC_GROUP_JOIN: request_join(c, r); return;
     case RPC_GROUP_HEARTBEAT: request_heartbeat(c, r); return;

@@ -8,7 +8,6 @@
 #include "broker/core/node/inner.h"
 #include "broker/core/node/relay.h"
 #include "broker/core/node/transactions.h"
-#include "broker/core/node/requester.h"
 #include "broker/core/shard/metrics.h"
 
 #include "broker/core/cluster/controller.h"
@@ -31,12 +30,12 @@ static void handle_quorum(struct node *n, struct request *r)
 
 enum where { HERE, FIRST, CONTROLLER, ANYWHERE }; /* see api.def */
 
-struct route {
+struct dispatch_row {
     void (*run)(struct node *n, struct request *r);
     enum where where;
 };
 
-static const struct route routes[METRIC_API_MAX] = {
+static const struct dispatch_row routes[METRIC_API_MAX] = {
 #define API(name, number, stem, senders, route, handler, ...) \
     [RPC_##name] = {handler, route},
 #include "proto/rpc/api.def"
@@ -69,7 +68,7 @@ static void dispatch_confirm_and_run(struct node *n, struct request *r)
 
 static void run_on_controller(struct node *n, struct request *r)
 {
-    const struct route *route = &routes[r->row->api];
+    const struct dispatch_row *route = &routes[r->row->api];
     struct endpoint at;
 
     /* An older controller would not authorize it. */
@@ -83,11 +82,11 @@ static void run_on_controller(struct node *n, struct request *r)
         request_forward(n, r);
 }
 
-static void send_on(struct node *n, struct request *r, const struct route *route)
+static void send_on(struct node *n, struct request *r, const struct dispatch_row *route)
 {
-    change_audit_begin(r, n->image);
+    change_audit_begin(r);
     if (route->where != HERE)
-        requester_adopt(r);
+        route_adopt_client(r);
     if (route->where == HERE)
         route->run(n, r);
     else
@@ -97,7 +96,7 @@ static void send_on(struct node *n, struct request *r, const struct route *route
 
 void node_request(struct node *n, struct request *r, struct instant now)
 {
-    const struct route *route = &routes[r->row->api];
+    const struct dispatch_row *route = &routes[r->row->api];
     const struct request *outer = request_at_work;
     const char *why;
     enum status refusal;

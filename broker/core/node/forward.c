@@ -4,18 +4,17 @@
  * request to the active controller. What was changed is answered once our own metadata is
  * as far, so that the client finds here what it has made. */
 #include "broker/core/node/inner.h"
-#include "broker/core/node/requester.h"
 #include "broker/core/quorum/quorum.h"
+#include "broker/core/shard/router.h"
 #include "proto/base/check.h"
 
 #include <string.h>
 
-enum { FORWARD_MS = 30000, CATCH_UP_MS = 2000 };
+enum { CATCH_UP_MS = 2000 };
 
 struct forward {
-    struct peer_call call;
+    struct route route;
     struct request *request;
-    Leat__Requester requester;
     ProtobufCMessage *answer;
     bool pinned;  /* to the topic that has the name here */
     int64_t upto; /* our metadata must be as far */
@@ -72,77 +71,42 @@ static int64_t forward_awaited_offset(const struct rpc_api_row *row,
     return offset;
 }
 
-/* Where a request that takes something away from a topic says which one it means. */
-static ProtobufCBinaryData *identity(void *q, enum rpc_api api, const char **name)
-{
-    switch ((int)api) {
-    case RPC_DELETE_TOPIC:
-        *name = ((Leat__DeleteTopicRequest *)q)->name;
-        return &((Leat__DeleteTopicRequest *)q)->topic_id;
-    case RPC_ALTER_TOPIC:
-        *name = ((Leat__AlterTopicRequest *)q)->name;
-        return &((Leat__AlterTopicRequest *)q)->topic_id;
-    case RPC_TRIM:
-        *name = ((Leat__TrimRequest *)q)->topic;
-        return &((Leat__TrimRequest *)q)->topic_id;
-    default: return NULL;
-    }
-}
-
 /* The request may be held up on its way, for longer than the client waits; then the topic
  * may be gone, and another one have its name. So it goes with the topic's id. */
-static bool pin(struct node *n, struct forward *f)
+static bool forward_pin_topic(struct node *n, struct forward *f)
 {
     const struct rpc_api_row *row = f->request->row;
-    void *header = request_alloc(f->request, row->request->sizeof_message);
-    const struct topic *topic = NULL;
-    ProtobufCBinaryData *id;
-    const char *name;
+    const struct topic *topic;
+    ProtobufCMessage *header;
 
+    if (row->subject != RPC_ON_TOPIC || rpc_topic_id(f->route.header)->len > 0)
+        return true;
+    topic = image_topic(n->image, bytes_of(rpc_subject_name(f->route.header)));
+    if (topic == NULL)
+        return true;
+    header = request_alloc(f->request, row->request->sizeof_message);
     if (header == NULL)
         return false;
-    memcpy(header, f->request->header, row->request->sizeof_message);
-    f->call.header = header;
-    requester_attach(f->request, &f->requester, header);
-    id = identity(header, (enum rpc_api)row->api, &name);
-    if (id != NULL && id->len == 0)
-        topic = image_topic(n->image, bytes_of(name));
-    f->pinned = topic != NULL;
-    return !f->pinned || answer_id(f->request, &topic->id, id);
+    f->route.header = memcpy(header, f->route.header, row->request->sizeof_message);
+    f->pinned = true;
+    return answer_id(f->request, &topic->id, rpc_topic_id(header));
 }
 
-static void refuse(struct forward *f)
+static void on_forwarded(struct route *route)
 {
-    const struct peer_call *c = &f->call;
-
-    if (c->status == STATUS_UNREACHABLE || c->status == STATUS_REFUSED ||
-        c->status == STATUS_CLOSED)
-        request_refuse(f->request, STATUS_NOT_CONTROLLER,
-                       "the controller (broker %d) cannot be reached; try again", c->to);
-    else if (c->status == STATUS_TIMED_OUT)
-        request_refuse(f->request, STATUS_REQUEST_TIMED_OUT,
-                       "the controller (broker %d) did not answer in time; whether the "
-                       "change was made is not known",
-                       c->to);
-    else if (c->status == STATUS_UNKNOWN_TOPIC_OR_PARTITION && f->pinned)
-        request_refuse(f->request, STATUS_NOT_CONTROLLER,
-                       "the topic was deleted, or deleted and created again; try again");
-    else
-        request_refuse(f->request, c->status, "%s", c->message);
-}
-
-static void on_forwarded(struct peer_call *c)
-{
-    struct forward *f = container_of(c, struct forward, call);
+    struct forward *f = container_of(route, struct forward, route);
     struct request *r = f->request;
     struct node *n = r->node;
+    const char *message;
+    const enum status st = route_result(route, &r->arena, &f->answer, &message);
 
-    if (c->status) {
-        refuse(f);
+    if (st == STATUS_UNKNOWN_TOPIC_OR_PARTITION && f->pinned) {
+        request_refuse(r, STATUS_NOT_CONTROLLER,
+                       "the topic was deleted, or deleted and created again; try again");
         return;
     }
-    if (rpc_unpack(r->row->response, c->answer, &r->arena, &f->answer)) {
-        request_refuse_memory(r);
+    if (st) {
+        request_refuse(r, st, message != NULL ? "%s" : NULL, message);
         return;
     }
     f->upto = forward_awaited_offset(r->row, f->answer);
@@ -159,6 +123,7 @@ void request_forward(struct node *n, struct request *r)
 {
     struct forward *f = request_alloc(r, sizeof *f);
     struct barrier *barrier = request_alloc(r, barrier_bytes(n));
+    struct endpoint at;
 
     if (f == NULL || barrier == NULL) {
         request_refuse_memory(r);
@@ -168,19 +133,21 @@ void request_forward(struct node *n, struct request *r)
     f->barrier = barrier;
     barrier->owner = f;
     barrier->done = on_barrier;
-    f->call.to = r->peer >= 0 ? -1 : quorum_leader(n->quorum, &f->call.at);
-    if (f->call.to < 0 || f->call.to == n->o.node_id ||
+    f->route = (struct route){.role = ROUTE_CONTROLLER,
+                              .to = r->peer >= 0 ? -1 : quorum_leader(n->quorum, &at),
+                              .at = &at,
+                              .api = (enum rpc_api)r->row->api,
+                              .header = r->header,
+                              .client = r,
+                              .done = on_forwarded};
+    if (f->route.to < 0 || f->route.to == n->o.node_id ||
         (n->view.knows && node_is_isolated(n))) {
         request_refuse(r, STATUS_NOT_CONTROLLER,
                        "the cluster has no controller at the moment; try again");
         return;
     }
-    if (!pin(n, f)) {
+    if (forward_pin_topic(n, f))
+        route_send(n, &f->route);
+    else
         request_refuse_memory(r);
-        return;
-    }
-    f->call.api = (enum rpc_api)r->row->api;
-    f->call.timeout_ms = FORWARD_MS;
-    f->call.done = on_forwarded;
-    n->o.wire->call(n->o.wire, &f->call);
 }

@@ -3,23 +3,19 @@
 
 #include "broker/core/group/coordinator.h"
 #include "broker/core/node/inner.h"
-#include "broker/core/node/relay.h"
-#include "broker/core/node/requester.h"
 #include "broker/core/shard/permit.h"
+#include "broker/core/shard/router.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "broker/core/settings/levels.h"
 
 #include <stdlib.h>
 
-enum {
-    FORWARD_MS = 30000,
-    UNPACKED_FACTOR = 64, /* memory of an answer, to its packed size */
-};
+enum { UNPACKED_FACTOR = 64 }; /* memory of an answer, to its packed size */
 
 /* Lives until its call has ended, which may be later than its request. */
 struct group_forward {
-    struct peer_call call;
+    struct route route;
     struct request *request; /* NULL: it has been answered */
     int32_t partition;
     LIST_ENTRY(group_forward) link; /* while it has a request */
@@ -27,84 +23,49 @@ struct group_forward {
 
 /* ---- to another broker ---- */
 
-static enum status group_forward_unpack(struct request *r, struct bytes packed,
-                                        ProtobufCMessage **answer)
+static void group_forward_on_answer(struct route *route)
 {
-    const ProtobufCBinaryData *header;
-    ProtobufCMessage *relayed;
-
-    if (r->arena.limit > 0) /* the coordinator has applied the limits */
-        r->arena.limit += UNPACKED_FACTOR * (packed.len + sizeof(Leat__RelayResponse));
-    if (rpc_unpack(&leat__relay_response__descriptor, packed, &r->arena, &relayed))
-        return STATUS_THROTTLED;
-    header = &((const Leat__RelayResponse *)(const void *)relayed)->header;
-    return rpc_unpack(r->row->response, (struct bytes){header->data, header->len},
-                      &r->arena, answer);
-}
-
-static void group_forward_on_answer(struct peer_call *call)
-{
-    struct group_forward *f = container_of(call, struct group_forward, call);
+    struct group_forward *f = container_of(route, struct group_forward, route);
     struct request *r = f->request;
-    ProtobufCMessage *answer;
 
-    if (r == NULL) {
-        free(f);
-        return;
+    if (r != NULL) {
+        LIST_REMOVE(f, link);
+        if (r->arena.limit > 0) /* the coordinator has applied the limits */
+            r->arena.limit +=
+                UNPACKED_FACTOR * (route->call.answer.len + sizeof(Leat__RelayResponse));
+        if ((r->status = route_result(route, &r->arena, &r->answer, &r->message)))
+            request_finish(r);
+        else
+            request_answer(r, r->answer);
     }
-    LIST_REMOVE(f, link);
-    if (call->status < STATUS_UNKNOWN)
-        request_refuse(r, STATUS_NOT_COORDINATOR,
-                       "the group's coordinator (broker %d) did not answer; try again",
-                       call->to);
-    else if (call->status)
-        request_refuse(r, call->status, call->message[0] != '\0' ? "%s" : NULL,
-                       call->message);
-    else if (group_forward_unpack(r, call->answer, &answer))
-        request_refuse_memory(r);
-    else
-        request_answer(r, answer);
     free(f);
 }
 
 static void group_forward_start(struct node *n, struct request *r, int32_t partition,
-                                const struct image_broker *to)
+                                int32_t to)
 {
-    struct group_forward *f = must_zalloc(sizeof *f);
-    Leat__RelayRequest relay = LEAT__RELAY_REQUEST__INIT;
-    struct writer packed = writer_growing();
-    Leat__Requester requester;
+    struct group_forward *f;
 
-    MARK("a group's request is forwarded");
-    rpc_pack(r->header, &packed);
-    CHECK(!writer_status(&packed)); /* as must_alloc */
-    relay.api = r->row->api;
-    relay.header = (ProtobufCBinaryData){packed.len, packed.data};
-    relay.is_direct = true;
-    requester_attach(r, &requester, &relay.base);
-    f->request = r;
-    f->partition = partition;
-    f->call = (struct peer_call){.to = to->node_id,
-                                 .at = to->at,
-                                 .api = RPC_RELAY,
-                                 .header = &relay.base,
-                                 .timeout_ms = FORWARD_MS,
-                                 .done = group_forward_on_answer};
-    LIST_INSERT_HEAD(&inner(n)->group_forwards, f, link);
-    n->o.wire->call(n->o.wire, &f->call);
-    writer_release(&packed);
-}
-
-static void group_forward_if_small(struct node *n, struct request *r, int32_t partition,
-                                   const struct image_broker *to)
-{
-    if (rpc_packed_size(r->header) <= RELAY_HEADER_MAX)
-        group_forward_start(n, r, partition, to);
-    else
+    if (rpc_packed_size(r->header) > RELAY_HEADER_MAX) {
         request_refuse(r, STATUS_FRAME_TOO_LARGE,
                        "the request is too large to be forwarded to the group's "
                        "coordinator (broker %d)",
-                       to->node_id);
+                       to);
+        return;
+    }
+    MARK("a group's request is forwarded");
+    f = must_zalloc(sizeof *f);
+    f->request = r;
+    f->partition = partition;
+    f->route = (struct route){.role = ROUTE_COORDINATOR,
+                              .to = to,
+                              .api = (enum rpc_api)r->row->api,
+                              .header = r->header,
+                              .client = r,
+                              .is_direct = true,
+                              .done = group_forward_on_answer};
+    LIST_INSERT_HEAD(&inner(n)->group_forwards, f, link);
+    route_send(n, &f->route);
 }
 
 void group_forwards_abandon(struct node *n, int32_t partition)
@@ -117,7 +78,7 @@ void group_forwards_abandon(struct node *n, int32_t partition)
         struct request *r = f->request;
 
         next = LIST_NEXT(f, link);
-        if (f->partition != partition || (leader && leader->node_id == f->call.to))
+        if (f->partition != partition || (leader && leader->node_id == f->route.to))
             continue;
         LIST_REMOVE(f, link);
         f->request = NULL;
@@ -175,7 +136,7 @@ void handle_group(struct node *n, struct request *r)
     else if (partition == COORDINATOR_NONE || (may_forward && node_is_isolated(n)))
         request_refuse(r, STATUS_NOT_COORDINATOR, NULL);
     else if (may_forward && leader != NULL && leader->node_id != n->o.node_id)
-        group_forward_if_small(n, r, partition, leader);
+        group_forward_start(n, r, partition, leader->node_id);
     else
         request_travel_to(n, node_shard_of(&groups_topic_id, partition, n->o.shards), r,
                           group_route_on_shard);

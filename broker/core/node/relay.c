@@ -2,7 +2,6 @@
 #include "broker/core/node/relay.h"
 
 #include "broker/core/node/node.h"
-#include "broker/core/node/requester.h"
 #include "broker/core/shard/node_state.h"
 
 enum { RELAY_ARENA_BYTES = 64 * 1024 * 1024 };
@@ -56,7 +55,7 @@ void handle_relay(struct node *n, struct request *r)
         request_refuse_memory(r);
         return;
     }
-    requester_adopt(r);
+    route_adopt_client(r);
     arena_init(&enclosed->arena, RELAY_ARENA_BYTES);
     if (row == NULL || (r->who == NULL && !q->is_direct) ||
         rpc_unpack(row->request, (struct bytes){q->header.data, q->header.len},

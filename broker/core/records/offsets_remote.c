@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/records_inner.h"
+#include "broker/core/shard/router.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -11,22 +12,23 @@
 enum { ASK_MS = 5000, ANSWER_BYTES = 64 * 1024 };
 
 struct remote {
-    struct peer_call call;
+    struct route route;
     struct node *node;
     struct offset_query *query;
     struct offset_question *question;
     void (*end)(struct node *n, struct offset_query *q);
 };
 
-static enum status read_answer(const struct peer_call *c, struct arena *arena,
+static enum status read_answer(const struct route *route, struct arena *arena,
                                struct offset_question *q)
 {
     const Leat__ListOffsetsResponse *a;
     const Leat__ListOffsetsResult *result;
     ProtobufCMessage *m;
+    const char *message;
 
-    if (rpc_unpack(&leat__list_offsets_response__descriptor, c->answer, arena, &m))
-        return STATUS_UNKNOWN;
+    if (route_result(route, arena, &m, &message))
+        return route->call.status ? STATUS_LEADER_NOT_AVAILABLE : STATUS_UNKNOWN;
     a = (const Leat__ListOffsetsResponse *)(const void *)m;
     if (a->n_topics != 1 || a->topics[0]->n_partitions != 1)
         return STATUS_UNKNOWN;
@@ -40,14 +42,14 @@ static enum status read_answer(const struct peer_call *c, struct arena *arena,
     return (enum status)result->error;
 }
 
-static void on_answer(struct peer_call *c)
+static void on_answer(struct route *route)
 {
-    struct remote *r = container_of(c, struct remote, call);
+    struct remote *r = container_of(route, struct remote, route);
     struct offset_question *q = r->question;
     struct arena arena;
 
     arena_init(&arena, ANSWER_BYTES);
-    q->status = c->status ? STATUS_LEADER_NOT_AVAILABLE : read_answer(c, &arena, q);
+    q->status = read_answer(route, &arena, q);
     arena_release(&arena);
     r->end(r->node, r->query);
     free(r);
@@ -63,11 +65,10 @@ void offset_ask_leader(struct node *n, struct offset_query *q,
     Leat__ListOffsetsPartition partition = LEAT__LIST_OFFSETS_PARTITION__INIT;
     Leat__ListOffsetsPartition *partitions[] = {&partition};
     const struct topic *t = image_topic_by_id(n->image, question->topic_id);
-    const struct image_broker *leader =
-        t ? image_broker(n->image, t->partitions[question->partition].leader) : NULL;
+    const int32_t leader = route_leader_of(n, t, question->partition);
     struct remote *r;
 
-    if (leader == NULL || leader->node_id == n->o.node_id) {
+    if (t == NULL || leader == n->o.node_id) {
         question->status = STATUS_LEADER_NOT_AVAILABLE;
         end(n, q);
         return;
@@ -87,11 +88,11 @@ void offset_ask_leader(struct node *n, struct offset_query *q,
     r->query = q;
     r->question = question;
     r->end = end;
-    r->call = (struct peer_call){.to = leader->node_id,
-                                 .at = leader->at,
-                                 .api = RPC_LIST_OFFSETS,
-                                 .header = &header.base,
-                                 .timeout_ms = ASK_MS,
-                                 .done = on_answer};
-    node_call(n, &r->call);
+    r->route = (struct route){.role = ROUTE_LEADER,
+                              .to = leader,
+                              .api = RPC_LIST_OFFSETS,
+                              .header = &header.base,
+                              .timeout_ms = ASK_MS,
+                              .done = on_answer};
+    route_send(n, &r->route);
 }

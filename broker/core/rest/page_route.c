@@ -161,7 +161,7 @@ static void page_fetched(struct reading *r, enum status status)
         else
             page_respond(r);
     } else if (page->error) {
-        if (gateway_may_retry(&r->call->gateway, page->error, page->deadline_ms))
+        if (route_may_retry(r->call->gateway.carrier, page->error, page->deadline_ms))
             reading_resume_later(r);
         else
             rest_fail_status(r->call, page->error,

@@ -117,7 +117,7 @@ static void reading_on_delay(struct gateway_call *g, struct gateway_step *s)
 void reading_resume_later(struct reading *r)
 {
     if (!r->is_delayed)
-        gateway_delay(&r->call->gateway, GATEWAY_RETRY_MS, reading_on_delay)->ctx = r;
+        gateway_delay(&r->call->gateway, ROUTE_RETRY_MS, reading_on_delay)->ctx = r;
     r->is_delayed = true;
 }
 
@@ -592,18 +592,16 @@ static int32_t reading_leader_epoch(const struct reading *r,
     if (known == NULL || p->at.epoch == 0)
         return 0;
     return p->at.epoch > known->leader_epoch &&
-                   p->epoch_retries < EPOCH_WAIT_MS / GATEWAY_RETRY_MS
+                   p->epoch_retries < EPOCH_WAIT_MS / ROUTE_RETRY_MS
                ? p->at.epoch
                : known->leader_epoch;
 }
 
-/* Without a leader this broker is asked, and tells the error. */
 static int32_t reading_leader(const struct reading *r, const struct reading_partition *p)
 {
-    const struct image_partition *known = reading_metadata(r, p);
+    const struct node *n = r->call->gateway.node;
 
-    return known != NULL && known->leader >= 0 ? known->leader
-                                               : r->call->gateway.node->o.node_id;
+    return route_leader_of(n, image_topic_by_id(n->image, r->topic_id), p->partition);
 }
 
 static bool reading_is_due(const struct reading *r, const struct reading_partition *p,

@@ -90,7 +90,7 @@ void reading_start(struct reading *r);
 /* Fetches the idle partitions; with `only_with_more`, those known to have more. Does
  * nothing if the reading is blocked, and may block it. */
 void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more);
-/* The same after GATEWAY_RETRY_MS, through mode->resume. */
+/* The same after ROUTE_RETRY_MS, through mode->resume. */
 void reading_resume_later(struct reading *r);
 
 /* As an element or a document. */

@@ -35,7 +35,8 @@ static const struct need of_kafka[][NEEDS_MAX] = {
 };
 
 static const struct need of_leat[][NEEDS_MAX] = {
-#define API(name, number, stem, senders, route, handler, metadata, quota, need, ...) \
+#define API(name, number, stem, senders, route, handler, metadata, quota, subject, \
+            audit, need, ...)                                                      \
     [RPC_##name] = {need, __VA_ARGS__},
 #include "proto/rpc/api.def"
 #undef API

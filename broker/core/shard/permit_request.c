@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What each request names. A new one does not compile before it stands here. */
+ * Authorizes what a request touches, by the column `subject` of api.def. */
 #include "broker/core/shard/permit.h"
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/node_state.h"
+#include "proto/base/check.h"
 
 static enum status cluster(struct request *r)
 {
@@ -62,48 +63,43 @@ static enum status alteration(struct request *r, const Leat__AlterTopicRequest *
     return st;
 }
 
-static enum status membership(struct request *r, const Leat__GroupJoinRequest *q)
-{
-    enum status st = group(r, q->group);
-
-    for (size_t i = 0; i < q->n_topics && !st; i++)
-        st = permit(r, ACL_TOPIC, bytes_of(q->topics[i]));
-    return st;
-}
-
-static enum status permit_heartbeat(struct request *r,
-                                    const Leat__GroupHeartbeatRequest *q)
-{
-    enum status st = group(r, q->group);
-
-    for (size_t i = 0; q->update != NULL && i < q->update->n_topics && !st; i++)
-        st = permit(r, ACL_TOPIC, bytes_of(q->update->topics[i]));
-    return st;
-}
-
-static enum status settings(struct request *r, const Leat__DescribeConfigRequest *q)
-{
-    return q->resource == LEAT__DESCRIBE_CONFIG_REQUEST__RESOURCE__TOPIC
-               ? permit(r, ACL_TOPIC, bytes_of(q->name))
-               : cluster(r);
-}
-
 #define NAMED(Type, field) (REQUEST_AS(Leat__##Type##Request, r)->field)
+
+static enum status permit_membership(struct request *r)
+{
+    enum status st = group(r, rpc_subject_name(r->header));
+    char *const *topics = NULL;
+    size_t count = 0;
+
+    if (r->row->api == RPC_GROUP_JOIN) {
+        topics = NAMED(GroupJoin, topics);
+        count = NAMED(GroupJoin, n_topics);
+    } else if (NAMED(GroupHeartbeat, update) != NULL) {
+        topics = NAMED(GroupHeartbeat, update)->topics;
+        count = NAMED(GroupHeartbeat, update)->n_topics;
+    }
+    for (size_t i = 0; i < count && !st; i++)
+        st = permit(r, ACL_TOPIC, bytes_of(topics[i]));
+    return st;
+}
+
 #define SETTINGS_CHANGE(Type, origin)                                                   \
     ((struct settings_change){NAMED(Type, set), NAMED(Type, n_set), NAMED(Type, unset), \
                               NAMED(Type, n_unset), origin})
 
-static enum status of_topic(struct request *r)
+static enum status permit_on_settings(struct request *r, const char **why)
 {
-    const ProtobufCBinaryData none = {0};
-
-    switch ((int)r->row->api) {
-    case RPC_CREATE_TOPIC: return topic_of(r, 0, NAMED(CreateTopic, name), none);
-    case RPC_DELETE_TOPIC:
-        return topic_of(r, 0, NAMED(DeleteTopic, name), NAMED(DeleteTopic, topic_id));
-    case RPC_TRIM: return topic_of(r, 0, NAMED(Trim, topic), NAMED(Trim, topic_id));
-    default: return alteration(r, REQUEST_AS(Leat__AlterTopicRequest, r));
-    }
+    if (r->row->api == RPC_ALTER_CONFIG)
+        return permit_settings(r, &SETTINGS_CHANGE(AlterConfig, CONFIG_FROM_DYNAMIC),
+                               why);
+    if (r->row->api == RPC_ALTER_CLUSTER_CONFIG)
+        return permit_settings(
+            r, &SETTINGS_CHANGE(AlterClusterConfig, CONFIG_FROM_CLUSTER), why);
+    CHECK(r->row->api == RPC_DESCRIBE_CONFIG);
+    return NAMED(DescribeConfig, resource) ==
+                   LEAT__DESCRIBE_CONFIG_REQUEST__RESOURCE__TOPIC
+               ? permit(r, ACL_TOPIC, bytes_of(NAMED(DescribeConfig, name)))
+               : cluster(r);
 }
 
 /* Either may be NULL. */
@@ -144,93 +140,22 @@ enum status permit_request(struct request *r, const char **why)
     *why = NULL;
     if (r->who == NULL)
         return STATUS_OK;
-    switch ((enum rpc_api)r->row->api) {
-    case RPC_HELLO:
-    case RPC_LOGIN:
-    case RPC_PEER_PROOF:
-    case RPC_TRANSACTION_BARRIER:
-    /* Judged by their handlers, row by row: */
-    case RPC_METADATA:
-    case RPC_TRANSACTION_LIST:
-    case RPC_TRANSACTION_DESCRIBE:
-    case RPC_FETCH:
-    case RPC_LIST_OFFSETS:
-    case RPC_DESCRIBE_LOGS:
-    case RPC_DESCRIBE_PRODUCERS:
-    case RPC_GROUP_LIST:
-    case RPC_GROUP_DESCRIBE: return STATUS_OK;
-
-    case RPC_CREATE_TOPIC:
-    case RPC_DELETE_TOPIC:
-    case RPC_ALTER_TOPIC:
-    case RPC_TRIM: return of_topic(r);
-    case RPC_DESCRIBE_CONFIG:
-        return settings(r, REQUEST_AS(Leat__DescribeConfigRequest, r));
-
-    /* Their topics, where they have some, are judged by the handlers. */
-    case RPC_GROUP_JOIN: return membership(r, REQUEST_AS(Leat__GroupJoinRequest, r));
-    case RPC_GROUP_HEARTBEAT:
-        return permit_heartbeat(r, REQUEST_AS(Leat__GroupHeartbeatRequest, r));
-    case RPC_ALTER_GROUP_CONFIG: return group(r, NAMED(AlterGroupConfig, group));
-    case RPC_GROUP_LEAVE: return group(r, NAMED(GroupLeave, group));
-    case RPC_PRODUCE:
-    case RPC_OFFSET_COMMIT:
-    case RPC_TRANSACTION_INIT:
-    case RPC_TRANSACTION_ADD:
-    case RPC_TRANSACTION_END: return permit_transactional(r);
-    case RPC_OFFSET_FETCH: return group(r, NAMED(OffsetFetch, group));
-    case RPC_OFFSET_DELETE: return group(r, NAMED(OffsetDelete, group));
-    case RPC_GROUP_DELETE: return group(r, NAMED(GroupDelete, group));
-    case RPC_GROUP_RESET: return group(r, NAMED(GroupReset, group));
-    case RPC_FIND_COORDINATOR: return group(r, NAMED(FindCoordinator, group));
-    case RPC_CLASSIC_JOIN: return group(r, NAMED(ClassicJoin, group));
-    case RPC_CLASSIC_SYNC: return group(r, NAMED(ClassicSync, group));
-    case RPC_CLASSIC_HEARTBEAT: return group(r, NAMED(ClassicHeartbeat, group));
-    case RPC_CLASSIC_LEAVE: return group(r, NAMED(ClassicLeave, group));
-
-    case RPC_ALTER_CONFIG:
-        return permit_settings(r, &SETTINGS_CHANGE(AlterConfig, CONFIG_FROM_DYNAMIC),
-                               why);
-    case RPC_ALTER_CLUSTER_CONFIG:
-        return permit_settings(
-            r, &SETTINGS_CHANGE(AlterClusterConfig, CONFIG_FROM_CLUSTER), why);
-    case RPC_INIT_PRODUCER:
-    case RPC_TRANSACTION_ABORT:
-    case RPC_DESCRIBE_CLUSTER:
-    case RPC_DESCRIBE_QUORUM:
-    case RPC_ALTER_QUORUM:
-    case RPC_ALTER_BROKER:
-    case RPC_MOVE_PARTITIONS:
-    case RPC_ELECT_LEADERS:
-    case RPC_UPGRADE_CLUSTER:
-    case RPC_DESCRIBE_USERS:
-    case RPC_EXPORT_USERS:
-    case RPC_ALTER_USERS:
-    case RPC_DESCRIBE_ACLS:
-    case RPC_ALTER_ACLS:
-    case RPC_CHECK_ACL:
-    case RPC_DESCRIBE_DIAGNOSTICS:
-    case RPC_DESCRIBE_QUOTAS:
-    case RPC_ALTER_QUOTAS: return cluster(r);
-
-    case RPC_VOTE:
-    case RPC_BEGIN_EPOCH:
-    case RPC_END_EPOCH:
-    case RPC_QUORUM_FETCH:
-    case RPC_FETCH_SNAPSHOT:
-    case RPC_REGISTER_BROKER:
-    case RPC_BROKER_HEARTBEAT:
-    case RPC_REPLICA_FETCH:
-    case RPC_REPLICA_ACK:
-    case RPC_ALTER_PARTITIONS:
-    case RPC_ALLOCATE_PRODUCER_IDS:
-    case RPC_LOG_STATS:
-    case RPC_GROUP_STATS:
-    case RPC_GROUP_EXPORT:
-    case RPC_GROUP_USAGE:
-    case RPC_TRANSACTION_CHECK:
-    case RPC_TRANSACTION_MARKERS:
-    case RPC_RELAY: return STATUS_CLUSTER_AUTHORIZATION_FAILED;
+    switch (r->row->subject) {
+    case RPC_ON_NOTHING:
+    case RPC_ON_ROWS: return STATUS_OK;
+    case RPC_ON_BROKERS: return STATUS_CLUSTER_AUTHORIZATION_FAILED;
+    case RPC_ON_CLUSTER: return cluster(r);
+    case RPC_ON_SETTINGS: return permit_on_settings(r, why);
+    case RPC_ON_NEW_TOPIC:
+        return topic_of(r, 0, rpc_subject_name(r->header), (ProtobufCBinaryData){0});
+    case RPC_ON_TOPIC:
+        return r->row->api == RPC_ALTER_TOPIC
+                   ? alteration(r, REQUEST_AS(Leat__AlterTopicRequest, r))
+                   : topic_of(r, 0, rpc_subject_name(r->header),
+                              *rpc_topic_id(r->header));
+    case RPC_ON_GROUP: return group(r, rpc_subject_name(r->header));
+    case RPC_ON_MEMBERSHIP: return permit_membership(r);
+    case RPC_ON_TRANSACTION: return permit_transactional(r);
     }
     return STATUS_UNKNOWN_API;
 }

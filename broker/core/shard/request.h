@@ -45,7 +45,7 @@ struct request {
     const char *listener;  /* by whose address it came; NULL: the one without a name */
     /* Who asks, valid as long as the request and the same for all of a connection's.
      * NULL: this broker itself or another one, who may do everything; a request that
-     * another one forwards gets its client from the node (node/requester.h). */
+     * another one forwards gets its client from the node (router.h). */
     const struct acl_client *who;
     bool is_encrypted; /* nobody on the way can read it */
     int32_t peer;    /* the broker at the other end, which has proved it; -1: a client */

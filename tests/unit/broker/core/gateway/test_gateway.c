@@ -269,10 +269,10 @@ START_TEST(a_failed_relay_gets_the_status_and_message_for_clients)
     } cases[] = {
         {STATUS_THROTTLED, STATUS_THROTTLED, "", "the reason"},
         {STATUS_UNKNOWN_API, STATUS_UNKNOWN_API, "", "broker 2 runs an older release"},
-        {STATUS_CLOSED, STATUS_LEADER_NOT_AVAILABLE, "", NULL},
-        {STATUS_OK, STATUS_UNKNOWN, "\xff", NULL},
+        {STATUS_CLOSED, STATUS_LEADER_NOT_AVAILABLE, "", "(broker 2) cannot be reached"},
+        {STATUS_OK, STATUS_UNKNOWN, "\xff", "malformed"},
         {STATUS_OK, STATUS_UNKNOWN, "\x0a\x01\xff",
-         NULL}, /* the enclosed answer is cut */
+         "malformed"}, /* the enclosed answer is cut */
     };
     const Leat__MetadataRequest q = LEAT__METADATA_REQUEST__INIT;
 
@@ -281,10 +281,7 @@ START_TEST(a_failed_relay_gets_the_status_and_message_for_clients)
     client_begin(start_send);
     answer_held_relay(cases[_i].relayed, "the reason", cases[_i].packed);
     ck_assert_int_eq(client.status, cases[_i].expected);
-    if (cases[_i].message != NULL)
-        ASSERT_CONTAINS(client.message, cases[_i].message);
-    else
-        ck_assert_ptr_null(client.message);
+    ASSERT_CONTAINS(client.message, cases[_i].message);
 }
 END_TEST
 
@@ -342,7 +339,7 @@ START_TEST(a_group_request_is_repeated_until_there_is_a_coordinator)
     }
     client_await_response();
     ck_assert_int_eq(client.status, STATUS_OK);
-    ck_assert_int_eq(client.took_ms, GATEWAY_RETRY_MS);
+    ck_assert_int_eq(client.took_ms, ROUTE_RETRY_MS);
 }
 END_TEST
 
@@ -530,11 +527,11 @@ START_TEST(the_wait_for_a_leader_ends_with_one_or_the_timeout_or_the_topic)
         assert_publish_ends(STATUS_OK, NULL);
     } else if (_i == 1) {
         assert_publish_ends(STATUS_LEADER_NOT_AVAILABLE, "t/");
-        ck_assert_int_eq(client.took_ms, PUBLISH_TIMEOUT_MS - GATEWAY_RETRY_MS);
+        ck_assert_int_eq(client.took_ms, PUBLISH_TIMEOUT_MS - ROUTE_RETRY_MS);
     } else {
         ask_delete(fleet_wire(f, 1), "t");
         assert_publish_ends(STATUS_UNKNOWN_TOPIC_OR_PARTITION, "t/");
-        ck_assert_int_eq(client.took_ms, GATEWAY_RETRY_MS);
+        ck_assert_int_eq(client.took_ms, ROUTE_RETRY_MS);
     }
 }
 END_TEST
@@ -588,7 +585,7 @@ START_TEST(a_publish_waits_for_the_metadata_and_creates_its_topic)
     node->view.knows = false;
     client_begin(start_publish);
     node->view.knows = true;
-    pass_ms(GATEWAY_RETRY_MS - STEP_MS);
+    pass_ms(ROUTE_RETRY_MS - STEP_MS);
     ck_assert_ptr_null(topic_of_broker_1());
     assert_publish_ends(STATUS_OK, NULL);
     ck_assert_int_eq(offset_of_record(0), 0);
@@ -600,7 +597,7 @@ START_TEST(a_created_topic_that_never_appears_is_not_created_again)
     publish.has_created = true;
     assert_publish_ends(STATUS_UNKNOWN_TOPIC_OR_PARTITION,
                         status_text(STATUS_UNKNOWN_TOPIC_OR_PARTITION));
-    ck_assert_int_eq(client.took_ms, GATEWAY_TIMEOUT_MS - GATEWAY_RETRY_MS);
+    ck_assert_int_eq(client.took_ms, GATEWAY_TIMEOUT_MS - ROUTE_RETRY_MS);
     ck_assert_ptr_null(topic_of_broker_1());
 }
 END_TEST

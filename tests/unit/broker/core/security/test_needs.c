@@ -162,6 +162,14 @@ START_TEST(the_columns_of_a_request_agree)
                           protobuf_c_message_descriptor_get_field_by_name(
                               row->request, "requester") != NULL,
                       "%s", row->name);
+        if (row->subject == RPC_ON_GROUP || row->subject == RPC_ON_MEMBERSHIP)
+            ck_assert_str_eq(row->request->fields[0].name, "group");
+        ck_assert_msg((row->subject == RPC_ON_BROKERS) == needs_broker, "%s", row->name);
+        ck_assert_msg((row->subject == RPC_ON_TOPIC) ==
+                          (is_forwarded[row->api] && row->subject != RPC_ON_NEW_TOPIC &&
+                           protobuf_c_message_descriptor_get_field_by_name(
+                               row->request, "topic_id") != NULL),
+                      "%s", row->name);
         /* DESCRIBE_CLUSTER reports an offset, and changes nothing. */
         ck_assert_msg((row->metadata == RPC_WAIT_APPLIED) ==
                           (tells_offset && row->api != RPC_DESCRIBE_CLUSTER),
