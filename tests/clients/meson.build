@@ -5,7 +5,7 @@ foreach line : run_command(python, files('programs.py'), check: true).stdout().s
   words = line.split()
   client_tests += [[words[1], [files(words[2]), words[0]], words[3]]]
 endforeach
-foreach name : ['test_habits.py', 'test_mqtt.py', 'test_login.py', 'test_access_stays.py', 'like_kafka/like_kafka.py', 'like_kafka/test_report.py', 'console_tools.py']
+foreach name : ['test_conformance.py', 'test_habits.py', 'test_mqtt.py', 'test_login.py', 'test_access_stays.py', 'like_kafka/like_kafka.py', 'like_kafka/test_report.py', 'console_tools.py']
   client_tests += [[name, files(name), 'clients']]
 endforeach
 
@@ -26,7 +26,7 @@ foreach one : client_tests
     python,
     args: one[1],
     env: system_env + {'LEAT_TEST_SHARDS': '4'},
-    depends: [leatd, leat_tool],
+    depends: [leatd, leat_tool, libleat_reader],
     suite: one[2],
     timeout: 900,
     priority: one[0].startswith('java/') ? 50 : 25, # the longest first

@@ -13,6 +13,7 @@ liar = executable(
   include_directories: root,
 )
 transactor = executable('transactor', 'transactor.c', dependencies: [leat_dep])
+libleat_reader = executable('reader', 'reader.c', dependencies: [leat_dep])
 system_env = {
   'LEAT_TEST_BUILD': meson.project_build_root(),
   'PYTHONPATH': meson.current_source_dir(),

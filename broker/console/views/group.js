@@ -168,14 +168,12 @@ export function GroupPage({ name }) {
   const rebalance = described.data?.last_rebalance;
   const owners = new Map(members.flatMap((member) => member.assigned.flatMap(({ topic, partitions }) =>
     partitions.map((partition) => [partitionName({ topic, partition }), member.client_id]))));
-  const committed = new Set(group?.offsets?.map(partitionName));
-  const uncommitted = members.flatMap((member) => member.assigned.flatMap(({ topic, partitions }) =>
-    partitions.map((partition) => ({ topic, partition })))).filter((row) => !committed.has(partitionName(row)));
+  const rows = [...group?.offsets ?? [], ...group?.uncommitted ?? []];
   /** @type {Column<GroupOffset>[]} */
   const columns = [
     { name: "Partition", kind: "name", value: partitionName, cell: (row) => html`<a title="The records that it reads next"
       href=${link("topics", row.topic, "records")
-        + query({ from: "offset", at: row.offset, partition: row.partition })}>${partitionName(row)}</a>` },
+        + query({ from: "offset", at: row.offset ?? 0, partition: row.partition })}>${partitionName(row)}</a>` },
     { name: "Client", kind: "minor wrap", value: (row) => owners.get(partitionName(row)) },
     { name: "Committed", kind: "number minor", value: (row) => row.offset },
     { name: "End", kind: "number minor", value: (row) => row.end_offset },
@@ -191,21 +189,18 @@ export function GroupPage({ name }) {
     <//>
     <${PollState} of=${stats} />
     ${group && html`<${Figures} figures=${[
-      ["Lag", count(group.lag), `records, in ${plural(committed.size, "partition")} with a commit`],
+      ["Lag", count(group.lag), `records, in ${plural(rows.length, "partition")}`],
       ["Behind", duration(group.lag_ms), "age of the oldest of them"],
       ["Members", count(group.members)],
       ["Topics", count(group.topics.length)],
     ]} />
-    ${uncommitted.length > 0 && html`<div class="notice warn">
-      The lag leaves out ${plural(uncommitted.length, "assigned partition")} without a committed offset.
-    </div>`}
     ${rebalance && html`<p class="muted">Last rebalance at ${timestamp(rebalance.timestamp_ms)}: ${rebalance.reason}</p>`}
     <${Card} title="Lag">
       <${Chart} label="Lag over time" times=${group.trend.times}
         series=${[{ label: "Records", values: group.trend.values }]} format=${count} />
     <//>
     <${Card} title="Offsets">
-      <${Table} isMain columns=${columns} rows=${[...group.offsets ?? [], ...uncommitted]} sort="Partition"
+      <${Table} isMain columns=${columns} rows=${rows} sort="Partition"
         keyOf=${partitionName}
         empty=${html`<${Empty} title="The group has not committed an offset" />`} />
     <//>

@@ -30,7 +30,7 @@ export function useGroups(name) {
 /** @param {GroupsStats | undefined} data */
 export function groupRows(data) {
   return data?.groups?.map((group) => {
-    // Without a commit, nobody knows how far its consumers are.
+    // Without a commit or an assignment, nobody knows how far its consumers are.
     const { lag, lag_ms } = group.topics.length > 0 ? group : { lag: null, lag_ms: null };
     return { ...group, lag, lag_ms, trend: recordTrend(`lag ${group.name}`, data.time_ms, lag) };
   }) ?? [];

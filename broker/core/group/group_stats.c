@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * GROUP_STATS: one page of groups with their committed offsets. Groups and their topics
+ * GROUP_STATS: one page of groups with their offsets. Groups and their topics
  * are walked from the newest to the oldest, because map_previous misses nothing when the
  * maps change between two pages. */
+#include "broker/core/group/assigned_topics.h"
 #include "broker/core/group/coordinator_inner.h"
 #include "broker/core/group/operation/limits.h"
 #include "broker/core/metadata/image.h"
@@ -13,6 +14,9 @@
 THRESHOLD(PAGE_COST, 2048, 1); /* looking up one offset costs 1 */
 
 enum { GROUP_COST = 4, TOPIC_COST = 2, NAME_BYTES_PER_COST = 64 };
+
+/* From here on, topics_left is a position among the assigned topics, which come last. */
+#define ASSIGNED_FROM (UINT32_C(1) << 31)
 
 /* The arrays have room for a whole page; groups and topics use them one after the other.
  */
@@ -45,28 +49,47 @@ static bool group_page_add_topic(struct group_page *page, const struct group *g,
     out->offsets = page->offsets;
     page->cost_left -= TOPIC_COST;
     while (at->partition < (uint32_t)topic->partition_count) {
-        const struct committed *o = group_offset(
-            g, &(struct topic_partition){topic->id, (int32_t)at->partition++});
+        const struct topic_partition key = {topic->id, (int32_t)at->partition++};
+        const struct committed *o = group_offset(g, &key);
 
-        if (o != NULL) {
-            *page->partitions++ = o->at.partition;
-            *page->offsets++ = o->offset;
-            out->n_offsets = ++out->n_partitions;
-        }
+        *page->partitions++ = key.partition;
+        *page->offsets++ = o != NULL ? o->offset : -1;
+        out->n_offsets = ++out->n_partitions;
         if (--page->cost_left <= 0)
             break;
     }
     return at->partition >= (uint32_t)topic->partition_count;
 }
 
-/* False if the page is full before the group's end. */
-static bool group_page_add_topics(struct group_page *page, const struct group *g,
-                                  Leat__GroupStats *row)
+/* Those without an offset. False if the page is full before the last one's end. */
+static bool group_page_add_assigned(struct group_page *page, const struct group *g,
+                                    Leat__GroupStats *row)
+{
+    struct map topics = group_assigned_topics(g, page->coordinator->o.image);
+    size_t position = page->at->topics_left - ASSIGNED_FROM;
+    const struct topic *topic;
+
+    while ((topic = map_next(&topics, &position)) != NULL) {
+        if (map_get(&g->offsets_by_topic, (struct bytes){topic->id.id, UUID_BYTES}) ==
+                NULL &&
+            ((page->cost_left <= 0 && row->n_topics > 0) ||
+             !group_page_add_topic(page, g, topic, row)))
+            break;
+        page->at->topics_left = ASSIGNED_FROM + (uint32_t)position;
+        page->at->partition = 0;
+    }
+    page->cost_left -= (int64_t)topics.count;
+    map_release(&topics);
+    return topic == NULL;
+}
+
+/* False if the page is full before the last one's end. */
+static bool group_page_add_committed(struct group_page *page, const struct group *g,
+                                     Leat__GroupStats *row)
 {
     size_t position = page->at->topics_left;
     const struct map_entry *entry;
 
-    row->topics = page->topics;
     while ((entry = map_previous(&g->offsets_by_topic, &position)) != NULL) {
         const struct topic *topic;
         struct uuid id;
@@ -80,6 +103,22 @@ static bool group_page_add_topics(struct group_page *page, const struct group *g
         page->at->topics_left = (uint32_t)position;
         page->at->partition = 0;
     }
+    page->at->topics_left = ASSIGNED_FROM;
+    page->at->partition = 0;
+    return true;
+}
+
+/* False if the page is full before the group's end. */
+static bool group_page_add_topics(struct group_page *page, const struct group *g,
+                                  Leat__GroupStats *row)
+{
+    const uint32_t left = page->at->topics_left;
+
+    row->topics = page->topics;
+    if (((left < ASSIGNED_FROM || left == UINT32_MAX) &&
+         !group_page_add_committed(page, g, row)) ||
+        !group_page_add_assigned(page, g, row))
+        return false;
     page->at->topics_left = UINT32_MAX;
     page->at->partition = 0;
     return true;

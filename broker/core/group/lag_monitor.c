@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/group/lag_monitor.h"
 
+#include "broker/core/group/assigned_topics.h"
 #include "broker/core/group/coordinator.h"
 #include "broker/core/group/operation/operation.h"
 #include "broker/core/metadata/image.h"
@@ -10,6 +11,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "proto/reader/lag.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,6 +27,8 @@ struct lag_sample {
     struct offset_query query; /* its questions are the sample, once answered */
     char *group;
     int64_t taken_ms;
+    int64_t first_seen_ms;   /* wall time at which the monitor first saw the group */
+    size_t next_uncommitted; /* as next_offset, among the partitions without one */
     size_t
         next_offset; /* position in the group's offsets where the next sample goes on */
     bool is_asking;
@@ -69,17 +73,21 @@ void lag_monitor_free(struct lag_monitor *m)
 }
 
 /* Sampled records of one partition that the group has not committed. */
-static int64_t lag_of_partition(const struct group *g, const struct offset_question *q)
+static int64_t lag_of_question(const struct group *g, const struct offset_question *q)
 {
     const struct committed *c =
         group_offset(g, &(struct topic_partition){q->topic_id, q->partition});
-    int64_t from;
 
-    /* A group does not lag in a topic to which its members no longer subscribe. */
-    if (c == NULL || c->left_ms != 0 || q->status != STATUS_OK)
+    if (q->status != STATUS_OK)
         return 0;
-    from = c->offset > q->log_start ? c->offset : q->log_start;
-    return q->offset > from ? q->offset - from : 0;
+    if (q->timestamp_ms != OFFSET_QUERY_LATEST)
+        return c == NULL && g->members.count > 0
+                   ? lag_of_partition(q->offset, q->log_start, q->high_watermark)
+                   : 0;
+    /* A group does not lag in a topic to which its members no longer subscribe. */
+    return c != NULL && c->left_ms == 0
+               ? lag_of_partition(c->offset, q->log_start, q->offset)
+               : 0;
 }
 
 /* Drops the partitions in which the group has reached the sample; returns the records
@@ -92,7 +100,7 @@ static int64_t lag_sample_prune(struct lag_sample *s, const struct group *g,
 
     for (size_t i = 0; i < s->query.count; i++) {
         const struct offset_question *q = &s->query.questions[i];
-        const int64_t lag = lag_of_partition(g, q);
+        const int64_t lag = lag_of_question(g, q);
 
         if (lag == 0 || image_topic_by_id(image, q->topic_id) == NULL)
             continue;
@@ -135,9 +143,10 @@ static void lag_sample_ask(struct lag_sample *s, struct node *n)
     struct offset_query *q = &s->query;
 
     for (size_t i = 0; i < q->count; i++)
-        q->questions[i] = (struct offset_question){.topic_id = q->questions[i].topic_id,
-                                                   .partition = q->questions[i].partition,
-                                                   .timestamp_ms = OFFSET_QUERY_LATEST};
+        q->questions[i] =
+            (struct offset_question){.topic_id = q->questions[i].topic_id,
+                                     .partition = q->questions[i].partition,
+                                     .timestamp_ms = q->questions[i].timestamp_ms};
     *q = (struct offset_query){.questions = q->questions,
                                .count = q->count,
                                .done = lag_sample_on_answer,
@@ -149,16 +158,59 @@ static void lag_sample_ask(struct lag_sample *s, struct node *n)
     offset_query_start(n, q);
 }
 
-/* Keeps the partitions that are in the sample, and fills it up with others. */
-static void lag_sample_take(struct lag_sample *s, const struct group *g, struct node *n)
+/* Drops the partitions without a commit whose topics are no longer assigned. */
+static void lag_sample_drop_unassigned(struct lag_sample *s, const struct map *assigned)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < s->query.count; i++) {
+        const struct offset_question *q = &s->query.questions[i];
+
+        if (q->timestamp_ms == OFFSET_QUERY_LATEST ||
+            map_get(assigned, (struct bytes){q->topic_id.id, UUID_BYTES}) != NULL)
+            s->query.questions[kept++] = *q;
+    }
+    s->query.count = kept;
+}
+
+/* Adds partitions without a commit, in turn, until the sample has `wanted`. */
+static void lag_sample_add_uncommitted(struct lag_sample *s, const struct group *g,
+                                       const struct map *assigned, size_t wanted)
 {
     const size_t kept = s->query.count;
-    const size_t wanted =
-        g->offsets.count < SAMPLE_PARTITIONS ? g->offsets.count : SAMPLE_PARTITIONS;
+    const struct topic *t;
+    size_t passed = 0;
+
+    for (size_t i = 0; (t = map_next(assigned, &i)) != NULL;)
+        for (struct topic_partition at = {t->id, 0}; at.partition < t->partition_count;
+             at.partition++) {
+            if (group_offset(g, &at) != NULL || passed++ < s->next_uncommitted ||
+                lag_sample_has(s, kept, &at))
+                continue;
+            if (s->query.count >= wanted) {
+                s->next_uncommitted = passed - 1;
+                return;
+            }
+            s->query.questions[s->query.count++] =
+                (struct offset_question){.topic_id = t->id,
+                                         .partition = at.partition,
+                                         .timestamp_ms = s->first_seen_ms};
+        }
+    s->next_uncommitted = 0;
+}
+
+/* Keeps the partitions that are in the sample, and fills it up with others. */
+static void lag_sample_take(struct lag_sample *s, const struct group *g,
+                            const struct map *assigned, struct node *n)
+{
+    const size_t kept = s->query.count, wanted = SAMPLE_PARTITIONS;
+    const size_t for_offsets =
+        g->offsets.count < wanted / 2 ? g->offsets.count : wanted / 2;
     struct offset_query *q = &s->query;
 
-    CHECK(!s->is_asking && kept <= wanted && wanted > 0);
+    CHECK(!s->is_asking && kept <= wanted);
     q->questions = must_realloc(q->questions, wanted * sizeof *q->questions);
+    lag_sample_add_uncommitted(s, g, assigned, wanted - for_offsets);
     for (size_t seen = 0; seen < g->offsets.count && q->count < wanted;) {
         const struct committed *c = map_next(&g->offsets, &s->next_offset);
 
@@ -168,9 +220,12 @@ static void lag_sample_take(struct lag_sample *s, const struct group *g, struct 
         }
         seen++;
         if (!lag_sample_has(s, kept, &c->at))
-            q->questions[q->count++] = (struct offset_question){
-                .topic_id = c->at.topic, .partition = c->at.partition};
+            q->questions[q->count++] =
+                (struct offset_question){.topic_id = c->at.topic,
+                                         .partition = c->at.partition,
+                                         .timestamp_ms = OFFSET_QUERY_LATEST};
     }
+    q->questions = must_realloc(q->questions, (q->count + 1) * sizeof *q->questions);
     s->retries = 0;
     lag_sample_ask(s, n);
 }
@@ -195,12 +250,15 @@ static size_t lag_monitor_check_group(struct lag_monitor *m, const struct group 
                                       int64_t limit_ms)
 {
     struct lag_sample *s = map_get(&m->samples, bytes_of(g->name));
+    struct map assigned = {0};
     int64_t records;
+    bool is_due;
 
     if (s == NULL) {
         s = must_zalloc(sizeof *s);
         s->group = must_text(g->name);
         s->taken_ms = m->node->now.mono_ms - limit_ms;
+        s->first_seen_ms = m->node->now.wall_ms;
         CHECK(map_put(&m->samples, bytes_of(s->group), s));
     }
     if (s->is_asking)
@@ -210,18 +268,24 @@ static size_t lag_monitor_check_group(struct lag_monitor *m, const struct group 
         lag_sample_ask(s, m->node);
         return s->query.count;
     }
+    is_due = m->node->now.mono_ms - s->taken_ms >= limit_ms;
+    if (is_due) {
+        assigned = group_assigned_topics(g, m->node->image);
+        lag_sample_drop_unassigned(s, &assigned);
+    }
     records = lag_sample_prune(s, g, m->node->image);
     if (records == 0)
         m->report(m->node, s->group, NULL);
-    if (m->node->now.mono_ms - s->taken_ms < limit_ms)
+    if (!is_due)
         return 0;
     if (records > 0)
         lag_monitor_report_group(m, s, g, records);
-    lag_sample_take(s, g, m->node);
+    lag_sample_take(s, g, &assigned, m->node);
+    map_release(&assigned);
     return s->query.count;
 }
 
-/* Forgets groups that are gone or have no offsets; all, if `groups` is NULL. */
+/* Forgets groups that are gone or unused; all, if `groups` is NULL. */
 static void lag_monitor_forget(struct lag_monitor *m, const struct groups *groups)
 {
     for (size_t visited = 0; visited < GROUPS_PER_TICK; visited++) {
@@ -233,7 +297,7 @@ static void lag_monitor_forget(struct lag_monitor *m, const struct groups *group
             return;
         }
         g = groups != NULL ? groups_find(groups, s->group) : NULL;
-        if (s->is_asking || (g != NULL && g->offsets.count > 0))
+        if (s->is_asking || (g != NULL && !g->is_unused))
             continue;
         m->report(m->node, s->group, NULL);
         lag_sample_free(map_remove(&m->samples, bytes_of(s->group)));
@@ -256,7 +320,7 @@ void lag_monitor_tick(struct lag_monitor *m)
             m->next_group = 0;
             return;
         }
-        if (g->offsets.count > 0)
+        if (!g->is_unused)
             asked += lag_monitor_check_group(m, g, limit_ms);
     }
 }

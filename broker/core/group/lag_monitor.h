@@ -6,6 +6,10 @@
  * group.lag.warning.ms lags, until it reaches a sample in time. This depends neither on
  * the rate of records nor on their timestamps.
  *
+ * A consumer that starts at the end may commit nothing until a record arrives. So in the
+ * other partitions of its assigned topics, only records count whose timestamps are from
+ * after the monitor first saw the group.
+ *
  * A tick asks about a bounded number of partitions. A sample of a large group covers a
  * part of its partitions: those that lagged, and then others in turn.
  *

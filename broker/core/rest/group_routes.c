@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Groups: list, describe, delete, and their offsets with the lag. */
-#include "broker/core/gateway/offset_lookup.h"
-#include "broker/core/rest/handler.h"
-
-enum { LAG_OFFSETS_MS = 1000 }; /* a partition without a leader shows no lag */
+#include "broker/core/rest/stats_routes.h"
 
 static void groups_on_listed(struct gateway_call *g, struct gateway_step *s)
 {
@@ -33,90 +30,6 @@ void rest_list_groups(struct rest_call *c)
     gateway_request(&c->gateway, RPC_GROUP_LIST, &header.base, groups_on_listed);
 }
 
-/* ---- offsets and lag: they end the open object ---- */
-
-static void group_on_end_offsets(struct offset_lookup *l)
-{
-    struct rest_call *c = rest_of(l->call);
-    struct writer *out = &c->out;
-    const int64_t *committed = l->ctx;
-    int64_t total = 0;
-    bool is_known = true;
-
-    json_put_open(out, "offsets", '[');
-    for (size_t i = 0; i < l->count; i++) {
-        const struct lookup_row *row = &l->rows[i];
-        const int64_t next =
-            committed[i] > row->log_start ? committed[i] : row->log_start;
-        const int64_t lag = row->high_watermark > next ? row->high_watermark - next : 0;
-
-        json_put_open(out, NULL, '{');
-        json_put_text(out, "topic", row->topic);
-        json_put_number(out, "partition", row->partition);
-        json_put_number(out, "offset", committed[i]);
-        json_put_optional(out, "end_offset", row->status ? -1 : row->high_watermark);
-        json_put_optional(out, "lag", row->status ? -1 : lag);
-        json_put_close(out, '}');
-        total += lag;
-        is_known &= !row->status;
-    }
-    json_put_close(out, ']');
-    json_put_optional(out, "lag", is_known ? total : -1);
-    json_put_close(out, '}');
-    rest_respond(c, 200);
-}
-
-static void group_on_committed(struct gateway_call *g, struct gateway_step *s)
-{
-    const Leat__OffsetFetchResponse *answer =
-        GATEWAY_ANSWER(Leat__OffsetFetchResponse, s);
-    struct offset_lookup *l;
-    int64_t *committed;
-    size_t count = 0;
-
-    if (rest_step_failed(rest_of(g), s))
-        return;
-    gateway_keep_answer(s);
-    for (size_t t = 0; t < answer->n_topics; t++)
-        count += answer->topics[t]->n_partitions;
-    committed = gateway_alloc(g, count * sizeof *committed);
-    l = gateway_alloc(g, sizeof *l);
-    *l = (struct offset_lookup){.call = g,
-                                .rows = gateway_alloc(g, count * sizeof *l->rows),
-                                .deadline_ms = g->node->now.mono_ms + LAG_OFFSETS_MS,
-                                .then = group_on_end_offsets,
-                                .ctx = committed};
-    for (size_t t = 0; t < answer->n_topics; t++) {
-        for (size_t i = 0; i < answer->topics[t]->n_partitions; i++) {
-            const Leat__OffsetFetchResult *result = answer->topics[t]->partitions[i];
-
-            if (result->error || result->offset < 0)
-                continue;
-            committed[l->count] = result->offset;
-            l->rows[l->count++] = (struct lookup_row){.topic = answer->topics[t]->name,
-                                                      .partition = result->partition,
-                                                      .timestamp_ms = LOOKUP_LATEST};
-        }
-    }
-    offset_lookup_start(l);
-}
-
-static void group_request_committed(struct rest_call *c)
-{
-    Leat__OffsetFetchRequest header = LEAT__OFFSET_FETCH_REQUEST__INIT;
-
-    header.group = answer_constant(c->names[0]);
-    gateway_request(&c->gateway, RPC_OFFSET_FETCH, &header.base, group_on_committed);
-}
-
-void rest_get_offsets(struct rest_call *c)
-{
-    json_put_open(&c->out, NULL, '{');
-    group_request_committed(c);
-}
-
-/* ---- describe and delete ---- */
-
 static void group_put_member(struct writer *out, const Leat__MemberInfo *member)
 {
     json_put_open(out, NULL, '{');
@@ -136,20 +49,38 @@ static void group_put_member(struct writer *out, const Leat__MemberInfo *member)
     write_text(out, "]}");
 }
 
-static void group_on_described(struct gateway_call *g, struct gateway_step *s)
+/* Opens the response. NULL: the call has failed. */
+static const Leat__GroupInfo *group_take_description(struct rest_call *c,
+                                                     struct gateway_step *s,
+                                                     bool must_exist)
 {
-    struct rest_call *c = rest_of(g);
     const Leat__GroupInfo *group;
 
     if (rest_step_failed(c, s))
-        return;
+        return NULL;
     CHECK(GATEWAY_ANSWER(Leat__GroupDescribeResponse, s)->n_groups == 1);
     group = GATEWAY_ANSWER(Leat__GroupDescribeResponse, s)->groups[0];
-    if (group->error) {
+    if (group->error && (must_exist || group->error != STATUS_GROUP_NOT_FOUND)) {
         rest_fail_status(c, (enum status)group->error, NULL);
-        return;
+        return NULL;
     }
     json_put_open(&c->out, NULL, '{');
+    return group;
+}
+
+static void group_on_permitted(struct gateway_call *g, struct gateway_step *s)
+{
+    if (group_take_description(rest_of(g), s, false) != NULL)
+        rest_respond_with_lag(rest_of(g), rest_of(g)->names[0]);
+}
+
+static void group_on_described(struct gateway_call *g, struct gateway_step *s)
+{
+    struct rest_call *c = rest_of(g);
+    const Leat__GroupInfo *group = group_take_description(c, s, true);
+
+    if (group == NULL)
+        return;
     json_put_text(&c->out, "name", group->name);
     json_put_text(&c->out, "state", group->state);
     if (group->rebalance_reason[0] != '\0') {
@@ -162,10 +93,11 @@ static void group_on_described(struct gateway_call *g, struct gateway_step *s)
     for (size_t i = 0; i < group->n_members; i++)
         group_put_member(&c->out, group->members[i]);
     json_put_close(&c->out, ']');
-    group_request_committed(c);
+    rest_respond_with_lag(c, c->names[0]);
 }
 
-void rest_describe_group(struct rest_call *c)
+/* This authorizes the client, and waits for a coordinator. */
+static void group_describe(struct rest_call *c, gateway_then *then)
 {
     Leat__GroupDescribeRequest header = LEAT__GROUP_DESCRIBE_REQUEST__INIT;
     char *name = answer_constant(c->names[0]);
@@ -173,7 +105,17 @@ void rest_describe_group(struct rest_call *c)
     header.groups = &name;
     header.n_groups = 1;
     header.omits_subscriptions = true;
-    gateway_request(&c->gateway, RPC_GROUP_DESCRIBE, &header.base, group_on_described);
+    gateway_request(&c->gateway, RPC_GROUP_DESCRIBE, &header.base, then);
+}
+
+void rest_describe_group(struct rest_call *c)
+{
+    group_describe(c, group_on_described);
+}
+
+void rest_get_offsets(struct rest_call *c)
+{
+    group_describe(c, group_on_permitted);
 }
 
 void rest_delete_group(struct rest_call *c)

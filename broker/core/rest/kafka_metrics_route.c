@@ -87,7 +87,7 @@ void rest_get_kafka_metrics(struct rest_call *c)
     page = gateway_alloc(&c->gateway, sizeof *page);
     page->stats =
         (struct stats){.call = &c->gateway,
-                       .parts = STATS_BROKERS | STATS_GROUPS |
+                       .parts = STATS_BROKERS | STATS_GROUPS | STATS_COMMITTED_ONLY |
                                 (has_partitions ? STATS_LOGS | STATS_OFFSETS : 0),
                        .kind = STATS_STREAMED,
                        .topic_filter = {.prefix = (const char *)topics.data},

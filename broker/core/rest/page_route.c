@@ -5,6 +5,7 @@
  * that is nothing, fetches wait, and the first one with records ends the call. */
 #include "broker/core/rest/reading.h"
 #include "broker/core/rest/record_filter.h"
+#include "proto/base/threshold.h"
 
 enum {
     LIMIT_DEFAULT = 100,
@@ -12,8 +13,9 @@ enum {
     WAIT_MAX_MS = 30000,
     MEMORY_WAIT_MS = 60000, /* beyond the deadline */
     ROUNDS_MAX = 8,         /* once there are records */
-    SMALL_PAGE_BYTES = 64 * 1024,
 };
+
+THRESHOLD(SMALL_PAGE_BYTES, 64 * 1024, 1);
 
 struct page {
     struct reading reading;

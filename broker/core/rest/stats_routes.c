@@ -6,6 +6,8 @@
 #include "broker/core/shard/permit.h"
 #include "proto/base/name.h"
 
+#include <inttypes.h>
+
 struct stats_response {
     struct stats stats;
     /* Writes the next item; false if there is none, and the document is complete. */
@@ -15,6 +17,8 @@ struct stats_response {
     const struct stats_group *group;
     const struct stats_group_topic *group_topic;
     const struct stats_offset *offset;
+    bool has_uncommitted, writes_uncommitted;
+    const char *end; /* after the offsets */
 };
 
 bool rest_stats_are_available(struct rest_call *c)
@@ -204,27 +208,55 @@ void rest_topic_stats(struct rest_call *c)
 
 static bool stats_route_next_group(struct stats_response *r, struct writer *out);
 
+static void stats_route_put_offset(struct stats_response *r, struct writer *out,
+                                   const struct stats_offset *o)
+{
+    json_put_open(out, NULL, '{');
+    json_put_text(out, "topic", r->group_topic->key.topic->name);
+    json_put_number(out, "partition", o->partition);
+    if (o->offset >= 0)
+        json_put_number(out, "offset", o->offset);
+    json_put_optional(out, "end_offset", o->end_offset);
+    json_put_optional(out, "lag", o->lag);
+    if (r->stats.parts & STATS_LAG_TIMES)
+        json_put_optional(out, "lag_ms", o->lag_ms);
+    json_put_close(out, '}');
+}
+
+/* Ends "offsets", and then writes "uncommitted" if there are any. */
 static bool stats_route_next_offset(struct stats_response *r, struct writer *out)
 {
     const struct stats_offset *o;
 
+    if (r->group_topic == NULL && r->has_uncommitted && !r->writes_uncommitted) {
+        json_put_close(out, ']');
+        json_put_open(out, "uncommitted", '[');
+        r->writes_uncommitted = true;
+        r->group_topic = r->group->topics;
+    }
     if (r->group_topic == NULL) {
-        write_text(out, "]}]}");
+        json_put_close(out, ']');
+        write_text(out, r->end);
         return false;
     }
     o = r->offset != NULL ? r->offset : STAILQ_FIRST(&r->group_topic->offsets);
-    json_put_open(out, NULL, '{');
-    json_put_text(out, "topic", r->group_topic->key.topic->name);
-    json_put_number(out, "partition", o->partition);
-    json_put_number(out, "offset", o->offset);
-    json_put_optional(out, "end_offset", o->end_offset);
-    json_put_optional(out, "lag", o->lag);
-    json_put_optional(out, "lag_ms", o->lag_ms);
-    json_put_close(out, '}');
+    r->has_uncommitted |= o->offset < 0;
+    if ((o->offset < 0) == r->writes_uncommitted)
+        stats_route_put_offset(r, out, o);
     r->offset = STAILQ_NEXT(o, link);
     if (r->offset == NULL)
         r->group_topic = r->group_topic->next;
     return true;
+}
+
+/* r->group may be NULL. `end` closes the document. */
+static void stats_route_begin_offsets(struct stats_response *r, struct writer *out,
+                                      const char *end)
+{
+    json_put_open(out, "offsets", '[');
+    r->group_topic = r->group != NULL ? r->group->topics : NULL;
+    r->end = end;
+    r->write_next = stats_route_next_offset;
 }
 
 static bool stats_route_next_group_topic(struct stats_response *r, struct writer *out)
@@ -234,9 +266,7 @@ static bool stats_route_next_group_topic(struct stats_response *r, struct writer
         r->group_topic = r->group_topic->next;
     } else if (r->stats.group_filter.name != NULL) {
         json_put_close(out, ']');
-        json_put_open(out, "offsets", '[');
-        r->group_topic = r->group->topics;
-        r->write_next = stats_route_next_offset;
+        stats_route_begin_offsets(r, out, "}]}");
     } else {
         write_text(out, "]}");
         r->group = r->group->next;
@@ -305,6 +335,38 @@ void rest_group_stats(struct rest_call *c)
     r->stats.group_filter.name = name;
     r->stats.kind = name != NULL ? STATS_SMALL : STATS_LARGE;
     stats_collect(&r->stats);
+}
+
+static void stats_route_on_lag(struct stats *s)
+{
+    struct stats_response *r = container_of(s, struct stats_response, stats);
+    struct rest_call *c = rest_of(s->call);
+    int64_t lag;
+
+    if (rest_stats_failed(s))
+        return;
+    if (!s->has_groups) {
+        rest_fail_status(c, STATUS_COORDINATOR_NOT_AVAILABLE, NULL);
+        return;
+    }
+    r->group = s->groups;
+    lag = r->group != NULL ? stats_lag_records(&r->group->lag) : 0;
+    stats_route_begin_offsets(r, &c->out,
+                              lag >= 0
+                                  ? gateway_format(s->call, ",\"lag\":%" PRId64 "}", lag)
+                                  : ",\"lag\":null}");
+    gateway_yield(s->call, stats_route_write_slice)->ctx = r;
+}
+
+void rest_respond_with_lag(struct rest_call *c, const char *group)
+{
+    struct stats_response *r =
+        stats_response_new(c, STATS_GROUPS | STATS_OFFSETS, stats_route_on_lag);
+
+    r->stats.group_filter.name = group;
+    r->stats.kind = STATS_SMALL;
+    if (rest_stats_are_available(c))
+        stats_collect(&r->stats);
 }
 
 /* ---- brokers ---- */

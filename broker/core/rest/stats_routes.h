@@ -10,3 +10,6 @@
 bool rest_stats_are_available(struct rest_call *c);
 /* First in a collection's `then`. True: the call has failed. */
 bool rest_stats_failed(const struct stats *s);
+/* Ends the open object with the offsets and the lag of a group that the client may
+ * describe. */
+void rest_respond_with_lag(struct rest_call *c, const char *group);

@@ -30,7 +30,8 @@ enum stats_part {
     /* Logs and traffic of this broker's replicas only, and groups only if this broker is
      * their coordinator. The call's carrier needs no connection. */
     STATS_LOCAL = 1 << 5,
-    STATS_OFFSETS = 1 << 6, /* each committed offset, and not only the sums */
+    STATS_OFFSETS = 1 << 6,        /* each partition of a group, and not only the sums */
+    STATS_COMMITTED_ONLY = 1 << 7, /* a group has only partitions with a commit */
 };
 
 /* A shard runs few collections of each kind at a time. */
@@ -62,7 +63,7 @@ struct stats_topic {
     struct stats_topic *next; /* in the order of creation */
 };
 
-/* Of some partitions: the records behind the committed offsets, and the age of the oldest
+/* Of some partitions: their lag (proto/reader/lag.h), and the age of the oldest
  * first unread one. */
 struct stats_lag {
     int64_t records, ms;
@@ -71,13 +72,14 @@ struct stats_lag {
 
 struct stats_offset {
     int32_t partition;
-    int64_t offset, end_offset, lag, lag_ms;
+    int64_t offset; /* -1: none is committed */
+    int64_t end_offset, lag, lag_ms;
     STAILQ_ENTRY(stats_offset) link;
 };
 
 struct stats_group;
 
-/* What one group has committed in one topic. */
+/* One group in one topic. */
 struct stats_group_topic {
     struct stats_group_topic_key {
         struct stats_group *group;

@@ -46,7 +46,7 @@ static void stats_add_offset(struct stats *s, struct stats_group_topic *gt,
     s->round_offsets++;
     gt->last_partition = partition;
     /* Clients may commit any number. */
-    if (__builtin_add_overflow(gt->offset_sum, offset, &gt->offset_sum))
+    if (offset > 0 && __builtin_add_overflow(gt->offset_sum, offset, &gt->offset_sum))
         gt->offset_sum = INT64_MAX;
     gt->lag.partitions++;
     gt->key.group->lag.partitions++;
@@ -65,12 +65,14 @@ static void stats_add_group_topic(struct stats *s, struct stats_group *g,
     for (size_t i = 0; t != NULL && i < from->n_partitions && i < from->n_offsets; i++) {
         const int32_t partition = from->partitions[i];
 
-        if (partition < 0 || partition >= t->partition_count || from->offsets[i] < 0)
+        if (partition < 0 || partition >= t->partition_count ||
+            (from->offsets[i] < 0 && (s->parts & STATS_COMMITTED_ONLY)))
             continue;
         if (gt == NULL)
             gt = stats_group_topic_of(s, (struct stats_group_topic_key){g, t});
         if (partition > gt->last_partition)
-            stats_add_offset(s, gt, partition, from->offsets[i]);
+            stats_add_offset(s, gt, partition,
+                             from->offsets[i] < 0 ? -1 : from->offsets[i]);
     }
 }
 

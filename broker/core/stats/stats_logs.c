@@ -5,6 +5,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/reader/lag.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -22,12 +23,11 @@ static void stats_take_offset(const struct stats_question *q,
 {
     const int64_t start = a->start_offsets[row], timestamp_ms = a->timestamps_ms[row];
     struct stats_offset *o = q->offset;
-    const int64_t next = o->offset > start ? o->offset : start;
 
     if (a->end_offsets[row] < 0)
         return;
     o->end_offset = a->end_offsets[row];
-    o->lag = o->end_offset > next ? o->end_offset - next : 0;
+    o->lag = lag_of_partition(o->offset, start, o->end_offset);
     if (o->lag == 0 || timestamp_ms > now_ms)
         o->lag_ms = 0;
     else if (timestamp_ms >= 0)
@@ -153,8 +153,9 @@ static void stats_ask_log_page(struct gateway_call *c, struct gateway_step *step
         stats_append_id(&header.topic_ids, q->topic);
         header.partitions[header.n_partitions++] =
             (int32_t)(q->partition - q->topic->partitions);
-        header.offsets[header.n_offsets++] =
-            q->offset != NULL && wants_times ? q->offset->offset : -1;
+        header.offsets[header.n_offsets++] = q->offset == NULL || !wants_times ? -1
+                                             : q->offset->offset > 0 ? q->offset->offset
+                                                                     : 0;
     }
     if (!stats_send(b, RPC_LOG_STATS, &header.base, stats_on_log_page))
         stats_end_broker(b->stats);

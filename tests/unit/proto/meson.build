@@ -22,6 +22,7 @@ foreach name, needs : {
   'memory': [],
   'no_memory': [fail_alloc_dep],
   'pace': [],
+  'reader': [],
   'skim': [],
   'snappy': [],
   'units': [],

@@ -2,6 +2,7 @@
 #include "tools/leat/cmd/lag.h"
 
 #include "proto/base/memory.h"
+#include "proto/reader/lag.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -135,17 +136,12 @@ static int fill(struct invocation *i, struct lag *lag)
     }
     for (size_t n = 0; code == EXIT_DONE && n < lag->count; n++) {
         struct lag_row *row = &lag->rows[n];
-        int64_t from = row->committed;
 
         row->end = row->lag = -1;
         if (ends[n].code != LEAT_OK || starts[n].code != LEAT_OK)
             continue;
-        /* Without a commit, and below what retention left, it is the start that counts.
-         */
-        if (from < starts[n].offset)
-            from = starts[n].offset;
         row->end = ends[n].offset;
-        row->lag = row->end > from ? row->end - from : 0;
+        row->lag = lag_of_partition(row->committed, starts[n].offset, row->end);
         lag->total += row->lag;
     }
     free(ends);

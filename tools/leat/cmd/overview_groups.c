@@ -5,6 +5,7 @@
 #include "tools/leat/cmd/overview.h"
 
 #include "proto/base/memory.h"
+#include "proto/reader/lag.h"
 #include "tools/leat/output/pace.h"
 #include "tools/leat/output/progress.h"
 
@@ -49,7 +50,7 @@ static int overview_compare_commits(const void *left, const void *right)
 }
 
 /* The lag in one topic, starting at the group's commit `*next`, which is moved past the
- * topic. Partitions without a commit count from their start. */
+ * topic. */
 static int64_t overview_topic_lag(const struct overview *o,
                                   const struct overview_group *g, size_t *next)
 {
@@ -60,15 +61,17 @@ static int64_t overview_topic_lag(const struct overview *o,
     for (size_t at = overview_seek_partition(o, topic, INT32_MIN);
          at < o->partition_count && strcmp(o->partitions[at]->topic, topic) == 0; at++) {
         const leat_partition_row *p = o->partitions[at];
-        int64_t from = p->log_start;
+        int64_t committed = -1;
 
         for (; *next < g->commit_count && g->commits[*next].partition == at; ++*next)
-            if (g->commits[*next].offset > from)
-                from = g->commits[*next].offset;
+            if (g->commits[*next].offset > committed)
+                committed = g->commits[*next].offset;
         if (p->log_start < 0)
             is_known = false;
-        else if (p->high_watermark > from)
-            overview_row_add(&sum, FIELD_LAG, p->high_watermark - from);
+        else
+            overview_row_add(
+                &sum, FIELD_LAG,
+                lag_of_partition(committed, p->log_start, p->high_watermark));
     }
     return is_known ? sum.number[FIELD_LAG] : OVERVIEW_UNKNOWN;
 }

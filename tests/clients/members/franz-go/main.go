@@ -33,7 +33,7 @@ func main() {
 		kgo.SeedBrokers(strings.Split(brokers, ",")...), kgo.ConsumerGroup(group), kgo.ClientID(name),
 		kgo.ConsumeTopics(strings.Split(subscription, ",")...),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		kgo.DisableAutoCommit(),
 		kgo.MetadataMinAge(250 * time.Millisecond), kgo.FetchMaxWait(500 * time.Millisecond),
 		kgo.OnPartitionsAssigned(report(name, "assigned")),
 		kgo.OnPartitionsRevoked(report(name, "revoked")),
@@ -61,7 +61,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.CloseAllowingRebalance()
+	defer client.Close()
 	for stop.Err() == nil {
 		client.PollFetches(stop).EachRecord(func(r *kgo.Record) {
 			fmt.Println(name, "record", r.Topic, r.Partition, r.Offset)
@@ -69,6 +69,5 @@ func main() {
 		if err := client.CommitUncommittedOffsets(context.Background()); err != nil {
 			log.Print(err)
 		}
-		client.AllowRebalance()
 	}
 }

@@ -9,6 +9,8 @@
 
 #include <stdio.h>
 
+enum { UNCOMMITTED = 10000 }; /* in a sum, for each such partition */
+
 static struct scene s;
 static struct node node;
 static struct lag_monitor *monitor;
@@ -57,25 +59,32 @@ static int64_t sum_of_pages(char *group, int *pages)
         for (size_t g = 0; g < a->n_groups; g++)
             for (size_t t = 0; t < a->groups[g]->n_topics; t++)
                 for (size_t i = 0; i < a->groups[g]->topics[t]->n_offsets; i++)
-                    sum += a->groups[g]->topics[t]->offsets[i];
+                    sum += a->groups[g]->topics[t]->offsets[i] < 0
+                               ? UNCOMMITTED
+                               : a->groups[g]->topics[t]->offsets[i];
         q.from = a->next;
     }
     return sum;
 }
 
-START_TEST(pages_of_any_size_list_each_offset_once)
+START_TEST(pages_of_any_size_list_each_partition_once)
 {
+    struct worker one = {.name = "one"}, two = {.name = "two"};
     int pages;
 
     scene_topic(&s, "b", 2);
     scene_commit(&s, NULL, "g", "a", 2, 100);
     scene_commit(&s, NULL, "g", "b", 1, 1000);
     scene_commit(&s, NULL, "h", "a", 1, 1);
+    scene_topic(&s, "c", 4);
+    scene_topic(&s, "d", 3);
+    scene_join(&s, &one, "g", "c");
+    scene_join(&s, &two, "g", "d");
     for (uint32_t cost = 1; cost < 20; cost++) {
         thresholds_set("broker/core/group/group_stats.c", "PAGE_COST", cost);
-        ck_assert_int_eq(sum_of_pages("", &pages), 1111);
+        ck_assert_int_eq(sum_of_pages("", &pages), 1111 + 11 * UNCOMMITTED);
         ck_assert_int_gt(pages, 1);
-        ck_assert_int_eq(sum_of_pages("g", &pages), 1110);
+        ck_assert_int_eq(sum_of_pages("g", &pages), 1110 + 9 * UNCOMMITTED);
         ck_assert_int_eq(sum_of_pages("none", &pages), 0);
     }
 }
@@ -102,6 +111,35 @@ START_TEST(a_lagging_partition_is_sampled_once_and_one_query_runs_at_a_time)
 }
 END_TEST
 
+START_TEST(partitions_without_a_commit_are_sampled_in_turn_while_they_are_assigned)
+{
+    struct worker member = {.name = "one"};
+
+    thresholds_set("broker/core/group/lag_monitor.c", "SAMPLE_PARTITIONS", 2);
+    scene_commit(&s, NULL, "g", "a", 0, s.high_watermark);
+    scene_join(&s, &member, "g", "a");
+    s.by_time = s.high_watermark; /* all records are older than the group */
+    tick_after_ms(0);
+    for (int32_t partition = 1; partition <= 2; partition++) {
+        ck_assert_str_eq(lag_report, "");
+        ck_assert_int_eq(s.asked->questions[0].partition, partition);
+        ck_assert_int_eq(s.asked->questions[0].timestamp_ms, node.now.wall_ms);
+        scene_answer_query(&s);
+        tick_after_ms(0); /* only returns to the first group */
+        tick_after_ms(60000);
+        s.by_time -= 7;
+    }
+    ck_assert_str_eq(lag_report,
+                     "at least 7 records older than 60 s, first in a/2; members: 1");
+    scene_answer_query(&s);
+    scene_leave(&s, &member);
+    tick_after_ms(0);
+    tick_after_ms(60000);
+    ck_assert_str_eq(lag_report, "");
+    ck_assert_uint_eq(s.asked->count, 1);
+}
+END_TEST
+
 START_TEST(an_incomplete_sample_is_repeated_a_limited_number_of_times)
 {
     uint32_t queries = 0;
@@ -123,7 +161,9 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, pages_of_any_size_list_each_offset_once);
+    tcase_add_test(tc, pages_of_any_size_list_each_partition_once);
     tcase_add_test(tc, a_lagging_partition_is_sampled_once_and_one_query_runs_at_a_time);
+    tcase_add_test(
+        tc, partitions_without_a_commit_are_sampled_in_turn_while_they_are_assigned);
     tcase_add_test(tc, an_incomplete_sample_is_repeated_a_limited_number_of_times);
 }
