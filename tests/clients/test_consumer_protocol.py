@@ -20,6 +20,7 @@ from typing import NamedTuple
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / "system"), str(HERE / "like_kafka")]
 from leat_cluster import Cluster, ClusterTest
+from leat_proxy import Fronts, Weather
 from leat_system import clean_environment, program, until
 from programs import MEMBERS, Missing
 from wire import Connection, Message
@@ -333,6 +334,21 @@ class ConsumerProtocol(ClusterTest):  # type: ignore[misc]
                          {"other": before["other"], "second": before["first"]})
         self.assertEqual([e for e in self.callbacks()[seen:] if e.member == "other"], [])
         self.assertEqual(self.member_epoch("other"), epoch)
+        self.finish()
+
+    def test_slow_coordinator_completes_a_rebalance(self) -> None:
+        weather = Weather()
+        fronts = Fronts(weather)
+        self.addCleanup(fronts.close)
+        self.servers = self.cluster(1, BROKER_ARGS[2:], front=fronts.front)
+        self.addCleanup(self.end_clients)
+        self.create_topic("t", 4)
+        self.join("a")
+        self.wait_until_stable()
+        weather.delay_s = (0.65, 0.65)  # each way; less than the default heartbeat interval
+        self.join("b")
+        until(self.balanced_assignment, what="the rebalance")
+        weather.clear()
         self.finish()
 
     def test_range_assignor(self) -> None:

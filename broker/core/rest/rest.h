@@ -14,6 +14,7 @@ struct rest_request {
     struct bytes path, query; /* percent-encoded */
     struct bytes content_type, content_encoding, idempotency_key, last_event_id;
     struct bytes body;
+    bool wants_events; /* it accepts text/event-stream, as an EventSource does */
 };
 
 struct rest_route;

@@ -149,7 +149,10 @@ static void stream_begin(struct stream *stream)
     stream->has_begun = true;
     c->status = 200;
     c->content_type = "text/event-stream";
-    stream_reopen_event(&stream->reading);
+    if (c->out.len == 0 && c->shared.len == 0 && c->request.wants_events)
+        write_text(&c->out, "event: start\ndata: \n"); /* or its id could be ignored */
+    else
+        stream_reopen_event(&stream->reading);
     write_text(&c->out, "retry: 1000\n");
     stream_put_id(&stream->reading, false);
     write_u8(&c->out, '\n');

@@ -50,8 +50,8 @@ func produce(brokers kgo.Opt, topic, codec string) {
 func consume(brokers kgo.Opt, topic, group string) {
 	stop, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	client := must(kgo.NewClient(brokers, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())))
-	defer client.Close()
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.BlockRebalanceOnPoll()))
+	defer client.CloseAllowingRebalance()
 	for stop.Err() == nil {
 		client.PollFetches(stop).EachRecord(func(r *kgo.Record) {
 			fmt.Println(r.Partition, r.Offset, string(r.Key), string(r.Value))
@@ -59,6 +59,7 @@ func consume(brokers kgo.Opt, topic, group string) {
 		if err := client.CommitUncommittedOffsets(context.Background()); err != nil {
 			log.Print(err)
 		}
+		client.AllowRebalance()
 	}
 }
 

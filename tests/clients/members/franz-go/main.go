@@ -10,20 +10,64 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// The client runs its callbacks in the background, also between a poll and its commit.
+var (
+	lock  sync.Mutex
+	owned = map[topicPartition]*kgo.Record{} // with the last record that was processed, or nil
+)
+
+func commit(client *kgo.Client, records []*kgo.Record) {
+	if err := client.CommitRecords(context.Background(), records...); err != nil {
+		log.Print(err)
+	}
+}
+
 func report(name, event string) func(context.Context, *kgo.Client, map[string][]int32) {
-	return func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
+	return func(_ context.Context, client *kgo.Client, topics map[string][]int32) {
+		var processed []*kgo.Record
+		lock.Lock()
+		defer lock.Unlock()
 		for topic, partitions := range topics {
 			for _, partition := range partitions {
+				key := topicPartition{topic, partition}
+				if event == "revoked" && owned[key] != nil {
+					processed = append(processed, owned[key])
+				}
+				delete(owned, key)
+				if event == "assigned" {
+					owned[key] = nil
+				}
 				fmt.Println(name, event, topic, partition)
 			}
 		}
+		commit(client, processed)
 	}
+}
+
+func process(name string, records []*kgo.Record) (processed []*kgo.Record) {
+	lock.Lock()
+	defer lock.Unlock()
+	for _, r := range records {
+		key := topicPartition{r.Topic, r.Partition}
+		if _, isOwned := owned[key]; isOwned {
+			fmt.Println(name, "record", r.Topic, r.Partition, r.Offset)
+			owned[key] = r
+			processed = append(processed, r)
+		}
+	}
+	return processed
 }
 
 func main() {
@@ -63,11 +107,6 @@ func main() {
 	}
 	defer client.Close()
 	for stop.Err() == nil {
-		client.PollFetches(stop).EachRecord(func(r *kgo.Record) {
-			fmt.Println(name, "record", r.Topic, r.Partition, r.Offset)
-		})
-		if err := client.CommitUncommittedOffsets(context.Background()); err != nil {
-			log.Print(err)
-		}
+		commit(client, process(name, client.PollFetches(stop).Records()))
 	}
 }
