@@ -154,7 +154,7 @@ class ConformanceTest(ClusterTest):
 class OneBroker(ConformanceTest):
     def setUp(self):
         super().setUp()
-        node = self.broker()
+        node = self.broker(args=["--group.lag.warning.ms", "1s"])
         self.begin(node, node.leat)
         self.api.create("t")
 
@@ -222,6 +222,11 @@ class OneBroker(ConformanceTest):
                          [{"topic": "t", "partition": 1, "end_offset": 1000, "lag": 1000}])
 
     def test_members_that_never_commit(self):
+        def is_reported(group):
+            self.produce("v", 1)
+            return f"group {group}" in [e["message"].split(":")[0]
+                                        for e in self.node.events("group_lagging")]
+
         self.produce("v", 10)
         for protocol in "classic", "consumer":
             with subprocess.Popen([self.python, HERE / "conformance_confluent.py", protocol,
@@ -229,7 +234,8 @@ class OneBroker(ConformanceTest):
                                   stdout=subprocess.PIPE) as member:
                 try:
                     self.assertEqual(member.stdout.readline(), b"0 v0\n")
-                    self.all.check_lag(protocol, 10)
+                    self.all.check_lag(protocol, len(self.all.read_cli("t", None)))
+                    until(lambda group=protocol: is_reported(group), what="the alert")
                 finally:
                     member.kill()
 

@@ -159,6 +159,11 @@ static bool group_page_fill(struct group_page *page, const char *only,
         return g == NULL || group_page_add_group(page, g, a);
     }
     while ((entry = map_previous(&groups->by_name, &position)) != NULL) {
+        if (position + 1 != page->at->groups_left) { /* not the one that was begun */
+            page->at->groups_left = (uint32_t)position + 1;
+            page->at->topics_left = UINT32_MAX;
+            page->at->partition = 0;
+        }
         if (page->cost_left <= 0 || !group_page_add_group(page, entry->value, a))
             return false;
         page->at->groups_left = (uint32_t)position;

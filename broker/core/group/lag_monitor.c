@@ -27,7 +27,8 @@ struct lag_sample {
     struct offset_query query; /* its questions are the sample, once answered */
     char *group;
     int64_t taken_ms;
-    int64_t first_seen_ms;   /* wall time at which the monitor first saw the group */
+    uint64_t topics_hash;    /* of the topics that were last assigned, */
+    int64_t assigned_ms;     /* and the wall time at which that was first seen */
     size_t next_uncommitted; /* as next_offset, among the partitions without one */
     size_t
         next_offset; /* position in the group's offsets where the next sample goes on */
@@ -173,6 +174,21 @@ static void lag_sample_drop_unassigned(struct lag_sample *s, const struct map *a
     s->query.count = kept;
 }
 
+static void lag_sample_note_topics(struct lag_sample *s, const struct map *assigned,
+                                   int64_t wall_ms)
+{
+    const struct topic *t;
+    uint64_t hash = 0;
+
+    for (size_t i = 0; (t = map_next(assigned, &i)) != NULL;)
+        hash += load_u64(t->id.id) + load_u64(t->id.id + 8);
+    /* Members that restart again and again keep their time. */
+    if (assigned->count == 0 || hash == s->topics_hash)
+        return;
+    s->topics_hash = hash;
+    s->assigned_ms = wall_ms;
+}
+
 /* Adds partitions without a commit, in turn, until the sample has `wanted`. */
 static void lag_sample_add_uncommitted(struct lag_sample *s, const struct group *g,
                                        const struct map *assigned, size_t wanted)
@@ -194,7 +210,7 @@ static void lag_sample_add_uncommitted(struct lag_sample *s, const struct group 
             s->query.questions[s->query.count++] =
                 (struct offset_question){.topic_id = t->id,
                                          .partition = at.partition,
-                                         .timestamp_ms = s->first_seen_ms};
+                                         .timestamp_ms = s->assigned_ms};
         }
     s->next_uncommitted = 0;
 }
@@ -210,6 +226,7 @@ static void lag_sample_take(struct lag_sample *s, const struct group *g,
 
     CHECK(!s->is_asking && kept <= wanted);
     q->questions = must_realloc(q->questions, wanted * sizeof *q->questions);
+    lag_sample_note_topics(s, assigned, n->now.wall_ms);
     lag_sample_add_uncommitted(s, g, assigned, wanted - for_offsets);
     for (size_t seen = 0; seen < g->offsets.count && q->count < wanted;) {
         const struct committed *c = map_next(&g->offsets, &s->next_offset);
@@ -258,7 +275,6 @@ static size_t lag_monitor_check_group(struct lag_monitor *m, const struct group 
         s = must_zalloc(sizeof *s);
         s->group = must_text(g->name);
         s->taken_ms = m->node->now.mono_ms - limit_ms;
-        s->first_seen_ms = m->node->now.wall_ms;
         CHECK(map_put(&m->samples, bytes_of(s->group), s));
     }
     if (s->is_asking)

@@ -385,8 +385,13 @@ static void ask(struct node *n, struct errand *e)
         l->before = log_time_before(p->log, q->high_watermark, &l->read.from);
         start_reading(l);
     } else if (q->timestamp_ms >= 0) {
+        if (l->query->after_last_record && !l->query->reads_last_batch)
+            st = record_time_find_end(n, p, l->query->read_committed, &q->high_watermark);
         look_for(l, p->log, q->timestamp_ms);
-        start_reading(l);
+        if (st)
+            answer(l, st);
+        else
+            start_reading(l);
     } else if (l->query->after_last_record && q->timestamp_ms == OFFSET_QUERY_LATEST) {
         lookup_find_records_end(l, p);
     } else {

@@ -41,8 +41,10 @@ struct offset_query {
     bool anywhere;           /* ask other brokers for what they lead */
     bool read_committed;     /* the last stable offset is the end */
     bool after_last_record;  /* LATEST is that of record_time_find_end */
-    bool reads_last_batch;   /* for that, in logs without transactions, on every query */
-    size_t next, pending;    /* private */
+    /* For that, in logs without transactions, on every query. Without it, that end is
+     * also the `high_watermark` of a question by time. */
+    bool reads_last_batch;
+    size_t next, pending; /* private */
 };
 
 void offset_query_start(struct node *n, struct offset_query *q);

@@ -14,7 +14,7 @@ struct rest_request {
     struct bytes path, query; /* percent-encoded */
     struct bytes content_type, content_encoding, idempotency_key, last_event_id;
     struct bytes body;
-    bool wants_events; /* it accepts text/event-stream, as an EventSource does */
+    bool is_event_source; /* the Fetch standard makes one send Accept and Pragma */
 };
 
 struct rest_route;

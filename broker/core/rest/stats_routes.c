@@ -360,11 +360,10 @@ static void stats_route_on_lag(struct stats *s)
 
 void rest_respond_with_lag(struct rest_call *c, const char *group)
 {
-    struct stats_response *r =
-        stats_response_new(c, STATS_GROUPS | STATS_OFFSETS, stats_route_on_lag);
+    struct stats_response *r = stats_response_new(
+        c, STATS_GROUPS | STATS_OFFSETS | STATS_ONE_GROUP, stats_route_on_lag);
 
     r->stats.group_filter.name = group;
-    r->stats.kind = STATS_SMALL;
     if (rest_stats_are_available(c))
         stats_collect(&r->stats);
 }

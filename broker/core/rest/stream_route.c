@@ -149,7 +149,7 @@ static void stream_begin(struct stream *stream)
     stream->has_begun = true;
     c->status = 200;
     c->content_type = "text/event-stream";
-    if (c->out.len == 0 && c->shared.len == 0 && c->request.wants_events)
+    if (c->out.len == 0 && c->shared.len == 0 && c->request.is_event_source)
         write_text(&c->out, "event: start\ndata: \n"); /* or its id could be ignored */
     else
         stream_reopen_event(&stream->reading);

@@ -109,13 +109,22 @@ bool stats_has_failed(const struct stats_broker *b)
     return b->contact == STATS_UNREACHABLE || b->contact == STATS_UNSUPPORTED;
 }
 
+static int64_t stats_answer_ms(const struct stats *s)
+{
+    return (s->parts & STATS_ONE_GROUP) && s->stage == STATS_LISTING_GROUPS
+               ? GATEWAY_TIMEOUT_MS
+               : STATS_ANSWER_MS;
+}
+
 bool stats_send(struct stats_broker *b, enum rpc_api api, const ProtobufCMessage *header,
                 gateway_then *then)
 {
     struct gateway_call *c = b->stats->call;
     const struct node *n = c->node;
-    const struct gateway_message m = {
-        .to = b->id, .api = api, .header = header, .timeout_ms = STATS_ANSWER_MS};
+    const struct gateway_message m = {.to = b->id,
+                                      .api = api,
+                                      .header = header,
+                                      .timeout_ms = stats_answer_ms(b->stats)};
     struct gateway_step *step;
 
     CHECK(b->asked == NULL);
@@ -163,7 +172,7 @@ static void stats_watch(struct gateway_call *c, struct gateway_step *step)
     for (size_t i = 0; i < s->broker_count && s->stage != STATS_DONE; i++) {
         struct stats_broker *b = &s->brokers[i];
 
-        if (b->asked == NULL || c->node->now.mono_ms - b->asked_ms < STATS_ANSWER_MS)
+        if (b->asked == NULL || c->node->now.mono_ms - b->asked_ms < stats_answer_ms(s))
             continue;
         b->asked = NULL;
         b->contact = STATS_UNREACHABLE;

@@ -32,11 +32,15 @@ enum stats_part {
     STATS_LOCAL = 1 << 5,
     STATS_OFFSETS = 1 << 6,        /* each partition of a group, and not only the sums */
     STATS_COMMITTED_ONLY = 1 << 7, /* a group has only partitions with a commit */
+    /* For one group: only its topics are copied, internal ones too, and its coordinator
+     * has GATEWAY_TIMEOUT_MS to answer. */
+    STATS_ONE_GROUP = 1 << 8,
 };
 
 /* A shard runs few collections of each kind at a time. */
 enum stats_kind {
-    STATS_UNLIMITED, /* it has only brokers, or the caller makes one at a time */
+    STATS_UNLIMITED, /* it has only brokers or STATS_ONE_GROUP, or the caller makes one at
+                        a time */
     STATS_SMALL,     /* of one topic or group */
     STATS_LARGE,
     STATS_STREAMED, /* large, and kept while the client reads */

@@ -58,8 +58,8 @@ static void stats_add_offset(struct stats *s, struct stats_group_topic *gt,
 static void stats_add_group_topic(struct stats *s, struct stats_group *g,
                                   const Leat__GroupStatsTopic *from)
 {
-    struct stats_topic *t = map_get(
-        &s->topics_by_id, (struct bytes){from->topic_id.data, from->topic_id.len});
+    struct stats_topic *t =
+        stats_find_topic(s, (struct bytes){from->topic_id.data, from->topic_id.len});
     struct stats_group_topic *gt = NULL;
 
     for (size_t i = 0; t != NULL && i < from->n_partitions && i < from->n_offsets; i++) {

@@ -30,6 +30,9 @@ void stats_list_groups(struct stats *s);
 void stats_ask_logs(struct stats *s);
 void stats_advance(struct stats *s);
 
+/* NULL if it is not part of the result. */
+struct stats_topic *stats_find_topic(struct stats *s, struct bytes id);
+
 /* Queues a copy. `b` may be NULL: then the answer stays unknown. */
 void stats_add_question(struct stats_broker *b, struct stats_question q);
 /* Whether the filter and the ACLs let the name into the result. */

@@ -79,7 +79,8 @@ static uint32_t stats_begin_topic(struct stats *s, const struct topic *from,
 {
     struct stats_topic *t;
 
-    if (topic_is_internal(from) || !stats_shows(s, ACL_TOPIC, from->name) ||
+    if ((topic_is_internal(from) && !(s->parts & STATS_ONE_GROUP)) ||
+        !stats_shows(s, ACL_TOPIC, from->name) ||
         map_get(&s->topics_by_name, bytes_of(from->name)) != NULL)
         return 0;
     t = stats_alloc(&s->result_memory, sizeof *t);
@@ -131,8 +132,18 @@ static void stats_read_slice(struct gateway_call *c, struct gateway_step *step)
 void stats_read_topics(struct stats *s)
 {
     s->topic_position = SIZE_MAX;
-    if (s->parts == STATS_BROKERS)
+    if (s->parts == STATS_BROKERS || (s->parts & STATS_ONE_GROUP))
         stats_advance(s);
     else
         gateway_yield(s->call, stats_read_slice)->ctx = s;
+}
+
+struct stats_topic *stats_find_topic(struct stats *s, struct bytes id)
+{
+    struct topic *from;
+
+    if ((s->parts & STATS_ONE_GROUP) && map_get(&s->topics_by_id, id) == NULL &&
+        !image_find(s->call->node->image, bytes_of(""), id, &from))
+        stats_begin_topic(s, from, UINT32_MAX);
+    return map_get(&s->topics_by_id, id);
 }

@@ -95,7 +95,7 @@ static void http_submit(struct connection *c, const struct http_head *head,
         .content_encoding = http_copy(call, head->content_encoding),
         .idempotency_key = http_copy(call, head->idempotency_key),
         .last_event_id = http_copy(call, head->last_event_id),
-        .wants_events = head->wants_events,
+        .is_event_source = head->wants_events && head->pragma.len > 0,
         .body = body.len < COPY_BELOW ? http_copy(call, body) : body};
     if (body.len >= COPY_BELOW)
         call->request.payload = slice_of(in.chunk, body.data, body.len);

@@ -130,6 +130,7 @@ static int head_on_name(llhttp_t *parser, const char *at, size_t len)
                   {"Content-Encoding", &h->content_encoding},
                   {"Transfer-Encoding", &p->transfer_encoding},
                   {"Accept-Encoding", &h->accept_encoding},
+                  {"Pragma", &h->pragma},
                   {"X-Requested-With", &h->requested_with}};
 
     p->wanted = NULL;
@@ -138,7 +139,8 @@ static int head_on_name(llhttp_t *parser, const char *at, size_t len)
         if (strlen(wanted[i].name) == len && strncasecmp(wanted[i].name, at, len) == 0)
             p->wanted = wanted[i].value;
     if (p->wanted != NULL && p->wanted->data != NULL &&
-        p->wanted != &h->accept_encoding && p->wanted != &h->requested_with)
+        p->wanted != &h->accept_encoding && p->wanted != &h->requested_with &&
+        p->wanted != &h->pragma)
         p->problem = "a header that may be sent once is sent twice";
     return 0;
 }

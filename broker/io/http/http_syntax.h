@@ -13,7 +13,7 @@ struct http_head {
     struct bytes path, query;
     struct bytes host, origin, authorization, expect;
     struct bytes content_type, content_encoding, idempotency_key, last_event_id;
-    struct bytes accept_encoding, requested_with;
+    struct bytes accept_encoding, requested_with, pragma;
     uint64_t content_length;
     bool is_chunked;
     bool lacks_host; /* HTTP/1.1 requires the header, but some health checks omit it */

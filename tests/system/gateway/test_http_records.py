@@ -264,7 +264,9 @@ class Read(HttpTest):
 
     def test_the_last_record_of_a_wide_stream_carries_the_id(self):
         self.api.create("wide", 33)
-        start = self.api.follow("wide", headers={"Accept": "text/event-stream"}).block()
+        accept = {"Accept": "text/event-stream"}
+        self.assertNotIn("data", self.api.follow("wide", headers=accept).block())
+        start = self.api.follow("wide", headers={**accept, "Pragma": "no-cache"}).block()
         self.assertEqual((start["event"], start["data"], "id" in start), ("start", "", True))
         viewers = [self.api.follow("wide") for _ in range(3)]
         for events in viewers:

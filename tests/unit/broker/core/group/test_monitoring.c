@@ -90,6 +90,22 @@ START_TEST(pages_of_any_size_list_each_partition_once)
 }
 END_TEST
 
+START_TEST(a_deleted_groups_cursor_skips_nothing_of_the_next)
+{
+    Leat__GroupStatsRequest q = LEAT__GROUP_STATS_REQUEST__INIT;
+    const Leat__GroupStatsResponse *a;
+
+    scene_commit(&s, NULL, "h", "a", 1, 1);
+    thresholds_set("broker/core/group/group_stats.c", "PAGE_COST", 1);
+    a = (const void *)scene_send(&s, RPC_GROUP_STATS, &q)->r.answer;
+    q.from = a->next;
+    ck_assert_uint_eq(q.from->partition, 1);
+    scene_delete(&s, "h");
+    a = (const void *)scene_send(&s, RPC_GROUP_STATS, &q)->r.answer;
+    ck_assert_int_eq(a->groups[0]->topics[0]->offsets[0], 10);
+}
+END_TEST
+
 static void tick_after_ms(int64_t ms)
 {
     node.now.mono_ms += ms;
@@ -165,5 +181,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_lagging_partition_is_sampled_once_and_one_query_runs_at_a_time);
     tcase_add_test(
         tc, partitions_without_a_commit_are_sampled_in_turn_while_they_are_assigned);
+    tcase_add_test(tc, a_deleted_groups_cursor_skips_nothing_of_the_next);
     tcase_add_test(tc, an_incomplete_sample_is_repeated_a_limited_number_of_times);
 }

@@ -116,15 +116,15 @@ static void restart(void)
 
 /* ---- the end of the records ---- */
 
-/* -1: not available yet. */
-static int64_t records_end(bool read_committed)
+static const Leat__ListOffsetsResult *list_offset(bool read_committed,
+                                                  int64_t timestamp_ms)
 {
     Leat__ListOffsetsPartition row = LEAT__LIST_OFFSETS_PARTITION__INIT, *rows = &row;
     Leat__ListOffsetsTopic topic = LEAT__LIST_OFFSETS_TOPIC__INIT, *topics = &topic;
     Leat__ListOffsetsRequest q = LEAT__LIST_OFFSETS_REQUEST__INIT;
     const Leat__ListOffsetsResponse *a;
 
-    row.timestamp_ms = -1;
+    row.timestamp_ms = timestamp_ms;
     topic.name = answer_constant("t");
     topic.partitions = &rows;
     q.topics = &topics;
@@ -132,8 +132,26 @@ static int64_t records_end(bool read_committed)
     q.read_committed = read_committed;
     q.after_last_record = true;
     a = ask(RPC_LIST_OFFSETS, &q.base, (struct bytes){0});
-    return a->topics[0]->partitions[0]->offset;
+    return a->topics[0]->partitions[0];
 }
+
+/* -1: not available yet. */
+static int64_t records_end(bool read_committed)
+{
+    return list_offset(read_committed, -1)->offset;
+}
+
+START_TEST(a_brokers_question_by_time_ends_at_the_last_record)
+{
+    ck_assert_int_gt(list_offset(true, 0)->high_watermark, 1);
+    fake_wire_pose_as(w, 2);
+    ck_assert_int_eq(list_offset(true, 0)->high_watermark, 1);
+    fake_wire_pose_as(w, -1);
+    restart();
+    fake_wire_pose_as(w, 2);
+    ck_assert_int_eq(list_offset(true, 0)->error, STATUS_OFFSET_NOT_AVAILABLE);
+}
+END_TEST
 
 START_TEST(the_last_record_depends_on_the_isolation)
 {
@@ -337,6 +355,7 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_add_test(tc, a_brokers_question_by_time_ends_at_the_last_record);
     tcase_add_test(tc, the_last_record_depends_on_the_isolation);
     tcase_add_test(tc, a_tail_on_disk_is_read_once);
     tcase_add_test(tc, a_long_tail_in_memory_is_searched_in_steps);
