@@ -59,7 +59,7 @@ interface GroupStats {
   lag: number | null;
   lag_ms: number | null;
   offsets?: GroupOffset[];
-  uncommitted?: Omit<GroupOffset, "offset">[];
+  uncommitted?: Omit<GroupOffset, "offset" | "lag_ms">[];
 }
 
 interface GroupsStats { time_ms: number; /** null: the coordinator does not answer */ groups: GroupStats[] | null }

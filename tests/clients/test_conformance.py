@@ -221,20 +221,25 @@ class OneBroker(ConformanceTest):
         self.assertEqual(self.api.ok("GET", "/v1/groups/g/offsets")["uncommitted"],
                          [{"topic": "t", "partition": 1, "end_offset": 1000, "lag": 1000}])
 
-    def test_members_that_never_commit(self):
+    def test_members_that_commit_nothing_in_their_topic(self):
         def is_reported(group):
             self.produce("v", 1)
             return f"group {group}" in [e["message"].split(":")[0]
                                         for e in self.node.events("group_lagging")]
 
         self.produce("v", 10)
+        self.api.create("other")
         for protocol in "classic", "consumer":
+            self.api.ok("POST", f"/v1/groups/{protocol}/reset",
+                        {"topics": ["other"], "offset": "latest"})
             with subprocess.Popen([self.python, HERE / "conformance_confluent.py", protocol,
                                    self.node.address, "t", protocol],
                                   stdout=subprocess.PIPE) as member:
                 try:
                     self.assertEqual(member.stdout.readline(), b"0 v0\n")
                     self.all.check_lag(protocol, len(self.all.read_cli("t", None)))
+                    self.assertEqual(self.api.ok(
+                        "GET", f"/v1/stats/groups?group={protocol}")["groups"][0]["lag_ms"], 0)
                     until(lambda group=protocol: is_reported(group), what="the alert")
                 finally:
                     member.kill()

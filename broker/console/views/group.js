@@ -190,7 +190,7 @@ export function GroupPage({ name }) {
     <${PollState} of=${stats} />
     ${group && html`<${Figures} figures=${[
       ["Lag", count(group.lag), `records, in ${plural(rows.length, "partition")}`],
-      ["Behind", duration(group.lag_ms), "age of the oldest of them"],
+      ["Behind", duration(group.lag_ms), "age of the oldest behind a commit"],
       ["Members", count(group.members)],
       ["Topics", count(group.topics.length)],
     ]} />

@@ -301,7 +301,7 @@ static size_t lag_monitor_check_group(struct lag_monitor *m, const struct group 
     return s->query.count;
 }
 
-/* Forgets groups that are gone or unused; all, if `groups` is NULL. */
+/* Forgets groups that are gone or have no offsets; all, if `groups` is NULL. */
 static void lag_monitor_forget(struct lag_monitor *m, const struct groups *groups)
 {
     for (size_t visited = 0; visited < GROUPS_PER_TICK; visited++) {
@@ -313,7 +313,7 @@ static void lag_monitor_forget(struct lag_monitor *m, const struct groups *group
             return;
         }
         g = groups != NULL ? groups_find(groups, s->group) : NULL;
-        if (s->is_asking || (g != NULL && !g->is_unused))
+        if (s->is_asking || (g != NULL && g->offsets.count > 0))
             continue;
         m->report(m->node, s->group, NULL);
         lag_sample_free(map_remove(&m->samples, bytes_of(s->group)));
@@ -336,7 +336,7 @@ void lag_monitor_tick(struct lag_monitor *m)
             m->next_group = 0;
             return;
         }
-        if (!g->is_unused)
+        if (g->offsets.count > 0)
             asked += lag_monitor_check_group(m, g, limit_ms);
     }
 }

@@ -8,7 +8,8 @@
  *
  * A consumer that starts at the end may commit nothing until a record arrives. So in the
  * other partitions of its assigned topics, only records count whose timestamps are from
- * after the monitor first saw it with these topics.
+ * after the monitor first saw it with these topics. A group without any offset may not
+ * want to commit, and is left out.
  *
  * A tick asks about a bounded number of partitions. A sample of a large group covers a
  * part of its partitions: those that lagged, and then others in turn.

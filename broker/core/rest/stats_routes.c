@@ -218,7 +218,7 @@ static void stats_route_put_offset(struct stats_response *r, struct writer *out,
         json_put_number(out, "offset", o->offset);
     json_put_optional(out, "end_offset", o->end_offset);
     json_put_optional(out, "lag", o->lag);
-    if (r->stats.parts & STATS_LAG_TIMES)
+    if (o->offset >= 0 && (r->stats.parts & STATS_LAG_TIMES))
         json_put_optional(out, "lag_ms", o->lag_ms);
     json_put_close(out, '}');
 }

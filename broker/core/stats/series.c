@@ -90,7 +90,8 @@ static bool series_sample_is_complete(const struct series_writer *w)
     if (!series_has_local_logs(w) || !s->has_coordinators)
         return false;
     /* Where a time is known, so is the number of records. */
-    return !s->asks_for_groups || (s->has_groups && stats_lag_ms(&w->lag) >= 0);
+    return !s->asks_for_groups || (s->has_groups && w->lag.ms_known == w->lag.committed &&
+                                   stats_lag_records(&w->lag) >= 0);
 }
 
 static int64_t series_live_brokers(const struct series_writer *w)
@@ -241,6 +242,7 @@ static void series_add_lag(struct stats_lag *sum, const struct stats_lag *lag)
     sum->records += lag->records;
     sum->ms = lag->ms > sum->ms ? lag->ms : sum->ms;
     sum->partitions += lag->partitions;
+    sum->committed += lag->committed;
     sum->records_known += lag->records_known;
     sum->ms_known += lag->ms_known;
 }

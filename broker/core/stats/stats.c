@@ -25,7 +25,9 @@ int64_t stats_lag_records(const struct stats_lag *lag)
 
 int64_t stats_lag_ms(const struct stats_lag *lag)
 {
-    return lag->ms_known == lag->partitions ? lag->ms : -1;
+    if (lag->committed == 0 && lag->records > 0)
+        return -1;
+    return lag->ms_known == lag->committed ? lag->ms : -1;
 }
 
 void *stats_alloc(struct arena *memory, size_t size)

@@ -67,11 +67,13 @@ struct stats_topic {
     struct stats_topic *next; /* in the order of creation */
 };
 
-/* Of some partitions: their lag (proto/reader/lag.h), and the age of the oldest
- * first unread one. */
+/* Of some partitions: their lag (proto/reader/lag.h), and the age of the oldest first
+ * record behind a commit. A partition without one has no age: its consumer may have
+ * started at the end. */
 struct stats_lag {
     int64_t records, ms;
-    size_t partitions, records_known, ms_known;
+    size_t partitions, records_known;
+    size_t committed, ms_known; /* partitions with a commit */
 };
 
 struct stats_offset {

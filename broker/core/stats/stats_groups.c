@@ -50,6 +50,8 @@ static void stats_add_offset(struct stats *s, struct stats_group_topic *gt,
         gt->offset_sum = INT64_MAX;
     gt->lag.partitions++;
     gt->key.group->lag.partitions++;
+    gt->lag.committed += offset >= 0;
+    gt->key.group->lag.committed += offset >= 0;
     stats_add_question(stats_find_broker(s, p->leader),
                        (struct stats_question){
                            .topic = t, .partition = p, .group_topic = gt, .offset = o});

@@ -28,7 +28,7 @@ static void stats_take_offset(const struct stats_question *q,
         return;
     o->end_offset = a->end_offsets[row];
     o->lag = lag_of_partition(o->offset, start, o->end_offset);
-    if (o->lag == 0 || timestamp_ms > now_ms)
+    if (o->offset >= 0 && (o->lag == 0 || timestamp_ms > now_ms))
         o->lag_ms = 0;
     else if (timestamp_ms >= 0)
         o->lag_ms = now_ms - timestamp_ms;
@@ -153,9 +153,8 @@ static void stats_ask_log_page(struct gateway_call *c, struct gateway_step *step
         stats_append_id(&header.topic_ids, q->topic);
         header.partitions[header.n_partitions++] =
             (int32_t)(q->partition - q->topic->partitions);
-        header.offsets[header.n_offsets++] = q->offset == NULL || !wants_times ? -1
-                                             : q->offset->offset > 0 ? q->offset->offset
-                                                                     : 0;
+        header.offsets[header.n_offsets++] =
+            q->offset != NULL && wants_times ? q->offset->offset : -1;
     }
     if (!stats_send(b, RPC_LOG_STATS, &header.base, stats_on_log_page))
         stats_end_broker(b->stats);

@@ -236,7 +236,7 @@ int run_explain_group(struct invocation *i)
         puts(
             "  the group has no members and no committed offsets, so its lag is unknown");
     else if (members == 0)
-        puts("  the group has no members, and no lag where it has committed offsets");
+        puts("  the group has no members, and no lag");
     else if (members > lag.count && lag.count > 0)
         print("  %zu %s no partition: a partition is read by one member at a time (leat "
               "topic grow)\n",

@@ -138,7 +138,7 @@ bool convert_back(struct operation *op)
 {
     const struct group *g = operation_group(op);
     const char *protocol = convert_back_protocol(op, g);
-    const struct member *m;
+    struct member *m;
     struct records records;
     int32_t *epochs;
 
@@ -152,8 +152,10 @@ bool convert_back(struct operation *op)
         return false;
     }
     op->work = epochs = operation_alloc(op, g->members.count * sizeof *epochs);
-    for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;)
+    for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;) {
         *epochs++ = m->epoch;
+        m->joined_ms = 0; /* its record of leaving is no departure: unrest.h */
+    }
     MARK("a group becomes classic again while it runs");
     operation_propose_checked(op, &records, GROWTH_NONE, convert_back_on_applied);
     return true;

@@ -450,6 +450,8 @@ START_TEST(group_becomes_classic_again_while_it_runs)
     ck_assert_str_eq(
         ((const struct kafka_join_group_response *)kafka_client_answer(client))->leader,
         x.id);
+    ck_assert_uint_eq(
+        groups_find(&consumers_coordinator()->groups, "g")->unrest.departures, 1);
     ck_assert_int_eq(sync_with(&x, shares, 1), HIGH);
     consumers_restart_broker();
     ck_assert_str_eq(consumers_list(NULL), "classic Stable");
