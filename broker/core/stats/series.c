@@ -90,7 +90,7 @@ static bool series_sample_is_complete(const struct series_writer *w)
     if (!series_has_local_logs(w) || !s->has_coordinators)
         return false;
     /* Where a time is known, so is the number of records. */
-    return !s->asks_for_groups || (s->has_groups && w->lag.ms_known == w->lag.committed &&
+    return !s->asks_for_groups || (s->has_groups && stats_lag_ms(&w->lag) >= 0 &&
                                    stats_lag_records(&w->lag) >= 0);
 }
 

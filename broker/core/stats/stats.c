@@ -25,8 +25,6 @@ int64_t stats_lag_records(const struct stats_lag *lag)
 
 int64_t stats_lag_ms(const struct stats_lag *lag)
 {
-    if (lag->committed == 0 && lag->records > 0)
-        return -1;
     return lag->ms_known == lag->committed ? lag->ms : -1;
 }
 
@@ -249,15 +247,24 @@ static void stats_on_reserved(struct gateway_call *c, struct gateway_step *step)
     stats_advance(step->ctx);
 }
 
+bool stats_reserve(struct stats *s, size_t partitions, gateway_then *then)
+{
+    const size_t bytes = partitions * PARTITION_BYTES;
+
+    if (s->has_reserved || bytes < RESERVE_FROM_BYTES || s->failure ||
+        s->call->node->stopping)
+        return false;
+    s->has_reserved = true;
+    gateway_reserve(s->call, bytes, then)->ctx = s;
+    return true;
+}
+
 void stats_begin(struct stats *s)
 {
-    const struct node *n = s->call->node;
-    const size_t bytes = (size_t)n->image->partition_count * PARTITION_BYTES;
     const bool is_large = s->kind == STATS_LARGE || s->kind == STATS_STREAMED;
 
-    if (is_large && bytes >= RESERVE_FROM_BYTES && !s->failure && !n->stopping)
-        gateway_reserve(s->call, bytes, stats_on_reserved)->ctx = s;
-    else
+    if (!is_large || !stats_reserve(s, (size_t)s->call->node->image->partition_count,
+                                    stats_on_reserved))
         stats_advance(s);
 }
 

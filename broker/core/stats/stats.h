@@ -166,7 +166,7 @@ struct stats {
     } stage;
     struct gateway_cleanup cleanup;
     struct arena result_memory, round_memory;
-    bool is_admitted;
+    bool is_admitted, has_reserved;
     struct gateway_step *wait; /* while it is in its queue */
     TAILQ_ENTRY(stats) link;
     int64_t deadline_ms;

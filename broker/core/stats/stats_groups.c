@@ -116,6 +116,17 @@ static void stats_set_group_cursor(struct stats *s, const Leat__GroupStatsCursor
     s->group_cursor.partition = to != NULL ? to->partition : 0;
 }
 
+/* Of the group whose first page this is; at most. */
+static size_t stats_count_partitions(const struct stats *s,
+                                     const Leat__GroupStatsResponse *a)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; a->n_groups > 0 && i < a->groups[0]->n_topics; i++)
+        count += a->groups[0]->topics[i]->n_partitions;
+    return a->next != NULL ? (size_t)s->call->node->image->partition_count : count;
+}
+
 static void stats_on_group_page(struct gateway_call *c, struct gateway_step *step)
 {
     const Leat__GroupStatsResponse *a = GATEWAY_ANSWER(Leat__GroupStatsResponse, step);
@@ -128,6 +139,10 @@ static void stats_on_group_page(struct gateway_call *c, struct gateway_step *ste
         stats_groups_give_up(s);
         return;
     }
+    /* The page is asked for again once there is memory for what is made of it. */
+    if ((s->parts & STATS_ONE_GROUP) &&
+        stats_reserve(s, stats_count_partitions(s, a), stats_ask_group_page))
+        return;
     for (size_t i = 0; i < a->n_groups; i++)
         stats_add_group(s, a->groups[i]);
     if (a->next == NULL)

@@ -20,6 +20,9 @@ struct stats_question {
 void stats_queue_enter(struct stats *s);
 void stats_queue_leave(struct stats *s);
 void stats_begin(struct stats *s);
+/* Waits for the memory of so many partitions, once in a collection. False if there is no
+ * need to; else `then` follows. */
+bool stats_reserve(struct stats *s, size_t partitions, gateway_then *then);
 
 /* Zeroed, never NULL. `memory` is one of the collection's two arenas. */
 void *stats_alloc(struct arena *memory, size_t size);

@@ -144,8 +144,10 @@ class Problems(ClusterTest):
         cluster.ask("consume", "t", "-g", "g", "-O", "earliest", "-c", "3")
         cluster.node(4).stop()
         until(lambda: cluster.partitions("t")[0]["leader"] < 0, 20)
-        (row,) = json.loads(cluster.ask("group", "lag", "-o", "json", "--timeout", "3s"))["items"]
+        done = cluster.leat("group", "lag", "--over", "5", "-o", "json", "--timeout", "3s")
+        (row,) = json.loads(done.stdout)["items"]
         self.assertIsNone(row["records"])
+        self.assertIn("leaves out 1 partition", done.stderr)
 
     def test_a_secure_broker_without_a_controller_says_why_it_refuses_logins(self):
         cluster = Secured(self, 3).start()

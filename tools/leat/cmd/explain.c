@@ -229,7 +229,7 @@ int run_explain_group(struct invocation *i)
     for (size_t at = 0; (row = leat_reply_member(lag.members, at)) != NULL; at++)
         if (row->member_id != NULL)
             explain_member(row, &lag);
-    if (members == 0 && lag.total > 0)
+    if (members == 0 && (lag.total > 0 || lag.unknown > 0))
         puts("  the group has no members: start one, or find out why the last one "
              "stopped");
     else if (members == 0 && lag.count == 0)

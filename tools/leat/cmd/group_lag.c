@@ -76,7 +76,7 @@ static void add_lag(struct table *t, const char *group, const struct lag *lag,
             unknown += lag->rows[n].lag < 0;
             records += lag->rows[n].lag > 0 ? lag->rows[n].lag : 0;
         }
-        if (records <= over)
+        if (records <= over && unknown == 0)
             continue;
         table_text(t, group);
         table_text(t, topic);

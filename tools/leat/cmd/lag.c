@@ -3,6 +3,7 @@
 
 #include "proto/base/memory.h"
 #include "proto/reader/lag.h"
+#include "tools/leat/output/screen.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -138,8 +139,10 @@ static int fill(struct invocation *i, struct lag *lag)
         struct lag_row *row = &lag->rows[n];
 
         row->end = row->lag = -1;
-        if (ends[n].code != LEAT_OK || starts[n].code != LEAT_OK)
+        if (ends[n].code != LEAT_OK || starts[n].code != LEAT_OK) {
+            lag->unknown++;
             continue;
+        }
         row->end = ends[n].offset;
         row->lag = lag_of_partition(row->committed, starts[n].offset, row->end);
         lag->total += row->lag;
@@ -175,6 +178,11 @@ int lag_read(struct invocation *i, const char *group, struct lag *out)
     }
     if (code == EXIT_DONE)
         code = fill(i, &lag);
+    if (code == EXIT_DONE && lag.unknown > 0)
+        print_error(
+            "leat: warning: group %s: the lag leaves out %zu %s whose end is unknown; "
+            "see 'leat partition list --leaderless'",
+            group, lag.unknown, plural(lag.unknown, "partition", "partitions"));
     if (code != EXIT_DONE)
         lag_release(&lag);
     else

@@ -19,6 +19,7 @@ struct lag {
     struct lag_row *rows;
     size_t count;
     int64_t total;
+    size_t unknown;      /* rows without a lag, which `total` leaves out */
     leat_reply *offsets; /* what the rows point into */
     leat_reply *members;
     leat_reply *partitions;
