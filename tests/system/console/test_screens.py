@@ -105,7 +105,7 @@ class Changes(BrowserTest):
                 expect(self.dialog("Reset offsets").get_by_role("alert")).to_contain_text(
                     "Stop the group"
                 )
-                self.sees("leaves out 1 assigned partition")
+                self.sees("records, in 2 partitions")
                 self.sees("(client <i>) joined")
             finally:
                 consumer.terminate()

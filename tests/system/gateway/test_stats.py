@@ -71,8 +71,9 @@ class OneBroker(ClusterTest):
         for offset in range(6):
             commit(api, f"g{offset}", "t", {0: offset})
         commit(api, "both", "t", {0: 3, 1: 0})
-        expected = {"g0": (4, 9), "g1": (3, 9), "g2": (2, 9), "g3": (1, 3), "g4": (0, 0),
-                    "g5": (0, 0), "both": (2, 3)}
+        # The record of partition 1 counts without a commit too, but has no age then.
+        expected = {"g0": (5, 9), "g1": (4, 9), "g2": (3, 9), "g3": (2, 3), "g4": (1, 0),
+                    "g5": (1, 0), "both": (2, 3)}
         self.assertEqual(lags(api), expected)
         api = Api(self, broker.restart())
         until(lambda: lags(api) == expected)

@@ -141,8 +141,9 @@ static bool commit_share_has_deleted_topic(const struct image *image,
 }
 
 /* Clients commit before they release a deleted topic, by a name that may be a new
- * topic's, or with that one's id. They get the error that they would get without the new
- * topic. */
+ * topic's, or with that one's id. Java's consumer retries UNKNOWN_TOPIC_OR_PARTITION, and
+ * before a revocation STALE_MEMBER_EPOCH too, and meanwhile releases nothing. So members
+ * with the consumer protocol get UNKNOWN_MEMBER_ID, which fails only that commit. */
 static bool commit_may_mean_deleted_topic(struct operation *op, const struct member *m,
                                           const struct topic *t)
 {
@@ -194,7 +195,8 @@ static void judge_topic(struct operation *op, struct records *records,
         permit_topic(op->request, op->c->o.image, bytes_of(q->name), id, &t);
 
     if (!found && m != NULL && commit_may_mean_deleted_topic(op, m, t))
-        found = STATUS_UNKNOWN_TOPIC_OR_PARTITION;
+        found = m->kind == MEMBER_CONSUMER ? STATUS_UNKNOWN_MEMBER
+                                           : STATUS_UNKNOWN_TOPIC_OR_PARTITION;
     while (commit->row < q->n_partitions) {
         const Leat__OffsetPartition *row = q->partitions[commit->row];
         const enum status st =

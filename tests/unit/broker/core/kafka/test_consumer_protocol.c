@@ -363,8 +363,8 @@ START_TEST(recreated_topic_is_assigned_after_the_old_one_is_released)
         consumers_restart_broker();
     ck_assert_str_eq(consumer_report(&a), "");
     ck_assert_str_eq(consumer_send(&a, consumer_bare_request(&a)), "unchanged");
-    ck_assert_int_eq(consumers_commit(9, "a", slow.epoch, 0), 3);
-    ck_assert_int_eq(consumers_commit(9, "a", a.epoch, 0), 3);
+    ck_assert_int_eq(consumers_commit(9, "a", slow.epoch, 0), 25); /* UNKNOWN_MEMBER_ID */
+    ck_assert_int_eq(consumers_commit(9, "a", a.epoch, 0), 25);
     ck_assert_uint_eq(consumers_coordinator()->groups.offset_count, 0);
     slow.epoch = a.epoch;
     ck_assert_str_eq(consumer_report(&slow), "unchanged");
