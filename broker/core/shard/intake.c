@@ -168,6 +168,10 @@ static size_t intake_small_limit(const struct intake *i, const struct claim *c)
 {
     const bool is_answer = !c->by_peer && c->bytes > SEAT_FIRST;
 
+    /* A crowd of new clients must not keep a known sender from beginning a message. */
+    if (c->by_peer && c->bytes <= SEAT_FIRST && c->seat->finished > SEAT_SMALL &&
+        i->reserve > 0)
+        return i->limit;
     return room_for_small(i) - (is_answer ? i->limit / KEPT_PART / KEPT_PART : 0);
 }
 
@@ -244,7 +248,9 @@ static bool may_pass(const struct intake *i, const struct claim *c)
     /* Under a budget the limit may have fallen. Then they go on slowly, as the disk frees
      * what they complete. */
     if (i->overdraft != NULL && taken_with(i, c) > i->limit + i->large_request &&
-        i->looked_ms - i->passed_ms < CLAIM_PASS_MS)
+        i->looked_ms - i->passed_ms <
+            (amount_minus(taken(i), i->stopped + i->fetched) > i->limit ? CLAIM_LONG_MS
+                                                                        : CLAIM_PASS_MS))
         return false;
     return taken_with(i, c) <= i->limit_max + i->frame_max;
 }
@@ -360,6 +366,13 @@ void intake_drop(struct intake *i, struct claim *c)
 /* ---- those who wait ------------------------------------------------------------------
  */
 
+/* Stopping a sender and resuming it each copy what it has sent. That time must not count
+ * as its next pause. */
+static int64_t intake_patience_ms(const struct claim *c)
+{
+    return CLAIM_PATIENCE_MS + (int64_t)(c->seat->holds >> 20) * CLAIM_COPY_MS;
+}
+
 static void look_for_stopped(struct intake *i, int64_t now_ms)
 {
     struct claim *c = TAILQ_FIRST(&i->given), *next;
@@ -370,7 +383,7 @@ static void look_for_stopped(struct intake *i, int64_t now_ms)
     i->freed |= i->overdraft != NULL; /* another shard may have returned it */
     for (; c != NULL; c = next) {
         next = TAILQ_NEXT(c, link);
-        if (c->by_peer && now_ms - c->since_ms >= CLAIM_PATIENCE_MS) {
+        if (c->by_peer && now_ms - c->since_ms >= intake_patience_ms(c)) {
             const bool is_large = sum(c->seat) > SEAT_SMALL;
 
             take_away(i, c);
@@ -425,7 +438,8 @@ static struct claim *intake_expire_fetch(struct intake *i, int64_t now_ms)
 {
     struct claim *c;
 
-    if (i->reserve == 0 || i->small <= i->limit / 2)
+    if (i->reserve == 0 ||
+        (i->small <= i->limit / 2 && i->small <= room_for_small(i) / 2))
         return NULL;
     TAILQ_FOREACH (c, &i->waiting, link) {
         if (now_ms - c->since_ms < CLAIM_FETCH_MS)

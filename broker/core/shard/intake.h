@@ -51,6 +51,7 @@ enum {
     SEAT_SMALL = 96 * 1024,  /* who has no more than this holds little */
     SEAT_FIRST = 4 * 1024,   /* so much of a message tells how large it is */
     CLAIM_PATIENCE_MS = 50,  /* with a sender who stops, while others wait */
+    CLAIM_COPY_MS = 16,      /* more, for each MiB that it holds */
     CLAIM_BYTES_PER_MS = 64, /* who is slower has stopped */
     CLAIM_LOOK_MS = 25,      /* intake_next is to be asked so often while they do */
     CLAIM_LONG_MS = 1000,    /* for an answer */

@@ -386,6 +386,62 @@ START_TEST(small_answers_leave_room_for_requests)
 }
 END_TEST
 
+/* Waiting fetches hold their requests, which must not keep new requests out. */
+START_TEST(fetches_expire_when_they_fill_the_room_for_small_requests)
+{
+    struct seat large = {0}, readers[50] = {0};
+    struct claim fetch = {.seat = readers, .is_fetch = true};
+    struct claim begin = {.seat = &(struct seat){.finished = MB}, .by_peer = true};
+    struct intake i;
+
+    intake_init(&i, 10 * MB, 16 * MB);
+    i.reserve = MB;
+    intake_hold(&i, &large, 7 * MB);
+    intake_pause_fetches(&i, true);
+    ck_assert(!intake_claim(&i, &fetch, MB, MB, 1000));
+    ck_assert_ptr_null(intake_next(&i, 1000 + CLAIM_FETCH_MS));
+    for (size_t n = 0; n < 50; n++)
+        intake_hold(&i, &readers[n], 80000);
+    ck_assert(intake_claim(&i, &begin, SEAT_FIRST, SEAT_FIRST, 1000));
+    ck_assert_ptr_eq(intake_next(&i, 1000 + CLAIM_FETCH_MS), &fetch);
+    ck_assert_uint_eq(fetch.bytes, 0);
+}
+END_TEST
+
+/* Senders that were stopped go on, but not faster than their messages are answered. */
+START_TEST(stopped_senders_wait_for_the_disk)
+{
+    atomic_bool overdraft = false;
+    struct seat seats[8] = {0};
+    struct claim claims[8], *given, fetch = {.seat = &(struct seat){0}, .is_fetch = true};
+    size_t completed = 0;
+    struct intake i;
+
+    intake_init(&i, 200 * MB, 100 * MB);
+    i.overdraft = &overdraft;
+    i.large_request = 10 * MB;
+    for (size_t n = 0; n < 8; n++) {
+        claims[n] = (struct claim){.seat = &seats[n], .by_peer = true, .begun = true};
+        intake_hold(&i, &seats[n], 4 * MB);
+        ck_assert(intake_claim(&i, &claims[n], 4 * MB, 4 * MB, 1000));
+    }
+    intake_set_limit(&i, 10 * MB, false);
+    intake_pause_fetches(&i, true);
+    ck_assert(!intake_claim(&i, &fetch, 50 * MB, 50 * MB, 1000));
+    intake_next(&i, 1000 + CLAIM_PATIENCE_MS + CLAIM_COPY_MS);
+    ck_assert_int_eq(claims[0].state, CLAIM_GIVEN); /* it holds several MiB */
+    intake_next(&i, 1500);
+    for (size_t n = 0; n < 8; n++)
+        ck_assert(!intake_claim(&i, &claims[n], 4 * MB, 4 * MB, 1500));
+    for (int64_t now_ms = 1500; now_ms < 1000 + CLAIM_LONG_MS; now_ms += CLAIM_LOOK_MS)
+        for (; (given = intake_next(&i, now_ms)) != NULL; completed++) {
+            intake_drop(&i, given);
+            intake_hold(&i, given->seat, 8 * MB);
+        }
+    ck_assert_uint_eq(completed, 2);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(tc, whole_messages_are_read_whole, 0, 60);
@@ -395,6 +451,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, greedy_readers_leave_something);
     tcase_add_test(tc, what_stops_half_way_is_not_small);
     tcase_add_test(tc, who_holds_the_memory_is_answered);
+    tcase_add_test(tc, fetches_expire_when_they_fill_the_room_for_small_requests);
+    tcase_add_test(tc, stopped_senders_wait_for_the_disk);
     tcase_add_test(tc, brokers_come_first);
     tcase_add_test(tc, small_answers_leave_room_for_requests);
 }
