@@ -92,9 +92,10 @@ static int64_t lag_of_question(const struct group *g, const struct offset_questi
 }
 
 /* Drops the partitions in which the group has reached the sample; returns the records
- * that are left in the others. */
+ * that are left in the others. With `assigned`, also those without a commit in other
+ * topics. */
 static int64_t lag_sample_prune(struct lag_sample *s, const struct group *g,
-                                const struct image *image)
+                                const struct image *image, const struct map *assigned)
 {
     int64_t records = 0;
     size_t kept = 0;
@@ -103,7 +104,9 @@ static int64_t lag_sample_prune(struct lag_sample *s, const struct group *g,
         const struct offset_question *q = &s->query.questions[i];
         const int64_t lag = lag_of_question(g, q);
 
-        if (lag == 0 || image_topic_by_id(image, q->topic_id) == NULL)
+        if (lag == 0 || image_topic_by_id(image, q->topic_id) == NULL ||
+            (assigned != NULL && q->timestamp_ms != OFFSET_QUERY_LATEST &&
+             map_get(assigned, (struct bytes){q->topic_id.id, UUID_BYTES}) == NULL))
             continue;
         records += lag;
         s->query.questions[kept++] = *q;
@@ -157,21 +160,6 @@ static void lag_sample_ask(struct lag_sample *s, struct node *n)
     s->taken_ms = n->now.mono_ms;
     s->is_asking = true;
     offset_query_start(n, q);
-}
-
-/* Drops the partitions without a commit whose topics are no longer assigned. */
-static void lag_sample_drop_unassigned(struct lag_sample *s, const struct map *assigned)
-{
-    size_t kept = 0;
-
-    for (size_t i = 0; i < s->query.count; i++) {
-        const struct offset_question *q = &s->query.questions[i];
-
-        if (q->timestamp_ms == OFFSET_QUERY_LATEST ||
-            map_get(assigned, (struct bytes){q->topic_id.id, UUID_BYTES}) != NULL)
-            s->query.questions[kept++] = *q;
-    }
-    s->query.count = kept;
 }
 
 static void lag_sample_note_topics(struct lag_sample *s, const struct map *assigned,
@@ -285,11 +273,9 @@ static size_t lag_monitor_check_group(struct lag_monitor *m, const struct group 
         return s->query.count;
     }
     is_due = m->node->now.mono_ms - s->taken_ms >= limit_ms;
-    if (is_due) {
+    if (is_due)
         assigned = group_assigned_topics(g, m->node->image);
-        lag_sample_drop_unassigned(s, &assigned);
-    }
-    records = lag_sample_prune(s, g, m->node->image);
+    records = lag_sample_prune(s, g, m->node->image, is_due ? &assigned : NULL);
     if (records == 0)
         m->report(m->node, s->group, NULL);
     if (!is_due)

@@ -79,24 +79,20 @@ static void gather(struct lag *lag)
  */
 static int lag_add_uncommitted(struct invocation *i, struct lag *lag)
 {
-    const char **topics = must_alloc((lag->count + 1) * sizeof *topics);
+    const char **topics = must_alloc(lag->count * sizeof *topics);
     const leat_partition_row *row;
     size_t count = 0;
     leat_error error;
-    int code = LEAT_OK;
+    int code;
 
     for (size_t n = 0; n < lag->count; n++)
         if (n == 0 || strcmp(lag->rows[n].topic, lag->rows[n - 1].topic) != 0)
             topics[count++] = lag->rows[n].topic;
-    if (count > 0)
-        code = leat_topics_describe(session_client(i->session), topics, count, false,
-                                    false, &lag->partitions,
-                                    session_timeout_ms(i->session), &error);
+    code = leat_topics_describe(session_client(i->session), topics, count, false, false,
+                                &lag->partitions, session_timeout_ms(i->session), &error);
     free((void *)topics);
     if (code != LEAT_OK)
         return fail_error(i->output, &error);
-    if (count == 0)
-        return EXIT_DONE;
     lag->rows = must_realloc(lag->rows, (lag->count + leat_reply_len(lag->partitions)) *
                                             sizeof *lag->rows);
     for (size_t at = 0; (row = leat_reply_partition(lag->partitions, at)) != NULL; at++)
@@ -124,17 +120,12 @@ static int list_offsets(struct invocation *i, const struct lag *lag, int64_t edg
 
 static int fill(struct invocation *i, struct lag *lag)
 {
-    leat_offset *ends = calloc(lag->count + 1, sizeof *ends);
-    leat_offset *starts = calloc(lag->count + 1, sizeof *starts);
-    int code = EXIT_REFUSED;
+    leat_offset *ends = must_alloc(2 * lag->count * sizeof *ends),
+                *starts = ends + lag->count;
+    int code = list_offsets(i, lag, LEAT_OFFSET_LATEST, ends);
 
-    if (lag->count == 0)
-        code = EXIT_DONE;
-    else if (ends != NULL && starts != NULL) {
-        code = list_offsets(i, lag, LEAT_OFFSET_LATEST, ends);
-        if (code == EXIT_DONE)
-            code = list_offsets(i, lag, LEAT_OFFSET_EARLIEST, starts);
-    }
+    if (code == EXIT_DONE)
+        code = list_offsets(i, lag, LEAT_OFFSET_EARLIEST, starts);
     for (size_t n = 0; code == EXIT_DONE && n < lag->count; n++) {
         struct lag_row *row = &lag->rows[n];
 
@@ -148,7 +139,6 @@ static int fill(struct invocation *i, struct lag *lag)
         lag->total += row->lag;
     }
     free(ends);
-    free(starts);
     return code;
 }
 
@@ -167,16 +157,12 @@ int lag_read(struct invocation *i, const char *group, struct lag *out)
                            &error) != LEAT_OK)
         code = fail_error(i->output, &error);
     if (code == EXIT_DONE) {
-        lag.rows = calloc(leat_reply_len(lag.offsets) + count_assigned(lag.members) + 1,
-                          sizeof *lag.rows);
-        if (lag.rows == NULL)
-            code = fail(i->output, EXIT_REFUSED, "out of memory");
-    }
-    if (code == EXIT_DONE) {
+        lag.rows =
+            must_zalloc((leat_reply_len(lag.offsets) + count_assigned(lag.members) + 1) *
+                        sizeof *lag.rows);
         gather(&lag);
-        code = lag_add_uncommitted(i, &lag);
     }
-    if (code == EXIT_DONE)
+    if (lag.count > 0 && (code = lag_add_uncommitted(i, &lag)) == EXIT_DONE)
         code = fill(i, &lag);
     if (code == EXIT_DONE && lag.unknown > 0)
         print_error(
@@ -193,10 +179,8 @@ int lag_read(struct invocation *i, const char *group, struct lag *out)
 void lag_release(struct lag *lag)
 {
     free(lag->rows);
-    if (lag->offsets != NULL)
-        leat_reply_free(lag->offsets);
-    if (lag->members != NULL)
-        leat_reply_free(lag->members);
+    leat_reply_free(lag->offsets);
+    leat_reply_free(lag->members);
     leat_reply_free(lag->partitions);
     *lag = (struct lag){0};
 }
