@@ -10,8 +10,11 @@
 #include "broker/core/group/state/consumer_protocol.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
+#include "proto/base/threshold.h"
 
 #include <string.h>
+
+THRESHOLD(CONVERT_BACK_BYTES_MAX, LIMITS_CLASSIC_GROUP_BYTES, 1);
 
 /* Only each member's first assignor is known. NULL unless that is the same for all, and
  * the joiner has it, too. Older cooperative-sticky leaders ignore what a member with a
@@ -72,8 +75,8 @@ static void convert_back_member(struct operation *op, const struct member *m,
     records_member(records, &member);
 }
 
-/* What they work on, which another conversion must know. False without memory. */
-static bool convert_back_shares(struct operation *op, const struct group *g,
+/* What they work on, which another conversion must know. */
+static void convert_back_shares(struct operation *op, const struct group *g,
                                 struct records *records)
 {
     struct given *given = operation_alloc(op, g->members.count * sizeof *given);
@@ -82,18 +85,15 @@ static bool convert_back_shares(struct operation *op, const struct group *g,
     for (size_t i = 0, k = 0; (m = map_next(&g->members, &i)) != NULL; k++) {
         struct share owned = share_either(&m->assigned, &m->revoking);
         ProtobufCBinaryData bytes;
-        const bool fits = classic_write_assignment(op->c, op->request, &owned, &bytes);
 
+        CHECK(classic_write_assignment(op->c, op->request, &owned, &bytes));
         share_release(&owned);
-        if (!fits)
-            return false;
         given[k] = (struct given){m->id, {bytes.data, bytes.len}};
     }
     records_shares(records, g->name, decide_epoch(g), given, g->members.count);
-    return true;
 }
 
-static bool convert_back_records(struct operation *op, const struct group *g,
+static void convert_back_records(struct operation *op, const struct group *g,
                                  const char *protocol, struct records *records)
 {
     const int64_t wall_ms = op->c->replica.now.wall_ms;
@@ -110,12 +110,11 @@ static bool convert_back_records(struct operation *op, const struct group *g,
     generation.protocol_type = answer_constant(CONSUMER_PROTOCOL);
     generation.protocol = answer_constant(protocol);
     records_generation(records, &generation);
-    if (!convert_back_shares(op, g, records))
-        return false;
+    arena_lift(&op->request->arena); /* the group's size is the limit, not the join's */
+    convert_back_shares(op, g, records);
     CHECK(generation.generation < INT32_MAX);
     ended.epoch = generation.generation + 1; /* so all must join again */
     records_group(records, &ended);
-    return true;
 }
 
 static void convert_back_on_applied(struct operation *op)
@@ -146,8 +145,8 @@ bool convert_back(struct operation *op)
     if (protocol == NULL)
         return false;
     records_init(&records);
-    if (!convert_back_records(op, g, protocol, &records) ||
-        machine_batch_bytes(records.items, records.count) > LIMITS_CLASSIC_GROUP_BYTES) {
+    convert_back_records(op, g, protocol, &records);
+    if (machine_batch_bytes(records.items, records.count) > CONVERT_BACK_BYTES_MAX) {
         records_release(&records);
         return false;
     }

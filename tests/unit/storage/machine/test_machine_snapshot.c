@@ -659,6 +659,7 @@ START_TEST(a_damaged_snapshot_is_written_again_from_memory)
         simdisk_fail(c.sim, DISK_OPEN, i >= 5 && i < 25 ? 1000 : 0,
                      STATUS_NO_FILES); /* that is no damage */
         c.now.mono_ms += 1000;
+        c.disk->tries = INT16_MAX; /* as when the disk has stopped retrying */
         turns(&c, 20);
     }
     snapshot_path(path, "sum", machine_snapshot_offset(c.machine));

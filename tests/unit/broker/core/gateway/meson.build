@@ -1,5 +1,10 @@
 # Calls of HTTP and MQTT clients among three brokers.
 unit_tests += {
+  'broker/core/gateway/test_shared_fetch.c': executable(
+    'test_shared_fetch',
+    'test_shared_fetch.c',
+    kwargs: fake_storage,
+  ),
   'broker/core/gateway/test_gateway.c': executable(
     'test_gateway',
     'test_gateway.c',

@@ -5,6 +5,7 @@
 #include "broker/core/group/state/consumer_protocol.h"
 #include "broker/core/settings/config.h"
 #include "tests/support/suite.h"
+#include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/group/fold.h"
 #include "tests/unit/broker/core/kafka/consumers.h"
 
@@ -459,6 +460,18 @@ START_TEST(group_becomes_classic_again_while_it_runs)
 }
 END_TEST
 
+START_TEST(a_group_that_is_too_large_for_the_classic_protocol_stays_converted)
+{
+    thresholds_set("broker/core/group/classic/convert_back.c", "CONVERT_BACK_BYTES_MAX",
+                   50);
+    form_mixed_group();
+    consumer_leave(&a, -1);
+    ck_assert_int_eq(join(&x), 0);
+    thresholds_draw(0);
+    ck_assert(groups_find(&consumers_coordinator()->groups, "g")->is_consumer);
+}
+END_TEST
+
 START_TEST(members_keep_their_partitions_until_they_join_the_classic_group)
 {
     struct consumer b = {.id = "b"};
@@ -527,6 +540,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, static_member_changes_its_protocol_and_keeps_its_partitions,
                         0, 2);
     tcase_add_test(tc, classic_members_get_their_range_assignor_back_after_a_rollback);
+    tcase_add_test(tc,
+                   a_group_that_is_too_large_for_the_classic_protocol_stays_converted);
     tcase_add_test(tc, group_becomes_classic_again_while_it_runs);
     tcase_add_loop_test(
         tc, members_keep_their_partitions_until_they_join_the_classic_group, 0, 2);

@@ -236,8 +236,9 @@ START_TEST(stopped_senders_pass_a_lowered_limit_slowly)
     passed = intake_next(&shards[0], 1000);
     ck_assert_ptr_nonnull(passed);
     intake_drop(&shards[0], passed);
-    ck_assert_ptr_null(intake_next(&shards[0], 1000 + CLAIM_PASS_MS / 2));
-    ck_assert_ptr_nonnull(intake_next(&shards[0], 1000 + CLAIM_PASS_MS));
+    ck_assert_ptr_null(intake_next(
+        &shards[0], 1000 + CLAIM_LONG_MS / 2)); /* the others wait for the disk */
+    ck_assert_ptr_nonnull(intake_next(&shards[0], 1000 + CLAIM_LONG_MS));
 }
 END_TEST
 
