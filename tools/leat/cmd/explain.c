@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat explain: the state of a topic or group in sentences, with what to do next. */
-#include "tools/leat/cmd/lag.h"
-#include "tools/leat/cmd/pending_offsets.h"
+#include "tools/leat/cmd/group/lag.h"
+#include "tools/leat/cmd/records/pending_offsets.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/units.h"

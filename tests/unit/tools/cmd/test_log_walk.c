@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/leat/cmd/log_walk.h"
+#include "tools/leat/cmd/log/log_walk.h"
 #include "proto/record/build.h"
 #include "tests/support/suite.h"
 

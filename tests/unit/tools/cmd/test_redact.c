@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/leat/cmd/redact.h"
+#include "tools/leat/cmd/cluster/redact.h"
 #include "tests/support/suite.h"
 
 #include <stdlib.h>

@@ -1,0 +1,397 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * leat consume: print records, as a member of a group or on one's own. */
+#include "proto/base/memory.h"
+#include "tools/leat/output/format.h"
+#include "tools/leat/output/output.h"
+#include "tools/leat/output/progress.h"
+#include "tools/leat/cmd/records/pending_offsets.h"
+#include "tools/leat/cmd/run.h"
+#include "tools/leat/output/screen.h"
+#include "tools/leat/cli/session.h"
+#include "tools/leat/cmd/records/start.h"
+#include "tools/leat/cli/units.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Errors that came one after the other, and nothing else since. */
+struct trouble {
+    int64_t since_ms, last_ms; /* 0: all is well */
+    int64_t said_ms;
+    leat_error error;
+};
+
+struct reading {
+    struct invocation *i;
+    leat_consumer *consumer;
+    struct format format;
+    struct trouble trouble;
+    bool json, safe, grouped, exit_at_end, read_committed;
+    bool is_member; /* a dry run reads the group's offsets, but neither joins nor commits
+                     */
+    int64_t left;   /* records that may still be printed; -1: no limit */
+    int64_t idle_ms, last_ms;
+    int64_t heard_ms;      /* when of no assigned partition anything was unknown */
+    struct start start;    /* without a group: the partitions and where they end */
+    leat_offset *assigned; /* with a group: room for its assignment */
+    size_t assigned_max;
+};
+
+/* For the signal handler. */
+static leat_consumer *waiting;
+
+static void wake(void)
+{
+    if (waiting != NULL)
+        leat_consumer_wakeup(waiting);
+}
+
+static void consume_note_isolation(void *level, const char *key, const char *value,
+                                   const char *origin)
+{
+    if (strcmp(key, "isolation.level") == 0)
+        *(const char **)level = value;
+}
+
+/* From the flag, else from -X or the profile, which spell it with "read_". */
+static bool consume_read_isolation(struct reading *r)
+{
+    const char *level = "uncommitted";
+
+    session_each(r->i->session, consume_note_isolation, (void *)&level);
+    level = flag_text(r->i, "isolation", level);
+    if (strncmp(level, "read_", strlen("read_")) == 0)
+        level += strlen("read_");
+    r->read_committed = strcmp(level, "committed") == 0;
+    return r->read_committed || strcmp(level, "uncommitted") == 0;
+}
+
+static int read_flags(struct reading *r)
+{
+    const char *text = flag_text(r->i, "format", "%v\\n"), *idle;
+    char why[160];
+
+    r->json = r->i->output->format == OUTPUT_JSON;
+    r->safe = screen_is(STDOUT_FILENO);
+    r->grouped = flag_given(r->i, "group");
+    r->is_member = r->grouped && !flag_given(r->i, "dry-run");
+    r->exit_at_end = flag_given(r->i, "exit");
+    idle = flag_text(r->i, "idle", NULL);
+    r->idle_ms = -1;
+    if (idle != NULL && !parse_duration(idle, &r->idle_ms))
+        return fail(r->i->output, EXIT_USAGE, "--idle '%s': " DURATION_FORM, idle);
+    if (!flag_number(r->i, "count", -1, 1, INT64_MAX, &r->left))
+        return EXIT_USAGE;
+    if (r->grouped && flag_given(r->i, "partition"))
+        return fail(r->i->output, EXIT_USAGE, "with -g the group chooses the partitions");
+    for (unsigned n = 0; r->grouped && !r->is_member && n < r->i->argument_count; n++)
+        if (r->i->arguments[n][0] == '^')
+            return fail(r->i->output, EXIT_USAGE,
+                        "--dry-run takes no pattern: name the topics");
+    if (!consume_read_isolation(r))
+        return fail(r->i->output, EXIT_USAGE, "--isolation: committed or uncommitted");
+    if (!format_compile(&r->format, text, why))
+        return fail(r->i->output, EXIT_USAGE, "-f: %s", why);
+    return EXIT_DONE;
+}
+
+static int open_consumer(struct reading *r)
+{
+    const char *group = flag_text(r->i, "group", NULL);
+    const bool sets_reset = r->grouped && flag_given(r->i, "offset");
+    const char *reset = sets_reset ? start_as_reset(r->i) : NULL;
+    leat_client *client = session_client(r->i->session);
+    leat_conf *conf = client != NULL ? session_conf(r->i->session) : NULL;
+    int code = EXIT_DONE;
+    leat_error error;
+
+    if (conf == NULL)
+        return EXIT_REFUSED;
+    if (sets_reset && reset == NULL)
+        code = EXIT_USAGE;
+    if (!r->grouped && !flag_given(r->i, "offset") &&
+        session_set_differs(r->i->session, "auto.offset.reset", "earliest"))
+        say(r->i->output, "leat: without -g, auto.offset.reset does not choose where to "
+                          "begin: use -O");
+    if (code == EXIT_DONE && r->grouped &&
+        (session_override(r->i->session, conf, "group.id", group, &error) != LEAT_OK ||
+         (sets_reset && session_override(r->i->session, conf, "auto.offset.reset", reset,
+                                         &error) != LEAT_OK)))
+        code = fail_error(r->i->output, &error);
+    if (code == EXIT_DONE && flag_given(r->i, "isolation") &&
+        session_override(r->i->session, conf, "isolation.level",
+                         r->read_committed ? "read_committed" : "read_uncommitted",
+                         &error) != LEAT_OK)
+        code = fail_error(r->i->output, &error);
+    if (code == EXIT_DONE && flag_given(r->i, "dry-run") &&
+        session_override(r->i->session, conf, "enable.auto.commit", "false", &error) !=
+            LEAT_OK)
+        code = fail_error(r->i->output, &error);
+    if (code == EXIT_DONE) {
+        r->consumer = leat_consumer_open(client, conf, &error);
+        if (r->consumer == NULL)
+            code = fail_error(r->i->output, &error);
+    }
+    leat_conf_free(conf);
+    return code;
+}
+
+/* Joining goes on for as long as it takes, and says nothing: so ask first whether anybody
+ * looks after the group. If nobody does in time, that is the same as no broker. */
+static int find_coordinator(struct reading *r)
+{
+    leat_reply *reply;
+    leat_error error;
+    int code =
+        leat_group_offsets(session_client(r->i->session), flag_text(r->i, "group", NULL),
+                           &reply, session_timeout_ms(r->i->session), &error);
+
+    if (code == LEAT_OK)
+        leat_reply_free(reply);
+    if (code == LEAT_OK || code == LEAT_E_GROUP_NOT_FOUND)
+        return EXIT_DONE;
+    code = fail_error(r->i->output, &error);
+    return error.retriable ? EXIT_UNREACHABLE : code;
+}
+
+static int begin(struct reading *r)
+{
+    leat_error error;
+    int code = r->grouped ? find_coordinator(r) : EXIT_DONE;
+
+    if (code != EXIT_DONE)
+        return code;
+    if (r->is_member) {
+        if (leat_consumer_subscribe(r->consumer, r->i->arguments, r->i->argument_count,
+                                    &error) != LEAT_OK)
+            code = fail_error(r->i->output, &error);
+        return code;
+    }
+    code = r->grouped ? start_at_committed(r->i, &r->start)
+                      : start_resolve(r->i, r->read_committed, &r->start);
+    if (code == EXIT_DONE && leat_consumer_assign(r->consumer, r->start.from,
+                                                  r->start.count, &error) != LEAT_OK)
+        code = fail_error(r->i->output, &error);
+    return code;
+}
+
+/* Into r->assigned; returns the number of partitions. */
+static size_t consume_read_assignment(struct reading *r)
+{
+    size_t count;
+
+    while ((count = leat_consumer_assignment(r->consumer, r->assigned, r->assigned_max)) >
+           r->assigned_max) {
+        r->assigned = must_realloc(r->assigned, count * sizeof *r->assigned);
+        r->assigned_max = count;
+    }
+    return count;
+}
+
+/* Whether everything that was there has been printed. `*silent` is a partition of which
+ * nothing was heard yet; NULL: there is none. */
+static bool at_end(struct reading *r, const leat_offset **silent)
+{
+    const leat_offset *assigned;
+    bool reached = true;
+    size_t count;
+    int64_t lag;
+
+    *silent = NULL;
+    if (!r->grouped)
+        return start_is_reached(&r->start, r->consumer);
+    count = consume_read_assignment(r);
+    assigned = r->assigned;
+    for (size_t n = 0; n < count; n++) {
+        int code = leat_consumer_lag(r->consumer, assigned[n].topic,
+                                     assigned[n].partition, &lag);
+
+        if (code != LEAT_OK)
+            *silent = &assigned[n];
+        reached = reached && code == LEAT_OK && lag == 0;
+    }
+    return reached && count > 0;
+}
+
+static bool print_record(struct reading *r, const leat_record *record)
+{
+    if (r->json)
+        return format_json(record);
+    return format_print(&r->format, record, stdout, r->safe);
+}
+
+/* Print a batch, then mark what reached stdout as done: that and no more is committed. */
+static bool print_batch(struct reading *r, leat_batch *batch)
+{
+    const leat_record *last = NULL;
+    size_t len = leat_batch_len(batch);
+    bool written = true;
+
+    for (size_t n = 0; n < len && r->left != 0 && !session_interrupted(); n++) {
+        const leat_record *record = leat_batch_at(batch, n);
+
+        if (!r->grouped && start_is_past(&r->start, record) && r->exit_at_end)
+            continue;
+        written = print_record(r, record);
+        if (!written)
+            break;
+        last = record;
+        if (r->left > 0)
+            r->left--;
+    }
+    written = fflush(stdout) == 0 && written;
+    if (written && last != NULL && leat_consumer_ack(r->consumer, last) != LEAT_OK)
+        say(r->i->output,
+            "partition %d was assigned to another member, which prints the rest",
+            last->partition);
+    leat_batch_free(batch);
+    return written;
+}
+
+static void note_trouble(struct reading *r, const leat_error *error)
+{
+    enum { AGAIN_MS = 60000 };
+    int64_t now = monotonic_ms();
+
+    if (r->trouble.said_ms == 0 || r->trouble.error.code != error->code ||
+        error->code == LEAT_E_OFFSET_OUT_OF_RANGE || /* each loss comes only once */
+        now - r->trouble.said_ms >= AGAIN_MS) {
+        say(r->i->output, "leat: %s: %s; trying again", error->where, error->text);
+        r->trouble.said_ms = now;
+    }
+    if (r->trouble.since_ms == 0)
+        r->trouble.since_ms = now;
+    r->trouble.last_ms = now;
+    r->trouble.error = *error;
+}
+
+/* Errors come at least every few seconds while what causes them lasts. */
+static bool is_in_trouble(struct reading *r)
+{
+    enum { QUIET_MS = 5000 };
+
+    if (r->trouble.since_ms > 0 && monotonic_ms() - r->trouble.last_ms > QUIET_MS)
+        r->trouble.since_ms = 0;
+    return r->trouble.since_ms > 0;
+}
+
+static int consume_fail_waiting(struct reading *r, const leat_offset *at)
+{
+    const char *group = flag_text(r->i, "group", NULL);
+    char topic[256]; /* a rebalance during the request may free the name */
+
+    snprintf(topic, sizeof topic, "%s", at->topic);
+    if (pending_offset_exists(r->i, group, topic, at->partition))
+        return fail(r->i->output, EXIT_UNREACHABLE,
+                    "%s/%d: timed out waiting for a transaction's offsets: see 'leat "
+                    "explain group %s'",
+                    topic, at->partition, group);
+    return fail(r->i->output, EXIT_UNREACHABLE, "%s/%d: the leader does not respond",
+                topic, at->partition);
+}
+
+/* Whoever wants no more than what is there is not kept waiting for brokers for ever, and
+ * never told that there was nothing. */
+static bool is_over(struct reading *r, int *code)
+{
+    int64_t now = monotonic_ms();
+    int64_t patience_ms = r->idle_ms >= 0 ? session_timeout_ms(r->i->session)
+                                          : session_patience_ms(r->i->session);
+    bool idle = r->idle_ms >= 0 && now - r->last_ms >= r->idle_ms;
+    bool ends = r->exit_at_end || r->idle_ms >= 0;
+    const leat_offset *silent = NULL;
+
+    if (r->exit_at_end && at_end(r, &silent))
+        return true;
+    if (silent == NULL)
+        r->heard_ms = now;
+    if (now - r->heard_ms >= patience_ms) {
+        *code = consume_fail_waiting(r, silent);
+        return true;
+    }
+    if (!is_in_trouble(r))
+        return idle;
+    if (!ends || now - r->trouble.since_ms < patience_ms)
+        return false;
+    *code = fail_error(r->i->output, &r->trouble.error);
+    return true;
+}
+
+static int read_on(struct reading *r)
+{
+    enum { POLL_MS = 250 };
+    int code = EXIT_DONE;
+    leat_batch *batch;
+    leat_error error;
+
+    r->last_ms = r->heard_ms = monotonic_ms();
+    while (r->left != 0 && !session_interrupted()) {
+        int n = leat_consumer_poll(r->consumer, &batch, POLL_MS, &error);
+
+        if (n < 0 && (error.fatal || !error.retriable))
+            return fail_error(r->i->output, &error);
+        if (n < 0)
+            note_trouble(r, &error);
+        if (n > 0) {
+            r->trouble.since_ms = 0;
+            if (!print_batch(r, batch))
+                return EXIT_DONE; /* main says why, if there is anybody to tell */
+            /* The time that the reader of our output took is not the brokers'. */
+            r->last_ms = r->heard_ms = monotonic_ms();
+        }
+        if (screen_is_gone() || is_over(r, &code))
+            return code;
+    }
+    return session_interrupted() ? EXIT_INTERRUPTED : EXIT_DONE;
+}
+
+static int time_left_ms(int64_t end_ms)
+{
+    int64_t left = end_ms - monotonic_ms();
+
+    return left > 0 ? (int)left : 0;
+}
+
+static int finish(struct reading *r, int code)
+{
+    int64_t end_ms = monotonic_ms() + session_timeout_ms(r->i->session);
+    leat_error error;
+    int closed;
+
+    waiting = NULL;
+    if (r->is_member &&
+        leat_consumer_commit(r->consumer, NULL, 0, time_left_ms(end_ms), &error) !=
+            LEAT_OK &&
+        (code == EXIT_DONE || code == EXIT_INTERRUPTED))
+        code = fail_error(r->i->output, &error);
+    closed = leat_consumer_close(r->consumer, time_left_ms(end_ms));
+    if (closed != LEAT_OK && r->is_member &&
+        (code == EXIT_DONE || code == EXIT_INTERRUPTED))
+        code = fail(r->i->output, exit_code_of(closed), "leaving the group: %s",
+                    leat_code_text(closed));
+    return code;
+}
+
+int run_consume(struct invocation *i)
+{
+    struct reading r = {.i = i};
+    int code = read_flags(&r);
+
+    if (code == EXIT_DONE)
+        code = open_consumer(&r);
+    if (r.consumer != NULL) {
+        waiting = r.consumer;
+        session_on_interrupt(wake);
+        code = begin(&r);
+        if (code == EXIT_DONE)
+            code = read_on(&r);
+        code = finish(&r, code);
+    }
+    free(r.assigned);
+    start_release(&r.start);
+    format_release(&r.format);
+    return code;
+}

@@ -1,0 +1,417 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * leat produce: lines, JSON or CSV in, records out. Exit code 0 only when every record
+ * was acknowledged.
+ */
+#include "tools/leat/cli/line_check.h"
+#include "tools/leat/cli/lines.h"
+#include "tools/leat/output/output.h"
+#include "tools/leat/cli/polled_input.h"
+#include "tools/leat/output/progress.h"
+#include "tools/leat/cmd/records/produce_input.h"
+#include "tools/leat/cmd/run.h"
+#include "tools/leat/output/screen.h"
+#include "tools/leat/cli/session.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { HEADERS_MAX = 64, ERRORS_SHOWN = 5, DISPATCH_EVERY = 1024 };
+enum { ERROR_INTERVAL_MS = 2000 }; /* between messages after the first ERRORS_SHOWN */
+
+struct publish {
+    struct invocation *i;
+    leat_client *client;
+    leat_producer *producer;
+    leat_record record; /* what all records share */
+    leat_header headers[HEADERS_MAX];
+    struct record_reader_options input;
+    const char *separator;
+    bool tombstones;
+    bool dry_run;  /* records are counted as sent, and dropped */
+    bool given_up; /* why was said */
+    uint64_t sent, acknowledged, failed, bytes;
+    leat_error first_error, last_error;
+    size_t last_failed_line;
+    uint64_t failures_shown; /* singly or as a count */
+    int64_t shown_ms;
+    struct line_check check;
+    struct progress progress;
+};
+
+/* Where the records come from. */
+struct source {
+    const char *name;
+    FILE *file;
+};
+
+static void produce_show_failures(struct publish *p)
+{
+    const uint64_t earlier = p->failed - p->failures_shown - 1;
+
+    if (earlier == 0)
+        print_error("leat: line %zu: %s", p->last_failed_line, p->last_error.text);
+    else
+        print_error("leat: line %zu: %s (and %llu more failed)", p->last_failed_line,
+                    p->last_error.text, (unsigned long long)earlier);
+    p->failures_shown = p->failed;
+    p->shown_ms = monotonic_ms();
+}
+
+static void produce_show_due_failures(void *arg)
+{
+    struct publish *p = arg;
+
+    if (p->failed > p->failures_shown && !p->given_up &&
+        monotonic_ms() - p->shown_ms >= ERROR_INTERVAL_MS)
+        produce_show_failures(p);
+}
+
+static void delivered(const leat_delivery *d, void *arg)
+{
+    struct publish *p = arg;
+
+    if (d->code == LEAT_OK) {
+        p->acknowledged++;
+        return;
+    }
+    if (p->failed++ == 0)
+        p->first_error = *d->error;
+    p->last_error = *d->error;
+    p->last_failed_line = (size_t)d->arg;
+    /* Without the topic all lines fail alike. */
+    if (p->failed <= (d->code == LEAT_E_UNKNOWN_TOPIC_OR_PARTITION ? 1 : ERRORS_SHOWN) &&
+        !p->given_up)
+        produce_show_failures(p);
+    else
+        produce_show_due_failures(p);
+}
+
+static int read_headers(struct publish *p)
+{
+    const char *text;
+
+    for (unsigned n = 0; (text = flag_nth(p->i, "header", n)) != NULL; n++) {
+        const char *colon = strchr(text, ':');
+
+        if (colon == NULL || n == HEADERS_MAX)
+            return fail(p->i->output, EXIT_USAGE, "-H %s: write NAME:VALUE", text);
+        p->headers[n] =
+            (leat_header){{text, (size_t)(colon - text)}, {colon + 1, strlen(colon + 1)}};
+        p->record.header_count = n + 1;
+    }
+    p->record.headers = p->headers;
+    return EXIT_DONE;
+}
+
+static int read_flags(struct publish *p)
+{
+    const char *key = flag_text(p->i, "key", NULL);
+    int64_t partition;
+
+    if (!flag_number(p->i, "partition", LEAT_PARTITION_ANY, 0, INT32_MAX, &partition))
+        return EXIT_USAGE;
+    if (produce_input_from_flags(p->i, &p->input) != EXIT_DONE)
+        return EXIT_USAGE;
+    p->dry_run = flag_given(p->i, "dry-run");
+    p->separator = flag_text(p->i, "key-separator", NULL);
+    if (p->separator != NULL && (p->separator[0] == '\0' || key != NULL))
+        return fail(p->i->output, EXIT_USAGE,
+                    "-K needs a separator, and cannot be combined with -k");
+    if (p->separator != NULL && strcmp(p->separator, "\\t") == 0)
+        p->separator = "\t";
+    p->tombstones = flag_given(p->i, "tombstone");
+    p->check = (struct line_check){.raw = flag_given(p->i, "raw"),
+                                   .separator = p->separator != NULL,
+                                   .tombstones = p->tombstones};
+    p->record = (leat_record){.size = sizeof p->record,
+                              .topic = p->i->arguments[0],
+                              .partition = (int32_t)partition};
+    if (key != NULL)
+        p->record.key = (leat_bytes){key, strlen(key)};
+    return read_headers(p);
+}
+
+static int open_producer(struct publish *p)
+{
+    static const struct {
+        const char *flag, *key;
+    } settings[] = {
+        {"acks", "acks"}, {"compression", "compression.type"}, {"linger", "linger.ms"}};
+    leat_conf *conf = session_conf(p->i->session);
+    int code = EXIT_DONE;
+    leat_error error;
+
+    if (conf == NULL)
+        return EXIT_USAGE;
+    for (size_t n = 0; n < 3 && code == EXIT_DONE; n++) {
+        const char *value = flag_text(p->i, settings[n].flag, NULL);
+
+        if (value != NULL && session_override(p->i->session, conf, settings[n].key, value,
+                                              &error) != LEAT_OK)
+            code = fail_error(p->i->output, &error);
+    }
+    p->client = code == EXIT_DONE ? session_idle_client(p->i->session) : NULL;
+    if (p->client != NULL) {
+        p->producer = leat_producer_open(p->client, conf, delivered, p, &error);
+        if (p->producer == NULL)
+            code = fail_error(p->i->output, &error);
+    } else if (code == EXIT_DONE) {
+        code = EXIT_REFUSED;
+    }
+    leat_conf_free(conf);
+    return code;
+}
+
+/* Whether to go on, while brokers are slow. */
+static int wait_on(struct publish *p)
+{
+    progress_update(&p->progress, p->acknowledged, p->bytes);
+    if (session_interrupted())
+        return EXIT_INTERRUPTED;
+    p->given_up = !session_has_patience(p->i->session, p->acknowledged + p->failed);
+    return p->given_up ? EXIT_UNREACHABLE : EXIT_DONE;
+}
+
+/* `line` is where the record begins in the input. */
+static int send_record(struct publish *p, const leat_record *r, uint64_t line)
+{
+    leat_error error;
+    int result, code;
+
+    if (p->dry_run) {
+        p->sent++;
+        p->bytes += r->value.len;
+        return EXIT_DONE;
+    }
+    session_client(p->i->session); /* from now on somebody should answer */
+    while ((result = leat_producer_send(p->producer, r, (void *)(size_t)line, &error)) ==
+           LEAT_E_QUEUE_FULL) {
+        leat_client_wait(p->client, 100);
+        code = wait_on(p);
+        if (code != EXIT_DONE)
+            return code;
+    }
+    if (result != LEAT_OK && p->input.format != 0)
+        snprintf(error.where, sizeof error.where, "line %llu", (unsigned long long)line);
+    if (result != LEAT_OK)
+        return fail_error(p->i->output, &error);
+    p->sent++;
+    p->bytes += r->value.len;
+    if (p->sent % DISPATCH_EVERY == 0) {
+        leat_client_dispatch(p->client, DISPATCH_EVERY);
+        progress_update(&p->progress, p->acknowledged, p->bytes);
+    }
+    return EXIT_DONE;
+}
+
+static int send_line(struct publish *p, const char *line, size_t len)
+{
+    const char *split = NULL;
+    leat_record r = p->record;
+    struct checked_line checked = {p->sent + 1, {(const uint8_t *)line, len}, false};
+    const char *warning;
+
+    if (p->separator != NULL)
+        split = memmem(line, len, p->separator, strlen(p->separator));
+    if (split != NULL) {
+        r.key = (leat_bytes){line, (size_t)(split - line)};
+        len -= (size_t)(split - line) + strlen(p->separator);
+        line = split + strlen(p->separator);
+    }
+    checked.has_key = r.key.data != NULL;
+    while ((warning = line_check_next(&p->check, &checked)) != NULL)
+        say(p->i->output, "leat: line %llu %s", (unsigned long long)checked.number,
+            warning);
+    if (len > 0 || !p->tombstones)
+        r.value = (leat_bytes){line, len};
+    return send_record(p, &r, checked.number);
+}
+
+static int send_lines(struct publish *p, const struct source *from)
+{
+    struct lines lines = {.from = from->file, .raw = p->check.raw};
+    enum lines_result got = LINES_NEXT;
+    int code = EXIT_DONE;
+    const char *line;
+    size_t len;
+
+    while (code == EXIT_DONE && !session_interrupted() &&
+           (got = lines_next(&lines, &line, &len)) == LINES_NEXT) {
+        if (lines.count == 1 && lines.windows)
+            say(p->i->output,
+                "%s: a Windows text file: the CR at the end of its lines is "
+                "left out (--raw keeps it)",
+                from->name);
+        code = send_line(p, line, len);
+    }
+    if (got == LINES_UTF16)
+        code = fail(p->i->output, EXIT_USAGE,
+                    "%s is saved as UTF-16: convert it with 'iconv -f UTF-16 -t UTF-8', "
+                    "or send it unchanged with --raw",
+                    from->name);
+    else if (got == LINES_FAILED && !session_interrupted())
+        code = fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
+                    strerror(errno));
+    lines_release(&lines);
+    return code;
+}
+
+static int produce_send_formatted(struct publish *p, const struct source *from)
+{
+    struct record_reader *reader = record_reader_new(from->file, p->input, &p->record);
+    enum input_result got = INPUT_OK;
+    struct input_error error;
+    int code = EXIT_DONE;
+    const char *warning;
+    leat_record record;
+    uint64_t line;
+
+    while (code == EXIT_DONE && !session_interrupted() &&
+           (got = record_reader_next(reader, &record, &line, &error)) == INPUT_OK) {
+        while ((warning = record_reader_warning(reader)) != NULL)
+            say(p->i->output, "leat: line %llu %s", (unsigned long long)line, warning);
+        code = send_record(p, &record, line);
+    }
+    if (got == INPUT_INVALID)
+        code = fail(p->i->output, EXIT_USAGE, "%s: line %llu: %s", from->name,
+                    (unsigned long long)error.line, error.text);
+    else if (got == INPUT_FAILED && !session_interrupted())
+        code = fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
+                    strerror(errno));
+    record_reader_free(reader);
+    return code;
+}
+
+/* Sends records as they arrive, and handles delivery reports while input is slow. */
+static int produce_send_stream(struct publish *p, const struct source *from)
+{
+    struct polled_input input = {.fd = fileno(from->file),
+                                 .client = p->client,
+                                 .tick = produce_show_due_failures,
+                                 .ctx = p};
+    const struct source polled = {from->name, polled_input_open(&input)};
+    int code;
+
+    if (polled.file == NULL)
+        return fail(p->i->output, EXIT_REFUSED, "out of memory");
+    code = p->input.format != 0 ? produce_send_formatted(p, &polled)
+                                : send_lines(p, &polled);
+    fclose(polled.file);
+    return session_interrupted() ? EXIT_INTERRUPTED : code;
+}
+
+/* All of a file, whatever it holds, as one record. */
+static int send_whole(struct publish *p, const struct source *from)
+{
+    enum { WHOLE_MAX = 64 << 20 }; /* what max.message.bytes may be */
+    char *text = malloc(WHOLE_MAX + 1);
+    leat_record r = p->record;
+    int code;
+
+    if (text == NULL)
+        return fail(p->i->output, EXIT_REFUSED, "out of memory");
+    r.value = (leat_bytes){text, fread(text, 1, WHOLE_MAX + 1, from->file)};
+    if (ferror(from->file))
+        code = fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
+                    strerror(errno));
+    else if (r.value.len > WHOLE_MAX)
+        code =
+            fail(p->i->output, EXIT_USAGE,
+                 "%s is larger than 64 MiB, the most that a topic accepts", from->name);
+    else
+        code = send_record(p, &r, 1);
+    free(text);
+    return session_interrupted() ? EXIT_INTERRUPTED : code;
+}
+
+/* All that was sent is acknowledged or has failed, whatever came behind it, unless
+ * somebody is out of patience. */
+static int settle(struct publish *p, int code)
+{
+    enum { LOOK_MS = 100, CLOSE_MS = 5000 };
+
+    while (!p->given_up && !session_interrupted() &&
+           leat_producer_flush(p->producer, LOOK_MS) > 0) {
+        int waited = wait_on(p);
+
+        code = code == EXIT_DONE ? waited : code;
+    }
+    leat_producer_close(p->producer, p->given_up ? 0 : CLOSE_MS);
+    return code;
+}
+
+static int report(struct publish *p, int code)
+{
+    char count[32], bytes[32], rate[32];
+    int64_t ms = progress_ms(&p->progress);
+
+    progress_end(&p->progress);
+    if (p->dry_run)
+        say(p->i->output, "would: send %s %s, %s", count_text(p->sent, count),
+            plural(p->sent, "record", "records"), bytes_text(p->bytes, bytes));
+    else if (p->i->output->format == OUTPUT_JSON)
+        printf("{\"sent\":%llu,\"acknowledged\":%llu,\"failed\":%llu,\"bytes\":%llu,"
+               "\"milliseconds\":%lld}\n",
+               (unsigned long long)p->sent, (unsigned long long)p->acknowledged,
+               (unsigned long long)p->failed, (unsigned long long)p->bytes,
+               (long long)ms);
+    else
+        say(p->i->output, "%s %s acknowledged, %s, %s records/s",
+            count_text(p->acknowledged, count),
+            plural(p->acknowledged, "record", "records"), bytes_text(p->bytes, bytes),
+            count_text(p->acknowledged * 1000 / (uint64_t)(ms > 0 ? ms : 1), rate));
+    if (p->failed > 0) {
+        fprintf(stderr, "leat: %llu of %llu records were not acknowledged\n",
+                (unsigned long long)p->failed, (unsigned long long)p->sent);
+        if (p->first_error.code == LEAT_E_UNKNOWN_TOPIC_OR_PARTITION &&
+            !flag_given(p->i, "partition"))
+            say(p->i->output, "leat: to create the topic: leat topic create %s",
+                p->i->arguments[0]);
+        return code != EXIT_DONE ? code : exit_code_of(p->first_error.code);
+    }
+    return code;
+}
+
+static int open_source(const struct invocation *i, struct source *s)
+{
+    const char *whole = flag_text(i, "whole", NULL);
+    const char *path = flag_text(i, "file", whole);
+
+    if (whole != NULL && (flag_given(i, "file") || flag_given(i, "key-separator")))
+        return fail(i->output, EXIT_USAGE,
+                    "--whole sends one file as one record: do not combine it with -f, "
+                    "and use -k for the key");
+    if (path == NULL || strcmp(path, "-") == 0)
+        return EXIT_DONE;
+    *s = (struct source){path, fopen(path, "r")};
+    return s->file != NULL ? EXIT_DONE
+                           : fail(i->output, EXIT_USAGE, "%s: %s", path, strerror(errno));
+}
+
+int run_produce(struct invocation *i)
+{
+    struct publish p = {.i = i};
+    struct source from = {"standard input", stdin};
+    int code = read_flags(&p);
+
+    if (code == EXIT_DONE)
+        code = open_source(i, &from);
+    if (code != EXIT_DONE)
+        return code;
+    session_on_interrupt(NULL);
+    progress_start(&p.progress, i->output, "published");
+    if (flag_given(i, "whole")) /* room for the largest */
+        session_prefer(i->session, "buffer.bytes", "128M");
+    code = open_producer(&p);
+    if (p.producer != NULL) {
+        code = settle(&p, flag_given(i, "whole") ? send_whole(&p, &from)
+                                                 : produce_send_stream(&p, &from));
+        code = report(&p, code);
+    }
+    if (from.file != stdin)
+        fclose(from.file);
+    return code;
+}
