@@ -285,10 +285,10 @@ static size_t reset_run_end(const leat_offset *rows, size_t first, size_t count)
     return end;
 }
 
-static void ask_partitions(struct admin *a, Leat__GroupResetRequest *m,
-                           const leat_offset *rows, size_t count)
+static void ask_partitions(struct admin *a, const leat_offset *rows, size_t count,
+                           Leat__TopicPartitions ***topics, size_t *topic_count)
 {
-    m->topics = admin_alloc(a, count, sizeof m->topics[0]);
+    *topics = admin_alloc(a, count, sizeof(Leat__TopicPartitions *));
     for (size_t i = 0; i < count && !a->out_of_memory;) {
         const size_t end = reset_run_end(rows, i, count);
         Leat__TopicPartitions *t = admin_alloc(a, 1, sizeof *t);
@@ -302,7 +302,7 @@ static void ask_partitions(struct admin *a, Leat__GroupResetRequest *m,
         for (; i < end; i++)
             if (rows[i].partition >= 0)
                 partitions[t->n_partitions++] = rows[i].partition;
-        m->topics[m->n_topics++] = t;
+        (*topics)[(*topic_count)++] = t;
     }
 }
 
@@ -373,9 +373,61 @@ int leat_group_reset(leat_client *client, const char *group, enum leat_reset to,
         if (to == LEAT_EXPLICIT)
             ask_offsets(&a, &m, partitions, count);
         else
-            ask_partitions(&a, &m, partitions, count);
+            ask_partitions(&a, partitions, count, &m.topics, &m.n_topics);
         code = admin_ask(&a, RPC_GROUP_RESET, &m.base, take_reset, timeout_ms, error,
                          about(&a, "reset group", group));
+    }
+    if (!code)
+        *reply = a.reply;
+    return admin_end(&a, code);
+}
+
+static enum status take_deleted_offsets(struct admin *a, const ProtobufCMessage *message)
+{
+    const Leat__OffsetDeleteResponse *m = (const void *)message;
+    size_t count = 0;
+
+    for (size_t i = 0; i < m->n_topics; i++)
+        count += m->topics[i]->n_partitions;
+    if (!reply_reserve(a->reply, count))
+        return STATUS_NO_MEMORY;
+    for (size_t i = 0; i < m->n_topics; i++) {
+        const char *topic = reply_text(a->reply, m->topics[i]->name);
+
+        if (topic == NULL)
+            return STATUS_NO_MEMORY;
+        for (size_t j = 0; j < m->topics[i]->n_partitions; j++)
+            *(leat_group_offset_row *)reply_row(a->reply) = (leat_group_offset_row){
+                .topic = topic,
+                .partition = m->topics[i]->partitions[j]->partition,
+                .code = m->topics[i]->partitions[j]->error,
+                .offset = -1,
+                .before = -1,
+                .metadata = ""};
+    }
+    return STATUS_OK;
+}
+
+int leat_group_offsets_delete(leat_client *client, const char *group,
+                              const leat_offset *partitions, size_t count,
+                              leat_reply **reply, int timeout_ms, leat_error *error)
+{
+    Leat__OffsetDeleteRequest m = LEAT__OFFSET_DELETE_REQUEST__INIT;
+    struct admin a;
+    int code = begin_group(&a, client, group, "delete offsets of group", error);
+
+    for (size_t i = 0; !code && i < count; i++)
+        if (partitions == NULL || partitions[i].topic == NULL ||
+            partitions[i].partition < 0)
+            code =
+                error_set(error, LEAT_E_INVALID_ARGUMENT,
+                          "a topic or a partition is missing", "delete offsets of group");
+    if (!code) {
+        a.out_of_memory = (a.reply = reply_new(REPLY_GROUP_OFFSETS)) == NULL;
+        m.group = (char *)group;
+        ask_partitions(&a, partitions, count, &m.topics, &m.n_topics);
+        code = admin_ask(&a, RPC_OFFSET_DELETE, &m.base, take_deleted_offsets, timeout_ms,
+                         error, about(&a, "delete offsets of group", group));
     }
     if (!code)
         *reply = a.reply;

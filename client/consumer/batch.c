@@ -2,6 +2,7 @@
 #include "client/consumer/batch.h"
 
 #include "proto/base/check.h"
+#include "proto/record/marker.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -208,6 +209,11 @@ const leat_record *leat_batch_at(const leat_batch *batch, size_t index)
     return index < leat_batch_len(batch) ? &batch->records[batch->first + index] : NULL;
 }
 
+bool leat_batch_has_transactions(const leat_batch *batch)
+{
+    return batch->has_transactions;
+}
+
 static enum status headers_decode(struct leat_batch *b, const struct record *in,
                                   leat_record *out)
 {
@@ -343,6 +349,7 @@ static enum status chunk_decode_first(struct chunk *c, const struct batch *heade
             return STATUS_OK;
         st = chunk_open_reader(c);
     }
+    b->has_transactions |= batch_is_transactional(header);
     if (!st)
         st = records_decode(b, c->reader, from);
     if (st == STATUS_AGAIN) {

@@ -395,7 +395,14 @@ enum status call_start(struct call *call, enum rpc_api api,
     call->refreshed = call->failed_early = call->maybe_sent = false;
     call->last = STATUS_OK;
     call->last_text[0] = '\0';
-    st = attempt(call);
+    if (conf_number(call->cluster->conf, CONF_READ_ONLY) &&
+        rpc_changes_cluster(api, message)) {
+        snprintf(call->last_text, sizeof call->last_text,
+                 "the client setting read.only forbids changes");
+        st = STATUS_POLICY_VIOLATION;
+    } else {
+        st = attempt(call);
+    }
     if (st) {
         call->last = st;
         call->failed_early = true;

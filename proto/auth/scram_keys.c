@@ -97,3 +97,16 @@ enum refusal scram_password_check(const struct scram_keys *keys, struct bytes pa
                ? REFUSAL_NONE
                : REFUSAL_CREDENTIALS;
 }
+
+const char *scram_keys_refusal(enum scram_hash hash, int64_t iterations, size_t salt_len,
+                               size_t key_len)
+{
+    if (iterations < SCRAM_ITERATIONS_MIN || iterations > SCRAM_ITERATIONS_MAX)
+        return "SCRAM needs 4096 to 16384 iterations";
+    if (salt_len == 0 || salt_len > SCRAM_SALT_MAX)
+        return "SCRAM needs a salt of 1 to 128 bytes";
+    if (key_len != scram_digest_size(hash))
+        return "a salted password has 32 bytes for SCRAM-SHA-256, and 64 for "
+               "SCRAM-SHA-512";
+    return NULL;
+}

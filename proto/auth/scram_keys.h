@@ -39,6 +39,11 @@ struct scram_keys {
 
 size_t scram_digest_size(enum scram_hash hash); /* 32 or 64 */
 
+/* Why keys with these parameters are not stored, as a static text; NULL if they are.
+ * `key_len`: of the salted password, or of a key that is made from it. */
+const char *scram_keys_refusal(enum scram_hash hash, int64_t iterations, size_t salt_len,
+                               size_t key_len);
+
 /* PBKDF2, milliseconds of work: never on a thread that serves others. */
 REFUSAL_MUST_CHECK enum refusal scram_salt_password(enum scram_hash hash,
                                                     struct bytes password,

@@ -6,18 +6,33 @@
 #include <string.h>
 
 static const struct rpc_api_row rows[] = {
-#define API(name, number, stem, senders, route, handler, metadata, quota, subject, ...) \
-    {number,                                                                            \
-     #stem,                                                                             \
-     &leat__##stem##_request__descriptor,                                               \
-     &leat__##stem##_response__descriptor,                                              \
-     RPC_FROM_##senders,                                                                \
-     RPC_WAIT_##metadata,                                                               \
-     RPC_QUOTA_##quota,                                                                 \
-     RPC_ON_##subject},
+#define API(name, number, stem, senders, route, handler, metadata, quota, subject, \
+            effect, ...)                                                           \
+    {number,                                                                       \
+     #stem,                                                                        \
+     &leat__##stem##_request__descriptor,                                          \
+     &leat__##stem##_response__descriptor,                                         \
+     RPC_FROM_##senders,                                                           \
+     RPC_WAIT_##metadata,                                                          \
+     RPC_QUOTA_##quota,                                                            \
+     RPC_ON_##subject,                                                             \
+     RPC_##effect},
 #include "proto/rpc/api.def"
 #undef API
 };
+
+bool rpc_changes_cluster(enum rpc_api api, const ProtobufCMessage *request)
+{
+    const ProtobufCFieldDescriptor *field;
+
+    if (rpc_api_row((uint16_t)api)->effect == RPC_READS)
+        return false;
+    field = protobuf_c_message_descriptor_get_field_by_name(request->descriptor,
+                                                            "validate_only");
+    return field == NULL ||
+           !*(const protobuf_c_boolean *)(const void *)((const char *)request +
+                                                        field->offset);
+}
 
 const char *rpc_subject_name(const ProtobufCMessage *request)
 {

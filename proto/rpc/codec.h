@@ -23,6 +23,7 @@ enum rpc_api {
 enum rpc_senders { RPC_FROM_CLIENTS, RPC_FROM_BROKERS };
 enum rpc_wait { RPC_WAIT_NEVER, RPC_WAIT_JOINED, RPC_WAIT_APPLIED };
 enum rpc_quota { RPC_QUOTA_NONE, RPC_QUOTA_PRODUCE, RPC_QUOTA_FETCH, RPC_QUOTA_MUTATION };
+enum rpc_effect { RPC_READS, RPC_CHANGES };
 enum rpc_subject {
     RPC_ON_NOTHING,
     RPC_ON_ROWS,    /* several things, which its handler authorizes one by one */
@@ -45,12 +46,15 @@ struct rpc_api_row {
     enum rpc_wait metadata;
     enum rpc_quota quota;
     enum rpc_subject subject;
+    enum rpc_effect effect;
 };
 
 /* NULL for numbers that are not in the table. */
 const struct rpc_api_row *rpc_api_row(uint16_t api);
 /* Rows in table order; NULL past the end. */
 const struct rpc_api_row *rpc_api_at(size_t index);
+
+bool rpc_changes_cluster(enum rpc_api api, const ProtobufCMessage *request);
 
 /* The first field of a request, for the subjects that name it. */
 const char *rpc_subject_name(const ProtobufCMessage *request);

@@ -46,6 +46,7 @@ foreach name, how : {
   'cli/test_cli': [['system', 'threads'], 2],
   'cli/test_cluster_cli': [['cluster'], 2],
   'cli/test_completion': [['system'], 1],
+  'cli/test_dry_run': [['cluster'], 1],
   'cli/test_every_command': [[sanitized ? 'long' : 'plain'], 1],
   'cli/test_formats': [[sanitized ? 'long' : 'plain'], 1],
   'cli/test_report': [['cluster'], 1],

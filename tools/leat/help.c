@@ -139,7 +139,10 @@ void help_json(void)
         json_text("summary", c->summary, ",");
         json_text("details", c->details, ",\"flags\":");
         json_flags(c->flags);
-        printf(",\"offline\":%s}", c->offline ? "true" : "false");
+        printf(",\"offline\":%s,\"changes_cluster\":%s,\"changes_files\":%s}",
+               c->offline ? "true" : "false",
+               c->changes & CHANGES_CLUSTER ? "true" : "false",
+               c->changes & CHANGES_FILES ? "true" : "false");
     }
     fputs("],\"global_flags\":", stdout);
     json_flags(global_flags);

@@ -3,6 +3,7 @@
  * leat NOUN VERB: find the command, read its flags, run it. */
 #include "proto/base/check.h"
 #include "proto/base/report.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cli/command.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/output/screen.h"
@@ -77,6 +78,7 @@ static int run(struct invocation *i, char **words, int count)
         code = session_open(&i->session, i);
     if (code != EXIT_DONE)
         return code;
+    change_announce(i);
     code = i->command->run(i);
     session_close(i->session);
     return finish_output(&output, code);

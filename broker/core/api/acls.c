@@ -5,6 +5,7 @@
 
 #include "broker/core/api/api.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/security/needs.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/permit.h"
 
@@ -129,8 +130,8 @@ void handle_check_acl(struct node *n, struct request *r)
         return;
     }
     client = acl_client(q->principal, from, config_text(n->o.config, CONFIG_SUPER_USERS));
-    answer = acl_check(permit_rules(n), &client, (enum acl_operation)q->operation,
-                       (enum acl_resource)q->resource, bytes_of(name_in(q)));
+    answer = needs_check(permit_rules(n), &client, (enum acl_operation)q->operation,
+                         (enum acl_resource)q->resource, bytes_of(name_in(q)));
     acl_answer_format(&answer, why, sizeof why);
     a = ANSWER_NEW(Leat__CheckAclResponse, leat__check_acl_response, r);
     if (a != NULL)

@@ -430,7 +430,7 @@ void change_audit_begin(struct request *r)
         return;
     switch (api) {
 #define API(name, number, stem, senders, route, handler, metadata, quota, subject, \
-            audit, ...)                                                            \
+            effect, audit, ...)                                                    \
     case RPC_##name:                                                               \
         change_audit_##audit(r, (const void *)r->header);                          \
         break;

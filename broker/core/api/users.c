@@ -199,16 +199,16 @@ static enum status read_keys(struct change *c, const Leat__UserKeys *from,
                              struct scram_keys *out)
 {
     const enum scram_hash hash = (enum scram_hash)from->hash;
+    const char *refusal;
 
     if (from->hash < 1 || from->hash > USER_HASHES)
         return change_refuse(c, STATUS_UNSUPPORTED_SASL_MECHANISM,
                              "passwords are kept for SCRAM-SHA-256 and SCRAM-SHA-512");
-    if (from->iterations < SCRAM_ITERATIONS_MIN ||
-        from->iterations > SCRAM_ITERATIONS_MAX || from->salt.len == 0 ||
-        from->salt.len > SCRAM_SALT_MAX ||
-        from->stored_key.len != scram_digest_size(hash) ||
-        from->server_key.len != scram_digest_size(hash))
-        return STATUS_UNACCEPTABLE_CREDENTIAL;
+    refusal = scram_keys_refusal(
+        hash, from->iterations, from->salt.len,
+        from->stored_key.len == from->server_key.len ? from->stored_key.len : 0);
+    if (refusal != NULL)
+        return change_refuse(c, STATUS_UNACCEPTABLE_CREDENTIAL, "%s", refusal);
     *out = (struct scram_keys){
         .hash = hash,
         .salt = {.iterations = from->iterations, .len = (uint32_t)from->salt.len}};

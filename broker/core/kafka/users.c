@@ -172,17 +172,16 @@ static enum status judge(const char *name, int mechanism)
 }
 
 static enum status make_keys(const struct kafka_scram_upsertion *from,
-                             struct scram_keys *out)
+                             struct scram_keys *out, const char **why)
 {
     const enum scram_hash hash = (enum scram_hash)from->mechanism;
     struct scram_salt salt = {.iterations = (uint32_t)from->iterations,
                               .len = (uint32_t)from->salt.len};
     struct scram_salted salted;
 
-    if (from->iterations < SCRAM_ITERATIONS_MIN ||
-        from->iterations > SCRAM_ITERATIONS_MAX || from->salt.len == 0 ||
-        from->salt.len > SCRAM_SALT_MAX ||
-        from->salted_password.len != scram_digest_size(hash))
+    *why = scram_keys_refusal(hash, from->iterations, from->salt.len,
+                              from->salted_password.len);
+    if (*why != NULL)
         return STATUS_UNACCEPTABLE_CREDENTIAL;
     memcpy(salt.bytes, from->salt.data, from->salt.len);
     memcpy(salted.bytes, from->salted_password.data, from->salted_password.len);
@@ -199,14 +198,15 @@ static void put(struct kafka_call *c, const struct kafka_scram_upsertion *from,
 {
     struct scram_keys *keys = kafka_alloc(c, sizeof *keys);
     Leat__UserKeys *k = KAFKA_NATIVE(Leat__UserKeys, leat__user_keys, c);
-    const enum status st = make_keys(from, keys);
+    const char *why;
+    const enum status st = make_keys(from, keys, &why);
 
     if (is_readable(c))
         refuse(user, STATUS_INVALID_REQUEST,
                "changing passwords requires TLS or 'leat user'; login.plain.without.tls "
                "lifts this restriction");
     if (st) {
-        refuse(user, st, NULL);
+        refuse(user, st, why);
         return;
     }
     k->hash = (int32_t)keys->hash;
@@ -262,7 +262,9 @@ KAFKA_HANDLER(alter_user_scram_credentials)
         changes[i]->user = (char *)(uintptr_t)name_of(in, i);
         changes[i]->remove = hash_of(in, i);
         if (st)
-            refuse(user, st, NULL);
+            refuse(user, st,
+                   st == STATUS_UNACCEPTABLE_CREDENTIAL ? "the user name is empty"
+                                                        : NULL);
         else if (i >= in->n_deletions)
             put(c, &in->upsertions[i - in->n_deletions], user, changes[i]);
     }

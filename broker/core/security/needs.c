@@ -36,7 +36,7 @@ static const struct need of_kafka[][NEEDS_MAX] = {
 
 static const struct need of_leat[][NEEDS_MAX] = {
 #define API(name, number, stem, senders, route, handler, metadata, quota, subject, \
-            audit, need, ...)                                                      \
+            effect, audit, need, ...)                                              \
     [RPC_##name] = {need, __VA_ARGS__},
 #include "proto/rpc/api.def"
 #undef API
@@ -111,4 +111,18 @@ struct needs_answer needs_ask(const struct need *needs, const struct acl_table *
     }
     CHECK(out.need != NULL);
     return out;
+}
+
+struct acl_answer needs_check(const struct acl_table *table,
+                              const struct acl_client *client,
+                              enum acl_operation operation, enum acl_resource resource,
+                              struct bytes name)
+{
+    for (size_t api = 0; api < sizeof of_leat / sizeof *of_leat; api++)
+        for (const struct need *need = of_leat[api]; need->kind != NEED_END; need++)
+            if (need->kind == NEED_THIS && need->operation == operation &&
+                need->resource == resource)
+                return needs_ask(of_leat[api], table, client, operation, resource, name)
+                    .answer;
+    return acl_check(table, client, operation, resource, name);
 }

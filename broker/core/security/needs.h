@@ -51,3 +51,10 @@ struct needs_answer {
 struct needs_answer needs_ask(const struct need *needs, const struct acl_table *table,
                               const struct acl_client *client, enum acl_operation part,
                               enum acl_resource resource, struct bytes name);
+
+/* The decision about an operation on a thing, with the alternatives that the first native
+ * request to need it accepts: CREATE on the cluster allows creating any topic. */
+struct acl_answer needs_check(const struct acl_table *table,
+                              const struct acl_client *client,
+                              enum acl_operation operation, enum acl_resource resource,
+                              struct bytes name);

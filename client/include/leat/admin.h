@@ -231,6 +231,14 @@ LEAT_API const leat_member_row *leat_reply_member(const leat_reply *reply, size_
 
 LEAT_API LEAT_MUST_CHECK int leat_group_delete(leat_client *client, const char *group,
                                                int timeout_ms, leat_error *error);
+/* Deletes the committed offsets of these partitions. The reply has a
+ * leat_group_offset_row for each, in their order; its `code` is GROUP_SUBSCRIBED if a
+ * member reads the topic. */
+LEAT_API LEAT_MUST_CHECK int leat_group_offsets_delete(leat_client *client,
+                                                       const char *group,
+                                                       const leat_offset *partitions,
+                                                       size_t count, leat_reply **reply,
+                                                       int timeout_ms, leat_error *error);
 
 typedef struct leat_group_offset_row {
     const char *topic;

@@ -5,6 +5,7 @@
 
 #include "proto/base/check.h"
 #include "tools/leat/backup/run.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
 
@@ -175,7 +176,7 @@ static void backup_report(const struct backup *b, const char *path, bool is_dry_
 int run_backup(struct invocation *i)
 {
     const char *path = flag_text(i, "file", "-");
-    const bool is_dry_run = flag_given(i, "dry-run");
+    const bool is_dry_run = change_is_dry_run(i);
     struct backup_destination d = {.path = strcmp(path, "-") == 0 ? NULL : path};
     struct backup b = {.invocation = i};
     int code = is_dry_run ? EXIT_DONE : backup_check_destination(i->output, d.path);

@@ -6,6 +6,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "tools/leat/backup/run.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/output/screen.h"
 
@@ -210,7 +211,7 @@ static int restore_finish_security(struct restore *r, bool writes)
 static int restore_run(struct restore *r, int32_t replication)
 {
     struct invocation *i = r->invocation;
-    const bool verifies = flag_given(i, "verify"), is_dry_run = flag_given(i, "dry-run");
+    const bool verifies = flag_given(i, "verify"), is_dry_run = change_is_dry_run(i);
     struct backup_frame f;
     int code = EXIT_DONE;
 

@@ -2,6 +2,7 @@
 #include "tools/leat/bench/bench.h"
 
 #include "tools/leat/bench/broker_cpu.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cli/units.h"
 
@@ -82,14 +83,18 @@ static int make_topic(struct bench *b)
     return EXIT_DONE;
 }
 
+bool bench_stops_at_plan(const struct invocation *i)
+{
+    return change_stops_at_plan(
+        i, "write test records to %s, and a temporary file for the disk probe",
+        flag_text(i, "topic", "a temporary topic"));
+}
+
 int bench_open(struct bench *b, struct invocation *i)
 {
     int code;
 
     *b = (struct bench){.i = i};
-    if (flag_given(i, "dry-run"))
-        return fail(i->output, EXIT_USAGE,
-                    "a benchmark has no dry run: leave --dry-run out");
     code = read_flags(b);
     if (code != EXIT_DONE)
         return code;

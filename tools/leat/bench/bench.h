@@ -35,6 +35,8 @@ struct bench_result {
     bool is_full;                    /* as fast as possible: something is the limit */
 };
 
+/* True after printing the plan of a dry run. */
+bool bench_stops_at_plan(const struct invocation *i);
 /* Read the flags, run the probe, find or make the topic. Prints its own errors. */
 int bench_open(struct bench *b, struct invocation *i);
 /* The measured time begins, ends. */

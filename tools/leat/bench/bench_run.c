@@ -129,7 +129,7 @@ static void report_produce(struct produce_run *r, uint64_t elapsed, bool singly)
     bench_print(b, &result);
 }
 
-int run_bench_produce(struct invocation *i)
+static int bench_measure_produce(struct invocation *i)
 {
     struct produce_run *r = calloc(1, sizeof *r);
     uint64_t started, elapsed;
@@ -229,7 +229,7 @@ static int read_all(struct bench *b, leat_consumer *consumer, uint64_t wanted,
     return EXIT_DONE;
 }
 
-int run_bench_consume(struct invocation *i)
+static int bench_measure_consume(struct invocation *i)
 {
     struct bench_result result = {.what = "consume", .is_full = true};
     leat_consumer *consumer = NULL;
@@ -346,7 +346,7 @@ static int open_e2e(struct e2e *e, struct invocation *i)
     return e->consumer != NULL ? EXIT_DONE : EXIT_REFUSED;
 }
 
-int run_bench_e2e(struct invocation *i)
+static int bench_measure_e2e(struct invocation *i)
 {
     struct e2e *e = calloc(1, sizeof *e);
     struct bench_result result = {.what = "e2e"};
@@ -390,4 +390,19 @@ int run_bench_e2e(struct invocation *i)
     bench_close(&e->bench);
     free(e);
     return code;
+}
+
+int run_bench_produce(struct invocation *i)
+{
+    return bench_stops_at_plan(i) ? EXIT_DONE : bench_measure_produce(i);
+}
+
+int run_bench_consume(struct invocation *i)
+{
+    return bench_stops_at_plan(i) ? EXIT_DONE : bench_measure_consume(i);
+}
+
+int run_bench_e2e(struct invocation *i)
+{
+    return bench_stops_at_plan(i) ? EXIT_DONE : bench_measure_e2e(i);
 }

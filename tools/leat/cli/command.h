@@ -22,6 +22,9 @@ struct flag {
     bool repeats;
 };
 
+/* What a command may change, as bits. Without CHANGES_CLUSTER its client is read-only. */
+enum command_changes { CHANGES_NOTHING = 0, CHANGES_FILES = 1, CHANGES_CLUSTER = 2 };
+
 struct command {
     const char *noun;      /* "topic"; commands without a verb: "produce" */
     const char *verb;      /* NULL: none */
@@ -33,7 +36,8 @@ struct command {
     const char *example;    /* command lines; may be NULL */
     const struct flag *flags;
     int (*run)(struct invocation *i);
-    bool offline; /* needs no broker */
+    bool offline;     /* needs no broker */
+    unsigned changes; /* enum command_changes */
 };
 
 enum { ARGUMENTS_ANY = 1000000 };

@@ -3,6 +3,7 @@
 
 #include "proto/base/conf.h"
 #include "proto/base/conf_lint.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cli/command.h"
 #include "proto/tls/setting_value.h"
 #include "tools/leat/cli/password.h"
@@ -374,7 +375,7 @@ int run_profile_create(struct invocation *i)
     const size_t most = sizeof i->arguments / sizeof i->arguments[0];
     int code = EXIT_DONE;
 
-    if (session_dry_run(i, "create or replace profile %s", name))
+    if (change_stops_at_plan(i, "create or replace profile %s", name))
         return EXIT_DONE;
     if (flag_given(i, "password-file") && i->argument_count < most) {
         code = password_new(i, name, password + strlen(PASSWORD_KEY));
@@ -394,10 +395,10 @@ int run_profile_use(struct invocation *i)
 {
     struct rewrite r = {.use = i->arguments[0],
                         .must_be = i->arguments[0],
-                        .is_dry_run = flag_given(i, "dry-run")};
+                        .is_dry_run = change_is_dry_run(i)};
     int code = rewrite(i->output, &r);
 
-    if (code == EXIT_DONE && !session_dry_run(i, "use profile %s", i->arguments[0]))
+    if (code == EXIT_DONE && !change_stops_at_plan(i, "use profile %s", i->arguments[0]))
         done(i->output, "used", i->arguments[0], "using profile %s", i->arguments[0]);
     return code;
 }
@@ -406,10 +407,11 @@ int run_profile_delete(struct invocation *i)
 {
     struct rewrite r = {.drop = i->arguments[0],
                         .must_be = i->arguments[0],
-                        .is_dry_run = flag_given(i, "dry-run")};
+                        .is_dry_run = change_is_dry_run(i)};
     int code = rewrite(i->output, &r);
 
-    if (code == EXIT_DONE && !session_dry_run(i, "delete profile %s", i->arguments[0]))
+    if (code == EXIT_DONE &&
+        !change_stops_at_plan(i, "delete profile %s", i->arguments[0]))
         done(i->output, "deleted", i->arguments[0], "deleted profile %s",
              i->arguments[0]);
     return code;

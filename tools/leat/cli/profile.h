@@ -7,6 +7,10 @@
 
 #include "tools/leat/output/output.h"
 
+/* As the value of -P or LEAT_PROFILE: not even the current one. No profile has this name.
+ */
+#define NO_PROFILE "#none"
+
 /* Hand each setting of the profile (NULL: the current one, if any) to `each`. A profile
  * that was named but does not exist is EXIT_NOT_FOUND with a message; a file that cannot
  * be read or does not parse is EXIT_USAGE. */

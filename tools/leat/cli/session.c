@@ -9,7 +9,6 @@
 #include "tools/leat/cli/units.h"
 
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,6 +25,9 @@ struct setting {
 
 struct session {
     const struct output *output;
+    const char
+        *named_profile; /* by -P or LEAT_PROFILE, for a command that uses brokers */
+    bool is_read_only;
     struct setting settings[SETTINGS_MAX];
     unsigned count;
     int64_t timeout_ms;
@@ -40,28 +42,42 @@ struct session {
 static volatile sig_atomic_t interrupted;
 static void (*on_interrupt)(void);
 
-/* The first origin that sets a key wins. */
-static void set(struct session *s, const char *key, const char *value, const char *origin)
+static const struct setting *session_find(const struct session *s, const char *key)
 {
     for (unsigned n = 0; n < s->count; n++)
         if (strcmp(s->settings[n].key, key) == 0)
-            return;
-    if (s->count == SETTINGS_MAX)
-        return;
-    s->settings[s->count++] = (struct setting){strdup(key), strdup(value), origin, false};
+            return &s->settings[n];
+    return NULL;
+}
+
+/* The first origin that sets a key wins. */
+static void set(struct session *s, const char *key, const char *value, const char *origin)
+{
+    if (session_find(s, key) == NULL && s->count < SETTINGS_MAX)
+        s->settings[s->count++] =
+            (struct setting){strdup(key), strdup(value), origin, false};
 }
 
 static void set_from_profile(void *to, const char *key, const char *value)
 {
-    set(to, key, value, "profile");
+    struct session *s = to;
+    const struct setting *earlier = session_find(s, key);
+
+    if (s->named_profile != NULL && earlier != NULL &&
+        strcmp(earlier->origin, "LEAT_BROKERS") == 0 &&
+        strcmp(earlier->value, value) != 0)
+        print_error(
+            "leat: LEAT_BROKERS (%s) is used instead of the brokers of profile %s (%s); "
+            "unset it to use those",
+            earlier->value, s->named_profile, value);
+    set(s, key, value, "profile");
 }
 
 static const char *get(const struct session *s, const char *key)
 {
-    for (unsigned n = 0; n < s->count; n++)
-        if (strcmp(s->settings[n].key, key) == 0)
-            return s->settings[n].value;
-    return NULL;
+    const struct setting *setting = session_find(s, key);
+
+    return setting != NULL ? setting->value : NULL;
 }
 
 static int set_from_flags(struct session *s, const struct invocation *i)
@@ -111,11 +127,15 @@ int session_open(struct session **out, struct invocation *i)
     if (s == NULL)
         return fail(i->output, EXIT_REFUSED, "out of memory");
     s->output = i->output;
+    s->named_profile = i->command->offline ? NULL : profile;
+    s->is_read_only =
+        !(i->command->changes & CHANGES_CLUSTER) || flag_given(i, "dry-run");
     code = set_from_flags(s, i);
     if (code == EXIT_DONE) {
         set_from_environment(s);
-        if (profile != NULL || session_needs_profile(s, i) ||
-            profile_is_readable(i->output))
+        if (profile != NULL
+                ? strcmp(profile, NO_PROFILE) != 0
+                : session_needs_profile(s, i) || profile_is_readable(i->output))
             code = profile_each(i->output, profile, set_from_profile, s);
     }
     if (code != EXIT_DONE) {
@@ -193,6 +213,11 @@ leat_conf *session_conf(struct session *s)
             leat_conf_free(conf);
             return NULL;
         }
+    }
+    if (s->is_read_only && leat_conf_set(conf, "read.only", "true", &error) != LEAT_OK) {
+        fail_error(s->output, &error);
+        leat_conf_free(conf);
+        return NULL;
     }
     return conf;
 }
@@ -330,6 +355,25 @@ const char *session_brokers(const struct session *s)
     return get(s, "bootstrap.servers");
 }
 
+const char *session_cluster(const struct session *s,
+                            char out[static SESSION_CLUSTER_BYTES])
+{
+    const struct setting *brokers = session_find(s, "bootstrap.servers");
+    const char *origin = brokers->origin;
+
+    snprintf(out, SESSION_CLUSTER_BYTES, "the cluster at %.300s (%s%s)", brokers->value,
+             strcmp(origin, "built-in") == 0 ? "" : "from ",
+             strcmp(origin, "flag") == 0      ? "-b"
+             : strcmp(origin, "profile") == 0 ? "the profile"
+                                              : origin);
+    return out;
+}
+
+const char *session_setting(const struct session *s, const char *key)
+{
+    return get(s, key);
+}
+
 void session_each(const struct session *s,
                   void (*each)(void *to, const char *key, const char *value,
                                const char *origin),
@@ -361,46 +405,4 @@ void session_on_interrupt(void (*wake)(void))
 bool session_interrupted(void)
 {
     return interrupted != 0;
-}
-
-bool session_dry_run(const struct invocation *i, const char *plan, ...)
-{
-    char text[1024];
-    va_list args;
-
-    if (!flag_given(i, "dry-run"))
-        return false;
-    va_start(args, plan);
-    vsnprintf(text, sizeof text, plan, args);
-    va_end(args);
-    say(i->output, "would: %s", text);
-    return true;
-}
-
-int session_confirm(const struct invocation *i, bool *go, const char *plan, ...)
-{
-    char text[1024], answer[16], *safe;
-    va_list args;
-
-    va_start(args, plan);
-    vsnprintf(text, sizeof text, plan, args);
-    va_end(args);
-    *go = false;
-    if (session_dry_run(i, "%s", text))
-        return EXIT_DONE;
-    *go = flag_given(i, "yes");
-    if (*go)
-        return EXIT_DONE;
-    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
-        return fail(i->output, EXIT_USAGE, "%s: not a terminal: pass -y to confirm",
-                    text);
-    safe = screen_text(text);
-    fprintf(stderr, "%s. Continue? [y/N] ", safe != NULL ? safe : "");
-    free(safe);
-    if (fgets(answer, sizeof answer, stdin) != NULL &&
-        (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0)) {
-        *go = true;
-        return EXIT_DONE;
-    }
-    return fail(i->output, EXIT_USAGE, "nothing was done");
 }

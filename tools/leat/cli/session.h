@@ -49,6 +49,12 @@ bool session_goes_on(const struct invocation *i, unsigned next, int code,
  * word from anybody the library's own limits hold. */
 bool session_has_patience(struct session *s, uint64_t done);
 const char *session_brokers(const struct session *s);
+enum { SESSION_CLUSTER_BYTES = 400 };
+/* For people: "the cluster at a:9092 (from LEAT_BROKERS)". */
+const char *session_cluster(const struct session *s,
+                            char out[static SESSION_CLUSTER_BYTES]);
+/* The value of a setting from any origin, or NULL. */
+const char *session_setting(const struct session *s, const char *key);
 /* Each setting with its value and where it came from: `leat profile show --origin`. */
 void session_each(const struct session *s,
                   void (*each)(void *to, const char *key, const char *value,
@@ -60,14 +66,3 @@ void session_each(const struct session *s,
 bool session_interrupted(void);
 /* Called (from the signal handler) when it happens: for waking a consumer. */
 void session_on_interrupt(void (*wake)(void));
-
-/* Ask before something destructive: on a terminal show `plan` and ask, default no;
- * without one refuse unless -y was given. With -n nothing is done: returns EXIT_DONE
- * through
- * `*go` = false. Returns EXIT_USAGE when refused. */
-int session_confirm(const struct invocation *i, bool *go, const char *plan, ...)
-    __attribute__((format(printf, 3, 4)));
-/* For a change that needs no confirmation: with --dry-run, prints the plan and returns
- * true. */
-bool session_dry_run(const struct invocation *i, const char *plan, ...)
-    __attribute__((format(printf, 2, 3)));

@@ -2,7 +2,9 @@
  *
  * leat dev: a broker that is there for one command, or for one shell. It keeps everything
  * in memory, and when the command ends, or we do, it is gone without a trace. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cli/command.h"
+#include "tools/leat/cli/profile.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cmd/run.h"
@@ -137,6 +139,7 @@ static int run_command(const struct invocation *i, const char *address)
         say(i->output, "a broker listens on %s until this shell exits", address);
     for (size_t n = 0; n < sizeof variables / sizeof variables[0]; n++)
         setenv(variables[n], address, 1);
+    setenv("LEAT_PROFILE", NO_PROFILE, 1); /* its TLS or login is for another cluster */
     pid = fork();
     if (pid == 0) {
         signal(SIGPIPE, SIG_DFL);
@@ -157,7 +160,7 @@ int run_dev(struct invocation *i)
     pid_t broker;
     int code;
 
-    if (session_dry_run(i, "start a temporary broker and run the command"))
+    if (change_stops_at_plan(i, "start a temporary broker and run the command"))
         return EXIT_DONE;
     broker = start_broker(i, address);
     if (broker < 0)

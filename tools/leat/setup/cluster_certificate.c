@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat cluster certificate: for brokers that come later, and when a key must change. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/setup/authority.h"
 #include "tools/leat/cli/new_file.h"
 #include "tools/leat/output/output.h"
@@ -55,7 +56,7 @@ int run_cluster_certificate(struct invocation *i)
         return fail(i->output, EXIT_NOT_FOUND,
                     "%s lacks ca.crt or ca.key: give their directory with --authority",
                     from);
-    if (session_dry_run(i, "write new keys and certificates to %s", out)) {
+    if (change_stops_at_plan(i, "write new keys and certificates to %s", out)) {
         authority_free(a);
         return EXIT_DONE;
     }

@@ -4,6 +4,7 @@
  * once for all of them: the secret, and a configuration for each node. */
 #include "tools/leat/setup/cluster_format.h"
 
+#include "tools/leat/cli/change.h"
 #include "tools/leat/setup/cluster_secure.h"
 #include "tools/leat/cli/new_file.h"
 #include "tools/leat/output/output.h"
@@ -268,7 +269,7 @@ static int format_print_plan(struct invocation *i)
     snprintf(path, sizeof path, "%s/cluster.secret", out);
     if (access(path, F_OK) == 0)
         return fail(i->output, EXIT_REFUSED, "%s exists already", path);
-    session_dry_run(i, "write the files of a new cluster to %s", out);
+    change_stops_at_plan(i, "write the files of a new cluster to %s", out);
     return EXIT_DONE;
 }
 
@@ -290,7 +291,7 @@ int run_cluster_format(struct invocation *i)
                 i->output, EXIT_USAGE,
                 "the id 0 needs feature level 3 or later: number the brokers from 1, "
                 "or leave --level out");
-    if (flag_given(i, "dry-run"))
+    if (change_is_dry_run(i))
         return format_print_plan(i);
     if (choose_places(i, &p) && write_files(i, &p, &how)) {
         explain(i, &p, &how);

@@ -4,6 +4,7 @@
  * is known which promises held. */
 #include "tools/leat/verify/verify.h"
 
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/verify/run.h"
 #include "tools/leat/cli/session.h"
@@ -429,17 +430,14 @@ int run_verify(struct invocation *i)
     code = read_flags(&v);
     if (code != EXIT_DONE)
         return code;
-    if (flag_given(i, "dry-run") && v.mode != TALLY_IN_GROUPS) {
-        say(i->output, "would: %s topic %s, write to it, and scan it",
-            v.plan.made ? "make" : "use", v.plan.topic);
+    if (v.mode != TALLY_IN_GROUPS
+            ? change_stops_at_plan(i, "%s topic %s, write to it, and scan it",
+                                   v.plan.made ? "make" : "use", v.plan.topic)
+            : change_stops_at_plan(
+                  i, "%s topic %s, write to it, and read it as groups %s and %s",
+                  v.plan.made ? "make" : "use", v.plan.topic, v.plan.groups[0],
+                  v.plan.groups[1]))
         return EXIT_DONE;
-    }
-    if (flag_given(i, "dry-run")) {
-        say(i->output, "would: %s topic %s, write to it, and read it as groups %s and %s",
-            v.plan.made ? "make" : "use", v.plan.topic, v.plan.groups[0],
-            v.plan.groups[1]);
-        return EXIT_DONE;
-    }
     session_on_interrupt(NULL);
     progress_start(&v.progress, i->output, "verified");
     v.tally.broken = verify_tell_broken;

@@ -14,9 +14,11 @@ static const struct flag flags[] = {
 };
 
 static const struct command commands[] = {
-    {"topic", "list", "[GLOB]", 0, 1, "", NULL, NULL, flags, NULL, false},
-    {"topic", "create", "TOPIC...", 1, ARGUMENTS_ANY, "", NULL, NULL, NULL, NULL, false},
-    {"consume", NULL, "TOPIC...", 1, ARGUMENTS_ANY, "", NULL, NULL, flags, NULL, false},
+    {"topic", "list", "[GLOB]", 0, 1, "", NULL, NULL, flags, NULL, false, 0},
+    {"topic", "create", "TOPIC...", 1, ARGUMENTS_ANY, "", NULL, NULL, NULL, NULL, false,
+     0},
+    {"consume", NULL, "TOPIC...", 1, ARGUMENTS_ANY, "", NULL, NULL, flags, NULL, false,
+     0},
     {0},
 };
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat cluster and leat config: the brokers and their settings. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/output.h"
 #include "proto/rpc/optional_id.h"
 #include "tools/leat/output/progress.h"
@@ -336,8 +337,8 @@ static int quorum_print_plan(struct invocation *i, leat_client *client, int64_t 
     if (!adds && (!is_voter || voters == 1))
         return fail(i->output, EXIT_REFUSED, "broker %" PRId64 " is %s", node,
                     is_voter ? "the last voter" : "not a voter");
-    say(i->output, "would: %s voter %" PRId64 ", for a quorum of %zu",
-        adds ? "add" : "remove", node, adds ? voters + 1 : voters - 1);
+    change_stops_at_plan(i, "%s voter %" PRId64 ", for a quorum of %zu",
+                         adds ? "add" : "remove", node, adds ? voters + 1 : voters - 1);
     return EXIT_DONE;
 }
 
@@ -355,7 +356,7 @@ int run_cluster_quorum(struct invocation *i)
         return EXIT_REFUSED;
     if (add < 0 && remove < 0)
         return print_quorum(i, client);
-    if (flag_given(i, "dry-run"))
+    if (change_is_dry_run(i))
         return quorum_print_plan(i, client, add, remove);
     if (leat_quorum_alter(client, optional_id_encode((int32_t)add),
                           optional_id_encode((int32_t)remove),
@@ -415,7 +416,7 @@ int run_config_get(struct invocation *i)
 static int alter(struct invocation *i, const struct settings *settings)
 {
     leat_client *client = session_client(i->session);
-    bool dry = flag_given(i, "dry-run");
+    bool dry = change_is_dry_run(i);
     leat_error error;
 
     if (client == NULL)

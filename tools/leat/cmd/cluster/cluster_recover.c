@@ -5,6 +5,7 @@
 #include "tools/leat/cmd/cluster/cluster_recover.h"
 
 #include "proto/base/memory.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
@@ -52,8 +53,7 @@ static int recover_open_target(struct recover_run *run, const char *path)
     const struct invocation *i = run->invocation;
     struct recover_target *t = &run->targets[run->count];
     char why[256];
-    enum status st =
-        stopped_broker_open(&t->broker, path, !flag_given(i, "dry-run"), why);
+    enum status st = stopped_broker_open(&t->broker, path, !change_is_dry_run(i), why);
 
     if (st)
         return recover_fail(run, path, st, why);
@@ -131,11 +131,11 @@ static int recover_list_survivors(struct recover_run *run, int32_t *ids)
 static int recover_confirm(const struct recover_run *run, bool *go)
 {
     if (run->source != NULL)
-        return session_confirm(run->invocation, go,
-                               "make broker %d the only voter and its metadata the "
-                               "cluster's; all other brokers must be stopped",
-                               run->source->broker.dir.node_id);
-    return session_confirm(
+        return change_confirm(run->invocation, go,
+                              "make broker %d the only voter and its metadata the "
+                              "cluster's; all other brokers must be stopped",
+                              run->source->broker.dir.node_id);
+    return change_confirm(
         run->invocation, go,
         "move the metadata%s of %s to the quarantine; other brokers must "
         "hold the cluster's metadata",

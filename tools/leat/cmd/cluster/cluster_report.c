@@ -3,6 +3,7 @@
  * leat cluster report: everything is read first, then printed as for a terminal, so that
  * names are escaped, then redacted as a whole, and written. */
 #include "proto/base/memory.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cli/new_file.h"
 #include "tools/leat/cmd/cluster/redact.h"
 #include "tools/leat/cmd/cluster/report_brokers.h"
@@ -322,10 +323,8 @@ int run_cluster_report(struct invocation *i)
     else if (lstat(path, &existing) == 0)
         return fail(i->output, EXIT_REFUSED,
                     "%s exists already: remove it, or name another file with -f", path);
-    if (path != NULL && flag_given(i, "dry-run")) {
-        say(i->output, "would: write %s", path);
+    if (path != NULL && change_stops_at_plan(i, "write %s", path))
         return EXIT_DONE;
-    }
     if (session_client(i->session) == NULL)
         return EXIT_REFUSED;
     report_read(&r, i->session, (uint32_t)log_lines);

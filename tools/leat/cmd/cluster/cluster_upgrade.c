@@ -2,6 +2,7 @@
  *
  * leat cluster upgrade: the last step of an upgrade, from which there is no way back; and
  * what leat cluster status says of it. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
@@ -79,10 +80,10 @@ static int raise_to(struct invocation *i, leat_client *client, const leat_reply 
     for (size_t at = 1; (row = leat_reply_level(levels, at)) != NULL; at++)
         if (row->level <= to->level)
             say(i->output, "level %d: %s", row->level, row->brings);
-    code = session_confirm(i, &go,
-                           "raise the feature level to %d; %s; brokers of older releases "
-                           "can no longer join, and this cannot be undone",
-                           to->level, deleted);
+    code = change_confirm(i, &go,
+                          "raise the feature level to %d; %s; brokers of older releases "
+                          "can no longer join, and this cannot be undone",
+                          to->level, deleted);
     if (!go)
         return code;
     if (leat_cluster_upgrade(client, to->level, false, session_timeout_ms(i->session),

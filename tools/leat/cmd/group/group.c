@@ -167,29 +167,3 @@ int run_group_describe(struct invocation *i)
 {
     return watch(i, look_at_group);
 }
-
-int run_group_delete(struct invocation *i)
-{
-    leat_client *client;
-    leat_error error;
-    bool go;
-    int code =
-        session_confirm(i, &go, "delete group %s%s and its committed offsets",
-                        i->arguments[0], i->argument_count > 1 ? " and others" : "");
-
-    client = go ? session_client(i->session) : NULL;
-    for (unsigned n = 0; client != NULL && n < i->argument_count; n++) {
-        int64_t began_ms = monotonic_ms();
-        int result = leat_group_delete(client, i->arguments[n],
-                                       session_timeout_ms(i->session), &error);
-
-        if (result != LEAT_OK)
-            code = fail_error(i->output, &error);
-        else
-            done(i->output, "deleted", i->arguments[n], "deleted group %s",
-                 i->arguments[n]);
-        if (!session_goes_on(i, n + 1, result == LEAT_OK ? EXIT_DONE : code, began_ms))
-            break;
-    }
-    return code;
-}

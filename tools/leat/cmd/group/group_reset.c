@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat group reset: plan, ask, save what it undoes, carry out. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cmd/group/offsets_file.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cmd/run.h"
@@ -17,30 +18,6 @@ struct reset {
     int64_t value;
     struct offset_rows rows;
 };
-
-/* "orders", "orders:0,2" */
-static int read_topic(struct invocation *i, struct reset *r, const char *text)
-{
-    const char *colon = strchr(text, ':');
-    size_t len = colon != NULL ? (size_t)(colon - text) : strlen(text);
-    int64_t partition;
-    char number[16];
-    int code;
-
-    if (colon == NULL)
-        return offset_rows_add(i->output, &r->rows, text, len, -1, 0);
-    do {
-        const char *at = colon + 1, *end = strchr(at, ',');
-        size_t digits = end != NULL ? (size_t)(end - at) : strlen(at);
-
-        snprintf(number, sizeof number, "%.*s", (int)digits, at);
-        if (digits >= sizeof number || !parse_number(number, 0, INT32_MAX, &partition))
-            return fail(i->output, EXIT_USAGE, "-t %s: write TOPIC or TOPIC:P,P", text);
-        code = offset_rows_add(i->output, &r->rows, text, len, (int32_t)partition, 0);
-        colon = end;
-    } while (colon != NULL && code == EXIT_DONE);
-    return code;
-}
 
 static int read_target(struct invocation *i, struct reset *r)
 {
@@ -74,13 +51,7 @@ static int read_target(struct invocation *i, struct reset *r)
             return fail(i->output, EXIT_USAGE,
                         "--to '%s': earliest, latest, an offset or @TIME", to);
     }
-    for (unsigned n = 0; flag_nth(i, "topic", n) != NULL; n++) {
-        int code = read_topic(i, r, flag_nth(i, "topic", n));
-
-        if (code != EXIT_DONE)
-            return code;
-    }
-    return EXIT_DONE;
+    return offset_rows_add_topic_flags(i, &r->rows);
 }
 
 static int ask_broker(struct invocation *i, const struct reset *r, bool plan,
@@ -145,8 +116,8 @@ static int reset_check_plan(struct invocation *i, const struct reset *r,
             (r->to != LEAT_EXPLICIT &&
              (row->code != LEAT_E_UNKNOWN_TOPIC_OR_PARTITION || r->rows.count == 0)))
             continue;
-        print_rows(i, plan, !flag_given(i, "dry-run"));
-        if (!flag_given(i, "dry-run"))
+        print_rows(i, plan, !change_is_dry_run(i));
+        if (!change_is_dry_run(i))
             print_error("leat: topic %s: %s; nothing was done", row->topic,
                         leat_code_text(row->code));
         return EXIT_REFUSED;
@@ -225,12 +196,12 @@ int run_group_reset(struct invocation *i)
 
     if (code == EXIT_DONE)
         code = reset_make_plan(i, &r, &plan);
-    if (code == EXIT_DONE && flag_given(i, "dry-run")) {
+    if (code == EXIT_DONE && change_is_dry_run(i)) {
         code = print_rows(i, plan, false);
     } else if (code == EXIT_DONE) {
         int64_t forward, records = moved_back(plan, &forward);
 
-        code = session_confirm(
+        code = change_confirm(
             i, &go, "move %zu %s of group %s: %s %s to read again, %s to skip",
             leat_reply_len(plan), plural(leat_reply_len(plan), "partition", "partitions"),
             i->arguments[0], count_text((uint64_t)records, back),

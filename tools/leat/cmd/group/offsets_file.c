@@ -39,6 +39,40 @@ int offset_rows_add(const struct output *o, struct offset_rows *rows, const char
     return EXIT_DONE;
 }
 
+/* "orders", "orders:0,2" */
+static int offset_rows_add_topic(const struct invocation *i, struct offset_rows *rows,
+                                 const char *text)
+{
+    const char *colon = strchr(text, ':');
+    size_t len = colon != NULL ? (size_t)(colon - text) : strlen(text);
+    int64_t partition;
+    char number[16];
+    int code;
+
+    if (colon == NULL)
+        return offset_rows_add(i->output, rows, text, len, -1, 0);
+    do {
+        const char *at = colon + 1, *end = strchr(at, ',');
+        size_t digits = end != NULL ? (size_t)(end - at) : strlen(at);
+
+        snprintf(number, sizeof number, "%.*s", (int)digits, at);
+        if (digits >= sizeof number || !parse_number(number, 0, INT32_MAX, &partition))
+            return fail(i->output, EXIT_USAGE, "-t %s: write TOPIC or TOPIC:P,P", text);
+        code = offset_rows_add(i->output, rows, text, len, (int32_t)partition, 0);
+        colon = end;
+    } while (colon != NULL && code == EXIT_DONE);
+    return code;
+}
+
+int offset_rows_add_topic_flags(const struct invocation *i, struct offset_rows *rows)
+{
+    int code = EXIT_DONE;
+
+    for (unsigned n = 0; code == EXIT_DONE && flag_nth(i, "topic", n) != NULL; n++)
+        code = offset_rows_add_topic(i, rows, flag_nth(i, "topic", n));
+    return code;
+}
+
 void offset_rows_release(struct offset_rows *rows)
 {
     for (size_t n = 0; n < rows->count; n++)

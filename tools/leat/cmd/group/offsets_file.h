@@ -17,6 +17,8 @@ struct offset_rows {
 
 int offset_rows_add(const struct output *o, struct offset_rows *rows, const char *topic,
                     size_t topic_len, int32_t partition, int64_t offset);
+/* A row for each partition that --topic names; partition -1 for a whole topic. */
+int offset_rows_add_topic_flags(const struct invocation *i, struct offset_rows *rows);
 void offset_rows_release(struct offset_rows *rows);
 
 /* Fails on a malformed line, an empty file, or two offsets for one partition. */

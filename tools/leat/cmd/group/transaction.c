@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat transaction: list, describe, abort. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cmd/run.h"
 
@@ -110,10 +111,10 @@ int run_transaction_abort(struct invocation *i)
     leat_client *client;
     leat_error error;
     bool go = false;
-    int code = flag_given(i, "dry-run") ? transaction_check_open(i, id) : EXIT_DONE;
+    int code = change_is_dry_run(i) ? transaction_check_open(i, id) : EXIT_DONE;
 
     if (code == EXIT_DONE)
-        code = session_confirm(i, &go, "abort the open transaction of %s", id);
+        code = change_confirm(i, &go, "abort the open transaction of %s", id);
     if (!go)
         return code;
     client = session_client(i->session);

@@ -6,6 +6,7 @@
 #include "proto/record/iterate.h"
 #include "storage/segment/damage.h"
 #include "tools/leat/backup/calls.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/units.h"
 #include "tools/leat/cmd/log/log_reader.h"
@@ -265,7 +266,7 @@ static int salvage_run(struct salvage *s, const char *dir)
 {
     const struct output text = {.format =
                                     OUTPUT_TEXT}; /* the report is the JSON object */
-    const bool is_dry_run = flag_given(s->invocation, "dry-run");
+    const bool is_dry_run = change_is_dry_run(s->invocation);
     int code = is_dry_run ? EXIT_DONE : salvage_open_producer(s);
 
     if (code != EXIT_DONE)

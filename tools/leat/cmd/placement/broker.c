@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat broker: who is in the cluster, and who shall leave it. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
@@ -130,8 +131,8 @@ static int alter(struct invocation *i, int32_t node, enum leat_broker_action act
 
     if (client == NULL)
         return EXIT_REFUSED;
-    if (leat_broker_alter(client, node, action, flag_given(i, "dry-run"), &replicas,
-                          &leaders, session_timeout_ms(i->session), &error) != LEAT_OK)
+    if (leat_broker_alter(client, node, action, change_is_dry_run(i), &replicas, &leaders,
+                          session_timeout_ms(i->session), &error) != LEAT_OK)
         return fail_error(i->output, &error);
     return EXIT_DONE;
 }
@@ -140,7 +141,7 @@ static int alter(struct invocation *i, int32_t node, enum leat_broker_action act
 static int alter_and_tell(struct invocation *i, int32_t node,
                           enum leat_broker_action action, const char *result)
 {
-    bool dry = flag_given(i, "dry-run");
+    bool dry = change_is_dry_run(i);
     int code = alter(i, node, action);
 
     if (code == EXIT_DONE)
@@ -200,7 +201,7 @@ static int drain_tell_leaderless(struct invocation *i, const leat_broker_row *ro
                                  const struct drain_leaderless *l, bool *over)
 {
     if (l->lost == 0) {
-        done(i->output, flag_given(i, "dry-run") ? "valid" : "draining", i->arguments[0],
+        done(i->output, change_is_dry_run(i) ? "valid" : "draining", i->arguments[0],
              "broker %d holds %" PRIu64 " replicas; %" PRIu64
              " of them, such as %s, move only once they have a leader. If no broker with "
              "all records returns, 'leat partition elect %s --unclean' continues with "
@@ -221,7 +222,7 @@ static int drain_tell_leaderless(struct invocation *i, const leat_broker_row *ro
 static int tell_progress(struct invocation *i, const leat_reply *brokers,
                          const leat_broker_row *row, bool *over)
 {
-    bool dry = flag_given(i, "dry-run");
+    bool dry = change_is_dry_run(i);
     struct drain_leaderless leaderless;
     int code;
 
@@ -281,7 +282,7 @@ int run_broker_drain(struct invocation *i)
     code = alter(i, node, LEAT_DRAIN);
     if (code != EXIT_DONE)
         return code;
-    return flag_given(i, "dry-run") ? look_at_drain(i, &over) : watch(i, look_at_drain);
+    return change_is_dry_run(i) ? look_at_drain(i, &over) : watch(i, look_at_drain);
 }
 
 int run_broker_undrain(struct invocation *i)
@@ -343,18 +344,18 @@ static int look_at_removal(struct invocation *i, bool *over)
 /* With -n the controller says whether it would, so there is nothing to confirm. */
 int run_broker_remove(struct invocation *i)
 {
-    bool go = flag_given(i, "dry-run");
+    bool go = change_is_dry_run(i);
     int32_t node;
     int code = EXIT_DONE;
 
     if (!parse_node(i, &node))
         return EXIT_USAGE;
     if (!go)
-        code = session_confirm(
+        code = change_confirm(
             i, &go, "remove broker %d, which must be down and have no replicas", node);
     if (!go)
         return code;
-    return flag_given(i, "watch") && !flag_given(i, "dry-run")
+    return flag_given(i, "watch") && !change_is_dry_run(i)
                ? watch(i, look_at_removal)
                : alter_and_tell(i, node, LEAT_REMOVE, "removed");
 }

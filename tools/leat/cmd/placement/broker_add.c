@@ -5,6 +5,7 @@
  * was done before, so the command can be repeated. */
 #include "proto/base/bytes.h"
 #include "proto/rpc/optional_id.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/setup/broker_config.h"
 #include "tools/leat/cli/new_file.h"
 #include "tools/leat/cmd/run.h"
@@ -296,7 +297,7 @@ int run_broker_add(struct invocation *i)
 {
     struct addition a;
     int code = addition_read(i, &a);
-    const bool is_dry = flag_given(i, "dry-run");
+    const bool is_dry = change_is_dry_run(i);
     bool are_running = true;
 
     for (size_t n = 0; n < a.count && code == EXIT_DONE; n++) {

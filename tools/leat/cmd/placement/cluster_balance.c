@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat cluster balance and leat topic replicate: many moves from one plan. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cmd/placement/move_plan.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
@@ -21,7 +22,7 @@ static int balance_follow_moves(struct invocation *i, const struct move_plan *pl
 {
     int code = EXIT_DONE;
 
-    if (flag_given(i, "dry-run"))
+    if (change_is_dry_run(i))
         return move_plan_check(i, plan);
     say(i->output, "moves are in progress, so nothing new is planned");
     if (flag_given(i, "rate"))

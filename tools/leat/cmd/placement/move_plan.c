@@ -2,6 +2,7 @@
 #include "tools/leat/cmd/placement/move_plan.h"
 
 #include "proto/base/memory.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/units.h"
 #include "tools/leat/cli/watch.h"
@@ -389,12 +390,12 @@ int move_plan_run(struct invocation *i, const struct move_plan *plan)
         return EXIT_DONE;
     fflush(stdout);
     move_plan_print_brokers(i, plan);
-    code = session_confirm(i, &go, "change %zu %s: copy %zu %s (%s, %s%s) and delete %zu",
-                           changed, plural(changed, "partition", "partitions"), copies,
-                           plural(copies, "replica", "replicas"), bytes_text(bytes, size),
-                           plan->rate > 0 ? bytes_text((uint64_t)plan->rate, rate)
-                                          : "not throttled",
-                           plan->rate > 0 ? "/s per broker" : "", dropped);
+    code = change_confirm(i, &go, "change %zu %s: copy %zu %s (%s, %s%s) and delete %zu",
+                          changed, plural(changed, "partition", "partitions"), copies,
+                          plural(copies, "replica", "replicas"), bytes_text(bytes, size),
+                          plan->rate > 0 ? bytes_text((uint64_t)plan->rate, rate)
+                                         : "not throttled",
+                          plan->rate > 0 ? "/s per broker" : "", dropped);
     if (!go)
         return code;
     code = move_plan_check_current(i, plan);

@@ -3,6 +3,7 @@
  * leat partition: where partitions are, who leads them, and where they should be. */
 #include "tools/leat/cmd/placement/partition.h"
 
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
@@ -140,7 +141,7 @@ static int move(struct invocation *i, const leat_move *moves, size_t count,
                 const char *result, const char *sentence)
 {
     leat_client *client = session_client(i->session);
-    bool dry = flag_given(i, "dry-run");
+    bool dry = change_is_dry_run(i);
     int code = EXIT_DONE;
     size_t sent = 0;
 
@@ -233,10 +234,10 @@ static int elect_print_plan(struct invocation *i, const leat_offset *one, bool u
     if (!exists)
         return fail(i->output, EXIT_REFUSED, "%s: no such partition", i->arguments[0]);
     if (unclean)
-        session_dry_run(i, UNCLEAN_PLAN);
+        change_stops_at_plan(i, UNCLEAN_PLAN);
     else
-        session_dry_run(i, "elect the preferred leader of %s",
-                        one->topic != NULL ? i->arguments[0] : "every partition");
+        change_stops_at_plan(i, "elect the preferred leader of %s",
+                             one->topic != NULL ? i->arguments[0] : "every partition");
     return EXIT_DONE;
 }
 
@@ -254,10 +255,10 @@ int run_partition_elect(struct invocation *i)
             return EXIT_USAGE;
         one.topic = topic;
     }
-    if (flag_given(i, "dry-run"))
+    if (change_is_dry_run(i))
         return elect_print_plan(i, &one, unclean);
     if (unclean) {
-        int code = session_confirm(i, &go, UNCLEAN_PLAN);
+        int code = change_confirm(i, &go, UNCLEAN_PLAN);
 
         if (!go)
             return code;

@@ -2,6 +2,7 @@
  *
  * leat consume: print records, as a member of a group or on one's own. */
 #include "proto/base/memory.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/format.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/output/progress.h"
@@ -77,7 +78,7 @@ static int read_flags(struct reading *r)
     r->json = r->i->output->format == OUTPUT_JSON;
     r->safe = screen_is(STDOUT_FILENO);
     r->grouped = flag_given(r->i, "group");
-    r->is_member = r->grouped && !flag_given(r->i, "dry-run");
+    r->is_member = r->grouped && !change_is_dry_run(r->i);
     r->exit_at_end = flag_given(r->i, "exit");
     idle = flag_text(r->i, "idle", NULL);
     r->idle_ms = -1;
@@ -126,7 +127,7 @@ static int open_consumer(struct reading *r)
                          r->read_committed ? "read_committed" : "read_uncommitted",
                          &error) != LEAT_OK)
         code = fail_error(r->i->output, &error);
-    if (code == EXIT_DONE && flag_given(r->i, "dry-run") &&
+    if (code == EXIT_DONE && change_is_dry_run(r->i) &&
         session_override(r->i->session, conf, "enable.auto.commit", "false", &error) !=
             LEAT_OK)
         code = fail_error(r->i->output, &error);

@@ -3,6 +3,7 @@
  * leat produce: lines, JSON or CSV in, records out. Exit code 0 only when every record
  * was acknowledged.
  */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cli/line_check.h"
 #include "tools/leat/cli/lines.h"
 #include "tools/leat/output/output.h"
@@ -115,7 +116,7 @@ static int read_flags(struct publish *p)
         return EXIT_USAGE;
     if (produce_input_from_flags(p->i, &p->input) != EXIT_DONE)
         return EXIT_USAGE;
-    p->dry_run = flag_given(p->i, "dry-run");
+    p->dry_run = change_is_dry_run(p->i);
     p->separator = flag_text(p->i, "key-separator", NULL);
     if (p->separator != NULL && (p->separator[0] == '\0' || key != NULL))
         return fail(p->i->output, EXIT_USAGE,

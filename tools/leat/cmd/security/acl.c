@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat acl: rules as people say them: alice may write to orders. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
@@ -259,7 +260,7 @@ int run_acl_add(struct invocation *i)
                           ? read_rules(i, flag_given(i, "deny") ? "deny" : "allow")
                           : NULL;
     leat_client *client = r != NULL ? session_client(i->session) : NULL;
-    const bool dry = flag_given(i, "dry-run");
+    const bool dry = change_is_dry_run(i);
     leat_reply *reply;
     leat_error error;
     int code = EXIT_USAGE;
@@ -294,7 +295,7 @@ static void acl_warn_of_removed_denials(const struct invocation *i,
     if (count > 0)
         print_error("leat: %s %zu deny %s, so %s may gain access; --allow removes only "
                     "allow ACLs",
-                    flag_given(i, "dry-run") ? "would remove" : "removed", count,
+                    change_is_dry_run(i) ? "would remove" : "removed", count,
                     plural(count, "ACL", "ACLs"), i->arguments[0]);
 }
 
@@ -323,15 +324,15 @@ int run_acl_remove(struct invocation *i)
         r->list[r->count++] = (leat_acl){.principal = r->principal,
                                          .permission = permission,
                                          .host = flag_text(i, "host", NULL)};
-        if (!flag_given(i, "dry-run"))
-            code = session_confirm(i, &go, "remove all %s ACLs for %s",
-                                   permission != NULL ? permission : "allow and deny",
-                                   r->principal);
+        if (!change_is_dry_run(i))
+            code = change_confirm(i, &go, "remove all %s ACLs for %s",
+                                  permission != NULL ? permission : "allow and deny",
+                                  r->principal);
     }
     client = go ? session_client(i->session) : NULL;
     if (client != NULL &&
-        leat_acls_alter(client, NULL, 0, r->list, r->count, flag_given(i, "dry-run"),
-                        &reply, session_timeout_ms(i->session), &error) != LEAT_OK) {
+        leat_acls_alter(client, NULL, 0, r->list, r->count, change_is_dry_run(i), &reply,
+                        session_timeout_ms(i->session), &error) != LEAT_OK) {
         code = fail_error(i->output, &error);
     } else if (client != NULL) {
         code = print_changes(i, reply, NULL);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat quota: how much of a broker somebody may use. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/units.h"
@@ -81,12 +82,10 @@ static int alter(struct invocation *i, const leat_quota *quotas, size_t count)
 
     if (client == NULL)
         return EXIT_USAGE;
-    if (leat_quotas_alter(client, quotas, count, flag_given(i, "dry-run"),
+    if (leat_quotas_alter(client, quotas, count, change_is_dry_run(i),
                           session_timeout_ms(i->session), &error) != LEAT_OK)
         return fail_error(i->output, &error);
-    if (flag_given(i, "dry-run"))
-        say(i->output, "would: change %s", i->arguments[0]);
-    else
+    if (!change_stops_at_plan(i, "change %s", i->arguments[0]))
         done(i->output, "changed", i->arguments[0], "changed %s%s", i->arguments[0],
              count > 1 ? " and others" : "");
     return EXIT_DONE;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/cli/password.h"
 #include "tools/leat/output/progress.h"
 #include "tools/leat/cmd/run.h"
@@ -53,9 +54,8 @@ static int set_password(struct invocation *i, const char *result, const char *se
 
     if (code != EXIT_DONE)
         return code;
-    if (flag_given(i, "dry-run")) {
+    if (change_stops_at_plan(i, "%s %s", sentence, user)) {
         explicit_bzero(password, sizeof password);
-        say(i->output, "would: %s %s", sentence, user);
         return EXIT_DONE;
     }
     code = leat_user_set(session_client(i->session), user, password,
@@ -101,8 +101,10 @@ int run_user_remove(struct invocation *i)
     leat_client *client;
     leat_error error;
     bool go;
-    int code = session_confirm(i, &go, "remove user %s%s", i->arguments[0],
-                               i->argument_count > 1 ? " and others" : "");
+    char names[CHANGE_NAMES_BYTES];
+    int code =
+        change_confirm(i, &go, "remove %s %s", plural(i->argument_count, "user", "users"),
+                       change_names(i, names));
 
     client = go ? session_client(i->session) : NULL;
     for (unsigned n = 0; client != NULL && n < i->argument_count; n++) {

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat topic: list, describe, create, change, delete. */
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/output/progress.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cmd/topic/settings.h"
 #include "tools/leat/cli/units.h"
-#include "tools/leat/cli/when.h"
 
 #include <fnmatch.h>
 #include <stdio.h>
@@ -186,7 +186,7 @@ int run_topic_describe(struct invocation *i)
 int run_topic_create(struct invocation *i)
 {
     int64_t partitions, replication;
-    bool dry = flag_given(i, "dry-run");
+    bool dry = change_is_dry_run(i);
     struct settings settings;
     leat_client *client;
     leat_error error;
@@ -234,7 +234,7 @@ static int alter(struct invocation *i, int32_t partitions,
                  const struct settings *settings, const char *what)
 {
     const char *topic = i->arguments[0];
-    bool dry = flag_given(i, "dry-run");
+    bool dry = change_is_dry_run(i);
     leat_client *client = session_client(i->session);
     leat_error error;
 
@@ -314,7 +314,7 @@ static int delete_one(struct invocation *i, leat_client *client, const char *top
 
 int run_topic_delete(struct invocation *i)
 {
-    char records[32], bytes[32];
+    char names[CHANGE_NAMES_BYTES], records[32], bytes[32];
     struct totals sum, all = {0};
     leat_client *client;
     leat_reply *reply;
@@ -333,15 +333,14 @@ int run_topic_delete(struct invocation *i)
         all.bytes += sum.bytes;
     }
     leat_reply_free(reply);
-    if (missing == i->argument_count && flag_given(i, "dry-run") &&
+    if (missing == i->argument_count && change_is_dry_run(i) &&
         !flag_given(i, "if-exists"))
         return fail(i->output, EXIT_NOT_FOUND, "there is no topic %s%s", i->arguments[0],
                     missing > 1 ? ", nor any of the others" : "");
-    code = session_confirm(i, &go, "delete %s%s with %s %s, %s", i->arguments[0],
-                           i->argument_count > 1 ? " and others" : "",
-                           count_text((uint64_t)all.records, records),
-                           plural((uint64_t)all.records, "record", "records"),
-                           bytes_text(all.bytes, bytes));
+    code = change_confirm(i, &go, "delete %s with %s %s, %s", change_names(i, names),
+                          count_text((uint64_t)all.records, records),
+                          plural((uint64_t)all.records, "record", "records"),
+                          bytes_text(all.bytes, bytes));
     client = go ? session_client(i->session) : NULL;
     for (unsigned n = 0; client != NULL && n < i->argument_count; n++) {
         int64_t began_ms = monotonic_ms();
@@ -371,135 +370,6 @@ int run_topic_options(struct invocation *i)
         settings_print(i->output, reply, NULL, false);
     else
         code = settings_print_one(i->output, reply, i->arguments[0]);
-    leat_reply_free(reply);
-    return code;
-}
-
-/* ---- trim ----------------------------------------------------------------------------
- */
-
-static bool wanted_partition(const struct invocation *i, int32_t partition)
-{
-    char text[16];
-
-    if (flag_nth(i, "partition", 0) == NULL)
-        return true;
-    snprintf(text, sizeof text, "%d", partition);
-    for (unsigned n = 0; flag_nth(i, "partition", n) != NULL; n++)
-        if (strcmp(flag_nth(i, "partition", n), text) == 0)
-            return true;
-    return false;
-}
-
-/* Fill the offset before which each row is to be trimmed. */
-static int resolve_before(struct invocation *i, leat_client *client, const char *before,
-                          leat_offset *rows, size_t count)
-{
-    leat_error error;
-    int64_t value;
-
-    if (strcmp(before, "latest") == 0) {
-        for (size_t n = 0; n < count; n++)
-            rows[n].offset = LEAT_OFFSET_LATEST;
-        return EXIT_DONE;
-    }
-    if (when_in(before) != NULL) {
-        if (!when_read(i->output, when_in(before), &value))
-            return EXIT_USAGE;
-        if (leat_offsets_list(client, value, rows, count, session_timeout_ms(i->session),
-                              &error) != LEAT_OK)
-            return fail_error(i->output, &error);
-        return EXIT_DONE;
-    }
-    if (!parse_number(before, 0, INT64_MAX, &value))
-        return fail(i->output, EXIT_USAGE, "--before '%s': an offset, @TIME or latest",
-                    before);
-    for (size_t n = 0; n < count; n++)
-        rows[n].offset = value;
-    return EXIT_DONE;
-}
-
-static int print_trimmed(struct invocation *i, const leat_offset *rows, size_t count)
-{
-    static const struct column columns[] = {{"topic", COLUMN_TEXT},
-                                            {"partition", COLUMN_NUMBER},
-                                            {"start", COLUMN_NUMBER},
-                                            {"error", COLUMN_TEXT}};
-    struct table *t = table_new(i->output, columns, 4);
-    int code = EXIT_DONE;
-
-    for (size_t n = 0; n < count; n++) {
-        table_text(t, rows[n].topic);
-        table_number(t, rows[n].partition);
-        if (rows[n].code == LEAT_OK) {
-            table_number(t, rows[n].offset);
-            table_absent(t);
-        } else {
-            table_absent(t);
-            table_text(t, leat_code_text(rows[n].code));
-            code = exit_code_of_partition(rows[n].code) == EXIT_UNREACHABLE
-                       ? EXIT_UNREACHABLE
-                       : EXIT_REFUSED;
-        }
-    }
-    table_print(t, NULL);
-    return code;
-}
-
-static int trim(struct invocation *i, leat_client *client, leat_offset *rows,
-                size_t count)
-{
-    const char *before = flag_text(i, "before", NULL);
-    leat_error error;
-    bool go;
-    int code = resolve_before(i, client, before, rows, count);
-
-    if (code != EXIT_DONE)
-        return code;
-    code =
-        session_confirm(i, &go, "delete the records before %s in %zu partition%s of %s",
-                        before, count, count == 1 ? "" : "s", i->arguments[0]);
-    if (!go)
-        return code;
-    if (leat_topic_trim(client, rows, count, session_timeout_ms(i->session), &error) !=
-        LEAT_OK)
-        return fail_error(i->output, &error);
-    return print_trimmed(i, rows, count);
-}
-
-int run_topic_trim(struct invocation *i)
-{
-    leat_client *client;
-    leat_offset *rows;
-    leat_reply *reply;
-    const leat_partition_row *row;
-    size_t count = 0;
-    int code;
-
-    if (!flag_given(i, "before"))
-        return fail(i->output, EXIT_USAGE, "give --before OFFSET, @TIME or latest");
-    code = describe(i, i->arguments, 1, true, &reply);
-    if (code != EXIT_DONE)
-        return code;
-    rows = calloc(leat_reply_len(reply) + 1, sizeof *rows);
-    if (rows == NULL)
-        code = fail(i->output, EXIT_REFUSED, "out of memory");
-    for (size_t at = 0; rows != NULL && (row = leat_reply_partition(reply, at)) != NULL;
-         at++) {
-        if (row->code != LEAT_OK)
-            code = fail(i->output, exit_code_of(row->code), "topic %s: %s", row->topic,
-                        leat_code_text(row->code));
-        else if (wanted_partition(i, row->partition))
-            rows[count++] =
-                (leat_offset){.topic = row->topic, .partition = row->partition};
-    }
-    if (code == EXIT_DONE && count == 0)
-        code =
-            fail(i->output, EXIT_NOT_FOUND, "%s has no such partition", i->arguments[0]);
-    client = session_client(i->session);
-    if (code == EXIT_DONE)
-        code = trim(i, client, rows, count);
-    free(rows);
     leat_reply_free(reply);
     return code;
 }
