@@ -147,3 +147,15 @@ if not meson.is_subproject()
   )
   principal_dep = declare_dependency(link_with: principal_lib, dependencies: [tls_dep, pcre2])
 endif
+
+# JSON as text, for the broker and the tool.
+if not meson.is_subproject()
+  json_lib = static_library(
+    'leatjson',
+    'json/json_check.c',
+    'json/json_out.c',
+    include_directories: root,
+    dependencies: proto_dep,
+  )
+  json_dep = declare_dependency(link_with: json_lib, dependencies: proto_dep)
+endif

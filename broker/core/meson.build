@@ -263,9 +263,7 @@ broker_core_sources = files(
   'rest/document.c',
   'rest/event_route.c',
   'rest/group_routes.c',
-  'rest/json_check.c',
   'rest/json_compact.c',
-  'rest/json_out.c',
   'rest/json_scan.c',
   'rest/kafka_metrics_route.c',
   'rest/move_routes.c',
@@ -350,10 +348,10 @@ broker_core_lib = static_library(
   broker_core_sources,
   openapi,
   include_directories: root,
-  dependencies: [auth_dep, jansson, pcre2],
+  dependencies: [auth_dep, json_dep, jansson, pcre2],
 )
 broker_core_dep = declare_dependency(
   link_with: broker_core_lib,
   include_directories: root,
-  dependencies: [auth_dep, jansson, pcre2],
+  dependencies: [auth_dep, json_dep, jansson, pcre2],
 )

@@ -6,9 +6,9 @@
  * a JSON string. */
 #include "broker/core/rest/body.h"
 #include "broker/core/rest/cursor.h"
-#include "broker/core/rest/json_check.h"
+#include "proto/json/json_check.h"
 #include "broker/core/rest/json_compact.h"
-#include "broker/core/rest/json_out.h"
+#include "proto/json/json_out.h"
 #include "broker/io/http/http_syntax.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"

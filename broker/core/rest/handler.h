@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "broker/core/rest/json_out.h"
+#include "proto/json/json_out.h"
 #include "broker/core/rest/rest.h"
 #include "proto/base/check.h"
 

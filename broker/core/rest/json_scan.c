@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/rest/json_scan.h"
 
-#include "broker/core/rest/json_check.h"
+#include "proto/json/json_check.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/http/http_syntax.h"
 
-#include "broker/core/rest/json_out.h"
+#include "proto/json/json_out.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 

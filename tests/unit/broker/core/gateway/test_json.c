@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Validation of JSON, and the spelling of the REST proxy's keys. */
-#include "broker/core/rest/json_check.h"
+#include "proto/json/json_check.h"
 #include "broker/core/rest/json_compact.h"
-#include "broker/core/rest/json_out.h"
+#include "proto/json/json_out.h"
 #include "broker/core/rest/json_scan.h"
 #include "proto/base/json_string.h"
 #include "proto/base/memory.h"

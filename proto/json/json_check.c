@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Each check_ function consumes its element, or returns false with the error set. */
-#include "broker/core/rest/json_check.h"
+#include "proto/json/json_check.h"
 
 #include "proto/base/memory.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "broker/core/rest/json_out.h"
+#include "proto/json/json_out.h"
 
 #include "proto/base/base64.h"
 #include "proto/base/json_string.h"
