@@ -7,6 +7,7 @@ proto_sources = files(
   'base/base64.c',
   'base/buf.c',
   'base/bytes.c',
+  'base/calendar.c',
   'base/check.c',
   'base/conf.c',
   'base/conf_lint.c',
@@ -154,6 +155,7 @@ if not meson.is_subproject()
     'leatjson',
     'json/json_check.c',
     'json/json_out.c',
+    'json/json_text.c',
     include_directories: root,
     dependencies: proto_dep,
   )

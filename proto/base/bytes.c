@@ -362,6 +362,16 @@ void write_bytes(struct writer *w, const void *data, size_t len)
         memcpy(p, data, len);
 }
 
+void write_character(struct writer *w, uint32_t code)
+{
+    static const uint8_t first[] = {0, 0xc0, 0xe0, 0xf0};
+    int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
+
+    write_u8(w, (uint8_t)(first[more] | code >> 6 * more));
+    while (more-- > 0)
+        write_u8(w, (uint8_t)(0x80 | (code >> 6 * more & 0x3f)));
+}
+
 void write_text(struct writer *w, const char *text)
 {
     write_bytes(w, text, strlen(text));

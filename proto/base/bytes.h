@@ -85,6 +85,8 @@ void write_varlong(struct writer *w, int64_t v);
 void write_uvarint(struct writer *w, uint32_t v);
 void write_bytes(struct writer *w, const void *data, size_t len);
 void write_text(struct writer *w, const char *text);
+/* A code point, in UTF-8. */
+void write_character(struct writer *w, uint32_t code);
 /* Several times faster than write_format. */
 void write_decimal(struct writer *w, int64_t value);
 /* printf into the writer; the terminating NUL is not counted. */

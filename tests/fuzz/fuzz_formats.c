@@ -41,6 +41,9 @@ static void fuzz_check_record(struct record_reader_options options, const leat_r
         field = json_object_get(json_object_get(value, "a"), "b");
     if (options.key_field == NULL || json_is_null(field)) {
         CHECK(r->key.data == NULL);
+    } else if (options.format == RECORD_FORMAT_CSV) { /* the name may have another case */
+        CHECK(field == NULL || bytes_equal(text_trim(fuzz_view(r->key)),
+                                           text_trim(fuzz_string_bytes(field))));
     } else if (json_is_string(field)) {
         CHECK(bytes_equal(fuzz_view(r->key), fuzz_string_bytes(field)));
     } else {
@@ -85,7 +88,8 @@ static size_t fuzz_read_records(struct bytes input, struct record_reader_options
 
 static void fuzz_quoted_round_trip(struct bytes text)
 {
-    const struct record_reader_options options = {RECORD_FORMAT_CSV, key_field, {0}};
+    const struct record_reader_options options = {RECORD_FORMAT_CSV,
+                                                  .key_field = key_field};
     struct writer csv = writer_growing(), key = writer_growing();
 
     write_text(&csv, "n;a.b\r\n1;\"");
@@ -102,9 +106,13 @@ static void fuzz_quoted_round_trip(struct bytes text)
 }
 
 static const struct record_reader_options ways[] = {
-    {RECORD_FORMAT_CSV, key_field, {0}}, {RECORD_FORMAT_CSV, NULL, {' ', 1}},
-    {RECORD_FORMAT_CSV, NULL, {0}},      {RECORD_FORMAT_JSONL, key_field, {0}},
-    {RECORD_FORMAT_JSON, NULL, {0}},
+    {RECORD_FORMAT_CSV, .key_field = key_field},
+    {RECORD_FORMAT_CSV, .csv = {' ', 1, false}},
+    {RECORD_FORMAT_CSV, .key_field = NULL},
+    {RECORD_FORMAT_JSONL, .key_field = key_field},
+    {RECORD_FORMAT_JSON, .key_field = NULL},
+    {RECORD_FORMAT_CSV, .csv = {.has_no_quotes = true}, .time_field = "a",
+     .columns = "a,,a"},
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -6,7 +6,7 @@ fuzz_targets = {
   'batch': [proto_dep],
   'connection': [declare_dependency(link_with: io_scene), broker_io_dep, storage_dep, identity_dep],
   'filter': [proto_dep],
-  'formats': [leat_dep, auth_dep, jansson],
+  'formats': [leat_dep, json_dep, jansson],
   'frame': [proto_dep],
   'header': [proto_dep],
   'http': [broker_io_dep, storage_dep],
@@ -27,8 +27,10 @@ fuzz_targets = {
 fuzz_extra = {
   'backup': files('../../tools/leat/backup/file_read.c', '../../tools/leat/backup/file_write.c'),
   'formats': files(
+    '../../tools/leat/cli/units.c',
     '../../tools/leat/input/csv_reader.c',
     '../../tools/leat/input/csv_table.c',
+    '../../tools/leat/input/field_time.c',
     '../../tools/leat/input/input_error.c',
     '../../tools/leat/input/json_line.c',
     '../../tools/leat/input/json_record.c',

@@ -89,7 +89,7 @@ FOLDERS = {
     "tools/leat": {
         "output": [],
         "cli": ["output"],
-        "input": [],
+        "input": ["cli"],
         "backup": ["output", "cli"],
         "bench": ["output", "cli"],
         "verify": ["output", "cli"],

@@ -4,6 +4,7 @@
 #include "broker/core/rest/handler.h"
 #include "broker/core/rest/json_compact.h"
 #include "proto/base/base64.h"
+#include "proto/json/json_text.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -54,25 +55,24 @@ static struct bytes body_scanned_bytes(const struct body *b, const struct json_s
 }
 
 static bool body_scan_key_field(const struct body *b, struct json_scan *s,
-                                struct bytes *key)
+                                struct bytes value, struct bytes *key)
 {
-    *key = (struct bytes){0};
-    if (!json_scan_enter(s, '{'))
-        return json_scan_fail(s, "key_field needs a JSON object");
-    while (json_scan_member(s) && json_scan_value(s))
-        if (json_scan_name_is(s, b->key_field))
-            *key = s->raw.data[0] != '{' && s->raw.data[0] != '['
-                       ? body_scanned_bytes(b, s)
-                       : (struct bytes){0};
-    return key->data != NULL ||
-           json_scan_fail(s, "the field '%.100s' is missing, null, an object or an array",
-                          b->key_field);
+    struct writer buffer = writer_growing();
+    const char *problem = json_text_key(value, bytes_of(b->key_field), &buffer, key);
+
+    CHECK(!buffer.failed);
+    if (buffer.len > 0)
+        *key = body_copy(b, *key);
+    writer_release(&buffer);
+    return problem == NULL ||
+           json_scan_fail(s, "the field '%.60s' %s", b->key_field, problem);
 }
 
 static bool body_add_value(struct body *b, struct json_scan *s, struct bytes value)
 {
     const bool is_json = b->format == BODY_JSON || b->format == BODY_JSON_LINES;
     struct publish_record *r;
+    size_t from;
 
     if (is_json)
         json_scan_begin(s, value);
@@ -84,9 +84,16 @@ static bool body_add_value(struct body *b, struct json_scan *s, struct bytes val
     r->value = value.data != NULL ? value : bytes_of("");
     if (!is_json)
         return true;
-    return (b->key_field != NULL ? body_scan_key_field(b, s, &r->key)
-                                 : json_scan_skip_value(s)) &&
-           json_scan_end(s);
+    if (b->key_field == NULL)
+        return json_scan_skip_value(s) && json_scan_end(s);
+    /* Only each member is limited in size. */
+    if (!json_scan_enter(s, '{'))
+        return json_scan_fail(s, "key_field needs a JSON object");
+    from = s->at - 1;
+    while (json_scan_member(s) && json_scan_skip_value(s))
+        continue;
+    value = (struct bytes){value.data + from, s->at - from};
+    return json_scan_end(s) && body_scan_key_field(b, s, value, &r->key);
 }
 
 static bool body_parse_lines(struct body *b, struct json_scan *s, size_t until)

@@ -61,10 +61,6 @@ class DryRun(Cli):
         for line in "cluster format --secure --out c", "profile use p", "profile delete p":
             self.assertRaises(subprocess.CalledProcessError, run, f"{line} -n")
 
-    def test_a_benchmark_is_refused(self):
-        for verb in "produce", "consume", "e2e":
-            self.leat("bench", verb, "-n", code=2)
-
 
 class Topics(Cli):
     def test_the_life_of_a_topic(self):

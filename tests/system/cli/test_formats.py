@@ -73,13 +73,48 @@ class Formats(SystemTest):
                              capture_output=True, check=True, timeout=60)
         self.assertEqual(raw.stdout, b"\x80" + every_byte)
 
+    def test_any_encoding_is_read_by_its_name(self):
+        for encoding in ("WINDOWS-1251", "UTF-16LE", "SHIFT_JIS"):
+            self.produce("t", "город\nМосква\n".encode(encoding) + "Да\n".encode(encoding) * 5000,
+                         "-i", "csv", "--encoding", encoding)
+        values = self.server.leat("consume", "t", "-e").stdout.splitlines()
+        self.assertEqual(values, (['{"город":"Москва"}'] + ['{"город":"Да"}'] * 5000) * 3)
+        self.assertIn("after 1 record, the text is not ASCII",
+                      self.produce("t", b"a\n\xff\n", "--encoding", "ASCII", code=2))
+        self.assertIn("iconv -l", self.produce("t", b"a\n", "--encoding", "RUNES", code=2))
+
+    def test_the_time_comes_from_a_field_and_retention_is_warned_of(self):
+        said = self.produce("t", b"Day;n\n03.02.2020;1\n", "-i", "csv", "-q",
+                            "--time-field", "day", "--time-format", "%d.%m.%Y")
+        self.assertIn("leat topic set t retention.ms=-1", said)
+        self.create("kept", "-c", "retention.ms=-1")
+        self.assertEqual(self.produce("kept", json_lines({"at": {"s": 1580688000}}), "-i", "jsonl",
+                                      "--time-field", "at.s", "-q"), "")
+        self.assertEqual(self.server.leat("consume", "kept", "-e", "-f", "%T").stdout,
+                         "2020-02-03T00:00:00.000Z")
+        self.assertIn("--time-format", self.produce("t", b"d\n3/2/20\n", "-i", "csv",
+                                                    "--time-field", "d", code=2))
+
+    def test_warnings_about_the_input_are_not_silenced(self):
+        self.assertIn("separator of -K", self.produce("t", b"a;b\n", "-K", ",", "-q"))
+
+    def test_an_offsets_file_may_be_a_table_as_spreadsheets_save_it(self):
+        self.produce("t", b"x\n" * 9)
+        tables = [b'"Offset";"Topic";"note";"Partition"\r\n"1";"t";"";"0"\r\n;;;\r\n',
+                  "topic\tpartition\toffset\r\nt\t0\t2\r\n".encode("utf-16"), b'"t", 0, 3\r']
+        for offset, table in enumerate(tables, 1):
+            pathlib.Path(self.directory, "offsets").write_bytes(table)
+            done = self.server.leat("group", "reset", "g", "-f", "offsets", "-n", "-o", "json",
+                                    cwd=self.directory, check=True)
+            self.assertEqual([row["after"] for row in json.loads(done.stdout)["items"]], [offset])
+
     def test_flags_add_to_records_in_json(self):
         self.create("two", "-p", "2")
         own, added = {"name": "own", "value": "1"}, {"name": "added", "value": "2"}
         data = json_lines({"partition": 9, "value": "", "headers": [own]},
                           {"value": "", "timestamp_ms": -1}, {"value": "", "timestamp_ms": 0})
         said = self.produce("two", data, "-i", "json", "-p", "1", "-H", "added:2")
-        self.assertRegex(said, r"^leat: line 2 has a timestamp_ms below 1.*\n3 records")
+        self.assertRegex(said, r"^leat: line 2 has a time that is not after.*\n3 records")
         rows = self.records("two")
         self.assertEqual([(row["partition"], row["headers"]) for row in rows],
                          [(1, [own, added]), (1, [added]), (1, [added])])

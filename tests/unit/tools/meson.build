@@ -7,9 +7,10 @@ foreach name, parts : {
   'cli/test_command': ['cli/command', 'cli/units', 'cli/words'],
   'output/test_format': ['output/format', 'output/json_bytes', 'output/layout', 'output/output', 'output/screen', 'output/table'],
   'bench/test_histogram': ['bench/histogram'],
+  'input/test_field_time': ['cli/units', 'input/field_time'],
   'input/test_csv_table': ['input/csv_reader', 'input/csv_table', 'input/input_error', 'input/text_reader'],
-  'input/test_json_line': ['input/input_error', 'input/json_line'],
-  'input/test_json_record': ['input/input_error', 'input/json_line', 'input/json_record'],
+  'input/test_json_line': ['input/input_error', 'input/json_line', 'input/text_reader'],
+  'input/test_json_record': ['input/input_error', 'input/json_line', 'input/json_record', 'input/text_reader'],
   'input/test_text_reader': ['input/input_error', 'input/text_reader'],
   'output/test_layout': ['output/layout', 'output/screen'],
   'cmd/test_log_walk': ['cmd/log/log_walk'],
@@ -35,7 +36,7 @@ foreach name, parts : {
       include_directories: root,
       dependencies: [leat_dep, check] + (name in ['cli/test_command', 'cli/test_shell_words', 'cmd/test_log_walk', 'cli/test_units'] ? [proto_dep] : [])
         + (name.startswith('backup/') ? [proto_dep] : [])
-        + (name.startswith('input/') ? [auth_dep, jansson] : []),
+        + (name.startswith('input/') ? [json_dep, jansson] : []),
     ),
   }
 endforeach

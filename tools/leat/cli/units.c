@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/cli/units.h"
 
+#include "proto/base/calendar.h"
 #include "proto/base/units.h"
 
 #include <ctype.h>
@@ -45,75 +46,22 @@ bool parse_duration(const char *text, int64_t *out_ms)
 /* ---- times ---------------------------------------------------------------------------
  */
 
-/* "Z", "+01:00", "+0100" or nothing; false if it is something else. */
-static bool parse_zone(const char *at, bool *said, int *shift_s)
+enum when parse_date(const char *text, int64_t *out_ms)
 {
-    int sign = *at == '-' ? 1 : -1, hours, minutes;
-    char rest;
+    struct calendar_time t;
+    time_t seconds;
+    struct tm tm;
 
-    *said = *at != '\0';
-    *shift_s = 0;
-    if (*at == '\0' || strcasecmp(at, "Z") == 0 || strcmp(at, "UTC") == 0)
-        return true;
-    if ((*at != '+' && *at != '-') || strspn(at + 1, "0123456789:") != strlen(at + 1) ||
-        (strlen(at) != 5 && strlen(at) != 6) ||
-        sscanf(at + 1, strlen(at) == 6 ? "%2d:%2d%c" : "%2d%2d%c", &hours, &minutes,
-               &rest) != 2)
-        return false;
-    *shift_s = sign * (hours * 3600 + minutes * 60);
-    return true;
-}
-
-static int parse_milliseconds(const char **at)
-{
-    int ms = 0;
-
-    if (**at != '.' && **at != ',')
-        return 0;
-    (*at)++;
-    for (int scale = 100; isdigit((unsigned char)**at); (*at)++, scale /= 10)
-        ms += (**at - '0') * scale;
-    return ms;
-}
-
-/* False for days that the calendar does not have. */
-static bool to_ms(struct tm tm, bool local, int64_t *out_ms)
-{
-    struct tm day = {.tm_year = tm.tm_year, .tm_mon = tm.tm_mon, .tm_mday = tm.tm_mday};
-
-    timegm(&day);
-    if (day.tm_mday != tm.tm_mday)
-        return false;
-    tm.tm_isdst = -1;
-    *out_ms = (int64_t)(local ? mktime(&tm) : timegm(&tm)) * 1000;
-    return true;
-}
-
-/* "2026-11-22", "2026-11-22 08:00", "2026-11-22T08:00:00.123+01:00". */
-static enum when parse_date(const char *text, int64_t *out_ms)
-{
-    struct tm tm = {0};
-    const char *at = strptime(text, "%Y-%m-%d", &tm), *seconds;
-    bool zone = false;
-    int ms, shift_s;
-
-    if (at == NULL)
+    if (!calendar_parse(bytes_of(text), &t))
         return WHEN_WRONG;
-    if (*at == '\0')
-        return to_ms(tm, false, out_ms) ? WHEN_UTC : WHEN_WRONG;
-    if (*at != 'T' && *at != 't' && *at != ' ')
-        return WHEN_WRONG;
-    at = strptime(at + 1, "%H:%M", &tm);
-    if (at == NULL)
-        return WHEN_WRONG;
-    seconds = strptime(at, ":%S", &tm);
-    if (seconds != NULL)
-        at = seconds;
-    ms = parse_milliseconds(&at);
-    if (!parse_zone(at + (*at == ' '), &zone, &shift_s) || !to_ms(tm, !zone, out_ms))
-        return WHEN_WRONG;
-    *out_ms += shift_s * INT64_C(1000) + ms;
-    return zone ? WHEN_EXACT : WHEN_LOCAL;
+    seconds = (time_t)t.seconds;
+    if (t.has_time && !t.has_zone) {
+        gmtime_r(&seconds, &tm);
+        tm.tm_isdst = -1;
+        seconds = mktime(&tm);
+    }
+    *out_ms = (int64_t)seconds * 1000 + t.nanos / 1000000;
+    return t.has_zone ? WHEN_EXACT : t.has_time ? WHEN_LOCAL : WHEN_UTC;
 }
 
 /* The local midnight before `now_ms`, or one `days` earlier. */

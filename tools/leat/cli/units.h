@@ -21,3 +21,5 @@ enum when { WHEN_WRONG, WHEN_EXACT, WHEN_UTC, WHEN_LOCAL };
  * before `now_ms`, "now", "today", "yesterday", unix seconds (up to 11 digits) or
  * milliseconds. */
 enum when parse_time(const char *text, int64_t now_ms, int64_t *out_ms);
+/* Only the forms with a date. */
+enum when parse_date(const char *text, int64_t *out_ms);

@@ -9,6 +9,8 @@
 #include <string.h>
 #include <strings.h>
 
+#define NO_QUOTES_HINT "; if the file does not quote its fields, use --no-quotes"
+
 static const char candidates[] = CSV_DELIMITERS;
 
 enum { CANDIDATES = sizeof candidates - 1 };
@@ -39,6 +41,8 @@ void csv_reader_init(struct csv_reader *r, FILE *from, struct csv_options option
     *r = (struct csv_reader){.options = options,
                              .delimiter = options.delimiter,
                              .ends = must_alloc(CSV_COLUMNS_MAX * sizeof *r->ends),
+                             .is_quoted =
+                                 must_alloc(CSV_COLUMNS_MAX * sizeof *r->is_quoted),
                              .fields = writer_growing(),
                              .first_row = writer_growing()};
     text_reader_init(&r->text, from, CSV_ROW_BYTES_MAX, true);
@@ -49,6 +53,7 @@ void csv_reader_release(struct csv_reader *r)
     text_reader_release(&r->text);
     writer_release(&r->first_row);
     writer_release(&r->fields);
+    free(r->is_quoted);
     free(r->ends);
 }
 
@@ -62,6 +67,29 @@ struct bytes csv_reader_field(const struct csv_reader *r, size_t column)
     CHECK(column < r->columns);
     return (struct bytes){r->fields.data + csv_field_begin(r, column),
                           r->ends[column] - csv_field_begin(r, column)};
+}
+
+struct bytes csv_reader_trimmed(const struct csv_reader *r, size_t column)
+{
+    const struct bytes field = csv_reader_field(r, column);
+
+    return r->is_quoted[column] ? field : text_trim(field);
+}
+
+static void csv_end_field(struct csv_reader *r, struct csv_parser *p)
+{
+    r->is_quoted[r->columns] = p->state == CSV_QUOTE_SEEN || p->state == CSV_CLOSED;
+    r->ends[r->columns++] = r->fields.len;
+    p->state = CSV_FIELD_START;
+}
+
+static bool csv_line_is_whole_row(const struct csv_reader *r, struct bytes line)
+{
+    size_t columns = 1;
+
+    for (size_t n = 0; n < line.len; n++)
+        columns += line.data[n] == (uint8_t)r->delimiter;
+    return line.len == 0 || (columns > 1 && columns == r->first_columns);
 }
 
 static void csv_begin_row(struct csv_reader *r, struct csv_parser *p)
@@ -85,7 +113,7 @@ static bool csv_take_character(struct csv_reader *r, struct csv_parser *p, uint8
 {
     switch (p->state) {
     case CSV_FIELD_START:
-        if (c == '"') {
+        if (c == '"' && !r->options.has_no_quotes) {
             r->fields.len = csv_field_begin(r, r->columns);
             p->quote_line = r->text.lines;
             p->state = CSV_QUOTED;
@@ -132,12 +160,11 @@ static enum input_result csv_parse_text(struct csv_reader *r, struct csv_parser 
             if (r->columns + 1 == CSV_COLUMNS_MAX)
                 return input_refuse(error, r->line, "the row has more than %d columns",
                                     CSV_COLUMNS_MAX);
-            r->ends[r->columns++] = r->fields.len;
-            p->state = CSV_FIELD_START;
+            csv_end_field(r, p);
         } else if (!csv_take_character(r, p, c)) {
             return input_refuse(error, r->text.lines,
                                 "column %zu has text behind its closing quote; write a "
-                                "quote inside a quoted field twice",
+                                "quote inside a quoted field twice" NO_QUOTES_HINT,
                                 r->columns + 1);
         }
     }
@@ -152,21 +179,25 @@ static enum input_result csv_parse_row(struct csv_reader *r, struct csv_parser *
 
     csv_begin_row(r, p);
     got = csv_parse_text(r, p, text, error);
+    r->has_rows_in_quotes = p->state == CSV_QUOTED && csv_line_is_whole_row(r, text);
     while (got == INPUT_OK && p->state == CSV_QUOTED) {
         struct text_line line;
 
         got = text_reader_next(&r->text, &line, error);
         if (got == INPUT_END)
-            return input_refuse(error, p->quote_line,
-                                "the quote that opens column %zu is not closed",
-                                r->columns + 1);
-        if (got == INPUT_OK)
-            got = csv_parse_text(r, p, bytes_of(line.break_before), error);
+            return input_refuse(
+                error, p->quote_line,
+                "the quote that opens column %zu is not closed" NO_QUOTES_HINT,
+                r->columns + 1);
+        if (got != INPUT_OK)
+            return got;
+        r->has_rows_in_quotes &= csv_line_is_whole_row(r, line.text);
+        got = csv_parse_text(r, p, bytes_of(line.break_before), error);
         if (got == INPUT_OK)
             got = csv_parse_text(r, p, line.text, error);
     }
     if (got == INPUT_OK)
-        r->ends[r->columns++] = r->fields.len;
+        csv_end_field(r, p);
     return got;
 }
 
@@ -226,8 +257,24 @@ enum input_result csv_reader_next(struct csv_reader *r, struct input_error *erro
         got = csv_parse_row(r, &p, line.text, error);
         if (got != INPUT_OK)
             return got;
-        if (text_trim((struct bytes){r->fields.data, r->fields.len}).len > 0)
-            return r->delimiter != 0 ? INPUT_OK : csv_detect_delimiter(r, &p, error);
+        if (text_trim((struct bytes){r->fields.data, r->fields.len}).len == 0)
+            continue;
+        if (r->delimiter == 0)
+            got = csv_detect_delimiter(r, &p, error);
+        if (is_first)
+            r->first_columns = r->columns;
+        return got;
     }
     return got;
+}
+
+enum input_result csv_reader_split(struct csv_reader *r, const struct text_line *line,
+                                   char delimiter, struct input_error *error)
+{
+    struct csv_parser p;
+
+    CHECK(csv_delimiter_is_valid(delimiter));
+    r->delimiter = delimiter;
+    r->line = line->number;
+    return csv_parse_row(r, &p, line->text, error);
 }

@@ -21,6 +21,7 @@ enum {
 struct csv_options {
     char delimiter;      /* 0: detect it */
     uint64_t skip_lines; /* lines above the first row, a "sep=" line included */
+    bool has_no_quotes;  /* a quote is an ordinary character */
 };
 
 struct csv_reader {
@@ -31,6 +32,10 @@ struct csv_reader {
     uint64_t line;             /* where the current row begins; 0 before the first one */
     size_t columns;            /* fields of the current row */
     size_t *ends;              /* the end of each field in `fields` */
+    bool *is_quoted;           /* for each field */
+    /* The row has several lines, each with as many delimiters as the first row. */
+    bool has_rows_in_quotes;
+    size_t first_columns;
     struct writer fields, first_row;
 };
 
@@ -39,6 +44,11 @@ bool csv_delimiter_is_valid(char c);
 
 void csv_reader_init(struct csv_reader *r, FILE *from, struct csv_options options);
 enum input_result csv_reader_next(struct csv_reader *r, struct input_error *error);
+/* For a caller that takes the lines from `text` itself: splits one at `delimiter`. */
+enum input_result csv_reader_split(struct csv_reader *r, const struct text_line *line,
+                                   char delimiter, struct input_error *error);
 /* A field of the current row, in UTF-8 without a NUL; valid until the next row. */
 struct bytes csv_reader_field(const struct csv_reader *r, size_t column);
+/* The same without the spaces around it, unless they are inside its quotes. */
+struct bytes csv_reader_trimmed(const struct csv_reader *r, size_t column);
 void csv_reader_release(struct csv_reader *r);

@@ -6,47 +6,52 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #define HEADER_HINT "; if that line is a title, use --skip-lines"
 
 enum { NAME_SHOWN_BYTES = 60 };
 
 void csv_table_init(struct csv_table *t, FILE *from, struct csv_options options,
-                    const char *key_name)
+                    struct csv_columns wanted)
 {
-    *t = (struct csv_table){
-        .key_name = key_name, .key_column = SIZE_MAX, .value = writer_growing()};
+    *t = (struct csv_table){.wanted = wanted, .value = writer_growing()};
     csv_reader_init(&t->reader, from, options);
 }
 
 void csv_table_release(struct csv_table *t)
 {
     writer_release(&t->value);
-    free(t->cells);
+    free((void *)t->cells);
     json_decref(t->object);
     csv_reader_release(&t->reader);
 }
 
+/* A name that is taken gets the column's number: "Why?_4". */
 static enum input_result csv_table_add_column(struct csv_table *t, size_t column,
-                                              const char *name, struct input_error *error)
+                                              struct bytes name)
 {
-    if (json_object_get(t->object, name) != NULL)
-        return input_refuse(error, t->header_line,
-                            "the header row has the name '%.*s' twice", NAME_SHOWN_BYTES,
-                            name);
-    t->cells[column] = json_string("");
-    if (json_object_set_new_nocheck(t->object, name, t->cells[column]) != 0)
-        return input_no_memory();
-    if (t->key_name != NULL && strcmp(name, t->key_name) == 0)
-        t->key_column = column;
+    struct writer unique = writer_growing();
+    bool is_added;
+
+    write_format(&unique, "%.*s", (int)name.len, name.data);
+    while (!unique.failed &&
+           json_object_getn(t->object, (const char *)unique.data, unique.len) != NULL) {
+        write_format(&unique, "_%zu", column + 1);
+        t->findings |= CSV_RENAMED;
+    }
+    t->cells[column] = unique.failed ? NULL : json_string("");
+    is_added = json_object_setn_new_nocheck(t->object, (const char *)unique.data,
+                                            unique.len, t->cells[column]) == 0;
+    writer_release(&unique);
     t->columns = column < t->columns ? t->columns : column + 1;
-    return INPUT_OK;
+    return is_added ? INPUT_OK : input_no_memory();
 }
 
-static enum input_result csv_table_refuse_key(struct csv_table *t,
-                                              struct input_error *error)
+static enum input_result csv_table_refuse_column(struct csv_table *t, const char *name,
+                                                 struct input_error *error)
 {
-    char names[200];
+    char names[160];
     size_t len = 0;
 
     for (void *at = json_object_iter(t->object); at != NULL && len < sizeof names;
@@ -54,35 +59,95 @@ static enum input_result csv_table_refuse_key(struct csv_table *t,
         len += (size_t)snprintf(names + len, sizeof names - len, "%s'%.*s'",
                                 len > 0 ? ", " : "", NAME_SHOWN_BYTES,
                                 json_object_iter_key(at));
-    return input_refuse(error, t->header_line,
-                        "the header row has no column '%.*s', only %.*s%s" HEADER_HINT,
-                        NAME_SHOWN_BYTES, t->key_name, (int)len, names,
-                        len >= sizeof names ? "..." : "");
+    return input_refuse(error, t->reader.line > 0 ? t->reader.line : 1,
+                        "%s has no column '%.*s', only %.*s%s%s",
+                        t->wanted.names != NULL ? "--columns" : "the header row",
+                        NAME_SHOWN_BYTES, name, (int)len, names,
+                        len >= sizeof names ? "..." : "",
+                        t->wanted.names != NULL ? "" : HEADER_HINT);
 }
 
-static enum input_result csv_table_read_header(struct csv_table *t,
-                                               struct input_error *error)
+static enum input_result csv_table_find_column(struct csv_table *t, const char *name,
+                                               size_t *column, struct input_error *error)
 {
-    enum input_result got = csv_reader_next(&t->reader, error);
+    const json_t *cell = name != NULL ? json_object_get(t->object, name) : NULL;
+    size_t matches = cell != NULL;
 
-    if (got != INPUT_OK)
-        return got;
-    t->header_line = t->reader.line;
-    t->cells = must_zalloc(t->reader.columns * sizeof *t->cells);
-    t->object = json_object();
-    for (size_t n = 0; n < t->reader.columns && got == INPUT_OK; n++) {
-        const struct bytes field = text_trim(csv_reader_field(&t->reader, n));
-        char *name = strndup((const char *)field.data, field.len);
-
-        if (name == NULL || t->object == NULL)
-            got = input_no_memory();
-        else if (field.len > 0)
-            got = csv_table_add_column(t, n, name, error);
-        free(name);
+    if (name == NULL)
+        return INPUT_OK;
+    for (void *at = cell == NULL ? json_object_iter(t->object) : NULL; at != NULL;
+         at = json_object_iter_next(t->object, at)) {
+        if (strcasecmp(json_object_iter_key(at), name) == 0) {
+            cell = json_object_iter_value(at);
+            matches++;
+        }
     }
-    if (got == INPUT_OK && t->key_name != NULL && t->key_column == SIZE_MAX)
-        return csv_table_refuse_key(t, error);
+    if (matches != 1)
+        return csv_table_refuse_column(t, name, error);
+    for (*column = 0; t->cells[*column] != cell;)
+        ++*column;
+    return INPUT_OK;
+}
+
+/* Digits, and nothing but the punctuation of numbers, dates and times. */
+static bool csv_name_is_data(struct bytes name)
+{
+    bool has_digit = false;
+
+    for (size_t n = 0; n < name.len; n++) {
+        if (strchr("0123456789+-.,:/ TZ", name.data[n]) == NULL)
+            return false;
+        has_digit |= name.data[n] >= '0' && name.data[n] <= '9';
+    }
+    return has_digit && name.data[0] != 'T' && name.data[0] != 'Z';
+}
+
+/* From the current row of `names`. */
+static enum input_result csv_table_take_names(struct csv_table *t,
+                                              const struct csv_reader *names)
+{
+    enum input_result got = INPUT_OK;
+
+    t->cells = (json_t **)must_zalloc(names->columns * sizeof(json_t *));
+    t->object = json_object();
+    for (size_t n = 0; n < names->columns && got == INPUT_OK; n++) {
+        const struct bytes name = text_trim(csv_reader_field(names, n));
+
+        if (name.len > 0)
+            got = csv_table_add_column(t, n, name);
+        if (t->wanted.names == NULL && csv_name_is_data(name))
+            t->findings |= CSV_HEADER_IS_DATA;
+    }
     return got;
+}
+
+static enum input_result csv_table_read_names(struct csv_table *t,
+                                              struct input_error *error)
+{
+    enum input_result got;
+
+    if (t->wanted.names != NULL) {
+        const struct text_line line = {1, bytes_of(t->wanted.names), ""};
+        struct csv_reader names;
+
+        csv_reader_init(&names, NULL, (struct csv_options){.has_no_quotes = true});
+        got = csv_reader_split(&names, &line, ',', error);
+        if (got == INPUT_OK)
+            got = csv_table_take_names(t, &names);
+        csv_reader_release(&names);
+        snprintf(t->names_origin, sizeof t->names_origin, "--columns");
+    } else {
+        got = csv_reader_next(&t->reader, error);
+        if (got == INPUT_OK)
+            got = csv_table_take_names(t, &t->reader);
+        snprintf(t->names_origin, sizeof t->names_origin,
+                 "the header row (line %" PRIu64 ")", t->reader.line);
+    }
+    if (got == INPUT_OK)
+        got = csv_table_find_column(t, t->wanted.key, &t->key_column, error);
+    return got == INPUT_OK
+               ? csv_table_find_column(t, t->wanted.time, &t->time_column, error)
+               : got;
 }
 
 /* Below a title, a table with another delimiter than a comma would pass as one column. */
@@ -94,10 +159,22 @@ static enum input_result csv_table_check_single_column(const struct csv_table *t
     for (const char *c = CSV_DELIMITERS; *c != '\0'; c++)
         if (*c != ',' && memchr(field.data, *c, field.len) != NULL)
             return input_refuse(error, t->reader.line,
-                                "the row has '%c', but the header row (line %" PRIu64
-                                ") has one column" HEADER_HINT ", else --delimiter ,",
-                                *c, t->header_line);
+                                "the row has '%c', but %s has one column" HEADER_HINT
+                                ", else --delimiter ,",
+                                *c, t->names_origin);
     return INPUT_OK;
+}
+
+/* pandas and R give the first column, of row labels, no name: its member is "". */
+static enum input_result csv_table_name_column(struct csv_table *t, size_t column)
+{
+    char name[32] = "";
+
+    if (column > 0) {
+        snprintf(name, sizeof name, "column_%zu", column + 1);
+        t->findings |= CSV_RENAMED;
+    }
+    return csv_table_add_column(t, column, bytes_of(name));
 }
 
 static enum input_result csv_table_fill_cells(struct csv_table *t,
@@ -106,34 +183,39 @@ static enum input_result csv_table_fill_cells(struct csv_table *t,
     const struct csv_reader *r = &t->reader;
 
     if (r->columns < t->columns)
-        return input_refuse(
-            error, r->line,
-            "the row ends after column %zu of %zu (the header row is line "
-            "%" PRIu64 ", the delimiter '%c')",
-            r->columns, t->columns, t->header_line, r->delimiter);
-    /* pandas and R give the column of row labels no name. */
-    if (t->columns > 1 && t->cells[0] == NULL &&
-        text_trim(csv_reader_field(r, 0)).len > 0) {
-        const enum input_result got = csv_table_add_column(t, 0, "", error);
-
-        if (got != INPUT_OK)
-            return got;
-    }
+        return input_refuse(error, r->line,
+                            "the row ends after column %zu of %zu (the names are those "
+                            "of %s, the delimiter is '%c')",
+                            r->columns, t->columns, t->names_origin, r->delimiter);
     for (size_t n = 0; n < r->columns; n++) {
         const struct bytes field = csv_reader_field(r, n);
-        json_t *cell = n < t->columns ? t->cells[n] : NULL;
 
-        if (cell == NULL && text_trim(field).len > 0)
-            return input_refuse(error, r->line,
-                                "column %zu has a value, but no name in the header row "
-                                "(line %" PRIu64 ")" HEADER_HINT
-                                "; if a field contains '%c', quote it or set --delimiter",
-                                n + 1, t->header_line, r->delimiter);
-        if (cell != NULL &&
-            json_string_setn_nocheck(cell, (const char *)field.data, field.len) != 0)
+        if ((n >= t->columns || t->cells[n] == NULL) && text_trim(field).len == 0)
+            continue;
+        if (n >= t->columns)
+            return input_refuse(
+                error, r->line,
+                "column %zu has a value, but no name in %s" HEADER_HINT
+                "; if a field contains '%c', quote it or set --delimiter; else name "
+                "all columns with --columns",
+                n + 1, t->names_origin, r->delimiter);
+        if (t->cells[n] == NULL && csv_table_name_column(t, n) != INPUT_OK)
+            return INPUT_FAILED;
+        if (json_string_setn_nocheck(t->cells[n], (const char *)field.data, field.len) !=
+            0)
             return input_no_memory();
     }
     return INPUT_OK;
+}
+
+/* Data NULL if `name` is NULL, or the field is empty. */
+static struct bytes csv_table_field(const struct csv_table *t, const char *name,
+                                    size_t column)
+{
+    const struct bytes field =
+        name != NULL ? csv_reader_trimmed(&t->reader, column) : (struct bytes){0};
+
+    return field.len > 0 ? field : (struct bytes){0};
 }
 
 static int csv_table_append_json(const char *text, size_t len, void *arg)
@@ -147,12 +229,13 @@ static int csv_table_append_json(const char *text, size_t len, void *arg)
 enum input_result csv_table_next(struct csv_table *t, struct csv_row *row,
                                  struct input_error *error)
 {
-    const bool is_first = t->header_line == 0;
-    enum input_result got = is_first ? csv_table_read_header(t, error) : INPUT_OK;
+    const bool is_first = t->names_origin[0] == '\0';
+    enum input_result got = is_first ? csv_table_read_names(t, error) : INPUT_OK;
 
     if (got == INPUT_OK)
         got = csv_reader_next(&t->reader, error);
-    if (got == INPUT_OK && is_first && t->reader.is_delimiter_assumed)
+    if (got == INPUT_OK && is_first && t->reader.is_delimiter_assumed &&
+        t->wanted.names == NULL)
         got = csv_table_check_single_column(t, error);
     if (got == INPUT_OK)
         got = csv_table_fill_cells(t, error);
@@ -162,9 +245,9 @@ enum input_result csv_table_next(struct csv_table *t, struct csv_row *row,
     if (json_dump_callback(t->object, csv_table_append_json, &t->value, JSON_COMPACT) !=
         0)
         return input_no_memory();
-    *row =
-        (struct csv_row){.line = t->reader.line, .value = {t->value.data, t->value.len}};
-    if (t->key_name != NULL && csv_reader_field(&t->reader, t->key_column).len > 0)
-        row->key = csv_reader_field(&t->reader, t->key_column);
+    *row = (struct csv_row){.line = t->reader.line,
+                            .key = csv_table_field(t, t->wanted.key, t->key_column),
+                            .time = csv_table_field(t, t->wanted.time, t->time_column),
+                            .value = {t->value.data, t->value.len}};
     return INPUT_OK;
 }

@@ -1,20 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Turns the rows of a CSV file into JSON objects. The first row names the members, and
- * every value is a string. A row must reach the last named column, and may have no value
- * in a column without a name. */
+ * Turns the rows of a CSV file into JSON objects whose values are strings. The caller or
+ * the first row names the members. A repeated name gets a number, and so does a column
+ * without a name between others. A row must reach the last named column, and may have no
+ * value behind it. */
 #pragma once
 
 #include "tools/leat/input/csv_reader.h"
 
 #include <jansson.h>
 
+/* What the table has met so far, as bits. */
+enum csv_finding {
+    CSV_HEADER_IS_DATA = 1, /* a name is a number or a date */
+    CSV_RENAMED = 2,
+};
+
+/* The texts are borrowed, and may be NULL. */
+struct csv_columns {
+    const char *names; /* separated by commas: the file has no header row */
+    /* A column's name; in any letter case, if only one column has it. */
+    const char *key, *time;
+};
+
 struct csv_table {
     struct csv_reader reader;
-    const char *key_name; /* borrowed; NULL: rows have no key */
-    size_t key_column;
-    uint64_t header_line; /* 0 until the header row has been read */
-    size_t columns;       /* up to the last named one */
+    struct csv_columns wanted;
+    size_t key_column, time_column;
+    char names_origin[48]; /* for messages; empty until the names are known */
+    size_t columns;        /* up to the last named one */
+    unsigned findings;
     json_t *object;
     json_t **cells; /* each column's string in `object`; NULL without a name */
     struct writer value;
@@ -23,12 +38,13 @@ struct csv_table {
 /* Valid until the next row. */
 struct csv_row {
     uint64_t line;
-    struct bytes key; /* data is NULL without a key column, or if its field is empty */
+    struct bytes key,
+        time; /* data is NULL without that column, or if its field is empty */
     struct bytes value;
 };
 
 void csv_table_init(struct csv_table *t, FILE *from, struct csv_options options,
-                    const char *key_name);
+                    struct csv_columns wanted);
 enum input_result csv_table_next(struct csv_table *t, struct csv_row *row,
                                  struct input_error *error);
 void csv_table_release(struct csv_table *t);

@@ -18,10 +18,8 @@ enum {
 enum input_result json_line_parse(const struct text_line *line, size_t flags,
                                   json_t **value, struct input_error *error);
 
-/* Validates the line, whose integers may exceed 64 bits. With a `field`, which is a
- * member's name or else a path with dots, `*key` becomes that field: a string without its
- * quotes and escapes, a number or a boolean as it is written, and for null no key (data
- * NULL). `*key` points into the line or into `buffer`, which is overwritten. */
+/* Validates the line, whose integers may exceed 64 bits. With a `field`, sets `*key` as
+ * json_text_key does. */
 enum input_result json_line_key(const struct text_line *line, const char *field,
                                 struct writer *buffer, struct bytes *key,
                                 struct input_error *error);

@@ -10,8 +10,8 @@
 #define JSONL_HINT "; to send each line as a record's value, use --input jsonl"
 
 static const char *const record_members[] = {
-    "topic",      "partition", "offset",       "timestamp_ms", "key",
-    "key_base64", "value",     "value_base64", "headers",      NULL};
+    "topic", "partition",    "offset",  "timestamp_ms", "key", "key_base64",
+    "value", "value_base64", "headers", "transaction",  NULL};
 static const char *const header_members[] = {"name", "name_base64", "value",
                                              "value_base64", NULL};
 
@@ -128,6 +128,8 @@ static enum input_result json_record_read_members(struct record_parser *p,
                                                   struct json_record *r)
 {
     const json_t *timestamp = json_record_member(r->object, "timestamp_ms");
+    const char *transaction =
+        json_string_value(json_object_get(r->object, "transaction"));
     const char *what = "the record";
     enum input_result got =
         json_record_read_bytes(p, r->object, what, "key", "key_base64", &r->key);
@@ -144,6 +146,9 @@ static enum input_result json_record_read_members(struct record_parser *p,
     if (timestamp != NULL && !json_is_integer(timestamp))
         return input_refuse(p->error, p->line,
                             "'timestamp_ms' must be an integer: milliseconds since 1970");
+    if (transaction != NULL && strcmp(transaction, "committed") != 0)
+        r->transaction =
+            strcmp(transaction, "aborted") == 0 ? JSON_RECORD_ABORTED : JSON_RECORD_OPEN;
     r->has_timestamp = timestamp != NULL;
     r->timestamp_ms = json_integer_value(timestamp);
     return json_record_read_headers(p, r);

@@ -14,6 +14,7 @@
 struct json_record {
     leat_bytes key, value;
     bool has_timestamp;
+    enum { JSON_RECORD_SETTLED, JSON_RECORD_ABORTED, JSON_RECORD_OPEN } transaction;
     int64_t timestamp_ms;
     leat_header *headers;
     size_t header_count;

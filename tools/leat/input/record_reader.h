@@ -17,12 +17,14 @@ struct record_reader_options {
     enum record_format format;
     const char *key_field; /* JSONL and CSV; may be NULL */
     struct csv_options csv;
+    const char *time_field, *time_format; /* likewise; field_time.h */
+    const char *columns;                  /* CSV; may be NULL */
 };
 
 struct record_reader;
 
 /* Every record starts as a copy of `base`, whose headers follow the record's own. `from`,
- * the key field and what `base` points to are borrowed until the reader is freed. */
+ * the options' texts and what `base` points to are borrowed until the reader is freed. */
 struct record_reader *record_reader_new(FILE *from, struct record_reader_options options,
                                         const leat_record *base);
 void record_reader_free(struct record_reader *r);
@@ -34,3 +36,6 @@ enum input_result record_reader_next(struct record_reader *r, leat_record *recor
 /* A static text about the last record that continues "line N ", or NULL. Call it until it
  * returns NULL. Each kind of warning is given once. */
 const char *record_reader_warning(struct record_reader *r);
+
+/* The last record is marked as one of an aborted transaction, and is not to be sent. */
+bool record_reader_is_aborted(const struct record_reader *r);

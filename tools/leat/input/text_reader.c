@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define CONVERT_HINT "; convert the file with 'iconv -f ENCODING -t UTF-8'"
+#define CONVERT_HINT "; name its encoding with --encoding, as in --encoding WINDOWS-1250"
 
 enum { BROKEN_UTF16 = EOF - 1 };
 
@@ -30,16 +30,6 @@ void text_reader_release(struct text_reader *r)
 {
     writer_release(&r->line);
     writer_release(&r->converted);
-}
-
-static void text_write_utf8(struct writer *to, int32_t c)
-{
-    static const uint8_t first[] = {0, 0xc0, 0xe0, 0xf0};
-    int more = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
-
-    write_u8(to, (uint8_t)(first[more] | c >> 6 * more));
-    while (more-- > 0)
-        write_u8(to, (uint8_t)(0x80 | (c >> 6 * more & 0x3f)));
 }
 
 static bool text_is_utf16(const struct text_reader *r)
@@ -102,7 +92,7 @@ static int32_t text_read_line(struct text_reader *r, int32_t c, bool *is_ascii)
            !line->failed) {
         bits |= c;
         if (is_utf16)
-            text_write_utf8(line, c);
+            write_character(line, (uint32_t)c);
         else if (line->len < line->capacity)
             line->data[line->len++] = (uint8_t)c;
         else
@@ -126,7 +116,7 @@ static enum input_result text_convert_windows_1252(struct text_reader *r,
             return input_refuse(
                 error, line->number,
                 "the text is neither UTF-8 nor Windows-1252" CONVERT_HINT);
-        text_write_utf8(&r->converted, c);
+        write_character(&r->converted, (uint32_t)c);
     }
     line->text = (struct bytes){r->converted.data, r->converted.len};
     return r->converted.failed ? input_no_memory() : INPUT_OK;
@@ -193,7 +183,7 @@ enum input_result text_reader_next(struct text_reader *r, struct text_line *line
         return input_refuse(error, r->lines,
                             "found a NUL, as in binary files such as .xlsx, in UTF-32, "
                             "and in UTF-16 without a byte-order mark; save the file as "
-                            "text in UTF-8");
+                            "text in UTF-8, or give --encoding");
     line->text = (struct bytes){r->line.data, r->line.len};
     return is_ascii || text_is_utf16(r) ? INPUT_OK : text_decode_line(r, line, error);
 }

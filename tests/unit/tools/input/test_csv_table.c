@@ -5,13 +5,15 @@
 #include <string.h>
 
 static struct csv_options options;
-static const char *key_name;
+static struct csv_columns wanted;
+static unsigned findings;
+static bool has_rows_in_quotes;
 static struct writer input, result;
 
 static void scene_setup(void)
 {
     options = (struct csv_options){0};
-    key_name = NULL;
+    wanted = (struct csv_columns){0};
     input = writer_growing();
     result = writer_growing();
 }
@@ -32,13 +34,15 @@ static const char *rows_of(const char *text)
     struct csv_row row;
 
     result.len = 0;
-    csv_table_init(&t, from, options, key_name);
+    csv_table_init(&t, from, options, wanted);
+    has_rows_in_quotes = false;
     while ((got = csv_table_next(&t, &row, &error)) == INPUT_OK) {
         write_format(&result, "%d", (int)row.line);
         if (row.key.data != NULL)
             write_format(&result, "[%.*s]", (int)row.key.len, row.key.data);
         write_bytes(&result, row.value.data, row.value.len);
         write_u8(&result, ' ');
+        has_rows_in_quotes |= t.reader.has_rows_in_quotes;
     }
     ck_assert_int_ne(got, INPUT_FAILED);
     if (got == INPUT_INVALID)
@@ -46,6 +50,7 @@ static const char *rows_of(const char *text)
     write_u8(&result, 0);
     for (char *at = (char *)result.data; (at = strchr(at, '"')) != NULL;)
         *at = '\'';
+    findings = t.findings;
     csv_table_release(&t);
     fclose(from);
     return (char *)result.data;
@@ -117,9 +122,7 @@ START_TEST(rows_must_fit_the_header)
 {
     BEGINS("a,b\n1,2\n3\n", "2{'a':'1','b':'2'} 3: the row ends after column 1 of 2");
     BEGINS("a,b\n1,2,3\n", "2: column 3 has a value, but no name");
-    BEGINS("a,,b\n1,2,3\n", "2: column 2 has a value, but no name");
     READS(",b\n1,2\n", "2{'b':'2','':'1'} ");
-    BEGINS("a,b,a \n", "1: the header row has the name 'a' twice");
 }
 END_TEST
 
@@ -137,13 +140,53 @@ END_TEST
 
 START_TEST(the_key_is_a_column)
 {
-    key_name = "b";
+    wanted.key = "b";
     READS("a, b\n1,\"x,y\"\n2,", "2[x,y]{'a':'1','b':'x,y'} 3{'a':'2','b':''} ");
-    BEGINS("a,B\n1,2", "1: the header row has no column 'b', only 'a', 'B';");
+    READS("a,B\nann, 7\nbob,\" 8\"",
+          "2[7]{'a':'ann','B':' 7'} 3[ 8]{'a':'bob','B':' 8'} ");
+    READS("B,b\n1,2", "2[2]{'B':'1','b':'2'} ");
+    BEGINS("a,c\n1,2", "1: the header row has no column 'b', only 'a', 'c';");
     for (int n = 0; n < 100; n++)
         write_format(&input, "column%d,", n);
     write_u8(&input, 0);
     ck_assert_ptr_nonnull(strstr(rows_of((char *)input.data), "...; if that line"));
+}
+END_TEST
+
+START_TEST(repeated_and_empty_names_get_the_number_of_their_column)
+{
+    READS("a,b,a \n1,2,3", "2{'a':'1','b':'2','a_3':'3'} ");
+    ck_assert_uint_eq(findings, CSV_RENAMED);
+    READS("a,a_3,a\n1,2,3", "2{'a':'1','a_3':'2','a_3_3':'3'} ");
+    READS("a,,b\n1,2,3\n", "2{'a':'1','b':'3','column_2':'2'} ");
+    ck_assert_uint_eq(findings, CSV_RENAMED);
+}
+END_TEST
+
+START_TEST(a_file_without_a_header_row_is_noticed_or_given_names)
+{
+    READS("2026-03-01,ann\n2026-03-02,bob", "2{'2026-03-01':'2026-03-02','ann':'bob'} ");
+    ck_assert_uint_eq(findings, CSV_HEADER_IS_DATA);
+    READS("T1,co2,-\n1,2,3", "2{'T1':'1','co2':'2','-':'3'} ");
+    ck_assert_uint_eq(findings, 0);
+    wanted = (struct csv_columns){.names = "day, n", .key = "N"};
+    READS("2026-03-01;1\n2026-03-02;2",
+          "1[1]{'day':'2026-03-01','n':'1'} 2[2]{'day':'2026-03-02','n':'2'} ");
+    BEGINS("1,2,3", "1: column 3 has a value, but no name in --columns");
+}
+END_TEST
+
+START_TEST(a_file_without_quoting_is_noticed_or_read_as_it_is)
+{
+    static const char speech[] = "n\tt\n1\t\"We see.\n2\tRain.\"\n";
+
+    READS(speech, "2{'n':'1','t':'We see.\\n2\\tRain.'} ");
+    ck_assert(has_rows_in_quotes);
+    READS("n\tt\n1\t\"two\nlines\"\n", "2{'n':'1','t':'two\\nlines'} ");
+    ck_assert(!has_rows_in_quotes);
+    ck_assert_ptr_nonnull(strstr(rows_of("n\tt\n1\t\"Night\" and day"), "--no-quotes"));
+    options.has_no_quotes = true;
+    READS(speech, "2{'n':'1','t':'\\'We see.'} 3{'n':'2','t':'Rain.\\''} ");
 }
 END_TEST
 
@@ -196,6 +239,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, rows_must_fit_the_header);
     tcase_add_test(tc, a_title_is_refused_unless_it_is_skipped);
     tcase_add_test(tc, the_key_is_a_column);
+    tcase_add_test(tc, repeated_and_empty_names_get_the_number_of_their_column);
+    tcase_add_test(tc, a_file_without_a_header_row_is_noticed_or_given_names);
+    tcase_add_test(tc, a_file_without_quoting_is_noticed_or_read_as_it_is);
     tcase_add_test(tc, columns_are_limited);
     tcase_add_test(tc, a_row_is_limited_across_its_lines);
 }

@@ -56,15 +56,15 @@ START_TEST(a_name_with_dots_is_a_member_or_else_a_path)
     gives("{'a':{'b':{'c':1}}}", "a.b.c", "[1]");
     gives("{'a':{'b':1},'a.b':2}", "a.b", "[2]");
     gives("{'a':{'b.c':3}}", "a.b.c", "[3]");
-    gives("{'a':[{'b':1}]}", "a.b", "there is no field 'a.b'");
+    gives("{'a':[{'b':1}]}", "a.b", "the field 'a.b' is missing");
 }
 END_TEST
 
 START_TEST(a_missing_ambiguous_or_compound_key_is_refused)
 {
-    gives("{'ids':1,'i':2}", "id", "there is no field 'id'");
-    gives("{ }", "id", "there is no field 'id'");
-    gives("['id']", "id", "there is no field 'id'");
+    gives("{'ids':1,'i':2}", "id", "the field 'id' is missing");
+    gives("{ }", "id", "the field 'id' is missing");
+    gives("['id']", "id", "the field 'id' is missing");
     gives("{'id':[1]}", "id", "the field 'id' is an array or an object");
     gives("{'id':{}}", "id", "the field 'id' is an array or an object");
     gives("{'id':1,'id':2}", "id", "invalid JSON at column 12: duplicate");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/cmd/group/offsets_file.h"
 
-#include "tools/leat/cli/lines.h"
+#include "tools/leat/input/csv_reader.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/units.h"
 
@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -80,59 +81,141 @@ void offset_rows_release(struct offset_rows *rows)
     free(rows->at);
 }
 
-/* "orders 0 12" and any further columns, or "orders;0;12" and nothing more, as
- * spreadsheets save it: what looks like a fourth column may be the rest of 1,200. Between
- * tabs, "1 200" is such a number too. Cuts `text` behind the topic. */
-static bool offsets_file_parse_row(char *text, int64_t *partition, int64_t *offset)
-{
-    const char separator = text[strcspn(text, " \t,;")];
-    const bool is_csv = separator == ',' || separator == ';';
-    char numbers[2][24];
-    const char *rest;
-    int end = 0;
+enum { TOPIC, PARTITION, OFFSET, NEEDED, CELLS_MAX = 64 };
 
-    for (char *at = text; is_csv && (at = strchr(at, separator)) != NULL;)
-        *at = ' ';
-    if (sscanf(text, "%*s %23s %23s%n", numbers[0], numbers[1], &end) != 2)
-        return false;
-    rest = text + end;
-    if (is_csv && rest[strspn(rest, " \t")] != '\0')
-        return false;
-    if (separator == '\t' && rest[0] == ' ' && isdigit((unsigned char)rest[1]))
-        return false;
-    text[strcspn(text, " \t")] = '\0';
-    return text[0] != '\0' && parse_number(numbers[0], 0, INT32_MAX, partition) &&
-           parse_number(numbers[1], 0, INT64_MAX, offset);
+struct offsets_reader {
+    struct csv_reader csv;
+    struct bytes cells[CELLS_MAX];
+    size_t count;
+    size_t header_cells; /* 0: there is no header row */
+    size_t columns[NEEDED];
+    bool has_split_number; /* between tabs: "1 200" */
+};
+
+/* Without a header row, any run of blanks and delimiters separates two cells. */
+static void offsets_file_take_cells(struct offsets_reader *r)
+{
+    const bool splits_fields = r->header_cells == 0 || r->csv.delimiter == ' ';
+
+    r->count = 0;
+    r->has_split_number = false;
+    for (size_t n = 0; n < r->csv.columns && r->count < CELLS_MAX; n++) {
+        struct bytes rest = text_trim(csv_reader_field(&r->csv, n));
+
+        if (!splits_fields)
+            r->cells[r->count++] = rest;
+        for (bool is_first = true; splits_fields && rest.len > 0 && r->count < CELLS_MAX;
+             is_first = false) {
+            size_t len = 0;
+
+            while (len < rest.len && !isblank(rest.data[len]))
+                len++;
+            r->has_split_number |= r->csv.delimiter == '\t' && r->count == NEEDED &&
+                                   !is_first && isdigit(rest.data[0]);
+            r->cells[r->count++] = (struct bytes){rest.data, len};
+            rest = text_trim((struct bytes){rest.data + len, rest.len - len});
+        }
+    }
 }
 
-static int offsets_file_read_line(const struct output *o, const char *path,
-                                  uint64_t number, const char *line, size_t len,
-                                  struct offset_rows *rows)
+/* True if the row names the three columns, in any order and letter case. */
+static bool offsets_file_take_header(struct offsets_reader *r)
 {
-    const char *problem = NULL;
-    int64_t partition = 0;
-    int64_t offset = 0;
-    char text[512];
-    char *start;
+    static const char *const names[NEEDED] = {"topic", "partition", "offset"};
+    size_t columns[NEEDED];
+    unsigned found = 0;
 
-    while (len > 0 && line[len - 1] == '\r')
-        len--;
-    snprintf(text, sizeof text, "%.*s", (int)(len < sizeof text ? len : sizeof text),
-             line);
-    start = text + strspn(text, " \t");
-    if (memchr(line, '\r', len) != NULL)
-        problem = "lines end with CR alone: save the file with LF or CR LF line ends";
-    else if (memchr(line, '\0', len) != NULL)
-        problem = "the line has NUL bytes: save the file as UTF-8 text";
-    else if (*start == '#' || *start == '\0')
-        return EXIT_DONE;
-    else if (!offsets_file_parse_row(start, &partition, &offset))
-        problem = "write topic, partition, offset, as in: orders 0 1200; the file has no "
-                  "header line, quotes or empty cells";
-    if (problem != NULL)
-        return fail(o, EXIT_USAGE, "%s:%llu: %s", path, (unsigned long long)number,
-                    problem);
-    return offset_rows_add(o, rows, start, strlen(start), (int32_t)partition, offset);
+    r->header_cells = 1;
+    offsets_file_take_cells(r);
+    for (size_t n = 0; n < r->count; n++) {
+        for (unsigned name = 0; name < NEEDED; name++) {
+            if (r->cells[n].len == strlen(names[name]) &&
+                strncasecmp((const char *)r->cells[n].data, names[name],
+                            r->cells[n].len) == 0) {
+                columns[name] = n;
+                found |= 1U << name;
+            }
+        }
+    }
+    r->header_cells = found + 1 == 1U << NEEDED ? r->count : 0;
+    if (r->header_cells > 0)
+        memcpy(r->columns, columns, sizeof columns);
+    return r->header_cells > 0;
+}
+
+static bool offsets_file_parse_number(struct bytes cell, int64_t max, int64_t *out)
+{
+    char text[24];
+
+    return cell.len < sizeof text &&
+           snprintf(text, sizeof text, "%.*s", (int)cell.len, cell.data) > 0 &&
+           parse_number(text, 0, max, out);
+}
+
+/* Only blanks may separate further columns without a name: behind a comma or a semicolon,
+ * one may be the rest of 1,200. */
+static bool offsets_file_parse_row(struct offsets_reader *r, int64_t *partition,
+                                   int64_t *offset)
+{
+    offsets_file_take_cells(r);
+    if (r->header_cells > 0 ? r->count != r->header_cells
+                            : r->count < NEEDED || r->has_split_number ||
+                                  (r->count > NEEDED && !isblank(r->csv.delimiter)))
+        return false;
+    return r->cells[r->columns[TOPIC]].len > 0 &&
+           offsets_file_parse_number(r->cells[r->columns[PARTITION]], INT32_MAX,
+                                     partition) &&
+           offsets_file_parse_number(r->cells[r->columns[OFFSET]], INT64_MAX, offset);
+}
+
+/* The first delimiter in a line that does not begin with one. */
+static char offsets_file_delimiter(struct bytes line)
+{
+    for (size_t n = 0; n < line.len; n++)
+        if (strchr(" \t,;", line.data[n]) != NULL)
+            return (char)line.data[n];
+    return ' ';
+}
+
+static int offsets_file_read_rows(const struct output *o, const char *path,
+                                  struct offsets_reader *r, struct offset_rows *rows)
+{
+    struct input_error error;
+    struct text_line line;
+    enum input_result got;
+    int64_t partition, offset;
+    int code = EXIT_DONE;
+
+    while (code == EXIT_DONE &&
+           (got = text_reader_next(&r->csv.text, &line, &error)) == INPUT_OK) {
+        const struct bytes text = text_trim(line.text);
+
+        if (text.len == 0 || text.data[0] == '#')
+            continue;
+        if (r->header_cells > 0)
+            got = csv_reader_split(&r->csv, &line, r->csv.delimiter, &error);
+        else
+            got = csv_reader_split(&r->csv, &line, offsets_file_delimiter(text), &error);
+        if (got != INPUT_OK)
+            break;
+        if (text_trim((struct bytes){r->csv.fields.data, r->csv.fields.len}).len == 0 ||
+            (rows->count == 0 && r->header_cells == 0 && offsets_file_take_header(r)))
+            continue;
+        if (!offsets_file_parse_row(r, &partition, &offset))
+            return fail(
+                o, EXIT_USAGE,
+                "%s:%llu: write topic, partition, offset, as in: orders 0 1200; a "
+                "header row must have these three names",
+                path, (unsigned long long)line.number);
+        code =
+            offset_rows_add(o, rows, (const char *)r->cells[r->columns[TOPIC]].data,
+                            r->cells[r->columns[TOPIC]].len, (int32_t)partition, offset);
+    }
+    if (got == INPUT_INVALID) /* what follows names flags of leat produce */
+        return fail(o, EXIT_USAGE, "%s:%llu: %.*s", path, (unsigned long long)error.line,
+                    (int)strcspn(error.text, ";"), error.text);
+    return got == INPUT_FAILED ? fail(o, EXIT_USAGE, "%s: %s", path, strerror(errno))
+                               : code;
 }
 
 static int offsets_file_compare(const void *left, const void *right)
@@ -175,22 +258,16 @@ static int offsets_file_check_repeats(const struct output *o, const char *path,
 
 int offsets_file_read(const struct output *o, const char *path, struct offset_rows *rows)
 {
-    struct lines lines = {.from = fopen(path, "r")};
-    enum lines_result got = LINES_NEXT;
-    int code = EXIT_DONE;
-    const char *line;
-    size_t len;
+    struct offsets_reader r = {.columns = {TOPIC, PARTITION, OFFSET}};
+    FILE *from = fopen(path, "r");
+    int code;
 
-    if (lines.from == NULL)
+    if (from == NULL)
         return fail(o, EXIT_USAGE, "%s: %s", path, strerror(errno));
-    while (code == EXIT_DONE && (got = lines_next(&lines, &line, &len)) == LINES_NEXT)
-        code = offsets_file_read_line(o, path, lines.count, line, len, rows);
-    if (got == LINES_UTF16)
-        code = fail(o, EXIT_USAGE, "%s is saved as UTF-16: save it as UTF-8", path);
-    else if (got == LINES_FAILED)
-        code = fail(o, EXIT_USAGE, "%s: %s", path, strerror(errno));
-    lines_release(&lines);
-    (void)fclose(lines.from);
+    csv_reader_init(&r.csv, from, (struct csv_options){0});
+    code = offsets_file_read_rows(o, path, &r, rows);
+    csv_reader_release(&r.csv);
+    (void)fclose(from);
     if (code == EXIT_DONE && rows->count == 0)
         code = fail(o, EXIT_USAGE, "%s holds no offsets", path);
     return code == EXIT_DONE ? offsets_file_check_repeats(o, path, rows) : code;

@@ -6,6 +6,8 @@
 #include "tools/leat/cli/change.h"
 #include "tools/leat/cli/line_check.h"
 #include "tools/leat/cli/lines.h"
+#include "tools/leat/cmd/topic/settings.h"
+#include "tools/leat/input/recoded_input.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cli/polled_input.h"
 #include "tools/leat/output/progress.h"
@@ -18,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 enum { HEADERS_MAX = 64, ERRORS_SHOWN = 5, DISPATCH_EVERY = 1024 };
 enum { ERROR_INTERVAL_MS = 2000 }; /* between messages after the first ERRORS_SHOWN */
@@ -38,6 +41,7 @@ struct publish {
     size_t last_failed_line;
     uint64_t failures_shown; /* singly or as a count */
     int64_t shown_ms;
+    int64_t retention_ms; /* 0: not asked yet; -1: no warning is due */
     struct line_check check;
     struct progress progress;
 };
@@ -224,11 +228,41 @@ static int send_line(struct publish *p, const char *line, size_t len)
     }
     checked.has_key = r.key.data != NULL;
     while ((warning = line_check_next(&p->check, &checked)) != NULL)
-        say(p->i->output, "leat: line %llu %s", (unsigned long long)checked.number,
-            warning);
+        print_error("leat: line %llu %s", (unsigned long long)checked.number, warning);
     if (len > 0 || !p->tombstones)
         r.value = (leat_bytes){line, len};
     return send_record(p, &r, checked.number);
+}
+
+static int produce_fail_reading(const struct publish *p, const struct source *from)
+{
+    if (errno == EILSEQ && flag_given(p->i, "encoding"))
+        return fail(p->i->output, EXIT_USAGE,
+                    "%s: after %llu %s, the text is not %s: check --encoding", from->name,
+                    (unsigned long long)p->sent, plural(p->sent, "record", "records"),
+                    flag_text(p->i, "encoding", NULL));
+    return fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
+                strerror(errno));
+}
+
+/* Warns once. Retention counts from a record's own time. */
+static void produce_check_retention(struct publish *p, int64_t timestamp_ms,
+                                    uint64_t line)
+{
+    enum { RECENT_MS = 60000 };
+    const int64_t age_ms = (int64_t)time(NULL) * 1000 - timestamp_ms;
+    char shown[32];
+
+    if (p->retention_ms == 0 && age_ms > RECENT_MS && !p->dry_run)
+        p->retention_ms = settings_retention_ms(p->i, p->record.topic);
+    if (p->retention_ms <= 0 || age_ms <= p->retention_ms)
+        return;
+    print_error("leat: line %llu is older than the topic's retention of %s, so such "
+                "records are deleted "
+                "soon: to keep them, run 'leat topic set %s retention.ms=-1'",
+                (unsigned long long)line, duration_text(p->retention_ms, shown),
+                p->record.topic);
+    p->retention_ms = -1;
 }
 
 static int send_lines(struct publish *p, const struct source *from)
@@ -250,12 +284,11 @@ static int send_lines(struct publish *p, const struct source *from)
     }
     if (got == LINES_UTF16)
         code = fail(p->i->output, EXIT_USAGE,
-                    "%s is saved as UTF-16: convert it with 'iconv -f UTF-16 -t UTF-8', "
+                    "%s is saved as UTF-16: read it with --encoding UTF-16, "
                     "or send it unchanged with --raw",
                     from->name);
     else if (got == LINES_FAILED && !session_interrupted())
-        code = fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
-                    strerror(errno));
+        code = produce_fail_reading(p, from);
     lines_release(&lines);
     return code;
 }
@@ -273,15 +306,17 @@ static int produce_send_formatted(struct publish *p, const struct source *from)
     while (code == EXIT_DONE && !session_interrupted() &&
            (got = record_reader_next(reader, &record, &line, &error)) == INPUT_OK) {
         while ((warning = record_reader_warning(reader)) != NULL)
-            say(p->i->output, "leat: line %llu %s", (unsigned long long)line, warning);
-        code = send_record(p, &record, line);
+            print_error("leat: line %llu %s", (unsigned long long)line, warning);
+        if (p->input.time_field != NULL && record.timestamp_ms > 0)
+            produce_check_retention(p, record.timestamp_ms, line);
+        if (!record_reader_is_aborted(reader))
+            code = send_record(p, &record, line);
     }
     if (got == INPUT_INVALID)
         code = fail(p->i->output, EXIT_USAGE, "%s: line %llu: %s", from->name,
                     (unsigned long long)error.line, error.text);
     else if (got == INPUT_FAILED && !session_interrupted())
-        code = fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
-                    strerror(errno));
+        code = produce_fail_reading(p, from);
     record_reader_free(reader);
     return code;
 }
@@ -293,14 +328,25 @@ static int produce_send_stream(struct publish *p, const struct source *from)
                                  .client = p->client,
                                  .tick = produce_show_due_failures,
                                  .ctx = p};
-    const struct source polled = {from->name, polled_input_open(&input)};
+    const char *encoding = flag_text(p->i, "encoding", NULL);
+    FILE *polled = polled_input_open(&input);
+    struct source text = {from->name, polled};
     int code;
 
-    if (polled.file == NULL)
+    if (polled == NULL)
         return fail(p->i->output, EXIT_REFUSED, "out of memory");
-    code = p->input.format != 0 ? produce_send_formatted(p, &polled)
-                                : send_lines(p, &polled);
-    fclose(polled.file);
+    if (encoding != NULL)
+        text.file = recoded_input_open(polled, encoding);
+    if (text.file == NULL)
+        code =
+            fail(p->i->output, EXIT_USAGE,
+                 "--encoding %s: this system does not know it (see: iconv -l)", encoding);
+    else
+        code = p->input.format != 0 ? produce_send_formatted(p, &text)
+                                    : send_lines(p, &text);
+    if (text.file != NULL && text.file != polled)
+        fclose(text.file);
+    fclose(polled);
     return session_interrupted() ? EXIT_INTERRUPTED : code;
 }
 
@@ -316,8 +362,7 @@ static int send_whole(struct publish *p, const struct source *from)
         return fail(p->i->output, EXIT_REFUSED, "out of memory");
     r.value = (leat_bytes){text, fread(text, 1, WHOLE_MAX + 1, from->file)};
     if (ferror(from->file))
-        code = fail(p->i->output, EXIT_REFUSED, "reading %s failed: %s", from->name,
-                    strerror(errno));
+        code = produce_fail_reading(p, from);
     else if (r.value.len > WHOLE_MAX)
         code =
             fail(p->i->output, EXIT_USAGE,

@@ -33,6 +33,9 @@ static const struct {
     {"key-field", JSONL | CSV, "jsonl or csv"},
     {"delimiter", CSV, "csv"},
     {"skip-lines", CSV, "csv"},
+    {"no-quotes", CSV, "csv"},
+    {"columns", CSV, "csv"},
+    {"time-field", JSONL | CSV, "jsonl or csv"},
 };
 
 static int produce_input_read_csv_flags(const struct invocation *i,
@@ -44,6 +47,7 @@ static int produce_input_read_csv_flags(const struct invocation *i,
     if (!flag_number(i, "skip-lines", 0, 0, INT32_MAX, &skip_lines))
         return EXIT_USAGE;
     out->skip_lines = (uint64_t)skip_lines;
+    out->has_no_quotes = flag_given(i, "no-quotes");
     if (delimiter == NULL)
         return EXIT_DONE;
     if (strcmp(delimiter, "\\t") == 0)
@@ -75,7 +79,18 @@ int produce_input_from_flags(const struct invocation *i,
                         restricted[n].flag, restricted[n].text);
     if (flag_given(i, "key") && flag_given(i, "key-field"))
         return fail(i->output, EXIT_USAGE, "--key-field cannot be combined with -k");
-    *out = (struct record_reader_options){.format = (enum record_format)format,
-                                          .key_field = flag_text(i, "key-field", NULL)};
+    *out =
+        (struct record_reader_options){.format = (enum record_format)format,
+                                       .key_field = flag_text(i, "key-field", NULL),
+                                       .time_field = flag_text(i, "time-field", NULL),
+                                       .time_format = flag_text(i, "time-format", NULL),
+                                       .columns = flag_text(i, "columns", NULL)};
+    if (out->time_format != NULL && out->time_field == NULL)
+        return fail(i->output, EXIT_USAGE, "--time-format needs --time-field");
+    if (out->columns != NULL && !bytes_are_text(bytes_of(out->columns)))
+        return fail(i->output, EXIT_USAGE, "--columns: the names are not UTF-8");
+    if (flag_given(i, "encoding") && (flag_given(i, "whole") || flag_given(i, "raw")))
+        return fail(i->output, EXIT_USAGE,
+                    "--encoding cannot be combined with --whole or --raw");
     return produce_input_read_csv_flags(i, &out->csv);
 }

@@ -2,6 +2,8 @@
 #include "tools/leat/cmd/topic/settings.h"
 
 #include "tools/leat/cli/command.h"
+#include "tools/leat/cli/session.h"
+#include "tools/leat/cli/units.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/words.h"
 
@@ -119,4 +121,26 @@ int settings_print_one(const struct output *o, const leat_reply *reply, const ch
     here = word_here(WORD_SETTING, key, strlen(key));
     return fail(o, EXIT_NOT_FOUND, "there is no setting '%s'%s%s", key,
                 here ? "; here: " : "", here ? here : "");
+}
+
+int64_t settings_retention_ms(struct invocation *i, const char *topic)
+{
+    const leat_config_row *row;
+    bool deletes = true;
+    int64_t ms = -1;
+    leat_reply *reply;
+    leat_error error;
+
+    if (leat_config_describe(session_client(i->session), LEAT_TOPIC, topic, &reply,
+                             session_timeout_ms(i->session), &error) != LEAT_OK)
+        return -1;
+    for (size_t at = 0; (row = leat_reply_config(reply, at)) != NULL; at++) {
+        if (strcmp(row->key, "cleanup.policy") == 0)
+            deletes = strstr(row->value, "delete") != NULL;
+        else if (strcmp(row->key, "retention.ms") == 0 &&
+                 !parse_duration(row->value, &ms))
+            ms = -1;
+    }
+    leat_reply_free(reply);
+    return deletes && ms > 0 ? ms : -1;
 }

@@ -26,3 +26,7 @@ void settings_print(const struct output *o, const leat_reply *reply, const char 
 bool settings_has(const leat_reply *reply, const char *key);
 /* Everything about one key. EXIT_NOT_FOUND with a message if it is not there. */
 int settings_print_one(const struct output *o, const leat_reply *reply, const char *key);
+
+struct invocation;
+/* After how long the topic deletes records; -1 if never, or if that cannot be told. */
+int64_t settings_retention_ms(struct invocation *i, const char *topic);

@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/json/json_text.h"
+
+#include "proto/json/json_check.h"
+
+#include <string.h>
+
+static struct bytes json_text_from(struct bytes text, size_t at)
+{
+    return (struct bytes){text.data + at, text.len - at};
+}
+
+static bool json_text_is_space(uint8_t c)
+{
+    return c == ' ' || c == '\n' || c == '\r' || c == '\t';
+}
+
+struct bytes json_text_check(struct bytes text)
+{
+    struct json_checked checked;
+
+    while (text.len > 0 && json_text_is_space(text.data[0]))
+        text = json_text_from(text, 1);
+    while (text.len > 0 && json_text_is_space(text.data[text.len - 1]))
+        text.len--;
+    if (text.len == 0)
+        return (struct bytes){0};
+    checked = json_check_value(text);
+    return checked.error == NULL && checked.len == text.len ? text : (struct bytes){0};
+}
+
+enum json_kind json_text_kind(struct bytes value)
+{
+    switch (value.len > 0 ? value.data[0] : 0) {
+    case 0: return JSON_KIND_MISSING;
+    case 'n': return JSON_KIND_NULL;
+    case 't':
+    case 'f': return JSON_KIND_BOOL;
+    case '"': return JSON_KIND_STRING;
+    case '[': return JSON_KIND_ARRAY;
+    case '{': return JSON_KIND_OBJECT;
+    default: return JSON_KIND_NUMBER;
+    }
+}
+
+struct bytes json_text_inside(struct bytes container)
+{
+    return (struct bytes){container.data + 1, container.len - 2};
+}
+
+static bool json_text_is_separator(uint8_t c)
+{
+    return c == ',' || c == ':' || json_text_is_space(c);
+}
+
+bool json_text_next(struct bytes *rest, struct bytes *value)
+{
+    const uint8_t *at = rest->data, *const end = at + rest->len, *from;
+
+    while (at < end && json_text_is_separator(*at))
+        at++;
+    from = at;
+    for (size_t depth = 0; at < end && (depth > 0 || !json_text_is_separator(*at));
+         at++) {
+        if (*at == '"')
+            for (at++; *at != '"'; at++)
+                at += *at == '\\';
+        else if (*at == '[' || *at == '{')
+            depth++;
+        else if (*at == ']' || *at == '}')
+            depth--;
+    }
+    *value = (struct bytes){from, (size_t)(at - from)};
+    *rest = (struct bytes){at, (size_t)(end - at)};
+    return at > from;
+}
+
+/* Writes the character of the escape that `text` begins with, and returns the escape's
+ * length. A backslash that begins none stands for itself. */
+static size_t json_text_write_escaped(struct writer *out, struct bytes text)
+{
+    static const char letters[] = "\"\\/bfnrt", characters[] = "\"\\/\b\f\n\r\t";
+    const char *letter =
+        text.len > 1 ? memchr(letters, text.data[1], sizeof letters - 1) : NULL;
+    const int32_t unit = json_code_unit(text);
+    int32_t low;
+
+    if (unit < 0) {
+        write_u8(out, (uint8_t)(letter != NULL ? characters[letter - letters] : '\\'));
+        return letter != NULL ? 2 : 1;
+    }
+    low = (unit & 0xfc00) == 0xd800 ? json_code_unit(json_text_from(text, 6)) : 0;
+    if ((low & 0xfc00) != 0xdc00) {
+        write_character(out, (uint32_t)unit);
+        return 6;
+    }
+    write_character(out, (uint32_t)(0x10000 + ((unit - 0xd800) << 10) + (low - 0xdc00)));
+    return 12;
+}
+
+void json_text_unescape(struct writer *out, struct bytes text)
+{
+    while (text.len > 0) {
+        const uint8_t *escape = memchr(text.data, '\\', text.len);
+        const size_t plain = escape != NULL ? (size_t)(escape - text.data) : text.len;
+
+        write_bytes(out, text.data, plain);
+        text = json_text_from(text, plain);
+        if (escape != NULL)
+            text = json_text_from(text, json_text_write_escaped(out, text));
+    }
+}
+
+struct bytes json_text_content(struct bytes value, struct writer *buffer)
+{
+    if (json_text_kind(value) != JSON_KIND_STRING)
+        return value;
+    if (memchr(value.data, '\\', value.len) == NULL)
+        return json_text_inside(value);
+    buffer->len = 0;
+    json_text_unescape(buffer, json_text_inside(value));
+    return (struct bytes){buffer->data, buffer->len};
+}
+
+bool json_text_equals(struct bytes string, struct bytes content)
+{
+    struct bytes rest = json_text_inside(string);
+
+    while (rest.len > 0) {
+        uint8_t character[4] = {rest.data[0]};
+        struct writer w = writer_fixed(character, sizeof character);
+        const size_t taken = rest.data[0] == '\\' ? json_text_write_escaped(&w, rest) : 1;
+        const size_t len = w.len > 0 ? w.len : 1;
+
+        if (content.len < len || memcmp(content.data, character, len) != 0)
+            return false;
+        content = json_text_from(content, len);
+        rest = json_text_from(rest, taken);
+    }
+    return content.len == 0;
+}
+
+static struct bytes json_text_element(struct bytes array, struct bytes digits)
+{
+    struct bytes rest = json_text_inside(array), element;
+    size_t index = 0;
+
+    for (size_t n = 0; n < digits.len; n++) {
+        if (digits.data[n] < '0' || digits.data[n] > '9' || index > array.len)
+            return (struct bytes){0};
+        index = index * 10 + (size_t)(digits.data[n] - '0');
+    }
+    while (digits.len > 0 && json_text_next(&rest, &element))
+        if (index-- == 0)
+            return element;
+    return (struct bytes){0};
+}
+
+static struct bytes json_text_child(struct bytes container, struct bytes name)
+{
+    struct bytes rest, quoted, value, found = {0};
+
+    if (json_text_kind(container) == JSON_KIND_ARRAY)
+        return json_text_element(container, name);
+    if (json_text_kind(container) != JSON_KIND_OBJECT)
+        return found;
+    rest = json_text_inside(container);
+    while (json_text_next(&rest, &quoted) && json_text_next(&rest, &value))
+        if (json_text_equals(quoted, name))
+            found = value;
+    return found;
+}
+
+struct bytes json_text_field(struct bytes value, struct bytes path)
+{
+    for (;;) {
+        const struct bytes child = json_text_child(value, path);
+        const uint8_t *dot = path.len > 0 ? memchr(path.data, '.', path.len) : NULL;
+
+        if (child.len > 0 || dot == NULL || value.len == 0)
+            return child;
+        value =
+            json_text_child(value, (struct bytes){path.data, (size_t)(dot - path.data)});
+        path = json_text_from(path, (size_t)(dot - path.data) + 1);
+    }
+}
+
+const char *json_text_key(struct bytes value, struct bytes path, struct writer *buffer,
+                          struct bytes *key)
+{
+    const struct bytes field = json_text_field(value, path);
+    const enum json_kind kind = json_text_kind(field);
+
+    *key = (struct bytes){0};
+    if (kind == JSON_KIND_MISSING)
+        return "is missing";
+    if (kind == JSON_KIND_ARRAY || kind == JSON_KIND_OBJECT)
+        return "is an array or an object; a key must be a string, a number, a boolean or "
+               "null";
+    if (kind != JSON_KIND_NULL)
+        *key = json_text_content(field, buffer);
+    return NULL;
+}

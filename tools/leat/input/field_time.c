@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/leat/input/field_time.h"
+
+#include "tools/leat/cli/units.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+static bool field_time_parse_number(const char *text, int64_t *out_ms)
+{
+    char *end;
+    long double number;
+
+    if (text[strspn(text, "0123456789.eE+")] != '\0')
+        return false;
+    number = strtold(text, &end);
+    if (*end != '\0' || number < 1e8L || number >= 1e20L)
+        return false;
+    *out_ms = (int64_t)(number < 1e11L   ? number * 1000 + 0.001L
+                        : number < 1e14L ? number
+                        : number < 1e17L ? number / 1000
+                                         : number / 1000000);
+    return true;
+}
+
+static bool field_time_parse_format(const char *text, const char *format, int64_t *out_ms)
+{
+    enum { UNSET = 1 << 30 };
+    struct tm tm = {.tm_year = UNSET,
+                    .tm_mday = 1,
+                    .tm_hour = UNSET,
+                    .tm_isdst = -1,
+                    .tm_gmtoff = UNSET};
+    const char *end = strptime(text, format, &tm);
+    const bool is_local =
+        tm.tm_hour != UNSET && (tm.tm_gmtoff == UNSET || strstr(format, "%s") != NULL);
+    const long offset_s = is_local || tm.tm_gmtoff == UNSET ? 0 : tm.tm_gmtoff;
+    const int day = tm.tm_mday;
+
+    if (end == NULL || *end != '\0' || tm.tm_year == UNSET)
+        return false;
+    if (tm.tm_hour == UNSET)
+        tm.tm_hour = 0;
+    if (__builtin_mul_overflow((is_local ? mktime(&tm) : timegm(&tm)) - offset_s, 1000,
+                               out_ms))
+        return false;
+    return tm.tm_mday == day; /* February 30 has become March */
+}
+
+bool field_time_parse(struct bytes field, const char *format, int64_t *out_ms)
+{
+    char text[128];
+
+    if (field.len >= sizeof text || memchr(field.data, 0, field.len) != NULL)
+        return false;
+    memcpy(text, field.data, field.len);
+    text[field.len] = '\0';
+    if (format != NULL)
+        return field_time_parse_format(text, format, out_ms);
+    return field_time_parse_number(text, out_ms) ||
+           parse_date(text, out_ms) != WHEN_WRONG;
+}
