@@ -149,7 +149,7 @@ if not meson.is_subproject()
   principal_dep = declare_dependency(link_with: principal_lib, dependencies: [tls_dep, pcre2])
 endif
 
-# JSON as text, for the broker and the tool.
+# JSON as text, and records with a schema, for the broker and the tool.
 if not meson.is_subproject()
   json_lib = static_library(
     'leatjson',
@@ -160,4 +160,25 @@ if not meson.is_subproject()
     dependencies: proto_dep,
   )
   json_dep = declare_dependency(link_with: json_lib, dependencies: proto_dep)
+  schema_lib = static_library(
+    'leatschema',
+    'schema/avro_decode.c',
+    'schema/avro_encode.c',
+    'schema/avro_schema.c',
+    'schema/protobuf_decode.c',
+    'schema/protobuf_encode.c',
+    'schema/protobuf_known.c',
+    'schema/protobuf_schema.c',
+    'schema/protobuf_wire.c',
+    'schema/record_decoder.c',
+    'schema/registry.c',
+    'schema/schema.c',
+    'schema/schema_frame.c',
+    'schema/schema_value.c',
+    'schema/schema_walk.c',
+    'schema/where.c',
+    include_directories: root,
+    dependencies: json_dep,
+  )
+  schema_dep = declare_dependency(link_with: schema_lib, dependencies: json_dep)
 endif

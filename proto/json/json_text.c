@@ -43,6 +43,40 @@ enum json_kind json_text_kind(struct bytes value)
     }
 }
 
+static bool json_text_take(struct bytes *text, uint8_t one, uint8_t other)
+{
+    const bool is_there =
+        text->len > 0 && (text->data[0] == one || text->data[0] == other);
+
+    if (is_there)
+        *text = json_text_from(*text, 1);
+    return is_there;
+}
+
+static size_t json_text_take_digits(struct bytes *text)
+{
+    size_t count = 0;
+
+    for (; text->len > 0 && text->data[0] >= '0' && text->data[0] <= '9'; count++)
+        *text = json_text_from(*text, 1);
+    return count;
+}
+
+bool json_text_is_numeric(struct bytes text)
+{
+    size_t digits;
+
+    json_text_take(&text, '-', '+');
+    digits = json_text_take_digits(&text);
+    if (json_text_take(&text, '.', '.'))
+        digits += json_text_take_digits(&text);
+    if (digits > 0 && json_text_take(&text, 'e', 'E')) {
+        json_text_take(&text, '-', '+');
+        digits = json_text_take_digits(&text);
+    }
+    return digits > 0 && text.len == 0;
+}
+
 struct bytes json_text_inside(struct bytes container)
 {
     return (struct bytes){container.data + 1, container.len - 2};

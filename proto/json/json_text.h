@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads JSON as text, without building a tree, so numbers keep their digits. Except in
- * json_text_check and json_text_unescape, the text must be valid. Results point into it.
+ * Reads JSON as text, without building a tree, so numbers keep their digits. The text
+ * must be valid, unless a function takes any bytes. Results point into it.
  */
 #pragma once
 
@@ -17,10 +17,15 @@ enum json_kind {
     JSON_KIND_OBJECT,
 };
 
-/* The one value in `text`, without white space around it; empty if it is not valid JSON.
+/* The one value in any bytes, without white space around it; empty if it is not valid
+ * JSON.
  */
 struct bytes json_text_check(struct bytes text);
 enum json_kind json_text_kind(struct bytes value);
+
+/* Whether any bytes are a decimal number, also one that JSON forbids: "007", "+1", ".5".
+ */
+bool json_text_is_numeric(struct bytes text);
 
 /* What json_text_next takes the content of an array or an object from. */
 struct bytes json_text_inside(struct bytes container);

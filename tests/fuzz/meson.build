@@ -16,6 +16,7 @@ fuzz_targets = {
   'principal': [principal_dep],
   'records': [broker_core_dep, storage_dep],
   'rest': [broker_io_dep, storage_dep],
+  'schema': [schema_dep],
   'scram': [auth_dep],
   'settings': [broker_io_dep, storage_dep],
   'stored': [storage_dep],

@@ -37,6 +37,16 @@ foreach name, needs : {
   }
 endforeach
 
+foreach name : ['registry', 'schema', 'where']
+  unit_tests += {
+    'proto/schema/test_' + name + '.c': executable(
+      'test_schema_' + name,
+      'schema/test_' + name + '.c',
+      dependencies: [schema_dep, check],
+    ),
+  }
+endforeach
+
 subdir('auth')
 unit_tests += {'proto/test_protocol_page.py': files('test_protocol_page.py')}
 test('proto/tables.py', find_program('../../../proto/tables.py'), suite: 'check')
