@@ -5,6 +5,7 @@
  * be answered, wait until no errand is on its way either, close. */
 #include "broker/io/broker_inner.h"
 
+#include "broker/io/gateway/decoder.h"
 #include "broker/io/sys/audit_file.h"
 #include "broker/io/net/certificates.h"
 #include "broker/io/sys/clock.h"
@@ -688,6 +689,16 @@ static void serve(struct broker *b)
     SAY(INFO, "broker.stopped", "stopped; everything is on disk");
 }
 
+static bool broker_open_decoder(struct broker *b)
+{
+    char why[SCHEMA_WHY];
+
+    b->decoder = decoder_new(b->config, b->budget.memory.plan.limit / 16, why);
+    if (b->decoder == NULL)
+        SAY(ERROR, "broker.start", why, TEXT("setting", "schema.*"));
+    return b->decoder != NULL;
+}
+
 int broker_run(struct options *o, int64_t started_us)
 {
     struct broker b = {
@@ -718,7 +729,8 @@ int broker_run(struct options *o, int64_t started_us)
     if (!audit_file_open(config_text(b.config, CONFIG_AUDIT_FILE), b.reload) ||
         !read_certificates(&b) || !broker_adopt_cluster_id(&b) ||
         !first_users_open(&b.first_users, b.config, b.dir.path) ||
-        !logins_open(&b.logins, b.config, &b.secret, b.dir.directory))
+        !logins_open(&b.logins, b.config, &b.secret, b.dir.directory) ||
+        !broker_open_decoder(&b))
         goto fail_events;
     logins_watch(b.logins, b.reload);
     if (!open_ports(&b))
@@ -730,6 +742,7 @@ int broker_run(struct options *o, int64_t started_us)
     b.status = 0;
     serve(&b);
 fail_events:
+    decoder_free(b.decoder);
     logins_free(b.logins);
     first_users_release(&b.first_users);
     close_events(&b);

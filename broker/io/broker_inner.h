@@ -38,6 +38,7 @@ struct broker {
         *format;
     struct http *http;
     struct http_pages pages;
+    struct decoder *decoder;
     struct http_api api;
     struct metrics_sample *metrics_sample; /* NULL without http.listen */
     unsigned next_api_shard;

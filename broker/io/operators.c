@@ -168,6 +168,7 @@ bool operators_open(struct broker *b)
                             .ctx = b};
     http_api_init(&b->api, b->config, &b->pages, can_encrypt, b->machine, &b->advertised);
     b->api.door.at = b->http_address;
+    b->api.decoder = b->decoder;
     b->metrics_sample = metrics_sample_new(&b->api);
     if (options.hand_over != NULL && config_number(b->config, CONFIG_HTTP_ANONYMOUS) &&
         door_is_open(&b->api.door) && !b->api.needs_certificate)

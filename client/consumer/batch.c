@@ -195,6 +195,7 @@ void leat_batch_free(leat_batch *batch)
     free(batch->windows);
     arena_release(&batch->headers);
     free(batch->records);
+    free(batch->is_transactional);
     haul_unref(batch->haul);
     free(batch);
 }
@@ -209,9 +210,10 @@ const leat_record *leat_batch_at(const leat_batch *batch, size_t index)
     return index < leat_batch_len(batch) ? &batch->records[batch->first + index] : NULL;
 }
 
-bool leat_batch_has_transactions(const leat_batch *batch)
+bool leat_batch_is_transactional(const leat_batch *batch, size_t index)
 {
-    return batch->has_transactions;
+    return batch->is_transactional != NULL && index < leat_batch_len(batch) &&
+           batch->is_transactional[batch->first + index];
 }
 
 static enum status headers_decode(struct leat_batch *b, const struct record *in,
@@ -299,9 +301,14 @@ static bool batch_is_full(const struct leat_batch *b, const struct record_reader
 static enum status records_decode(struct leat_batch *b, struct record_reader *reader,
                                   int64_t from)
 {
+    const bool is_transactional = batch_is_transactional(&reader->it.batch);
     enum status st = records_reserve(b, &reader->it);
     struct record r;
 
+    if (!st && is_transactional && !b->is_transactional) {
+        b->is_transactional = calloc(b->count_max, sizeof *b->is_transactional);
+        st = b->is_transactional ? STATUS_OK : STATUS_NO_MEMORY;
+    }
     while (!st) {
         if (batch_is_full(b, reader))
             return STATUS_AGAIN;
@@ -314,6 +321,8 @@ static enum status records_decode(struct leat_batch *b, struct record_reader *re
         st = batch_keep_window(b, reader->window);
         if (!st)
             st = record_decode(b, &r, &b->records[b->count]);
+        if (b->is_transactional)
+            b->is_transactional[b->count] = is_transactional;
         b->count += !st;
     }
     return st;
@@ -349,7 +358,6 @@ static enum status chunk_decode_first(struct chunk *c, const struct batch *heade
             return STATUS_OK;
         st = chunk_open_reader(c);
     }
-    b->has_transactions |= batch_is_transactional(header);
     if (!st)
         st = records_decode(b, c->reader, from);
     if (st == STATUS_AGAIN) {

@@ -94,11 +94,11 @@ struct leat_batch {
     size_t first; /* records before it were handed out one by one */
     size_t count;
     size_t capacity, count_max;
-    int64_t next;  /* the offset at which reading goes on after it */
-    int32_t epoch; /* the leader epoch of all of them */
-    bool has_transactions;
-    struct arena headers;  /* arrays of leat_header */
-    struct haul **windows; /* the decompressed bytes that records point into */
+    int64_t next;           /* the offset at which reading goes on after it */
+    int32_t epoch;          /* the leader epoch of all of them */
+    bool *is_transactional; /* for `count_max` records; NULL while none is */
+    struct arena headers;   /* arrays of leat_header */
+    struct haul **windows;  /* the decompressed bytes that records point into */
     size_t window_count;
     size_t decoded_bytes; /* of windows and headers */
     int32_t partition;

@@ -17,7 +17,7 @@ client_tests += [
   ['test_openapi.py', files('test_openapi.py'), 'rare'],
   ['test_recipes.py', [files('test_recipes.py'), 'Examples', 'Restore'], 'clients'],
   ['test_recipes.py', [files('test_recipes.py'), 'Recipes'], 'rare'],
-  ['test_schema_registry.py', files('test_schema_registry.py'), 'rare'],
+  ['test_schemas.py', files('test_schemas.py'), 'clients'],
 ]
 
 foreach one : client_tests

@@ -21,9 +21,10 @@ MAY = {
     "tests": ["tests", "proto", "storage", "broker", "client", "leat", "tools"],
 }
 
-# What `leat cluster recover` and `balance` need of the broker. These include no others of it.
+# What `leat cluster recover`, `balance` and schemas need of the broker. These include no others of it.
 TOOL_HEADERS = ["broker/core/recovery/recovery.h", "broker/io/datadir/data_dir.h",
-                "broker/core/balance/balance_plan.h"]
+                "broker/core/balance/balance_plan.h", "broker/io/net/registry_client.h",
+                "broker/io/sys/small_file.h"]
 
 # The rooms of broker/core, from the ground up: what each may include besides itself.
 ROOMS = {

@@ -53,6 +53,17 @@
     {                                                                               \
         0, "watch", NULL, "show progress until no partition is being moved", false  \
     }
+#define SCHEMA_FLAGS                                                                 \
+    {0, "registry", "URL", "use this schema registry; default: schema.registry.url", \
+     false},                                                                         \
+        {0, "schema", "PATH",                                                        \
+         "the values' Avro schema, JSON Schema or Protobuf descriptor set", false},  \
+        {0, "message", "NAME", "the values' Protobuf message; default: the first",   \
+         false},                                                                     \
+        {0, "key-schema", "PATH", "as --schema, for keys", false},                   \
+    {                                                                                \
+        0, "key-message", "NAME", "as --message, for keys", false                    \
+    }
 #define BENCH_FLAGS                                                                      \
     {0, "topic", "TOPIC", "topic to use (default: a temporary one)", false},             \
         {'s', "size", "BYTES", "size of a record's value, default 100", false},          \
@@ -78,7 +89,10 @@ const struct command commands[] = {
      "  echo 'a:first' | leat produce orders -K :\n"
      "  leat produce events --file events.jsonl -z lz4\n"
      "  leat produce customers -i csv --key-field id -f customers.csv\n"
-     "  leat consume orders -e -o json | leat produce orders-copy -i json\n"
+     "  leat consume orders -e -o json --isolation committed | leat produce copy -i "
+     "json\n"
+     "  leat produce readings -i jsonl -f readings.jsonl --registry "
+     "http://registry:8081\n"
      "  leat produce invoices --whole invoice.pdf -k 2026-117",
      FLAGS({'f', "file", "PATH", "read lines from this file instead of stdin", false},
            {'i', "input", "lines|json|jsonl|csv", "format of the input, default lines",
@@ -109,7 +123,16 @@ const struct command commands[] = {
            {'z', "compression", "none|gzip|snappy|lz4|zstd", "compress batches", false},
            {0, "tombstone", NULL, "send an empty value as a tombstone (no value)", false},
            {0, "linger", "DURATION",
-            "how long a batch waits for more records, default 5ms", false}),
+            "how long a batch waits for more records, default 5ms", false},
+           {0, "encode", NULL,
+            "encode JSON by the newest schema of the subject TOPIC-value", false},
+           SCHEMA_FLAGS,
+           {0, "subject", "NAME", "encode values by the newest schema of this subject",
+            false},
+           {0, "schema-id", "N",
+            "encode values by this schema; with --schema, only its prefix", false},
+           {0, "key-subject", "NAME", "as --subject, for keys", false},
+           {0, "key-schema-id", "N", "as --schema-id, for keys", false}),
      run_produce, false, CHANGES_CLUSTER},
     {"consume", NULL, "TOPIC...", 1, ARGUMENTS_ANY, "print records",
      "Prints one value per line. With -g the offsets of what was printed are committed "
@@ -118,11 +141,15 @@ const struct command commands[] = {
      "headers,\n"
      "%T time (RFC 3339), %d time (ms), %s size of the value, %% a percent sign, \\n "
      "\\t.\n"
-     "With -o json, a value that is not UTF-8 is also given as value_base64.\n"
+     "With -o json, a value that is not UTF-8 is also given as value_base64, and "
+     "records\n"
+     "of aborted and open transactions are marked. --registry and --schema imply "
+     "--decode.\n"
      "@TIME is 2026-11-22T08:00:00Z, '2026-11-22 08:00' (local time), yesterday or 2h "
      "(ago).",
      "  leat consume orders -e -f '%p %o %k=%v\\n'\n"
      "  leat consume orders -O @-1h -c 10\n"
+     "  leat consume readings --registry http://registry:8081 --where 'temp > 30'\n"
      "  leat consume orders -g billing",
      FLAGS(
          {'g', "group", "GROUP", "join this consumer group", false},
@@ -135,7 +162,14 @@ const struct command commands[] = {
          {'f', "format", "FORMAT", "output format of a record", false},
          {0, "isolation", "committed|uncommitted",
           "committed: no open or aborted transactions; default uncommitted", false},
-         {0, "idle", "DURATION", "exit when no record has arrived for this long", false}),
+         {0, "idle", "DURATION", "exit when no record has arrived for this long", false},
+         {0, "where", "FILTER",
+          "only records that match, as in 'temp > 30 and room = lab'", false},
+         {0, "decode", NULL, "print Avro, Protobuf and JSON Schema records as JSON",
+          false},
+         SCHEMA_FLAGS,
+         {0, "framing", "confluent|none",
+          "with a schema file: whether records begin with an id", false}),
      run_consume, false, CHANGES_CLUSTER},
     {"top", NULL, "[brokers|topics|groups|problems]", 0, 1,
      "show health, traffic and lag on one live screen",

@@ -70,9 +70,13 @@ leat_tool = executable(
   'cmd/placement/partition.c',
   'cmd/placement/partition_moves.c',
   'cmd/records/consume.c',
+  'cmd/records/outcome_lookup.c',
   'cmd/records/pending_offsets.c',
   'cmd/records/produce.c',
   'cmd/records/produce_input.c',
+  'cmd/records/record_encoder.c',
+  'cmd/records/record_printer.c',
+  'cmd/records/schema_source.c',
   'cmd/records/start.c',
   'cmd/security/acl.c',
   'cmd/security/quota.c',
@@ -134,7 +138,7 @@ leat_tool = executable(
   'verify/verify_value.c',
   'verify/verify_writer.c',
   include_directories: root,
-  link_with: broker_io_lib, # data_dir.c alone
+  link_with: broker_io_lib, # TOOL_HEADERS in tools/check/layers.py
   dependencies: [leat_dep, broker_core_dep, disk_dep, storage_dep, report_dep, auth_dep, proto_dep, jansson, threads],
   install: true,
 )

@@ -217,6 +217,27 @@ static struct bytes body_compact_key(struct body *b, struct bytes sent)
     return (struct bytes){key.data, key.len};
 }
 
+/* As 'leat consume -o json' marks records. Each record has a result, so none is left out.
+ */
+static void body_scan_outcome(struct json_scan *s)
+{
+    if (json_scan_value(s) && bytes_equal(json_bytes_of(s->value), bytes_of("aborted")))
+        json_scan_fail(s, "its transaction was aborted; copy with 'leat consume "
+                          "--isolation committed'");
+}
+
+/* What a read with decode=true adds to a record. */
+static bool body_is_annotation(const struct json_scan *s)
+{
+    static const char *const names[] = {"key_schema", "key_error", "value_schema",
+                                        "value_error", "transactional"};
+
+    for (size_t n = 0; n < sizeof names / sizeof *names; n++)
+        if (json_scan_name_is(s, names[n]))
+            return true;
+    return false;
+}
+
 static bool body_scan_envelope(struct body *b, struct json_scan *s)
 {
     struct publish_record *r = body_add_record(b, s);
@@ -243,9 +264,11 @@ static bool body_scan_envelope(struct body *b, struct json_scan *s)
             body_scan_number(s, INT64_MAX, &r->timestamp_ms);
         else if (is_ours && json_scan_name_is(s, "headers"))
             body_scan_headers(b, s, r);
+        else if (is_ours && json_scan_name_is(s, "transaction"))
+            body_scan_outcome(s);
         else if (json_scan_name_is(s, "offset"))
             is_copy = json_scan_value(s) && is_ours;
-        else if (json_scan_name_is(s, "topic"))
+        else if (json_scan_name_is(s, "topic") || (is_ours && body_is_annotation(s)))
             json_scan_value(s);
         else
             json_scan_fail(s, "unknown member '%.60s'", json_string_value(s->name));

@@ -122,6 +122,15 @@ void rest_list_brokers(struct rest_call *c)
     gateway_request(&c->gateway, RPC_DESCRIBE_CLUSTER, &header.base, cluster_on_brokers);
 }
 
+bool rest_parse_broker(struct rest_call *c, int64_t *id)
+{
+    if (rest_parse_number(bytes_of(c->names[0]), 0, INT32_MAX, id))
+        return true;
+    rest_fail_invalid(c, "a broker's id is a number from 0 on, not '%.100s'",
+                      c->names[0]);
+    return false;
+}
+
 void rest_alter_broker(struct rest_call *c)
 {
     Leat__AlterBrokerRequest header = LEAT__ALTER_BROKER_REQUEST__INIT;
@@ -129,11 +138,8 @@ void rest_alter_broker(struct rest_call *c)
     int is_draining;
     int64_t id;
 
-    if (!rest_parse_number(bytes_of(c->names[0]), 0, INT32_MAX, &id)) {
-        rest_fail_invalid(c, "a broker's id is a number from 0 on, not '%.100s'",
-                          c->names[0]);
+    if (!rest_parse_broker(c, &id))
         return;
-    }
     document = document_load(c);
     if (document != NULL &&
         document_unpack(c, document, "{s:b}", "draining", &is_draining)) {

@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-static void commit_fail(struct rest_call *c, const char *topic, int32_t partition,
-                        int32_t error)
+void rest_fail_partition(struct rest_call *c, const char *topic, int32_t partition,
+                         int32_t error)
 {
     const char *place = gateway_format(
         &c->gateway, partition >= 0 ? "%.249s/%d" : "%.249s", topic, partition);
@@ -29,7 +29,8 @@ static void commit_on_answer(struct gateway_call *g, struct gateway_step *s)
             const Leat__OffsetCommitResult *result = answer->topics[t]->partitions[i];
 
             if (result->error) {
-                commit_fail(c, answer->topics[t]->name, result->partition, result->error);
+                rest_fail_partition(c, answer->topics[t]->name, result->partition,
+                                    result->error);
                 return;
             }
         }
@@ -202,7 +203,8 @@ static void reset_on_answer(struct gateway_call *g, struct gateway_step *s)
             const Leat__GroupResetResult *result = answer->topics[t]->partitions[i];
 
             if (result->error) {
-                commit_fail(c, answer->topics[t]->name, result->partition, result->error);
+                rest_fail_partition(c, answer->topics[t]->name, result->partition,
+                                    result->error);
                 return;
             }
             reset_write_row(out, answer->topics[t], result);
@@ -306,4 +308,53 @@ void rest_reset_offsets(struct rest_call *c)
     if (document != NULL && reset_read(c, document, reset))
         gateway_request(&c->gateway, RPC_GROUP_RESET, &header->base, reset_on_answer);
     json_decref(document);
+}
+
+/* ---- deleting ---- */
+
+static void offsets_on_deleted(struct gateway_call *g, struct gateway_step *s)
+{
+    const Leat__OffsetDeleteResponse *answer =
+        GATEWAY_ANSWER(Leat__OffsetDeleteResponse, s);
+
+    if (rest_step_failed(rest_of(g), s))
+        return;
+    for (size_t i = 0; answer->n_topics > 0 && i < answer->topics[0]->n_partitions; i++) {
+        const Leat__OffsetCommitResult *result = answer->topics[0]->partitions[i];
+
+        if (result->error) {
+            rest_fail_partition(rest_of(g), answer->topics[0]->name, result->partition,
+                                result->error);
+            return;
+        }
+    }
+    rest_respond(rest_of(g), 204);
+}
+
+static void offsets_on_topic_to_delete(struct gateway_call *g, struct gateway_step *s)
+{
+    const Leat__TopicInfo *info = rest_answered_topic(rest_of(g), s);
+    Leat__OffsetDeleteRequest header = LEAT__OFFSET_DELETE_REQUEST__INIT;
+    Leat__TopicPartitions topic = LEAT__TOPIC_PARTITIONS__INIT, *topics = &topic;
+
+    if (info == NULL)
+        return;
+    topic.topic = info->name;
+    topic.partitions = gateway_alloc(g, info->n_partitions * sizeof *topic.partitions);
+    for (; topic.n_partitions < info->n_partitions; topic.n_partitions++)
+        topic.partitions[topic.n_partitions] = (int32_t)topic.n_partitions;
+    header.group = answer_constant(rest_of(g)->names[0]);
+    header.topics = &topics;
+    header.n_topics = 1;
+    gateway_request(g, RPC_OFFSET_DELETE, &header.base, offsets_on_deleted);
+}
+
+void rest_delete_offsets(struct rest_call *c)
+{
+    const struct bytes topic = rest_parameter(c, "topic");
+
+    if (topic.len == 0 || !bytes_are_text(topic))
+        rest_fail_invalid(c, "'topic' must name the topic whose offsets are deleted");
+    else
+        rest_request_topic(c, (const char *)topic.data, offsets_on_topic_to_delete);
 }

@@ -35,6 +35,8 @@ bool rest_number(struct rest_call *c, const char *name, int64_t min, int64_t max
 bool rest_isolation(struct rest_call *c, bool *read_committed);
 /* Pure: all of the text is a decimal integer in the range. */
 bool rest_parse_number(struct bytes text, int64_t min, int64_t max, int64_t *out);
+/* The id in the path. False: the call has failed. */
+bool rest_parse_broker(struct rest_call *c, int64_t *id);
 /* Whether Content-Type is this one, with any parameters and in any case. */
 bool rest_has_type(const struct rest_call *c, const char *type);
 
@@ -58,6 +60,9 @@ void rest_fail_invalid(struct rest_call *c, const char *format, ...)
 /* `message` NULL or empty: the status' own sentence. */
 struct rest_error rest_error_of(enum status status, const char *message);
 void rest_fail_status(struct rest_call *c, enum status status, const char *message);
+/* `partition` -1: the whole topic. */
+void rest_fail_partition(struct rest_call *c, const char *topic, int32_t partition,
+                         int32_t error);
 /* True if the step's native request was refused: then the call has failed. */
 bool rest_step_failed(struct rest_call *c, const struct gateway_step *s);
 

@@ -4,7 +4,6 @@
  * random one is asked before the others, or the quickest could fill every page. Only if
  * that is nothing, fetches wait, and the first one with records ends the call. */
 #include "broker/core/rest/reading.h"
-#include "broker/core/rest/record_filter.h"
 #include "proto/base/threshold.h"
 
 enum {
@@ -19,7 +18,6 @@ THRESHOLD(SMALL_PAGE_BYTES, 64 * 1024, 1);
 
 struct page {
     struct reading reading;
-    struct record_filter filter;
     int64_t limit; /* of the records that are examined */
     int64_t wait_until_ms, deadline_ms;
     enum status error; /* of the current round */
@@ -49,8 +47,6 @@ static void page_open(struct writer *out)
 
 static void page_put(struct reading *r, int32_t partition, const struct record *record)
 {
-    if (!record_filter_matches(&page_of(r)->filter, record))
-        return;
     page_open(&r->call->out);
     reading_put_record(r, partition, record);
 }
@@ -59,7 +55,11 @@ static void page_respond(struct reading *r)
 {
     struct writer *out = &r->call->out;
 
+    if (reading_awaits_job(r))
+        return;
     page_open(out);
+    if (reading_start_job(r))
+        return;
     json_put_close(out, ']');
     json_put_open(out, "skipped", '[');
     for (struct reading_partition *p = r->partitions; p < r->partitions + r->count; p++)
@@ -80,6 +80,17 @@ static void page_respond(struct reading *r)
     reading_put_cursor(r, false);
     write_text(out, "\"}");
     rest_respond(r->call, 200);
+}
+
+static void page_on_job_returned(struct reading *r, bool has_run)
+{
+    if (has_run)
+        page_respond(r);
+    else
+        rest_fail(r->call,
+                  &(struct rest_error){503, "THROTTLED",
+                                       "too many reads wait to be decoded or filtered",
+                                       "try again later, or at another broker"});
 }
 
 /* A client that steps over the record which an error names must not miss those before it.
@@ -122,7 +133,7 @@ static bool page_has_room(const struct reading *r)
     const bool has_spare = memory_budget_has_spare(r->call->gateway.node->o.memory);
 
     return r->records_left > 0 &&
-           r->call->out.len < (has_spare ? READING_BYTES : SMALL_PAGE_BYTES);
+           reading_output_bytes(r) < (has_spare ? READING_BYTES : SMALL_PAGE_BYTES);
 }
 
 static bool page_wants_more(const struct page *page)
@@ -151,7 +162,7 @@ static void page_fetched(struct reading *r, enum status status)
     const int64_t now_ms = r->call->gateway.node->now.mono_ms;
 
     page->error = status ? status : page->error;
-    if (r->fetches > 0 && !page->is_waiting)
+    if (reading_awaits_job(r) || (r->fetches > 0 && !page->is_waiting))
         return;
     if (r->asks == ASK_FIRST && page_ask_other_leaders(r))
         return;
@@ -186,21 +197,21 @@ static void page_fetched(struct reading *r, enum status status)
 
 void rest_read_records(struct rest_call *c)
 {
-    static const struct reading_mode mode = {"earliest", page_resume, page_put,
-                                             page_fetched, page_fail};
+    static const struct reading_mode mode = {
+        "earliest", page_resume, page_put, page_fetched, page_fail, page_on_job_returned};
     struct page *page = gateway_alloc(&c->gateway, sizeof *page);
     const int64_t now_ms = c->gateway.node->now.mono_ms;
     int64_t wait_ms = 0;
 
     page->limit = LIMIT_DEFAULT;
     if (!rest_number(c, "limit", 1, LIMIT_MAX, &page->limit) ||
-        !rest_number(c, "wait_ms", 0, WAIT_MAX_MS, &wait_ms) ||
-        !record_filter_read(c, &page->filter))
+        !rest_number(c, "wait_ms", 0, WAIT_MAX_MS, &wait_ms))
         return;
     page->wait_until_ms = now_ms + wait_ms;
     page->deadline_ms =
         now_ms + (wait_ms > GATEWAY_TIMEOUT_MS ? wait_ms : GATEWAY_TIMEOUT_MS);
     page->reading = (struct reading){
         .call = c, .mode = &mode, .records_left = page->limit, .asks = ASK_FIRST};
-    reading_start(&page->reading);
+    if (reading_read_filters(&page->reading, false))
+        reading_start(&page->reading);
 }

@@ -3,12 +3,13 @@
 
 #include "broker/core/gateway/shared_fetch.h"
 #include "broker/core/metadata/image.h"
-#include "broker/core/rest/json_scan.h"
 #include "broker/core/rest/reading_share.h"
+#include "broker/core/rest/record_json.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/json_string.h"
 #include "proto/base/mark.h"
 #include "proto/reader/partition_reader.h"
+#include "proto/record/marker.h"
 
 #include <inttypes.h>
 
@@ -26,47 +27,13 @@ enum {
 
 /* ---- output ---- */
 
-static void reading_put_field(struct writer *out, const char *name,
-                              const char *exact_name, struct bytes bytes)
-{
-    if (!json_put_bytes(out, name, bytes))
-        json_put_base64(out, exact_name, bytes);
-}
-
-static bool reading_is_json(struct bytes text)
-{
-    struct json_scan s = {.text = text};
-
-    return json_scan_skip_value(&s) && json_scan_end(&s);
-}
-
 void reading_put_record(struct reading *r, int32_t partition, const struct record *record)
 {
-    struct writer *out = &r->call->out;
-    struct bytes headers = record->headers;
-    struct record_header header;
-
-    json_put_open(out, NULL, '{');
-    json_put_text(out, "topic", r->call->names[0]);
-    json_put_number(out, "partition", partition);
-    json_put_number(out, "offset", record->offset);
-    json_put_number(out, "timestamp_ms", record->timestamp);
-    reading_put_field(out, "key", "key_base64", record->key);
-    if (r->embeds_json && reading_is_json(record->value))
-        json_put_raw(out, "value", record->value);
-    else
-        reading_put_field(out, "value", "value_base64", record->value);
-    if (record->header_count > 0) {
-        json_put_open(out, "headers", '[');
-        while (record_header_next(&headers, &header)) {
-            json_put_open(out, NULL, '{');
-            reading_put_field(out, "name", "name_base64", header.name);
-            reading_put_field(out, "value", "value_base64", header.value);
-            json_put_close(out, '}');
-        }
-        json_put_close(out, ']');
-    }
-    json_put_close(out, '}');
+    record_json_write(&r->call->out,
+                      &(struct record_json){.topic = r->call->names[0],
+                                            .partition = partition,
+                                            .record = record,
+                                            .embeds_json = r->embeds_json});
 }
 
 void reading_put_range(struct reading *r, int32_t partition, struct reading_range *range)
@@ -206,7 +173,7 @@ static enum status reading_admit_record(struct reading *r,
 
     if (reading_record_bytes(record) < LARGE_RECORD_BYTES)
         return STATUS_OK;
-    if (r->call->out.len >= LARGE_RECORD_BYTES)
+    if (reading_output_bytes(r) >= LARGE_RECORD_BYTES)
         return STATUS_AGAIN;
     output = reading_output_bound(record);
     if (output / 2 > memory_budget_plan(r->call->gateway.node->o.memory)->request_max)
@@ -235,7 +202,8 @@ struct partition_share {
 static bool reading_has_room(const struct reading *r, const struct partition_share *share)
 {
     return r->records_left > 0 && share->records > 0 &&
-           r->call->out.len < share->until_bytes && r->call->out.len < OUTPUT_BYTES_MAX;
+           reading_output_bytes(r) < share->until_bytes &&
+           reading_output_bytes(r) < OUTPUT_BYTES_MAX;
 }
 
 static size_t reading_decompressed_max(const struct reading *r)
@@ -268,6 +236,10 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
     decoded = reader_left(&it.reader) + BATCH_HEADER;
     r->decoded_bytes += decoded;
     while (!(status = iterate_next(&it, &record))) {
+        const struct held_record held = {record, p->partition,
+                                         batch_is_transactional(&it.batch), p->at,
+                                         r->records_left};
+
         if (record.offset < p->at.offset)
             continue;
         stop = reading_has_room(r, share) ? reading_admit_record(r, p, &record)
@@ -280,7 +252,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
         /* Quotas count stored bytes, as for other consumers. */
         r->call->gateway.carrier->used.fetched +=
             reading_record_bytes(&record) * data.len / decoded + 1;
-        r->mode->put(r, p->partition, &record);
+        reading_deliver(r, &held);
     }
     if (status == STATUS_AGAIN) /* compaction may have left a gap at the end */
         reading_advance(p, batch_next_offset(&it.batch), it.batch.leader_epoch);
@@ -293,7 +265,7 @@ static enum status reading_take_batches(struct reading *r, struct reading_partit
                                         struct bytes data)
 {
     struct partition_share share = {(int64_t)r->share_count,
-                                    r->call->out.len + r->share_bytes};
+                                    reading_output_bytes(r) + r->share_bytes};
     struct partition_reader reader = partition_reader_of(result, data, p->at.offset);
     enum status status = STATUS_OK;
     struct read_batch b;
@@ -542,7 +514,7 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
     struct reading *r = s->ctx;
     const struct bytes payload = topic != NULL ? gateway_payload(s) : (struct bytes){0};
     const bool is_taken =
-        !r->is_paused && !r->is_blocked &&
+        !r->is_paused && !r->is_blocked && !reading_awaits_job(r) &&
         (payload.len == 0 ||
          reading_allow(r, payload.len, reading_estimate(r, topic, payload)));
     enum status status = s->request.status;

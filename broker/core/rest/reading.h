@@ -7,7 +7,7 @@
 #pragma once
 
 #include "broker/core/rest/cursor.h"
-#include "broker/core/rest/handler.h"
+#include "broker/core/rest/record_job.h"
 #include "proto/record/iterate.h"
 
 enum { READING_BYTES = 1024 * 1024 }; /* of one fetch, and about as much of its output */
@@ -43,6 +43,9 @@ struct reading_mode {
     void (*fetched)(struct reading *r, enum status status);
     /* Another attempt would not help; finishes the call. */
     void (*fail)(struct reading *r, const struct rest_error *e);
+    /* After reading_start_job: call->out has the records. Without `has_run` it has none,
+     * because too many jobs wait. */
+    void (*job_returned)(struct reading *r, bool has_run);
 };
 
 struct reading {
@@ -58,6 +61,7 @@ struct reading {
     bool has_all_partitions; /* it is not limited to one */
     bool embeds_json;        /* format=json */
     bool read_committed;
+    struct record_filter filter;
     bool shares_fetches; /* set by the mode, whose `fetched` then flushes the call */
     int64_t records_left;
     /* Set by the mode: which leaders are asked. The first is that of partitions[first].
@@ -92,6 +96,18 @@ void reading_start(struct reading *r);
 void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more);
 /* The same after ROUTE_RETRY_MS, through mode->resume. */
 void reading_resume_later(struct reading *r);
+
+/* reading_job.c. With `decode` or `where`, or any filter of a stream, records do not go
+ * to mode->put but into call->job. False: the call has failed. */
+bool reading_read_filters(struct reading *r, bool writes_events);
+void reading_deliver(struct reading *r, const struct held_record *held);
+/* False if no record is held, so that the positions are those behind call->out. Otherwise
+ * the mode does nothing until mode->job_returned; what is fetched meanwhile is dropped.
+ */
+bool reading_start_job(struct reading *r);
+bool reading_awaits_job(const struct reading *r);
+/* With the records that are held. */
+size_t reading_output_bytes(const struct reading *r);
 
 /* As an element or a document. */
 void reading_put_record(struct reading *r, int32_t partition,

@@ -1,19 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The query parameters `key` and `contains` of a read. */
+ * The query parameters `key`, `contains` and `where` of a read. */
 #pragma once
 
 #include "broker/core/rest/handler.h"
 #include "proto/record/iterate.h"
+#include "proto/schema/where.h"
 
-/* Both live as long as the call. Data NULL: the parameter was not given. */
+/* All live as long as the call. NULL: the parameter was not given. */
 struct record_filter {
-    struct bytes key;
-    struct bytes text; /* in lower case */
+    struct bytes key, text;
+    const struct where *where;
 };
 
 /* False: the call has failed. */
 bool record_filter_read(struct rest_call *c, struct record_filter *out);
-/* The key is equal, and the text occurs in the key, the value or a header. ASCII letters
- * match in either case. Takes time linear in the record's size. */
-bool record_filter_matches(const struct record_filter *f, const struct record *record);
+/* For the stored key. */
+bool record_filter_accepts_key(const struct record_filter *f, struct bytes key);
+/* `text` occurs in the key, the value or a header, and `where` holds. */
+bool record_filter_accepts_content(const struct record_filter *f, int32_t partition,
+                                   const struct record *record);
+/* The value of the last header with this name; data NULL without one. */
+struct bytes record_find_header(const struct record *record, struct bytes name);

@@ -19,6 +19,7 @@ struct rest_request {
 
 struct rest_route;
 struct rest_parameter;
+struct record_job;
 
 struct rest_call {
     /* Set by the front end; the rest is zero. */
@@ -28,6 +29,10 @@ struct rest_call {
      * `out`; it may leave them empty. Returns the bytes that the client has not taken
      * yet, or SIZE_MAX if it is gone or no longer authenticated. */
     size_t (*flush)(struct rest_call *c);
+    /* Has `job` run on another thread, and calls record_job_return. NULL: it runs here,
+     * without schemas. */
+    void (*run_job)(struct rest_call *c);
+    struct record_job *job; /* of a read that decodes or filters; else NULL */
 
     /* The response, for gateway.respond and `flush`. */
     int status;

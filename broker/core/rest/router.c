@@ -4,6 +4,7 @@
 #include "broker/core/rest/handler.h"
 
 #include "broker/core/rest/document.h"
+#include "broker/core/rest/record_job.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/name.h"
 
@@ -272,6 +273,7 @@ void rest_release(struct rest_call *c)
 {
     writer_release(&c->out);
     slice_release(&c->shared);
+    record_job_release(c->job);
 }
 
 struct bytes rest_parameter(const struct rest_call *c, const char *name)

@@ -23,12 +23,19 @@ struct stream {
     struct reading reading;
     uint64_t advances; /* when the last id was written */
     int64_t sent_ms;
+    enum status status; /* of the last fetch */
     bool has_begun;
 };
 
 static struct stream *stream_of(struct reading *r)
 {
     return container_of(r, struct stream, reading);
+}
+
+/* Otherwise only the last event of each write has one. */
+static bool stream_has_id_per_event(const struct reading *r)
+{
+    return r->count <= ID_PER_EVENT_PARTITIONS_MAX && r->call->job == NULL;
 }
 
 static void stream_put_id(struct reading *r, bool is_short)
@@ -58,7 +65,7 @@ static void stream_put_ranges(struct reading *r)
 
 static void stream_put(struct reading *r, int32_t partition, const struct record *record)
 {
-    if (r->count <= ID_PER_EVENT_PARTITIONS_MAX) {
+    if (stream_has_id_per_event(r)) {
         stream_put_ranges(r); /* the id lies behind those records */
         stream_put_id(r, r->count > FULL_ID_PARTITIONS_MAX);
     }
@@ -135,9 +142,9 @@ static void stream_reopen_event(struct reading *r)
 {
     struct rest_call *c = r->call;
 
-    if (r->count > ID_PER_EVENT_PARTITIONS_MAX && c->out.len > 0)
+    if (!stream_has_id_per_event(r) && c->out.len > 0)
         c->out.len--;
-    else if (r->count > ID_PER_EVENT_PARTITIONS_MAX && c->shared.len > 0)
+    else if (!stream_has_id_per_event(r) && c->shared.len > 0)
         c->shared.len--;
 }
 
@@ -164,6 +171,8 @@ static void stream_fail(struct reading *r, const struct rest_error *e)
 {
     struct rest_call *c = r->call;
 
+    if (reading_start_job(r)) /* the error comes again after its records */
+        return;
     if (!stream_of(r)->has_begun && c->out.len == 0) {
         rest_fail(c, e);
         return;
@@ -189,7 +198,7 @@ static void stream_resume(struct reading *r)
 {
     struct stream *stream = stream_of(r);
 
-    if (stream->has_begun && !stream_flush(stream))
+    if (reading_awaits_job(r) || (stream->has_begun && !stream_flush(stream)))
         return;
     /* It may be far behind, so this fetch keeps its memory, and must not wait. And a
      * refusal of the first one still gets its HTTP status. */
@@ -203,10 +212,14 @@ static void stream_fetched(struct reading *r, enum status status)
 {
     struct stream *stream = stream_of(r);
 
+    stream->status = status;
+    if (reading_start_job(r))
+        return;
     stream_put_ranges(r);
     if (!stream->has_begun) {
         stream_begin(stream);
-    } else if (r->advances != stream->advances && r->count > FULL_ID_PARTITIONS_MAX) {
+    } else if (r->advances != stream->advances &&
+               (r->count > FULL_ID_PARTITIONS_MAX || r->call->job != NULL)) {
         stream_reopen_event(r);
         stream_put_id(r, false);
         write_u8(&r->call->out, '\n');
@@ -220,6 +233,11 @@ static void stream_fetched(struct reading *r, enum status status)
         stream_fetch(r, FETCH_WAIT_MS);
 }
 
+static void stream_on_job_returned(struct reading *r, bool has_run)
+{
+    stream_fetched(r, has_run ? stream_of(r)->status : STATUS_THROTTLED);
+}
+
 static void stream_on_turn(struct gateway_call *g, struct gateway_step *s)
 {
     reading_start(&((struct stream *)s->ctx)->reading);
@@ -227,8 +245,9 @@ static void stream_on_turn(struct gateway_call *g, struct gateway_step *s)
 
 void rest_stream_records(struct rest_call *c)
 {
-    static const struct reading_mode mode = {"latest", stream_resume, stream_put,
-                                             stream_fetched, stream_fail};
+    static const struct reading_mode mode = {"latest",    stream_resume,
+                                             stream_put,  stream_fetched,
+                                             stream_fail, stream_on_job_returned};
     struct stream *stream = gateway_alloc(&c->gateway, sizeof *stream);
 
     if (!memory_budget_admits_client(c->gateway.node->o.memory)) {
@@ -236,8 +255,11 @@ void rest_stream_records(struct rest_call *c)
                                           "try again later, or at another broker"});
         return;
     }
-    stream->reading = (struct reading){
-        .call = c, .mode = &mode, .records_left = INT64_MAX, .shares_fetches = true};
+    stream->reading =
+        (struct reading){.call = c, .mode = &mode, .records_left = INT64_MAX};
+    if (!reading_read_filters(&stream->reading, true))
+        return;
+    stream->reading.shares_fetches = c->job == NULL;
     /* The first fetch is never shared, so a crowd's would take whole turns of the shard.
      */
     gateway_yield(&c->gateway, stream_on_turn)->ctx = stream;

@@ -3,6 +3,7 @@
  * Topics: list, describe, create, alter, delete. */
 #include "broker/core/gateway/offset_lookup.h"
 #include "broker/core/rest/document.h"
+#include "broker/core/rest/settings_routes.h"
 #include "broker/core/shard/permit.h"
 
 #include <string.h>
@@ -82,6 +83,8 @@ static void topic_put_partition(struct writer *out, const Leat__PartitionInfo *p
     json_put_numbers(out, "in_sync", p->in_sync, p->n_in_sync);
     json_put_optional(out, "start_offset", offsets->status ? -1 : offsets->log_start);
     json_put_optional(out, "end_offset", offsets->status ? -1 : offsets->high_watermark);
+    if (offsets->timestamp_ms != LOOKUP_LATEST)
+        json_put_optional(out, "offset_at_time", offsets->status ? -1 : offsets->offset);
     json_put_close(out, '}');
 }
 
@@ -128,9 +131,15 @@ static void topic_on_offsets(struct offset_lookup *l)
 {
     struct rest_call *c = rest_of(l->call);
     const Leat__TopicInfo *topic = l->ctx;
+    char id_text[UUID_TEXT];
+    struct uuid id;
 
     json_put_open(&c->out, NULL, '{');
     json_put_text(&c->out, "name", topic->name);
+    if (uuid_from((struct bytes){topic->topic_id.data, topic->topic_id.len}, &id)) {
+        uuid_format(id, id_text);
+        json_put_text(&c->out, "topic_id", id_text);
+    }
     json_put_open(&c->out, "partitions", '[');
     for (size_t i = 0; i < topic->n_partitions; i++)
         topic_put_partition(&c->out, topic->partitions[i], &l->rows[i]);
@@ -142,9 +151,11 @@ static void topic_on_metadata(struct gateway_call *g, struct gateway_step *s)
 {
     const Leat__TopicInfo *topic = rest_answered_topic(rest_of(g), s);
     struct offset_lookup *l;
+    int64_t timestamp_ms = LOOKUP_LATEST;
     bool read_committed;
 
-    if (topic == NULL || !rest_isolation(rest_of(g), &read_committed))
+    if (topic == NULL || !rest_isolation(rest_of(g), &read_committed) ||
+        !rest_number(rest_of(g), "timestamp_ms", 0, INT64_MAX, &timestamp_ms))
         return;
     l = gateway_alloc(g, sizeof *l);
     *l = (struct offset_lookup){
@@ -157,7 +168,7 @@ static void topic_on_metadata(struct gateway_call *g, struct gateway_step *s)
     for (; l->count < topic->n_partitions; l->count++)
         l->rows[l->count] = (struct lookup_row){.topic = topic->name,
                                                 .partition = (int32_t)l->count,
-                                                .timestamp_ms = LOOKUP_LATEST};
+                                                .timestamp_ms = timestamp_ms};
     offset_lookup_start(l);
 }
 
@@ -166,85 +177,12 @@ void rest_describe_topic(struct rest_call *c)
     rest_request_topic(c, c->names[0], topic_on_metadata);
 }
 
-static void topic_on_settings(struct gateway_call *g, struct gateway_step *s)
-{
-    const Leat__DescribeConfigResponse *answer =
-        GATEWAY_ANSWER(Leat__DescribeConfigResponse, s);
-    struct rest_call *c = rest_of(g);
-    struct writer *out = &c->out;
-
-    if (rest_step_failed(c, s))
-        return;
-    json_put_open(out, NULL, '{');
-    json_put_open(out, "settings", '[');
-    for (size_t i = 0; i < answer->n_entries; i++) {
-        const Leat__ConfigInfo *entry = answer->entries[i];
-
-        json_put_open(out, NULL, '{');
-        json_put_text(out, "name", entry->key);
-        json_put_text(out, "value", entry->value);
-        json_put_text(out, "default", entry->default_value);
-        json_put_text(out, "origin", entry->origin);
-        json_put_text(out, "type", entry->type);
-        json_put_text(out, "range", entry->range);
-        json_put_text(out, "description", entry->text);
-        json_put_close(out, '}');
-    }
-    write_text(out, "]}");
-    rest_respond(c, 200);
-}
-
 void rest_describe_settings(struct rest_call *c)
 {
-    topic_request_config(c, topic_on_settings);
+    topic_request_config(c, settings_on_described);
 }
 
 /* ---- changes ---- */
-
-struct config_changes {
-    Leat__ConfigEntry **set;
-    char **unset;
-    size_t set_count, unset_count;
-};
-
-/* The changes borrow from `config`, which may be NULL. */
-static bool topic_read_config(struct rest_call *c, json_t *config,
-                              struct config_changes *out)
-{
-    struct gateway_call *g = &c->gateway;
-    const char *key;
-    json_t *value;
-
-    *out = (struct config_changes){
-        .set = gateway_messages(&g->carrier->arena, &leat__config_entry__descriptor,
-                                json_object_size(config)),
-        .unset = (char **)gateway_alloc(g, json_object_size(config) * sizeof(char *))};
-    if (config != NULL && !json_is_object(config)) {
-        rest_fail_invalid(c, "'config' must be an object");
-        return false;
-    }
-    json_object_foreach(config, key, value)
-    {
-        const char *text =
-            json_is_integer(value) ? gateway_format(g, "%lld", json_integer_value(value))
-            : json_is_boolean(value) ? (json_is_true(value) ? "true" : "false")
-                                     : json_string_value(value);
-
-        if (json_is_null(value)) {
-            out->unset[out->unset_count++] = answer_constant(key);
-        } else if (text != NULL) {
-            out->set[out->set_count]->key = answer_constant(key);
-            out->set[out->set_count++]->value = answer_constant(text);
-        } else {
-            rest_fail_invalid(c,
-                              "the setting '%.100s' must be a string, an integer, a "
-                              "boolean or null",
-                              key);
-            return false;
-        }
-    }
-    return true;
-}
 
 static void topic_on_created(struct gateway_call *g, struct gateway_step *s)
 {
@@ -287,7 +225,7 @@ void rest_create_topic(struct rest_call *c)
                         &partitions, "replication_factor", &factor, "config", &config) &&
         topic_read_count(c, "partitions", partitions, &header.partitions) &&
         topic_read_count(c, "replication_factor", factor, &header.replication) &&
-        topic_read_config(c, config, &changes)) {
+        settings_read_changes(c, config, &changes)) {
         c->names[0] = header.name = gateway_text(&c->gateway, bytes_of(name));
         header.config = changes.set;
         header.n_config = changes.set_count;
@@ -312,7 +250,7 @@ void rest_alter_topic(struct rest_call *c)
         document_unpack(c, document, "{s?o, s?o}", "partitions", &partitions, "config",
                         &config) &&
         topic_read_count(c, "partitions", partitions, &header.partitions) &&
-        topic_read_config(c, config, &changes)) {
+        settings_read_changes(c, config, &changes)) {
         header.name = answer_constant(c->names[0]);
         header.set = changes.set;
         header.n_set = changes.set_count;

@@ -4,7 +4,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/io/sys/clock.h"
 #include "broker/io/sys/fatal.h"
-#include "broker/io/net/https_get.h"
+#include "broker/io/net/http_get.h"
 #include "broker/io/net/resolver.h"
 #include "proto/auth/token_keys.h"
 #include "proto/base/check.h"
@@ -20,7 +20,7 @@
 
 struct jwks_refresh {
     const struct config *config;
-    struct https_url url;
+    struct http_url url;
     jwks_refresh_cb *fetched;
     void *ctx;
     pthread_t thread;
@@ -31,7 +31,7 @@ struct jwks_refresh {
     struct event *wake, *timer;
     struct resolver *resolver;
     struct tls_context *tls; /* NULL: the authorities have to be read */
-    struct https_get *get;   /* NULL: no fetch is running */
+    struct http_get *get;    /* NULL: no fetch is running */
     bool get_is_for_key;     /* it started after `key_is_wanted` was set */
     int64_t due_ms;
     int64_t backoff_ms; /* 0: the last fetch succeeded */
@@ -62,7 +62,8 @@ static bool jwks_refresh_read_trust(struct jwks_refresh *r, char why[static TLS_
 
 /* ---- the thread ---- */
 
-static void jwks_refresh_on_fetched(void *ctx, const char *error, struct bytes body)
+static void jwks_refresh_on_fetched(void *ctx, int status, const char *error,
+                                    struct bytes body)
 {
     struct jwks_refresh *r = ctx;
     const int64_t backoff_max_ms =
@@ -96,10 +97,10 @@ static void jwks_refresh_fetch(struct jwks_refresh *r)
     char why[TLS_WHY];
 
     if (r->tls == NULL && !jwks_refresh_read_trust(r, why)) {
-        jwks_refresh_on_fetched(r, why, (struct bytes){0});
+        jwks_refresh_on_fetched(r, 0, why, (struct bytes){0});
         return;
     }
-    r->get = https_get_start(&(struct https_get_options){
+    r->get = http_get_start(&(struct http_get_options){
         .base = r->base,
         .resolver = r->resolver,
         .tls = r->tls,
@@ -160,7 +161,7 @@ static void *jwks_refresh_run(void *ctx)
     fatal_watch_thread();
     jwks_refresh_schedule(r);
     event_base_dispatch(r->base);
-    https_get_cancel(r->get);
+    http_get_cancel(r->get);
     return NULL;
 }
 
@@ -233,7 +234,7 @@ struct jwks_refresh *jwks_refresh_new(const struct config *config,
     r->timer = evtimer_new(r->base, jwks_refresh_on_event, r);
     CHECK(r->wake != NULL && r->timer != NULL && event_add(r->wake, NULL) == 0);
     r->resolver = resolver_new(r->base);
-    if (https_url_parse(config_text(config, CONFIG_TOKEN_KEYS), &r->url, reason))
+    if (http_url_parse(config_text(config, CONFIG_TOKEN_KEYS), false, &r->url, reason))
         snprintf(why, 256, "sasl.oauthbearer.jwks.endpoint.url: %.160s", reason);
     else if (!jwks_refresh_read_trust(r, reason))
         snprintf(why, 256, "%.255s", reason);

@@ -89,49 +89,6 @@ bool logins_remember(struct logins *l, const char *user, const struct password *
 /* ---- passwords that come and go ------------------------------------------------------
  */
 
-void checked_init(struct checked *c, int wake_fd)
-{
-    c->wake_fd = wake_fd;
-    pthread_mutex_init(&c->lock, NULL);
-    STAILQ_INIT(&c->done);
-    atomic_init(&c->has_some, false);
-}
-
-void checked_release(struct checked *c)
-{
-    CHECK(STAILQ_EMPTY(&c->done));
-    pthread_mutex_destroy(&c->lock);
-}
-
-static void give_back(struct trial *trial)
-{
-    struct checked *c = trial->back;
-    const uint64_t one = 1;
-
-    /* Inside the lock: once the shard has it, `c` may be gone. */
-    pthread_mutex_lock(&c->lock);
-    STAILQ_INSERT_TAIL(&c->done, trial, link);
-    atomic_store(&c->has_some, true);
-    if (c->wake_fd >= 0)
-        CHECK(write(c->wake_fd, &one, sizeof one) == sizeof one);
-    pthread_mutex_unlock(&c->lock);
-}
-
-struct trial *checked_take(struct checked *c)
-{
-    struct trial *trial;
-
-    if (!atomic_load_explicit(&c->has_some, memory_order_relaxed))
-        return NULL;
-    pthread_mutex_lock(&c->lock);
-    trial = STAILQ_FIRST(&c->done);
-    if (trial != NULL)
-        STAILQ_REMOVE_HEAD(&c->done, link);
-    atomic_store(&c->has_some, !STAILQ_EMPTY(&c->done));
-    pthread_mutex_unlock(&c->lock);
-    return trial;
-}
-
 void logins_check(struct logins *l, struct trial *trial)
 {
     pthread_mutex_lock(&l->lock);
@@ -152,7 +109,7 @@ static void check_one(struct logins *l, struct trial *trial)
         memcpy(l->marks[at], mark, MARK);
         pthread_mutex_unlock(&l->lock);
     }
-    give_back(trial);
+    inbox_post(trial->back, &trial->checked);
 }
 
 /* ---- keys of tokens ------------------------------------------------------------------

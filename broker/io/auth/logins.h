@@ -8,6 +8,7 @@
  * The public keys of those who sign tokens are here, too (jwks.h). */
 #pragma once
 
+#include "broker/io/sys/inbox.h"
 #include "proto/auth/exchange.h"
 #include "proto/base/uuid.h"
 
@@ -21,19 +22,12 @@ struct logins;
 struct node;
 struct reload;
 
-/* Where a shard finds its passwords again. */
-struct checked {
-    int wake_fd; /* eventfd: written when there is one; -1: nobody sleeps */
-    pthread_mutex_t lock;
-    STAILQ_HEAD(, trial) done;
-    atomic_bool has_some;
-};
-
 /* A password on its way to the thread and back. */
 struct trial {
     struct password *password;
     const char *user;
-    struct checked *back;
+    struct inbox *back;
+    struct inbox_item checked;
     enum refusal refusal; /* then */
     STAILQ_ENTRY(trial) link;
 };
@@ -64,8 +58,3 @@ void logins_return(struct logins *l);
 bool logins_remember(struct logins *l, const char *user, const struct password *p);
 /* The caller limits how many it has under way. */
 void logins_check(struct logins *l, struct trial *trial);
-
-void checked_init(struct checked *c, int wake_fd);
-void checked_release(struct checked *c);
-/* The next one that is done, or NULL. */
-struct trial *checked_take(struct checked *c);

@@ -18,6 +18,7 @@ struct http_api {
     bool needs_tls, needs_certificate;
     const char *machine;
     const struct listeners *advertised;
+    struct decoder *decoder; /* set after http_api_init; NULL: jobs run on the shards */
 };
 
 /* The arguments outlive the shards. */

@@ -108,6 +108,15 @@ static void http_on_done(struct gateway_call *g)
     connection_answer(g->carrier);
 }
 
+static void http_run_job(struct rest_call *rest)
+{
+    struct http_call *h = container_of(rest, struct http_call, rest);
+    struct connection *c = h->call->connection;
+
+    h->ticket = (struct decoder_ticket){.job = rest->job, .inbox = &c->set->inbox};
+    decoder_submit(http_api_of(c)->decoder, &h->ticket);
+}
+
 static void http_start(struct connection *c, struct call *call)
 {
     struct http_call *h = call->request.work;
@@ -121,6 +130,7 @@ static void http_start(struct connection *c, struct call *call)
                                             .respond = http_respond,
                                             .done = http_on_done};
     h->rest.flush = http_flush;
+    h->rest.run_job = http_api_of(c)->decoder != NULL ? http_run_job : NULL;
     rest_begin(c->set->o.node, &h->rest, c->set->now);
 }
 

@@ -4,6 +4,7 @@
  * (http_login.c) and responses (http_response.c). */
 #pragma once
 
+#include "broker/io/gateway/decoder.h"
 #include "broker/io/gateway/http_access.h"
 #include "broker/io/server/connection.h"
 #include "broker/io/server/quota_demand.h"
@@ -41,6 +42,7 @@ struct http_reply {
 /* request.work of a call */
 struct http_call {
     struct rest_call rest;
+    struct decoder_ticket ticket;
     struct call *call;
     struct http_reply reply;
     struct quota_demand demand;

@@ -25,6 +25,7 @@
 #include "broker/io/auth/secret.h"
 #include "broker/io/net/secure.h"
 #include "broker/io/server/turns.h"
+#include "broker/io/sys/inbox.h"
 
 #include <event2/event.h>
 #include <event2/event_struct.h>
@@ -110,6 +111,7 @@ struct connections {
     size_t calls;       /* at the node */
     bool has_backlog;   /* connections_set_backlog */
     bool stopping;
+    struct inbox inbox;
     struct sessions *sessions;  /* or NULL, as o.logins */
     struct greeter *greeter;    /* NULL: handshakes are made here */
     struct greetings greetings; /* the longest first */

@@ -63,8 +63,9 @@ void connections_init(struct connections *s, const struct connections_options *o
     s->scratch = writer_growing();
     TAILQ_INIT(&s->greetings);
     TAILQ_INIT(&s->hellos);
+    inbox_init(&s->inbox, o->wake_fd > 0 ? o->wake_fd : -1);
     if (o->logins != NULL)
-        s->sessions = sessions_new(o->wake_fd);
+        s->sessions = sessions_new();
     if (o->certificates != NULL && o->wake_fd > 0)
         s->greeter = greeter_new(o->wake_fd);
 }
@@ -79,6 +80,7 @@ void connections_release(struct connections *s)
         free(call);
     }
     sessions_free(s->sessions);
+    inbox_release(&s->inbox);
     greeter_free(s->greeter);
     buf_unref(s->spare);
     writer_release(&s->scratch);
@@ -219,6 +221,7 @@ void connections_run(struct connections *s, struct instant now)
     overload_follow_budget(s, now.mono_ms);
     overload_shed(s);
     connections_let_in(s);
+    inbox_run(&s->inbox);
     if (s->sessions != NULL)
         sessions_run(s);
     greetings_run(s);

@@ -177,6 +177,8 @@ static void session_enqueue(struct connection *c, struct attempt *a)
     TAILQ_INSERT_TAIL(&c->set->sessions->queued, a, link);
 }
 
+static void session_on_password_checked(struct inbox_item *item);
+
 static void go_on(struct connection *c, struct attempt *a, enum exchange_step step)
 {
     struct exchange *e = c->session->exchange;
@@ -188,8 +190,10 @@ static void go_on(struct connection *c, struct attempt *a, enum exchange_step st
     case EXCHANGE_REFUSED: refuse(c, a, e->refusal); return;
     case EXCHANGE_PASSWORD: break;
     }
-    a->trial = (struct trial){
-        .password = &e->password, .user = e->user, .back = &c->set->sessions->checked};
+    a->trial = (struct trial){.password = &e->password,
+                              .user = e->user,
+                              .back = &c->set->inbox,
+                              .checked.run = session_on_password_checked};
     if (logins_remember(logins, e->user, &e->password))
         go_on(c, a, exchange_password(e, REFUSAL_NONE));
     else
@@ -265,11 +269,10 @@ void session_message(struct connection *c, struct attempt *a, struct call *call,
 /* ---- those who wait ------------------------------------------------------------------
  */
 
-struct sessions *sessions_new(int wake_fd)
+struct sessions *sessions_new(void)
 {
     struct sessions *s = must_zalloc(sizeof *s);
 
-    checked_init(&s->checked, wake_fd);
     TAILQ_INIT(&s->refused);
     TAILQ_INIT(&s->early);
     TAILQ_INIT(&s->queued);
@@ -281,7 +284,6 @@ void sessions_free(struct sessions *s)
     if (s == NULL)
         return;
     CHECK(TAILQ_EMPTY(&s->refused) && TAILQ_EMPTY(&s->early) && TAILQ_EMPTY(&s->queued));
-    checked_release(&s->checked);
     free(s);
 }
 
@@ -371,21 +373,21 @@ static void sessions_admit(struct connections *s)
     }
 }
 
+static void session_on_password_checked(struct inbox_item *item)
+{
+    struct attempt *a = container_of(item, struct attempt, trial.checked);
+    struct connection *c = a->call->connection;
+
+    c->session->is_away = false;
+    c->set->sessions->checking--;
+    go_on(c, a, exchange_password(c->session->exchange, a->trial.refusal));
+}
+
 void sessions_run(struct connections *s)
 {
-    struct trial *t;
-
     sessions_early_until(s);
     if (s->now.mono_ms >= s->sessions->check_users_ms)
         sessions_close_removed_users(s);
-    while ((t = checked_take(&s->sessions->checked)) != NULL) {
-        struct attempt *a = container_of(t, struct attempt, trial);
-        struct connection *c = a->call->connection;
-
-        c->session->is_away = false;
-        s->sessions->checking--;
-        go_on(c, a, exchange_password(c->session->exchange, t->refusal));
-    }
     tell_early(s, s->now.mono_ms);
     sessions_admit(s);
     tell_refused(s, s->now.mono_ms);

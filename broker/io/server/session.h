@@ -41,7 +41,6 @@ enum { SESSIONS_CHECKING_MAX = 4 };
 
 /* Of all connections of a shard: what they wait for. */
 struct sessions {
-    struct checked checked;
     TAILQ_HEAD(, attempt) refused; /* who will hear of it in a moment */
     TAILQ_HEAD(, attempt) early;   /* who came before this broker knew any users */
     TAILQ_HEAD(, attempt) queued;  /* whose passwords wait for their turn, in order */
@@ -67,7 +66,7 @@ REFUSAL_MUST_CHECK enum refusal session_choose(struct connection *c,
 void session_message(struct connection *c, struct attempt *a, struct call *call,
                      struct bytes message, void (*then)(struct attempt *a));
 
-struct sessions *sessions_new(int wake_fd);
+struct sessions *sessions_new(void);
 void sessions_free(struct sessions *s);
 /* Passwords that have been checked, refusals that are due. It also closes the
  * connections of users that were removed, within a second. */

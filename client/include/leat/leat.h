@@ -402,9 +402,9 @@ LEAT_API LEAT_MUST_CHECK int leat_consumer_poll(leat_consumer *consumer,
                                                 leat_error *error);
 LEAT_API size_t leat_batch_len(const leat_batch *batch);
 LEAT_API const leat_record *leat_batch_at(const leat_batch *batch, size_t index);
-/* Whether a transaction wrote any of its records. With read_uncommitted, that transaction
- * may be aborted or still open. */
-LEAT_API bool leat_batch_has_transactions(const leat_batch *batch);
+/* Whether a transaction wrote that record. With read_uncommitted, the transaction may be
+ * aborted or still open. */
+LEAT_API bool leat_batch_is_transactional(const leat_batch *batch, size_t index);
 LEAT_API void leat_batch_free(leat_batch *batch); /* from any thread */
 
 /* One record at a time: valid until the next call on this consumer. 1, 0 or -1 as poll.

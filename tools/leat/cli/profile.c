@@ -455,7 +455,8 @@ static bool is_secret(const char *key)
     const size_t len = strlen(key);
 
     return (len > 8 && strcmp(key + len - 8, "password") == 0) ||
-           (len > 5 && strcmp(key + len - 5, "token") == 0);
+           (len > 5 && strcmp(key + len - 5, "token") == 0) ||
+           (len > 9 && strcmp(key + len - 9, "user.info") == 0);
 }
 
 static void show_setting(void *to, const char *key, const char *value, const char *origin)

@@ -193,6 +193,19 @@ static void complete_login(struct session *s)
     explicit_bzero(password, sizeof password);
 }
 
+/* Those of the tool; the others are the library's. */
+static bool session_owns_setting(const char *key)
+{
+    static const char *const keys[] = {"timeout", "schema.registry.url",
+                                       "schema.registry.basic.auth.user.info",
+                                       "schema.registry.ssl.ca.location"};
+
+    for (size_t n = 0; n < sizeof keys / sizeof *keys; n++)
+        if (strcmp(key, keys[n]) == 0)
+            return true;
+    return false;
+}
+
 leat_conf *session_conf(struct session *s)
 {
     leat_conf *conf = leat_conf_new();
@@ -205,7 +218,7 @@ leat_conf *session_conf(struct session *s)
     complete_login(s);
     leat_conf_log(conf, reach_hear, &s->reach);
     for (unsigned n = 0; n < s->count; n++) {
-        if (strcmp(s->settings[n].key, "timeout") == 0)
+        if (session_owns_setting(s->settings[n].key))
             continue;
         if (leat_conf_set(conf, s->settings[n].key, s->settings[n].value, &error) !=
             LEAT_OK) {

@@ -113,14 +113,18 @@ bool format_print(const struct format *f, const leat_record *r, FILE *to, bool s
     return !ferror(to);
 }
 
-bool format_json(const leat_record *r)
+bool format_json(const leat_record *r, const struct format_members *more)
 {
     fputs("{\"topic\":", stdout);
     json_print_string(r->topic, strlen(r->topic));
     printf(",\"partition\":%d,\"offset\":%lld,\"timestamp_ms\":%lld", r->partition,
            (long long)r->offset, (long long)r->timestamp_ms);
-    json_bytes("key", r->key.data, r->key.len);
-    json_bytes("value", r->value.data, r->value.len);
+    if (more == NULL || !more->has_key)
+        json_bytes("key", r->key.data, r->key.len);
+    if (more == NULL || !more->has_value)
+        json_bytes("value", r->value.data, r->value.len);
+    if (more != NULL)
+        print_bytes(more->text, stdout, more->safe);
     if (r->header_count > 0) {
         fputs(",\"headers\":[", stdout);
         for (size_t n = 0; n < r->header_count; n++) {

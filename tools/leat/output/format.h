@@ -28,6 +28,13 @@ void format_release(struct format *f);
  * written out (screen_write), so that nothing reaches it raw. */
 bool format_print(const struct format *f, const leat_record *record, FILE *to, bool safe);
 
-/* One line of JSON on stdout: topic, partition, offset, timestamp_ms, key, value,
- * headers. */
-bool format_json(const leat_record *record);
+/* More members of a record's JSON, each behind a comma. */
+struct format_members {
+    leat_bytes text;
+    bool has_key, has_value; /* among them, instead of the usual ones */
+    bool safe;               /* as for format_print */
+};
+
+/* One line of JSON on stdout: topic, partition, offset, timestamp_ms, key, value, `more`
+ * (may be NULL), headers. */
+bool format_json(const leat_record *record, const struct format_members *more);

@@ -15,7 +15,7 @@ foreach name : [
   'http/test_metrics_page',
   'net/test_certificates',
   'net/test_door',
-  'net/test_https_get',
+  'net/test_http_get',
   'net/test_output',
   'peer/test_peers',
   'peer/test_proof',

@@ -72,7 +72,7 @@ void scene_want_login(struct scene *t, const char *settings)
     t->set.o.logins = logins_new(&t->config, bytes_of("the cluster's secret"), why);
     if (t->set.o.logins == NULL)
         ck_abort_msg("%s", why);
-    t->set.sessions = sessions_new(-1);
+    t->set.sessions = sessions_new();
 }
 
 static void scene_turn(struct scene *t)

@@ -5,8 +5,8 @@
 
 bool redact_is_secret_setting(const char *key)
 {
-    static const char *const endings[] = {".password", ".secret", ".token", ".key",
-                                          ".jaas.config"};
+    static const char *const endings[] = {".password", ".secret",      ".token",
+                                          ".key",      ".jaas.config", ".user.info"};
     const size_t len = strlen(key);
 
     for (size_t n = 0; n < sizeof endings / sizeof endings[0]; n++)

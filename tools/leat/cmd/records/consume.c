@@ -3,7 +3,7 @@
  * leat consume: print records, as a member of a group or on one's own. */
 #include "proto/base/memory.h"
 #include "tools/leat/cli/change.h"
-#include "tools/leat/output/format.h"
+#include "tools/leat/cmd/records/record_printer.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/output/progress.h"
 #include "tools/leat/cmd/records/pending_offsets.h"
@@ -16,7 +16,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* Errors that came one after the other, and nothing else since. */
 struct trouble {
@@ -28,9 +27,9 @@ struct trouble {
 struct reading {
     struct invocation *i;
     leat_consumer *consumer;
-    struct format format;
+    struct record_printer printer;
     struct trouble trouble;
-    bool json, safe, grouped, exit_at_end, read_committed;
+    bool grouped, exit_at_end, read_committed;
     bool is_member; /* a dry run reads the group's offsets, but neither joins nor commits
                      */
     int64_t left;   /* records that may still be printed; -1: no limit */
@@ -50,33 +49,25 @@ static void wake(void)
         leat_consumer_wakeup(waiting);
 }
 
-static void consume_note_isolation(void *level, const char *key, const char *value,
-                                   const char *origin)
-{
-    if (strcmp(key, "isolation.level") == 0)
-        *(const char **)level = value;
-}
-
 /* From the flag, else from -X or the profile, which spell it with "read_". */
-static bool consume_read_isolation(struct reading *r)
+static int consume_open_printer(struct reading *r)
 {
-    const char *level = "uncommitted";
+    const char *given =
+        flag_text(r->i, "isolation", session_setting(r->i->session, "isolation.level"));
+    const char *level = given != NULL ? given : "uncommitted";
 
-    session_each(r->i->session, consume_note_isolation, (void *)&level);
-    level = flag_text(r->i, "isolation", level);
     if (strncmp(level, "read_", strlen("read_")) == 0)
         level += strlen("read_");
     r->read_committed = strcmp(level, "committed") == 0;
-    return r->read_committed || strcmp(level, "uncommitted") == 0;
+    if (!r->read_committed && strcmp(level, "uncommitted") != 0)
+        return fail(r->i->output, EXIT_USAGE, "--isolation: committed or uncommitted");
+    return record_printer_open(&r->printer, r->i, r->read_committed, given != NULL);
 }
 
 static int read_flags(struct reading *r)
 {
-    const char *text = flag_text(r->i, "format", "%v\\n"), *idle;
-    char why[160];
+    const char *idle;
 
-    r->json = r->i->output->format == OUTPUT_JSON;
-    r->safe = screen_is(STDOUT_FILENO);
     r->grouped = flag_given(r->i, "group");
     r->is_member = r->grouped && !change_is_dry_run(r->i);
     r->exit_at_end = flag_given(r->i, "exit");
@@ -92,11 +83,7 @@ static int read_flags(struct reading *r)
         if (r->i->arguments[n][0] == '^')
             return fail(r->i->output, EXIT_USAGE,
                         "--dry-run takes no pattern: name the topics");
-    if (!consume_read_isolation(r))
-        return fail(r->i->output, EXIT_USAGE, "--isolation: committed or uncommitted");
-    if (!format_compile(&r->format, text, why))
-        return fail(r->i->output, EXIT_USAGE, "-f: %s", why);
-    return EXIT_DONE;
+    return consume_open_printer(r);
 }
 
 static int open_consumer(struct reading *r)
@@ -217,39 +204,33 @@ static bool at_end(struct reading *r, const leat_offset **silent)
     return reached && count > 0;
 }
 
-static bool print_record(struct reading *r, const leat_record *record)
-{
-    if (r->json)
-        return format_json(record);
-    return format_print(&r->format, record, stdout, r->safe);
-}
-
 /* Print a batch, then mark what reached stdout as done: that and no more is committed. */
 static bool print_batch(struct reading *r, leat_batch *batch)
 {
     const leat_record *last = NULL;
     size_t len = leat_batch_len(batch);
-    bool written = true;
+    enum print_result result = PRINT_DONE;
+    bool written;
 
     for (size_t n = 0; n < len && r->left != 0 && !session_interrupted(); n++) {
         const leat_record *record = leat_batch_at(batch, n);
 
         if (!r->grouped && start_is_past(&r->start, record) && r->exit_at_end)
             continue;
-        written = print_record(r, record);
-        if (!written)
+        result = record_printer_print(&r->printer, batch, n);
+        if (result == PRINT_FAILED)
             break;
         last = record;
-        if (r->left > 0)
+        if (r->left > 0 && result == PRINT_DONE)
             r->left--;
     }
-    written = fflush(stdout) == 0 && written;
+    written = fflush(stdout) == 0 && !ferror(stdout);
     if (written && last != NULL && leat_consumer_ack(r->consumer, last) != LEAT_OK)
         say(r->i->output,
             "partition %d was assigned to another member, which prints the rest",
             last->partition);
     leat_batch_free(batch);
-    return written;
+    return written && result != PRINT_FAILED;
 }
 
 static void note_trouble(struct reading *r, const leat_error *error)
@@ -339,7 +320,7 @@ static int read_on(struct reading *r)
         if (n > 0) {
             r->trouble.since_ms = 0;
             if (!print_batch(r, batch))
-                return EXIT_DONE; /* main says why, if there is anybody to tell */
+                return r->printer.code; /* main reports a failure of stdout */
             /* The time that the reader of our output took is not the brokers'. */
             r->last_ms = r->heard_ms = monotonic_ms();
         }
@@ -393,6 +374,6 @@ int run_consume(struct invocation *i)
     }
     free(r.assigned);
     start_release(&r.start);
-    format_release(&r.format);
+    record_printer_close(&r.printer);
     return code;
 }

@@ -6,6 +6,7 @@
 #include "tools/leat/cli/change.h"
 #include "tools/leat/cli/line_check.h"
 #include "tools/leat/cli/lines.h"
+#include "tools/leat/cmd/records/record_encoder.h"
 #include "tools/leat/cmd/topic/settings.h"
 #include "tools/leat/input/recoded_input.h"
 #include "tools/leat/output/output.h"
@@ -32,6 +33,7 @@ struct publish {
     leat_record record; /* what all records share */
     leat_header headers[HEADERS_MAX];
     struct record_reader_options input;
+    struct record_encoder encoder;
     const char *separator;
     bool tombstones;
     bool dry_run;  /* records are counted as sent, and dropped */
@@ -181,11 +183,16 @@ static int wait_on(struct publish *p)
 }
 
 /* `line` is where the record begins in the input. */
-static int send_record(struct publish *p, const leat_record *r, uint64_t line)
+static int send_record(struct publish *p, const leat_record *given, uint64_t line)
 {
+    leat_record encoded = *given, *r = &encoded;
+    char why[SCHEMA_WHY + 16];
     leat_error error;
     int result, code;
 
+    if (!record_encoder_encode(&p->encoder, r, why))
+        return fail(p->i->output, EXIT_USAGE, "line %llu: %s", (unsigned long long)line,
+                    why);
     if (p->dry_run) {
         p->sent++;
         p->bytes += r->value.len;
@@ -447,16 +454,19 @@ int run_produce(struct invocation *i)
         code = open_source(i, &from);
     if (code != EXIT_DONE)
         return code;
+    code = record_encoder_open(&p.encoder, i);
     session_on_interrupt(NULL);
     progress_start(&p.progress, i->output, "published");
     if (flag_given(i, "whole")) /* room for the largest */
         session_prefer(i->session, "buffer.bytes", "128M");
-    code = open_producer(&p);
+    if (code == EXIT_DONE)
+        code = open_producer(&p);
     if (p.producer != NULL) {
         code = settle(&p, flag_given(i, "whole") ? send_whole(&p, &from)
                                                  : produce_send_stream(&p, &from));
         code = report(&p, code);
     }
+    record_encoder_close(&p.encoder);
     if (from.file != stdin)
         fclose(from.file);
     return code;

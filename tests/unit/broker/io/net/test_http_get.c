@@ -2,7 +2,7 @@
  *
  * URLs, and servers that never answer. tests/system/security/test_token_keys.py has a
  * real one. */
-#include "broker/io/net/https_get.h"
+#include "broker/io/net/http_get.h"
 
 #include "broker/io/net/resolver.h"
 #include "proto/tls/context.h"
@@ -30,24 +30,24 @@ START_TEST(urls_are_parsed)
         {"https://issuer.test/a\r\nb", "the URL is malformed"},
     };
     char said[3000], why[160];
-    struct https_url url;
+    struct http_url url;
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        if (https_url_parse(rows[i].text, &url, why))
+        if (http_url_parse(rows[i].text, false, &url, why))
             snprintf(said, sizeof said, "%s", why);
         else
             snprintf(said, sizeof said, "%s %u %s", url.server.host, url.server.port,
                      url.target);
         ck_assert_str_eq(said, rows[i].result);
     }
-    snprintf(said, sizeof said, "https://a/%0*d", HTTPS_TARGET_MAX - 2, 0);
-    ck_assert(!https_url_parse(said, &url, why));
-    snprintf(said, sizeof said, "https://a/%0*d", HTTPS_TARGET_MAX - 1, 0);
-    ck_assert(https_url_parse(said, &url, why));
+    snprintf(said, sizeof said, "https://a/%0*d", HTTP_URL_TARGET_MAX - 2, 0);
+    ck_assert(!http_url_parse(said, false, &url, why));
+    snprintf(said, sizeof said, "https://a/%0*d", HTTP_URL_TARGET_MAX - 1, 0);
+    ck_assert(http_url_parse(said, false, &url, why));
 }
 END_TEST
 
-static void keep_error(void *ctx, const char *error, struct bytes body)
+static void keep_error(void *ctx, int status, const char *error, struct bytes body)
 {
     ck_assert_ptr_nonnull(error);
     snprintf(ctx, 200, "%s", error);
@@ -59,15 +59,15 @@ static void get(bool listens, int timeout_ms, bool cancels, char error[static 20
     struct identity *root = identity_new(NULL, .cn = "root", .is_authority = true);
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    struct https_url url = {.server.host = "127.0.0.1", .target = "/"};
-    struct https_get_options o = {.base = event_base_new(),
-                                  .url = &url,
-                                  .timeout_ms = timeout_ms,
-                                  .done = keep_error,
-                                  .ctx = error};
+    struct http_url url = {.server.host = "127.0.0.1", .target = "/"};
+    struct http_get_options o = {.base = event_base_new(),
+                                 .url = &url,
+                                 .timeout_ms = timeout_ms,
+                                 .done = keep_error,
+                                 .ctx = error};
     socklen_t len = sizeof at;
     struct tls_context *tls;
-    struct https_get *g;
+    struct http_get *g;
     char why[TLS_WHY];
 
     signal(SIGPIPE, SIG_IGN);
@@ -80,10 +80,10 @@ static void get(bool listens, int timeout_ms, bool cancels, char error[static 20
     o.tls = tls;
     o.resolver = resolver_new(o.base);
     error[0] = '\0';
-    g = https_get_start(&o);
+    g = http_get_start(&o);
     if (cancels) {
         event_base_loop(o.base, EVLOOP_NONBLOCK);
-        https_get_cancel(g);
+        http_get_cancel(g);
     }
     event_base_dispatch(o.base); /* until nothing of the request is left */
     resolver_free(o.resolver);
