@@ -18,6 +18,7 @@ import { healthOf } from "./views/health.js";
 import { LoginPage } from "./views/login.js";
 import { OverviewPage } from "./views/overview.js";
 import { SecurityPage } from "./views/security.js";
+import { BrokerPage } from "./views/settings.js";
 import { TopicPage } from "./views/topic.js";
 import { TopicsPage } from "./views/topics.js";
 
@@ -62,7 +63,9 @@ function Screen(cluster) {
     case "groups":
       if (!name) return html`<${GroupsPage} />`;
       return html`<${Permissions} group=${name}><${GroupPage} name=${name} /><//>`;
-    case "brokers": return html`<${BrokersPage} ...${cluster} />`;
+    case "brokers":
+      if (!name) return html`<${BrokersPage} ...${cluster} />`;
+      return html`<${BrokerPage} id=${name} brokers=${cluster.brokers.data?.brokers ?? []} />`;
     case "security": return html`<${SecurityPage} tab=${name} />`;
     case "events": return html`<${EventsPage} />`;
     default: return html`<${Empty} title="There is no such page"><a href="#/">Go to the overview</a><//>`;

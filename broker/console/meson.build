@@ -1,3 +1,8 @@
+console_libraries = get_option('console_libraries')
+if console_libraries != ''
+  console_libraries = meson.project_source_root() / console_libraries
+endif
+
 console_files = custom_target(
   'console_files.c',
   input: files(
@@ -7,7 +12,10 @@ console_files = custom_target(
     'lib/api.js',
     'lib/format.js',
     'lib/poll.js',
+    'lib/record_fields.js',
     'lib/record_follow.js',
+    'lib/record_keys.js',
+    'lib/record_outcomes.js',
     'lib/record_scan.js',
     'lib/record_text.js',
     'lib/route.js',
@@ -22,14 +30,6 @@ console_files = custom_target(
     'ui/html.js',
     'ui/parts.js',
     'ui/table.js',
-    'vendor/htm.LICENSE',
-    'vendor/htm.js',
-    'vendor/preact-hooks.js',
-    'vendor/preact.LICENSE',
-    'vendor/preact.js',
-    'vendor/uplot.LICENSE',
-    'vendor/uplot.css',
-    'vendor/uplot.js',
     'views/acls.js',
     'views/brokers.js',
     'views/events.js',
@@ -49,7 +49,11 @@ console_files = custom_target(
     'views/topic.js',
     'views/topics.js',
     'views/transactions.js',
+    'views/trim.js',
   ),
   output: 'console_files.c',
-  command: [find_program('embed_files.py'), '@OUTPUT@', '@INPUT@'],
+  depfile: 'console_files.d',
+  depend_files: files('libraries.py', 'missing.html', 'package-lock.json', 'package.json'),
+  env: {'PYTHONDONTWRITEBYTECODE': '1'},
+  command: [find_program('embed_files.py'), '@OUTPUT@', console_libraries, '@INPUT@'],
 )

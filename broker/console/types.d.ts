@@ -88,9 +88,10 @@ interface Partition {
   in_sync: number[];
   start_offset: number | null;
   end_offset: number | null;
+  offset_at_time?: number | null;
 }
 
-interface Topic { name: string; partitions: Partition[] }
+interface Topic { name: string; topic_id: string; partitions: Partition[] }
 
 interface Setting {
   name: string;
@@ -100,7 +101,10 @@ interface Setting {
   type: string;
   range: string;
   description: string;
+  dynamic: boolean;
 }
+
+interface RecordSchema { format: string; id?: number; guid?: string }
 
 interface StoredRecord {
   topic: string;
@@ -112,9 +116,22 @@ interface StoredRecord {
   value: string | null;
   value_base64?: string;
   headers?: { name: string; value: string | null; value_base64?: string }[];
+  key_schema?: RecordSchema;
+  key_error?: string;
+  value_schema?: RecordSchema;
+  value_error?: string;
+  transactional?: true;
+  /** Set by resolveOutcomes. */
+  transaction?: "committed" | "aborted" | "open" | "unknown";
 }
 
-interface RecordPage { records: StoredRecord[]; examined: number; next_offset?: number; cursor: string }
+interface RecordPage {
+  records: StoredRecord[];
+  skipped: { offset: number; count: number }[];
+  examined: number;
+  next_offset?: number;
+  cursor: string;
+}
 
 interface Broker {
   id: number;

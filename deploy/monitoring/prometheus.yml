@@ -7,7 +7,8 @@ global:
 rule_files: [alerts.yml]
 
 scrape_configs:
-  # Every broker reports on itself. This page needs no login.
+  # Every broker reports on itself. This page needs no login. With `login`, set metrics.names = on,
+  # or five panels of the dashboard, for topics and groups, have no data.
   - job_name: leat
     static_configs:
       - targets: ["broker1:9644", "broker2:9644", "broker3:9644"]
@@ -19,6 +20,7 @@ scrape_configs:
     # This page is part of the HTTP API. Without `login`, the brokers need http.allow.anonymous = true.
     # With it:
     # scheme: https
+    # tls_config: {ca_file: /etc/prometheus/leat-ca.crt}  # the ca.crt of the cluster
     # basic_auth: {username: prometheus, password_file: /etc/prometheus/leat.password}
     static_configs:
       - targets: ["broker1:9644"]

@@ -66,10 +66,15 @@ export function path(texts, ...values) {
   return String.raw({ raw: texts }, ...values.map(encodeURIComponent));
 }
 
-/** @param {Record<string, string | number | null | undefined>} parameters empty ones are left out */
+/**
+ * Empty values are left out.
+ * @param {Record<string, string | number | boolean | Uint8Array | null | undefined>} parameters
+ */
 export function query(parameters) {
-  const given = Object.entries(parameters).filter(([, value]) => (value ?? "") !== "");
-  return given.length > 0 ? `?${new URLSearchParams(given.map(([name, value]) => [name, String(value)]))}` : "";
+  const given = Object.entries(parameters).filter(([, value]) => (value ?? "") !== "").map(([name, value]) =>
+    value instanceof Uint8Array ? `${name}=${Array.from(value, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("")}`
+      : String(new URLSearchParams({ [name]: String(value) })));
+  return given.length > 0 ? `?${given.join("&")}` : "";
 }
 
 /** @param {string} method */

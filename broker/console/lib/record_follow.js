@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Follows a topic by long polling. The cursor continues after a lost connection, without a gap.
 import { get, path, query, sleep, toApiError } from "./api.js";
+import { filterParameters } from "./record_keys.js";
 import { recordSize } from "./record_scan.js";
 
 const PAGE_RECORDS = 5000;
+const FULL_PAGE_RECORDS = 3000; // the broker decodes about 1 MiB at a time
 const FULL_PAGE_BYTES = 512 << 10;
 const WAIT_MS = 5000;
 const PAUSE_MS = 200;
@@ -23,7 +25,7 @@ const BACKLOG_PAGES = 25;
  * @param {string} topic
  * @param {(backlog: number) => Record<string, string | number | undefined>} startOf gives `offset` or `timestamp_ms`:
  *   at first for 0, and after a skip for the number of records that were read without catching up
- * @param {Record<string, string | undefined>} filter `partition`, `key`, `contains` and `isolation`
+ * @param {Record<string, string | undefined>} filter `partition`, `isolation`, and what filterParameters takes
  * @param {AbortSignal} signal
  * @param {(event: FollowEvent) => void} onEvent
  */
@@ -35,12 +37,13 @@ export async function follow(topic, startOf, filter, signal, onEvent) {
 
   while (!signal.aborted) {
     try {
-      const parameters = { ...position, ...filter, limit: PAGE_RECORDS, wait_ms: isConnected ? WAIT_MS : 0 };
+      const parameters = { ...position, partition: filter.partition, isolation: filter.isolation, ...filterParameters(filter),
+        decode: true, limit: PAGE_RECORDS, wait_ms: isConnected ? WAIT_MS : 0 };
       /** @type {RecordPage} */
       const page = await get(path`topics/${topic}/records` + query(parameters), signal);
       const size = page.records.reduce((total, record) => total + recordSize(record), 0);
 
-      fullPages = page.examined === PAGE_RECORDS || size > FULL_PAGE_BYTES ? fullPages + 1 : 0;
+      fullPages = page.examined >= FULL_PAGE_RECORDS || size > FULL_PAGE_BYTES ? fullPages + 1 : 0;
       backlog = fullPages > 0 ? backlog + page.examined : 0;
       const hasSkipped = fullPages === BACKLOG_PAGES;
       position = hasSkipped ? startOf(backlog) : { cursor: page.cursor };

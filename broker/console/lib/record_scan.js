@@ -2,6 +2,8 @@
 // Reads the stored records of a topic from one end, merging its partitions by time. The API
 // reads only forwards, so the newest records are read in windows that move backwards.
 import { ApiError, get, path, query } from "./api.js";
+import { filterParameters } from "./record_keys.js";
+import { resolveOutcomes } from "./record_outcomes.js";
 
 /** Limits of one call of `load`, and of what a scan keeps. */
 const EXAMINED_MAX = 1_000_000;
@@ -17,6 +19,8 @@ const PARALLEL_REQUESTS = 3; // browsers allow six connections to a host
  * @property {string} [partition]
  * @property {string} [key]
  * @property {string} [contains]
+ * @property {string} [keyType]
+ * @property {string} [where]
  * @property {string} [isolation]
  *
  * @typedef {object} Range The offsets of a partition that have not been read.
@@ -56,7 +60,7 @@ export class RecordScan {
     this.topic = topic;
     this.options = options;
     this.direction = ["oldest", "offset", "time"].includes(options.from ?? "") ? 1 : -1;
-    this.isSearch = Boolean(options.key || options.contains);
+    this.isSearch = Boolean(options.key || options.contains || options.where);
   }
 
   get remaining() {
@@ -134,7 +138,7 @@ export class RecordScan {
   }
 
   /**
-   * @param {Record<string, string | number | undefined>} parameters
+   * @param {Parameters<typeof query>[0]} parameters
    * @param {AbortSignal} signal
    * @returns {Promise<RecordPage>}
    */
@@ -148,7 +152,7 @@ export class RecordScan {
    */
   async #read(range, signal) {
     const { partition } = range;
-    const { at, key, contains } = this.options;
+    const { at, isolation } = this.options;
 
     if (range.needsSeek) {
       const first = await this.#getPage({ partition, timestamp_ms: at, limit: 1 }, signal);
@@ -159,7 +163,7 @@ export class RecordScan {
     }
     const offset = this.direction > 0 ? range.low : Math.max(range.low, range.high - range.window);
     const limit = Math.min(range.window, range.high - offset, PAGE_MAX);
-    const page = await this.#getPage({ partition, offset, limit, key, contains }, signal);
+    const page = await this.#getPage({ partition, offset, limit, decode: true, ...filterParameters(this.options) }, signal);
     // A page that makes no progress is at the end of the partition.
     const next = page.next_offset !== undefined && page.next_offset > offset ? page.next_offset : range.high;
 
@@ -170,7 +174,10 @@ export class RecordScan {
       range.steady = 4;
       return;
     }
-    this.#accept(range, page.records.filter((record) => record.offset < range.high));
+    const records = page.records.filter((record) => record.offset < range.high);
+    if (!isolation) await resolveOutcomes(records, signal);
+    signal.throwIfAborted();
+    this.#accept(range, records);
     this.examined += Math.min(page.examined, range.high - offset);
     if (this.direction > 0) range.low = next;
     else range.high = offset;

@@ -3,18 +3,46 @@
 
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s{}[\],:]+/g;
 const INDENT_MAX = 20;
+const CONTROL = /[^\P{Cc}\t\n\r]/gu;
+/** Of a text, besides the escape sequences of terminals. */
+const CONTROL_SHARE_MAX = 0.1;
 
 /**
- * The value if the text is JSON, else undefined.
+ * The value if the text is JSON, else undefined. Integers that JSON.parse could round become strings.
  * @param {string | null} text
  * @returns {unknown}
  */
 export function parseJson(text) {
   try {
-    return text === null ? undefined : JSON.parse(text);
+    if (text === null) return undefined;
+    const value = JSON.parse(text);
+    if (!/\d{16}/.test(text)) return value;
+    return JSON.parse(text.replace(JSON_TOKEN, (token) => /^-?\d{16,}$/.test(token) ? `"${token}"` : token));
   } catch {
     return undefined;
   }
+}
+
+/**
+ * JSON, or its beginning, with visible characters in place of their \u escapes.
+ * @param {string} text
+ */
+export function unescapeJson(text) {
+  return text.replace(/\\ud[89ab][0-9a-f]{2}\\u[0-9a-f]{4}|\\u[0-9a-f]{4}|\\./gi, (escape) => {
+    const character = escape.length > 2 ? JSON.parse(`"${escape.toLowerCase()}"`) : "\\";
+    return /[\p{C}\p{Zl}\p{Zp}"\\]/u.test(character) ? escape : character;
+  });
+}
+
+/**
+ * Control characters other than tabs and line breaks become their symbols, such as ␛.
+ * @param {string} text
+ */
+export function markControls(text) {
+  return text.replace(CONTROL, (character) => {
+    const code = character.charCodeAt(0);
+    return String.fromCharCode(code < 0x20 ? 0x2400 + code : code === 0x7f ? 0x2421 : 0xfffd);
+  });
 }
 
 /**
@@ -37,7 +65,7 @@ export function indentJson(text) {
       return { kind: "", text: "{[".includes(tokens[at - 1]) ? token : newline() + token };
     }
     if (token === "," || token === ":") return { kind: "", text: token + (token === "," ? newline() : " ") };
-    return { kind: tokens[at + 1] === ":" ? "name" : token[0] === '"' ? "string" : "literal", text: token };
+    return { kind: tokens[at + 1] === ":" ? "name" : token[0] === '"' ? "string" : "literal", text: unescapeJson(token) };
   });
 }
 
@@ -57,7 +85,8 @@ export function toBytes(text, base64) {
  * @param {string} [base64]
  */
 export function isBinary(text, base64) {
-  return base64 !== undefined || /[^\P{Cc}\t\n\r]/u.test(text.slice(0, 1000));
+  const start = text.slice(0, 1000).replaceAll("\x1b[", "");
+  return base64 !== undefined || start.includes("\0") || (start.match(CONTROL)?.length ?? 0) > CONTROL_SHARE_MAX * start.length;
 }
 
 /** @param {Uint8Array} data */
@@ -76,13 +105,19 @@ export function hexDump(data) {
   return lines.join("\n");
 }
 
+const NOT_COPIED = {
+  key_schema: undefined, key_error: undefined, value_schema: undefined, value_error: undefined, transactional: undefined,
+};
+
 /**
- * The exact form, which `leat produce -i json` reads. So each partition's records are in their order.
+ * The exact form, which `leat produce -i json` reads. So each partition's records are in their order,
+ * and a decoded key or value has its stored bytes beside it.
  * @param {StoredRecord[]} records
  */
 export function toJsonLines(records) {
   return [...records].sort((a, b) => a.partition - b.partition || a.offset - b.offset)
-    .map((record) => `${JSON.stringify(record)}\n`);
+    .map((record) => `${JSON.stringify({ ...record, ...NOT_COPIED,
+      transaction: record.transaction === "committed" ? undefined : record.transaction })}\n`);
 }
 
 /**
@@ -106,17 +141,22 @@ function csvBase64(text, base64) {
   return btoa(Array.from(toBytes(text), (byte) => String.fromCharCode(byte)).join(""));
 }
 
-/** @param {StoredRecord[]} records */
-export function toCsv(records) {
+/**
+ * @param {StoredRecord[]} records
+ * @param {[string, (record: StoredRecord) => string][]} more the names and the cells of further columns
+ */
+export function toCsv(records, more) {
   const rows = records.map((record) => {
     const time = new Date(record.timestamp_ms);
     return [
       record.topic, String(record.partition), String(record.offset), time.toJSON() ?? String(record.timestamp_ms),
       record.key ?? "", record.value ?? "", record.headers ? JSON.stringify(record.headers) : "",
       csvBase64(record.key, record.key_base64), csvBase64(record.value, record.value_base64),
+      ...more.map(([, cellOf]) => cellOf(record)),
     ];
   });
-  const head = ["topic", "partition", "offset", "time", "key", "value", "headers", "key_base64", "value_base64"];
+  const head = ["topic", "partition", "offset", "time", "key", "value", "headers", "key_base64", "value_base64",
+    ...more.map(([name]) => name)];
   // Without the byte-order mark Excel does not read UTF-8.
   return ["\ufeff", ...[head, ...rows].map((row) => `${row.map(csvCell).join(",")}\r\n`)];
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns records into the lines of a chart.
+import { describeKey } from "./record_keys.js";
 import { parseJson } from "./record_text.js";
 
 export const SERIES_MAX = 12;
@@ -9,6 +10,7 @@ const FIELDS_MAX = 100;
 const DEPTH_MAX = 6;
 const ELEMENTS_MAX = 16;
 const LABEL_MAX = 100;
+const KEY_LENGTH = 200;
 const POINTS_MAX = 1000;
 const SAMPLES_MAX = 100_000;
 const KEPT_FIELDS_MAX = 1_000_000;
@@ -18,7 +20,10 @@ const GAP_FACTOR = 10;
 /** A timestamp is stray if its distance from most others exceeds this multiple of their span. */
 const STRAY_FACTOR = 100;
 const STRAY_SPAN_MIN_MS = 60_000;
+const IMPORT_MS_MAX = 60_000;
 const NUMBER = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/;
+const DATE = /^\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)? ?(Z|[+-]\d\d:?\d\d)?)?$/;
+const TIME_NAME = /time|date|(^|[._])(ts|at)$|[a-z]At$/i;
 const NOT_MEASURED = /(^|[._])(id|seq|ts|time|timestamp|timestamp_ms|version)$|[a-z]Id$/;
 
 /**
@@ -54,7 +59,8 @@ function collectFields(value, name, depth, fields) {
 export function toSample(record) {
   const fields = new Map();
   collectFields(parseJson(record.value), "", 0, fields);
-  return { timeMs: record.timestamp_ms, key: record.key?.slice(0, LABEL_MAX) ?? "(no key)", fields };
+  const key = record.key === null ? "(no key)" : describeKey(record, "", KEY_LENGTH).text;
+  return { timeMs: record.timestamp_ms, key, fields };
 }
 
 /** @param {Sample[]} samples */
@@ -76,24 +82,68 @@ function toNumber(value) {
 }
 
 /**
- * The fields that can be drawn, ids and times last; and those that can be grouped by.
+ * As `leat produce --time-field` reads it: a date, or a number whose size tells its unit. NaN for anything else.
+ * @param {number | string | undefined} value
+ */
+function toTimeMs(value) {
+  if (typeof value === "string" && DATE.test(value)) return Date.parse(value.replace(" ", "T").replace(" ", ""));
+  const number = toNumber(value);
+  return number < 1e8 || number >= 1e20 ? NaN
+    : Math.floor(number < 1e11 ? number * 1e3 : number < 1e14 ? number : number < 1e17 ? number / 1e3 : number / 1e6);
+}
+
+/**
+ * The samples that have a time in this field, at that time.
+ * @param {Sample[]} samples
+ * @param {string} field
+ */
+export function timedBy(samples, field) {
+  return samples.map((sample) => ({ ...sample, timeMs: toTimeMs(sample.fields.get(field)) }))
+    .filter(({ timeMs }) => !Number.isNaN(timeMs));
+}
+
+/** @param {Sample[]} samples */
+function spanMs(samples) {
+  const times = Float64Array.from(samples, (sample) => sample.timeMs).sort();
+  return times.length > 0 ? times[times.length - 1] - times[0] : 0;
+}
+
+/**
+ * Of an imported table, the field whose times span far more than the import did; else empty.
+ * @param {Sample[]} samples
+ * @param {string[]} fields
+ */
+export function importedTimeField(samples, fields) {
+  const recent = samples.slice(-LISTED_SAMPLES);
+  const importMs = spanMs(recent);
+  return fields.slice(0, 5).find((field) => importMs < IMPORT_MS_MAX
+    && spanMs(timedBy(recent, field)) > STRAY_FACTOR * Math.max(importMs, 1000)) ?? "";
+}
+
+/**
+ * All fields; those that can be drawn, ids and times last; those to group by, which have no fractions; and times.
  * @param {Sample[]} samples
  */
 export function listFields(samples) {
-  /** @type {Set<string>} */
-  const numeric = new Set();
-  /** @type {Set<string>} */
-  const all = new Set();
+  const [all, numeric, fractional, times] = Array.from({ length: 4 }, () => /** @type {Set<string>} */ (new Set()));
 
   for (const { fields } of samples.slice(-LISTED_SAMPLES)) {
     for (const [name, value] of fields) {
-      if (all.size < 10 * FIELDS_MAX) all.add(name);
-      if (!numeric.has(name) && all.has(name) && !Number.isNaN(toNumber(value))) numeric.add(name);
+      if (!all.has(name) && all.size < 10 * FIELDS_MAX) {
+        all.add(name);
+        if (!Number.isNaN(toTimeMs(value)) && (DATE.test(String(value)) || TIME_NAME.test(name))) times.add(name);
+      }
+      if (!all.has(name) || fractional.has(name) || Number.isNaN(toNumber(value))) continue;
+      numeric.add(name);
+      if (!Number.isInteger(toNumber(value))) fractional.add(name);
     }
   }
+  const isMeasured = (/** @type {string} */ name) => Number(numeric.has(name) && !NOT_MEASURED.test(name) && !times.has(name));
   return {
-    numeric: [...numeric].sort((a, b) => Number(NOT_MEASURED.test(a)) - Number(NOT_MEASURED.test(b))),
-    labels: [...all].filter((name) => !numeric.has(name) || NOT_MEASURED.test(name)),
+    all: [...all].filter((name) => name !== WHOLE_VALUE),
+    numeric: [...numeric].sort((a, b) => isMeasured(b) - isMeasured(a)),
+    labels: [...all].filter((name) => !fractional.has(name) || !isMeasured(name)).sort((a, b) => isMeasured(a) - isMeasured(b)),
+    times: [...times],
   };
 }
 
@@ -106,7 +156,7 @@ function plausibleTimes(samples) {
   const margin = Math.floor(times.length / 10);
   const [low, high] = [times[margin], times[times.length - 1 - margin]];
   const reach = STRAY_FACTOR * Math.max(high - low, STRAY_SPAN_MIN_MS);
-  return [Math.max(low - reach, 0), Math.min(high + reach, 8e15)];
+  return [Math.max(low - reach, -8e15), Math.min(high + reach, 8e15)];
 }
 
 /** @param {number[]} times */

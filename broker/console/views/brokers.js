@@ -2,6 +2,7 @@
 // Brokers, their disks and their share of the partitions; draining one.
 import { path, send } from "../lib/api.js";
 import { bytes, bytesPerSecond, count, plural, UNKNOWN } from "../lib/format.js";
+import { link } from "../lib/route.js";
 import { command } from "../lib/shell.js";
 import { recordTrend, sum, trafficRates } from "../lib/trends.js";
 import { Action, Dialog } from "../ui/dialog.js";
@@ -91,7 +92,9 @@ export const BROKER_COLUMNS = [
     cell: (row) => bytes(row.stats?.log_bytes) },
   { name: "Disk", value: diskShare, cell: diskMeter },
   { name: "", kind: "number",
-    cell: (row) => html`<${Action} label=${row.draining ? "Undrain" : "Drain"} name="broker ${row.id}" kind="quiet"
+    cell: (row) => html`<a class="minor" href=${link("brokers", String(row.id))}
+      aria-label="Settings of broker ${row.id}">Settings</a>
+    ${" "}<${Action} label=${row.draining ? "Undrain" : "Drain"} name="broker ${row.id}" kind="quiet"
     needs="administrator" dialog=${() => html`<${DrainDialog} broker=${row} />`} />` },
 ];
 

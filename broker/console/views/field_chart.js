@@ -3,33 +3,35 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { count, decimal, duration, plural } from "../lib/format.js";
 import { follow } from "../lib/record_follow.js";
-import { listFields, newestThatFit, SERIES_MAX, toSample, toSeries } from "../lib/samples.js";
+import { setParameters } from "../lib/route.js";
+import { importedTimeField, listFields, newestThatFit, SERIES_MAX, timedBy, toSample, toSeries } from "../lib/samples.js";
 import { Chart, COLORS } from "../ui/chart.js";
 import { Field, useParameter } from "../ui/form.js";
 import { html } from "../ui/html.js";
 import { Card, Empty } from "../ui/parts.js";
 import { Table } from "../ui/table.js";
-import { ISOLATIONS, LiveError, LiveState } from "./records.js";
+import { FilterField, LiveError, LiveState } from "./records.js";
 import { PublishExample } from "./topics.js";
 
 const LATEST_RECORDS = 3000;
 const PERIODS = [["", "Latest records"], ["60", "Last minute"], ["900", "Last 15 minutes"], ["3600", "Last hour"],
-  ["86400", "Last 24 hours"], ["604800", "Last 7 days"]];
+  ["86400", "Last 24 hours"], ["604800", "Last 7 days"], ["all", "All records"]];
 const NOT_GROUPED = "(nothing)";
+const RECORD_TIME = "(record)";
 
 /** @typedef {import("../lib/samples.js").Sample} Sample */
 /** @typedef {ReturnType<typeof toSeries>["series"][number] & {color: string}} Line */
 
 /**
- * The samples of the period, which follow the topic. If there are too many, they are its newest.
+ * The samples of the period, which follow the topic's committed records. If there are too many, they are its newest.
  * @param {TopicStats} topic
  * @param {number} periodMs 0: the latest records, however old they are
  * @param {string} partition
- * @param {string} isolation
+ * @param {string} where
  */
-function useSamples(topic, periodMs, partition, isolation) {
+function useSamples(topic, periodMs, partition, where) {
   const empty = {
-    samples: /** @type {Sample[]} */ ([]), isConnected: false, isPartial: false,
+    samples: /** @type {Sample[]} */ ([]), isConnected: false, isPartial: false, undecoded: "",
     error: /** @type {import("./records.js").Failure} */ (undefined),
   };
   const [state, setState] = useState(empty);
@@ -45,18 +47,20 @@ function useSamples(topic, periodMs, partition, isolation) {
     let isStale = false; // the samples from before a skip stay until there are new ones
 
     setState(empty);
-    follow(topic.name, startOf, { partition, isolation }, controller.signal, ({ records, hasSkipped, error }) => {
+    const filter = { partition, where, isolation: "read_committed" };
+    follow(topic.name, startOf, filter, controller.signal, ({ records, hasSkipped, error }) => {
       const fromMs = periodMs > 0 ? Date.now() - periodMs : -Infinity;
       const kept = isStale && records.length > 0 ? [] : current.samples;
       const all = kept.concat(records.map(toSample)).filter(({ timeMs }) => timeMs >= fromMs);
       const samples = newestThatFit(all);
       const isPartial = current.isPartial || hasSkipped || (periodMs > 0 && samples.length < all.length);
       isStale = hasSkipped || (isStale && records.length === 0);
-      current = { samples, isConnected: true, isPartial, error };
+      const undecoded = records.find((record) => record.value_error)?.value_error ?? current.undecoded;
+      current = { samples, isConnected: true, isPartial, undecoded, error };
       setState(current);
     });
     return () => controller.abort();
-  }, [topic.name, periodMs, partition, isolation]);
+  }, [topic.name, periodMs, partition, where]);
   return state;
 }
 
@@ -83,18 +87,26 @@ function including(choices, chosen) {
 
 /** @param {{topic: TopicStats}} props */
 export function FieldChart({ topic }) {
-  const [period, by, filter, partition, chosen, isolation] =
-    ["period", "by", "filter", "partition", "field", "isolation"].map((name) => useParameter(name));
-  const periodMs = Math.max(Math.floor(Number(period.value)) || 0, 0) * 1000;
-  const state = useSamples(topic, periodMs, partition.value, isolation.value);
+  const [period, by, filter, partition, chosen, where, time] =
+    ["period", "by", "filter", "partition", "field", "where", "time"].map((name) => useParameter(name));
+  const periodMs = period.value === "all" ? Infinity : Math.max(Math.floor(Number(period.value)) || 0, 0) * 1000;
+  const state = useSamples(topic, periodMs, partition.value, where.value);
   const { samples, error } = state;
+  const [typed, setTyped] = useState(where.value);
   const fields = useMemo(() => listFields(samples), [samples]);
   const field = chosen.value || (fields.numeric[0] ?? "");
+  const timeField = time.value === RECORD_TIME ? "" : time.value;
 
   // The first field stays chosen when later records have others.
   useEffect(() => {
     if (field !== chosen.value) chosen.onValue(field);
   }, [field, chosen.value]);
+
+  // An imported table is drawn whole, by its own times.
+  useEffect(() => {
+    const imported = time.value === "" && importedTimeField(samples, fields.times);
+    if (imported) setParameters({ time: imported, period: period.value || "all" });
+  }, [samples, time.value]);
 
   const { times, series, intervalMs, groupCount, strayCount } = useMemo(() => {
     /** @param {Sample} sample */
@@ -102,8 +114,8 @@ export function FieldChart({ topic }) {
       ? field : String(sample.fields.get(by.value) ?? "(none)");
     const text = filter.value.toLowerCase();
     const matching = text ? samples.filter((sample) => labelOf(sample).toLowerCase().includes(text)) : samples;
-    return toSeries(matching, field, labelOf);
-  }, [samples, field, by.value, filter.value]);
+    return toSeries(timeField ? timedBy(matching, timeField) : matching, field, labelOf);
+  }, [samples, field, by.value, filter.value, timeField]);
 
   const perPartition = Math.ceil(LATEST_RECORDS / topic.partitions);
   const hasUnevenStart = useMemo(() => !period.value && !partition.value && topic.partitions > 1
@@ -113,15 +125,18 @@ export function FieldChart({ topic }) {
     plural(samples.length, "record"),
     intervalMs > 1 && `each point is the mean of ${intervalMs < 2000 ? `${intervalMs} ms` : duration(intervalMs)}`,
     groupCount > SERIES_MAX && `the ${SERIES_MAX} most frequent of ${count(groupCount)} lines`,
+    state.undecoded && series.length > 0 && `some are not decoded: ${state.undecoded}`,
     strayCount > 0 && `${count(strayCount)} with a timestamp far from the others left out`,
   ];
   const nothing = samples.length === 0
-    ? html`<${Empty} title=${period.value ? "No records in this period" : "Waiting for records"}>
+    ? html`<${Empty} title=${where.value ? "No record matches"
+      : period.value ? "No records in this period" : "Waiting for records"}>
         Publish JSON with a number, and its graph appears here:<${PublishExample} topic=${topic.name} />
       <//>`
     : html`<${Empty} title="No numbers to draw">
         ${fields.numeric.length > 0 ? "No record matches the field and the filter."
-          : "These records are neither numbers nor JSON with a numeric field."}
+          : state.undecoded ? `These records are not decoded: ${state.undecoded}.`
+            : "These records are neither numbers nor JSON with a numeric field."}
       <//>`;
 
   return html`<${Card}>
@@ -132,7 +147,9 @@ export function FieldChart({ topic }) {
         ...including(fields.labels, by.value === NOT_GROUPED ? "" : by.value)]} ...${by} />
       <${Field} label="Period" options=${PERIODS} ...${period} />
       <${Field} label="Partition" type="number" min="0" max=${topic.partitions - 1} placeholder="all" ...${partition} />
-      <${Field} label="Isolation" options=${ISOLATIONS} ...${isolation} />
+      <${Field} label="Time" options=${[[RECORD_TIME, "Timestamp"], ...including(fields.times, timeField)]}
+        value=${timeField || RECORD_TIME} onValue=${time.onValue} />
+      <${FilterField} value=${typed} onValue=${setTyped} onChange=${() => where.onValue(typed)} />
       <${Field} label="Filter lines" type="search" ...${filter} />
     </div>
     <div class="bar"><span><${LiveState} ...${state} /> ${notes.filter(Boolean).join("; ")}</span></div>

@@ -74,7 +74,7 @@ async function applyPlan(route, rows) {
 /** @param {{group: GroupStats}} props */
 function ResetDialog({ group }) {
   const hourAgo = inputTime(Date.now() - 3_600_000);
-  const [form, bind] = useForm({ to: "earliest", offset: "0", time: hourAgo, topic: "" });
+  const [form, bind] = useForm({ to: "earliest", offset: "0", time: hourAgo, topic: "", partition: "" });
   const [plan, setPlan] = useState(/** @type {Plan} */ ({}));
   const [attempt, setAttempt] = useState(0);
   const time = new Date(form.time);
@@ -82,7 +82,9 @@ function ResetDialog({ group }) {
     ? { timestamp_ms: time.getTime() } : { offset: form.to === "offset" ? Number(form.offset) : form.to };
   const body = { ...target, topics: form.topic ? [form.topic] : undefined };
   const request = JSON.stringify(body);
-  const { rows, error } = plan.of === request ? plan : {};
+  const { rows: planned, error } = plan.of === request ? plan : {};
+  const partition = form.topic && form.partition;
+  const rows = partition ? planned?.filter((row) => row.partition === Number(partition)) : planned;
   const route = path`groups/${group.name}/reset`;
 
   useEffect(() => {
@@ -115,9 +117,11 @@ function ResetDialog({ group }) {
   const to = form.to === "time" ? `@${time.toJSON()?.replace(".000", "")}` : form.to === "offset" ? form.offset : form.to;
   return html`<${Dialog} title="Reset the offsets of ${group.name}" submit="Reset offsets" isDangerous
     isDisabled=${!rows?.length} run=${run}
-    command=${command("group reset", [group.name], [["--to", to], ["-t", form.topic]])}>
+    command=${command("group reset", [group.name],
+      [["--to", to], ["-t", partition ? `${form.topic}:${partition}` : form.topic]])}>
     <div class="fields">
       <${Field} label="Topic" options=${[["", "All committed partitions"], ...group.topics]} ...${bind("topic")} />
+      ${form.topic && html`<${Field} label="Partition" type="number" min="0" placeholder="all" ...${bind("partition")} />`}
       <${Field} label="To" options=${[["earliest", "Earliest"], ["latest", "Latest"], ["time", "A time"],
         ["offset", "An offset"]]} ...${bind("to")} />
       ${form.to === "time" && html`<${Field} label="Time" type="datetime-local" step="1" required ...${bind("time")} />`}
@@ -128,7 +132,7 @@ function ResetDialog({ group }) {
     ${!error && html`<${Card} title="Plan"
       actions=${rows?.length ? html`<span class="muted">${summarizePlan(rows)}</span>` : null}>
       <${Table} columns=${PLAN_COLUMNS} rows=${rows ?? []} keyOf=${partitionName} pageRows=${6}
-        empty=${html`<${Empty} title=${rows ? "The group has no offsets" : "Planning…"} />`} />
+        empty=${html`<${Empty} title=${rows ? "There is no offset to reset" : "Planning…"} />`} />
     <//>`}
   <//>`;
 }
@@ -145,6 +149,24 @@ function DeleteGroupDialog({ name }) {
     command=${command("group delete", [name])}>
     <p>This deletes the group's committed offsets. Its consumers then start as new ones would, and may skip or repeat
       records.</p>
+  <//>`;
+}
+
+/** @param {{group: GroupStats}} props */
+function DeleteOffsetsDialog({ group }) {
+  const topics = [...new Set(group.offsets?.map((row) => row.topic))];
+  const [form, bind] = useForm({ topic: topics[0] ?? "" });
+  const amount = plural(group.offsets?.filter((row) => row.topic === form.topic).length ?? 0, "committed offset");
+
+  async function run() {
+    await send("DELETE", path`groups/${group.name}/offsets` + query({ topic: form.topic }));
+    return `Deleted the offsets of ${group.name} in ${form.topic}`;
+  }
+
+  return html`<${Dialog} title="Delete offsets of ${group.name}" submit="Delete offsets" isDangerous isDisabled=${!form.topic}
+    run=${run} command=${command("group delete", [group.name], [["-t", form.topic]])}>
+    <${Field} label="Topic" options=${topics} ...${bind("topic")} />
+    <p>This deletes ${amount}, and so the group's lag in the topic. No member may subscribe to it.</p>
   <//>`;
 }
 
@@ -185,6 +207,7 @@ export function GroupPage({ name }) {
     badge=${group && html`<${GroupState} state=${group.state} />`}>
       ${group && html`
         <${Action} label="Delete" needs="delete" dialog=${() => html`<${DeleteGroupDialog} name=${name} />`} />
+        <${Action} label="Delete offsets" needs="delete" dialog=${() => html`<${DeleteOffsetsDialog} group=${group} />`} />
         <${Action} label="Reset offsets" needs="read" dialog=${() => html`<${ResetDialog} group=${group} />`} />`}
     <//>
     <${PollState} of=${stats} />

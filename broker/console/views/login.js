@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from "preact/hooks";
-import { get, setCredentials, toApiError } from "../lib/api.js";
+import { ApiError, get, setCredentials, toApiError } from "../lib/api.js";
 import { Field, useForm } from "../ui/form.js";
 import { html } from "../ui/html.js";
 import { ErrorNotice } from "../ui/parts.js";
@@ -21,6 +21,11 @@ export function LoginPage() {
   /** @param {Event} event */
   async function onSubmit(event) {
     event.preventDefault();
+    if (!usesToken && form.user.includes(":")) {
+      setError(new ApiError(400, "HTTP's login cannot carry a user name with a colon (RFC 7617)",
+        "log in with an OAuth token, or as a user without a colon"));
+      return;
+    }
     setCredentials(usesToken ? `Bearer ${form.token.trim()}` : basicAuthorization(form.user, form.password));
     try {
       await get("session");

@@ -1,24 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 // The records of a topic: stored ones from a chosen position, or a live tail.
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { changeCount, toApiError } from "../lib/api.js";
+import { changeCount, sleep, toApiError } from "../lib/api.js";
 import { count, inputTime, plural } from "../lib/format.js";
 import { follow } from "../lib/record_follow.js";
+import { KEY_TYPES } from "../lib/record_keys.js";
+import { resolveOutcomes } from "../lib/record_outcomes.js";
 import { RecordScan, recordSize } from "../lib/record_scan.js";
 import { setParameters, useRoute } from "../lib/route.js";
 import { useStore } from "../lib/store.js";
 import { Field, useForm } from "../ui/form.js";
 import { html } from "../ui/html.js";
 import { Badge, Card, Empty, ErrorNotice, Meter } from "../ui/parts.js";
-import { Downloads, RecordTable } from "./record_table.js";
+import { ColumnChoice, Downloads, RecordTable } from "./record_table.js";
 import { PublishExample } from "./topics.js";
 
 const LIMITS = ["100", "1000", "10000"];
 const TAIL_BYTES_MAX = 32 << 20;
+const OUTCOMES_MS = 1000;
 const STARTS = [["", "Newest"], ["live", "Live tail"], ["oldest", "Oldest"], ["offset", "Offset"], ["time", "Time"]];
-export const ISOLATIONS = [["", "Uncommitted"], ["read_committed", "Committed"]];
+const ISOLATIONS = [["", "Uncommitted"], ["read_committed", "Committed"]];
+const SEARCH = /** @type {const} */ (["from", "at", "partition", "key", "keyType", "contains", "where", "limit", "isolation"]);
 
-/** @typedef {Record<"from" | "at" | "partition" | "key" | "contains" | "limit" | "isolation", string>} Search */
+/** @typedef {Record<typeof SEARCH[number], string>} Search */
 /** @typedef {import("../lib/api.js").ApiError | undefined} Failure */
 
 /** @param {{topic: TopicStats, search: Search}} props */
@@ -62,7 +66,7 @@ function StoredRecords({ topic: { name: topic }, search }) {
         ? html`<button type="button" onClick=${() => load.controller.abort()}>Cancel</button>`
         : hasMore && html`<button type="button"
           onClick=${more}>${state.error ? "Try again" : scan.isSearch ? "Search further" : "Load more"}</button>`}
-      <${Downloads} topic=${topic} records=${records} />
+      <${ColumnChoice} records=${records} /><${Downloads} topic=${topic} records=${records} />
     </div>
     <${ErrorNotice} error=${state.error} />
     ${scan.unavailable.length > 0 && html`<div class="notice warn">
@@ -108,7 +112,7 @@ export function LiveError({ topic, error }) {
 }
 
 /** @param {{topic: TopicStats, search: Search}} props */
-function LiveRecords({ topic, search: { partition, key, contains, limit, isolation } }) {
+function LiveRecords({ topic, search }) {
   const [tail, setTail] = useState({
     records: /** @type {StoredRecord[]} */ ([]), received: 0, isConnected: false, hasSkipped: false,
     error: /** @type {Failure} */ (undefined),
@@ -119,8 +123,8 @@ function LiveRecords({ topic, search: { partition, key, contains, limit, isolati
   useEffect(() => {
     const controller = new AbortController();
     const start = () => ({ offset: "latest" });
-    follow(topic.name, start, { partition, key, contains, isolation }, controller.signal, (event) => setTail((old) => ({
-      records: keepNewest(old.records, event.records, Number(limit)),
+    follow(topic.name, start, search, controller.signal, (event) => setTail((old) => ({
+      records: keepNewest(old.records, event.records, Number(search.limit)),
       received: old.received + event.records.length,
       isConnected: true,
       hasSkipped: old.hasSkipped || event.hasSkipped,
@@ -129,10 +133,25 @@ function LiveRecords({ topic, search: { partition, key, contains, limit, isolati
     return () => controller.abort();
   }, []);
 
+  // Most transactions are still open when their records arrive.
+  const shown = useRef(records);
+  shown.current = records;
+  useEffect(() => {
+    const controller = new AbortController();
+    (async () => {
+      while (!search.isolation && !controller.signal.aborted) {
+        await resolveOutcomes(shown.current, controller.signal);
+        if (shown.current.some((record) => record.transactional)) setTail((old) => ({ ...old }));
+        await sleep(OUTCOMES_MS, controller.signal);
+      }
+    })();
+    return () => controller.abort();
+  }, []);
+
   return html`<div class="bar">
       <span><${LiveState} isPaused=${frozen !== null} ...${tail} /> ${plural(tail.received, "record")} received</span>
       <button type="button" onClick=${() => setFrozen(frozen ? null : records)}>${frozen ? "Resume" : "Pause"}</button>
-      <${Downloads} topic=${topic.name} records=${records} />
+      <${ColumnChoice} records=${records} /><${Downloads} topic=${topic.name} records=${records} />
     </div>
     <${LiveError} topic=${topic} error=${tail.error} />
     ${tail.hasSkipped && html`<div class="notice warn">
@@ -140,6 +159,12 @@ function LiveRecords({ topic, search: { partition, key, contains, limit, isolati
     </div>`}
     <${RecordTable} records=${records} onOpen=${() => setFrozen(records)}
       empty=${!tail.error && html`<${Empty} title="Waiting for records">New records appear here as they arrive.<//>`} />`;
+}
+
+/** @param {import("../ui/form.js").Binding} props */
+export function FilterField(props) {
+  return html`<${Field} label="Filter" type="search" maxlength="1024" placeholder="temp > 30 and room = lab"
+    title="Compare fields with = != < <= > >= or contains; combine with and, or, not" ...${props} />`;
 }
 
 /** @param {{topic: TopicStats, search: Search, onSubmit: () => void}} props */
@@ -150,14 +175,14 @@ function SearchForm({ topic, search, onSubmit }) {
   const applied = useRef(search);
 
   /** @param {typeof form} values */
-  function apply({ from, partition, key, contains, limit, isolation, offset, time }) {
+  function apply({ from, partition, key, keyType, contains, where, limit, isolation, offset, time }) {
     const at = from === "offset" ? offset : from === "time" ? String(new Date(time).getTime() || 0) : "";
-    applied.current = { from, at, partition, key, contains, limit, isolation };
+    applied.current = { from, at, partition, key, keyType, contains, where, limit, isolation };
     setParameters({ ...applied.current, limit: limit === LIMITS[0] ? "" : limit });
     onSubmit();
   }
 
-  /** @param {"from" | "limit" | "isolation"} name a choice that applies at once */
+  /** @param {"from" | "limit" | "isolation" | "keyType"} name a choice that applies at once */
   const bindChoice = (name) => ({
     value: form[name],
     onValue: (/** @type {string} */ value) => {
@@ -186,21 +211,25 @@ function SearchForm({ topic, search, onSubmit }) {
     <${Field} label="Partition" type="number" min="0" max=${topic.partitions - 1} placeholder="all"
       ...${bind("partition")} />
     <${Field} label="Key" placeholder="any" ...${bind("key")} />
-    <${Field} label="Text" type="search" maxlength="256" placeholder="in key, value or headers" ...${bind("contains")} />
+    <${Field} label="Key type" options=${KEY_TYPES} ...${bindChoice("keyType")} />
     <${Field} label="Isolation" options=${ISOLATIONS} ...${bindChoice("isolation")} />
     <${Field} label="Limit" options=${LIMITS} ...${bindChoice("limit")} />
-    <button>${form.key || form.contains ? "Search" : "Refresh"}</button>
+    <div class="row-break"></div>
+    <${Field} label="Text" type="search" maxlength="256" placeholder="in key, value or headers" ...${bind("contains")} />
+    <${FilterField} ...${bind("where")} />
+    <button>${form.key || form.contains || form.where ? "Search" : "Refresh"}</button>
   </form>`;
 }
 
 /** @param {{topic: TopicStats}} props */
 export function Records({ topic }) {
-  const { from = "", at = "", partition = "", key = "", contains = "", limit = "", isolation = "" } = useRoute().parameters;
-  const search = { from, at, partition, key, contains, limit: LIMITS.includes(limit) ? limit : LIMITS[0], isolation };
+  const { parameters } = useRoute();
+  const search = /** @type {Search} */ (Object.fromEntries(SEARCH.map((name) => [name, parameters[name] ?? ""])));
   const [submits, setSubmits] = useState(0);
   const changes = useStore(changeCount);
-  const isLive = from === "live";
+  const isLive = search.from === "live";
 
+  if (!LIMITS.includes(search.limit)) search.limit = LIMITS[0];
   return html`<${Card}>
     <${SearchForm} topic=${topic} search=${search} onSubmit=${() => setSubmits(submits + 1)} />
     <${isLive ? LiveRecords : StoredRecords} key=${JSON.stringify([search, submits, isLive || changes])}

@@ -17,6 +17,7 @@ import { Records } from "./records.js";
 import { Settings } from "./settings.js";
 import { topicRows, TopicState } from "./topics.js";
 import { OpenTransactions } from "./transactions.js";
+import { TrimDialog } from "./trim.js";
 
 const TABS = [
   { name: "records", label: "Records", view: Records },
@@ -54,6 +55,7 @@ export function TopicPage({ name, tab }) {
     badge=${topic && html`<${TopicState} topic=${topic} />`}>
       ${topic && html`
         <${Action} label="Delete" needs="delete" dialog=${() => html`<${DeleteTopicDialog} topic=${topic} />`} />
+        <${Action} label="Trim" needs="delete" dialog=${() => html`<${TrimDialog} topic=${topic} />`} />
         <${Action} label="Publish a record" kind="primary" needs="write"
           dialog=${() => html`<${PublishDialog} topic=${topic} />`} />`}
     <//>

@@ -5,6 +5,8 @@
 With a folder as its argument it saves every screen there instead: wide and narrow, light and
 dark, empty and full.
 """
+import base64
+import datetime
 import itertools
 import json
 import math
@@ -19,11 +21,16 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from leat_browser import NARROW, WIDE, BrowserTest, expect
 from leat_gateway import ENVELOPES, Api
+from leat_registry import Registry
 from leat_system import ROOT, clean_environment, program
+from leat_transactions import Client, TransactionalProducer
 
 FOLDER = pathlib.Path(sys.argv[1]) if len(sys.argv) > 1 else None
 ROOMS = {"kitchen": 21.5, "office": 20.2, "server-room": 24.0, "warehouse": 16.5}
-TOPICS = {"readings": 3, "orders": 6, "payments": 6, "page-views": 12, "inventory": 3}
+TOPICS = {"readings": 3, "orders": 6, "payments": 6, "page-views": 12, "inventory": 3,
+          "meters": 1, "prices": 1}
+METER = {"type": "record", "name": "Meter", "fields": [{"name": "site", "type": "string"},
+                                                       {"name": "watts", "type": "double"}]}
 # Name, route, and what is clicked there.
 SCREENS = [
     ("overview", "", None), ("topics", "topics", None), ("create", "topics", "Create topic"),
@@ -38,6 +45,10 @@ SCREENS = [
     ("add-acl", "security/acls", "Add ACLs"),
     ("check", "security/check?user=shop&operation=write&name=orders", None),
     ("events", "events", None),
+    ("avro", "topics/meters/records?where=watts+>+300&columns=watts", "td.value button >> nth=0"),
+    ("aborted", "topics/inventory/records", None), ("prices", "topics/prices/chart", None),
+    ("trim", "topics/readings/records", "Trim"), ("delete-offsets", "groups/analytics", "Delete offsets"),
+    ("broker", "brokers/2", None),
 ]
 IN_DOCS = {"overview": "light", "chart": "dark", "records": "light", "reset": "light"}
 
@@ -71,6 +82,19 @@ class Screenshots(BrowserTest):
     def populate(self, cluster, api):
         history = [r for ago in range(900, 0, -4) for r in readings(time.time() - ago)]
         api.ok("POST", "/v1/topics/readings/records", json.dumps(history), ENVELOPES)
+        cluster.ask("produce", "prices", "-i", "csv", input="Date,Close\n" + "".join(
+            f"{datetime.date(2016, 1, 1) + datetime.timedelta(day)},"
+            f"{50 + day / 40 + 9 * math.sin(day / 200) + random.random():.2f}\n"
+            for day in range(3650)))
+        cluster.ask("produce", "meters", "-i", "json", "--registry", self.registry.url, input="".join(
+            json.dumps({"key_base64": base64.b64encode((1000 + n % 7).to_bytes(8, "big")).decode(),
+                        "value": json.dumps({"site": "north", "watts": 250 + n * 1.5})}) + "\n"
+            for n in range(60)))
+        with Client(*(node.address for node in cluster.nodes)) as client:
+            producer = TransactionalProducer(client, "stock")
+            for count, end in (5, producer.commit), (-500, producer.abort), (3, producer.commit):
+                producer.send("inventory", json.dumps({"item": "pear", "count": count}))
+                end()
         for user, rights in (("shop", ["--producer", "orders"]),
                              ("billing", ["--consumer", "pay*", "--group", "billing"])):
             cluster.ask("user", "add", user, input="example\n")
@@ -97,7 +121,9 @@ class Screenshots(BrowserTest):
             (self.page.locator(target) if ">>" in target
              else self.page.get_by_role("button", name=target, exact=True)).click()
             if target == "Reset offsets":
-                self.fill(To="latest")
+                self.fill(To="latest", Topic="orders")
+            if target == "Trim":
+                self.fill(Delete_records="offset", Offset="100")
             self.page.wait_for_timeout(600)
         expect(self.page.locator(".loading")).to_have_count(0)
 
@@ -113,7 +139,10 @@ class Screenshots(BrowserTest):
             self.page.keyboard.press("Escape")
 
     def test_screenshots(self):
-        cluster = self.loopback_cluster("--acl", "enforce", "--super.users", "User:ANONYMOUS")
+        self.registry = self.enterContext(Registry())
+        self.registry.add("meters-value", METER)
+        cluster = self.loopback_cluster("--acl", "enforce", "--super.users", "User:ANONYMOUS",
+                                        "--schema.registry.url", self.registry.url)
         api = Api(self, cluster.node(1))
         self.open(cluster.node(1))
         plain = [screen for screen in SCREENS if screen[2] is None]

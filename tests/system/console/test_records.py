@@ -57,7 +57,7 @@ class Stored(RecordsTest):
         producer.send("t", "open")
         self.publish([{"value": "behind"}])
         notice = self.open(self.node, "topics/t/records").locator(".notice.warn")
-        self.shows(["behind", "open", "aborted", "kept"])
+        self.shows(["behind", "open transaction open", "aborted aborted", "kept"])
         self.fill(Isolation="Committed")
         self.shows(["kept"])
         expect(notice).to_contain_text(f" 4 of partition 0 for the transaction of {MARKUP}. It")
@@ -357,15 +357,13 @@ class Live(RecordsTest):
         expect(self.cells(2)).to_have_text(["7", "900"])
         self.assertTrue(page.evaluate(DRAWS_SECOND_LINE))
 
-    def test_the_chart_can_leave_out_aborted_records(self):
+    def test_the_chart_leaves_out_aborted_records(self):
         self.api.create("t")
         producer = TransactionalProducer(self.enterContext(Client(self.node.address)), "id")
         for value, end in ("1", producer.commit), ("9", producer.abort):
             producer.send("t", value)
             end()
         self.open(self.node, "topics/t/chart")
-        expect(self.cells(5)).to_have_text("9")
-        self.fill(Isolation="Committed")
         expect(self.cells(5)).to_have_text("1")
 
     def test_the_chart_of_a_long_period_ends_with_the_newest_record(self):

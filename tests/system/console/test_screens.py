@@ -271,7 +271,7 @@ class Frame(BrowserTest):
         api, console = Api(self, self.broker()), ROOT / "broker/console"
         for file in (
             path
-            for folder in ("lib", "ui", "vendor", "views")
+            for folder in ("lib", "ui", "views")
             for path in (console / folder).iterdir()
         ):
             path = f"/console/{file.relative_to(console)}"
