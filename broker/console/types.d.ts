@@ -129,6 +129,7 @@ interface RecordPage {
   records: StoredRecord[];
   skipped: { offset: number; count: number }[];
   examined: number;
+  unreadable?: number;
   next_offset?: number;
   cursor: string;
 }

@@ -68,3 +68,10 @@ bool uuid_from(struct bytes b, struct uuid *out)
     memcpy(out->id, b.data, UUID_BYTES);
     return true;
 }
+
+void uuid_write_dashed(struct writer *w, const uint8_t id[static UUID_BYTES])
+{
+    write_format(w, "%08x-%04x-%04x-%04x-%04x%08x", load_u32(id), load_u16(id + 4),
+                 load_u16(id + 6), load_u16(id + 8), load_u16(id + 10),
+                 load_u32(id + 12));
+}

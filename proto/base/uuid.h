@@ -17,6 +17,8 @@ struct uuid uuid_random(struct prng *random);
 bool uuid_equal(struct uuid a, struct uuid b);
 bool uuid_is_zero(struct uuid a);
 void uuid_format(struct uuid u, char text[static UUID_TEXT]);
+/* In the form of RFC 9562, with four dashes. */
+void uuid_write_dashed(struct writer *w, const uint8_t id[static UUID_BYTES]);
 bool uuid_parse(const char *text, size_t len, struct uuid *out);
 /* From exactly UUID_BYTES bytes; false otherwise. */
 bool uuid_from(struct bytes b, struct uuid *out);

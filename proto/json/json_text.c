@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+enum { PART_BYTES_MAX = 256, INDEX_DIGITS_MAX = 9 }; /* of a path, before a dot */
+
 static struct bytes json_text_from(struct bytes text, size_t at)
 {
     return (struct bytes){text.data + at, text.len - at};
@@ -87,26 +89,34 @@ static bool json_text_is_separator(uint8_t c)
     return c == ',' || c == ':' || json_text_is_space(c);
 }
 
+static void json_text_skip_separators(struct bytes *rest)
+{
+    while (rest->len > 0 && json_text_is_separator(rest->data[0]))
+        *rest = json_text_from(*rest, 1);
+}
+
+/* Also stops at the closing bracket of the container that `rest` is in. */
 bool json_text_next(struct bytes *rest, struct bytes *value)
 {
-    const uint8_t *at = rest->data, *const end = at + rest->len, *from;
+    const uint8_t *at, *end;
 
-    while (at < end && json_text_is_separator(*at))
-        at++;
-    from = at;
+    json_text_skip_separators(rest);
+    at = rest->data;
+    end = at + rest->len;
     for (size_t depth = 0; at < end && (depth > 0 || !json_text_is_separator(*at));
          at++) {
-        if (*at == '"')
+        if (*at == '"') {
             for (at++; *at != '"'; at++)
                 at += *at == '\\';
-        else if (*at == '[' || *at == '{')
+        } else if (*at == '[' || *at == '{') {
             depth++;
-        else if (*at == ']' || *at == '}')
-            depth--;
+        } else if ((*at == ']' || *at == '}') && depth-- == 0) {
+            break;
+        }
     }
-    *value = (struct bytes){from, (size_t)(at - from)};
-    *rest = (struct bytes){at, (size_t)(end - at)};
-    return at > from;
+    *value = (struct bytes){rest->data, (size_t)(at - rest->data)};
+    *rest = json_text_from(*rest, value->len);
+    return value->len > 0;
 }
 
 /* Writes the character of the escape that `text` begins with, and returns the escape's
@@ -174,49 +184,82 @@ bool json_text_equals(struct bytes string, struct bytes content)
     return content.len == 0;
 }
 
-static struct bytes json_text_element(struct bytes array, struct bytes digits)
+/* SIZE_MAX unless it is all digits. */
+static size_t json_text_index(struct bytes name)
 {
-    struct bytes rest = json_text_inside(array), element;
     size_t index = 0;
 
-    for (size_t n = 0; n < digits.len; n++) {
-        if (digits.data[n] < '0' || digits.data[n] > '9' || index > array.len)
-            return (struct bytes){0};
-        index = index * 10 + (size_t)(digits.data[n] - '0');
+    for (size_t n = 0; n < name.len; n++) {
+        if (name.data[n] < '0' || name.data[n] > '9' || n == INDEX_DIGITS_MAX)
+            return SIZE_MAX;
+        index = index * 10 + (size_t)(name.data[n] - '0');
     }
-    while (digits.len > 0 && json_text_next(&rest, &element))
-        if (index-- == 0)
-            return element;
-    return (struct bytes){0};
+    return name.len > 0 ? index : SIZE_MAX;
 }
 
-static struct bytes json_text_child(struct bytes container, struct bytes name)
-{
-    struct bytes rest, quoted, value, found = {0};
+/* One part of a path, with all that follows it. */
+struct json_step {
+    struct bytes path, name;
+    size_t index;
+};
 
-    if (json_text_kind(container) == JSON_KIND_ARRAY)
-        return json_text_element(container, name);
-    if (json_text_kind(container) != JSON_KIND_OBJECT)
-        return found;
-    rest = json_text_inside(container);
-    while (json_text_next(&rest, &quoted) && json_text_next(&rest, &value))
-        if (json_text_equals(quoted, name))
-            found = value;
-    return found;
+static struct json_step json_text_step(struct bytes path)
+{
+    const uint8_t *dot =
+        path.len > 0 ? memchr(path.data, '.',
+                              path.len < PART_BYTES_MAX ? path.len : PART_BYTES_MAX)
+                     : NULL;
+    const struct bytes name = {path.data,
+                               dot != NULL ? (size_t)(dot - path.data) : path.len};
+
+    return (struct json_step){path, name, json_text_index(name)};
+}
+
+/* Removes the next value from `rest`, passing over it once, and returns its field. It
+ * recurses no deeper than the JSON is nested. */
+static struct bytes json_text_find(struct bytes *rest, const struct json_step *step)
+{
+    const bool is_last = step->name.len == step->path.len;
+    struct bytes whole = {0}, nested = {0}, name = {0}, value;
+    struct json_step inner = {0};
+    enum json_kind kind;
+
+    json_text_skip_separators(rest);
+    kind = json_text_kind(*rest);
+    if (kind != JSON_KIND_OBJECT && kind != JSON_KIND_ARRAY) {
+        json_text_next(rest, &value);
+        return whole;
+    }
+    *rest = json_text_from(*rest, 1);
+    for (size_t index = 0;; index++) {
+        bool is_named;
+
+        json_text_skip_separators(rest);
+        if (rest->data[0] == '}' || rest->data[0] == ']')
+            break;
+        if (kind == JSON_KIND_OBJECT)
+            json_text_next(rest, &name);
+        is_named = kind == JSON_KIND_OBJECT ? json_text_equals(name, step->name)
+                                            : index == step->index;
+        if (is_named && !is_last) {
+            if (inner.path.data == NULL)
+                inner = json_text_step(json_text_from(step->path, step->name.len + 1));
+            nested = json_text_find(rest, &inner);
+        } else if (json_text_next(rest, &value) &&
+                   (is_named || (kind == JSON_KIND_OBJECT && !is_last &&
+                                 json_text_equals(name, step->path)))) {
+            whole = value;
+        }
+    }
+    *rest = json_text_from(*rest, 1);
+    return whole.len > 0 ? whole : nested;
 }
 
 struct bytes json_text_field(struct bytes value, struct bytes path)
 {
-    for (;;) {
-        const struct bytes child = json_text_child(value, path);
-        const uint8_t *dot = path.len > 0 ? memchr(path.data, '.', path.len) : NULL;
+    const struct json_step step = json_text_step(path);
 
-        if (child.len > 0 || dot == NULL || value.len == 0)
-            return child;
-        value =
-            json_text_child(value, (struct bytes){path.data, (size_t)(dot - path.data)});
-        path = json_text_from(path, (size_t)(dot - path.data) + 1);
-    }
+    return json_text_find(&value, &step);
 }
 
 const char *json_text_key(struct bytes value, struct bytes path, struct writer *buffer,

@@ -42,7 +42,7 @@ bool json_text_equals(struct bytes string, struct bytes content);
 
 /* The member of that name or, if there is none, the value at a path with dots through
  * members and array indexes: "customer.id", "items.0.sku". Of equal names the last
- * counts. */
+ * counts. Takes one pass over the value. */
 struct bytes json_text_field(struct bytes value, struct bytes path);
 
 /* A record's key from a field: a string's content, a number or a boolean as it is

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/base/uuid.h"
 #include "proto/record/varint.h"
 #include "proto/schema/avro.h"
 #include "proto/schema/schema_value.h"
@@ -77,10 +78,9 @@ static bool avro_put_bytes(struct schema_walk *w, const struct avro_type *type,
         return value_put_decimal(w, data, type->scale);
     if (type->logical != AVRO_UUID)
         return value_put_base64(w, data);
-    write_format(w->out, "\"%08" PRIx32 "-%04x-%04x-%04x-%04x%08" PRIx32 "\"",
-                 load_u32(data.data), load_u16(data.data + 4), load_u16(data.data + 6),
-                 load_u16(data.data + 8), load_u16(data.data + 10),
-                 load_u32(data.data + 12));
+    write_u8(w->out, '"');
+    uuid_write_dashed(w->out, data.data);
+    write_u8(w->out, '"');
     return true;
 }
 

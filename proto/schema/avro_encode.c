@@ -234,34 +234,49 @@ static bool avro_encode_nested(struct avro_encoder *e, const struct avro_type *t
     return is_done;
 }
 
-/* The round in which a union tries this branch for the value: 0 if that is its usual
- * form, 1 if it may be converted, 2 for a table's empty cell, else -1. */
-static int avro_branch_round(const struct avro_type *type, struct bytes value)
+/* A union tries its branches in this order, so that a value loses the least. */
+enum union_round {
+    ROUND_NEVER = -1,
+    ROUND_USUAL,
+    ROUND_CLOSE,
+    ROUND_CONVERTED,
+    ROUND_EMPTY_CELL,
+    ROUND_NAMED
+};
+
+static enum union_round avro_branch_round(const struct avro_type *type,
+                                          struct bytes value)
 {
     const enum json_kind kind = json_text_kind(value);
-    const int converted = kind == JSON_KIND_STRING || kind == JSON_KIND_NUMBER ? 1 : -1;
+    const bool is_integer = type->kind == AVRO_INT || type->kind == AVRO_LONG;
+    const enum union_round converted =
+        kind != JSON_KIND_STRING && kind != JSON_KIND_NUMBER ? ROUND_NEVER
+        : is_integer                                         ? ROUND_CLOSE
+                                                             : ROUND_CONVERTED;
 
     switch (type->kind) {
     case AVRO_NULL:
-        return kind == JSON_KIND_NULL ? 0 : bytes_equal(value, bytes_of("\"\"")) ? 2 : -1;
-    case AVRO_BOOLEAN: return kind == JSON_KIND_BOOL ? 0 : converted;
+        return kind == JSON_KIND_NULL                 ? ROUND_USUAL
+               : bytes_equal(value, bytes_of("\"\"")) ? ROUND_EMPTY_CELL
+                                                      : ROUND_NEVER;
+    case AVRO_BOOLEAN: return kind == JSON_KIND_BOOL ? ROUND_USUAL : converted;
     case AVRO_INT:
     case AVRO_LONG:
-    case AVRO_DOUBLE:
         return kind == (type->logical == AVRO_PLAIN ? JSON_KIND_NUMBER : JSON_KIND_STRING)
-                   ? 0
+                   ? ROUND_USUAL
                    : converted;
-    case AVRO_FLOAT: return converted; /* it loses digits */
+    case AVRO_DOUBLE: return kind == JSON_KIND_NUMBER ? ROUND_CLOSE : converted;
+    case AVRO_FLOAT:
     case AVRO_BYTES:
     case AVRO_FIXED: return converted;
     case AVRO_STRING:
-    case AVRO_ENUM: return kind == JSON_KIND_STRING ? 0 : -1;
-    case AVRO_ARRAY: return kind == JSON_KIND_ARRAY ? 0 : -1;
+    case AVRO_ENUM: return kind == JSON_KIND_STRING ? ROUND_USUAL : ROUND_NEVER;
+    case AVRO_ARRAY: return kind == JSON_KIND_ARRAY ? ROUND_USUAL : ROUND_NEVER;
     case AVRO_RECORD:
-    case AVRO_MAP: return kind == JSON_KIND_OBJECT ? 0 : -1;
+    case AVRO_MAP: return kind == JSON_KIND_OBJECT ? ROUND_USUAL : ROUND_NEVER;
     case AVRO_UNION: break;
     }
-    return -1;
+    return ROUND_NEVER;
 }
 
 /* The value inside {"type": value}, as Avro's own JSON names a branch; else empty. */
@@ -282,18 +297,17 @@ static struct bytes avro_unwrap_branch(const struct avro_type *type, struct byte
 static bool avro_encode_union(struct avro_encoder *e, const struct avro_type *type,
                               struct bytes value)
 {
-    enum { WRAPPED_ROUND = 3 };
     struct schema_walk *w = e->w;
     const size_t at = w->out->len;
 
-    for (int round = 0; round <= WRAPPED_ROUND; round++) {
+    for (enum union_round round = ROUND_USUAL; round <= ROUND_NAMED; round++) {
         for (size_t n = 0; n < type->count && !w->is_exhausted && walk_spend(w, 0); n++) {
             const struct avro_type *branch = type->members[n].type;
             const struct bytes inner =
-                round == WRAPPED_ROUND ? avro_unwrap_branch(branch, value) : value;
+                round == ROUND_NAMED ? avro_unwrap_branch(branch, value) : value;
 
-            if (round == WRAPPED_ROUND ? inner.len == 0
-                                       : avro_branch_round(branch, value) != round)
+            if (round == ROUND_NAMED ? inner.len == 0
+                                     : avro_branch_round(branch, value) != round)
                 continue;
             w->has_failed = false;
             w->out->len = at;

@@ -121,6 +121,7 @@ void record_decode_part(const struct record_decoder *d, const char *topic, bool 
 
     out->json = (struct bytes){0};
     out->id = (struct schema_id){0};
+    out->format = 0;
     out->lookup = REGISTRY_FOUND;
     out->why[0] = '\0';
     out->buffer.len = 0;
@@ -137,6 +138,10 @@ void record_decode_part(const struct record_decoder *d, const char *topic, bool 
             : record_decode_by_registry(d, topic, is_key, data, header, out)) {
         out->json = (struct bytes){out->buffer.data, out->buffer.len};
         out->why[0] = '\0';
+    } else if (is_key && local->schema == NULL && out->format == 0 &&
+               out->lookup <= REGISTRY_POSTPONED &&
+               (data.len == sizeof(int64_t) || data.len == UUID_BYTES)) {
+        out->why[0] = '\0'; /* an integer or a UUID that only looks like a prefix */
     }
 }
 

@@ -163,14 +163,13 @@ static bool registry_fetch_by_id(struct registry_lookup *l, const struct schema_
                                  struct bytes subject, struct writer *out)
 {
     struct writer path = writer_growing();
-    char hex[UUID_TEXT];
 
-    uuid_format(id->guid, hex);
+    write_text(&path, id->number > 0 ? "/schemas/ids/" : "/schemas/guids/");
     if (id->number > 0)
-        write_format(&path, "/schemas/ids/%d?format=serialized", id->number);
+        write_decimal(&path, id->number);
     else
-        write_format(&path, "/schemas/guids/%.8s-%.4s-%.4s-%.4s-%s?format=serialized",
-                     hex, hex + 8, hex + 12, hex + 16, hex + 20);
+        uuid_write_dashed(&path, id->guid.id);
+    write_text(&path, "?format=serialized");
     if (id->number > 0 && subject.len > 0) {
         write_text(&path, "&subject=");
         registry_write_escaped(&path, subject);
@@ -335,7 +334,7 @@ struct registry_result registry_find(struct registry *r, const struct schema_id 
     if (entry != NULL)
         return registry_result_of(entry);
     if (r->misses[is_key] == REGISTRY_MISSES_MAX)
-        return (struct registry_result){REGISTRY_NOT_FOUND, NULL,
+        return (struct registry_result){REGISTRY_POSTPONED, NULL,
                                         "its schema was not looked up, after too many "
                                         "ids that the registry does not have"};
     (void)snprintf(subject, sizeof subject, "%s-%s", topic, is_key ? "key" : "value");

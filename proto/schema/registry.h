@@ -27,6 +27,7 @@ typedef void registry_get_fn(void *ctx, const char *path, struct registry_respon
 enum registry_outcome {
     REGISTRY_FOUND,
     REGISTRY_NOT_FOUND, /* or the schema is not valid */
+    REGISTRY_POSTPONED, /* after REGISTRY_MISSES_MAX: ask again after registry_renew */
     REGISTRY_FORBIDDEN,
     REGISTRY_UNAVAILABLE, /* no lookup is tried for REGISTRY_RETRY_MS */
 };

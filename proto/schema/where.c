@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/schema/where.h"
 
+#include "proto/base/calendar.h"
 #include "proto/base/check.h"
+#include "proto/base/uuid.h"
 #include "proto/json/json_text.h"
 
 #include <ctype.h>
@@ -47,7 +49,8 @@ struct where {
     struct bytes path; /* or a header's name; empty: all of the source */
     unsigned outcomes;
     struct bytes literal;
-    bool is_null, is_number;
+    bool is_null, is_number, is_time;
+    struct calendar_time time;
     long double number; /* exact for 64-bit integers */
 };
 
@@ -184,6 +187,7 @@ static bool where_parse_field(struct where_parser *p, struct where *node)
 static const struct where *where_parse_condition(struct where_parser *p)
 {
     struct where *node = where_new(p, WHERE_COMPARE, NULL, NULL);
+    const char *value;
     bool is_quoted;
 
     if (!where_parse_field(p, node))
@@ -196,10 +200,28 @@ static const struct where *where_parse_condition(struct where_parser *p)
         return where_expect(p, "=, !=, <, <=, >, >= or contains");
     if (node->outcomes == 0)
         node->kind = WHERE_CONTAINS;
+    where_word_len(p);
+    value = p->at;
     if (!where_take_text(p, "a value", &node->literal, &is_quoted))
         return NULL;
     node->is_null = !is_quoted && bytes_equal(node->literal, bytes_of("null"));
     node->is_number = !is_quoted && where_parse_number(node->literal, &node->number);
+    node->is_time = calendar_parse(node->literal, &node->time);
+    if (node->kind == WHERE_CONTAINS || node->is_number || node->is_null)
+        return node;
+    if (node->source > FROM_HEADER &&
+        !(node->source == FROM_TIMESTAMP && node->is_time)) {
+        p->at = value;
+        return where_expect(p, node->source == FROM_TIMESTAMP
+                                   ? "a number or a time such as 2026-11-22T08:00:00Z"
+                                   : "a number");
+    }
+    if (!is_quoted && strspn(value, "-0123456789.,") == node->literal.len &&
+        memchr(value, ',', node->literal.len) != NULL) {
+        p->at = value;
+        return where_expect(
+            p, "a number with a decimal point and no commas, or a text in quotes");
+    }
     return node;
 }
 
@@ -300,10 +322,27 @@ bool where_finds_text(struct bytes text, struct bytes in)
     return is_found;
 }
 
+struct bytes where_key_text(struct bytes key, struct writer *buffer)
+{
+    const struct bytes json = json_text_check(key);
+    const uint8_t *k = key.data;
+
+    if (json_text_kind(json) == JSON_KIND_STRING)
+        return json_text_content(json, buffer);
+    if (bytes_are_text(key) || (key.len != 4 && key.len != 8 && key.len != 16))
+        return key;
+    buffer->len = 0;
+    if (key.len == 16)
+        uuid_write_dashed(buffer, k);
+    else
+        write_decimal(buffer, key.len == 4 ? (int32_t)load_u32(k) : (int64_t)load_u64(k));
+    return (struct bytes){buffer->data, buffer->len};
+}
+
 struct where_match {
     const struct where_record *record;
     struct bytes json[2]; /* of the value and the key; empty if that is not JSON */
-    bool is_checked[2];
+    bool is_checked[2], is_unreadable;
     struct writer buffer;
 };
 
@@ -327,15 +366,29 @@ static struct bytes where_field_text(struct where_match *m, const struct where *
         m->json[is_key] = json_text_check(is_key ? r->key : r->value);
     m->is_checked[is_key] = true;
     if (node->path.len == 0 && m->json[is_key].len == 0)
-        return is_key ? r->key : r->value;
+        return is_key ? where_key_text(r->key, &m->buffer) : r->value;
+    m->is_unreadable |= !is_key && m->json[is_key].len == 0 && r->value.len > 0;
     field = node->path.len > 0 ? json_text_field(m->json[is_key], node->path)
                                : m->json[is_key];
     return json_text_kind(field) <= JSON_KIND_NULL ? (struct bytes){0}
                                                    : json_text_content(field, &m->buffer);
 }
 
+static bool where_parse_time(const struct where *node, struct bytes text,
+                             struct calendar_time *out)
+{
+    long double ms;
+
+    if (node->source != FROM_TIMESTAMP || !where_parse_number(text, &ms))
+        return calendar_parse(text, out);
+    *out = (struct calendar_time){.seconds = (int64_t)ms / 1000,
+                                  .nanos = (int32_t)((int64_t)ms % 1000) * 1000000};
+    return true;
+}
+
 static bool where_compare(const struct where *node, struct bytes text)
 {
+    struct calendar_time time;
     long double number;
     int order;
 
@@ -343,7 +396,12 @@ static bool where_compare(const struct where *node, struct bytes text)
         return (node->outcomes & (text.data == NULL ? IS_EQUAL : IS_UNORDERED)) != 0;
     if (text.data == NULL)
         return false;
-    if (!node->is_number)
+    if (node->is_time && where_parse_time(node, text, &time))
+        order = time.seconds != node->time.seconds
+                    ? (time.seconds > node->time.seconds) -
+                          (time.seconds < node->time.seconds)
+                    : time.nanos - node->time.nanos;
+    else if (!node->is_number)
         order = bytes_compare(text, node->literal);
     else if (where_parse_number(text, &number))
         order = (number > node->number) - (number < node->number);
@@ -372,12 +430,12 @@ static bool where_evaluate(struct where_match *m, const struct where *node)
     return false;
 }
 
-bool where_matches(const struct where *where, const struct where_record *record)
+enum where_result where_test(const struct where *where, const struct where_record *record)
 {
     struct where_match m = {.record = record, .buffer = writer_growing()};
     const bool is_match = where_evaluate(&m, where);
 
     CHECK(!m.buffer.failed);
     writer_release(&m.buffer);
-    return is_match;
+    return is_match ? WHERE_MATCHES : m.is_unreadable ? WHERE_UNREADABLE : WHERE_DIFFERS;
 }

@@ -27,8 +27,19 @@ struct where_record {
 /* Lives in `arena`, which has no limit. NULL with a sentence in `why`. */
 const struct where *where_parse(struct arena *arena, struct bytes text,
                                 char why[static WHERE_WHY]);
-/* Takes at most a pass over the record for each step. Any thread may call it. */
-bool where_matches(const struct where *where, const struct where_record *record);
+enum where_result {
+    WHERE_MATCHES,
+    WHERE_DIFFERS,
+    WHERE_UNREADABLE, /* it does not match, and a field was sought in a value that is not
+                         JSON */
+};
+
+/* Takes at most a pass over the record for each condition. Any thread may call it. */
+enum where_result where_test(const struct where *where,
+                             const struct where_record *record);
+/* A key as people write it: the content of a JSON string; a binary key of 4 or 8 bytes as
+ * an integer, and of 16 as a UUID; else itself. The result may be in `buffer`. */
+struct bytes where_key_text(struct bytes key, struct writer *buffer);
 
 /* Whether `text` occurs in `in`, also in JSON's escapes; ASCII letters in either case.
  * `text` has from 1 to WHERE_BYTES_MAX bytes. Takes time linear in the size of `in`. */

@@ -108,7 +108,7 @@ static void fuzz_quoted_round_trip(struct bytes text)
 static const struct record_reader_options ways[] = {
     {RECORD_FORMAT_CSV, .key_field = key_field},
     {RECORD_FORMAT_CSV, .csv = {' ', 1, false}},
-    {RECORD_FORMAT_CSV, .key_field = NULL},
+    {RECORD_FORMAT_CSV, .decimal_mark = ','},
     {RECORD_FORMAT_JSONL, .key_field = key_field},
     {RECORD_FORMAT_JSON, .key_field = NULL},
     {RECORD_FORMAT_CSV, .csv = {.has_no_quotes = true}, .time_field = "a",

@@ -74,8 +74,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
     record_decode_part(&decoder, "t", true, data, data, &part);
     where = where_parse(&arena, document, why);
     if (where != NULL)
-        where_matches(where, &(struct where_record){
-                                 .key = data, .value = data, .header = fuzz_find_header});
+        where_test(where, &(struct where_record){
+                              .key = data, .value = data, .header = fuzz_find_header});
     arena_release(&arena);
     writer_release(&part.buffer);
     schema_free(decoder.local[0].schema);

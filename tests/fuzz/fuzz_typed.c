@@ -4,6 +4,7 @@
  * settings, and their file of profiles. The first byte says which. */
 #include "proto/base/check.h"
 #include "tests/fuzz/fuzz.h"
+#include "tools/leat/cli/change.h"
 #include "tools/leat/output/format.h"
 #include "tools/leat/cli/password.h"
 #include "tools/leat/cli/profile.h"
@@ -36,7 +37,12 @@ int password_new(struct invocation *i, const char *user,
     return EXIT_USAGE;
 }
 
-bool session_dry_run(const struct invocation *i, const char *plan, ...)
+bool change_is_dry_run(const struct invocation *i)
+{
+    return false;
+}
+
+bool change_stops_at_plan(const struct invocation *i, const char *plan, ...)
 {
     return false;
 }

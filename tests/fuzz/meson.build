@@ -36,6 +36,7 @@ fuzz_extra = {
     '../../tools/leat/input/json_line.c',
     '../../tools/leat/input/json_record.c',
     '../../tools/leat/input/record_reader.c',
+    '../../tools/leat/input/table_number.c',
     '../../tools/leat/input/text_reader.c',
   ),
   'typed': files(

@@ -23,6 +23,6 @@ endif
 
 # Sanitizers add symbols of their own.
 if get_option('b_sanitize') == 'none'
-  test('tools/check/symbols.py', python, args: [files('symbols.py'), proto_lib, auth_lib, auth_broker_lib, storage_lib, broker_core_lib],
+  test('tools/check/symbols.py', python, args: [files('symbols.py'), proto_lib, json_lib, schema_lib, auth_lib, auth_broker_lib, storage_lib, broker_core_lib],
        suite: 'check', timeout: 240)
 endif

@@ -17,7 +17,7 @@ from layers import ROOMS
 
 ALLOWED = re.compile(r"""^(
     mem(cpy|cmp|move|set|chr|rchr|mem) | __mem\w+_chk | bcmp | explicit_bzero | __explicit_bzero_chk
-  | str(len|nlen|cmp|ncmp|casecmp|ncasecmp|chr|rchr|str|spn|cspn|tol|toll|toul|toull|dup|ndup)
+  | str(len|nlen|cmp|ncmp|casecmp|ncasecmp|chr|rchr|str|spn|cspn|pbrk|tol|toll|toul|toull|dup|ndup)
   | __isoc\d+_strto\w+ | strto\w+
   | malloc | calloc | realloc | free | aligned_alloc | posix_memalign | madvise
   | v?snprintf | __v?snprintf_chk | qsort | bsearch | abort | __stack_chk_fail

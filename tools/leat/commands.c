@@ -53,16 +53,16 @@
     {                                                                               \
         0, "watch", NULL, "show progress until no partition is being moved", false  \
     }
-#define SCHEMA_FLAGS                                                                 \
-    {0, "registry", "URL", "use this schema registry; default: schema.registry.url", \
-     false},                                                                         \
-        {0, "schema", "PATH",                                                        \
-         "the values' Avro schema, JSON Schema or Protobuf descriptor set", false},  \
-        {0, "message", "NAME", "the values' Protobuf message; default: the first",   \
-         false},                                                                     \
-        {0, "key-schema", "PATH", "as --schema, for keys", false},                   \
-    {                                                                                \
-        0, "key-message", "NAME", "as --message, for keys", false                    \
+#define SCHEMA_FLAGS                                                                   \
+    {0, "registry", "URL", "use this schema registry; default: schema.registry.url",   \
+     false},                                                                           \
+        {0, "schema", "PATH",                                                          \
+         "the values' Avro schema, JSON Schema or Protobuf descriptor set", false},    \
+        {0, "message", "NAME", "the values' Protobuf message, unless records name it", \
+         false},                                                                       \
+        {0, "key-schema", "PATH", "as --schema, for keys", false},                     \
+    {                                                                                  \
+        0, "key-message", "NAME", "as --message, for keys", false                      \
     }
 #define BENCH_FLAGS                                                                      \
     {0, "topic", "TOPIC", "topic to use (default: a temporary one)", false},             \
@@ -106,6 +106,8 @@ const struct command commands[] = {
             "names of the columns of CSV that has no header row", false},
            {0, "no-quotes", NULL,
             "quotes in CSV are ordinary characters, as in most TSV files", false},
+           {0, "decimal-mark", ".|,",
+            "convert numbers in CSV such as 1,234.5 or 1.234,5 to 1234.5", false},
            {0, "encoding", "NAME", "encoding of the input, as in WINDOWS-1250", false},
            {0, "time-field", "NAME", "the timestamp is this CSV column or JSON field",
             false},

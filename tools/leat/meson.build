@@ -103,6 +103,7 @@ leat_tool = executable(
   'input/json_record.c',
   'input/recoded_input.c',
   'input/record_reader.c',
+  'input/table_number.c',
   'input/text_reader.c',
   'main.c',
   'output/format.c',

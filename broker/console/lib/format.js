@@ -50,12 +50,12 @@ export function duration(ms) {
 }
 
 /**
- * Local time, as 2026-03-01 08:15:00.250; the number itself if it is no date.
+ * Local time, as 2026-03-01 08:15:00.250; the number itself if it is no date, or -1 for none.
  * @param {number} ms
  */
 export function timestamp(ms) {
   const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000);
-  return ms < 0 || Number.isNaN(local.getTime()) ? String(ms) : local.toISOString().replace("T", " ").slice(0, -1);
+  return ms === -1 || Number.isNaN(local.getTime()) ? String(ms) : local.toISOString().replace("T", " ").slice(0, -1);
 }
 
 /** @param {number} ms as the value of an input of type datetime-local */

@@ -16,6 +16,7 @@ const BACKLOG_PAGES = 25;
 /**
  * @typedef {object} FollowEvent
  * @property {StoredRecord[]} records
+ * @property {number} [unreadable] as in a page
  * @property {boolean} hasSkipped the backlog was too long, and the next event continues elsewhere
  * @property {import("./api.js").ApiError} [error] unless it is temporary, this is the last event
  */
@@ -49,7 +50,7 @@ export async function follow(topic, startOf, filter, signal, onEvent) {
       position = hasSkipped ? startOf(backlog) : { cursor: page.cursor };
       if (hasSkipped) fullPages = backlog = 0;
       isConnected = true;
-      onEvent({ records: page.records, hasSkipped });
+      onEvent({ records: page.records, unreadable: page.unreadable, hasSkipped });
       await sleep(fullPages > 0 ? PAUSE_MS / 4 : PAUSE_MS, signal);
     } catch (thrown) {
       if (signal.aborted) return;

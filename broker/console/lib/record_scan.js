@@ -47,6 +47,8 @@ export class RecordScan {
   #keptBytes = 0;
   #isOpen = false;
   examined = 0;
+  /** Records that a filter left out because they are not JSON, or not decoded. */
+  unreadable = 0;
   /** Offsets in all ranges, at the start. */
   total = 0;
   /** @type {number[]} Partitions without a leader. */
@@ -179,6 +181,7 @@ export class RecordScan {
     signal.throwIfAborted();
     this.#accept(range, records);
     this.examined += Math.min(page.examined, range.high - offset);
+    this.unreadable += page.unreadable ?? 0;
     if (this.direction > 0) range.low = next;
     else range.high = offset;
     // Beyond a page, a window grows only to cross the gaps that compaction has left.

@@ -143,14 +143,15 @@ function csvBase64(text, base64) {
 
 /**
  * @param {StoredRecord[]} records
+ * @param {(record: StoredRecord) => string} keyOf
  * @param {[string, (record: StoredRecord) => string][]} more the names and the cells of further columns
  */
-export function toCsv(records, more) {
+export function toCsv(records, keyOf, more) {
   const rows = records.map((record) => {
     const time = new Date(record.timestamp_ms);
     return [
       record.topic, String(record.partition), String(record.offset), time.toJSON() ?? String(record.timestamp_ms),
-      record.key ?? "", record.value ?? "", record.headers ? JSON.stringify(record.headers) : "",
+      keyOf(record), record.value ?? "", record.headers ? JSON.stringify(record.headers) : "",
       csvBase64(record.key, record.key_base64), csvBase64(record.value, record.value_base64),
       ...more.map(([, cellOf]) => cellOf(record)),
     ];

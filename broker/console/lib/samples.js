@@ -24,7 +24,7 @@ const IMPORT_MS_MAX = 60_000;
 const NUMBER = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/;
 const DATE = /^\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)? ?(Z|[+-]\d\d:?\d\d)?)?$/;
 const TIME_NAME = /time|date|(^|[._])(ts|at)$|[a-z]At$/i;
-const NOT_MEASURED = /(^|[._])(id|seq|ts|time|timestamp|timestamp_ms|version)$|[a-z]Id$/;
+const NOT_MEASURED = /(^|[._])(id|seq|ts|time|timestamp|timestamp_ms|version|[Yy]ear)$|[a-z]Id$/;
 
 /**
  * @typedef {object} Sample
@@ -82,12 +82,13 @@ function toNumber(value) {
 }
 
 /**
- * As `leat produce --time-field` reads it: a date, or a number whose size tells its unit. NaN for anything else.
+ * A date, a year, or a number whose size tells its unit. NaN for anything else.
  * @param {number | string | undefined} value
  */
 function toTimeMs(value) {
   if (typeof value === "string" && DATE.test(value)) return Date.parse(value.replace(" ", "T").replace(" ", ""));
   const number = toNumber(value);
+  if (Number.isInteger(number) && number >= 1000 && number < 3000) return Date.UTC(number, 0);
   return number < 1e8 || number >= 1e20 ? NaN
     : Math.floor(number < 1e11 ? number * 1e3 : number < 1e14 ? number : number < 1e17 ? number / 1e3 : number / 1e6);
 }
@@ -131,7 +132,8 @@ export function listFields(samples) {
     for (const [name, value] of fields) {
       if (!all.has(name) && all.size < 10 * FIELDS_MAX) {
         all.add(name);
-        if (!Number.isNaN(toTimeMs(value)) && (DATE.test(String(value)) || TIME_NAME.test(name))) times.add(name);
+        const isNamedSo = (toNumber(value) < 3000 ? /^year$/i : TIME_NAME).test(name);
+        if (!Number.isNaN(toTimeMs(value)) && (DATE.test(String(value)) || isNamedSo)) times.add(name);
       }
       if (!all.has(name) || fractional.has(name) || Number.isNaN(toNumber(value))) continue;
       numeric.add(name);
@@ -199,10 +201,14 @@ export function toSeries(samples, field, labelOf) {
   const groups = new Map();
   const [fromMs, untilMs] = plausibleTimes(samples);
   const drawn = samples.filter(({ timeMs }) => timeMs >= fromMs && timeMs <= untilMs);
+  let textCount = 0;
 
   for (const sample of drawn) {
     const value = toNumber(sample.fields.get(field));
-    if (Number.isNaN(value)) continue;
+    if (Number.isNaN(value)) {
+      textCount += Number(Boolean(sample.fields.get(field)));
+      continue;
+    }
     const label = labelOf(sample);
     const points = groups.get(label) ?? [];
     points.push({ timeMs: sample.timeMs, value });
@@ -241,5 +247,5 @@ export function toSeries(samples, field, labelOf) {
     return { label, values, last: last.value, min, max, mean, count: points.length };
   });
   const times = [...places.keys()].map((ms) => ms / 1000);
-  return { times, series, intervalMs, groupCount: groups.size, strayCount: samples.length - drawn.length };
+  return { times, series, intervalMs, groupCount: groups.size, strayCount: samples.length - drawn.length, textCount };
 }

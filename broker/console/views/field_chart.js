@@ -10,7 +10,7 @@ import { Field, useParameter } from "../ui/form.js";
 import { html } from "../ui/html.js";
 import { Card, Empty } from "../ui/parts.js";
 import { Table } from "../ui/table.js";
-import { FilterField, LiveError, LiveState } from "./records.js";
+import { FilterField, LiveError, LiveState, UnreadableNotice } from "./records.js";
 import { PublishExample } from "./topics.js";
 
 const LATEST_RECORDS = 3000;
@@ -31,7 +31,7 @@ const RECORD_TIME = "(record)";
  */
 function useSamples(topic, periodMs, partition, where) {
   const empty = {
-    samples: /** @type {Sample[]} */ ([]), isConnected: false, isPartial: false, undecoded: "",
+    samples: /** @type {Sample[]} */ ([]), isConnected: false, isPartial: false, undecoded: "", unreadable: 0,
     error: /** @type {import("./records.js").Failure} */ (undefined),
   };
   const [state, setState] = useState(empty);
@@ -48,7 +48,7 @@ function useSamples(topic, periodMs, partition, where) {
 
     setState(empty);
     const filter = { partition, where, isolation: "read_committed" };
-    follow(topic.name, startOf, filter, controller.signal, ({ records, hasSkipped, error }) => {
+    follow(topic.name, startOf, filter, controller.signal, ({ records, hasSkipped, error, ...page }) => {
       const fromMs = periodMs > 0 ? Date.now() - periodMs : -Infinity;
       const kept = isStale && records.length > 0 ? [] : current.samples;
       const all = kept.concat(records.map(toSample)).filter(({ timeMs }) => timeMs >= fromMs);
@@ -56,7 +56,8 @@ function useSamples(topic, periodMs, partition, where) {
       const isPartial = current.isPartial || hasSkipped || (periodMs > 0 && samples.length < all.length);
       isStale = hasSkipped || (isStale && records.length === 0);
       const undecoded = records.find((record) => record.value_error)?.value_error ?? current.undecoded;
-      current = { samples, isConnected: true, isPartial, undecoded, error };
+      const unreadable = current.unreadable + (page.unreadable ?? 0);
+      current = { samples, isConnected: true, isPartial, undecoded, unreadable, error };
       setState(current);
     });
     return () => controller.abort();
@@ -90,12 +91,13 @@ export function FieldChart({ topic }) {
   const [period, by, filter, partition, chosen, where, time] =
     ["period", "by", "filter", "partition", "field", "where", "time"].map((name) => useParameter(name));
   const periodMs = period.value === "all" ? Infinity : Math.max(Math.floor(Number(period.value)) || 0, 0) * 1000;
-  const state = useSamples(topic, periodMs, partition.value, where.value);
+  const timeField = time.value === RECORD_TIME ? "" : time.value;
+  // A broker finds records by their timestamps, not by a field.
+  const state = useSamples(topic, timeField && periodMs > 0 ? Infinity : periodMs, partition.value, where.value);
   const { samples, error } = state;
   const [typed, setTyped] = useState(where.value);
   const fields = useMemo(() => listFields(samples), [samples]);
   const field = chosen.value || (fields.numeric[0] ?? "");
-  const timeField = time.value === RECORD_TIME ? "" : time.value;
 
   // The first field stays chosen when later records have others.
   useEffect(() => {
@@ -108,14 +110,16 @@ export function FieldChart({ topic }) {
     if (imported) setParameters({ time: imported, period: period.value || "all" });
   }, [samples, time.value]);
 
-  const { times, series, intervalMs, groupCount, strayCount } = useMemo(() => {
+  const { times, series, intervalMs, groupCount, strayCount, textCount } = useMemo(() => {
     /** @param {Sample} sample */
     const labelOf = (sample) => by.value === "" ? sample.key : by.value === NOT_GROUPED
       ? field : String(sample.fields.get(by.value) ?? "(none)");
     const text = filter.value.toLowerCase();
     const matching = text ? samples.filter((sample) => labelOf(sample).toLowerCase().includes(text)) : samples;
-    return toSeries(timeField ? timedBy(matching, timeField) : matching, field, labelOf);
-  }, [samples, field, by.value, filter.value, timeField]);
+    const fromMs = periodMs > 0 ? Date.now() - periodMs : -Infinity;
+    const timed = timeField ? timedBy(matching, timeField).filter(({ timeMs }) => timeMs >= fromMs) : matching;
+    return toSeries(timed, field, labelOf);
+  }, [samples, field, by.value, filter.value, timeField, periodMs]);
 
   const perPartition = Math.ceil(LATEST_RECORDS / topic.partitions);
   const hasUnevenStart = useMemo(() => !period.value && !partition.value && topic.partitions > 1
@@ -126,6 +130,7 @@ export function FieldChart({ topic }) {
     intervalMs > 1 && `each point is the mean of ${intervalMs < 2000 ? `${intervalMs} ms` : duration(intervalMs)}`,
     groupCount > SERIES_MAX && `the ${SERIES_MAX} most frequent of ${count(groupCount)} lines`,
     state.undecoded && series.length > 0 && `some are not decoded: ${state.undecoded}`,
+    textCount > 0 && `${count(textCount)} whose ${field} is not a number left out`,
     strayCount > 0 && `${count(strayCount)} with a timestamp far from the others left out`,
   ];
   const nothing = samples.length === 0
@@ -134,9 +139,10 @@ export function FieldChart({ topic }) {
         Publish JSON with a number, and its graph appears here:<${PublishExample} topic=${topic.name} />
       <//>`
     : html`<${Empty} title="No numbers to draw">
-        ${fields.numeric.length > 0 ? "No record matches the field and the filter."
+        ${fields.numeric.length > 0 ? "No record matches the field, the period and the filter."
           : state.undecoded ? `These records are not decoded: ${state.undecoded}.`
-            : "These records are neither numbers nor JSON with a numeric field."}
+            : `These records are neither numbers nor JSON with a numeric field. Import a table that has numbers such as
+              31,4 or 1,002 with --decimal-mark.`}
       <//>`;
 
   return html`<${Card}>
@@ -148,12 +154,14 @@ export function FieldChart({ topic }) {
       <${Field} label="Period" options=${PERIODS} ...${period} />
       <${Field} label="Partition" type="number" min="0" max=${topic.partitions - 1} placeholder="all" ...${partition} />
       <${Field} label="Time" options=${[[RECORD_TIME, "Timestamp"], ...including(fields.times, timeField)]}
-        value=${timeField || RECORD_TIME} onValue=${time.onValue} />
+        value=${timeField || RECORD_TIME} onValue=${time.onValue}
+        title="Fields such as 2026-11-22, or Unix times. Import other forms with --time-field and --time-format." />
       <${FilterField} value=${typed} onValue=${setTyped} onChange=${() => where.onValue(typed)} />
       <${Field} label="Filter lines" type="search" ...${filter} />
     </div>
     <div class="bar"><span><${LiveState} ...${state} /> ${notes.filter(Boolean).join("; ")}</span></div>
     <${LiveError} topic=${topic} error=${error} />
+    <${UnreadableNotice} amount=${state.unreadable} />
     ${state.isPartial && html`<div class="notice warn">
       There are more records than the console can read, so the chart has only the newest.
     </div>`}

@@ -62,8 +62,15 @@ export function ColumnChoice({ records }) {
 /** @param {{topic: string, records: StoredRecord[]}} props */
 export function Downloads({ topic, records }) {
   const disabled = records.length === 0;
-  /** @type {Parameters<typeof toCsv>[1]} */
+  /** @type {Parameters<typeof toCsv>[2]} */
   const more = useColumns().map((name) => [name, (record) => fieldText(record, name)]);
+  const keyType = useRoute().parameters.keyType ?? "";
+
+  /** @param {StoredRecord} record */
+  function keyText(record) {
+    const { kind, text } = describeKey(record, keyType, Infinity);
+    return record.key !== null && (record.key_schema || (kind && kind !== "hex")) ? text : record.key ?? "";
+  }
 
   if (records.some((record) => record.transactional)) more.unshift(["transaction", (record) => record.transaction ?? ""]);
   return html`
@@ -72,7 +79,7 @@ export function Downloads({ topic, records }) {
       Download JSON Lines
     </button>
     <button type="button" disabled=${disabled}
-      onClick=${() => download(`${topic}.csv`, toCsv(records, more), "text/csv")}>Download CSV</button>`;
+      onClick=${() => download(`${topic}.csv`, toCsv(records, keyText, more), "text/csv")}>Download CSV</button>`;
 }
 
 /** @param {{text: string | null, base64?: string, absent: string, length?: number}} props */

@@ -25,6 +25,13 @@ const SEARCH = /** @type {const} */ (["from", "at", "partition", "key", "keyType
 /** @typedef {Record<typeof SEARCH[number], string>} Search */
 /** @typedef {import("../lib/api.js").ApiError | undefined} Failure */
 
+/** @param {{amount: number}} props */
+export function UnreadableNotice({ amount }) {
+  return amount > 0 && html`<div class="notice warn">
+    The filter left out ${plural(amount, "record")} whose value is not JSON, or could not be decoded.
+  </div>`;
+}
+
 /** @param {{topic: TopicStats, search: Search}} props */
 function StoredRecords({ topic: { name: topic }, search }) {
   const scan = useMemo(() => new RecordScan(topic, { ...search, at: Number(search.at) || 0 }), []);
@@ -48,7 +55,9 @@ function StoredRecords({ topic: { name: topic }, search }) {
     || (isComplete && scan.records.length > records.length);
   const more = () => setLoad({ wanted: load.wanted + (isComplete ? limit : 0), controller: new AbortController() });
   const searched = `searched ${scan.remaining === 0 && !state.isBusy ? "all " : ""}${plural(scan.examined, "record")}`;
-  const summary = scan.isSearch ? `${plural(records.length, "result")}; ${searched}`
+  const found = isComplete ? scan.records.length : records.length;
+  const shown = found > records.length ? `${count(records.length)} of ` : "";
+  const summary = scan.isSearch ? `${shown}${plural(found, "result")}; ${searched}`
     : state.isBusy && records.length === 0 ? "Loading…" : plural(records.length, "record");
   const isTopicEmpty = !scan.isSearch && !search.partition && !["offset", "time"].includes(search.from)
     && !search.isolation && scan.unavailable.length === 0;
@@ -69,6 +78,7 @@ function StoredRecords({ topic: { name: topic }, search }) {
       <${ColumnChoice} records=${records} /><${Downloads} topic=${topic} records=${records} />
     </div>
     <${ErrorNotice} error=${state.error} />
+    <${UnreadableNotice} amount=${scan.unreadable} />
     ${scan.unavailable.length > 0 && html`<div class="notice warn">
       ${plural(scan.unavailable.length, "partition")} without a leader could not be
         read: ${scan.unavailable.slice(0, 20).join(", ")}
@@ -114,7 +124,7 @@ export function LiveError({ topic, error }) {
 /** @param {{topic: TopicStats, search: Search}} props */
 function LiveRecords({ topic, search }) {
   const [tail, setTail] = useState({
-    records: /** @type {StoredRecord[]} */ ([]), received: 0, isConnected: false, hasSkipped: false,
+    records: /** @type {StoredRecord[]} */ ([]), received: 0, unreadable: 0, isConnected: false, hasSkipped: false,
     error: /** @type {Failure} */ (undefined),
   });
   const [frozen, setFrozen] = useState(/** @type {StoredRecord[] | null} */ (null));
@@ -126,6 +136,7 @@ function LiveRecords({ topic, search }) {
     follow(topic.name, start, search, controller.signal, (event) => setTail((old) => ({
       records: keepNewest(old.records, event.records, Number(search.limit)),
       received: old.received + event.records.length,
+      unreadable: old.unreadable + (event.unreadable ?? 0),
       isConnected: true,
       hasSkipped: old.hasSkipped || event.hasSkipped,
       error: event.error,
@@ -154,6 +165,7 @@ function LiveRecords({ topic, search }) {
       <${ColumnChoice} records=${records} /><${Downloads} topic=${topic.name} records=${records} />
     </div>
     <${LiveError} topic=${topic} error=${tail.error} />
+    <${UnreadableNotice} amount=${tail.unreadable} />
     ${tail.hasSkipped && html`<div class="notice warn">
       Records arrive faster than the console reads them, so some were skipped.
     </div>`}

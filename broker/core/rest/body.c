@@ -222,7 +222,7 @@ static struct bytes body_compact_key(struct body *b, struct bytes sent)
 static void body_scan_outcome(struct json_scan *s)
 {
     if (json_scan_value(s) && bytes_equal(json_bytes_of(s->value), bytes_of("aborted")))
-        json_scan_fail(s, "its transaction was aborted; copy with 'leat consume "
+        json_scan_fail(s, "the record's transaction was aborted; copy with 'leat consume "
                           "--isolation committed'");
 }
 

@@ -74,6 +74,8 @@ static void page_respond(struct reading *r)
     /* Clients take 0 for the end of the topic. */
     json_put_number(out, "examined",
                     page_of(r)->is_unfinished ? 1 : page_of(r)->limit - r->records_left);
+    if (r->call->job != NULL)
+        json_put_number(out, "unreadable", r->call->job->unreadable);
     if (!r->has_all_partitions)
         json_put_number(out, "next_offset", r->partitions[0].at.offset);
     write_text(out, ",\"cursor\":\"");
@@ -87,10 +89,7 @@ static void page_on_job_returned(struct reading *r, bool has_run)
     if (has_run)
         page_respond(r);
     else
-        rest_fail(r->call,
-                  &(struct rest_error){503, "THROTTLED",
-                                       "too many reads wait to be decoded or filtered",
-                                       "try again later, or at another broker"});
+        reading_fail_job(r);
 }
 
 /* A client that steps over the record which an error names must not miss those before it.

@@ -44,7 +44,7 @@ struct reading_mode {
     /* Another attempt would not help; finishes the call. */
     void (*fail)(struct reading *r, const struct rest_error *e);
     /* After reading_start_job: call->out has the records. Without `has_run` it has none,
-     * because too many jobs wait. */
+     * because too many jobs wait, or for job->why. */
     void (*job_returned)(struct reading *r, bool has_run);
 };
 
@@ -106,6 +106,8 @@ void reading_deliver(struct reading *r, const struct held_record *held);
  */
 bool reading_start_job(struct reading *r);
 bool reading_awaits_job(const struct reading *r);
+/* Fails the call, after a job that has not run. */
+void reading_fail_job(struct reading *r);
 /* With the records that are held. */
 size_t reading_output_bytes(const struct reading *r);
 

@@ -31,11 +31,15 @@ bool reading_read_filters(struct reading *r, bool writes_events)
 
 void reading_deliver(struct reading *r, const struct held_record *held)
 {
-    if (!record_filter_accepts_key(&r->filter, held->record.key))
+    struct record_job *job = r->call->job;
+
+    if ((job == NULL || !job->decodes) &&
+        !record_filter_accepts_key(&r->filter, held->record.key))
         return;
-    if (r->call->job != NULL)
-        record_job_add(r->call->job, held);
-    else if (record_filter_accepts_content(&r->filter, held->partition, &held->record))
+    if (job != NULL)
+        record_job_add(job, held);
+    else if (record_filter_test_content(&r->filter, held->partition, &held->record) ==
+             WHERE_MATCHES)
         r->mode->put(r, held->partition, &held->record);
 }
 
@@ -91,6 +95,8 @@ bool reading_start_job(struct reading *r)
     if (job == NULL || job->wait != NULL || job->input.len == 0)
         return reading_awaits_job(r);
     job->embeds_json = r->embeds_json;
+    job->unreadable = 0;
+    job->why[0] = '\0';
     job->output = c->out; /* what precedes the records */
     c->out = writer_growing();
     job->wait = gateway_wait(&c->gateway, reading_on_job_returned);
@@ -103,4 +109,21 @@ bool reading_start_job(struct reading *r)
         record_job_return(job);
     }
     return true;
+}
+
+void reading_fail_job(struct reading *r)
+{
+    const char *why = r->call->job->why;
+
+    if (why[0] != '\0')
+        rest_fail(
+            r->call,
+            &(struct rest_error){
+                503, "REGISTRY_UNAVAILABLE", why,
+                "try again later; without a filter, records are returned as bytes"});
+    else
+        rest_fail(r->call,
+                  &(struct rest_error){503, "THROTTLED",
+                                       "too many reads wait to be decoded or filtered",
+                                       "try again later, or at another broker"});
 }

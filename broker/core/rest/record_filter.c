@@ -56,13 +56,16 @@ static bool record_filter_finds_text(struct bytes text, const struct record *rec
     return false;
 }
 
-bool record_filter_accepts_content(const struct record_filter *f, int32_t partition,
-                                   const struct record *record)
+enum where_result record_filter_test_content(const struct record_filter *f,
+                                             int32_t partition,
+                                             const struct record *record)
 {
-    return (f->text.data == NULL || record_filter_finds_text(f->text, record)) &&
-           (f->where == NULL ||
-            where_matches(f->where,
-                          &(struct where_record){
-                              partition, record->offset, record->timestamp, record->key,
-                              record->value, record_filter_find_header, record}));
+    if (f->text.data != NULL && !record_filter_finds_text(f->text, record))
+        return WHERE_DIFFERS;
+    return f->where == NULL
+               ? WHERE_MATCHES
+               : where_test(f->where,
+                            &(struct where_record){
+                                partition, record->offset, record->timestamp, record->key,
+                                record->value, record_filter_find_header, record});
 }

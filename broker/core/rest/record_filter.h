@@ -17,8 +17,9 @@ struct record_filter {
 bool record_filter_read(struct rest_call *c, struct record_filter *out);
 /* For the stored key. */
 bool record_filter_accepts_key(const struct record_filter *f, struct bytes key);
-/* `text` occurs in the key, the value or a header, and `where` holds. */
-bool record_filter_accepts_content(const struct record_filter *f, int32_t partition,
-                                   const struct record *record);
+/* Whether `text` occurs in the key, the value or a header, and `where` holds. */
+enum where_result record_filter_test_content(const struct record_filter *f,
+                                             int32_t partition,
+                                             const struct record *record);
 /* The value of the last header with this name; data NULL without one. */
 struct bytes record_find_header(const struct record *record, struct bytes name);

@@ -32,7 +32,10 @@ struct record_job {
     bool decodes, embeds_json;
     bool writes_events; /* else elements of an array */
     struct writer input, output;
-    size_t done; /* bytes of `input` */
+    size_t done;          /* bytes of `input` */
+    int64_t unreadable;   /* records that a filter left out, and that are not JSON or not
+                             decoded */
+    char why[SCHEMA_WHY]; /* the registry's failure, if that ended the run */
 
     struct gateway_step *wait; /* not NULL while it is away */
     bool is_abandoned;         /* its call has responded meanwhile */
@@ -42,8 +45,8 @@ void record_job_add(struct record_job *job, const struct held_record *held);
 /* Reads the record at `*at` of the input, and moves past it. False at the end. */
 bool record_job_next(const struct record_job *job, size_t *at, struct held_record *out);
 
-/* On any thread. Does at least one record, and stops once `is_late` (may be NULL) says
- * so. */
+/* On any thread. Stops once `is_late` (may be NULL) says so after a record, or before a
+ * record that could be decoded later, unless it is returned in any case. */
 void record_job_run(struct record_job *job, const struct record_decoder *decoder,
                     bool (*is_late)(void *ctx), void *ctx);
 /* On the shard, after a run or instead of one. The call may be gone afterwards. */

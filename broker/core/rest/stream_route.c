@@ -198,7 +198,7 @@ static void stream_resume(struct reading *r)
 {
     struct stream *stream = stream_of(r);
 
-    if (reading_awaits_job(r) || (stream->has_begun && !stream_flush(stream)))
+    if (reading_start_job(r) || (stream->has_begun && !stream_flush(stream)))
         return;
     /* It may be far behind, so this fetch keeps its memory, and must not wait. And a
      * refusal of the first one still gets its HTTP status. */
@@ -235,6 +235,15 @@ static void stream_fetched(struct reading *r, enum status status)
 
 static void stream_on_job_returned(struct reading *r, bool has_run)
 {
+    struct rest_call *c = r->call;
+
+    if (!has_run && c->job->why[0] != '\0' && !stream_of(r)->has_begun) {
+        reading_fail_job(r);
+        return;
+    }
+    if (c->job->unreadable > 0)
+        write_format(&c->out, "event: unreadable\ndata: {\"count\":%lld}\n\n",
+                     (long long)c->job->unreadable);
     stream_fetched(r, has_run ? stream_of(r)->status : STATUS_THROTTLED);
 }
 

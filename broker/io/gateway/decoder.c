@@ -68,7 +68,7 @@ static void decoder_load_file(const struct decoder *d, const char *name,
                               const char *option, struct local_schema *out)
 {
     struct writer path = writer_growing(), content = writer_growing();
-    char why[SCHEMA_WHY] = "it cannot be read, or has more than 1 MiB", unused[160];
+    char why[SCHEMA_WHY] = "the file cannot be read, or has more than 1 MiB", unused[160];
     bool is_valid;
 
     write_format(&path, "%s/%s%c", d->directory, name, 0);

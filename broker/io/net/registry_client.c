@@ -35,6 +35,12 @@ static bool registry_client_configure(struct registry_client *c,
     char reason[TLS_WHY] = "the URL must have no query";
     size_t len;
 
+    if (strstr(s->url, "://") == NULL) {
+        (void)snprintf(
+            why, SCHEMA_WHY,
+            "schema.registry.url: the URL must begin with http:// or https://");
+        return false;
+    }
     if (strchr(s->url, '?') != NULL || http_url_parse(s->url, true, &c->base, reason)) {
         (void)snprintf(why, SCHEMA_WHY, "schema.registry.url: %.160s%s", reason,
                        strchr(s->url, '@') != NULL
@@ -135,8 +141,9 @@ void registry_client_get(void *ctx, const char *path, struct registry_response *
     memcpy(url.target + len, path, strlen(path) + 1);
     base = c->left_ms > 0 ? event_base_new() : NULL;
     if (base == NULL) {
-        *out = (struct registry_response){
-            .error = c->left_ms > 0 ? "no descriptor is left" : "it answers too slowly"};
+        *out = (struct registry_response){.error = c->left_ms > 0
+                                                       ? "no descriptor is left"
+                                                       : "the answers take too long"};
         return;
     }
     c->body.len = 0;

@@ -160,6 +160,7 @@ class Plans(SystemTest):
         said = self.leat(f"topic trim t -n --before @{int(time.time() * 1e6)}")
         self.assertIn("is in the future", said)
         self.assertIn("all, 100 of 100", said)
+        self.assertIn("all, 100 of 100", self.leat("topic trim t -n -y --before latest"))
         self.assertRegex(self.leat("topic trim t -n --before @2020-02-03"),
                          "2020-02-03T00:00:00.000Z .*: 0 of 100")
 

@@ -55,7 +55,7 @@ IN_DOCS = {"overview": "light", "chart": "dark", "records": "light", "reset": "l
 
 def readings(now_s):
     return [{"key": room, "timestamp_ms": int(now_s * 1000), "value": json.dumps({
-        "celsius": round(mean + math.sin(now_s / (50 + 17 * at) + at) + random.gauss(0, 0.06), 2),
+        "celsius": round(mean + math.sin(now_s / (18 + 6 * at) + at) + random.gauss(0, 0.06), 2),
         "humidity": round(45 + 4 * math.cos(now_s / 80 + at), 1)})}
         for at, (room, mean) in enumerate(ROOMS.items())]
 
@@ -71,7 +71,7 @@ class Screenshots(BrowserTest):
     def feed(self, api, stop):
         for tick in itertools.takewhile(lambda _: not stop.wait(0.25), itertools.count()):
             wave = 1.5 + math.sin(time.time() / 7) + random.random() / 2
-            if tick % 16 == 0:
+            if tick % 2 == 0:
                 api.ok("POST", "/v1/topics/readings/records", json.dumps(readings(time.time())),
                        ENVELOPES)
             for topic, records in (("orders", [order() for _ in range(int(20 * wave))]),
@@ -80,7 +80,7 @@ class Screenshots(BrowserTest):
                 api.ok("POST", f"/v1/topics/{topic}/records", json.dumps(records), ENVELOPES)
 
     def populate(self, cluster, api):
-        history = [r for ago in range(900, 0, -4) for r in readings(time.time() - ago)]
+        history = [r for ago in range(240, 0, -1) for r in readings(time.time() - ago)]
         api.ok("POST", "/v1/topics/readings/records", json.dumps(history), ENVELOPES)
         cluster.ask("produce", "prices", "-i", "csv", input="Date,Close\n" + "".join(
             f"{datetime.date(2016, 1, 1) + datetime.timedelta(day)},"
@@ -99,7 +99,6 @@ class Screenshots(BrowserTest):
                              ("billing", ["--consumer", "pay*", "--group", "billing"])):
             cluster.ask("user", "add", user, input="example\n")
             cluster.ask("acl", "add", user, *rights)
-        api.ok("POST", "/v1/groups/analytics/reset", {"offset": "earliest", "topics": ["orders"]})
         for group, topic, client in (("billing", "payments", "billing-1"),
                                      ("billing", "payments", "billing-2"),
                                      ("search-index", "page-views", "indexer")):
@@ -115,6 +114,9 @@ class Screenshots(BrowserTest):
         self.addCleanup(stop.set)
 
     def show(self, route, target, watch_ms):
+        if route == "groups/analytics":  # not earlier, or its lag becomes a warning
+            Api(self, self.node).ok("POST", "/v1/groups/analytics/reset",
+                                    {"offset": "earliest", "topics": ["orders"]})
         self.go(route)
         self.page.wait_for_timeout(watch_ms)  # rates and trends need time
         if target:
@@ -169,7 +171,8 @@ class Screenshots(BrowserTest):
         for name, route, target in SCREENS:
             if name in IN_DOCS:
                 self.page.emulate_media(color_scheme=IN_DOCS[name])
-                self.show(route, target, 64_000 if name == "overview" else 2500)
+                self.show(route, target, 64_000 if name == "overview" else 4500)
+                expect(self.page.get_by_text("Healthy", exact=True).first).to_be_visible()
                 self.page.screenshot(path=ROOT / f"docs/images/console-{name}.png")
 
 

@@ -48,6 +48,7 @@ class Records(ExploreTest):
         self.click("Search")
         page.get_by_label("Add a column").select_option("temp")
         expect(self.cells(5)).to_have_text(["32", "31"])
+        self.sees("The filter left out 1 record whose value")
         with page.expect_download() as download:
             self.click("Download CSV")
         with pathlib.Path(download.value.path()).open(encoding="utf-8-sig") as table:
@@ -69,7 +70,8 @@ class Records(ExploreTest):
         self.open(self.node, "topics/t/records?from=oldest")
         expect(self.cells(4)).to_have_text(["int -2", f"long {1 << 60}", f"long {(1 << 60) + 1}",
                                             f"uuid {name}", "8 letter"])
-        for kind, key, offset in (("long", (1 << 60) + 1, "2"), ("int", -2, "0"), ("uuid", name, "3")):
+        for kind, key, offset in (("long", (1 << 60) + 1, "2"), ("int", -2, "0"), ("uuid", name, "3"),
+                                  ("", 1 << 60, "1")):
             self.fill(Key=str(key), Key_type=kind)
             expect(self.cells(3)).to_have_text([offset])
         for grouping in ("", "&by=id"):

@@ -116,6 +116,15 @@ class Records(DecodeTest):
         self.assertEqual([(r["value"], r["value_schema"]) for r in self.read_all()],
                          [({"room": "lab", "temp": 1}, {"format": "avro", "id": 1})] * 2)
 
+    def test_a_key_field_is_a_path_as_in_the_tool(self):
+        text = '{"a": {"id": "\\u00fc"}}\n{"a": {"id": null}}\n{"a.id": 1.0}\n'
+        self.api.create("keys")
+        self.api.ok("POST", "/v1/topics/keys/records?key_field=a.id", text,
+                    {"Content-Type": "application/x-ndjson"})
+        self.node.leat("produce", "keys", "-i", "jsonl", "--key-field", "a.id", input=text,
+                       check=True)
+        self.assertEqual([r["key"] for r in self.api.records("keys")], ["ü", None, "1.0"] * 2)
+
     def test_files_decode_with_and_without_a_prefix_and_apply_at_once(self):
         self.publish([reading("lab", 1), framed(77, reading("lab", 2))], key="\x06")
         (self.files / "t-value.avsc").write_text("{")
@@ -133,8 +142,28 @@ class Records(DecodeTest):
             for n in range(1, 100)]), ENVELOPES)
         page = self.page()
         self.assertLessEqual(len(self.registry.requests), 8 + 1)
-        self.assertIn("key_error", page["records"][0])
-        self.assertEqual(list(self.read_all())[-1]["value"]["n"], 99)
+        self.assertEqual(page["records"][-1]["value"]["n"], 99)
+        self.assertEqual(self.consume().stderr, "")
+        for found in (self.read_all(key=7 << 32), self.read_all(where=f"$key = {7 << 32}")):
+            self.assertEqual([r["offset"] for r in found], [6])
+
+    def test_unknown_ids_hide_no_later_record_from_a_filter_and_are_counted(self):
+        self.publish([framed(100 + n, b"") for n in range(20)] + [framed(1, reading("lab", 40))])
+        self.assertEqual([r["offset"] for r in self.read_all(where="temp > 30")], [20])
+        self.assertEqual(self.page(where="temp > 30")["unreadable"], 20)
+        events = self.api.follow("t", query(where="temp > 30", offset="earliest"))
+        self.assertEqual([events.next()[0] == "unreadable" for _ in range(2)], [False, True])
+        done = self.consume("--where", "temp > 30", "-f", "%o")
+        self.assertEqual(done.stdout, "20")
+        self.assertIn("left out 20 values", done.stderr)
+        self.assertIn("add --decode", self.node.leat("consume", "t", "-eq", "--where", "a=1").stderr)
+
+    def test_decoded_output_is_not_mistaken_for_a_copy(self):
+        self.publish([b"null", b'"q"', framed(1, reading("lab", 1))])
+        self.api.create("copy")
+        done = self.node.leat("produce", "copy", "-i", "json", input=self.consume("-o", "json").stdout)
+        self.assertIn("without --decode", done.stderr)
+        self.assertEqual(self.api.values("copy"), ["null", '"q"'])
 
 
 class Outages(DecodeTest):
@@ -148,6 +177,18 @@ class Outages(DecodeTest):
             self.assertIn("not available", waiting.result()[0]["value_error"])
         self.registry.is_answering.set()
         until(lambda: "value_schema" in self.page()["records"][0])
+
+    def test_a_filter_passes_no_record_while_the_registry_fails(self):
+        self.publish([b'{"temp": 31}', framed(1, reading("lab", 40))])
+        self.registry.user_info = "other:password"
+        page = self.page(where="temp > 30")
+        self.assertEqual(len(page["records"]), 1)
+        self.api.fails(503, "REGISTRY_UNAVAILABLE", "GET",
+                       "/v1/topics/t/records?" + query(where="temp > 30", cursor=page["cursor"]))
+        events = self.api.follow("t", query(where="temp > 30", offset="earliest"))
+        self.assertEqual(events.next()[1]["offset"], 0)
+        self.registry.user_info = ""
+        self.assertEqual(events.next()[1]["value"]["temp"], 40)
 
     def test_the_queue_is_bounded_and_the_broker_stops_with_jobs_in_it(self):
         self.publish([framed(1, reading("x" * 200_000, n)) for n in range(5)])

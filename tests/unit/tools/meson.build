@@ -8,7 +8,7 @@ foreach name, parts : {
   'output/test_format': ['output/format', 'output/json_bytes', 'output/layout', 'output/output', 'output/screen', 'output/table'],
   'bench/test_histogram': ['bench/histogram'],
   'input/test_field_time': ['cli/units', 'input/field_time'],
-  'input/test_csv_table': ['input/csv_reader', 'input/csv_table', 'input/input_error', 'input/text_reader'],
+  'input/test_csv_table': ['input/csv_reader', 'input/csv_table', 'input/input_error', 'input/table_number', 'input/text_reader'],
   'input/test_json_line': ['input/input_error', 'input/json_line', 'input/text_reader'],
   'input/test_json_record': ['input/input_error', 'input/json_line', 'input/json_record', 'input/text_reader'],
   'input/test_text_reader': ['input/input_error', 'input/text_reader'],
@@ -42,6 +42,7 @@ foreach name, parts : {
 endforeach
 
 unit_tests += {
+  'tools/test_console_libraries.py': files('test_console_libraries.py'),
   'tools/test_docs.py': files('test_docs.py'),
   'tools/test_tree.py': files('test_tree.py'),
 }

@@ -35,7 +35,8 @@ struct csv_reader {
     bool *is_quoted;           /* for each field */
     /* The row has several lines, each with as many delimiters as the first row. */
     bool has_rows_in_quotes;
-    size_t first_columns;
+    size_t first_columns; /* the caller may set it beforehand, to help detect the
+                             delimiter */
     struct writer fields, first_row;
 };
 

@@ -2,6 +2,7 @@
 #include "tools/leat/input/csv_table.h"
 
 #include "proto/base/memory.h"
+#include "tools/leat/input/table_number.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -15,13 +16,15 @@ enum { NAME_SHOWN_BYTES = 60 };
 void csv_table_init(struct csv_table *t, FILE *from, struct csv_options options,
                     struct csv_columns wanted)
 {
-    *t = (struct csv_table){.wanted = wanted, .value = writer_growing()};
+    *t = (struct csv_table){
+        .wanted = wanted, .value = writer_growing(), .number = writer_growing()};
     csv_reader_init(&t->reader, from, options);
 }
 
 void csv_table_release(struct csv_table *t)
 {
     writer_release(&t->value);
+    writer_release(&t->number);
     free((void *)t->cells);
     json_decref(t->object);
     csv_reader_release(&t->reader);
@@ -134,6 +137,7 @@ static enum input_result csv_table_read_names(struct csv_table *t,
         got = csv_reader_split(&names, &line, ',', error);
         if (got == INPUT_OK)
             got = csv_table_take_names(t, &names);
+        t->reader.first_columns = names.columns;
         csv_reader_release(&names);
         snprintf(t->names_origin, sizeof t->names_origin, "--columns");
     } else {
@@ -177,6 +181,43 @@ static enum input_result csv_table_name_column(struct csv_table *t, size_t colum
     return csv_table_add_column(t, column, bytes_of(name));
 }
 
+/* Valid until the next call. */
+static struct bytes csv_table_rewrite(struct csv_table *t, struct bytes field)
+{
+    const struct bytes text = text_trim(field);
+
+    t->number.len = 0;
+    if (t->wanted.decimal_mark != 0)
+        return table_number_normalize(&t->number, text, t->wanted.decimal_mark) &&
+                       !t->number.failed
+                   ? (struct bytes){t->number.data, t->number.len}
+                   : field;
+    if (!(t->findings & CSV_SPREADSHEET_NUMBER) &&
+        memchr(text.data, ',', text.len) != NULL &&
+        (table_number_normalize(&t->number, text, ',') ||
+         table_number_normalize(&t->number, text, '.')))
+        t->findings |= CSV_SPREADSHEET_NUMBER;
+    return field;
+}
+
+/* A title with as many delimiters as the table passes for its header row. */
+static void csv_table_look_for_header(struct csv_table *t)
+{
+    bool has_data = false, has_blank = false;
+
+    if (++t->rows > 2 || t->wanted.names != NULL)
+        return;
+    for (size_t n = 0; n < t->columns; n++) {
+        const struct bytes field = text_trim(csv_reader_field(&t->reader, n));
+
+        has_data |= csv_name_is_data(field);
+        has_blank |= field.len == 0;
+    }
+    if (t->is_first_row_words && has_data)
+        t->findings |= CSV_SECOND_HEADER;
+    t->is_first_row_words = !has_data && !has_blank;
+}
+
 static enum input_result csv_table_fill_cells(struct csv_table *t,
                                               struct input_error *error)
 {
@@ -188,7 +229,7 @@ static enum input_result csv_table_fill_cells(struct csv_table *t,
                             "of %s, the delimiter is '%c')",
                             r->columns, t->columns, t->names_origin, r->delimiter);
     for (size_t n = 0; n < r->columns; n++) {
-        const struct bytes field = csv_reader_field(r, n);
+        const struct bytes field = csv_table_rewrite(t, csv_reader_field(r, n));
 
         if ((n >= t->columns || t->cells[n] == NULL) && text_trim(field).len == 0)
             continue;
@@ -241,6 +282,7 @@ enum input_result csv_table_next(struct csv_table *t, struct csv_row *row,
         got = csv_table_fill_cells(t, error);
     if (got != INPUT_OK)
         return got;
+    csv_table_look_for_header(t);
     t->value.len = 0;
     if (json_dump_callback(t->object, csv_table_append_json, &t->value, JSON_COMPACT) !=
         0)

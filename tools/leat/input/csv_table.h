@@ -14,6 +14,8 @@
 enum csv_finding {
     CSV_HEADER_IS_DATA = 1, /* a name is a number or a date */
     CSV_RENAMED = 2,
+    CSV_SPREADSHEET_NUMBER = 4, /* one with a comma, and there is no decimal mark */
+    CSV_SECOND_HEADER = 8, /* the first record has only words, and the next a number */
 };
 
 /* The texts are borrowed, and may be NULL. */
@@ -21,6 +23,7 @@ struct csv_columns {
     const char *names; /* separated by commas: the file has no header row */
     /* A column's name; in any letter case, if only one column has it. */
     const char *key, *time;
+    char decimal_mark; /* not 0: numbers are rewritten as table_number.h says */
 };
 
 struct csv_table {
@@ -30,9 +33,11 @@ struct csv_table {
     char names_origin[48]; /* for messages; empty until the names are known */
     size_t columns;        /* up to the last named one */
     unsigned findings;
+    uint64_t rows;
+    bool is_first_row_words;
     json_t *object;
     json_t **cells; /* each column's string in `object`; NULL without a name */
-    struct writer value;
+    struct writer value, number;
 };
 
 /* Valid until the next row. */

@@ -7,6 +7,20 @@
 #include <string.h>
 #include <time.h>
 
+#define YEAR_2286_MS INT64_C(10000000000000) /* 20261122080000 would lie beyond it */
+
+/* 202611220800, which as milliseconds is a day of 1976. */
+static bool field_time_is_compact_date(const char *text)
+{
+    struct tm tm;
+    const char *end =
+        strlen(text) == 12 && (strncmp(text, "19", 2) == 0 || strncmp(text, "20", 2) == 0)
+            ? strptime(text, "%Y%m%d%H%M", &tm)
+            : NULL;
+
+    return end != NULL && *end == '\0';
+}
+
 static bool field_time_parse_number(const char *text, int64_t *out_ms)
 {
     char *end;
@@ -15,13 +29,14 @@ static bool field_time_parse_number(const char *text, int64_t *out_ms)
     if (text[strspn(text, "0123456789.eE+")] != '\0')
         return false;
     number = strtold(text, &end);
-    if (*end != '\0' || number < 1e8L || number >= 1e20L)
+    if (*end != '\0' || number < 1e8L || number >= 1e19L ||
+        field_time_is_compact_date(text))
         return false;
     *out_ms = (int64_t)(number < 1e11L   ? number * 1000 + 0.001L
                         : number < 1e14L ? number
                         : number < 1e17L ? number / 1000
                                          : number / 1000000);
-    return true;
+    return *out_ms < YEAR_2286_MS;
 }
 
 static bool field_time_parse_format(const char *text, const char *format, int64_t *out_ms)

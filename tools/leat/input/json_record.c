@@ -52,6 +52,10 @@ static enum input_result json_record_check_members(struct record_parser *p,
 
         while (known[n] != NULL && strcmp(known[n], name) != 0)
             n++;
+        if (known[n] == NULL &&
+            (strstr(name, "_schema") != NULL || strstr(name, "_error") != NULL))
+            hint =
+                "; to copy records, read them without --decode, --registry and --schema";
         if (known[n] == NULL)
             return input_refuse(p->error, p->line, "%s has no member '%.60s'%s", what,
                                 name, hint);

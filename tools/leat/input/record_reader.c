@@ -14,6 +14,8 @@ enum warning {
     WARNING_WINDOWS_1252,
     WARNING_HEADER_IS_DATA,
     WARNING_RENAMED,
+    WARNING_NUMBER,
+    WARNING_SECOND_HEADER,
     WARNING_ROWS_IN_QUOTES,
     WARNING_NO_KEY,
     WARNING_NO_TIME,
@@ -30,9 +32,16 @@ static const char *const warnings[WARNING_COUNT] = {
     [WARNING_HEADER_IS_DATA] =
         "is the first record, as the row above it gives the names; but that has "
         "numbers or dates: if it is no header row, name the columns with --columns",
-    [WARNING_RENAMED] =
-        "has a column whose name is repeated or empty, and now ends with its number: "
-        "to choose the names, use --columns and --skip-lines",
+    [WARNING_RENAMED] = "is the first record with a column whose name is repeated or "
+                        "empty, and now ends with its "
+                        "number: to choose the names, use --columns and --skip-lines",
+    [WARNING_NUMBER] =
+        "has a number with a comma, which filters and charts take for text: to convert "
+        "such numbers, "
+        "give --decimal-mark , for 1.234,5 or --decimal-mark . for 1,234.5",
+    [WARNING_SECOND_HEADER] = "has numbers, but the record before it has only words: if "
+                              "that is the header row, "
+                              "skip the title above it with --skip-lines",
     [WARNING_ROWS_IN_QUOTES] =
         "has a quoted field that holds whole rows, and they become one record: if "
         "the file does not quote its fields, use --no-quotes",
@@ -74,9 +83,9 @@ struct record_reader *record_reader_new(FILE *from, struct record_reader_options
                                 .key = writer_growing(),
                                 .time = writer_growing()};
     if (options.format == RECORD_FORMAT_CSV)
-        csv_table_init(
-            &r->table, from, options.csv,
-            (struct csv_columns){options.columns, options.key_field, options.time_field});
+        csv_table_init(&r->table, from, options.csv,
+                       (struct csv_columns){options.columns, options.key_field,
+                                            options.time_field, options.decimal_mark});
     else
         text_reader_init(&r->text, from, JSON_LINE_BYTES_MAX, false);
     return r;
@@ -157,6 +166,10 @@ static enum input_result record_reader_next_csv(struct record_reader *r,
         r->found |= 1U << WARNING_HEADER_IS_DATA;
     if (r->table.findings & CSV_RENAMED)
         r->found |= 1U << WARNING_RENAMED;
+    if (r->table.findings & CSV_SPREADSHEET_NUMBER)
+        r->found |= 1U << WARNING_NUMBER;
+    if (r->table.findings & CSV_SECOND_HEADER)
+        r->found |= 1U << WARNING_SECOND_HEADER;
     if (r->table.reader.has_rows_in_quotes)
         r->found |= 1U << WARNING_ROWS_IN_QUOTES;
     return record_reader_parse_time(r, record, row.time, row.line, error);

@@ -19,6 +19,7 @@ struct record_reader_options {
     struct csv_options csv;
     const char *time_field, *time_format; /* likewise; field_time.h */
     const char *columns;                  /* CSV; may be NULL */
+    char decimal_mark;                    /* CSV; may be 0 */
 };
 
 struct record_reader;

@@ -74,7 +74,9 @@ START_TEST(failures_are_remembered_briefly)
 
     status = 404;
     for (int32_t id = 1; id <= REGISTRY_MISSES_MAX + 1; id++)
-        ck_assert_int_eq(find(r, id, true), REGISTRY_NOT_FOUND);
+        ck_assert_int_eq(find(r, id, true), id <= REGISTRY_MISSES_MAX
+                                                ? REGISTRY_NOT_FOUND
+                                                : REGISTRY_POSTPONED);
     ck_assert_uint_eq(requests, REGISTRY_MISSES_MAX);
     status = 0;
     ck_assert_int_eq(find(r, 50, false), REGISTRY_UNAVAILABLE);

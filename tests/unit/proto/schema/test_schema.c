@@ -175,6 +175,10 @@ START_TEST(avro_takes_defaults_cells_of_tables_and_named_branches)
         "'id':'00112233-4455-6677-8899-aabbccddeeff'");
     HAS(round_trip(avro(schema), "{'n':2147483648}"),
         "field 'n': expected an integer from");
+    ck_assert_str_eq(round_trip(avro("['float','double','long']"), "9007199254740993"),
+                     "'9007199254740993'");
+    ck_assert_str_eq(round_trip(avro("['null','double','long']"), "'9007199254740993'"),
+                     "'9007199254740993'");
     HAS(round_trip(avro(schema), "{'m':1}"), "'x.R' has no field");
     HAS(round_trip(
             avro("{'type':'bytes','logicalType':'decimal','precision':4,'scale':1}"),

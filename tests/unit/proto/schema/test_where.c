@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/json/json_text.h"
 #include "proto/schema/where.h"
 #include "tests/support/suite.h"
 
@@ -18,7 +19,7 @@ static int evaluate(const char *filter, const char *value)
         2, 40, 1000, bytes_of("dev-7"), bytes_of(value), find_header, NULL};
     struct arena arena = {0};
     const struct where *where = where_parse(&arena, bytes_of(filter), why);
-    const int result = where != NULL ? where_matches(where, &record) : -1;
+    const int result = where != NULL ? where_test(where, &record) == WHERE_MATCHES : -1;
 
     arena_release(&arena);
     return result;
@@ -63,6 +64,46 @@ START_TEST(fields_are_paths_or_parts_of_the_record)
     HOLDS("`Why not?` = 'it\\'s' and \"Why not?\" = \"it's\" and order = 1");
     HOLDS("$key = dev-7 and $partition = 2 and $offset >= 40 and $timestamp_ms < 1001");
     HOLDS("$header.trace.id = abc and $header.other = null");
+}
+END_TEST
+
+START_TEST(times_compare_as_times_in_any_spelling)
+{
+    static const char at[] =
+        "{\"a\":\"2026-11-22T00:00:00.000Z\",\"b\":\"2026-11-22 13:00:00\"}";
+
+    ck_assert_int_eq(
+        evaluate(
+            "a = 2026-11-22 and a >= 2026-11-22T01:00+01:00 and a < '2026-11-22 12:00'",
+            at),
+        1);
+    ck_assert_int_eq(
+        evaluate("b >= 2026-11-22T12:00 and $timestamp_ms = 1970-01-01T00:00:01Z", at),
+        1);
+    REFUSED("$timestamp_ms > yesterday", "a number or a time");
+    REFUSED("temp > 30,5", "decimal point");
+}
+END_TEST
+
+START_TEST(a_deep_path_takes_one_pass_and_the_last_of_equal_names)
+{
+    enum { DEPTH = 2000 };
+    struct writer json = writer_growing(), path = writer_growing();
+
+    for (size_t n = 0; n < DEPTH; n++) {
+        write_text(&json, n % 2 ? "[ {}, " : "{\"a\":0,\"a\" : ");
+        write_text(&path, n % 2 ? "1." : "a.");
+    }
+    write_format(&json, "{\"k\":7,\"pad\":\"%*s\"}", 8 << 20, "");
+    for (size_t n = DEPTH; n-- > 0;)
+        write_text(&json, n % 2 ? " ,[]]" : "}");
+    write_u8(&path, 'k');
+    ck_assert(
+        bytes_equal(json_text_field(json_text_check((struct bytes){json.data, json.len}),
+                                    (struct bytes){path.data, path.len}),
+                    bytes_of("7")));
+    writer_release(&path);
+    writer_release(&json);
 }
 END_TEST
 
@@ -123,6 +164,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, numbers_compare_by_value_and_texts_by_their_bytes);
     tcase_add_test(tc, a_missing_field_equals_only_null);
     tcase_add_test(tc, fields_are_paths_or_parts_of_the_record);
+    tcase_add_test(tc, times_compare_as_times_in_any_spelling);
+    tcase_add_test(tc, a_deep_path_takes_one_pass_and_the_last_of_equal_names);
     tcase_add_test(tc, and_binds_more_tightly_than_or);
     tcase_add_test(tc, a_refusal_says_what_was_expected_and_where);
     tcase_add_test(tc, the_size_of_a_filter_is_limited);

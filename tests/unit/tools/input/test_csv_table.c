@@ -190,6 +190,34 @@ START_TEST(a_file_without_quoting_is_noticed_or_read_as_it_is)
 }
 END_TEST
 
+START_TEST(numbers_of_spreadsheets_are_noticed_or_converted)
+{
+    static const char german[] =
+        "n\n31,4\n-1.000\n1 234 567,5\n20.02.2016\n192.168.100.200\n007\n1.5\n1,\n";
+
+    options.delimiter = ';';
+    rows_of(german);
+    ck_assert_uint_eq(findings, CSV_SPREADSHEET_NUMBER);
+    wanted.decimal_mark = ',';
+    READS(german, "2{'n':'31.4'} 3{'n':'-1000'} 4{'n':'1234567.5'} 5{'n':'20.02.2016'} "
+                  "6{'n':'192.168.100.200'} 7{'n':'007'} 8{'n':'1.5'} 9{'n':'1,'} ");
+    wanted.decimal_mark = '.';
+    READS("n\n1,002.50\n1,2", "2{'n':'1002.50'} 3{'n':'1,2'} ");
+    options.delimiter = 0;
+    wanted = (struct csv_columns){.names = "x,y", .decimal_mark = ','};
+    READS("1,5;2,5", "1{'x':'1.5','y':'2.5'} ");
+}
+END_TEST
+
+START_TEST(a_title_that_fits_the_columns_is_noticed)
+{
+    rows_of("Sales report, March\nname,qty\na,1");
+    ck_assert_uint_eq(findings, CSV_SECOND_HEADER);
+    rows_of("name,qty\na,\nb,1");
+    ck_assert_uint_eq(findings, 0);
+}
+END_TEST
+
 static void input_append(char c, size_t count)
 {
     memset(write_reserve(&input, count), c, count);
@@ -239,6 +267,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, rows_must_fit_the_header);
     tcase_add_test(tc, a_title_is_refused_unless_it_is_skipped);
     tcase_add_test(tc, the_key_is_a_column);
+    tcase_add_test(tc, numbers_of_spreadsheets_are_noticed_or_converted);
+    tcase_add_test(tc, a_title_that_fits_the_columns_is_noticed);
     tcase_add_test(tc, repeated_and_empty_names_get_the_number_of_their_column);
     tcase_add_test(tc, a_file_without_a_header_row_is_noticed_or_given_names);
     tcase_add_test(tc, a_file_without_quoting_is_noticed_or_read_as_it_is);

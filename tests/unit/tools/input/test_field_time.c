@@ -27,6 +27,8 @@ START_TEST(the_size_of_a_number_tells_its_unit)
     ck_assert_int_eq(time_of("1795334400123999", NULL), MORNING + 123);
     ck_assert_int_eq(time_of("1795334400123999999", NULL), MORNING + 123);
     ck_assert_int_eq(time_of("20261122", NULL), -1);
+    ck_assert_int_eq(time_of("202611220800", NULL), -1);
+    ck_assert_int_eq(time_of("20261122080000", NULL), -1);
     ck_assert_int_eq(time_of("1e20", NULL), -1);
 }
 END_TEST

@@ -78,8 +78,12 @@ static int group_delete_offsets(struct invocation *i, const struct offset_rows *
         return code;
     if (found->count == 0)
         return fail(i->output, EXIT_NOT_FOUND, "group %s has no offsets there", group);
-    code = change_confirm(i, &go, "delete %zu committed %s of group %s", found->count,
-                          plural(found->count, "offset", "offsets"), group);
+    code = change_confirm(
+        i, &go, "delete %zu committed %s of group %s in %s%s", found->count,
+        plural(found->count, "offset", "offsets"), group, found->at[0].topic,
+        strcmp(found->at[0].topic, found->at[found->count - 1].topic) != 0
+            ? " and other topics"
+            : "");
     if (!go)
         return code;
     if (leat_group_offsets_delete(session_client(i->session), group, found->at,

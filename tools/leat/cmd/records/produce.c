@@ -36,6 +36,7 @@ struct publish {
     struct record_encoder encoder;
     const char *separator;
     bool tombstones;
+    bool has_future_time;
     bool dry_run;  /* records are counted as sent, and dropped */
     bool given_up; /* why was said */
     uint64_t sent, acknowledged, failed, bytes;
@@ -252,14 +253,18 @@ static int produce_fail_reading(const struct publish *p, const struct source *fr
                 strerror(errno));
 }
 
-/* Warns once. Retention counts from a record's own time. */
-static void produce_check_retention(struct publish *p, int64_t timestamp_ms,
-                                    uint64_t line)
+/* Gives each warning once. Retention counts from a record's own time. */
+static void produce_check_time(struct publish *p, int64_t timestamp_ms, uint64_t line)
 {
-    enum { RECENT_MS = 60000 };
+    enum { RECENT_MS = 60000, DAY_MS = 86400000 };
     const int64_t age_ms = (int64_t)time(NULL) * 1000 - timestamp_ms;
     char shown[32];
 
+    if (age_ms < -DAY_MS && !p->has_future_time)
+        print_error("leat: line %llu has a time in the future, %s: if that is misread, "
+                    "give --time-format",
+                    (unsigned long long)line, time_text(timestamp_ms, shown));
+    p->has_future_time |= age_ms < -DAY_MS;
     if (p->retention_ms == 0 && age_ms > RECENT_MS && !p->dry_run)
         p->retention_ms = settings_retention_ms(p->i, p->record.topic);
     if (p->retention_ms <= 0 || age_ms <= p->retention_ms)
@@ -315,7 +320,7 @@ static int produce_send_formatted(struct publish *p, const struct source *from)
         while ((warning = record_reader_warning(reader)) != NULL)
             print_error("leat: line %llu %s", (unsigned long long)line, warning);
         if (p->input.time_field != NULL && record.timestamp_ms > 0)
-            produce_check_retention(p, record.timestamp_ms, line);
+            produce_check_time(p, record.timestamp_ms, line);
         if (!record_reader_is_aborted(reader))
             code = send_record(p, &record, line);
     }

@@ -35,6 +35,7 @@ static const struct {
     {"skip-lines", CSV, "csv"},
     {"no-quotes", CSV, "csv"},
     {"columns", CSV, "csv"},
+    {"decimal-mark", CSV, "csv"},
     {"time-field", JSONL | CSV, "jsonl or csv"},
 };
 
@@ -65,6 +66,7 @@ int produce_input_from_flags(const struct invocation *i,
                              struct record_reader_options *out)
 {
     const char *name = flag_text(i, "input", formats[0]);
+    const char *mark = flag_text(i, "decimal-mark", "");
     unsigned format = 0;
 
     while (format < FORMAT_COUNT && strcmp(formats[format], name) != 0)
@@ -85,6 +87,10 @@ int produce_input_from_flags(const struct invocation *i,
                                        .time_field = flag_text(i, "time-field", NULL),
                                        .time_format = flag_text(i, "time-format", NULL),
                                        .columns = flag_text(i, "columns", NULL)};
+    out->decimal_mark = mark[0];
+    if (flag_given(i, "decimal-mark") && strcmp(mark, ".") != 0 && strcmp(mark, ",") != 0)
+        return fail(i->output, EXIT_USAGE, "--decimal-mark '%s': give a point or a comma",
+                    mark);
     if (out->time_format != NULL && out->time_field == NULL)
         return fail(i->output, EXIT_USAGE, "--time-format needs --time-field");
     if (out->columns != NULL && !bytes_are_text(bytes_of(out->columns)))

@@ -58,6 +58,11 @@ static int encoder_open_part(struct part_encoder *e, const struct invocation *i,
                         found.why);
         e->schema = found.schema;
     }
+    if (e->schema->format == SCHEMA_PROTOBUF &&
+        !flag_given(i, part_flags[is_key].message))
+        say(i->output,
+            "leat: encoding as the schema's first message; --%s chooses another",
+            part_flags[is_key].message);
     return schema_find_message(e->schema, flag_text(i, part_flags[is_key].message, NULL),
                                &e->message, why)
                ? EXIT_DONE
@@ -104,7 +109,7 @@ static bool encoder_encode_key(struct part_encoder *e, leat_bytes *key,
     bool is_encoded = kind != JSON_KIND_MISSING && encoder_encode_part(e, text, key, why);
 
     if (!is_encoded && kind < JSON_KIND_STRING) {
-        (void)snprintf(why, SCHEMA_WHY, "it is not UTF-8");
+        (void)snprintf(why, SCHEMA_WHY, "the text is not UTF-8");
         is_encoded =
             json_put_bytes(&quoted, NULL, text) &&
             encoder_encode_part(e, (struct bytes){quoted.data, quoted.len}, key, why);

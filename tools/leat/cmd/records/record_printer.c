@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/json/json_out.h"
 #include "proto/json/json_text.h"
+#include "tools/leat/output/progress.h"
 #include "tools/leat/output/screen.h"
 
 #include <unistd.h>
@@ -45,6 +46,9 @@ void record_printer_close(struct record_printer *p)
     if (p->undecoded > FAILURES_SHOWN)
         print_error("leat: %llu keys and values in all could not be decoded",
                     (unsigned long long)p->undecoded);
+    if (p->unreadable > 1)
+        print_error("leat: --where left out %llu values that are not JSON",
+                    (unsigned long long)p->unreadable);
     outcome_lookup_release(&p->outcomes);
     arena_release(&p->arena);
     writer_release(&p->members);
@@ -75,10 +79,16 @@ static bool printer_decode(struct record_printer *p, leat_record *record, bool i
 {
     leat_bytes *data = is_key ? &record->key : &record->value;
     struct decoded *part = &p->parts[is_key];
+    const struct bytes header =
+        printer_find_header(record, bytes_of(record_decoder_header_name(is_key)));
 
-    record_decode_part(
-        &p->schemas.decoder, record->topic, is_key, printer_view(*data),
-        printer_find_header(record, bytes_of(record_decoder_header_name(is_key))), part);
+    record_decode_part(&p->schemas.decoder, record->topic, is_key, printer_view(*data),
+                       header, part);
+    if (part->lookup == REGISTRY_POSTPONED && part->why[0] != '\0') {
+        registry_renew(p->schemas.decoder.registry, monotonic_ms());
+        record_decode_part(&p->schemas.decoder, record->topic, is_key,
+                           printer_view(*data), header, part);
+    }
     if (part->json.data != NULL)
         *data = (leat_bytes){part->json.data, part->json.len};
     if (part->lookup == REGISTRY_UNAVAILABLE || part->lookup == REGISTRY_FORBIDDEN) {
@@ -91,6 +101,23 @@ static bool printer_decode(struct record_printer *p, leat_record *record, bool i
                     record->topic, record->partition, (long long)record->offset,
                     is_key ? "key" : "value", part->why);
     return true;
+}
+
+static bool printer_matches(struct record_printer *p, const leat_record *r)
+{
+    const enum where_result result = where_test(
+        p->where, &(struct where_record){r->partition, r->offset, r->timestamp_ms,
+                                         printer_view(r->key), printer_view(r->value),
+                                         printer_find_header, r});
+
+    if (result == WHERE_UNREADABLE && p->unreadable++ == 0)
+        print_error("leat: %s/%d at offset %lld: the value is not JSON, so --where "
+                    "leaves it out%s",
+                    r->topic, r->partition, (long long)r->offset,
+                    p->decodes
+                        ? ""
+                        : "; for Avro or Protobuf, add --decode, --registry or --schema");
+    return result == WHERE_MATCHES;
 }
 
 /* Only JSON has a place for the outcome, so for other output it is not looked up. */
@@ -119,17 +146,19 @@ static enum outcome printer_find_outcome(struct record_printer *p,
     return outcome;
 }
 
-/* With --decode, a value that is JSON stands in the line as it is, and so does a decoded
- * key. */
+/* With --decode, what is decoded stands in the line as JSON, and so does a value that is
+ * an object or an array. `leat produce -i json` refuses both; it would misread other
+ * JSON. */
 static bool printer_print_json(struct record_printer *p, const leat_record *record,
                                enum outcome outcome)
 {
     static const char *const names[OUTCOMES] = {NULL, "aborted", "open", "unknown"};
     const struct bytes key = p->parts[true].json;
-    const struct bytes value = !p->decodes || p->parts[false].json.data != NULL
-                                   ? p->parts[false].json
-                                   : json_text_check(printer_view(record->value));
+    struct bytes value = p->parts[false].json;
 
+    if (p->decodes && value.data == NULL &&
+        json_text_kind(json_text_check(printer_view(record->value))) >= JSON_KIND_ARRAY)
+        value = printer_view(record->value);
     p->members.len = 0;
     write_u8(&p->members, '0'); /* so that a comma follows */
     if (key.data != NULL)
@@ -159,11 +188,7 @@ enum print_result record_printer_print(struct record_printer *p, const leat_batc
         if (!printer_decode(p, &record, true) || !printer_decode(p, &record, false))
             return PRINT_FAILED;
     }
-    if (p->where != NULL &&
-        !where_matches(p->where, &(struct where_record){
-                                     record.partition, record.offset, record.timestamp_ms,
-                                     printer_view(record.key), printer_view(record.value),
-                                     printer_find_header, &record}))
+    if (p->where != NULL && !printer_matches(p, &record))
         return PRINT_FILTERED;
     outcome = printer_find_outcome(p, batch, index);
     return (p->is_json ? printer_print_json(p, &record, outcome)

@@ -21,7 +21,7 @@ struct record_printer {
     struct arena arena;
     const struct where *where;
     struct outcome_lookup outcomes;
-    uint64_t undecoded;
+    uint64_t undecoded, unreadable;
     bool has_warned[OUTCOMES];
 };
 

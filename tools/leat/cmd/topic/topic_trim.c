@@ -92,7 +92,9 @@ static int trim_confirm(struct trim *t, bool *go)
         if (row->offset == LEAT_OFFSET_LATEST && !flag_given(t->i, "yes"))
             row->offset = end;
         held += (uint64_t)(end - start);
-        if (row->offset > start)
+        if (row->offset == LEAT_OFFSET_LATEST)
+            deleted += (uint64_t)(end - start);
+        else if (row->offset > start)
             deleted += (uint64_t)((row->offset < end ? row->offset : end) - start);
     }
     return change_confirm(
