@@ -17,13 +17,21 @@ static const Leat__GroupHeartbeatRequest *report(const struct operation *op)
 }
 
 /* A client that has lost an answer sends a complete request, and gets everything. */
-static bool heartbeat_omits_assignment(const Leat__GroupHeartbeatRequest *q,
-                                       const struct member *m)
+static bool heartbeat_omits_assignment(const struct operation *op, const struct member *m)
 {
+    const Leat__GroupHeartbeatRequest *q = report(op);
     const Leat__MemberUpdate *u = q->update;
+    struct share owned;
+    bool is_known;
 
-    return u != NULL && q->member_epoch == m->epoch &&
-           !(u->has_owned && (u->has_topics || u->has_pattern));
+    if (u == NULL || (u->has_owned && (u->has_topics || u->has_pattern)))
+        return false;
+    if (q->member_epoch == m->epoch || !u->has_owned)
+        return q->member_epoch == m->epoch;
+    owned = share_of_wire(op->c, q->owned, q->n_owned);
+    is_known = share_equal(&owned, &m->assigned);
+    share_release(&owned);
+    return is_known;
 }
 
 static void answer(struct operation *op, struct member *m)
@@ -35,7 +43,7 @@ static void answer(struct operation *op, struct member *m)
         a->member_epoch = m->epoch;
         a->heartbeat_interval_ms = coordinator_heartbeat_ms(
             op->c, m, report(op)->update != NULL && report(op)->update->keeps_interval);
-        a->is_unchanged = heartbeat_omits_assignment(report(op), m);
+        a->is_unchanged = heartbeat_omits_assignment(op, m);
         if (!a->is_unchanged && !member_share_to_wire(op->c, op->request, m, &m->assigned,
                                                       &a->assigned, &a->n_assigned))
             a = NULL;

@@ -198,7 +198,11 @@ bool decide_step(const struct member *m, const struct share *owned, struct recor
     step = decide_reconcile(m, &m->assigned, owned);
     if (!step.changed)
         return false;
-    assign_anew(m, step.told, &step.assigned, &step.revoking, out);
+    /* A consumer's commit of the current epoch is stored for any partition. So the end of
+     * a revocation also takes a new epoch, as in Kafka: it fences commits still in
+     * flight. */
+    assign_anew(m, step.told || m->kind == MEMBER_CONSUMER, &step.assigned,
+                &step.revoking, out);
     share_release(&step.assigned);
     share_release(&step.revoking);
     return true;

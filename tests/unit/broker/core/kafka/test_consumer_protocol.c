@@ -639,6 +639,21 @@ START_TEST(current_epoch_commits_a_released_partition)
 }
 END_TEST
 
+START_TEST(commit_sent_during_a_revocation_is_stale_after_it)
+{
+    int32_t revoking;
+
+    consumer_join(&a);
+    consumer_join(&b);
+    ck_assert_str_eq(consumer_report(&a), "t 0 1");
+    revoking = a.epoch;
+    ck_assert_int_eq(consumers_commit(9, "a", revoking, 2), 0);
+    ck_assert_str_eq(consumer_report(&a), "unchanged");
+    ck_assert_int_eq(consumers_commit(9, "a", revoking, 2), STATUS_STALE_MEMBER_EPOCH);
+    ck_assert_int_eq(consumers_commit(9, "a", revoking, 1), 0);
+}
+END_TEST
+
 START_TEST(commit_of_earliest_is_returned)
 {
     ck_assert_int_eq(consumers_commit_offset(9, "", -1, 0, -2), 0);
@@ -761,6 +776,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, commit_needs_version_9_and_a_fitting_epoch);
     tcase_add_loop_test(tc, old_epoch_commits_partitions_that_were_owned_ever_since, 0,
                         2);
+    tcase_add_test(tc, commit_sent_during_a_revocation_is_stale_after_it);
     tcase_add_test(tc, commit_of_earliest_is_returned);
     tcase_add_test(tc, offset_fetch_checks_the_member_epoch);
     tcase_add_test(tc, description_has_members_assignments_and_targets);
