@@ -16,7 +16,8 @@ class Proxy(BrowserTest):
         """The console's URL. `without` names a directive of the manual to leave out."""
         manual = (ROOT / "docs/start/console.md").read_text()
         block = re.search(r"```nginx\n(.*?)```", manual, re.DOTALL)[1]
-        block = block.replace("http://127.0.0.1:9644/", console_url(broker))
+        self.assertIn("http://127.0.0.1:9644$uri", block)
+        block = block.replace("http://127.0.0.1:9644", console_url(broker).rstrip("/"))
         block = re.sub(f"{without} .*", "", block) if without else block
         port = free_port()
         home = pathlib.Path(self.directory, f"nginx{port}")

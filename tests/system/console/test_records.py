@@ -228,7 +228,7 @@ class Stored(RecordsTest):
             [(row["key"], row["value"]) for row in rows[:6]], list(zip(safe, safe, strict=True))
         )
         self.assertEqual((rows[6]["key_base64"], rows[6]["value_base64"]), ("AAAABw==", "/wBB"))
-        expect(self.cells(4).nth(6)).to_have_text("hex 00 00 00 07")
+        expect(self.cells(4).nth(6)).to_have_text("int 7")
         self.api.create("copy")
         done = self.node.leat(
             "produce", "copy", "-i", "json", "-f", self.download("Download JSON Lines")

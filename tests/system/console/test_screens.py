@@ -37,7 +37,7 @@ class Changes(BrowserTest):
         """Returns what `path` gives afterwards, which is the same for both."""
         self.run_command(self.submit(), self.twin, **options)
         ours, twins = (api.ok("GET", path) for api in self.apis)
-        self.assertEqual(ours, twins)
+        self.assertEqual({**ours, "topic_id": None}, {**twins, "topic_id": None})  # ids are random
         return ours
 
     def test_topics(self):
@@ -253,7 +253,7 @@ class Frame(BrowserTest):
         self.click("Log in")
         expect(self.cells(1)).to_have_text(["open"])
         self.go("topics/open")
-        expect(page.locator(".page-head").get_by_role("button")).to_have_text(["Delete"])
+        expect(page.locator(".page-head").get_by_role("button")).to_have_text(["Delete", "Trim"])
         self.go("topics/open/settings")
         self.sees("leat acl add USER describe-configs topic:open")
         self.go("topics")
