@@ -21,17 +21,12 @@ static bool heartbeat_omits_assignment(const struct operation *op, const struct 
 {
     const Leat__GroupHeartbeatRequest *q = report(op);
     const Leat__MemberUpdate *u = q->update;
-    struct share owned;
-    bool is_known;
+    /* Set by a step, which either adds partitions or removes them. */
+    const size_t *count_before = op->work;
+    const bool is_known = count_before != NULL ? *count_before == m->assigned.count
+                                               : q->member_epoch == m->epoch;
 
-    if (u == NULL || (u->has_owned && (u->has_topics || u->has_pattern)))
-        return false;
-    if (q->member_epoch == m->epoch || !u->has_owned)
-        return q->member_epoch == m->epoch;
-    owned = share_of_wire(op->c, q->owned, q->n_owned);
-    is_known = share_equal(&owned, &m->assigned);
-    share_release(&owned);
-    return is_known;
+    return u != NULL && is_known && !(u->has_owned && (u->has_topics || u->has_pattern));
 }
 
 static void answer(struct operation *op, struct member *m)
@@ -75,7 +70,8 @@ static void note_release(struct coordinator *c, struct member *m,
 
 /* Of what the member has to give up, at least what it may still own. A heartbeat without
  * a list confirms nothing. But a client that never learned of a topic before its deletion
- * sees no change, and sends no list. */
+ * sees no change, and sends no list. Nor does one whose list lacked the partition when
+ * the revocation began; Kafka releases that partition at once. */
 static struct share heartbeat_owned(const struct operation *op, const struct member *m)
 {
     const Leat__GroupHeartbeatRequest *q = report(op);
@@ -89,7 +85,8 @@ static struct share heartbeat_owned(const struct operation *op, const struct mem
     owned = share_copy(&m->revoking);
     for (size_t i = 0; i < owned.count; i++)
         if (!m->has_reported || share_has(&m->reported, &owned.items[i]) ||
-            image_topic_by_id(op->c->o.image, owned.items[i].topic) != NULL)
+            (!m->reported_at_step &&
+             image_topic_by_id(op->c->o.image, owned.items[i].topic) != NULL))
             owned.items[count++] = owned.items[i];
     owned.count = count;
     return owned;
@@ -107,6 +104,9 @@ static void step(struct operation *op, struct member *m)
     coordinator_settle(op->c, m->group);
     changed = decide_step(m, &owned, &records);
     if (changed && op->alone) {
+        op->work = memcpy(operation_alloc(op, sizeof(size_t)), &m->assigned.count,
+                          sizeof(size_t));
+        m->reported_at_step = report(op)->update != NULL && report(op)->update->has_owned;
         note_release(op->c, m, &owned);
         operation_propose(op, &records, stepped);
     } else {

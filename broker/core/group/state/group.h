@@ -75,6 +75,7 @@ struct member {
     bool has_lost_topic;      /* CONVERTED: `assigned` has shrunk without a new epoch */
     bool has_reported;        /* CONSUMER: this leader knows `reported`, */
     struct share reported;    /* which it last said that it owns */
+    bool reported_at_step;    /* its last step answered a heartbeat with that list */
     uint64_t matched_version; /* consumer/subscription.h */
     int64_t matched_ms;
     struct share target;      /* what it should have, see group_settle */

@@ -654,6 +654,22 @@ START_TEST(commit_sent_during_a_revocation_is_stale_after_it)
 }
 END_TEST
 
+START_TEST(revocation_is_sent_to_a_member_that_reports_an_older_assignment)
+{
+    struct consumer slow;
+
+    consumers_share(&a, &b);
+    consumer_leave(&b, -1);
+    slow = a;
+    ck_assert_str_eq(consumer_report(&a), "t 0 1 2 3");
+    slow.epoch = a.epoch;
+    consumer_join(&b);
+    ck_assert_str_eq(consumer_report(&slow), "t 0 1");
+    ck_assert_str_eq(consumer_send(&slow, consumer_bare_request(&slow)), "unchanged");
+    ck_assert_str_eq(consumer_report(&b), "t 2 3");
+}
+END_TEST
+
 START_TEST(commit_of_earliest_is_returned)
 {
     ck_assert_int_eq(consumers_commit_offset(9, "", -1, 0, -2), 0);
@@ -777,6 +793,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, old_epoch_commits_partitions_that_were_owned_ever_since, 0,
                         2);
     tcase_add_test(tc, commit_sent_during_a_revocation_is_stale_after_it);
+    tcase_add_test(tc, revocation_is_sent_to_a_member_that_reports_an_older_assignment);
     tcase_add_test(tc, commit_of_earliest_is_returned);
     tcase_add_test(tc, offset_fetch_checks_the_member_epoch);
     tcase_add_test(tc, description_has_members_assignments_and_targets);
