@@ -164,6 +164,7 @@ if not meson.is_subproject()
     'leatschema',
     'schema/avro_decode.c',
     'schema/avro_encode.c',
+    'schema/json_schema.c',
     'schema/avro_schema.c',
     'schema/protobuf_decode.c',
     'schema/protobuf_encode.c',

@@ -239,6 +239,7 @@ enum union_round {
     ROUND_NEVER = -1,
     ROUND_USUAL,
     ROUND_CLOSE,
+    ROUND_WIDE,
     ROUND_CONVERTED,
     ROUND_EMPTY_CELL,
     ROUND_NAMED
@@ -265,7 +266,7 @@ static enum union_round avro_branch_round(const struct avro_type *type,
         return kind == (type->logical == AVRO_PLAIN ? JSON_KIND_NUMBER : JSON_KIND_STRING)
                    ? ROUND_USUAL
                    : converted;
-    case AVRO_DOUBLE: return kind == JSON_KIND_NUMBER ? ROUND_CLOSE : converted;
+    case AVRO_DOUBLE: return converted == ROUND_NEVER ? ROUND_NEVER : ROUND_WIDE;
     case AVRO_FLOAT:
     case AVRO_BYTES:
     case AVRO_FIXED: return converted;

@@ -4,6 +4,7 @@
 #include "proto/base/memory.h"
 #include "proto/json/json_text.h"
 #include "proto/schema/avro.h"
+#include "proto/schema/json_schema.h"
 #include "proto/schema/protobuf.h"
 
 #include <stdio.h>
@@ -71,11 +72,14 @@ bool schema_add(struct schema *s, struct bytes document, char why[static SCHEMA_
         walk_fail(&w, "the schema has more than %d bytes", SCHEMA_TEXT_MAX);
     } else if (text.len == 0) {
         walk_fail(&w, "the schema is empty, or not valid JSON");
-    } else if (s->format != SCHEMA_JSON) {
+    } else {
         const struct bytes copy = {
             memcpy(walk_alloc(&w, s, text.len), text.data, text.len), text.len};
 
-        (s->format == SCHEMA_AVRO ? avro_parse : protobuf_parse)(&w, s, copy);
+        if (s->format == SCHEMA_JSON)
+            s->properties = json_text_field(copy, bytes_of("properties"));
+        else
+            (s->format == SCHEMA_AVRO ? avro_parse : protobuf_parse)(&w, s, copy);
     }
     return schema_end_walk(&w);
 }
@@ -214,13 +218,17 @@ bool schema_encode(const struct schema *s, const struct message_path *path,
     struct schema_walk w;
     const struct protobuf_type *message;
 
-    if (s->format == SCHEMA_JSON)
+    if (s->format == SCHEMA_JSON &&
+        (json_text_kind(s->properties) != JSON_KIND_OBJECT ||
+         json_text_kind(json_text_check(json)) != JSON_KIND_OBJECT))
         return schema_decode(s, path, json, bytes_max, out, why);
     w = schema_begin_walk(out, bytes_max, why);
     w.work_left = WORK_BASE + (uint64_t)json.len * 4 * SCHEMA_DEPTH_MAX;
     json = json_text_check(json);
     if (json.len == 0)
         walk_fail(&w, "it is not valid JSON");
+    else if (s->format == SCHEMA_JSON)
+        json_schema_encode(&w, s->properties, json);
     else if (s->format == SCHEMA_AVRO)
         avro_encode(&w, s->avro, json);
     else if ((message = schema_message_at(&w, s, path)) != NULL)

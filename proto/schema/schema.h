@@ -27,6 +27,7 @@ struct schema {
     struct map types; /* by full name */
     /* Of the document that was added last. */
     const struct avro_type *avro;
+    struct bytes properties;          /* of a JSON Schema; empty if it has none */
     const struct protobuf_type *file; /* its `nested` are the top-level messages */
 };
 

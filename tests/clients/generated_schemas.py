@@ -124,7 +124,8 @@ def protobuf_file(r: random.Random) -> descriptor_pb2.FileDescriptorProto:
     def add_field(message: Any, name: str, number: int, kinds: list[int]) -> Any:
         field = message.field.add(name=name, number=number, label=1, type=r.choice(kinds))
         if field.type in (field.TYPE_MESSAGE, field.TYPE_ENUM):
-            field.type_name = ".g.Colour" if field.type == field.TYPE_ENUM else f".g.M{r.randrange(3)}"
+            field.type_name = (".g.Colour" if field.type == field.TYPE_ENUM
+                               else f".g.M{r.randrange(3)}")
         return field
 
     kinds = [kind for kind in range(1, 19) if kind != FieldDescriptor.TYPE_GROUP] + [11] * 3
@@ -155,7 +156,8 @@ def protobuf_scalar(r: random.Random, field: Any) -> Any:
     if field.type in (field.TYPE_STRING, field.TYPE_BYTES):
         return text(r) if field.type == field.TYPE_STRING else r.randbytes(r.randint(0, 5))
     return {field.CPPTYPE_INT32: integer(r, 32), field.CPPTYPE_INT64: integer(r, 64),
-            field.CPPTYPE_UINT32: integer(r, 32, False), field.CPPTYPE_UINT64: integer(r, 64, False),
+            field.CPPTYPE_UINT32: integer(r, 32, False),
+            field.CPPTYPE_UINT64: integer(r, 64, False),
             field.CPPTYPE_DOUBLE: r.uniform(-9, 9), field.CPPTYPE_FLOAT: r.uniform(-9, 9),
             field.CPPTYPE_BOOL: r.random() < 0.5,
             field.CPPTYPE_ENUM: r.choice([0, 5, -1])}[field.cpp_type]

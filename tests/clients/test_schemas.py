@@ -140,12 +140,14 @@ class Serializers(SchemaTest):
         return self.stored(self.topic)[-1]
 
     def test_avro_with_a_key_a_reference_and_a_second_version(self):
-        place = {"type": "record", "name": "geo.Place", "fields": [{"name": "city", "type": "string"}]}
+        place = {"type": "record", "name": "geo.Place",
+                 "fields": [{"name": "city", "type": "string"}]}
         self.client.register_schema("geo/place", Schema(json.dumps(place), "AVRO"))
         fields = [{"name": "to", "type": "geo.Place"}]
         key = AvroSerializer(self.client, '"string"')("k", self.context(MessageField.KEY))
         for value in ({"to": {"city": "Leeds"}}, {"to": {"city": "York"}, "count": 2}):
-            schema = Schema(json.dumps({"type": "record", "name": "Order", "fields": fields}), "AVRO",
+            schema = Schema(json.dumps({"type": "record", "name": "Order", "fields": fields}),
+                            "AVRO",
                             [SchemaReference("geo.Place", "geo/place", 1)])
             record = self.decodes(AvroSerializer(self.client, schema), value, value, key)
             self.assertEqual(record["key"], "k")
@@ -161,6 +163,18 @@ class Serializers(SchemaTest):
         self.decodes(JSONSerializer('{"type": "object", "title": "T"}', self.client), {"a": 1},
                      {"a": 1})
         self.assertEqual(self.encoded({"a": 2})[5:], b'{"a": 2}')
+
+    def test_cells_of_a_table_get_the_types_of_a_json_schema(self):
+        types = {"n": "integer", "x": ["number", "null"], "ok": "boolean", "id": "string"}
+        schema = pathlib.Path(self.directory, "row.json")
+        schema.write_text(json.dumps(
+            {"type": "object", "properties": {name: {"type": t} for name, t in types.items()}}))
+        produce = "produce", "rows", "-i", "csv", "--schema", schema
+        self.node.leat("topic", "create", "rows", "-p", "1")
+        self.node.leat(*produce, input="n,x,ok,id\n5,1.5,true,7\n,,false,\n")
+        self.assertIn("an integer", self.node.leat(*produce, input="n\n1.5\n").stderr)
+        self.assertEqual(self.node.leat("consume", "rows", "-e").stdout.split(),
+                         ['{"n":5,"x":1.5,"ok":true,"id":"7"}', '{"x":null,"ok":false,"id":""}'])
 
     def test_protobuf_with_imports_a_nested_message_and_an_id_in_a_header(self):
         folder = pathlib.Path(self.directory)

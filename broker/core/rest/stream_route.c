@@ -25,6 +25,7 @@ struct stream {
     int64_t sent_ms;
     enum status status; /* of the last fetch */
     bool has_begun;
+    bool has_reported_wait; /* for the schema registry */
 };
 
 static struct stream *stream_of(struct reading *r)
@@ -241,6 +242,12 @@ static void stream_on_job_returned(struct reading *r, bool has_run)
         reading_fail_job(r);
         return;
     }
+    if (c->job->why[0] != '\0' && !stream_of(r)->has_reported_wait) {
+        write_text(&c->out, "event: waiting\ndata: {");
+        json_put_text(&c->out, "reason", c->job->why);
+        write_text(&c->out, "}\n\n");
+    }
+    stream_of(r)->has_reported_wait = c->job->why[0] != '\0';
     if (c->job->unreadable > 0)
         write_format(&c->out, "event: unreadable\ndata: {\"count\":%lld}\n\n",
                      (long long)c->job->unreadable);

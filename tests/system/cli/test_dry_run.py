@@ -66,7 +66,8 @@ class EveryRow(ClusterTest):
         return done.stdout
 
     def rows(self, line, *columns):
-        return [[row[c] for c in columns] for row in json.loads(self.ask(line + " -o json"))["items"]]
+        return [[row[c] for c in columns]
+                for row in json.loads(self.ask(line + " -o json"))["items"]]
 
     def state(self):
         return {

@@ -47,7 +47,8 @@ SCREENS = [
     ("events", "events", None),
     ("avro", "topics/meters/records?where=watts+>+300&columns=watts", "td.value button >> nth=0"),
     ("aborted", "topics/inventory/records", None), ("prices", "topics/prices/chart", None),
-    ("trim", "topics/readings/records", "Trim"), ("delete-offsets", "groups/analytics", "Delete offsets"),
+    ("trim", "topics/readings/records", "Trim"),
+    ("delete-offsets", "groups/analytics", "Delete offsets"),
     ("broker", "brokers/2", None),
 ]
 IN_DOCS = {"overview": "light", "chart": "dark", "records": "light", "reset": "light"}
@@ -86,7 +87,8 @@ class Screenshots(BrowserTest):
             f"{datetime.date(2016, 1, 1) + datetime.timedelta(day)},"
             f"{50 + day / 40 + 9 * math.sin(day / 200) + random.random():.2f}\n"
             for day in range(3650)))
-        cluster.ask("produce", "meters", "-i", "json", "--registry", self.registry.url, input="".join(
+        cluster.ask("produce", "meters", "-i", "json", "--registry", self.registry.url,
+                    input="".join(
             json.dumps({"key_base64": base64.b64encode((1000 + n % 7).to_bytes(8, "big")).decode(),
                         "value": json.dumps({"site": "north", "watts": 250 + n * 1.5})}) + "\n"
             for n in range(60)))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The console with records of any format, and its dialogs for trims, offsets and broker settings."""
+"""The console with records of any format, and its dialogs for trims, offsets and settings."""
 import base64
 import csv
 import datetime
@@ -40,7 +40,8 @@ class Records(ExploreTest):
         self.publish([{"value_base64": encoded(framed(1, varint(n % 2) + varint(28 + n)))}
                       for n in range(5)] + [{"value_base64": encoded(framed(9, b""))}])
         page = self.open(self.node, "topics/t/records")
-        self.sees("Some values are shown as bytes: the schema registry does not have /schemas/ids/9")
+        self.sees(
+            "Some values are shown as bytes: the schema registry does not have /schemas/ids/9")
         self.fill(Filter="temp >")
         self.click("Search")
         self.sees("expected a value at the end")
@@ -65,12 +66,14 @@ class Records(ExploreTest):
         name = uuid.UUID(int=(1 << 127) + 5)
         keys = [(-2).to_bytes(4, "big", signed=True), (1 << 60).to_bytes(8, "big"),
                 ((1 << 60) + 1).to_bytes(8, "big"), name.bytes, b"8 letter"]
-        self.publish([{"key_base64": encoded(key), "value": json.dumps({"id": (1 << 60) + n, "v": n})}
+        self.publish([{"key_base64": encoded(key),
+                       "value": json.dumps({"id": (1 << 60) + n, "v": n})}
                       for n, key in enumerate(keys)])
         self.open(self.node, "topics/t/records?from=oldest")
         expect(self.cells(4)).to_have_text(["int -2", f"long {1 << 60}", f"long {(1 << 60) + 1}",
                                             f"uuid {name}", "8 letter"])
-        for kind, key, offset in (("long", (1 << 60) + 1, "2"), ("int", -2, "0"), ("uuid", name, "3"),
+        for kind, key, offset in (("long", (1 << 60) + 1, "2"), ("int", -2, "0"),
+                                  ("uuid", name, "3"),
                                   ("", 1 << 60, "1")):
             self.fill(Key=str(key), Key_type=kind)
             expect(self.cells(3)).to_have_text([offset])
@@ -79,7 +82,8 @@ class Records(ExploreTest):
             expect(self.cells(1)).to_have_count(5)
 
     def test_escapes_and_colour_codes_are_readable(self):
-        self.publish([{"value": json.dumps(["Österreich 😀\u202e"])}, {"value": "\x1b[32mup\x1b[0m"}])
+        self.publish([{"value": json.dumps(["Österreich 😀\u202e"])},
+                      {"value": "\x1b[32mup\x1b[0m"}])
         self.open(self.node, "topics/t/records?from=oldest")
         expect(self.cells(5)).to_have_text(['["Österreich 😀\\u202e"]', "␛[32mup␛[0m"])
 
@@ -113,14 +117,17 @@ class Changes(ExploreTest):
         return [row["start_offset"] for row in self.api.ok("GET", "/v1/topics/t")["partitions"]]
 
     def offsets(self):
-        return [(row["topic"], row["offset"]) for row in self.api.ok("GET", "/v1/groups/g")["offsets"]]
+        return [(row["topic"], row["offset"])
+                for row in self.api.ok("GET", "/v1/groups/g")["offsets"]]
 
     def test_a_trim_deletes_what_its_plan_has_shown(self):
         self.open(self.node, "topics/t/records")
-        expect(self.cells(4, self.dialog("Trim", Time="2026-01-01T01:00:03"))).to_have_text(["2", "1"])
+        expect(self.cells(4, self.dialog("Trim", Time="2026-01-01T01:00:03"))).to_have_text(
+            ["2", "1"])
         self.assertEqual(self.submit(), "leat topic trim t --before @2026-01-01T00:00:03Z")
         self.assertEqual(self.starts(), [2, 1])
-        expect(self.cells(4, self.dialog("Trim", Delete_records="all", Partition="1"))).to_have_text("4")
+        dialog = self.dialog("Trim", Delete_records="all", Partition="1")
+        expect(self.cells(4, dialog)).to_have_text("4")
         self.api.ok("POST", "/v1/topics/t/records?partition=1", "arrives after the plan")
         self.submit()
         self.assertEqual(self.starts(), [2, 5])
@@ -149,7 +156,8 @@ class Changes(ExploreTest):
                     ["items"][0]["value"] for node in cluster.nodes]
 
         self.dialog("Edit log.level", Value="debug")
-        self.assertEqual(self.submit(), f"leat config set log.level=debug -b {cluster.node(2).address}")
+        self.assertEqual(self.submit(),
+                         f"leat config set log.level=debug -b {cluster.node(2).address}")
         self.assertEqual(levels(), ["info", "debug", "info"])
         self.dialog("Reset log.level")
         self.submit()

@@ -132,7 +132,8 @@ class Records(DecodeTest):
         (self.files / "t-value.avsc").write_text(json.dumps(READING))
         (self.files / "t-key@none.avsc").write_text('"long"')
         (self.files / "t-value-value.avsc").write_text("{")
-        self.assertEqual([(r["key"], r["value"]["temp"]) for r in self.read_all()], [(3, 1), (3, 2)])
+        self.assertEqual([(r["key"], r["value"]["temp"]) for r in self.read_all()],
+                         [(3, 1), (3, 2)])
         self.assertEqual(self.registry.requests, [])
 
     def test_integer_keys_cause_few_lookups_and_do_not_keep_values_from_theirs(self):
@@ -156,12 +157,14 @@ class Records(DecodeTest):
         done = self.consume("--where", "temp > 30", "-f", "%o")
         self.assertEqual(done.stdout, "20")
         self.assertIn("left out 20 values", done.stderr)
-        self.assertIn("add --decode", self.node.leat("consume", "t", "-eq", "--where", "a=1").stderr)
+        self.assertIn("add --decode",
+                      self.node.leat("consume", "t", "-eq", "--where", "a=1").stderr)
 
     def test_decoded_output_is_not_mistaken_for_a_copy(self):
         self.publish([b"null", b'"q"', framed(1, reading("lab", 1))])
         self.api.create("copy")
-        done = self.node.leat("produce", "copy", "-i", "json", input=self.consume("-o", "json").stdout)
+        done = self.node.leat("produce", "copy", "-i", "json",
+                              input=self.consume("-o", "json").stdout)
         self.assertIn("without --decode", done.stderr)
         self.assertEqual(self.api.values("copy"), ["null", '"q"'])
 
@@ -187,6 +190,7 @@ class Outages(DecodeTest):
                        "/v1/topics/t/records?" + query(where="temp > 30", cursor=page["cursor"]))
         events = self.api.follow("t", query(where="temp > 30", offset="earliest"))
         self.assertEqual(events.next()[1]["offset"], 0)
+        self.assertIn("registry", events.next()[1]["reason"])
         self.registry.user_info = ""
         self.assertEqual(events.next()[1]["value"]["temp"], 40)
 
@@ -213,7 +217,8 @@ class Outages(DecodeTest):
 
     def test_the_password_is_hidden(self):
         self.assertNotIn("leat:secret", json.dumps(self.api.ok("GET", "/v1/brokers/1/settings")))
-        shown = self.node.leat("profile", "show", "-X", "schema.registry.basic.auth.user.info=a:bcd")
+        shown = self.node.leat("profile", "show", "-X",
+                               "schema.registry.basic.auth.user.info=a:bcd")
         self.assertNotIn("a:bcd", shown.stdout)
 
 
@@ -232,7 +237,8 @@ class Transactions(DecodeTest):
         self.assertEqual([(r["value"], r.get("transaction")) for r in
                           map(json.loads, read.stdout.splitlines())],
                          [("aborted", "aborted")] * 1500
-                         + [("committed", None), ("plain", None), ("open", "open"), ("plain", None)])
+                         + [("committed", None), ("plain", None), ("open", "open"),
+                            ("plain", None)])
         self.assertIn("--isolation committed", read.stderr)
         self.assertIn("--isolation committed", self.node.leat("consume", "t", "-e").stderr)
         self.api.create("copy")

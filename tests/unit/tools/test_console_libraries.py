@@ -16,19 +16,20 @@ import libraries
 
 
 class Libraries(unittest.TestCase):
-    def setUp(self):
+    def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def embed(self, given=""):
+    def embed(self, given: pathlib.Path | str = "") -> subprocess.CompletedProcess[str]:
         return subprocess.run([sys.executable, "-B", CONSOLE / "embed_files.py",
                                self.folder / "out.c", given, CONSOLE / "index.html"], text=True,
                               env={"PATH": str(self.folder)}, capture_output=True, check=False)
 
-    def page(self):
+    def page(self) -> str:
         numbers = re.search(r"plain_0\[\] = \{(.*?)\}", (self.folder / "out.c").read_text(), re.S)
+        assert numbers
         return bytes(map(int, numbers[1].split(","))).decode()
 
-    def test_without_them_the_page_says_why_and_the_next_build_tries_again(self):
+    def test_without_them_the_page_says_why_and_the_next_build_tries_again(self) -> None:
         for reason in ("npm is not installed", "npm could not download them"):
             self.assertEqual(self.embed().returncode, 0)
             self.assertRegex(self.page(), f"preact [0-9.]+, uplot [0-9.]+, but {reason}")
@@ -36,7 +37,7 @@ class Libraries(unittest.TestCase):
             (self.folder / "npm").write_text("#!/bin/sh\nexit 1\n")
             (self.folder / "npm").chmod(0o755)
 
-    def test_a_folder_needs_no_npm_but_all_files_of_the_locked_versions(self):
+    def test_a_folder_needs_no_npm_but_all_files_of_the_locked_versions(self) -> None:
         self.assertIn("does not have all", self.embed(self.folder).stderr)
         modules = self.folder / "node_modules"
         for source in libraries.FILES.values():

@@ -30,16 +30,20 @@ void csv_table_release(struct csv_table *t)
     csv_reader_release(&t->reader);
 }
 
-/* A name that is taken gets the column's number: "Why?_4". */
+/* A name that is taken gets the column's number: "Why?_4". `reserved` is NULL, or has the
+ * names of all columns. */
 static enum input_result csv_table_add_column(struct csv_table *t, size_t column,
-                                              struct bytes name)
+                                              struct bytes name, const json_t *reserved)
 {
     struct writer unique = writer_growing();
     bool is_added;
 
     write_format(&unique, "%.*s", (int)name.len, name.data);
-    while (!unique.failed &&
-           json_object_getn(t->object, (const char *)unique.data, unique.len) != NULL) {
+    while (
+        !unique.failed &&
+        (json_object_getn(t->object, (const char *)unique.data, unique.len) != NULL ||
+         (unique.len > name.len &&
+          json_object_getn(reserved, (const char *)unique.data, unique.len) != NULL))) {
         write_format(&unique, "_%zu", column + 1);
         t->findings |= CSV_RENAMED;
     }
@@ -110,17 +114,25 @@ static enum input_result csv_table_take_names(struct csv_table *t,
                                               const struct csv_reader *names)
 {
     enum input_result got = INPUT_OK;
+    json_t *reserved = json_object();
 
+    for (size_t n = 0; n < names->columns; n++) {
+        const struct bytes name = text_trim(csv_reader_field(names, n));
+
+        json_object_setn_nocheck(reserved, (const char *)name.data, name.len,
+                                 json_null());
+    }
     t->cells = (json_t **)must_zalloc(names->columns * sizeof(json_t *));
     t->object = json_object();
     for (size_t n = 0; n < names->columns && got == INPUT_OK; n++) {
         const struct bytes name = text_trim(csv_reader_field(names, n));
 
         if (name.len > 0)
-            got = csv_table_add_column(t, n, name);
+            got = csv_table_add_column(t, n, name, reserved);
         if (t->wanted.names == NULL && csv_name_is_data(name))
             t->findings |= CSV_HEADER_IS_DATA;
     }
+    json_decref(reserved);
     return got;
 }
 
@@ -178,20 +190,26 @@ static enum input_result csv_table_name_column(struct csv_table *t, size_t colum
         snprintf(name, sizeof name, "column_%zu", column + 1);
         t->findings |= CSV_RENAMED;
     }
-    return csv_table_add_column(t, column, bytes_of(name));
+    return csv_table_add_column(t, column, bytes_of(name), NULL);
 }
 
 /* Valid until the next call. */
-static struct bytes csv_table_rewrite(struct csv_table *t, struct bytes field)
+static struct bytes csv_table_rewrite(struct csv_table *t, size_t column)
 {
-    const struct bytes text = text_trim(field);
+    const struct bytes field = csv_reader_field(&t->reader, column),
+                       text = text_trim(field);
+    const char mark = t->wanted.decimal_mark;
 
     t->number.len = 0;
-    if (t->wanted.decimal_mark != 0)
-        return table_number_normalize(&t->number, text, t->wanted.decimal_mark) &&
-                       !t->number.failed
-                   ? (struct bytes){t->number.data, t->number.len}
-                   : field;
+    if (t->wanted.key != NULL && column == t->key_column)
+        return field;
+    if (mark != 0) {
+        if (table_number_normalize(&t->number, text, mark) && !t->number.failed)
+            return (struct bytes){t->number.data, t->number.len};
+        if (table_number_normalize(&t->number, text, mark == ',' ? '.' : ','))
+            t->findings |= CSV_OTHER_DECIMAL_MARK;
+        return field;
+    }
     if (!(t->findings & CSV_SPREADSHEET_NUMBER) &&
         memchr(text.data, ',', text.len) != NULL &&
         (table_number_normalize(&t->number, text, ',') ||
@@ -229,7 +247,7 @@ static enum input_result csv_table_fill_cells(struct csv_table *t,
                             "of %s, the delimiter is '%c')",
                             r->columns, t->columns, t->names_origin, r->delimiter);
     for (size_t n = 0; n < r->columns; n++) {
-        const struct bytes field = csv_table_rewrite(t, csv_reader_field(r, n));
+        const struct bytes field = csv_table_rewrite(t, n);
 
         if ((n >= t->columns || t->cells[n] == NULL) && text_trim(field).len == 0)
             continue;

@@ -16,6 +16,7 @@ enum csv_finding {
     CSV_RENAMED = 2,
     CSV_SPREADSHEET_NUMBER = 4, /* one with a comma, and there is no decimal mark */
     CSV_SECOND_HEADER = 8, /* the first record has only words, and the next a number */
+    CSV_OTHER_DECIMAL_MARK = 16, /* a number fits only the mark that was not given */
 };
 
 /* The texts are borrowed, and may be NULL. */

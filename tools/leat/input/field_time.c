@@ -39,6 +39,22 @@ static bool field_time_parse_number(const char *text, int64_t *out_ms)
     return *out_ms < YEAR_2286_MS;
 }
 
+/* strptime skips the name of a zone. */
+static bool field_time_names_utc(const char *text)
+{
+    const size_t len = strlen(text);
+
+    return strstr(text, "UTC") != NULL || strstr(text, "GMT") != NULL ||
+           (len > 1 && text[len - 1] == 'Z' &&
+            strchr(" 0123456789", text[len - 2]) != NULL);
+}
+
+static bool field_time_format_has_weeks(const char *format)
+{
+    return strstr(format, "%U") != NULL || strstr(format, "%V") != NULL ||
+           strstr(format, "%W") != NULL;
+}
+
 static bool field_time_parse_format(const char *text, const char *format, int64_t *out_ms)
 {
     enum { UNSET = 1 << 30 };
@@ -46,14 +62,16 @@ static bool field_time_parse_format(const char *text, const char *format, int64_
                     .tm_mday = 1,
                     .tm_hour = UNSET,
                     .tm_isdst = -1,
-                    .tm_gmtoff = UNSET};
+                    .tm_gmtoff = field_time_names_utc(text) ? 0 : UNSET};
     const char *end = strptime(text, format, &tm);
     const bool is_local =
         tm.tm_hour != UNSET && (tm.tm_gmtoff == UNSET || strstr(format, "%s") != NULL);
     const long offset_s = is_local || tm.tm_gmtoff == UNSET ? 0 : tm.tm_gmtoff;
     const int day = tm.tm_mday;
 
-    if (end == NULL || *end != '\0' || tm.tm_year == UNSET)
+    if (end == NULL || *end != '\0' || tm.tm_year == UNSET ||
+        field_time_format_has_weeks(format) ||
+        (tm.tm_gmtoff == UNSET && strstr(format, "%Z") != NULL))
         return false;
     if (tm.tm_hour == UNSET)
         tm.tm_hour = 0;

@@ -201,6 +201,9 @@ START_TEST(numbers_of_spreadsheets_are_noticed_or_converted)
     wanted.decimal_mark = ',';
     READS(german, "2{'n':'31.4'} 3{'n':'-1000'} 4{'n':'1234567.5'} 5{'n':'20.02.2016'} "
                   "6{'n':'192.168.100.200'} 7{'n':'007'} 8{'n':'1.5'} 9{'n':'1,'} ");
+    ck_assert_uint_eq(findings, CSV_OTHER_DECIMAL_MARK);
+    READS("n\n1\u202f234,5\n-1,5E-03\n,5\n1,5E",
+          "2{'n':'1234.5'} 3{'n':'-1.5E-03'} 4{'n':'0.5'} 5{'n':'1,5E'} ");
     wanted.decimal_mark = '.';
     READS("n\n1,002.50\n1,2", "2{'n':'1002.50'} 3{'n':'1,2'} ");
     options.delimiter = 0;
@@ -213,6 +216,7 @@ START_TEST(a_title_that_fits_the_columns_is_noticed)
 {
     rows_of("Sales report, March\nname,qty\na,1");
     ck_assert_uint_eq(findings, CSV_SECOND_HEADER);
+    READS("a,a,a_2\nx,y,z", "2{'a':'x','a_2_2':'y','a_2':'z'} ");
     rows_of("name,qty\na,\nb,1");
     ck_assert_uint_eq(findings, 0);
 }

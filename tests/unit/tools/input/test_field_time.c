@@ -42,6 +42,11 @@ START_TEST(a_date_is_of_utc_and_a_time_without_a_zone_is_local)
     ck_assert_int_eq(time_of("11/22/26 9:00 AM", "%m/%d/%y %I:%M %p"), MORNING);
     ck_assert_int_eq(time_of("22/Nov/2026:03:00:00 -0500", "%d/%b/%Y:%T %z"), MORNING);
     ck_assert_int_eq(time_of("1795334400", "%s"), MORNING);
+    ck_assert_int_eq(time_of("22.11.2026 08:00 UTC", "%d.%m.%Y %R %Z"), MORNING);
+    ck_assert_int_eq(time_of("22.11.2026 08:00Z", "%d.%m.%Y %RZ"), MORNING);
+    ck_assert_int_eq(time_of("22.11.2026 10:00 GMT+0200", "%d.%m.%Y %R GMT%z"), MORNING);
+    ck_assert_int_eq(time_of("22.11.2026 08:00 EST", "%d.%m.%Y %R %Z"), -1);
+    ck_assert_int_eq(time_of("2026-11", "%Y-%W"), -1);
     ck_assert_int_eq(time_of("30.02.2026", "%d.%m.%Y"), -1);
     ck_assert_int_eq(time_of("22.11.", "%d.%m."), -1);
     ck_assert_int_eq(time_of("22.11.2026", NULL), -1);

@@ -38,6 +38,7 @@ static int encoder_open_part(struct part_encoder *e, const struct invocation *i,
     if (code != EXIT_DONE)
         return code;
     e->id = (int32_t)id;
+    e->has_plain_keys = flag_given(i, "key-field");
     e->buffer = writer_growing();
     e->schema = e->source.decoder.local[is_key].schema;
     if (!is_local && e->source.client == NULL)
@@ -106,9 +107,11 @@ static bool encoder_encode_key(struct part_encoder *e, leat_bytes *key,
     const struct bytes text = {key->data, key->len};
     const enum json_kind kind = json_text_kind(json_text_check(text));
     struct writer quoted = writer_growing();
-    bool is_encoded = kind != JSON_KIND_MISSING && encoder_encode_part(e, text, key, why);
+    const bool is_text =
+        kind == JSON_KIND_MISSING || (kind == JSON_KIND_STRING && e->has_plain_keys);
+    bool is_encoded = !is_text && encoder_encode_part(e, text, key, why);
 
-    if (!is_encoded && kind < JSON_KIND_STRING) {
+    if (!is_encoded && (is_text || kind < JSON_KIND_STRING)) {
         (void)snprintf(why, SCHEMA_WHY, "the text is not UTF-8");
         is_encoded =
             json_put_bytes(&quoted, NULL, text) &&

@@ -11,7 +11,8 @@ struct part_encoder {
     struct schema_source source;
     const struct schema *schema; /* NULL: this part is sent as it is */
     struct message_path message;
-    int32_t id; /* 0: no prefix */
+    int32_t id;          /* 0: no prefix */
+    bool has_plain_keys; /* quotes are a part of them */
     struct writer buffer;
 };
 
