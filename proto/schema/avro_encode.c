@@ -58,6 +58,18 @@ static bool avro_parse_time(const struct avro_type *type, struct bytes text, int
            !__builtin_add_overflow(t.seconds, *out, out);
 }
 
+/* A table's Unix seconds would become a day of 1970, and 20261122 one beyond the year
+ * 9999. */
+static bool avro_has_other_unit(const struct avro_type *type, int64_t number)
+{
+    enum { DAYS_TO_YEAR_10000 = 2932897 };
+
+    if (type->logical == AVRO_DATE)
+        return number >= DAYS_TO_YEAR_10000;
+    return type->logical >= AVRO_TIMESTAMP && number >= 100000000 &&
+           number / type->per_second / SECONDS_PER_DAY < 365;
+}
+
 static bool avro_encode_integer(struct schema_walk *w, const struct avro_type *type,
                                 struct bytes value)
 {
@@ -75,6 +87,10 @@ static bool avro_encode_integer(struct schema_walk *w, const struct avro_type *t
                 value);
     } else if (!value_take_signed(w, value, -max - 1, max, &number)) {
         return false;
+    } else if (json_text_kind(value) == JSON_KIND_STRING &&
+               avro_has_other_unit(type, number)) {
+        return walk_fail_expecting(w, "ISO 8601, or a number in the unit of the schema",
+                                   value);
     }
     write_varlong(w->out, number);
     return true;
@@ -252,8 +268,8 @@ static enum union_round avro_branch_round(const struct avro_type *type,
     const bool is_integer = type->kind == AVRO_INT || type->kind == AVRO_LONG;
     const enum union_round converted =
         kind != JSON_KIND_STRING && kind != JSON_KIND_NUMBER ? ROUND_NEVER
-        : is_integer                                         ? ROUND_CLOSE
-                                                             : ROUND_CONVERTED;
+        : is_integer ? (kind == JSON_KIND_STRING ? ROUND_CLOSE : ROUND_CONVERTED)
+                     : ROUND_CONVERTED;
 
     switch (type->kind) {
     case AVRO_NULL:
@@ -267,9 +283,11 @@ static enum union_round avro_branch_round(const struct avro_type *type,
                    ? ROUND_USUAL
                    : converted;
     case AVRO_DOUBLE: return converted == ROUND_NEVER ? ROUND_NEVER : ROUND_WIDE;
-    case AVRO_FLOAT:
+    case AVRO_FLOAT: return converted;
     case AVRO_BYTES:
-    case AVRO_FIXED: return converted;
+    case AVRO_FIXED:
+        return kind == JSON_KIND_STRING && type->logical != AVRO_PLAIN ? ROUND_USUAL
+                                                                       : converted;
     case AVRO_STRING:
     case AVRO_ENUM: return kind == JSON_KIND_STRING ? ROUND_USUAL : ROUND_NEVER;
     case AVRO_ARRAY: return kind == JSON_KIND_ARRAY ? ROUND_USUAL : ROUND_NEVER;

@@ -24,7 +24,7 @@ static struct bytes json_schema_type_of(struct bytes properties, struct bytes na
     struct bytes rest = json_text_inside(properties), each, property;
 
     while (json_text_next(&rest, &each) && json_text_next(&rest, &property))
-        if (bytes_equal(each, name))
+        if (json_text_equals(each, name))
             return json_text_field(property, bytes_of("type"));
     return (struct bytes){0};
 }
@@ -48,7 +48,8 @@ static struct bytes json_schema_convert(struct schema_walk *w, struct bytes type
         return content;
     if (json_text_kind(content) == JSON_KIND_NUMBER &&
         (takes_numbers ||
-         (takes_integers && memchr(content.data, '.', content.len) == NULL)))
+         (takes_integers && memchr(content.data, '.', content.len) == NULL &&
+          memchr(content.data + 1, '-', content.len - 1) == NULL)))
         return content;
     walk_fail_expecting(w,
                         takes_numbers    ? "a number"
@@ -70,7 +71,9 @@ bool json_schema_encode(struct schema_walk *w, struct bytes properties, struct b
            json_text_next(&rest, &value)) {
         w->field = (struct bytes){name.data + 1, name.len - 2};
         if (json_text_kind(value) == JSON_KIND_STRING)
-            value = json_schema_convert(w, json_schema_type_of(properties, name), value);
+            value = json_schema_convert(
+                w, json_schema_type_of(properties, json_text_content(name, &w->scratch)),
+                value);
         if (value.len == 0)
             continue;
         write_text(w->out, is_first ? "" : ",");

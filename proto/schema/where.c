@@ -439,3 +439,9 @@ enum where_result where_test(const struct where *where, const struct where_recor
     writer_release(&m.buffer);
     return is_match ? WHERE_MATCHES : m.is_unreadable ? WHERE_UNREADABLE : WHERE_DIFFERS;
 }
+
+bool where_reads_key(const struct where *where)
+{
+    return where != NULL && (where->source == FROM_KEY || where_reads_key(where->left) ||
+                             where_reads_key(where->right));
+}

@@ -37,6 +37,8 @@ enum where_result {
 /* Takes at most a pass over the record for each condition. Any thread may call it. */
 enum where_result where_test(const struct where *where,
                              const struct where_record *record);
+/* NULL does not. */
+bool where_reads_key(const struct where *where);
 /* A key as people write it: the content of a JSON string; a binary key of 4 or 8 bytes as
  * an integer, and of 16 as a UUID; else itself. The result may be in `buffer`. */
 struct bytes where_key_text(struct bytes key, struct writer *buffer);

@@ -165,16 +165,16 @@ class Serializers(SchemaTest):
         self.assertEqual(self.encoded({"a": 2})[5:], b'{"a": 2}')
 
     def test_cells_of_a_table_get_the_types_of_a_json_schema(self):
-        types = {"n": "integer", "x": ["number", "null"], "ok": "boolean", "id": "string"}
+        types = {"n": "integer", "é": ["number", "null"], "ok": "boolean", "id": "string"}
         schema = pathlib.Path(self.directory, "row.json")
         schema.write_text(json.dumps(
             {"type": "object", "properties": {name: {"type": t} for name, t in types.items()}}))
         produce = "produce", "rows", "-i", "csv", "--schema", schema
         self.node.leat("topic", "create", "rows", "-p", "1")
-        self.node.leat(*produce, input="n,x,ok,id\n5,1.5,true,7\n,,false,\n")
+        self.node.leat(*produce, input="n,é,ok,id\n5,1.5,true,7\n,,false,\n")
         self.assertIn("an integer", self.node.leat(*produce, input="n\n1.5\n").stderr)
         self.assertEqual(self.node.leat("consume", "rows", "-e").stdout.split(),
-                         ['{"n":5,"x":1.5,"ok":true,"id":"7"}', '{"x":null,"ok":false,"id":""}'])
+                         ['{"n":5,"é":1.5,"ok":true,"id":"7"}', '{"é":null,"ok":false,"id":""}'])
 
     def test_protobuf_with_imports_a_nested_message_and_an_id_in_a_header(self):
         folder = pathlib.Path(self.directory)

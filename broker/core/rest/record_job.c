@@ -56,7 +56,8 @@ static bool record_job_must_wait(struct record_job *job, const struct decoded *p
         f->key.data != NULL || f->text.data != NULL || f->where != NULL;
 
     if (part->lookup == REGISTRY_POSTPONED)
-        return part->why[0] != '\0' && (has_filter || !is_key);
+        return !is_key || f->key.data != NULL || where_reads_key(f->where) ||
+               (has_filter && part->why[0] != '\0');
     if (!has_filter ||
         (part->lookup != REGISTRY_UNAVAILABLE && part->lookup != REGISTRY_FORBIDDEN))
         return false;

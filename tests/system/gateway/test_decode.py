@@ -194,6 +194,14 @@ class Outages(DecodeTest):
         self.registry.user_info = ""
         self.assertEqual(events.next()[1]["value"]["temp"], 40)
 
+    def test_a_key_filter_waits_behind_integer_keys_that_look_like_unknown_ids(self):
+        self.registry.add("t-key", {"type": "string"})
+        self.api.ok("POST", "/v1/topics/t/records", json.dumps(
+            [{"key_base64": base64.b64encode(key).decode(), "value": "1", "partition": 0}
+             for key in [framed(100 + n, b"abc") for n in range(9)] + [framed(3, b"\4k1")]]),
+            ENVELOPES)
+        self.assertEqual([r["key"] for r in self.read_all(key="k1")], ["k1"])
+
     def test_the_queue_is_bounded_and_the_broker_stops_with_jobs_in_it(self):
         self.publish([framed(1, reading("x" * 200_000, n)) for n in range(5)])
         self.registry.is_answering.clear()

@@ -227,7 +227,8 @@ static enum input_result csv_detect_delimiter(struct csv_reader *r, struct csv_p
     for (size_t n = 1; n < CANDIDATES; n++)
         best = p->counts[n] > p->counts[best] ? n : best;
     for (size_t n = 1; n < CANDIDATES; n++) /* a comma may be a decimal mark */
-        if (p->counts[n] > 0 && p->counts[n] + 1 == r->first_columns)
+        if (p->counts[n] > 0 && p->counts[n] + 1 == r->first_columns &&
+            p->counts[0] != p->counts[n])
             best = n;
     for (size_t n = best + 1; n < CANDIDATES; n++)
         if (p->counts[n] > 0 && p->counts[n] == p->counts[best])

@@ -236,6 +236,15 @@ static void csv_table_look_for_header(struct csv_table *t)
     t->is_first_row_words = !has_data && !has_blank;
 }
 
+/* As with --columns for a file that has a header row, or where two files were joined. */
+static bool csv_table_row_repeats_names(const struct csv_table *t)
+{
+    const struct bytes last = text_trim(csv_reader_field(&t->reader, t->columns - 1));
+
+    return json_object_getn(t->object, (const char *)last.data, last.len) ==
+           t->cells[t->columns - 1];
+}
+
 static enum input_result csv_table_fill_cells(struct csv_table *t,
                                               struct input_error *error)
 {
@@ -301,6 +310,8 @@ enum input_result csv_table_next(struct csv_table *t, struct csv_row *row,
     if (got != INPUT_OK)
         return got;
     csv_table_look_for_header(t);
+    if (t->columns > 1 && csv_table_row_repeats_names(t))
+        t->findings |= CSV_REPEATED_HEADER;
     t->value.len = 0;
     if (json_dump_callback(t->object, csv_table_append_json, &t->value, JSON_COMPACT) !=
         0)

@@ -17,6 +17,7 @@ enum csv_finding {
     CSV_SPREADSHEET_NUMBER = 4, /* one with a comma, and there is no decimal mark */
     CSV_SECOND_HEADER = 8, /* the first record has only words, and the next a number */
     CSV_OTHER_DECIMAL_MARK = 16, /* a number fits only the mark that was not given */
+    CSV_REPEATED_HEADER = 32,    /* a row ends with its last column's name */
 };
 
 /* The texts are borrowed, and may be NULL. */

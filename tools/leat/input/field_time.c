@@ -43,16 +43,20 @@ static bool field_time_parse_number(const char *text, int64_t *out_ms)
 static bool field_time_names_utc(const char *text)
 {
     const size_t len = strlen(text);
+    const char *name =
+        strstr(text, "UTC") != NULL ? strstr(text, "UTC") : strstr(text, "GMT");
 
-    return strstr(text, "UTC") != NULL || strstr(text, "GMT") != NULL ||
+    return (name != NULL && name[3] != '+' && name[3] != '-') ||
            (len > 1 && text[len - 1] == 'Z' &&
             strchr(" 0123456789", text[len - 2]) != NULL);
 }
 
-static bool field_time_format_has_weeks(const char *format)
+/* strptime would ignore a part of it. */
+static bool field_time_format_is_partial(const char *format)
 {
     return strstr(format, "%U") != NULL || strstr(format, "%V") != NULL ||
-           strstr(format, "%W") != NULL;
+           strstr(format, "%W") != NULL ||
+           (strstr(format, "%p") != NULL && strstr(format, "%H") != NULL);
 }
 
 static bool field_time_parse_format(const char *text, const char *format, int64_t *out_ms)
@@ -70,7 +74,7 @@ static bool field_time_parse_format(const char *text, const char *format, int64_
     const int day = tm.tm_mday;
 
     if (end == NULL || *end != '\0' || tm.tm_year == UNSET ||
-        field_time_format_has_weeks(format) ||
+        field_time_format_is_partial(format) ||
         (tm.tm_gmtoff == UNSET && strstr(format, "%Z") != NULL))
         return false;
     if (tm.tm_hour == UNSET)

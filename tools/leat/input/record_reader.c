@@ -16,6 +16,7 @@ enum warning {
     WARNING_RENAMED,
     WARNING_NUMBER,
     WARNING_OTHER_MARK,
+    WARNING_REPEATED_HEADER,
     WARNING_SECOND_HEADER,
     WARNING_ROWS_IN_QUOTES,
     WARNING_NO_KEY,
@@ -39,6 +40,8 @@ static const char *const warnings[WARNING_COUNT] = {
     [WARNING_OTHER_MARK] =
         "has a number with the other decimal mark; --decimal-mark applies to all "
         "columns, and may have read such a number with three decimals as thousands",
+    [WARNING_REPEATED_HEADER] =
+        "looks like a header row, and becomes a record: remove it, or use --skip-lines",
     [WARNING_NUMBER] =
         "has a number with a comma, which filters and charts take for text: to convert "
         "such numbers, "
@@ -146,8 +149,9 @@ static enum input_result record_reader_parse_time(struct record_reader *r,
             error, line, "'%.*s' in the field '%.60s' is not a time %s",
             (int)(field.len < 60 ? field.len : 60), field.data, r->options.time_field,
             r->options.time_format != NULL
-                ? "in the form of --time-format, which needs a year and knows no %f, no "
-                  "weeks, and no zone's name but UTC and GMT"
+                ? "in the form of --time-format, or does not exist; the form needs a "
+                  "year, and %I beside %p, and knows no %f, no weeks, and no zone's name "
+                  "but UTC and GMT"
                 : "such as 2026-11-22T08:00:00Z or 1795334400: give its form with "
                   "--time-format, as in --time-format '%d.%m.%Y %H:%M'");
     record_reader_set_timestamp(r, record, ms);
@@ -175,6 +179,8 @@ static enum input_result record_reader_next_csv(struct record_reader *r,
         r->found |= 1U << WARNING_NUMBER;
     if (r->table.findings & CSV_OTHER_DECIMAL_MARK)
         r->found |= 1U << WARNING_OTHER_MARK;
+    if (r->table.findings & CSV_REPEATED_HEADER)
+        r->found |= 1U << WARNING_REPEATED_HEADER;
     if (r->table.findings & CSV_SECOND_HEADER)
         r->found |= 1U << WARNING_SECOND_HEADER;
     if (r->table.reader.has_rows_in_quotes)

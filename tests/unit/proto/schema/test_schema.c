@@ -179,6 +179,18 @@ START_TEST(avro_takes_defaults_cells_of_tables_and_named_branches)
                      "'9007199254740993'");
     ck_assert_str_eq(round_trip(avro("['null','double','long']"), "'9007199254740993'"),
                      "'9007199254740993'");
+    ck_assert_str_eq(
+        round_trip(avro("[{'type':'long','logicalType':'timestamp-millis'},'double']"),
+                   "21"),
+        "21");
+    ck_assert_str_eq(round_trip(avro("['double',{'type':'bytes','logicalType':'decimal','"
+                                     "precision':30,'scale':2}]"),
+                                "'12345678901234567.89'"),
+                     "'12345678901234567.89'");
+    HAS(round_trip(avro("{'type':'long','logicalType':'timestamp-millis'}"),
+                   "'1795334400'"),
+        "unit");
+    HAS(round_trip(avro("{'type':'int','logicalType':'date'}"), "'20261122'"), "unit");
     HAS(round_trip(avro(schema), "{'m':1}"), "'x.R' has no field");
     HAS(round_trip(
             avro("{'type':'bytes','logicalType':'decimal','precision':4,'scale':1}"),

@@ -209,6 +209,7 @@ START_TEST(numbers_of_spreadsheets_are_noticed_or_converted)
     options.delimiter = 0;
     wanted = (struct csv_columns){.names = "x,y", .decimal_mark = ','};
     READS("1,5;2,5", "1{'x':'1.5','y':'2.5'} ");
+    ck_assert_ptr_nonnull(strstr(rows_of("1,Mozilla (X11; Linux)"), "--delimiter"));
 }
 END_TEST
 
@@ -217,6 +218,8 @@ START_TEST(a_title_that_fits_the_columns_is_noticed)
     rows_of("Sales report, March\nname,qty\na,1");
     ck_assert_uint_eq(findings, CSV_SECOND_HEADER);
     READS("a,a,a_2\nx,y,z", "2{'a':'x','a_2_2':'y','a_2':'z'} ");
+    rows_of("id,v\n1,2\nid,v");
+    ck_assert_uint_eq(findings, CSV_REPEATED_HEADER);
     rows_of("name,qty\na,\nb,1");
     ck_assert_uint_eq(findings, 0);
 }

@@ -46,6 +46,8 @@ START_TEST(a_date_is_of_utc_and_a_time_without_a_zone_is_local)
     ck_assert_int_eq(time_of("22.11.2026 08:00Z", "%d.%m.%Y %RZ"), MORNING);
     ck_assert_int_eq(time_of("22.11.2026 10:00 GMT+0200", "%d.%m.%Y %R GMT%z"), MORNING);
     ck_assert_int_eq(time_of("22.11.2026 08:00 EST", "%d.%m.%Y %R %Z"), -1);
+    ck_assert_int_eq(time_of("22.11.2026 08:00 GMT+2", "%d.%m.%Y %R %Z"), -1);
+    ck_assert_int_eq(time_of("22.11.2026 8:00 PM", "%d.%m.%Y %H:%M %p"), -1);
     ck_assert_int_eq(time_of("2026-11", "%Y-%W"), -1);
     ck_assert_int_eq(time_of("30.02.2026", "%d.%m.%Y"), -1);
     ck_assert_int_eq(time_of("22.11.", "%d.%m."), -1);

@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/json/json_out.h"
 #include "proto/json/json_text.h"
+#include "proto/schema/protobuf.h"
 #include "tools/leat/output/progress.h"
 #include "tools/leat/output/screen.h"
 
@@ -84,10 +85,21 @@ static bool printer_decode(struct record_printer *p, leat_record *record, bool i
 
     record_decode_part(&p->schemas.decoder, record->topic, is_key, printer_view(*data),
                        header, part);
-    if (part->lookup == REGISTRY_POSTPONED && part->why[0] != '\0') {
+    if (part->lookup == REGISTRY_POSTPONED &&
+        (part->why[0] != '\0' || where_reads_key(p->where))) {
         registry_renew(p->schemas.decoder.registry, monotonic_ms());
         record_decode_part(&p->schemas.decoder, record->topic, is_key,
                            printer_view(*data), header, part);
+    }
+    if (part->json.data != NULL && part->format == SCHEMA_PROTOBUF && !is_key &&
+        !p->has_decoded_protobuf) {
+        const struct schema *local = p->schemas.decoder.local[false].schema;
+
+        p->has_decoded_protobuf = true;
+        if (local != NULL && local->file->nested_count > 1 &&
+            !flag_given(p->i, "message"))
+            print_error("leat: the schema has several messages; unless a record names "
+                        "one, it is decoded as the first, and --message chooses another");
     }
     if (part->json.data != NULL)
         *data = (leat_bytes){part->json.data, part->json.len};

@@ -14,6 +14,7 @@ struct record_printer {
 
     /* private */
     struct format format;
+    bool has_decoded_protobuf;
     bool is_json, is_terminal, decodes, sees_uncommitted, warns_of_uncommitted;
     struct schema_source schemas;
     struct decoded parts[2]; /* the value and the key */

@@ -41,7 +41,8 @@ consumer_scene = static_library(
   include_directories: root,
 )
 foreach name : [
-  'consumer_patterns', 'consumer_protocol', 'full_memory', 'group_conversion', 'group_settings', 'transaction_list',
+  'consumer_commits', 'consumer_patterns', 'consumer_protocol',
+  'full_memory', 'group_conversion', 'group_settings', 'transaction_list',
   'transactions',
 ]
   unit_tests += {
