@@ -206,10 +206,11 @@ def lost_response(s: Scene) -> None:
     topic, group = s.topic(2), s.name("g")
     first, second = (Member(s, group, topic, assignor="range") for _ in range(2))
     reconcile(s, 2, first.join())
-    both, previous = first.assigned, first.epoch
+    both = first.assigned
     second.join()
     first.heartbeat()
     first.send(first.full(owned=both), "the revocation is repeated")
+    previous = first.epoch
     first.acknowledge()
     assert first.epoch > previous
     first.send(first.full(member_epoch=previous), "previous epoch, owns its assignment")

@@ -94,8 +94,8 @@ REASONS = [
               "leader_epoch one too low$", ours="^<epoch -1>$"),
 
     # The consumer protocol.
-    Different("a member's epoch rises when its assignment changes, not once it has revoked",
-              "ConsumerGroupHeartbeat", "^reconciliation: 0[378]|^subscription: [23]|"
+    Different("a member's epoch also rises when it is told to revoke, or gets a partition",
+              "ConsumerGroupHeartbeat", "^reconciliation: 0[38]|^subscription: 2|"
               "^of a member: topics empty$", "^member_epoch$", "<same>|<higher>",
               "<same>|<higher>"),
     Different("a member that missed a revocation has its previous epoch and still owns the "

@@ -210,9 +210,8 @@ class Outages(DecodeTest):
             return Api(self, self.node).request("GET", "/v1/topics/t/records?" + query()).status
 
         with concurrent.futures.ThreadPoolExecutor(40) as pool:
-            until(lambda: 503 in set(pool.map(status, range(40))))
-            for _ in range(10):
-                pool.submit(status, 0)
+            reads = [pool.submit(status, n) for n in range(40)]
+            self.assertIn(503, (read.result() for read in concurrent.futures.as_completed(reads)))
             self.assertEqual(self.node.stop(), 0)
 
     def test_the_tool_commits_nothing_that_it_could_not_look_up(self):
