@@ -275,7 +275,18 @@ static void stop(struct broker *b, const char *reason)
     b->stage = LEAVING;
     evtimer_add(b->late, &late);
     evtimer_add(b->left, &left);
-    shard_command(&b->shards[0], SHARD_LEAVE);
+    if (config_text(b->config, CONFIG_MQTT_LISTEN)[0] != '\0')
+        order_all(b, SHARD_END_MQTT);
+    else
+        shard_command(&b->shards[0], SHARD_LEAVE);
+}
+
+static bool broker_has_ended_mqtt(const struct broker *b)
+{
+    for (unsigned i = 0; i < b->count; i++)
+        if (!atomic_load(&b->shards[i].has_ended_mqtt))
+            return false;
+    return true;
 }
 
 static void on_late(evutil_socket_t fd, short what, void *arg)
@@ -333,6 +344,8 @@ static void on_news(evutil_socket_t fd, short what, void *arg)
         look_ready(b);
     else if (b->stage == LEAVING && atomic_load(&b->shards[0].may_stop))
         stop_all(b);
+    else if (b->stage == LEAVING && broker_has_ended_mqtt(b))
+        shard_command(&b->shards[0], SHARD_LEAVE);
     else if (b->stage == CLOSING && all_are(b, SHARD_CLOSED))
         event_base_loopbreak(b->base);
 }

@@ -388,6 +388,9 @@ enum status options_read(struct options *o, int argc, char **argv, char **enviro
         st = read_environment(&p, environment);
     if (!st)
         st = read_file(&p);
+    if (!st && o->dev)
+        st = config_set(&o->config, bytes_of("mqtt.subscriptions"), "true",
+                        CONFIG_FROM_DEFAULT, reason);
     if (!st && listener_config_check(&o->config, reason)) {
         snprintf(why, 320, "%s", reason);
         st = STATUS_INVALID_CONFIG;

@@ -141,6 +141,8 @@ bool preflight_check_settings(const struct config *config)
         return false;
     if (!mqtt_rules_check(config_text(config, CONFIG_MQTT_RULES), why))
         return preflight_refuse(CONFIG_MQTT_RULES, why);
+    if (!mqtt_acl_check(config_text(config, CONFIG_MQTT_ACL), why))
+        return preflight_refuse(CONFIG_MQTT_ACL, why);
     if (!http_origins_check(config_text(config, CONFIG_HTTP_ORIGINS), why))
         return preflight_refuse(CONFIG_HTTP_ORIGINS, why);
     advertised = addresses.listeners;

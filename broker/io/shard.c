@@ -2,6 +2,7 @@
 #include "broker/io/shard.h"
 
 #include "broker/core/metadata/change.h"
+#include "broker/core/mqtt/shard.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/problems.h"
 #include "broker/io/controllers_watch.h"
@@ -617,6 +618,19 @@ static void end_node_turn(struct shard *s)
     node_turn_end(s->node, s->now);
 }
 
+/* Sessions are saved while this broker still leads and reaches the others. */
+static void shard_end_mqtt(struct shard *s)
+{
+    enum { END_MQTT_MS = 2000 };
+    const uint64_t one = 1;
+
+    if (s->ending_mqtt_ms == 0)
+        s->ending_mqtt_ms = s->now.mono_ms;
+    if ((mqtt_drain(s->node) || s->now.mono_ms - s->ending_mqtt_ms >= END_MQTT_MS) &&
+        !atomic_exchange(&s->has_ended_mqtt, true))
+        CHECK(write(s->news_fd, &one, sizeof one) == sizeof one);
+}
+
 static void turn(struct shard *s)
 {
     s->now = clock_now();
@@ -638,6 +652,8 @@ static void turn(struct shard *s)
     connections_set_backlog(&s->connections, node_has_backlog(s->node));
     connections_run(&s->connections, s->now);
     let_time_pass(s);
+    if (order_of(s) == SHARD_END_MQTT)
+        shard_end_mqtt(s);
     end_node_turn(s);
     if (s->index == 0)
         publish(s);

@@ -28,11 +28,12 @@
 #include <pthread.h>
 
 enum shard_order {
-    SHARD_OPEN,  /* recover, open the node, then wait */
-    SHARD_SERVE, /* take part */
-    SHARD_LEAVE, /* shard 0: give our leaderships away */
-    SHARD_STOP,  /* accept nothing, answer what is under way */
-    SHARD_CLOSE, /* flush and end the thread */
+    SHARD_OPEN,     /* recover, open the node, then wait */
+    SHARD_SERVE,    /* take part */
+    SHARD_END_MQTT, /* close MQTT clients, which save their sessions */
+    SHARD_LEAVE,    /* shard 0: give our leaderships away */
+    SHARD_STOP,     /* accept nothing, answer what is under way */
+    SHARD_CLOSE,    /* flush and end the thread */
 };
 
 enum shard_state {
@@ -93,6 +94,7 @@ struct shard {
     char not_ready[160]; /* under why_lock: what is missing */
 
     /* Connections from the main thread. */
+    atomic_bool has_ended_mqtt;
     atomic_bool has_handovers;
     pthread_mutex_t handovers_lock;
     STAILQ_HEAD(handovers, handover) handovers;
@@ -118,6 +120,7 @@ struct shard {
     unsigned next_shard; /* who gets the next connection */
     uint64_t posted;     /* a bit for each shard that is to be woken over mail of ours */
     bool stopping, leaving;
+    int64_t ending_mqtt_ms;
     struct instant now;
     int64_t sweep_ms;
     bool spared;        /* shard 0: nothing is to be done for spare.h */

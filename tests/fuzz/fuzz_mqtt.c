@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * MQTT packets of both versions. What is accepted has a valid topic and the headers that
- * it announces, and is routed by the rules. The same bytes are also tried as the rules.
+ * it may have, and is routed by the rules. The same bytes are also tried as the rules.
  */
+#include "broker/core/mqtt/filter.h"
 #include "broker/core/mqtt/packet.h"
+#include "broker/core/mqtt/record.h"
 #include "broker/core/mqtt/rules.h"
+#include "broker/core/mqtt/trie.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "tests/fuzz/fuzz.h"
@@ -15,32 +18,112 @@
 static void check_message(const struct mqtt_message *m)
 {
     struct bytes properties = m->properties;
-    struct record_header header;
-    uint32_t count = 0;
+    struct mqtt_property property;
 
-    while (mqtt_next_header(&properties, &header)) {
-        CHECK(bytes_are_text(header.name));
-        count++;
-    }
-    CHECK(count == m->header_count && count <= MQTT_HEADERS_MAX);
+    while (mqtt_next_property(&properties, &property))
+        CHECK(bytes_are_text(property.name));
+    CHECK(properties.len == 0 && m->property_count <= MQTT_HEADERS_MAX);
     CHECK(m->topic.len > 0 && bytes_are_text(m->topic));
     CHECK(mqtt_rules_topic("a/+/c=x, a/#=y, +=z", m->topic).len > 0);
 }
 
-/* The response is one whole packet. */
+static void count_match(void *ctx, struct mqtt_trie_entry *e)
+{
+    ++*(size_t *)ctx;
+}
+
+/* The trie, the rules and the comparisons of filters agree on a name. */
+static void check_filter(struct bytes filter, struct bytes name)
+{
+    static const char rules[] = "a/+/c=x, a/#=y, +=z";
+    const bool matches = mqtt_filter_covers(filter, name);
+    const struct bytes prefix = mqtt_filter_prefix(filter);
+    struct mqtt_rules_walk walk = {rules};
+    struct mqtt_trie_entry entry = {0};
+    struct mqtt_trie trie = {0};
+    struct bytes topic = {0};
+    size_t count = 0;
+
+    CHECK(mqtt_filters_intersect(filter, name) == matches &&
+          mqtt_filters_intersect(name, filter) == matches);
+    while (matches && !bytes_equal(topic, mqtt_rules_topic(rules, name)))
+        CHECK(mqtt_rules_next_topic(&walk, filter, &topic));
+    CHECK(!matches ||
+          (prefix.len <= name.len && memcmp(prefix.data, name.data, prefix.len) == 0));
+    if (!mqtt_trie_accepts(filter))
+        return;
+    mqtt_trie_add(&trie, filter, &entry);
+    mqtt_trie_match(&trie, name, count_match, &count);
+    mqtt_trie_remove(&trie, &entry);
+    CHECK(count == matches && trie.root == NULL);
+}
+
+/* A filter without wildcards serves as a name for those behind it. */
 static void check_filters(const struct mqtt_frame *frame, enum mqtt_version version)
 {
-    const struct mqtt_peer peer = {version, true, (uint32_t)frame->bytes * 4};
-    struct writer out = writer_growing();
-    struct mqtt_frame response;
-    uint16_t packet_id;
-    size_t count;
+    struct bytes filter, name = bytes_of("a/b/c");
+    struct mqtt_filters all;
+    uint8_t options;
 
-    if (mqtt_read_filters(frame, version, &packet_id, &count).reason)
+    if (mqtt_read_filters(frame, version, &all).reason)
         return;
-    mqtt_write_filters_ack(&out, &peer, frame->type, packet_id, count);
-    CHECK(mqtt_read_frame((struct bytes){out.data, out.len}, &response));
-    CHECK(response.bytes == out.len && load_u16(response.body.data) == packet_id);
+    for (; mqtt_next_filter(&all, &filter, &options); all.count--) {
+        check_filter(filter, name);
+        name = mqtt_name_is_valid(filter) ? filter : name;
+    }
+    CHECK(all.count == 0);
+}
+
+/* What is written is read back as it was. */
+static void check_written(const struct mqtt_frame *frame, enum mqtt_version version)
+{
+    const struct mqtt_peer peer = {version, true, UINT32_MAX};
+    struct writer out = writer_growing();
+    struct mqtt_message message, message_again;
+    struct mqtt_ack ack, ack_again;
+    struct mqtt_frame again;
+
+    if (frame->type >= MQTT_PUBACK && frame->type <= MQTT_PUBCOMP &&
+        !mqtt_read_ack(frame, version, &ack).reason) {
+        mqtt_write_ack(&out, &peer, ack);
+        CHECK(mqtt_read_frame((struct bytes){out.data, out.len}, &again) &&
+              !mqtt_read_ack(&again, version, &ack_again).reason);
+        CHECK(ack.type == ack_again.type && ack.packet_id == ack_again.packet_id &&
+              ack.error.reason == ack_again.error.reason);
+    } else if (!mqtt_read_publish(frame, version, &message).reason) {
+        mqtt_write_publish_head(&out, &peer, &message, false, (struct bytes){0});
+        write_bytes(&out, message.payload.data, message.payload.len);
+        CHECK(mqtt_read_frame((struct bytes){out.data, out.len}, &again) &&
+              again.bytes == out.len);
+        CHECK(!mqtt_read_publish(&again, version, &message_again).reason &&
+              bytes_equal(message.payload, message_again.payload));
+    }
+    writer_release(&out);
+}
+
+/* Other producers' headers never make a packet invalid. */
+static void check_headers(struct bytes name, struct bytes value)
+{
+    const struct mqtt_peer peer = {MQTT_5, true, UINT32_MAX};
+    struct writer headers = writer_growing(), properties = writer_growing(),
+                  out = writer_growing();
+    struct mqtt_content content;
+    struct mqtt_frame frame;
+
+    for (int i = 0; i < 4; i++) {
+        write_varint(&headers, (int32_t)(i % 2 ? value : name).len);
+        write_bytes(&headers, (i % 2 ? value : name).data, (i % 2 ? value : name).len);
+    }
+    content = mqtt_content_of(&(struct record){.timestamp = 1,
+                                               .key = bytes_of("a"),
+                                               .headers = {headers.data, headers.len}},
+                              &properties);
+    content.message.packet_id = 1;
+    mqtt_write_publish_head(&out, &peer, &content.message, false, (struct bytes){0});
+    CHECK(mqtt_read_frame((struct bytes){out.data, out.len}, &frame) &&
+          !mqtt_read_publish(&frame, MQTT_5, &content.message).reason);
+    writer_release(&headers);
+    writer_release(&properties);
     writer_release(&out);
 }
 
@@ -51,6 +134,9 @@ static void check_rules(const uint8_t *data, size_t size)
     memcpy(rules, data, size);
     if (mqtt_rules_check(rules, why))
         CHECK(mqtt_rules_topic(rules, bytes_of("a/b/c")).len > 0);
+    if (mqtt_acl_check(rules, why))
+        mqtt_acl_allows(rules, &(struct mqtt_identity){bytes_of("u"), bytes_of("c")},
+                        true, bytes_of("a/u/c"));
     free(rules);
 }
 
@@ -59,7 +145,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct mqtt_connect connect;
     struct mqtt_message message;
     struct mqtt_frame frame;
-    bool keeps_will;
+    struct mqtt_disconnect disconnect;
 
     if (size == 0)
         return 0;
@@ -70,10 +156,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (!mqtt_read_connect(&frame, &connect).reason && connect.has_will)
         check_message(&connect.will);
     for (enum mqtt_version version = MQTT_3_1_1; version <= MQTT_5; version++) {
-        if (!mqtt_read_publish(&frame, version, &message).reason)
+        if (!mqtt_read_publish(&frame, version, &message).reason) {
             check_message(&message);
+            check_headers(message.topic, message.payload);
+        }
+        check_written(&frame, version);
         check_filters(&frame, version);
-        mqtt_read_disconnect(&frame, version, &keeps_will);
+        mqtt_read_disconnect(&frame, version, &disconnect);
     }
     return 0;
 }
@@ -97,6 +186,13 @@ bool fuzz_seed(unsigned n, struct writer *out)
         SEED(0x32, "\0\5a/b/c\0\7\15\46\0\1k\0\1v\11\0\1x\1\1payload"),
         SEED(0x31, "\0\1apayload"),
         SEED(0x82, "\0\1\2\13\1\0\3a/#\1\0\1b\0"),
+        SEED(0x30, "\0\23mqtt.response_topica/b"),
+        SEED(0x30, "\0\23mqtt.payload_format1"),
+        SEED(0x30, "\0\13mqtt.expiry60"),
+        SEED(0x30, "\0\16mqtt.user.mqtt.x"),
+        SEED(0xA2, "\0\1\0\4$a/b\0\3+/b\0\6$a/+/#"),
+        SEED(0x50, "\0\1\200\4\37\0\1x"),
+        SEED(0x62, "\0\1"),
         SEED(0xE0, "\4\4\37\0\1x"),
     };
 

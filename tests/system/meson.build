@@ -93,6 +93,7 @@ foreach name, how : {
   'gateway/test_memory': [[sanitized ? 'long' : 'plain'], 1],
   'gateway/test_metrics': [['system', 'threads'], 1],
   'gateway/test_mqtt': [['system'], 1],
+  'gateway/test_mqtt_sessions': [['system', 'threads'], 1],
   'gateway/test_stats': [['system', 'threads'], 1],
   'manual/test_operate': [['cluster'], 1],
   'manual/test_readme': [['cluster'], 1],

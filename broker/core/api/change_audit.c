@@ -396,6 +396,12 @@ static void change_audit_reset(struct request *r, const Leat__GroupResetRequest 
     change_audit_end_topics(r, &topics);
 }
 
+static void change_audit_mqtt_session(struct request *r,
+                                      const Leat__MqttSessionDeleteRequest *q)
+{
+    change_audit_item(r, "delete the MQTT session of %.256s", q->client_id);
+}
+
 static void change_audit_abort(struct request *r, const Leat__TransactionAbortRequest *q)
 {
     if (q->transactional_id[0] != '\0')

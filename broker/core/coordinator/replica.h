@@ -12,6 +12,7 @@
 
 struct coordinator;
 struct coordinator_replica;
+struct mqtt_coordinator;
 struct transaction_coordinator;
 
 /* What the state machine hears of its leadership (leadership.h). */
@@ -27,6 +28,7 @@ struct coordinator_replica {
     /* Set by the owner before replica_open. */
     struct coordinator *owner;                    /* not looked into by this folder */
     struct transaction_coordinator *transactions; /* likewise */
+    struct mqtt_coordinator *mqtt;                /* likewise */
     const struct replica_verbs *verbs;
     const struct internal_topic *topic;
     int32_t partition;

@@ -2,7 +2,6 @@
 #include "broker/core/gateway/call.h"
 
 #include "broker/core/coordinator/internal_topic.h"
-#include "broker/core/node/node.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -147,6 +146,17 @@ void gateway_finish(struct gateway_call *c)
     c->respond(c);
 }
 
+void gateway_cancel(struct gateway_call *c)
+{
+    const bool was_running = c->is_running;
+
+    CHECK(!c->is_finished);
+    c->is_running = true;
+    gateway_finish(c);
+    if (!was_running)
+        gateway_run_completed(c);
+}
+
 struct gateway_step *gateway_wait(struct gateway_call *c, gateway_then *then)
 {
     return gateway_step_new(c, then);
@@ -274,7 +284,7 @@ static void gateway_run_here(struct gateway_step *s)
     r->header = header;
     r->finished = gateway_on_attempt_ended;
     r->carrier = r->row->api != RPC_FETCH ? s->call->carrier : NULL;
-    node_request(n, r, n->now);
+    n->serve(n, r, n->now);
 }
 
 /* Once there are several, this broker forwards to them (node/group_route.h). */

@@ -71,6 +71,8 @@ struct gateway_call {
 void gateway_begin(struct node *n, struct gateway_call *c, struct instant now,
                    void (*handler)(struct gateway_call *c));
 void gateway_finish(struct gateway_call *c);
+/* The same from outside of its steps. `done` may run inside. */
+void gateway_cancel(struct gateway_call *c);
 
 /* Memory that lives as long as the call: zeroed, never NULL. */
 void *gateway_alloc(struct gateway_call *c, size_t size);

@@ -31,6 +31,8 @@ static void publish_fail(struct publish *p, enum status status, const char *mess
 
 static void publish_end(struct publish *p)
 {
+    if (p->producer != NULL)
+        publish_return_sequences(p);
     for (uint32_t i = 0; i < p->batch_count && !p->status; i++) {
         p->status = p->batches[i].status;
         p->message = p->batches[i].message;
@@ -67,7 +69,7 @@ static void publish_note_error(struct publish *p, struct publish_batch *b,
             p->call, "%s/%d: %s", p->topic, b->partition,
             message != NULL && message[0] != '\0' ? message : status_text(status));
     else
-        p->has_failed_attempt = true;
+        p->has_failed_attempt = b->was_retried = true;
 }
 
 static void publish_on_backoff(struct gateway_call *c, struct gateway_step *s)
@@ -393,7 +395,7 @@ static void publish_find_topic(struct publish *p)
     else if (topic == NULL)
         publish_create_topic(p);
     else if (publish_plan(p, topic))
-        publish_round(p);
+        (p->planned != NULL ? p->planned : publish_round)(p);
     else
         p->then(p);
 }
@@ -403,4 +405,9 @@ void publish_start(struct publish *p)
     CHECK(p->count > 0 && p->deadline_ms == 0);
     p->deadline_ms = p->call->node->now.mono_ms + PUBLISH_TIMEOUT_MS;
     publish_find_topic(p);
+}
+
+void publish_resume(struct publish *p)
+{
+    publish_round(p);
 }

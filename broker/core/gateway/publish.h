@@ -2,7 +2,7 @@
  *
  * Publishes records to one topic with acks=all, whichever brokers lead its partitions.
  * Records of one partition keep their order. A batch whose outcome is unknown is sent
- * again, so without `identity` it may be stored twice. */
+ * again, so without `identity` or `producer` it may be stored twice. */
 #pragma once
 
 #include "broker/core/gateway/call.h"
@@ -10,6 +10,22 @@
 #include "proto/record/iterate.h"
 
 enum { PUBLISH_TIMEOUT_MS = 30000, PUBLISH_HEADERS_MAX = 256 };
+
+/* An idempotent producer: partitions store each of its batches once, and none after they
+ * have stored one of a higher epoch. It has one publish for each topic at a time. */
+struct publish_producer {
+    int64_t id;
+    int16_t epoch;
+    /* It must not publish again: a batch may or may not have used its sequence numbers.
+     */
+    bool is_unsettled;
+
+    /* private */
+    struct publish_sequence *sequences; /* sorted */
+    size_t count;
+};
+
+void publish_producer_release(struct publish_producer *producer);
 
 struct publish_record {
     struct bytes key, value; /* data NULL: none */
@@ -28,11 +44,12 @@ struct publish_batch {
     enum status status;
     const char *message; /* for a status other than OK */
     int64_t base_offset;
+    int32_t sequence; /* with a producer */
 
     /* private */
     uint32_t first; /* in publish.order */
     size_t bytes_max;
-    bool is_settled;
+    bool is_settled, was_retried;
     const struct gateway_step *step; /* that carries it now, or NULL */
 };
 
@@ -50,6 +67,9 @@ struct publish {
     /* Or NULL. Publishes with the same identity and records are stored once, for as long
      * as partitions remember idempotent producers. */
     const struct siphash *identity;
+    struct publish_producer *producer; /* or NULL */
+    /* Or NULL. Runs when `batches` are known, which then wait for publish_resume. */
+    void (*planned)(struct publish *p);
     void (*then)(struct publish *p); /* once, perhaps inside publish_start */
     void *ctx;
 
@@ -58,9 +78,9 @@ struct publish {
     const char *message;
     struct publish_batch *batches; /* none if no record was sent */
     uint32_t batch_count;
+    struct uuid topic_id; /* with `batches` */
 
     /* private */
-    struct uuid topic_id;
     int32_t partition_count;
     int64_t deadline_ms;
     uint32_t *order; /* numbers of the records, by partition */
@@ -69,3 +89,8 @@ struct publish {
 };
 
 void publish_start(struct publish *p);
+/* Inside a step's `then`, or inside `planned`. */
+void publish_resume(struct publish *p);
+/* Records for that topic that take so many bytes together form one batch for each
+ * partition. */
+size_t publish_batch_bytes_max(const struct node *n, struct bytes topic);

@@ -4,12 +4,14 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
+#include "proto/base/memory.h"
 #include "proto/base/murmur2.h"
 #include "proto/record/build.h"
 #include "storage/segment/producers.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { BATCH_BYTES_MAX = 1024 * 1024 }; /* of a batch with more than one record */
 
@@ -47,17 +49,88 @@ static size_t plan_record_bytes_min(const struct publish_record *r)
 static int64_t plan_topic_setting(const struct node *n, const struct topic *topic,
                                   enum topic_key key)
 {
-    return topic_config_get(&topic->config, &n->o.config->topic_defaults, key);
+    const struct topic_config *defaults = &n->o.config->topic_defaults;
+
+    return topic_config_get(topic != NULL ? &topic->config : defaults, defaults, key);
 }
 
+/* Without a topic, that of a new one. */
 static int64_t plan_batch_bytes_max(const struct node *n, const struct topic *topic)
 {
     const int64_t by_segment = plan_topic_setting(n, topic, TOPIC_KEY_SEGMENT_BYTES);
     const int64_t by_frame = (int64_t)publish_payload_bytes_max(n);
-    int64_t most = topic_batch_bytes_max(&topic->config, &n->o.config->topic_defaults);
+    const struct topic_config *defaults = &n->o.config->topic_defaults;
+    int64_t most =
+        topic_batch_bytes_max(topic != NULL ? &topic->config : defaults, defaults);
 
     most = by_segment < most ? by_segment : most;
     return by_frame < most ? by_frame : most;
+}
+
+size_t publish_batch_bytes_max(const struct node *n, struct bytes topic)
+{
+    const int64_t accepted = plan_batch_bytes_max(n, image_topic(n->image, topic));
+
+    return accepted < BATCH_BYTES_MAX ? (size_t)accepted : BATCH_BYTES_MAX;
+}
+
+/* The next one of a producer in a partition. */
+struct publish_sequence {
+    struct uuid topic_id;
+    int32_t partition, next;
+};
+
+void publish_producer_release(struct publish_producer *producer)
+{
+    free(producer->sequences);
+}
+
+static int32_t *plan_next_sequence(const struct publish *p, int32_t partition)
+{
+    struct publish_producer *producer = p->producer;
+    size_t low = 0, high = producer->count;
+
+    while (low < high) {
+        struct publish_sequence *s = &producer->sequences[(low + high) / 2];
+        const int by_id = memcmp(&s->topic_id, &p->topic_id, sizeof s->topic_id);
+
+        if (by_id == 0 && s->partition == partition)
+            return &s->next;
+        if (by_id < 0 || (by_id == 0 && s->partition < partition))
+            low = (low + high) / 2 + 1;
+        else
+            high = (low + high) / 2;
+    }
+    producer->sequences = must_realloc(producer->sequences,
+                                       ++producer->count * sizeof *producer->sequences);
+    memmove(producer->sequences + low + 1, producer->sequences + low,
+            (producer->count - 1 - low) * sizeof *producer->sequences);
+    producer->sequences[low] = (struct publish_sequence){p->topic_id, partition, 0};
+    return &producer->sequences[low].next;
+}
+
+static void plan_take_sequences(const struct publish *p)
+{
+    for (struct publish_batch *b = p->batches; b < p->batches + p->batch_count; b++) {
+        int32_t *next = plan_next_sequence(p, b->partition);
+
+        b->sequence = *next;
+        *next = (int32_t)(((uint32_t)*next + b->count) & INT32_MAX);
+    }
+}
+
+/* Another batch with the numbers of one that was stored would count as its copy. */
+void publish_return_sequences(const struct publish *p)
+{
+    for (const struct publish_batch *b = p->batches + p->batch_count; b-- > p->batches;) {
+        if (b->status == STATUS_OK)
+            continue;
+        *plan_next_sequence(p, b->partition) = b->sequence;
+        p->producer->is_unsettled |= b->was_retried || status_is_retriable(b->status) ||
+                                     b->status == STATUS_UNKNOWN ||
+                                     b->status == STATUS_OUT_OF_ORDER_SEQUENCE ||
+                                     b->status == STATUS_INVALID_PRODUCER_EPOCH;
+    }
 }
 
 static bool plan_check_record(struct publish *p, uint32_t number, int64_t bytes_max,
@@ -145,8 +218,7 @@ bool publish_plan(struct publish *p, const struct topic *topic)
     const struct node *n = p->call->node;
     const int64_t now_ms = node_stamp_time(n).wall_ms;
     const int64_t accepted = plan_batch_bytes_max(n, topic);
-    const size_t bytes_max =
-        accepted < BATCH_BYTES_MAX ? (size_t)accepted : BATCH_BYTES_MAX;
+    const size_t bytes_max = publish_batch_bytes_max(n, bytes_of(topic->name));
     const bool needs_keys =
         plan_topic_setting(n, topic, TOPIC_KEY_CLEANUP_POLICY) & CLEANUP_COMPACT;
     int32_t keyless = -1;
@@ -173,6 +245,8 @@ bool publish_plan(struct publish *p, const struct topic *topic)
     p->batch_count = plan_split(p, bytes_max, NULL);
     p->batches = gateway_alloc(p->call, p->batch_count * sizeof *p->batches);
     plan_split(p, bytes_max, p->batches);
+    if (p->producer != NULL)
+        plan_take_sequences(p);
     return true;
 }
 
@@ -185,6 +259,8 @@ static struct build_producer plan_producer(const struct publish *p,
     uint8_t place[12];
     struct siphash hash;
 
+    if (p->producer != NULL)
+        return (struct build_producer){p->producer->id, p->producer->epoch, b->sequence};
     if (p->identity == NULL)
         return (struct build_producer){-1, -1, -1};
     store_u32(place, (uint32_t)p->partition_count);

@@ -17,3 +17,6 @@ bool publish_plan(struct publish *p, const struct topic *topic);
 /* Writes the batch to `to`, which has room for `bytes_max`; returns its size. */
 size_t publish_encode(const struct publish *p, const struct publish_batch *b,
                       uint8_t *to);
+
+/* After the last round, with a producer: refused batches give their numbers back. */
+void publish_return_sequences(const struct publish *p);

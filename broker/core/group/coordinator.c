@@ -263,6 +263,7 @@ enum status coordinator_open(struct coordinator **out,
     c->o = *o;
     c->replica = (struct coordinator_replica){.owner = c,
                                               .transactions = &c->transactions,
+                                              .mqtt = &c->mqtt,
                                               .verbs = &coordinator_leadership,
                                               .topic = &internal_groups,
                                               .partition = o->partition,
@@ -274,6 +275,12 @@ enum status coordinator_open(struct coordinator **out,
                                                        .replica = &c->replica,
                                                        .table = &c->groups.transactions,
                                                        .random = &c->random};
+    c->mqtt = (struct mqtt_coordinator){.node = o->node,
+                                        .replica = &c->replica,
+                                        .table = &c->groups.mqtt,
+                                        .random = &c->random,
+                                        .wake = coordinator_wake,
+                                        .is_clock_trusted = idle_clock_is_trusted};
     c->seeded_epoch = -1;
     c->topics_version = 1;
     c->visit_lobby = lobby_visit;
@@ -299,6 +306,7 @@ fail:
 void coordinator_close(struct coordinator *c)
 {
     c->replica.ready = false;
+    mqtt_coordinator_stop(&c->mqtt);
     subscriptions_sweep(c);
     lobbies_release(c);
     replica_close(&c->replica);
@@ -312,6 +320,7 @@ void coordinator_stop(struct coordinator *c)
     unrest_end(c);
     lobbies_end(c, STATUS_SHUTTING_DOWN);
     operations_end(&c->replica, STATUS_SHUTTING_DOWN);
+    mqtt_coordinator_stop(&c->mqtt);
 }
 
 /* ---- leading ---------------------------------------------------------------------- */
@@ -345,6 +354,7 @@ void coordinator_ready(struct coordinator *c, struct instant now)
     idle_begin(c);
     forget_lost_topics(c);
     transaction_coordinator_start(&c->transactions);
+    mqtt_coordinator_start(&c->mqtt);
 }
 
 void coordinator_resign(struct coordinator *c, struct instant now)
@@ -359,6 +369,7 @@ void coordinator_resign(struct coordinator *c, struct instant now)
     unrest_end(c);
     lobbies_end(c, STATUS_NOT_COORDINATOR);
     operations_end(&c->replica, STATUS_NOT_COORDINATOR);
+    mqtt_coordinator_stop(&c->mqtt);
 }
 
 int32_t coordinator_epoch(const struct coordinator *c)
@@ -533,7 +544,8 @@ uint64_t coordinator_memory_bytes(const struct coordinator *c)
 
     return gs->by_name.count * GROUP_BYTES + gs->member_count * MEMBER_BYTES +
            gs->classic_bytes + (gs->offset_count + gs->pending_count) * OFFSET_BYTES +
-           gs->transactions.by_id.count * TRANSACTION_BYTES;
+           gs->transactions.by_id.count * TRANSACTION_BYTES + gs->mqtt.session_bytes +
+           gs->mqtt.retained_bytes;
 }
 
 void coordinator_stats(const struct coordinator *c, struct coordinator_stats *out)

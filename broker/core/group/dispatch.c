@@ -47,7 +47,7 @@ static int32_t dispatch_partition(const struct request *r, int32_t count)
     const void *q = r->header;
     int32_t partition;
 
-    if (transaction_partition_for(r, &partition))
+    if (transaction_partition_for(r, &partition) || mqtt_partition_for(r, &partition))
         return count > 1 && partition >= 0 ? partition : COORDINATOR_NONE;
 
     switch ((int)r->row->api) {
@@ -109,6 +109,10 @@ void coordinator_request(struct coordinator *c, struct request *r, struct instan
     coordinator_wake(c, now);
     if (refusal) {
         request_refuse(r, refusal, NULL);
+        return;
+    }
+    if (mqtt_partition_for(r, &(int32_t){0})) {
+        mqtt_coordinator_request(&c->mqtt, r);
         return;
     }
     if (coordinator_is_transactional(r) && r->work == NULL) {

@@ -1,126 +1,217 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/mqtt/messages.h"
 
-#include "broker/core/gateway/publish.h"
-#include "broker/core/mqtt/rules.h"
-#include "broker/core/settings/config.h"
-#include "broker/core/shard/metrics.h"
+#include "broker/core/mqtt/job.h"
+#include "broker/core/mqtt/record.h"
 #include "proto/base/check.h"
 
 /* The messages for one topic. */
 struct topic_publish {
     struct publish publish;
-    size_t *numbers; /* of each record's message */
+    struct mqtt_store *store;
+    struct bytes name;
+    struct mqtt_submission **items; /* until the publish starts, also refused ones */
+    size_t count;
+    bool is_planned;
+    SLIST_ENTRY(topic_publish) link;
 };
 
-static void mqtt_publish_ended(struct mqtt_call *c)
+static void mqtt_store_end_one(struct mqtt_store *s)
 {
-    CHECK(c->publishes > 0);
-    if (--c->publishes == 0)
-        gateway_finish(&c->gateway);
+    CHECK(s->running > 0);
+    if (--s->running == 0)
+        s->then(s);
+}
+
+static void mqtt_store_plan_one(struct mqtt_store *s)
+{
+    CHECK(s->planning > 0);
+    if (--s->planning == 0 && s->planned != NULL)
+        s->planned(s);
+}
+
+static void mqtt_on_planned(struct publish *p)
+{
+    struct topic_publish *t = container_of(p, struct topic_publish, publish);
+
+    t->is_planned = true;
+    for (uint32_t i = 0; i < p->count; i++) {
+        t->items[i]->publish = p;
+        t->items[i]->batch = p->records[i].batch;
+    }
+    mqtt_store_plan_one(t->store);
 }
 
 static void mqtt_on_published(struct publish *p)
 {
     const struct topic_publish *t = container_of(p, struct topic_publish, publish);
-    struct mqtt_call *c = p->ctx;
 
     for (uint32_t i = 0; i < p->count; i++) {
         const struct publish_batch *b = p->records[i].batch;
-        struct mqtt_outcome *outcome = &c->outcomes[t->numbers[i]];
 
-        *outcome = p->batch_count > 0 ? (struct mqtt_outcome){b->status, b->message}
-                                      : (struct mqtt_outcome){p->status, p->message};
-        metric_add(c->gateway.node->o.metrics, METRIC_MQTT_ERRORS,
-                   outcome->status != STATUS_OK);
+        t->items[i]->status = p->batch_count > 0 ? b->status : p->status;
+        t->items[i]->why = p->batch_count > 0 ? b->message : p->message;
     }
-    mqtt_publish_ended(c);
+    if (!t->is_planned)
+        mqtt_store_plan_one(t->store);
+    mqtt_store_end_one(t->store);
 }
 
-static struct publish_record mqtt_record_of(struct gateway_call *g,
-                                            const struct mqtt_message *m)
+static void mqtt_publish_topic(struct topic_publish *t)
 {
-    const size_t count = m->header_count + m->is_retained + m->is_will;
-    struct record_header *headers =
-        count > 0 ? gateway_alloc(g, count * sizeof *headers) : NULL;
-    /* An empty retained message deletes the one before it: a tombstone. */
-    const struct bytes empty = m->is_retained ? (struct bytes){0} : bytes_of("");
-    struct publish_record r = {.key = m->topic,
-                               .value = m->payload.len > 0 ? m->payload : empty,
-                               .headers = headers,
-                               .timestamp_ms = -1,
-                               .partition = -1};
-    struct bytes properties = m->properties;
-
-    for (; r.header_count < m->header_count; r.header_count++)
-        CHECK(mqtt_next_header(&properties, &headers[r.header_count]));
-    if (m->is_retained)
-        headers[r.header_count++] =
-            (struct record_header){bytes_of("mqtt.retain"), bytes_of("true")};
-    if (m->is_will)
-        headers[r.header_count++] =
-            (struct record_header){bytes_of("mqtt.will"), bytes_of("true")};
-    return r;
-}
-
-/* Publishes the messages whose topic is that of `first`, and clears their entries. */
-static void mqtt_publish_topic(struct mqtt_call *c, struct bytes *topics, size_t first)
-{
-    struct gateway_call *g = &c->gateway;
-    struct topic_publish *t = gateway_alloc(g, sizeof *t);
-    const struct bytes topic = topics[first];
+    struct mqtt_store *s = t->store;
     struct publish *p = &t->publish;
-    size_t count = 0;
 
-    for (size_t i = first; i < c->count; i++)
-        count += bytes_equal(topics[i], topic);
-    *p = (struct publish){.call = g,
-                          .topic = gateway_text(g, topic),
-                          .records = gateway_alloc(g, count * sizeof *p->records),
-                          .then = mqtt_on_published,
-                          .ctx = c};
-    t->numbers = gateway_alloc(g, count * sizeof *t->numbers);
-    for (size_t i = first; i < c->count; i++) {
-        if (!bytes_equal(topics[i], topic))
+    p->records = gateway_alloc(s->call, t->count * sizeof *p->records);
+    for (size_t i = 0; i < t->count; i++) {
+        if (t->items[i]->status)
             continue;
-        topics[i] = (struct bytes){0};
-        t->numbers[p->count] = i;
-        p->records[p->count++] = mqtt_record_of(g, &c->messages[i]);
+        t->items[p->count] = t->items[i];
+        p->records[p->count++] = mqtt_record_of(&s->call->carrier->arena,
+                                                &t->items[i]->message, s->is_delivered);
     }
-    c->publishes++;
-    publish_start(p);
+    if (p->count > 0)
+        publish_start(p);
+    else
+        mqtt_on_published(p);
 }
 
-static void mqtt_publish_all(struct gateway_call *g)
-{
-    struct mqtt_call *c = container_of(g, struct mqtt_call, gateway);
-    const char *rules = config_text(g->node->o.config, CONFIG_MQTT_RULES);
-    struct bytes *topics = gateway_alloc(g, c->count * sizeof *topics);
+/* ---- retained messages ---- */
 
-    c->outcomes = gateway_alloc(g, c->count * sizeof *c->outcomes);
-    for (size_t i = 0; i < c->count; i++)
-        topics[i] = mqtt_rules_topic(rules, c->messages[i].topic);
-    c->publishes = 1; /* so that the call does not end inside the loop */
-    for (size_t i = 0; i < c->count; i++)
-        if (topics[i].len > 0)
-            mqtt_publish_topic(c, topics, i);
-    mqtt_publish_ended(c);
+static bool mqtt_needs_room(const struct mqtt_submission *item)
+{
+    return !item->status && item->message.is_retained && item->message.payload.len > 0;
 }
 
-static void mqtt_on_will_due(struct gateway_call *g, struct gateway_step *s)
+static void mqtt_admit_topic(struct topic_publish *t);
+
+static void mqtt_on_admit_delay(struct gateway_call *c, struct gateway_step *s)
 {
-    mqtt_publish_all(g);
+    mqtt_admit_topic(s->ctx);
 }
 
-/* A connection may close anywhere in the shard's turn, also after the commit. */
-static void mqtt_publish_will(struct gateway_call *g)
+static void mqtt_on_admitted(struct gateway_call *c, struct gateway_step *s)
 {
-    gateway_delay(g, 1, mqtt_on_will_due);
+    const Leat__MqttRetainedResponse *a = GATEWAY_ANSWER(Leat__MqttRetainedResponse, s);
+    struct topic_publish *t = s->ctx;
+
+    if (s->request.status &&
+        route_may_retry(c->carrier, STATUS_TIMED_OUT,
+                        c->carrier->arrived.mono_ms + PUBLISH_TIMEOUT_MS)) {
+        gateway_delay(c, ROUTE_RETRY_MS, mqtt_on_admit_delay)->ctx = t;
+        return;
+    }
+    for (size_t i = 0, asked = 0, at = 0; i < t->count; i++) {
+        struct mqtt_submission *item = t->items[i];
+
+        if (s->request.status) {
+            item->status = STATUS_COORDINATOR_NOT_AVAILABLE;
+            item->why = "the coordinator of the retained messages is not available";
+        } else if (mqtt_needs_room(item) && at < a->n_refused &&
+                   a->refused[at] == asked++) {
+            item->status = STATUS_TOO_MANY;
+            item->why = "the topic's retained messages have reached "
+                        "mqtt.retained.bytes.max, or the memory limit";
+            at++;
+        }
+    }
+    mqtt_publish_topic(t);
 }
 
-void mqtt_begin(struct node *n, struct mqtt_call *c, struct instant now)
+/* The question also makes the coordinator follow the topic, from before these records. */
+static void mqtt_admit_topic(struct topic_publish *t)
 {
-    CHECK(c->count > 0);
-    gateway_begin(n, &c->gateway, now,
-                  c->messages[0].is_will ? mqtt_publish_will : mqtt_publish_all);
+    struct gateway_call *c = t->store->call;
+    Leat__MqttRetainedRequest q = LEAT__MQTT_RETAINED_REQUEST__INIT;
+    size_t retained = 0;
+
+    for (size_t i = 0; t->store->is_delivered && i < t->count; i++) {
+        struct mqtt_submission *item = t->items[i];
+
+        if (mqtt_needs_room(item) &&
+            item->message.payload.len + item->message.properties.len >
+                MQTT_RETAINED_MESSAGE_MAX) {
+            item->status = STATUS_TOO_MANY;
+            item->why = "a retained message may have at most 1 MiB";
+        }
+        retained += mqtt_needs_room(item);
+    }
+    if (retained == 0) {
+        mqtt_publish_topic(t);
+        return;
+    }
+    q.topic = answer_constant(t->publish.topic);
+    q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__ADMIT;
+    q.names = gateway_alloc(c, retained * sizeof *q.names);
+    q.sizes = gateway_alloc(c, retained * sizeof *q.sizes);
+    for (size_t i = 0; i < t->count; i++) {
+        const struct mqtt_message *m = &t->items[i]->message;
+
+        if (!mqtt_needs_room(t->items[i]))
+            continue;
+        q.names[q.n_names++] = mqtt_binary(m->topic);
+        q.sizes[q.n_sizes++] = (uint32_t)(m->payload.len + m->properties.len);
+    }
+    mqtt_ask_in(c,
+                &(struct mqtt_question){.to = mqtt_coordinator_of(c->node, q.topic),
+                                        .api = RPC_MQTT_RETAINED,
+                                        .header = &q.base},
+                mqtt_on_admitted)
+        ->ctx = t;
+}
+
+/* ---- all topics ---- */
+
+static struct topic_publish *mqtt_store_topic(struct mqtt_store *s, struct bytes name)
+{
+    struct topic_publish *t;
+
+    SLIST_FOREACH (t, &s->topics, link)
+        if (bytes_equal(t->name, name))
+            return t;
+    t = gateway_alloc(s->call, sizeof *t);
+    t->store = s;
+    t->name = name;
+    t->publish = (struct publish){.call = s->call,
+                                  .topic = gateway_text(s->call, name),
+                                  .producer = s->producer,
+                                  .planned = s->planned != NULL ? mqtt_on_planned : NULL,
+                                  .then = mqtt_on_published};
+    SLIST_INSERT_HEAD(&s->topics, t, link);
+    s->planning++;
+    s->running++;
+    return t;
+}
+
+void mqtt_store_start(struct mqtt_store *s)
+{
+    struct topic_publish *t;
+
+    s->planning = s->running = 1; /* so that nothing ends inside the loop */
+    for (size_t i = 0; i < s->count; i++)
+        if (s->items[i].topic.len > 0)
+            mqtt_store_topic(s, s->items[i].topic)->count++;
+    SLIST_FOREACH (t, &s->topics, link) {
+        t->items = (struct mqtt_submission **)gateway_alloc(s->call,
+                                                            t->count * sizeof *t->items);
+        t->count = 0;
+        for (size_t i = 0; i < s->count; i++)
+            if (bytes_equal(s->items[i].topic, t->name))
+                t->items[t->count++] = &s->items[i];
+        mqtt_admit_topic(t);
+    }
+    s->running += s->planned != NULL; /* until mqtt_store_resume */
+    mqtt_store_plan_one(s);
+    mqtt_store_end_one(s);
+}
+
+void mqtt_store_resume(struct mqtt_store *s)
+{
+    struct topic_publish *t;
+
+    CHECK(s->planning == 0);
+    SLIST_FOREACH (t, &s->topics, link)
+        if (t->is_planned)
+            publish_resume(&t->publish);
+    mqtt_store_end_one(s);
 }

@@ -1,27 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Stores consecutive messages of one client. The MQTT topic is a record's key, so
- * messages of one MQTT topic keep their order. */
+ * Stores consecutive messages of one client, as steps of a gateway call. */
 #pragma once
 
-#include "broker/core/gateway/call.h"
+#include "broker/core/gateway/publish.h"
 #include "broker/core/mqtt/packet.h"
 
-struct mqtt_outcome {
+enum { MQTT_RETAINED_MESSAGE_MAX = 1024 * 1024 }; /* payload and properties */
+
+struct mqtt_submission {
+    struct mqtt_message message;
+    struct bytes topic; /* where it is stored; empty: nowhere, and the result stays */
+
     enum status status; /* OK: it is durable */
-    const char *message;
+    const char *why;
+    /* From `planned` on, or NULL. */
+    const struct publish *publish;
+    const struct publish_batch *batch;
 };
 
-struct mqtt_call {
-    /* Set by the front end; the rest is zero. The messages live as long as the call. */
-    struct gateway_call gateway;
-    const struct mqtt_message *messages;
-    size_t count; /* at least 1 */
+/* The caller sets the first members and zeroes the rest. It and the submissions live as
+ * long as the call. */
+struct mqtt_store {
+    struct gateway_call *call;
+    struct mqtt_submission *items;
+    size_t count;
+    struct publish_producer *producer; /* or NULL */
+    bool is_delivered;                 /* there may be subscribers */
+    /* Or NULL. Runs when all batches are known, which then wait for mqtt_store_resume. */
+    void (*planned)(struct mqtt_store *s);
+    void (*then)(struct mqtt_store *s); /* once, perhaps inside mqtt_store_start */
 
-    struct mqtt_outcome *outcomes; /* of each message, for gateway.respond */
-
-    size_t publishes; /* private */
+    /* private */
+    SLIST_HEAD(, topic_publish) topics;
+    size_t planning, running;
 };
 
-/* As gateway_begin. */
-void mqtt_begin(struct node *n, struct mqtt_call *c, struct instant now);
+void mqtt_store_start(struct mqtt_store *s);
+/* Inside a step's `then`, or inside `planned`. */
+void mqtt_store_resume(struct mqtt_store *s);

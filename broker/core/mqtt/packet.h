@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The packets of MQTT 3.1.1 and 5 that a server without subscriptions needs. What is
- * decoded points into the packet. */
+ * The packets of MQTT 3.1.1 and 5, for a server. What is decoded points into the packet.
+ */
 #pragma once
 
 #include "proto/record/iterate.h"
@@ -13,6 +13,9 @@ enum mqtt_type {
     MQTT_CONNACK = 2,
     MQTT_PUBLISH = 3,
     MQTT_PUBACK = 4,
+    MQTT_PUBREC = 5,
+    MQTT_PUBREL = 6,
+    MQTT_PUBCOMP = 7,
     MQTT_SUBSCRIBE = 8,
     MQTT_SUBACK = 9,
     MQTT_UNSUBSCRIBE = 10,
@@ -26,6 +29,7 @@ enum mqtt_type {
 enum mqtt_reason {
     MQTT_SUCCESS = 0x00,
     MQTT_NO_SUBSCRIPTION = 0x11,
+    MQTT_FAILURE = 0x80, /* and all above it */
     MQTT_MALFORMED = 0x81,
     MQTT_PROTOCOL_ERROR = 0x82,
     MQTT_IMPLEMENTATION_SPECIFIC = 0x83,
@@ -35,15 +39,38 @@ enum mqtt_reason {
     MQTT_NOT_AUTHORIZED = 0x87,
     MQTT_UNAVAILABLE = 0x88,
     MQTT_BUSY = 0x89,
+    MQTT_SHUTTING_DOWN = 0x8B,
     MQTT_BAD_AUTHENTICATION_METHOD = 0x8C,
+    MQTT_KEEP_ALIVE_TIMEOUT = 0x8D,
+    MQTT_TAKEN_OVER = 0x8E,
+    MQTT_BAD_FILTER = 0x8F,
     MQTT_BAD_TOPIC_NAME = 0x90,
+    MQTT_UNKNOWN_PACKET_ID = 0x92,
     MQTT_BAD_TOPIC_ALIAS = 0x94,
     MQTT_PACKET_TOO_LARGE = 0x95,
-    MQTT_QOS_UNSUPPORTED = 0x9B,
+    MQTT_QUOTA_EXCEEDED = 0x97,
+    MQTT_ADMINISTRATIVE = 0x98,
+    MQTT_SHARED_UNSUPPORTED = 0x9E,
     MQTT_MAXIMUM_CONNECT_TIME = 0xA0,
 };
 
 enum { MQTT_HEADERS_MAX = 250, MQTT_RECEIVE_MAX = 1024 };
+
+enum mqtt_property_id {
+#define PROPERTY(id, name, type, packets) MQTT_PROPERTY_##name = (id),
+#include "broker/core/mqtt/properties.def"
+#undef PROPERTY
+    MQTT_PROPERTY_IDS,
+};
+
+/* The byte that follows a filter in SUBSCRIBE. */
+enum mqtt_option {
+    MQTT_OPTION_QOS = 0x03,
+    MQTT_OPTION_NO_LOCAL = 0x04,
+    MQTT_OPTION_RETAIN_AS_PUBLISHED = 0x08,
+    MQTT_OPTION_RETAINED_IF_NEW = 0x10,
+    MQTT_OPTION_NO_RETAINED = 0x20,
+};
 
 /* Reason 0: none. */
 struct mqtt_error {
@@ -62,8 +89,8 @@ bool mqtt_read_frame(struct bytes in, struct mqtt_frame *out);
 
 struct mqtt_message {
     struct bytes topic, payload;
-    struct bytes properties; /* valid; see mqtt_next_header */
-    uint32_t header_count;   /* that these give */
+    struct bytes properties; /* valid; see mqtt_next_property */
+    uint32_t property_count;
     uint16_t packet_id;
     uint8_t qos;
     bool is_retained, is_will;
@@ -74,7 +101,10 @@ struct mqtt_connect {
     uint16_t keep_alive_s;
     struct bytes client_id;
     struct bytes user, password; /* data NULL: none */
-    bool has_will, asks_for_session;
+    bool has_will, clean_start;
+    uint32_t session_expiry_s; /* UINT32_MAX: never */
+    uint32_t will_delay_s;
+    uint16_t receive_max;      /* 0 in version 3.1.1 */
     bool wants_reasons;        /* in PUBACK and SUBACK */
     uint32_t packet_bytes_max; /* that the client accepts */
     struct mqtt_message will;
@@ -83,15 +113,47 @@ struct mqtt_connect {
 struct mqtt_error mqtt_read_connect(const struct mqtt_frame *f, struct mqtt_connect *out);
 struct mqtt_error mqtt_read_publish(const struct mqtt_frame *f, enum mqtt_version version,
                                     struct mqtt_message *out);
-/* SUBSCRIBE or UNSUBSCRIBE: its id, and how many filters it has. */
-struct mqtt_error mqtt_read_filters(const struct mqtt_frame *f, enum mqtt_version version,
-                                    uint16_t *packet_id, size_t *count);
-/* Whether the client has asked for its will to be published all the same. */
-struct mqtt_error mqtt_read_disconnect(const struct mqtt_frame *f,
-                                       enum mqtt_version version, bool *keeps_will);
 
-/* Takes the next property that becomes a header of the record off the front. */
-bool mqtt_next_header(struct bytes *properties, struct record_header *out);
+/* SUBSCRIBE or UNSUBSCRIBE. */
+struct mqtt_filters {
+    uint16_t packet_id;
+    uint32_t identifier; /* of the subscriptions; 0: none */
+    size_t count;
+    bool has_options;
+    struct bytes rest; /* see mqtt_next_filter */
+};
+
+struct mqtt_error mqtt_read_filters(const struct mqtt_frame *f, enum mqtt_version version,
+                                    struct mqtt_filters *out);
+/* The filter is valid. */
+bool mqtt_next_filter(struct mqtt_filters *all, struct bytes *filter, uint8_t *options);
+
+/* PUBACK, PUBREC, PUBREL or PUBCOMP. */
+struct mqtt_ack {
+    enum mqtt_type type;
+    uint16_t packet_id;
+    struct mqtt_error error;
+};
+
+struct mqtt_error mqtt_read_ack(const struct mqtt_frame *f, enum mqtt_version version,
+                                struct mqtt_ack *out);
+
+struct mqtt_disconnect {
+    bool keeps_will, has_session_expiry;
+    uint32_t session_expiry_s;
+};
+
+struct mqtt_error mqtt_read_disconnect(const struct mqtt_frame *f,
+                                       enum mqtt_version version,
+                                       struct mqtt_disconnect *out);
+
+struct mqtt_property {
+    uint32_t id, number;
+    struct bytes name, value;
+};
+
+/* Takes the next property of a message off the front. */
+bool mqtt_next_property(struct bytes *properties, struct mqtt_property *out);
 
 /* What the packets to a client depend on. */
 struct mqtt_peer {
@@ -100,19 +162,32 @@ struct mqtt_peer {
     uint32_t packet_bytes_max;
 };
 
-/* `assigned_id`: NULL, or the client id that the broker has chosen. */
+struct mqtt_accepted {
+    bool is_session_present;
+    bool has_session_expiry; /* another than the client has asked for */
+    uint32_t session_expiry_s;
+    uint32_t packet_bytes_max;
+    const char *assigned_id; /* NULL, or the client id that the broker has chosen */
+};
+
 void mqtt_write_accepted(struct writer *w, const struct mqtt_peer *to,
-                         uint32_t packet_bytes_max, bool asks_for_session,
-                         const char *assigned_id);
+                         const struct mqtt_accepted *a);
 /* Writes nothing where version 3.1.1 has no code for the error. */
 void mqtt_write_refused(struct writer *w, const struct mqtt_peer *to,
                         struct mqtt_error e);
-/* An error needs version 5. */
-void mqtt_write_puback(struct writer *w, const struct mqtt_peer *to, uint16_t packet_id,
-                       struct mqtt_error e);
-/* The answer to SUBSCRIBE (all filters are refused) or UNSUBSCRIBE. */
+/* Version 3.1.1 is not told the error. */
+void mqtt_write_ack(struct writer *w, const struct mqtt_peer *to, struct mqtt_ack ack);
+/* The answer to SUBSCRIBE or UNSUBSCRIBE. `codes` are those of version 5; `why` may be
+ * NULL. */
 void mqtt_write_filters_ack(struct writer *w, const struct mqtt_peer *to,
-                            enum mqtt_type asked, uint16_t packet_id, size_t count);
+                            enum mqtt_type asked, uint16_t packet_id, struct bytes codes,
+                            const char *why);
+/* All of a PUBLISH but the payload. `more` are further properties. */
+void mqtt_write_publish_head(struct writer *w, const struct mqtt_peer *to,
+                             const struct mqtt_message *m, bool is_duplicate,
+                             struct bytes more);
+/* A property of text or binary data. */
+void mqtt_write_text_property(struct writer *w, uint8_t id, struct bytes text);
 /* Writes nothing for version 3.1.1. */
 void mqtt_write_disconnect(struct writer *w, const struct mqtt_peer *to,
                            struct mqtt_error e);

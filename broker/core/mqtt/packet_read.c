@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/mqtt/filter.h"
 #include "broker/core/mqtt/packet.h"
 
 #include <string.h>
@@ -8,7 +9,8 @@ enum {
     IN_WILL = 2,
     IN_PUBLISH = 4,
     IN_SUBSCRIBE = 8,
-    IN_DISCONNECT = 16
+    IN_DISCONNECT = 16,
+    IN_ACK = 32,
 };
 
 enum property_type {
@@ -21,17 +23,10 @@ enum property_type {
     TYPE_PAIR
 };
 
-enum {
-#define PROPERTY(id, name, type, packets) PROPERTY_##name = (id),
-#include "broker/core/mqtt/properties.def"
-#undef PROPERTY
-    PROPERTY_IDS,
-};
-
 static const struct {
     enum property_type type;
     unsigned packets;
-} property_rows[PROPERTY_IDS] = {
+} property_rows[MQTT_PROPERTY_IDS] = {
 #define PROPERTY(id, name, type, packets) [id] = {TYPE_##type, packets},
 #include "broker/core/mqtt/properties.def"
 #undef PROPERTY
@@ -52,8 +47,8 @@ enum {
 
 static const struct mqtt_error no_error = {MQTT_SUCCESS, NULL};
 static const struct mqtt_error malformed = {MQTT_MALFORMED, "malformed MQTT packet"};
-static const struct mqtt_error qos_2 = {
-    MQTT_QOS_UNSUPPORTED, "MQTT QoS 2 is not supported: publish with QoS 1"};
+static const struct mqtt_error bad_value = {
+    MQTT_PROTOCOL_ERROR, "a property of an MQTT packet has a value that is not allowed"};
 
 static uint32_t mqtt_read_varint(struct reader *r)
 {
@@ -100,22 +95,19 @@ bool mqtt_read_frame(struct bytes in, struct mqtt_frame *out)
 
 /* ---- properties ---- */
 
-struct property {
-    uint32_t id, number;
-    struct bytes name, value;
-};
-
 struct properties {
     struct bytes all;
     uint64_t present; /* a bit for each id */
-    uint32_t numbers[PROPERTY_IDS];
-    uint32_t header_count;
+    uint32_t numbers[MQTT_PROPERTY_IDS];
+    uint32_t count;
+    bool has_bad_value;
 };
 
-static bool mqtt_read_property(struct reader *r, unsigned packets, struct property *p)
+static bool mqtt_read_property(struct reader *r, unsigned packets,
+                               struct mqtt_property *p)
 {
-    *p = (struct property){.id = mqtt_read_varint(r)};
-    if (p->id >= PROPERTY_IDS || !(property_rows[p->id].packets & packets)) {
+    *p = (struct mqtt_property){.id = mqtt_read_varint(r)};
+    if (p->id >= MQTT_PROPERTY_IDS || !(property_rows[p->id].packets & packets)) {
         r->failed = true;
         return false;
     }
@@ -134,14 +126,15 @@ static bool mqtt_read_property(struct reader *r, unsigned packets, struct proper
     return !r->failed;
 }
 
-static bool mqtt_header_of(const struct property *p, struct record_header *out)
+static bool mqtt_property_is_allowed(const struct mqtt_property *p)
 {
-    out->value = p->value;
-    out->name = p->id == PROPERTY_CONTENT_TYPE       ? bytes_of("content-type")
-                : p->id == PROPERTY_RESPONSE_TOPIC   ? bytes_of("mqtt.response_topic")
-                : p->id == PROPERTY_CORRELATION_DATA ? bytes_of("mqtt.correlation_data")
-                                                     : p->name;
-    return out->name.data != NULL;
+    switch (p->id) {
+    case MQTT_PROPERTY_RESPONSE_TOPIC: return mqtt_name_is_valid(p->value);
+    case MQTT_PROPERTY_SUBSCRIPTION_ID:
+    case MQTT_PROPERTY_RECEIVE_MAXIMUM:
+    case MQTT_PROPERTY_MAXIMUM_PACKET_SIZE: return p->number > 0;
+    default: return property_rows[p->id].type != TYPE_BYTE || p->number <= 1;
+    }
 }
 
 static bool mqtt_has_property(const struct properties *all, unsigned id)
@@ -153,39 +146,40 @@ static bool mqtt_has_property(const struct properties *all, unsigned id)
 static void mqtt_read_properties(struct reader *r, enum mqtt_version version,
                                  unsigned packet, struct properties *out)
 {
-    struct record_header header;
-    struct property p;
+    struct mqtt_property p;
     struct reader list;
 
     out->all = version == MQTT_5 ? read_bytes(r, mqtt_read_varint(r)) : (struct bytes){0};
     out->present = 0;
-    out->header_count = 0;
+    out->count = 0;
+    out->has_bad_value = false;
     if (out->all.len == 0)
         return;
     list = reader_of(out->all.data, out->all.len);
     while (reader_left(&list) > 0 && mqtt_read_property(&list, packet, &p)) {
-        r->failed |= p.id != PROPERTY_USER && mqtt_has_property(out, p.id);
+        r->failed |= p.id != MQTT_PROPERTY_USER && mqtt_has_property(out, p.id);
         out->present |= UINT64_C(1) << p.id;
         out->numbers[p.id] = p.number;
-        out->header_count += mqtt_header_of(&p, &header);
+        out->count += p.id == MQTT_PROPERTY_USER || property_rows[p.id].type >= TYPE_TEXT;
+        out->has_bad_value |= !mqtt_property_is_allowed(&p);
     }
     r->failed |= list.failed;
 }
 
-bool mqtt_next_header(struct bytes *properties, struct record_header *out)
+static uint32_t mqtt_property_or(const struct properties *all, unsigned id,
+                                 uint32_t otherwise)
 {
-    struct property p;
+    return mqtt_has_property(all, id) ? all->numbers[id] : otherwise;
+}
 
-    while (properties->len > 0) {
-        struct reader r = reader_of(properties->data, properties->len);
+bool mqtt_next_property(struct bytes *properties, struct mqtt_property *out)
+{
+    struct reader r = reader_of(properties->data, properties->len);
 
-        if (!mqtt_read_property(&r, IN_PUBLISH | IN_WILL, &p))
-            return false;
-        *properties = read_bytes(&r, reader_left(&r));
-        if (mqtt_header_of(&p, out))
-            return true;
-    }
-    return false;
+    if (properties->len == 0 || !mqtt_read_property(&r, IN_PUBLISH | IN_WILL, out))
+        return false;
+    *properties = read_bytes(&r, reader_left(&r));
+    return true;
 }
 
 /* ---- packets ---- */
@@ -194,16 +188,17 @@ static struct mqtt_error mqtt_check_message(struct mqtt_message *m,
                                             const struct properties *p)
 {
     m->properties = p->all;
-    m->header_count = p->header_count;
-    if (mqtt_has_property(p, PROPERTY_TOPIC_ALIAS))
+    m->property_count = p->count;
+    if (p->has_bad_value)
+        return bad_value;
+    if (mqtt_has_property(p, MQTT_PROPERTY_TOPIC_ALIAS))
         return (struct mqtt_error){MQTT_BAD_TOPIC_ALIAS,
                                    "MQTT topic aliases are not supported"};
-    if (m->topic.len == 0 || memchr(m->topic.data, '+', m->topic.len) != NULL ||
-        memchr(m->topic.data, '#', m->topic.len) != NULL)
+    if (!mqtt_name_is_valid(m->topic))
         return (struct mqtt_error){
             MQTT_BAD_TOPIC_NAME,
             "an MQTT topic name must not be empty or contain + or #"};
-    if (m->header_count > MQTT_HEADERS_MAX)
+    if (m->property_count > MQTT_HEADERS_MAX)
         return (struct mqtt_error){MQTT_IMPLEMENTATION_SPECIFIC,
                                    "an MQTT message may have at most 250 properties"};
     return no_error;
@@ -224,7 +219,7 @@ struct mqtt_error mqtt_read_publish(const struct mqtt_frame *f, enum mqtt_versio
     if (r.failed || out->qos == 3 || (out->qos > 0 && out->packet_id == 0) ||
         (out->qos == 0 && (f->flags & PUBLISH_DUP)))
         return malformed;
-    return out->qos == 2 ? qos_2 : mqtt_check_message(out, &properties);
+    return mqtt_check_message(out, &properties);
 }
 
 static struct mqtt_error mqtt_read_will(struct reader *r, uint8_t flags,
@@ -242,23 +237,25 @@ static struct mqtt_error mqtt_read_will(struct reader *r, uint8_t flags,
     c->will.payload = mqtt_read_binary(r);
     if (r->failed || c->will.qos == 3)
         return malformed;
-    return c->will.qos == 2 && c->version == MQTT_5
-               ? qos_2
-               : mqtt_check_message(&c->will, &properties);
+    c->will_delay_s = mqtt_property_or(&properties, MQTT_PROPERTY_WILL_DELAY, 0);
+    return mqtt_check_message(&c->will, &properties);
 }
 
 static struct mqtt_error mqtt_apply_properties(const struct properties *p,
                                                struct mqtt_connect *c)
 {
-    if (mqtt_has_property(p, PROPERTY_REQUEST_PROBLEM_INFORMATION))
-        c->wants_reasons = p->numbers[PROPERTY_REQUEST_PROBLEM_INFORMATION] != 0;
-    if (mqtt_has_property(p, PROPERTY_MAXIMUM_PACKET_SIZE))
-        c->packet_bytes_max = p->numbers[PROPERTY_MAXIMUM_PACKET_SIZE];
-    c->asks_for_session = mqtt_has_property(p, PROPERTY_SESSION_EXPIRY);
-    if (c->packet_bytes_max == 0 || (mqtt_has_property(p, PROPERTY_RECEIVE_MAXIMUM) &&
-                                     p->numbers[PROPERTY_RECEIVE_MAXIMUM] == 0))
-        return (struct mqtt_error){MQTT_PROTOCOL_ERROR, "a limit in CONNECT is 0"};
-    if (mqtt_has_property(p, PROPERTY_AUTHENTICATION_METHOD))
+    if (p->has_bad_value)
+        return bad_value;
+    c->wants_reasons =
+        mqtt_property_or(p, MQTT_PROPERTY_REQUEST_PROBLEM_INFORMATION, 1) != 0;
+    c->packet_bytes_max =
+        mqtt_property_or(p, MQTT_PROPERTY_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    c->session_expiry_s =
+        mqtt_property_or(p, MQTT_PROPERTY_SESSION_EXPIRY,
+                         c->version == MQTT_5 || c->clean_start ? 0 : UINT32_MAX);
+    c->receive_max = (uint16_t)mqtt_property_or(p, MQTT_PROPERTY_RECEIVE_MAXIMUM,
+                                                c->version == MQTT_5 ? UINT16_MAX : 0);
+    if (mqtt_has_property(p, MQTT_PROPERTY_AUTHENTICATION_METHOD))
         return (struct mqtt_error){MQTT_BAD_AUTHENTICATION_METHOD,
                                    "MQTT enhanced authentication is not supported: send "
                                    "a user name and a password"};
@@ -276,6 +273,7 @@ struct mqtt_error mqtt_read_connect(const struct mqtt_frame *f, struct mqtt_conn
     *out = (struct mqtt_connect){.version = level == MQTT_5 ? MQTT_5 : MQTT_3_1_1,
                                  .keep_alive_s = read_u16(&r),
                                  .has_will = flags & CONNECT_WILL,
+                                 .clean_start = flags & CONNECT_CLEAN,
                                  .wants_reasons = true,
                                  .packet_bytes_max = UINT32_MAX};
     if (r.failed || f->flags != 0 ||
@@ -292,7 +290,9 @@ struct mqtt_error mqtt_read_connect(const struct mqtt_frame *f, struct mqtt_conn
         out->user = mqtt_read_text(&r);
     if (flags & CONNECT_PASSWORD)
         out->password = mqtt_read_binary(&r);
-    if (r.failed || reader_left(&r) > 0 || (flags & CONNECT_RESERVED))
+    if (r.failed || reader_left(&r) > 0 || (flags & CONNECT_RESERVED) ||
+        (out->version == MQTT_3_1_1 && (flags & CONNECT_PASSWORD) &&
+         !(flags & CONNECT_USER)))
         return malformed;
     if (out->version == MQTT_3_1_1 && out->client_id.len == 0 && !(flags & CONNECT_CLEAN))
         return (struct mqtt_error){MQTT_BAD_CLIENT_ID,
@@ -300,31 +300,85 @@ struct mqtt_error mqtt_read_connect(const struct mqtt_frame *f, struct mqtt_conn
     return e.reason ? e : mqtt_apply_properties(&properties, out);
 }
 
+static bool mqtt_options_are_valid(uint8_t options, enum mqtt_version version)
+{
+    return (options & MQTT_OPTION_QOS) < 3 &&
+           options < (version == MQTT_5
+                          ? MQTT_OPTION_NO_RETAINED | MQTT_OPTION_RETAINED_IF_NEW
+                          : 3);
+}
+
 struct mqtt_error mqtt_read_filters(const struct mqtt_frame *f, enum mqtt_version version,
-                                    uint16_t *packet_id, size_t *count)
+                                    struct mqtt_filters *out)
 {
     struct reader r = reader_of(f->body.data, f->body.len);
     struct properties properties;
 
-    *packet_id = read_u16(&r);
+    *out = (struct mqtt_filters){.packet_id = read_u16(&r),
+                                 .has_options = f->type == MQTT_SUBSCRIBE};
     mqtt_read_properties(&r, version, IN_SUBSCRIBE, &properties);
-    for (*count = 0; reader_left(&r) > 0 && !r.failed; ++*count) {
-        mqtt_read_text(&r);
-        if (f->type == MQTT_SUBSCRIBE)
-            read_u8(&r);
+    out->identifier = mqtt_property_or(&properties, MQTT_PROPERTY_SUBSCRIPTION_ID, 0);
+    out->rest = read_bytes(&r, reader_left(&r));
+    if (r.failed || f->flags != 2 || out->packet_id == 0 || out->rest.len == 0 ||
+        (out->identifier > 0 && !out->has_options))
+        return malformed;
+    for (r = reader_of(out->rest.data, out->rest.len); reader_left(&r) > 0;
+         out->count++) {
+        const struct bytes filter = mqtt_read_text(&r);
+        const uint8_t options = out->has_options ? read_u8(&r) : 0;
+
+        if (r.failed || !mqtt_options_are_valid(options, version))
+            return malformed;
+        if (!mqtt_filter_is_valid(filter))
+            return (struct mqtt_error){
+                MQTT_BAD_FILTER,
+                "in an MQTT filter, + stands for one whole level, and # for the rest"};
     }
-    return r.failed || f->flags != 2 || *packet_id == 0 || *count == 0 ? malformed
-                                                                       : no_error;
+    return properties.has_bad_value ? bad_value : no_error;
+}
+
+bool mqtt_next_filter(struct mqtt_filters *all, struct bytes *filter, uint8_t *options)
+{
+    struct reader r = reader_of(all->rest.data, all->rest.len);
+
+    *filter = mqtt_read_binary(&r);
+    *options = all->has_options ? read_u8(&r) : 0;
+    all->rest = read_bytes(&r, reader_left(&r));
+    return !r.failed;
+}
+
+struct mqtt_error mqtt_read_ack(const struct mqtt_frame *f, enum mqtt_version version,
+                                struct mqtt_ack *out)
+{
+    struct reader r = reader_of(f->body.data, f->body.len);
+    struct properties properties;
+
+    *out = (struct mqtt_ack){.type = f->type, .packet_id = read_u16(&r)};
+    if (version == MQTT_5 && reader_left(&r) > 0)
+        out->error.reason = read_u8(&r);
+    if (reader_left(&r) > 0)
+        mqtt_read_properties(&r, version, IN_ACK, &properties);
+    return r.failed || reader_left(&r) > 0 || out->packet_id == 0 ||
+                   f->flags != (f->type == MQTT_PUBREL ? 2 : 0)
+               ? malformed
+               : no_error;
 }
 
 struct mqtt_error mqtt_read_disconnect(const struct mqtt_frame *f,
-                                       enum mqtt_version version, bool *keeps_will)
+                                       enum mqtt_version version,
+                                       struct mqtt_disconnect *out)
 {
     struct reader r = reader_of(f->body.data, f->body.len);
     struct properties properties;
 
-    *keeps_will = version == MQTT_5 && f->body.len > 0 && read_u8(&r) != MQTT_SUCCESS;
-    if (reader_left(&r) > 0)
+    *out = (struct mqtt_disconnect){.keeps_will = version == MQTT_5 && f->body.len > 0 &&
+                                                  read_u8(&r) != MQTT_SUCCESS};
+    if (reader_left(&r) > 0) {
         mqtt_read_properties(&r, version, IN_DISCONNECT, &properties);
+        out->has_session_expiry =
+            mqtt_has_property(&properties, MQTT_PROPERTY_SESSION_EXPIRY);
+        out->session_expiry_s =
+            mqtt_property_or(&properties, MQTT_PROPERTY_SESSION_EXPIRY, 0);
+    }
     return r.failed || reader_left(&r) > 0 || f->flags != 0 ? malformed : no_error;
 }

@@ -4,15 +4,10 @@
 #include "proto/base/check.h"
 
 enum {
-    PROPERTY_SESSION_EXPIRY = 0x11,
     PROPERTY_ASSIGNED_CLIENT_ID = 0x12,
-    PROPERTY_REASON_STRING = 0x1F,
-    PROPERTY_RECEIVE_MAXIMUM = 0x21,
-    PROPERTY_MAXIMUM_QOS = 0x24,
-    PROPERTY_MAXIMUM_PACKET_SIZE = 0x27,
+    PROPERTY_SHARED_SUBSCRIPTIONS = 0x2A,
     REASON_BYTES_MAX = 300,
     PACKET_OVERHEAD_MAX = 16, /* of one with only a reason string */
-    SUBACK_FAILURE = 0x80,    /* version 3.1.1 */
 };
 
 struct property_list {
@@ -20,9 +15,9 @@ struct property_list {
     uint8_t room[REASON_BYTES_MAX + PACKET_OVERHEAD_MAX];
 };
 
-static void mqtt_put_text(struct writer *w, uint8_t property, struct bytes text)
+void mqtt_write_text_property(struct writer *w, uint8_t id, struct bytes text)
 {
-    write_u8(w, property);
+    write_u8(w, id);
     write_u16(w, (uint16_t)text.len);
     write_bytes(w, text.data, text.len);
 }
@@ -38,7 +33,7 @@ static void mqtt_list_reason(struct property_list *list, const struct mqtt_peer 
     text.len = bytes_text_len(text);
     if (text.len > 0 &&
         text.len + other_bytes + PACKET_OVERHEAD_MAX <= to->packet_bytes_max)
-        mqtt_put_text(&list->out, PROPERTY_REASON_STRING, text);
+        mqtt_write_text_property(&list->out, MQTT_PROPERTY_REASON_STRING, text);
 }
 
 /* `head`, then in version 5 the properties. The caller appends `tail_bytes` more. */
@@ -50,7 +45,7 @@ static void mqtt_write_packet(struct writer *w, const struct mqtt_peer *to,
         to->version == MQTT_5 ? properties->len + (properties->len < 128 ? 1 : 2) : 0;
 
     CHECK(!properties->failed);
-    write_u8(w, (uint8_t)(type << 4));
+    write_u8(w, (uint8_t)(type << 4 | (type == MQTT_PUBREL ? 2 : 0)));
     write_uvarint(w, (uint32_t)(head.len + list_bytes + tail_bytes));
     write_bytes(w, head.data, head.len);
     if (to->version != MQTT_5)
@@ -60,25 +55,25 @@ static void mqtt_write_packet(struct writer *w, const struct mqtt_peer *to,
 }
 
 void mqtt_write_accepted(struct writer *w, const struct mqtt_peer *to,
-                         uint32_t packet_bytes_max, bool asks_for_session,
-                         const char *assigned_id)
+                         const struct mqtt_accepted *a)
 {
-    static const uint8_t head[] = {0 /* no session is present */, MQTT_SUCCESS};
+    const uint8_t head[] = {a->is_session_present, MQTT_SUCCESS};
     struct property_list list;
 
     mqtt_list_reason(&list, to, NULL, 0);
-    write_u8(&list.out, PROPERTY_RECEIVE_MAXIMUM);
+    write_u8(&list.out, MQTT_PROPERTY_RECEIVE_MAXIMUM);
     write_u16(&list.out, MQTT_RECEIVE_MAX);
-    write_u8(&list.out, PROPERTY_MAXIMUM_QOS);
-    write_u8(&list.out, 1);
-    write_u8(&list.out, PROPERTY_MAXIMUM_PACKET_SIZE);
-    write_u32(&list.out, packet_bytes_max);
-    if (asks_for_session) {
-        write_u8(&list.out, PROPERTY_SESSION_EXPIRY);
-        write_u32(&list.out, 0);
+    write_u8(&list.out, MQTT_PROPERTY_MAXIMUM_PACKET_SIZE);
+    write_u32(&list.out, a->packet_bytes_max);
+    write_u8(&list.out, PROPERTY_SHARED_SUBSCRIPTIONS);
+    write_u8(&list.out, 0);
+    if (a->has_session_expiry) {
+        write_u8(&list.out, MQTT_PROPERTY_SESSION_EXPIRY);
+        write_u32(&list.out, a->session_expiry_s);
     }
-    if (assigned_id != NULL)
-        mqtt_put_text(&list.out, PROPERTY_ASSIGNED_CLIENT_ID, bytes_of(assigned_id));
+    if (a->assigned_id != NULL)
+        mqtt_write_text_property(&list.out, PROPERTY_ASSIGNED_CLIENT_ID,
+                                 bytes_of(a->assigned_id));
     mqtt_write_packet(w, to, MQTT_CONNACK, (struct bytes){head, sizeof head}, &list.out,
                       0);
 }
@@ -108,42 +103,60 @@ void mqtt_write_refused(struct writer *w, const struct mqtt_peer *to, struct mqt
                           &list.out, 0);
 }
 
-void mqtt_write_puback(struct writer *w, const struct mqtt_peer *to, uint16_t packet_id,
-                       struct mqtt_error e)
+void mqtt_write_ack(struct writer *w, const struct mqtt_peer *to, struct mqtt_ack ack)
 {
-    const uint8_t head[] = {(uint8_t)(packet_id >> 8), (uint8_t)packet_id,
-                            (uint8_t)e.reason};
+    const uint8_t head[] = {(uint8_t)(ack.packet_id >> 8), (uint8_t)ack.packet_id,
+                            (uint8_t)ack.error.reason};
     struct property_list list;
 
-    if (e.reason == MQTT_SUCCESS) {
-        write_u16(w, MQTT_PUBACK << 12 | 2);
-        write_u16(w, packet_id);
+    if (ack.error.reason == MQTT_SUCCESS || to->version != MQTT_5) {
+        write_u32(w, (uint32_t)ack.type << 28 | (ack.type == MQTT_PUBREL ? 2U << 24 : 0) |
+                         2U << 16 | ack.packet_id);
         return;
     }
-    CHECK(to->version == MQTT_5);
-    mqtt_list_reason(&list, to, to->wants_reasons ? e.message : NULL, 0);
-    mqtt_write_packet(w, to, MQTT_PUBACK, (struct bytes){head, sizeof head}, &list.out,
-                      0);
+    mqtt_list_reason(&list, to, to->wants_reasons ? ack.error.message : NULL, 0);
+    mqtt_write_packet(w, to, ack.type, (struct bytes){head, sizeof head}, &list.out, 0);
 }
 
 void mqtt_write_filters_ack(struct writer *w, const struct mqtt_peer *to,
-                            enum mqtt_type asked, uint16_t packet_id, size_t count)
+                            enum mqtt_type asked, uint16_t packet_id, struct bytes codes,
+                            const char *why)
 {
-    static const char why[] =
-        "Leat only receives MQTT messages; read them from their topic";
     const bool subscribes = asked == MQTT_SUBSCRIBE;
     const uint8_t head[] = {(uint8_t)(packet_id >> 8), (uint8_t)packet_id};
-    const size_t codes = subscribes || to->version == MQTT_5 ? count : 0;
-    const uint8_t code = !subscribes             ? MQTT_NO_SUBSCRIPTION
-                         : to->version == MQTT_5 ? MQTT_IMPLEMENTATION_SPECIFIC
-                                                 : SUBACK_FAILURE;
+    const size_t count = subscribes || to->version == MQTT_5 ? codes.len : 0;
     struct property_list list;
 
-    mqtt_list_reason(&list, to, subscribes && to->wants_reasons ? why : NULL, codes);
+    mqtt_list_reason(&list, to, to->wants_reasons ? why : NULL, count);
     mqtt_write_packet(w, to, subscribes ? MQTT_SUBACK : MQTT_UNSUBACK,
-                      (struct bytes){head, sizeof head}, &list.out, codes);
-    for (size_t i = 0; i < codes; i++)
-        write_u8(w, code);
+                      (struct bytes){head, sizeof head}, &list.out, count);
+    for (size_t i = 0; i < count; i++)
+        write_u8(w, to->version != MQTT_5 && codes.data[i] > MQTT_FAILURE
+                        ? MQTT_FAILURE
+                        : codes.data[i]);
+}
+
+void mqtt_write_publish_head(struct writer *w, const struct mqtt_peer *to,
+                             const struct mqtt_message *m, bool is_duplicate,
+                             struct bytes more)
+{
+    const size_t list = m->properties.len + more.len;
+    size_t bytes = 2 + m->topic.len + (m->qos > 0 ? 2 : 0) + m->payload.len;
+
+    if (to->version == MQTT_5)
+        bytes += list + 1 + (list >= 1 << 7) + (list >= 1 << 14) + (list >= 1 << 21);
+    write_u8(w, (uint8_t)(MQTT_PUBLISH << 4 | is_duplicate << 3 | m->qos << 1 |
+                          m->is_retained));
+    write_uvarint(w, (uint32_t)bytes);
+    write_u16(w, (uint16_t)m->topic.len);
+    write_bytes(w, m->topic.data, m->topic.len);
+    if (m->qos > 0)
+        write_u16(w, m->packet_id);
+    if (to->version != MQTT_5)
+        return;
+    write_uvarint(w, (uint32_t)list);
+    write_bytes(w, m->properties.data, m->properties.len);
+    write_bytes(w, more.data, more.len);
 }
 
 void mqtt_write_disconnect(struct writer *w, const struct mqtt_peer *to,

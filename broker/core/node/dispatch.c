@@ -4,6 +4,7 @@
  * keeps the metadata, or on the broker that is the active controller. */
 #include "broker/core/api/api.h"
 #include "broker/core/api/change_audit.h"
+#include "broker/core/mqtt/shard.h"
 #include "broker/core/node/group_route.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/node/relay.h"

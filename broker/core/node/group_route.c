@@ -2,6 +2,7 @@
 #include "broker/core/node/group_route.h"
 
 #include "broker/core/group/coordinator.h"
+#include "broker/core/mqtt/coordinator.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/shard/permit.h"
 #include "broker/core/shard/router.h"
@@ -131,6 +132,11 @@ void handle_group(struct node *n, struct request *r)
         coordinator_is_transactional(r))
         request_refuse(r, STATUS_TRANSACTIONS_NOT_ALLOWED,
                        "transactions are possible once " LEVEL_WAY);
+    else if (node_level(n) < LEVEL_OF_MQTT_SESSIONS &&
+             mqtt_partition_for(r, &(int32_t){0}))
+        request_refuse(
+            r, node_level_is_known(n) ? STATUS_UNSUPPORTED_VERSION : STATUS_NOT_READY,
+            "MQTT sessions are possible once " LEVEL_WAY);
     else if (partition == COORDINATOR_SEVERAL)
         group_gather(n, r);
     else if (partition == COORDINATOR_NONE || (may_forward && node_is_isolated(n)))

@@ -5,6 +5,7 @@
  * that is damaged is NULL: groups_damage.h. */
 #include "broker/core/coordinator/leadership.h"
 #include "broker/core/group/coordinator.h"
+#include "broker/core/mqtt/shard.h"
 #include "broker/core/node/group_route.h"
 #include "broker/core/node/groups_damage.h"
 #include "broker/core/node/inner.h"
@@ -192,6 +193,7 @@ void node_groups_topic_changed(struct node *n, const struct topic *topic, bool r
 
     for (size_t i = 0; (c = node_next_coordinator(n, &i)) != NULL;)
         coordinator_topic_changed(c, topic, removed, node_stamp_time(n));
+    mqtt_topics_changed(n);
 }
 
 void node_groups_topic_names_changed(struct node *n, bool is_new_image)

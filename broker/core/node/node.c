@@ -2,6 +2,7 @@
  *
  * A node's life: what it is made of, in which order it opens and closes, and what happens
  * in a turn. */
+#include "broker/core/mqtt/shard.h"
 #include "broker/core/node/inner.h"
 
 #include "broker/core/group/coordinator.h"
@@ -245,6 +246,7 @@ static struct node *node_new(const struct node_options *o, struct instant now)
 
 static void node_free(struct node *n)
 {
+    mqtt_release(n);
     isr_link_free(inner(n)->isr_link);
     repair_link_free(inner(n)->repair_link);
     fetchers_free(inner(n)->fetchers);
@@ -323,6 +325,7 @@ void node_stop(struct node *n, struct instant now)
         forwards_turn(n);
     }
     node_stop_groups(n);
+    mqtt_stop(n);
 }
 
 enum status node_close(struct node *n)

@@ -49,6 +49,8 @@ enum { LEVEL_OF_DELETION_SETTINGS = 4 };
 enum { LEVEL_OF_PENDING_ORDER = 4 };
 /* Older controllers do not maintain a partition's unclean_end and former_directories. */
 enum { LEVEL_OF_UNCLEAN_END = 4, LEVEL_OF_FORMER_DIRECTORIES = 4 };
+/* Older brokers know neither the records nor the requests of MQTT sessions. */
+enum { LEVEL_OF_MQTT_SESSIONS = 4 };
 
 /* How a refusal ends: "... is possible once" */
 #define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' has been run"

@@ -24,7 +24,8 @@ enum memory_part {
     MEMORY_TLS,
     MEMORY_SOCKETS,   /* what the kernel buffers for clients */
     MEMORY_PRODUCERS, /* and idempotency keys */
-    MEMORY_GROUPS,    /* with offsets, pending offsets and transactions */
+    MEMORY_GROUPS,    /* with offsets, transactions, and MQTT's sessions and retained
+                         messages */
     MEMORY_OTHER,
     MEMORY_PARTS
 };

@@ -21,6 +21,7 @@ struct coordinator;
 struct dynamic;
 struct fetch_sessions;
 struct image;
+struct mqtt_shard;
 struct producer_ids;
 struct quorum;
 struct records;
@@ -84,6 +85,7 @@ struct node {
         uint32_t waiting_count, running_count;
     } stats_queues[3];
 
+    struct mqtt_shard *mqtt;   /* mqtt/shard.h; NULL until it is needed */
     struct map shared_fetches; /* gateway/shared_fetch.h */
     size_t shared_bytes;       /* gateway/shared_bytes.h */
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/gateway/mqtt_connection.h"
 
-#include "broker/core/mqtt/messages.h"
+#include "broker/core/mqtt/client.h"
+#include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/gateway/credentials.h"
 #include "broker/io/server/quota_demand.h"
@@ -10,143 +11,209 @@
 #include "proto/base/memory.h"
 
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum {
-    CALL_BYTES_MAX = 1024 * 1024, /* no further message is added */
-    COPY_BELOW = 1024,            /* small packets do not keep the receive buffer alive */
     CALLS_MAX = 64, /* all but one have responded, and wait for an unreachable broker */
+    OUTPUT_BYTES = 64 * 1024, /* no further message is added */
+    PACKETS_AT_ONCE = 4096,
 };
+
+static const struct mqtt_error login_expired = {MQTT_MAXIMUM_CONNECT_TIME,
+                                                "the login has expired: connect again"};
 
 /* connection.protocol_state */
 struct mqtt_state {
+    struct mqtt_client *client; /* NULL until it is authenticated */
     struct mqtt_peer peer;
-    int64_t ping_ms; /* when the last PINGRESP was sent */
+    struct call *connect; /* until it is answered */
+    struct call *queued;  /* with messages, while it waits for a quota */
+    size_t queued_bytes;
+    size_t held_bytes; /* a part of calls_cost */
+    int64_t ping_ms;   /* when an unasked PINGRESP was last sent */
+    int64_t resume_ms; /* of deliveries, by the quota */
     uint16_t keep_alive_s;
-    bool is_busy;    /* a call has not responded yet */
-    bool is_started; /* that call no longer waits for a quota */
-    struct mqtt_will {
-        struct mqtt_message message;
-        uint8_t packet[]; /* that it points into */
-    } * will;             /* or NULL */
+    bool wants_room;
 };
 
-/* request.work of a call: CONNECT, or messages */
-struct mqtt_work {
-    struct mqtt_call messages;
-    struct call *call;
-    size_t bytes;
-    struct mqtt_frame frame; /* of CONNECT */
-    struct mqtt_will *will;  /* owned, if that is the message */
-};
-
-static struct mqtt_work *mqtt_work_new(struct connection *c)
+static struct mqtt_state *mqtt_state_of(const struct connection *c)
 {
-    struct mqtt_state *state = c->protocol_state;
-    struct call *call = connection_call(c);
-    struct mqtt_work *w = arena_zalloc(&call->request.arena, sizeof *w);
-
-    CHECK(w != NULL && !state->is_busy);
-    state->is_busy = true;
-    state->is_started = false;
-    call->request.work = w;
-    call->request.peer = -1;
-    w->call = call;
-    return w;
-}
-
-/* The bytes, for as long as the call lives. */
-static struct bytes mqtt_keep(struct mqtt_work *w, struct input in, struct bytes bytes)
-{
-    struct request *r = &w->call->request;
-
-    if (bytes.len >= COPY_BELOW) {
-        r->payload = slice_of(in.chunk, bytes.data, bytes.len);
-        return bytes;
-    }
-    bytes.data = (const uint8_t *)arena_text(&r->arena, bytes.data, bytes.len);
-    CHECK(bytes.data != NULL);
-    return bytes;
+    return c->protocol_state;
 }
 
 /* ---- output ---- */
 
-static struct writer *mqtt_output_begin(struct connection *c)
+static bool mqtt_may_send(const struct connection *c)
 {
-    c->set->scratch.len = 0;
-    return &c->set->scratch;
+    return c->state <= CONNECTION_CLOSING && !c->mute;
 }
 
-static void mqtt_output_end(struct connection *c)
+static void mqtt_host_send(void *ctx, struct bytes head, const struct slice *payload)
 {
-    struct writer *w = &c->set->scratch;
+    struct connection *c = ctx;
 
-    if (w->failed) {
-        writer_release(w);
-        connection_hang_up(c, "no memory for the response");
-    } else if (c->state <= CONNECTION_CLOSING && !c->mute) {
-        output_bytes(&c->out, w->data, w->len);
-        connection_touch(c);
+    if (!mqtt_may_send(c))
+        return;
+    output_bytes(&c->out, head.data, head.len);
+    if (payload != NULL && payload->len >= OUTPUT_COPY_BELOW) {
+        struct slice shared = slice_of(payload->buf, payload->data, payload->len);
+
+        output_slice(&c->out, &shared);
+    } else if (payload != NULL && payload->len > 0) {
+        output_bytes(&c->out, payload->data, payload->len);
     }
+    if (payload != NULL && c->set->has_quotas)
+        mqtt_state_of(c)->resume_ms =
+            c->set->now.mono_ms +
+            quotas_charge_afterwards(c, QUOTA_FETCH, head.len + payload->len);
+    connection_touch(c);
+}
+
+static bool mqtt_host_has_room(void *ctx)
+{
+    const struct connection *c = ctx;
+    struct mqtt_state *state = mqtt_state_of(c);
+    const bool has_room = c->state == CONNECTION_OPEN && !c->mute &&
+                          c->out.bytes < OUTPUT_BYTES &&
+                          c->set->now.mono_ms >= state->resume_ms;
+
+    state->wants_room |= !has_room;
+    return has_room;
+}
+
+static void mqtt_on_sent(struct connection *c)
+{
+    struct mqtt_state *state = mqtt_state_of(c);
+
+    if (!state->wants_room || state->client == NULL)
+        return;
+    state->wants_room = false;
+    mqtt_client_on_room(state->client);
 }
 
 /* Tells the client why, as far as its version can, and closes the connection. */
 static void mqtt_fail(struct connection *c, struct mqtt_error e)
 {
-    const struct mqtt_state *state = c->protocol_state;
+    const struct mqtt_state *state = mqtt_state_of(c);
+    struct writer *out = &c->set->scratch;
 
-    if (c->state > CONNECTION_OPEN)
-        return;
-    if (c->state == CONNECTION_OPEN)
-        mqtt_write_disconnect(mqtt_output_begin(c), &state->peer, e);
-    else
-        mqtt_write_refused(mqtt_output_begin(c), &state->peer, e);
-    mqtt_output_end(c);
-    connection_finish(c, e.message);
+    if (state->client != NULL) {
+        mqtt_client_fail(state->client, e);
+    } else if (c->state <= CONNECTION_OPEN) {
+        out->len = 0;
+        mqtt_write_refused(out, &state->peer, e);
+        if (!out->failed && out->len > 0)
+            mqtt_host_send(c, (struct bytes){out->data, out->len}, NULL);
+        connection_finish(c, e.message);
+    }
 }
+
+/* ---- what the client's protocol asks of its connection ---- */
+
+static void mqtt_end_connect(struct connection *c)
+{
+    struct call *call = mqtt_state_of(c)->connect;
+
+    mqtt_state_of(c)->connect = NULL;
+    connection_answer(&call->request);
+}
+
+static void mqtt_host_connected(void *ctx, bool is_accepted)
+{
+    struct connection *c = ctx;
+
+    if (is_accepted && c->state < CONNECTION_OPEN)
+        c->state = CONNECTION_OPEN;
+    mqtt_end_connect(c);
+}
+
+static void mqtt_host_close(void *ctx, const char *why)
+{
+    connection_finish(ctx, why);
+}
+
+static bool mqtt_host_is_silent(void *ctx)
+{
+    const struct connection *c = ctx;
+    struct pollfd input = {.fd = c->fd, .events = POLLIN};
+
+    return !c->is_paused && c->in_end == c->in_begin && poll(&input, 1, 0) == 0;
+}
+
+static void mqtt_host_log_refusal(void *ctx, const char *why)
+{
+    const struct connection *c = ctx;
+
+    SAY(WARN, "mqtt.refused", why, TEXT("peer", c->host), TEXT("client", c->client_id));
+}
+
+static void mqtt_host_hold(void *ctx, size_t bytes)
+{
+    struct connection *c = ctx;
+
+    c->calls_cost += bytes - mqtt_state_of(c)->held_bytes;
+    mqtt_state_of(c)->held_bytes = bytes;
+    connection_touch(c);
+}
+
+static int64_t mqtt_host_charge_will(void *ctx, size_t bytes)
+{
+    return quotas_charge_afterwards(ctx, QUOTA_PRODUCE, bytes);
+}
+
+static struct request *mqtt_host_new_call(void *ctx)
+{
+    struct call *call = connection_call(ctx);
+
+    call->request.peer = -1;
+    return &call->request;
+}
+
+static void mqtt_host_submit_call(struct request *carrier, size_t bytes)
+{
+    struct call *call = container_of(carrier, struct call, request);
+
+    mqtt_state_of(call->connection)->queued = call;
+    mqtt_state_of(call->connection)->queued_bytes = bytes;
+    connection_ask(call->connection, call, bytes); /* the batches made of them */
+}
+
+static const struct mqtt_host mqtt_host = {
+    .connected = mqtt_host_connected,
+    .send = mqtt_host_send,
+    .has_room = mqtt_host_has_room,
+    .close = mqtt_host_close,
+    .is_silent = mqtt_host_is_silent,
+    .log_refusal = mqtt_host_log_refusal,
+    .hold = mqtt_host_hold,
+    .charge_will = mqtt_host_charge_will,
+    .new_call = mqtt_host_new_call,
+    .submit_call = mqtt_host_submit_call,
+    .end_call = connection_answer,
+};
 
 /* ---- CONNECT ---- */
 
-static void mqtt_accept(struct connection *c, const struct mqtt_frame *frame)
-{
-    struct mqtt_state *state = c->protocol_state;
-    struct mqtt_frame kept = *frame;
-    struct mqtt_connect connect;
-    char id[CONNECTION_HOST + 16];
-
-    CHECK(!mqtt_read_connect(frame, &connect).reason);
-    if (connect.has_will) {
-        state->will = must_alloc(sizeof *state->will + frame->body.len);
-        kept.body.data = memcpy(state->will->packet, frame->body.data, frame->body.len);
-        CHECK(!mqtt_read_connect(&kept, &connect).reason);
-        state->will->message = connect.will;
-    }
-    snprintf(id, sizeof id, "leat-%s", c->host);
-    c->state = CONNECTION_OPEN;
-    state->ping_ms = c->set->now.mono_ms;
-    mqtt_write_accepted(
-        mqtt_output_begin(c), &state->peer,
-        (uint32_t)config_number(c->set->o.config, CONFIG_MQTT_PACKET_BYTES),
-        connect.asks_for_session, connect.client_id.len == 0 ? id : NULL);
-    mqtt_output_end(c);
-}
-
 static void mqtt_on_checked(struct call *call, enum refusal refusal)
 {
-    const struct mqtt_work *w = call->request.work;
     struct connection *c = call->connection;
+    struct mqtt_connect connect;
 
-    ((struct mqtt_state *)c->protocol_state)->is_busy = false;
     if (refusal)
         mqtt_fail(c, (struct mqtt_error){credentials_may_retry(refusal)
                                              ? MQTT_UNAVAILABLE
                                              : MQTT_BAD_CREDENTIALS,
                                          refusal_text(refusal)});
-    else if (c->state <= CONNECTION_OPEN)
-        mqtt_accept(c, &w->frame);
-    connection_answer(&call->request);
+    if (c->state > CONNECTION_OPEN) {
+        mqtt_end_connect(c);
+        return;
+    }
+    CHECK(!mqtt_read_connect(call->request.work, &connect).reason);
+    node_clock(c->set->o.node, c->set->now);
+    mqtt_state_of(c)->client = mqtt_client_new(
+        c->set->o.node,
+        &(struct mqtt_client_options){&mqtt_host, c, &connect, &c->who, c->host});
 }
 
 /* MQTT has no place for a token but the password. */
@@ -175,13 +242,13 @@ static const char *mqtt_check_access(const struct connection *c,
                : NULL;
 }
 
-static void mqtt_start_connect(struct connection *c, struct mqtt_work *w)
+static void mqtt_start_connect(struct connection *c, struct call *call)
 {
     struct mqtt_connect connect;
     struct credentials cr;
     const char *refusal;
 
-    CHECK(!mqtt_read_connect(&w->frame, &connect).reason);
+    CHECK(!mqtt_read_connect(call->request.work, &connect).reason);
     cr = (struct credentials){.is_token = mqtt_password_is_token(c, connect.password),
                               .user = connect.user,
                               .secret = connect.password};
@@ -191,9 +258,9 @@ static void mqtt_start_connect(struct connection *c, struct mqtt_work *w)
         mqtt_fail(c, (struct mqtt_error){MQTT_NOT_AUTHORIZED, refusal});
     }
     if (refusal == NULL && c->session != NULL && cr.secret.data != NULL)
-        credentials_check(c, w->call, &cr, mqtt_on_checked);
+        credentials_check(c, call, &cr, mqtt_on_checked);
     else
-        mqtt_on_checked(w->call, REFUSAL_NONE);
+        mqtt_on_checked(call, REFUSAL_NONE);
 }
 
 static void mqtt_set_client_id(struct connection *c, struct bytes id)
@@ -205,14 +272,13 @@ static void mqtt_set_client_id(struct connection *c, struct bytes id)
     connection_set_client_id(c, id, shown);
 }
 
-static void mqtt_take_connect(struct connection *c, struct input in,
-                              const struct mqtt_frame *frame)
+static void mqtt_take_connect(struct connection *c, const struct mqtt_frame *frame)
 {
-    struct mqtt_state *state = c->protocol_state;
+    struct mqtt_state *state = mqtt_state_of(c);
     struct mqtt_connect connect;
     const struct mqtt_error e = mqtt_read_connect(frame, &connect);
+    struct mqtt_frame *kept;
     const char *refusal;
-    struct mqtt_work *w;
 
     state->peer = (struct mqtt_peer){connect.version, connect.wants_reasons,
                                      connect.packet_bytes_max};
@@ -226,180 +292,16 @@ static void mqtt_take_connect(struct connection *c, struct input in,
         mqtt_fail(c, (struct mqtt_error){MQTT_UNAVAILABLE, refusal});
         return;
     }
-    w = mqtt_work_new(c);
-    w->frame = *frame;
-    w->frame.body = mqtt_keep(w, in, frame->body);
-    connection_ask(c, w->call, frame->bytes);
+    state->connect = container_of(mqtt_host_new_call(c), struct call, request);
+    kept = state->connect->request.work =
+        arena_alloc(&state->connect->request.arena, sizeof *kept + frame->body.len);
+    CHECK(kept != NULL);
+    *kept = *frame;
+    kept->body.data = memcpy(kept + 1, frame->body.data, frame->body.len);
+    connection_ask(c, state->connect, frame->bytes);
 }
 
-/* ---- PUBLISH ---- */
-
-static void mqtt_publish_will(struct connection *c)
-{
-    struct mqtt_state *state = c->protocol_state;
-    struct mqtt_work *w;
-
-    if (c->state != CONNECTION_GONE || state->will == NULL || state->is_busy ||
-        c->set->stopping || credentials_have_expired(c) || c->is_revoked)
-        return;
-    w = mqtt_work_new(c);
-    w->will = state->will;
-    state->will = NULL;
-    w->messages.messages = &w->will->message;
-    w->messages.count = 1;
-    connection_keep(c, w->call, w->will->message.payload.len);
-    connection_dispatch(c, w->call);
-}
-
-static struct mqtt_error mqtt_error_of(const struct mqtt_outcome *outcome)
-{
-    const bool may_retry = status_is_retriable(outcome->status) &&
-                           outcome->status != STATUS_UNKNOWN_TOPIC_OR_PARTITION;
-
-    return (struct mqtt_error){outcome->status == STATUS_OK ? MQTT_SUCCESS
-                               : outcome->status == STATUS_TOPIC_AUTHORIZATION_FAILED
-                                   ? MQTT_NOT_AUTHORIZED
-                               : may_retry || outcome->status == STATUS_UNKNOWN_API
-                                   ? MQTT_BUSY
-                                   : MQTT_IMPLEMENTATION_SPECIFIC,
-                               outcome->message};
-}
-
-static void mqtt_log_refusal(const struct connection *c, struct mqtt_error e)
-{
-    SAY(WARN, "mqtt.refused", e.message, TEXT("peer", c->host),
-        TEXT("client", c->client_id));
-}
-
-/* Only version 5 can refuse a message, and a client does not send that one again. In all
- * other cases the connection is closed, with this message unacknowledged. Those that were
- * stored are acknowledged first, or each new connection would store them again. */
-static void mqtt_respond(struct gateway_call *g)
-{
-    const struct mqtt_work *w = container_of(g, struct mqtt_work, messages.gateway);
-    struct connection *c = w->call->connection;
-    struct mqtt_state *state = c->protocol_state;
-    struct writer *out = mqtt_output_begin(c);
-    struct mqtt_error fatal = {0};
-
-    state->is_busy = false;
-    for (size_t i = 0; i < w->messages.count; i++) {
-        const struct mqtt_message *m = &w->messages.messages[i];
-        const struct mqtt_error e = mqtt_error_of(&w->messages.outcomes[i]);
-
-        if (e.reason)
-            mqtt_log_refusal(c, e);
-        if (e.reason &&
-            (e.reason == MQTT_BUSY || m->qos == 0 || state->peer.version != MQTT_5))
-            fatal = fatal.reason ? fatal : e;
-        else if (m->qos > 0)
-            mqtt_write_puback(out, &state->peer, m->packet_id, e);
-    }
-    mqtt_output_end(c);
-    if (fatal.reason)
-        mqtt_fail(c, fatal);
-    mqtt_publish_will(c);
-}
-
-static void mqtt_on_done(struct gateway_call *g)
-{
-    connection_answer(g->carrier);
-}
-
-/* How many whole, valid PUBLISH packets are at the front, and their bytes. `*e` is about
- * the packet after them. */
-static size_t mqtt_count_messages(const struct connection *c, struct bytes in,
-                                  size_t *bytes, struct mqtt_error *e)
-{
-    const struct mqtt_state *state = c->protocol_state;
-    const size_t bytes_max =
-        (size_t)config_number(c->set->o.config, CONFIG_MQTT_PACKET_BYTES);
-    struct mqtt_message message;
-    struct mqtt_frame frame;
-    size_t count = 0;
-
-    for (*bytes = 0;
-         count < MQTT_RECEIVE_MAX && *bytes < CALL_BYTES_MAX && *bytes < in.len;
-         count++) {
-        const struct bytes rest = {in.data + *bytes, in.len - *bytes};
-
-        if (!mqtt_read_frame(rest, &frame) || frame.type != MQTT_PUBLISH ||
-            frame.bytes == 0 || frame.bytes > rest.len || frame.bytes > bytes_max)
-            break;
-        *e = mqtt_read_publish(&frame, state->peer.version, &message);
-        if (e->reason)
-            break;
-        *bytes += frame.bytes;
-    }
-    return count;
-}
-
-static size_t mqtt_take_messages(struct connection *c, struct input in)
-{
-    const struct mqtt_state *state = c->protocol_state;
-    struct mqtt_message *messages;
-    struct mqtt_error e = {0};
-    struct mqtt_work *w;
-    struct bytes rest;
-    size_t bytes;
-    const size_t count =
-        mqtt_count_messages(c, (struct bytes){in.data, in.len}, &bytes, &e);
-
-    if (count == 0) {
-        CHECK(e.reason);
-        mqtt_fail(c, e);
-        return 0;
-    }
-    w = mqtt_work_new(c);
-    rest = mqtt_keep(w, in, (struct bytes){in.data, bytes});
-    messages = arena_alloc(&w->call->request.arena, count * sizeof *messages);
-    CHECK(messages != NULL);
-    for (size_t i = 0; i < count; i++) {
-        struct mqtt_frame frame;
-
-        CHECK(mqtt_read_frame(rest, &frame));
-        CHECK(!mqtt_read_publish(&frame, state->peer.version, &messages[i]).reason);
-        rest = (struct bytes){rest.data + frame.bytes, rest.len - frame.bytes};
-    }
-    w->messages.messages = messages;
-    w->messages.count = count;
-    w->bytes = bytes;
-    connection_ask(c, w->call, 2 * bytes); /* the packets, and the batches made of them */
-    return bytes;
-}
-
-/* ---- other packets ---- */
-
-static struct mqtt_error mqtt_take_control(struct connection *c,
-                                           const struct mqtt_frame *frame)
-{
-    struct mqtt_state *state = c->protocol_state;
-    struct mqtt_error e = {MQTT_PROTOCOL_ERROR, "unexpected MQTT packet"};
-    struct writer *out = mqtt_output_begin(c);
-    uint16_t packet_id;
-    bool keeps_will;
-    size_t count;
-
-    if (frame->type == MQTT_PINGREQ && frame->flags == 0 && frame->body.len == 0) {
-        write_u16(out, MQTT_PINGRESP << 12);
-        state->ping_ms = c->set->now.mono_ms;
-        e.reason = MQTT_SUCCESS;
-    } else if (frame->type == MQTT_SUBSCRIBE || frame->type == MQTT_UNSUBSCRIBE) {
-        e = mqtt_read_filters(frame, state->peer.version, &packet_id, &count);
-        if (!e.reason)
-            mqtt_write_filters_ack(out, &state->peer, frame->type, packet_id, count);
-    } else if (frame->type == MQTT_DISCONNECT) {
-        e = mqtt_read_disconnect(frame, state->peer.version, &keeps_will);
-        if (!e.reason && !keeps_will) {
-            free(state->will);
-            state->will = NULL;
-        }
-        if (!e.reason)
-            connection_finish(c, NULL);
-    }
-    mqtt_output_end(c);
-    return e;
-}
+/* ---- packets ---- */
 
 static struct mqtt_error mqtt_check_frame(const struct connection *c,
                                           const struct mqtt_frame *frame)
@@ -421,15 +323,49 @@ static struct mqtt_error mqtt_check_frame(const struct connection *c,
         return (struct mqtt_error){MQTT_PACKET_TOO_LARGE,
                                    "an MQTT packet is larger than mqtt.packet.bytes.max"};
     if (credentials_have_expired(c))
-        return (struct mqtt_error){MQTT_MAXIMUM_CONNECT_TIME,
-                                   "the login has expired: connect again"};
+        return login_expired;
     return (struct mqtt_error){0};
 }
 
-static size_t mqtt_take(struct connection *c, struct input in, size_t *whole)
+static bool mqtt_is_busy(const struct connection *c)
 {
+    const struct mqtt_state *state = mqtt_state_of(c);
+
+    return state->connect != NULL ||
+           (state->client != NULL && !mqtt_client_is_reading(state->client));
+}
+
+/* 0 if the packet is not whole, or is refused. */
+static size_t mqtt_take_packet(struct connection *c, struct bytes in, size_t *whole)
+{
+    struct mqtt_client *client = mqtt_state_of(c)->client;
     struct mqtt_error e = {MQTT_MALFORMED, "malformed MQTT packet"};
     struct mqtt_frame frame;
+
+    if (mqtt_read_frame(in, &frame))
+        e = mqtt_check_frame(c, &frame);
+    if (e.reason == MQTT_PACKET_TOO_LARGE && frame.type == MQTT_PUBLISH && client != NULL)
+        mqtt_client_count_refusal(client, e);
+    if (e.reason) {
+        mqtt_fail(c, e);
+        return 0;
+    }
+    if (frame.bytes == 0 || frame.bytes > in.len) {
+        *whole = frame.bytes;
+        return 0;
+    }
+    if (client != NULL)
+        mqtt_client_take(client, &frame, in.data);
+    else
+        mqtt_take_connect(c, &frame);
+    return frame.bytes;
+}
+
+/* All whole packets at once, so that their messages share a call. */
+static size_t mqtt_take(struct connection *c, struct input in, size_t *whole)
+{
+    struct mqtt_client *client;
+    size_t taken = 0, bytes, unused;
 
     if (c->protocol_state == NULL) {
         struct mqtt_state *state = c->protocol_state = must_zalloc(sizeof *state);
@@ -437,44 +373,36 @@ static size_t mqtt_take(struct connection *c, struct input in, size_t *whole)
         state->peer.version = MQTT_3_1_1;
         c->state = CONNECTION_GREETING;
     }
-    if (mqtt_read_frame((struct bytes){in.data, in.len}, &frame))
-        e = mqtt_check_frame(c, &frame);
-    if (!e.reason && (frame.bytes == 0 || frame.bytes > in.len)) {
-        *whole = frame.bytes;
-        return 0;
+    client = mqtt_state_of(c)->client;
+    if (client == NULL)
+        return mqtt_take_packet(c, (struct bytes){in.data, in.len}, whole);
+    node_clock(c->set->o.node, c->set->now);
+    for (size_t i = 0; i < PACKETS_AT_ONCE && taken < in.len &&
+                       mqtt_client_is_open(client) && mqtt_client_is_reading(client);
+         i++) {
+        if ((bytes = mqtt_take_packet(c, (struct bytes){in.data + taken, in.len - taken},
+                                      taken == 0 ? whole : &unused)) == 0)
+            break;
+        taken += bytes;
     }
-    if (!e.reason && c->state == CONNECTION_GREETING)
-        mqtt_take_connect(c, in, &frame);
-    else if (!e.reason && frame.type == MQTT_PUBLISH)
-        return mqtt_take_messages(c, in);
-    else if (!e.reason)
-        e = mqtt_take_control(c, &frame);
-    if (e.reason == MQTT_PACKET_TOO_LARGE && frame.type == MQTT_PUBLISH) {
-        metric_add(c->set->o.metrics, METRIC_MQTT_ERRORS, 1);
-        mqtt_log_refusal(c, e);
-    }
-    if (e.reason)
-        mqtt_fail(c, e);
-    return e.reason ? 0 : frame.bytes;
+    taken = mqtt_client_is_open(client) ? taken : in.len;
+    mqtt_client_flush(client);
+    return taken;
 }
 
 /* ---- the connection ---- */
 
 static void mqtt_start(struct connection *c, struct call *call)
 {
-    struct mqtt_work *w = call->request.work;
+    struct mqtt_state *state = mqtt_state_of(c);
 
-    ((struct mqtt_state *)c->protocol_state)->is_started = true;
-    if (w->messages.count == 0) {
-        mqtt_start_connect(c, w);
+    if (call == state->connect) {
+        mqtt_start_connect(c, call);
         return;
     }
-    w->messages.gateway =
-        (struct gateway_call){.carrier = &call->request,
-                              .may_create_topics = !call->may_not_create,
-                              .respond = mqtt_respond,
-                              .done = mqtt_on_done};
-    mqtt_begin(c->set->o.node, &w->messages, c->set->now);
+    state->queued = NULL;
+    node_clock(c->set->o.node, c->set->now);
+    mqtt_client_start_call(state->client, !call->may_not_create);
 }
 
 /* Calls respond by themselves, and no quota refuses one. */
@@ -483,65 +411,73 @@ static void mqtt_answer(struct connection *c, struct call *call)
     CHECK(call->request.status == STATUS_OK);
 }
 
+/* A call that waits for a quota is dropped when its connection is gone. */
 static void mqtt_release(struct call *call)
 {
-    free(((struct mqtt_work *)call->request.work)->will);
+    struct mqtt_state *state = mqtt_state_of(call->connection);
+
+    if (call == state->connect)
+        state->connect = NULL;
+    if (call == state->queued) {
+        state->queued = NULL;
+        mqtt_client_drop_call(state->client);
+    }
 }
 
 /* As with acks=0, messages wait for the quota however long it takes. */
 static struct quota_demand mqtt_demand(const struct call *call)
 {
-    const struct mqtt_work *w = call->request.work;
-
     return (struct quota_demand){.key = QUOTA_PRODUCE,
-                                 .bytes = w->bytes,
+                                 .bytes = mqtt_state_of(call->connection)->queued_bytes,
                                  .patience_ms = QUOTA_PATIENCE_MS,
                                  .is_one_way = true};
 }
 
-static bool mqtt_is_busy(const struct connection *c)
-{
-    return ((const struct mqtt_state *)c->protocol_state)->is_busy;
-}
-
 static int64_t mqtt_idle_ms(const struct connection *c, int64_t usual_ms)
 {
-    const struct mqtt_state *state = c->protocol_state;
+    const struct mqtt_state *state = mqtt_state_of(c);
 
     return state->keep_alive_s > 0 ? state->keep_alive_s * INT64_C(1500) : usual_ms;
 }
 
-/* The PINGREQ of a throttled client waits behind its messages. Without a PINGRESP it
+/* A PINGREQ may wait behind more messages than are taken. Without a PINGRESP the client
  * would reconnect, and send them all again. */
 static void mqtt_tick(struct connection *c)
 {
-    struct mqtt_state *state = c->protocol_state;
+    struct mqtt_state *state = mqtt_state_of(c);
     struct pollfd end = {.fd = c->fd, .events = POLLRDHUP};
 
-    if (!state->is_busy || state->is_started || state->keep_alive_s == 0 ||
+    if (credentials_have_expired(c))
+        mqtt_fail(c, login_expired);
+    if (!c->is_paused || state->keep_alive_s == 0 || c->out.bytes > 0 ||
         c->set->now.mono_ms - state->ping_ms < state->keep_alive_s * INT64_C(250))
         return;
     state->ping_ms = c->set->now.mono_ms;
     /* A client that has sent all and closed would answer with a reset. */
-    if (poll(&end, 1, 0) > 0 && end.revents == POLLRDHUP)
-        return;
-    write_u16(mqtt_output_begin(c), MQTT_PINGRESP << 12);
-    mqtt_output_end(c);
+    if (poll(&end, 1, 0) <= 0 || end.revents != POLLRDHUP)
+        mqtt_host_send(c, (struct bytes){(const uint8_t[]){MQTT_PINGRESP << 4, 0}, 2},
+                       NULL);
 }
 
 static void mqtt_closed(struct connection *c)
 {
-    struct mqtt_state *state = c->protocol_state;
+    const struct mqtt_state *state = mqtt_state_of(c);
+    const bool was_running = c->running;
 
-    state->is_busy &= state->is_started; /* a call that waits for a quota is dropped */
-    mqtt_publish_will(c);
+    if (state->client == NULL)
+        return;
+    c->running = true; /* a call may end inside, and must not free the connection */
+    node_clock(c->set->o.node, c->set->now);
+    mqtt_client_on_closed(state->client, !credentials_have_expired(c) && !c->is_revoked);
+    c->running = was_running;
 }
 
 static void mqtt_free_state(struct connection *c)
 {
-    struct mqtt_state *state = c->protocol_state;
+    struct mqtt_state *state = mqtt_state_of(c);
 
-    free(state->will);
+    if (state->client != NULL)
+        mqtt_client_detach(state->client);
     free(state);
 }
 
@@ -557,6 +493,7 @@ const struct protocol mqtt_protocol = {
     .is_busy = mqtt_is_busy,
     .idle_ms = mqtt_idle_ms,
     .tick = mqtt_tick,
+    .sent = mqtt_on_sent,
     .closed = mqtt_closed,
     .free_state = mqtt_free_state,
 };

@@ -48,7 +48,7 @@ static enum lane lane_of(const struct peer_call *c)
     if (api == RPC_TRANSACTION_CHECK || api == RPC_TRANSACTION_MARKERS)
         return api == RPC_TRANSACTION_CHECK ? LANE_CHECKS : LANE_MARKERS;
     if (api == RPC_LOG_STATS || api == RPC_GROUP_STATS || api == RPC_GROUP_EXPORT ||
-        api == RPC_GROUP_USAGE)
+        api == RPC_GROUP_USAGE || (api >= RPC_MQTT_CONNECT && api <= RPC_MQTT_SEAL))
         return LANE_RELAY;
     return api == RPC_REPLICA_FETCH || api == RPC_FETCH_SNAPSHOT ? LANE_BULK : LANE_QUICK;
 }

@@ -406,6 +406,18 @@ void connection_linger_on(struct connection *c)
         connection_drop(c);
 }
 
+/* The peer has closed. What an MQTT client sent before that still counts. */
+static void connection_end_output(struct connection *c)
+{
+    if (c->state != CONNECTION_OPEN || c->protocol->sent == NULL || c->mute) {
+        connection_abort(c, NULL);
+        return;
+    }
+    c->mute = c->readable = true;
+    output_release(&c->out);
+    connection_make_runnable(c);
+}
+
 static void send_output(struct connection *c)
 {
     size_t written;
@@ -413,7 +425,7 @@ static void send_output(struct connection *c)
     if (c->out.bytes == 0 || c->writing || is_greeted_elsewhere(c))
         return;
     if (!output_write(&c->out, c->fd, &written)) {
-        connection_abort(c, NULL);
+        connection_end_output(c);
         return;
     }
     metric_add(c->set->o.metrics, METRIC_BYTES_OUT, written);
@@ -426,6 +438,8 @@ static void send_output(struct connection *c)
         intake_taken(&c->set->intake, &c->seat);
         c->sent = 0;
         c->stall_ms = 0;
+        if (c->protocol_state != NULL && c->protocol->sent != NULL)
+            c->protocol->sent(c);
         return;
     }
     c->stall_ms = c->stall_ms == 0

@@ -82,6 +82,8 @@ struct protocol {
     int64_t (*idle_ms)(const struct connection *c, int64_t usual_ms);
     /* About once a second while it is open; may be NULL. */
     void (*tick)(struct connection *c);
+    /* All of its output has been sent; may be NULL. */
+    void (*sent)(struct connection *c);
     /* Its socket has been closed; calls may still be started. */
     void (*closed)(struct connection *c);
     void (*free_state)(struct connection *c);

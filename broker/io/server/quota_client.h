@@ -34,3 +34,6 @@ static inline int64_t quota_now_ms(const struct quota_client *q)
 {
     return q->connection->set->now.mono_ms;
 }
+
+/* With its present limits; NULL if it has none. */
+struct quota_client *quota_client_of(struct connection *c);

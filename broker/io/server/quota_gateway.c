@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Charges of HTTP requests whose cost is known only afterwards. */
+ * Charges of HTTP and MQTT clients whose cost is known only afterwards. */
 #include "broker/io/server/quota_client.h"
 
 void quotas_charge_published(struct connection *c, struct call *call, size_t bytes)
@@ -28,4 +28,14 @@ void quotas_charge_read(struct call *call)
     if (q->limits[QUOTA_FETCH].account != NULL && unpaid != 0)
         quota_account_charge(q->limits[QUOTA_FETCH], unpaid, quota_now_ms(q));
     call->request.used.fetched = q->read_paid = 0;
+}
+
+int64_t quotas_charge_afterwards(struct connection *c, enum quota_key key, size_t bytes)
+{
+    const struct quota_client *q = quota_client_of(c);
+
+    if (q == NULL || q->limits[key].account == NULL)
+        return 0;
+    quota_account_charge(q->limits[key], (double)bytes, quota_now_ms(q));
+    return quota_account_debt_ms(q->limits[key], quota_now_ms(q));
 }

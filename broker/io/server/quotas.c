@@ -134,7 +134,7 @@ static void quota_look_up(struct quota_client *q)
 }
 
 /* NULL: the connection has no limits. */
-static struct quota_client *quota_client_of(struct connection *c)
+struct quota_client *quota_client_of(struct connection *c)
 {
     if (c->peer >= 0 || c->acquaintance != NULL ||
         (c->quota == NULL && !c->set->has_quotas))

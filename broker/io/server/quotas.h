@@ -74,6 +74,8 @@ void quotas_charge(struct connection *c, struct call *call);
 void quotas_charge_read(struct call *call);
 /* Its records have `bytes`: charges what that is more than the request had. */
 void quotas_charge_published(struct connection *c, struct call *call, size_t bytes);
+/* MQTT: charges bytes that no call has. Returns how long the account is in debt. */
+int64_t quotas_charge_afterwards(struct connection *c, enum quota_key key, size_t bytes);
 /* The answer is about to be written: the throttle time that it reports. */
 int32_t quotas_throttle_ms(struct connection *c, struct call *call);
 /* The call is about to be freed, with or without an answer. */

@@ -41,7 +41,8 @@ class Messages(MqttTest):
         record, = self.api.records("mqtt")
         self.assertEqual((record["value"], [tuple(h.values()) for h in record["headers"]]),
                          (None,
-                          [("content-type", "text/csv"), ("unit", "C"), ("mqtt.retain", "true")]))
+                          [("content-type", "text/csv"), ("mqtt.payload_format", "1"),
+                           ("unit", "C"), ("mqtt.retain", "true")]))
 
     def test_a_burst_is_acknowledged_and_stored_in_order(self):
         self.api.create("alerts", 4)
@@ -70,9 +71,9 @@ class Messages(MqttTest):
         self.assertEqual([ack[:3] for ack in acks], [b"\0\1", b"\0\2\x83", b"\0\3"])
         self.assertIn(b"max.message.bytes", acks[1])
         device = self.device(4)
-        device.socket.sendall(device.publish_packet("a", b"x" * 1000)
-                              + device.publish_packet("a", b"4"))
-        self.assertEqual([device.receive()[1] for _ in range(2)], [b"\0\2", b""])
+        device.socket.sendall(device.publish_packet("a", b"4")
+                              + device.publish_packet("a", b"x" * 1000))
+        self.assertEqual([device.receive()[1] for _ in range(2)], [b"\0\1", b""])
         self.assertEqual(self.api.values("mqtt"), ["1", "3", "4"])
         self.assertEqual(self.node.metrics()["leat_mqtt_errors_total"], 2)
         self.node.event("mqtt.refused")
@@ -80,6 +81,10 @@ class Messages(MqttTest):
     def test_a_will_is_stored_unless_the_client_says_goodbye(self):
         self.api.create("mqtt")
         self.assertEqual(self.device(will=("polite", b"gone")).exchange(packet(0xE0)), CLOSED)
+        for _ in range(20):  # it closes with an unread answer, which resets the connection
+            hasty = self.device(will=("hasty", b"gone"))
+            hasty.socket.sendall(packet(0xC0) * 100 + packet(0xE0))
+            hasty.drop()
         self.device(will=("asked", b"gone")).exchange(packet(0xE0, b"\x04"))
         cut = self.device(4, will=("cut", b"gone"))
         cut.socket.sendall(cut.publish_packet("cut", b"last", qos=0))
@@ -106,7 +111,10 @@ class Protocol(MqttTest):
     def test_what_ends_a_connection(self):
         too_many = (b"\x26" + field("a") + field("b")) * 251
         for reason, make in (
-                (0x9B, lambda d: d.publish_packet("a", b"", qos=2)),
+                (0x82, lambda d: d.publish_packet("a", b"", properties=b"\x08" + field("a/#"))),
+                (0x81, lambda d: packet(0x82, b"\0\1\0" + field("a") + b"\xc0")),
+                (0x8F, lambda d: packet(0x82, b"\0\1\0" + field("a/#/b") + b"\0")),
+                (0x82, lambda d: packet(0xE0, b"\0\5\x11\0\0\0\1")),
                 (0x90, lambda d: d.publish_packet("a/+", b"")),
                 (0x81, lambda d: d.publish_packet(b"\xff", b"")),
                 (0x81, lambda d: b"\x30\xff\xff\xff\xff\x01"),
@@ -118,9 +126,7 @@ class Protocol(MqttTest):
                 device = self.device()
                 kind, body = device.exchange(make(device))
                 self.assertEqual((kind, body[0], device.receive()), (DISCONNECT, reason, CLOSED))
-        self.assertEqual(self.node.metrics()["leat_mqtt_errors_total"], 1)
-        old = self.device(4)
-        self.assertEqual(old.exchange(old.publish_packet("a", b"", qos=2)), CLOSED)
+        self.assertEqual(self.node.metrics()["leat_mqtt_errors_total"], 6)
         self.assertEqual(self.api.ok("GET", "/topics"), [])
         self.assertEqual(self.device().publish("a", b"x" * (65536 - 10)), 0)
 
@@ -128,17 +134,18 @@ class Protocol(MqttTest):
         self.assertEqual(Mqtt(self, self.node, 3).try_connect(), 1)
         self.assertEqual(Mqtt(self, self.node, 4).try_connect(client_id="", flags=0), 2)
         self.assertEqual(Mqtt(self, self.node).try_connect(properties=b"\x15" + field("X")), 0x8C)
-        self.assertEqual(Mqtt(self, self.node).try_connect(will=("a", b""), flags=0x12), 0x9B)
+        old = Mqtt(self, self.node, 4)
+        self.assertEqual(old.exchange(old.connect_packet(password="without a user")), CLOSED)
         self.assertEqual(Mqtt(self, self.node).exchange(b"GET / HTTP/1.1\r\n\r\n"), CLOSED)
         device = Mqtt(self, self.node)
         _, body = device.exchange(device.connect_packet(client_id=""))
-        for announced in b"\x24\x01", b"\x27\0\1\0\0", b"\x12\0":  # QoS, size, client id
+        for announced in b"\x2a\0", b"\x27\0\1\0\0", b"\x12\0":  # no $share, size, client id
             self.assertIn(announced, body)
 
     def test_wrong_settings_stop_the_start(self):
         for key, value in (("mqtt.rules", "a/#/b=t"), ("mqtt.rules", "a+=t"), ("mqtt.rules", "a"),
                            ("mqtt.rules", "a=b c"), ("mqtt.rules", "a=__groups"),
-                           ("mqtt.listen", "x:y"),
+                           ("mqtt.listen", "x:y"), ("mqtt.acl", "a"), ("mqtt.acl", "read=a+"),
                            ("http.cors.origins", "https://a/")):
             done = subprocess.run([program("leatd"), "--data", self.directory, f"--{key}", value,
                                    "--check"], capture_output=True, text=True, check=False)

@@ -10,6 +10,7 @@
 #include "broker/core/group/operation/coordinator_options.h"
 #include "broker/core/group/operation/usage.h"
 #include "broker/core/group/state/decide.h"
+#include "broker/core/mqtt/coordinator.h"
 #include "broker/core/records/offsets.h"
 #include "broker/core/settings/machine_limits.h"
 #include "broker/core/transaction/coordinator.h"
@@ -21,6 +22,7 @@ struct coordinator {
     struct coordinator_replica replica;
     struct groups groups;
     struct transaction_coordinator transactions;
+    struct mqtt_coordinator mqtt;
     struct map lobbies;          /* lobby.h */
     struct heap alarms;          /* theirs */
     operation_step *visit_lobby; /* lobby_visit, which lies in `classic` */

@@ -406,6 +406,8 @@ static enum status apply(struct groups *gs, const Leat__Group__Record *r)
     case LEAT__GROUP__RECORD__KIND_TRANSACTION:
     case LEAT__GROUP__RECORD__KIND_REMOVE_TRANSACTION:
         return transaction_table_apply(&gs->transactions, r);
+    case LEAT__GROUP__RECORD__KIND_MQTT:
+        return mqtt_table_apply(&gs->mqtt, mqtt_bytes(r->mqtt));
     case LEAT__GROUP__RECORD__KIND_REMOVE_OFFSET:
         return apply_remove_offset(gs, r->remove_offset);
     case LEAT__GROUP__RECORD__KIND_ASSIGNMENT: return apply_assignment(gs, r->assignment);

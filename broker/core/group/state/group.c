@@ -163,6 +163,7 @@ void groups_release(struct groups *gs)
     split_release(&gs->split);
     map_release(&gs->pending_producers);
     transaction_table_release(&gs->transactions);
+    mqtt_table_release(&gs->mqtt);
 }
 
 /* ---- looking ----------------------------------------------------------------------- */

@@ -17,6 +17,7 @@
 #include "broker/core/group/state/split.h"
 #include "broker/core/group/state/topic_names.h"
 #include "broker/core/group/state/unrest.h"
+#include "broker/core/mqtt/table.h"
 #include "proto/base/heap.h"
 #include "proto/base/map.h"
 #include "storage/segment/epochs.h"
@@ -160,6 +161,7 @@ struct groups {
     struct map pending_producers; /* pending.h */
     size_t pending_count;
     struct transaction_table transactions; /* they share the log */
+    struct mqtt_table mqtt;                /* likewise */
 };
 
 void groups_init(struct groups *gs);

@@ -190,6 +190,7 @@ void groups_snapshot(const struct groups *gs, void (*emit)(void *to, struct byte
         group_snapshot(g, emit, to);
     split_snapshot(gs, emit, to);
     transaction_table_snapshot(&gs->transactions, emit, to);
+    mqtt_table_snapshot(&gs->mqtt, emit, to);
     records_init(&served);
     if (gs->served_ms != 0)
         records_served(&served, gs->served_ms);
@@ -205,7 +206,7 @@ struct groups_trial {
     bool has_source;
     size_t groups, members, offsets; /* of the source, less the groups that are done */
     size_t pending;                  /* likewise */
-    size_t export_bytes, transactions;
+    size_t export_bytes, transactions, mqtt_sum;
 };
 
 struct groups_trial *groups_trial_new(const struct groups *source)
@@ -220,6 +221,7 @@ struct groups_trial *groups_trial_new(const struct groups *source)
         t->offsets = source->offset_count;
         t->pending = source->pending_count;
         t->transactions = source->transactions.by_id.count;
+        t->mqtt_sum = source->mqtt.sessions.count + source->mqtt.retained_bytes;
         t->export_bytes = split_export_bytes(&source->split);
     }
     return t;
@@ -251,6 +253,8 @@ enum status groups_trial_check(const struct groups_trial *t)
                               last->offset_count == t->offsets &&
                               last->pending_count == t->pending &&
                               last->transactions.by_id.count == t->transactions &&
+                              last->mqtt.sessions.count + last->mqtt.retained_bytes ==
+                                  t->mqtt_sum &&
                               split_export_bytes(&last->split) == t->export_bytes)
                ? STATUS_OK
                : STATUS_CORRUPT;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/mqtt/coordinator.h"
 #include "tests/unit/broker/core/group/scene_classic.h"
 
 #include "broker/core/metadata/image.h"
@@ -130,6 +131,25 @@ static void append_answer(char *text, uint16_t api, const void *answer)
     case RPC_CLASSIC_LEAVE: scene_classic_text(text, api, answer); break;
     default: append(text, "OK"); break;
     }
+}
+
+/* The scene has no node, which MQTT's coordinator needs. */
+bool mqtt_partition_for(const struct request *r, int32_t *partition)
+{
+    return false;
+}
+
+void mqtt_coordinator_request(struct mqtt_coordinator *mc, struct request *r)
+{
+    CHECK(false);
+}
+
+void mqtt_coordinator_start(struct mqtt_coordinator *mc)
+{
+}
+
+void mqtt_coordinator_stop(struct mqtt_coordinator *mc)
+{
 }
 
 void request_answer(struct request *r, ProtobufCMessage *answer)

@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What the files of a client share. */
+#pragma once
+
+#include "broker/core/mqtt/client.h"
+#include "broker/core/mqtt/hub.h"
+#include "broker/core/mqtt/rules.h"
+
+enum {
+    MQTT_PATIENCE_MS = PUBLISH_TIMEOUT_MS
+}; /* for a packet that needs other brokers */
+
+/* ---- session.c: the session at its coordinator ---- */
+
+struct mqtt_client_session {
+    uint64_t connection;
+    int64_t broker_epoch;
+    bool is_local; /* the cluster keeps no sessions yet */
+    bool clean_start, was_asked, is_lost;
+    uint32_t expiry_s, asked_expiry_s;
+    int64_t connected_ms; /* wall */
+    int64_t since_ms; /* mono: when it began to connect or to end; else the last update */
+    uint64_t begun, saved, wanted; /* numbers of saves */
+    bool is_changed;               /* since the last one began */
+    bool must_check_in;
+    uint64_t saved_summary;
+    int64_t will_grace_ms;
+    struct mqtt_job *job;
+    struct timer timer;
+};
+
+void mqtt_session_connect(struct mqtt_client *c);
+/* The number of a save that will have the present state: it is durable once `saved` has
+ * reached that. 0 if the session ends with its connection. */
+uint64_t mqtt_session_save(struct mqtt_client *c);
+void mqtt_session_tick(struct mqtt_client *c);
+/* The connection has stored all that it will. */
+void mqtt_session_end(struct mqtt_client *c);
+/* Nothing more is sent to the coordinator. */
+void mqtt_session_abandon(struct mqtt_client *c);
+
+/* ---- inbox.c: packets that are carried out in their order ---- */
+
+struct mqtt_work;
+
+struct mqtt_inbox {
+    struct writer waiting, current; /* packets, each behind a byte for its kind */
+    size_t at;                      /* in `current` */
+    struct mqtt_work *work;         /* the messages that are being stored, or NULL */
+    bool is_advancing;
+    uint32_t *ids; /* of QoS 2 messages with their states, sorted */
+    size_t id_count;
+    struct writer intents; /* a packed MqttProgress that has only these */
+};
+
+void mqtt_inbox_add_publish(struct mqtt_client *c, const struct mqtt_message *m,
+                            struct bytes packet);
+void mqtt_inbox_add_filters(struct mqtt_client *c, struct bytes packet);
+void mqtt_inbox_add_will(struct mqtt_client *c);
+void mqtt_inbox_release_id(struct mqtt_client *c, uint16_t packet_id);
+bool mqtt_inbox_is_full(const struct mqtt_client *c);
+/* Begins the next packet, if none is under way. After the last: mqtt_client_on_drained.
+ */
+void mqtt_inbox_advance(struct mqtt_client *c);
+/* What has not begun is not stored. */
+void mqtt_inbox_discard(struct mqtt_client *c);
+/* A save has ended, time has passed, or the session is lost. */
+void mqtt_inbox_continue(struct mqtt_client *c);
+void mqtt_inbox_save(struct mqtt_client *c, struct arena *arena, Leat__MqttProgress *p);
+void mqtt_inbox_on_saved(struct mqtt_client *c);
+void mqtt_inbox_load(struct mqtt_client *c, const Leat__MqttProgress *p);
+void mqtt_inbox_release(struct mqtt_client *c);
+
+/* ---- outbox.c: messages to the client ---- */
+
+struct mqtt_queued {
+    struct mqtt_delivery *delivery;
+    uint8_t qos;
+    bool is_retained;
+};
+
+struct mqtt_outbox {
+    struct mqtt_queued *queue; /* a ring; they have no packet id yet */
+    size_t first, count, capacity, bytes;
+    size_t retained;            /* in the queue, for new subscriptions */
+    struct mqtt_exchange *open; /* in the order in which they began */
+    size_t open_count, open_capacity;
+    size_t missing; /* open ones whose records have to be read again */
+    uint16_t last_id, receive_max;
+};
+
+bool mqtt_outbox_accepts(const struct mqtt_client *c);
+/* Enough for a scan to be worth it. */
+bool mqtt_outbox_has_room(const struct mqtt_client *c);
+/* Both take a reference. The second is for a record that an earlier connection has sent.
+ */
+void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item);
+void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_queued item);
+/* Ends the exchanges whose records are gone. */
+void mqtt_outbox_drop_missing(struct mqtt_client *c);
+/* As much as the client and the socket take. */
+void mqtt_outbox_send(struct mqtt_client *c);
+void mqtt_outbox_take_ack(struct mqtt_client *c, const struct mqtt_ack *ack);
+bool mqtt_outbox_has_retained(const struct mqtt_client *c);
+void mqtt_outbox_tick(struct mqtt_client *c);
+/* Both after the subscriber's. */
+void mqtt_outbox_save(const struct mqtt_client *c, struct arena *arena,
+                      Leat__MqttProgress *p);
+void mqtt_outbox_load(struct mqtt_client *c, const Leat__MqttProgress *p);
+void mqtt_outbox_release(struct mqtt_client *c);
+
+/* ---- subscriber.c: filters, and the topics that they need ---- */
+
+struct mqtt_start {
+    const struct mqtt_topic *topic;
+    uint32_t generation;
+    int32_t partition;
+    int64_t offset;
+};
+
+enum mqtt_retained_state { RETAINED_NONE, RETAINED_DUE, RETAINED_QUEUED };
+
+struct mqtt_subscription {
+    struct mqtt_trie_entry entry; /* in no trie while it is new, or not allowed */
+    struct mqtt_client *client;
+    uint8_t options;
+    bool is_new;
+    enum mqtt_retained_state retained;
+    uint32_t identifier, start_count;
+    struct mqtt_start *starts; /* where the client's cursors were behind when it came */
+    struct bytes filter;       /* behind the structure */
+};
+
+/* hub.c: what the client's subscriptions make of the present record. */
+struct mqtt_match {
+    uint64_t number;
+    struct mqtt_interest *interest;
+    uint8_t qos;
+    bool keeps_retain;
+    SLIST_ENTRY(mqtt_client) link;
+};
+
+struct mqtt_subscriber {
+    struct map subscriptions; /* by filter */
+    size_t filter_bytes, start_count, identifier_count, due_count;
+    SLIST_HEAD(, mqtt_interest) interests;
+
+    /* A SUBSCRIBE, an UNSUBSCRIBE or the resumed session, waits for offsets and then for
+     * a save. */
+    bool is_subscribing, is_located;
+    enum mqtt_type asked_by;
+    uint16_t packet_id; /* 0: there is no packet to answer */
+    struct writer codes;
+    const char *why;
+    int64_t deadline_ms;
+    uint64_t save;
+    struct mqtt_interest *asked;
+
+    /* Retained messages are being read. */
+    struct mqtt_subscription *paged;
+    struct mqtt_interest *paged_in;
+    struct writer after;
+
+    struct mqtt_job *job;
+    struct timer retry;
+    struct mqtt_match match;
+    bool is_served;
+    STAILQ_ENTRY(mqtt_client) served_link;
+};
+
+/* SUBSCRIBE or UNSUBSCRIBE. It ends in mqtt_inbox_advance, perhaps inside the call. */
+void mqtt_subscriber_take(struct mqtt_client *c, const struct mqtt_frame *frame);
+/* Takes the next step that is possible. */
+void mqtt_subscriber_continue(struct mqtt_client *c);
+/* Its cursors stand still, so that what is under way comes before newer records. */
+bool mqtt_subscriber_is_held(const struct mqtt_client *c);
+bool mqtt_subscriber_wants_records(const struct mqtt_client *c);
+int64_t mqtt_subscription_start(const struct mqtt_subscription *sub,
+                                const struct mqtt_topic *t, int32_t partition);
+/* The connection ends: nothing more is asked or answered. */
+void mqtt_subscriber_stop(struct mqtt_client *c);
+void mqtt_subscriber_tick(struct mqtt_client *c, bool has_new_metadata);
+void mqtt_subscriber_release(struct mqtt_client *c);
+
+/* For progress.c. */
+struct mqtt_subscription *mqtt_subscription_new(struct mqtt_client *c,
+                                                struct bytes filter);
+void mqtt_subscription_set(struct mqtt_subscription *sub, uint8_t options,
+                           uint32_t identifier, bool owes_retained);
+void mqtt_subscription_add_start(struct mqtt_subscription *sub, struct mqtt_start start);
+/* Makes the interests that the filter needs, which need offsets then; or says why not. */
+struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filter);
+/* Holds the cursors until all interests have their offsets. */
+void mqtt_subscriber_begin(struct mqtt_client *c, uint16_t packet_id);
+
+/* ---- progress.c: what is saved of a session ---- */
+
+/* Appends a packed MqttProgress. */
+void mqtt_progress_save(struct mqtt_client *c, struct writer *out);
+void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p);
+/* Changes when a position does. Its lowest bit says that the client has no backlog. */
+uint64_t mqtt_progress_summary(const struct mqtt_client *c);
+/* -1 if the topic has none. */
+int32_t mqtt_progress_position(const Leat__MqttProgress *p, const struct mqtt_topic *t);
+/* NULL unless the position is one of the client's interests, in the same topic as then.
+ */
+struct mqtt_interest *mqtt_progress_interest(const struct mqtt_client *c,
+                                             const Leat__MqttProgress *p,
+                                             int64_t position);
+
+/* ---- client.c ---- */
+
+enum mqtt_client_state {
+    CLIENT_CONNECTING,
+    CLIENT_OPEN,
+    CLIENT_ENDING,    /* it takes no packets, and stores those that it has */
+    CLIENT_RELEASING, /* it tells the coordinator */
+    CLIENT_ENDED,
+};
+
+struct mqtt_will {
+    struct mqtt_message message;
+    uint32_t delay_s;
+    uint8_t bytes[]; /* that it points into */
+};
+
+struct mqtt_client {
+    struct mqtt_shard *shard;
+    struct node *node;
+    const struct mqtt_host *host;
+    void *ctx; /* NULL: the host is gone */
+    enum mqtt_client_state state;
+    bool is_closed;          /* or closing: nothing is sent */
+    struct mqtt_error error; /* that it is told when it is closed */
+    struct mqtt_peer peer;
+    uint16_t keep_alive_s;
+    int64_t heard_ms;
+
+    char *id, *address;
+    bool is_id_assigned;
+    struct acl_client who;  /* it owns the texts */
+    struct mqtt_will *will; /* until the coordinator has it; or NULL */
+    size_t will_bytes;
+    bool keeps_will;
+    struct publish_producer producer;
+
+    struct mqtt_client_session session;
+    struct mqtt_inbox inbox;
+    struct mqtt_outbox outbox;
+    struct mqtt_subscriber subscriber;
+};
+
+extern const struct mqtt_error mqtt_taken_over, mqtt_session_lost;
+
+/* The shard's scratch memory, empty; mqtt_client_send sends it, and `payload` or NULL. */
+struct writer *mqtt_client_output(struct mqtt_client *c);
+void mqtt_client_send(struct mqtt_client *c, const struct slice *payload);
+void mqtt_client_send_ack(struct mqtt_client *c, struct mqtt_ack ack);
+
+/* `progress` is NULL unless the session is present. */
+void mqtt_client_accept(struct mqtt_client *c, const Leat__MqttProgress *progress);
+/* As mqtt_client_fail, but the client is told at once. */
+void mqtt_client_close(struct mqtt_client *c, struct mqtt_error e);
+void mqtt_client_on_drained(struct mqtt_client *c);
+/* By mqtt.acl. */
+bool mqtt_client_may(const struct mqtt_client *c, bool writes, struct bytes filter);
+/* May free it. */
+void mqtt_client_tick(struct mqtt_client *c, bool has_new_metadata);
+void mqtt_client_free(struct mqtt_client *c);

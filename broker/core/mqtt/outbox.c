@@ -1,0 +1,485 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Messages wait in a queue, and those with a QoS above 0 then get a packet id and stay in
+ * an exchange until they are acknowledged. A persistent session saves the id of a QoS 2
+ * message before PUBLISH, and its receipt before PUBREL: the next connection never
+ * repeats one. */
+#include "broker/core/mqtt/client_inner.h"
+
+#include "broker/core/mqtt/filter.h"
+#include "broker/core/shard/metrics.h"
+#include "proto/base/check.h"
+#include "proto/base/mark.h"
+#include "proto/base/memory.h"
+#include "proto/base/threshold.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+THRESHOLD(OUTBOX_MESSAGES, 8192, 4);
+THRESHOLD(OUTBOX_BYTES, 1024 * 1024, 1024);
+
+enum {
+    EXCHANGES_MAX = 64,
+    EXCHANGES_3_1_1 = 20, /* which has no Receive Maximum */
+    SHORT_MESSAGES = 32,  /* in a queue, while memory is short */
+    IDS_SKIPPED =
+        1024, /* so that a late PUBACK does not pass for that of a new message */
+};
+
+enum exchange_phase {
+    EXCHANGE_MISSING, /* its record has to be read again */
+    EXCHANGE_READY,   /* PUBLISH follows the save */
+    EXCHANGE_SENT,
+    EXCHANGE_RECEIVED, /* PUBREL follows the save */
+    EXCHANGE_RELEASED,
+};
+
+struct mqtt_exchange {
+    struct mqtt_queued item;  /* it has a delivery while it is ready */
+    struct mqtt_topic *topic; /* as in the delivery */
+    uint32_t generation;
+    int32_t partition;
+    int64_t offset;
+    uint64_t save;
+    uint16_t packet_id;
+    uint8_t phase;
+    bool is_duplicate;
+};
+
+/* ---- the queue ---- */
+
+static struct mqtt_queued *outbox_at(const struct mqtt_outbox *o, size_t i)
+{
+    return &o->queue[(o->first + i) & (o->capacity - 1)];
+}
+
+static void outbox_resize(struct mqtt_client *c, size_t capacity)
+{
+    struct mqtt_outbox *o = &c->outbox;
+    struct mqtt_queued *queue =
+        capacity > 0 ? must_alloc(capacity * sizeof *queue) : NULL;
+
+    for (size_t i = 0; queue != NULL && i < o->count; i++)
+        queue[i] = *outbox_at(o, i);
+    free(o->queue);
+    c->shard->queue_bytes += (capacity - o->capacity) * sizeof *queue;
+    o->queue = queue;
+    o->capacity = capacity;
+    o->first = 0;
+}
+
+static size_t outbox_window(const struct mqtt_outbox *o)
+{
+    return o->receive_max == 0              ? EXCHANGES_3_1_1
+           : o->receive_max < EXCHANGES_MAX ? o->receive_max
+                                            : EXCHANGES_MAX;
+}
+
+static bool outbox_is_blocked(const struct mqtt_client *c)
+{
+    return c->is_closed || c->outbox.open_count >= outbox_window(&c->outbox) ||
+           !c->host->has_room(c->ctx);
+}
+
+bool mqtt_outbox_accepts(const struct mqtt_client *c)
+{
+    const struct mqtt_outbox *o = &c->outbox;
+
+    if (mqtt_hub_is_short(c->shard))
+        return o->count < SHORT_MESSAGES && o->bytes < OUTBOX_BYTES / 64 &&
+               !outbox_is_blocked(c);
+    return o->count < OUTBOX_MESSAGES && o->bytes < OUTBOX_BYTES;
+}
+
+bool mqtt_outbox_has_room(const struct mqtt_client *c)
+{
+    const struct mqtt_outbox *o = &c->outbox;
+
+    return o->count <= OUTBOX_MESSAGES / 4 && o->bytes <= OUTBOX_BYTES / 4 &&
+           mqtt_outbox_accepts(c);
+}
+
+void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item)
+{
+    struct mqtt_outbox *o = &c->outbox;
+
+    if (o->count == o->capacity)
+        outbox_resize(c, o->capacity > 0 ? 2 * o->capacity : 8);
+    item.delivery->refs++;
+    *outbox_at(o, o->count++) = item;
+    o->bytes += item.delivery->bytes.len;
+    o->retained += item.delivery->topic == NULL;
+}
+
+static struct mqtt_queued outbox_pop(struct mqtt_outbox *o)
+{
+    const struct mqtt_queued item = *outbox_at(o, 0);
+
+    o->first++;
+    o->count--;
+    o->bytes -= item.delivery->bytes.len;
+    o->retained -= item.delivery->topic == NULL;
+    return item;
+}
+
+/* NULL if the message has no place in one of the client's partitions any more. */
+static struct mqtt_interest *outbox_source(const struct mqtt_client *c,
+                                           const struct mqtt_topic *t,
+                                           uint32_t generation)
+{
+    struct mqtt_interest *in =
+        t != NULL && t->generation == generation ? mqtt_interest_find(c, t) : NULL;
+
+    return in != NULL && in->is_located ? in : NULL;
+}
+
+/* ---- exchanges ---- */
+
+static struct mqtt_exchange *outbox_find(const struct mqtt_outbox *o, uint16_t packet_id)
+{
+    for (size_t i = 0; i < o->open_count; i++)
+        if (o->open[i].packet_id == packet_id)
+            return &o->open[i];
+    return NULL;
+}
+
+static struct mqtt_exchange *outbox_open(struct mqtt_outbox *o, struct mqtt_exchange x)
+{
+    if (o->open_count == o->open_capacity) {
+        o->open_capacity = o->open_capacity > 0 ? 2 * o->open_capacity : 2;
+        o->open = must_realloc(o->open, o->open_capacity * sizeof *o->open);
+    }
+    o->missing += x.phase == EXCHANGE_MISSING;
+    o->open[o->open_count] = x;
+    return &o->open[o->open_count++];
+}
+
+static void outbox_set_phase(struct mqtt_client *c, struct mqtt_exchange *x,
+                             enum exchange_phase phase)
+{
+    c->outbox.missing -= x->phase == EXCHANGE_MISSING;
+    mqtt_delivery_unref(x->item.delivery);
+    x->item.delivery = NULL;
+    x->phase = (uint8_t)phase;
+    x->save = phase == EXCHANGE_RECEIVED ? mqtt_session_save(c) : 0;
+}
+
+static void outbox_close(struct mqtt_client *c, struct mqtt_exchange *x)
+{
+    struct mqtt_outbox *o = &c->outbox;
+
+    outbox_set_phase(c, x, EXCHANGE_RELEASED);
+    memmove(x, x + 1, (size_t)(o->open + --o->open_count - x) * sizeof *x);
+    c->session.is_changed = true;
+}
+
+/* The client may have the id of a QoS 2 message that cannot be sent again. */
+static bool outbox_give_up(struct mqtt_client *c, struct mqtt_exchange *x)
+{
+    if (x->item.qos == 2 && x->is_duplicate) {
+        outbox_set_phase(c, x, EXCHANGE_RECEIVED);
+        return false;
+    }
+    outbox_close(c, x);
+    return true;
+}
+
+void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_queued item)
+{
+    struct mqtt_outbox *o = &c->outbox;
+    struct mqtt_delivery *d = item.delivery;
+
+    for (struct mqtt_exchange *x = o->open; o->missing > 0 && x < o->open + o->open_count;
+         x++) {
+        if (x->phase != EXCHANGE_MISSING || x->topic != d->topic ||
+            x->generation != d->generation || x->partition != d->partition ||
+            x->offset != d->offset)
+            continue;
+        MARK("an MQTT message is sent again");
+        outbox_set_phase(c, x, EXCHANGE_READY);
+        x->item = (struct mqtt_queued){d, x->item.qos, item.is_retained};
+        d->refs++;
+    }
+}
+
+void mqtt_outbox_drop_missing(struct mqtt_client *c)
+{
+    struct mqtt_outbox *o = &c->outbox;
+
+    for (size_t i = 0; o->missing > 0 && i < o->open_count; i++) {
+        struct mqtt_exchange *x = &o->open[i];
+        const struct mqtt_interest *in = outbox_source(c, x->topic, x->generation);
+
+        if (x->phase == EXCHANGE_MISSING &&
+            (in == NULL || in->cursors[x->partition].next > x->offset ||
+             in->cursors[x->partition].sent_below <= x->offset))
+            i -= outbox_give_up(c, x);
+    }
+}
+
+void mqtt_outbox_take_ack(struct mqtt_client *c, const struct mqtt_ack *ack)
+{
+    struct mqtt_exchange *x = outbox_find(&c->outbox, ack->packet_id);
+    const bool was_sent = x != NULL && (x->phase >= EXCHANGE_SENT || x->is_duplicate);
+
+    if (!was_sent || x->item.qos != (ack->type == MQTT_PUBACK ? 1 : 2)) {
+        if (ack->type == MQTT_PUBREC && ack->error.reason < MQTT_FAILURE)
+            mqtt_client_send_ack(c, (struct mqtt_ack){MQTT_PUBREL,
+                                                      ack->packet_id,
+                                                      {MQTT_UNKNOWN_PACKET_ID, NULL}});
+    } else if (ack->type == MQTT_PUBREC && ack->error.reason < MQTT_FAILURE) {
+        outbox_set_phase(c, x, EXCHANGE_RECEIVED);
+    } else if (ack->type != MQTT_PUBCOMP || x->phase >= EXCHANGE_RECEIVED) {
+        outbox_close(c, x);
+    }
+}
+
+/* ---- sending ---- */
+
+static void outbox_write_properties(const struct mqtt_client *c,
+                                    const struct mqtt_delivery *d, int64_t left_ms,
+                                    struct writer *w)
+{
+    const struct mqtt_content *content = &d->content;
+    const struct mqtt_subscription *sub;
+
+    if (content->expires_ms > 0) {
+        write_u8(w, MQTT_PROPERTY_MESSAGE_EXPIRY);
+        write_u32(w, left_ms < 0                   ? 0
+                     : left_ms / 1000 < UINT32_MAX ? (uint32_t)((left_ms + 999) / 1000)
+                                                   : UINT32_MAX);
+    }
+    for (size_t i = 0; c->subscriber.identifier_count > 0 &&
+                       (sub = map_next(&c->subscriber.subscriptions, &i)) != NULL;) {
+        if (sub->identifier == 0 ||
+            (d->topic == NULL && sub->identifier != d->identifier) ||
+            !mqtt_filter_covers(sub->filter, content->message.topic))
+            continue;
+        write_u8(w, MQTT_PROPERTY_SUBSCRIPTION_ID);
+        write_uvarint(w, sub->identifier);
+    }
+    CHECK(!w->failed);
+}
+
+/* False if it has expired, or is larger than the client accepts. */
+static bool outbox_publish(struct mqtt_client *c, struct mqtt_queued item,
+                           uint16_t packet_id, bool is_duplicate)
+{
+    const struct mqtt_delivery *d = item.delivery;
+    const int64_t left_ms = d->content.expires_ms > 0
+                                ? d->content.expires_ms - node_stamp_time(c->node).wall_ms
+                                : 1;
+    struct writer *more = &c->shard->properties, *out = mqtt_client_output(c);
+    struct mqtt_message m = d->content.message;
+
+    if (left_ms <= 0 && !is_duplicate)
+        return false;
+    m.qos = item.qos;
+    m.is_retained = item.is_retained;
+    m.packet_id = packet_id;
+    more->len = 0;
+    if (c->peer.version == MQTT_5)
+        outbox_write_properties(c, d, left_ms, more);
+    mqtt_write_publish_head(out, &c->peer, &m, is_duplicate,
+                            (struct bytes){more->data, more->len});
+    if (out->len + m.payload.len > c->peer.packet_bytes_max) {
+        metric_add(c->node->o.metrics, METRIC_MQTT_SKIPPED, 1);
+        return false;
+    }
+    mqtt_client_send(c, &(struct slice){d->bytes.buf, m.payload.data, m.payload.len});
+    metric_add(c->node->o.metrics, METRIC_MQTT_DELIVERED, 1);
+    return true;
+}
+
+/* True if the exchange is over. */
+static bool outbox_publish_exchange(struct mqtt_client *c, struct mqtt_exchange *x)
+{
+    if (!outbox_publish(c, x->item, x->packet_id, x->is_duplicate))
+        return outbox_give_up(c, x);
+    outbox_set_phase(c, x, EXCHANGE_SENT);
+    return false;
+}
+
+/* Returns whether a PUBLISH still waits, which no later one may pass. */
+static bool outbox_send_exchanges(struct mqtt_client *c)
+{
+    struct mqtt_outbox *o = &c->outbox;
+    size_t in_flight = 0;
+    bool waits = false;
+
+    for (size_t i = 0; i < o->open_count; i++)
+        in_flight += o->open[i].phase >= EXCHANGE_SENT;
+    for (size_t i = 0; i < o->open_count; i++) {
+        struct mqtt_exchange *x = &o->open[i];
+
+        if (x->phase == EXCHANGE_RECEIVED && x->save <= c->session.saved) {
+            x->phase = EXCHANGE_RELEASED;
+            mqtt_client_send_ack(
+                c, (struct mqtt_ack){.type = MQTT_PUBREL, .packet_id = x->packet_id});
+        } else if (x->phase == EXCHANGE_READY) {
+            waits = waits || x->save > c->session.saved ||
+                    in_flight >= outbox_window(o) || !c->host->has_room(c->ctx);
+            if (!waits && outbox_publish_exchange(c, x))
+                i--;
+            else
+                in_flight += !waits;
+        }
+    }
+    return waits;
+}
+
+static struct mqtt_exchange *outbox_begin_exchange(struct mqtt_client *c,
+                                                   struct mqtt_queued item)
+{
+    struct mqtt_outbox *o = &c->outbox;
+    const struct mqtt_delivery *d = item.delivery;
+
+    do
+        o->last_id = (uint16_t)(o->last_id % UINT16_MAX + 1);
+    while (outbox_find(o, o->last_id) != NULL);
+    c->session.is_changed = true;
+    return outbox_open(o, (struct mqtt_exchange){.item = item,
+                                                 .topic = d->topic,
+                                                 .generation = d->generation,
+                                                 .partition = d->partition,
+                                                 .offset = d->offset,
+                                                 .save = item.qos == 2 && !PLANT(69)
+                                                             ? mqtt_session_save(c)
+                                                             : 0,
+                                                 .packet_id = o->last_id,
+                                                 .phase = EXCHANGE_READY});
+}
+
+void mqtt_outbox_send(struct mqtt_client *c)
+{
+    struct mqtt_outbox *o = &c->outbox;
+    bool waits;
+
+    if (c->is_closed || c->state != CLIENT_OPEN) {
+        mqtt_subscriber_continue(c);
+        return;
+    }
+    waits = outbox_send_exchanges(c);
+    while (o->count > 0 && c->host->has_room(c->ctx) &&
+           (outbox_at(o, 0)->qos == 0 ? !waits : o->open_count < outbox_window(o))) {
+        const struct mqtt_queued item = outbox_pop(o);
+        struct mqtt_exchange *x = item.qos > 0 ? outbox_begin_exchange(c, item) : NULL;
+
+        if (x == NULL) {
+            outbox_publish(c, item, 0, false);
+            mqtt_delivery_unref(item.delivery);
+        } else if (!(waits = waits || x->save > 0)) {
+            outbox_publish_exchange(c, x);
+        }
+    }
+    mqtt_subscriber_continue(c);
+}
+
+bool mqtt_outbox_has_retained(const struct mqtt_client *c)
+{
+    const struct mqtt_outbox *o = &c->outbox;
+
+    for (size_t i = 0; i < o->open_count; i++)
+        if (o->open[i].topic == NULL && o->open[i].phase < EXCHANGE_RECEIVED)
+            return true;
+    return o->retained > 0;
+}
+
+/* While memory is short, a client that takes nothing gives its queue back. */
+void mqtt_outbox_tick(struct mqtt_client *c)
+{
+    struct mqtt_outbox *o = &c->outbox;
+    const bool gives_back = o->count > 0 && o->retained == 0 &&
+                            mqtt_hub_is_short(c->shard) && outbox_is_blocked(c);
+
+    while (gives_back && o->count > 0) {
+        struct mqtt_delivery *d = outbox_pop(o).delivery;
+        struct mqtt_interest *in = outbox_source(c, d->topic, d->generation);
+
+        if (in != NULL)
+            mqtt_interest_rewind(in, d->partition, d->offset);
+        mqtt_delivery_unref(d);
+    }
+    if (o->count == 0 && o->capacity > 0)
+        outbox_resize(c, 0);
+    if (o->open_count == 0) {
+        free(o->open);
+        o->open = NULL;
+        o->open_capacity = 0;
+    }
+    mqtt_outbox_drop_missing(c);
+    mqtt_outbox_send(c);
+}
+
+/* ---- the session ---- */
+
+void mqtt_outbox_save(const struct mqtt_client *c, struct arena *arena,
+                      Leat__MqttProgress *p)
+{
+    const struct mqtt_outbox *o = &c->outbox;
+
+    for (size_t i = 0; i < o->count; i++) {
+        const struct mqtt_delivery *d = outbox_at(o, i)->delivery;
+        int64_t *offsets =
+            outbox_source(c, d->topic, d->generation) != NULL
+                ? p->positions[mqtt_progress_position(p, d->topic)]->offsets
+                : NULL;
+
+        if (offsets != NULL && d->offset < offsets[d->partition])
+            offsets[d->partition] = d->offset;
+    }
+    p->last_packet_id = o->last_id;
+    p->outgoing =
+        gateway_messages(arena, &leat__mqtt_outgoing__descriptor, o->open_count);
+    for (const struct mqtt_exchange *x = o->open; p->n_outgoing < o->open_count; x++) {
+        Leat__MqttOutgoing *out = p->outgoing[p->n_outgoing++];
+
+        out->packet_id = x->packet_id;
+        out->qos = x->item.qos;
+        out->is_received = x->phase >= EXCHANGE_RECEIVED;
+        out->position = outbox_source(c, x->topic, x->generation) != NULL
+                            ? mqtt_progress_position(p, x->topic)
+                            : -1;
+        out->partition = x->partition;
+        out->offset = x->offset;
+    }
+}
+
+void mqtt_outbox_load(struct mqtt_client *c, const Leat__MqttProgress *p)
+{
+    c->outbox.last_id = (uint16_t)(p->last_packet_id + IDS_SKIPPED);
+    for (size_t i = 0; i < p->n_outgoing; i++) {
+        const Leat__MqttOutgoing *out = p->outgoing[i];
+        struct mqtt_interest *in = mqtt_progress_interest(c, p, out->position);
+        const bool is_readable =
+            in != NULL && (uint32_t)out->partition < (uint32_t)in->topic->live.count;
+
+        outbox_open(&c->outbox,
+                    (struct mqtt_exchange){
+                        .item.qos = (uint8_t)out->qos,
+                        .topic = is_readable ? in->topic : NULL,
+                        .generation = is_readable ? in->topic->generation : 0,
+                        .partition = out->partition,
+                        .offset = out->offset,
+                        .packet_id = (uint16_t)out->packet_id,
+                        .phase = out->is_received ? EXCHANGE_RECEIVED : EXCHANGE_MISSING,
+                        .is_duplicate = true});
+        if (is_readable && !out->is_received)
+            mqtt_interest_rewind(in, out->partition, out->offset);
+    }
+    mqtt_outbox_drop_missing(c);
+}
+
+void mqtt_outbox_release(struct mqtt_client *c)
+{
+    struct mqtt_outbox *o = &c->outbox;
+
+    while (o->count > 0)
+        mqtt_delivery_unref(outbox_pop(o).delivery);
+    outbox_resize(c, 0);
+    for (size_t i = 0; i < o->open_count; i++)
+        mqtt_delivery_unref(o->open[i].item.delivery);
+    free(o->open);
+    *o = (struct mqtt_outbox){0};
+}

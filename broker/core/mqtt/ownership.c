@@ -1,0 +1,448 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Which connection holds a session. Between two connections the coordinator settles the
+ * intents of the first, and then publishes its will if that is due. */
+#include "broker/core/mqtt/coordinator_inner.h"
+
+#include "broker/core/settings/config.h"
+#include "proto/base/check.h"
+#include "proto/base/mark.h"
+
+#include <string.h>
+
+enum {
+    TAKEOVER_MS = 2000,        /* for a connection to store what it has, and to end */
+    WILL_WAIT_MS = 5000,       /* of a new connection; then the will is dropped */
+    FENCE_MS = 10 * 60 * 1000, /* an unsettled session keeps its producer epoch */
+    SUSPECT_CLOCK_MS = 60000,
+    EVICTION_LOOKS = 64,
+};
+
+/* Neither the controller's ids nor those of transactions or single use reach them. */
+#define PRODUCER_MQTT (INT64_C(1) << 60)
+
+static struct mqtt_session *session_of(const struct operation *op)
+{
+    return map_get(&op->replica->mqtt->table->sessions, bytes_of(mqtt_client_id_of(op)));
+}
+
+static bool owners_are_equal(const Leat__MqttOwner *a, const Leat__MqttOwner *b)
+{
+    return a != NULL && a->node_id == b->node_id && a->connection == b->connection &&
+           a->broker_epoch == b->broker_epoch;
+}
+
+bool mqtt_owner_is_gone(const struct mqtt_coordinator *mc, const Leat__MqttOwner *owner)
+{
+    const struct image_broker *b = image_broker(mc->node->image, owner->node_id);
+
+    return b == NULL || b->epoch > owner->broker_epoch ||
+           (b->epoch == owner->broker_epoch && b->state == BROKER_FENCED);
+}
+
+static int64_t session_expires_ms(const Leat__MqttSession *state)
+{
+    return state->expiry_s > 0 ? state->since_ms + state->expiry_s * INT64_C(1000) : 0;
+}
+
+bool mqtt_session_is_over(const struct mqtt_coordinator *mc,
+                          const Leat__MqttSession *state)
+{
+    return state->owner == NULL &&
+           (state->expiry_s == 0 ||
+            (mc->replica->now.wall_ms >= session_expires_ms(state) &&
+             mc->is_clock_trusted(mc->replica->owner)));
+}
+
+/* Of an offline session's next step; wall time. */
+static int64_t session_due_ms(const Leat__MqttSession *state)
+{
+    const int64_t fenced_ms = state->is_unsettled ? state->since_ms + FENCE_MS : 0;
+
+    if (state->has_intents || state->will != NULL)
+        return state->has_intents ? 0 : state->will_due_ms;
+    return session_expires_ms(state) > fenced_ms ? session_expires_ms(state) : fenced_ms;
+}
+
+void mqtt_schedule(struct mqtt_coordinator *mc, struct mqtt_session *s)
+{
+    const struct instant now = mc->replica->now;
+    const int64_t left_ms = session_due_ms(s->state) - now.wall_ms;
+
+    CHECK(heap_set(&mc->table->due, &s->due,
+                   s->state->owner != NULL ? s->heard_ms + MQTT_LEASE_MS
+                                           : now.mono_ms + (left_ms > 0 ? left_ms : 0)));
+    mqtt_coordinator_arm(mc);
+}
+
+/* ---- changes ---- */
+
+static void session_on_stored(struct operation *op)
+{
+    struct mqtt_session *s = session_of(op);
+    struct request *r = op->request;
+    ProtobufCMessage *answer =
+        r != NULL ? request_alloc(r, r->row->response->sizeof_message) : NULL;
+
+    if (s != NULL)
+        mqtt_schedule(op->replica->mqtt, s);
+    if (answer != NULL)
+        protobuf_c_message_init(r->row->response, answer);
+    operation_answer(op, answer);
+}
+
+/* What is left of it may be nothing. */
+static void session_store(struct operation *op, Leat__MqttSession *next,
+                          operation_step *then)
+{
+    const struct mqtt_session *s = session_of(op);
+    Leat__MqttRecord r = LEAT__MQTT_RECORD__INIT;
+
+    if (s != NULL)
+        mqtt_job_cancel(s->job);
+    if (next == NULL || (next->owner == NULL && session_due_ms(next) == 0 &&
+                         next->will == NULL && !next->has_intents)) {
+        r.kind_case = LEAT__MQTT_RECORD__KIND_REMOVE_SESSION;
+        r.remove_session = answer_constant(mqtt_client_id_of(op));
+    } else {
+        r.kind_case = LEAT__MQTT_RECORD__KIND_SESSION;
+        r.session = next;
+    }
+    mqtt_append(op, &r, then);
+}
+
+/* In the operation's memory; an empty one if the bytes are none. */
+static Leat__MqttProgress *session_progress(struct operation *op,
+                                            ProtobufCBinaryData packed)
+{
+    ProtobufCMessage *m;
+
+    if (rpc_unpack(&leat__mqtt_progress__descriptor, mqtt_bytes(packed), &op->arena,
+                   &m)) {
+        m = operation_alloc(op, sizeof(Leat__MqttProgress));
+        leat__mqtt_progress__init((Leat__MqttProgress *)m);
+    }
+    return (Leat__MqttProgress *)m;
+}
+
+static void session_tell_owner(struct mqtt_coordinator *mc, Leat__MqttOwner *owner,
+                               bool is_takeover)
+{
+    Leat__MqttCloseRequest q = LEAT__MQTT_CLOSE_REQUEST__INIT;
+
+    q.owner = owner;
+    q.is_takeover = is_takeover;
+    mqtt_ask(mc->node, &(struct mqtt_question){.to = owner->node_id,
+                                               .api = RPC_MQTT_CLOSE,
+                                               .header = &q.base,
+                                               .owner = mc});
+}
+
+/* The will is due after its delay, or when the session ends, whichever comes first. */
+static void session_go_offline(struct operation *op, Leat__MqttSession next,
+                               int64_t grace_ms, operation_step *then)
+{
+    const int64_t now_ms = op->replica->now.wall_ms;
+    const int64_t delay_ms =
+        next.will != NULL
+            ? INT64_C(1000) * (next.will->delay_s < next.expiry_s ? next.will->delay_s
+                                                                  : next.expiry_s)
+            : 0;
+
+    next.owner = NULL;
+    next.since_ms = now_ms;
+    next.is_will_deferred = grace_ms > 0;
+    next.will_due_ms = delay_ms > grace_ms ? now_ms + delay_ms
+                       : grace_ms > 0      ? now_ms + grace_ms
+                                           : 0;
+    if (next.expiry_s == 0)
+        next.progress = (ProtobufCBinaryData){0};
+    next.has_intents = session_progress(op, next.progress)->n_intents > 0;
+    session_store(op, &next, then);
+}
+
+/* Its owner has not said that it has ended, and may still write. */
+static void session_lose_owner(struct operation *op, const struct mqtt_session *s,
+                               bool is_takeover, operation_step *then)
+{
+    Leat__MqttSession next = *s->state;
+
+    MARK("an MQTT session loses its owner");
+    session_tell_owner(op->replica->mqtt, next.owner, is_takeover);
+    next.is_unsettled = true;
+    session_go_offline(op, next, 0, then);
+}
+
+/* ---- what is due ---- */
+
+static void session_resolve_intent(struct operation *op, const struct mqtt_session *s,
+                                   Leat__MqttProgress *p)
+{
+    const Leat__MqttIntent *intent = p->intents[--p->n_intents];
+    uint32_t *ids =
+        operation_alloc(op, (p->n_received + intent->n_packet_ids + 1) * sizeof *ids);
+    Leat__MqttSession next = *s->state;
+    struct writer packed = writer_growing();
+
+    for (size_t i = 0; i < p->n_received; i++)
+        ids[i] = p->received[i];
+    p->received = ids;
+    for (size_t i = 0; s->settled == SETTLED_STORED && i < intent->n_packet_ids; i++)
+        ids[p->n_received++] = intent->packet_ids[i];
+    rpc_pack(&p->base, &packed);
+    CHECK(!packed.failed);
+    next.progress = (ProtobufCBinaryData){packed.len, packed.data};
+    next.has_intents = p->n_intents > 0;
+    session_store(op, &next, session_on_stored);
+    writer_release(&packed);
+}
+
+static void session_settle(struct operation *op, struct mqtt_session *s)
+{
+    Leat__MqttProgress *p =
+        s->state->has_intents ? session_progress(op, s->state->progress) : NULL;
+    Leat__MqttSession next = *s->state;
+
+    if (s->settled == SETTLED_NOTHING) {
+        if (p != NULL)
+            mqtt_settle_intent(op->replica->mqtt, s, p->intents[p->n_intents - 1]);
+        else
+            mqtt_settle_will(op->replica->mqtt, s);
+        operation_finish(op);
+    } else if (p != NULL) {
+        session_resolve_intent(op, s, p);
+    } else {
+        next.will = NULL;
+        session_store(op, &next, session_on_stored);
+    }
+}
+
+void mqtt_start_due(struct operation *op)
+{
+    struct mqtt_coordinator *mc = op->replica->mqtt;
+    struct mqtt_session *s = session_of(op);
+    const struct instant now = op->replica->now;
+
+    if (s == NULL || s->job != NULL) {
+        operation_finish(op);
+    } else if (s->state->owner != NULL && (mqtt_owner_is_gone(mc, s->state->owner) ||
+                                           now.mono_ms >= s->heard_ms + MQTT_LEASE_MS)) {
+        session_lose_owner(op, s, false, session_on_stored);
+    } else if (s->state->owner != NULL || session_due_ms(s->state) > now.wall_ms) {
+        session_on_stored(op);
+    } else if (s->state->has_intents || s->state->will != NULL) {
+        session_settle(op, s);
+    } else if (mqtt_session_is_over(mc, s->state)) {
+        session_store(op, NULL, session_on_stored);
+    } else {
+        CHECK(heap_set(&mc->table->due, &s->due, now.mono_ms + SUSPECT_CLOCK_MS));
+        operation_finish(op);
+    }
+}
+
+/* ---- CONNECT ---- */
+
+static void connect_answer(struct operation *op, const Leat__MqttSession *state)
+{
+    Leat__MqttConnectResponse *a =
+        ANSWER_NEW(Leat__MqttConnectResponse, leat__mqtt_connect_response, op->request);
+
+    arena_lift(&op->request->arena);
+    if (a != NULL && state == NULL) {
+        a->must_wait = true;
+    } else if (a != NULL) {
+        a->is_present = state->was_present;
+        a->producer_id = state->producer_id;
+        a->producer_epoch = state->producer_epoch;
+        a = answer_bytes(op->request, mqtt_bytes(state->progress), &a->progress) ? a
+                                                                                 : NULL;
+    }
+    operation_answer(op, (ProtobufCMessage *)a);
+}
+
+static void connect_on_stored(struct operation *op)
+{
+    struct mqtt_session *s = session_of(op);
+
+    s->heard_ms = op->replica->now.mono_ms;
+    mqtt_schedule(op->replica->mqtt, s);
+    connect_answer(op, s->state);
+}
+
+static void connect_on_prepared(struct operation *op)
+{
+    if (session_of(op) != NULL)
+        mqtt_schedule(op->replica->mqtt, session_of(op));
+    mqtt_start_connect(op);
+}
+
+static void session_start_eviction(struct operation *op)
+{
+    const struct mqtt_session *s = session_of(op);
+
+    if (s != NULL && s->state->owner == NULL && s->state->will == NULL)
+        session_store(op, NULL, session_on_stored);
+    else
+        operation_finish(op);
+}
+
+/* At the limit, a session that is offline and holds nothing makes room. */
+static bool connect_admit_session(struct operation *op)
+{
+    struct mqtt_coordinator *mc = op->replica->mqtt;
+    const size_t most =
+        (size_t)config_number(mc->node->o.config, CONFIG_MQTT_SESSIONS_MAX) /
+        INTERNAL_PARTITIONS;
+    const struct mqtt_session *s;
+
+    if (mc->table->persistent_count < most &&
+        memory_budget_admits_groups(mc->node->o.memory, 0, false))
+        return true;
+    for (size_t i = 0, looks = 0;
+         looks < EVICTION_LOOKS && (s = map_next(&mc->table->sessions, &i)) != NULL;) {
+        const Leat__MqttProgress *p;
+
+        if (s->state->owner != NULL || s->state->will != NULL || s->state->has_intents ||
+            s->state->expiry_s == 0)
+            continue;
+        looks++;
+        p = session_progress(op, s->state->progress);
+        if (p->n_filters + p->n_received + p->n_outgoing == 0) {
+            mqtt_enqueue(mc, s->state->client_id, NULL, session_start_eviction);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void connect_store(struct operation *op, const Leat__MqttConnectRequest *q,
+                          const Leat__MqttSession *old)
+{
+    struct mqtt_coordinator *mc = op->replica->mqtt;
+    const bool keeps_producer =
+        old != NULL && old->producer_epoch + 2 * EPOCH_OF_NEXT_CONNECTION <= INT16_MAX;
+    Leat__MqttSession next = LEAT__MQTT_SESSION__INIT;
+
+    if (q->expiry_s > 0 && (old == NULL || old->expiry_s == 0) &&
+        !connect_admit_session(op)) {
+        operation_refuse(op, STATUS_TOO_MANY, NULL);
+        return;
+    }
+    next.client_id = q->client_id;
+    next.client = q->client;
+    next.owner = q->owner;
+    next.since_ms = op->replica->now.wall_ms;
+    next.expiry_s = q->expiry_s;
+    next.will = q->will;
+    next.producer_id =
+        keeps_producer ? old->producer_id
+                       : PRODUCER_MQTT + (int64_t)prng_below(mc->random, PRODUCER_MQTT);
+    next.producer_epoch =
+        keeps_producer ? old->producer_epoch + EPOCH_OF_NEXT_CONNECTION : 0;
+    next.is_unsettled =
+        old != NULL && old->is_unsettled && next.since_ms < old->since_ms + FENCE_MS;
+    next.was_present = old != NULL && !q->clean_start && !mqtt_session_is_over(mc, old);
+    if (next.was_present)
+        next.progress = old->progress;
+    session_store(op, &next, connect_on_stored);
+}
+
+/* A will whose delay has not passed is dropped if the session goes on, and is due if it
+ * ends. */
+static bool connect_awaits_will(const struct operation *op,
+                                const Leat__MqttConnectRequest *q,
+                                const Leat__MqttSession *old)
+{
+    return old->will != NULL && q->waited_ms < WILL_WAIT_MS &&
+           (old->will_due_ms <= op->replica->now.wall_ms ||
+            (q->clean_start && !old->is_will_deferred));
+}
+
+void mqtt_start_connect(struct operation *op)
+{
+    const Leat__MqttConnectRequest *q = REQUEST_AS(Leat__MqttConnectRequest, op->request);
+    struct mqtt_coordinator *mc = op->replica->mqtt;
+    const struct mqtt_session *s = session_of(op);
+    Leat__MqttSession old =
+        s != NULL ? *s->state : (Leat__MqttSession)LEAT__MQTT_SESSION__INIT;
+    const bool awaits_will = connect_awaits_will(op, q, &old);
+
+    if (s != NULL && !mqtt_session_is_over(mc, &old) &&
+        strcmp(old.client->principal, q->client->principal) != 0) {
+        operation_refuse(op, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
+    } else if (owners_are_equal(old.owner, q->owner)) {
+        connect_answer(op, &old);
+    } else if (mqtt_owner_is_gone(mc, q->owner)) {
+        connect_answer(op, NULL); /* this shard's metadata may be behind */
+    } else if (old.owner != NULL &&
+               (q->waited_ms >= TAKEOVER_MS || mqtt_owner_is_gone(mc, old.owner))) {
+        session_lose_owner(op, s, true, connect_on_prepared);
+    } else if (old.owner != NULL) {
+        session_tell_owner(mc, old.owner, true);
+        connect_answer(op, NULL);
+    } else if (awaits_will && old.will_due_ms > op->replica->now.wall_ms) {
+        old.will_due_ms = 0;
+        session_store(op, &old, connect_on_prepared);
+    } else if (awaits_will || (old.has_intents && !q->clean_start)) {
+        connect_answer(op, NULL);
+    } else {
+        connect_store(op, q, s != NULL ? &old : NULL);
+    }
+}
+
+/* ---- other requests ---- */
+
+void mqtt_start_update(struct operation *op)
+{
+    const Leat__MqttUpdateRequest *q = REQUEST_AS(Leat__MqttUpdateRequest, op->request);
+    struct mqtt_session *s = session_of(op);
+    Leat__MqttRecord r = LEAT__MQTT_RECORD__INIT;
+    Leat__MqttUpdateRequest update = LEAT__MQTT_UPDATE_REQUEST__INIT;
+    Leat__MqttSession next;
+
+    if (s == NULL || !owners_are_equal(s->state->owner, q->owner)) {
+        operation_refuse(op, STATUS_FENCED_INSTANCE, NULL);
+        return;
+    }
+    s->heard_ms = op->replica->now.mono_ms;
+    next = *s->state;
+    if (q->ends) {
+        next.progress = q->number > 0 ? q->progress : next.progress;
+        next.will = q->keeps_will ? next.will : NULL;
+        next.expiry_s = q->expiry_s;
+        next.is_unsettled |= q->is_unsettled;
+        session_go_offline(op, next, q->will_grace_ms, session_on_stored);
+    } else if (q->number > next.number) {
+        update.client_id = q->client_id;
+        update.number = q->number;
+        update.progress = q->progress;
+        r.kind_case = LEAT__MQTT_RECORD__KIND_PROGRESS;
+        r.progress = &update;
+        mqtt_append(op, &r, session_on_stored);
+    } else {
+        session_on_stored(op);
+    }
+}
+
+void mqtt_start_delete(struct operation *op)
+{
+    const struct mqtt_session *s = session_of(op);
+    Leat__MqttSession next;
+
+    if (s == NULL || mqtt_session_is_over(op->replica->mqtt, s->state)) {
+        operation_refuse(op, STATUS_RESOURCE_NOT_FOUND,
+                         "there is no MQTT session with this client id");
+        return;
+    }
+    if (request_is_dry_run(op->request)) {
+        session_on_stored(op);
+        return;
+    }
+    next = *s->state;
+    if (next.owner != NULL)
+        session_tell_owner(op->replica->mqtt, next.owner, false);
+    next.is_unsettled |= next.owner != NULL;
+    next.expiry_s = 0;
+    next.will = NULL;
+    session_go_offline(op, next, 0, session_on_stored);
+}

@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/mqtt/client_inner.h"
+
+#include "broker/core/metadata/image.h"
+#include "proto/base/check.h"
+
+#include <string.h>
+
+int32_t mqtt_progress_position(const Leat__MqttProgress *p, const struct mqtt_topic *t)
+{
+    for (size_t i = 0; i < p->n_positions; i++)
+        if (strcmp(p->positions[i]->topic, t->name) == 0)
+            return (int32_t)i;
+    return -1;
+}
+
+static bool progress_has_same_topic(const Leat__MqttPosition *at,
+                                    const struct mqtt_topic *t)
+{
+    return bytes_equal(mqtt_bytes(at->topic_id),
+                       (struct bytes){t->live.topic_id.id, UUID_BYTES});
+}
+
+struct mqtt_interest *mqtt_progress_interest(const struct mqtt_client *c,
+                                             const Leat__MqttProgress *p,
+                                             int64_t position)
+{
+    const Leat__MqttPosition *at =
+        (uint64_t)position < p->n_positions ? p->positions[position] : NULL;
+    const struct mqtt_topic *t =
+        at != NULL ? map_get(&c->shard->topics, bytes_of(at->topic)) : NULL;
+
+    return t != NULL && progress_has_same_topic(at, t) ? mqtt_interest_find(c, t) : NULL;
+}
+
+/* ---- saving ---- */
+
+static bool progress_is_caught_up(const struct mqtt_client *c)
+{
+    const struct mqtt_interest *in;
+
+    SLIST_FOREACH (in, &c->subscriber.interests, of_client)
+        if (in->behind_count > 0)
+            return false;
+    return c->outbox.count == 0 && !SLIST_EMPTY(&c->subscriber.interests);
+}
+
+uint64_t mqtt_progress_summary(const struct mqtt_client *c)
+{
+    const struct mqtt_interest *in;
+    uint64_t sum = 0;
+
+    SLIST_FOREACH (in, &c->subscriber.interests, of_client)
+        for (int32_t i = 0; in->is_located && i < in->topic->live.count; i++)
+            sum += (uint64_t)mqtt_interest_position(in, i);
+    return sum << 1 | progress_is_caught_up(c);
+}
+
+static void progress_save_positions(const struct mqtt_client *c, struct arena *arena,
+                                    Leat__MqttProgress *p)
+{
+    const struct mqtt_interest *in;
+    size_t count = 0;
+
+    SLIST_FOREACH (in, &c->subscriber.interests, of_client)
+        count++;
+    p->positions = gateway_messages(arena, &leat__mqtt_position__descriptor, count);
+    SLIST_FOREACH (in, &c->subscriber.interests, of_client) {
+        Leat__MqttPosition *at = in->is_located ? p->positions[p->n_positions++] : NULL;
+
+        if (at == NULL)
+            continue;
+        at->topic = in->topic->name;
+        at->topic_id = (ProtobufCBinaryData){UUID_BYTES, in->topic->live.topic_id.id};
+        at->n_offsets = (size_t)in->topic->live.count;
+        at->offsets = arena_alloc(arena, at->n_offsets * sizeof *at->offsets + 1);
+        CHECK(at->offsets != NULL);
+        for (int32_t i = 0; i < in->topic->live.count; i++) {
+            const int64_t position = mqtt_interest_position(in, i);
+
+            at->offsets[i] = position > in->cursors[i].sent_below
+                                 ? position
+                                 : in->cursors[i].sent_below;
+        }
+    }
+}
+
+static void progress_save_filter(const struct mqtt_subscription *sub, struct arena *arena,
+                                 Leat__MqttProgress *p)
+{
+    Leat__MqttFilter *f = p->filters[p->n_filters++];
+
+    f->filter = mqtt_binary(sub->filter);
+    f->options = sub->options;
+    f->identifier = sub->identifier;
+    f->owes_retained = sub->retained != RETAINED_NONE;
+    f->starts = gateway_messages(arena, &leat__mqtt_start__descriptor, sub->start_count);
+    for (uint32_t i = 0; i < sub->start_count; i++) {
+        const struct mqtt_start *start = &sub->starts[i];
+        const int32_t position = mqtt_progress_position(p, start->topic);
+
+        if (position < 0 || start->generation != start->topic->generation)
+            continue;
+        f->starts[f->n_starts]->position = (uint32_t)position;
+        f->starts[f->n_starts]->partition = start->partition;
+        f->starts[f->n_starts++]->offset = start->offset;
+    }
+}
+
+void mqtt_progress_save(struct mqtt_client *c, struct writer *out)
+{
+    const bool has_retained = mqtt_outbox_has_retained(c);
+    Leat__MqttProgress p = LEAT__MQTT_PROGRESS__INIT;
+    struct mqtt_subscription *sub;
+    struct arena arena = {0};
+
+    progress_save_positions(c, &arena, &p);
+    p.filters = gateway_messages(&arena, &leat__mqtt_filter__descriptor,
+                                 c->subscriber.subscriptions.count);
+    for (size_t i = 0; (sub = map_next(&c->subscriber.subscriptions, &i)) != NULL;) {
+        if (sub->retained == RETAINED_QUEUED && !has_retained)
+            sub->retained = RETAINED_NONE;
+        if (!sub->is_new)
+            progress_save_filter(sub, &arena, &p);
+    }
+    mqtt_outbox_save(c, &arena, &p);
+    mqtt_inbox_save(c, &arena, &p);
+    p.metadata_offset = p.n_positions > 0 ? c->node->image->applied : 0;
+    p.is_caught_up = progress_is_caught_up(c);
+    rpc_pack(&p.base, out);
+    write_bytes(out, c->inbox.intents.data, c->inbox.intents.len);
+    CHECK(!out->failed);
+    arena_release(&arena);
+}
+
+/* ---- loading ---- */
+
+/* A topic that was created since is read from its start. One that the session did not
+ * follow, by other rules or permissions, is read from its end. */
+static void progress_load_position(struct mqtt_interest *in, const Leat__MqttProgress *p)
+{
+    const int32_t position = mqtt_progress_position(p, in->topic);
+    const Leat__MqttPosition *at = position >= 0 ? p->positions[position] : NULL;
+
+    if (at == NULL)
+        return;
+    mqtt_interest_locate(in, at->offsets,
+                         progress_has_same_topic(at, in->topic) ? at->n_offsets : 0);
+    in->needs_offsets = false;
+    in->has_retained = true;
+    for (int32_t i = 0; i < in->topic->live.count; i++) {
+        in->cursors[i].sent_below = in->cursors[i].next;
+        in->cursors[i].is_backlog = true;
+    }
+}
+
+static void progress_load_starts(struct mqtt_subscription *sub,
+                                 const Leat__MqttProgress *p, const Leat__MqttFilter *f)
+{
+    for (size_t i = 0; i < f->n_starts; i++) {
+        const Leat__MqttStart *start = f->starts[i];
+        struct mqtt_interest *in =
+            mqtt_progress_interest(sub->client, p, start->position);
+
+        if (in == NULL || (uint32_t)start->partition >= (uint32_t)in->topic->live.count)
+            continue;
+        mqtt_subscription_add_start(sub,
+                                    (struct mqtt_start){in->topic, in->topic->generation,
+                                                        start->partition, start->offset});
+        if (start->offset > in->cursors[start->partition].retained_below)
+            in->cursors[start->partition].retained_below = start->offset;
+    }
+}
+
+/* A filter that is not allowed here stays in the session, and matches nothing. */
+void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p)
+{
+    struct mqtt_interest *in;
+
+    for (size_t i = 0; i < p->n_filters; i++) {
+        const Leat__MqttFilter *f = p->filters[i];
+        struct mqtt_subscription *sub = mqtt_subscription_new(c, mqtt_bytes(f->filter));
+        const struct mqtt_error e = mqtt_subscriber_admit(c, sub->filter);
+
+        mqtt_subscription_set(sub, (uint8_t)f->options, f->identifier,
+                              f->owes_retained && !e.reason);
+        if (e.reason)
+            node_log(c->node, LOG_LEVEL_WARN, "mqtt.filter_suspended",
+                     "a filter of the client at %s matches nothing: %s", c->address,
+                     e.message);
+        else
+            mqtt_trie_add(&c->shard->subscriptions, sub->filter, &sub->entry);
+    }
+    SLIST_FOREACH (in, &c->subscriber.interests, of_client)
+        progress_load_position(in, p);
+    for (size_t i = 0; i < p->n_filters; i++)
+        progress_load_starts(
+            map_get(&c->subscriber.subscriptions, mqtt_bytes(p->filters[i]->filter)), p,
+            p->filters[i]);
+    mqtt_inbox_load(c, p);
+    mqtt_outbox_load(c, p);
+    mqtt_subscriber_begin(c, 0);
+    mqtt_outbox_send(c);
+}

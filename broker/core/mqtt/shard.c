@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/mqtt/shard.h"
+
+#include "broker/core/metadata/image.h"
+#include "broker/core/mqtt/client_inner.h"
+#include "proto/base/memory.h"
+
+#include <stdlib.h>
+
+enum { TICK_MS = 1000, PAUSE_MS = 3 * TICK_MS };
+
+/* A broker that the cluster has not heard for a while may have lost its sessions. */
+static void mqtt_on_tick(struct node *n, struct timer *t)
+{
+    struct mqtt_shard *s = n->mqtt;
+    const bool is_unheard = !node_is_heard(n) || n->now.mono_ms - s->ticked_ms > PAUSE_MS;
+    const bool has_new_metadata = s->checked_metadata != n->image->applied;
+    struct mqtt_client *c;
+
+    for (size_t i = 0; (c = map_next(&s->clients, &i)) != NULL;) {
+        c->session.must_check_in |= s->was_unheard && !is_unheard;
+        mqtt_client_tick(c, has_new_metadata);
+    }
+    s->was_unheard = is_unheard;
+    s->checked_metadata = n->image->applied;
+    if (s->clients.count > 0)
+        mqtt_shard_wake(s);
+}
+
+static void mqtt_on_refresh(struct node *n, struct timer *t)
+{
+    mqtt_hub_refresh(n->mqtt);
+}
+
+struct mqtt_shard *mqtt_shard_of(struct node *n)
+{
+    if (n->mqtt == NULL) {
+        n->mqtt = must_alloc(sizeof *n->mqtt);
+        *n->mqtt = (struct mqtt_shard){.node = n,
+                                       .output = writer_growing(),
+                                       .properties = writer_growing(),
+                                       .tick.fire = mqtt_on_tick,
+                                       .refresh.fire = mqtt_on_refresh};
+        STAILQ_INIT(&n->mqtt->served);
+    }
+    return n->mqtt;
+}
+
+void mqtt_shard_wake(struct mqtt_shard *s)
+{
+    if (heap_contains(&s->tick.at))
+        return;
+    s->ticked_ms = s->node->now.mono_ms;
+    timer_set(s->node, &s->tick, s->ticked_ms + TICK_MS);
+}
+
+void mqtt_topics_changed(struct node *n)
+{
+    if (n->mqtt != NULL)
+        timer_set(n, &n->mqtt->refresh, n->now.mono_ms);
+}
+
+bool mqtt_drain(struct node *n)
+{
+    struct mqtt_shard *s = mqtt_shard_of(n);
+    struct mqtt_client *c;
+
+    for (size_t i = 0; !s->is_draining && (c = map_next(&s->clients, &i)) != NULL;)
+        mqtt_client_fail(
+            c, (struct mqtt_error){MQTT_SHUTTING_DOWN, "the broker is stopping"});
+    s->is_draining = true;
+    return s->active == 0;
+}
+
+void mqtt_stop(struct node *n)
+{
+    struct mqtt_client *c;
+
+    if (n->mqtt == NULL)
+        return;
+    mqtt_drain(n);
+    for (size_t i = 0; (c = map_next(&n->mqtt->clients, &i)) != NULL;)
+        mqtt_session_abandon(c);
+    mqtt_jobs_cancel(n, NULL);
+}
+
+void mqtt_release(struct node *n)
+{
+    struct mqtt_shard *s = n->mqtt;
+    struct mqtt_client *c;
+
+    if (s == NULL)
+        return;
+    for (size_t i = 0; (c = map_next(&s->clients, &i)) != NULL;)
+        mqtt_client_free(c);
+    mqtt_hub_release(s);
+    timer_stop(n, &s->tick);
+    timer_stop(n, &s->refresh);
+    map_release(&s->clients);
+    writer_release(&s->output);
+    writer_release(&s->properties);
+    free(s);
+    n->mqtt = NULL;
+}
+
+static void mqtt_close_on_shard(struct node *n, struct request *r)
+{
+    const Leat__MqttCloseRequest *q = REQUEST_AS(Leat__MqttCloseRequest, r);
+    Leat__MqttCloseResponse *a =
+        ANSWER_NEW(Leat__MqttCloseResponse, leat__mqtt_close_response, r);
+    struct mqtt_client *c =
+        n->mqtt != NULL ? map_get(&n->mqtt->clients,
+                                  (struct bytes){(const uint8_t *)&q->owner->connection,
+                                                 sizeof q->owner->connection})
+                        : NULL;
+
+    if (c != NULL)
+        mqtt_client_close(c, q->is_takeover ? mqtt_taken_over : mqtt_session_lost);
+    if (a != NULL)
+        request_answer(r, &a->base);
+    else
+        request_refuse_memory(r);
+}
+
+void handle_mqtt_close(struct node *n, struct request *r)
+{
+    const Leat__MqttOwner *owner = REQUEST_AS(Leat__MqttCloseRequest, r)->owner;
+
+    if (owner == NULL || owner->shard >= n->o.shards)
+        request_refuse(r, STATUS_INVALID_REQUEST, "there is no such shard");
+    else
+        request_travel_to(n, owner->shard, r, mqtt_close_on_shard);
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What a shard has of MQTT. It is made at its first use, so a broker without MQTT has
+ * none. */
+#pragma once
+
+#include "broker/core/mqtt/job.h"
+#include "broker/core/mqtt/trie.h"
+
+struct mqtt_client;
+
+struct mqtt_shard {
+    struct node *node;
+    LIST_HEAD(, mqtt_job) jobs;
+    struct map clients; /* by their connection's number, until they are freed */
+    size_t active;      /* clients that have not ended */
+    bool is_draining;
+
+    /* hub.c */
+    struct map topics; /* by name; they stay */
+    struct mqtt_trie subscriptions;
+    uint64_t matches;                  /* records that were matched */
+    SLIST_HEAD(, mqtt_client) matched; /* by the present one */
+    STAILQ_HEAD(, mqtt_client) served; /* by the present fetch */
+    size_t queue_bytes;                /* of all outboxes, without their messages */
+
+    struct writer output, properties; /* scratch */
+    struct timer tick, refresh;
+    int64_t ticked_ms, checked_metadata;
+    bool was_unheard;
+};
+
+struct mqtt_shard *mqtt_shard_of(struct node *n);
+/* Its tick runs while it has clients. */
+void mqtt_shard_wake(struct mqtt_shard *s);
+
+/* For the node. */
+
+void mqtt_topics_changed(struct node *n);
+/* The broker is about to stop: clients are refused, and those that are there are closed
+ * and save their sessions. True once all have. May be repeated. */
+bool mqtt_drain(struct node *n);
+void mqtt_stop(struct node *n);
+/* All clients have been detached. */
+void mqtt_release(struct node *n);
+
+void handle_mqtt_close(struct node *n, struct request *r);
+void handle_mqtt_seal(struct node *n, struct request *r);

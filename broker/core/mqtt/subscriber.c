@@ -1,0 +1,575 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A subscription begins at offsets that the coordinator of each topic's retained messages
+ * names. The retained messages before them come first, and then the records from there
+ * on. */
+#include "broker/core/mqtt/client_inner.h"
+
+#include "broker/core/settings/config.h"
+#include "broker/core/settings/levels.h"
+#include "broker/core/shard/permit.h"
+#include "proto/base/check.h"
+#include "proto/base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    SUBSCRIPTIONS_MAX = 4096,
+    FILTER_BYTES_MAX = 256 * 1024, /* of a session */
+    PARTITIONS_MAX = 10000,        /* likewise */
+    STARTS_MAX = 16384,            /* beyond them a new filter also matches the backlog */
+    METADATA_RETRY_MS = 20,
+};
+
+/* ---- subscriptions ---- */
+
+struct mqtt_subscription *mqtt_subscription_new(struct mqtt_client *c,
+                                                struct bytes filter)
+{
+    struct mqtt_subscription *sub = must_zalloc(sizeof *sub + filter.len);
+
+    sub->client = c;
+    sub->filter = (struct bytes){memcpy(sub + 1, filter.data, filter.len), filter.len};
+    CHECK(map_put(&c->subscriber.subscriptions, sub->filter, sub));
+    c->subscriber.filter_bytes += filter.len;
+    return sub;
+}
+
+static void subscription_set_retained(struct mqtt_subscription *sub,
+                                      enum mqtt_retained_state state)
+{
+    struct mqtt_subscriber *s = &sub->client->subscriber;
+
+    s->due_count += (size_t)(state == RETAINED_DUE) - (sub->retained == RETAINED_DUE);
+    sub->retained = state;
+    if (s->paged == sub)
+        s->paged = NULL;
+}
+
+void mqtt_subscription_set(struct mqtt_subscription *sub, uint8_t options,
+                           uint32_t identifier, bool owes_retained)
+{
+    sub->client->subscriber.identifier_count +=
+        (size_t)(identifier > 0) - (sub->identifier > 0);
+    sub->options = options;
+    sub->identifier = identifier;
+    if (owes_retained)
+        subscription_set_retained(sub, RETAINED_DUE);
+}
+
+static void subscription_free(struct mqtt_subscription *sub)
+{
+    struct mqtt_subscriber *s = &sub->client->subscriber;
+
+    mqtt_subscription_set(sub, 0, 0, false);
+    subscription_set_retained(sub, RETAINED_NONE);
+    mqtt_trie_remove(&sub->client->shard->subscriptions, &sub->entry);
+    map_remove(&s->subscriptions, sub->filter);
+    s->filter_bytes -= sub->filter.len;
+    s->start_count -= sub->start_count;
+    free(sub->starts);
+    free(sub);
+}
+
+void mqtt_subscription_add_start(struct mqtt_subscription *sub, struct mqtt_start start)
+{
+    if (sub->client->subscriber.start_count >= STARTS_MAX)
+        return;
+    sub->client->subscriber.start_count++;
+    sub->starts = must_realloc(sub->starts, (sub->start_count + 1) * sizeof *sub->starts);
+    sub->starts[sub->start_count++] = start;
+}
+
+int64_t mqtt_subscription_start(const struct mqtt_subscription *sub,
+                                const struct mqtt_topic *t, int32_t partition)
+{
+    for (uint32_t i = 0; i < sub->start_count; i++)
+        if (sub->starts[i].topic == t && sub->starts[i].partition == partition &&
+            sub->starts[i].generation == t->generation)
+            return sub->starts[i].offset;
+    return 0;
+}
+
+static struct mqtt_rules_walk subscriber_rules(const struct mqtt_client *c)
+{
+    return (struct mqtt_rules_walk){config_text(c->node->o.config, CONFIG_MQTT_RULES)};
+}
+
+static bool subscription_needs(const struct mqtt_subscription *sub,
+                               const struct mqtt_topic *t)
+{
+    struct mqtt_rules_walk walk = subscriber_rules(sub->client);
+    struct bytes name;
+
+    while (mqtt_rules_next_topic(&walk, sub->filter, &name))
+        if (bytes_equal(name, bytes_of(t->name)))
+            return true;
+    return false;
+}
+
+/* ---- permissions and limits ---- */
+
+static struct request subscriber_request(const struct mqtt_client *c)
+{
+    return (struct request){.row = rpc_api_row(RPC_FETCH),
+                            .node = c->node,
+                            .who = &c->who,
+                            .host = c->address,
+                            .client_id = "mqtt",
+                            .peer = -1};
+}
+
+static bool subscriber_may_read(const struct mqtt_client *c, struct bytes topic)
+{
+    const struct request r = subscriber_request(c);
+
+    return !permit_is_enforced(&r) ||
+           (permit_operations(&r, ACL_TOPIC, topic) >> ACL_READ & 1);
+}
+
+/* For the audit log. */
+static struct mqtt_error subscriber_deny(const struct mqtt_client *c, struct bytes topic)
+{
+    struct request r = subscriber_request(c);
+
+    permit_ask(&r, &(struct permit_question){.needs = needs_of_leat(RPC_FETCH),
+                                             .request = r.row->name,
+                                             .type = ACL_TOPIC,
+                                             .name = topic});
+    return (struct mqtt_error){
+        MQTT_NOT_AUTHORIZED,
+        "the user may not read the topic that mqtt.rules names for the filter"};
+}
+
+static struct mqtt_error subscriber_check_filter(const struct mqtt_client *c,
+                                                 struct bytes filter)
+{
+    static const char shared[] = "$share/";
+
+    if (!config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS))
+        return (struct mqtt_error){
+            MQTT_IMPLEMENTATION_SPECIFIC,
+            "subscriptions need the broker's setting mqtt.subscriptions"};
+    if (c->session.is_local)
+        return (struct mqtt_error){MQTT_IMPLEMENTATION_SPECIFIC,
+                                   "subscriptions are possible once " LEVEL_WAY};
+    if (filter.len >= strlen(shared) && memcmp(filter.data, shared, strlen(shared)) == 0)
+        return (struct mqtt_error){MQTT_SHARED_UNSUPPORTED,
+                                   "shared subscriptions are not supported"};
+    if (!mqtt_trie_accepts(filter))
+        return (struct mqtt_error){MQTT_BAD_FILTER,
+                                   "a filter may have 1,024 bytes and 64 levels"};
+    if (!mqtt_client_may(c, false, filter))
+        return (struct mqtt_error){
+            MQTT_NOT_AUTHORIZED,
+            "mqtt.acl does not allow the client to read all that the filter matches"};
+    return (struct mqtt_error){0};
+}
+
+/* A filter that spans several topics gets those that the user may read. */
+struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filter)
+{
+    const struct mqtt_error e = subscriber_check_filter(c, filter);
+    struct mqtt_rules_walk walk = subscriber_rules(c);
+    struct bytes name, denied = {0};
+    int64_t partitions = 0;
+    bool has_topic = false;
+    struct mqtt_interest *in;
+
+    if (e.reason)
+        return e;
+    SLIST_FOREACH (in, &c->subscriber.interests, of_client)
+        partitions += in->topic->live.count;
+    while (mqtt_rules_next_topic(&walk, filter, &name)) {
+        struct mqtt_topic *t =
+            subscriber_may_read(c, name) ? mqtt_hub_topic(c->shard, name) : NULL;
+
+        if (t == NULL) {
+            denied = denied.data != NULL ? denied : name;
+            continue;
+        }
+        in = mqtt_interest_find(c, t);
+        if (in == NULL && (partitions += t->live.count) > PARTITIONS_MAX)
+            return (struct mqtt_error){
+                MQTT_QUOTA_EXCEEDED,
+                "the filters of a session may span 10,000 partitions"};
+        (in != NULL ? in : mqtt_interest_new(c, t))->needs_offsets = has_topic = true;
+    }
+    return has_topic ? e : subscriber_deny(c, denied);
+}
+
+static struct mqtt_error subscriber_check_room(const struct mqtt_client *c,
+                                               struct bytes filter)
+{
+    const struct mqtt_subscriber *s = &c->subscriber;
+
+    if (s->subscriptions.count >= SUBSCRIPTIONS_MAX ||
+        s->filter_bytes + filter.len > FILTER_BYTES_MAX)
+        return (struct mqtt_error){
+            MQTT_QUOTA_EXCEEDED,
+            "a session may have 4,096 filters, with 256 KiB together"};
+    if (!memory_budget_admits_client(c->node->o.memory))
+        return (struct mqtt_error){MQTT_QUOTA_EXCEEDED, MEMORY_REFUSAL};
+    return (struct mqtt_error){0};
+}
+
+static void subscriber_drop_interests(struct mqtt_client *c)
+{
+    struct mqtt_subscriber *s = &c->subscriber;
+    struct mqtt_interest *in, *next;
+
+    for (in = SLIST_FIRST(&s->interests); in != NULL; in = next) {
+        const struct mqtt_subscription *sub;
+
+        next = SLIST_NEXT(in, of_client);
+        for (size_t i = 0; (sub = map_next(&s->subscriptions, &i)) != NULL &&
+                           !((sub->is_new || sub->entry.node != NULL) &&
+                             subscription_needs(sub, in->topic));)
+            continue;
+        if (sub == NULL && s->paged_in == in)
+            s->paged = NULL;
+        if (sub == NULL)
+            mqtt_interest_free(in);
+    }
+}
+
+/* ---- SUBSCRIBE and UNSUBSCRIBE ---- */
+
+static uint8_t subscriber_add(struct mqtt_client *c, struct bytes filter, uint8_t options,
+                              uint32_t identifier)
+{
+    struct mqtt_subscription *sub = map_get(&c->subscriber.subscriptions, filter);
+    const bool is_new = sub == NULL || sub->entry.node == NULL;
+    struct mqtt_error e =
+        sub == NULL ? subscriber_check_room(c, filter) : (struct mqtt_error){0};
+
+    if (e.reason || (e = mqtt_subscriber_admit(c, filter)).reason) {
+        c->subscriber.why = e.message;
+        return (uint8_t)e.reason;
+    }
+    sub = sub != NULL ? sub : mqtt_subscription_new(c, filter);
+    sub->is_new = is_new;
+    mqtt_subscription_set(sub, options, identifier,
+                          !(options & MQTT_OPTION_NO_RETAINED) &&
+                              (is_new || !(options & MQTT_OPTION_RETAINED_IF_NEW)));
+    return options & MQTT_OPTION_QOS;
+}
+
+static uint8_t subscriber_remove(struct mqtt_client *c, struct bytes filter)
+{
+    struct mqtt_subscription *sub = map_get(&c->subscriber.subscriptions, filter);
+
+    if (sub == NULL)
+        return MQTT_NO_SUBSCRIPTION;
+    subscription_free(sub);
+    return MQTT_SUCCESS;
+}
+
+void mqtt_subscriber_begin(struct mqtt_client *c, uint16_t packet_id)
+{
+    struct mqtt_subscriber *s = &c->subscriber;
+    struct mqtt_interest *in;
+
+    mqtt_job_cancel(s->job);
+    timer_stop(c->node, &s->retry);
+    subscriber_drop_interests(c);
+    SLIST_FOREACH (in, &s->interests, of_client)
+        for (int32_t i = 0; in->is_located && i < in->topic->live.count; i++)
+            mqtt_interest_rewind(in, i, INT64_MAX);
+    s->is_subscribing = true;
+    s->is_located = false;
+    s->packet_id = packet_id;
+    s->deadline_ms = c->node->now.mono_ms + MQTT_PATIENCE_MS;
+    mqtt_subscriber_continue(c);
+}
+
+void mqtt_subscriber_take(struct mqtt_client *c, const struct mqtt_frame *frame)
+{
+    struct mqtt_subscriber *s = &c->subscriber;
+    struct mqtt_filters all;
+    struct bytes filter;
+    uint8_t options;
+
+    CHECK(!s->is_subscribing && !mqtt_read_filters(frame, c->peer.version, &all).reason);
+    s->why = NULL;
+    s->asked_by = (enum mqtt_type)frame->type;
+    while (mqtt_next_filter(&all, &filter, &options))
+        write_u8(&s->codes, all.has_options
+                                ? subscriber_add(c, filter, options, all.identifier)
+                                : subscriber_remove(c, filter));
+    CHECK(!s->codes.failed);
+    mqtt_subscriber_begin(c, all.packet_id);
+}
+
+/* ---- offsets ---- */
+
+static void subscriber_on_retry(struct node *n, struct timer *t)
+{
+    mqtt_subscriber_continue(container_of(t, struct mqtt_client, subscriber.retry));
+}
+
+static void subscriber_retry(struct mqtt_client *c, int64_t ms)
+{
+    c->subscriber.retry.fire = subscriber_on_retry;
+    timer_set(c->node, &c->subscriber.retry, c->node->now.mono_ms + ms);
+}
+
+static void subscriber_ask(struct mqtt_client *c, Leat__MqttRetainedRequest *q,
+                           const struct mqtt_interest *in,
+                           void (*then)(void *owner, const struct request *r))
+{
+    q->topic = in->topic->name;
+    mqtt_ask(c->node, &(struct mqtt_question){mqtt_coordinator_of(c->node, q->topic),
+                                              RPC_MQTT_RETAINED, &q->base, then, c,
+                                              &c->subscriber.job});
+}
+
+static void subscriber_add_starts(struct mqtt_client *c, struct mqtt_interest *in,
+                                  const Leat__MqttPosition *at)
+{
+    const int32_t count = at->n_offsets < (size_t)in->topic->live.count
+                              ? (int32_t)at->n_offsets
+                              : in->topic->live.count;
+    struct mqtt_subscription *sub;
+
+    for (int32_t i = 0; i < count; i++)
+        in->cursors[i].retained_below = at->offsets[i];
+    for (size_t n = 0; (sub = map_next(&c->subscriber.subscriptions, &n)) != NULL;)
+        for (int32_t i = sub->is_new && subscription_needs(sub, in->topic) ? 0 : count;
+             i < count; i++)
+            mqtt_subscription_add_start(
+                sub,
+                (struct mqtt_start){in->topic, in->topic->generation, i, at->offsets[i]});
+}
+
+static void subscriber_on_located(void *owner, const struct request *r)
+{
+    const Leat__MqttRetainedResponse *a = (const void *)r->answer;
+    struct mqtt_client *c = owner;
+    struct mqtt_interest *in = c->subscriber.asked;
+    struct uuid id = {0};
+
+    mqtt_hub_refresh(c->shard);
+    if (r->status || a->position == NULL) {
+        subscriber_retry(c, ROUTE_RETRY_MS);
+        return;
+    }
+    uuid_from(mqtt_bytes(a->position->topic_id), &id);
+    if (!uuid_equal(id, in->topic->live.topic_id)) {
+        subscriber_retry(c, METADATA_RETRY_MS);
+        return;
+    }
+    if (in->is_located)
+        subscriber_add_starts(c, in, a->position);
+    else
+        mqtt_interest_locate(in, a->position->offsets, a->position->n_offsets);
+    in->needs_offsets = false;
+    in->has_retained = a->has_messages;
+    mqtt_subscriber_continue(c);
+}
+
+static void subscriber_activate(struct mqtt_client *c)
+{
+    struct mqtt_subscriber *s = &c->subscriber;
+    struct mqtt_subscription *sub;
+
+    for (size_t i = 0; (sub = map_next(&s->subscriptions, &i)) != NULL;) {
+        if (sub->is_new)
+            mqtt_trie_add(&c->shard->subscriptions, sub->filter, &sub->entry);
+        sub->is_new = false;
+    }
+    s->is_located = true;
+    s->save = s->packet_id != 0 ? mqtt_session_save(c) : 0;
+}
+
+/* False while it waits. */
+static bool subscriber_finish_request(struct mqtt_client *c)
+{
+    struct mqtt_subscriber *s = &c->subscriber;
+    Leat__MqttRetainedRequest q = LEAT__MQTT_RETAINED_REQUEST__INIT;
+
+    SLIST_FOREACH (s->asked, &s->interests, of_client)
+        if (s->asked->needs_offsets) {
+            subscriber_ask(c, &q, s->asked, subscriber_on_located);
+            return false;
+        }
+    if (!s->is_located)
+        subscriber_activate(c);
+    if (s->save > c->session.saved)
+        return false;
+    if (s->packet_id != 0) {
+        mqtt_write_filters_ack(mqtt_client_output(c), &c->peer, s->asked_by, s->packet_id,
+                               (struct bytes){s->codes.data, s->codes.len}, s->why);
+        mqtt_client_send(c, NULL);
+    }
+    writer_release(&s->codes);
+    s->is_subscribing = false;
+    return true;
+}
+
+/* ---- retained messages ---- */
+
+static void subscriber_on_page(void *owner, const struct request *r)
+{
+    const Leat__MqttRetainedResponse *a = (const void *)r->answer;
+    struct mqtt_client *c = owner;
+    struct mqtt_subscriber *s = &c->subscriber;
+    const struct mqtt_interest *in = s->paged_in;
+    const uint8_t qos = s->paged->options & MQTT_OPTION_QOS;
+    const char *rules = config_text(c->node->o.config, CONFIG_MQTT_RULES);
+
+    if (r->status) {
+        subscriber_retry(c, ROUTE_RETRY_MS);
+        return;
+    }
+    for (size_t i = 0; i < a->n_messages; i++) {
+        const Leat__MqttMessage *m = a->messages[i];
+        const struct mqtt_content content = mqtt_content_from_wire(m);
+        struct mqtt_delivery *d;
+
+        if ((uint32_t)m->partition >= (uint32_t)in->topic->live.count ||
+            m->offset >= in->cursors[m->partition].retained_below ||
+            !bytes_equal(mqtt_rules_topic(rules, content.message.topic),
+                         bytes_of(in->topic->name)))
+            continue;
+        d = mqtt_delivery_new(c->node, &content);
+        d->identifier = s->paged->identifier;
+        mqtt_outbox_add(
+            c, (struct mqtt_queued){d, m->qos < qos ? (uint8_t)m->qos : qos, true});
+        mqtt_delivery_unref(d);
+    }
+    s->after.len = 0;
+    write_bytes(&s->after, a->next.data, a->next.len);
+    if (a->next.len == 0)
+        s->paged_in = SLIST_NEXT(in, of_client);
+    mqtt_outbox_send(c);
+}
+
+/* False while it waits. */
+static bool subscriber_finish_pages(struct mqtt_client *c)
+{
+    struct mqtt_subscriber *s = &c->subscriber;
+    Leat__MqttRetainedRequest q = LEAT__MQTT_RETAINED_REQUEST__INIT;
+
+    for (size_t at = 0; s->due_count > 0;
+         subscription_set_retained(s->paged, RETAINED_QUEUED)) {
+        if (s->paged == NULL) {
+            while ((s->paged = map_next(&s->subscriptions, &at))->retained !=
+                   RETAINED_DUE)
+                continue;
+            s->paged_in = SLIST_FIRST(&s->interests);
+            writer_release(&s->after);
+        }
+        while (s->paged_in != NULL && !(s->paged_in->has_retained &&
+                                        subscription_needs(s->paged, s->paged_in->topic)))
+            s->paged_in = SLIST_NEXT(s->paged_in, of_client);
+        if (s->paged_in == NULL)
+            continue;
+        q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
+        q.filter = mqtt_binary(s->paged->filter);
+        q.after = (ProtobufCBinaryData){s->after.len, s->after.data};
+        if (mqtt_outbox_has_room(c))
+            subscriber_ask(c, &q, s->paged_in, subscriber_on_page);
+        return false;
+    }
+    return true;
+}
+
+/* ---- the whole ---- */
+
+bool mqtt_subscriber_is_held(const struct mqtt_client *c)
+{
+    return c->subscriber.is_subscribing || c->subscriber.due_count > 0 || c->is_closed;
+}
+
+bool mqtt_subscriber_wants_records(const struct mqtt_client *c)
+{
+    return !mqtt_subscriber_is_held(c) && mqtt_outbox_has_room(c);
+}
+
+void mqtt_subscriber_continue(struct mqtt_client *c)
+{
+    struct mqtt_subscriber *s = &c->subscriber;
+    const bool was_subscribing = s->is_subscribing;
+    struct mqtt_interest *in;
+
+    if (c->is_closed || s->job != NULL || heap_contains(&s->retry.at) ||
+        (was_subscribing && !subscriber_finish_request(c)))
+        return;
+    if (subscriber_finish_pages(c))
+        SLIST_FOREACH (in, &s->interests, of_client)
+            if (in->behind_count > 0 && mqtt_outbox_has_room(c))
+                mqtt_interest_resume(in);
+    if (was_subscribing)
+        mqtt_inbox_advance(c);
+}
+
+void mqtt_subscriber_stop(struct mqtt_client *c)
+{
+    struct mqtt_subscriber *s = &c->subscriber;
+
+    mqtt_job_cancel(s->job);
+    timer_stop(c->node, &s->retry);
+    s->is_subscribing = false;
+}
+
+/* A start is needed until the cursor has passed it, and nothing waits that could rewind
+ * it. */
+static void subscriber_prune(struct mqtt_client *c, struct mqtt_subscription *sub)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < sub->start_count; i++) {
+        const struct mqtt_start *start = &sub->starts[i];
+        const struct mqtt_interest *in = mqtt_interest_find(c, start->topic);
+
+        if (in != NULL && start->generation == in->topic->generation &&
+            (!in->is_located ||
+             mqtt_interest_position(in, start->partition) < start->offset))
+            sub->starts[kept++] = *start;
+    }
+    c->subscriber.start_count -= sub->start_count - kept;
+    sub->start_count = kept;
+    if (kept == 0) {
+        free(sub->starts);
+        sub->starts = NULL;
+    }
+}
+
+void mqtt_subscriber_tick(struct mqtt_client *c, bool has_new_metadata)
+{
+    struct mqtt_subscriber *s = &c->subscriber;
+    struct mqtt_subscription *sub;
+    const struct mqtt_interest *in;
+
+    for (size_t i = 0; s->start_count > 0 && c->outbox.count == 0 &&
+                       (sub = map_next(&s->subscriptions, &i)) != NULL;)
+        subscriber_prune(c, sub);
+    if (s->is_subscribing && c->node->now.mono_ms >= s->deadline_ms) {
+        mqtt_client_close(
+            c, (struct mqtt_error){MQTT_BUSY, "the subscription needs a partition or a "
+                                              "coordinator that is not available"});
+        return;
+    }
+    for (in = has_new_metadata ? SLIST_FIRST(&s->interests) : NULL; in != NULL;
+         in = SLIST_NEXT(in, of_client))
+        if (!subscriber_may_read(c, bytes_of(in->topic->name))) {
+            mqtt_client_close(c, subscriber_deny(c, bytes_of(in->topic->name)));
+            return;
+        }
+}
+
+void mqtt_subscriber_release(struct mqtt_client *c)
+{
+    struct mqtt_subscriber *s = &c->subscriber;
+    struct mqtt_subscription *sub;
+
+    mqtt_subscriber_stop(c);
+    for (size_t i = 0; (sub = map_next(&s->subscriptions, &i)) != NULL;)
+        subscription_free(sub);
+    subscriber_drop_interests(c);
+    map_release(&s->subscriptions);
+    writer_release(&s->codes);
+    writer_release(&s->after);
+}

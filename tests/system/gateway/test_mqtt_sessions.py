@@ -1,0 +1,339 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""MQTT sessions, subscriptions and retained messages, packet by packet, on one broker."""
+import json
+import pathlib
+import struct
+
+from leat_gateway import CONNACK, ENVELOPES, MQTT, PUBACK, Api, field, packet
+from leat_login import PASSWORD, USER, login, secured
+from leat_mqtt import (NO_LOCAL, NO_RETAINED, PUBCOMP, PUBREC, PUBREL, RETAIN_AS_PUBLISHED,
+                       RETAINED_IF_NEW, SUBSCRIPTIONS, Device, expiry, receive_maximum)
+from leat_system import SystemTest, main, until
+from leat_transactions import Client, TransactionalProducer
+
+CLOSED = (None, b"")
+
+
+class MqttTest(SystemTest):
+    settings = ()
+
+    def setUp(self):
+        super().setUp()
+        self.node = self.broker(args=[*SUBSCRIPTIONS, "--mqtt.rules", "commands/#=commands",
+                                      *self.settings])
+
+    @property
+    def api(self):
+        return Api(self, self.node)
+
+    def device(self, client_id="", version=5, **options):
+        return Device(self, self.node, version).open(client_id, **options)
+
+    def publish(self, *messages, **options):
+        device = self.device()
+        for topic, payload in messages:
+            self.assertEqual(device.publish(topic, payload, **options), 0)
+        device.leave()
+
+    def produce(self, topic, records):
+        self.api.ok("POST", f"/v1/topics/{topic}/records", json.dumps(records), ENVELOPES)
+
+    def metric(self, name):
+        return self.node.metrics()[f"leat_mqtt_{name}"]
+
+
+class Sessions(MqttTest):
+    def test_a_session_is_present_until_a_clean_start_or_its_expiry(self):
+        for version in 4, 5:
+            for keep, present in (True, False), (True, True), (False, False), (True, False):
+                device = self.device(f"d{version}", version, keep=keep)
+                self.assertEqual(device.present, present)
+                device.leave()
+        self.device("d5", keep=True).leave(b"\0\5" + expiry(1))
+        until(lambda: self.metric("sessions") == 1)
+        self.assertFalse(self.device("d5", keep=True).present)
+
+    def test_a_new_connection_ends_the_old_one_and_follows_its_will(self):
+        old = self.device("d", will=("state", b"offline"))
+        self.assertEqual(self.device("d").publish("state", b"online"), 0)
+        self.assertEqual(old.reason(), 0x8E)
+        self.assertEqual(self.api.values("mqtt"), ["offline", "online"])
+
+    def test_a_delayed_will_is_dropped_if_the_session_goes_on_and_is_due_if_it_ends(self):
+        def connect(payload, delay_s):
+            device = Device(self, self.node)
+            device.socket.sendall(packet(0x10, field("MQTT") + b"\5\4\0\0\5" + expiry(3600)
+                                         + field("d") + b"\5\x18" + struct.pack(">I", delay_s)
+                                         + field("w") + field(payload)))
+            self.assertEqual(device.receive()[0], CONNACK)
+            return device
+
+        watcher = self.device()
+        watcher.subscribe("w")
+        connect("dropped", 600).drop()
+        connect("session ended", 600).drop()
+        self.device("d").leave()
+        connect("delay passed", 1).drop()
+        self.assertEqual(watcher.payloads(2), [b"session ended", b"delay passed"])
+
+    def test_wills_are_published_after_a_crash_and_wait_after_a_stop(self):
+        self.api.create("mqtt")
+        self.device("stopped", will=("w", b"stopped"))
+        self.node.restart()
+        self.device("stopped", will=("w", b"killed"))
+        self.node.kill()
+        self.node.start()
+        until(lambda: self.api.values("mqtt"))
+        self.assertEqual(self.api.values("mqtt"), ["killed"])
+
+    def test_qos_2_is_stored_once_through_reconnects_and_a_crash(self):
+        device = self.device("d", 4, keep=True)
+        message = device.publish_packet("a", b"1", qos=2)
+        for end in None, "drop", "kill":
+            if end == "kill":
+                self.node.kill()
+                self.node.start()
+            device = self.device("d", 4, keep=True) if end else device
+            device.socket.sendall(message)
+            device.expect(PUBREC, 1)
+        device.acknowledge(PUBREL, 1)
+        device.expect(PUBCOMP, 1)
+        self.node.kill()
+        self.node.start()
+        self.device("d", 4, keep=True).publish_once("a", b"2")  # with the same packet id
+        self.assertEqual(self.api.values("mqtt"), ["1", "2"])
+
+    def test_a_refused_qos_2_message_leaves_its_id_free(self):
+        self.api.create("mqtt", config={"max.message.bytes": 1000})
+        device = self.device("d", keep=True)
+        self.assertEqual(device.exchange(device.publish_packet("a", b"x" * 1000, qos=2))[1][2], 0x83)
+        self.assertEqual(device.publish("a", b"1"), 0)
+        self.node.kill()
+        self.node.start()
+        self.device("d", keep=True).publish_once("a", b"2")
+        self.assertEqual(self.api.values("mqtt"), ["1", "2"])
+
+
+class Subscriptions(MqttTest):
+    def test_filters_and_the_lower_qos_decide(self):
+        self.publish(("a/b", b"before"))
+        for version in 4, 5:
+            device = self.device(version=version)
+            self.assertEqual(device.subscribe("a/+", "+/c/#", "$x/y", qos=1), [1, 1, 1])
+            self.assertEqual(device.subscribe("a/#", qos=2), [2])
+            writer = self.device()
+            for name in "b", "$y/c", "b/c", "$x/y":
+                writer.publish(name, b"")
+            writer.socket.sendall(writer.publish_packet("a", b"", qos=0))
+            writer.publish_once("a/c", b"")
+            self.assertEqual([(m.topic, m.qos) for m in (device.message() for _ in range(4))],
+                             [("b/c", 1), ("$x/y", 1), ("a", 0), ("a/c", 2)])
+            device.unsubscribe("a/#")
+            self.publish(("a", b"no"), ("a/z", b"yes"))
+            self.assertEqual(device.payloads(1), [b"yes"])
+
+    def test_records_of_other_producers_arrive_by_their_key(self):
+        device = self.device()
+        device.subscribe("#", qos=1)
+        self.api.create("commands", 3)
+        producer = TransactionalProducer(self.enterContext(Client(self.node.address)), "x")
+        producer.send("commands", (b"commands/7", b"aborted"))
+        producer.abort()
+        self.produce("commands", [
+            {"key": "other/rule", "value": "no", "partition": 0},
+            {"key": "commands/+", "value": "no", "partition": 0}, {"value": "no", "partition": 0},
+            {"key": "commands/7", "value": "open", "partition": 0,
+             "headers": [{"name": "by", "value": "me"}, {"name": "mqtt.qos", "value": "x"}]}])
+        message = device.message()
+        self.assertEqual((message.topic, message.payload, message.qos, message.properties),
+                         ("commands/7", b"open", 1, b"\x26" + field("by") + field("me")))
+        self.api.ok("DELETE", "/v1/topics/commands")
+        self.publish(("commands/7", b"new topic"))
+        self.assertEqual(device.payloads(1), [b"new topic"])
+
+    def test_options_and_properties_of_version_5(self):
+        device = self.device("d")
+        device.subscribe("own", options=NO_LOCAL)
+        device.subscribe("p", options=RETAIN_AS_PUBLISHED, properties=b"\x0b\x07")
+        self.assertEqual(device.subscribe("$share/g/p"), [0x9E])
+        device.publish("own", b"no")
+        properties = (b"\1\1\3" + field("text/csv") + b"\x08" + field("r") + b"\x09" + field(b"\xff")
+                      + b"\x26" + field("mqtt.will") + field("true"))
+        self.publish(("p", b"1"), retain=True, properties=properties)
+        message = device.message()
+        self.assertEqual((message.retain, message.properties), (True, properties + b"\x0b\x07"))
+        self.assertNotIn("mqtt.will", [h["name"] for h in self.api.records("mqtt")[-1]["headers"]])
+
+    def test_a_returning_client_gets_what_it_missed_once_and_in_order(self):
+        self.api.create("mqtt", 4)
+        device = self.device("d", keep=True)
+        device.subscribe("a/#", qos=1)
+        device.leave()
+        self.publish(("a/0", b"lost"), qos=1, properties=b"\2\0\0\0\0")  # it has expired
+        self.produce("mqtt", [{"key": f"{'ab'[n % 2]}/{n % 6}", "value": str(n)}
+                              for n in range(24000)])
+        self.node.restart()
+        device = self.device("d", keep=True)
+        device.socket.sendall(packet(0x82, b"\0\1\0" + field("b/#") + b"\1"))  # not for the backlog
+        found = {}
+        while sum(map(len, found.values())) < 12000:
+            if device.input.peek(1)[0] >> 4 == 9:
+                device.receive()
+            message = device.message()
+            found.setdefault(message.topic, []).append(int(message.payload))
+        self.assertEqual(found, {f"a/{n}": list(range(n, 24000, 6)) for n in (0, 2, 4)})
+
+    def test_unacknowledged_messages_come_again_with_their_ids(self):
+        device = self.device("d", keep=True, properties=receive_maximum(3))
+        device.subscribe("a", qos=2)
+        writer = self.device()
+        writer.publish("a", b"1")
+        for payload in b"2", b"3", b"4":
+            writer.publish_once("a", payload)
+        first = [device.message(acknowledge=False) for _ in range(3)]
+        device.acknowledge(PUBREC, first[1].packet_id)
+        device.expect(PUBREL, first[1].packet_id)
+        device.ping()
+        self.node.kill()
+        self.node.start()
+        device = self.device("d", keep=True, properties=receive_maximum(3))
+        device.expect(PUBREL, first[1].packet_id)
+        again = [device.message(acknowledge=False) for _ in range(2)]
+        self.assertEqual([(m.payload, m.packet_id, m.duplicate) for m in again],
+                         [(m.payload, m.packet_id, True) for m in (first[0], first[2])])
+        device.acknowledge(PUBACK, first[0].packet_id)
+        self.assertEqual(device.message(acknowledge=False).payload, b"4")
+
+    def test_a_slow_client_delays_no_other_and_misses_nothing(self):
+        slow, fast = self.device(), self.device()
+        slow.subscribe("a", qos=1)
+        fast.subscribe("a")
+        values = [f"{n:0999}" for n in range(5000)]
+        self.produce("mqtt", [{"key": "a", "value": value} for value in values])
+        for device in fast, slow:
+            self.assertEqual(device.payloads(5000), [value.encode() for value in values])
+
+    def test_deleted_and_too_large_messages_are_counted(self):
+        self.publish(("x", b""))
+        device = self.device("d", keep=True)
+        device.subscribe("a", qos=1)
+        device.leave()
+        self.publish(("a", b"1"), ("a", b"2"))
+        self.node.leat("topic", "trim", "mqtt", "--before", "latest", "-y", check=True)
+        self.publish(("a", b"x" * 100), ("a", b"3"))
+        device = self.device("d", keep=True, properties=b"\x27\0\0\0\x40")
+        self.assertEqual((device.payloads(1), self.metric("skipped_total")), ([b"3"], 3))
+
+    def test_limits_of_filters(self):
+        device = self.device()
+        self.assertEqual(device.subscribe("x" * 1024, "x" * 1025, "/" * 63, "/" * 64),
+                         [0, 0x8F, 0, 0x8F])
+        self.assertEqual(device.subscribe(*map(str, range(4095)))[-2:], [0, 0x97])
+        self.assertEqual(self.device().subscribe(*(f"{n:01024}" for n in range(257)))[-2:],
+                         [0, 0x97])
+
+    def test_without_the_setting_a_stored_filter_delivers_nothing(self):
+        device = self.device("d", keep=True)
+        device.subscribe("a", qos=1)
+        device.leave()
+        self.node.stop()
+        self.node.args = list(MQTT)
+        self.node.start()
+        self.publish(("a", b"1"))
+        device = self.device("d", keep=True)
+        self.assertEqual((device.present, device.subscribe("a")), (True, [0x83]))
+        self.node.event("mqtt.filter_suspended")
+
+
+class Retained(MqttTest):
+    def test_the_newest_of_each_name_outlives_its_record_and_a_restart(self):
+        self.publish(("a/1", b"old"), ("a/1", b"new"), ("a/2", b"gone"), ("a/2", b""), ("a", b"top"),
+                     ("ab", b"other"), retain=True)
+        self.publish(("a/1", b"not retained"))
+        self.device().subscribe("x")
+        self.node.leat("topic", "trim", "mqtt", "--before", "latest", "-y", check=True)
+        self.node.restart()
+        device = self.device()
+        device.subscribe("a/#", qos=2)
+        self.assertEqual([(m.payload, m.qos, m.retain) for m in (device.message(), device.message())],
+                         [(b"top", 1, True), (b"new", 1, True)])
+        device.subscribe("a/#", options=RETAINED_IF_NEW)
+        device.subscribe("ab", options=NO_RETAINED)
+        self.publish(("a", b"live"), retain=True)
+        message = device.message()
+        self.assertEqual((message.payload, message.retain), (b"live", False))
+        device.subscribe("a")
+        self.assertEqual(device.payloads(1), [b"live"])
+
+    def test_many_come_in_pages_before_newer_messages(self):
+        self.device().subscribe("x")
+        names = [f"n/{n:05}" for n in range(20000)]
+        self.produce("mqtt", [{"key": name, "value": "1",
+                               "headers": [{"name": "mqtt.retain", "value": "true"}]}
+                              for name in names])
+        device = self.device()
+        device.subscribe("+/19999", qos=1)
+        self.assertEqual(device.message().topic, names[-1])
+        device.subscribe("n/#", qos=1)
+        self.publish((names[-1], b"2"), retain=True)
+        self.assertEqual([device.message().topic for _ in names[:-1]], names[:-1])
+        while device.message().payload != b"2":
+            pass
+
+
+class Limits(MqttTest):
+    settings = ("--mqtt.retained.bytes.max", "2000", "--mqtt.sessions.max", "16",
+                "--mqtt.session.expiry.max.ms", "1m")
+
+    def test_retained_messages(self):
+        device = self.device()
+        self.assertEqual(device.publish("a", b"x" * 1500, retain=True), 0)
+        self.device().subscribe("x")
+        self.assertEqual([device.publish(name, b"x" * 1000, retain=True) for name in "ba"], [0x97, 0])
+        until(lambda: self.metric("retained_messages") == 1)
+
+    def test_sessions(self):
+        _, body = Device(self, self.node).exchange(
+            Device(self, self.node).connect_packet("first", properties=expiry(3600)))
+        self.assertIn(expiry(60), body)
+        codes = [Device(self, self.node).try_connect(client_id=f"d{n}", properties=expiry(60))
+                 for n in range(40)]
+        self.assertEqual(set(codes), {0, 0x97})
+        self.assertLessEqual(codes.count(0), 15)
+        self.device("clean")
+
+
+class Permissions(SystemTest):
+    def test_a_device_is_confined_to_its_topics_and_its_session(self):
+        node = self.broker(args=[
+            *SUBSCRIPTIONS, *secured(pathlib.Path(self.directory)), "--login.plain.without.tls",
+            "true", "--acl", "enforce", "--super.users", f"User:{USER}", "--mqtt.rules",
+            "commands/#=commands", "--mqtt.acl", "write=data/%u/%c, read=commands/%c/#, bob:read=all"])
+
+        def leat(line, **options):
+            node.leat(*line.split(), *login(USER, PASSWORD), check=True, **options)
+
+        def connect(client_id, user="bob", **options):
+            return Device(self, node).open(client_id, user=user, password=PASSWORD, **options)
+
+        leat("user add bob", input=PASSWORD)
+        leat("topic create mqtt")
+        leat("acl add bob write topic:mqtt")
+        bob = connect("d1", keep=True)
+        self.assertEqual([bob.publish(name, b"") for name in ("data/bob/d1", "data/bob/d2")], [0, 0x87])
+        self.assertEqual(bob.subscribe("commands/d1/x"), [0x87])
+        leat("acl add bob read topic:commands")
+        self.assertEqual(bob.subscribe("commands/d1/+", "commands/+/x", "#", "all"),
+                         [0, 0x87, 0x87, 0x87])
+        self.assertEqual(connect("+").subscribe("commands/+/x"), [0x87])
+        for options in {"user": USER, "client_id": "d1"}, {"user": "bob", "will": ("w", b"")}:
+            self.assertEqual(Device(self, node).try_connect(password=PASSWORD, **options), 0x87)
+        connect("admin", USER).publish("commands/d1/x", b"go")
+        self.assertEqual(bob.payloads(1), [b"go"])
+        leat("acl remove bob read topic:commands -y")
+        self.assertEqual((bob.reason(), bob.receive()), (0x87, CLOSED))
+
+
+if __name__ == "__main__":
+    main()
