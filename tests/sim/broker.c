@@ -3,6 +3,7 @@
 
 #include "broker/core/gateway/call.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/mqtt/shard.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/metrics.h"
@@ -247,6 +248,8 @@ static void turn(struct sim_broker *b)
     for (int64_t i = 0; i < b->swarm->shards && b->format_raised; i++)
         node_raise_format(b->shards[i].node, b->format);
     b->format_raised = false;
+    if (b->hooks->serves != NULL)
+        b->hooks->serves(b->hooks->ctx, b, now);
     for (int64_t i = 0; i < b->swarm->shards; i++) {
         node_tick(b->shards[i].node, now);
         door_turn(&b->shards[i].door, now.mono_ms);
@@ -288,6 +291,16 @@ static void plan_crash(struct sim_broker *b)
 
 static void close_down(struct sim_broker *b);
 
+/* True once all MQTT clients have saved their sessions. */
+static bool drain_mqtt(struct sim_broker *b)
+{
+    bool is_drained = true;
+
+    for (int64_t i = 0; b->swarm->mqtt > 0 && i < b->swarm->shards; i++)
+        is_drained &= mqtt_drain(b->shards[i].node);
+    return is_drained;
+}
+
 static void end_turn(struct sim_broker *b)
 {
     if (b->failed || simdisk_is_dead(b->disk)) {
@@ -295,7 +308,7 @@ static void end_turn(struct sim_broker *b)
         return;
     }
     b->hooks->turned(b->hooks->ctx, b);
-    if (b->leaving && node_may_stop(b->shards[0].node))
+    if (b->leaving && drain_mqtt(b) && node_may_stop(b->shards[0].node))
         close_down(b);
     else
         sleep_well(b);
@@ -406,6 +419,12 @@ static void configure(struct sim_broker *b)
         "User:ANONYMOUS";
     if (s->guest == GUEST_ACL_IN_FILES)
         set_number(c, CONFIG_ACL, ACL_MODE_ENFORCE);
+    if (s->mqtt > 0) {
+        set_number(c, CONFIG_MQTT_SUBSCRIPTIONS, 1);
+        set_number(c, CONFIG_MQTT_WILL_GRACE, 3000);
+        c->values[CONFIG_MQTT_RULES].text = c->base[CONFIG_MQTT_RULES].text =
+            "+/1/#=" SIM_MQTT_SECOND_TOPIC;
+    }
     if (s->differ)
         configure_differences(b, c);
     if (b->has_forgotten_retention)
@@ -624,6 +643,8 @@ static void sim_broker_drain(struct sim_broker *b, struct instant now)
             quiet = 0;
         if (run_errands(b))
             quiet = 0;
+        if (b->hooks->serves != NULL)
+            b->hooks->serves(b->hooks->ctx, b, now);
         for (int64_t i = 0; i < b->swarm->shards; i++)
             node_turn_end(b->shards[i].node, now);
     }
@@ -641,9 +662,9 @@ static void stop_shards(struct sim_broker *b)
         door_close(&b->shards[i].door);
     }
     sim_broker_drain(b, now);
-    if (!b->swarm->http || b->in_server == 0 || b->failed)
+    if (((!b->swarm->http || b->in_server == 0) && !b->swarm->mqtt) || b->failed)
         return;
-    /* A real broker's timers go on while it stops, which ends HTTP requests between
+    /* A real broker's timers go on while it stops, which ends HTTP and MQTT calls between
      * attempts. */
     now.mono_ms += ROUTE_RETRY_MS;
     for (int64_t i = 0; i < b->swarm->shards; i++)
@@ -700,6 +721,9 @@ void sim_broker_leave(struct sim_broker *b, moment patience, moment back_in)
     note(b->world, b->number + 1, "leaves", b->lives, 0, 0);
     b->leaving = true;
     b->back_in = back_in;
+    for (int64_t i = 0; b->swarm->mqtt > 0 && i < b->swarm->shards; i++)
+        node_clock(b->shards[i].node, sim_broker_now(b));
+    drain_mqtt(b);
     node_leave(b->shards[0].node, sim_broker_now(b));
     world_set(b->world, &b->leave_over, b->world->now + patience);
     wake_soon(b);

@@ -19,6 +19,9 @@
 
 enum { SIM_SHARDS = 4 };
 
+/* By mqtt.rules, for the names +/1/#. */
+#define SIM_MQTT_SECOND_TOPIC "mqtt-1"
+
 enum broker_life { BROKER_DOWN, BROKER_UP, BROKER_PAUSED };
 
 struct sim_broker;
@@ -40,10 +43,12 @@ struct broker_hooks {
     void (*started)(void *ctx, struct sim_broker *b);
     void (*wiped)(void *ctx, struct sim_broker *b);
     void (*broken)(void *ctx, struct sim_broker *b, const char *why); /* a violation */
-    /* These two may be NULL. */
+    /* These three may be NULL. */
     void (*starting)(void *ctx, struct sim_broker *b);
     void (*logged)(void *ctx, struct sim_broker *b, int level, const char *event,
                    const char *text);
+    /* In each turn, also while it stops: connections that keep a state do their work. */
+    void (*serves)(void *ctx, struct sim_broker *b, struct instant now);
     void *ctx;
 };
 

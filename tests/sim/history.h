@@ -21,6 +21,7 @@ struct entry {
     bool is_empty;
     bool rest;                     /* compaction has taken some of it */
     const struct content *content; /* if it was seen whole, with compaction or HTTP */
+    struct bytes bytes;            /* if MQTT devices have sent it */
 };
 
 struct entry entry_of(const struct batch *b);

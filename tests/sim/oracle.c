@@ -275,6 +275,9 @@ static void add_batch(struct oracle *o, struct sim_partition *p, struct sim_brok
         look_into(o, p, r, &e, data);
     else if (o->swarm->http && p->topic >= 0)
         keys_note(&e, data);
+    if (p->is_mqtt && !e.is_empty)
+        e.bytes =
+            (struct bytes){memcpy(must_alloc(data.len), data.data, data.len), data.len};
     if (e.base != history_end(&r->log) && r->log.count > 0 && !p->compacted)
         oracle_violation(o, law(p, "S4"),
                          "%s: on broker %d a batch at %" PRId64 " follows %" PRId64,
@@ -381,6 +384,8 @@ static void oracle_add_committed(struct oracle *o, struct sim_partition *p,
                                  const struct entry *e)
 {
     history_add(&p->committed, e);
+    if (e->bytes.len > 0)
+        oracle_mqtt_committed(o, p, e->bytes);
     if (e->kind == ENTRY_PLAIN)
         keys_committed(p, e);
     else if (entry_is_marker(e))
@@ -622,6 +627,7 @@ static void look_at(struct oracle *o, struct sim_broker *b, struct node *n, bool
             if (!learned && local == NULL)
                 continue;
             p = oracle_partition(o, topic->id, j);
+            p->is_mqtt = topic->name[0] == 'm';
             if (p->topic < 0 && topic->name[0] == 't') {
                 p->topic = topic->name[1] - '0';
                 p->compacted = swarm_compacts(o->swarm, p->topic);

@@ -56,6 +56,7 @@ struct sim_partition {
     int topic; /* t<n>; -1: another one */
     bool removed;
     bool compacted;
+    bool is_mqtt;
     struct key_state newest[SIM_KEYS]; /* committed */
     bool is_metadata; /* the quorum's log: the same laws, and some of its own */
     struct history committed;
@@ -118,6 +119,7 @@ struct oracle {
     struct sim_transactional_id ids[TRANSACTIONAL_IDS];
     struct map transaction_batches; /* struct sim_transaction by each of its batches */
     int64_t transaction_count;
+    struct mqtt_ledger *mqtt; /* or NULL */
 };
 
 /* Our own copy is behind: what we do not know of may be committed all the same. */
@@ -190,6 +192,11 @@ void oracle_check_open(struct oracle *o, struct sim_partition *p, const struct n
                        const struct partition *local);
 void oracle_check_ranges(struct oracle *o, struct sim_partition *p, int broker,
                          const struct partition *local);
+
+/* ---- oracle_mqtt.c ---- */
+
+void oracle_mqtt_committed(struct oracle *o, const struct sim_partition *p,
+                           struct bytes batch);
 
 /* For a report; valid until the next call. */
 const char *oracle_name(const struct sim_partition *p);

@@ -13,6 +13,7 @@
 #include "tests/sim/keeper.h"
 #include "tests/sim/laggard.h"
 #include "tests/sim/member.h"
+#include "tests/sim/mqtt_devices.h"
 #include "tests/sim/producer.h"
 #include "tests/sim/progress.h"
 #include "tests/sim/rest.h"
@@ -51,6 +52,7 @@ struct run {
     struct admin *admin;
     struct guest *guest;                      /* or NULL */
     struct http_client *http;                 /* or NULL */
+    struct mqtt_devices *devices;             /* or NULL */
     struct transaction_clients *transactions; /* or NULL */
     size_t producer_count, consumer_count, keeper_count, member_count;
     int clients;
@@ -228,7 +230,19 @@ static void voted(void *ctx, struct sim_broker *b, const struct request *q)
 
 static void died(void *ctx, struct sim_broker *b)
 {
-    oracle_turned(((struct run *)ctx)->oracle, b);
+    const struct run *r = ctx;
+
+    oracle_turned(r->oracle, b);
+    if (r->devices != NULL)
+        mqtt_links_on_died(mqtt_devices_links(r->devices), b);
+}
+
+static void run_serve(void *ctx, struct sim_broker *b, struct instant now)
+{
+    const struct run *r = ctx;
+
+    if (r->devices != NULL)
+        mqtt_links_serve(mqtt_devices_links(r->devices), b, now);
 }
 
 static void started(void *ctx, struct sim_broker *b)
@@ -298,9 +312,9 @@ static void build_cluster(struct run *r)
     r->net = net_new(&r->world, r->o->seed, &net);
     r->oracle = oracle_new(&r->world, s, r->brokers, violated, r);
     r->trouble = trouble_new(&r->world, r->net, s, r->brokers, r->oracle, r->o->seed);
-    r->hooks =
-        (struct broker_hooks){turned, promises, voted,           died,          started,
-                              wiped,  broken,   run_on_starting, run_on_logged, r};
+    r->hooks = (struct broker_hooks){turned,        promises,  voted,  died,
+                                     started,       wiped,     broken, run_on_starting,
+                                     run_on_logged, run_serve, r};
     r->progress = progress_new(&r->world, r->oracle, r->brokers, s);
     r->slow_readers = world_stream(r->o->seed, "slow readers", 0);
     for (int i = 0; i < (int)s->brokers; i++) {
@@ -345,6 +359,8 @@ static void build_clients(struct run *r)
     if (s->transactions > 0)
         r->transactions =
             transaction_clients_new(&r->town, r->clients, r->o->seed, r->members);
+    if (s->mqtt > 0)
+        r->devices = mqtt_devices_new(&r->town, r->brokers, CLIENTS_MAX - 1, r->o->seed);
     for (int i = 0; i < (int)s->hogs; i++)
         hog_new(&r->town, r->brokers, i, r->o->seed);
 }
@@ -381,6 +397,7 @@ static bool is_well(struct run *r, char why[static 200])
         if (!consumer_is_done(r->consumers[i], why))
             return false;
     return (r->http == NULL || http_client_is_done(r->http, why)) &&
+           (r->devices == NULL || mqtt_devices_are_done(r->devices, why)) &&
            members_are_done(r->members, r->member_count, why);
 }
 

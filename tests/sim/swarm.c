@@ -222,6 +222,15 @@ static void swarm_draw_differences(struct swarm *s, uint64_t seed)
     s->late_write = swarm_maybe(&p, 4, 1, 4);
 }
 
+/* No other word depends on it, so mqtt=0 leaves the rest of a seed as it is. */
+static void swarm_draw_devices(struct swarm *s, uint64_t seed)
+{
+    struct prng p = world_stream(seed, "devices", 0);
+
+    if ((!s->old || s->upgrade > 0) && chance_one_in(&p, 3))
+        s->mqtt = chance_range(&p, 2, 4);
+}
+
 void swarm_vary(struct swarm *s, uint64_t seed)
 {
     struct prng p = world_stream(seed, "variation", 0);
@@ -245,6 +254,7 @@ void swarm_vary(struct swarm *s, uint64_t seed)
     swarm_draw_groups(s, seed);
     swarm_draw_transactions(s, seed);
     swarm_draw_differences(s, seed);
+    swarm_draw_devices(s, seed);
     if (chance_one_in(
             &p, 5)) /* a broker with an empty disk cannot know a cluster's setting */
         s->guest = s->old || s->wipe + s->rot + s->tear + s->scorch > 0
