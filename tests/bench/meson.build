@@ -3,6 +3,7 @@ executable('proto_bench', 'proto_bench.c', dependencies: [proto_dep], include_di
 executable('tls_bench', 'tls_bench.c', dependencies: [tls_dep, identity_dep], include_directories: root)
 executable('acl_bench', 'acl_bench.c', dependencies: [broker_core_dep, proto_dep], include_directories: root)
 executable('request_load', 'request_load.c', dependencies: [proto_dep], include_directories: root)
+executable('mqtt_load', 'mqtt_load.c', dependencies: [proto_dep], include_directories: root)
 executable('batch_of', 'batch_of.c', dependencies: [proto_dep], include_directories: root)
 executable('store_bench', 'store_bench.c', dependencies: [disk_dep, storage_dep, proto_dep], include_directories: root)
 executable('compaction_bench', 'compaction_bench.c', dependencies: [disk_dep, storage_dep, proto_dep], include_directories: root)

@@ -37,13 +37,17 @@ class Message:
 class Device(Mqtt):
     present = False
 
-    def open(self, client_id="device", keep=False, properties=b"", **options):
-        """`keep`: resume the session, and keep it for an hour."""
+    def try_open(self, client_id="device", keep=False, properties=b"", **options):
+        """The code of CONNACK. `keep`: resume the session, and keep it for an hour."""
         options.setdefault("flags", 0 if keep else 2)
         kind, body = self.exchange(self.connect_packet(
             client_id, properties=(expiry(3600) if keep else b"") + properties, **options))
-        self.test.assertEqual((kind, body[1:2]), (CONNACK, b"\0"), body)
+        self.test.assertEqual(kind, CONNACK)
         self.present = bool(body[0])
+        return body[1]
+
+    def open(self, client_id="device", **options):
+        self.test.assertEqual(self.try_open(client_id, **options), 0)
         return self
 
     def subscribe(self, *filters, qos=0, options=0, properties=b""):
@@ -75,7 +79,8 @@ class Device(Mqtt):
         kind, body = self.receive()
         self.test.assertEqual(kind, PUBLISH, body)
         qos, end = flags[0] >> 1 & 3, 2 + int.from_bytes(body[:2], "big")
-        topic, packet_id = body[2:end].decode(), int.from_bytes(body[end:end + 2 * (qos > 0)], "big")
+        topic = body[2:end].decode()
+        packet_id = int.from_bytes(body[end:end + 2 * (qos > 0)], "big")
         rest, properties = body[end + 2 * (qos > 0):], b""
         if self.version == 5:
             properties, rest = rest[1:1 + rest[0]], rest[1 + rest[0]:]

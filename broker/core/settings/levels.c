@@ -38,7 +38,9 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                "transactions are indexed beside their segments, without a limit; a "
                "transaction's pending offsets keep their order and leader epoch; "
                "markers carry their transaction's number, so backups hold whole "
-               "transactions; a broker's previous data directory is recognised",
+               "transactions; a broker's previous data directory is recognised; MQTT "
+               "clients have sessions, and a connection closes an earlier one with the "
+               "same client id",
            .format = 4},
 };
 

@@ -11,7 +11,7 @@ import struct
 
 from leat_certificates import Authority
 from leat_cluster import ClusterTest
-from leat_gateway import MQTT, PINGRESP, Api, Mqtt
+from leat_gateway import MQTT, PINGRESP, Api, Mqtt, packet
 from leat_login import PASSWORD, USER, Issuer, login, secured
 from leat_system import main, until
 
@@ -249,6 +249,8 @@ class Quotas(AccessTest):
         api, device = Api(self, node), Mqtt(self, node).connect(will=("w", b"gone"), keep_alive=4)
         api.create("mqtt")
         device.socket.sendall(device.publish_packet("a", b"x" * 500000))
+        self.assertEqual(device.exchange(packet(0xC0)), (PINGRESP, b""))
+        device.socket.sendall(device.publish_packet("a", b"x" * 600000) * 2 + packet(0xC0))  # unread
         self.assertEqual(device.receive(), (PINGRESP, b""))
         device.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         device.drop()

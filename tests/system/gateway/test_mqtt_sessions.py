@@ -107,7 +107,8 @@ class Sessions(MqttTest):
     def test_a_refused_qos_2_message_leaves_its_id_free(self):
         self.api.create("mqtt", config={"max.message.bytes": 1000})
         device = self.device("d", keep=True)
-        self.assertEqual(device.exchange(device.publish_packet("a", b"x" * 1000, qos=2))[1][2], 0x83)
+        self.assertEqual(device.exchange(device.publish_packet("a", b"x" * 1000, qos=2))[1][2],
+                         0x83)
         self.assertEqual(device.publish("a", b"1"), 0)
         self.node.kill()
         self.node.start()
@@ -158,7 +159,8 @@ class Subscriptions(MqttTest):
         device.subscribe("p", options=RETAIN_AS_PUBLISHED, properties=b"\x0b\x07")
         self.assertEqual(device.subscribe("$share/g/p"), [0x9E])
         device.publish("own", b"no")
-        properties = (b"\1\1\3" + field("text/csv") + b"\x08" + field("r") + b"\x09" + field(b"\xff")
+        properties = (b"\1\1\3" + field("text/csv") + b"\x08" + field("r")
+                      + b"\x09" + field(b"\xff")
                       + b"\x26" + field("mqtt.will") + field("true"))
         self.publish(("p", b"1"), retain=True, properties=properties)
         message = device.message()
@@ -233,6 +235,11 @@ class Subscriptions(MqttTest):
         self.assertEqual(self.device().subscribe(*(f"{n:01024}" for n in range(257)))[-2:],
                          [0, 0x97])
 
+    def test_a_session_spans_at_most_10000_partitions(self):
+        for topic in "mqtt", "commands":
+            self.api.create(topic, 5001)
+        self.assertEqual(self.device().subscribe("a", "commands/a"), [0, 0x97])
+
     def test_without_the_setting_a_stored_filter_delivers_nothing(self):
         device = self.device("d", keep=True)
         device.subscribe("a", qos=1)
@@ -248,7 +255,8 @@ class Subscriptions(MqttTest):
 
 class Retained(MqttTest):
     def test_the_newest_of_each_name_outlives_its_record_and_a_restart(self):
-        self.publish(("a/1", b"old"), ("a/1", b"new"), ("a/2", b"gone"), ("a/2", b""), ("a", b"top"),
+        self.publish(("a/1", b"old"), ("a/1", b"new"), ("a/2", b"gone"), ("a/2", b""),
+                     ("a", b"top"),
                      ("ab", b"other"), retain=True)
         self.publish(("a/1", b"not retained"))
         self.device().subscribe("x")
@@ -256,7 +264,8 @@ class Retained(MqttTest):
         self.node.restart()
         device = self.device()
         device.subscribe("a/#", qos=2)
-        self.assertEqual([(m.payload, m.qos, m.retain) for m in (device.message(), device.message())],
+        self.assertEqual([(m.payload, m.qos, m.retain)
+                          for m in (device.message(), device.message())],
                          [(b"top", 1, True), (b"new", 1, True)])
         device.subscribe("a/#", options=RETAINED_IF_NEW)
         device.subscribe("ab", options=NO_RETAINED)
@@ -284,14 +293,37 @@ class Retained(MqttTest):
 
 class Limits(MqttTest):
     settings = ("--mqtt.retained.bytes.max", "2000", "--mqtt.sessions.max", "16",
-                "--mqtt.session.expiry.max.ms", "1m")
+                "--mqtt.session.expiry.max.ms", "1m", "--mqtt.packet.bytes.max", "2M",
+                "--memory.limit", "256M", "--shards", "1")
 
     def test_retained_messages(self):
         device = self.device()
         self.assertEqual(device.publish("a", b"x" * 1500, retain=True), 0)
         self.device().subscribe("x")
-        self.assertEqual([device.publish(name, b"x" * 1000, retain=True) for name in "ba"], [0x97, 0])
+        self.assertEqual([device.publish(name, b"x" * 1000, retain=True) for name in "ba"],
+                         [0x97, 0])
         until(lambda: self.metric("retained_messages") == 1)
+        self.assertIn(b"1 MiB", device.exchange(
+            device.publish_packet("a", b"x" * (2**20 + 1), retain=True))[1])
+        for n in range(9):  # other producers are not refused
+            self.produce("mqtt", [{"key": f"other/{n}", "value": "x" * 10**6,
+                                   "headers": [{"name": "mqtt.retain", "value": "true"}]}])
+        until(lambda: self.metric("retained_dropped_total") == 1)
+
+    def test_clients_that_take_nothing_hold_little_memory_and_miss_nothing(self):
+        devices = [self.device(properties=receive_maximum(1)) for _ in range(100)]
+        for n, device in enumerate(devices):
+            device.subscribe(str(n), qos=1)
+        for n in range(len(devices)):
+            self.produce("mqtt", [{"key": str(n), "value": f"{k:020000}"} for k in range(50)])
+        for device in devices[::-10]:
+            self.assertEqual([int(text[-2:]) for text in device.payloads(50)], list(range(50)))
+        self.assertLess(self.node.metrics()['leat_memory_bytes{part="requests"}'], 50 * 2**20)
+
+    def test_a_session_that_holds_nothing_makes_room(self):
+        for n in range(100):
+            until(lambda n=n: (device := Device(self, self.node)).try_open(f"d{n}", keep=True) == 0
+                  and not device.leave())
 
     def test_sessions(self):
         _, body = Device(self, self.node).exchange(
@@ -309,7 +341,8 @@ class Permissions(SystemTest):
         node = self.broker(args=[
             *SUBSCRIPTIONS, *secured(pathlib.Path(self.directory)), "--login.plain.without.tls",
             "true", "--acl", "enforce", "--super.users", f"User:{USER}", "--mqtt.rules",
-            "commands/#=commands", "--mqtt.acl", "write=data/%u/%c, read=commands/%c/#, bob:read=all"])
+            "commands/#=commands", "--mqtt.acl",
+            "write=data/%u/%c, read=commands/%c/#, bob:read=all"])
 
         def leat(line, **options):
             node.leat(*line.split(), *login(USER, PASSWORD), check=True, **options)
@@ -321,7 +354,8 @@ class Permissions(SystemTest):
         leat("topic create mqtt")
         leat("acl add bob write topic:mqtt")
         bob = connect("d1", keep=True)
-        self.assertEqual([bob.publish(name, b"") for name in ("data/bob/d1", "data/bob/d2")], [0, 0x87])
+        self.assertEqual([bob.publish(name, b"") for name in ("data/bob/d1", "data/bob/d2")],
+                         [0, 0x87])
         self.assertEqual(bob.subscribe("commands/d1/x"), [0x87])
         leat("acl add bob read topic:commands")
         self.assertEqual(bob.subscribe("commands/d1/+", "commands/+/x", "#", "all"),

@@ -1,0 +1,105 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""MQTT sessions while brokers are paused, killed and upgraded."""
+import pathlib
+import subprocess
+
+from leat_cluster import Cluster
+from leat_gateway import Api
+from leat_mqtt import PUBCOMP, PUBREC, PUBREL, SUBSCRIPTIONS, Device
+from leat_system import SystemTest, main, until
+
+
+class Failures(SystemTest):
+    def setUp(self):
+        super().setUp()
+        self.cluster = Cluster(self.directory, 3, args=SUBSCRIPTIONS)
+        self.brokers.extend(self.cluster.nodes)
+        self.cluster.start()
+        self.cluster.ask("cluster", "wait", "--count", "3", "--healthy", "--timeout", "100s")
+
+    def connect(self, node, client_id, **options):
+        """As a device does, it tries again while the broker is not available."""
+        def attempt():
+            device = Device(self, node)
+            return device.try_open(client_id, **options) == 0 and device
+
+        return until(attempt)
+
+    def values(self):
+        return self.cluster.ask("consume", "mqtt", "-e", "-f", "%v\n").split()
+
+    def test_a_paused_broker_stores_nothing_behind_the_next_connection(self):
+        self.cluster.create("mqtt", 1)
+        leader = self.cluster.node(self.cluster.leaders("mqtt")[0])
+        paused = next(node for node in self.cluster.nodes if node is not leader)
+        old = self.connect(paused, "d", will=("state", b"will"))
+        self.assertEqual(old.publish("state", b"first"), 0)
+        paused.pause()
+        old.socket.sendall(old.publish_packet("state", b"late"))
+        self.assertEqual(self.connect(leader, "d").publish("state", b"second"), 0)
+        paused.resume()
+        self.assertIn(old.reason(), (0x8E, 0x98))
+        self.assertEqual([value for value in self.values() if value != "will"], ["first", "second"])
+        self.assertEqual(self.values()[-1], "second")
+
+    def test_the_will_and_the_backlog_outlive_their_broker(self):
+        self.cluster.create("mqtt", 3)
+        victim = self.cluster.coordinator("d")
+        other = next(node for node in self.cluster.nodes if node is not victim)
+        watcher = self.connect(other, "watcher", keep=True)
+        watcher.subscribe("will", qos=1)
+        watcher.leave()
+        self.connect(victim, "d", keep=True, will=("will", b"gone"), flags=0x08).subscribe(
+            "command", qos=1)
+        victim.kill()
+        self.assertEqual(self.connect(other, "watcher", keep=True).payloads(1), [b"gone"])
+        self.cluster.ask("produce", "mqtt", "-k", "command", input="1\n2\n")
+        self.assertEqual(self.connect(other, "d", keep=True).payloads(2), [b"1", b"2"])
+
+    def test_a_qos_2_message_that_was_under_way_is_stored_once_and_readers_pass_its_seal(self):
+        self.cluster.ask("topic", "create", "mqtt", "-p", "1", "-r", "1")
+        leader = self.cluster.node(self.cluster.leaders("mqtt")[0])
+        gateway = next(node for node in self.cluster.nodes if node is not leader)
+        device = self.connect(gateway, "d", keep=True)
+        device.socket.sendall(device.publish_packet("a", b"1", qos=2))
+        device.expect(PUBREC, 1)
+        leader.stop()
+        message = device.publish_packet("a", b"2", qos=2)
+        device.socket.sendall(message)
+        device.acknowledge(PUBREL, 1)  # its PUBCOMP follows a save, which has the intent too
+        device.expect(PUBCOMP, 1)
+        gateway.kill()
+        leader.start()
+        gateway.start()
+        device = self.connect(leader, "d", keep=True)
+        self.assertEqual(self.values(), ["1"])
+        self.assertEqual(subprocess.check_output(
+            ["kcat", "-C", "-b", leader.address, "-t", "mqtt", "-e", "-q"], timeout=100), b"1\n")
+        backup = str(pathlib.Path(self.directory, "backup"))
+        self.cluster.ask("backup", "mqtt", "-f", backup)
+        device.socket.sendall(message)
+        device.expect(PUBREC, 2)
+        device.acknowledge(PUBREL, 2)
+        device.expect(PUBCOMP, 2)
+        self.assertEqual(self.cluster.ask("consume", "mqtt", "-e", "-f", "%o:%v "), "0:1 2:2 ")
+        self.cluster.ask("topic", "delete", "mqtt", "-y")
+        self.cluster.ask("restore", "-f", backup, "-y")
+        self.assertEqual(self.values(), ["1"])
+
+
+class Levels(SystemTest):
+    def test_sessions_begin_with_level_4(self):
+        node = self.broker(args=[*SUBSCRIPTIONS, "--cluster.id", "00000003" + "ab" * 12])
+        for _ in range(2):
+            device = Device(self, node).open("d", keep=True, will=("a", b"will"))
+            self.assertEqual((device.present, device.subscribe("a")), (False, [0x83]))
+        device.publish_once("a", b"1")
+        device.drop()
+        until(lambda: Api(self, node).values("mqtt") == ["1", "will"])
+        node.leat("cluster", "upgrade", "--yes", check=True)
+        until(lambda: Device(self, node).open("e", keep=True).present)
+
+
+if __name__ == "__main__":
+    main()
