@@ -110,7 +110,7 @@ def npm(program):
         run("npm", "ci", "--silent", "--no-audit", "--no-fund", folder=folder)
 
     version = (source / "package.json").read_text() + program.read_text()
-    return "node", installed("kafkajs", version, install) / program.name
+    return "node", installed(place(source), version, install) / program.name
 
 
 def go(program):
@@ -122,6 +122,18 @@ def go(program):
 
     version = (source / "go.mod").read_text() + program.read_text()
     return (installed(place(source), version, install) / "client",)
+
+
+def telegraf():
+    """With only the plugins that the test uses. The whole takes many minutes to build."""
+    package = "github.com/influxdata/telegraf/cmd/telegraf@v1.37.2"
+    tags = ("custom,inputs.mqtt_consumer,inputs.tail,outputs.mqtt,outputs.file,parsers.influx,"
+            "serializers.influx")
+
+    def install(folder):
+        run("env", f"GOBIN={folder}", "go", "install", "-tags", tags, package, folder=folder)
+
+    return installed("telegraf", package + tags, install) / "telegraf"
 
 
 def archive_classes(folder, version):
