@@ -5,7 +5,7 @@ foreach line : run_command(python, files('programs.py'), check: true).stdout().s
   words = line.split()
   client_tests += [[words[1], [files(words[2]), words[0]], words[3]]]
 endforeach
-foreach name : ['test_conformance.py', 'test_habits.py', 'test_mqtt.py', 'test_login.py', 'test_access_stays.py', 'like_kafka/like_kafka.py', 'like_kafka/test_report.py', 'console_tools.py']
+foreach name : ['test_conformance.py', 'test_habits.py', 'test_mqtt.py', 'test_like_mosquitto.py', 'test_login.py', 'test_access_stays.py', 'like_kafka/like_kafka.py', 'like_kafka/test_report.py', 'console_tools.py']
   client_tests += [[name, files(name), 'clients']]
 endforeach
 
@@ -14,6 +14,7 @@ client_tests += [
   ['test_processors.py', files('test_processors.py'), 'rare'],
   ['test_processors_exactly_once.py', files('test_processors_exactly_once.py'), 'rare'],
   ['test_transactions_tool.py', files('test_transactions_tool.py'), 'rare'],
+  ['test_mqtt_rare.py', files('test_mqtt_rare.py'), 'rare'],
   ['test_openapi.py', files('test_openapi.py'), 'rare'],
   ['test_recipes.py', [files('test_recipes.py'), 'Examples', 'Restore'], 'clients'],
   ['test_recipes.py', [files('test_recipes.py'), 'Recipes'], 'rare'],
