@@ -8,6 +8,7 @@ client_sources = files(
   'admin/admin_connection.c',
   'admin/admin_diagnostics.c',
   'admin/admin_group.c',
+  'admin/admin_mqtt.c',
   'admin/admin_offset.c',
   'admin/admin_problems.c',
   'admin/admin_quota.c',

@@ -7,6 +7,8 @@
 #include "client/handle/later.h"
 #include "client/runtime/reply.h"
 
+enum { ADMIN_COORDINATORS = 16 }; /* partitions of __groups */
+
 struct admin;
 
 /* Take what is needed out of the answer; runs on the turner with the lock held. Any

@@ -8,7 +8,7 @@
 
 #define OLDER "the broker runs an older release, which does not support transactions"
 
-enum { COORDINATORS = 16, WHERE_BYTES = 96 };
+enum { WHERE_BYTES = 96 };
 
 /* ---- rows ---- */
 
@@ -36,17 +36,10 @@ static bool transaction_copy_pending(struct leat_reply *r, const Leat__Transacti
 static enum status transaction_add_row(struct leat_reply *r,
                                        const Leat__TransactionInfo *t)
 {
-    const leat_transaction_row *earlier = r->rows;
-    const size_t count = r->len;
-    leat_transaction_row *row;
+    leat_transaction_row *row = reply_grow(r);
 
-    if (count == r->max) {
-        if (!reply_reserve(r, 2 * count + 1))
-            return STATUS_NO_MEMORY;
-        for (size_t i = 0; i < count; i++)
-            *(leat_transaction_row *)reply_row(r) = earlier[i];
-    }
-    row = reply_row(r);
+    if (row == NULL)
+        return STATUS_NO_MEMORY;
     *row = (leat_transaction_row){.transactional_id = reply_text(r, t->transactional_id),
                                   .state = reply_text(r, t->state),
                                   .producer_id = t->producer_id,
@@ -106,7 +99,7 @@ static bool transactions_ask_next_page(struct admin *a)
 {
     const Leat__TransactionListRequest *next = a->fill[0];
 
-    if (next->partition == COORDINATORS) {
+    if (next->partition == ADMIN_COORDINATORS) {
         transactions_sort_unique(a->reply);
         return false;
     }

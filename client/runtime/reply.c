@@ -26,6 +26,7 @@ static const size_t row_size[] = {
     [REPLY_QUOTAS] = sizeof(leat_quota),
     [REPLY_DIAGNOSTICS] = sizeof(leat_diagnostics_row),
     [REPLY_TRANSACTIONS] = sizeof(leat_transaction_row),
+    [REPLY_MQTT_SESSIONS] = sizeof(leat_mqtt_session_row),
 };
 
 struct leat_reply *reply_new(enum reply_kind kind)
@@ -64,6 +65,21 @@ void *reply_row(struct leat_reply *r)
 {
     CHECK(r->len < r->max);
     return (char *)r->rows + row_size[r->kind] * r->len++;
+}
+
+void *reply_grow(struct leat_reply *r)
+{
+    const void *earlier = r->rows;
+    const size_t count = r->len;
+
+    if (count == r->max) {
+        if (!reply_reserve(r, 2 * count + 1))
+            return NULL;
+        if (count > 0)
+            memcpy(r->rows, earlier, count * row_size[r->kind]);
+        r->len = count;
+    }
+    return reply_row(r);
 }
 
 static const void *row_at(const leat_reply *r, enum reply_kind kind, size_t index)
@@ -157,6 +173,12 @@ const leat_diagnostics_row *leat_reply_diagnostics(const leat_reply *reply, size
 const leat_transaction_row *leat_reply_transaction(const leat_reply *reply, size_t index)
 {
     return row_at(reply, REPLY_TRANSACTIONS, index);
+}
+
+const leat_mqtt_session_row *leat_reply_mqtt_session(const leat_reply *reply,
+                                                     size_t index)
+{
+    return row_at(reply, REPLY_MQTT_SESSIONS, index);
 }
 
 char *reply_text(struct leat_reply *r, const char *text)

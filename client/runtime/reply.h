@@ -26,6 +26,7 @@ enum reply_kind {
     REPLY_QUOTAS,
     REPLY_DIAGNOSTICS,
     REPLY_TRANSACTIONS,
+    REPLY_MQTT_SESSIONS,
 };
 
 struct leat_reply {
@@ -43,6 +44,8 @@ struct leat_reply *reply_new(enum reply_kind kind);
 bool reply_reserve(struct leat_reply *r, size_t max);
 /* The next row, cleared; there must be room. */
 void *reply_row(struct leat_reply *r);
+/* The same, but it makes room, which moves the rows. NULL without memory. */
+void *reply_grow(struct leat_reply *r);
 
 /* Copies that live as long as the reply; NULL without memory. */
 char *reply_text(struct leat_reply *r, const char *text);

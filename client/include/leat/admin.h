@@ -312,6 +312,41 @@ LEAT_API LEAT_MUST_CHECK int leat_transaction_force_abort(leat_client *client,
                                                           int timeout_ms,
                                                           leat_error *error);
 
+typedef struct leat_mqtt_session_row {
+    const char *client_id; /* any UTF-8, also control characters */
+    const char *principal;
+    const char *host; /* address and port of its last connection */
+    int32_t node;     /* the broker that it is connected to; -1: it is offline */
+    bool has_will;
+    int64_t since_ms;  /* when it connected, or went offline; since 1970 */
+    int64_t expiry_ms; /* how long it is kept after its connection has ended */
+    int64_t in_flight; /* messages to it that it has not acknowledged */
+    /* Records that its filters have not been tried on yet; -1: unknown. */
+    int64_t backlog;
+    size_t filter_count;
+    /* Only from leat_mqtt_session_describe; NULL if there are none. */
+    const char *const *filters;
+} leat_mqtt_session_row;
+
+/* All sessions, sorted by client id. Fails unless all coordinators answer. It needs
+ * DESCRIBE on the cluster and feature level 4, as does the next function. */
+LEAT_API LEAT_MUST_CHECK int leat_mqtt_sessions_list(leat_client *client,
+                                                     leat_reply **reply, int timeout_ms,
+                                                     leat_error *error);
+/* One row, or LEAT_E_RESOURCE_NOT_FOUND. */
+LEAT_API LEAT_MUST_CHECK int leat_mqtt_session_describe(leat_client *client,
+                                                        const char *client_id,
+                                                        leat_reply **reply,
+                                                        int timeout_ms,
+                                                        leat_error *error);
+LEAT_API const leat_mqtt_session_row *leat_reply_mqtt_session(const leat_reply *reply,
+                                                              size_t index);
+/* Closes the client's connection, and deletes its subscriptions and its will, which is
+ * not published. Needs ALTER on the cluster. */
+LEAT_API LEAT_MUST_CHECK int leat_mqtt_session_delete(leat_client *client,
+                                                      const char *client_id,
+                                                      int timeout_ms, leat_error *error);
+
 /* ---- the cluster, for operators ------------------------------------------------------
  */
 
