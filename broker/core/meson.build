@@ -287,6 +287,7 @@ broker_core_sources = files(
   'rest/json_scan.c',
   'rest/kafka_metrics_route.c',
   'rest/move_routes.c',
+  'rest/mqtt_routes.c',
   'rest/page_route.c',
   'rest/proxy_routes.c',
   'rest/publish_routes.c',

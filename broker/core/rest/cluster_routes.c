@@ -3,6 +3,7 @@
  * Brokers, problems, the client's session, and the description of the API itself. */
 #include "broker/core/rest/document.h"
 
+#include "broker/core/settings/levels.h"
 #include "broker/core/shard/permit.h"
 #include "proto/rpc/optional_id.h"
 
@@ -24,12 +25,20 @@ static const char *session_choice(const struct rest_call *c, enum config_key key
         ->quantity.choices[config_number(c->gateway.node->o.config, key)];
 }
 
-static bool session_is_administrator(const struct rest_call *c)
+static bool session_may(const struct rest_call *c, enum acl_operation on_cluster)
 {
     return permit_operations(c->gateway.carrier, ACL_CLUSTER,
                              bytes_of(ACL_CLUSTER_NAME)) >>
-               ACL_ALTER &
+               on_cluster &
            1;
+}
+
+static bool session_has_mqtt(const struct rest_call *c)
+{
+    const struct node *n = c->gateway.node;
+
+    return config_text(n->o.config, CONFIG_MQTT_LISTEN)[0] != '\0' &&
+           node_level(n) >= LEVEL_OF_MQTT_SESSIONS && session_may(c, ACL_DESCRIBE);
 }
 
 bool rest_require_administrator(struct rest_call *c, const char *request)
@@ -39,7 +48,7 @@ bool rest_require_administrator(struct rest_call *c, const char *request)
                                              .type = ACL_CLUSTER,
                                              .name = bytes_of(ACL_CLUSTER_NAME)};
 
-    if (session_is_administrator(c) || !permit_ask(c->gateway.carrier, &question))
+    if (session_may(c, ACL_ALTER) || !permit_ask(c->gateway.carrier, &question))
         return true;
     rest_fail_status(c, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
     return false;
@@ -69,7 +78,8 @@ void rest_describe_session(struct rest_call *c)
     }
     json_put_open(out, NULL, '{');
     json_put_bytes(out, "principal", c->gateway.who.principal);
-    json_put_bool(out, "administrator", session_is_administrator(c));
+    json_put_bool(out, "administrator", session_may(c, ACL_ALTER));
+    json_put_bool(out, "mqtt", session_has_mqtt(c));
     if (topic.len + group.len > 0)
         session_put_operations(c, topic.len > 0 ? ACL_TOPIC : ACL_GROUP,
                                topic.len > 0 ? topic : group);
