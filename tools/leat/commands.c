@@ -322,6 +322,19 @@ const struct command commands[] = {
      "  leat transaction abort billing-1", NULL, run_transaction_abort, false,
      CHANGES_CLUSTER},
 
+    {"mqtt", "list", "[GLOB]", 0, 1, "list MQTT sessions",
+     "IN-FLIGHT counts messages that the client has not acknowledged. BACKLOG counts\n"
+     "records that its filters have not been tried on yet, whether or not they match.\n"
+     "The table shortens long client ids; -o json has them exactly.",
+     "  leat mqtt list 'sensor-*'", NULL, run_mqtt_list, false, CHANGES_NOTHING},
+    {"mqtt", "describe", "CLIENT_ID", 1, 1, "show an MQTT session and its filters",
+     "EXPIRY is how long the session is kept after its connection has ended.", NULL, NULL,
+     run_mqtt_describe, false, CHANGES_NOTHING},
+    {"mqtt", "delete", "CLIENT_ID", 1, 1, "delete an MQTT session",
+     "Closes the client's connection, and deletes its subscriptions and its will, which\n"
+     "is not published. The client can connect again with a new session.",
+     "  leat mqtt delete sensor-17", NULL, run_mqtt_delete, false, CHANGES_CLUSTER},
+
     {"cluster", "status", "", 0, 0, "show brokers, problems, and what to do about them",
      "Empty columns are left out. UNMOVABLE counts replicas of a draining broker that "
      "no\n"

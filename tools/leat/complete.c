@@ -165,9 +165,11 @@ static void completion_on_names(int code, leat_reply *reply, const leat_error *e
         const leat_group_row *group = leat_reply_group(reply, at);
         const leat_partition_row *p = leat_reply_partition(reply, at);
         const leat_transaction_row *t = leat_reply_transaction(reply, at);
+        const leat_mqtt_session_row *s = leat_reply_mqtt_session(reply, at);
         const char *name = user != NULL    ? user->user
                            : group != NULL ? group->group
                            : t != NULL     ? t->transactional_id
+                           : s != NULL     ? s->client_id
                                            : p->topic;
 
         if (c->role.kind == ROLE_PARTITION)
@@ -203,6 +205,8 @@ static void completion_request_names(struct completion *c, leat_client *client)
             ? leat_users_describe(async, NULL, 0, &unused, BROKER_WAIT_MS, NULL)
         : c->role.kind == ROLE_TRANSACTION
             ? leat_transactions_list(async, true, &unused, BROKER_WAIT_MS, NULL)
+        : c->role.kind == ROLE_MQTT_CLIENT
+            ? leat_mqtt_sessions_list(async, &unused, BROKER_WAIT_MS, NULL)
         : c->role.kind == ROLE_GROUP
             ? leat_groups_list(async, &unused, BROKER_WAIT_MS, NULL)
             : leat_topics_describe(async, NULL, 0, false, false, &unused, BROKER_WAIT_MS,
@@ -287,6 +291,7 @@ static void completion_answer(struct completion *c, struct invocation *i,
     case ROLE_PARTITION:
     case ROLE_GROUP:
     case ROLE_TRANSACTION:
+    case ROLE_MQTT_CLIENT:
     case ROLE_USER: completion_offer_names(c, i); break;
     }
 }

@@ -58,6 +58,7 @@ leat_tool = executable(
   'cmd/group/group_reset.c',
   'cmd/group/lag.c',
   'cmd/group/offsets_file.c',
+  'cmd/group/mqtt.c',
   'cmd/group/transaction.c',
   'cmd/log/log.c',
   'cmd/log/log_reader.c',

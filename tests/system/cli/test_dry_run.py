@@ -10,6 +10,7 @@ import subprocess
 import time
 
 from leat_cluster import ClusterTest
+from leat_mqtt import SUBSCRIPTIONS, Device
 from leat_system import SystemTest, clean_environment, main, program, until
 from leat_transactions import Client, TransactionalProducer
 
@@ -23,7 +24,7 @@ CHANGING = {
     "topic unset": ["t segment.bytes"], "topic grow": ["t 9"], "topic replicate": ["t -r 3"],
     "topic delete": ["t"], "topic trim": ["t --before latest"],
     "group reset": ["g --to earliest"], "group delete": ["g", "g -t t"],
-    "transaction abort": ["open"],
+    "transaction abort": ["open"], "mqtt delete": ["device"],
     "cluster report": [""], "cluster balance": ["", "--cancel"],
     "cluster quorum": ["--remove 1"], "cluster recover": ["stopped"], "cluster upgrade": [""],
     "cluster format": ["--secure --out new"],
@@ -49,6 +50,7 @@ ARGUMENTS = {
     "transaction describe": "open", "broker describe": "1", "config get": "listen",
     "acl check": "ann read t", "explain topic": "t", "explain group": "g",
     "log dump": "segments", "log verify": "segments", "completion": "bash",
+    "mqtt describe": "device",
 }
 
 
@@ -80,6 +82,7 @@ class EveryRow(ClusterTest):
             "offsets": self.rows("group describe g", "partition", "committed"),
             "groups": self.rows("group list", "name"),
             "transactions": self.rows("transaction list", "state"),
+            "sessions": self.rows("mqtt list", "client_id"),
             "settings": [node.leat("config", "list", "--changed").stdout
                          for node in self.servers.nodes],
             **{line: self.ask(line) for line in
@@ -89,7 +92,8 @@ class EveryRow(ClusterTest):
     def set_scene(self):
         self.home = pathlib.Path(self.directory, "home")
         self.home.mkdir()
-        self.servers = self.cluster(args=("--group.initial.rebalance.delay.ms", "0"))
+        self.servers = self.cluster(args=("--group.initial.rebalance.delay.ms", "0",
+                                          *SUBSCRIPTIONS))
         self.servers.create("t", partitions=1, replication=2)
         for line in ("produce t", "consume t -g g -e", "produce t", "backup -f old.leat",
                      "user add ann", "acl add ann read t", "config set --all retention.ms=3d",
@@ -98,6 +102,7 @@ class EveryRow(ClusterTest):
             self.ask(line)
         client = self.enterContext(Client(*(node.address for node in self.servers.nodes)))
         TransactionalProducer(client, "open").send("t", "pending")
+        Device(self, self.servers.nodes[0]).open("device", keep=True).leave()
         stopped = self.broker("stopped")
         stopped.leat("topic", "create", "s", check=True)
         stopped.leat("produce", "s", input="saved\n", check=True)

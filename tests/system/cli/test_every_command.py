@@ -36,6 +36,7 @@ SAMPLES = {
     "group list": "", "group describe": "g", "group lag": "g",
     "group reset": "g --to latest -t t -y", "group delete": "g -y",
     "transaction list": "", "transaction describe": "x", "transaction abort": "x -y",
+    "mqtt list": "", "mqtt describe": "x", "mqtt delete": "x -y",
     "cluster status": "", "cluster problems": "", "cluster check": "",
     "cluster wait": "", "cluster quorum": "", "cluster report": "-f -",
     "cluster upgrade": "-y", "cluster format": "--secure --out formatted",

@@ -34,7 +34,7 @@ static void word_role_classify(struct word_role *role, const char *notation,
         {"RESOURCE", ROLE_RESOURCE}, {"PATH", ROLE_FILE},
         {"DIR", ROLE_FILE},          {"DATADIR", ROLE_FILE},
         {"NOUN", ROLE_NOUN},         {"TRANSACTION", ROLE_TRANSACTION},
-        {"VERB", ROLE_VERB},
+        {"VERB", ROLE_VERB},         {"CLIENT_ID", ROLE_MQTT_CLIENT},
     };
     const char *name = notation + strspn(notation, "[");
     const size_t len = strcspn(name, " []."), choices_len = strcspn(name, " ]");

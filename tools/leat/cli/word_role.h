@@ -18,6 +18,7 @@ enum word_kind {
     ROLE_GROUP,
     ROLE_USER,
     ROLE_TRANSACTION,
+    ROLE_MQTT_CLIENT,
     ROLE_RESOURCE, /* of an ACL */
 };
 

@@ -48,6 +48,10 @@ int run_group_delete(struct invocation *i);
 int run_transaction_list(struct invocation *i);
 int run_transaction_describe(struct invocation *i);
 int run_transaction_abort(struct invocation *i);
+
+int run_mqtt_list(struct invocation *i);
+int run_mqtt_describe(struct invocation *i);
+int run_mqtt_delete(struct invocation *i);
 int run_user_list(struct invocation *i);
 int run_user_add(struct invocation *i);
 int run_user_password(struct invocation *i);

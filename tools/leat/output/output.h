@@ -53,6 +53,8 @@ void table_text(struct table *t, const char *value); /* NULL: absent */
 void table_number(struct table *t, int64_t value);
 void table_real(struct table *t, double value);
 void table_list(struct table *t, const int32_t *values, size_t count);
+/* Joined by blanks; JSON: array of strings. */
+void table_texts(struct table *t, const char *const *values, size_t count);
 void table_absent(struct table *t);
 size_t table_rows(const struct table *t);
 /* Print and free. `empty` (may be NULL) is said on stderr in text format when there is no

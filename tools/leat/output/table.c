@@ -144,6 +144,25 @@ void table_list(struct table *t, const int32_t *values, size_t count)
     add(t, must(out), format_of("[%s]", out));
 }
 
+void table_texts(struct table *t, const char *const *values, size_t count)
+{
+    char *text = NULL, *json = NULL;
+    size_t text_size = 0, json_size = 0;
+    FILE *to_text = must(open_memstream(&text, &text_size));
+    FILE *to_json = must(open_memstream(&json, &json_size));
+
+    fputc('[', to_json);
+    for (size_t i = 0; i < count; i++) {
+        fprintf(to_text, "%s%s", i > 0 ? " " : "", values[i]);
+        fputs(i > 0 ? "," : "", to_json);
+        json_write(to_json, values[i], strlen(values[i]));
+    }
+    fputc(']', to_json);
+    fclose(to_text);
+    fclose(to_json);
+    add(t, must(text), must(json));
+}
+
 static const char *shown(const struct table *t, const struct cell *cell, bool exact)
 {
     if (cell->text == NULL || cell->text[0] == '\0')
