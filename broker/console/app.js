@@ -16,14 +16,15 @@ import { GroupPage } from "./views/group.js";
 import { GroupsPage } from "./views/groups.js";
 import { healthOf } from "./views/health.js";
 import { LoginPage } from "./views/login.js";
+import { MqttSessionPage, MqttSessionsPage } from "./views/mqtt.js";
 import { OverviewPage } from "./views/overview.js";
 import { SecurityPage } from "./views/security.js";
 import { BrokerPage } from "./views/settings.js";
 import { TopicPage } from "./views/topic.js";
 import { TopicsPage } from "./views/topics.js";
 
-const SECTIONS = [["", "Overview"], ["topics", "Topics"], ["groups", "Groups"], ["brokers", "Brokers"],
-  ["security", "Security"], ["events", "Events"]];
+const SECTIONS = [["", "Overview"], ["topics", "Topics"], ["groups", "Groups"], ["mqtt", "MQTT"],
+  ["brokers", "Brokers"], ["security", "Security"], ["events", "Events"]];
 const THEMES = ["system", "light", "dark"];
 const THEME_KEY = "leat.theme";
 const TOAST_MS = 6000;
@@ -63,6 +64,7 @@ function Screen(cluster) {
     case "groups":
       if (!name) return html`<${GroupsPage} />`;
       return html`<${Permissions} group=${name}><${GroupPage} name=${name} /><//>`;
+    case "mqtt": return name ? html`<${MqttSessionPage} id=${name} />` : html`<${MqttSessionsPage} />`;
     case "brokers":
       if (!name) return html`<${BrokersPage} ...${cluster} />`;
       return html`<${BrokerPage} id=${name} brokers=${cluster.brokers.data?.brokers ?? []} />`;
@@ -110,7 +112,7 @@ function Sidebar({ session, problems }) {
       ${health && html`<${Badge} tone=${health.tone}>${health.word}<//>`}
     </div>
     <nav aria-label="Main">
-      ${SECTIONS.map(([name, label]) =>
+      ${SECTIONS.filter(([name]) => name !== "mqtt" || session.mqtt || name === current).map(([name, label]) =>
         html`<a href=${link(name)} aria-current=${name === current ? "page" : undefined}>${label}</a>`)}
     </nav>
     <div class="account">

@@ -39,6 +39,7 @@ console_files = custom_target(
     'views/health.js',
     'views/login.js',
     'views/moves.js',
+    'views/mqtt.js',
     'views/overview.js',
     'views/partitions.js',
     'views/publish.js',

@@ -6,6 +6,8 @@ type Content = import("preact").ComponentChildren;
 interface Session {
   principal: string;
   administrator: boolean;
+  /** The broker keeps MQTT sessions, and the user may list them. */
+  mqtt: boolean;
   /** What the user may do to the topic or group that was asked about. */
   operations?: string[];
   access: "read-only" | "records" | "all";

@@ -8,7 +8,7 @@ const CHANGE_TIMEOUT_MS = 45_000;
 const SESSION_TIMEOUT_MS = 4000;
 /** @type {[RegExp, string][]} The operation and resource that a GET needs; $1 is a topic. */
 const PERMISSIONS = [
-  [/^(problems|brokers|stats\/brokers|users|acls).*/s, "describe cluster"],
+  [/^(problems|brokers|stats\/brokers|users|acls|mqtt).*/s, "describe cluster"],
   [/^events.*/s, "describe-configs cluster"],
   [/^topics\/([\w.-]+)\/settings$/, "describe-configs topic:$1"],
   [/^topics\/([\w.-]+)\/records.*/s, "read topic:$1"],
