@@ -30,21 +30,27 @@ struct listing {
     struct offset_lookup lookup;
 };
 
+static bool listing_wants(const struct listing *l, const Leat__MqttSession *state)
+{
+    const Leat__MqttSessionsRequest *q =
+        l->request != NULL ? REQUEST_AS(Leat__MqttSessionsRequest, l->request) : NULL;
+
+    if (mqtt_session_is_over(l->job.owner, state))
+        return false;
+    return q == NULL ||
+           (q->client_id[0] != '\0' ? strcmp(state->client_id, q->client_id) == 0
+                                    : strcmp(state->client_id, q->after) > 0);
+}
+
 /* NULL if the session is not listed. */
 static const Leat__MqttProgress *listing_progress(const struct listing *l,
                                                   const Leat__MqttSession *state,
                                                   struct arena *arena)
 {
-    const Leat__MqttSessionsRequest *q =
-        l->request != NULL ? REQUEST_AS(Leat__MqttSessionsRequest, l->request) : NULL;
     ProtobufCMessage *m;
 
-    if (mqtt_session_is_over(l->job.owner, state) ||
-        (q != NULL &&
-         (q->client_id[0] != '\0' ? strcmp(state->client_id, q->client_id) != 0
-                                  : strcmp(state->client_id, q->after) <= 0)) ||
-        rpc_unpack(&leat__mqtt_progress__descriptor, mqtt_bytes(state->progress), arena,
-                   &m))
+    if (!listing_wants(l, state) || rpc_unpack(&leat__mqtt_progress__descriptor,
+                                               mqtt_bytes(state->progress), arena, &m))
         return NULL;
     return (const Leat__MqttProgress *)m;
 }
@@ -124,7 +130,8 @@ static Leat__MqttSessionsResponse *listing_make_answer(const struct listing *l,
              r, sessions->count * sizeof(void *) + 1)) == NULL)
         return NULL;
     for (size_t i = 0; (s = map_next(sessions, &i)) != NULL;)
-        sorted[count++] = s->state;
+        if (listing_wants(l, s->state))
+            sorted[count++] = s->state;
     qsort((void *)sorted, count, sizeof(void *), listing_compare);
     for (size_t i = 0;
          a != NULL && i < count && !(a->has_more = bytes >= SESSION_PAGE_BYTES); i++) {

@@ -4,13 +4,15 @@
  * sessions with the lowest client ids, as many as fit on one page. */
 #include "broker/core/rest/handler.h"
 
-#include "broker/core/coordinator/internal_topic.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAGE_ROWS_DEFAULT = 100, PAGE_ROWS_MAX = 1000, PAGE_BYTES = 512 * 1024 };
+THRESHOLD(SESSION_LIST_BYTES, 512 * 1024, 512);
+
+enum { PAGE_ROWS_DEFAULT = 100, PAGE_ROWS_MAX = 1000 };
 
 struct session_row {
     char *client_id;
@@ -80,7 +82,7 @@ static void page_add(struct session_page *p, const Leat__MqttSessionInfo *s)
         p->rows[at] = p->rows[at - 1];
     p->rows[at] = row;
     p->bytes += row.json.len;
-    while (p->count > p->limit || (p->count > 1 && p->bytes > PAGE_BYTES)) {
+    while (p->count > p->limit || (p->count > 1 && p->bytes > SESSION_LIST_BYTES)) {
         struct session_row *last = &p->rows[--p->count];
 
         free(p->left_out);
@@ -142,7 +144,7 @@ static void page_on_sessions(struct gateway_call *g, struct gateway_step *s)
             page_add(p, a->sessions[i]);
     if (a->has_more && i > 0 && i == a->n_sessions)
         page_ask(c, a->sessions[i - 1]->client_id);
-    else if (++p->partition < INTERNAL_PARTITIONS)
+    else if (++p->partition < NODE_COORDINATORS)
         page_ask(c, p->after);
     else
         page_respond(c, p);
