@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import time
 
-from leat_cluster import ClusterTest
+from leat_cluster import Cluster
 from leat_mqtt import SUBSCRIPTIONS, Device
 from leat_system import SystemTest, clean_environment, main, program, until
 from leat_transactions import Client, TransactionalProducer
@@ -54,7 +54,7 @@ ARGUMENTS = {
 }
 
 
-class EveryRow(ClusterTest):
+class EveryRow(SystemTest):
     def leat(self, line):
         environment = clean_environment(XDG_CONFIG_HOME=str(self.home),
                                         LEAT_BROKERS=self.servers.addresses)
@@ -92,8 +92,10 @@ class EveryRow(ClusterTest):
     def set_scene(self):
         self.home = pathlib.Path(self.directory, "home")
         self.home.mkdir()
-        self.servers = self.cluster(args=("--group.initial.rebalance.delay.ms", "0",
-                                          *SUBSCRIPTIONS))
+        self.servers = Cluster(self.directory, 3,
+                               args=("--group.initial.rebalance.delay.ms", "0", *SUBSCRIPTIONS))
+        self.brokers.extend(self.servers.nodes)
+        self.servers.start()
         self.servers.create("t", partitions=1, replication=2)
         for line in ("produce t", "consume t -g g -e", "produce t", "backup -f old.leat",
                      "user add ann", "acl add ann read t", "config set --all retention.ms=3d",
