@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/admin/admin.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -129,7 +130,7 @@ static enum status mqtt_take_description(struct admin *a, const ProtobufCMessage
     const Leat__MqttSessionsResponse *m = (const void *)message;
 
     if (m->n_sessions == 0) {
-        strcpy(a->text, "there is no MQTT session with this client id");
+        snprintf(a->text, sizeof a->text, "there is no MQTT session with this client id");
         return STATUS_RESOURCE_NOT_FOUND;
     }
     if (m->sessions[0]->n_filters != (size_t)m->sessions[0]->filter_count)
