@@ -388,6 +388,18 @@ static void configure_differences(const struct sim_broker *b, struct config *c)
         set_topic_default(c, "segment.ms", roll_times[b->number % 4]);
 }
 
+static void configure_mqtt(const struct swarm *s, struct config *c)
+{
+    static char *const rules[TOPICS_MAX + 1] = {("+/1/#=" SIM_MQTT_SECOND_TOPIC),
+                                                "+/1/#=t0", "+/1/#=t1", "+/1/#=t2"};
+
+    set_number(c, CONFIG_AUTO_CREATE_TOPICS, 0); /* a will would create a deleted topic */
+    set_number(c, CONFIG_MQTT_SUBSCRIPTIONS, 1);
+    set_number(c, CONFIG_MQTT_WILL_GRACE, 3000);
+    c->values[CONFIG_MQTT_RULES].text = c->base[CONFIG_MQTT_RULES].text =
+        rules[swarm_mqtt_topic(s) + 1];
+}
+
 static void configure(struct sim_broker *b)
 {
     const struct swarm *s = b->swarm;
@@ -419,12 +431,8 @@ static void configure(struct sim_broker *b)
         "User:ANONYMOUS";
     if (s->guest == GUEST_ACL_IN_FILES)
         set_number(c, CONFIG_ACL, ACL_MODE_ENFORCE);
-    if (s->mqtt > 0) {
-        set_number(c, CONFIG_MQTT_SUBSCRIPTIONS, 1);
-        set_number(c, CONFIG_MQTT_WILL_GRACE, 3000);
-        c->values[CONFIG_MQTT_RULES].text = c->base[CONFIG_MQTT_RULES].text =
-            "+/1/#=" SIM_MQTT_SECOND_TOPIC;
-    }
+    if (s->mqtt > 0)
+        configure_mqtt(s, c);
     if (s->differ)
         configure_differences(b, c);
     if (b->has_forgotten_retention)

@@ -19,7 +19,7 @@
 
 enum { SIM_SHARDS = 4 };
 
-/* By mqtt.rules, for the names +/1/#. */
+/* For the names +/1/#, unless they go to swarm_mqtt_topic. */
 #define SIM_MQTT_SECOND_TOPIC "mqtt-1"
 
 enum broker_life { BROKER_DOWN, BROKER_UP, BROKER_PAUSED };

@@ -492,13 +492,20 @@ static void devices_create_topic(struct mqtt_devices *all)
 
 static bool devices_may_begin(const struct mqtt_devices *all)
 {
+    const int shared = swarm_mqtt_topic(all->town->swarm);
+    char name[8] = "";
+
+    if (shared >= 0)
+        topic_name(shared, name);
     for (int64_t i = 0; i < all->town->swarm->brokers; i++) {
         const struct sim_broker *b = &all->brokers[i];
         const struct image *image =
             b->life == BROKER_UP ? node_image(b->shards[0].node) : NULL;
 
         if (image == NULL || image->level < LEVEL_OF_MQTT_SESSIONS ||
-            internal_partition_count(&internal_groups, image) <= 1)
+            internal_partition_count(&internal_groups, image) <= 1 ||
+            image_topic(image, bytes_of(shared >= 0 ? name : SIM_MQTT_SECOND_TOPIC)) ==
+                NULL)
             return false;
     }
     return !all->town->resting;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * MQTT devices, which publish and subscribe to topics of their own. They begin when all
+ * MQTT devices, which publish and subscribe. They begin when all
  * brokers have the feature level of sessions. */
 #pragma once
 

@@ -176,7 +176,7 @@ static void host_send(void *ctx, struct bytes head, const struct slice *payload)
 {
     struct mqtt_link *l = ctx;
 
-    CHECK(!l->is_gone && !l->is_closing && !l->is_closed);
+    CHECK(!l->is_gone && !l->is_closed);
     stream_add(l, &l->down, head,
                payload != NULL ? (struct bytes){payload->data, payload->len}
                                : (struct bytes){0});

@@ -275,9 +275,8 @@ static void add_batch(struct oracle *o, struct sim_partition *p, struct sim_brok
         look_into(o, p, r, &e, data);
     else if (o->swarm->http && p->topic >= 0)
         keys_note(&e, data);
-    if (p->is_mqtt && !e.is_empty)
-        e.bytes =
-            (struct bytes){memcpy(must_alloc(data.len), data.data, data.len), data.len};
+    if (p->is_mqtt || (p->topic >= 0 && p->topic == swarm_mqtt_topic(o->swarm)))
+        oracle_mqtt_note(&e, data);
     if (e.base != history_end(&r->log) && r->log.count > 0 && !p->compacted)
         oracle_violation(o, law(p, "S4"),
                          "%s: on broker %d a batch at %" PRId64 " follows %" PRId64,

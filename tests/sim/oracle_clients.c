@@ -83,6 +83,16 @@ void oracle_acked(struct oracle *o, struct uuid topic, int32_t partition, int64_
     remember(o, p, base, sent);
 }
 
+/* A fetch leaves out the batches without records at its start, such as MQTT's seals. */
+static int64_t skip_empty_batches(const struct sim_partition *p, int64_t from)
+{
+    const struct entry *e;
+
+    while ((e = history_at(&p->committed, from)) != NULL && e->is_empty)
+        from = e->next;
+    return from;
+}
+
 void oracle_consumed(struct oracle *o, struct uuid topic, int32_t partition, int64_t from,
                      struct bytes data)
 {
@@ -111,7 +121,7 @@ void oracle_consumed(struct oracle *o, struct uuid topic, int32_t partition, int
         if (p->compacted && !oracle_is_reading(p) && !p->removed)
             keys_judge(o, p, next < 0 ? from : next, (struct bytes){data.data, b.size});
         if (p->compacted ? got.next <= from || got.base < next
-            : next < 0   ? got.base > from || got.next <= from
+            : next < 0   ? got.base > skip_empty_batches(p, from) || got.next <= from
                          : got.base != next)
             oracle_violation(o, "S9",
                              "%s: a consumer that asked for %" PRId64 " got %" PRId64

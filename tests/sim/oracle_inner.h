@@ -195,6 +195,8 @@ void oracle_check_ranges(struct oracle *o, struct sim_partition *p, int broker,
 
 /* ---- oracle_mqtt.c ---- */
 
+/* Keeps the bytes of a batch that a device has sent. */
+void oracle_mqtt_note(struct entry *e, struct bytes batch);
 void oracle_mqtt_committed(struct oracle *o, const struct sim_partition *p,
                            struct bytes batch);
 

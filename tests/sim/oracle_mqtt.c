@@ -35,6 +35,7 @@ struct mqtt_ledger {
     struct oracle *oracle;
     struct packet *packets;
     int count;
+    bool is_shared_topic_excused;
     int newest[DEVICE_NAMES], newest_retained[DEVICE_NAMES];
     int newest_connection[DEVICE_TOPICS][PARTITIONS_MAX][DEVICES_MAX];
     struct subscriber subscribers[DEVICES_MAX];
@@ -46,6 +47,32 @@ struct mqtt_ledger {
 static int name_topic(int name)
 {
     return name / DEVICE_FILTERS % DEVICE_TOPICS;
+}
+
+/* Records of the other clients' topic may be gone, or a name may have moved to a new
+ * partition. */
+static bool oracle_has_changed_shared_topic(struct oracle *o)
+{
+    const int topic = swarm_mqtt_topic(o->swarm);
+    const struct sim_partition *p;
+
+    for (size_t i = 0; topic >= 0 && (p = map_next(&o->partitions, &i)) != NULL;)
+        if (p->topic == topic && (o->may_go[topic] || p->loss_count > 0 ||
+                                  o->trimmed[topic][p->id.partition] > 0 ||
+                                  p->id.partition >= o->swarm->partitions))
+            return true;
+    return false;
+}
+
+static bool ledger_is_excused(const struct mqtt_ledger *l, int name)
+{
+    return l->is_shared_topic_excused && name_topic(name) == 1;
+}
+
+static void ledger_update_excuse(struct mqtt_ledger *l)
+{
+    l->is_shared_topic_excused =
+        l->is_shared_topic_excused || oracle_has_changed_shared_topic(l->oracle);
 }
 
 void mqtt_name_text(int name, char out[static 8])
@@ -111,9 +138,12 @@ static void ledger_check_receipt(struct mqtt_ledger *l, const struct receipt *r)
 
 static void ledger_check_receipts(struct mqtt_ledger *l)
 {
+    ledger_update_excuse(l);
     for (; l->checked < l->receipt_count; l->checked++) {
         const struct receipt *r = &l->receipts[l->checked];
 
+        if (ledger_is_excused(l, l->packets[r->packet].sent.name))
+            continue;
         if (l->packets[r->packet].end == 0)
             return;
         if (r->session == l->subscribers[r->device].session)
@@ -180,6 +210,8 @@ static void ledger_store(struct mqtt_ledger *l, int32_t partition, const struct 
     struct packet *original = &l->packets[p->sent.original];
 
     note(l->oracle->world, 0, "packet stored", number, partition, r->offset);
+    if (ledger_is_excused(l, p->sent.name))
+        return;
     if (p->end > 0 || (p->sent.qos == 2 && original->has_stored_copy))
         oracle_violation(l->oracle, p->sent.is_will ? "Q1" : "Q2",
                          "device %d: %s %d with QoS %d is stored again at %" PRId64
@@ -196,12 +228,27 @@ static void ledger_store(struct mqtt_ledger *l, int32_t partition, const struct 
         l->newest_retained[p->sent.name] = number;
 }
 
+/* The keys of other clients have one byte at most. */
+void oracle_mqtt_note(struct entry *e, struct bytes batch)
+{
+    struct iterate it;
+    struct record r;
+
+    if (e->kind != ENTRY_PLAIN || iterate_begin(&it, batch, batch.len))
+        return;
+    if (iterate_next(&it, &r) == STATUS_OK && r.key.len > 1)
+        e->bytes = (struct bytes){memcpy(must_alloc(batch.len), batch.data, batch.len),
+                                  batch.len};
+    iterate_end(&it);
+}
+
 void oracle_mqtt_committed(struct oracle *o, const struct sim_partition *p,
                            struct bytes batch)
 {
     struct iterate it;
     struct record r;
 
+    ledger_update_excuse(o->mqtt);
     CHECK(!iterate_begin(&it, batch, batch.len));
     while (iterate_next(&it, &r) == STATUS_OK)
         ledger_store(o->mqtt, p->id.partition, &r);
@@ -271,7 +318,8 @@ static bool ledger_is_delivered(const struct mqtt_ledger *l, int device,
         const int from = s->owed_from[name % DEVICE_FILTERS];
         const int retained = l->newest_retained[name];
 
-        if (from > 0 && retained > 0 && l->packets[retained].got[device] != s->session)
+        if (from > 0 && retained > 0 && !ledger_is_excused(l, name) &&
+            l->packets[retained].got[device] != s->session)
             return snprintf(why, 200, "Q3 device %d lacks the retained packet %d", device,
                             retained) < 0;
     }
@@ -279,7 +327,8 @@ static bool ledger_is_delivered(const struct mqtt_ledger *l, int device,
         const struct packet *p = &l->packets[i];
         const int from = s->owed_from[p->sent.name % DEVICE_FILTERS];
 
-        if (from > 0 && i >= from && p->end > 0 && p->got[device] != s->session)
+        if (from > 0 && i >= from && !ledger_is_excused(l, p->sent.name) && p->end > 0 &&
+            p->got[device] != s->session)
             return snprintf(why, 200, "Q3 device %d lacks packet %d", device, i) < 0;
     }
     return true;
@@ -287,9 +336,12 @@ static bool ledger_is_delivered(const struct mqtt_ledger *l, int device,
 
 bool mqtt_ledger_is_complete(struct mqtt_ledger *l, char why[static 200])
 {
+    ledger_check_receipts(l);
     for (int i = 1; i < l->count; i++) {
         const struct packet *p = &l->packets[i];
 
+        if (ledger_is_excused(l, p->sent.name))
+            continue;
         if (p->is_acknowledged && !p->has_stored_copy)
             return snprintf(why, 200,
                             "Q2 device %d: packet %d is acknowledged and not stored",
@@ -298,7 +350,6 @@ bool mqtt_ledger_is_complete(struct mqtt_ledger *l, char why[static 200])
             return snprintf(why, 200, "Q1 device %d: will %d is not stored",
                             p->sent.device, i) < 0;
     }
-    ledger_check_receipts(l);
     if (l->receipt_count > 0)
         return snprintf(why, 200, "Q3 packet %d is delivered and not stored",
                         l->receipts[l->checked].packet) < 0;

@@ -9,7 +9,7 @@
 
 static bool entry_has_record(const struct entry *e, const struct record *r)
 {
-    return e != NULL && e->base <= r->offset && r->offset < e->next &&
+    return e != NULL && !e->is_empty && e->base <= r->offset && r->offset < e->next &&
            keys_digest_at(e, r->offset) == keys_digest(r);
 }
 
@@ -85,7 +85,7 @@ static bool view_is_complete(const struct oracle *o, const struct sim_partition 
         const struct entry *e = history_at(&p->committed, v->complete);
         const uint64_t digest = v->complete < v->capacity ? v->digests[v->complete] : 0;
 
-        if (e != NULL && digest != keys_digest_at(e, v->complete) &&
+        if (e != NULL && !e->is_empty && digest != keys_digest_at(e, v->complete) &&
             !view_may_lack(o, p, v, e, v->complete))
             return false;
     }

@@ -222,13 +222,14 @@ static void swarm_draw_differences(struct swarm *s, uint64_t seed)
     s->late_write = swarm_maybe(&p, 4, 1, 4);
 }
 
-/* No other word depends on it, so mqtt=0 leaves the rest of a seed as it is. */
+/* No other word depends on these, so mqtt=0 leaves the rest of a seed as it is. */
 static void swarm_draw_devices(struct swarm *s, uint64_t seed)
 {
     struct prng p = world_stream(seed, "devices", 0);
 
     if ((!s->old || s->upgrade > 0) && chance_one_in(&p, 3))
         s->mqtt = chance_range(&p, 2, 4);
+    s->mqtt_shared = chance_one_in(&p, 2);
 }
 
 void swarm_vary(struct swarm *s, uint64_t seed)
@@ -290,6 +291,13 @@ int32_t swarm_lanes(const struct swarm *s)
 int swarm_unclean_topic(const struct swarm *s)
 {
     return s->unclean && s->topics > 1 ? (int)s->topics - 1 : -1;
+}
+
+int swarm_mqtt_topic(const struct swarm *s)
+{
+    const int last = (int)s->topics - 1;
+
+    return s->mqtt > 0 && s->mqtt_shared && !swarm_compacts(s, last) ? last : -1;
 }
 
 bool swarm_compacts(const struct swarm *s, int topic)

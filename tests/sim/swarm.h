@@ -41,6 +41,8 @@ int64_t swarm_transactional_ids(const struct swarm *s);
 int32_t swarm_lanes(const struct swarm *s);
 /* The topic t<n> that may be led uncleanly, -1: none. */
 int swarm_unclean_topic(const struct swarm *s);
+/* The topic t<n> that MQTT devices use too, -1: none. */
+int swarm_mqtt_topic(const struct swarm *s);
 bool swarm_compacts(const struct swarm *s, int topic);
 bool swarm_expires(const struct swarm *s, int topic);
 /* "name=value"; false if it is not a setting or not in its range. "faults=0" sets the
