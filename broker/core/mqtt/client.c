@@ -102,7 +102,10 @@ struct mqtt_client *mqtt_client_new(struct node *n, const struct mqtt_client_opt
                   .current = writer_growing(),
                   .intents = writer_growing()},
         .outbox.receive_max = connect->receive_max,
-        .subscriber = {.codes = writer_growing(), .after = writer_growing()}};
+        .subscriber = {.codes = writer_growing(),
+                       .after = writer_growing(),
+                       .page_end = writer_growing(),
+                       .identifiers = writer_growing()}};
     c->who.principal.data =
         (const uint8_t *)must_text((const char *)o->who->principal.data);
     c->who.alias = o->who->alias != NULL ? must_text(o->who->alias) : NULL;

@@ -78,6 +78,7 @@ struct mqtt_queued {
     struct mqtt_delivery *delivery;
     uint8_t qos;
     bool is_retained;
+    struct bytes *identifiers; /* of its subscriptions, as properties; owned, or NULL */
 };
 
 struct mqtt_outbox {
@@ -93,16 +94,20 @@ struct mqtt_outbox {
 bool mqtt_outbox_accepts(const struct mqtt_client *c);
 /* Enough for a scan to be worth it. */
 bool mqtt_outbox_has_room(const struct mqtt_client *c);
-/* Both take a reference. The second is for a record that an earlier connection has sent.
- */
+/* Takes a reference, and copies the identifiers. */
 void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item);
-void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_queued item);
+/* The lowest offset from `from` on that an earlier connection has sent, and that has to
+ * be read again; or INT64_MAX. mqtt_outbox_reload takes a reference to such a message. */
+int64_t mqtt_outbox_next_missing(const struct mqtt_client *c, const struct mqtt_topic *t,
+                                 int32_t partition, int64_t from);
+void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_delivery *d);
+/* Whether an unacknowledged message is of that topic. */
+bool mqtt_outbox_needs(const struct mqtt_client *c, const struct mqtt_topic *t);
 /* Ends the exchanges whose records are gone. */
 void mqtt_outbox_drop_missing(struct mqtt_client *c);
 /* As much as the client and the socket take. */
 void mqtt_outbox_send(struct mqtt_client *c);
 void mqtt_outbox_take_ack(struct mqtt_client *c, const struct mqtt_ack *ack);
-bool mqtt_outbox_has_retained(const struct mqtt_client *c);
 void mqtt_outbox_tick(struct mqtt_client *c);
 /* Both after the subscriber's. */
 void mqtt_outbox_save(const struct mqtt_client *c, struct arena *arena,
@@ -119,14 +124,11 @@ struct mqtt_start {
     int64_t offset;
 };
 
-enum mqtt_retained_state { RETAINED_NONE, RETAINED_DUE, RETAINED_QUEUED };
-
 struct mqtt_subscription {
     struct mqtt_trie_entry entry; /* in no trie while it is new, or not allowed */
     struct mqtt_client *client;
     uint8_t options;
-    bool is_new;
-    enum mqtt_retained_state retained;
+    bool is_new, owes_retained;
     uint32_t identifier, start_count;
     struct mqtt_start *starts; /* where the client's cursors were behind when it came */
     struct bytes filter;       /* behind the structure */
@@ -143,7 +145,7 @@ struct mqtt_match {
 
 struct mqtt_subscriber {
     struct map subscriptions; /* by filter */
-    size_t filter_bytes, start_count, identifier_count, due_count;
+    size_t filter_bytes, start_count, due_count;
     SLIST_HEAD(, mqtt_interest) interests;
 
     /* A SUBSCRIBE, an UNSUBSCRIBE or the resumed session, waits for offsets and then for
@@ -157,14 +159,17 @@ struct mqtt_subscriber {
     uint64_t save;
     struct mqtt_interest *asked;
 
-    /* Retained messages are being read. */
+    /* Retained messages are read for one subscription at a time, by the names of their
+     * topics and then their own. A page is asked for when the last has left the queue. */
     struct mqtt_subscription *paged;
-    struct mqtt_interest *paged_in;
-    struct writer after;
+    const struct mqtt_topic *paged_topic;
+    struct writer after, page_end; /* the last name that has left; the page's `next` */
+    bool has_page;
 
     struct mqtt_job *job;
     struct timer retry;
     struct mqtt_match match;
+    struct writer identifiers; /* of the match */
     bool is_served;
     STAILQ_ENTRY(mqtt_client) served_link;
 };
@@ -183,7 +188,13 @@ void mqtt_subscriber_stop(struct mqtt_client *c);
 void mqtt_subscriber_tick(struct mqtt_client *c, bool has_new_metadata);
 void mqtt_subscriber_release(struct mqtt_client *c);
 
+/* A retained message for a new subscription has left the queue. */
+void mqtt_subscriber_on_retained(struct mqtt_client *c, struct bytes name);
+void mqtt_subscription_write_identifier(const struct mqtt_subscription *sub,
+                                        struct writer *out);
+
 /* For progress.c. */
+bool mqtt_subscriber_may_read(const struct mqtt_client *c, struct bytes topic);
 struct mqtt_subscription *mqtt_subscription_new(struct mqtt_client *c,
                                                 struct bytes filter);
 void mqtt_subscription_set(struct mqtt_subscription *sub, uint8_t options,

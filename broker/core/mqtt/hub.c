@@ -37,12 +37,10 @@ void mqtt_delivery_unref(struct mqtt_delivery *d)
     free(d);
 }
 
-bool mqtt_hub_is_short(const struct mqtt_shard *s)
+size_t mqtt_hub_load(const struct mqtt_shard *s)
 {
-    const struct node *n = s->node;
-
-    return (n->shared_bytes + s->queue_bytes) / 2 >
-           memory_budget_plan(n->o.memory)->cache;
+    return (s->node->shared_bytes + s->queue_bytes) /
+           (memory_budget_plan(s->node->o.memory)->cache / 50 + 1);
 }
 
 /* ---- cursors ---- */
@@ -73,7 +71,7 @@ static void cursor_try_live(struct mqtt_interest *in, int32_t partition, bool is
     const struct mqtt_tail_partition *p = &live->partitions[partition];
     const int64_t next = in->cursors[partition].next;
 
-    if (mqtt_subscriber_is_held(in->client) ||
+    if (mqtt_subscriber_is_held(in->client) || next < in->cursors[partition].sent_below ||
         (p->is_followed ? next < p->at.offset && !PLANT(68) : !is_at_end))
         return;
     if (!p->is_followed)
@@ -207,6 +205,7 @@ static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
 
     if (in == NULL || !in->is_located || in->cursors[m->partition].state != m->state ||
         m->offset < in->cursors[m->partition].next ||
+        m->offset < in->cursors[m->partition].sent_below ||
         ((sub->options & MQTT_OPTION_NO_LOCAL) && m->producer_id == c->producer.id) ||
         (sub->start_count > 0 &&
          m->offset < mqtt_subscription_start(sub, m->topic, m->partition)))
@@ -214,7 +213,9 @@ static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
     if (match->number != c->shard->matches) {
         *match = (struct mqtt_match){.number = c->shard->matches, .interest = in};
         SLIST_INSERT_HEAD(&c->shard->matched, c, subscriber.match.link);
+        c->subscriber.identifiers.len = 0;
     }
+    mqtt_subscription_write_identifier(sub, &c->subscriber.identifiers);
     if ((sub->options & MQTT_OPTION_QOS) > match->qos)
         match->qos = sub->options & MQTT_OPTION_QOS;
     match->keeps_retain |= (sub->options & MQTT_OPTION_RETAIN_AS_PUBLISHED) != 0;
@@ -233,16 +234,15 @@ static void hub_offer(struct mqtt_client *c, struct mqtt_delivery *d, int64_t ti
     const struct mqtt_match *match = &c->subscriber.match;
     struct mqtt_cursor *cursor = &match->interest->cursors[d->partition];
     const struct mqtt_message *m = &d->content.message;
+    struct bytes identifiers = {c->subscriber.identifiers.data,
+                                c->subscriber.identifiers.len};
     const struct mqtt_queued item = {d, m->qos < match->qos ? m->qos : match->qos,
-                                     m->is_retained && match->keeps_retain};
+                                     m->is_retained && match->keeps_retain, &identifiers};
 
     hub_note_served(c);
-    if (d->offset < cursor->sent_below) {
-        mqtt_outbox_reload(c, item);
-    } else if (item.qos == 0 && cursor->is_backlog &&
-               timestamp < c->session.connected_ms) {
+    if (item.qos == 0 && cursor->is_backlog && timestamp < c->session.connected_ms)
         return;
-    } else if (mqtt_subscriber_is_held(c) || !mqtt_outbox_accepts(c)) {
+    if (mqtt_subscriber_is_held(c) || !mqtt_outbox_accepts(c)) {
         MARK("an MQTT subscriber falls behind");
         cursor->next = d->offset;
         cursor_set_state(match->interest, d->partition, CURSOR_BEHIND);
@@ -251,11 +251,23 @@ static void hub_offer(struct mqtt_client *c, struct mqtt_delivery *d, int64_t ti
     }
 }
 
+static struct mqtt_delivery *hub_delivery_of(struct mqtt_topic *t, int32_t partition,
+                                             const struct record *r)
+{
+    const struct mqtt_content content = mqtt_content_of(r, &t->shard->properties);
+    struct mqtt_delivery *d = mqtt_delivery_new(t->shard->node, &content);
+
+    d->topic = t;
+    d->generation = t->generation;
+    d->partition = partition;
+    d->offset = r->offset;
+    return d;
+}
+
 /* The right to write to a topic must not reach the subscribers of other rules. */
 static void hub_take_record(struct hub_match *m, const struct record *r)
 {
     struct mqtt_shard *s = m->topic->shard;
-    struct mqtt_content content;
     struct mqtt_delivery *d;
     struct mqtt_client *c;
 
@@ -267,12 +279,7 @@ static void hub_take_record(struct hub_match *m, const struct record *r)
             mqtt_rules_topic(config_text(s->node->o.config, CONFIG_MQTT_RULES), r->key),
             bytes_of(m->topic->name)))
         return;
-    content = mqtt_content_of(r, &s->properties);
-    d = mqtt_delivery_new(s->node, &content);
-    d->topic = m->topic;
-    d->generation = m->topic->generation;
-    d->partition = m->partition;
-    d->offset = r->offset;
+    d = hub_delivery_of(m->topic, m->partition, r);
     SLIST_FOREACH (c, &s->matched, subscriber.match.link)
         hub_offer(c, d, r->timestamp);
     mqtt_delivery_unref(d);
@@ -330,23 +337,50 @@ static void live_on_fetched(struct mqtt_tail *tail)
 
 /* ---- scans ---- */
 
+static void scan_await_missing(struct mqtt_interest *in, int32_t partition, int64_t from)
+{
+    const int64_t offset =
+        mqtt_outbox_next_missing(in->client, in->topic, partition, from);
+
+    if (offset < INT64_MAX)
+        CHECK(heap_set(&in->topic->missing, &in->missing, offset));
+    else
+        heap_remove(&in->topic->missing, &in->missing);
+}
+
 static void scan_on_begin(struct mqtt_tail *tail, int32_t partition, int64_t from)
 {
     struct mqtt_interest *in;
 
-    TAILQ_FOREACH (in, &container_of(tail, struct mqtt_topic, scan)->behind, behind)
-        if (in->cursors[partition].next >= from &&
-            cursor_wants_scan(in, partition, mqtt_subscriber_wants_records(in->client)))
-            in->cursors[partition].state = CURSOR_SCANNED;
+    TAILQ_FOREACH (in, &container_of(tail, struct mqtt_topic, scan)->behind, behind) {
+        if (in->cursors[partition].next < from ||
+            !cursor_wants_scan(in, partition, mqtt_subscriber_wants_records(in->client)))
+            continue;
+        in->cursors[partition].state = CURSOR_SCANNED;
+        scan_await_missing(in, partition, from);
+    }
 }
 
+/* What was sent before is sent again whether or not a filter still matches it. */
 static void scan_on_record(struct mqtt_tail *tail, int32_t partition,
                            const struct batch *b, const struct record *r)
 {
-    hub_take_record(&(struct hub_match){container_of(tail, struct mqtt_topic, scan),
-                                        CURSOR_SCANNED, partition, r->offset,
-                                        b->producer_id},
-                    r);
+    struct mqtt_topic *t = container_of(tail, struct mqtt_topic, scan);
+    struct mqtt_delivery *d = NULL;
+    struct heap_node *first;
+
+    while ((first = heap_first(&t->missing)) != NULL && first->at_ms <= r->offset) {
+        struct mqtt_interest *in = container_of(first, struct mqtt_interest, missing);
+
+        d = d != NULL ? d : hub_delivery_of(t, partition, r);
+        if (mqtt_client_may(in->client, false, r->key))
+            mqtt_outbox_reload(in->client, d);
+        hub_note_served(in->client);
+        scan_await_missing(in, partition, r->offset + 1);
+    }
+    mqtt_delivery_unref(d);
+    hub_take_record(
+        &(struct hub_match){t, CURSOR_SCANNED, partition, r->offset, b->producer_id}, r);
 }
 
 static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *a)
@@ -358,6 +392,7 @@ static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *
         struct mqtt_cursor *cursor = &in->cursors[a->partition];
 
         next = TAILQ_NEXT(in, behind);
+        heap_remove(&t->missing, &in->missing);
         if (cursor->state != CURSOR_SCANNED)
             continue;
         if (a->is_deleted && cursor->next < a->to && cursor->next > 0)
@@ -367,6 +402,8 @@ static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *
             cursor_cut(cursor, a->to);
         else if (cursor->next < a->to)
             cursor->next = a->to;
+        if (a->is_at_end && cursor->sent_below > cursor->next)
+            cursor->sent_below = cursor->next;
         cursor->state = CURSOR_BEHIND;
         cursor_try_live(in, a->partition, a->is_at_end);
         hub_note_served(in->client);
@@ -478,6 +515,7 @@ void mqtt_hub_release(struct mqtt_shard *s)
         mqtt_tail_release(&t->live);
         mqtt_tail_release(&t->scan);
         timer_stop(s->node, &t->schedule);
+        heap_release(&t->missing);
         free(t->live_counts);
         free(t->name);
         free(t);

@@ -34,6 +34,7 @@ struct mqtt_topic {
     size_t *live_counts; /* cursors, by partition */
     LIST_HEAD(, mqtt_interest) interests;
     TAILQ_HEAD(, mqtt_interest) behind; /* with a cursor that is not live */
+    struct heap missing; /* interests that the present scan serves, by `missing` */
     struct timer schedule;
     uint64_t scans;
 };
@@ -45,6 +46,7 @@ struct mqtt_interest {
     bool is_located; /* it has a cursor for each partition that the tails know */
     struct mqtt_cursor *cursors;
     int32_t behind_count;
+    struct heap_node missing;         /* the next offset that its client needs again */
     bool needs_offsets, has_retained; /* subscriber.c */
     SLIST_ENTRY(mqtt_interest) of_client;
     LIST_ENTRY(mqtt_interest) of_topic;
@@ -57,7 +59,6 @@ struct mqtt_delivery {
     struct slice bytes;
     struct mqtt_content content; /* in `bytes` */
     struct mqtt_topic *topic;    /* NULL: a retained message for a new subscription */
-    uint32_t identifier;         /* of that subscription */
     uint32_t generation;
     int32_t partition;
     int64_t offset;
@@ -72,9 +73,9 @@ void mqtt_delivery_unref(struct mqtt_delivery *d); /* NULL is ignored */
 struct mqtt_topic *mqtt_hub_topic(struct mqtt_shard *s, struct bytes name);
 void mqtt_hub_refresh(struct mqtt_shard *s);
 void mqtt_hub_release(struct mqtt_shard *s);
-/* Messages take so much memory that clients should only get those they can send at once.
- */
-bool mqtt_hub_is_short(const struct mqtt_shard *s);
+/* The memory of messages, in percent of what they may take before clients get only those
+ * that they can send at once. */
+size_t mqtt_hub_load(const struct mqtt_shard *s);
 
 /* NULL if the client has none in that topic. */
 struct mqtt_interest *mqtt_interest_find(const struct mqtt_client *c,

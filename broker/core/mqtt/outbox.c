@@ -6,7 +6,6 @@
  * repeats one. */
 #include "broker/core/mqtt/client_inner.h"
 
-#include "broker/core/mqtt/filter.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
@@ -18,6 +17,7 @@
 
 THRESHOLD(OUTBOX_MESSAGES, 8192, 4);
 THRESHOLD(OUTBOX_BYTES, 1024 * 1024, 1024);
+THRESHOLD(OPEN_RETAINED_BYTES, 64 * 1024, 64); /* which are saved with the session */
 
 enum {
     EXCHANGES_MAX = 64,
@@ -36,7 +36,7 @@ enum exchange_phase {
 };
 
 struct mqtt_exchange {
-    struct mqtt_queued item;  /* it has a delivery while it is ready */
+    struct mqtt_queued item;  /* a delivery only while it is ready, or has no record */
     struct mqtt_topic *topic; /* as in the delivery */
     uint32_t generation;
     int32_t partition;
@@ -86,7 +86,7 @@ bool mqtt_outbox_accepts(const struct mqtt_client *c)
 {
     const struct mqtt_outbox *o = &c->outbox;
 
-    if (mqtt_hub_is_short(c->shard))
+    if (mqtt_hub_load(c->shard) >= 100)
         return o->count < SHORT_MESSAGES && o->bytes < OUTBOX_BYTES / 64 &&
                !outbox_is_blocked(c);
     return o->count < OUTBOX_MESSAGES && o->bytes < OUTBOX_BYTES;
@@ -97,7 +97,23 @@ bool mqtt_outbox_has_room(const struct mqtt_client *c)
     const struct mqtt_outbox *o = &c->outbox;
 
     return o->count <= OUTBOX_MESSAGES / 4 && o->bytes <= OUTBOX_BYTES / 4 &&
-           mqtt_outbox_accepts(c);
+           mqtt_outbox_accepts(c) &&
+           (mqtt_hub_load(c->shard) < 50 || !outbox_is_blocked(c));
+}
+
+static struct bytes *outbox_copy_identifiers(struct bytes from)
+{
+    struct bytes *copy = from.len > 0 ? must_alloc(sizeof *copy + from.len) : NULL;
+
+    if (copy != NULL)
+        *copy = (struct bytes){memcpy(copy + 1, from.data, from.len), from.len};
+    return copy;
+}
+
+static void outbox_release_item(struct mqtt_queued item)
+{
+    mqtt_delivery_unref(item.delivery);
+    free(item.identifiers);
 }
 
 void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item)
@@ -107,6 +123,7 @@ void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item)
     if (o->count == o->capacity)
         outbox_resize(c, o->capacity > 0 ? 2 * o->capacity : 8);
     item.delivery->refs++;
+    item.identifiers = outbox_copy_identifiers(*item.identifiers);
     *outbox_at(o, o->count++) = item;
     o->bytes += item.delivery->bytes.len;
     o->retained += item.delivery->topic == NULL;
@@ -159,8 +176,10 @@ static void outbox_set_phase(struct mqtt_client *c, struct mqtt_exchange *x,
                              enum exchange_phase phase)
 {
     c->outbox.missing -= x->phase == EXCHANGE_MISSING;
-    mqtt_delivery_unref(x->item.delivery);
-    x->item.delivery = NULL;
+    if (x->topic != NULL || phase != EXCHANGE_SENT) {
+        mqtt_delivery_unref(x->item.delivery);
+        x->item.delivery = NULL;
+    }
     x->phase = (uint8_t)phase;
     x->save = phase == EXCHANGE_RECEIVED ? mqtt_session_save(c) : 0;
 }
@@ -170,6 +189,7 @@ static void outbox_close(struct mqtt_client *c, struct mqtt_exchange *x)
     struct mqtt_outbox *o = &c->outbox;
 
     outbox_set_phase(c, x, EXCHANGE_RELEASED);
+    outbox_release_item(x->item);
     memmove(x, x + 1, (size_t)(o->open + --o->open_count - x) * sizeof *x);
     c->session.is_changed = true;
 }
@@ -185,22 +205,46 @@ static bool outbox_give_up(struct mqtt_client *c, struct mqtt_exchange *x)
     return true;
 }
 
-void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_queued item)
+static bool outbox_misses(const struct mqtt_exchange *x, const struct mqtt_topic *t,
+                          int32_t partition)
 {
-    struct mqtt_outbox *o = &c->outbox;
-    struct mqtt_delivery *d = item.delivery;
+    return x->phase == EXCHANGE_MISSING && x->topic == t &&
+           x->generation == t->generation && x->partition == partition;
+}
 
-    for (struct mqtt_exchange *x = o->open; o->missing > 0 && x < o->open + o->open_count;
-         x++) {
-        if (x->phase != EXCHANGE_MISSING || x->topic != d->topic ||
-            x->generation != d->generation || x->partition != d->partition ||
-            x->offset != d->offset)
+int64_t mqtt_outbox_next_missing(const struct mqtt_client *c, const struct mqtt_topic *t,
+                                 int32_t partition, int64_t from)
+{
+    const struct mqtt_outbox *o = &c->outbox;
+    int64_t lowest = INT64_MAX;
+
+    for (size_t i = 0; o->missing > 0 && i < o->open_count; i++)
+        if (outbox_misses(&o->open[i], t, partition) && o->open[i].offset >= from &&
+            o->open[i].offset < lowest)
+            lowest = o->open[i].offset;
+    return lowest;
+}
+
+void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_delivery *d)
+{
+    for (size_t i = 0; i < c->outbox.open_count; i++) {
+        struct mqtt_exchange *x = &c->outbox.open[i];
+
+        if (!outbox_misses(x, d->topic, d->partition) || x->offset != d->offset)
             continue;
         MARK("an MQTT message is sent again");
         outbox_set_phase(c, x, EXCHANGE_READY);
-        x->item = (struct mqtt_queued){d, x->item.qos, item.is_retained};
+        x->item.delivery = d;
         d->refs++;
     }
+}
+
+bool mqtt_outbox_needs(const struct mqtt_client *c, const struct mqtt_topic *t)
+{
+    for (size_t i = 0; i < c->outbox.open_count; i++)
+        if (c->outbox.open[i].topic == t && c->outbox.open[i].phase < EXCHANGE_RECEIVED)
+            return true;
+    return false;
 }
 
 void mqtt_outbox_drop_missing(struct mqtt_client *c)
@@ -237,28 +281,17 @@ void mqtt_outbox_take_ack(struct mqtt_client *c, const struct mqtt_ack *ack)
 
 /* ---- sending ---- */
 
-static void outbox_write_properties(const struct mqtt_client *c,
-                                    const struct mqtt_delivery *d, int64_t left_ms,
+static void outbox_write_properties(struct mqtt_queued item, int64_t left_ms,
                                     struct writer *w)
 {
-    const struct mqtt_content *content = &d->content;
-    const struct mqtt_subscription *sub;
-
-    if (content->expires_ms > 0) {
+    if (item.delivery->content.expires_ms > 0) {
         write_u8(w, MQTT_PROPERTY_MESSAGE_EXPIRY);
         write_u32(w, left_ms < 0                   ? 0
                      : left_ms / 1000 < UINT32_MAX ? (uint32_t)((left_ms + 999) / 1000)
                                                    : UINT32_MAX);
     }
-    for (size_t i = 0; c->subscriber.identifier_count > 0 &&
-                       (sub = map_next(&c->subscriber.subscriptions, &i)) != NULL;) {
-        if (sub->identifier == 0 ||
-            (d->topic == NULL && sub->identifier != d->identifier) ||
-            !mqtt_filter_covers(sub->filter, content->message.topic))
-            continue;
-        write_u8(w, MQTT_PROPERTY_SUBSCRIPTION_ID);
-        write_uvarint(w, sub->identifier);
-    }
+    if (item.identifiers != NULL)
+        write_bytes(w, item.identifiers->data, item.identifiers->len);
     CHECK(!w->failed);
 }
 
@@ -280,7 +313,7 @@ static bool outbox_publish(struct mqtt_client *c, struct mqtt_queued item,
     m.packet_id = packet_id;
     more->len = 0;
     if (c->peer.version == MQTT_5)
-        outbox_write_properties(c, d, left_ms, more);
+        outbox_write_properties(item, left_ms, more);
     mqtt_write_publish_head(out, &c->peer, &m, is_duplicate,
                             (struct bytes){more->data, more->len});
     if (out->len + m.payload.len > c->peer.packet_bytes_max) {
@@ -351,6 +384,17 @@ static struct mqtt_exchange *outbox_begin_exchange(struct mqtt_client *c,
                                                  .phase = EXCHANGE_READY});
 }
 
+/* For the first message of the queue. */
+static bool outbox_may_begin(const struct mqtt_outbox *o)
+{
+    size_t retained_bytes = 0;
+
+    for (size_t i = 0; o->retained > 0 && i < o->open_count; i++)
+        if (o->open[i].topic == NULL && o->open[i].item.delivery != NULL)
+            retained_bytes += o->open[i].item.delivery->bytes.len;
+    return o->open_count < outbox_window(o) && retained_bytes < OPEN_RETAINED_BYTES;
+}
+
 void mqtt_outbox_send(struct mqtt_client *c)
 {
     struct mqtt_outbox *o = &c->outbox;
@@ -362,13 +406,15 @@ void mqtt_outbox_send(struct mqtt_client *c)
     }
     waits = outbox_send_exchanges(c);
     while (o->count > 0 && c->host->has_room(c->ctx) &&
-           (outbox_at(o, 0)->qos == 0 ? !waits : o->open_count < outbox_window(o))) {
+           (outbox_at(o, 0)->qos == 0 ? !waits : outbox_may_begin(o))) {
         const struct mqtt_queued item = outbox_pop(o);
         struct mqtt_exchange *x = item.qos > 0 ? outbox_begin_exchange(c, item) : NULL;
 
+        if (item.delivery->topic == NULL)
+            mqtt_subscriber_on_retained(c, item.delivery->content.message.topic);
         if (x == NULL) {
             outbox_publish(c, item, 0, false);
-            mqtt_delivery_unref(item.delivery);
+            outbox_release_item(item);
         } else if (!(waits = waits || x->save > 0)) {
             outbox_publish_exchange(c, x);
         }
@@ -376,30 +422,21 @@ void mqtt_outbox_send(struct mqtt_client *c)
     mqtt_subscriber_continue(c);
 }
 
-bool mqtt_outbox_has_retained(const struct mqtt_client *c)
-{
-    const struct mqtt_outbox *o = &c->outbox;
-
-    for (size_t i = 0; i < o->open_count; i++)
-        if (o->open[i].topic == NULL && o->open[i].phase < EXCHANGE_RECEIVED)
-            return true;
-    return o->retained > 0;
-}
-
 /* While memory is short, a client that takes nothing gives its queue back. */
 void mqtt_outbox_tick(struct mqtt_client *c)
 {
     struct mqtt_outbox *o = &c->outbox;
     const bool gives_back = o->count > 0 && o->retained == 0 &&
-                            mqtt_hub_is_short(c->shard) && outbox_is_blocked(c);
+                            mqtt_hub_load(c->shard) >= 100 && outbox_is_blocked(c);
 
     while (gives_back && o->count > 0) {
-        struct mqtt_delivery *d = outbox_pop(o).delivery;
+        const struct mqtt_queued item = outbox_pop(o);
+        const struct mqtt_delivery *d = item.delivery;
         struct mqtt_interest *in = outbox_source(c, d->topic, d->generation);
 
         if (in != NULL)
             mqtt_interest_rewind(in, d->partition, d->offset);
-        mqtt_delivery_unref(d);
+        outbox_release_item(item);
     }
     if (o->count == 0 && o->capacity > 0)
         outbox_resize(c, 0);
@@ -443,6 +480,14 @@ void mqtt_outbox_save(const struct mqtt_client *c, struct arena *arena,
                             : -1;
         out->partition = x->partition;
         out->offset = x->offset;
+        out->is_retained = x->item.is_retained;
+        out->identifiers = mqtt_binary(x->item.identifiers != NULL ? *x->item.identifiers
+                                                                   : (struct bytes){0});
+        if (x->topic != NULL || x->item.delivery == NULL || c->session.expiry_s == 0)
+            continue;
+        out->retained = arena_alloc(arena, sizeof *out->retained);
+        CHECK(out->retained != NULL);
+        mqtt_content_to_wire(&x->item.delivery->content, out->retained);
     }
 }
 
@@ -454,17 +499,25 @@ void mqtt_outbox_load(struct mqtt_client *c, const Leat__MqttProgress *p)
         struct mqtt_interest *in = mqtt_progress_interest(c, p, out->position);
         const bool is_readable =
             in != NULL && (uint32_t)out->partition < (uint32_t)in->topic->live.count;
+        struct mqtt_queued item = {NULL, (uint8_t)out->qos, out->is_retained,
+                                   outbox_copy_identifiers(mqtt_bytes(out->identifiers))};
 
-        outbox_open(&c->outbox,
-                    (struct mqtt_exchange){
-                        .item.qos = (uint8_t)out->qos,
-                        .topic = is_readable ? in->topic : NULL,
-                        .generation = is_readable ? in->topic->generation : 0,
-                        .partition = out->partition,
-                        .offset = out->offset,
-                        .packet_id = (uint16_t)out->packet_id,
-                        .phase = out->is_received ? EXCHANGE_RECEIVED : EXCHANGE_MISSING,
-                        .is_duplicate = true});
+        if (out->retained != NULL) {
+            const struct mqtt_content content = mqtt_content_from_wire(out->retained);
+
+            item.delivery = mqtt_delivery_new(c->node, &content);
+        }
+        outbox_open(&c->outbox, (struct mqtt_exchange){
+                                    .item = item,
+                                    .topic = is_readable ? in->topic : NULL,
+                                    .generation = is_readable ? in->topic->generation : 0,
+                                    .partition = out->partition,
+                                    .offset = out->offset,
+                                    .packet_id = (uint16_t)out->packet_id,
+                                    .phase = out->is_received        ? EXCHANGE_RECEIVED
+                                             : item.delivery != NULL ? EXCHANGE_READY
+                                                                     : EXCHANGE_MISSING,
+                                    .is_duplicate = true});
         if (is_readable && !out->is_received)
             mqtt_interest_rewind(in, out->partition, out->offset);
     }
@@ -476,10 +529,10 @@ void mqtt_outbox_release(struct mqtt_client *c)
     struct mqtt_outbox *o = &c->outbox;
 
     while (o->count > 0)
-        mqtt_delivery_unref(outbox_pop(o).delivery);
+        outbox_release_item(outbox_pop(o));
     outbox_resize(c, 0);
     for (size_t i = 0; i < o->open_count; i++)
-        mqtt_delivery_unref(o->open[i].item.delivery);
+        outbox_release_item(o->open[i].item);
     free(o->open);
     *o = (struct mqtt_outbox){0};
 }

@@ -48,7 +48,8 @@ enum {
 static const struct mqtt_error no_error = {MQTT_SUCCESS, NULL};
 static const struct mqtt_error malformed = {MQTT_MALFORMED, "malformed MQTT packet"};
 static const struct mqtt_error bad_value = {
-    MQTT_PROTOCOL_ERROR, "a property of an MQTT packet has a value that is not allowed"};
+    MQTT_PROTOCOL_ERROR,
+    "a property of an MQTT packet is repeated, or has a value that is not allowed"};
 
 static uint32_t mqtt_read_varint(struct reader *r)
 {
@@ -157,7 +158,7 @@ static void mqtt_read_properties(struct reader *r, enum mqtt_version version,
         return;
     list = reader_of(out->all.data, out->all.len);
     while (reader_left(&list) > 0 && mqtt_read_property(&list, packet, &p)) {
-        r->failed |= p.id != MQTT_PROPERTY_USER && mqtt_has_property(out, p.id);
+        out->has_bad_value |= p.id != MQTT_PROPERTY_USER && mqtt_has_property(out, p.id);
         out->present |= UINT64_C(1) << p.id;
         out->numbers[p.id] = p.number;
         out->count += p.id == MQTT_PROPERTY_USER || property_rows[p.id].type >= TYPE_TEXT;
@@ -356,8 +357,10 @@ struct mqtt_error mqtt_read_ack(const struct mqtt_frame *f, enum mqtt_version ve
     *out = (struct mqtt_ack){.type = f->type, .packet_id = read_u16(&r)};
     if (version == MQTT_5 && reader_left(&r) > 0)
         out->error.reason = read_u8(&r);
-    if (reader_left(&r) > 0)
+    if (reader_left(&r) > 0) {
         mqtt_read_properties(&r, version, IN_ACK, &properties);
+        r.failed |= properties.has_bad_value;
+    }
     return r.failed || reader_left(&r) > 0 || out->packet_id == 0 ||
                    f->flags != (f->type == MQTT_PUBREL ? 2 : 0)
                ? malformed
@@ -375,6 +378,7 @@ struct mqtt_error mqtt_read_disconnect(const struct mqtt_frame *f,
                                                   read_u8(&r) != MQTT_SUCCESS};
     if (reader_left(&r) > 0) {
         mqtt_read_properties(&r, version, IN_DISCONNECT, &properties);
+        r.failed |= properties.has_bad_value;
         out->has_session_expiry =
             mqtt_has_property(&properties, MQTT_PROPERTY_SESSION_EXPIRY);
         out->session_expiry_s =

@@ -2,6 +2,7 @@
 #include "broker/core/mqtt/client_inner.h"
 
 #include "broker/core/metadata/image.h"
+#include "broker/core/settings/config.h"
 #include "proto/base/check.h"
 
 #include <string.h>
@@ -88,12 +89,17 @@ static void progress_save_positions(const struct mqtt_client *c, struct arena *a
 static void progress_save_filter(const struct mqtt_subscription *sub, struct arena *arena,
                                  Leat__MqttProgress *p)
 {
+    const struct mqtt_subscriber *s = &sub->client->subscriber;
     Leat__MqttFilter *f = p->filters[p->n_filters++];
 
     f->filter = mqtt_binary(sub->filter);
     f->options = sub->options;
     f->identifier = sub->identifier;
-    f->owes_retained = sub->retained != RETAINED_NONE;
+    f->owes_retained = sub->owes_retained;
+    if (s->paged == sub) {
+        f->retained_topic = s->paged_topic->name;
+        f->retained_after = (ProtobufCBinaryData){s->after.len, s->after.data};
+    }
     f->starts = gateway_messages(arena, &leat__mqtt_start__descriptor, sub->start_count);
     for (uint32_t i = 0; i < sub->start_count; i++) {
         const struct mqtt_start *start = &sub->starts[i];
@@ -109,7 +115,6 @@ static void progress_save_filter(const struct mqtt_subscription *sub, struct are
 
 void mqtt_progress_save(struct mqtt_client *c, struct writer *out)
 {
-    const bool has_retained = mqtt_outbox_has_retained(c);
     Leat__MqttProgress p = LEAT__MQTT_PROGRESS__INIT;
     struct mqtt_subscription *sub;
     struct arena arena = {0};
@@ -117,12 +122,9 @@ void mqtt_progress_save(struct mqtt_client *c, struct writer *out)
     progress_save_positions(c, &arena, &p);
     p.filters = gateway_messages(&arena, &leat__mqtt_filter__descriptor,
                                  c->subscriber.subscriptions.count);
-    for (size_t i = 0; (sub = map_next(&c->subscriber.subscriptions, &i)) != NULL;) {
-        if (sub->retained == RETAINED_QUEUED && !has_retained)
-            sub->retained = RETAINED_NONE;
+    for (size_t i = 0; (sub = map_next(&c->subscriber.subscriptions, &i)) != NULL;)
         if (!sub->is_new)
             progress_save_filter(sub, &arena, &p);
-    }
     mqtt_outbox_save(c, &arena, &p);
     mqtt_inbox_save(c, &arena, &p);
     p.metadata_offset = p.n_positions > 0 ? c->node->image->applied : 0;
@@ -172,6 +174,35 @@ static void progress_load_starts(struct mqtt_subscription *sub,
     }
 }
 
+static void progress_load_page(struct mqtt_subscription *sub, const Leat__MqttFilter *f)
+{
+    struct mqtt_client *c = sub->client;
+    const struct mqtt_topic *t = map_get(&c->shard->topics, bytes_of(f->retained_topic));
+
+    if (!sub->owes_retained || t == NULL || mqtt_interest_find(c, t) == NULL)
+        return;
+    c->subscriber.paged = sub;
+    c->subscriber.paged_topic = t;
+    mqtt_subscriber_on_retained(c, mqtt_bytes(f->retained_after));
+}
+
+/* An unacknowledged message needs its topic also after the last filter has gone. */
+static void progress_load_topic(struct mqtt_client *c, const Leat__MqttProgress *p,
+                                const Leat__MqttOutgoing *out)
+{
+    const struct bytes name = bytes_of((uint32_t)out->position < p->n_positions
+                                           ? p->positions[out->position]->topic
+                                           : "");
+    struct mqtt_topic *t;
+
+    if (name.len == 0 || !config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS) ||
+        !mqtt_subscriber_may_read(c, name))
+        return;
+    t = mqtt_hub_topic(c->shard, name);
+    if (mqtt_interest_find(c, t) == NULL)
+        mqtt_interest_new(c, t);
+}
+
 /* A filter that is not allowed here stays in the session, and matches nothing. */
 void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p)
 {
@@ -190,7 +221,10 @@ void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p)
                      e.message);
         else
             mqtt_trie_add(&c->shard->subscriptions, sub->filter, &sub->entry);
+        progress_load_page(sub, f);
     }
+    for (size_t i = 0; i < p->n_outgoing; i++)
+        progress_load_topic(c, p, p->outgoing[i]);
     SLIST_FOREACH (in, &c->subscriber.interests, of_client)
         progress_load_position(in, p);
     for (size_t i = 0; i < p->n_filters; i++)

@@ -36,34 +36,40 @@ struct mqtt_subscription *mqtt_subscription_new(struct mqtt_client *c,
     return sub;
 }
 
-static void subscription_set_retained(struct mqtt_subscription *sub,
-                                      enum mqtt_retained_state state)
+static void subscription_owe_retained(struct mqtt_subscription *sub, bool owes)
 {
     struct mqtt_subscriber *s = &sub->client->subscriber;
 
-    s->due_count += (size_t)(state == RETAINED_DUE) - (sub->retained == RETAINED_DUE);
-    sub->retained = state;
+    s->due_count += (size_t)owes - sub->owes_retained;
+    sub->owes_retained = owes;
     if (s->paged == sub)
         s->paged = NULL;
+}
+
+void mqtt_subscription_write_identifier(const struct mqtt_subscription *sub,
+                                        struct writer *out)
+{
+    if (sub->identifier == 0)
+        return;
+    write_u8(out, MQTT_PROPERTY_SUBSCRIPTION_ID);
+    write_uvarint(out, sub->identifier);
+    CHECK(!out->failed);
 }
 
 void mqtt_subscription_set(struct mqtt_subscription *sub, uint8_t options,
                            uint32_t identifier, bool owes_retained)
 {
-    sub->client->subscriber.identifier_count +=
-        (size_t)(identifier > 0) - (sub->identifier > 0);
     sub->options = options;
     sub->identifier = identifier;
     if (owes_retained)
-        subscription_set_retained(sub, RETAINED_DUE);
+        subscription_owe_retained(sub, true);
 }
 
 static void subscription_free(struct mqtt_subscription *sub)
 {
     struct mqtt_subscriber *s = &sub->client->subscriber;
 
-    mqtt_subscription_set(sub, 0, 0, false);
-    subscription_set_retained(sub, RETAINED_NONE);
+    subscription_owe_retained(sub, false);
     mqtt_trie_remove(&sub->client->shard->subscriptions, &sub->entry);
     map_remove(&s->subscriptions, sub->filter);
     s->filter_bytes -= sub->filter.len;
@@ -120,7 +126,7 @@ static struct request subscriber_request(const struct mqtt_client *c)
                             .peer = -1};
 }
 
-static bool subscriber_may_read(const struct mqtt_client *c, struct bytes topic)
+bool mqtt_subscriber_may_read(const struct mqtt_client *c, struct bytes topic)
 {
     const struct request r = subscriber_request(c);
 
@@ -183,7 +189,7 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
         partitions += in->topic->live.count;
     while (mqtt_rules_next_topic(&walk, filter, &name)) {
         struct mqtt_topic *t =
-            subscriber_may_read(c, name) ? mqtt_hub_topic(c->shard, name) : NULL;
+            mqtt_subscriber_may_read(c, name) ? mqtt_hub_topic(c->shard, name) : NULL;
 
         if (t == NULL) {
             denied = denied.data != NULL ? denied : name;
@@ -227,9 +233,7 @@ static void subscriber_drop_interests(struct mqtt_client *c)
                            !((sub->is_new || sub->entry.node != NULL) &&
                              subscription_needs(sub, in->topic));)
             continue;
-        if (sub == NULL && s->paged_in == in)
-            s->paged = NULL;
-        if (sub == NULL)
+        if (sub == NULL && !mqtt_outbox_needs(c, in->topic))
             mqtt_interest_free(in);
     }
 }
@@ -316,10 +320,10 @@ static void subscriber_retry(struct mqtt_client *c, int64_t ms)
 }
 
 static void subscriber_ask(struct mqtt_client *c, Leat__MqttRetainedRequest *q,
-                           const struct mqtt_interest *in,
+                           const struct mqtt_topic *t,
                            void (*then)(void *owner, const struct request *r))
 {
-    q->topic = in->topic->name;
+    q->topic = t->name;
     mqtt_ask(c->node, &(struct mqtt_question){mqtt_coordinator_of(c->node, q->topic),
                                               RPC_MQTT_RETAINED, &q->base, then, c,
                                               &c->subscriber.job});
@@ -391,7 +395,7 @@ static bool subscriber_finish_request(struct mqtt_client *c)
 
     SLIST_FOREACH (s->asked, &s->interests, of_client)
         if (s->asked->needs_offsets) {
-            subscriber_ask(c, &q, s->asked, subscriber_on_located);
+            subscriber_ask(c, &q, s->asked->topic, subscriber_on_located);
             return false;
         }
     if (!s->is_located)
@@ -415,7 +419,7 @@ static void subscriber_on_page(void *owner, const struct request *r)
     const Leat__MqttRetainedResponse *a = (const void *)r->answer;
     struct mqtt_client *c = owner;
     struct mqtt_subscriber *s = &c->subscriber;
-    const struct mqtt_interest *in = s->paged_in;
+    const struct mqtt_interest *in = mqtt_interest_find(c, s->paged_topic);
     const uint8_t qos = s->paged->options & MQTT_OPTION_QOS;
     const char *rules = config_text(c->node->o.config, CONFIG_MQTT_RULES);
 
@@ -423,6 +427,8 @@ static void subscriber_on_page(void *owner, const struct request *r)
         subscriber_retry(c, ROUTE_RETRY_MS);
         return;
     }
+    s->identifiers.len = s->page_end.len = 0;
+    mqtt_subscription_write_identifier(s->paged, &s->identifiers);
     for (size_t i = 0; i < a->n_messages; i++) {
         const Leat__MqttMessage *m = a->messages[i];
         const struct mqtt_content content = mqtt_content_from_wire(m);
@@ -434,16 +440,35 @@ static void subscriber_on_page(void *owner, const struct request *r)
                          bytes_of(in->topic->name)))
             continue;
         d = mqtt_delivery_new(c->node, &content);
-        d->identifier = s->paged->identifier;
-        mqtt_outbox_add(
-            c, (struct mqtt_queued){d, m->qos < qos ? (uint8_t)m->qos : qos, true});
+        mqtt_outbox_add(c, (struct mqtt_queued){
+                               d, m->qos < qos ? (uint8_t)m->qos : qos, true,
+                               &(struct bytes){s->identifiers.data, s->identifiers.len}});
         mqtt_delivery_unref(d);
     }
-    s->after.len = 0;
-    write_bytes(&s->after, a->next.data, a->next.len);
-    if (a->next.len == 0)
-        s->paged_in = SLIST_NEXT(in, of_client);
+    write_bytes(&s->page_end, a->next.data, a->next.len);
+    s->has_page = true;
     mqtt_outbox_send(c);
+}
+
+void mqtt_subscriber_on_retained(struct mqtt_client *c, struct bytes name)
+{
+    c->subscriber.after.len = 0;
+    write_bytes(&c->subscriber.after, name.data, name.len);
+}
+
+/* NULL after the last. */
+static const struct mqtt_topic *subscriber_next_topic(const struct mqtt_subscriber *s,
+                                                      const char *after)
+{
+    const struct mqtt_topic *next = NULL;
+    const struct mqtt_interest *in;
+
+    SLIST_FOREACH (in, &s->interests, of_client)
+        if (in->has_retained && strcmp(in->topic->name, after) > 0 &&
+            (next == NULL || strcmp(in->topic->name, next->name) < 0) &&
+            subscription_needs(s->paged, in->topic))
+            next = in->topic;
+    return next;
 }
 
 /* False while it waits. */
@@ -452,27 +477,34 @@ static bool subscriber_finish_pages(struct mqtt_client *c)
     struct mqtt_subscriber *s = &c->subscriber;
     Leat__MqttRetainedRequest q = LEAT__MQTT_RETAINED_REQUEST__INIT;
 
-    for (size_t at = 0; s->due_count > 0;
-         subscription_set_retained(s->paged, RETAINED_QUEUED)) {
+    for (size_t at = 0; s->due_count > 0 && c->outbox.retained == 0;
+         subscription_owe_retained(s->paged, false)) {
         if (s->paged == NULL) {
-            while ((s->paged = map_next(&s->subscriptions, &at))->retained !=
-                   RETAINED_DUE)
+            while (!(s->paged = map_next(&s->subscriptions, &at))->owes_retained)
                 continue;
-            s->paged_in = SLIST_FIRST(&s->interests);
-            writer_release(&s->after);
+            s->paged_topic = subscriber_next_topic(s, "");
+            s->after.len = 0;
+        } else if (s->has_page) {
+            mqtt_subscriber_on_retained(
+                c, (struct bytes){s->page_end.data, s->page_end.len});
+            if (s->after.len == 0)
+                s->paged_topic = subscriber_next_topic(s, s->paged_topic->name);
         }
-        while (s->paged_in != NULL && !(s->paged_in->has_retained &&
-                                        subscription_needs(s->paged, s->paged_in->topic)))
-            s->paged_in = SLIST_NEXT(s->paged_in, of_client);
-        if (s->paged_in == NULL)
+        s->has_page = false;
+        c->session.is_changed |= s->paged_topic == NULL;
+        if (s->paged_topic == NULL)
             continue;
         q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
         q.filter = mqtt_binary(s->paged->filter);
         q.after = (ProtobufCBinaryData){s->after.len, s->after.data};
         if (mqtt_outbox_has_room(c))
-            subscriber_ask(c, &q, s->paged_in, subscriber_on_page);
+            subscriber_ask(c, &q, s->paged_topic, subscriber_on_page);
         return false;
     }
+    if (s->due_count > 0)
+        return false;
+    writer_release(&s->after);
+    writer_release(&s->page_end);
     return true;
 }
 
@@ -554,7 +586,7 @@ void mqtt_subscriber_tick(struct mqtt_client *c, bool has_new_metadata)
     }
     for (in = has_new_metadata ? SLIST_FIRST(&s->interests) : NULL; in != NULL;
          in = SLIST_NEXT(in, of_client))
-        if (!subscriber_may_read(c, bytes_of(in->topic->name))) {
+        if (!mqtt_subscriber_may_read(c, bytes_of(in->topic->name))) {
             mqtt_client_close(c, subscriber_deny(c, bytes_of(in->topic->name)));
             return;
         }
@@ -570,6 +602,8 @@ void mqtt_subscriber_release(struct mqtt_client *c)
         subscription_free(sub);
     subscriber_drop_interests(c);
     map_release(&s->subscriptions);
+    writer_release(&s->identifiers);
+    writer_release(&s->page_end);
     writer_release(&s->codes);
     writer_release(&s->after);
 }
