@@ -4,9 +4,11 @@
 import concurrent.futures
 import threading
 import time
+import unittest
 
 from leat_build import sanitized
 from leat_gateway import Api, connect
+from leat_mqtt import SUBSCRIPTIONS, Device, receive_maximum
 from leat_system import SystemTest, main
 
 RECORDS = "/v1/topics/t/records"
@@ -97,6 +99,22 @@ class Memory(SystemTest):
             self.assertEqual(self.api.follow("t", "offset=earliest").values(9), values)
         if not sanitized():
             self.assertLess(self.node._stat("VmRSS:") - before_kib, 32 << 10)
+
+
+@unittest.skipIf(sanitized(), "a sanitizer's memory exceeds the limit")
+class Subscribers(SystemTest):
+    def test_mqtt_clients_that_take_nothing_hold_little_memory_and_miss_nothing(self):
+        node = self.broker(args=[*SUBSCRIPTIONS, "--memory.limit", "256M", "--shards", "1"])
+        api = Api(self, node)
+        devices = [Device(self, node).open("", properties=receive_maximum(1)) for _ in range(200)]
+        for n, device in enumerate(devices):
+            device.subscribe(str(n), qos=1)
+        for n in range(len(devices)):
+            api.ok("POST", f"/v1/topics/mqtt/records?lines=true&key={n}",
+                   "\n".join(f"{k:020000}" for k in range(50)))
+        self.assertLess(node.rss_kib(), 150 << 10)  # their messages have 200 MB
+        for device in devices[::-50]:
+            self.assertEqual([int(text[-2:]) for text in device.payloads(50)], list(range(50)))
 
 
 if __name__ == "__main__":

@@ -293,8 +293,7 @@ class Retained(MqttTest):
 
 class Limits(MqttTest):
     settings = ("--mqtt.retained.bytes.max", "2000", "--mqtt.sessions.max", "16",
-                "--mqtt.session.expiry.max.ms", "1m", "--mqtt.packet.bytes.max", "2M",
-                "--memory.limit", "256M", "--shards", "1")
+                "--mqtt.session.expiry.max.ms", "1m", "--mqtt.packet.bytes.max", "2M")
 
     def test_retained_messages(self):
         device = self.device()
@@ -309,16 +308,6 @@ class Limits(MqttTest):
             self.produce("mqtt", [{"key": f"other/{n}", "value": "x" * 10**6,
                                    "headers": [{"name": "mqtt.retain", "value": "true"}]}])
         until(lambda: self.metric("retained_dropped_total") == 1)
-
-    def test_clients_that_take_nothing_hold_little_memory_and_miss_nothing(self):
-        devices = [self.device(properties=receive_maximum(1)) for _ in range(100)]
-        for n, device in enumerate(devices):
-            device.subscribe(str(n), qos=1)
-        for n in range(len(devices)):
-            self.produce("mqtt", [{"key": str(n), "value": f"{k:020000}"} for k in range(50)])
-        for device in devices[::-10]:
-            self.assertEqual([int(text[-2:]) for text in device.payloads(50)], list(range(50)))
-        self.assertLess(self.node.metrics()['leat_memory_bytes{part="requests"}'], 50 * 2**20)
 
     def test_a_session_that_holds_nothing_makes_room(self):
         for n in range(100):
