@@ -128,6 +128,8 @@ static void tail_on_fetched(struct gateway_call *c, struct gateway_step *s)
     struct tail_fetch *f = container_of(c, struct tail_fetch, job.call);
     struct mqtt_tail *t = f->job.owner;
     struct reader payload = {0};
+    const int64_t began_ms = c->carrier->arrived.mono_ms;
+    const bool is_empty = topic == NULL || gateway_payload(s).len == 0;
     bool has_failed = topic == NULL;
 
     if (topic != NULL)
@@ -144,6 +146,9 @@ static void tail_on_fetched(struct gateway_call *c, struct gateway_step *s)
     for (int32_t i = 0; i < t->count; i++)
         if (t->partitions[i].fetch == &f->job)
             t->partitions[i].fetch = NULL;
+    /* A leader with too many waiting fetches answers at once. */
+    if (t->waits && is_empty && t->retry_ms < began_ms + ROUTE_RETRY_MS)
+        t->retry_ms = began_ms + ROUTE_RETRY_MS;
     if (has_failed && (topic == NULL || f->decoded == 0))
         t->retry_ms = t->node->now.mono_ms + ROUTE_RETRY_MS;
     t->verbs->fetched(t);
