@@ -91,6 +91,8 @@ struct sim_broker {
 };
 
 void sim_broker_init(struct sim_broker *b, uint64_t seed);
+/* Sets `config`, for its next start. */
+void sim_broker_configure(struct sim_broker *b);
 /* From the disk as it is. */
 void sim_broker_start(struct sim_broker *b);
 /* The process dies, or the machine; it comes back by itself after `back_in`, -1: never.

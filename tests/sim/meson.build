@@ -6,6 +6,7 @@ leat_sim = executable(
   'batch.c',
   'bounds.c',
   'broker.c',
+  'broker_config.c',
   'cases.c',
   'client.c',
   'committed_read.c',
@@ -62,6 +63,7 @@ leat_sim = executable(
 outages = executable(
   'outages',
   'broker.c',
+  'broker_config.c',
   'cluster.c',
   'door.c',
   'net.c',
@@ -74,6 +76,7 @@ outages = executable(
 disasters = executable(
   'leat-disasters',
   'broker.c',
+  'broker_config.c',
   'cluster.c',
   'disasters/clients.c',
   'disasters/days.c',
