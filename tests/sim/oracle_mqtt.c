@@ -160,8 +160,10 @@ void mqtt_ledger_receive(struct mqtt_ledger *l, const struct mqtt_received *r)
 
     MARK("an MQTT device receives a message");
     note(l->oracle->world, 0, "device receives", r->device, number, r->is_retained);
-    if (r->qos != (sent->qos < r->subscribed_qos ? sent->qos : r->subscribed_qos) ||
-        (r->is_retained && !sent->is_retained))
+    ledger_update_excuse(l);
+    if (!ledger_is_excused(l, sent->name) &&
+        (r->qos != (sent->qos < r->subscribed_qos ? sent->qos : r->subscribed_qos) ||
+         (r->is_retained && !sent->is_retained)))
         oracle_violation(l->oracle, "Q3",
                          "device %d gets packet %d with QoS %d and RETAIN %d", r->device,
                          number, r->qos, r->is_retained);

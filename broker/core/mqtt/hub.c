@@ -4,6 +4,7 @@
 #include "broker/core/gateway/shared_bytes.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/mqtt/client_inner.h"
+#include "broker/core/mqtt/filter.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
@@ -361,7 +362,26 @@ static void scan_on_begin(struct mqtt_tail *tail, int32_t partition, int64_t fro
     }
 }
 
-/* What was sent before is sent again whether or not a filter still matches it. */
+/* What was sent before is sent again whether or not a filter still matches it. But after
+ * an unclean election its offset may hold a record with another name. */
+static bool scan_may_resend(const struct mqtt_interest *in, struct bytes name)
+{
+    const struct node *n = in->client->node;
+    const struct topic *known = image_topic_by_id(n->image, in->topic->live.topic_id);
+    const struct mqtt_subscription *sub;
+
+    if (known == NULL || !mqtt_client_may(in->client, false, name))
+        return false;
+    if (!topic_config_get(&known->config, &n->o.config->topic_defaults,
+                          TOPIC_KEY_UNCLEAN_ELECTION))
+        return true;
+    for (size_t i = 0;
+         (sub = map_next(&in->client->subscriber.subscriptions, &i)) != NULL;)
+        if (mqtt_filter_covers(sub->filter, name))
+            return true;
+    return false;
+}
+
 static void scan_on_record(struct mqtt_tail *tail, int32_t partition,
                            const struct batch *b, const struct record *r)
 {
@@ -373,7 +393,7 @@ static void scan_on_record(struct mqtt_tail *tail, int32_t partition,
         struct mqtt_interest *in = container_of(first, struct mqtt_interest, missing);
 
         d = d != NULL ? d : hub_delivery_of(t, partition, r);
-        if (mqtt_client_may(in->client, false, r->key))
+        if (scan_may_resend(in, r->key))
             mqtt_outbox_reload(in->client, d);
         hub_note_served(in->client);
         scan_await_missing(in, partition, r->offset + 1);
