@@ -170,7 +170,7 @@ struct mqtt_subscriber {
     struct timer retry;
     struct mqtt_match match;
     struct writer identifiers; /* of the match */
-    bool is_served;
+    bool is_served, must_check_acls;
     STAILQ_ENTRY(mqtt_client) served_link;
 };
 
@@ -194,14 +194,19 @@ void mqtt_subscription_write_identifier(const struct mqtt_subscription *sub,
                                         struct writer *out);
 
 /* For progress.c. */
-bool mqtt_subscriber_may_read(const struct mqtt_client *c, struct bytes topic);
+/* The client's interest in that topic; a new one knows whether the ACLs allow it. */
+struct mqtt_interest *mqtt_subscriber_interest(struct mqtt_client *c,
+                                               struct mqtt_topic *t);
 struct mqtt_subscription *mqtt_subscription_new(struct mqtt_client *c,
                                                 struct bytes filter);
 void mqtt_subscription_set(struct mqtt_subscription *sub, uint8_t options,
                            uint32_t identifier, bool owes_retained);
 void mqtt_subscription_add_start(struct mqtt_subscription *sub, struct mqtt_start start);
-/* Makes the interests that the filter needs, which need offsets then; or says why not. */
-struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filter);
+/* Makes the interests that the filter needs, which need offsets then; or says why not. A
+ * filter that the session has already is kept although the ACLs allow none of its topics.
+ */
+struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filter,
+                                        bool is_resumed);
 /* Holds the cursors until all interests have their offsets. */
 void mqtt_subscriber_begin(struct mqtt_client *c, uint16_t packet_id);
 

@@ -72,7 +72,8 @@ static void cursor_try_live(struct mqtt_interest *in, int32_t partition, bool is
     const struct mqtt_tail_partition *p = &live->partitions[partition];
     const int64_t next = in->cursors[partition].next;
 
-    if (mqtt_subscriber_is_held(in->client) || next < in->cursors[partition].sent_below ||
+    if (in->is_denied || mqtt_subscriber_is_held(in->client) ||
+        next < in->cursors[partition].sent_below ||
         (p->is_followed ? next < p->at.offset && !PLANT(68) : !is_at_end))
         return;
     if (!p->is_followed)
@@ -85,7 +86,7 @@ static bool cursor_wants_scan(const struct mqtt_interest *in, int32_t partition,
 {
     const struct mqtt_cursor *cursor = &in->cursors[partition];
 
-    return cursor->state == CURSOR_BEHIND &&
+    return cursor->state == CURSOR_BEHIND && !in->is_denied &&
            (has_room || cursor->next < cursor->sent_below);
 }
 
@@ -179,6 +180,8 @@ void mqtt_interest_rewind(struct mqtt_interest *in, int32_t partition, int64_t o
 
 void mqtt_interest_resume(struct mqtt_interest *in)
 {
+    if (in->is_denied)
+        return;
     for (int32_t i = 0; in->behind_count > 0 && i < in->topic->live.count; i++)
         if (in->cursors[i].state == CURSOR_BEHIND)
             cursor_try_live(in, i, false);
@@ -415,7 +418,7 @@ static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *
         heap_remove(&t->missing, &in->missing);
         if (cursor->state != CURSOR_SCANNED)
             continue;
-        if (a->is_deleted && cursor->next < a->to && cursor->next > 0)
+        if (a->is_deleted && cursor->next < a->to)
             metric_add(tail->node->o.metrics, METRIC_MQTT_SKIPPED,
                        (uint64_t)(a->to - cursor->next));
         if (a->to < a->from)

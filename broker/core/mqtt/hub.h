@@ -47,6 +47,7 @@ struct mqtt_interest {
     struct mqtt_cursor *cursors;
     int32_t behind_count;
     struct heap_node missing;         /* the next offset that its client needs again */
+    bool is_denied;                   /* by the ACLs: its cursors stand still */
     bool needs_offsets, has_retained; /* subscriber.c */
     SLIST_ENTRY(mqtt_interest) of_client;
     LIST_ENTRY(mqtt_interest) of_topic;

@@ -256,7 +256,7 @@ void mqtt_outbox_drop_missing(struct mqtt_client *c)
         const struct mqtt_interest *in = outbox_source(c, x->topic, x->generation);
 
         if (x->phase == EXCHANGE_MISSING &&
-            (in == NULL || in->cursors[x->partition].next > x->offset ||
+            (in == NULL || in->is_denied || in->cursors[x->partition].next > x->offset ||
              in->cursors[x->partition].sent_below <= x->offset))
             i -= outbox_give_up(c, x);
     }

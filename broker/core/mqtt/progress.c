@@ -138,7 +138,7 @@ void mqtt_progress_save(struct mqtt_client *c, struct writer *out)
 /* ---- loading ---- */
 
 /* A topic that was created since is read from its start. One that the session did not
- * follow, by other rules or permissions, is read from its end. */
+ * follow, by other rules, is read from its end. */
 static void progress_load_position(struct mqtt_interest *in, const Leat__MqttProgress *p)
 {
     const int32_t position = mqtt_progress_position(p, in->topic);
@@ -179,7 +179,8 @@ static void progress_load_page(struct mqtt_subscription *sub, const Leat__MqttFi
     struct mqtt_client *c = sub->client;
     const struct mqtt_topic *t = map_get(&c->shard->topics, bytes_of(f->retained_topic));
 
-    if (!sub->owes_retained || t == NULL || mqtt_interest_find(c, t) == NULL)
+    if (!sub->owes_retained || t == NULL || mqtt_interest_find(c, t) == NULL ||
+        mqtt_interest_find(c, t)->is_denied)
         return;
     c->subscriber.paged = sub;
     c->subscriber.paged_topic = t;
@@ -193,17 +194,13 @@ static void progress_load_topic(struct mqtt_client *c, const Leat__MqttProgress 
     const struct bytes name = bytes_of((uint32_t)out->position < p->n_positions
                                            ? p->positions[out->position]->topic
                                            : "");
-    struct mqtt_topic *t;
 
-    if (name.len == 0 || !config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS) ||
-        !mqtt_subscriber_may_read(c, name))
-        return;
-    t = mqtt_hub_topic(c->shard, name);
-    if (mqtt_interest_find(c, t) == NULL)
-        mqtt_interest_new(c, t);
+    if (name.len > 0 && config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS))
+        mqtt_subscriber_interest(c, mqtt_hub_topic(c->shard, name));
 }
 
-/* A filter that is not allowed here stays in the session, and matches nothing. */
+/* A filter that this broker's settings do not allow stays in the session, and matches
+ * nothing. */
 void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p)
 {
     struct mqtt_interest *in;
@@ -211,7 +208,7 @@ void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p)
     for (size_t i = 0; i < p->n_filters; i++) {
         const Leat__MqttFilter *f = p->filters[i];
         struct mqtt_subscription *sub = mqtt_subscription_new(c, mqtt_bytes(f->filter));
-        const struct mqtt_error e = mqtt_subscriber_admit(c, sub->filter);
+        const struct mqtt_error e = mqtt_subscriber_admit(c, sub->filter, true);
 
         mqtt_subscription_set(sub, (uint8_t)f->options, f->identifier,
                               f->owes_retained && !e.reason);

@@ -126,7 +126,7 @@ static struct request subscriber_request(const struct mqtt_client *c)
                             .peer = -1};
 }
 
-bool mqtt_subscriber_may_read(const struct mqtt_client *c, struct bytes topic)
+static bool subscriber_may_read(const struct mqtt_client *c, struct bytes topic)
 {
     const struct request r = subscriber_request(c);
 
@@ -173,14 +173,27 @@ static struct mqtt_error subscriber_check_filter(const struct mqtt_client *c,
     return (struct mqtt_error){0};
 }
 
+struct mqtt_interest *mqtt_subscriber_interest(struct mqtt_client *c,
+                                               struct mqtt_topic *t)
+{
+    struct mqtt_interest *in = mqtt_interest_find(c, t);
+
+    if (in == NULL) {
+        in = mqtt_interest_new(c, t);
+        in->is_denied = !subscriber_may_read(c, bytes_of(t->name));
+    }
+    return in;
+}
+
 /* A filter that spans several topics gets those that the user may read. */
-struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filter)
+struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filter,
+                                        bool is_resumed)
 {
     const struct mqtt_error e = subscriber_check_filter(c, filter);
     struct mqtt_rules_walk walk = subscriber_rules(c);
     struct bytes name, denied = {0};
     int64_t partitions = 0;
-    bool has_topic = false;
+    bool has_topic = is_resumed;
     struct mqtt_interest *in;
 
     if (e.reason)
@@ -188,19 +201,18 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
     SLIST_FOREACH (in, &c->subscriber.interests, of_client)
         partitions += in->topic->live.count;
     while (mqtt_rules_next_topic(&walk, filter, &name)) {
-        struct mqtt_topic *t =
-            mqtt_subscriber_may_read(c, name) ? mqtt_hub_topic(c->shard, name) : NULL;
+        struct mqtt_topic *t = mqtt_hub_topic(c->shard, name);
 
-        if (t == NULL) {
-            denied = denied.data != NULL ? denied : name;
-            continue;
-        }
-        in = mqtt_interest_find(c, t);
-        if (in == NULL && (partitions += t->live.count) > PARTITIONS_MAX)
+        if (mqtt_interest_find(c, t) == NULL &&
+            (partitions += t->live.count) > PARTITIONS_MAX && !is_resumed)
             return (struct mqtt_error){
                 MQTT_QUOTA_EXCEEDED,
                 "the filters of a session may span 10,000 partitions"};
-        (in != NULL ? in : mqtt_interest_new(c, t))->needs_offsets = has_topic = true;
+        in = mqtt_subscriber_interest(c, t);
+        in->is_denied = in->is_denied && !subscriber_may_read(c, name);
+        in->needs_offsets = !in->is_denied;
+        has_topic |= !in->is_denied;
+        denied = denied.data == NULL && in->is_denied ? name : denied;
     }
     return has_topic ? e : subscriber_deny(c, denied);
 }
@@ -248,7 +260,7 @@ static uint8_t subscriber_add(struct mqtt_client *c, struct bytes filter, uint8_
     struct mqtt_error e =
         sub == NULL ? subscriber_check_room(c, filter) : (struct mqtt_error){0};
 
-    if (e.reason || (e = mqtt_subscriber_admit(c, filter)).reason) {
+    if (e.reason || (e = mqtt_subscriber_admit(c, filter, false)).reason) {
         c->subscriber.why = e.message;
         return (uint8_t)e.reason;
     }
@@ -464,7 +476,7 @@ static const struct mqtt_topic *subscriber_next_topic(const struct mqtt_subscrib
     const struct mqtt_interest *in;
 
     SLIST_FOREACH (in, &s->interests, of_client)
-        if (in->has_retained && strcmp(in->topic->name, after) > 0 &&
+        if (in->has_retained && !in->is_denied && strcmp(in->topic->name, after) > 0 &&
             (next == NULL || strcmp(in->topic->name, next->name) < 0) &&
             subscription_needs(s->paged, in->topic))
             next = in->topic;
@@ -569,11 +581,33 @@ static void subscriber_prune(struct mqtt_client *c, struct mqtt_subscription *su
     }
 }
 
+/* A topic that is allowed again goes on where it stood; one that never was, at its end.
+ */
+static void subscriber_check_acls(struct mqtt_client *c)
+{
+    bool has_gained = false;
+    struct mqtt_interest *in;
+
+    c->subscriber.must_check_acls = false;
+    SLIST_FOREACH (in, &c->subscriber.interests, of_client) {
+        const bool may_read = subscriber_may_read(c, bytes_of(in->topic->name));
+
+        if (!may_read && !in->is_denied) {
+            mqtt_client_close(c, subscriber_deny(c, bytes_of(in->topic->name)));
+            return;
+        }
+        has_gained |= may_read && in->is_denied;
+        in->needs_offsets = may_read && !in->is_located;
+        in->is_denied = !may_read;
+    }
+    if (has_gained)
+        mqtt_subscriber_begin(c, 0);
+}
+
 void mqtt_subscriber_tick(struct mqtt_client *c, bool has_new_metadata)
 {
     struct mqtt_subscriber *s = &c->subscriber;
     struct mqtt_subscription *sub;
-    const struct mqtt_interest *in;
 
     for (size_t i = 0; s->start_count > 0 && c->outbox.count == 0 &&
                        (sub = map_next(&s->subscriptions, &i)) != NULL;)
@@ -584,12 +618,9 @@ void mqtt_subscriber_tick(struct mqtt_client *c, bool has_new_metadata)
                                               "coordinator that is not available"});
         return;
     }
-    for (in = has_new_metadata ? SLIST_FIRST(&s->interests) : NULL; in != NULL;
-         in = SLIST_NEXT(in, of_client))
-        if (!mqtt_subscriber_may_read(c, bytes_of(in->topic->name))) {
-            mqtt_client_close(c, subscriber_deny(c, bytes_of(in->topic->name)));
-            return;
-        }
+    s->must_check_acls |= has_new_metadata;
+    if (s->must_check_acls && !s->is_subscribing && !c->is_closed)
+        subscriber_check_acls(c);
 }
 
 void mqtt_subscriber_release(struct mqtt_client *c)

@@ -217,7 +217,6 @@ class Subscriptions(MqttTest):
             self.assertEqual(device.payloads(5000), [value.encode() for value in values])
 
     def test_deleted_and_too_large_messages_are_counted(self):
-        self.publish(("x", b""))
         device = self.device("d", keep=True)
         device.subscribe("a", qos=1)
         device.leave()
@@ -347,8 +346,8 @@ class Permissions(SystemTest):
                          [0, 0x87])
         self.assertEqual(bob.subscribe("commands/d1/x"), [0x87])
         leat("acl add bob read topic:commands")
-        self.assertEqual(bob.subscribe("commands/d1/+", "commands/+/x", "#", "all"),
-                         [0, 0x87, 0x87, 0x87])
+        self.assertEqual(bob.subscribe("commands/d1/+", "commands/+/x", "#", "all", qos=1),
+                         [1, 0x87, 0x87, 0x87])
         self.assertEqual(connect("+").subscribe("commands/+/x"), [0x87])
         for options in {"user": USER, "client_id": "d1"}, {"user": "bob", "will": ("w", b"")}:
             self.assertEqual(Device(self, node).try_connect(password=PASSWORD, **options), 0x87)
@@ -356,6 +355,12 @@ class Permissions(SystemTest):
         self.assertEqual(bob.payloads(1), [b"go"])
         leat("acl remove bob read topic:commands -y")
         self.assertEqual((bob.reason(), bob.receive()), (0x87, CLOSED))
+        connect("admin", USER).publish("commands/d1/x", b"later")
+        bob = connect("d1", keep=True)
+        self.assertEqual(bob.subscribe("commands/d1/+", qos=1), [0x87])
+        bob.ping()
+        leat("acl add bob read topic:commands")
+        self.assertEqual(bob.payloads(1), [b"later"])
 
 
 if __name__ == "__main__":
