@@ -18,6 +18,7 @@ struct mqtt_client_session {
     int64_t broker_epoch;
     bool is_local; /* the cluster keeps no sessions yet */
     bool clean_start, was_asked, is_lost;
+    bool is_full; /* a save was refused: it is lost until it ends, with the one before */
     uint32_t expiry_s, asked_expiry_s;
     int64_t connected_ms; /* wall */
     int64_t since_ms; /* mono: when it began to connect or to end; else the last update */
@@ -101,6 +102,10 @@ void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item);
 int64_t mqtt_outbox_next_missing(const struct mqtt_client *c, const struct mqtt_topic *t,
                                  int32_t partition, int64_t from);
 void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_delivery *d);
+/* The name of an unacknowledged retained message that has to be read again, or an empty
+ * one. mqtt_outbox_reload_retained takes what is retained under it now, or NULL. */
+struct bytes mqtt_outbox_missing_retained(const struct mqtt_client *c);
+void mqtt_outbox_reload_retained(struct mqtt_client *c, const Leat__MqttMessage *m);
 /* Whether an unacknowledged message is of that topic. */
 bool mqtt_outbox_needs(const struct mqtt_client *c, const struct mqtt_topic *t);
 /* Ends the exchanges whose records are gone. */
@@ -145,7 +150,7 @@ struct mqtt_match {
 
 struct mqtt_subscriber {
     struct map subscriptions; /* by filter */
-    size_t filter_bytes, start_count, due_count;
+    size_t filter_bytes, filter_levels, start_count, due_count;
     SLIST_HEAD(, mqtt_interest) interests;
 
     /* A SUBSCRIBE, an UNSUBSCRIBE or the resumed session, waits for offsets and then for
@@ -158,6 +163,8 @@ struct mqtt_subscriber {
     int64_t deadline_ms;
     uint64_t save;
     struct mqtt_interest *asked;
+    struct writer
+        reloaded; /* the name of the retained message that is being read again */
 
     /* Retained messages are read for one subscription at a time, by the names of their
      * topics and then their own. A page is asked for when the last has left the queue. */
@@ -192,6 +199,9 @@ void mqtt_subscriber_release(struct mqtt_client *c);
 void mqtt_subscriber_on_retained(struct mqtt_client *c, struct bytes name);
 void mqtt_subscription_write_identifier(const struct mqtt_subscription *sub,
                                         struct writer *out);
+
+/* By the settings and both kinds of ACLs. */
+bool mqtt_subscriber_may_receive(const struct mqtt_client *c, struct bytes name);
 
 /* For progress.c. */
 /* The client's interest in that topic; a new one knows whether the ACLs allow it. */

@@ -11,6 +11,8 @@
 /* A connection that has not asked anything for so long has lost its session. */
 enum { MQTT_LEASE_MS = 200 * 1000 };
 
+enum { MQTT_SPARE_PRODUCERS = 64 };
+
 struct mqtt_coordinator {
     /* Set by the owner, which also sets the replica's `mqtt`; the rest is zero. */
     struct node *node;
@@ -22,6 +24,13 @@ struct mqtt_coordinator {
     bool (*is_clock_trusted)(const struct coordinator *owner);
 
     struct map followers; /* retained.c, by topic */
+    /* Of ended sessions that have no batch on its way. New sessions take them, since each
+     * id costs memory in each partition that it has written to. */
+    struct mqtt_producer {
+        int64_t id;
+        int32_t epoch;
+    } spare[MQTT_SPARE_PRODUCERS];
+    size_t spare_count;
     struct timer timer;
     int64_t tick_ms, measured_ms, checked_metadata;
     struct mqtt_job *measuring;

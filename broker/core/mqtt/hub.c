@@ -59,8 +59,12 @@ static void cursor_set_state(struct mqtt_interest *in, int32_t partition,
     } else if (cursor->state != CURSOR_LIVE && state == CURSOR_LIVE) {
         t->live_counts[partition]++;
         cursor->is_backlog = false;
-        if (--in->behind_count == 0)
+        if (--in->behind_count == 0) {
             TAILQ_REMOVE(&t->behind, in, behind);
+            free(in->earlier);
+            in->earlier = NULL;
+            in->earlier_count = 0;
+        }
     }
     cursor->state = state;
 }
@@ -135,6 +139,7 @@ void mqtt_interest_free(struct mqtt_interest *in)
     SLIST_REMOVE(&in->client->subscriber.interests, in, mqtt_interest, of_client);
     LIST_REMOVE(in, of_topic);
     free(in->cursors);
+    free(in->earlier);
     free(in);
 }
 
@@ -162,12 +167,32 @@ void mqtt_interest_locate(struct mqtt_interest *in, const int64_t *offsets, size
         in->cursors[i].next = in->cursors[i].retained_below = offsets[i];
 }
 
+void mqtt_interest_keep_earlier(struct mqtt_interest *in, const int64_t *offsets,
+                                size_t count, int64_t wall_ms)
+{
+    if (in->earlier != NULL || count == 0)
+        return;
+    in->earlier =
+        memcpy(must_alloc(count * sizeof *offsets), offsets, count * sizeof *offsets);
+    in->earlier_count = count;
+    in->earlier_ms = wall_ms;
+}
+
 int64_t mqtt_interest_position(const struct mqtt_interest *in, int32_t partition)
 {
     const struct mqtt_cursor *cursor = &in->cursors[partition];
     const int64_t tail = in->topic->live.partitions[partition].at.offset;
 
     return cursor->state == CURSOR_LIVE && tail > cursor->next ? tail : cursor->next;
+}
+
+int64_t mqtt_interest_sent(const struct mqtt_interest *in, int32_t partition)
+{
+    const int64_t position = mqtt_interest_position(in, partition);
+
+    return position > in->cursors[partition].sent_below
+               ? position
+               : in->cursors[partition].sent_below;
 }
 
 void mqtt_interest_rewind(struct mqtt_interest *in, int32_t partition, int64_t offset)
@@ -195,8 +220,17 @@ struct hub_match {
     struct mqtt_topic *topic;
     enum mqtt_cursor_state state; /* of the cursors that are served */
     int32_t partition;
-    int64_t offset, producer_id;
+    int64_t offset, producer_id, timestamp;
 };
+
+/* A restore keeps offsets and timestamps, and removes producer ids. */
+static bool hub_is_restored_copy(const struct hub_match *m,
+                                 const struct mqtt_interest *in)
+{
+    return (size_t)m->partition < in->earlier_count &&
+           m->offset < in->earlier[m->partition] && m->producer_id < 0 &&
+           m->timestamp <= in->earlier_ms;
+}
 
 static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
 {
@@ -209,7 +243,7 @@ static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
 
     if (in == NULL || !in->is_located || in->cursors[m->partition].state != m->state ||
         m->offset < in->cursors[m->partition].next ||
-        m->offset < in->cursors[m->partition].sent_below ||
+        m->offset < in->cursors[m->partition].sent_below || hub_is_restored_copy(m, in) ||
         ((sub->options & MQTT_OPTION_NO_LOCAL) && m->producer_id == c->producer.id) ||
         (sub->start_count > 0 &&
          m->offset < mqtt_subscription_start(sub, m->topic, m->partition)))
@@ -307,8 +341,8 @@ static void live_on_record(struct mqtt_tail *tail, int32_t partition,
                            const struct batch *b, const struct record *r)
 {
     hub_take_record(&(struct hub_match){container_of(tail, struct mqtt_topic, live),
-                                        CURSOR_LIVE, partition, r->offset,
-                                        b->producer_id},
+                                        CURSOR_LIVE, partition, r->offset, b->producer_id,
+                                        r->timestamp},
                     r);
 }
 
@@ -402,8 +436,9 @@ static void scan_on_record(struct mqtt_tail *tail, int32_t partition,
         scan_await_missing(in, partition, r->offset + 1);
     }
     mqtt_delivery_unref(d);
-    hub_take_record(
-        &(struct hub_match){t, CURSOR_SCANNED, partition, r->offset, b->producer_id}, r);
+    hub_take_record(&(struct hub_match){t, CURSOR_SCANNED, partition, r->offset,
+                                        b->producer_id, r->timestamp},
+                    r);
 }
 
 static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *a)
@@ -473,6 +508,18 @@ static void topic_on_schedule(struct node *n, struct timer *timer)
 
 /* ---- topics ---- */
 
+static void interest_leave_deleted_topic(struct mqtt_interest *in)
+{
+    const size_t count = in->is_located ? (size_t)in->topic->live.count : 0;
+    int64_t *offsets = must_alloc(count * sizeof *offsets + 1);
+
+    for (size_t i = 0; i < count; i++)
+        offsets[i] = mqtt_interest_sent(in, (int32_t)i);
+    interest_drop_cursors(in);
+    mqtt_interest_keep_earlier(in, offsets, count, in->topic->shard->node->now.wall_ms);
+    free(offsets);
+}
+
 static void topic_refresh(struct mqtt_topic *t)
 {
     const struct topic *known = image_topic(t->shard->node->image, bytes_of(t->name));
@@ -487,7 +534,7 @@ static void topic_refresh(struct mqtt_topic *t)
     t->generation += is_new;
     for (in = is_new ? LIST_FIRST(&t->interests) : NULL; in != NULL;
          in = LIST_NEXT(in, of_topic))
-        interest_drop_cursors(in);
+        interest_leave_deleted_topic(in);
     mqtt_tail_set_topic(&t->live, id, count);
     mqtt_tail_set_topic(&t->scan, id, count);
     t->live_counts =

@@ -46,8 +46,12 @@ struct mqtt_interest {
     bool is_located; /* it has a cursor for each partition that the tails know */
     struct mqtt_cursor *cursors;
     int32_t behind_count;
-    struct heap_node missing;         /* the next offset that its client needs again */
-    bool is_denied;                   /* by the ACLs: its cursors stand still */
+    struct heap_node missing; /* the next offset that its client needs again */
+    bool is_denied;           /* by the ACLs, or suspended: its cursors stand still */
+    bool is_suspended;        /* the settings allow none of the filters that need it */
+    int64_t *earlier; /* by partition, its positions in a deleted topic of this name */
+    size_t earlier_count;
+    int64_t earlier_ms;               /* wall: when they were valid */
     bool needs_offsets, has_retained; /* subscriber.c */
     SLIST_ENTRY(mqtt_interest) of_client;
     LIST_ENTRY(mqtt_interest) of_topic;
@@ -85,8 +89,14 @@ struct mqtt_interest *mqtt_interest_new(struct mqtt_client *c, struct mqtt_topic
 void mqtt_interest_free(struct mqtt_interest *in);
 /* Gives it cursors, all behind. Partitions without an offset begin at 0. */
 void mqtt_interest_locate(struct mqtt_interest *in, const int64_t *offsets, size_t count);
+/* Its topic was deleted when it had read up to these offsets. If the topic is restored
+ * from a backup, those records are not offered again. An earlier call's offsets stay. */
+void mqtt_interest_keep_earlier(struct mqtt_interest *in, const int64_t *offsets,
+                                size_t count, int64_t wall_ms);
 /* The first record that the cursor has not been offered. */
 int64_t mqtt_interest_position(const struct mqtt_interest *in, int32_t partition);
+/* The same, or what an earlier connection has reached. */
+int64_t mqtt_interest_sent(const struct mqtt_interest *in, int32_t partition);
 /* The cursor is behind afterwards, at `offset` or where it was if that is earlier. */
 void mqtt_interest_rewind(struct mqtt_interest *in, int32_t partition, int64_t offset);
 /* Its client may take more: cursors become live, or get scans. */

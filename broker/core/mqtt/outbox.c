@@ -17,7 +17,8 @@
 
 THRESHOLD(OUTBOX_MESSAGES, 8192, 4);
 THRESHOLD(OUTBOX_BYTES, 1024 * 1024, 1024);
-THRESHOLD(OPEN_RETAINED_BYTES, 64 * 1024, 64); /* which are saved with the session */
+THRESHOLD(OPEN_RETAINED_BYTES, 64 * 1024, 64); /* which are kept until acknowledged */
+THRESHOLD(SAVED_RETAINED_BYTES, 512, 24); /* of a larger one a session saves the name */
 
 enum {
     EXCHANGES_MAX = 64,
@@ -29,6 +30,7 @@ enum {
 
 enum exchange_phase {
     EXCHANGE_MISSING, /* its record has to be read again */
+    EXCHANGE_NAMED,   /* a retained message that has to be read again */
     EXCHANGE_READY,   /* PUBLISH follows the save */
     EXCHANGE_SENT,
     EXCHANGE_RECEIVED, /* PUBREL follows the save */
@@ -116,6 +118,12 @@ static void outbox_release_item(struct mqtt_queued item)
     free(item.identifiers);
 }
 
+static size_t outbox_own_bytes(struct mqtt_queued item)
+{
+    return item.identifiers != NULL ? sizeof *item.identifiers + item.identifiers->len
+                                    : 0;
+}
+
 void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item)
 {
     struct mqtt_outbox *o = &c->outbox;
@@ -125,17 +133,20 @@ void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item)
     item.delivery->refs++;
     item.identifiers = outbox_copy_identifiers(*item.identifiers);
     *outbox_at(o, o->count++) = item;
-    o->bytes += item.delivery->bytes.len;
+    o->bytes += item.delivery->bytes.len + outbox_own_bytes(item);
+    c->shard->queue_bytes += outbox_own_bytes(item);
     o->retained += item.delivery->topic == NULL;
 }
 
-static struct mqtt_queued outbox_pop(struct mqtt_outbox *o)
+static struct mqtt_queued outbox_pop(struct mqtt_client *c)
 {
+    struct mqtt_outbox *o = &c->outbox;
     const struct mqtt_queued item = *outbox_at(o, 0);
 
     o->first++;
     o->count--;
-    o->bytes -= item.delivery->bytes.len;
+    o->bytes -= item.delivery->bytes.len + outbox_own_bytes(item);
+    c->shard->queue_bytes -= outbox_own_bytes(item);
     o->retained -= item.delivery->topic == NULL;
     return item;
 }
@@ -237,6 +248,36 @@ void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_delivery *d)
         x->item.delivery = d;
         d->refs++;
     }
+}
+
+static struct mqtt_exchange *outbox_first_named(const struct mqtt_outbox *o)
+{
+    for (size_t i = 0; i < o->open_count; i++)
+        if (o->open[i].phase == EXCHANGE_NAMED)
+            return &o->open[i];
+    return NULL;
+}
+
+struct bytes mqtt_outbox_missing_retained(const struct mqtt_client *c)
+{
+    const struct mqtt_exchange *x = outbox_first_named(&c->outbox);
+
+    return x != NULL ? x->item.delivery->content.message.topic : (struct bytes){0};
+}
+
+void mqtt_outbox_reload_retained(struct mqtt_client *c, const Leat__MqttMessage *m)
+{
+    struct mqtt_exchange *x = outbox_first_named(&c->outbox);
+    struct mqtt_content content;
+
+    CHECK(x != NULL);
+    if (m == NULL || m->partition != x->partition || m->offset != x->offset) {
+        outbox_give_up(c, x);
+        return;
+    }
+    content = mqtt_content_from_wire(m);
+    outbox_set_phase(c, x, EXCHANGE_READY);
+    x->item.delivery = mqtt_delivery_new(c->node, &content);
 }
 
 bool mqtt_outbox_needs(const struct mqtt_client *c, const struct mqtt_topic *t)
@@ -350,6 +391,8 @@ static bool outbox_send_exchanges(struct mqtt_client *c)
             x->phase = EXCHANGE_RELEASED;
             mqtt_client_send_ack(
                 c, (struct mqtt_ack){.type = MQTT_PUBREL, .packet_id = x->packet_id});
+        } else if (x->phase == EXCHANGE_NAMED) {
+            waits = true;
         } else if (x->phase == EXCHANGE_READY) {
             waits = waits || x->save > c->session.saved ||
                     in_flight >= outbox_window(o) || !c->host->has_room(c->ctx);
@@ -407,7 +450,7 @@ void mqtt_outbox_send(struct mqtt_client *c)
     waits = outbox_send_exchanges(c);
     while (o->count > 0 && c->host->has_room(c->ctx) &&
            (outbox_at(o, 0)->qos == 0 ? !waits : outbox_may_begin(o))) {
-        const struct mqtt_queued item = outbox_pop(o);
+        const struct mqtt_queued item = outbox_pop(c);
         struct mqtt_exchange *x = item.qos > 0 ? outbox_begin_exchange(c, item) : NULL;
 
         if (item.delivery->topic == NULL)
@@ -430,7 +473,7 @@ void mqtt_outbox_tick(struct mqtt_client *c)
                             mqtt_hub_load(c->shard) >= 100 && outbox_is_blocked(c);
 
     while (gives_back && o->count > 0) {
-        const struct mqtt_queued item = outbox_pop(o);
+        const struct mqtt_queued item = outbox_pop(c);
         const struct mqtt_delivery *d = item.delivery;
         struct mqtt_interest *in = outbox_source(c, d->topic, d->generation);
 
@@ -488,6 +531,8 @@ void mqtt_outbox_save(const struct mqtt_client *c, struct arena *arena,
         out->retained = arena_alloc(arena, sizeof *out->retained);
         CHECK(out->retained != NULL);
         mqtt_content_to_wire(&x->item.delivery->content, out->retained);
+        if (x->item.delivery->bytes.len > SAVED_RETAINED_BYTES)
+            out->retained->payload.len = out->retained->properties.len = 0;
     }
 }
 
@@ -501,11 +546,15 @@ void mqtt_outbox_load(struct mqtt_client *c, const Leat__MqttProgress *p)
             in != NULL && (uint32_t)out->partition < (uint32_t)in->topic->live.count;
         struct mqtt_queued item = {NULL, (uint8_t)out->qos, out->is_retained,
                                    outbox_copy_identifiers(mqtt_bytes(out->identifiers))};
+        enum exchange_phase phase =
+            out->is_received ? EXCHANGE_RECEIVED : EXCHANGE_MISSING;
 
-        if (out->retained != NULL) {
+        if (out->retained != NULL &&
+            mqtt_subscriber_may_receive(c, mqtt_bytes(out->retained->name))) {
             const struct mqtt_content content = mqtt_content_from_wire(out->retained);
 
             item.delivery = mqtt_delivery_new(c->node, &content);
+            phase = content.message.payload.len > 0 ? EXCHANGE_READY : EXCHANGE_NAMED;
         }
         outbox_open(&c->outbox, (struct mqtt_exchange){
                                     .item = item,
@@ -514,9 +563,7 @@ void mqtt_outbox_load(struct mqtt_client *c, const Leat__MqttProgress *p)
                                     .partition = out->partition,
                                     .offset = out->offset,
                                     .packet_id = (uint16_t)out->packet_id,
-                                    .phase = out->is_received        ? EXCHANGE_RECEIVED
-                                             : item.delivery != NULL ? EXCHANGE_READY
-                                                                     : EXCHANGE_MISSING,
+                                    .phase = (uint8_t)phase,
                                     .is_duplicate = true});
         if (is_readable && !out->is_received)
             mqtt_interest_rewind(in, out->partition, out->offset);
@@ -529,7 +576,7 @@ void mqtt_outbox_release(struct mqtt_client *c)
     struct mqtt_outbox *o = &c->outbox;
 
     while (o->count > 0)
-        outbox_release_item(outbox_pop(o));
+        outbox_release_item(outbox_pop(c));
     outbox_resize(c, 0);
     for (size_t i = 0; i < o->open_count; i++)
         outbox_release_item(o->open[i].item);

@@ -16,6 +16,7 @@ enum {
     FENCE_MS = 10 * 60 * 1000, /* an unsettled session keeps its producer epoch */
     SUSPECT_CLOCK_MS = 60000,
     EVICTION_LOOKS = 64,
+    PROGRESS_SMALL_BYTES = 4096, /* may still grow when new sessions are refused */
 };
 
 /* Neither the controller's ids nor those of transactions or single use reach them. */
@@ -91,6 +92,20 @@ static void session_on_stored(struct operation *op)
     operation_answer(op, answer);
 }
 
+static bool producer_has_epochs(int32_t epoch)
+{
+    return epoch + 2 * EPOCH_OF_NEXT_CONNECTION <= INT16_MAX;
+}
+
+static void session_on_ended(struct operation *op)
+{
+    struct mqtt_coordinator *mc = op->replica->mqtt;
+
+    if (mc->spare_count < MQTT_SPARE_PRODUCERS)
+        mc->spare[mc->spare_count++] = *(struct mqtt_producer *)op->work;
+    session_on_stored(op);
+}
+
 /* What is left of it may be nothing. */
 static void session_store(struct operation *op, Leat__MqttSession *next,
                           operation_step *then)
@@ -107,6 +122,13 @@ static void session_store(struct operation *op, Leat__MqttSession *next,
     } else {
         r.kind_case = LEAT__MQTT_RECORD__KIND_SESSION;
         r.session = next;
+    }
+    if (next != NULL && r.kind_case == LEAT__MQTT_RECORD__KIND_REMOVE_SESSION &&
+        then == session_on_stored && producer_has_epochs(next->producer_epoch)) {
+        op->work = operation_alloc(op, sizeof(struct mqtt_producer));
+        *(struct mqtt_producer *)op->work =
+            (struct mqtt_producer){next->producer_id, next->producer_epoch};
+        then = session_on_ended;
     }
     mqtt_append(op, &r, then);
 }
@@ -296,7 +318,7 @@ static bool connect_admit_session(struct operation *op)
     const struct mqtt_session *s;
 
     if (mc->table->persistent_count < most &&
-        memory_budget_admits_groups(mc->node->o.memory, 0, false))
+        memory_budget_admits_mqtt(mc->node->o.memory, 0))
         return true;
     for (size_t i = 0, looks = 0;
          looks < EVICTION_LOOKS && (s = map_next(&mc->table->sessions, &i)) != NULL;) {
@@ -315,13 +337,28 @@ static bool connect_admit_session(struct operation *op)
     return false;
 }
 
+static struct mqtt_producer connect_choose_producer(struct mqtt_coordinator *mc,
+                                                    const Leat__MqttSession *old)
+{
+    struct mqtt_producer p;
+
+    if (old != NULL && producer_has_epochs(old->producer_epoch))
+        p = (struct mqtt_producer){old->producer_id, old->producer_epoch};
+    else if (mc->spare_count > 0)
+        p = mc->spare[--mc->spare_count];
+    else
+        return (struct mqtt_producer){
+            PRODUCER_MQTT + (int64_t)prng_below(mc->random, PRODUCER_MQTT), 0};
+    p.epoch += EPOCH_OF_NEXT_CONNECTION;
+    return p;
+}
+
 static void connect_store(struct operation *op, const Leat__MqttConnectRequest *q,
                           const Leat__MqttSession *old)
 {
     struct mqtt_coordinator *mc = op->replica->mqtt;
-    const bool keeps_producer =
-        old != NULL && old->producer_epoch + 2 * EPOCH_OF_NEXT_CONNECTION <= INT16_MAX;
     Leat__MqttSession next = LEAT__MQTT_SESSION__INIT;
+    struct mqtt_producer producer;
 
     if (q->expiry_s > 0 && (old == NULL || old->expiry_s == 0) &&
         !connect_admit_session(op)) {
@@ -334,11 +371,9 @@ static void connect_store(struct operation *op, const Leat__MqttConnectRequest *
     next.since_ms = op->replica->now.wall_ms;
     next.expiry_s = q->expiry_s;
     next.will = q->will;
-    next.producer_id =
-        keeps_producer ? old->producer_id
-                       : PRODUCER_MQTT + (int64_t)prng_below(mc->random, PRODUCER_MQTT);
-    next.producer_epoch =
-        keeps_producer ? old->producer_epoch + EPOCH_OF_NEXT_CONNECTION : 0;
+    producer = connect_choose_producer(mc, old);
+    next.producer_id = producer.id;
+    next.producer_epoch = producer.epoch;
     next.is_unsettled =
         old != NULL && old->is_unsettled && next.since_ms < old->since_ms + FENCE_MS;
     next.was_present = old != NULL && !q->clean_start && !mqtt_session_is_over(mc, old);
@@ -367,17 +402,14 @@ void mqtt_start_connect(struct operation *op)
         s != NULL ? *s->state : (Leat__MqttSession)LEAT__MQTT_SESSION__INIT;
     const bool awaits_will = connect_awaits_will(op, q, &old);
 
-    if (s != NULL && !mqtt_session_is_over(mc, &old) &&
+    if (s != NULL && (old.will != NULL || !mqtt_session_is_over(mc, &old)) &&
         strcmp(old.client->principal, q->client->principal) != 0) {
         operation_refuse(op, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
     } else if (owners_are_equal(old.owner, q->owner)) {
         connect_answer(op, &old);
     } else if (mqtt_owner_is_gone(mc, q->owner)) {
         connect_answer(op, NULL); /* this shard's metadata may be behind */
-    } else if (old.owner != NULL &&
-               (q->waited_ms >= TAKEOVER_MS || mqtt_owner_is_gone(mc, old.owner))) {
-        session_lose_owner(op, s, true, connect_on_prepared);
-    } else if (old.owner != NULL) {
+    } else if (old.owner != NULL && (q->waited_ms >= TAKEOVER_MS || mqtt_owner_is_gone(mc, old.owner))) { session_lose_owner(op, s, true, connect_on_prepared); } else if (old.owner != NULL) {
         session_tell_owner(mc, old.owner, true);
         connect_answer(op, NULL);
     } else if (awaits_will && old.will_due_ms > op->replica->now.wall_ms) {
@@ -391,6 +423,17 @@ void mqtt_start_connect(struct operation *op)
 }
 
 /* ---- other requests ---- */
+
+static bool update_has_room(const struct operation *op, const struct mqtt_session *s,
+                            const Leat__MqttUpdateRequest *q)
+{
+    const struct memory_budget *b = op->replica->mqtt->node->o.memory;
+
+    return q->progress.len <= s->state->progress.len ||
+           (q->progress.len <= PROGRESS_SMALL_BYTES
+                ? memory_budget_admits_groups(b, 0, false)
+                : memory_budget_admits_mqtt(b, q->progress.len));
+}
 
 void mqtt_start_update(struct operation *op)
 {
@@ -407,11 +450,14 @@ void mqtt_start_update(struct operation *op)
     s->heard_ms = op->replica->now.mono_ms;
     next = *s->state;
     if (q->ends) {
-        next.progress = q->number > 0 ? q->progress : next.progress;
+        next.progress =
+            q->number > 0 && update_has_room(op, s, q) ? q->progress : next.progress;
         next.will = q->keeps_will ? next.will : NULL;
         next.expiry_s = q->expiry_s;
         next.is_unsettled |= q->is_unsettled;
         session_go_offline(op, next, q->will_grace_ms, session_on_stored);
+    } else if (q->number > next.number && !update_has_room(op, s, q)) {
+        operation_refuse(op, STATUS_TOO_MANY, NULL);
     } else if (q->number > next.number) {
         update.client_id = q->client_id;
         update.number = q->number;

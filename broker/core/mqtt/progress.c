@@ -76,13 +76,11 @@ static void progress_save_positions(const struct mqtt_client *c, struct arena *a
         at->n_offsets = (size_t)in->topic->live.count;
         at->offsets = arena_alloc(arena, at->n_offsets * sizeof *at->offsets + 1);
         CHECK(at->offsets != NULL);
-        for (int32_t i = 0; i < in->topic->live.count; i++) {
-            const int64_t position = mqtt_interest_position(in, i);
-
-            at->offsets[i] = position > in->cursors[i].sent_below
-                                 ? position
-                                 : in->cursors[i].sent_below;
-        }
+        for (int32_t i = 0; i < in->topic->live.count; i++)
+            at->offsets[i] = mqtt_interest_sent(in, i);
+        at->earlier = in->earlier;
+        at->n_earlier = in->earlier_count;
+        at->valid_ms = in->earlier != NULL ? in->earlier_ms : c->node->now.wall_ms;
     }
 }
 
@@ -148,6 +146,9 @@ static void progress_load_position(struct mqtt_interest *in, const Leat__MqttPro
         return;
     mqtt_interest_locate(in, at->offsets,
                          progress_has_same_topic(at, in->topic) ? at->n_offsets : 0);
+    mqtt_interest_keep_earlier(in, at->earlier, at->n_earlier, at->valid_ms);
+    if (!progress_has_same_topic(at, in->topic))
+        mqtt_interest_keep_earlier(in, at->offsets, at->n_offsets, at->valid_ms);
     in->needs_offsets = false;
     in->has_retained = true;
     for (int32_t i = 0; i < in->topic->live.count; i++) {
@@ -199,8 +200,8 @@ static void progress_load_topic(struct mqtt_client *c, const Leat__MqttProgress 
         mqtt_subscriber_interest(c, mqtt_hub_topic(c->shard, name));
 }
 
-/* A filter that this broker's settings do not allow stays in the session, and matches
- * nothing. */
+/* A filter that this broker's settings do not allow stays in the session with its
+ * positions, and matches nothing. */
 void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p)
 {
     struct mqtt_interest *in;

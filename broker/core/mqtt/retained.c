@@ -339,9 +339,8 @@ static bool retained_fill_refused(struct request *r, const struct follower *f,
         const size_t cost = mqtt_retained_cost(q->names[i].len + q->sizes[i]),
                      before = mqtt_retained_cost_of(t, mqtt_bytes(q->names[i]));
 
-        if (cost > before &&
-            (bytes + cost - before > follower_bytes_max(f) ||
-             !memory_budget_admits_groups(r->node->o.memory, cost, true)))
+        if (cost > before && (bytes + cost - before > follower_bytes_max(f) ||
+                              !memory_budget_admits_mqtt(r->node->o.memory, cost)))
             a->refused[a->n_refused++] = (uint32_t)i;
         else if (cost > before)
             bytes += cost - before;

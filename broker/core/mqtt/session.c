@@ -228,6 +228,13 @@ static void session_on_updated(void *owner, const struct request *r)
         c->session.is_lost = true;
         mqtt_inbox_discard(c);
         mqtt_client_close(c, mqtt_session_lost);
+    } else if (r->status == STATUS_TOO_MANY) {
+        c->session.is_lost = c->session.is_full = true;
+        mqtt_inbox_discard(c);
+        mqtt_client_close(c,
+                          (struct mqtt_error){MQTT_QUOTA_EXCEEDED,
+                                              "the coordinator has no memory for a "
+                                              "larger MQTT session: see memory.limit"});
     } else if (r->status) {
         c->session.must_check_in = true;
         c->session.is_changed |= c->session.begun > c->session.saved;
@@ -250,7 +257,7 @@ static void session_send_update(struct mqtt_client *c)
     Leat__MqttOwner owner = session_owner(c);
     struct writer progress = writer_growing();
 
-    if (c->producer.id >= 0 && (ends ? s->expiry_s > 0 : s->is_changed)) {
+    if (c->producer.id >= 0 && !s->is_full && (ends ? s->expiry_s > 0 : s->is_changed)) {
         q.number = ++s->begun;
         mqtt_progress_save(c, &progress);
         s->saved_summary = mqtt_progress_summary(c);
@@ -322,6 +329,7 @@ void mqtt_session_end(struct mqtt_client *c)
     c->session.since_ms = c->node->now.mono_ms;
     mqtt_job_cancel(c->session.job);
     timer_stop(c->node, &c->session.timer);
+    c->session.is_lost &= !c->session.is_full;
     if (!c->session.was_asked || c->session.is_lost)
         session_finish(c);
     else
@@ -331,6 +339,7 @@ void mqtt_session_end(struct mqtt_client *c)
 void mqtt_session_abandon(struct mqtt_client *c)
 {
     c->session.is_lost = true;
+    c->session.is_full = false;
     if (c->state == CLIENT_RELEASING) {
         session_finish(c);
     } else if (c->state != CLIENT_ENDED) {

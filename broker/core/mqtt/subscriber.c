@@ -17,6 +17,7 @@
 enum {
     SUBSCRIPTIONS_MAX = 4096,
     FILTER_BYTES_MAX = 256 * 1024, /* of a session */
+    FILTER_LEVELS_MAX = 20000,     /* likewise */
     PARTITIONS_MAX = 10000,        /* likewise */
     STARTS_MAX = 16384,            /* beyond them a new filter also matches the backlog */
     METADATA_RETRY_MS = 20,
@@ -33,6 +34,7 @@ struct mqtt_subscription *mqtt_subscription_new(struct mqtt_client *c,
     sub->filter = (struct bytes){memcpy(sub + 1, filter.data, filter.len), filter.len};
     CHECK(map_put(&c->subscriber.subscriptions, sub->filter, sub));
     c->subscriber.filter_bytes += filter.len;
+    c->subscriber.filter_levels += mqtt_trie_levels(filter);
     return sub;
 }
 
@@ -73,6 +75,7 @@ static void subscription_free(struct mqtt_subscription *sub)
     mqtt_trie_remove(&sub->client->shard->subscriptions, &sub->entry);
     map_remove(&s->subscriptions, sub->filter);
     s->filter_bytes -= sub->filter.len;
+    s->filter_levels -= mqtt_trie_levels(sub->filter);
     s->start_count -= sub->start_count;
     free(sub->starts);
     free(sub);
@@ -132,6 +135,18 @@ static bool subscriber_may_read(const struct mqtt_client *c, struct bytes topic)
 
     return !permit_is_enforced(&r) ||
            (permit_operations(&r, ACL_TOPIC, topic) >> ACL_READ & 1);
+}
+
+static struct bytes subscriber_topic_of(const struct mqtt_client *c, struct bytes name)
+{
+    return mqtt_rules_topic(config_text(c->node->o.config, CONFIG_MQTT_RULES), name);
+}
+
+bool mqtt_subscriber_may_receive(const struct mqtt_client *c, struct bytes name)
+{
+    return config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS) &&
+           mqtt_client_may(c, false, name) &&
+           subscriber_may_read(c, subscriber_topic_of(c, name));
 }
 
 /* For the audit log. */
@@ -196,6 +211,14 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
     bool has_topic = is_resumed;
     struct mqtt_interest *in;
 
+    while (e.reason && is_resumed && mqtt_rules_next_topic(&walk, filter, &name)) {
+        struct mqtt_topic *t = mqtt_hub_topic(c->shard, name);
+
+        if (mqtt_interest_find(c, t) == NULL) {
+            in = mqtt_interest_new(c, t);
+            in->is_denied = in->is_suspended = true;
+        }
+    }
     if (e.reason)
         return e;
     SLIST_FOREACH (in, &c->subscriber.interests, of_client)
@@ -210,6 +233,7 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
                 "the filters of a session may span 10,000 partitions"};
         in = mqtt_subscriber_interest(c, t);
         in->is_denied = in->is_denied && !subscriber_may_read(c, name);
+        in->is_suspended = false;
         in->needs_offsets = !in->is_denied;
         has_topic |= !in->is_denied;
         denied = denied.data == NULL && in->is_denied ? name : denied;
@@ -223,10 +247,11 @@ static struct mqtt_error subscriber_check_room(const struct mqtt_client *c,
     const struct mqtt_subscriber *s = &c->subscriber;
 
     if (s->subscriptions.count >= SUBSCRIPTIONS_MAX ||
-        s->filter_bytes + filter.len > FILTER_BYTES_MAX)
+        s->filter_bytes + filter.len > FILTER_BYTES_MAX ||
+        s->filter_levels + mqtt_trie_levels(filter) > FILTER_LEVELS_MAX)
         return (struct mqtt_error){
             MQTT_QUOTA_EXCEEDED,
-            "a session may have 4,096 filters, with 256 KiB together"};
+            "a session may have 4,096 filters, with 256 KiB and 20,000 levels together"};
     if (!memory_budget_admits_client(c->node->o.memory))
         return (struct mqtt_error){MQTT_QUOTA_EXCEEDED, MEMORY_REFUSAL};
     return (struct mqtt_error){0};
@@ -242,8 +267,7 @@ static void subscriber_drop_interests(struct mqtt_client *c)
 
         next = SLIST_NEXT(in, of_client);
         for (size_t i = 0; (sub = map_next(&s->subscriptions, &i)) != NULL &&
-                           !((sub->is_new || sub->entry.node != NULL) &&
-                             subscription_needs(sub, in->topic));)
+                           !subscription_needs(sub, in->topic);)
             continue;
         if (sub == NULL && !mqtt_outbox_needs(c, in->topic))
             mqtt_interest_free(in);
@@ -385,6 +409,22 @@ static void subscriber_on_located(void *owner, const struct request *r)
     mqtt_subscriber_continue(c);
 }
 
+static void subscriber_on_reloaded(void *owner, const struct request *r)
+{
+    const Leat__MqttRetainedResponse *a = (const void *)r->answer;
+    struct mqtt_client *c = owner;
+
+    if (r->status) {
+        subscriber_retry(c, ROUTE_RETRY_MS);
+        return;
+    }
+    if (bytes_equal(
+            mqtt_outbox_missing_retained(c),
+            (struct bytes){c->subscriber.reloaded.data, c->subscriber.reloaded.len}))
+        mqtt_outbox_reload_retained(c, a->n_messages > 0 ? a->messages[0] : NULL);
+    mqtt_outbox_send(c);
+}
+
 static void subscriber_activate(struct mqtt_client *c)
 {
     struct mqtt_subscriber *s = &c->subscriber;
@@ -404,7 +444,17 @@ static bool subscriber_finish_request(struct mqtt_client *c)
 {
     struct mqtt_subscriber *s = &c->subscriber;
     Leat__MqttRetainedRequest q = LEAT__MQTT_RETAINED_REQUEST__INIT;
+    const struct bytes name = mqtt_outbox_missing_retained(c);
 
+    writer_release(&s->reloaded);
+    if (name.len > 0) {
+        write_bytes(&s->reloaded, name.data, name.len);
+        q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
+        q.filter = mqtt_binary(name);
+        subscriber_ask(c, &q, mqtt_hub_topic(c->shard, subscriber_topic_of(c, name)),
+                       subscriber_on_reloaded);
+        return false;
+    }
     SLIST_FOREACH (s->asked, &s->interests, of_client)
         if (s->asked->needs_offsets) {
             subscriber_ask(c, &q, s->asked->topic, subscriber_on_located);
@@ -433,7 +483,6 @@ static void subscriber_on_page(void *owner, const struct request *r)
     struct mqtt_subscriber *s = &c->subscriber;
     const struct mqtt_interest *in = mqtt_interest_find(c, s->paged_topic);
     const uint8_t qos = s->paged->options & MQTT_OPTION_QOS;
-    const char *rules = config_text(c->node->o.config, CONFIG_MQTT_RULES);
 
     if (r->status) {
         subscriber_retry(c, ROUTE_RETRY_MS);
@@ -448,10 +497,12 @@ static void subscriber_on_page(void *owner, const struct request *r)
 
         if ((uint32_t)m->partition >= (uint32_t)in->topic->live.count ||
             m->offset >= in->cursors[m->partition].retained_below ||
-            !bytes_equal(mqtt_rules_topic(rules, content.message.topic),
+            !bytes_equal(subscriber_topic_of(c, content.message.topic),
                          bytes_of(in->topic->name)))
             continue;
         d = mqtt_delivery_new(c->node, &content);
+        d->partition = m->partition;
+        d->offset = m->offset;
         mqtt_outbox_add(c, (struct mqtt_queued){
                                d, m->qos < qos ? (uint8_t)m->qos : qos, true,
                                &(struct bytes){s->identifiers.data, s->identifiers.len}});
@@ -590,7 +641,8 @@ static void subscriber_check_acls(struct mqtt_client *c)
 
     c->subscriber.must_check_acls = false;
     SLIST_FOREACH (in, &c->subscriber.interests, of_client) {
-        const bool may_read = subscriber_may_read(c, bytes_of(in->topic->name));
+        const bool may_read =
+            !in->is_suspended && subscriber_may_read(c, bytes_of(in->topic->name));
 
         if (!may_read && !in->is_denied) {
             mqtt_client_close(c, subscriber_deny(c, bytes_of(in->topic->name)));
@@ -636,5 +688,6 @@ void mqtt_subscriber_release(struct mqtt_client *c)
     writer_release(&s->identifiers);
     writer_release(&s->page_end);
     writer_release(&s->codes);
+    writer_release(&s->reloaded);
     writer_release(&s->after);
 }

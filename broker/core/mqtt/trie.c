@@ -41,13 +41,19 @@ static struct mqtt_trie_node *trie_child(const struct mqtt_trie *t,
                : NULL;
 }
 
-bool mqtt_trie_accepts(struct bytes filter)
+size_t mqtt_trie_levels(struct bytes filter)
 {
     size_t levels = 1;
 
     for (size_t i = 0; i < filter.len; i++)
         levels += filter.data[i] == '/';
-    return filter.len <= MQTT_FILTER_BYTES_MAX && levels <= MQTT_FILTER_LEVELS_MAX;
+    return levels;
+}
+
+bool mqtt_trie_accepts(struct bytes filter)
+{
+    return filter.len <= MQTT_FILTER_BYTES_MAX &&
+           mqtt_trie_levels(filter) <= MQTT_FILTER_LEVELS_MAX;
 }
 
 static struct mqtt_trie_node *trie_add_child(struct mqtt_trie *t,

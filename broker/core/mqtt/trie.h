@@ -25,6 +25,7 @@ struct mqtt_trie {
     struct map children; /* of all nodes, by parent and level */
 };
 
+size_t mqtt_trie_levels(struct bytes filter);
 /* Whether a valid filter is within the limits above. */
 bool mqtt_trie_accepts(struct bytes filter);
 void mqtt_trie_add(struct mqtt_trie *t, struct bytes filter, struct mqtt_trie_entry *e);

@@ -160,6 +160,12 @@ bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
                      : memory_of_stored_state(b) <= b->plan.state_max;
 }
 
+bool memory_budget_admits_mqtt(const struct memory_budget *b, uint64_t bytes)
+{
+    return b == NULL ||
+           memory_budget_admits_groups(b, bytes + b->plan.state_max / 16, true);
+}
+
 /* What is left for clients and large requests. The parts include what was promised to
  * requests and has not arrived, but not the copy of a large one. */
 static uint64_t memory_unpromised(const struct memory_budget *b)

@@ -97,6 +97,8 @@ bool memory_budget_admits_settings(const struct memory_budget *b);
  * pending offsets, which may use that quarter. */
 bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
                                  bool is_stored);
+/* MQTT sessions and retained messages are refused before groups and topics are. */
+bool memory_budget_admits_mqtt(const struct memory_budget *b, uint64_t bytes);
 bool memory_budget_admits_client(const struct memory_budget *b);
 /* Sockets that wait for their handshakes cannot keep all handshakes out. */
 bool memory_budget_admits_handshake(const struct memory_budget *b);

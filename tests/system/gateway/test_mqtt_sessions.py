@@ -104,6 +104,15 @@ class Sessions(MqttTest):
         self.device("d", 4, keep=True).publish_once("a", b"2")  # with the same packet id
         self.assertEqual(self.api.values("mqtt"), ["1", "2"])
 
+    def test_clean_connections_in_turn_share_a_producer_id(self):
+        for n in range(20):
+            device = self.device("d")
+            self.assertEqual(device.publish("a", b"%d" % n), 0)
+            device.leave()
+            until(lambda: not json.loads(self.leat(self.node, "mqtt", "list", "--json").stdout
+                                         )["sessions"])
+        self.assertEqual(len(Client(self, self.node).producers("mqtt")), 1)
+
     def test_a_refused_qos_2_message_leaves_its_id_free(self):
         self.api.create("mqtt", config={"max.message.bytes": 1000})
         device = self.device("d", keep=True)
@@ -233,23 +242,59 @@ class Subscriptions(MqttTest):
         self.assertEqual(device.subscribe(*map(str, range(4095)))[-2:], [0, 0x97])
         self.assertEqual(self.device().subscribe(*(f"{n:01024}" for n in range(257)))[-2:],
                          [0, 0x97])
+        self.assertEqual(self.device().subscribe(*(f"{n}" + "/" * 49 for n in range(401)))[-2:],
+                         [0, 0x97])
 
     def test_a_session_spans_at_most_10000_partitions(self):
         for topic in "mqtt", "commands":
             self.api.create(topic, 5001)
         self.assertEqual(self.device().subscribe("a", "commands/a"), [0, 0x97])
 
-    def test_without_the_setting_a_stored_filter_delivers_nothing(self):
+    def restart(self, *args):
+        self.node.stop()
+        self.node.args = list(args)
+        self.node.start()
+
+    def test_a_filter_that_the_settings_forbid_delivers_nothing_and_keeps_its_backlog(self):
         device = self.device("d", keep=True)
         device.subscribe("a", qos=1)
         device.leave()
-        self.node.stop()
-        self.node.args = list(MQTT)
-        self.node.start()
         self.publish(("a", b"1"))
-        device = self.device("d", keep=True)
-        self.assertEqual((device.present, device.subscribe("a")), (True, [0x83]))
-        self.node.event("mqtt.filter_suspended")
+        for args, code in (MQTT, 0x83), ([*SUBSCRIPTIONS, "--mqtt.acl", "read=b"], 0x87):
+            self.restart(*args)
+            device = self.device("d", keep=True)
+            self.assertEqual((device.present, device.subscribe("a")), (True, [code]))
+            self.node.event("mqtt.filter_suspended")
+            device.ping()
+            device.leave()
+        self.restart(*SUBSCRIPTIONS)
+        self.assertEqual(self.device("d", keep=True).payloads(1), [b"1"])
+
+    def test_a_restored_topic_is_not_delivered_again_and_a_new_one_is(self):
+        def leat(*args):
+            self.leat(self.node, *args)
+
+        away, here = self.device("away", keep=True), self.device("here", keep=True)
+        for device in away, here:
+            device.subscribe("a", qos=1)
+        self.publish(("a", b"1"), ("a", b"2"))
+        self.assertEqual(away.payloads(2), [b"1", b"2"])
+        away.leave()
+        self.publish(("a", b"3"))
+        self.assertEqual(here.payloads(3), [b"1", b"2", b"3"])
+        backup = str(self.scratch / "backup")
+        leat("backup", "-f", backup)
+        leat("topic", "delete", "mqtt", "-y")
+        self.device("away", keep=True).leave()
+        leat("restore", "-f", backup, "-y")
+        self.publish(("a", b"4"))
+        away = self.device("away", keep=True)
+        self.assertEqual((away.payloads(2), here.payloads(1)), ([b"3", b"4"], [b"4"]))
+        away.leave()
+        leat("topic", "delete", "mqtt", "-y")
+        self.produce("mqtt", [{"key": "a", "value": "5"}])
+        self.assertEqual((self.device("away", keep=True).payloads(1), here.payloads(1)),
+                         ([b"5"], [b"5"]))
 
 
 class Retained(MqttTest):
@@ -273,6 +318,20 @@ class Retained(MqttTest):
         self.assertEqual((message.payload, message.retain), (b"live", False))
         device.subscribe("a")
         self.assertEqual(device.payloads(1), [b"live"])
+
+    def test_a_large_unacknowledged_one_is_read_again_unless_it_was_replaced(self):
+        large = b"x" * 5000
+        self.publish(("a", large), ("b", large), ("c", b"small"), retain=True)
+        device = self.device("d", keep=True)
+        device.subscribe("+", qos=1)
+        first = [device.message(False) for _ in range(3)]
+        device.leave()
+        self.publish(("b", b"new"), retain=True)
+        device = self.device("d", keep=True)
+        again = [device.message() for _ in range(3)]
+        self.assertEqual([(m.payload, m.duplicate) for m in again],
+                         [(large, True), (b"small", True), (b"new", False)])
+        self.assertEqual(again[0].packet_id, first[0].packet_id)
 
     def test_many_come_in_pages_before_newer_messages(self):
         self.device().subscribe("x")

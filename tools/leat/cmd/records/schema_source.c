@@ -19,11 +19,10 @@ static int schema_source_load(const struct invocation *i, const char *path,
     char why[SCHEMA_WHY];
     int code = EXIT_DONE;
 
-    if (small_file_read(path, &content, why))
-        code = fail(i->output, EXIT_USAGE, "%s: %s", path, why);
-    else if ((out->schema = schema_from_file((struct bytes){content.data, content.len},
-                                             why)) == NULL ||
-             !local_schema_choose(out, message, flag_text(i, "framing", NULL), why))
+    if (small_file_read(path, &content, why) ||
+        (out->schema =
+             schema_from_file((struct bytes){content.data, content.len}, why)) == NULL ||
+        !local_schema_choose(out, message, flag_text(i, "framing", NULL), why))
         code = fail(i->output, EXIT_USAGE, "%s: %s", path, why);
     writer_release(&content);
     return code;
