@@ -248,6 +248,10 @@ void crew_committed(struct crew *c, int topic, int32_t partition, const struct c
                          (int)p->owner.first);
     if (!st || is_refused(st))
         settle(p, m);
+    /* The group drops the pending offsets that a plain commit overwrites. */
+    for (size_t i = 0; !st && m->transaction == NULL && i < p->doubt_count; i++)
+        if (p->doubts[i].life == m->life && p->doubts[i].offset <= m->offset)
+            p->doubts[i].transaction = NULL;
     if (!st && m->is_numbered)
         settle_older(p, m);
     if (!st && (!p->owner_has_read || same_hold(&p->owner, m->life, m->first)))

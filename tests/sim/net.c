@@ -262,8 +262,7 @@ static void tell(const struct call *c, const ProtobufCMessage *m)
         world_pass(w, server, asker, what, c->status ? status_name(c->status) : "done");
     else
         world_pass(w, asker, server, what, "");
-    if (strncmp(what, "mqtt_", 5) != 0) /* message_text cannot print their fixed64 */
-        net_print_message(w, m);
+    net_print_message(w, m);
 }
 
 void net_print_message(const struct world *w, const ProtobufCMessage *m)

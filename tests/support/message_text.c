@@ -11,6 +11,7 @@ static bool is_default(const ProtobufCFieldDescriptor *f, const void *at)
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_ENUM: return *(const uint32_t *)at == 0;
     case PROTOBUF_C_TYPE_INT64:
+    case PROTOBUF_C_TYPE_FIXED64:
     case PROTOBUF_C_TYPE_UINT64: return *(const uint64_t *)at == 0;
     case PROTOBUF_C_TYPE_DOUBLE: return *(const double *)at == 0;
     case PROTOBUF_C_TYPE_BOOL: return *(const protobuf_c_boolean *)at == 0;
@@ -49,6 +50,7 @@ static void write_value(const ProtobufCFieldDescriptor *f, const void *at,
     case PROTOBUF_C_TYPE_INT64:
         write_format(out, "%" PRId64, *(const int64_t *)at);
         break;
+    case PROTOBUF_C_TYPE_FIXED64:
     case PROTOBUF_C_TYPE_UINT64:
         write_format(out, "%" PRIu64, *(const uint64_t *)at);
         break;

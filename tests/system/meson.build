@@ -71,6 +71,7 @@ foreach name, how : {
   'cluster/test_leaders': [['cluster'], 1],
   'cluster/test_matrix': [['cluster'], 4],
   'cluster/test_matrix_faults': [['cluster'], 3],
+  'cluster/test_mqtt': [['cluster'], 1],
   'cluster/test_problems': [['cluster'], 1],
   'cluster/test_protocols': [['quick'], 1],
   'cluster/test_real_size_small': [['cluster'], 2],

@@ -103,6 +103,7 @@ struct mqtt_client *mqtt_client_new(struct node *n, const struct mqtt_client_opt
                   .intents = writer_growing()},
         .outbox.receive_max = connect->receive_max,
         .subscriber = {.codes = writer_growing(),
+                       .reloaded = writer_growing(),
                        .after = writer_growing(),
                        .page_end = writer_growing(),
                        .identifiers = writer_growing()}};

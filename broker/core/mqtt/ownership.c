@@ -409,7 +409,10 @@ void mqtt_start_connect(struct operation *op)
         connect_answer(op, &old);
     } else if (mqtt_owner_is_gone(mc, q->owner)) {
         connect_answer(op, NULL); /* this shard's metadata may be behind */
-    } else if (old.owner != NULL && (q->waited_ms >= TAKEOVER_MS || mqtt_owner_is_gone(mc, old.owner))) { session_lose_owner(op, s, true, connect_on_prepared); } else if (old.owner != NULL) {
+    } else if (old.owner != NULL &&
+               (q->waited_ms >= TAKEOVER_MS || mqtt_owner_is_gone(mc, old.owner))) {
+        session_lose_owner(op, s, true, connect_on_prepared);
+    } else if (old.owner != NULL) {
         session_tell_owner(mc, old.owner, true);
         connect_answer(op, NULL);
     } else if (awaits_will && old.will_due_ms > op->replica->now.wall_ms) {

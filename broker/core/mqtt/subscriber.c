@@ -449,6 +449,7 @@ static bool subscriber_finish_request(struct mqtt_client *c)
     writer_release(&s->reloaded);
     if (name.len > 0) {
         write_bytes(&s->reloaded, name.data, name.len);
+        CHECK(!s->reloaded.failed);
         q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
         q.filter = mqtt_binary(name);
         subscriber_ask(c, &q, mqtt_hub_topic(c->shard, subscriber_topic_of(c, name)),

@@ -2,14 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """HTTP requests that together need many times memory.requests all end, and stay near it."""
 import concurrent.futures
+import itertools
 import threading
 import time
 import unittest
 
 from leat_build import sanitized
-from leat_gateway import Api, connect
-from leat_mqtt import SUBSCRIPTIONS, Device, receive_maximum
-from leat_system import SystemTest, main
+from leat_gateway import Api, connect, field, packet
+from leat_mqtt import SUBACK, SUBSCRIPTIONS, Device, receive_maximum
+from leat_system import SystemTest, main, until
 
 RECORDS = "/v1/topics/t/records"
 
@@ -115,6 +116,36 @@ class Subscribers(SystemTest):
         self.assertLess(node.rss_kib(), 150 << 10)  # their messages have 200 MB
         for device in devices[::-50]:
             self.assertEqual([int(text[-2:]) for text in device.payloads(50)], list(range(50)))
+
+    def test_mqtt_subscription_identifiers_count(self):
+        node = self.broker(args=[*SUBSCRIPTIONS, "--memory.limit", "256M", "--shards", "1"])
+        device = Device(self, node).open("", properties=receive_maximum(1))
+        device.subscribe(*map("/".join, itertools.product("a+", repeat=10)), qos=1,
+                         properties=b"\x0b\xff\xff\xff\x7f")
+        witness = Device(self, node).open("")
+        witness.subscribe("#")
+        Api(self, node).ok("POST", "/v1/topics/mqtt/records?lines=true&key=" + "/".join("a" * 10),
+                           "x\n" * 8000)
+        witness.payloads(8000)
+        self.assertLess(node.rss_kib(), 40 << 10)  # the identifiers alone have 40 MB
+
+    def test_mqtt_sessions_stop_growing_before_groups_are_refused(self):
+        node = self.broker(args=[*SUBSCRIPTIONS, "--memory.limit", "128M", "--shards", "1"])
+        api = Api(self, node)
+        api.ok("POST", "/v1/topics/mqtt/records", "x")
+        for n in range(400):
+            Device(self, node).open(f"d{n}", keep=True).leave()
+        filters = b"".join(field(f"{k:01024}") + b"\1" for k in range(200))
+        for n in range(400):
+            device = Device(self, node).open(f"d{n}", keep=True)
+            kind, body = device.exchange(packet(0x82, b"\0\1\0" + filters))
+            if kind != SUBACK:
+                break
+            device.leave()
+            until(lambda n=n: node.metrics()['leat_memory_bytes{part="groups"}'] > n // 20 * 4e6)
+        self.assertEqual(body[0], 0x97)
+        self.assertTrue(Device(self, node).open(f"d{n}", keep=True).present)
+        self.assertEqual(node.leat("consume", "mqtt", "-g", "g", "-c", "1").returncode, 0)
 
 
 if __name__ == "__main__":

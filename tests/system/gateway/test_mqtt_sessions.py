@@ -109,9 +109,8 @@ class Sessions(MqttTest):
             device = self.device("d")
             self.assertEqual(device.publish("a", b"%d" % n), 0)
             device.leave()
-            until(lambda: not json.loads(self.leat(self.node, "mqtt", "list", "--json").stdout
-                                         )["sessions"])
-        self.assertEqual(len(Client(self, self.node).producers("mqtt")), 1)
+            until(lambda: not self.api.ok("GET", "/v1/mqtt/sessions")["sessions"])
+        until(lambda: self.node.metrics()['leat_memory_bytes{part="producers"}'] == 400)
 
     def test_a_refused_qos_2_message_leaves_its_id_free(self):
         self.api.create("mqtt", config={"max.message.bytes": 1000})
@@ -272,7 +271,8 @@ class Subscriptions(MqttTest):
 
     def test_a_restored_topic_is_not_delivered_again_and_a_new_one_is(self):
         def leat(*args):
-            self.leat(self.node, *args)
+            done = self.node.leat(*args)
+            self.assertEqual(done.returncode, 0, done.stderr)
 
         away, here = self.device("away", keep=True), self.device("here", keep=True)
         for device in away, here:
@@ -282,7 +282,7 @@ class Subscriptions(MqttTest):
         away.leave()
         self.publish(("a", b"3"))
         self.assertEqual(here.payloads(3), [b"1", b"2", b"3"])
-        backup = str(self.scratch / "backup")
+        backup = f"{self.directory}/backup"
         leat("backup", "-f", backup)
         leat("topic", "delete", "mqtt", "-y")
         self.device("away", keep=True).leave()
