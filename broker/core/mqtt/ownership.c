@@ -401,25 +401,26 @@ void mqtt_start_connect(struct operation *op)
     Leat__MqttSession old =
         s != NULL ? *s->state : (Leat__MqttSession)LEAT__MQTT_SESSION__INIT;
     const bool awaits_will = connect_awaits_will(op, q, &old);
+    const bool is_settling =
+        old.owner == NULL && (awaits_will ? old.will_due_ms <= op->replica->now.wall_ms
+                                          : old.has_intents && !q->clean_start);
 
     if (s != NULL && (old.will != NULL || !mqtt_session_is_over(mc, &old)) &&
         strcmp(old.client->principal, q->client->principal) != 0) {
         operation_refuse(op, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
     } else if (owners_are_equal(old.owner, q->owner)) {
         connect_answer(op, &old);
-    } else if (mqtt_owner_is_gone(mc, q->owner)) {
-        connect_answer(op, NULL); /* this shard's metadata may be behind */
+    } else if (is_settling || mqtt_owner_is_gone(mc, q->owner)) {
+        connect_answer(op, NULL); /* the second: this shard's metadata may be behind */
     } else if (old.owner != NULL &&
                (q->waited_ms >= TAKEOVER_MS || mqtt_owner_is_gone(mc, old.owner))) {
         session_lose_owner(op, s, true, connect_on_prepared);
     } else if (old.owner != NULL) {
         session_tell_owner(mc, old.owner, true);
         connect_answer(op, NULL);
-    } else if (awaits_will && old.will_due_ms > op->replica->now.wall_ms) {
+    } else if (awaits_will) {
         old.will_due_ms = 0;
         session_store(op, &old, connect_on_prepared);
-    } else if (awaits_will || (old.has_intents && !q->clean_start)) {
-        connect_answer(op, NULL);
     } else {
         connect_store(op, q, s != NULL ? &old : NULL);
     }
