@@ -73,6 +73,8 @@ size_t bytes_text_len(struct bytes b)
     for (size_t len = 1; len > 0; at += len) {
         while (b.len - at >= 8 && bytes_are_eight_ascii(b.data + at))
             at += 8;
+        while (at < b.len && b.len - at < 8 && (uint8_t)(b.data[at] - 1) < 0x7f)
+            at++;
         len = at < b.len ? character(b.data + at, b.len - at) : 0;
     }
     return at;

@@ -13,6 +13,7 @@ import pathlib
 import resource
 import subprocess
 import tempfile
+import time
 from collections.abc import Callable, Iterator
 
 from http_mqtt import spread, start_mosquitto
@@ -80,6 +81,7 @@ def sessions(rounds: int) -> None:
             broker = start_broker(*place, SUBSCRIPTIONS)
             before = broker.rss_kib()
             with clients(address_of(broker, "mqtt")[1], 0, SESSIONS, 0):
+                time.sleep(3)  # all of them save their positions once
                 kib.append((broker.rss_kib() - before) / SESSIONS)
                 broker.kill()
             with clients(address_of(broker.start(), "mqtt")[1], 0, SESSIONS, 0) as (took, found, _):

@@ -123,13 +123,15 @@ struct mqtt_client *mqtt_client_new(struct node *n, const struct mqtt_client_opt
 
 bool mqtt_client_may(const struct mqtt_client *c, bool writes, struct bytes filter)
 {
-    const char *name = strchr((const char *)c->who.principal.data, ':');
+    const char *acl = config_text(c->node->o.config, CONFIG_MQTT_ACL), *name;
 
-    return c->who.is_super ||
-           mqtt_acl_allows(config_text(c->node->o.config, CONFIG_MQTT_ACL),
-                           &(struct mqtt_identity){bytes_of(name != NULL ? name + 1 : ""),
-                                                   bytes_of(c->id)},
-                           writes, filter);
+    if (acl[0] == '\0' || c->who.is_super)
+        return true;
+    name = strchr((const char *)c->who.principal.data, ':');
+    return mqtt_acl_allows(
+        acl,
+        &(struct mqtt_identity){bytes_of(name != NULL ? name + 1 : ""), bytes_of(c->id)},
+        writes, filter);
 }
 
 /* A packet of that size can be stored in a topic with the default settings. */

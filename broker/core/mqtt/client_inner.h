@@ -25,6 +25,7 @@ struct mqtt_client_session {
     uint64_t begun, saved, wanted; /* numbers of saves */
     bool is_changed;               /* since the last one began */
     bool must_check_in;
+    bool is_background; /* nothing waits for the save that the timer begins */
     uint64_t saved_summary;
     int64_t will_grace_ms;
     struct mqtt_job *job;

@@ -17,6 +17,8 @@
 
 THRESHOLD(INBOX_BYTES, 1024 * 1024, 64); /* no further packet is taken */
 
+enum { INBOX_FIRST_BYTES = 4096 };
+
 enum inbox_kind { KIND_MESSAGE, KIND_DUPLICATE, KIND_FILTERS, KIND_WILL };
 
 /* Of a QoS 2 message. Its id is in use from PUBLISH until PUBCOMP. */
@@ -143,8 +145,11 @@ static void inbox_add(struct mqtt_client *c, enum inbox_kind kind, struct bytes 
 {
     struct writer *w = &c->inbox.waiting;
     const size_t capacity = w->capacity;
-    uint8_t *to = write_reserve(w, packet.len + 1);
+    uint8_t *to;
 
+    if (capacity == 0 && write_reserve(w, INBOX_FIRST_BYTES) != NULL)
+        w->len = 0;
+    to = write_reserve(w, packet.len + 1);
     CHECK(to != NULL);
     to[0] = (uint8_t)kind;
     memcpy(to + 1, packet.data, packet.len);
@@ -448,7 +453,7 @@ static void inbox_read_item(const struct mqtt_client *c, const struct mqtt_frame
     if (kind == KIND_WILL)
         item->message = c->will->message;
     else
-        CHECK(!mqtt_read_publish(frame, c->peer.version, &item->message).reason);
+        mqtt_read_valid_publish(frame, c->peer.version, &item->message);
     if (kind == KIND_DUPLICATE)
         return;
     if (mqtt_client_may(c, true, item->message.topic)) {

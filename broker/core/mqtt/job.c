@@ -14,6 +14,7 @@ static void mqtt_job_on_finished(struct gateway_call *c)
     struct mqtt_job *job = container_of(c, struct mqtt_job, call);
 
     LIST_REMOVE(job, link);
+    job->carrier.node->mqtt->job_count--;
     if (job->slot != NULL)
         *job->slot = NULL;
 }
@@ -44,6 +45,7 @@ void *mqtt_job_new(struct node *n, size_t size, void *owner, struct mqtt_job **s
                                       .respond = mqtt_job_on_finished,
                                       .done = mqtt_job_on_done};
     LIST_INSERT_HEAD(&mqtt_shard_of(n)->jobs, job, link);
+    n->mqtt->job_count++;
     if (slot != NULL)
         *slot = job;
     return job;

@@ -114,6 +114,10 @@ struct mqtt_error mqtt_read_connect(const struct mqtt_frame *f, struct mqtt_conn
 struct mqtt_error mqtt_read_publish(const struct mqtt_frame *f, enum mqtt_version version,
                                     struct mqtt_message *out);
 
+/* Again, after mqtt_read_publish has accepted it. */
+void mqtt_read_valid_publish(const struct mqtt_frame *f, enum mqtt_version version,
+                             struct mqtt_message *out);
+
 /* SUBSCRIBE or UNSUBSCRIBE. */
 struct mqtt_filters {
     uint16_t packet_id;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/mqtt/filter.h"
+#include "proto/base/check.h"
 #include "broker/core/mqtt/packet.h"
 
 #include <string.h>
@@ -205,22 +206,42 @@ static struct mqtt_error mqtt_check_message(struct mqtt_message *m,
     return no_error;
 }
 
-struct mqtt_error mqtt_read_publish(const struct mqtt_frame *f, enum mqtt_version version,
-                                    struct mqtt_message *out)
+static bool mqtt_split_publish(const struct mqtt_frame *f, enum mqtt_version version,
+                               struct mqtt_message *out, struct properties *properties)
 {
     struct reader r = reader_of(f->body.data, f->body.len);
-    struct properties properties;
 
     *out = (struct mqtt_message){.qos = f->flags >> 1 & 3,
                                  .is_retained = f->flags & PUBLISH_RETAIN};
-    out->topic = mqtt_read_text(&r);
+    out->topic = mqtt_read_binary(&r);
     out->packet_id = out->qos > 0 ? read_u16(&r) : 0;
-    mqtt_read_properties(&r, version, IN_PUBLISH, &properties);
+    mqtt_read_properties(&r, version, IN_PUBLISH, properties);
+    out->properties = properties->all;
+    out->property_count = properties->count;
     out->payload = read_bytes(&r, reader_left(&r));
-    if (r.failed || out->qos == 3 || (out->qos > 0 && out->packet_id == 0) ||
+    return !r.failed;
+}
+
+struct mqtt_error mqtt_read_publish(const struct mqtt_frame *f, enum mqtt_version version,
+                                    struct mqtt_message *out)
+{
+    struct properties properties;
+    struct mqtt_error e;
+
+    if (!mqtt_split_publish(f, version, out, &properties) || out->qos == 3 ||
+        (out->qos > 0 && out->packet_id == 0) ||
         (out->qos == 0 && (f->flags & PUBLISH_DUP)))
         return malformed;
-    return mqtt_check_message(out, &properties);
+    e = mqtt_check_message(out, &properties);
+    return e.reason && !bytes_are_text(out->topic) ? malformed : e;
+}
+
+void mqtt_read_valid_publish(const struct mqtt_frame *f, enum mqtt_version version,
+                             struct mqtt_message *out)
+{
+    struct properties properties;
+
+    CHECK(mqtt_split_publish(f, version, out, &properties));
 }
 
 static struct mqtt_error mqtt_read_will(struct reader *r, uint8_t flags,

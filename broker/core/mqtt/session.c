@@ -17,6 +17,8 @@ enum {
     CHECK_IN_MS = MQTT_LEASE_MS * 3 / 10,
     LISTED_MS =
         10000, /* a session that ends with its connection is saved only to be listed */
+    SPREAD_MS = 500,           /* of the saves of one tick */
+    BACKGROUND_JOBS_MAX = 512, /* of a shard; then such a save waits for the next tick */
     RETRY_MIN_MS = 2,
     RETRY_MAX_MS = 250,
 };
@@ -28,8 +30,9 @@ static void session_schedule(struct mqtt_client *c, int64_t ms)
     struct timer *t = &c->session.timer;
 
     t->fire = session_on_timer;
-    if (c->session.job == NULL && !heap_contains(&t->at))
+    if (c->session.job == NULL && (!heap_contains(&t->at) || c->session.is_background))
         timer_set(c->node, t, c->node->now.mono_ms + ms);
+    c->session.is_background = false;
 }
 
 static int64_t session_waited_ms(const struct mqtt_client *c)
@@ -287,8 +290,11 @@ static void session_on_timer(struct node *n, struct timer *t)
 
     if (c->state == CLIENT_CONNECTING)
         session_try_connect(c);
-    else if (!c->session.is_lost)
+    else if (!c->session.is_lost &&
+             (!c->session.is_background || c->session.must_check_in ||
+              c->shard->job_count < BACKGROUND_JOBS_MAX))
         session_send_update(c);
+    c->session.is_background = false;
 }
 
 uint64_t mqtt_session_save(struct mqtt_client *c)
@@ -315,9 +321,13 @@ void mqtt_session_tick(struct mqtt_client *c)
     s->must_check_in |= waited_ms >= CHECK_IN_MS;
     s->is_changed |=
         (change & 1) != 0 || (change != 0 && s->must_check_in && s->expiry_s > 0);
+    if (s->job != NULL || heap_contains(&s->timer.at))
+        return;
     if (s->must_check_in ||
-        (s->is_changed && (s->expiry_s > 0 || s->begun == 0 || waited_ms >= LISTED_MS)))
-        session_schedule(c, 0);
+        (s->is_changed && (s->expiry_s > 0 || s->begun == 0 || waited_ms >= LISTED_MS))) {
+        session_schedule(c, (int64_t)(s->connection % SPREAD_MS));
+        s->is_background = true;
+    }
 }
 
 /* ---- ending ---- */
