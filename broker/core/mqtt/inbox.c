@@ -16,8 +16,7 @@
 #include <string.h>
 
 THRESHOLD(INBOX_BYTES, 1024 * 1024, 64); /* no further packet is taken */
-
-enum { INBOX_FIRST_BYTES = 4096 };
+THRESHOLD(INBOX_FIRST_BYTES, 4096, 16);
 
 enum inbox_kind { KIND_MESSAGE, KIND_DUPLICATE, KIND_FILTERS, KIND_WILL };
 

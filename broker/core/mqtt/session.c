@@ -7,8 +7,12 @@
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
+
+/* With so many jobs on the shard, a periodic save waits for the next tick. */
+THRESHOLD(BACKGROUND_JOBS_MAX, 512, 8);
 
 enum {
     CONNECT_MS = 8000,  /* less than a connection may take to greet */
@@ -17,8 +21,7 @@ enum {
     CHECK_IN_MS = MQTT_LEASE_MS * 3 / 10,
     LISTED_MS =
         10000, /* a session that ends with its connection is saved only to be listed */
-    SPREAD_MS = 500,           /* of the saves of one tick */
-    BACKGROUND_JOBS_MAX = 512, /* of a shard; then such a save waits for the next tick */
+    SPREAD_MS = 500, /* of the saves of one tick */
     RETRY_MIN_MS = 2,
     RETRY_MAX_MS = 250,
 };
