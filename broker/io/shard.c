@@ -397,6 +397,7 @@ static enum status open_node(struct shard *s)
         .listeners = doors_addresses(s->doors),
         .machine = s->machine,
         .doubtful = s->recovery.doubtful,
+        .was_stopped = s->recovery.groups == 0,
         .checkpoint_damaged = s->recovery.checkpoint_damaged,
         .checkpoint_lost = s->recovery.checkpoint_lost,
         .rack = config_text(s->config, CONFIG_RACK),

@@ -209,6 +209,7 @@ void image_snapshot(const struct image *image,
         t.topic_id = (ProtobufCBinaryData){UUID_BYTES, topic->id.id};
         t.name = (char *)(uintptr_t)topic->name;
         t.created_ms = topic->created_ms;
+        t.is_restored = topic->is_restored;
         r.kind_case = LEAT__METADATA__RECORD__KIND_TOPIC;
         r.topic = &t;
         image_emit(&s, &r);

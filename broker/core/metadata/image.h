@@ -104,6 +104,7 @@ struct topic {
     struct uuid id;
     const char *name;
     int64_t created_ms;
+    bool is_restored;              /* from a backup, at feature level 4 or later */
     struct topic_config config;    /* overrides on top of the broker's defaults */
     char *texts[TOPIC_TEXT_COUNT]; /* of its lists; NULL: empty */
     struct image_partition *partitions;

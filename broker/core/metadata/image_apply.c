@@ -48,6 +48,7 @@ static enum status apply_topic(struct image *image, const Leat__Metadata__Topic 
     topic->id = id;
     topic->name = must_text(r->name);
     topic->created_ms = r->created_ms;
+    topic->is_restored = r->is_restored;
     image->internal_count += topic_is_internal(topic);
     CHECK(map_put(&image->by_name, bytes_of(topic->name), topic));
     CHECK(map_put(&image->by_id, (struct bytes){topic->id.id, UUID_BYTES}, topic));
@@ -211,6 +212,8 @@ static enum status apply_config(struct image *image, const Leat__Metadata__Topic
         topic->min_in_sync_origin = r->origin <= MIN_IN_SYNC_FROM_CLUSTER
                                         ? (enum min_in_sync_origin)r->origin
                                         : MIN_IN_SYNC_FROM_TOPIC;
+    topic->is_restored |=
+        image->level >= LEVEL_OF_MQTT_SESSIONS && topic_is_restoring(topic);
     tell(watcher, IMAGE_CONFIG, topic, -1, 0);
     return STATUS_OK;
 }

@@ -14,6 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* A record that creates its topic is a little older than the topic. */
+enum { CREATION_MS = 1000 };
+
 /* ---- messages ---- */
 
 struct mqtt_delivery *mqtt_delivery_new(struct node *n,
@@ -168,14 +171,14 @@ void mqtt_interest_locate(struct mqtt_interest *in, const int64_t *offsets, size
 }
 
 void mqtt_interest_keep_earlier(struct mqtt_interest *in, const int64_t *offsets,
-                                size_t count, int64_t wall_ms)
+                                size_t count, int64_t created_ms)
 {
     if (in->earlier != NULL || count == 0)
         return;
     in->earlier =
         memcpy(must_alloc(count * sizeof *offsets), offsets, count * sizeof *offsets);
     in->earlier_count = count;
-    in->earlier_ms = wall_ms;
+    in->earlier_ms = created_ms;
 }
 
 int64_t mqtt_interest_position(const struct mqtt_interest *in, int32_t partition)
@@ -223,13 +226,16 @@ struct hub_match {
     int64_t offset, producer_id, timestamp;
 };
 
-/* A restore keeps offsets and timestamps, and removes producer ids. */
-static bool hub_is_restored_copy(const struct hub_match *m,
-                                 const struct mqtt_interest *in)
+/* Whether it is a restored record that the client was not waiting for. A restore keeps
+ * offsets and timestamps, and removes producer ids. */
+static bool hub_is_history(const struct hub_match *m, const struct mqtt_interest *in)
 {
-    return (size_t)m->partition < in->earlier_count &&
-           m->offset < in->earlier[m->partition] && m->producer_id < 0 &&
-           m->timestamp <= in->earlier_ms;
+    if (!m->topic->is_restored || m->producer_id >= 0 ||
+        m->timestamp >= m->topic->created_ms)
+        return false;
+    return (size_t)m->partition >= in->earlier_count ||
+           m->offset < in->earlier[m->partition] ||
+           m->timestamp < in->earlier_ms - CREATION_MS;
 }
 
 static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
@@ -243,7 +249,7 @@ static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
 
     if (in == NULL || !in->is_located || in->cursors[m->partition].state != m->state ||
         m->offset < in->cursors[m->partition].next ||
-        m->offset < in->cursors[m->partition].sent_below || hub_is_restored_copy(m, in) ||
+        m->offset < in->cursors[m->partition].sent_below || hub_is_history(m, in) ||
         ((sub->options & MQTT_OPTION_NO_LOCAL) && m->producer_id == c->producer.id) ||
         (sub->start_count > 0 &&
          m->offset < mqtt_subscription_start(sub, m->topic, m->partition)))
@@ -453,7 +459,8 @@ static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *
         heap_remove(&t->missing, &in->missing);
         if (cursor->state != CURSOR_SCANNED)
             continue;
-        if (a->is_deleted && cursor->next < a->to)
+        if (a->is_deleted && cursor->next < a->to &&
+            (cursor->next > 0 || !t->is_restored))
             metric_add(tail->node->o.metrics, METRIC_MQTT_SKIPPED,
                        (uint64_t)(a->to - cursor->next));
         if (a->to < a->from)
@@ -516,7 +523,7 @@ static void interest_leave_deleted_topic(struct mqtt_interest *in)
     for (size_t i = 0; i < count; i++)
         offsets[i] = mqtt_interest_sent(in, (int32_t)i);
     interest_drop_cursors(in);
-    mqtt_interest_keep_earlier(in, offsets, count, in->topic->shard->node->now.wall_ms);
+    mqtt_interest_keep_earlier(in, offsets, count, in->topic->created_ms);
     free(offsets);
 }
 
@@ -529,12 +536,14 @@ static void topic_refresh(struct mqtt_topic *t)
     const int32_t kept = is_new ? 0 : t->live.count;
     struct mqtt_interest *in;
 
+    t->is_restored = known != NULL && known->is_restored;
     if (!is_new && count <= kept)
         return;
     t->generation += is_new;
     for (in = is_new ? LIST_FIRST(&t->interests) : NULL; in != NULL;
          in = LIST_NEXT(in, of_topic))
         interest_leave_deleted_topic(in);
+    t->created_ms = known != NULL ? known->created_ms : 0;
     mqtt_tail_set_topic(&t->live, id, count);
     mqtt_tail_set_topic(&t->scan, id, count);
     t->live_counts =

@@ -14,7 +14,7 @@ static void mqtt_job_on_finished(struct gateway_call *c)
     struct mqtt_job *job = container_of(c, struct mqtt_job, call);
 
     LIST_REMOVE(job, link);
-    job->carrier.node->mqtt->job_count--;
+    job->carrier.node->mqtt->question_count -= job->is_question;
     if (job->slot != NULL)
         *job->slot = NULL;
 }
@@ -45,7 +45,7 @@ void *mqtt_job_new(struct node *n, size_t size, void *owner, struct mqtt_job **s
                                       .respond = mqtt_job_on_finished,
                                       .done = mqtt_job_on_done};
     LIST_INSERT_HEAD(&mqtt_shard_of(n)->jobs, job, link);
-    n->mqtt->job_count++;
+
     if (slot != NULL)
         *slot = job;
     return job;
@@ -145,6 +145,8 @@ void mqtt_ask(struct node *n, const struct mqtt_question *q)
     struct question_job *job = mqtt_job_new(n, sizeof *job, q->owner, q->slot);
 
     job->question = *q;
+    job->job.is_question = true;
+    n->mqtt->question_count++;
     mqtt_job_begin(&job->job, mqtt_question_begin);
 }
 

@@ -17,6 +17,7 @@ struct mqtt_job {
     struct request carrier;
     struct acl_client who;
     struct mqtt_job **slot;
+    bool is_question;
     LIST_ENTRY(mqtt_job) link;
 };
 

@@ -16,7 +16,7 @@ enum {
     FENCE_MS = 10 * 60 * 1000, /* an unsettled session keeps its producer epoch */
     SUSPECT_CLOCK_MS = 60000,
     EVICTION_LOOKS = 64,
-    PROGRESS_SMALL_BYTES = 4096, /* may still grow when new sessions are refused */
+    PROGRESS_SMALL_BYTES = 4096,
 };
 
 /* Neither the controller's ids nor those of transactions or single use reach them. */
@@ -183,6 +183,19 @@ static void session_go_offline(struct operation *op, Leat__MqttSession next,
     session_store(op, &next, then);
 }
 
+/* When a whole cluster is stopped, the last brokers cannot save that their connections
+ * have ended. So a coordinator that was itself stopped since gives their wills the grace
+ * time. */
+static int64_t session_grace_ms(const struct node *n, const Leat__MqttSession *state)
+{
+    const int64_t left_ms = config_number(n->o.config, CONFIG_MQTT_WILL_GRACE) -
+                            (n->now.mono_ms - n->opened.mono_ms);
+
+    return n->o.was_stopped && state->since_ms < n->opened.wall_ms && left_ms > 0
+               ? left_ms
+               : 0;
+}
+
 /* Its owner has not said that it has ended, and may still write. */
 static void session_lose_owner(struct operation *op, const struct mqtt_session *s,
                                bool is_takeover, operation_step *then)
@@ -192,7 +205,7 @@ static void session_lose_owner(struct operation *op, const struct mqtt_session *
     MARK("an MQTT session loses its owner");
     session_tell_owner(op->replica->mqtt, next.owner, is_takeover);
     next.is_unsettled = true;
-    session_go_offline(op, next, 0, then);
+    session_go_offline(op, next, session_grace_ms(op->replica->mqtt->node, &next), then);
 }
 
 /* ---- what is due ---- */
@@ -318,7 +331,7 @@ static bool connect_admit_session(struct operation *op)
     const struct mqtt_session *s;
 
     if (mc->table->persistent_count < most &&
-        memory_budget_admits_mqtt(mc->node->o.memory, 0))
+        memory_budget_admits_mqtt(mc->node->o.memory, 0, false))
         return true;
     for (size_t i = 0, looks = 0;
          looks < EVICTION_LOOKS && (s = map_next(&mc->table->sessions, &i)) != NULL;) {
@@ -428,15 +441,16 @@ void mqtt_start_connect(struct operation *op)
 
 /* ---- other requests ---- */
 
+/* Positions and open exchanges change a session's size a little all the time. */
 static bool update_has_room(const struct operation *op, const struct mqtt_session *s,
                             const Leat__MqttUpdateRequest *q)
 {
-    const struct memory_budget *b = op->replica->mqtt->node->o.memory;
+    const size_t before = s->state->progress.len;
 
-    return q->progress.len <= s->state->progress.len ||
-           (q->progress.len <= PROGRESS_SMALL_BYTES
-                ? memory_budget_admits_groups(b, 0, false)
-                : memory_budget_admits_mqtt(b, q->progress.len));
+    return q->progress.len <= before + (q->has_new_filters ? 0 : PROGRESS_SMALL_BYTES) ||
+           memory_budget_admits_mqtt(op->replica->mqtt->node->o.memory,
+                                     q->progress.len - before,
+                                     q->progress.len <= PROGRESS_SMALL_BYTES);
 }
 
 void mqtt_start_update(struct operation *op)

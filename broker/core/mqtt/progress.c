@@ -69,6 +69,8 @@ static void progress_save_positions(const struct mqtt_client *c, struct arena *a
     SLIST_FOREACH (in, &c->subscriber.interests, of_client) {
         Leat__MqttPosition *at = in->is_located ? p->positions[p->n_positions++] : NULL;
 
+        if (at == NULL && in->since_ms > 0 && in->since_ms < p->saved_ms)
+            p->saved_ms = in->since_ms;
         if (at == NULL)
             continue;
         at->topic = in->topic->name;
@@ -78,9 +80,11 @@ static void progress_save_positions(const struct mqtt_client *c, struct arena *a
         CHECK(at->offsets != NULL);
         for (int32_t i = 0; i < in->topic->live.count; i++)
             at->offsets[i] = mqtt_interest_sent(in, i);
-        at->earlier = in->earlier;
-        at->n_earlier = in->earlier_count;
-        at->valid_ms = in->earlier != NULL ? in->earlier_ms : c->node->now.wall_ms;
+        at->earlier = arena_alloc(arena, in->earlier_count * sizeof *at->earlier + 1);
+        CHECK(at->earlier != NULL);
+        for (; at->n_earlier < in->earlier_count; at->n_earlier++)
+            at->earlier[at->n_earlier] = in->earlier[at->n_earlier];
+        at->created_ms = in->earlier != NULL ? in->earlier_ms : in->topic->created_ms;
     }
 }
 
@@ -117,6 +121,7 @@ void mqtt_progress_save(struct mqtt_client *c, struct writer *out)
     struct mqtt_subscription *sub;
     struct arena arena = {0};
 
+    p.saved_ms = c->subscriber.subscriptions.count > 0 ? c->node->now.wall_ms : 0;
     progress_save_positions(c, &arena, &p);
     p.filters = gateway_messages(&arena, &leat__mqtt_filter__descriptor,
                                  c->subscriber.subscriptions.count);
@@ -136,19 +141,30 @@ void mqtt_progress_save(struct mqtt_client *c, struct writer *out)
 /* ---- loading ---- */
 
 /* A topic that was created since is read from its start. One that the session did not
- * follow, by other rules, is read from its end. */
+ * follow, by other rules, is read from the time of the last save. */
 static void progress_load_position(struct mqtt_interest *in, const Leat__MqttProgress *p)
 {
     const int32_t position = mqtt_progress_position(p, in->topic);
     const Leat__MqttPosition *at = position >= 0 ? p->positions[position] : NULL;
 
-    if (at == NULL)
+    if (at == NULL) {
+        in->since_ms = in->is_denied ? 0 : p->saved_ms;
         return;
+    }
     mqtt_interest_locate(in, at->offsets,
                          progress_has_same_topic(at, in->topic) ? at->n_offsets : 0);
-    mqtt_interest_keep_earlier(in, at->earlier, at->n_earlier, at->valid_ms);
+    mqtt_interest_keep_earlier(in, at->earlier, at->n_earlier, at->created_ms);
     if (!progress_has_same_topic(at, in->topic))
-        mqtt_interest_keep_earlier(in, at->offsets, at->n_offsets, at->valid_ms);
+        mqtt_interest_keep_earlier(in, at->offsets, at->n_offsets, at->created_ms);
+    for (size_t i = 0; !progress_has_same_topic(at, in->topic) && i < p->n_outgoing;
+         i++) {
+        const Leat__MqttOutgoing *out = p->outgoing[i];
+
+        if (out->position == position && out->qos == 1 &&
+            (size_t)out->partition < in->earlier_count &&
+            out->offset < in->earlier[out->partition])
+            in->earlier[out->partition] = out->offset;
+    }
     in->needs_offsets = false;
     in->has_retained = true;
     for (int32_t i = 0; i < in->topic->live.count; i++) {

@@ -91,6 +91,15 @@ static void follower_drop_changes(struct follower *f, size_t count)
                 f->count * sizeof(void *));
 }
 
+static bool follower_has_room(const struct follower *f, size_t cost)
+{
+    const struct mqtt_retained_topic *t = follower_state(f);
+
+    return (t != NULL ? t->bytes : 0) + f->bytes + cost <=
+               follower_bytes_max(f) + OVERDRAFT_BYTES &&
+           memory_budget_admits_mqtt(f->mc->node->o.memory, f->bytes + cost, true);
+}
+
 /* Other producers are not asked for room. A message without any removes the older one. */
 static void follower_on_record(struct mqtt_tail *tail, int32_t partition,
                                const struct batch *b, const struct record *r)
@@ -106,10 +115,9 @@ static void follower_on_record(struct mqtt_tail *tail, int32_t partition,
     t = follower_state(f);
     content = mqtt_content_of(r, &properties);
     cost = mqtt_retained_cost(mqtt_message_bytes(&content.message));
-    if (r->value.len > 0 && (r->value.len + properties.len > MQTT_RETAINED_MESSAGE_MAX ||
-                             (cost > mqtt_retained_cost_of(t, r->key) &&
-                              (t != NULL ? t->bytes : 0) + f->bytes + cost >
-                                  follower_bytes_max(f) + OVERDRAFT_BYTES))) {
+    if (r->value.len > 0 &&
+        (r->value.len + properties.len > MQTT_RETAINED_MESSAGE_MAX ||
+         (cost > mqtt_retained_cost_of(t, r->key) && !follower_has_room(f, cost)))) {
         metric_add(tail->node->o.metrics, METRIC_MQTT_RETAINED_DROPPED, 1);
         content.message.payload.len = 0;
     }
@@ -340,7 +348,7 @@ static bool retained_fill_refused(struct request *r, const struct follower *f,
                      before = mqtt_retained_cost_of(t, mqtt_bytes(q->names[i]));
 
         if (cost > before && (bytes + cost - before > follower_bytes_max(f) ||
-                              !memory_budget_admits_mqtt(r->node->o.memory, cost)))
+                              !memory_budget_admits_mqtt(r->node->o.memory, cost, false)))
             a->refused[a->n_refused++] = (uint32_t)i;
         else if (cost > before)
             bytes += cost - before;

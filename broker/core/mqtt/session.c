@@ -11,8 +11,8 @@
 
 #include <stdlib.h>
 
-/* With so many jobs on the shard, a periodic save waits for the next tick. */
-THRESHOLD(BACKGROUND_JOBS_MAX, 512, 8);
+/* With so many of the shard under way, a periodic save waits for the next tick. */
+THRESHOLD(BACKGROUND_QUESTIONS_MAX, 512, 8);
 
 enum {
     CONNECT_MS = 8000,  /* less than a connection may take to greet */
@@ -274,6 +274,7 @@ static void session_send_update(struct mqtt_client *c)
     q.client_id = c->id;
     q.owner = &owner;
     q.progress = (ProtobufCBinaryData){progress.len, progress.data};
+    q.has_new_filters = c->subscriber.save > s->saved;
     q.ends = ends;
     q.keeps_will = c->keeps_will;
     q.expiry_s = s->expiry_s;
@@ -295,7 +296,7 @@ static void session_on_timer(struct node *n, struct timer *t)
         session_try_connect(c);
     else if (!c->session.is_lost &&
              (!c->session.is_background || c->session.must_check_in ||
-              c->shard->job_count < BACKGROUND_JOBS_MAX))
+              c->shard->question_count < BACKGROUND_QUESTIONS_MAX))
         session_send_update(c);
     c->session.is_background = false;
 }

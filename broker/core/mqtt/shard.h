@@ -12,9 +12,9 @@ struct mqtt_client;
 struct mqtt_shard {
     struct node *node;
     LIST_HEAD(, mqtt_job) jobs;
-    size_t job_count;
-    struct map clients; /* by their connection's number, until they are freed */
-    size_t active;      /* clients that have not ended */
+    size_t question_count; /* jobs of mqtt_ask */
+    struct map clients;    /* by their connection's number, until they are freed */
+    size_t active;         /* clients that have not ended */
     bool is_draining;
 
     /* hub.c */

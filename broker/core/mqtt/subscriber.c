@@ -5,6 +5,7 @@
  * on. */
 #include "broker/core/mqtt/client_inner.h"
 
+#include "broker/core/gateway/offset_lookup.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/permit.h"
@@ -232,7 +233,9 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
                 MQTT_QUOTA_EXCEEDED,
                 "the filters of a session may span 10,000 partitions"};
         in = mqtt_subscriber_interest(c, t);
-        in->is_denied = in->is_denied && !subscriber_may_read(c, name);
+        if (!in->is_denied && !subscriber_may_read(c, name))
+            return subscriber_deny(c, name); /* and the next tick closes the connection */
+        in->is_denied = !subscriber_may_read(c, name);
         in->is_suspended = false;
         in->needs_offsets = !in->is_denied;
         has_topic |= !in->is_denied;
@@ -409,6 +412,53 @@ static void subscriber_on_located(void *owner, const struct request *r)
     mqtt_subscriber_continue(c);
 }
 
+struct since_job {
+    struct mqtt_job job;
+    struct offset_lookup lookup;
+    uint32_t generation;
+};
+
+static void subscriber_on_since(struct offset_lookup *l)
+{
+    const struct since_job *j = container_of(l, struct since_job, lookup);
+    struct mqtt_client *c = j->job.owner;
+    struct mqtt_interest *in = c->subscriber.asked;
+    int64_t *offsets = gateway_alloc(l->call, l->count * sizeof *offsets);
+    bool is_found = j->generation == in->topic->generation;
+
+    for (size_t i = 0; i < l->count; i++) {
+        is_found &= !l->rows[i].status;
+        offsets[i] = l->rows[i].offset;
+    }
+    if (is_found)
+        mqtt_interest_locate(in, offsets, l->count);
+    for (size_t i = 0; is_found && i < l->count; i++)
+        in->cursors[i].is_backlog = true;
+    gateway_finish(l->call);
+    subscriber_retry(c, is_found ? 0 : ROUTE_RETRY_MS);
+}
+
+static void subscriber_begin_since(struct gateway_call *g)
+{
+    struct since_job *j = container_of(g, struct since_job, job.call);
+    const struct mqtt_interest *in =
+        ((struct mqtt_client *)j->job.owner)->subscriber.asked;
+    const size_t count = (size_t)in->topic->live.count;
+
+    j->generation = in->topic->generation;
+    j->lookup =
+        (struct offset_lookup){.call = g,
+                               .rows = gateway_alloc(g, count * sizeof *j->lookup.rows),
+                               .count = count,
+                               .deadline_ms = g->node->now.mono_ms + MQTT_ASK_MS,
+                               .then = subscriber_on_since};
+    for (size_t i = 0; i < count; i++)
+        j->lookup.rows[i] = (struct lookup_row){.topic = in->topic->name,
+                                                .partition = (int32_t)i,
+                                                .timestamp_ms = in->since_ms};
+    offset_lookup_start(&j->lookup);
+}
+
 static void subscriber_on_reloaded(void *owner, const struct request *r)
 {
     const Leat__MqttRetainedResponse *a = (const void *)r->answer;
@@ -458,7 +508,12 @@ static bool subscriber_finish_request(struct mqtt_client *c)
     }
     SLIST_FOREACH (s->asked, &s->interests, of_client)
         if (s->asked->needs_offsets) {
-            subscriber_ask(c, &q, s->asked->topic, subscriber_on_located);
+            if (s->asked->since_ms > 0 && !s->asked->is_located)
+                mqtt_job_begin(
+                    mqtt_job_new(c->node, sizeof(struct since_job), c, &s->job),
+                    subscriber_begin_since);
+            else
+                subscriber_ask(c, &q, s->asked->topic, subscriber_on_located);
             return false;
         }
     if (!s->is_located)
@@ -640,7 +695,7 @@ static void subscriber_check_acls(struct mqtt_client *c)
     bool has_gained = false;
     struct mqtt_interest *in;
 
-    c->subscriber.must_check_acls = false;
+    c->subscriber.must_check_acls = c->subscriber.is_subscribing;
     SLIST_FOREACH (in, &c->subscriber.interests, of_client) {
         const bool may_read =
             !in->is_suspended && subscriber_may_read(c, bytes_of(in->topic->name));
@@ -649,6 +704,8 @@ static void subscriber_check_acls(struct mqtt_client *c)
             mqtt_client_close(c, subscriber_deny(c, bytes_of(in->topic->name)));
             return;
         }
+        if (c->subscriber.is_subscribing)
+            continue;
         has_gained |= may_read && in->is_denied;
         in->needs_offsets = may_read && !in->is_located;
         in->is_denied = !may_read;
@@ -672,7 +729,7 @@ void mqtt_subscriber_tick(struct mqtt_client *c, bool has_new_metadata)
         return;
     }
     s->must_check_acls |= has_new_metadata;
-    if (s->must_check_acls && !s->is_subscribing && !c->is_closed)
+    if (s->must_check_acls && !c->is_closed)
         subscriber_check_acls(c);
 }
 

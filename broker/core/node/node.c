@@ -212,7 +212,7 @@ static struct node *node_new(const struct node_options *o, struct instant now)
     struct node *n = &in->node;
 
     n->o = *o;
-    n->now = now;
+    n->opened = n->now = now;
     n->serve = node_request;
     n->settings_changed = node_spread_settings;
     n->image = must_alloc(sizeof *n->image);

@@ -6,6 +6,7 @@
 
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
+#include "proto/schema/where.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -129,6 +130,14 @@ static void page_ask(struct rest_call *c, const char *after)
     gateway_request(&c->gateway, RPC_MQTT_SESSIONS, &header.base, page_on_sessions);
 }
 
+static bool page_matches(const struct session_page *p, const char *text)
+{
+    const struct bytes wanted = bytes_of(p->contains);
+
+    return wanted.len == 0 ||
+           (wanted.len <= WHERE_BYTES_MAX && where_finds_text(wanted, bytes_of(text)));
+}
+
 static void page_on_sessions(struct gateway_call *g, struct gateway_step *s)
 {
     const Leat__MqttSessionsResponse *a = GATEWAY_ANSWER(Leat__MqttSessionsResponse, s);
@@ -139,8 +148,8 @@ static void page_on_sessions(struct gateway_call *g, struct gateway_step *s)
     if (sessions_step_failed(c, s))
         return;
     for (; i < a->n_sessions && !page_is_beyond(p, a->sessions[i]->client_id); i++)
-        if (strcasestr(a->sessions[i]->client_id, p->contains) != NULL ||
-            strcasestr(a->sessions[i]->principal, p->contains) != NULL)
+        if (page_matches(p, a->sessions[i]->client_id) ||
+            page_matches(p, a->sessions[i]->principal))
             page_add(p, a->sessions[i]);
     if (a->has_more && i > 0 && i == a->n_sessions)
         page_ask(c, a->sessions[i - 1]->client_id);

@@ -74,6 +74,8 @@ int level_of_setting(enum config_key key)
                         key == CONFIG_ACL || key == CONFIG_SUPER_USERS ||
                         key == CONFIG_ACL_OPEN;
 
+    if (key >= CONFIG_MQTT_SESSIONS_MAX && key <= CONFIG_MQTT_WILL_GRACE)
+        return LEVEL_OF_MQTT_SESSIONS;
     if (key == CONFIG_CLEANER_BACKOFF || key == CONFIG_GROUP_ASSIGNMENT_INTERVAL ||
         key == CONFIG_TRANSACTION_TIMEOUT_MAX || key == CONFIG_TRANSACTION_WARNING ||
         key == CONFIG_TRANSACTION_ID_EXPIRATION)

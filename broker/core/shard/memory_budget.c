@@ -160,10 +160,11 @@ bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
                      : memory_of_stored_state(b) <= b->plan.state_max;
 }
 
-bool memory_budget_admits_mqtt(const struct memory_budget *b, uint64_t bytes)
+bool memory_budget_admits_mqtt(const struct memory_budget *b, uint64_t bytes,
+                               bool is_stored)
 {
-    return b == NULL ||
-           memory_budget_admits_groups(b, bytes + b->plan.state_max / 16, true);
+    return b == NULL || memory_budget_admits_groups(
+                            b, bytes + b->plan.state_max / (is_stored ? 32 : 16), true);
 }
 
 /* What is left for clients and large requests. The parts include what was promised to

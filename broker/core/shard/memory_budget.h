@@ -97,8 +97,10 @@ bool memory_budget_admits_settings(const struct memory_budget *b);
  * pending offsets, which may use that quarter. */
 bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
                                  bool is_stored);
-/* MQTT sessions and retained messages are refused before groups and topics are. */
-bool memory_budget_admits_mqtt(const struct memory_budget *b, uint64_t bytes);
+/* MQTT sessions and retained messages are refused before groups and topics are. What
+ * `is_stored` in its topic already has half of that margin. */
+bool memory_budget_admits_mqtt(const struct memory_budget *b, uint64_t bytes,
+                               bool is_stored);
 bool memory_budget_admits_client(const struct memory_budget *b);
 /* Sockets that wait for their handshakes cannot keep all handshakes out. */
 bool memory_budget_admits_handshake(const struct memory_budget *b);

@@ -41,7 +41,7 @@ void timer_stop(struct node *n, struct timer *t);
 
 struct node {
     struct node_options o;
-    struct instant now;
+    struct instant opened, now;
     struct image *image;
     struct store *store;
     struct prng random;

@@ -37,6 +37,7 @@ struct node_options {
     const struct bytes *first_records; /* of a new metadata log (quorum.h) */
     size_t first_record_count;
     bool doubtful;       /* recovery says so: what was acknowledged last may be missing */
+    bool was_stopped;    /* cleanly: recovery has replayed nothing */
     unsigned format;     /* of the data directory, by its identity; 0: the oldest */
     uint64_t bulk_bytes; /* as in store_options */
     bool checkpoint_damaged, checkpoint_lost; /* recovery, too (store_recovery) */

@@ -57,6 +57,18 @@ class Failures(SystemTest):
         self.cluster.ask("produce", "mqtt", "-k", "command", input="1\n2\n")
         self.assertEqual(self.connect(other, "d", keep=True).payloads(2), [b"1", b"2"])
 
+    def test_a_stop_of_the_whole_cluster_publishes_no_will(self):
+        self.cluster.create("mqtt", 1)
+        devices = [self.connect(self.cluster.nodes[-1], f"d{n}", will=("will", b"gone"))
+                   for n in range(8)]
+        for node in self.cluster.nodes:
+            node.args = [*node.args, "--mqtt.will.grace.ms", "1h"]
+            node.stop()
+        self.cluster.start()
+        for n in range(len(devices)):
+            self.assertEqual(self.connect(self.cluster.nodes[0], f"d{n}").publish("a", b"x"), 0)
+        self.assertEqual(set(self.values()), {"x"})
+
     def test_a_qos_2_message_that_was_under_way_is_stored_once_and_readers_pass_its_seal(self):
         self.cluster.ask("topic", "create", "mqtt", "-p", "1", "-r", "1")
         leader = self.cluster.node(self.cluster.leaders("mqtt")[0])

@@ -3,12 +3,13 @@
 """HTTP requests that together need many times memory.requests all end, and stay near it."""
 import concurrent.futures
 import itertools
+import json
 import threading
 import time
 import unittest
 
 from leat_build import sanitized
-from leat_gateway import Api, connect, field, packet
+from leat_gateway import ENVELOPES, Api, connect, field, packet
 from leat_mqtt import SUBACK, SUBSCRIPTIONS, Device, receive_maximum
 from leat_system import SystemTest, main, until
 
@@ -128,6 +129,19 @@ class Subscribers(SystemTest):
                            "x\n" * 8000)
         witness.payloads(8000)
         self.assertLess(node.rss_kib(), 40 << 10)  # the identifiers alone have 40 MB
+
+    def test_retained_records_of_other_producers_leave_room_for_groups(self):
+        node = self.broker(args=[*SUBSCRIPTIONS, "--memory.limit", "128M", "--shards", "1"])
+        api, device = Api(self, node), Device(self, node).open()
+        device.subscribe("x")
+        for n in range(120):
+            api.ok("POST", "/v1/topics/mqtt/records", json.dumps(
+                [{"key": str(n), "value": "x" * 500000,
+                  "headers": [{"name": "mqtt.retain", "value": "true"}]}]), ENVELOPES)
+            until(lambda n=n: node.metrics()['leat_memory_bytes{part="groups"}'] > n // 4 * 2e6
+                  or node.metrics()["leat_mqtt_retained_dropped_total"])
+        self.assertGreater(node.metrics()["leat_mqtt_retained_dropped_total"], 0)
+        self.assertEqual(node.leat("consume", "mqtt", "-g", "g", "-c", "1").returncode, 0)
 
     def test_mqtt_sessions_stop_growing_before_groups_are_refused(self):
         node = self.broker(args=[*SUBSCRIPTIONS, "--memory.limit", "128M", "--shards", "1"])

@@ -4,6 +4,7 @@
 import json
 import pathlib
 import struct
+import time
 
 from leat_gateway import CONNACK, ENVELOPES, MQTT, PUBACK, Api, field, packet
 from leat_login import PASSWORD, USER, login, secured
@@ -269,30 +270,47 @@ class Subscriptions(MqttTest):
         self.restart(*SUBSCRIPTIONS)
         self.assertEqual(self.device("d", keep=True).payloads(1), [b"1"])
 
+    def test_after_a_change_of_the_rules_a_session_gets_what_came_since_it_left(self):
+        self.produce("other", [{"key": "a", "value": "old", "timestamp_ms": 1}])
+        device = self.device("d", keep=True)
+        device.subscribe("a", qos=1)
+        device.leave()
+        self.restart(*SUBSCRIPTIONS, "--mqtt.rules", "a=other")
+        self.publish(("a", b"new"))
+        self.assertEqual(self.device("d", keep=True).payloads(1), [b"new"])
+
     def test_a_restored_topic_is_not_delivered_again_and_a_new_one_is(self):
         def leat(*args):
             done = self.node.leat(*args)
             self.assertEqual(done.returncode, 0, done.stderr)
 
-        away, here = self.device("away", keep=True), self.device("here", keep=True)
-        for device in away, here:
+        away, here, slow = (self.device(name, keep=True, properties=receive_maximum(1))
+                            for name in ("away", "here", "slow"))
+        for device in away, here, slow:
             device.subscribe("a", qos=1)
         self.publish(("a", b"1"), ("a", b"2"))
         self.assertEqual(away.payloads(2), [b"1", b"2"])
         away.leave()
         self.publish(("a", b"3"))
         self.assertEqual(here.payloads(3), [b"1", b"2", b"3"])
+        slow.message(False)
         backup = f"{self.directory}/backup"
         leat("backup", "-f", backup)
         leat("topic", "delete", "mqtt", "-y")
         self.device("away", keep=True).leave()
+        slow.leave()
+        new = self.device()
+        new.subscribe("a")
         leat("restore", "-f", backup, "-y")
         self.publish(("a", b"4"))
         away = self.device("away", keep=True)
-        self.assertEqual((away.payloads(2), here.payloads(1)), ([b"3", b"4"], [b"4"]))
+        self.assertEqual((away.payloads(2), here.payloads(1), new.payloads(1)),
+                         ([b"3", b"4"], [b"4"], [b"4"]))
+        self.assertEqual(self.device("slow", keep=True).payloads(4), [b"1", b"2", b"3", b"4"])
         away.leave()
         leat("topic", "delete", "mqtt", "-y")
-        self.produce("mqtt", [{"key": "a", "value": "5"}])
+        self.produce("mqtt", [{"key": "a", "value": "5",
+                               "timestamp_ms": int(time.time() - 60) * 1000}])
         self.assertEqual((self.device("away", keep=True).payloads(1), here.payloads(1)),
                          ([b"5"], [b"5"]))
 
@@ -420,6 +438,9 @@ class Permissions(SystemTest):
         bob.ping()
         leat("acl add bob read topic:commands")
         self.assertEqual(bob.payloads(1), [b"later"])
+        leat("acl remove bob read topic:commands -y")
+        answer = bob.exchange(packet(0x82, b"\0\1\0" + field("commands/d1/y") + b"\1"))
+        self.assertIn(0x87, (answer[1][0], answer[1][-1]))  # of DISCONNECT, or of SUBACK
 
 
 if __name__ == "__main__":

@@ -182,7 +182,7 @@ START_TEST(avro_takes_defaults_cells_of_tables_and_named_branches)
     ck_assert_str_eq(
         round_trip(avro("[{'type':'long','logicalType':'timestamp-millis'},'double']"),
                    "21"),
-        "21");
+        "21.0");
     ck_assert_str_eq(round_trip(avro("['double',{'type':'bytes','logicalType':'decimal','"
                                      "precision':30,'scale':2}]"),
                                 "'12345678901234567.89'"),

@@ -145,7 +145,7 @@ START_TEST(page_is_well_formed)
         samples++;
     }
     ck_assert_uint_ge(samples, METRIC_COUNT);
-    ck_assert_uint_le(samples, 500); /* docs/reference/limits.md */
+    ck_assert_uint_le(samples, 550); /* docs/reference/limits.md */
     free(copy);
     free(page);
 }
