@@ -221,6 +221,8 @@ static void tail_on_timer(struct node *n, struct timer *timer)
     struct mqtt_tail *t = container_of(timer, struct mqtt_tail, timer);
     bool is_following = false;
 
+    if (n->stopping) /* which has cancelled the fetches that the partitions refer to */
+        return;
     for (int32_t i = 0; i < t->count; i++) {
         struct mqtt_tail_partition *p = &t->partitions[i];
 
@@ -230,7 +232,7 @@ static void tail_on_timer(struct node *n, struct timer *timer)
             p->fetch = NULL;
         is_following |= p->is_followed;
     }
-    for (int32_t i = 0; i < t->count && !t->is_paused && !n->stopping; i++) {
+    for (int32_t i = 0; i < t->count && !t->is_paused; i++) {
         struct tail_fetch *f;
 
         if (!tail_is_due(t, i))
@@ -239,7 +241,7 @@ static void tail_on_timer(struct node *n, struct timer *timer)
         f->leader = tail_leader(t, i);
         mqtt_job_begin(&f->job, tail_send);
     }
-    if (is_following && !n->stopping)
+    if (is_following)
         timer_set(n, &t->timer, n->now.mono_ms + TAIL_WATCH_MS);
 }
 
