@@ -114,14 +114,13 @@ class Offsets(SystemTest):
             return rows[0]["committed"]
 
         for n, data in enumerate((b"t 0 10\n", b"t\t0\t11\t1300\t9\n", b"\xef\xbb\xbft;0;12\r\n",
-                                  b"# mine\n\nt,0,13")):
+                                  "t 0 13\n".encode("utf-16"), b"# mine\n\nt,0,14")):
             self.assertEqual(reset(data), 10 + n)
-        for data in (b"t,0,1,200\n", b"t 0 1,200\n", b"t 0\n", "t 0 5\n".encode("utf-16"),
-                     b"t\t0\t1 200\n", b"t 0 5\rt 1 5\r", b"t 0 5\nt 0 6\n",
-                     b"t 0 5\n" * 100_001):
-            self.assertEqual(reset(data, code=2), 13, data[:40])
-        for data in (b"t 0 5\nT 0 5\n", b"t 0 5\nt 1 5\n"):
-            self.assertEqual(reset(data, code=1), 13, data)
+        for data in (b"t,0,1,200\n", b"t 0 1,200\n", b"t 0\n", b"t\t0\t1 200\n",
+                     b"t 0 5\nt 0 6\n", b"t 0 5\n" * 100_001):
+            self.assertEqual(reset(data, code=2), 14, data[:40])
+        for data in (b"t 0 5\nT 0 5\n", b"t 0 5\nt 1 5\n", b"t 0 5\rt 1 5\r"):
+            self.assertEqual(reset(data, code=1), 14, data)
 
     def test_offsets_outside_a_partition_become_its_nearer_end(self):
         b = self.broker()

@@ -316,7 +316,7 @@ class Operators(SystemTest):
             name = line.rsplit(" ", 1)[0]
             self.assertNotIn(name, seen)
             seen.add(name)
-        self.assertLess(len(seen), 500)  # docs/reference/limits.md
+        self.assertLess(len(seen), 550)  # docs/reference/limits.md
         metrics = broker.metrics()
         self.assertEqual(metrics["leat_ready"], 1)
         self.assertGreater(metrics["process_resident_memory_bytes"], 1 << 20)

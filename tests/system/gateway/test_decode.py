@@ -203,7 +203,7 @@ class Outages(DecodeTest):
         self.assertEqual([r["key"] for r in self.read_all(key="k1")], ["k1"])
 
     def test_the_queue_is_bounded_and_the_broker_stops_with_jobs_in_it(self):
-        self.publish([framed(1, reading("x" * 200_000, n)) for n in range(5)])
+        self.publish([framed(1, reading("x" * 900_000, 1))])
         self.registry.is_answering.clear()
 
         def status(_):
