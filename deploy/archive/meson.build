@@ -18,10 +18,13 @@ endif
 
 # Each program becomes one object that shows nothing but its `main`, so that both fit in one file
 # whatever their functions are called.
-ours = [disk_lib, storage_lib, auth_lib, tls_lib, report_lib, proto_lib]
+ours = [
+  broker_io_lib, broker_core_lib, disk_lib, storage_lib, auth_lib, auth_broker_lib, principal_lib,
+  tls_lib, report_lib, schema_lib, json_lib, proto_lib,
+]
 programs = []
 foreach name, from : {
-  'leatd': [leatd.extract_all_objects(recursive: false), broker_io_lib, broker_core_lib, auth_broker_lib],
+  'leatd': [leatd.extract_all_objects(recursive: false)],
   'leat': [leat_tool.extract_all_objects(recursive: false), leat_static],
 }
   programs += custom_target(
@@ -38,8 +41,9 @@ executable(
   'leat-static',
   'names.c',
   programs,
-  # The linker warns of host names and plug-ins; names.c has settled that.
-  link_args: ['-static'] + cc.get_supported_link_arguments('-Wl,--no-warnings'),
+  # The linker warns of host names and plug-ins; names.c has settled that. Its --no-warnings would
+  # also hide undefined symbols.
+  link_args: ['-static', '-Wl,--no-fatal-warnings'],
   dependencies: [static_libraries, threads],
   build_by_default: check.found(), # for tests/system/deploy/test_image.py
 )
