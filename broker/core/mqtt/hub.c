@@ -5,6 +5,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/mqtt/client_inner.h"
 #include "broker/core/mqtt/filter.h"
+#include "broker/core/records/produce_restore.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
@@ -13,9 +14,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-
-/* A record that creates its topic is a little older than the topic. */
-enum { CREATION_MS = 1000 };
 
 /* ---- messages ---- */
 
@@ -62,12 +60,8 @@ static void cursor_set_state(struct mqtt_interest *in, int32_t partition,
     } else if (cursor->state != CURSOR_LIVE && state == CURSOR_LIVE) {
         t->live_counts[partition]++;
         cursor->is_backlog = false;
-        if (--in->behind_count == 0) {
+        if (--in->behind_count == 0)
             TAILQ_REMOVE(&t->behind, in, behind);
-            free(in->earlier);
-            in->earlier = NULL;
-            in->earlier_count = 0;
-        }
     }
     cursor->state = state;
 }
@@ -142,7 +136,6 @@ void mqtt_interest_free(struct mqtt_interest *in)
     SLIST_REMOVE(&in->client->subscriber.interests, in, mqtt_interest, of_client);
     LIST_REMOVE(in, of_topic);
     free(in->cursors);
-    free(in->earlier);
     free(in);
 }
 
@@ -168,17 +161,6 @@ void mqtt_interest_locate(struct mqtt_interest *in, const int64_t *offsets, size
     interest_add_cursors(in, 0);
     for (int32_t i = 0; i < in->topic->live.count && (size_t)i < count; i++)
         in->cursors[i].next = in->cursors[i].retained_below = offsets[i];
-}
-
-void mqtt_interest_keep_earlier(struct mqtt_interest *in, const int64_t *offsets,
-                                size_t count, int64_t created_ms)
-{
-    if (in->earlier != NULL || count == 0)
-        return;
-    in->earlier =
-        memcpy(must_alloc(count * sizeof *offsets), offsets, count * sizeof *offsets);
-    in->earlier_count = count;
-    in->earlier_ms = created_ms;
 }
 
 int64_t mqtt_interest_position(const struct mqtt_interest *in, int32_t partition)
@@ -223,20 +205,9 @@ struct hub_match {
     struct mqtt_topic *topic;
     enum mqtt_cursor_state state; /* of the cursors that are served */
     int32_t partition;
-    int64_t offset, producer_id, timestamp;
+    int64_t offset;
+    const struct batch *batch;
 };
-
-/* Whether it is a restored record that the client was not waiting for. A restore keeps
- * offsets and timestamps, and removes producer ids. */
-static bool hub_is_history(const struct hub_match *m, const struct mqtt_interest *in)
-{
-    if (!m->topic->is_restored || m->producer_id >= 0 ||
-        m->timestamp >= m->topic->created_ms)
-        return false;
-    return (size_t)m->partition >= in->earlier_count ||
-           m->offset < in->earlier[m->partition] ||
-           m->timestamp < in->earlier_ms - CREATION_MS;
-}
 
 static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
 {
@@ -249,8 +220,9 @@ static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
 
     if (in == NULL || !in->is_located || in->cursors[m->partition].state != m->state ||
         m->offset < in->cursors[m->partition].next ||
-        m->offset < in->cursors[m->partition].sent_below || hub_is_history(m, in) ||
-        ((sub->options & MQTT_OPTION_NO_LOCAL) && m->producer_id == c->producer.id) ||
+        m->offset < in->cursors[m->partition].sent_below ||
+        ((sub->options & MQTT_OPTION_NO_LOCAL) &&
+         m->batch->producer_id == c->producer.id) ||
         (sub->start_count > 0 &&
          m->offset < mqtt_subscription_start(sub, m->topic, m->partition)))
         return;
@@ -308,13 +280,16 @@ static struct mqtt_delivery *hub_delivery_of(struct mqtt_topic *t, int32_t parti
     return d;
 }
 
-/* The right to write to a topic must not reach the subscribers of other rules. */
+/* Restored records are no new messages. The right to write to a topic must not reach the
+ * subscribers of other rules. */
 static void hub_take_record(struct hub_match *m, const struct record *r)
 {
     struct mqtt_shard *s = m->topic->shard;
     struct mqtt_delivery *d;
     struct mqtt_client *c;
 
+    if (m->topic->is_restored && restore_has_marked(m->batch))
+        return;
     s->matches++;
     SLIST_INIT(&s->matched);
     mqtt_trie_match(&s->subscriptions, r->key, hub_on_match, m);
@@ -347,8 +322,7 @@ static void live_on_record(struct mqtt_tail *tail, int32_t partition,
                            const struct batch *b, const struct record *r)
 {
     hub_take_record(&(struct hub_match){container_of(tail, struct mqtt_topic, live),
-                                        CURSOR_LIVE, partition, r->offset, b->producer_id,
-                                        r->timestamp},
+                                        CURSOR_LIVE, partition, r->offset, b},
                     r);
 }
 
@@ -442,9 +416,7 @@ static void scan_on_record(struct mqtt_tail *tail, int32_t partition,
         scan_await_missing(in, partition, r->offset + 1);
     }
     mqtt_delivery_unref(d);
-    hub_take_record(&(struct hub_match){t, CURSOR_SCANNED, partition, r->offset,
-                                        b->producer_id, r->timestamp},
-                    r);
+    hub_take_record(&(struct hub_match){t, CURSOR_SCANNED, partition, r->offset, b}, r);
 }
 
 static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *a)
@@ -515,18 +487,6 @@ static void topic_on_schedule(struct node *n, struct timer *timer)
 
 /* ---- topics ---- */
 
-static void interest_leave_deleted_topic(struct mqtt_interest *in)
-{
-    const size_t count = in->is_located ? (size_t)in->topic->live.count : 0;
-    int64_t *offsets = must_alloc(count * sizeof *offsets + 1);
-
-    for (size_t i = 0; i < count; i++)
-        offsets[i] = mqtt_interest_sent(in, (int32_t)i);
-    interest_drop_cursors(in);
-    mqtt_interest_keep_earlier(in, offsets, count, in->topic->created_ms);
-    free(offsets);
-}
-
 static void topic_refresh(struct mqtt_topic *t)
 {
     const struct topic *known = image_topic(t->shard->node->image, bytes_of(t->name));
@@ -542,8 +502,7 @@ static void topic_refresh(struct mqtt_topic *t)
     t->generation += is_new;
     for (in = is_new ? LIST_FIRST(&t->interests) : NULL; in != NULL;
          in = LIST_NEXT(in, of_topic))
-        interest_leave_deleted_topic(in);
-    t->created_ms = known != NULL ? known->created_ms : 0;
+        interest_drop_cursors(in);
     mqtt_tail_set_topic(&t->live, id, count);
     mqtt_tail_set_topic(&t->scan, id, count);
     t->live_counts =

@@ -30,7 +30,6 @@ struct mqtt_topic {
     char *name;
     struct mqtt_shard *shard;
     uint32_t generation; /* rises when it is created or deleted */
-    int64_t created_ms;
     bool is_restored;
     struct mqtt_tail live, scan;
     size_t *live_counts; /* cursors, by partition */
@@ -51,10 +50,7 @@ struct mqtt_interest {
     struct heap_node missing; /* the next offset that its client needs again */
     bool is_denied;           /* by the ACLs, or suspended: its cursors stand still */
     bool is_suspended;        /* the settings allow none of the filters that need it */
-    int64_t *earlier; /* by partition, its positions in a deleted topic of this name */
-    size_t earlier_count;
-    int64_t earlier_ms; /* when that topic was created */
-    int64_t since_ms;   /* wall: where it begins once it is located; 0: at the end */
+    int64_t since_ms; /* wall: where it begins once it is located; 0: at the end */
     bool needs_offsets, has_retained; /* subscriber.c */
     SLIST_ENTRY(mqtt_interest) of_client;
     LIST_ENTRY(mqtt_interest) of_topic;
@@ -92,10 +88,6 @@ struct mqtt_interest *mqtt_interest_new(struct mqtt_client *c, struct mqtt_topic
 void mqtt_interest_free(struct mqtt_interest *in);
 /* Gives it cursors, all behind. Partitions without an offset begin at 0. */
 void mqtt_interest_locate(struct mqtt_interest *in, const int64_t *offsets, size_t count);
-/* Its topic was deleted when it had read up to these offsets. Of a restored topic it gets
- * only the copies of the records behind them. An earlier call's offsets stay. */
-void mqtt_interest_keep_earlier(struct mqtt_interest *in, const int64_t *offsets,
-                                size_t count, int64_t created_ms);
 /* The first record that the cursor has not been offered. */
 int64_t mqtt_interest_position(const struct mqtt_interest *in, int32_t partition);
 /* The same, or what an earlier connection has reached. */

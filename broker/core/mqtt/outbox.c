@@ -496,19 +496,6 @@ void mqtt_outbox_tick(struct mqtt_client *c)
 
 /* ---- the session ---- */
 
-/* A message of a deleted topic is still due if that topic is restored. */
-static void outbox_save_deleted(Leat__MqttProgress *p, const struct mqtt_topic *t,
-                                uint32_t generation, int32_t partition, int64_t offset)
-{
-    const int32_t position =
-        t != NULL && t->generation != generation ? mqtt_progress_position(p, t) : -1;
-    Leat__MqttPosition *at = position >= 0 ? p->positions[position] : NULL;
-
-    if (at != NULL && (size_t)partition < at->n_earlier &&
-        offset < at->earlier[partition])
-        at->earlier[partition] = offset;
-}
-
 void mqtt_outbox_save(const struct mqtt_client *c, struct arena *arena,
                       Leat__MqttProgress *p)
 {
@@ -523,7 +510,6 @@ void mqtt_outbox_save(const struct mqtt_client *c, struct arena *arena,
 
         if (offsets != NULL && d->offset < offsets[d->partition])
             offsets[d->partition] = d->offset;
-        outbox_save_deleted(p, d->topic, d->generation, d->partition, d->offset);
     }
     p->last_packet_id = o->last_id;
     p->outgoing =
@@ -531,8 +517,6 @@ void mqtt_outbox_save(const struct mqtt_client *c, struct arena *arena,
     for (const struct mqtt_exchange *x = o->open; p->n_outgoing < o->open_count; x++) {
         Leat__MqttOutgoing *out = p->outgoing[p->n_outgoing++];
 
-        if (x->item.qos == 1)
-            outbox_save_deleted(p, x->topic, x->generation, x->partition, x->offset);
         out->packet_id = x->packet_id;
         out->qos = x->item.qos;
         out->is_received = x->phase >= EXCHANGE_RECEIVED;

@@ -55,20 +55,47 @@ bool mqtt_session_is_over(const struct mqtt_coordinator *mc,
              mc->is_clock_trusted(mc->replica->owner)));
 }
 
+/* When a whole cluster is stopped, the last brokers cannot save that their connections
+ * have ended. So a coordinator that was itself stopped since gives their wills the grace
+ * time. */
+static int64_t session_grace_ms(const struct node *n, const Leat__MqttSession *state)
+{
+    const int64_t left_ms = config_number(n->o.config, CONFIG_MQTT_WILL_GRACE) -
+                            (n->now.mono_ms - n->opened.mono_ms);
+
+    return n->o.was_stopped && state->since_ms < n->opened.wall_ms && left_ms > 0
+               ? left_ms
+               : 0;
+}
+
+/* The time in which the cluster was stopped is no part of the grace time. */
+static int64_t session_will_due_ms(const struct coordinator_replica *replica,
+                                   const Leat__MqttSession *state)
+{
+    const int64_t grace_ms = state->is_will_deferred && state->will_due_ms > 0
+                                 ? session_grace_ms(replica->mqtt->node, state)
+                                 : 0;
+
+    return grace_ms > 0 && state->will_due_ms < replica->now.wall_ms + grace_ms
+               ? replica->now.wall_ms + grace_ms
+               : state->will_due_ms;
+}
+
 /* Of an offline session's next step; wall time. */
-static int64_t session_due_ms(const Leat__MqttSession *state)
+static int64_t session_due_ms(const struct coordinator_replica *replica,
+                              const Leat__MqttSession *state)
 {
     const int64_t fenced_ms = state->is_unsettled ? state->since_ms + FENCE_MS : 0;
 
     if (state->has_intents || state->will != NULL)
-        return state->has_intents ? 0 : state->will_due_ms;
+        return state->has_intents ? 0 : session_will_due_ms(replica, state);
     return session_expires_ms(state) > fenced_ms ? session_expires_ms(state) : fenced_ms;
 }
 
 void mqtt_schedule(struct mqtt_coordinator *mc, struct mqtt_session *s)
 {
     const struct instant now = mc->replica->now;
-    const int64_t left_ms = session_due_ms(s->state) - now.wall_ms;
+    const int64_t left_ms = session_due_ms(mc->replica, s->state) - now.wall_ms;
 
     CHECK(heap_set(&mc->table->due, &s->due,
                    s->state->owner != NULL ? s->heard_ms + MQTT_LEASE_MS
@@ -115,7 +142,7 @@ static void session_store(struct operation *op, Leat__MqttSession *next,
 
     if (s != NULL)
         mqtt_job_cancel(s->job);
-    if (next == NULL || (next->owner == NULL && session_due_ms(next) == 0 &&
+    if (next == NULL || (next->owner == NULL && session_due_ms(op->replica, next) == 0 &&
                          next->will == NULL && !next->has_intents)) {
         r.kind_case = LEAT__MQTT_RECORD__KIND_REMOVE_SESSION;
         r.remove_session = answer_constant(mqtt_client_id_of(op));
@@ -181,19 +208,6 @@ static void session_go_offline(struct operation *op, Leat__MqttSession next,
         next.progress = (ProtobufCBinaryData){0};
     next.has_intents = session_progress(op, next.progress)->n_intents > 0;
     session_store(op, &next, then);
-}
-
-/* When a whole cluster is stopped, the last brokers cannot save that their connections
- * have ended. So a coordinator that was itself stopped since gives their wills the grace
- * time. */
-static int64_t session_grace_ms(const struct node *n, const Leat__MqttSession *state)
-{
-    const int64_t left_ms = config_number(n->o.config, CONFIG_MQTT_WILL_GRACE) -
-                            (n->now.mono_ms - n->opened.mono_ms);
-
-    return n->o.was_stopped && state->since_ms < n->opened.wall_ms && left_ms > 0
-               ? left_ms
-               : 0;
 }
 
 /* Its owner has not said that it has ended, and may still write. */
@@ -263,7 +277,8 @@ void mqtt_start_due(struct operation *op)
     } else if (s->state->owner != NULL && (mqtt_owner_is_gone(mc, s->state->owner) ||
                                            now.mono_ms >= s->heard_ms + MQTT_LEASE_MS)) {
         session_lose_owner(op, s, false, session_on_stored);
-    } else if (s->state->owner != NULL || session_due_ms(s->state) > now.wall_ms) {
+    } else if (s->state->owner != NULL ||
+               session_due_ms(op->replica, s->state) > now.wall_ms) {
         session_on_stored(op);
     } else if (s->state->has_intents || s->state->will != NULL) {
         session_settle(op, s);
@@ -402,7 +417,7 @@ static bool connect_awaits_will(const struct operation *op,
                                 const Leat__MqttSession *old)
 {
     return old->will != NULL && q->waited_ms < WILL_WAIT_MS &&
-           (old->will_due_ms <= op->replica->now.wall_ms ||
+           (session_will_due_ms(op->replica, old) <= op->replica->now.wall_ms ||
             (q->clean_start && !old->is_will_deferred));
 }
 
@@ -415,8 +430,9 @@ void mqtt_start_connect(struct operation *op)
         s != NULL ? *s->state : (Leat__MqttSession)LEAT__MQTT_SESSION__INIT;
     const bool awaits_will = connect_awaits_will(op, q, &old);
     const bool is_settling =
-        old.owner == NULL && (awaits_will ? old.will_due_ms <= op->replica->now.wall_ms
-                                          : old.has_intents && !q->clean_start);
+        old.owner == NULL &&
+        (awaits_will ? session_will_due_ms(op->replica, &old) <= op->replica->now.wall_ms
+                     : old.has_intents && !q->clean_start);
 
     if (s != NULL && (old.will != NULL || !mqtt_session_is_over(mc, &old)) &&
         strcmp(old.client->principal, q->client->principal) != 0) {

@@ -80,11 +80,6 @@ static void progress_save_positions(const struct mqtt_client *c, struct arena *a
         CHECK(at->offsets != NULL);
         for (int32_t i = 0; i < in->topic->live.count; i++)
             at->offsets[i] = mqtt_interest_sent(in, i);
-        at->earlier = arena_alloc(arena, in->earlier_count * sizeof *at->earlier + 1);
-        CHECK(at->earlier != NULL);
-        for (; at->n_earlier < in->earlier_count; at->n_earlier++)
-            at->earlier[at->n_earlier] = in->earlier[at->n_earlier];
-        at->created_ms = in->earlier != NULL ? in->earlier_ms : in->topic->created_ms;
     }
 }
 
@@ -148,23 +143,11 @@ static void progress_load_position(struct mqtt_interest *in, const Leat__MqttPro
     const Leat__MqttPosition *at = position >= 0 ? p->positions[position] : NULL;
 
     if (at == NULL) {
-        in->since_ms = in->is_denied ? 0 : p->saved_ms;
+        in->since_ms = in->is_denied && !in->is_suspended ? 0 : p->saved_ms;
         return;
     }
     mqtt_interest_locate(in, at->offsets,
                          progress_has_same_topic(at, in->topic) ? at->n_offsets : 0);
-    mqtt_interest_keep_earlier(in, at->earlier, at->n_earlier, at->created_ms);
-    if (!progress_has_same_topic(at, in->topic))
-        mqtt_interest_keep_earlier(in, at->offsets, at->n_offsets, at->created_ms);
-    for (size_t i = 0; !progress_has_same_topic(at, in->topic) && i < p->n_outgoing;
-         i++) {
-        const Leat__MqttOutgoing *out = p->outgoing[i];
-
-        if (out->position == position && out->qos == 1 &&
-            (size_t)out->partition < in->earlier_count &&
-            out->offset < in->earlier[out->partition])
-            in->earlier[out->partition] = out->offset;
-    }
     in->needs_offsets = false;
     in->has_retained = true;
     for (int32_t i = 0; i < in->topic->live.count; i++) {

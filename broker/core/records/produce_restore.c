@@ -5,10 +5,13 @@
 #include "proto/base/check.h"
 #include "storage/segment/damage.h"
 
+enum { RESTORED_PRODUCER_EPOCH = -2 };
+
 enum status restore_check_topic(struct produce_part *part, const struct topic *topic)
 {
     const bool is_restore = part->group->produce->is_restore;
 
+    part->marks_restored = topic->is_restored;
     if (is_restore == topic_is_restoring(topic))
         return STATUS_OK;
     part->reason = is_restore
@@ -71,7 +74,17 @@ void restore_prepare_append(struct produce_part *part, int64_t log_end)
     struct batch *b = &part->head;
 
     CHECK(b->base_offset == log_end);
+    if (part->marks_restored) {
+        b->producer_epoch = RESTORED_PRODUCER_EPOCH;
+        batch_stamp_producer(part->batch, b->size, -1, b->producer_epoch,
+                             b->base_sequence);
+    }
     if (!(b->attributes & BATCH_LOG_APPEND_TIME) &&
         b->max_timestamp != part->records.latest)
         batch_stamp_latest(part->batch, b, part->records.latest);
+}
+
+bool restore_has_marked(const struct batch *b)
+{
+    return b->producer_id == -1 && b->producer_epoch == RESTORED_PRODUCER_EPOCH;
 }

@@ -88,6 +88,19 @@ class Sessions(MqttTest):
         until(lambda: self.api.values("mqtt"))
         self.assertEqual(self.api.values("mqtt"), ["killed"])
 
+    def test_the_time_in_which_the_cluster_is_stopped_is_no_grace_time(self):
+        self.api.create("mqtt")
+        self.node.leat("config", "set", "mqtt.will.grace.ms=1s", check=True)
+        self.device("d", will=("w", b"gone"))
+        self.node.stop()
+        time.sleep(1)
+        started_ms = time.time() * 1000
+        self.node.args = [*self.node.args, "--mqtt.will.grace.ms", "1h"]
+        self.node.start()
+        self.device("d").publish("a", b"back")
+        self.assertEqual([record["value"] for record in self.api.records("mqtt")
+                          if record["timestamp_ms"] >= started_ms], ["back"])
+
     def test_qos_2_is_stored_once_through_reconnects_and_a_crash(self):
         device = self.device("d", 4, keep=True)
         message = device.publish_packet("a", b"1", qos=2)
@@ -277,6 +290,9 @@ class Subscriptions(MqttTest):
         device.leave()
         self.restart(*SUBSCRIPTIONS, "--mqtt.rules", "a=other")
         self.publish(("a", b"new"))
+        self.restart(*SUBSCRIPTIONS, "--mqtt.rules", "a=other", "--mqtt.acl", "read=b")
+        self.device("d", keep=True).leave()
+        self.restart(*SUBSCRIPTIONS, "--mqtt.rules", "a=other")
         self.assertEqual(self.device("d", keep=True).payloads(1), [b"new"])
 
     def test_a_restored_topic_is_not_delivered_again_and_a_new_one_is(self):
@@ -291,7 +307,8 @@ class Subscriptions(MqttTest):
         self.publish(("a", b"1"), ("a", b"2"))
         self.assertEqual(away.payloads(2), [b"1", b"2"])
         away.leave()
-        self.publish(("a", b"3"))
+        self.produce("mqtt", [{"key": "a", "value": "3",
+                               "timestamp_ms": int(time.time() + 600) * 1000}])
         self.assertEqual(here.payloads(3), [b"1", b"2", b"3"])
         slow.message(False)
         backup = f"{self.directory}/backup"
@@ -302,11 +319,9 @@ class Subscriptions(MqttTest):
         new = self.device()
         new.subscribe("a")
         leat("restore", "-f", backup, "-y")
-        self.publish(("a", b"4"))
-        away = self.device("away", keep=True)
-        self.assertEqual((away.payloads(2), here.payloads(1), new.payloads(1)),
-                         ([b"3", b"4"], [b"4"], [b"4"]))
-        self.assertEqual(self.device("slow", keep=True).payloads(4), [b"1", b"2", b"3", b"4"])
+        self.produce("mqtt", [{"key": "a", "value": "4", "timestamp_ms": 1}])
+        away, slow = (self.device(name, keep=True) for name in ("away", "slow"))
+        self.assertEqual([device.payloads(1) for device in (away, here, slow, new)], [[b"4"]] * 4)
         away.leave()
         leat("topic", "delete", "mqtt", "-y")
         self.produce("mqtt", [{"key": "a", "value": "5",
