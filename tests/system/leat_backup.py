@@ -39,7 +39,7 @@ def string(data):
     return struct.pack(">I", len(data)) + data
 
 
-def batch(base, deltas, time_ms, span=None, attributes=0, producer=-1):
+def batch(base, deltas, time_ms, span=None, attributes=0, producer=-1, epoch=None):
     """Records at `base` + each delta, with key k<offset> and value v<offset>."""
     records = b""
     for delta in deltas:
@@ -49,7 +49,7 @@ def batch(base, deltas, time_ms, span=None, attributes=0, producer=-1):
         records += varint(len(body)) + body
     sequence = -1 if producer < 0 else 0
     rest = struct.pack(">hiqqqhii", attributes, (span or deltas[-1] + 1) - 1, time_ms, time_ms,
-                       producer, sequence, sequence, len(deltas))
+                       producer, epoch or sequence, sequence, len(deltas))
     rest += gzip.compress(records) if attributes & GZIP else records
     return struct.pack(">qiibI", base, len(rest) + 9, 7, 2, crc32c(rest)) + rest
 

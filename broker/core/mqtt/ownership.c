@@ -60,8 +60,9 @@ bool mqtt_session_is_over(const struct mqtt_coordinator *mc,
  * time. */
 static int64_t session_grace_ms(const struct node *n, const Leat__MqttSession *state)
 {
-    const int64_t left_ms = config_number(n->o.config, CONFIG_MQTT_WILL_GRACE) -
-                            (n->now.mono_ms - n->opened.mono_ms);
+    const int64_t left_ms =
+        config_number(n->o.config, CONFIG_MQTT_WILL_GRACE) -
+        (n->view.registered_ms > 0 ? n->now.mono_ms - n->view.registered_ms : 0);
 
     return n->o.was_stopped && state->since_ms < n->opened.wall_ms && left_ms > 0
                ? left_ms

@@ -66,11 +66,14 @@ static void progress_save_positions(const struct mqtt_client *c, struct arena *a
     SLIST_FOREACH (in, &c->subscriber.interests, of_client)
         count++;
     p->positions = gateway_messages(arena, &leat__mqtt_position__descriptor, count);
+    p->pending = gateway_messages(arena, &leat__mqtt_pending_topic__descriptor, count);
     SLIST_FOREACH (in, &c->subscriber.interests, of_client) {
         Leat__MqttPosition *at = in->is_located ? p->positions[p->n_positions++] : NULL;
 
-        if (at == NULL && in->since_ms > 0 && in->since_ms < p->saved_ms)
-            p->saved_ms = in->since_ms;
+        if (at == NULL && in->since_ms > 0) {
+            p->pending[p->n_pending]->topic = in->topic->name;
+            p->pending[p->n_pending++]->since_ms = in->since_ms;
+        }
         if (at == NULL)
             continue;
         at->topic = in->topic->name;
@@ -135,6 +138,16 @@ void mqtt_progress_save(struct mqtt_client *c, struct writer *out)
 
 /* ---- loading ---- */
 
+/* For a topic without a position. */
+static int64_t progress_since_ms(const struct mqtt_interest *in,
+                                 const Leat__MqttProgress *p)
+{
+    for (size_t i = 0; i < p->n_pending; i++)
+        if (strcmp(p->pending[i]->topic, in->topic->name) == 0)
+            return p->pending[i]->since_ms;
+    return in->is_denied && !in->is_suspended ? 0 : p->saved_ms;
+}
+
 /* A topic that was created since is read from its start. One that the session did not
  * follow, by other rules, is read from the time of the last save. */
 static void progress_load_position(struct mqtt_interest *in, const Leat__MqttProgress *p)
@@ -143,7 +156,7 @@ static void progress_load_position(struct mqtt_interest *in, const Leat__MqttPro
     const Leat__MqttPosition *at = position >= 0 ? p->positions[position] : NULL;
 
     if (at == NULL) {
-        in->since_ms = in->is_denied && !in->is_suspended ? 0 : p->saved_ms;
+        in->since_ms = progress_since_ms(in, p);
         return;
     }
     mqtt_interest_locate(in, at->offsets,

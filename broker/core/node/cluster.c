@@ -53,6 +53,9 @@ static void look(struct node *n)
 
     view.controller = quorum_leader(n->quorum, &view.controller_at);
     view.broker_epoch = member_link_epoch(inner(n)->member);
+    view.registered_ms = n->view.registered_ms == 0 && view.broker_epoch >= 0
+                             ? n->now.mono_ms
+                             : n->view.registered_ms;
     view.heard_until_ms = member_link_heard_until(inner(n)->member);
     view.settings_until_ms = member_link_settings_until(inner(n)->member);
     view.lacks_contact = !quorum_has_contact(

@@ -41,7 +41,6 @@ struct produce_part {
     bool needs_level;   /* MESSAGE_TOO_LARGE: for brokers of the release before */
     struct produce_blame *blames; /* malloc */
     size_t blame_count;
-    bool marks_restored;       /* produce_restore.h */
     bool is_verified;          /* `verified` says what came of it; if that is OK, */
     bool is_limited_by_memory; /* what it may decompress to */
     enum status verified;

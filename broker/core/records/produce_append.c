@@ -82,6 +82,7 @@ static void store(struct node *n, struct partition *p, struct produce_part *part
 {
     struct batch *b = &part->head;
 
+    restore_mark(part, topic);
     if (part->group->produce->is_restore)
         restore_prepare_append(part, log_end(p->log));
     else if (stamps_append_time(topic, &n->o.config->topic_defaults))

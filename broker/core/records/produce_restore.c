@@ -11,7 +11,6 @@ enum status restore_check_topic(struct produce_part *part, const struct topic *t
 {
     const bool is_restore = part->group->produce->is_restore;
 
-    part->marks_restored = topic->is_restored;
     if (is_restore == topic_is_restoring(topic))
         return STATUS_OK;
     part->reason = is_restore
@@ -74,11 +73,7 @@ void restore_prepare_append(struct produce_part *part, int64_t log_end)
     struct batch *b = &part->head;
 
     CHECK(b->base_offset == log_end);
-    if (part->marks_restored) {
-        b->producer_epoch = RESTORED_PRODUCER_EPOCH;
-        batch_stamp_producer(part->batch, b->size, -1, b->producer_epoch,
-                             b->base_sequence);
-    }
+
     if (!(b->attributes & BATCH_LOG_APPEND_TIME) &&
         b->max_timestamp != part->records.latest)
         batch_stamp_latest(part->batch, b, part->records.latest);
@@ -87,4 +82,16 @@ void restore_prepare_append(struct produce_part *part, int64_t log_end)
 bool restore_has_marked(const struct batch *b)
 {
     return b->producer_id == -1 && b->producer_epoch == RESTORED_PRODUCER_EPOCH;
+}
+
+void restore_mark(struct produce_part *part, const struct topic *topic)
+{
+    const bool is_restore = part->group->produce->is_restore;
+    struct batch *b = &part->head;
+
+    if (!topic->is_restored || is_restore == restore_has_marked(b))
+        return;
+    b->producer_epoch = is_restore ? RESTORED_PRODUCER_EPOCH : -1;
+    batch_stamp_producer(part->batch, b->size, -1, b->producer_epoch, b->base_sequence);
+    b->crc = load_u32(part->batch + BATCH_AT_CRC);
 }

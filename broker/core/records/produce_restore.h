@@ -30,9 +30,11 @@ STATUS_MUST_CHECK enum status restore_verify_header(struct bytes data, struct ba
 STATUS_MUST_CHECK enum status restore_check_offset(struct produce_part *part,
                                                    int64_t log_end, int64_t *next);
 
-/* The last step before the append: corrects the batch's largest timestamp and, from
- * feature level 4 on, marks it as restored. */
+/* The last step before the append: corrects the batch's largest timestamp. */
 void restore_prepare_append(struct produce_part *part, int64_t log_end);
 
+/* Before the append of any batch. In a topic that was restored at feature level 4 or
+ * later, exactly the batches of the backup get a mark. */
+void restore_mark(struct produce_part *part, const struct topic *topic);
 /* Whether a batch of a restored topic came from the backup. */
 bool restore_has_marked(const struct batch *b);

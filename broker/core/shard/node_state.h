@@ -59,6 +59,7 @@ struct node {
         int32_t controller;
         struct endpoint controller_at;
         int64_t broker_epoch;
+        int64_t registered_ms;     /* mono: when it first had one; 0: not yet */
         int64_t heard_until_ms;    /* mono; see member_link_heard_until */
         int64_t settings_until_ms; /* mono; see member_link_settings_until */
         bool knows; /* the metadata was complete since the start, and can advance */

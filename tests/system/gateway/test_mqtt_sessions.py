@@ -6,11 +6,12 @@ import pathlib
 import struct
 import time
 
+from leat_backup import batch
 from leat_gateway import CONNACK, ENVELOPES, MQTT, PUBACK, Api, field, packet
 from leat_login import PASSWORD, USER, login, secured
 from leat_mqtt import (NO_LOCAL, NO_RETAINED, PUBCOMP, PUBREC, PUBREL, RETAIN_AS_PUBLISHED,
                        RETAINED_IF_NEW, SUBSCRIPTIONS, Device, expiry, receive_maximum)
-from leat_system import SystemTest, main, until
+from leat_system import Peer, SystemTest, kafka_frame, main, until
 from leat_transactions import Client, TransactionalProducer
 
 CLOSED = (None, b"")
@@ -295,6 +296,23 @@ class Subscriptions(MqttTest):
         self.restart(*SUBSCRIPTIONS, "--mqtt.rules", "a=other")
         self.assertEqual(self.device("d", keep=True).payloads(1), [b"new"])
 
+    def test_a_suspended_filter_does_not_move_the_start_of_another(self):
+        device = self.device("d", keep=True)
+        device.subscribe("a", qos=1)
+        device.subscribe("b", qos=1)
+        device.leave()
+        acl = "--mqtt.acl", "read=a,write=#"
+        self.restart(*SUBSCRIPTIONS, *acl, "--mqtt.rules", "b=other")
+        self.publish(("a", b"1"))
+        device = self.device("d", keep=True)
+        self.assertEqual(device.payloads(1), [b"1"])
+        device.leave()
+        self.restart(*SUBSCRIPTIONS, *acl, "--mqtt.rules", "b=other,a=third")
+        self.device("d", keep=True).leave()
+        self.restart(*SUBSCRIPTIONS, *acl, "--mqtt.rules", "b=other")
+        self.publish(("a", b"2"))
+        self.assertEqual(self.device("d", keep=True).payloads(1), [b"2"])
+
     def test_a_restored_topic_is_not_delivered_again_and_a_new_one_is(self):
         def leat(*args):
             done = self.node.leat(*args)
@@ -322,6 +340,12 @@ class Subscriptions(MqttTest):
         self.produce("mqtt", [{"key": "a", "value": "4", "timestamp_ms": 1}])
         away, slow = (self.device(name, keep=True) for name in ("away", "slow"))
         self.assertEqual([device.payloads(1) for device in (away, here, slow, new)], [[b"4"]] * 4)
+        new.subscribe("k0")
+        copy = batch(0, [0], 1, epoch=-2)  # as a tool would send it that copies whole batches
+        head = struct.pack(">hhiih4siii", -1, -1, 5000, 1, 4, b"mqtt", 1, 0, len(copy))
+        with Peer(self.node, greet=False) as kafka:
+            kafka.send(kafka_frame(0, 3, head + copy))
+            self.assertEqual(new.payloads(1), [b"v0"])
         away.leave()
         leat("topic", "delete", "mqtt", "-y")
         self.produce("mqtt", [{"key": "a", "value": "5",
