@@ -52,6 +52,7 @@ client_sources = files(
   'producer/delivery.c',
   'producer/number.c',
   'producer/producer.c',
+  'producer/ready.c',
   'producer/ship.c',
   'producer/stage.c',
   'producer/transaction.c',

@@ -228,11 +228,40 @@ size_t lane_open_bytes(const struct lane *lane)
     return p != NULL ? build_size(&p->build) : 0;
 }
 
-static void activate(struct accumulator *a, struct lane *lane)
+void lane_dequeue(struct lane *lane)
 {
-    if (!lane->active)
-        TAILQ_INSERT_TAIL(&a->active, lane, link);
+    if (lane->queue != NULL)
+        TAILQ_REMOVE(lane->queue, lane, queue_link);
+    lane->queue = NULL;
+}
+
+void lane_enqueue(struct lane *lane, struct lane_row *queue)
+{
+    CHECK(lane->active);
+    lane_dequeue(lane);
+    TAILQ_INSERT_TAIL(queue, lane, queue_link);
+    lane->queue = queue;
+}
+
+void lane_touch(struct lane *lane)
+{
+    struct lane_row *changed = &lane->topic->accumulator->changed;
+
+    if (lane->active && lane->queue != changed)
+        lane_enqueue(lane, changed);
+}
+
+/* False without memory. */
+static bool activate(struct accumulator *a, struct lane *lane)
+{
+    if (lane->active)
+        return true;
+    if (!heap_set(&a->due, &lane->due, INT64_MAX))
+        return false;
+    TAILQ_INSERT_TAIL(&a->active, lane, link);
     lane->active = true;
+    lane_touch(lane);
+    return true;
 }
 
 enum status accumulator_append(struct accumulator *a, struct lane *lane,
@@ -250,13 +279,17 @@ enum status accumulator_append(struct accumulator *a, struct lane *lane,
     p = parcel_new(a, lane);
     if (p == NULL)
         return STATUS_NO_MEMORY;
+    if (!activate(a, lane)) {
+        parcel_retire(a, p);
+        return STATUS_NO_MEMORY;
+    }
+    TAILQ_INSERT_TAIL(&lane->parcels, p, link);
     st = parcel_add(a, p, item);
     if (st) {
+        lane_remove(a, lane, p);
         parcel_retire(a, p);
         return st;
     }
-    TAILQ_INSERT_TAIL(&lane->parcels, p, link);
-    activate(a, lane);
     *opened = p;
     return STATUS_OK;
 }
@@ -268,7 +301,10 @@ void lane_remove(struct accumulator *a, struct lane *lane, struct parcel *p)
     if (TAILQ_EMPTY(&lane->parcels)) {
         TAILQ_REMOVE(&a->active, lane, link);
         lane->active = false;
+        heap_remove(&a->due, &lane->due);
+        lane_dequeue(lane);
     }
+    lane_touch(lane);
 }
 
 struct parcel *lane_take(struct accumulator *a, struct lane *lane)
@@ -392,6 +428,7 @@ enum status lane_split(struct accumulator *a, struct lane *lane)
     TAILQ_INSERT_AFTER(&lane->parcels, half[0], half[1], link);
     TAILQ_REMOVE(&lane->parcels, from, link);
     lane->sending = false;
+    lane_touch(lane);
     lane->parcel_max = build_size(&from->build) / 2 + BATCH_HEADER;
     parcel_retire(a, from);
     return STATUS_OK;
@@ -534,6 +571,8 @@ void accumulator_init(struct accumulator *a, size_t batch_bytes, size_t bytes_ma
         .keep_entries = keep_entries,
     };
     TAILQ_INIT(&a->active);
+    TAILQ_INIT(&a->changed);
+    TAILQ_INIT(&a->lingering);
     TAILQ_INIT(&a->spare);
 }
 
@@ -542,6 +581,7 @@ void accumulator_release(struct accumulator *a)
     struct parcel *p;
 
     CHECK(TAILQ_EMPTY(&a->active) && a->bytes == 0 && a->records == 0);
+    heap_release(&a->due);
     while ((p = TAILQ_FIRST(&a->spare)) != NULL) {
         TAILQ_REMOVE(&a->spare, p, link);
         buf_unref(&p->buf);

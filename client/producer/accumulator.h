@@ -16,6 +16,7 @@
 
 #include "client/runtime/engine.h"
 #include "proto/base/buf.h"
+#include "proto/base/heap.h"
 #include "proto/record/build.h"
 
 enum {
@@ -76,9 +77,15 @@ struct parcel {
 
 TAILQ_HEAD(parcels, parcel);
 
+TAILQ_HEAD(lane_row, lane);
+
 struct lane {
     TAILQ_ENTRY(lane) link; /* among the lanes that hold parcels */
     bool active;
+    /* While it is active (ready.h): */
+    struct heap_node due;
+    struct lane_row *queue; /* or NULL */
+    TAILQ_ENTRY(lane) queue_link;
     struct lanes *topic;
     int32_t partition;
     struct parcels parcels;
@@ -129,8 +136,6 @@ struct lanes {
     struct staged *moving; /* out of the stage, and in no lane yet */
 };
 
-TAILQ_HEAD(lane_row, lane);
-
 struct accumulator {
     size_t batch_bytes;
     size_t bytes_max;
@@ -139,6 +144,8 @@ struct accumulator {
     bool keep_entries;
     uint16_t attributes; /* of all batches */
     struct lane_row active;
+    struct heap due;                    /* of the active lanes */
+    struct lane_row changed, lingering; /* queues */
     struct parcels spare;
     unsigned spare_count;
 };
@@ -176,6 +183,12 @@ STATUS_MUST_CHECK enum status parcel_finish(struct parcel *p, enum codec codec);
 /* Begin to number anew, as this producer and epoch: what is closed already is numbered
  * again. Nothing of the lane may be on its way, or in doubt. */
 void lane_number(struct lane *lane, int64_t producer_id, int16_t producer_epoch);
+
+/* A lane is in one queue at most, and in none once it is empty. */
+void lane_enqueue(struct lane *lane, struct lane_row *queue);
+void lane_dequeue(struct lane *lane);
+/* Puts it into `changed`, if it is active. */
+void lane_touch(struct lane *lane);
 
 /* Take the first parcel off its lane: it is delivered, or failed. */
 struct parcel *lane_take(struct accumulator *a, struct lane *lane);

@@ -116,30 +116,22 @@ bool producer_transaction_uses(const struct leat_producer *p, const struct lanes
     return false;
 }
 
-/* Only the coordinator raises the epoch; a gap in the sequence ends the transaction. */
-static void producer_number_transaction(struct leat_producer *p)
+bool producer_must_renumber(const struct leat_producer *p, const struct lane *lane)
 {
-    const Leat__TransactionProducer *current = &p->transaction.producer;
-    struct lane *lane;
-
-    TAILQ_FOREACH (lane, &p->accumulator.active, link)
-        if (!lane_is_in_transaction(lane, current))
-            lane_number(lane, current->producer_id, (int16_t)current->producer_epoch);
+    if (producer_has_transactions(p))
+        return !lane_is_in_transaction(lane, &p->transaction.producer);
+    return p->idempotent && (p->id < 0 || lane->renumber || lane->producer_id != p->id);
 }
 
-void producer_renumber(struct leat_producer *p)
+/* Only the coordinator raises a transaction's epoch; a gap in the sequence ends it. */
+void producer_renumber(struct leat_producer *p, struct lane *lane)
 {
-    struct lane *lane = TAILQ_FIRST(&p->accumulator.active);
+    const Leat__TransactionProducer *current = &p->transaction.producer;
 
-    if (producer_has_transactions(p)) {
-        producer_number_transaction(p);
+    if (!producer_must_renumber(p, lane))
         return;
-    }
-    while (lane != NULL && p->idempotent && p->id >= 0) {
-        struct lane *next = TAILQ_NEXT(lane, link);
-
-        if (!lane->sending && (lane->renumber || lane->producer_id != p->id))
-            begin_anew(p, lane);
-        lane = next;
-    }
+    if (producer_has_transactions(p))
+        lane_number(lane, current->producer_id, (int16_t)current->producer_epoch);
+    else if (p->id >= 0)
+        begin_anew(p, lane);
 }

@@ -474,6 +474,7 @@ static void release(struct leat_producer *p)
         lanes_free(t);
     map_release(&p->topics);
     accumulator_release(&p->accumulator);
+    ready_release(&p->ready);
     engine_unlock(e);
     leat_conf_free(p->conf);
     free(p);

@@ -5,7 +5,7 @@
  * delivery.c tells the program (from dispatch). */
 #pragma once
 
-#include "client/producer/accumulator.h"
+#include "client/producer/ready.h"
 #include "client/net/call.h"
 #include "client/handle/client.h"
 #include "client/producer/transaction.h"
@@ -34,6 +34,7 @@ struct leat_producer {
     struct producer_transaction transaction; /* has its own id */
 
     struct accumulator accumulator;
+    struct ready_set ready;
     struct map topics;  /* struct lanes by name */
     struct lanes *last; /* most sends are for the topic of the one before */
     struct engine_task task;
@@ -103,9 +104,11 @@ void producer_on_id(struct call *call, const struct answer *answer);
 /* These lanes are about to be forgotten: no batch of theirs shall be taken for a new one.
  */
 void producer_retire_epochs(struct leat_producer *p, const struct lanes *t);
-/* Lanes that a parcel was given up in begin to number anew; what was sent of them and
- * never answered cannot be sent again, so it fails. */
-void producer_renumber(struct leat_producer *p);
+/* A lane that a parcel was given up in begins to number anew; what was sent of it and
+ * never answered cannot be sent again, so it fails. The lane is active and not sending.
+ */
+bool producer_must_renumber(const struct leat_producer *p, const struct lane *lane);
+void producer_renumber(struct leat_producer *p, struct lane *lane);
 /* The open transaction has written to this topic, and needs its sequence numbers. */
 bool producer_transaction_uses(const struct leat_producer *p, const struct lanes *t);
 /* The broker does not see our numbers as we do. */
@@ -116,6 +119,7 @@ bool producer_leaves_doubt(int code);
 /* ---- ship.c ---- */
 
 void producer_ship(struct engine_task *task);
+int64_t producer_backoff_ms(const struct leat_producer *p, unsigned tries);
 /* The metadata is new: what waits for an answer of a broker that does not lead any more
  * is sent to the one that does. */
 void producer_leave_former_leaders(struct leat_producer *p);

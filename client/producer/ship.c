@@ -54,7 +54,7 @@ void producer_fail_first(struct leat_producer *p, struct lane *lane, int code,
     finish_first(p, lane, code, -1, text);
 }
 
-static int64_t backoff_ms(const struct leat_producer *p, unsigned tries)
+int64_t producer_backoff_ms(const struct leat_producer *p, unsigned tries)
 {
     int64_t most = conf_number(p->conf, CONF_RETRY_BACKOFF_MAX);
     int64_t pause = conf_number(p->conf, CONF_RETRY_BACKOFF);
@@ -69,6 +69,7 @@ static void unload(struct parcel *parcel)
 {
     parcel->aboard = false;
     parcel->lane->sending = false;
+    lane_touch(parcel->lane);
 }
 
 /* Put it back: it stays first in its lane, and nothing overtakes it. */
@@ -81,7 +82,7 @@ static void put_back(struct leat_producer *p, struct parcel *parcel, int code,
     snprintf(parcel->text, sizeof parcel->text, "%s",
              text[0] != '\0' ? text : status_text(code));
     unload(parcel);
-    lane->retry_ms = engine_now_ms() + backoff_ms(p, parcel->tries);
+    lane->retry_ms = engine_now_ms() + producer_backoff_ms(p, parcel->tries);
     if (status_retry(code) == STATUS_RETRY_REFRESH || code == STATUS_UNREACHABLE)
         cluster_refresh(&p->client->cluster);
 }
@@ -422,20 +423,6 @@ static enum status start_call(struct shipment *s)
 
 /* ---- choosing ---- */
 
-static bool is_ripe(const struct leat_producer *p, const struct lane *lane, int64_t now)
-{
-    const struct parcel *first = lane_first(lane);
-
-    return first->batch.data != NULL || TAILQ_NEXT(first, link) != NULL || p->closing ||
-           first->opened_ms <= p->flush_ms || now >= first->opened_ms + p->linger_ms ||
-           build_size(&first->build) >= p->accumulator.batch_bytes;
-}
-
-static bool is_ready(const struct leat_producer *p, const struct lane *lane, int64_t now)
-{
-    return !lane->sending && now >= lane->retry_ms && is_ripe(p, lane, now);
-}
-
 static bool has_room(const struct leat_producer *p, int32_t node)
 {
     const struct shipment *s;
@@ -444,22 +431,6 @@ static bool has_room(const struct leat_producer *p, int32_t node)
     LIST_FOREACH (s, &p->shipments, link)
         n += s->node == node;
     return n < p->in_flight_max;
-}
-
-/* The node that `lane` can be sent to now; -1 if it has to wait. */
-static int32_t destination(struct leat_producer *p, struct lane *lane, int64_t now)
-{
-    int32_t node;
-
-    if (!is_ready(p, lane, now))
-        return -1;
-    node = cluster_leader(&p->client->cluster, lane->topic->name, lane->partition);
-    if (node < 0 || cluster_node(&p->client->cluster, node) == NULL) {
-        lane->retry_ms = now + backoff_ms(p, 1);
-        cluster_refresh(&p->client->cluster);
-        return -1;
-    }
-    return has_room(p, node) ? node : -1;
 }
 
 static size_t parcel_bytes(const struct parcel *parcel)
@@ -506,34 +477,19 @@ static size_t take_parcels(const struct leat_producer *p, struct lane *lane,
     return n;
 }
 
-/* Ready lanes of one node. Those taken go to the end of the row, so that all have their
- * turn. */
-static size_t choose(struct leat_producer *p, int64_t now, struct parcel **out,
-                     int32_t *node)
+static size_t choose(struct leat_producer *p, struct ready_queue *q, struct parcel **out)
 {
-    struct lane *lane = TAILQ_FIRST(&p->accumulator.active);
-    struct lane *last = TAILQ_LAST(&p->accumulator.active, lane_row);
-    const bool alone = lane == last;
-    size_t most = SHIPMENT_BYTES;
-    size_t bytes = 0;
-    size_t n = 0;
+    const bool alone = TAILQ_FIRST(&p->accumulator.active) ==
+                       TAILQ_LAST(&p->accumulator.active, lane_row);
+    const size_t most = fitting(p, q->node, alone);
+    struct lane *lane;
+    size_t bytes = 0, n = 0;
 
-    *node = -1;
-    while (lane != NULL && n < SHIPMENT_PARCELS && bytes < most) {
-        struct lane *next = lane == last ? NULL : TAILQ_NEXT(lane, link);
-        int32_t to = destination(p, lane, now);
-
-        if (to >= 0 && n == 0)
-            most = fitting(p, to, alone);
-        if (to >= 0 &&
-            (n == 0 || (*node == to && bytes + parcel_bytes(lane_first(lane)) <= most))) {
-            *node = to;
-            lane->sending = true;
-            n += take_parcels(p, lane, out + n, SHIPMENT_PARCELS - n, most, &bytes);
-            TAILQ_REMOVE(&p->accumulator.active, lane, link);
-            TAILQ_INSERT_TAIL(&p->accumulator.active, lane, link);
-        }
-        lane = next;
+    while (n < SHIPMENT_PARCELS && (lane = ready_first(p, q)) != NULL &&
+           (n == 0 || bytes + parcel_bytes(lane_first(lane)) <= most)) {
+        lane_dequeue(lane);
+        lane->sending = true;
+        n += take_parcels(p, lane, out + n, SHIPMENT_PARCELS - n, most, &bytes);
     }
     return n;
 }
@@ -579,52 +535,44 @@ static enum status dispatch_parcels(struct leat_producer *p, struct parcel **par
     return st;
 }
 
-static bool ship_some(struct leat_producer *p, int64_t now)
+static void ship_to(struct leat_producer *p, struct ready_queue *q)
 {
     struct parcel *parcels[SHIPMENT_PARCELS];
-    int32_t node;
-    size_t n = choose(p, now, parcels, &node);
+    size_t n;
     enum status st;
 
-    if (n == 0)
-        return false;
+    if (cluster_node(&p->client->cluster, q->node) == NULL) {
+        ready_reset(p);
+        return;
+    }
+    if ((n = choose(p, q, parcels)) == 0)
+        return;
     qsort(parcels, n, sizeof parcels[0], by_topic);
-    st = dispatch_parcels(p, parcels, n, node);
+    st = dispatch_parcels(p, parcels, n, q->node);
     for (size_t i = 0; st && i < n; i++)
         put_back(p, parcels[i], (int)st, status_text((int)st));
-    return true;
+}
+
+/* A request for each broker that has room. It releases the lock. */
+static bool ship_some(struct leat_producer *p)
+{
+    struct ready_queue *q;
+    bool has_tried = false;
+
+    SLIST_FOREACH (q, &p->ready.queues, link)
+        if (!TAILQ_EMPTY(&q->lanes) && has_room(p, q->node)) {
+            ship_to(p, q);
+            has_tried = true;
+        }
+    return has_tried;
 }
 
 /* ---- time ---- */
-
-static void expire_lanes(struct leat_producer *p, int64_t now)
-{
-    struct lane *lane = TAILQ_FIRST(&p->accumulator.active);
-
-    while (lane != NULL) {
-        struct lane *next = TAILQ_NEXT(lane, link);
-        char why[PARCEL_TEXT] = "";
-
-        /* Those behind it had no try of their own: they failed for the same reason. */
-        while (lane->active && !lane->sending &&
-               now >= lane_first(lane)->opened_ms + p->delivery_ms) {
-            struct parcel *first = lane_first(lane);
-
-            if (first->text[0] != '\0')
-                snprintf(why, sizeof why, "%s", first->text);
-            else
-                snprintf(first->text, sizeof first->text, "%s", why);
-            producer_fail_first(p, lane, LEAT_E_TIMED_OUT, first->text);
-        }
-        lane = next;
-    }
-}
 
 static void expire(struct leat_producer *p, int64_t now)
 {
     struct lanes *t;
 
-    expire_lanes(p, now);
     for (size_t i = 0; (t = map_next(&p->topics, &i)) != NULL;)
         producer_fail_staged(p, t, now - p->delivery_ms + 1, LEAT_E_TIMED_OUT);
 }
@@ -633,21 +581,10 @@ static void expire(struct leat_producer *p, int64_t now)
 static void schedule(struct leat_producer *p, int64_t now)
 {
     int64_t at = watch_shipments(p, now);
-    struct lane *lane;
     struct lanes *t;
 
-    TAILQ_FOREACH (lane, &p->accumulator.active, link) {
-        const struct parcel *first = lane_first(lane);
-        int64_t due = first->opened_ms + p->delivery_ms;
-
-        if (lane->sending)
-            continue;
-        if (lane->retry_ms > now)
-            due = lane->retry_ms < due ? lane->retry_ms : due;
-        else if (!is_ripe(p, lane, now) && first->opened_ms + p->linger_ms < due)
-            due = first->opened_ms + p->linger_ms;
-        at = due < at ? due : at;
-    }
+    if (ready_deadline_ms(p) < at)
+        at = ready_deadline_ms(p);
     for (size_t i = 0; (t = map_next(&p->topics, &i)) != NULL;)
         if (!TAILQ_EMPTY(&t->stage) &&
             TAILQ_FIRST(&t->stage)->staged_ms + p->delivery_ms < at)
@@ -668,21 +605,27 @@ void producer_on_timer(struct engine_timer *t)
     task_queue(&p->client->engine, &p->task);
 }
 
+static bool is_aborting(const struct leat_producer *p)
+{
+    return p->transaction.stage == TRANSACTION_MUST_ABORT ||
+           p->transaction.stage == TRANSACTION_ABORT_BEGUN;
+}
+
 void producer_ship(struct engine_task *task)
 {
     struct leat_producer *p = container_of(task, struct leat_producer, task);
     int64_t now = engine_now_ms();
 
     expire(p, now);
-    if (p->transaction.stage == TRANSACTION_MUST_ABORT ||
-        p->transaction.stage == TRANSACTION_ABORT_BEGUN) {
+    if (!is_aborting(p))
+        ready_update(p, now);
+    if (is_aborting(p)) {
         producer_fail_all(p, LEAT_E_PURGED);
         engine_changed(&p->client->engine);
-    } else if (producer_has_id(p, now)) {
+    } else {
         /* ship_some releases the lock, and other lanes may become active meanwhile. */
-        do
-            producer_renumber(p);
-        while (ship_some(p, now));
+        while (producer_has_id(p, now) && ship_some(p) && !is_aborting(p))
+            ready_update(p, now);
     }
     /* With a later time, a batch that became ready meanwhile would get no timer. */
     schedule(p, now);

@@ -77,6 +77,9 @@ enum status producer_append(struct leat_producer *p, struct lane *lane,
 
     if (st)
         return st;
+    if (lane->queue == &p->accumulator.lingering &&
+        (opened != NULL || lane_open_bytes(lane) >= p->accumulator.batch_bytes))
+        lane_touch(lane);
     if (opened != NULL) {
         opened->opened_ms = opened_ms > 0 ? opened_ms : engine_now_ms();
         if (lane->sending)
@@ -345,5 +348,6 @@ void producer_on_metadata(struct cluster_listener *l, enum status status)
             topic_is_known(p, t, topic);
     }
     producer_leave_former_leaders(p);
+    ready_reset(p);
     task_queue(&p->client->engine, &p->task);
 }
