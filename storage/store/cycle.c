@@ -63,7 +63,7 @@ bool cycle_is_due(const struct store *s)
         return s->has_new_commits || !TAILQ_EMPTY(&s->dirty);
     if (s->durable <= s->released)
         return s->has_new_commits && s->now.mono_ms - s->cycle.begun_ms >= patience_ms;
-    return s->closing || s->wants_names || bulk_went_by(s) ||
+    return s->closing || s->wants_names || s->is_room_awaited || bulk_went_by(s) ||
            journal_pressure(s->journal, hot_least) > s->released ||
            s->now.mono_ms - s->cycle.begun_ms >= patience_ms;
 }

@@ -476,6 +476,11 @@ void store_hold(struct store *s, bool holds)
     s->holds = holds;
 }
 
+void store_note_room_awaited(struct store *s, bool is_awaited)
+{
+    s->is_room_awaited = is_awaited;
+}
+
 static void commit(struct store *s)
 {
     journal_share_disk(s->journal, s->loose_bytes > 0);

@@ -176,6 +176,10 @@ void store_turn_end(struct store *s);
 int64_t store_patience_us(const struct store *s);
 void store_hold(struct store *s, bool holds);
 
+/* While producers wait for room in the journal, a checkpoint is due as soon as it
+ * releases something. */
+void store_note_room_awaited(struct store *s, bool is_awaited);
+
 /* Half of `hot_bytes` waits to become durable, or records that are not in segments yet
  * keep clearly more memory than `hot_bytes`. The owner should take in less at a time. */
 bool store_has_backlog(const struct store *s);

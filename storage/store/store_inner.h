@@ -166,7 +166,8 @@ struct store {
     bool failed;
     size_t aborted_transactions; /* in the tables of all logs, at the last tick */
     bool no_space; /* a write met a full disk; tried again at the next tick */
-    bool holds;    /* the owner waits for more before the next commit */
+    bool is_room_awaited;
+    bool holds; /* the owner waits for more before the next commit */
     bool closing;
     bool has_paused_flush; /* flush_resume */
     size_t under_way;      /* operations besides those of `files` */

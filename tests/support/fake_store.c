@@ -355,6 +355,11 @@ int64_t store_patience_us(const struct store *s)
     return 0;
 }
 
+void store_note_room_awaited(struct store *s, bool is_awaited)
+{
+    s->disk->media->mood.is_room_awaited = is_awaited;
+}
+
 void store_hold(struct store *s, bool holds)
 {
 }

@@ -29,6 +29,7 @@ struct fake_media_mood {
     bool unreadable;          /* reads fail as they do after a disk error */
     bool full;                /* appends are not welcome */
     bool crowded;             /* the journal has no room */
+    bool is_room_awaited;     /* what the store was told last */
     bool has_many_producers;  /* no single-use producer is admitted */
     bool broken;              /* the next journal write fails */
     bool no_new_logs;         /* logs cannot be made */

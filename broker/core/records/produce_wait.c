@@ -101,4 +101,6 @@ void produces_run(struct node *n)
         if (is_abandoned)
             look(n); /* it has not used its room */
     }
+    store_note_room_awaited(n->store, room_any(&n->records->room) != NULL &&
+                                          !n->records->room.lacks_memory);
 }

@@ -225,8 +225,25 @@ START_TEST(no_checkpoint_follows_a_failed_directory_sync)
 }
 END_TEST
 
+START_TEST(producers_that_wait_for_room_make_a_checkpoint_due)
+{
+    struct scene s;
+
+    scene_begin(&s, 1);
+    scene_append(&s, 0, 1, 1000);
+    scene_drain(&s);
+    ck_assert_uint_lt(s.store->released, s.store->durable);
+    store_note_room_awaited(s.store, true);
+    scene_drain(&s);
+    ck_assert_uint_eq(s.store->released, s.store->durable);
+    ck_assert_int_eq(s.store->cycle.step, CYCLE_IDLE);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, producers_that_wait_for_room_make_a_checkpoint_due);
     tcase_add_loop_test(tc, a_segment_that_is_dropped_during_a_cycle_is_still_synced, 0,
                         2);
     tcase_add_loop_test(tc, a_log_created_again_during_a_cycle_is_not_its_former_self, 0,

@@ -597,8 +597,10 @@ START_TEST(crowded_journal_makes_producers_wait)
     fake_wire_run(w);
     ck_assert_str_eq(fake_wire_said(w), "");
     ck_assert_uint_eq(metric_get(fake_wire_metrics(w, 0), METRIC_PRODUCES_WAITING), 2);
+    ck_assert(mood()->is_room_awaited);
     mood()->crowded = false;
     fake_wire_run(w);
+    ck_assert(!mood()->is_room_awaited);
     ck_assert_str_eq(fake_wire_said(w),
                      "produce#2: topics={name='t' partitions={}}\n"
                      "produce#3: topics={name='t' partitions={base_offset=1}}\n");
