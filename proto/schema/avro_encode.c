@@ -279,6 +279,9 @@ static enum union_round avro_branch_round(const struct avro_type *type,
     case AVRO_BOOLEAN: return kind == JSON_KIND_BOOL ? ROUND_USUAL : converted;
     case AVRO_INT:
     case AVRO_LONG:
+        if (kind == JSON_KIND_STRING &&
+            json_text_is_numeric((struct bytes){value.data + 1, value.len - 2}))
+            return converted;
         return kind == (type->logical == AVRO_PLAIN ? JSON_KIND_NUMBER : JSON_KIND_STRING)
                    ? ROUND_USUAL
                    : converted;

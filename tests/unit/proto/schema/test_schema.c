@@ -180,6 +180,10 @@ START_TEST(avro_takes_defaults_cells_of_tables_and_named_branches)
     ck_assert_str_eq(round_trip(avro("['null','double','long']"), "'9007199254740993'"),
                      "'9007199254740993'");
     ck_assert_str_eq(
+        round_trip(avro("[{'type':'long','logicalType':'timestamp-millis'},'string']"),
+                   "'12345'"),
+        "'12345'");
+    ck_assert_str_eq(
         round_trip(avro("[{'type':'long','logicalType':'timestamp-millis'},'double']"),
                    "21"),
         "21.0");
