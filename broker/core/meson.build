@@ -206,6 +206,7 @@ broker_core_sources = files(
   'node/health.c',
   'node/housekeeping.c',
   'node/markers.c',
+  'node/hold.c',
   'node/node.c',
   'node/orphans.c',
   'node/partitions.c',

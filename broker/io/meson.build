@@ -51,7 +51,6 @@ broker_io_lib = static_library(
   'server/connections.c',
   'server/effort.c',
   'server/greeter.c',
-  'server/hold.c',
   'server/kafka.c',
   'server/moves.c',
   'server/native.c',

@@ -612,10 +612,7 @@ static void publish(struct shard *s)
 /* Commit, or let some more come first. */
 static void end_node_turn(struct shard *s)
 {
-    const int64_t patience_us = s->stopping ? 0 : node_patience_us(s->node);
-
-    node_hold(s->node,
-              hold_on(&s->hold, patience_us, patience_us > 0 ? clock_mono_us() : 0));
+    s->held_until_us = node_hold(s->node, &s->hold, clock_mono_us());
     node_turn_end(s->node, s->now);
 }
 
@@ -681,7 +678,7 @@ static void sleep_until(struct shard *s, int64_t deadline_ms)
 /* The commit is held back for those who may come. */
 static void wait_for_more(struct shard *s, int64_t deadline_ms)
 {
-    loop_nap(&s->loop, s->hold.until_us);
+    loop_nap(&s->loop, s->held_until_us);
     sleep_until(s, deadline_ms);
 }
 
@@ -698,7 +695,7 @@ static void wait_for_work(struct shard *s)
         deadline_ms = connections_deadline(&s->connections);
     if (has_work(s) || deadline_ms <= s->now.mono_ms)
         loop_look(&s->loop);
-    else if (s->hold.until_us > 0)
+    else if (s->held_until_us > 0)
         wait_for_more(s, deadline_ms);
     else
         sleep_until(s, deadline_ms);

@@ -17,7 +17,6 @@
 #include "broker/io/server/connection.h"
 #include "broker/io/net/door.h"
 #include "broker/io/server/effort.h"
-#include "broker/io/server/hold.h"
 #include "broker/io/net/listener.h"
 #include "broker/io/sys/loop.h"
 #include "broker/io/mailbox.h"
@@ -125,7 +124,8 @@ struct shard {
     int64_t sweep_ms;
     bool spared;        /* shard 0: nothing is to be done for spare.h */
     int64_t starved_ms; /* when descriptors last ran short; 0: they do not */
-    struct hold hold;
+    struct commit_hold hold;
+    int64_t held_until_us; /* 0: the commit is not held back */
     struct effort effort;
 };
 

@@ -67,7 +67,9 @@ struct journal {
     int64_t usual_us;     /* how long a write lately took: about the median */
     int64_t small_us;     /* the quickest small ones */
     uint64_t write_bytes; /* of a large write of late */
-    bool shares_disk;     /* journal_share_disk */
+    struct journal_gap gap;
+    bool is_gap_due;
+    bool shares_disk; /* journal_share_disk */
     bool failed;
     struct journal_stats stats;
 };
@@ -257,6 +259,8 @@ static void write_done(struct disk_op *op)
 
     j->stats.write_us += op->took_us;
     j->stats.write_buckets[latency_bucket(op->took_us)]++;
+    if (w->bytes <= SMALL_BYTES)
+        journal_gap_update(&j->gap, (int64_t)op->took_us, j->usual_us);
     j->usual_us = journal_usual(j->usual_us, (int64_t)op->took_us);
     if (w->bytes <= SMALL_BYTES &&
         (!w->shares_disk || j->small_us == 0 || (int64_t)op->took_us < j->small_us))
@@ -267,6 +271,7 @@ static void write_done(struct disk_op *op)
         end_write(j);
     if (j->write_count == 0)
         j->expected += j->gathered;
+    j->is_gap_due = j->write_count == 0 && j->expected > 1 && w->bytes <= SMALL_BYTES;
     if (fails || j->durable > durable)
         j->options.on_durable(j->options.ctx, j->durable, op->status);
 }
@@ -361,6 +366,16 @@ int64_t journal_patience_us(const struct journal *j)
     return journal_expects_more(j)
                ? journal_patience(j->gathered, j->expected, j->usual_us)
                : 0;
+}
+
+int64_t journal_take_gap_us(struct journal *j)
+{
+    const bool is_due = j->is_gap_due;
+
+    j->is_gap_due = false;
+    if (j->gathered >= j->expected || journal_waiting_bytes(j) > SMALL_BYTES)
+        return -1;
+    return is_due ? j->gap.gap_ns / 1000 : 0;
 }
 
 void journal_share_disk(struct journal *j, bool shares)

@@ -9,7 +9,7 @@
  * tail from which consumers are served, so an appended batch is read where it was
  * written. When it becomes durable: journal_commit (called at the end of each turn of the
  * loop) writes all that has gathered as one group, O_DIRECT with RWF_DSYNC, if that pays
- * (journal_pace.h). No timer. Writes may overtake each other, groups never. A group fills
+ * (journal_pace.h). Writes may overtake each other, groups never. A group fills
  * whole blocks of its own: a torn write damages only itself. When it ends: a file is
  * used again once all frames in it were *released*: written to segments and synced there,
  * which journal_release learns from the store.
@@ -118,6 +118,11 @@ void journal_commit(struct journal *j);
 bool journal_expects_more(const struct journal *j);
 /* If so, for how many microseconds at most it pays to wait for that; else 0. */
 int64_t journal_patience_us(const struct journal *j);
+/* Once after a small write has arrived: how long the next one should wait
+ * (journal_pace.h); then 0. -1 when waiting is of no use: much has gathered, or all have
+ * sent again who waited for the last write. So producers that wait for each answer are
+ * not delayed. */
+int64_t journal_take_gap_us(struct journal *j);
 
 /* How long a write takes that carries little and waits for no other; 0: there was none
  * yet. */

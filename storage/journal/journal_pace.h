@@ -50,3 +50,15 @@ bool journal_zeros_pay(uint64_t write_bytes);
  * first. Where many logs have a little each, `patience` files are, but never more than
  * half of them. */
 bool journal_files_press(unsigned used, unsigned most, uint64_t patience);
+
+/* A volume with a quota of operations lets small writes through quickly, and then stalls
+ * until its next period. So does a virtual machine whose disk counts against its quota of
+ * processor time. Gaps between the writes avoid that. Zero is a new one. */
+struct journal_gap {
+    int64_t gap_ns;    /* from the end of one write to the start of the next */
+    int64_t worked_us; /* since the last stall, with the gaps */
+};
+
+/* A small write has taken `took_us`. The gap grows with each stall while they are
+ * frequent enough to decide the p99, and shrinks by half in about a minute. */
+void journal_gap_update(struct journal_gap *g, int64_t took_us, int64_t usual_us);

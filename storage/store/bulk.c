@@ -14,6 +14,8 @@ enum { FORGETS = 4 }; /* a large piece is half forgotten after so many */
 THRESHOLD(BULK_BYTES, 128 * 1024, 512);
 THRESHOLD(UNNOTED_MAX, 8 * 1024 * 1024, 1024); /* to be read by a recovery */
 THRESHOLD(VAIN_MAX, 3, 1);
+/* On a quicker disk it is better to write one half while the other is received. */
+THRESHOLD(SLOW_SYNC_US, 500, 1);
 THRESHOLD(REST_BYTES, 512 * 1024 * 1024, 4096);
 
 void bulk_open(struct store *s)
@@ -223,7 +225,19 @@ void bulk_arrived(struct log *log, uint64_t upto, uint64_t bytes, int64_t took_u
             : log->usual_piece - log->usual_piece / FORGETS + bytes / FORGETS;
     note(log, upto);
     judge(log, took_us);
+    log->store->loose_expected = bytes + log->store->loose_bytes;
+    log->store->piece_us = took_us;
     store_keep(log, end, log->bytes_flushed + log->placed_bytes);
+}
+
+int64_t bulk_patience_us(const struct store *s)
+{
+    if (s->loose_bytes == 0 || journal_small_us(s->journal) < (int64_t)SLOW_SYNC_US)
+        return 0;
+    for (unsigned i = 0; i < FLUSH_JOBS; i++)
+        if (s->jobs[i].segment != NULL && s->jobs[i].is_loose)
+            return 0;
+    return journal_patience(s->loose_bytes, s->loose_expected, s->piece_us);
 }
 
 journal_seq bulk_lags(const struct log *log)

@@ -31,6 +31,9 @@
 /* A piece of so many bytes has come to the segment, in so much time: acknowledge what is
  * in it, up to batch number `upto`, and note it. */
 void bulk_arrived(struct log *log, uint64_t upto, uint64_t bytes, int64_t took_us);
+/* As journal_patience_us, for the next piece: producers that the last one has answered
+ * are about to send more. */
+int64_t bulk_patience_us(const struct store *s);
 /* The group that must be durable before more is written, or notes would lag too far
  * behind; 0: none. */
 journal_seq bulk_lags(const struct log *log);

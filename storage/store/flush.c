@@ -466,7 +466,8 @@ static void keep_tail(const struct flush *f)
 static void flush_after_piece(struct flush *f)
 {
     f->pieces++;
-    if (f->log->in_cycle || (f->pieces >= PIECES_MAX && !TAILQ_EMPTY(&f->store->queue)))
+    if (f->log->in_cycle || bulk_patience_us(f->store) > 0 ||
+        (f->pieces >= PIECES_MAX && !TAILQ_EMPTY(&f->store->queue)))
         flush_finish(f);
     else
         flush_next_step(f);

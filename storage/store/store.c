@@ -468,7 +468,15 @@ struct store_fill store_fill(const struct store *s)
 
 int64_t store_patience_us(const struct store *s)
 {
-    return journal_patience_us(s->journal);
+    const int64_t journal_us = journal_patience_us(s->journal),
+                  bulk_us = bulk_patience_us(s);
+
+    return journal_us > bulk_us ? journal_us : bulk_us;
+}
+
+int64_t store_take_gap_us(struct store *s)
+{
+    return journal_take_gap_us(s->journal);
 }
 
 void store_hold(struct store *s, bool holds)
@@ -502,7 +510,8 @@ void store_turn_end(struct store *s)
     if (journal_is_stuck(s->journal))
         journal_insist(s->journal, cycle_awaits(s));
     backlog_queue_logs(s);
-    flush_run(s);
+    if (!s->holds || s->closing || bulk_patience_us(s) == 0)
+        flush_run(s);
     commit(s);
 }
 

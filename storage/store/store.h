@@ -175,6 +175,8 @@ void store_turn_end(struct store *s);
  * commit nothing. */
 int64_t store_patience_us(const struct store *s);
 void store_hold(struct store *s, bool holds);
+/* See journal_take_gap_us. The owner holds the commit back for so long. */
+int64_t store_take_gap_us(struct store *s);
 
 /* While producers wait for room in the journal, a checkpoint is due as soon as it
  * releases something. */

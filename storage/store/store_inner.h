@@ -136,11 +136,13 @@ struct store {
     struct hot_pool *bulk_stagings;
     struct hot_pool *loose_memory; /* what loose batches lie in, and later readers find */
     struct hot_buffer *loose_filling;
-    uint64_t loose_bytes; /* of all logs */
-    uint64_t kept_bytes;  /* of batches in `loose_memory`, loose or not */
-    uint64_t bulk_bytes;  /* written like that since the last cycle began */
-    uint64_t syncs_begun; /* cycles that came to their syncs, */
-    uint64_t syncs_done;  /* and the newest of these whose end they saw */
+    uint64_t loose_bytes;    /* of all logs */
+    uint64_t loose_expected; /* the last piece, and what waited when it arrived */
+    int64_t piece_us;        /* how long it took */
+    uint64_t kept_bytes;     /* of batches in `loose_memory`, loose or not */
+    uint64_t bulk_bytes;     /* written like that since the last cycle began */
+    uint64_t syncs_begun;    /* cycles that came to their syncs, */
+    uint64_t syncs_done;     /* and the newest of these whose end they saw */
     struct segment_list unsynced;
     struct cycle cycle;
     struct reaper reaper;

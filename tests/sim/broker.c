@@ -191,6 +191,39 @@ static void on_format(void *ctx, unsigned format)
 /* ---- turns ---------------------------------------------------------------------------
  */
 
+static uint64_t sim_broker_volume_now_us(const struct sim_broker *b)
+{
+    return b->swarm->volume > 0 ? (uint64_t)(b->world->now / MICROSECOND) : 0;
+}
+
+/* Until the disk is polled again. */
+static moment sim_broker_disk_delay(struct sim_broker *b)
+{
+    const struct simdisk_counts *counts = simdisk_counts(b->disk), charged = b->charged;
+    const moment usual = b->swarm->disk_us * MICROSECOND;
+    const uint64_t now_us = sim_broker_volume_now_us(b);
+
+    if (b->swarm->volume == 0)
+        return usual / 2 + chance_range(&b->random, 0, usual);
+    b->charged = *counts;
+    return MICROSECOND *
+           (moment)(volume_due_us(&b->volume, counts->transfers - charged.transfers,
+                                  counts->transferred_bytes - charged.transferred_bytes,
+                                  now_us) -
+                    now_us);
+}
+
+static void sim_shard_end_turn(struct sim_shard *s, struct instant now)
+{
+    const int64_t now_us = (int64_t)sim_broker_volume_now_us(s->owner);
+    const int64_t until_us =
+        s->owner->swarm->volume > 0 ? node_hold(s->node, &s->hold, now_us) : 0;
+
+    if (until_us > 0)
+        wake(s->owner, (until_us - now_us) * MICROSECOND);
+    node_turn_end(s->node, now);
+}
+
 static void sleep_well(struct sim_broker *b)
 {
     int64_t deadline = INT64_MAX;
@@ -209,9 +242,8 @@ static void sleep_well(struct sim_broker *b)
                                                       : at - b->world->now);
     }
     if (simdisk_pending(b->disk) > 0 && !world_is_set(&b->disk_ready)) {
-        moment in = b->swarm->disk_us * MICROSECOND;
+        const moment in = sim_broker_disk_delay(b);
 
-        in = in / 2 + chance_range(&b->random, 0, in);
         world_set(b->world, &b->disk_ready,
                   b->world->now + in * (b->disk_slow > 0 ? b->disk_slow : 1));
     }
@@ -245,6 +277,7 @@ static void turn(struct sim_broker *b)
     const struct instant now = sim_broker_now(b);
 
     simdisk_clock(b->disk, now.wall_ms);
+    simdisk_set_time_us(sim_broker_volume_now_us(b));
     run_errands(b);
     for (int64_t i = 0; i < b->swarm->shards && b->format_raised; i++)
         node_raise_format(b->shards[i].node, b->format);
@@ -256,7 +289,7 @@ static void turn(struct sim_broker *b)
         door_turn(&b->shards[i].door, now.mono_ms);
         if (simdisk_held(b->disk) > 0 || simdisk_behaviour(b->disk)->descriptors_max > 0)
             door_note_blocked_disk(&b->shards[i].door, now.mono_ms);
-        node_turn_end(b->shards[i].node, now);
+        sim_shard_end_turn(&b->shards[i], now);
     }
 }
 
@@ -331,6 +364,7 @@ static void on_disk(struct event *e)
         for (int64_t i = 0; i < b->swarm->shards; i++)
             node_clock(b->shards[i].node, sim_broker_now(b));
         world_pass(b->world, b->number + 1, b->number + 1, "disk", "done");
+        simdisk_set_time_us(sim_broker_volume_now_us(b));
         disk_poll(simdisk_disk(b->disk), false);
     }
     if (b->life != BROKER_UP)
@@ -576,7 +610,7 @@ static void sim_broker_drain(struct sim_broker *b, struct instant now)
         if (b->hooks->serves != NULL)
             b->hooks->serves(b->hooks->ctx, b, now);
         for (int64_t i = 0; i < b->swarm->shards; i++)
-            node_turn_end(b->shards[i].node, now);
+            sim_shard_end_turn(&b->shards[i], now);
     }
 }
 
@@ -689,6 +723,14 @@ static void new_disk(struct sim_broker *b)
                                       .patience = (unsigned)b->swarm->patience};
 
     b->disk = simdisk_new(&o);
+    b->charged = (struct simdisk_counts){0};
+    b->volume = b->swarm->volume == 1 ? (struct volume_limits){.latency_us = 1000,
+                                                               .operations = 3000,
+                                                               .bytes = 125e6}
+                                      : (struct volume_limits){.latency_us = 50,
+                                                               .operations = 1000,
+                                                               .bytes = 500e6,
+                                                               .refill_us = 100000};
     sim_broker_set_behaviour(b);
     b->disks++;
     b->directory = uuid_random(&b->random);

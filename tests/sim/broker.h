@@ -16,6 +16,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/swarm.h"
 #include "tests/support/simdisk.h"
+#include "tests/support/volume_limits.h"
 
 enum { SIM_SHARDS = 4 };
 
@@ -31,6 +32,7 @@ struct sim_shard {
     struct sim_broker *owner;
     struct door door;
     struct node *node;
+    struct commit_hold hold;
     struct metrics *metrics;
     struct errand *inbox, **inbox_last;
 };
@@ -71,6 +73,8 @@ struct sim_broker {
     _Atomic uint64_t reported[SIM_SHARDS][MEMORY_ROW];
     struct sim_shard shards[SIM_SHARDS];
     struct event turn, disk_ready, comeback, leave_over;
+    struct volume_limits volume;
+    struct simdisk_counts charged; /* to the volume */
     bool failed, leaving, stopping, ambushed;
     bool dark;        /* it is down for want of power */
     bool absent;      /* for good, as far as the others can know */

@@ -232,6 +232,14 @@ static void swarm_draw_devices(struct swarm *s, uint64_t seed)
     s->mqtt_shared = chance_one_in(&p, 2);
 }
 
+/* No other word depends on it, so volume=0 leaves the rest of a seed as it is. */
+static void swarm_draw_volume(struct swarm *s, uint64_t seed)
+{
+    struct prng p = world_stream(seed, "volume", 0);
+
+    s->volume = swarm_maybe(&p, 4, 1, 2);
+}
+
 void swarm_vary(struct swarm *s, uint64_t seed)
 {
     struct prng p = world_stream(seed, "variation", 0);
@@ -256,6 +264,7 @@ void swarm_vary(struct swarm *s, uint64_t seed)
     swarm_draw_transactions(s, seed);
     swarm_draw_differences(s, seed);
     swarm_draw_devices(s, seed);
+    swarm_draw_volume(s, seed);
     if (chance_one_in(
             &p, 5)) /* a broker with an empty disk cannot know a cluster's setting */
         s->guest = s->old || s->wipe + s->rot + s->tear + s->scorch > 0

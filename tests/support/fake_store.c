@@ -360,6 +360,11 @@ void store_note_room_awaited(struct store *s, bool is_awaited)
     s->disk->media->mood.is_room_awaited = is_awaited;
 }
 
+int64_t store_take_gap_us(struct store *s)
+{
+    return 0;
+}
+
 void store_hold(struct store *s, bool holds)
 {
 }

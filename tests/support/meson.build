@@ -44,6 +44,7 @@ simdisk_dep = declare_dependency(
     'simdisk_names.c',
     'simdisk_ops.c',
     'thresholds.c',
+    'volume_limits.c',
     dependencies: storage_dep,
     include_directories: root,
   ),

@@ -133,6 +133,11 @@ static void simdisk_submit(struct disk *d, struct disk_op *op)
     struct simdisk *s = simdisk_of(d);
 
     op->progress = s->write_id; /* what a sync covers */
+    if (op->kind == DISK_READ || op->kind == DISK_WRITE) {
+        s->counts.transfers++;
+        for (unsigned i = 0; i < op->iov_count; i++)
+            s->counts.transferred_bytes += op->iov[i].iov_len;
+    }
     op->bytes = 0;
     op->error = 0;
     if (simdisk_hold_matches(s, op)) {
@@ -210,10 +215,24 @@ static void simdisk_close(struct disk *d)
 
 /* ---- the test's side ---- */
 
+static _Thread_local uint64_t simdisk_now_us;
+
+void simdisk_set_time_us(uint64_t now_us)
+{
+    simdisk_now_us = now_us;
+}
+
+static uint64_t simdisk_time_us(void)
+{
+    return simdisk_now_us;
+}
+
 struct simdisk *simdisk_new(const struct simdisk_options *o)
 {
-    static const struct disk_verbs verbs = {
-        .submit = simdisk_submit, .poll = simdisk_poll, .close = simdisk_close};
+    static const struct disk_verbs verbs = {.submit = simdisk_submit,
+                                            .poll = simdisk_poll,
+                                            .close = simdisk_close,
+                                            .clock_us = simdisk_time_us};
     struct simdisk *s = must_zalloc(sizeof *s);
 
     s->disk =

@@ -56,6 +56,7 @@ struct simdisk_counts {
     uint64_t
         errors; /* injected failures, and refusals for lack of space or descriptors */
     uint64_t flips, ruined_sectors;
+    uint64_t transfers, transferred_bytes; /* submitted reads and writes */
 };
 
 struct simdisk *simdisk_new(const struct simdisk_options *o);
@@ -119,6 +120,8 @@ void simdisk_set_capacity(struct simdisk *s, uint64_t bytes);
 /* Files are made and written to at this time from now on. Before the first call nobody
  * knows when they were. */
 void simdisk_clock(struct simdisk *s, int64_t wall_ms);
+/* The time by which all simulated disks measure their operations; 0 at first. */
+void simdisk_set_time_us(uint64_t now_us);
 
 /* Holds back the next `count` submitted operations of that kind whose path starts with
  * `prefix` (for an open file: the path it was opened by). They have no effect and do not

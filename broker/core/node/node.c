@@ -361,11 +361,6 @@ void node_clock(struct node *n, struct instant now)
     n->now = now;
 }
 
-int64_t node_patience_us(const struct node *n)
-{
-    return store_patience_us(n->store);
-}
-
 size_t node_shared_bytes(const struct node *n)
 {
     return n->shared_bytes;
@@ -376,9 +371,15 @@ bool node_has_backlog(const struct node *n)
     return store_has_backlog(n->store);
 }
 
-void node_hold(struct node *n, bool holds)
+int64_t node_hold(struct node *n, struct commit_hold *h, int64_t now_us)
 {
-    store_hold(n->store, holds);
+    const int64_t until_us = n->stopping
+                                 ? 0
+                                 : hold_until_us(h, store_patience_us(n->store),
+                                                 store_take_gap_us(n->store), now_us);
+
+    store_hold(n->store, until_us > 0);
+    return until_us;
 }
 
 void node_turn_end(struct node *n, struct instant now)

@@ -10,6 +10,7 @@
  * once (which starts the group commit), then sleep until node_deadline at the latest. */
 #pragma once
 
+#include "broker/core/node/hold.h"
 #include "broker/core/shard/options.h"
 #include "broker/core/shard/request.h"
 
@@ -65,10 +66,9 @@ void node_clock(struct node *n, struct instant now);
 /* End of the loop turn: run what became possible, start the group commit. */
 void node_turn_end(struct node *n, struct instant now);
 
-/* Before it: for how long it may pay to hold the commit back, and that it is held back
- * (store_patience_us, store_hold). */
-int64_t node_patience_us(const struct node *n);
-void node_hold(struct node *n, bool holds);
+/* Before it, optionally: holds the commit back if that pays (hold.h). Returns the time by
+ * which another turn must end, on the clock of `now_us`; 0: nothing is held back. */
+int64_t node_hold(struct node *n, struct commit_hold *h, int64_t now_us);
 
 /* See store_has_backlog. */
 bool node_has_backlog(const struct node *n);

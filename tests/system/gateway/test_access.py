@@ -250,7 +250,8 @@ class Quotas(AccessTest):
         api.create("mqtt")
         device.socket.sendall(device.publish_packet("a", b"x" * 500000))
         self.assertEqual(device.exchange(packet(0xC0)), (PINGRESP, b""))
-        device.socket.sendall(device.publish_packet("a", b"x" * 600000) * 2 + packet(0xC0))  # unread
+        unread = device.publish_packet("a", b"x" * 600000) * 2 + packet(0xC0)
+        device.socket.sendall(unread)
         self.assertEqual(device.receive(), (PINGRESP, b""))
         device.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         device.drop()

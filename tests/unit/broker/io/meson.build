@@ -21,7 +21,6 @@ foreach name : [
   'peer/test_proof',
   'server/test_connection',
   'server/test_encrypted',
-  'server/test_hold',
   'server/test_kafka',
   'server/test_moves',
   'server/test_quotas',

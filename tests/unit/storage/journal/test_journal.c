@@ -7,6 +7,7 @@
 #include "storage/journal/journal_pace.h"
 #include "tests/unit/storage/journal/journal_scene.h"
 #include "tests/support/suite.h"
+#include "tests/support/volume_limits.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -151,6 +152,45 @@ START_TEST(usual_time_of_a_write_is_about_the_median)
         usual_us = journal_usual(usual_us, n % 10 == 0 ? 50000 : 240);
     ck_assert_int_ge(usual_us, 200);
     ck_assert_int_le(usual_us, 280);
+}
+END_TEST
+
+/* A writer that always has something, for a minute. */
+START_TEST(gaps_keep_small_writes_within_a_quota_of_operations)
+{
+    struct volume_limits volume = {.latency_us = 100,
+                                   .operations = _i ? 3000 : 1000000,
+                                   .bytes = 1e9,
+                                   .refill_us = 100000};
+    struct journal_gap gap = {0};
+    uint64_t now_us = 0, stalled_us = 0, writes = 0;
+
+    for (; now_us < 60000000; writes++) {
+        const uint64_t took_us = volume_due_us(&volume, 1, 4096, now_us) - now_us;
+
+        journal_gap_update(&gap, (int64_t)took_us, 100);
+        stalled_us += took_us > 2000 ? took_us : 0;
+        now_us += took_us + (uint64_t)gap.gap_ns / 1000;
+    }
+    ck_assert_uint_lt(stalled_us, now_us / 100);
+    ck_assert_uint_ge(writes / 60, _i ? 1500 : 10000);
+}
+END_TEST
+
+START_TEST(rare_stalls_cause_no_gaps_and_frequent_ones_a_bounded_gap)
+{
+    struct journal_gap gap = {0};
+
+    for (int n = 1; n < 200000; n++) {
+        journal_gap_update(&gap, n % 20000 == 0 ? 20000 : 100, 100);
+        ck_assert_int_eq(gap.gap_ns, 0);
+    }
+    for (int n = 1; n <= 2000; n++)
+        journal_gap_update(&gap, n % 100 == 0 ? 20000 : 100, 100);
+    ck_assert_int_eq(gap.gap_ns, 500000);
+    for (int n = 0; n < 500000; n++)
+        journal_gap_update(&gap, 100, 100);
+    ck_assert_int_eq(gap.gap_ns, 0);
 }
 END_TEST
 
@@ -615,6 +655,8 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(tc, gaps_keep_small_writes_within_a_quota_of_operations, 0, 2);
+    tcase_add_test(tc, rare_stalls_cause_no_gaps_and_frequent_ones_a_bounded_gap);
     tcase_add_test(tc, what_was_committed_comes_back_in_order);
     tcase_add_test(tc, what_gathers_during_a_write_goes_with_the_next);
     tcase_add_test(tc, another_write_begins_for_much_only);

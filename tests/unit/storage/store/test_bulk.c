@@ -345,6 +345,36 @@ static uint64_t stepping_clock_us(void)
     return now_us += step_us;
 }
 
+START_TEST(on_a_slow_disk_a_piece_waits_for_those_that_the_last_has_answered)
+{
+    const bool is_slow = _i;
+    struct disk_verbs timed;
+    struct scene s;
+
+    begin(&s, 1);
+    timed = *s.disk->verbs;
+    timed.clock_us = stepping_clock_us;
+    s.disk->verbs = &timed;
+    step_us = is_slow ? 1000 : 10;
+    scene_append(&s, 1, 1, 100);
+    pass_time(&s, 12);
+    burst(&s);
+    scene_settle(&s);
+    scene_drain(&s);
+    scene_append(&s, 0, 2, RECORD);
+    ck_assert_int_eq(store_patience_us(s.store) > 0, is_slow);
+    store_hold(s.store, true);
+    scene_drain(&s);
+    ck_assert_int_eq(s.store->loose_bytes > 0, is_slow);
+    burst(&s);
+    ck_assert(!is_slow || store_patience_us(s.store) == 0);
+    store_hold(s.store, false);
+    scene_settle(&s);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
 /* Otherwise a long burst makes the disk look as slow for little as for much, and goes
  * through the journal, in front of single records. */
 START_TEST(small_writes_behind_a_burst_do_not_count_as_a_slow_disk)
@@ -425,6 +455,8 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(
+        tc, on_a_slow_disk_a_piece_waits_for_those_that_the_last_has_answered, 0, 2);
     tcase_add_test(tc, small_writes_behind_a_burst_do_not_count_as_a_slow_disk);
     tcase_add_test(tc, a_burst_is_written_once);
     tcase_add_test(tc, so_is_one_large_batch_at_a_time);

@@ -1,5 +1,6 @@
 foreach name, how : {
   'groups': fake_storage,
+  'hold': fake_storage,
   'limits': fake_storage,
   'node': fake_storage,
   'relay': fake_storage,

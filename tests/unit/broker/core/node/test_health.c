@@ -238,16 +238,17 @@ END_TEST
 
 START_TEST(a_commit_that_is_held_back_acknowledges_nothing)
 {
+    struct commit_hold hold = {.gap_until_us = 100};
+
     begin_alone(NULL);
     ask_create(w, "t", 1);
     pass_seconds(1);
     fake_wire_said(w);
-    ck_assert_int_eq(node_patience_us(fake_wire_node(w, 0)), 0);
-    node_hold(fake_wire_node(w, 0), true);
+    ck_assert_int_eq(node_hold(fake_wire_node(w, 0), &hold, 99), 100);
     ask_produce_to(w, "t", 0, 1);
     fake_wire_run(w);
     ck_assert_str_eq(fake_wire_said(w), "");
-    node_hold(fake_wire_node(w, 0), false);
+    ck_assert_int_eq(node_hold(fake_wire_node(w, 0), &hold, 100), 0);
     fake_wire_run(w);
     ASSERT_CONTAINS(fake_wire_said(w), "produce#2");
 }

@@ -11,12 +11,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct hold {
-    int64_t until_us; /* the commit is held back until then; 0: it is not */
-    unsigned rests;   /* so many commits are not held back */
-    unsigned in_vain; /* how often in a row nobody came */
+struct commit_hold {
+    int64_t until_us;     /* the commit is held back until then; 0: it is not */
+    unsigned rests;       /* so many commits are not held back */
+    unsigned in_vain;     /* how often in a row nobody came */
+    int64_t gap_until_us; /* 0: there is no gap */
 };
 
 /* At the end of each turn: true if it must not commit yet. So long at most it may pay to
- * wait for more (node_patience_us); 0: not at all. */
-bool hold_on(struct hold *h, int64_t patience_us, int64_t now_us);
+ * wait for more (store_patience_us); 0: not at all. */
+bool hold_on(struct commit_hold *h, int64_t patience_us, int64_t now_us);
+/* The same, after a gap that begins now if `gap_us` is positive, and ends if it is
+ * negative (store_take_gap_us). Returns the time until which it must not commit, or 0. */
+int64_t hold_until_us(struct commit_hold *h, int64_t patience_us, int64_t gap_us,
+                      int64_t now_us);
