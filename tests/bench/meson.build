@@ -12,6 +12,13 @@ executable('journal_bench', 'journal_bench.c', dependencies: [disk_dep, storage_
 # How `leat bench` counts times and tries the machine.
 measuring = files('../../tools/leat/bench/histogram.c', '../../tools/leat/bench/probe.c')
 subdir('load')
+executable('libleat_load', 'libleat_load.c', measuring, dependencies: [leat_dep, proto_dep, threads], include_directories: root)
+
+# Where libfuse is installed.
+fuse = dependency('fuse3', required: false, include_type: 'system')
+if fuse.found()
+  executable('volume', 'volume.c', '../support/volume_limits.c', measuring, dependencies: [fuse, proto_dep, threads], include_directories: root)
+endif
 
 # Where librdkafka is installed.
 rdkafka = dependency('rdkafka', required: false)

@@ -27,6 +27,7 @@ START_S, LOAD_S = 120, 120
 KAFKA_JVM = ("-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
              "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
              "-XX:MaxInlineLevel=15")
+PERCENTILES = {"p50": 0.5, "p99": 0.99, "p999": 0.999, "max": 1.0}
 
 Figures = dict[str, Any]
 
@@ -50,6 +51,7 @@ class Broker:
     label = ""
     protocol = "kafka"
     in_flight = 5  # requests that one producer may have under way
+    load_options: tuple[str, ...] = ()
 
     def __init__(self, home: pathlib.Path, ports: Iterator[int]) -> None:
         self.directory = home / re.sub(r"\W+", "-", self.label.lower())
@@ -119,7 +121,7 @@ class Broker:
 
     def load_command(self, what: str, **numbers: object) -> list[str]:
         return [built("tests/bench/load/load"), self.protocol, what, str(self.port),
-                f"broker={self.pid}",
+                f"broker={self.pid}", *self.load_options,
                 *(f"{name.replace('_', '-')}={value}" for name, value in numbers.items())]
 
     def load(self, what: str, **numbers: object) -> Figures:
@@ -139,8 +141,21 @@ class Broker:
         self.load("create", topic=topic, partitions=partitions)
 
 
+def percentile(histograms: list[dict[str, int]], share: float) -> float:
+    """Of all their samples together."""
+    counts = sorted((int(us), count) for one in histograms for us, count in one.items())
+    left = share * sum(count for _, count in counts)
+    for us, count in counts:
+        if (left := left - count) <= 0:
+            return us
+    return counts[-1][0]
+
+
 def derive(figures: Figures) -> Figures:
-    """Rates and costs of one load."""
+    """Rates, costs and percentiles of one load."""
+    for name in ("ack", "late"):
+        for suffix, share in PERCENTILES.items() if figures.get(f"{name}_histogram") else ():
+            figures[f"{name}_{suffix}_us"] = percentile([figures[f"{name}_histogram"]], share)
     records, seconds = figures.get("records"), figures.get("seconds")
     if records and seconds:
         figures["per_second"] = records / seconds
@@ -149,6 +164,8 @@ def derive(figures: Figures) -> Figures:
         if "broker_cpu_s" in figures:
             figures["cpu_us"] = figures["broker_cpu_s"] * 1e6 / records
             figures["processors"] = figures["broker_cpu_s"] / seconds
+        if "client_cpu_s" in figures:
+            figures["client_cpu_us"] = figures["client_cpu_s"] * 1e6 / records
     return figures
 
 
@@ -188,9 +205,17 @@ class Kafka(Broker):
         return java(*KAFKA_JVM, "kafka.Kafka", self.directory / "server.properties", heap="1G")
 
 
+class TunedKafka(Kafka):
+    label = "Kafka, tuned"
+    settings: tuple[str, ...] = (
+        "socket.send.buffer.bytes=-1", "socket.receive.buffer.bytes=-1",
+        "replica.socket.receive.buffer.bytes=-1", "replica.fetch.max.bytes=8388608",
+        "replica.fetch.response.max.bytes=33554432")
+
+
 class SyncingKafka(Kafka):
     label = "Kafka, syncing"
-    settings = ("log.flush.interval.messages=1",)
+    settings = (*TunedKafka.settings, "log.flush.interval.messages=1")
 
 
 class Nats(Broker):
@@ -212,6 +237,7 @@ class Nats(Broker):
 class SyncingNats(Nats):
     label = "NATS, syncing"
     sync = "  sync_interval: always\n"
+    load_options = ("atomic=1",)
 
 
 class Redis(Broker):
@@ -232,4 +258,4 @@ class SyncingRedis(Redis):
     sync = "always"
 
 
-ALL = (Leat, Kafka, SyncingKafka, Nats, SyncingNats, Redis, SyncingRedis)
+ALL = (Leat, Kafka, TunedKafka, SyncingKafka, Nats, SyncingNats, Redis, SyncingRedis)

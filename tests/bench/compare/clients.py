@@ -7,8 +7,8 @@ import re
 import subprocess
 from collections.abc import Callable
 
-from brokers import LOAD_S, Broker, Figures, java
-from leat_build import build
+from brokers import LOAD_S, Broker, Figures, derive, java
+from leat_build import build, built
 from session import Cost
 
 TOPIC, BYTES = "load", 100
@@ -33,18 +33,24 @@ def librdkafka(broker: Broker, what: str, topic: str, records: int, *more: objec
                                       for name in ("p50", "p99") if f"{name}_ms" in figures}})
 
 
+def libleat(broker: Broker, topic: str, records: int) -> Figures:
+    ran = subprocess.run([built("tests/bench/libleat_load"), f"127.0.0.1:{broker.port}", topic,
+                          str(records)], capture_output=True, text=True, timeout=LOAD_S)
+    return {"failed": ran.stderr.strip()} if ran.returncode else derive(json.loads(ran.stdout))
+
+
 def java_produce(broker: Broker, records: int) -> Figures:
+    """The rate leaves out the first half, during which the client is compiled."""
     cost = Cost(broker)
     ran = subprocess.run(
         java("org.apache.kafka.tools.ProducerPerformance", "--topic", TOPIC, "--num-records",
-             records, "--record-size", BYTES, "--throughput", -1, "--producer-props",
-             f"bootstrap.servers=127.0.0.1:{broker.port}", "acks=all"),
+             records, "--warmup-records", records // 2, "--record-size", BYTES, "--throughput", -1,
+             "--command-property", f"bootstrap.servers=127.0.0.1:{broker.port}", "acks=all"),
         capture_output=True, text=True, timeout=LOAD_S)
-    last = re.findall(r"^(\d+) records sent, ([\d.]+) records/sec", ran.stdout, re.M)
+    last = re.findall(r"steady state records sent, ([\d.]+) records/sec", ran.stdout, re.M)
     if ran.returncode or not last:
         return {"failed": ran.stderr.strip()}
-    records_sent, per_second = map(float, last[-1])
-    return cost.add_to({"records": records_sent, "seconds": records_sent / per_second})
+    return cost.add_to({"records": records, "seconds": records / float(last[-1])})
 
 
 def java_consume(broker: Broker, records: int) -> Figures:
@@ -64,7 +70,7 @@ def java_consume(broker: Broker, records: int) -> Figures:
 LOADS: dict[str, Callable[[Broker, int], Figures]] = {
     "librdkafka produces": lambda broker, n: librdkafka(
         broker, "produce", TOPIC, n, BYTES, 0, *PRODUCE),
-    "librdkafka produces singly": lambda broker, n: librdkafka(
+    "librdkafka produces unbatched": lambda broker, n: librdkafka(
         broker, "produce", TOPIC, n // 100, BYTES, 0, *PRODUCE, "batch.num.messages=1"),
     "librdkafka consumes": lambda broker, n: librdkafka(broker, "consume", TOPIC, n),
     "Java produces": java_produce,

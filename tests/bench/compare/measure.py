@@ -12,7 +12,8 @@ import needs
 import pages
 from brokers import OtherLeat, say
 from leat_build import ROOT
-from session import ROUNDS, Results, Session
+from scripts import SCRIPTS
+from session import ROUND_S, ROUNDS, Results, Session
 from suites import SUITES
 
 RESULTS = ROOT / "build/bench/results.jsonl"
@@ -24,11 +25,13 @@ def options() -> argparse.Namespace:
         description="Leat beside Kafka, NATS and Redis on this machine, and beside what its disk "
                     "and loopback can do.\nBrokers take turns; whatever else runs spoils the "
                     "figures.",
-        epilog="suites:\n" + "\n".join(f"  {name:<12}{(run.__doc__ or '').splitlines()[0]}"
+        epilog="suites:\n" + "\n".join(f"  {name:<18}{run.__doc__ or SCRIPTS[name].title}"
                                        for name, run in SUITES.items()))
     parser.add_argument("suites", nargs="*", metavar="SUITE", help="default: all of them")
     parser.add_argument("--rounds", type=int, default=ROUNDS,
                         help=f"how often each load is measured (default {ROUNDS})")
+    parser.add_argument("--seconds", type=int, default=ROUND_S,
+                        help=f"of a round of the sustained suites (default {ROUND_S})")
     parser.add_argument("--goals", action="store_true", help="print only which goals are met")
     parser.add_argument("--write", action="store_true",
                         help="write the tables of README.md here and of the tree's")
@@ -48,8 +51,8 @@ def options() -> argparse.Namespace:
     chosen.suites = chosen.suites or list(SUITES)
     if chosen.other and chosen.write:
         parser.error("the pages tell of one build: --other or --write")
-    if chosen.write and chosen.rounds < ROUNDS:
-        parser.error(f"a published figure needs {ROUNDS} rounds")
+    if chosen.write and (chosen.rounds < ROUNDS or chosen.seconds < ROUND_S):
+        parser.error(f"a published figure needs {ROUNDS} rounds, and {ROUND_S} s if sustained")
     return chosen
 
 
@@ -62,6 +65,7 @@ def measure(chosen: argparse.Namespace, home: pathlib.Path) -> None:
         if name not in there:
             say(f"{name} is left out: it is not there")
     session = Session(home, chosen.port, RESULTS, chosen.rounds)
+    session.round_s = chosen.seconds
     for name in chosen.suites:
         began = time.monotonic()
         session.begin(name)

@@ -12,10 +12,12 @@ from brokers import BENCH, JARS, PEERS, Broker, clean_environment, say
 from leat_build import ROOT, program
 
 RELEASE = ROOT / "build/release"
-TARGETS = ["broker/io/leatd", "tools/leat/leat", "tests/bench/load/load", "tests/bench/load/limits"]
+TARGETS = ["broker/io/leatd", "tools/leat/leat", *(f"tests/bench/{name}" for name in (
+    "load/load", "load/limits", "libleat_load", "mqtt_load", "request_load"))]
 NATS = "github.com/nats-io/nats-server/v2@v2.15.3"  # newer ones need Go 1.27
 CONFLUENT = "confluent-kafka==2.16.1"
-THROUGH_LIBRDKAFKA = "tests/bench/kafka/librdkafka_load"
+# Without librdkafka or libfuse, the loads that need them are left out.
+OPTIONAL = ["tests/bench/kafka/librdkafka_load", "tests/bench/volume"]
 
 
 def quietly(command: list[str]) -> None:
@@ -30,11 +32,10 @@ def build() -> None:
         return
     ninja = RELEASE / "build.ninja"
     say(f"building {RELEASE.relative_to(ROOT)} ...")
-    if not ninja.exists() or THROUGH_LIBRDKAFKA not in ninja.read_text():
+    if not ninja.exists() or not all(target in ninja.read_text() for target in OPTIONAL):
         quietly(["meson", "setup", *(["--reconfigure"] if ninja.exists() else []),
                  "-Dtests=enabled", str(RELEASE), str(ROOT)])
-    # Without librdkafka its loads are left out.
-    extra = [THROUGH_LIBRDKAFKA] if THROUGH_LIBRDKAFKA in ninja.read_text() else []
+    extra = [target for target in OPTIONAL if target in ninja.read_text()]
     quietly(["ninja", "-C", str(RELEASE), *TARGETS, *extra])
     os.environ["LEAT_TEST_BUILD"] = str(RELEASE)
 
@@ -67,7 +68,8 @@ def current_librdkafka() -> pathlib.Path | None:
 
 def install() -> None:
     """Redis and fio come from Debian, NATS from Go's proxy, Kafka from Maven Central."""
-    if not (shutil.which("redis-server") and shutil.which("fio")):
+    if not (shutil.which("redis-server") and shutil.which("fio")
+            and pathlib.Path("/usr/include/fuse3").exists()):
         fetch("Redis and fio", [str(ROOT / "deploy/packages"), "bench"])
     if not (PEERS / "nats-server").exists():
         fetch("NATS", ["go", "install", NATS],

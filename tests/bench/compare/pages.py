@@ -5,12 +5,15 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
+import sustained
+import volume
 from goals import verdicts
 from leat_build import ROOT
 from needs import CONFLUENT
 from production import LARGE_REQUEST, SMALL_REQUEST, WARM_PERCENT, WARM_UPS_MAX
+from scripts import SCRIPTS
 from session import BARE, Results
-from suites import DEEP, MEGABYTES_AGAIN, TAILS
+from suites import BESIDE_RATE, MEGABYTES_AGAIN, SINGLE_RATE, TAILS
 
 
 class Column(NamedTuple):
@@ -28,6 +31,9 @@ P99 = Column("p99 ms", "ack_p99_us", 1e-3, False)
 COST = Column("broker CPU, µs/record", "cpu_us", 1, False)
 MEMORY = Column("memory, MB", "memory_mb", 1, False)
 COMPILER = Column("JIT, % of CPU", "compiler_percent")
+LATE = tuple(Column(f"{title} ms", f"late_{suffix}_us", 1e-3, False)
+             for title, suffix in (("p50", "p50"), ("p99", "p99"), ("p99.9", "p999")))
+SUSTAINED = {"highest": "highest rate", "half": "half of Kafka's highest rate"}
 
 
 class Section(NamedTuple):
@@ -39,16 +45,43 @@ class Section(NamedTuple):
 
 
 SECTIONS = [
+    Section("sustained", "Sustained load",
+            f"Three brokers, {sustained.PARTITIONS} partitions with three replicas, and Kafka's "
+            "Java client: an idempotent producer with keys, lz4 and `acks=all`, and a consumer in "
+            "a group. Records have 1 KiB before compression, and retention deletes them after a "
+            f"minute. Each of {sustained.ROUNDS} rounds starts a new cluster, warms it up for one "
+            "minute, and runs each load for two. The highest rate is what the consumer receives. "
+            "Latency is from producer to consumer, and includes the client's `linger.ms` of 5. "
+            "CPU time and memory are those of all three brokers; Kafka's memory is mostly the "
+            "heap that it was given.",
+            {f"sustained disk {load}": title for load, title in SUSTAINED.items()},
+            (RATE, *LATE, COST, MEMORY, COMPILER)),
+    Section("sustained_volume", "Sustained load on cloud volumes",
+            "The same, with a volume for each broker.",
+            {f"sustained volume {load}": title for load, title in SUSTAINED.items()},
+            (RATE, *LATE, COST, Column("written to each volume, MB/s", "disk_mb_per_second"))),
+    Section("volume", "One broker on a cloud volume",
+            "Durable bytes per second count the time until all is on the volume, also for Kafka. "
+            "The syncing Kafka gets a tenth of the bulk load.",
+            {"volume single": "1 producer that waits for each record, 100 B",
+             "volume tail": "10,000/s of 1 KiB to a consumer", "volume bulk": "0.5 GB in bulk"},
+            (RATE, *LATE[:2], Column("durable MB/s", "durable_mb_per_second", 1, True),
+             Column("bytes written per byte", "amplification", 1, False), COST)),
+    Section("quota", "A volume with a quota of operations",
+            f"It allows {volume.QUOTA.operations // 10} operations in each 100 ms and answers them "
+            "at once. Further ones wait for the next 100 ms.",
+            {"volume quota": "10,000/s of 1 KiB to a consumer"}, LATE),
     Section("produce", "Producing",
-            "In the first three loads each producer waits for the acknowledgement of each record. "
-            "Bulk loads use requests of 60 KiB for Leat and Kafka, and pipelines of 128 records "
-            "for Redis and 256 for NATS. Leat and Kafka get two connections with five requests in "
-            "flight on each; Kafka handles one request of a connection at a time.",
-            {"produce 1": "1 producer, 100 B", "produce 16": "16 producers, 100 B",
-             "produce 128": "128 producers, 100 B", "produce bulk 100": "bulk, 100 B",
-             "produce bulk 1024": "bulk, 1 KiB",
-             "produce deep": f"bulk, 1 KiB, {DEEP} requests in flight instead of 5"},
-            (RATE, P50, P99, COST)),
+            "One partition, unless a row says otherwise; a syncing Kafka flushes a partition for "
+            "one request at a time. In the first three loads each producer waits for the "
+            "acknowledgement of each record. Bulk loads are bursts of 0.7 s, with requests of "
+            "60 KiB for Leat and Kafka, pipelines of 128 records for Redis and 256 for NATS, and "
+            "atomic batches of 256 for the syncing NATS. Leat and Kafka get two connections with "
+            "five requests in flight on each; Kafka handles one request of a connection at a time.",
+            {"produce 1": "1 producer, 100 B", "produce 128": "128 producers, 100 B",
+             "produce 128 to 16": "the same to 16 partitions", "produce bulk 100": "bulk, 100 B",
+             "produce bulk 1024": "bulk, 1 KiB"},
+            (RATE, BYTES._replace(spread=False, more_is_better=None), COST)),
     Section("end_to_end", "End-to-end latency",
             "Records of 1 KiB at a fixed rate. Latency counts from the scheduled send time. A "
             "row is empty if the broker fell behind the rate in two rounds. "
@@ -58,9 +91,7 @@ SECTIONS = [
              f"consumer{'s' if consumers > 1 else ''}"
              for rate, consumers in TAILS},
             (Column("received MB/s", "out_mb_per_second"),
-             Column("p50 ms", "late_p50_us", 1e-3, False),
-             Column("p99 ms", "late_p99_us", 1e-3, False),
-             Column("p99.9 ms", "late_p999_us", 1e-3, False),
+             *LATE,
              Column("broker CPU, cores", "processors"))),
     Section("end_to_end", "Ten consumers, no producer",
             "Ten consumers repeatedly read the same records of 1 KiB from memory, in fetches of "
@@ -75,27 +106,33 @@ SECTIONS = [
             (BYTES, COST)),
     Section("reads", "Restart after kill -9",
             "2 GB on disk for each round of writing, and an empty page cache. Times count from "
-            "the start of the process.",
+            "the start of the process. Most of Kafka's time is `broker.session.timeout.ms` (9 s), "
+            "after which its controller accepts the new process.",
             {"restart": "restart"},
             (Column("port open, ms", "start_ms", 1, False),
              Column("first produce, ms", "produce_ms", 1, False),
              Column("first fetch, ms", "read_ms", 1, False))),
     Section("partitions", "Many partitions",
-            "librdkafka writes each record of 1 KiB to a random partition. The first column is "
+            "librdkafka writes each record of 1 KiB to a random partition, with "
+            "`queue.buffering.backpressure.threshold=10000`. The first column is "
             "the number of partitions. Memory is the peak during the load. Except in the first "
             "row, the broker holds all these topics.",
             {"one topic": "100, the only topic",
              **{f"partitions {n}": f"{n:,}" for n in (1, 100, 1000, 10000)}},
             (RATE, COST, MEMORY)),
+    Section("partitions", "libleat",
+            "Records of 1 KiB with distinct keys. The first column is the number of partitions.",
+            {f"libleat {n}": f"{n:,}" for n in (1, 10000)},
+            (RATE, Column("client CPU, µs/record", "client_cpu_us"))),
     Section("partitions", "Idle connections", "Memory per connection, with 8,000 idle connections.",
             {"idle connections": ""}, (Column("memory, KiB", "kib_each"),)),
     Section("neighbours", "Latency under background load",
-            "One producer sends one record of 100 B at a time, while four others write to a topic "
-            "at full speed. The first column is the number of partitions of that topic. The bare "
+            f"One producer sends {SINGLE_RATE} records of 100 B a second, while four others write "
+            f"{BESIDE_RATE:,} of 1 KiB a second to another topic. Latency is until the "
+            "acknowledgement. The first column is the number of partitions of that topic. The bare "
             "server runs beside Leat's background load.",
             {f"beside {n}": f"{n:,}" for n in (1, 1000, 10000)},
-            (RATE, P50, P99, Column("max ms", "ack_max_us", 1e-3, False),
-             Column("refused", "refused"),
+            (P50, P99, Column("max ms", "ack_max_us", 1e-3, False),
              Column("background records/s", "wide_per_second"))),
     Section("replicas", "Three replicas",
             "Three brokers on one machine with a replication factor of 3, compared with a single "
@@ -121,13 +158,15 @@ SECTIONS = [
             "clients' `linger.ms` of 5; at the unlimited rate it is time in the client's queue. "
             "So it is where a broker falls short of the 10,000 records/s. Java's tool gives whole "
             "milliseconds.",
-            {f"secured {client} {load}": f"{client}, {title}" for client in ("librdkafka", "Java")
-             for load, title in (("bulk", "unlimited"), ("paced", "10,000/s"))},
+            {**{f"secured {client} {load}": f"{client}, {title}"
+                for client in ("librdkafka", "Java")
+                for load, title in (("bulk", "unlimited"), ("paced", "10,000/s"))},
+             "secured consumer": "librdkafka consumer"},
             (RATE, P50, P99, COST, MEMORY, COMPILER)),
     Section("clients", "Kafka client libraries",
             "Records of 100 B, `acks=all`, a topic of 6 partitions.",
             {"librdkafka produces": "librdkafka producer",
-             "librdkafka produces singly": "librdkafka producer, one record at a time",
+             "librdkafka produces unbatched": "librdkafka producer, one record in each request",
              "librdkafka consumes": "librdkafka consumer", "Java produces": "Java producer",
              "Java consumes": "Java consumer"},
             (RATE, COST, MEMORY)),
@@ -136,17 +175,13 @@ SECTIONS = [
 ]
 
 HEADLINES = {
-    "1 producer, one record at a time": "produce 1",
-    "128 producers, one record at a time each": "produce 128",
-    "bulk produce, 100 B records": "produce bulk 100",
-    "bulk produce, 1 KiB records": "produce bulk 1024",
-    "read 2 GB from disk": "read cold 1",
-    "read 2 GB from the page cache": "read warm 1",
-    "librdkafka producer": "librdkafka produces",
-    "Java producer": "Java produces",
-    "Java consumer": "Java consumes",
-    "three replicas, 1 KiB records": "replicated bulk",
-    "three replicas, TLS and SCRAM, librdkafka": "secured librdkafka bulk",
+    "sustained load: broker CPU, µs/record": ("sustained disk half", COST),
+    "sustained load: highest rate, records/s": ("sustained disk highest", RATE),
+    "sustained load: p99 at half that rate, ms": ("sustained disk half", LATE[1]),
+    "on cloud volumes: highest rate, records/s": ("sustained volume highest", RATE),
+    "on cloud volumes: p99 at half that rate, ms": ("sustained volume half", LATE[1]),
+    "one producer that waits for each record, on a cloud volume, records/s":
+        ("volume single", RATE),
 }
 
 
@@ -156,12 +191,15 @@ def rounded(value: float) -> str:
     return f"{value:,.0f}" if abs(value) >= 100 or value == int(value) else f"{value:g}"
 
 
-def winner(results: Results, load: str, column: Column) -> float | None:
-    values = [value for broker in results.brokers(load) if broker != BARE
-              if (value := results.median(load, broker, column.figure)) is not None]
-    if column.more_is_better is None or len(set(values)) < 2:
-        return None
-    return max(values) if column.more_is_better else min(values)
+def leaders(results: Results, load: str, column: Column) -> list[str]:
+    """The best broker, and those that differ from it by less than its rounds or theirs do."""
+    values = {broker: value for broker in results.brokers(load) if broker not in (BARE, "fio")
+              if (value := results.median(load, broker, column.figure)) is not None}
+    if column.more_is_better is None or len(values) < 2:
+        return []
+    best = (max if column.more_is_better else min)(values, key=values.__getitem__)
+    return [broker for broker, value in values.items() if abs(value - values[best]) <= min(
+        results.spread(load, one, column.figure) for one in (broker, best))]
 
 
 def cell(results: Results, load: str, broker: str, column: Column) -> str:
@@ -169,8 +207,8 @@ def cell(results: Results, load: str, broker: str, column: Column) -> str:
     if value is None:
         return ""
     text = rounded(value * column.scale)
-    if value == winner(results, load, column):
-        text = f"**{text}**"
+    if broker in (best := leaders(results, load, column)):
+        text = f"**{text}**" if len(best) == 1 else f"≈ {text}"
     values = results.values(load, broker, column.figure).values()
     if column.spread and len(values) > 1:
         text += f" ({rounded(min(values))}–{rounded(max(values))})"
@@ -205,52 +243,41 @@ def turns(results: Results) -> str:
 
 def machine(results: Results) -> str:
     about, versions = results.about["machine"], results.about["versions"]
-    limits = {figure: results.median("limits", "machine", figure) or 0
-              for figure in ("write_p50_us", "trip_p50_us", "disk_bytes_per_s", "fan_bytes_per_s",
-                             "held_up", "held_up_max_us")}
-    held = f"{rounded(limits['held_up'] * 100)} % of the time, "
     peers = ", ".join(f"{name} {version}" for name, version in versions.items())
-    text = (f"Measured on {about['date']} at {about['commit']}: {peers}; {about['processors']} "
+    disks = [[title, *(cell(results, load, "fio", Column("", figure, scale)) for figure, scale in (
+        ("sync_us", 1e-3), ("mb_per_second", 1), ("operations", 1)))]
+        for load, title in (("disk", "the machine's disk"), ("volume", (
+            f"the cloud volume, emulated with {volume.CLOUD.operations:,} operations and "
+            f"{volume.CLOUD.bytes_per_second // 10**6} MB a second"))) if results.brokers(load)]
+    return (f"Measured on {about['date']} at {about['commit']}: {peers}; {about['processors']} "
             f"processors ({about['model']}), {about['memory_gb']} GB, {about['file_system']}, "
-            f"Linux {'.'.join(about['kernel'].split('.')[:2])}.")
-    text += " " + turns(results)
-    if limits["write_p50_us"]:
-        text += (f" Baselines from the same run: a durable write of 4 KiB "
-                 f"{rounded(limits['write_p50_us'])} µs, a round trip over loopback "
-                 f"{rounded(limits['trip_p50_us'])} µs, durable writes of 1 MiB "
-                 f"{rounded(limits['disk_bytes_per_s'] / 1e6)} MB/s, one thread to ten readers "
-                 f"{rounded(limits['fan_bytes_per_s'] / 1e6)} MB/s; busy threads are stalled for "
-                 f"{held}{rounded(limits['held_up_max_us'] / 1e3)} ms at most.")
-    return text + "\n"
+            f"Linux {'.'.join(about['kernel'].split('.')[:2])}. {turns(results)}\n" + (
+                "\n" + table(["by fio", "a durable write of 4 KiB, ms", "durable MB/s",
+                              "durable writes a second"], disks) if disks else ""))
+
+
+def script_sections(results: Results) -> str:
+    return "".join(f"\n## {script.title}\n\n{script.text}\n\n```text\n{output}```\n"
+                   for script in SCRIPTS.values()
+                   for output in results.values(script.file, "Leat", "output").values())
 
 
 def goals(results: Results) -> str:
-    rows = [[v.name, rounded(v.measured), v.goal, "yes" if v.met else "no",
-             "" if v.bare is None else rounded(v.bare)] for v in verdicts(results)]
-    return table(["", "measured", "goal", "met", "without a broker"], rows) if rows else ""
+    rows = [[v.name, rounded(v.measured), v.goal, "yes" if v.met else "no"]
+            for v in verdicts(results)]
+    return table(["", "measured", "goal", "met"], rows) if rows else ""
 
 
 def page(results: Results) -> str:
-    aims = goals(results)
     return (machine(results) + "".join(section(results, which) for which in SECTIONS)
-            + (f"\n## Goals\n\n{aims}" if aims else ""))
+            + script_sections(results))
 
 
 def headlines(results: Results) -> str:
-    """A cell is the rate by the clock, and what a record costs the broker."""
-    brokers = list(dict.fromkeys(broker for load in HEADLINES.values()
-                                 for broker in results.brokers(load)))
-    rows = []
-    for title, load in HEADLINES.items():
-        cells = []
-        for broker in brokers:
-            rate = cell(results, load, broker, RATE._replace(spread=False))
-            cost = cell(results, load, broker, COST)
-            cells.append(f"{rate} ({cost} µs)" if rate else "")
-        if any(cells):
-            rows.append([title, *cells])
-    return table(["records/s (broker CPU time per record)", *brokers], rows) + (
-        f"\n{turns(results)}\n")
+    brokers = ["Leat", "Kafka, tuned"]
+    rows = [[title, *(cell(results, load, broker, column._replace(spread=False))
+                      for broker in brokers)] for title, (load, column) in HEADLINES.items()]
+    return table(["", *brokers], [cells for cells in rows if any(cells[1:])])
 
 
 def plain(text: str) -> Iterator[str]:

@@ -12,15 +12,16 @@ from collections.abc import Callable, Iterator
 import clients
 import leat_certificates
 import leat_login
-from brokers import LOAD_S, Broker, Figures, Kafka, Leat, OtherLeat, java
+from brokers import LOAD_S, Broker, Figures, Kafka, Leat, OtherLeat, TunedKafka, java
 from needs import available, current_librdkafka
 from replicated import Member
-from session import SLICE_MS, Cost, Session
+from session import LATENCY_MS, Cost, Session
 
 IDS = (1, 2, 3)
 BULK_RECORDS, RECORD_BYTES, RATE = 2_000_000, 1024, 10_000
 LARGE_REQUEST, SMALL_REQUEST = 900, 60  # records: nearly librdkafka's batch.size, and 60 KiB
 WARM_UPS_MAX, WARM_PERCENT = 10, 10  # until the JIT compiler has so little of the CPU time
+CONSUMED_RECORDS = 500_000  # one round of producing stores more
 MECHANISM = "SCRAM-SHA-256"
 
 
@@ -68,11 +69,17 @@ class ClusterCost(Cost):
 
 
 class Cluster:
+    @staticmethod
+    def home_of(session: Session, kind: type[Broker]) -> pathlib.Path:
+        """Broker N is in its subdirectory N."""
+        return session.home / re.sub(r"\W+", "-", kind.label)
+
     def __init__(self, session: Session, kind: type[Broker], security: Security | None) -> None:
         self.label, self.security = kind.label, security
-        self.home = session.home / re.sub(r"\W+", "-", kind.label)
+        self.home = self.home_of(session, kind)
         self.brokers: list[Broker] = [
-            (Kafka if kind is Kafka else Member)(self.home / str(n), session.ports) for n in IDS]
+            (kind if issubclass(kind, Kafka) else Member)(self.home / str(n), session.ports)
+            for n in IDS]
         session.brokers += self.brokers
         self.tails = 0
         self.addresses = ",".join(f"127.0.0.1:{broker.port}" for broker in self.brokers)
@@ -82,7 +89,7 @@ class Cluster:
             if isinstance(broker, Member):
                 broker.leatd = OtherLeat.leatd if kind is OtherLeat else ""
                 broker.settings = self.leat_flags(node_id)
-            else:
+            elif isinstance(broker, Kafka):
                 self.format_kafka(node_id, broker)
         with concurrent.futures.ThreadPoolExecutor() as pool:  # none is ready without the others
             list(pool.map(Broker.start, self.brokers))
@@ -96,7 +103,7 @@ class Cluster:
         return ("--node.id", str(node_id), "--controllers", voters, "--cluster.secret.file",
                 str(secret), *(self.security.leat_flags if self.security else ()))
 
-    def format_kafka(self, node_id: int, broker: Broker) -> None:
+    def format_kafka(self, node_id: int, broker: Kafka) -> None:
         voters = ",".join(f"{n}@127.0.0.1:{b.other_port}" for n, b in enumerate(self.brokers, 1))
         protocol = "SASL_SSL" if self.security else "PLAINTEXT"
         path = write_properties(broker.directory / "server.properties", {
@@ -107,6 +114,8 @@ class Cluster:
             "listener.security.protocol.map": f"BROKERS:{protocol},CONTROLLER:PLAINTEXT",
             "inter.broker.listener.name": "BROKERS", "log.dirs": f"{broker.directory}/logs",
             "log.segment.delete.delay.ms": "1000",  # a round's data is gone before the next
+            "log.retention.check.interval.ms": "5000", "log.initial.task.delay.ms": "5000",
+            **dict(setting.split("=") for setting in broker.settings),
             **(self.security.kafka_settings() if self.security else {})})
         user = f"{MECHANISM}=[name={leat_login.USER},password={leat_login.PASSWORD}]"
         subprocess.run(java("kafka.tools.StorageTool", "format", "-t", "A" * 21 + "Q", "-c", path,
@@ -172,7 +181,7 @@ class Cluster:
         self.create(topic)
         self.wait_for_leaders(topic)
         cost = ClusterCost(*self.brokers)
-        row = self.brokers[0].load("tail", topic=topic, ms=3 * SLICE_MS, size=RECORD_BYTES,
+        row = self.brokers[0].load("tail", topic=topic, ms=LATENCY_MS, size=RECORD_BYTES,
                                    rate=RATE, in_flight=5)
         return self.with_cost(cost, {key.replace("late_", "ack_"): value
                                      for key, value in row.items() if not key.startswith("ack_")})
@@ -183,6 +192,14 @@ class Cluster:
         cost = ClusterCost(*self.brokers)
         return self.with_cost(cost, clients.librdkafka(
             self.brokers[0], "produce", topic, records, RECORD_BYTES, rate, *clients.PRODUCE,
+            *(f"{name}={value}" for name, value in settings.items()), library=current_librdkafka()))
+
+    def consume(self, topic: str, records: int) -> Figures:
+        assert self.security
+        settings = {**self.security.librdkafka, "bootstrap.servers": self.addresses}
+        cost = ClusterCost(*self.brokers)
+        return self.with_cost(cost, clients.librdkafka(
+            self.brokers[0], "consume", topic, records,
             *(f"{name}={value}" for name, value in settings.items()), library=current_librdkafka()))
 
     def java(self, topic: str, records: int, rate: int) -> Figures:
@@ -203,7 +220,7 @@ class Cluster:
 
 
 def start(session: Session, security: Security | None) -> list[Cluster]:
-    kinds = (Leat, Kafka, *((OtherLeat,) if OtherLeat.leatd else ()))
+    kinds = (Leat, TunedKafka, *((OtherLeat,) if OtherLeat.leatd else ()))
     return [Cluster(session, kind, security) for kind in available(kinds)]
 
 
@@ -259,3 +276,9 @@ def secured(session: Session) -> None:
                 for cluster in turns(session, clusters):
                     session.measure(f"secured {name} {load}", cluster.label,
                                     functools.partial(run, cluster, "load", count, rate))
+    for cluster in clusters:
+        cluster.warm_up(lambda c: c.consume("load", CONSUMED_RECORDS))
+    for _ in session.rounds():
+        for cluster in turns(session, clusters):
+            session.measure("secured consumer", cluster.label,
+                            functools.partial(cluster.consume, "load", CONSUMED_RECORDS))

@@ -42,7 +42,7 @@ class Group:
         """`leat bench`, for it finds each partition's leader. 0: as many as fit."""
         cost = Cost(*self.members)
         ran = json.loads(self.leat(
-            "bench", "produce", "--topic", "load", "-d", f"{2 * SLICE_MS}ms", "-s", str(size),
+            "bench", "produce", "--topic", "load", "-d", f"{SLICE_MS}ms", "-s", str(size),
             "-o", "json", *(["--in-flight", str(in_flight)] if in_flight else [])))
         figures = {"records": ran["records"], "seconds": ran["seconds"],
                    "bytes": ran["records"] * size}

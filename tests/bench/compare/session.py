@@ -17,12 +17,14 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from brokers import Broker, Figures, Leat, OtherLeat, derive, say
+from brokers import PERCENTILES, Broker, Figures, Leat, OtherLeat, derive, percentile, say
 from leat_build import ROOT, built
 from needs import available, versions
 
-SLICE_MS = 700
+SLICE_MS = 2000
+LATENCY_MS = 8800  # a minute in all rounds together
 ROUNDS = 7  # of every published figure
+ROUND_S = 300  # of a sustained load
 DISCARD_S = 5  # a disk may be busy with freed blocks for a while
 FREE_BYTES_MIN = 3 * 10**9
 BARE = "bare server"
@@ -36,6 +38,7 @@ class Session:
         self.suite = ""
         self.round = 0
         self.round_count = round_count
+        self.round_s = ROUND_S
         self.brokers: list[Broker] = []
         results.parent.mkdir(parents=True, exist_ok=True)
         if results.exists():
@@ -52,11 +55,12 @@ class Session:
         self.home.mkdir()
         self.ports = itertools.cycle(range(self.first_port, self.first_port + 100))
 
-    def start(self, *kinds: type[Broker]) -> list[Broker]:
-        """Those of them that can be had, accepting."""
+    def start(self, *kinds: type[Broker],
+              home: Callable[[type[Broker]], pathlib.Path] | None = None) -> list[Broker]:
+        """Those of them that can be had, accepting. `home` gives each its directory."""
         also = (OtherLeat,) if OtherLeat.leatd and Leat in kinds else ()
         for kind in available((*kinds, *also)):
-            broker = kind(self.home, self.ports)
+            broker = kind(home(kind) if home else self.home, self.ports)
             self.brokers.append(broker)
             broker.prepare()
             broker.start()
@@ -72,8 +76,8 @@ class Session:
         subprocess.run(["sync", "-f", str(self.all_homes)], check=True)
         time.sleep(DISCARD_S)
 
-    def rounds(self) -> Iterator[int]:
-        for number in range(self.round_count):
+    def rounds(self, most: int | None = None) -> Iterator[int]:
+        for number in range(min(self.round_count, most or self.round_count)):
             self.round = number
             yield number
 
@@ -106,14 +110,33 @@ class Session:
                              capture_output=True, text=True, check=True)
         self.note("limits", "machine", json.loads(ran.stdout))
 
-    def bare_server(self, ms: int, rate: int = 0) -> Figures:
+    def describe_disk(self, name: str, directory: pathlib.Path) -> None:
+        """Each figure from 3 s, which is longer than the bursts that a volume allows."""
+        file, each = directory / "probed-by-fio", ("--size=256M", "--sync=dsync", "--runtime=3")
+        self.fio_figures(file, "--rw=write", "--bs=1M", "--size=256M", "--time_based=0",
+                         "--runtime=0", "--iodepth=4")
+        self.note(name, "fio", {
+            "sync_us": self.fio_figures(file, *each, "--rw=write", "--bs=4k", "--rate_iops=500"
+                                        ).get("p50_us"),
+            "operations": self.fio_figures(file, *each, "--rw=randwrite", "--bs=4k", "--iodepth=32"
+                                           ).get("operations"),
+            "mb_per_second": self.fio_figures(file, *each, "--rw=write", "--bs=1M", "--iodepth=4"
+                                              ).get("mb_per_second")})
+        file.unlink(missing_ok=True)
+
+    def bare_server(self, ms: int, rate: int = 0, directory: pathlib.Path | None = None) -> Figures:
         """Latencies of a server that only writes durably and answers. 0: one request at a time."""
-        ran = subprocess.run([built("tests/bench/load/limits"), str(self.home), str(ms), str(rate)],
-                             capture_output=True, text=True)
+        ran = subprocess.run([built("tests/bench/load/limits"), str(directory or self.home),
+                              str(ms), str(rate)], capture_output=True, text=True)
         return {"failed": ran.stderr} if ran.returncode else dict(json.loads(ran.stdout))
 
     def fio(self, load: str, file: pathlib.Path, *options: str) -> None:
-        """The disk's own word; nothing where fio is not installed."""
+        if figures := self.fio_figures(file, *options):
+            self.note(load, "fio", dict.fromkeys(("mb_per_second", "durable_mb_per_second"),
+                                                 figures["mb_per_second"]))
+
+    def fio_figures(self, file: pathlib.Path, *options: str) -> Figures:
+        """Empty where fio is not installed."""
         command = ["fio", "--name=x", f"--filename={file}", "--direct=1", "--ioengine=io_uring",
                    "--time_based", f"--runtime={SLICE_MS}ms", "--output-format=json", *options]
         self.settle()
@@ -122,9 +145,10 @@ class Session:
             job = json.loads(ran.stdout[ran.stdout.index("{"):])["jobs"][0]
         except (OSError, ValueError) as error:
             say(f"fio: {error}")
-            return
+            return {}
         done = max(job["read"], job["write"], key=lambda way: float(way["io_bytes"]))
-        self.note(load, "fio", {"mb_per_second": done["bw_bytes"] / 1e6})
+        return {"mb_per_second": done["bw_bytes"] / 1e6, "operations": done["iops"],
+                "p50_us": done["clat_ns"]["percentile"]["50.000000"] / 1e3}
 
 
 def machine(home: pathlib.Path) -> dict[str, Any]:
@@ -165,15 +189,18 @@ class Results:
     def suites(self) -> set[str]:
         return {row["suite"] for row in self.rows}
 
-    def rounds(self) -> int:
-        return int(max(row["round"] for row in self.rows)) + 1
+    def rounds(self, load: str | None = None) -> int:
+        """Of the suite that has this load, or the most of any."""
+        suites = {row["suite"] for row in self.rows if load in (None, row["load"])}
+        numbers = (row["round"] for row in self.rows if row["suite"] in suites)
+        return int(max(numbers, default=0)) + 1
 
     def brokers(self, load: str) -> list[str]:
         return list(dict.fromkeys(row["broker"] for row in self.rows if row["load"] == load))
 
-    def values(self, load: str, broker: str, figure: str) -> dict[int, float]:
+    def values(self, load: str, broker: str, figure: str) -> dict[int, Any]:
         return {row["round"]: row[figure] for row in self.rows
-                if row["load"] == load and row["broker"] == broker and figure in row}
+                if row["load"] == load and row["broker"] == broker and row.get(figure) is not None}
 
     def limits(self, load: str, figure: str) -> dict[int, float]:
         """What the machine itself could do in the rounds of this load."""
@@ -182,13 +209,25 @@ class Results:
                 if row["load"] == "limits" and row["suite"] in suites}
 
     def median(self, load: str, broker: str, figure: str) -> float | None:
-        return self.median_of(list(self.values(load, broker, figure).values()))
+        """None unless every round has given one. A percentile is that of all rounds' samples
+        together, because a median of rounds would discard stalls."""
+        name, _, suffix = figure.removesuffix("_us").partition("_")
+        histograms = list(self.values(load, broker, f"{name}_histogram").values())
+        if suffix in PERCENTILES and len(histograms) >= self.rounds(load):
+            return percentile(histograms, PERCENTILES[suffix])
+        return self.median_of(load, list(self.values(load, broker, figure).values()))
 
-    def median_of(self, values: list[float]) -> float | None:
-        """None unless every round has given one."""
-        return statistics.median(values) if len(values) >= self.rounds() else None
+    def median_of(self, load: str, values: list[float]) -> float | None:
+        return statistics.median(values) if len(values) >= self.rounds(load) else None
+
+    def spread(self, load: str, broker: str, figure: str) -> float:
+        values = self.values(load, broker, figure).values()
+        return float(max(values) - min(values))
 
     def ratio(self, ours: tuple[str, str, str], theirs: tuple[str, str, str]) -> float | None:
-        """The median of the ratios in each round that has both."""
+        """The median of the ratios in each round that has both; of percentiles, their ratio."""
+        if ours[2].removesuffix("_us").partition("_")[2] in PERCENTILES:
+            top, bottom = self.median(*ours), self.median(*theirs)
+            return top / bottom if top is not None and bottom else None
         a, b = self.values(*ours), self.values(*theirs)
-        return self.median_of([a[n] / b[n] for n in a if b.get(n)])
+        return self.median_of(ours[0], [a[n] / b[n] for n in a if b.get(n)])

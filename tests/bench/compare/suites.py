@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What is measured. Each suite is a function that starts its brokers and goes through rounds."""
 import collections
+import contextlib
 import json
 import os
 import pathlib
@@ -12,15 +13,18 @@ import brokers
 import clients
 import production
 import replicated
-from brokers import Broker, Figures, Kafka, Leat, SyncingKafka
+import sustained
+import volume
+from brokers import Broker, Figures, Kafka, Leat, SyncingKafka, TunedKafka
 from needs import available
-from session import BARE, SLICE_MS, Session
+from scripts import SCRIPTS
+from session import BARE, LATENCY_MS, SLICE_MS, Session
 
 # How each protocol's own clients send much: Kafka's in large batches, the others in pipelines.
 BULK = {"kafka": {"connections": 2, "in_flight": 5}, "nats": {"connections": 4, "in_flight": 4},
         "redis": {"connections": 16, "in_flight": 1}}
 BULK_BYTES = 60 * 1024  # of records in one of Kafka's requests
-DEEP = 20  # requests under way on each connection, where there are many producers
+BULK_MS = 700  # nothing is deleted, so the disk bounds it; `reads` writes 2 GB
 PIPELINED = {"nats": 256, "redis": 128}
 
 
@@ -43,35 +47,40 @@ def warm(session: Session) -> None:
                     break
 
 
+def append_durably(session: Session, load: str, directory: pathlib.Path, ms: int) -> None:
+    """fio, with as many bytes at a time as the bulk producers have in flight."""
+    file = directory / "written-by-fio"
+    size = BULK["kafka"]["connections"] * BULK["kafka"]["in_flight"] * BULK_BYTES
+    session.fio(load, file, "--rw=write", f"--bs={size}", "--size=2G", "--sync=dsync",
+                "--iodepth=1", "--fallocate=native", "--time_based=0", f"--runtime={ms}ms")
+    file.unlink(missing_ok=True)
+
+
 def produce(session: Session) -> None:
     """acknowledgements and bulk, durable and not"""
     session.start(*brokers.ALL)
     warm(session)
+    partitioned = [broker for broker in session.brokers if broker.protocol == "kafka"]
     for broker in session.brokers:
         broker.create("load")
-    file = session.home / "written-by-fio"
-    for number in session.rounds():
+    for broker in partitioned:
+        broker.create("sixteen", 16)
+    for _ in session.rounds():
         session.limits()
-        for connections in (1, 16, 128):
+        session.describe_disk("disk", session.home)
+        for connections in (1, 128):
             for broker in session.turns(session.brokers):
                 session.note(f"produce {connections}", broker.label, broker.load(
                     "produce", topic="load", ms=SLICE_MS, connections=connections))
+        for broker in session.turns(partitioned):
+            session.note("produce 128 to 16", broker.label, broker.load(
+                "produce", topic="sixteen", partitions=16, own=1, ms=SLICE_MS, connections=128))
         for size in (100, 1024):
             for broker in session.turns(session.brokers):
-                row = broker.load("produce", topic="load", ms=SLICE_MS, **bulk(broker, size))
+                row = broker.load("produce", topic="load", ms=BULK_MS, **bulk(broker, size))
                 session.note(f"produce bulk {size}", broker.label,
                              {**row, "memory_mb": broker.memory_mb()})
-        for broker in session.turns([b for b in session.brokers if b.protocol == "kafka"]):
-            session.note("produce deep", broker.label, broker.load(
-                "produce", topic="load", ms=SLICE_MS, **{**bulk(broker, 1024), "in_flight": DEEP}))
-        # As many bytes at a time as the producers have under way.
-        for load, requests in (("disk writes", BULK["kafka"]["in_flight"]),
-                               ("disk writes deep", DEEP)):
-            size = BULK["kafka"]["connections"] * requests * BULK_BYTES
-            durably = ("--rw=write", f"--bs={size}", "--size=256M", "--sync=dsync", "--iodepth=1")
-            session.fio(load, file, *durably, "--overwrite=1")
-            session.fio(f"{load}, fresh", session.home / f"fresh-{requests}-{number}", *durably,
-                        "--fallocate=native", "--time_based=0")
+        append_durably(session, "produce bulk 1024", session.home, BULK_MS)
 
 
 # Records per second, 0 for as many as possible, and consumers.
@@ -90,7 +99,7 @@ def write_again(broker: Broker, topic: str, megabytes: int) -> None:
 def read_again(session: Session, number: int) -> None:
     """No producer and no disk: what does reading itself cost?"""
     newest, older = MEGABYTES_AGAIN
-    for broker in session.turns([b for b in session.brokers if type(b) in (Leat, Kafka)]):
+    for broker in session.turns([b for b in session.brokers if type(b) in (Leat, TunedKafka)]):
         for megabytes in (older, newest):
             topic = f"again{megabytes}n{number if megabytes == newest else 0}"
             if megabytes == newest or number == 0:
@@ -98,6 +107,10 @@ def read_again(session: Session, number: int) -> None:
                 broker.load("read", topic=topic, total=megabytes * 1000)
             session.note(f"again {megabytes}", broker.label, broker.load(
                 "again", topic=topic, total=megabytes * 1000, consumers=READERS, ms=SLICE_MS))
+
+
+def as_lateness(figures: Figures) -> Figures:
+    return {name.replace("ack", "late"): value for name, value in figures.items()}
 
 
 def end_to_end(session: Session) -> None:
@@ -108,12 +121,13 @@ def end_to_end(session: Session) -> None:
     for number in session.rounds():
         for rate, consumers in TAILS:
             load = f"tail {rate or 'all'} to {consumers}"
+            ms = LATENCY_MS if 0 < rate <= production.RATE else SLICE_MS if rate else BULK_MS
             for broker in session.turns(session.brokers):
                 if misses[broker.label, load] >= MISSES_MAX:
                     continue
                 topic = f"tail{rate}x{consumers}n{number}"
                 broker.create(topic)
-                row = broker.load("tail", topic=topic, ms=2 * SLICE_MS, size=1024, rate=rate,
+                row = broker.load("tail", topic=topic, ms=ms, size=1024, rate=rate,
                                   consumers=consumers, records=BULK_BYTES // 1024,
                                   in_flight=broker.in_flight if rate else 5)
                 if "received_bytes" in row:  # a burst at the end is no rate
@@ -124,10 +138,78 @@ def end_to_end(session: Session) -> None:
                     misses[broker.label, load] += 1
             if rate:
                 session.settle()
-                session.note(load, BARE, {name.replace("ack", "late"): value for name, value
-                                          in session.bare_server(2 * SLICE_MS, rate).items()})
+                session.note(load, BARE, as_lateness(session.bare_server(ms, rate)))
         read_again(session, number)
         session.limits()
+
+
+VOLUME_MS, VOLUME_RECORDS = 5000, 500_000
+
+
+def on_volume(session: Session, broker: Broker, disk: volume.Volume, load: str, what: str,
+              **numbers: object) -> None:
+    """The bytes written include those that the page cache still has at the end."""
+    topic = f"{load.replace(' ', '-')}-{session.round}"
+    broker.create(topic)
+    volume.run("sync", "-f", disk.path)
+    before, began = disk.written()[1], time.monotonic()
+    row = broker.load(what, topic=topic, **numbers)
+    volume.run("sync", "-f", disk.path)
+    if "bytes" in row:
+        row["amplification"] = (disk.written()[1] - before) / row["bytes"]
+        row["durable_mb_per_second"] = row["bytes"] / (time.monotonic() - began) / 1e6
+    session.note(f"volume {load}", broker.label, row)
+
+
+@contextlib.contextmanager
+def on_own_volumes(session: Session, limits: volume.Limits, *kinds: type[Broker]
+                   ) -> Iterator[dict[str, volume.Volume]]:
+    """Starts the brokers. Gives their volumes by label, and one for the bare server."""
+    with contextlib.ExitStack() as stack:
+        disks: dict[str, volume.Volume] = {}
+
+        def mount(name: str) -> pathlib.Path:
+            path = session.home / str(len(disks))
+            disks[name] = stack.enter_context(volume.mounted(path, limits))
+            return path
+
+        mount(BARE)
+        try:
+            session.start(*kinds, home=lambda kind: mount(kind.label))
+            warm(session)
+            yield disks
+        finally:
+            session.end()
+
+
+def tails_on_volumes(session: Session, disks: dict[str, volume.Volume], load: str) -> None:
+    for broker in session.turns(session.brokers):
+        on_volume(session, broker, disks[broker.label], load, "tail", ms=LATENCY_MS, size=1024,
+                  rate=production.RATE, in_flight=60)
+    session.note(f"volume {load}", BARE, as_lateness(
+        session.bare_server(LATENCY_MS, production.RATE, disks[BARE].path)))
+
+
+def cloud_volume(session: Session) -> None:
+    """one broker on a cloud volume"""
+    with on_own_volumes(session, volume.CLOUD, Leat, TunedKafka, SyncingKafka) as disks:
+        for _ in session.rounds():
+            session.describe_disk("volume", disks[BARE].path)
+            tails_on_volumes(session, disks, "tail")
+            for broker in session.turns(session.brokers):
+                disk = disks[broker.label]
+                on_volume(session, broker, disk, "single", "produce", ms=SLICE_MS)
+                on_volume(session, broker, disk, "bulk", "produce",
+                          total=VOLUME_RECORDS // (10 if type(broker) is SyncingKafka else 1),
+                          **bulk(broker, 1024))
+            append_durably(session, "volume bulk", disks[BARE].path, VOLUME_MS)
+
+
+def quota_volume(session: Session) -> None:
+    """one broker on a quick volume that stalls when its operations are used up"""
+    with on_own_volumes(session, volume.QUOTA, Leat) as disks:
+        for _ in session.rounds():
+            tails_on_volumes(session, disks, "quota")
 
 
 READ_RECORDS = 2_000_000
@@ -148,7 +230,7 @@ def forget(directory: pathlib.Path) -> None:
 
 def reads(session: Session) -> None:
     """catching up on 2 GB; restart after kill -9"""
-    session.start(Leat, Kafka)
+    session.start(Leat, TunedKafka)
     warm(session)
     for number in session.rounds():
         for broker in session.turns(session.brokers):
@@ -198,12 +280,12 @@ def flood(broker: Broker, topic: str) -> Figures:
     """librdkafka as fast as it can, each record to a random partition."""
     return broker.with_peak_memory(lambda: clients.librdkafka(
         broker, "produce", topic, 500000, 1024, 0, "linger.ms=5", "acks=all",
-        "sticky.partitioning.linger.ms=0"))
+        "sticky.partitioning.linger.ms=0", "queue.buffering.backpressure.threshold=10000"))
 
 
 def partitions(session: Session) -> None:
     """1 to 10,000 partitions, idle connections, peak memory"""
-    session.start(Leat, Kafka)
+    session.start(Leat, TunedKafka)
     leats: list[Broker] = [broker for broker in session.brokers if isinstance(broker, Leat)]
     # A heap of Java's does not tell what one connection needs.
     for _ in session.rounds():
@@ -224,6 +306,10 @@ def partitions(session: Session) -> None:
         for count in MANY:
             for broker in session.turns([b for b, counts in each.items() if count in counts]):
                 session.note(f"partitions {count}", broker.label, flood(broker, f"wide{count}"))
+        for count in (1, MANY[-1]):
+            for broker in session.turns(leats):
+                session.note(f"libleat {count}", broker.label,
+                             clients.libleat(broker, f"wide{count}", 300000))
 
 
 def idle(broker: Broker, connections: int) -> brokers.Figures:
@@ -238,15 +324,15 @@ def idle(broker: Broker, connections: int) -> brokers.Figures:
     return figures
 
 
-BESIDE_MS = SLICE_MS
+BESIDE_MS, BESIDE_RATE, SINGLE_RATE = SLICE_MS, 100_000, 500
 
 
 def beside_bulk(broker: Broker, count: int, measure: Callable[[], Figures]) -> Figures:
-    """What `measure` gives while four producers fill `count` partitions, and their rate."""
+    """What `measure` gives while four producers write to `count` partitions, and their rate."""
     with subprocess.Popen(broker.load_command(
             "produce", topic=f"wide{count}", partitions=count, spread=min(count, 100),
-            records=max(1, 100 // count), size=1024, connections=4, in_flight=2,
-            ms=BESIDE_MS + 400), stdout=subprocess.PIPE, text=True) as crowd:
+            records=max(1, 100 // count), size=1024, connections=4, in_flight=5,
+            rate=BESIDE_RATE, ms=BESIDE_MS + 1000), stdout=subprocess.PIPE, text=True) as crowd:
         time.sleep(0.2)
         row = measure()
         wide = json.loads(crowd.communicate()[0] or "{}")
@@ -256,26 +342,27 @@ def beside_bulk(broker: Broker, count: int, measure: Callable[[], Figures]) -> F
 
 def neighbours(session: Session) -> None:
     """what one producer sees while others fill many partitions"""
-    session.start(Leat, Kafka)
+    session.start(Leat, TunedKafka)
     warm(session)
     each = {broker: (1, 1000, 10000) if isinstance(broker, Leat) else (1, 1000)
             for broker in session.brokers}
     for broker, counts in each.items():
-        broker.create("single")
         for count in counts:
             broker.create(f"wide{count}", count)
     for _ in session.rounds():
         for count in (1, 1000, 10000):
             for broker in session.turns([b for b, counts in each.items() if count in counts]):
+                single = f"single{count}n{session.round}"
+                broker.create(single)
                 session.note(f"beside {count}", broker.label, beside_bulk(
-                    broker, count, lambda: broker.load("produce", topic="single", ms=BESIDE_MS)))
+                    broker, count, lambda: broker.load("tail", topic=single, ms=BESIDE_MS,
+                                                       rate=SINGLE_RATE, in_flight=60)))
         leat = session.brokers[0]
         for count in (1, 1000):
             session.settle()
             session.note(f"beside {count}", BARE,
-                         beside_bulk(leat, count, lambda: session.bare_server(BESIDE_MS)))
-        session.settle()
-        session.note("bulk alone", leat.label, beside_bulk(leat, 1, dict))
+                         beside_bulk(leat, count,
+                                     lambda: session.bare_server(BESIDE_MS, SINGLE_RATE)))
 
 
 def replicas(session: Session) -> None:
@@ -293,18 +380,22 @@ def replicas(session: Session) -> None:
         three.end()
 
 
+CLIENT_RECORDS = 3_000_000
+
+
 def kafka_clients(session: Session) -> None:
     """librdkafka and Java's client, as people use them"""
-    session.start(Leat, Kafka, SyncingKafka)
+    session.start(Leat, TunedKafka, SyncingKafka)
+    warm(session)
     for broker in session.brokers:
         broker.create("load", 6)
     for run in clients.LOADS.values():
         for broker in session.brokers:
-            run(broker, 200000)
+            run(broker, CLIENT_RECORDS)
     for _ in session.rounds():
         for load, run in clients.LOADS.items():
             for broker in session.turns(session.brokers):
-                session.note(load, broker.label, {**run(broker, 500000),
+                session.note(load, broker.label, {**run(broker, CLIENT_RECORDS),
                                                   "memory_mb": broker.memory_mb()})
 
 
@@ -322,7 +413,11 @@ def startup(session: Session) -> None:
             session.end()
 
 
-SUITES = {
+SUITES: dict[str, Callable[[Session], None]] = {
+    "sustained": sustained.on_disk,
+    "sustained_volume": sustained.on_volumes,
+    "volume": cloud_volume,
+    "quota": quota_volume,
     "produce": produce,
     "end_to_end": end_to_end,
     "reads": reads,
@@ -333,4 +428,5 @@ SUITES = {
     "secured": production.secured,
     "clients": kafka_clients,
     "startup": startup,
+    **{name: script.run for name, script in SCRIPTS.items()},
 }

@@ -3,11 +3,11 @@
  * Load through librdkafka, for comparing brokers:
  *
  *     librdkafka_load produce BROKERS TOPIC RECORDS BYTES RATE [PROPERTY=VALUE...]
- *     librdkafka_load consume BROKERS TOPIC RECORDS
+ *     librdkafka_load consume BROKERS TOPIC RECORDS [PROPERTY=VALUE...]
  *
  * RATE is records per second, 0 for as many as possible. Prints one line of JSON: how
  * long it took, and for produce how long records were on their way to being
- * acknowledged. */
+ * acknowledged: with a rate, from the time at which they were due. */
 #include <librdkafka/rdkafka.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -63,13 +63,6 @@ static int by_value(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Wait until it is record `i`'s turn. */
-static void pace(rd_kafka_t *rk, int64_t began_us, size_t i, int64_t rate)
-{
-    while (rate > 0 && now_us() - began_us < (int64_t)i * 1000000 / rate)
-        rd_kafka_poll(rk, 1);
-}
-
 /* Before the clock starts. By itself it asks a second later, if the broker was connected
  * sooner than the first record came. */
 static void find_partitions(rd_kafka_t *rk, const char *name)
@@ -116,11 +109,15 @@ static int produce(rd_kafka_conf_t *conf, const char *topic, size_t records, siz
     warm_up(rk, topic, &load);
     began_us = now_us();
     for (size_t i = 0; i < records; i++) {
-        pace(rk, began_us, i, rate);
+        const int64_t due_us =
+            rate > 0 ? began_us + (int64_t)i * 1000000 / rate : now_us();
+
+        while (rate > 0 && now_us() < due_us)
+            rd_kafka_poll(rk, 1);
         while (rd_kafka_producev(rk, RD_KAFKA_V_TOPIC(topic),
                                  RD_KAFKA_V_VALUE(value, size),
                                  RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
-                                 RD_KAFKA_V_OPAQUE((void *)(intptr_t)now_us()),
+                                 RD_KAFKA_V_OPAQUE((void *)(intptr_t)due_us),
                                  RD_KAFKA_V_END) == RD_KAFKA_RESP_ERR__QUEUE_FULL)
             rd_kafka_poll(rk, 1);
         if (i % 64 == 0)
@@ -151,9 +148,13 @@ static int consume(rd_kafka_conf_t *conf, const char *topic, size_t records)
     char why[256];
     rd_kafka_t *rk;
 
-    set(conf, "group.id", "load");
+    snprintf(why, sizeof why, "load-%lld", (long long)heard_us);
+    set(conf, "group.id", why);
     set(conf, "auto.offset.reset", "earliest");
     set(conf, "enable.auto.commit", "false");
+    /* With a full queue it would stop fetching for a second. */
+    set(conf, "queued.min.messages", "10000000");
+    set(conf, "queued.max.messages.kbytes", "2097151");
     rk = rd_kafka_new(RD_KAFKA_CONSUMER, conf, why, sizeof why);
     if (rk == NULL)
         die("a consumer", why);
@@ -187,14 +188,14 @@ int main(int argc, char **argv)
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     bool producing = argc >= 7 && strcmp(argv[1], "produce") == 0;
 
-    if (!producing && (argc != 5 || strcmp(argv[1], "consume") != 0)) {
+    if (!producing && (argc < 5 || strcmp(argv[1], "consume") != 0)) {
         fprintf(stderr, "usage: librdkafka_load produce BROKERS TOPIC RECORDS BYTES RATE "
                         "[PROPERTY=VALUE...]\n       librdkafka_load consume BROKERS "
-                        "TOPIC RECORDS\n");
+                        "TOPIC RECORDS [PROPERTY=VALUE...]\n");
         return 2;
     }
     set(conf, "bootstrap.servers", argv[2]);
-    for (int i = 7; i < argc; i++) {
+    for (int i = producing ? 7 : 5; i < argc; i++) {
         char *value = strchr(argv[i], '=');
 
         if (value == NULL)

@@ -255,7 +255,7 @@ static void hear(struct sender *s)
             break;
         at += a.len;
         s->refused += a.refused;
-        if (!a.counts || ++s->heard < (p->answers_each ? records : 1))
+        if (!a.counts || ++s->heard < (p->answers_each && !s->load->atomic ? records : 1))
             continue;
         s->heard = 0;
         histogram_add(&s->times, now - s->under_way[s->done++ % UNDER_WAY].due_us);

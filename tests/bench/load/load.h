@@ -7,7 +7,8 @@
  *     load kafka|redis|nats WHAT PORT [NAME=VALUE...]
  *
  * create   a topic, stream or subject
- * produce  closed loop: `connections` with `in-flight` requests each, for `ms` or `total`
+ * produce  `connections` with `in-flight` requests each, for `ms` or `total`; at `rate`
+ *          records a second, or as fast as they are answered
  * tail     one producer, `rate` records a second or as many as `in-flight` requests
  *          carry, while `consumers` read what comes; how late is each record?
  * read     from the beginning, as fast as it comes (kafka)
@@ -43,6 +44,7 @@ struct load {
     int64_t total; /* records; 0: as many as fit into `ms` */
     int64_t ms;
     int64_t fetch_bytes;
+    int64_t atomic; /* NATS: the records of a request are one atomic batch */
 };
 
 void load_create(struct load *l);
@@ -62,8 +64,8 @@ struct cost {
 };
 struct cost load_cost(const struct load *l);
 
-/* `,"NAME_p50_us":...` and so on, into the line of JSON; nothing if there were
- * none. */
+/* `,"NAME_histogram": {"MICROSECONDS": COUNT, ...}` into the line of JSON; nothing if
+ * it is empty. */
 void load_print_times(const char *name, const struct histogram *h);
 /* The rest of the line: how many records and bytes, in which time, at which cost. */
 void load_print_sums(const struct load *l, int64_t records, int64_t bytes,

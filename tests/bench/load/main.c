@@ -30,6 +30,7 @@ static const struct {
     {"total", offsetof(struct load, total), 0, 0},
     {"ms", offsetof(struct load, ms), 1000, 1},
     {"fetch-bytes", offsetof(struct load, fetch_bytes), 1 << 20, 1},
+    {"atomic", offsetof(struct load, atomic), 0, 0},
 };
 enum { NUMBERS = sizeof numbers / sizeof *numbers };
 
@@ -72,14 +73,19 @@ struct cost load_cost(const struct load *l)
 
 void load_print_times(const char *name, const struct histogram *h)
 {
+    uint64_t below = 0;
+
     if (h->count == 0)
         return;
-    printf(", \"%s_p50_us\": %llu, \"%s_p99_us\": %llu, \"%s_p999_us\": %llu, "
-           "\"%s_max_us\": %llu",
-           name, (unsigned long long)histogram_at(h, 50), name,
-           (unsigned long long)histogram_at(h, 99), name,
-           (unsigned long long)histogram_at(h, 99.9), name,
-           (unsigned long long)h->max_us);
+    printf(", \"%s_histogram\": {", name);
+    for (size_t i = 0; i < HISTOGRAM_BUCKETS; below += h->buckets[i++])
+        if (h->buckets[i] > 0)
+            printf(
+                "%s\"%llu\": %llu", below > 0 ? ", " : "",
+                (unsigned long long)histogram_at(
+                    h, 100 * (double)(below + h->buckets[i]) / (double)h->count - 1e-9),
+                (unsigned long long)h->buckets[i]);
+    printf("}");
 }
 
 void load_print_sums(const struct load *l, int64_t records, int64_t bytes,

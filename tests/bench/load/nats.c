@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * NATS' JetStream: a stream of files with one replica. Each record is acknowledged by a
- * message to the inbox of its connection. */
+ * NATS' JetStream: a stream of files with one replica. Each record, or each atomic
+ * batch, is acknowledged by a message to the inbox of its connection. */
 #include "tests/bench/load/protocol.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-enum { KEPT_BYTES = 1000000000, PATIENCE_MS = 10000 };
+enum { PATIENCE_MS = 10000 };
 
 /* Wait for a line that begins so. */
 static void expect(struct wire *w, const char *word)
@@ -28,8 +29,8 @@ static void greet(struct wire *w)
     expect(w, "INFO");
     write_format(
         &out,
-        "CONNECT {\"verbose\":false,\"pedantic\":false,\"lang\":\"c\",\"version\":"
-        "\"1\"}\r\nSUB _IN.%d.%d 1\r\nPING\r\n",
+        "CONNECT {\"verbose\":false,\"pedantic\":false,\"headers\":true,\"lang\":\"c\","
+        "\"version\":\"1\"}\r\nSUB _IN.%d.%d 1\r\nPING\r\n",
         (int)getpid(), w->number);
     wire_send(w, &out);
     expect(w, "PONG");
@@ -51,8 +52,9 @@ static void create(const struct load *l, struct wire *w)
     write_format(
         &json,
         "{\"name\":\"%s\",\"subjects\":[\"%s\"],\"storage\":\"file\",\"retention\":"
-        "\"limits\",\"discard\":\"old\",\"max_bytes\":%d,\"num_replicas\":1}",
-        l->topic, l->topic, KEPT_BYTES);
+        "\"limits\",\"discard\":\"old\",\"num_replicas\":1,%s}",
+        l->topic, l->topic,
+        l->atomic ? "\"allow_atomic\":true" : "\"persist_mode\":\"async\"");
     write_u8(&json, 0);
     question(&out, w, "STREAM", l->topic, (const char *)json.data);
     wire_send(w, &out);
@@ -61,14 +63,33 @@ static void create(const struct load *l, struct wire *w)
     writer_release(&out);
 }
 
+/* Only the last record asks for an answer. */
+static void nats_write_batch_head(const struct load *l, const struct wire *w, int64_t n,
+                                  bool is_last, struct writer *out)
+{
+    char headers[128];
+    const int len = snprintf(
+        headers, sizeof headers,
+        "NATS/1.0\r\nNats-Batch-Id:%d-%d\r\nNats-Batch-Sequence:%d\r\n%s\r\n",
+        (int)getpid(), w->number, (int)n + 1, is_last ? "Nats-Batch-Commit:1\r\n" : "");
+
+    write_format(out, "HPUB %s ", l->topic);
+    if (is_last)
+        write_format(out, "_IN.%d.%d ", (int)getpid(), w->number);
+    write_format(out, "%d %d\r\n%s", len, len + (int)l->size, headers);
+}
+
 static void produce(const struct load *l, const struct wire *w, const struct cargo *c,
                     struct writer *out)
 {
     for (int64_t n = 0; n < c->records; n++) {
         struct bytes value = cargo_value(c, l, n);
 
-        write_format(out, "PUB %s _IN.%d.%d %zu\r\n", l->topic, (int)getpid(), w->number,
-                     value.len);
+        if (l->atomic && c->records > 1)
+            nats_write_batch_head(l, w, n, n == c->records - 1, out);
+        else
+            write_format(out, "PUB %s _IN.%d.%d %zu\r\n", l->topic, (int)getpid(),
+                         w->number, value.len);
         write_bytes(out, value.data, value.len);
         write_text(out, "\r\n");
     }
@@ -89,7 +110,7 @@ static size_t line(struct wire *w, struct bytes in, struct bytes *carried)
         wire_send(w, &pong);
     if (in.data[0] == '-')
         load_die("nats", (const char *)in.data);
-    if (len < 6 || memcmp(in.data, "MSG ", 4) != 0)
+    if (len < 6 || memcmp(in.data + (in.data[0] == 'H'), "MSG ", 4) != 0)
         return len;
     while (number[-1] != ' ')
         number--;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * As many requests are always on their way: whoever is answered sends the next one. */
+ * Whoever is answered sends the next request: at once, or with a rate when it is due. */
 #include "tests/bench/load/protocol.h"
 #include "proto/base/memory.h"
 #include "tools/leat/bench/probe.h"
@@ -32,7 +32,8 @@ struct run {
     int epoll;
     int64_t flying;
     int64_t records, refused;
-    uint64_t end_us;
+    uint64_t began_us, end_us;
+    int64_t issued; /* requests, with a rate */
     struct histogram times;
 };
 
@@ -107,6 +108,8 @@ static void answered(struct run *r, struct producer *p, uint64_t now)
     histogram_add(&r->times, now - p->at_us[p->done++ % (uint64_t)l->in_flight]);
     r->records += each;
     r->flying--;
+    if (l->rate > 0)
+        return;
     if (l->total > 0 ? r->records + r->flying * each < l->total : now < r->end_us) {
         p->owed++;
         r->flying++;
@@ -116,7 +119,7 @@ static void answered(struct run *r, struct producer *p, uint64_t now)
 static void listen_to(struct run *r, struct producer *p)
 {
     const struct load *l = r->load;
-    int64_t answers = l->protocol->answers_each ? l->records : 1;
+    int64_t answers = l->protocol->answers_each && !l->atomic ? l->records : 1;
     struct answer a;
     uint64_t now;
     size_t at = 0;
@@ -139,14 +142,40 @@ static void listen_to(struct run *r, struct producer *p)
     pump(r, p);
 }
 
-static void work(struct run *r)
+/* Sends what is due. Returns the microseconds until more is, or -1 after the end. */
+static int64_t produce_at_rate(struct run *r, struct producer *producers)
+{
+    const struct load *l = r->load;
+    const uint64_t now = now_us();
+
+    while (l->rate > 0 && now < r->end_us) {
+        struct producer *p = &producers[r->issued % l->connections];
+        const uint64_t due = r->began_us + (uint64_t)(r->issued * l->records * l->spread *
+                                                      1000000 / l->rate);
+
+        if (due > now)
+            return (int64_t)(due - now);
+        if (p->owed + (int64_t)(p->left - p->done) >= l->in_flight)
+            return (int64_t)(r->end_us - now);
+        r->issued++;
+        r->flying++;
+        p->owed++;
+        pump(r, p);
+    }
+    return -1;
+}
+
+static void work(struct run *r, struct producer *producers)
 {
     struct epoll_event events[EVENTS];
+    int64_t due_us;
 
-    while (r->flying > 0) {
-        int n = epoll_wait(r->epoll, events, EVENTS, STUCK_MS);
+    while ((due_us = produce_at_rate(r, producers)) >= 0 || r->flying > 0) {
+        const int64_t us = due_us >= 0 ? due_us : STUCK_MS * INT64_C(1000);
+        int n = epoll_pwait2(r->epoll, events, EVENTS,
+                             &(struct timespec){us / 1000000, us % 1000000 * 1000}, NULL);
 
-        if (n == 0)
+        if (n == 0 && due_us < 0)
             load_die("produce", "nothing is answered any more");
         for (int i = 0; i < n; i++) {
             struct producer *p = events[i].data.ptr;
@@ -177,14 +206,14 @@ void load_produce(struct load *l)
     for (int n = 0; n < l->connections; n++)
         begin(&r, &producers[n], n);
     cost = load_cost(l);
-    began = now_us();
+    r.began_us = began = now_us();
     r.end_us = began + (uint64_t)l->ms * 1000;
-    r.flying = l->connections * l->in_flight;
-    for (int64_t n = 0; n < l->connections; n++) {
+    for (int64_t n = 0; l->rate == 0 && n < l->connections; n++) {
+        r.flying += l->in_flight;
         producers[n].owed = l->in_flight;
         pump(&r, &producers[n]);
     }
-    work(&r);
+    work(&r, producers);
     began = now_us() - began;
     printf("{\"refused\": %lld", (long long)r.refused);
     load_print_times("ack", &r.times);

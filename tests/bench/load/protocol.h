@@ -58,7 +58,7 @@ int64_t consumer_see(struct consumer *c, struct bytes records);
 
 struct protocol {
     const char *name;
-    bool answers_each; /* record; else each request */
+    bool answers_each; /* record, unless the load is atomic; else each request */
     bool asks;         /* a consumer asks for each piece; else they come */
     void (*greet)(struct wire *w);
     void (*create)(const struct load *l, struct wire *w);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Redis' streams. They live in memory, so old entries are given up. */
+ * Redis' streams. Like the other brokers, it deletes nothing. */
 #include "tests/bench/load/protocol.h"
 
 #include <ctype.h>
@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { KEPT = 1000000, AT_ONCE = 1000 };
+enum { AT_ONCE = 1000 };
 
 static void produce(const struct load *l, const struct wire *w, const struct cargo *c,
                     struct writer *out)
@@ -16,11 +16,9 @@ static void produce(const struct load *l, const struct wire *w, const struct car
     for (int64_t n = 0; n < c->records; n++) {
         struct bytes value = cargo_value(c, l, n);
 
-        write_format(
-            out,
-            "*8\r\n$4\r\nXADD\r\n$%zu\r\n%s\r\n$6\r\nMAXLEN\r\n$1\r\n~\r\n$%d\r\n%d"
-            "\r\n$1\r\n*\r\n$1\r\nf\r\n$%zu\r\n",
-            strlen(l->topic), l->topic, snprintf(NULL, 0, "%d", KEPT), KEPT, value.len);
+        write_format(out,
+                     "*5\r\n$4\r\nXADD\r\n$%zu\r\n%s\r\n$1\r\n*\r\n$1\r\nf\r\n$%zu\r\n",
+                     strlen(l->topic), l->topic, value.len);
         write_bytes(out, value.data, value.len);
         write_text(out, "\r\n");
     }

@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Benchmarks that are programs of their own, as suites. The page shows what they print."""
+import subprocess
+import sys
+from typing import NamedTuple
+
+from brokers import BENCH
+from session import Session
+
+
+class Script(NamedTuple):
+    file: str
+    title: str
+    text: str
+
+    def run(self, session: Session) -> None:
+        ran = subprocess.run([sys.executable, BENCH / self.file], stdout=subprocess.PIPE, text=True,
+                             check=True)
+        session.note(self.file, "Leat", {"output": ran.stdout})
+
+
+SCRIPTS = {
+    "tls": Script("encrypted.py", "Cost of TLS",
+                  "Client and broker share the processors that encrypt and decrypt. Consumers lose "
+                  "more than producers, because without TLS records go from the page cache to the "
+                  "socket without a copy."),
+    "gateways": Script("http_mqtt.py", "HTTP and MQTT",
+                       "One broker with one shard, one partition, and values of 100 bytes. With "
+                       "`persistence true` alone, Mosquitto acknowledges from memory. Twenty "
+                       "messages in flight is the default of paho and libmosquitto."),
+    "mqtt": Script("mqtt_delivery.py", "MQTT subscribers",
+                   "Publishers to subscribers, with persistent sessions, QoS 1 and 20 messages in "
+                   "flight."),
+    "scrape": Script("scrape.py", "Metrics and statistics",
+                     "10,000 topics of one partition, and 1,000 groups that each lag in ten of "
+                     "them. A producer sends single records to the broker that is asked."),
+    "console": Script("console.py", "The console",
+                      "One broker with 10,000 topics and 1,000 groups, and Chromium with an empty "
+                      "cache. A time runs from the navigation, click or key press until the rows "
+                      "are drawn."),
+}
