@@ -487,6 +487,7 @@ const struct protocol mqtt_protocol = {
     .answer = mqtt_answer,
     .release = mqtt_release,
     .calls_max = CALLS_MAX,
+    .is_bound_to_shard = true,
     .is_one_way = true,
     .start = mqtt_start,
     .demand = mqtt_demand,

@@ -34,7 +34,8 @@ void moves_forget(struct connection *c)
 
 static void send_to(struct connection *c, struct connections *to)
 {
-    if (to == NULL || c->move.held)
+    if (to == NULL || c->move.held ||
+        (c->protocol != NULL && c->protocol->is_bound_to_shard))
         return;
     c->move.wanted = true;
     c->move.to = to;

@@ -70,6 +70,10 @@ struct protocol {
     /* Its clients may send, and close without waiting for any answer. */
     bool is_one_way;
 
+    /* A connection has state in its shard's node between calls, and never moves
+     * (moves.h). */
+    bool is_bound_to_shard;
+
     /* The rest is for protocols with a listener of their own (../gateway), which set all
      * of it, and neither `match` nor `ask`. */
 

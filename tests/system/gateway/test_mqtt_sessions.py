@@ -354,6 +354,21 @@ class Subscriptions(MqttTest):
                          ([b"5"], [b"5"]))
 
 
+class Shards(MqttTest):
+    settings = ("--shards", "4")
+
+    def test_a_connection_stays_on_the_shard_that_has_its_session(self):
+        self.api.create("mqtt", 1)
+        devices = [self.device(f"d{n}", keep=True) for n in range(4)]
+        for n, device in enumerate(devices):
+            device.subscribe(f"to/{n}", qos=1)
+        for number in range(20):
+            for n, device in enumerate(devices):
+                self.assertEqual(device.publish(f"to/{(n + 1) % 4}", b"%d" % number), 0)
+                self.assertEqual(devices[(n + 1) % 4].payloads(1), [b"%d" % number])
+        self.assertEqual(self.node.metrics()["leat_connections_moved_total"], 0)
+
+
 class Retained(MqttTest):
     def test_the_newest_of_each_name_outlives_its_record_and_a_restart(self):
         self.publish(("a/1", b"old"), ("a/1", b"new"), ("a/2", b"gone"), ("a/2", b""),
