@@ -617,15 +617,15 @@ void producer_ship(struct engine_task *task)
     int64_t now = engine_now_ms();
 
     expire(p, now);
-    if (!is_aborting(p))
+    /* ship_some releases the lock, and other lanes may become active meanwhile. */
+    while (!is_aborting(p)) {
         ready_update(p, now);
+        if (is_aborting(p) || !producer_has_id(p, now) || !ship_some(p))
+            break;
+    }
     if (is_aborting(p)) {
         producer_fail_all(p, LEAT_E_PURGED);
         engine_changed(&p->client->engine);
-    } else {
-        /* ship_some releases the lock, and other lanes may become active meanwhile. */
-        while (producer_has_id(p, now) && ship_some(p) && !is_aborting(p))
-            ready_update(p, now);
     }
     /* With a later time, a batch that became ready meanwhile would get no timer. */
     schedule(p, now);

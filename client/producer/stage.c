@@ -334,6 +334,8 @@ void producer_on_metadata(struct cluster_listener *l, enum status status)
     for (size_t i = 0;
          security_has_refused((int)status) && (t = map_next(&p->topics, &i)) != NULL;)
         producer_fail_staged(p, t, INT64_MAX, (int)status);
+    ready_reset(p); /* an answer that failed may have been applied in part */
+    task_queue(&p->client->engine, &p->task);
     if (status)
         return;
     producer_forget_idle(p, engine_now_ms());
@@ -348,6 +350,4 @@ void producer_on_metadata(struct cluster_listener *l, enum status status)
             topic_is_known(p, t, topic);
     }
     producer_leave_former_leaders(p);
-    ready_reset(p);
-    task_queue(&p->client->engine, &p->task);
 }

@@ -259,8 +259,9 @@ static void write_done(struct disk_op *op)
 
     j->stats.write_us += op->took_us;
     j->stats.write_buckets[latency_bucket(op->took_us)]++;
-    if (w->bytes <= SMALL_BYTES)
-        journal_gap_update(&j->gap, (int64_t)op->took_us, j->usual_us);
+    if (w->bytes <= SMALL_BYTES && j->small_us > 0) /* usual_us begins too low */
+        journal_gap_update(&j->gap, (int64_t)op->took_us,
+                           j->usual_us > j->small_us ? j->usual_us : j->small_us);
     j->usual_us = journal_usual(j->usual_us, (int64_t)op->took_us);
     if (w->bytes <= SMALL_BYTES &&
         (!w->shares_disk || j->small_us == 0 || (int64_t)op->took_us < j->small_us))

@@ -119,9 +119,9 @@ bool journal_expects_more(const struct journal *j);
 /* If so, for how many microseconds at most it pays to wait for that; else 0. */
 int64_t journal_patience_us(const struct journal *j);
 /* Once after a small write has arrived: how long the next one should wait
- * (journal_pace.h); then 0. -1 when waiting is of no use: much has gathered, or all have
- * sent again who waited for the last write. So producers that wait for each answer are
- * not delayed. */
+ * (journal_pace.h); then 0. -1 when waiting is of no use: much has gathered, or as many
+ * appends as waited for the last write. So producers that wait for each answer are not
+ * delayed, unless they send fewer batches than before. */
 int64_t journal_take_gap_us(struct journal *j);
 
 /* How long a write takes that carries little and waits for no other; 0: there was none

@@ -60,5 +60,5 @@ struct journal_gap {
 };
 
 /* A small write has taken `took_us`. The gap grows with each stall while they are
- * frequent enough to decide the p99, and shrinks by half in about a minute. */
+ * frequent enough to decide the p99, and shrinks by half in some 90,000 writes. */
 void journal_gap_update(struct journal_gap *g, int64_t took_us, int64_t usual_us);

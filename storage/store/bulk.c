@@ -237,6 +237,7 @@ int64_t bulk_patience_us(const struct store *s)
     for (unsigned i = 0; i < FLUSH_JOBS; i++)
         if (s->jobs[i].segment != NULL && s->jobs[i].is_loose)
             return 0;
+    MARK("a piece may wait for more");
     return journal_patience(s->loose_bytes, s->loose_expected, s->piece_us);
 }
 

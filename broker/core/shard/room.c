@@ -38,14 +38,15 @@ void room_release(struct room *r)
     map_release(&r->clients);
 }
 
-/* The present round is over once it has taken a good part of what is free, or when the
- * journal has let go of everything. */
+/* The present round is over once it has taken a good part of what is free, when the
+ * journal has let go of everything, or when somebody waits for a release. */
 static void end_round(struct room *r)
 {
     const struct room_state *now = &r->state;
 
     if (r->taken == 0 || r->round - r->oldest + 1 == ROOM_ROUNDS ||
-        (r->taken < now->free / 4 && now->released < now->written))
+        (r->taken < now->free / 4 && now->released < now->written &&
+         TAILQ_EMPTY(&r->waiting)))
         return;
     r->marks[r->round % ROOM_ROUNDS] = now->written;
     r->round++;

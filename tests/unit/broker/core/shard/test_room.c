@@ -186,8 +186,21 @@ START_TEST(without_memory_small_requests_go_first_and_large_ones_in_order)
 }
 END_TEST
 
+START_TEST(a_release_helps_who_waits_although_another_never_pauses)
+{
+    ask("large", 100);
+    ask("large", 950);
+    ask("steady", 1);
+    ask("steady", 1);
+    said();
+    release_but(1);
+    ck_assert_str_eq(said(), "large 950, ");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_release_helps_who_waits_although_another_never_pauses);
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, one_may_hold_as_much_as_is_free);
     tcase_add_test(tc, what_segments_have_is_held_no_more);
