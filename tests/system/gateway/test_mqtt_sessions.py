@@ -357,6 +357,15 @@ class Subscriptions(MqttTest):
 class Shards(MqttTest):
     settings = ("--shards", "4")
 
+    def test_a_client_that_disconnects_and_returns_at_once_causes_no_will(self):
+        self.api.create("mqtt", 1)
+        for _ in range(100):
+            device = self.device("d", will=("a", b"will"))
+            device.socket.sendall(packet(0xC0) * 100 + packet(0xE0))
+            device.drop()
+        self.device("d").publish("a", b"last")
+        self.assertEqual(self.api.values("mqtt"), ["last"])
+
     def test_a_connection_stays_on_the_shard_that_has_its_session(self):
         self.api.create("mqtt", 1)
         devices = [self.device(f"d{n}", keep=True) for n in range(4)]
