@@ -16,9 +16,11 @@ own on a bridge, can be cut off wholly (`isolate`) or in one direction (`deafen`
 heals again. Without, brokers listen on loopback ports and tests that need more are
 skipped, loudly.
 """
+import contextlib
 import itertools
 import json
 import os
+import pathlib
 import random
 import secrets
 import shutil
@@ -153,7 +155,15 @@ class Node(Broker):
         shutil.rmtree(self.data)
 
     def pause(self):
+        """The other threads go on until one has taken the signal."""
+        def has_stopped():
+            with contextlib.suppress(OSError):  # a thread may end meanwhile
+                return self.process.poll() is not None or any(
+                    stat.read_text().rsplit(")", 1)[1].split()[0] in "Tt"
+                    for stat in pathlib.Path(f"/proc/{self.process.pid}/task").glob("*/stat"))
+
         self.signal(signal.SIGSTOP)
+        until(has_stopped)
 
     def resume(self):
         self.signal(signal.SIGCONT)
