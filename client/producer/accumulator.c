@@ -252,7 +252,7 @@ void lane_touch(struct lane *lane)
 }
 
 /* False without memory. */
-static bool activate(struct accumulator *a, struct lane *lane)
+static bool lane_activate(struct accumulator *a, struct lane *lane)
 {
     if (lane->active)
         return true;
@@ -279,7 +279,7 @@ enum status accumulator_append(struct accumulator *a, struct lane *lane,
     p = parcel_new(a, lane);
     if (p == NULL)
         return STATUS_NO_MEMORY;
-    if (!activate(a, lane)) {
+    if (!lane_activate(a, lane)) {
         parcel_retire(a, p);
         return STATUS_NO_MEMORY;
     }

@@ -477,7 +477,8 @@ static size_t take_parcels(const struct leat_producer *p, struct lane *lane,
     return n;
 }
 
-static size_t choose(struct leat_producer *p, struct ready_queue *q, struct parcel **out)
+static size_t ship_take_ready_parcels(struct leat_producer *p, struct ready_queue *q,
+                                      struct parcel **out)
 {
     const bool alone = TAILQ_FIRST(&p->accumulator.active) ==
                        TAILQ_LAST(&p->accumulator.active, lane_row);
@@ -545,7 +546,7 @@ static void ship_to(struct leat_producer *p, struct ready_queue *q)
         ready_reset(p);
         return;
     }
-    if ((n = choose(p, q, parcels)) == 0)
+    if ((n = ship_take_ready_parcels(p, q, parcels)) == 0)
         return;
     qsort(parcels, n, sizeof parcels[0], by_topic);
     st = dispatch_parcels(p, parcels, n, q->node);

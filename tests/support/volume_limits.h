@@ -16,7 +16,7 @@ struct volume_limits {
     double operations_paid_us, bytes_paid_us; /* begin with 0 */
 };
 
-/* Takes so many transfers of `bytes` together. Returns when they complete; that is never
- * before an earlier result. */
+/* Charges `transfers` that move `bytes` in total. Returns when they complete; that is
+ * never before an earlier result. */
 uint64_t volume_due_us(struct volume_limits *v, uint64_t transfers, uint64_t bytes,
                        uint64_t now_us);

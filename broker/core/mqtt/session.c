@@ -11,7 +11,8 @@
 
 #include <stdlib.h>
 
-/* With so many of the shard under way, a periodic save waits for the next tick. */
+/* At this number of requests in flight on a shard, periodic saves wait for the next tick.
+ */
 THRESHOLD(BACKGROUND_QUESTIONS_MAX, 512, 8);
 
 enum {

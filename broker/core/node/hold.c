@@ -4,8 +4,8 @@
 #include "proto/base/threshold.h"
 
 THRESHOLD(HOLD_MOST_US, 1000, 50);
-/* Commits that are not held back after a wait in vain. Each further one in a row doubles
- * them, so many times at most: producers come and go. */
+/* Back-off after a hold has timed out: the number of commits without a hold, and how
+ * often consecutive timeouts double it. */
 THRESHOLD(RESTS, 16, 1);
 THRESHOLD(DOUBLED_MOST, 6, 1);
 

@@ -13,7 +13,7 @@
 
 struct commit_hold {
     int64_t until_us;     /* the commit is held back until then; 0: it is not */
-    unsigned rests;       /* so many commits are not held back */
+    unsigned rests;       /* commits left in the back-off */
     unsigned in_vain;     /* how often in a row nobody came */
     int64_t gap_until_us; /* 0: there is no gap */
 };

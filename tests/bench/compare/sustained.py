@@ -41,7 +41,7 @@ def fresh_cluster(session: Session, kind: type[Broker], on_volumes: bool
 @contextlib.contextmanager
 def client(cluster: Cluster, volumes: list[volume.Volume]
            ) -> Iterator[Callable[[int, float], Figures]]:
-    """Gives a function that runs a load with a rate, or 0, for so many seconds."""
+    """Gives a function that runs a load given its rate, or 0, and its seconds."""
     with subprocess.Popen(java("-XX:+UseParallelGC", BENCH / "kafka/SustainedLoad.java",
                                cluster.addresses, TOPIC, heap="1G"),
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
