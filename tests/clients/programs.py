@@ -19,7 +19,10 @@ HERE = pathlib.Path(__file__).resolve().parent
 CACHE = HERE.parents[1] / "build/clients"
 ALL_CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 DEBIAN_PYTHON = "/usr/bin/python3"  # Debian's modules are for Debian's interpreter
-JAVA = ("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
+# Tests parse standard output, where a JVM prints its own warnings by default. One of them is that
+# another JVM, in another PID namespace, has locked the file for performance counters.
+JAVA = ("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData",
+        "-Xlog:disable", "-Xlog:all=warning:stderr")
 
 
 class Missing(Exception):
