@@ -175,13 +175,16 @@ static Leat__MqttProgress *session_progress(struct operation *op,
     return (Leat__MqttProgress *)m;
 }
 
+enum close_cause { CLOSE_SESSION_LOST, CLOSE_TAKEN_OVER, CLOSE_TAKEOVER_WAITS };
+
 static void session_tell_owner(struct mqtt_coordinator *mc, Leat__MqttOwner *owner,
-                               bool is_takeover)
+                               enum close_cause cause)
 {
     Leat__MqttCloseRequest q = LEAT__MQTT_CLOSE_REQUEST__INIT;
 
     q.owner = owner;
-    q.is_takeover = is_takeover;
+    q.is_takeover = cause != CLOSE_SESSION_LOST;
+    q.is_repeated = cause == CLOSE_TAKEOVER_WAITS;
     mqtt_ask(mc->node, &(struct mqtt_question){.to = owner->node_id,
                                                .api = RPC_MQTT_CLOSE,
                                                .header = &q.base,
@@ -218,7 +221,8 @@ static void session_lose_owner(struct operation *op, const struct mqtt_session *
     Leat__MqttSession next = *s->state;
 
     MARK("an MQTT session loses its owner");
-    session_tell_owner(op->replica->mqtt, next.owner, is_takeover);
+    session_tell_owner(op->replica->mqtt, next.owner,
+                       is_takeover ? CLOSE_TAKEN_OVER : CLOSE_SESSION_LOST);
     next.is_unsettled = true;
     session_go_offline(op, next, session_grace_ms(op->replica->mqtt->node, &next), then);
 }
@@ -446,7 +450,7 @@ void mqtt_start_connect(struct operation *op)
                (q->waited_ms >= TAKEOVER_MS || mqtt_owner_is_gone(mc, old.owner))) {
         session_lose_owner(op, s, true, connect_on_prepared);
     } else if (old.owner != NULL) {
-        session_tell_owner(mc, old.owner, true);
+        session_tell_owner(mc, old.owner, CLOSE_TAKEOVER_WAITS);
         connect_answer(op, NULL);
     } else if (awaits_will) {
         old.will_due_ms = 0;
@@ -521,7 +525,7 @@ void mqtt_start_delete(struct operation *op)
     }
     next = *s->state;
     if (next.owner != NULL)
-        session_tell_owner(op->replica->mqtt, next.owner, false);
+        session_tell_owner(op->replica->mqtt, next.owner, CLOSE_SESSION_LOST);
     next.is_unsettled |= next.owner != NULL;
     next.expiry_s = 0;
     next.will = NULL;

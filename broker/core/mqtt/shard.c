@@ -104,15 +104,15 @@ void mqtt_release(struct node *n)
 }
 
 /* A client that reconnects at once may have sent messages and DISCONNECT that are not
- * read yet. The coordinator repeats its request. */
+ * read yet. A request long after the first is for another connection. */
 static bool mqtt_takeover_awaits_input(struct mqtt_client *c)
 {
-    enum { TAKEOVER_INPUT_MS = 200 };
+    enum { TAKEOVER_INPUT_MS = 200, TAKEOVER_FORGET_MS = 5000 };
     const int64_t now_ms = c->node->now.mono_ms;
 
     if (c->state != CLIENT_OPEN || c->is_closed || c->host->is_silent(c->ctx))
         return false;
-    if (c->takeover_ms == 0)
+    if (c->takeover_ms == 0 || now_ms - c->takeover_ms > TAKEOVER_FORGET_MS)
         c->takeover_ms = now_ms;
     return now_ms - c->takeover_ms < TAKEOVER_INPUT_MS;
 }
@@ -128,7 +128,7 @@ static void mqtt_close_on_shard(struct node *n, struct request *r)
                                                  sizeof q->owner->connection})
                         : NULL;
 
-    if (c != NULL && !(q->is_takeover && mqtt_takeover_awaits_input(c)))
+    if (c != NULL && !(q->is_repeated && mqtt_takeover_awaits_input(c)))
         mqtt_client_close(c, q->is_takeover ? mqtt_taken_over : mqtt_session_lost);
     if (a != NULL)
         request_answer(r, &a->base);

@@ -138,7 +138,8 @@ static bool mqtt_host_is_silent(void *ctx)
     const struct connection *c = ctx;
     struct pollfd input = {.fd = c->fd, .events = POLLIN};
 
-    return !c->is_paused && c->in_end == c->in_begin && poll(&input, 1, 0) == 0;
+    return !c->is_paused && c->in_end == c->in_begin &&
+           (c->out.secure == NULL || !c->out.secure->more) && poll(&input, 1, 0) == 0;
 }
 
 static void mqtt_host_log_refusal(void *ctx, const char *why)

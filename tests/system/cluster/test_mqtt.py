@@ -3,11 +3,14 @@
 """MQTT sessions while brokers are paused, killed and upgraded."""
 import pathlib
 import subprocess
+import threading
 
 from leat_cluster import Cluster
 from leat_gateway import Api
 from leat_mqtt import PUBCOMP, PUBREC, PUBREL, SUBSCRIPTIONS, Device
 from leat_system import SystemTest, main, until
+
+TAKEOVER_S = 2  # after which the coordinator no longer waits for the old connection
 
 
 class Failures(SystemTest):
@@ -42,6 +45,19 @@ class Failures(SystemTest):
         self.assertIn(old.reason(), (0x8E, 0x98))
         self.assertEqual([value for value in self.values() if value != "will"], ["first", "second"])
         self.assertEqual(self.values()[-1], "second")
+
+    def test_a_connection_with_unread_input_is_closed_by_a_delayed_takeover(self):
+        self.cluster.create("mqtt", 1)
+        coordinator = self.cluster.coordinator("d")
+        node = next(node for node in self.cluster.nodes if node is not coordinator)
+        old = self.connect(node, "d")
+        old.socket.sendall(old.publish_packet("state", b"incomplete")[:-1])
+        coordinator.pause()
+        resume = threading.Timer(TAKEOVER_S + 0.5, coordinator.resume)
+        resume.start()
+        self.addCleanup(resume.join)
+        self.connect(node, "d")
+        self.assertIn(old.reason(), (0x8E, 0x98))
 
     def test_the_will_and_the_backlog_outlive_their_broker(self):
         self.cluster.create("mqtt", 3)
