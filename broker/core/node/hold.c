@@ -3,7 +3,7 @@
 
 #include "proto/base/threshold.h"
 
-THRESHOLD(HOLD_MOST_US, 1000, 50);
+THRESHOLD(HOLD_MOST_US, 4000, 50);
 /* Back-off after a hold has timed out: the number of commits without a hold, and how
  * often consecutive timeouts double it. */
 THRESHOLD(RESTS, 16, 1);

@@ -44,8 +44,8 @@ START_TEST(wait_has_a_limit)
     struct commit_hold h = {0};
 
     ck_assert(hold_on(&h, 100000, 1000));
-    ck_assert(hold_on(&h, 100000, 1999));
-    ck_assert(!hold_on(&h, 100000, 2000));
+    ck_assert(hold_on(&h, 100000, 4999));
+    ck_assert(!hold_on(&h, 100000, 5000));
 }
 END_TEST
 
