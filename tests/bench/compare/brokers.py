@@ -107,12 +107,7 @@ class Broker:
 
     def compiler_s(self) -> float:
         """CPU time of a JVM's compiler threads so far."""
-        ticks = 0
-        for task in pathlib.Path(f"/proc/{self.pid}/task").iterdir():
-            with contextlib.suppress(OSError):  # a thread may end meanwhile
-                name, fields = (task / "stat").read_text().rsplit(")", 1)
-                ticks += sum(map(int, fields.split()[11:13])) if "Compiler" in name else 0
-        return ticks / os.sysconf("SC_CLK_TCK")
+        return 0
 
     def with_peak_memory(self, load: Callable[[], Figures]) -> Figures:
         """The load's figures, and the most resident memory meanwhile."""
@@ -126,6 +121,7 @@ class Broker:
 
     def load(self, what: str, **numbers: object) -> Figures:
         """Run load/load against it; what that prints, and figures for each record."""
+        compiled_s = self.compiler_s()
         try:
             ran = subprocess.run(self.load_command(what, **numbers), capture_output=True,
                                  text=True, timeout=LOAD_S)
@@ -135,7 +131,7 @@ class Broker:
         if problem:
             say(f"{self.label}: {what} {numbers}: {problem}")
             return {"failed": problem}
-        return derive(json.loads(ran.stdout))
+        return derive({**json.loads(ran.stdout), "compiler_s": self.compiler_s() - compiled_s})
 
     def create(self, topic: str, partitions: int = 1) -> None:
         self.load("create", topic=topic, partitions=partitions)
@@ -164,6 +160,8 @@ def derive(figures: Figures) -> Figures:
         if "broker_cpu_s" in figures:
             figures["cpu_us"] = figures["broker_cpu_s"] * 1e6 / records
             figures["processors"] = figures["broker_cpu_s"] / seconds
+        if figures.get("compiler_s") and figures.get("broker_cpu_s"):
+            figures["compiler_percent"] = 100 * figures["compiler_s"] / figures["broker_cpu_s"]
         if "client_cpu_s" in figures:
             figures["client_cpu_us"] = figures["client_cpu_s"] * 1e6 / records
     return figures
@@ -203,6 +201,14 @@ class Kafka(Broker):
 
     def command(self) -> list[str]:
         return java(*KAFKA_JVM, "kafka.Kafka", self.directory / "server.properties", heap="1G")
+
+    def compiler_s(self) -> float:
+        ns = 0
+        for task in pathlib.Path(f"/proc/{self.pid}/task").iterdir():
+            with contextlib.suppress(OSError):  # a thread may end meanwhile
+                if "Compiler" in (task / "comm").read_text():
+                    ns += int((task / "schedstat").read_text().split()[0])
+        return ns / 1e9
 
 
 class TunedKafka(Kafka):
@@ -258,4 +264,4 @@ class SyncingRedis(Redis):
     sync = "always"
 
 
-ALL = (Leat, Kafka, TunedKafka, SyncingKafka, Nats, SyncingNats, Redis, SyncingRedis)
+ALL = (Leat, TunedKafka, SyncingKafka, Nats, SyncingNats, Redis, SyncingRedis)

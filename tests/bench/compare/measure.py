@@ -19,6 +19,11 @@ from suites import SUITES
 RESULTS = ROOT / "build/bench/results.jsonl"
 
 
+def require_full_rounds(rounds: int, round_s: int) -> None:
+    if rounds < ROUNDS or round_s < ROUND_S:
+        sys.exit(f"a published figure needs {ROUNDS} rounds, and {ROUND_S} s if sustained")
+
+
 def options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="tests/bench/run", formatter_class=argparse.RawDescriptionHelpFormatter,
@@ -34,9 +39,11 @@ def options() -> argparse.Namespace:
                         help=f"of a round of the sustained suites (default {ROUND_S})")
     parser.add_argument("--goals", action="store_true", help="print only which goals are met")
     parser.add_argument("--write", action="store_true",
-                        help="write the tables of README.md here and of the tree's")
+                        help="write the tables of README.md and docs/reference/benchmarks.md")
     parser.add_argument("--again", action="store_true",
                         help="take the results of the last run, measure nothing")
+    parser.add_argument("--resume", action="store_true",
+                        help="continue the last run with the suites that it has not completed")
     parser.add_argument("--other", metavar="LEATD", default="",
                         help="another build of the broker, which takes turns with this one")
     parser.add_argument("--port", type=int, default=21000,
@@ -51,8 +58,10 @@ def options() -> argparse.Namespace:
     chosen.suites = chosen.suites or list(SUITES)
     if chosen.other and chosen.write:
         parser.error("the pages tell of one build: --other or --write")
-    if chosen.write and (chosen.rounds < ROUNDS or chosen.seconds < ROUND_S):
-        parser.error(f"a published figure needs {ROUNDS} rounds, and {ROUND_S} s if sustained")
+    if (chosen.again or chosen.resume) and not RESULTS.exists():
+        parser.error("there is no last run")
+    if chosen.write:
+        require_full_rounds(chosen.rounds, chosen.seconds)
     return chosen
 
 
@@ -64,13 +73,14 @@ def measure(chosen: argparse.Namespace, home: pathlib.Path) -> None:
     for name in ("Kafka", "NATS", "Redis"):
         if name not in there:
             say(f"{name} is left out: it is not there")
-    session = Session(home, chosen.port, RESULTS, chosen.rounds)
-    session.round_s = chosen.seconds
-    for name in chosen.suites:
+    session = Session(home, chosen.port, RESULTS, chosen.rounds, chosen.seconds)
+    complete = session.open_results(chosen.resume)
+    for name in (name for name in chosen.suites if name not in complete):
         began = time.monotonic()
         session.begin(name)
         try:
             SUITES[name](session)
+            session.note_complete()
         except (SystemExit, subprocess.SubprocessError) as error:
             if isinstance(error, SystemExit) and isinstance(error.code, int):  # a signal
                 raise
@@ -84,11 +94,9 @@ def measure(chosen: argparse.Namespace, home: pathlib.Path) -> None:
 def tell(chosen: argparse.Namespace) -> None:
     results = Results(RESULTS)
     if chosen.write:
-        if results.rounds() < ROUNDS:
-            sys.exit(f"the last run had fewer than {ROUNDS} rounds")
-        missing = set(SUITES) - results.suites()
-        if missing:
-            say(f"the pages have nothing of {', '.join(sorted(missing))} now: not measured")
+        require_full_rounds(results.about["rounds"], results.about["round_s"])
+        if missing := set(SUITES) - results.complete_suites():
+            sys.exit(f"not complete: {', '.join(sorted(missing))}; --resume measures them")
         pages.write(results)
     if chosen.goals or not chosen.write:
         text = pages.goals(results) if chosen.goals else pages.page(results)

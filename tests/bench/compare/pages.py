@@ -10,7 +10,7 @@ import volume
 from goals import verdicts
 from leat_build import ROOT
 from needs import CONFLUENT
-from production import LARGE_REQUEST, SMALL_REQUEST, WARM_PERCENT, WARM_UPS_MAX
+from production import BULK_RECORDS, LARGE_REQUEST
 from scripts import SCRIPTS
 from session import BARE, Results
 from suites import BESIDE_RATE, MEGABYTES_AGAIN, SINGLE_RATE, TAILS
@@ -49,8 +49,8 @@ SECTIONS = [
             f"Three brokers, {sustained.PARTITIONS} partitions with three replicas, and Kafka's "
             "Java client: an idempotent producer with keys, lz4 and `acks=all`, and a consumer in "
             "a group. Records have 1 KiB before compression, and retention deletes them after a "
-            f"minute. Each of {sustained.ROUNDS} rounds starts a new cluster, warms it up for one "
-            "minute, and runs each load for two. The highest rate is what the consumer receives. "
+            f"minute. Each of {sustained.ROUNDS} rounds fills the topic for one minute, and then "
+            "runs each load for two. The highest rate is what the consumer receives. "
             "Latency is from producer to consumer, and includes the client's `linger.ms` of 5. "
             "CPU time and memory are those of all three brokers; Kafka's memory is mostly the "
             "heap that it was given.",
@@ -59,14 +59,15 @@ SECTIONS = [
     Section("sustained_volume", "Sustained load on cloud volumes",
             "The same, with a volume for each broker.",
             {f"sustained volume {load}": title for load, title in SUSTAINED.items()},
-            (RATE, *LATE, COST, Column("written to each volume, MB/s", "disk_mb_per_second"))),
+            (RATE, *LATE, COST, Column("written to each volume, MB/s", "disk_mb_per_second"),
+             COMPILER)),
     Section("volume", "One broker on a cloud volume",
             "Durable bytes per second count the time until all is on the volume, also for Kafka. "
             "The syncing Kafka gets a tenth of the bulk load.",
             {"volume single": "1 producer that waits for each record, 100 B",
              "volume tail": "10,000/s of 1 KiB to a consumer", "volume bulk": "0.5 GB in bulk"},
             (RATE, *LATE[:2], Column("durable MB/s", "durable_mb_per_second", 1, True),
-             Column("bytes written per byte", "amplification", 1, False), COST)),
+             Column("bytes written per byte", "amplification", 1, False), COST, COMPILER)),
     Section("quota", "A volume with a quota of operations",
             f"It allows {volume.QUOTA.operations // 10} operations in each 100 ms and answers them "
             "at once. Further ones wait for the next 100 ms.",
@@ -81,7 +82,7 @@ SECTIONS = [
             {"produce 1": "1 producer, 100 B", "produce 128": "128 producers, 100 B",
              "produce 128 to 16": "the same to 16 partitions", "produce bulk 100": "bulk, 100 B",
              "produce bulk 1024": "bulk, 1 KiB"},
-            (RATE, BYTES._replace(spread=False, more_is_better=None), COST)),
+            (RATE, BYTES._replace(spread=False, more_is_better=None), COST, COMPILER)),
     Section("end_to_end", "End-to-end latency",
             "Records of 1 KiB at a fixed rate. Latency counts from the scheduled send time. A "
             "row is empty if the broker fell behind the rate in two rounds. "
@@ -92,7 +93,7 @@ SECTIONS = [
              for rate, consumers in TAILS},
             (Column("received MB/s", "out_mb_per_second"),
              *LATE,
-             Column("broker CPU, cores", "processors"))),
+             Column("broker CPU, cores", "processors"), COMPILER)),
     Section("end_to_end", "Ten consumers, no producer",
             "Ten consumers repeatedly read the same records of 1 KiB from memory, in fetches of "
             "1 MiB.",
@@ -119,7 +120,7 @@ SECTIONS = [
             "row, the broker holds all these topics.",
             {"one topic": "100, the only topic",
              **{f"partitions {n}": f"{n:,}" for n in (1, 100, 1000, 10000)}},
-            (RATE, COST, MEMORY)),
+            (RATE, COST, MEMORY, COMPILER)),
     Section("partitions", "libleat",
             "Records of 1 KiB with distinct keys. The first column is the number of partitions.",
             {f"libleat {n}": f"{n:,}" for n in (1, 10000)},
@@ -142,26 +143,18 @@ SECTIONS = [
             tuple(column._replace(more_is_better=None) for column in (RATE, P50, P99, COST))),
     Section("production", "Three replicas, beside Kafka",
             "Three brokers of each kind on one machine and one disk, `acks=all`, records of 1 KiB. "
-            "Kafka does not sync. Bulk goes to three partitions, over one connection each with "
-            "five requests in flight. Kafka handles one request of a connection at a time, so "
-            "small requests cost it more. Latency is from producer to consumer, in one partition. "
-            "CPU time and memory are those of all three brokers. Kafka is warmed up until its JIT "
-            f"compiler takes less than {WARM_PERCENT} % of its CPU time, or {WARM_UPS_MAX} times; "
-            "the last column tells what remains.",
-            {"replicated bulk": f"2 GB, requests of {LARGE_REQUEST} KiB",
-             "replicated small": f"0.5 GB, requests of {SMALL_REQUEST} KiB",
-             "replicated tail": "10,000/s"},
+            "Latency is from producer to consumer, in one partition. Bulk goes to three "
+            f"partitions, over one connection each with five requests of {LARGE_REQUEST} KiB in "
+            "flight. CPU time and memory are those of all three brokers.",
+            {"replicated tail": "10,000/s",
+             "replicated bulk": f"{BULK_RECORDS / 1e6:g} GB in bulk"},
             (RATE, P50, P99, COST, MEMORY, COMPILER)),
     Section("secured", "Three replicas with TLS and SCRAM",
-            f"The same through Kafka's Java client and librdkafka {CONFLUENT.split('==')[1]}, with "
-            "TLS also for replication. Latency is until the acknowledgement, and includes the "
-            "clients' `linger.ms` of 5; at the unlimited rate it is time in the client's queue. "
-            "So it is where a broker falls short of the 10,000 records/s. Java's tool gives whole "
-            "milliseconds.",
-            {**{f"secured {client} {load}": f"{client}, {title}"
-                for client in ("librdkafka", "Java")
-                for load, title in (("bulk", "unlimited"), ("paced", "10,000/s"))},
-             "secured consumer": "librdkafka consumer"},
+            f"The same through librdkafka {CONFLUENT.split('==')[1]}, with TLS also for "
+            "replication. Latency is until the acknowledgement, and includes the client's "
+            "`linger.ms` of 5. At the unlimited rate it is time in the client's queue.",
+            {"secured bulk": "producer, unlimited", "secured paced": "producer, 10,000/s",
+             "secured consumer": "consumer"},
             (RATE, P50, P99, COST, MEMORY, COMPILER)),
     Section("clients", "Kafka client libraries",
             "Records of 100 B, `acks=all`, a topic of 6 partitions.",
@@ -169,7 +162,7 @@ SECTIONS = [
              "librdkafka produces unbatched": "librdkafka producer, one record in each request",
              "librdkafka consumes": "librdkafka consumer", "Java produces": "Java producer",
              "Java consumes": "Java consumer"},
-            (RATE, COST, MEMORY)),
+            (RATE, COST, MEMORY, COMPILER)),
     Section("startup", "Startup", "Time until the port is open, and memory at that point.",
             {"start": "start"}, (Column("start, ms", "start_ms", 1, False), MEMORY)),
 ]
@@ -249,7 +242,8 @@ def machine(results: Results) -> str:
         for load, title in (("disk", "the machine's disk"), ("volume", (
             f"the cloud volume, emulated with {volume.CLOUD.operations:,} operations and "
             f"{volume.CLOUD.bytes_per_second // 10**6} MB a second"))) if results.brokers(load)]
-    return (f"Measured on {about['date']} at {about['commit']}: {peers}; {about['processors']} "
+    return (f"Measured on {' and '.join(results.dates())} at {about['commit']}: {peers}; "
+            f"{about['processors']} "
             f"processors ({about['model']}), {about['memory_gb']} GB, {about['file_system']}, "
             f"Linux {'.'.join(about['kernel'].split('.')[:2])}. {turns(results)}\n" + (
                 "\n" + table(["by fio", "a durable write of 4 KiB, ms", "durable MB/s",

@@ -15,13 +15,12 @@ import leat_login
 from brokers import LOAD_S, Broker, Figures, Kafka, Leat, OtherLeat, TunedKafka, java
 from needs import available, current_librdkafka
 from replicated import Member
-from session import LATENCY_MS, Cost, Session
+from session import LATENCY_MS, Cost, Session, warm_up
 
 IDS = (1, 2, 3)
-BULK_RECORDS, RECORD_BYTES, RATE = 2_000_000, 1024, 10_000
-LARGE_REQUEST, SMALL_REQUEST = 900, 60  # records: nearly librdkafka's batch.size, and 60 KiB
-WARM_UPS_MAX, WARM_PERCENT = 10, 10  # until the JIT compiler has so little of the CPU time
-CONSUMED_RECORDS = 500_000  # one round of producing stores more
+BULK_RECORDS, RECORD_BYTES, RATE = 500_000, 1024, 10_000
+LARGE_REQUEST = 900  # records: nearly librdkafka's batch.size
+CONSUMED_RECORDS = 500_000
 MECHANISM = "SCRAM-SHA-256"
 
 
@@ -53,19 +52,6 @@ class Security:
 def write_properties(path: pathlib.Path, properties: dict[str, str]) -> pathlib.Path:
     path.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
     return path
-
-
-class ClusterCost(Cost):
-    def __init__(self, *brokers: Broker) -> None:
-        self.brokers = brokers
-        self.compiler_began = self.compiler_s()
-        super().__init__(*brokers)
-
-    def compiler_s(self) -> float:
-        return sum(broker.compiler_s() for broker in self.brokers)
-
-    def compiler_percent(self) -> float:
-        return 100 * (self.compiler_s() - self.compiler_began) / (self.now() - self.began)
 
 
 class Cluster:
@@ -113,7 +99,7 @@ class Cluster:
                          f"CONTROLLER://127.0.0.1:{broker.other_port}",
             "listener.security.protocol.map": f"BROKERS:{protocol},CONTROLLER:PLAINTEXT",
             "inter.broker.listener.name": "BROKERS", "log.dirs": f"{broker.directory}/logs",
-            "log.segment.delete.delay.ms": "1000",  # a round's data is gone before the next
+            "log.segment.delete.delay.ms": "1000",  # retention frees space as soon as in Leat
             "log.retention.check.interval.ms": "5000", "log.initial.task.delay.ms": "5000",
             **dict(setting.split("=") for setting in broker.settings),
             **(self.security.kafka_settings() if self.security else {})})
@@ -141,28 +127,17 @@ class Cluster:
         while "failed" in self.bulk(topic, len(IDS), 1) and time.monotonic() < deadline:
             time.sleep(0.1)
 
-    def delete(self, topic: str) -> None:
-        self.topic_command("--delete", "--topic", topic)
-        deadline = time.monotonic() + LOAD_S
-        while time.monotonic() < deadline and any(self.home.glob(f"*/*/logs/{topic}-*")):
-            time.sleep(0.1)
-
-    def with_cost(self, cost: ClusterCost, figures: Figures) -> Figures:
+    def with_cost(self, cost: Cost, figures: Figures) -> Figures:
         if "failed" in figures and isinstance(figures["failed"], str):
             return figures
-        return {**cost.add_to(figures), "memory_mb": sum(b.memory_mb() for b in self.brokers),
-                "compiler_percent": cost.compiler_percent()}
+        return {**cost.add_to(figures), "memory_mb": sum(b.memory_mb() for b in self.brokers)}
 
     def warm_up(self, loads: Callable[["Cluster"], object]) -> None:
-        for _ in range(WARM_UPS_MAX):
-            cost = ClusterCost(*self.brokers)
-            loads(self)
-            if cost.compiler_percent() < WARM_PERCENT:
-                return
+        warm_up(self.brokers, lambda: loads(self))
 
     def bulk(self, topic: str, records: int, per_request: int) -> Figures:
         """A thin client for each leader, with five requests in flight."""
-        cost, began = ClusterCost(*self.brokers), time.monotonic()
+        cost, began = Cost(*self.brokers), time.monotonic()
         with concurrent.futures.ThreadPoolExecutor() as pool:
             parts = list(pool.map(lambda n: self.brokers[n].load(
                 "produce", topic=topic, partitions=len(IDS), first=n, own=1, in_flight=5,
@@ -180,7 +155,7 @@ class Cluster:
         topic = f"tail{self.tails}"
         self.create(topic)
         self.wait_for_leaders(topic)
-        cost = ClusterCost(*self.brokers)
+        cost = Cost(*self.brokers)
         row = self.brokers[0].load("tail", topic=topic, ms=LATENCY_MS, size=RECORD_BYTES,
                                    rate=RATE, in_flight=5)
         return self.with_cost(cost, {key.replace("late_", "ack_"): value
@@ -189,7 +164,7 @@ class Cluster:
     def librdkafka(self, topic: str, records: int, rate: int) -> Figures:
         assert self.security
         settings = {**self.security.librdkafka, "bootstrap.servers": self.addresses}
-        cost = ClusterCost(*self.brokers)
+        cost = Cost(*self.brokers)
         return self.with_cost(cost, clients.librdkafka(
             self.brokers[0], "produce", topic, records, RECORD_BYTES, rate, *clients.PRODUCE,
             *(f"{name}={value}" for name, value in settings.items()), library=current_librdkafka()))
@@ -197,26 +172,10 @@ class Cluster:
     def consume(self, topic: str, records: int) -> Figures:
         assert self.security
         settings = {**self.security.librdkafka, "bootstrap.servers": self.addresses}
-        cost = ClusterCost(*self.brokers)
+        cost = Cost(*self.brokers)
         return self.with_cost(cost, clients.librdkafka(
             self.brokers[0], "consume", topic, records,
             *(f"{name}={value}" for name, value in settings.items()), library=current_librdkafka()))
-
-    def java(self, topic: str, records: int, rate: int) -> Figures:
-        """Rate and latencies leave out the first half, during which the client is compiled."""
-        cost = ClusterCost(*self.brokers)
-        ran = subprocess.run(
-            java("org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records",
-                 records, "--warmup-records", records // 2, "--record-size", RECORD_BYTES,
-                 "--throughput", rate or -1, "--command-config", self.properties),
-            capture_output=True, text=True, timeout=LOAD_S)
-        found = re.search(r"steady state records sent, ([\d.]+) records/sec.* (\d+) ms 50th.* "
-                          r"(\d+) ms 99th", ran.stdout)
-        if ran.returncode or not found:
-            return {"failed": (ran.stdout + ran.stderr).strip()}
-        per_second, p50_ms, p99_ms = map(float, found.groups())
-        return self.with_cost(cost, {"records": records, "seconds": records / per_second,
-                                     "ack_p50_us": p50_ms * 1000, "ack_p99_us": p99_ms * 1000})
 
 
 def start(session: Session, security: Security | None) -> list[Cluster]:
@@ -231,54 +190,36 @@ def turns(session: Session, clusters: list[Cluster]) -> Iterator[Cluster]:
 
 
 def plaintext(session: Session) -> None:
-    """three replicas beside three Kafka brokers: 2 GB, and latency at a fixed rate"""
+    """three replicas beside three Kafka brokers: latency at a fixed rate, and bulk"""
     clusters = start(session, None)
     for cluster in clusters:
-        cluster.create("warm")
-        cluster.wait_for_leaders("warm")
-        cluster.warm_up(lambda c: (c.tail(), c.bulk("warm", 300_000, SMALL_REQUEST),
-                                   c.bulk("warm", 200_000, LARGE_REQUEST)))
-    # Before anything is deleted: freeing gigabytes stalls durable writes on some disks.
+        cluster.warm_up(Cluster.tail)
     for _ in session.rounds():
         for cluster in turns(session, clusters):
             session.measure("replicated tail", cluster.label, cluster.tail)
     for cluster in clusters:
-        cluster.delete("warm")
-    for number in session.rounds():
-        topic = f"round{number}"
+        cluster.create("bulk")
+        cluster.wait_for_leaders("bulk")
+        cluster.bulk("bulk", BULK_RECORDS, LARGE_REQUEST)
+    for _ in session.rounds():
         for cluster in turns(session, clusters):
-            cluster.create(topic)
-            cluster.wait_for_leaders(topic)
-            for load, records, per_request in (("small", BULK_RECORDS // 4, SMALL_REQUEST),
-                                               ("bulk", BULK_RECORDS, LARGE_REQUEST)):
-                session.settle()
-                session.measure(f"replicated {load}", cluster.label,
-                                functools.partial(cluster.bulk, topic, records, per_request))
-            cluster.delete(topic)
-        # What the disk allows: each byte is written three times.
-        file = session.home / "written-by-fio"
-        session.fio("replicated disk", file, "--rw=write", "--bs=1M", "--size=2G", "--sync=dsync",
-                    "--iodepth=3", "--fallocate=native", "--time_based=0", "--runtime=0")
-        file.unlink(missing_ok=True)
+            session.measure("replicated bulk", cluster.label,
+                            functools.partial(cluster.bulk, "bulk", BULK_RECORDS, LARGE_REQUEST))
 
 
 def secured(session: Session) -> None:
-    """the same with TLS and SCRAM, through librdkafka and Java"""
+    """the same with TLS and SCRAM, through librdkafka"""
     clusters = start(session, Security(session.home))
     for cluster in clusters:
         cluster.create("load")
-        cluster.warm_up(lambda c: (c.librdkafka("load", 100_000, 0),
-                                   c.librdkafka("load", RATE, RATE), c.java("load", 60_000, 0)))
+        cluster.librdkafka("load", CONSUMED_RECORDS, 0)
+        cluster.warm_up(lambda c: (c.librdkafka("load", 50_000, 0),
+                                   c.librdkafka("load", 4 * RATE, RATE),
+                                   c.consume("load", CONSUMED_RECORDS)))
     for _ in session.rounds():
-        for name, run, records in (("librdkafka", Cluster.librdkafka, 200_000),
-                                   ("Java", Cluster.java, 150_000)):
-            for load, count, rate in (("bulk", records, 0), ("paced", 6 * RATE, RATE)):
-                for cluster in turns(session, clusters):
-                    session.measure(f"secured {name} {load}", cluster.label,
-                                    functools.partial(run, cluster, "load", count, rate))
-    for cluster in clusters:
-        cluster.warm_up(lambda c: c.consume("load", CONSUMED_RECORDS))
-    for _ in session.rounds():
-        for cluster in turns(session, clusters):
-            session.measure("secured consumer", cluster.label,
-                            functools.partial(cluster.consume, "load", CONSUMED_RECORDS))
+        for load, run, numbers in (("bulk", Cluster.librdkafka, (200_000, 0)),
+                                   ("paced", Cluster.librdkafka, (6 * RATE, RATE)),
+                                   ("consumer", Cluster.consume, (CONSUMED_RECORDS,))):
+            for cluster in turns(session, clusters):
+                session.measure(f"secured {load}", cluster.label,
+                                functools.partial(run, cluster, "load", *numbers))

@@ -31,11 +31,4 @@ SCRIPTS = {
     "mqtt": Script("mqtt_delivery.py", "MQTT subscribers",
                    "Publishers to subscribers, with persistent sessions, QoS 1 and 20 messages in "
                    "flight."),
-    "scrape": Script("scrape.py", "Metrics and statistics",
-                     "10,000 topics of one partition, and 1,000 groups that each lag in ten of "
-                     "them. A producer sends single records to the broker that is asked."),
-    "console": Script("console.py", "The console",
-                      "One broker with 10,000 topics and 1,000 groups, and Chromium with an empty "
-                      "cache. A time runs from the navigation, click or key press until the rows "
-                      "are drawn."),
 }

@@ -25,25 +25,42 @@ SLICE_MS = 2000
 LATENCY_MS = 8800  # a minute in all rounds together
 ROUNDS = 7  # of every published figure
 ROUND_S = 300  # of a sustained load
+WARM_UP_S, WARM_PERCENT = 240, 10  # at most; the JIT compiler's share of a warm broker's CPU time
 DISCARD_S = 5  # a disk may be busy with freed blocks for a while
 FREE_BYTES_MIN = 3 * 10**9
 BARE = "bare server"
+COMPLETE = "complete"  # the load of a suite's last row
+PRODUCT = ("broker", "client", "proto", "storage", "tools/leat", ":!*.md")
 
 
 class Session:
     def __init__(self, home: pathlib.Path, first_port: int, results: pathlib.Path,
-                 round_count: int) -> None:
+                 round_count: int, round_s: int = ROUND_S) -> None:
         self.all_homes, self.home, self.results = home, home, results
         self.first_port = first_port
         self.suite = ""
         self.round = 0
         self.round_count = round_count
-        self.round_s = ROUND_S
+        self.round_s = round_s
         self.brokers: list[Broker] = []
-        results.parent.mkdir(parents=True, exist_ok=True)
-        if results.exists():
-            results.replace(results.with_suffix(".previous"))
-        self.write({"machine": machine(home), "versions": versions()})
+
+    def open_results(self, resumes: bool) -> set[str]:
+        """Gives the suites that the resumed run has completed, whose rows stay."""
+        rows = [{"machine": machine(self.home), "versions": versions(),
+                 "rounds": self.round_count, "round_s": self.round_s}]
+        complete: set[str] = set()
+        if resumes:
+            last = Results(self.results)
+            if difference := last.difference_to(rows[0]):
+                raise SystemExit(f"the last run cannot be resumed: {difference}")
+            complete = last.complete_suites()
+            rows = [last.about, *(row for row in last.rows if row["suite"] in complete)]
+        self.results.parent.mkdir(parents=True, exist_ok=True)
+        if self.results.exists():
+            self.results.replace(self.results.with_suffix(".previous"))
+        for row in rows:
+            self.write(row)
+        return complete
 
     def write(self, row: dict[str, Any]) -> None:
         with open(self.results, "a") as file:
@@ -70,6 +87,9 @@ class Session:
         for broker in self.brokers:
             broker.kill()
         self.brokers = []
+
+    def note_complete(self) -> None:
+        self.note(COMPLETE, "", {"date": time.strftime("%Y-%m-%d")})
 
     def remove_data(self) -> None:
         shutil.rmtree(self.home)
@@ -161,7 +181,7 @@ def machine(home: pathlib.Path) -> dict[str, Any]:
     return {"processors": os.cpu_count(), "model": model[0] if model else platform.machine(),
             "memory_gb": round(memory / 1e6), "kernel": platform.release(),
             "file_system": system.stdout.strip().replace("ext2/ext3", "ext4"),
-            "commit": commit.stdout.strip(), "date": time.strftime("%Y-%m-%d")}
+            "commit": commit.stdout.strip()}
 
 
 class Cost:
@@ -170,13 +190,30 @@ class Cost:
     def __init__(self, *brokers: Broker) -> None:
         # What clock_getcpuclockid(3) makes of a process.
         self.clocks = [(~broker.pid << 3) | 2 for broker in brokers]
+        self.brokers = brokers
+        self.compiler_began = self.compiler_s()
         self.began = self.now()
 
     def now(self) -> float:
         return sum(time.clock_gettime(clock) for clock in self.clocks)
 
+    def compiler_s(self) -> float:
+        return sum(broker.compiler_s() for broker in self.brokers)
+
     def add_to(self, figures: Figures) -> Figures:
-        return derive({**figures, "broker_cpu_s": self.now() - self.began})
+        return derive({**figures, "broker_cpu_s": self.now() - self.began,
+                       "compiler_s": self.compiler_s() - self.compiler_began})
+
+
+def warm_up(brokers: Sequence[Broker], loads: Callable[[], object]) -> None:
+    """Repeats the loads until a JIT compiler has little left to do."""
+    deadline = time.monotonic() + WARM_UP_S
+    while time.monotonic() < deadline:
+        cost = Cost(*brokers)
+        loads()
+        used = cost.add_to({})
+        if 100 * used["compiler_s"] < WARM_PERCENT * used["broker_cpu_s"]:
+            return
 
 
 class Results:
@@ -186,8 +223,22 @@ class Results:
         rows = [json.loads(line) for line in path.read_text().splitlines()]
         self.about, self.rows = rows[0], rows[1:]
 
-    def suites(self) -> set[str]:
-        return {row["suite"] for row in self.rows}
+    def complete_suites(self) -> set[str]:
+        return {row["suite"] for row in self.rows if row["load"] == COMPLETE}
+
+    def dates(self) -> list[str]:
+        return sorted({row["date"] for row in self.rows if row["load"] == COMPLETE})
+
+    def difference_to(self, about: dict[str, Any]) -> str:
+        """Why figures of a run with this first row do not belong to these; or ""."""
+        commit = self.about["machine"]["commit"]
+        now = {**about, "machine": {**about["machine"], "commit": commit}}
+        for name, value in now.items():
+            if self.about.get(name) != value:
+                return f"it had {name} {self.about.get(name)}"
+        changed = subprocess.run(["git", "-C", ROOT, "diff", "--quiet", commit, "--", *PRODUCT],
+                                 capture_output=True).returncode
+        return f"Leat has changed since {commit}" if changed else ""
 
     def rounds(self, load: str | None = None) -> int:
         """Of the suite that has this load, or the most of any."""

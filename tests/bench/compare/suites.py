@@ -2,6 +2,8 @@
 """What is measured. Each suite is a function that starts its brokers and goes through rounds."""
 import collections
 import contextlib
+import functools
+import itertools
 import json
 import os
 import pathlib
@@ -18,7 +20,7 @@ import volume
 from brokers import Broker, Figures, Kafka, Leat, SyncingKafka, TunedKafka
 from needs import available
 from scripts import SCRIPTS
-from session import BARE, LATENCY_MS, SLICE_MS, Session
+from session import BARE, LATENCY_MS, SLICE_MS, Session, warm_up
 
 # How each protocol's own clients send much: Kafka's in large batches, the others in pipelines.
 BULK = {"kafka": {"connections": 2, "in_flight": 5}, "nats": {"connections": 4, "in_flight": 4},
@@ -33,18 +35,18 @@ def bulk(broker: Broker, size: int) -> dict[str, int]:
     return {**BULK[broker.protocol], "records": records, "size": size}
 
 
+def warm_loads(broker: Broker, numbers: Iterator[int]) -> None:
+    topic = f"warm{next(numbers)}"
+    broker.create(topic)
+    broker.load("tail", topic=topic, ms=2000, size=100, rate=production.RATE, in_flight=5)
+    broker.load("produce", topic=topic, total=200_000, **bulk(broker, 100))
+    broker.load("produce", topic=topic, ms=1000, connections=16)
+
+
 def warm(session: Session) -> None:
-    """Until Kafka's JIT compiler has little left to do."""
     for broker in session.brokers:
-        if isinstance(broker, Kafka):
-            for number in range(production.WARM_UPS_MAX):
-                cost, topic = production.ClusterCost(broker), f"warm{number}"
-                broker.create(topic)
-                broker.load("tail", topic=topic, ms=500, size=1024, rate=10000, in_flight=5)
-                broker.load("produce", topic=topic, ms=300, **bulk(broker, 100))
-                broker.load("produce", topic=topic, ms=500, connections=16)
-                if cost.compiler_percent() < production.WARM_PERCENT:
-                    break
+        if broker.protocol == "kafka":
+            warm_up([broker], functools.partial(warm_loads, broker, itertools.count()))
 
 
 def append_durably(session: Session, load: str, directory: pathlib.Path, ms: int) -> None:
@@ -84,7 +86,7 @@ def produce(session: Session) -> None:
 
 
 # Records per second, 0 for as many as possible, and consumers.
-TAILS = ((1000, 1), (10000, 1), (100000, 1), (0, 10))
+TAILS = ((10000, 1), (100000, 1), (0, 10))
 MISSES_MAX = 2  # rounds in which a broker does not sustain a rate, before it is left out
 
 READERS = 10
@@ -385,7 +387,7 @@ CLIENT_RECORDS = 3_000_000
 
 def kafka_clients(session: Session) -> None:
     """librdkafka and Java's client, as people use them"""
-    session.start(Leat, TunedKafka, SyncingKafka)
+    session.start(Leat, TunedKafka)
     warm(session)
     for broker in session.brokers:
         broker.create("load", 6)

@@ -2,7 +2,6 @@
 """The headline: three replicas and 100 partitions under Kafka's Java client, for minutes."""
 import contextlib
 import json
-import shutil
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -10,45 +9,36 @@ from collections.abc import Callable, Iterator
 import volume
 from brokers import BENCH, Broker, Figures, Leat, OtherLeat, TunedKafka, java
 from needs import available
-from production import IDS, Cluster, ClusterCost
-from session import Session
+from production import IDS, Cluster
+from session import Cost, Session
 
 ROUNDS, PARTITIONS = 3, 100
-WARM_UP, PHASE = 0.2, 0.4  # of a round
+JIT_WARM_UP, WARM_UP, PHASE = 0.05, 0.2, 0.4  # of a round
 SEGMENT_BYTES = 16 << 20
 TOPIC = "sustained"
 
+Load = Callable[[int, float], Figures]  # of a rate, or 0 for the highest, and seconds
 
-@contextlib.contextmanager
-def fresh_cluster(session: Session, kind: type[Broker], on_volumes: bool
-                  ) -> Iterator[tuple[Cluster, list[volume.Volume]]]:
-    """The only one on the machine, so that no other compiles, flushes or deletes meanwhile."""
-    home = Cluster.home_of(session, kind)
-    with contextlib.ExitStack() as stack:
-        stack.callback(session.settle)
-        stack.callback(shutil.rmtree, home)
-        volumes = [stack.enter_context(volume.mounted(home / str(n))) for n in IDS if on_volumes]
-        stack.callback(session.end)
-        cluster = Cluster(session, kind, None)
-        cluster.topic_command(
-            "--create", "--if-not-exists", "--topic", TOPIC, "--partitions", str(PARTITIONS),
-            "--replication-factor", "3", "--config", "min.insync.replicas=2",
-            "--config", f"segment.bytes={SEGMENT_BYTES}",
-            "--config", f"retention.ms={round(WARM_UP * session.round_s * 1000)}")
-        yield cluster, volumes
+
+def start_cluster(session: Session, kind: type[Broker]) -> Cluster:
+    cluster = Cluster(session, kind, None)
+    cluster.topic_command(
+        "--create", "--if-not-exists", "--topic", TOPIC, "--partitions", str(PARTITIONS),
+        "--replication-factor", "3", "--config", "min.insync.replicas=2",
+        "--config", f"segment.bytes={SEGMENT_BYTES}",
+        "--config", f"retention.ms={round(WARM_UP * session.round_s * 1000)}")
+    return cluster
 
 
 @contextlib.contextmanager
-def client(cluster: Cluster, volumes: list[volume.Volume]
-           ) -> Iterator[Callable[[int, float], Figures]]:
-    """Gives a function that runs a load given its rate, or 0, and its seconds."""
+def client(cluster: Cluster, volumes: list[volume.Volume]) -> Iterator[Load]:
     with subprocess.Popen(java("-XX:+UseParallelGC", BENCH / "kafka/SustainedLoad.java",
                                cluster.addresses, TOPIC, heap="1G"),
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True) as process:
         def load(rate: int, seconds: float) -> Figures:
             assert process.stdout
-            cost, began = ClusterCost(*cluster.brokers), time.monotonic()
+            cost, began = Cost(*cluster.brokers), time.monotonic()
             before = sum(v.written()[1] for v in volumes)
             print(rate, round(seconds), file=process.stdin, flush=True)
             output = []
@@ -70,20 +60,35 @@ def client(cluster: Cluster, volumes: list[volume.Volume]
             process.kill()
 
 
+def warm_up(cluster: Cluster, load: Load, seconds: float) -> None:
+    """At both rates, which take different paths through a broker."""
+    cluster.warm_up(lambda _: load(round(load(0, seconds)["per_second"] / 2), seconds))
+
+
 def measure(session: Session, on_volumes: bool) -> None:
+    """The clusters stay for all rounds, because Kafka's JIT compiler needs minutes. The idle one
+    flushes and deletes its records while the other is not yet measured."""
     kinds = available((TunedKafka, Leat, *((OtherLeat,) if OtherLeat.leatd else ())))
-    disk, half = "volume" if on_volumes else "disk", 0
-    for number in session.rounds(ROUNDS):
-        for kind in reversed(kinds) if number % 2 else kinds:
-            with fresh_cluster(session, kind, on_volumes) as parts, client(*parts) as load:
+    disk, half, loads = "volume" if on_volumes else "disk", 0, []
+    with contextlib.ExitStack() as stack:
+        volumes = {kind: [
+            stack.enter_context(volume.mounted(Cluster.home_of(session, kind) / str(n)))
+            for n in IDS if on_volumes] for kind in kinds}
+        stack.callback(session.end)
+        for kind in kinds:
+            cluster = start_cluster(session, kind)
+            load = stack.enter_context(client(cluster, volumes[kind]))
+            warm_up(cluster, load, JIT_WARM_UP * session.round_s)
+            loads.append((kind.label, load))
+        for number in session.rounds(ROUNDS):
+            for label, load in reversed(loads) if number % 2 else loads:
                 load(0, WARM_UP * session.round_s)
                 highest = load(0, PHASE * session.round_s)
                 del highest["late_histogram"]  # time in queues
                 half = half or round(highest["per_second"] / 2)
-                session.note(f"sustained {disk} highest", kind.label, highest)
+                session.note(f"sustained {disk} highest", label, highest)
                 load(half, 2)
-                session.note(f"sustained {disk} half", kind.label,
-                             load(half, PHASE * session.round_s))
+                session.note(f"sustained {disk} half", label, load(half, PHASE * session.round_s))
 
 
 def on_disk(session: Session) -> None:

@@ -20,7 +20,7 @@ class Limits(NamedTuple):
 
 CLOUD = Limits(900, 3000, 125 * 10**6)
 QUOTA = Limits(50, 3000, 500 * 10**6, 100_000)  # quick until its operations are used up
-SIZE_GB = 16
+SIZE_GB = 8
 UNMOUNT_S = 60
 
 

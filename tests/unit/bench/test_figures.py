@@ -3,15 +3,17 @@
 """What `tests/bench/run` makes of its measurements."""
 import json
 import pathlib
+import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 
 TESTS = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(TESTS / "bench/compare"), str(TESTS / "system")]
 import goals
 import pages
-from session import Results
+from session import Results, Session
 
 
 def results(*rows: dict[str, object]) -> Results:
@@ -72,6 +74,44 @@ class Figures(unittest.TestCase):
     def test_three_digits(self) -> None:
         self.assertEqual([pages.rounded(x) for x in (1234567, 99.96, 0.03456, 12, 0)],
                          ["1,230,000", "100", "0.0346", "12", "0"])
+
+
+@unittest.mock.patch("session.versions", dict)
+class Resume(unittest.TestCase):
+    def setUp(self) -> None:
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(unittest.mock.patch("session.ROOT", self.home))
+        self.source = self.home / "broker/main.c"
+        self.source.parent.mkdir()
+        self.source.write_text("first")
+        for words in ("init", "add broker", "-c user.name=t -c user.email=t commit -m first"):
+            subprocess.run(["git", "-C", self.home, *words.split()], check=True,
+                           capture_output=True)
+
+    def session(self, rounds: int = 7) -> Session:
+        return Session(self.home, 0, self.home / "results", rounds)
+
+    def interrupt_second_suite(self) -> None:
+        run = self.session()
+        run.open_results(False)
+        for suite in "produce", "reads":
+            run.begin(suite)
+            run.note("load", "Leat", {})
+            if suite == "produce":
+                run.note_complete()
+
+    def test_only_complete_suites_stay(self) -> None:
+        self.interrupt_second_suite()
+        self.assertEqual(self.session().open_results(True), {"produce"})
+        self.assertEqual({row["suite"] for row in Results(self.home / "results").rows}, {"produce"})
+
+    def test_other_rounds_or_changed_code_are_refused(self) -> None:
+        self.interrupt_second_suite()
+        with self.assertRaisesRegex(SystemExit, "it had rounds 7"):
+            self.session(1).open_results(True)
+        self.source.write_text("second")
+        with self.assertRaisesRegex(SystemExit, "Leat has changed"):
+            self.session().open_results(True)
 
 
 if __name__ == "__main__":
