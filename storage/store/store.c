@@ -228,6 +228,12 @@ void store_flushed(struct store *s)
     evict_kept(s, oldest);
 }
 
+static void flush_unless_held(struct store *s)
+{
+    if (!s->holds || s->closing || bulk_patience_us(s) == 0)
+        flush_run(s);
+}
+
 static void on_durable(void *ctx, journal_seq durable, enum status status)
 {
     struct store *s = ctx;
@@ -242,7 +248,7 @@ static void on_durable(void *ctx, journal_seq durable, enum status status)
     s->durable = durable;
     keep_promises(s);
     flush_shielded(s);
-    flush_run(s);
+    flush_unless_held(s);
     reaper_run(s);
     cycle_advance(s);
 }
@@ -510,8 +516,7 @@ void store_turn_end(struct store *s)
     if (journal_is_stuck(s->journal))
         journal_insist(s->journal, cycle_awaits(s));
     backlog_queue_logs(s);
-    if (!s->holds || s->closing || bulk_patience_us(s) == 0)
-        flush_run(s);
+    flush_unless_held(s);
     commit(s);
 }
 

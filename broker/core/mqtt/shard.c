@@ -107,7 +107,7 @@ void mqtt_release(struct node *n)
  * read yet. A request long after the first is for another connection. */
 static bool mqtt_takeover_awaits_input(struct mqtt_client *c)
 {
-    enum { TAKEOVER_INPUT_MS = 200, TAKEOVER_FORGET_MS = 5000 };
+    enum { TAKEOVER_INPUT_MS = 200, TAKEOVER_FORGET_MS = 1000 };
     const int64_t now_ms = c->node->now.mono_ms;
 
     if (c->state != CLIENT_OPEN || c->is_closed || c->host->is_silent(c->ctx))

@@ -53,15 +53,24 @@ static void end_round(struct room *r)
     r->taken = 0;
 }
 
+static void drop_released_rounds(struct room *r)
+{
+    while (r->oldest < r->round &&
+           r->marks[r->oldest % ROOM_ROUNDS] <= r->state.released) {
+        r->oldest++;
+        r->exhausted = false;
+    }
+}
+
 void room_look(struct room *r, struct room_state now)
 {
     if (now.released != r->state.released || now.free > r->state.free ||
         now.small_memory > r->state.small_memory || now.memory > r->state.memory)
         r->exhausted = false;
     r->state = now;
+    drop_released_rounds(r); /* the present one cannot end while all are in use */
     end_round(r);
-    while (r->oldest < r->round && r->marks[r->oldest % ROOM_ROUNDS] <= now.released)
-        r->oldest++;
+    drop_released_rounds(r);
 }
 
 static uint64_t held(const struct room *r, const struct room_client *c)

@@ -361,6 +361,8 @@ START_TEST(on_a_slow_disk_a_piece_waits_for_those_that_the_last_has_answered)
     burst(&s);
     scene_settle(&s);
     scene_drain(&s);
+    scene_append(&s, 1, 1, 100);
+    store_turn_end(s.store); /* this write of the journal arrives during the hold */
     scene_append(&s, 0, 2, RECORD);
     ck_assert_int_eq(store_patience_us(s.store) > 0, is_slow);
     store_hold(s.store, true);

@@ -198,10 +198,26 @@ START_TEST(a_release_helps_who_waits_although_another_never_pauses)
 }
 END_TEST
 
+START_TEST(a_release_helps_who_waits_when_all_rounds_are_in_use)
+{
+    ask("first", 1);
+    ask("first", 1000);
+    for (int i = 0; i < ROOM_ROUNDS; i++)
+        ask("steady", 1);
+    ask("last", 100);
+    ask("last", 950);
+    room_leave(&t.room, &t.waits[1]);
+    said();
+    release();
+    ck_assert_str_eq(said(), "last 950, ");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
-    tcase_add_test(tc, a_release_helps_who_waits_although_another_never_pauses);
     tcase_add_checked_fixture(tc, begin, end);
+    tcase_add_test(tc, a_release_helps_who_waits_although_another_never_pauses);
+    tcase_add_test(tc, a_release_helps_who_waits_when_all_rounds_are_in_use);
     tcase_add_test(tc, one_may_hold_as_much_as_is_free);
     tcase_add_test(tc, what_segments_have_is_held_no_more);
     tcase_add_test(tc, a_part_always_stays_free);
