@@ -164,6 +164,7 @@ def derive(figures: Figures) -> Figures:
             figures["compiler_percent"] = 100 * figures["compiler_s"] / figures["broker_cpu_s"]
         if "client_cpu_s" in figures:
             figures["client_cpu_us"] = figures["client_cpu_s"] * 1e6 / records
+            figures["client_processors"] = figures["client_cpu_s"] / seconds
     return figures
 
 
@@ -243,6 +244,7 @@ class Nats(Broker):
 class SyncingNats(Nats):
     label = "NATS, syncing"
     sync = "  sync_interval: always\n"
+    in_flight = 5  # it syncs one batch after the other
     load_options = ("atomic=1",)
 
 
@@ -256,6 +258,7 @@ class Redis(Broker):
     def command(self) -> list[str]:
         return ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--dir",
                 str(self.directory), "--appendonly", "yes", "--appendfsync", self.sync,
+                "--auto-aof-rewrite-percentage", "0",  # it would run in another broker's turn
                 "--save", "", "--daemonize", "no"]
 
 

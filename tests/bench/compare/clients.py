@@ -28,9 +28,7 @@ def librdkafka(broker: Broker, what: str, topic: str, records: int, *more: objec
                          env={**os.environ, "LD_PRELOAD": str(library)} if library else None)
     if ran.returncode:
         return {"failed": ran.stderr.strip() or ran.stdout.strip()}
-    figures = json.loads(ran.stdout)
-    return cost.add_to({**figures, **{f"ack_{name}_us": figures[f"{name}_ms"] * 1000
-                                      for name in ("p50", "p99") if f"{name}_ms" in figures}})
+    return cost.add_to(json.loads(ran.stdout))
 
 
 def libleat(broker: Broker, topic: str, records: int) -> Figures:

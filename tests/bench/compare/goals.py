@@ -50,7 +50,7 @@ GOALS = [
     *(Goal(f"catching up, {how}, to Kafka", AT_LEAST, 1.1, *beside(f"read {how} 1", "per_second"))
       for how in ("cold", "warm")),
     Goal("one record beside 1,000 partitions: p50 to the bare server's", AT_MOST, 3,
-         *beside("beside 1000", "ack_p50_us", BARE)),
+         *beside("beside 1000 at 100000", "ack_p50_us", BARE)),
     Goal("libleat's CPU time, 10,000 partitions to one", AT_MOST, 4,
          ("libleat 10000", "Leat", "client_cpu_us"), ("libleat 1", "Leat", "client_cpu_us")),
     Goal("TLS consumers to Kafka's", AT_LEAST, 1.5, *beside("secured consumer", "per_second")),

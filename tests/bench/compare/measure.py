@@ -3,7 +3,6 @@
 import argparse
 import pathlib
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -13,7 +12,7 @@ import pages
 from brokers import OtherLeat, say
 from leat_build import ROOT
 from scripts import SCRIPTS
-from session import ROUND_S, ROUNDS, Results, Session
+from session import ROUND_S, ROUNDS, Results, Session, has_changed_since
 from suites import SUITES
 
 RESULTS = ROOT / "build/bench/results.jsonl"
@@ -43,7 +42,7 @@ def options() -> argparse.Namespace:
     parser.add_argument("--again", action="store_true",
                         help="take the results of the last run, measure nothing")
     parser.add_argument("--resume", action="store_true",
-                        help="continue the last run with the suites that it has not completed")
+                        help="complete the last run, or repeat the named suites of it")
     parser.add_argument("--other", metavar="LEATD", default="",
                         help="another build of the broker, which takes turns with this one")
     parser.add_argument("--port", type=int, default=21000,
@@ -55,13 +54,14 @@ def options() -> argparse.Namespace:
     unknown = set(chosen.suites) - set(SUITES)
     if unknown:
         parser.error(f"no such suite: {' '.join(sorted(unknown))}")
-    chosen.suites = chosen.suites or list(SUITES)
     if chosen.other and chosen.write:
         parser.error("the pages tell of one build: --other or --write")
     if (chosen.again or chosen.resume) and not RESULTS.exists():
         parser.error("there is no last run")
     if chosen.write:
         require_full_rounds(chosen.rounds, chosen.seconds)
+        if has_changed_since("HEAD"):
+            parser.error("the pages name a commit: commit the changes to Leat first")
     return chosen
 
 
@@ -74,17 +74,17 @@ def measure(chosen: argparse.Namespace, home: pathlib.Path) -> None:
         if name not in there:
             say(f"{name} is left out: it is not there")
     session = Session(home, chosen.port, RESULTS, chosen.rounds, chosen.seconds)
-    complete = session.open_results(chosen.resume)
-    for name in (name for name in chosen.suites if name not in complete):
+    complete = session.open_results(chosen.resume, chosen.suites)
+    for name in (name for name in chosen.suites or SUITES if name not in complete):
         began = time.monotonic()
         session.begin(name)
         try:
             SUITES[name](session)
             session.note_complete()
-        except (SystemExit, subprocess.SubprocessError) as error:
+        except (SystemExit, Exception) as error:
             if isinstance(error, SystemExit) and isinstance(error.code, int):  # a signal
                 raise
-            say(f"{name} is incomplete: {error}")
+            say(f"{name} is incomplete: {error!r}")
         finally:
             session.end()
         session.remove_data()

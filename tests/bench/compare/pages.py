@@ -13,7 +13,7 @@ from needs import CONFLUENT
 from production import BULK_RECORDS, LARGE_REQUEST
 from scripts import SCRIPTS
 from session import BARE, Results
-from suites import BESIDE_RATE, MEGABYTES_AGAIN, SINGLE_RATE, TAILS
+from suites import BACKGROUNDS, MEGABYTES_AGAIN, QUOTA_IN_FLIGHT, SINGLE_RATE, TAILS
 
 
 class Column(NamedTuple):
@@ -33,7 +33,9 @@ MEMORY = Column("memory, MB", "memory_mb", 1, False)
 COMPILER = Column("JIT, % of CPU", "compiler_percent")
 LATE = tuple(Column(f"{title} ms", f"late_{suffix}_us", 1e-3, False)
              for title, suffix in (("p50", "p50"), ("p99", "p99"), ("p99.9", "p999")))
-SUSTAINED = {"highest": "highest rate", "half": "half of Kafka's highest rate"}
+SUSTAINED = {"highest": "highest rate", "half": "fixed rate"}
+CORES = Column("brokers, cores", "processors"), Column("client, cores", "client_processors")
+IN_SYNC = Column("replicas in sync", "in_sync")
 
 
 class Section(NamedTuple):
@@ -48,36 +50,41 @@ SECTIONS = [
     Section("sustained", "Sustained load",
             f"Three brokers, {sustained.PARTITIONS} partitions with three replicas, and Kafka's "
             "Java client: an idempotent producer with keys, lz4 and `acks=all`, and a consumer in "
-            "a group. Records have 1 KiB before compression, and retention deletes them after a "
-            f"minute. Each of {sustained.ROUNDS} rounds fills the topic for one minute, and then "
-            "runs each load for two. The highest rate is what the consumer receives. "
-            "Latency is from producer to consumer, and includes the client's `linger.ms` of 5. "
-            "CPU time and memory are those of all three brokers; Kafka's memory is mostly the "
-            "heap that it was given.",
+            "a group. Records have 1 KiB before compression. Retention deletes them after a "
+            f"minute, so segments have only {sustained.SEGMENT_BYTES >> 20} MiB. Each of "
+            f"{sustained.ROUNDS} rounds fills the topic for one minute, and then runs each load "
+            "for two. The highest rate is what the consumer receives; the fixed rate is half of "
+            "Kafka's highest in the first round. Latency is from producer to consumer, and "
+            "includes the client's `linger.ms` of 5. CPU time and memory are those of all three "
+            "brokers; Kafka's memory is mostly the heap that it was given. The replicas in sync "
+            "are the fewest of any partition after the load.",
             {f"sustained disk {load}": title for load, title in SUSTAINED.items()},
-            (RATE, *LATE, COST, MEMORY, COMPILER)),
+            (RATE, *LATE, COST, *CORES, MEMORY, IN_SYNC, COMPILER)),
     Section("sustained_volume", "Sustained load on cloud volumes",
-            "The same, with a volume for each broker.",
+            "The same, with a volume for each broker. The volumes are files on the machine's disk, "
+            "so together they cannot exceed its bandwidth.",
             {f"sustained volume {load}": title for load, title in SUSTAINED.items()},
-            (RATE, *LATE, COST, Column("written to each volume, MB/s", "disk_mb_per_second"),
-             COMPILER)),
+            (RATE, *LATE, COST, *CORES,
+             Column("written to each volume, MB/s", "disk_mb_per_second"), IN_SYNC, COMPILER)),
     Section("volume", "One broker on a cloud volume",
-            "Durable bytes per second count the time until all is on the volume, also for Kafka. "
-            "The syncing Kafka gets a tenth of the bulk load.",
+            "The bulk load fits in the page cache, so Kafka can take it faster than the volume. "
+            "The syncing Kafka gets a tenth of it. Bytes written include what is flushed "
+            "afterwards.",
             {"volume single": "1 producer that waits for each record, 100 B",
              "volume tail": "10,000/s of 1 KiB to a consumer", "volume bulk": "0.5 GB in bulk"},
-            (RATE, *LATE[:2], Column("durable MB/s", "durable_mb_per_second", 1, True),
+            (RATE, BYTES._replace(spread=False, more_is_better=None), *LATE[:2],
              Column("bytes written per byte", "amplification", 1, False), COST, COMPILER)),
     Section("quota", "A volume with a quota of operations",
             f"It allows {volume.QUOTA.operations // 10} operations in each 100 ms and answers them "
-            "at once. Further ones wait for the next 100 ms.",
+            f"at once. Further ones wait for the next 100 ms. The producer has up to "
+            f"{QUOTA_IN_FLIGHT} requests in flight.",
             {"volume quota": "10,000/s of 1 KiB to a consumer"}, LATE),
     Section("produce", "Producing",
             "One partition, unless a row says otherwise; a syncing Kafka flushes a partition for "
             "one request at a time. In the first three loads each producer waits for the "
             "acknowledgement of each record. Bulk loads are bursts of 0.7 s, with requests of "
-            "60 KiB for Leat and Kafka, pipelines of 128 records for Redis and 256 for NATS, and "
-            "atomic batches of 256 for the syncing NATS. Leat and Kafka get two connections with "
+            "60 KiB. Redis gets them as pipelines of at least 128 records, and NATS of at least "
+            "256, which are atomic batches where it syncs. Leat and Kafka get two connections with "
             "five requests in flight on each; Kafka handles one request of a connection at a time.",
             {"produce 1": "1 producer, 100 B", "produce 128": "128 producers, 100 B",
              "produce 128 to 16": "the same to 16 partitions", "produce bulk 100": "bulk, 100 B",
@@ -107,8 +114,8 @@ SECTIONS = [
             (BYTES, COST)),
     Section("reads", "Restart after kill -9",
             "2 GB on disk for each round of writing, and an empty page cache. Times count from "
-            "the start of the process. Most of Kafka's time is `broker.session.timeout.ms` (9 s), "
-            "after which its controller accepts the new process.",
+            "the start of the process. Kafka's include `broker.session.timeout.ms`, which is "
+            "lowered from 9 s to Leat's 2 s.",
             {"restart": "restart"},
             (Column("port open, ms", "start_ms", 1, False),
              Column("first produce, ms", "produce_ms", 1, False),
@@ -129,10 +136,10 @@ SECTIONS = [
             {"idle connections": ""}, (Column("memory, KiB", "kib_each"),)),
     Section("neighbours", "Latency under background load",
             f"One producer sends {SINGLE_RATE} records of 100 B a second, while four others write "
-            f"{BESIDE_RATE:,} of 1 KiB a second to another topic. Latency is until the "
-            "acknowledgement. The first column is the number of partitions of that topic. The bare "
+            "records of 1 KiB to another topic. Latency is until the acknowledgement. The bare "
             "server runs beside Leat's background load.",
-            {f"beside {n}": f"{n:,}" for n in (1, 1000, 10000)},
+            {f"beside {count} at {rate}": f"{rate:,}/s to {count:,} partition{'s' * (count > 1)}"
+             for count, rate, _ in BACKGROUNDS},
             (P50, P99, Column("max ms", "ack_max_us", 1e-3, False),
              Column("background records/s", "wide_per_second"))),
     Section("replicas", "Three replicas",
@@ -157,7 +164,8 @@ SECTIONS = [
              "secured consumer": "consumer"},
             (RATE, P50, P99, COST, MEMORY, COMPILER)),
     Section("clients", "Kafka client libraries",
-            "Records of 100 B, `acks=all`, a topic of 6 partitions.",
+            "Records of 100 B, `acks=all`, a topic of 6 partitions. The Java consumer's time "
+            "includes its own warm-up.",
             {"librdkafka produces": "librdkafka producer",
              "librdkafka produces unbatched": "librdkafka producer, one record in each request",
              "librdkafka consumes": "librdkafka consumer", "Java produces": "Java producer",
@@ -168,14 +176,16 @@ SECTIONS = [
 ]
 
 HEADLINES = {
-    "sustained load: broker CPU, µs/record": ("sustained disk half", COST),
+    "sustained load at {rate} records/s: CPU time of three brokers, µs/record":
+        ("sustained disk half", COST),
+    "the same: p99 from producer to consumer, ms": ("sustained disk half", LATE[1]),
     "sustained load: highest rate, records/s": ("sustained disk highest", RATE),
-    "sustained load: p99 at half that rate, ms": ("sustained disk half", LATE[1]),
     "on cloud volumes: highest rate, records/s": ("sustained volume highest", RATE),
-    "on cloud volumes: p99 at half that rate, ms": ("sustained volume half", LATE[1]),
+    "on cloud volumes: p99 at {rate} records/s, ms": ("sustained volume half", LATE[1]),
     "one producer that waits for each record, on a cloud volume, records/s":
         ("volume single", RATE),
 }
+PRECISION = 0.02  # of histograms and fixed rates
 
 
 def rounded(value: float) -> str:
@@ -185,14 +195,22 @@ def rounded(value: float) -> str:
 
 
 def leaders(results: Results, load: str, column: Column) -> list[str]:
-    """The best broker, and those that differ from it by less than its rounds or theirs do."""
+    """The best broker, and those that it does not beat in every round, or only by less than the
+    smaller of their spreads."""
     values = {broker: value for broker in results.brokers(load) if broker not in (BARE, "fio")
               if (value := results.median(load, broker, column.figure)) is not None}
     if column.more_is_better is None or len(values) < 2:
         return []
-    best = (max if column.more_is_better else min)(values, key=values.__getitem__)
-    return [broker for broker, value in values.items() if abs(value - values[best]) <= min(
-        results.spread(load, one, column.figure) for one in (broker, best))]
+    sign = 1 if column.more_is_better else -1
+    best = max(values, key=lambda broker: sign * values[broker])
+
+    def is_beaten(broker: str) -> bool:
+        ours, theirs = (results.values(load, one, column.figure) for one in (best, broker))
+        spread = min(results.spread(load, one, column.figure) for one in (best, broker))
+        return (all(sign * ours[n] > sign * theirs[n] for n in ours)
+                and abs(values[best] - values[broker]) > max(spread, PRECISION * values[best]))
+
+    return [broker for broker in values if not is_beaten(broker)]
 
 
 def cell(results: Results, load: str, broker: str, column: Column) -> str:
@@ -230,10 +248,6 @@ def section(results: Results, which: Section) -> str:
     return f"\n## {which.title}\n\n{which.text}\n\n{table(head, rows)}"
 
 
-def turns(results: Results) -> str:
-    return f"Medians of {results.rounds()} rounds." if results.rounds() > 1 else "One round."
-
-
 def machine(results: Results) -> str:
     about, versions = results.about["machine"], results.about["versions"]
     peers = ", ".join(f"{name} {version}" for name, version in versions.items())
@@ -245,7 +259,8 @@ def machine(results: Results) -> str:
     return (f"Measured on {' and '.join(results.dates())} at {about['commit']}: {peers}; "
             f"{about['processors']} "
             f"processors ({about['model']}), {about['memory_gb']} GB, {about['file_system']}, "
-            f"Linux {'.'.join(about['kernel'].split('.')[:2])}. {turns(results)}\n" + (
+            f"Linux {'.'.join(about['kernel'].split('.')[:2])}, which writes dirty pages back "
+            f"after {about['writeback_s']} s. Rounds: {results.rounds()}.\n" + (
                 "\n" + table(["by fio", "a durable write of 4 KiB, ms", "durable MB/s",
                               "durable writes a second"], disks) if disks else ""))
 
@@ -269,9 +284,10 @@ def page(results: Results) -> str:
 
 def headlines(results: Results) -> str:
     brokers = ["Leat", "Kafka, tuned"]
-    rows = [[title, *(cell(results, load, broker, column._replace(spread=False))
-                      for broker in brokers)] for title, (load, column) in HEADLINES.items()]
-    return table(["", *brokers], [cells for cells in rows if any(cells[1:])])
+    rows = [[title.format(rate=rounded(results.median(load, "Leat", RATE.figure) or 0)),
+             *(cell(results, load, broker, column._replace(spread=False)) for broker in brokers)]
+            for title, (load, column) in HEADLINES.items()]
+    return table(["", *brokers], rows)
 
 
 def plain(text: str) -> Iterator[str]:

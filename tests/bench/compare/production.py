@@ -212,14 +212,15 @@ def secured(session: Session) -> None:
     clusters = start(session, Security(session.home))
     for cluster in clusters:
         cluster.create("load")
-        cluster.librdkafka("load", CONSUMED_RECORDS, 0)
+        cluster.create("stored")  # no more than is consumed, or the client would fetch ahead
+        cluster.librdkafka("stored", CONSUMED_RECORDS, 0)
         cluster.warm_up(lambda c: (c.librdkafka("load", 50_000, 0),
                                    c.librdkafka("load", 4 * RATE, RATE),
-                                   c.consume("load", CONSUMED_RECORDS)))
+                                   c.consume("stored", CONSUMED_RECORDS)))
     for _ in session.rounds():
-        for load, run, numbers in (("bulk", Cluster.librdkafka, (200_000, 0)),
-                                   ("paced", Cluster.librdkafka, (6 * RATE, RATE)),
-                                   ("consumer", Cluster.consume, (CONSUMED_RECORDS,))):
+        for load, run, words in (("bulk", Cluster.librdkafka, ("load", 200_000, 0)),
+                                 ("paced", Cluster.librdkafka, ("load", 6 * RATE, RATE)),
+                                 ("consumer", Cluster.consume, ("stored", CONSUMED_RECORDS))):
             for cluster in turns(session, clusters):
                 session.measure(f"secured {load}", cluster.label,
-                                functools.partial(run, cluster, "load", *numbers))
+                                functools.partial(run, cluster, *words))

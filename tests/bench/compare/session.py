@@ -44,8 +44,8 @@ class Session:
         self.round_s = round_s
         self.brokers: list[Broker] = []
 
-    def open_results(self, resumes: bool) -> set[str]:
-        """Gives the suites that the resumed run has completed, whose rows stay."""
+    def open_results(self, resumes: bool, repeats: Sequence[str] = ()) -> set[str]:
+        """Gives the suites that the resumed run has completed and that are not repeated."""
         rows = [{"machine": machine(self.home), "versions": versions(),
                  "rounds": self.round_count, "round_s": self.round_s}]
         complete: set[str] = set()
@@ -53,7 +53,7 @@ class Session:
             last = Results(self.results)
             if difference := last.difference_to(rows[0]):
                 raise SystemExit(f"the last run cannot be resumed: {difference}")
-            complete = last.complete_suites()
+            complete = last.complete_suites() - set(repeats)
             rows = [last.about, *(row for row in last.rows if row["suite"] in complete)]
         self.results.parent.mkdir(parents=True, exist_ok=True)
         if self.results.exists():
@@ -123,13 +123,6 @@ class Session:
         figures = run()
         self.note(load, broker, run() if isinstance(figures.get("failed"), str) else figures)
 
-    def limits(self) -> None:
-        """What the machine itself can do."""
-        self.settle()
-        ran = subprocess.run([built("tests/bench/load/limits"), str(self.home), "1000"],
-                             capture_output=True, text=True, check=True)
-        self.note("limits", "machine", json.loads(ran.stdout))
-
     def describe_disk(self, name: str, directory: pathlib.Path) -> None:
         """Each figure from 3 s, which is longer than the bursts that a volume allows."""
         file, each = directory / "probed-by-fio", ("--size=256M", "--sync=dsync", "--runtime=3")
@@ -144,16 +137,15 @@ class Session:
                                               ).get("mb_per_second")})
         file.unlink(missing_ok=True)
 
-    def bare_server(self, ms: int, rate: int = 0, directory: pathlib.Path | None = None) -> Figures:
-        """Latencies of a server that only writes durably and answers. 0: one request at a time."""
-        ran = subprocess.run([built("tests/bench/load/limits"), str(directory or self.home),
+    def bare_server(self, ms: int, rate: int, directory: pathlib.Path | None = None) -> Figures:
+        """Latencies of a server that only writes durably and answers."""
+        ran = subprocess.run([built("tests/bench/load/bare_server"), str(directory or self.home),
                               str(ms), str(rate)], capture_output=True, text=True)
-        return {"failed": ran.stderr} if ran.returncode else dict(json.loads(ran.stdout))
+        return {"failed": ran.stderr} if ran.returncode else derive(json.loads(ran.stdout))
 
     def fio(self, load: str, file: pathlib.Path, *options: str) -> None:
         if figures := self.fio_figures(file, *options):
-            self.note(load, "fio", dict.fromkeys(("mb_per_second", "durable_mb_per_second"),
-                                                 figures["mb_per_second"]))
+            self.note(load, "fio", {"mb_per_second": figures["mb_per_second"]})
 
     def fio_figures(self, file: pathlib.Path, *options: str) -> Figures:
         """Empty where fio is not installed."""
@@ -171,31 +163,40 @@ class Session:
                 "p50_us": done["clat_ns"]["percentile"]["50.000000"] / 1e3}
 
 
+def has_changed_since(commit: str) -> bool:
+    return subprocess.run(["git", "-C", ROOT, "diff", "--quiet", commit, "--", *PRODUCT],
+                          capture_output=True).returncode != 0
+
+
 def machine(home: pathlib.Path) -> dict[str, Any]:
     model = [line.split(":")[1].strip() for line in pathlib.Path("/proc/cpuinfo").read_text()
              .splitlines() if line.startswith("model name")]
     memory = int(pathlib.Path("/proc/meminfo").read_text().split()[1])
     system = subprocess.run(["stat", "-f", "-c", "%T", str(home)], capture_output=True, text=True)
-    commit = subprocess.run(["git", "-C", str(ROOT), "describe", "--always", "--dirty"],
-                            capture_output=True, text=True)
+    commit = subprocess.run(["git", "-C", ROOT, "rev-parse", "--short", "HEAD"],
+                            capture_output=True, text=True).stdout.strip()
+    writeback = pathlib.Path("/proc/sys/vm/dirty_expire_centisecs")
     return {"processors": os.cpu_count(), "model": model[0] if model else platform.machine(),
             "memory_gb": round(memory / 1e6), "kernel": platform.release(),
             "file_system": system.stdout.strip().replace("ext2/ext3", "ext4"),
-            "commit": commit.stdout.strip()}
+            "writeback_s": int(writeback.read_text()) // 100,
+            "commit": commit + "-dirty" * has_changed_since(commit)}
+
+
+def process_cpu_s(pid: int) -> float:
+    return time.clock_gettime((~pid << 3) | 2)  # what clock_getcpuclockid(3) makes of a process
 
 
 class Cost:
     """Processor time of brokers while a client runs that does not measure it."""
 
     def __init__(self, *brokers: Broker) -> None:
-        # What clock_getcpuclockid(3) makes of a process.
-        self.clocks = [(~broker.pid << 3) | 2 for broker in brokers]
         self.brokers = brokers
         self.compiler_began = self.compiler_s()
         self.began = self.now()
 
     def now(self) -> float:
-        return sum(time.clock_gettime(clock) for clock in self.clocks)
+        return sum(process_cpu_s(broker.pid) for broker in self.brokers)
 
     def compiler_s(self) -> float:
         return sum(broker.compiler_s() for broker in self.brokers)
@@ -214,6 +215,7 @@ def warm_up(brokers: Sequence[Broker], loads: Callable[[], object]) -> None:
         used = cost.add_to({})
         if 100 * used["compiler_s"] < WARM_PERCENT * used["broker_cpu_s"]:
             return
+    say(f"{brokers[0].label} is still compiling after {WARM_UP_S} s")
 
 
 class Results:
@@ -236,9 +238,7 @@ class Results:
         for name, value in now.items():
             if self.about.get(name) != value:
                 return f"it had {name} {self.about.get(name)}"
-        changed = subprocess.run(["git", "-C", ROOT, "diff", "--quiet", commit, "--", *PRODUCT],
-                                 capture_output=True).returncode
-        return f"Leat has changed since {commit}" if changed else ""
+        return f"Leat differs from {commit}" if has_changed_since(commit) else ""
 
     def rounds(self, load: str | None = None) -> int:
         """Of the suite that has this load, or the most of any."""
@@ -252,12 +252,6 @@ class Results:
     def values(self, load: str, broker: str, figure: str) -> dict[int, Any]:
         return {row["round"]: row[figure] for row in self.rows
                 if row["load"] == load and row["broker"] == broker and row.get(figure) is not None}
-
-    def limits(self, load: str, figure: str) -> dict[int, float]:
-        """What the machine itself could do in the rounds of this load."""
-        suites = {row["suite"] for row in self.rows if row["load"] == load}
-        return {row["round"]: row[figure] for row in self.rows
-                if row["load"] == "limits" and row["suite"] in suites}
 
     def median(self, load: str, broker: str, figure: str) -> float | None:
         """None unless every round has given one. A percentile is that of all rounds' samples

@@ -27,11 +27,11 @@ BULK = {"kafka": {"connections": 2, "in_flight": 5}, "nats": {"connections": 4, 
         "redis": {"connections": 16, "in_flight": 1}}
 BULK_BYTES = 60 * 1024  # of records in one of Kafka's requests
 BULK_MS = 700  # nothing is deleted, so the disk bounds it; `reads` writes 2 GB
-PIPELINED = {"nats": 256, "redis": 128}
+PIPELINED = {"nats": 256, "redis": 128}  # records at least
 
 
 def bulk(broker: Broker, size: int) -> dict[str, int]:
-    records = PIPELINED.get(broker.protocol, BULK_BYTES // size)
+    records = max(PIPELINED.get(broker.protocol, 0), BULK_BYTES // size)
     return {**BULK[broker.protocol], "records": records, "size": size}
 
 
@@ -68,7 +68,6 @@ def produce(session: Session) -> None:
     for broker in partitioned:
         broker.create("sixteen", 16)
     for _ in session.rounds():
-        session.limits()
         session.describe_disk("disk", session.home)
         for connections in (1, 128):
             for broker in session.turns(session.brokers):
@@ -142,10 +141,9 @@ def end_to_end(session: Session) -> None:
                 session.settle()
                 session.note(load, BARE, as_lateness(session.bare_server(ms, rate)))
         read_again(session, number)
-        session.limits()
 
 
-VOLUME_MS, VOLUME_RECORDS = 5000, 500_000
+VOLUME_MS, VOLUME_RECORDS, QUOTA_IN_FLIGHT = 5000, 500_000, 60
 
 
 def on_volume(session: Session, broker: Broker, disk: volume.Volume, load: str, what: str,
@@ -154,12 +152,11 @@ def on_volume(session: Session, broker: Broker, disk: volume.Volume, load: str, 
     topic = f"{load.replace(' ', '-')}-{session.round}"
     broker.create(topic)
     volume.run("sync", "-f", disk.path)
-    before, began = disk.written()[1], time.monotonic()
+    before = disk.written()[1]
     row = broker.load(what, topic=topic, **numbers)
     volume.run("sync", "-f", disk.path)
     if "bytes" in row:
         row["amplification"] = (disk.written()[1] - before) / row["bytes"]
-        row["durable_mb_per_second"] = row["bytes"] / (time.monotonic() - began) / 1e6
     session.note(f"volume {load}", broker.label, row)
 
 
@@ -184,10 +181,11 @@ def on_own_volumes(session: Session, limits: volume.Limits, *kinds: type[Broker]
             session.end()
 
 
-def tails_on_volumes(session: Session, disks: dict[str, volume.Volume], load: str) -> None:
+def tails_on_volumes(session: Session, disks: dict[str, volume.Volume], load: str,
+                     in_flight: int) -> None:
     for broker in session.turns(session.brokers):
         on_volume(session, broker, disks[broker.label], load, "tail", ms=LATENCY_MS, size=1024,
-                  rate=production.RATE, in_flight=60)
+                  rate=production.RATE, in_flight=in_flight)
     session.note(f"volume {load}", BARE, as_lateness(
         session.bare_server(LATENCY_MS, production.RATE, disks[BARE].path)))
 
@@ -197,7 +195,7 @@ def cloud_volume(session: Session) -> None:
     with on_own_volumes(session, volume.CLOUD, Leat, TunedKafka, SyncingKafka) as disks:
         for _ in session.rounds():
             session.describe_disk("volume", disks[BARE].path)
-            tails_on_volumes(session, disks, "tail")
+            tails_on_volumes(session, disks, "tail", Leat.in_flight)
             for broker in session.turns(session.brokers):
                 disk = disks[broker.label]
                 on_volume(session, broker, disk, "single", "produce", ms=SLICE_MS)
@@ -211,7 +209,7 @@ def quota_volume(session: Session) -> None:
     """one broker on a quick volume that stalls when its operations are used up"""
     with on_own_volumes(session, volume.QUOTA, Leat) as disks:
         for _ in session.rounds():
-            tails_on_volumes(session, disks, "quota")
+            tails_on_volumes(session, disks, "quota", QUOTA_IN_FLIGHT)
 
 
 READ_RECORDS = 2_000_000
@@ -250,6 +248,10 @@ def reads(session: Session) -> None:
                         "read", topic="big0", total=READ_RECORDS, fetch_bytes=megabytes << 20))
         largest = max(files(session.brokers[0].directory), key=lambda path: path.stat().st_size)
         session.fio("disk reads", largest, "--readonly", "--rw=read", "--bs=1M", "--iodepth=4")
+    for broker in session.brokers:
+        if isinstance(broker, Kafka):  # Leat's default, for a restart waits until the session ends
+            with open(broker.directory / "server.properties", "a") as file:
+                file.write("broker.session.timeout.ms=2000\nbroker.heartbeat.interval.ms=500\n")
     for _ in session.rounds():
         for broker in session.turns(session.brokers):
             restart(session, broker)
@@ -326,15 +328,17 @@ def idle(broker: Broker, connections: int) -> brokers.Figures:
     return figures
 
 
-BESIDE_MS, BESIDE_RATE, SINGLE_RATE = SLICE_MS, 100_000, 500
+BESIDE_MS, SINGLE_RATE = SLICE_MS, 500
+# Partitions and records per second of the background load, and whether Kafka sustains it.
+BACKGROUNDS = ((1, 100_000, True), (1000, 10_000, True), (1000, 100_000, False))
 
 
-def beside_bulk(broker: Broker, count: int, measure: Callable[[], Figures]) -> Figures:
+def beside_bulk(broker: Broker, count: int, rate: int, measure: Callable[[], Figures]) -> Figures:
     """What `measure` gives while four producers write to `count` partitions, and their rate."""
     with subprocess.Popen(broker.load_command(
             "produce", topic=f"wide{count}", partitions=count, spread=min(count, 100),
             records=max(1, 100 // count), size=1024, connections=4, in_flight=5,
-            rate=BESIDE_RATE, ms=BESIDE_MS + 1000), stdout=subprocess.PIPE, text=True) as crowd:
+            rate=rate, ms=BESIDE_MS + 1000), stdout=subprocess.PIPE, text=True) as crowd:
         time.sleep(0.2)
         row = measure()
         wide = json.loads(crowd.communicate()[0] or "{}")
@@ -342,29 +346,31 @@ def beside_bulk(broker: Broker, count: int, measure: Callable[[], Figures]) -> F
             "wide_per_second": wide.get("records", 0) / wide.get("seconds", 1)}
 
 
+def single_beside_bulk(broker: Broker, count: int, rate: int, numbers: Iterator[int]) -> Figures:
+    topic = f"single{next(numbers)}"
+    broker.create(topic)
+    return beside_bulk(broker, count, rate, lambda: broker.load(
+        "tail", topic=topic, ms=BESIDE_MS, rate=SINGLE_RATE, in_flight=broker.in_flight))
+
+
 def neighbours(session: Session) -> None:
     """what one producer sees while others fill many partitions"""
     session.start(Leat, TunedKafka)
-    warm(session)
-    each = {broker: (1, 1000, 10000) if isinstance(broker, Leat) else (1, 1000)
-            for broker in session.brokers}
-    for broker, counts in each.items():
-        for count in counts:
+    numbers = itertools.count()
+    for broker in session.brokers:
+        for count in 1, 1000:
             broker.create(f"wide{count}", count)
+        warm_up([broker], functools.partial(single_beside_bulk, broker, 1000, 10_000, numbers))
     for _ in session.rounds():
-        for count in (1, 1000, 10000):
-            for broker in session.turns([b for b, counts in each.items() if count in counts]):
-                single = f"single{count}n{session.round}"
-                broker.create(single)
-                session.note(f"beside {count}", broker.label, beside_bulk(
-                    broker, count, lambda: broker.load("tail", topic=single, ms=BESIDE_MS,
-                                                       rate=SINGLE_RATE, in_flight=60)))
-        leat = session.brokers[0]
-        for count in (1, 1000):
+        for count, rate, has_kafka in BACKGROUNDS:
+            load = f"beside {count} at {rate}"
+            for broker in session.turns([b for b in session.brokers
+                                         if has_kafka or isinstance(b, Leat)]):
+                session.note(load, broker.label, single_beside_bulk(broker, count, rate, numbers))
             session.settle()
-            session.note(f"beside {count}", BARE,
-                         beside_bulk(leat, count,
-                                     lambda: session.bare_server(BESIDE_MS, SINGLE_RATE)))
+            session.note(load, BARE, beside_bulk(
+                session.brokers[0], count, rate,
+                lambda: session.bare_server(BESIDE_MS, SINGLE_RATE)))
 
 
 def replicas(session: Session) -> None:
@@ -391,11 +397,12 @@ def kafka_clients(session: Session) -> None:
     warm(session)
     for broker in session.brokers:
         broker.create("load", 6)
-    for run in clients.LOADS.values():
+        clients.LOADS["librdkafka produces"](broker, CLIENT_RECORDS)
+    # Consumers first, while the topic has no more than they count: they would fetch ahead.
+    for load, run in sorted(clients.LOADS.items(), key=lambda item: "produces" in item[0]):
         for broker in session.brokers:
             run(broker, CLIENT_RECORDS)
-    for _ in session.rounds():
-        for load, run in clients.LOADS.items():
+        for _ in session.rounds():
             for broker in session.turns(session.brokers):
                 session.note(load, broker.label, {**run(broker, CLIENT_RECORDS),
                                                   "memory_mb": broker.memory_mb()})

@@ -2,6 +2,7 @@
 """The headline: three replicas and 100 partitions under Kafka's Java client, for minutes."""
 import contextlib
 import json
+import math
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -10,7 +11,7 @@ import volume
 from brokers import BENCH, Broker, Figures, Leat, OtherLeat, TunedKafka, java
 from needs import available
 from production import IDS, Cluster
-from session import Cost, Session
+from session import Cost, Session, process_cpu_s
 
 ROUNDS, PARTITIONS = 3, 100
 JIT_WARM_UP, WARM_UP, PHASE = 0.05, 0.2, 0.4  # of a round
@@ -39,8 +40,9 @@ def client(cluster: Cluster, volumes: list[volume.Volume]) -> Iterator[Load]:
         def load(rate: int, seconds: float) -> Figures:
             assert process.stdout
             cost, began = Cost(*cluster.brokers), time.monotonic()
+            client_began = process_cpu_s(process.pid)
             before = sum(v.written()[1] for v in volumes)
-            print(rate, round(seconds), file=process.stdin, flush=True)
+            print(rate, math.ceil(seconds), file=process.stdin, flush=True)
             output = []
             for line in process.stdout:
                 if line.startswith("{"):
@@ -48,7 +50,8 @@ def client(cluster: Cluster, volumes: list[volume.Volume]) -> Iterator[Load]:
                 output.append(line)
             else:
                 raise SystemExit(f"{cluster.label}: {''.join(output)[-2000:]}")
-            figures = cluster.with_cost(cost, json.loads(line))
+            figures = cluster.with_cost(cost, {
+                **json.loads(line), "client_cpu_s": process_cpu_s(process.pid) - client_began})
             if volumes:
                 figures["disk_mb_per_second"] = (sum(v.written()[1] for v in volumes) - before) / (
                     len(volumes) * 1e6 * (time.monotonic() - began))
@@ -83,8 +86,8 @@ def measure(session: Session, on_volumes: bool) -> None:
         for number in session.rounds(ROUNDS):
             for label, load in reversed(loads) if number % 2 else loads:
                 load(0, WARM_UP * session.round_s)
-                highest = load(0, PHASE * session.round_s)
-                del highest["late_histogram"]  # time in queues
+                highest = {name: value for name, value in load(0, PHASE * session.round_s).items()
+                           if not name.startswith("late_")}  # time in queues
                 half = half or round(highest["per_second"] / 2)
                 session.note(f"sustained {disk} highest", label, highest)
                 load(half, 2)

@@ -9,6 +9,7 @@ import java.util.Scanner;
 import java.util.StringJoiner;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
+import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -93,11 +94,11 @@ public class SustainedLoad {
         for (int i = 0; i < histogram.length; i++)
             if (histogram[i] > 0)
                 counts.add("\"" + highest(i) + "\": " + histogram[i]);
-        return "{\"records\": " + count + ", \"bytes\": " + count * VALUE_BYTES + ", \"seconds\": "
-                + (System.nanoTime() - began) / 1e9 + ", \"late_histogram\": {" + counts + "}}";
+        return "\"records\": " + count + ", \"bytes\": " + count * VALUE_BYTES + ", \"seconds\": "
+                + (System.nanoTime() - began) / 1e9 + ", \"late_histogram\": {" + counts + "}";
     }
 
-    public static void main(String[] arguments) {
+    public static void main(String[] arguments) throws Exception {
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> fail(error));
         Random random = new Random(1);
         byte[][] values = new byte[VALUES][];
@@ -107,8 +108,13 @@ public class SustainedLoad {
         var producer = new KafkaProducer<>(Map.<String, Object>of("bootstrap.servers", arguments[0],
                 "compression.type", "lz4", "batch.size", 128 * 1024, "buffer.memory", 128 << 20,
                 "send.buffer.bytes", -1), new ByteArraySerializer(), new ByteArraySerializer());
-        for (Scanner in = new Scanner(System.in); in.hasNext(); )
-            System.out.println(run(producer, arguments[1], values, in.nextInt(), in.nextInt()));
+        var admin = Admin.create(Map.<String, Object>of("bootstrap.servers", arguments[0]));
+        for (Scanner in = new Scanner(System.in); in.hasNext(); ) {
+            String figures = run(producer, arguments[1], values, in.nextInt(), in.nextInt());
+            var topic = admin.describeTopics(List.of(arguments[1])).allTopicNames().get().get(arguments[1]);
+            int inSync = topic.partitions().stream().mapToInt(p -> p.isr().size()).min().orElseThrow();
+            System.out.println("{\"in_sync\": " + inSync + ", " + figures + "}");
+        }
         Runtime.getRuntime().halt(0);
     }
 }

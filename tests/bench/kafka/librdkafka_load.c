@@ -63,6 +63,22 @@ static int by_value(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+/* The end of the line. A bucket is 1 % wide, and has the name of its largest value. */
+static void print_histogram(struct load *load)
+{
+    const int64_t *us = load->latency_us;
+
+    qsort(load->latency_us, load->acknowledged, sizeof *us, by_value);
+    printf("\"ack_histogram\": {");
+    for (size_t first = 0, end = 0; first < load->acknowledged; first = end) {
+        while (end < load->acknowledged && us[end] <= us[first] + us[first] / 100)
+            end++;
+        printf("%s\"%lld\": %zu", first > 0 ? ", " : "", (long long)us[end - 1],
+               end - first);
+    }
+    printf("}}\n");
+}
+
 /* Before the clock starts. By itself it asks a second later, if the broker was connected
  * sooner than the first record came. */
 static void find_partitions(rd_kafka_t *rk, const char *name)
@@ -128,12 +144,9 @@ static int produce(rd_kafka_conf_t *conf, const char *topic, size_t records, siz
     took = (double)(now_us() - began_us) / 1e6;
     if (load.acknowledged == 0)
         die("produce", "nothing was acknowledged");
-    qsort(load.latency_us, load.acknowledged, sizeof *load.latency_us, by_value);
-    printf("{\"records\": %zu, \"failed\": %zu, \"seconds\": %.4f, \"p50_ms\": %.3f, "
-           "\"p99_ms\": %.3f}\n",
-           load.acknowledged, load.failed, took,
-           (double)load.latency_us[load.acknowledged / 2] / 1e3,
-           (double)load.latency_us[load.acknowledged * 99 / 100] / 1e3);
+    printf("{\"records\": %zu, \"failed\": %zu, \"seconds\": %.4f, ", load.acknowledged,
+           load.failed, took);
+    print_histogram(&load);
     rd_kafka_destroy(rk);
     free(load.latency_us);
     free(value);

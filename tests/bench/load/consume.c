@@ -258,7 +258,12 @@ static void hear(struct sender *s)
         if (!a.counts || ++s->heard < (p->answers_each && !s->load->atomic ? records : 1))
             continue;
         s->heard = 0;
-        histogram_add(&s->times, now - s->under_way[s->done++ % UNDER_WAY].due_us);
+        for (int64_t i = 0; i < records; i++)
+            histogram_add(&s->times,
+                          now - (s->load->rate > 0
+                                     ? due_at(s, s->acknowledged + i)
+                                     : s->under_way[s->done % UNDER_WAY].due_us));
+        s->done++;
         s->acknowledged += records;
     }
     wire_drop(&s->wire, at);

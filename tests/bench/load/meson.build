@@ -7,14 +7,16 @@ executable(
   'nats.c',
   'produce.c',
   'redis.c',
+  'times.c',
   'wire.c',
   measuring,
   include_directories: root,
   dependencies: [proto_dep, threads],
 )
 executable(
-  'limits',
-  'limits.c',
+  'bare_server',
+  'bare_server.c',
+  'times.c',
   measuring,
   include_directories: root,
   dependencies: [disk_dep, threads],

@@ -65,6 +65,12 @@ class Figures(unittest.TestCase):
         self.assertEqual([pages.cell(seen, "produce bulk 100", broker, pages.RATE)[:5]
                           for broker in ("Leat", "Kafka", "NATS")], ["≈ 110", "≈ 100", "20 (1"])
 
+    def test_a_broker_that_loses_a_round_has_not_won(self) -> None:
+        seen = results(*(rate(broker, turn, value) for broker, values in (
+            ("Leat", (99, 100, 101)), ("Kafka", (60, 90, 130)))
+            for turn, value in enumerate(values)))
+        self.assertEqual(pages.leaders(seen, "produce bulk 100", pages.RATE), ["Leat", "Kafka"])
+
     def test_a_stall_in_one_round_shows_in_the_percentile(self) -> None:
         seen = results(*({**rate("Leat", turn, 1), "late_histogram": counts} for turn, counts in
                          enumerate(({"5": 100}, {"5": 90, "7000": 10}, {"5": 100}))))
@@ -104,13 +110,14 @@ class Resume(unittest.TestCase):
         self.interrupt_second_suite()
         self.assertEqual(self.session().open_results(True), {"produce"})
         self.assertEqual({row["suite"] for row in Results(self.home / "results").rows}, {"produce"})
+        self.assertEqual(self.session().open_results(True, ["produce"]), set())
 
     def test_other_rounds_or_changed_code_are_refused(self) -> None:
         self.interrupt_second_suite()
         with self.assertRaisesRegex(SystemExit, "it had rounds 7"):
             self.session(1).open_results(True)
         self.source.write_text("second")
-        with self.assertRaisesRegex(SystemExit, "Leat has changed"):
+        with self.assertRaisesRegex(SystemExit, "Leat differs"):
             self.session().open_results(True)
 
 
