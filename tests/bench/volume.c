@@ -18,6 +18,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/queue.h>
 #include <unistd.h>
@@ -77,9 +78,29 @@ static void volume_getattr(fuse_req_t request, fuse_ino_t node, struct fuse_file
     fuse_reply_attr(request, &status, 3600);
 }
 
+/* Discards free the memory of deleted files, and count against no limit. Freeing
+ * gigabytes at once would stall the volume, so one chunk is freed every FREE_US. */
+enum {
+    CHUNK = 512 * 1024,
+    CHUNKS = 32 * 1024,
+    FREE_US = 4000,
+    PUNCH = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+};
+static bool discarded[CHUNKS];
+
+static void volume_free_discarded(off_t offset, size_t bytes)
+{
+    for (off_t n = offset / CHUNK; n < CHUNKS && n * CHUNK < offset + (off_t)bytes; n++) {
+        if (discarded[n])
+            CHECK(fallocate(volume.file, PUNCH, n * CHUNK, CHUNK) == 0);
+        discarded[n] = false;
+    }
+}
+
 static void volume_read(fuse_req_t request, fuse_ino_t node, size_t bytes, off_t offset,
                         struct fuse_file_info *fi)
 {
+    volume_free_discarded(offset, bytes);
     volume_reply_later((struct reply){
         .request = request, .is_read = true, .bytes = bytes, .offset = offset});
 }
@@ -87,10 +108,44 @@ static void volume_read(fuse_req_t request, fuse_ino_t node, size_t bytes, off_t
 static void volume_write(fuse_req_t request, fuse_ino_t node, const char *data,
                          size_t bytes, off_t offset, struct fuse_file_info *fi)
 {
+    volume_free_discarded(offset, bytes);
     if (pwrite(volume.file, data, bytes, offset) == (ssize_t)bytes)
         volume_reply_later((struct reply){.request = request, .bytes = bytes});
     else
         fuse_reply_err(request, EIO);
+}
+
+static void volume_discard(fuse_req_t request, fuse_ino_t node, int mode, off_t offset,
+                           off_t bytes, struct fuse_file_info *fi)
+{
+    if (mode != PUNCH) {
+        fuse_reply_err(request, EOPNOTSUPP);
+        return;
+    }
+    for (const off_t end = offset + bytes; offset < end; offset += bytes) {
+        bytes =
+            CHUNK - offset % CHUNK < end - offset ? CHUNK - offset % CHUNK : end - offset;
+        if (bytes == CHUNK && offset / CHUNK < CHUNKS)
+            discarded[offset / CHUNK] = true;
+        else
+            CHECK(fallocate(volume.file, PUNCH, offset, bytes) == 0);
+    }
+    fuse_reply_err(request, 0);
+}
+
+/* Returns the microseconds until it should be called again. */
+static uint64_t volume_free_next(uint64_t now)
+{
+    static uint64_t due_us;
+    const bool *first = memchr(discarded, true, sizeof discarded);
+
+    if (first == NULL)
+        return 1000000;
+    if (now >= due_us) {
+        volume_free_discarded((first - discarded) * CHUNK, CHUNK);
+        due_us = now + FREE_US;
+    }
+    return due_us - now;
 }
 
 static void volume_serve(struct fuse_session *session)
@@ -100,7 +155,8 @@ static void volume_serve(struct fuse_session *session)
 
     while (!fuse_session_exited(session)) {
         struct reply *first = STAILQ_FIRST(&volume.replies);
-        const uint64_t now = now_us(), wait = first == NULL         ? 1000000
+        const uint64_t idle_us = volume_free_next(now_us());
+        const uint64_t now = now_us(), wait = first == NULL         ? idle_us
                                               : first->due_us > now ? first->due_us - now
                                                                     : 0;
         const struct timespec timeout = {(time_t)(wait / 1000000),
@@ -123,7 +179,8 @@ int main(int argc, char **argv)
     static const struct fuse_lowlevel_ops verbs = {.init = volume_init,
                                                    .getattr = volume_getattr,
                                                    .read = volume_read,
-                                                   .write = volume_write};
+                                                   .write = volume_write,
+                                                   .fallocate = volume_discard};
     struct fuse_args arguments = FUSE_ARGS_INIT(1, argv);
     struct fuse_session *session;
 

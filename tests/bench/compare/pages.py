@@ -50,8 +50,9 @@ SECTIONS = [
     Section("sustained", "Sustained load",
             f"Three brokers, {sustained.PARTITIONS} partitions with three replicas, and Kafka's "
             "Java client: an idempotent producer with keys, lz4 and `acks=all`, and a consumer in "
-            "a group. Records have 1 KiB before compression. Retention deletes them after a "
-            f"minute, so segments have only {sustained.SEGMENT_BYTES >> 20} MiB. Each of "
+            "a group. Records have 1 KiB before compression. Retention deletes them after "
+            f"{sustained.RETENTION_S} s, so segments have only {sustained.SEGMENT_BYTES >> 20} "
+            "MiB. Each of "
             f"{sustained.ROUNDS} rounds fills the topic for one minute, and then runs each load "
             "for two. The highest rate is what the consumer receives; the fixed rate is half of "
             "Kafka's highest in the first round. Latency is from producer to consumer, and "
@@ -61,8 +62,7 @@ SECTIONS = [
             {f"sustained disk {load}": title for load, title in SUSTAINED.items()},
             (RATE, *LATE, COST, *CORES, MEMORY, IN_SYNC, COMPILER)),
     Section("sustained_volume", "Sustained load on cloud volumes",
-            "The same, with a volume for each broker. The volumes are files on the machine's disk, "
-            "so together they cannot exceed its bandwidth.",
+            "The same, with a volume for each broker.",
             {f"sustained volume {load}": title for load, title in SUSTAINED.items()},
             (RATE, *LATE, COST, *CORES,
              Column("written to each volume, MB/s", "disk_mb_per_second"), IN_SYNC, COMPILER)),

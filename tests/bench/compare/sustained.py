@@ -15,7 +15,7 @@ from session import Cost, Session, process_cpu_s
 
 ROUNDS, PARTITIONS = 3, 100
 JIT_WARM_UP, WARM_UP, PHASE = 0.05, 0.2, 0.4  # of a round
-SEGMENT_BYTES = 16 << 20
+SEGMENT_BYTES, RETENTION_S = 16 << 20, 30
 TOPIC = "sustained"
 
 Load = Callable[[int, float], Figures]  # of a rate, or 0 for the highest, and seconds
@@ -27,7 +27,7 @@ def start_cluster(session: Session, kind: type[Broker]) -> Cluster:
         "--create", "--if-not-exists", "--topic", TOPIC, "--partitions", str(PARTITIONS),
         "--replication-factor", "3", "--config", "min.insync.replicas=2",
         "--config", f"segment.bytes={SEGMENT_BYTES}",
-        "--config", f"retention.ms={round(WARM_UP * session.round_s * 1000)}")
+        "--config", f"retention.ms={RETENTION_S * 1000}")
     return cluster
 
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An emulated cloud volume: ext4 on a loop device on tests/bench/volume. It needs root."""
 import contextlib
+import os
 import pathlib
 import subprocess
 import time
@@ -51,11 +52,14 @@ class Volume:
 @contextlib.contextmanager
 def mounted(path: pathlib.Path, limits: Limits = CLOUD) -> Iterator[Volume]:
     """A new volume at `path`. No process may use it at the end."""
-    image, shown = path.with_suffix(".image"), path.with_suffix(".fuse")
+    shown = path.with_suffix(".fuse")
     path.mkdir(parents=True)
     shown.touch()
     with contextlib.ExitStack() as stack:
-        stack.callback(image.unlink, missing_ok=True)
+        # In memory, because the writeback of a file stalls the volume for seconds.
+        memory = os.memfd_create("volume")
+        stack.callback(os.close, memory)
+        image = f"/proc/{os.getpid()}/fd/{memory}"
         run("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image,
             f"{SIZE_GB}G")
         server = stack.enter_context(subprocess.Popen(
@@ -65,6 +69,6 @@ def mounted(path: pathlib.Path, limits: Limits = CLOUD) -> Iterator[Volume]:
         stack.callback(unmount, shown)
         loop = run("losetup", "--find", "--show", "--direct-io=on", "--sector-size=4096", shown)
         stack.callback(run, "losetup", "--detach", loop)
-        run("mount", loop, path)
+        run("mount", "-o", "discard", loop, path)
         stack.callback(unmount, path)
         yield Volume(path, pathlib.Path("/sys/block") / pathlib.Path(loop).name)
