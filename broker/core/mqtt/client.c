@@ -272,6 +272,10 @@ static void mqtt_client_close_socket(struct mqtt_client *c, struct mqtt_error e)
 {
     if (c->is_closed)
         return;
+    if (c->state == CLIENT_CONNECTING &&
+        (e.reason == MQTT_TAKEN_OVER || e.reason == MQTT_ADMINISTRATIVE ||
+         e.reason == MQTT_SHUTTING_DOWN))
+        e.reason = MQTT_UNAVAILABLE; /* CONNACK has no such codes */
     if (c->state == CLIENT_CONNECTING)
         mqtt_write_refused(mqtt_client_output(c), &c->peer, e);
     else if (e.reason)
@@ -286,9 +290,7 @@ static void mqtt_client_close_socket(struct mqtt_client *c, struct mqtt_error e)
 void mqtt_client_fail(struct mqtt_client *c, struct mqtt_error e)
 {
     if (c->state == CLIENT_CONNECTING) {
-        mqtt_client_close_socket(c, e.reason == MQTT_SHUTTING_DOWN
-                                        ? (struct mqtt_error){MQTT_UNAVAILABLE, e.message}
-                                        : e);
+        mqtt_client_close_socket(c, e);
         c->keeps_will = false;
         c->state = CLIENT_ENDING;
         mqtt_session_end(c);
@@ -302,8 +304,6 @@ void mqtt_client_fail(struct mqtt_client *c, struct mqtt_error e)
 
 void mqtt_client_close(struct mqtt_client *c, struct mqtt_error e)
 {
-    if (c->state == CLIENT_CONNECTING && e.reason == MQTT_TAKEN_OVER)
-        e.reason = MQTT_UNAVAILABLE; /* CONNACK has no such code */
     mqtt_client_close_socket(c, e);
     mqtt_subscriber_stop(c);
     mqtt_client_fail(c, e);
