@@ -141,7 +141,7 @@ static void measure_bare_server(const char *dir, int64_t ms, uint64_t rate,
         close(s.write.file);
     }
     if (disk_remove(s.disk, "bare") != STATUS_OK)
-        fprintf(stderr, "limits: %s/bare cannot be removed\n", dir);
+        fprintf(stderr, "bare_server: %s/bare cannot be removed\n", dir);
     disk_close(s.disk);
 }
 
