@@ -215,6 +215,15 @@ static void judge(struct log *log, int64_t took_us)
     }
 }
 
+/* Well below what `comes_in_bulk` asks, so that a load at that size does not alternate.
+ */
+static bool has_small_pieces(const struct log *log)
+{
+    const uint64_t small = log->store->options.bulk_bytes / 4;
+
+    return log->usual_piece < small && log->loose_bytes < small;
+}
+
 void bulk_arrived(struct log *log, uint64_t upto, uint64_t bytes, int64_t took_us)
 {
     const int64_t end = hot_next(log_hot(log, upto - 1));
@@ -228,6 +237,12 @@ void bulk_arrived(struct log *log, uint64_t upto, uint64_t bytes, int64_t took_u
     log->store->loose_expected = bytes + log->store->loose_bytes;
     log->store->piece_us = took_us;
     store_keep(log, end, log->bytes_flushed + log->placed_bytes);
+    /* In a steady stream there is always a loose batch, which the next one must follow.
+     */
+    if (log->loose_bytes > 0 && has_small_pieces(log)) {
+        MARK("small batches return to the journal");
+        bulk_settle(log);
+    }
 }
 
 int64_t bulk_patience_us(const struct store *s)

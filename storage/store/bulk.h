@@ -7,7 +7,8 @@
  * behind what the segment has, durably, one piece after the other: that is the promise,
  * and they are acknowledged. Then it *notes* in the journal what the segment holds now,
  * for nobody to wait for. Who follows loose batches is loose as well, and so is who comes
- * soon after many of them.
+ * soon after many of them. Once the pieces are small, the journal takes over again: a
+ * small write to a growing file costs several operations.
  *
  * Failure: what a crash leaves behind the last note may have been promised, so recovery
  * reads on from there, as far as whole batches follow one another. That it must, a note

@@ -126,6 +126,35 @@ START_TEST(single_records_go_through_the_journal)
 }
 END_TEST
 
+START_TEST(a_steady_stream_returns_to_the_journal_after_a_burst)
+{
+    struct scene s;
+    uint64_t before = 0;
+
+    begin(&s, 1);
+    s.options.bulk_bytes = BURST * RECORD / 2;
+    scene_restart(&s);
+    burst(&s);
+    pass_time(&s, 12);
+    burst(&s);
+    ck_assert_uint_gt(s.store->loose_bytes, 0);
+    for (int i = 0; i < 200; i++) {
+        if (i == 100)
+            before = journalled(&s);
+        store_turn_end(s.store);
+        scene_append(&s, 0, 1, RECORD); /* while a write is in flight */
+        disk_poll(s.disk, false);
+    }
+    /* Most of them: a slow write lets enough pile up for another piece. */
+    ck_assert_uint_gt(journalled(&s) - before, 50 * RECORD);
+    scene_settle(&s);
+    scene_crash(&s, SIMDISK_POWER);
+    ck_assert_int_eq(scene_open(&s), STATUS_OK);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
 static uint64_t journal_writes(const struct scene *s)
 {
     struct store_stats stats;
@@ -464,6 +493,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, so_is_one_large_batch_at_a_time);
     tcase_add_test(tc, a_burst_after_a_pause_waits_for_the_disk_alone);
     tcase_add_test(tc, single_records_go_through_the_journal);
+    tcase_add_test(tc, a_steady_stream_returns_to_the_journal_after_a_burst);
     tcase_add_test(tc, an_acknowledged_burst_needs_no_note);
     tcase_add_test(tc, a_note_speaks_for_its_own_log_only);
     tcase_add_test(tc, a_log_that_was_cut_goes_through_the_journal);
