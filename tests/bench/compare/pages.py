@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Results as tables: for a terminal, for docs/reference/benchmarks.md and for README.md."""
+import itertools
 import pathlib
 import re
 from collections.abc import Iterator
@@ -27,11 +28,11 @@ class Column(NamedTuple):
 RATE = Column("records/s", "per_second", 1, True, True)
 BYTES = Column("MB/s", "mb_per_second", 1, True, True)
 P50 = Column("p50 ms", "ack_p50_us", 1e-3, False)
-P99 = Column("p99 ms", "ack_p99_us", 1e-3, False)
+P99 = Column("p99 ms", "ack_p99_us", 1e-3, False, True)
 COST = Column("broker CPU, µs/record", "cpu_us", 1, False)
 MEMORY = Column("memory, MB", "memory_mb", 1, False)
 COMPILER = Column("JIT, % of CPU", "compiler_percent")
-LATE = tuple(Column(f"{title} ms", f"late_{suffix}_us", 1e-3, False)
+LATE = tuple(Column(f"{title} ms", f"late_{suffix}_us", 1e-3, False, suffix == "p99")
              for title, suffix in (("p50", "p50"), ("p99", "p99"), ("p99.9", "p999")))
 SUSTAINED = {"highest": "highest rate", "half": "fixed rate"}
 CORES = Column("brokers, cores", "processors"), Column("client, cores", "client_processors")
@@ -49,26 +50,33 @@ class Section(NamedTuple):
 SECTIONS = [
     Section("sustained", "Sustained load",
             f"Three brokers, {sustained.PARTITIONS} partitions with three replicas, and Kafka's "
-            "Java client: an idempotent producer with keys, lz4 and `acks=all`, and a consumer in "
-            "a group. Records have 1 KiB before compression. Retention deletes them after "
+            "Java client: an idempotent producer with keys, lz4, `acks=all`, a `batch.size` of "
+            "128 KiB and a `buffer.memory` of 128 MiB, and a consumer in a group. "
+            "`min.insync.replicas` is 2. Kafka's brokers are also its controllers, and the "
+            "cluster that is not measured runs idle. Records have 1 KiB before compression. "
+            "Retention deletes them after "
             f"{sustained.RETENTION_S} s, so segments have only {sustained.SEGMENT_BYTES >> 20} "
             "MiB. Each of "
             f"{sustained.ROUNDS} rounds fills the topic for one minute, and then runs each load "
             "for two. The highest rate is what the consumer receives; the fixed rate is half of "
             "Kafka's highest in the first round. Latency is from producer to consumer, and "
             "includes the client's `linger.ms` of 5. CPU time and memory are those of all three "
-            "brokers; Kafka's memory is mostly the heap that it was given. The replicas in sync "
-            "are the fewest of any partition after the load.",
+            "brokers. The replicas in sync are the fewest of any partition after the load.\n\n"
+            "At the fixed rate, brokers and client use about as much of the processors as at the "
+            "highest, so a record costs more. The latencies therefore include waiting for a "
+            "processor, and say little about separate machines. The client needs more CPU time "
+            "with Leat than with Kafka.",
             {f"sustained disk {load}": title for load, title in SUSTAINED.items()},
             (RATE, *LATE, COST, *CORES, MEMORY, IN_SYNC, COMPILER)),
     Section("sustained_volume", "Sustained load on cloud volumes",
-            "The same, with a volume for each broker.",
+            "The same, with a volume for each broker. Leat writes small batches twice, to the "
+            "journal and to the segment, so it needs about twice Kafka's bandwidth for a record.",
             {f"sustained volume {load}": title for load, title in SUSTAINED.items()},
             (RATE, *LATE, COST, *CORES,
              Column("written to each volume, MB/s", "disk_mb_per_second"), IN_SYNC, COMPILER)),
     Section("volume", "One broker on a cloud volume",
             "The bulk load fits in the page cache, so Kafka can take it faster than the volume. "
-            "The syncing Kafka gets a tenth of it. Bytes written include what is flushed "
+            "The syncing Kafka is sent only 50 MB. Bytes written include what is flushed "
             "afterwards.",
             {"volume single": "1 producer that waits for each record, 100 B",
              "volume tail": "10,000/s of 1 KiB to a consumer", "volume bulk": "0.5 GB in bulk"},
@@ -85,13 +93,17 @@ SECTIONS = [
             "acknowledgement of each record. Bulk loads are bursts of 0.7 s, with requests of "
             "60 KiB. Redis gets them as pipelines of at least 128 records, and NATS of at least "
             "256, which are atomic batches where it syncs. Leat and Kafka get two connections with "
-            "five requests in flight on each; Kafka handles one request of a connection at a time.",
+            "five requests in flight on each; Kafka handles one request of a connection at a time. "
+            "A syncing Kafka is faster with larger requests, as in the next section.",
             {"produce 1": "1 producer, 100 B", "produce 128": "128 producers, 100 B",
              "produce 128 to 16": "the same to 16 partitions", "produce bulk 100": "bulk, 100 B",
              "produce bulk 1024": "bulk, 1 KiB"},
             (RATE, BYTES._replace(spread=False, more_is_better=None), COST, COMPILER)),
     Section("end_to_end", "End-to-end latency",
-            "Records of 1 KiB at a fixed rate. Latency counts from the scheduled send time. A "
+            "Records of 1 KiB at a fixed rate. A request carries all records that are due, up to "
+            "900 kB. Five are in flight for Leat, Kafka and the syncing NATS, which syncs one "
+            "batch at a time, and 60 for the others. NATS has push consumers without "
+            "acknowledgements. Received bytes include each protocol's framing. A "
             "row is empty if the broker fell behind the rate in two rounds. "
             "At the unlimited rate, throughput is bounded by the producer and the disk.",
             {f"tail {rate or 'all'} to {consumers}":
@@ -108,12 +120,14 @@ SECTIONS = [
             (BYTES, COST)),
     Section("reads", "Catch-up reads",
             "2 GB of 1 KiB records are written without a pause and then read from the beginning "
-            "twice: cold (not in the page cache) and warm (immediately afterwards).",
+            "twice: cold (not in the page cache) and warm (immediately afterwards). The host of "
+            "a virtual machine may cache the disk.",
             {"write 2 GB": "writing", **{f"read {how} {size}": f"{how}, {size} MiB fetches"
                                          for size in (1, 8) for how in ("cold", "warm")}},
             (BYTES, COST)),
     Section("reads", "Restart after kill -9",
-            "2 GB on disk for each round of writing, and an empty page cache. Times count from "
+            "The data of all rounds of the previous section is on disk, and the page cache is "
+            "empty. Times count from "
             "the start of the process. Kafka's include `broker.session.timeout.ms`, which is "
             "lowered from 9 s to Leat's 2 s.",
             {"restart": "restart"},
@@ -124,7 +138,8 @@ SECTIONS = [
             "librdkafka writes each record of 1 KiB to a random partition, with "
             "`queue.buffering.backpressure.threshold=10000`. The first column is "
             "the number of partitions. Memory is the peak during the load. Except in the first "
-            "row, the broker holds all these topics.",
+            "row, the broker holds all these topics. Kafka is left out at 10,000 partitions, which "
+            "take it minutes to create.",
             {"one topic": "100, the only topic",
              **{f"partitions {n}": f"{n:,}" for n in (1, 100, 1000, 10000)}},
             (RATE, COST, MEMORY, COMPILER)),
@@ -137,14 +152,15 @@ SECTIONS = [
     Section("neighbours", "Latency under background load",
             f"One producer sends {SINGLE_RATE} records of 100 B a second, while four others write "
             "records of 1 KiB to another topic. Latency is until the acknowledgement. The bare "
-            "server runs beside Leat's background load.",
+            "server runs beside Leat's background load. Kafka does not sustain the last load on "
+            "this machine.",
             {f"beside {count} at {rate}": f"{rate:,}/s to {count:,} partition{'s' * (count > 1)}"
              for count, rate, _ in BACKGROUNDS},
             (P50, P99, Column("max ms", "ack_max_us", 1e-3, False),
              Column("background records/s", "wide_per_second"))),
     Section("replicas", "Three replicas",
             "Three brokers on one machine with a replication factor of 3, compared with a single "
-            "broker. Measured with `leat bench`.",
+            "broker. Measured with `leat bench`; its percentiles are medians of the rounds.",
             {"replicas one": "1 record at a time, 100 B", "replicas bulk 100": "bulk, 100 B",
              "replicas bulk 1024": "bulk, 1 KiB"},
             tuple(column._replace(more_is_better=None) for column in (RATE, P50, P99, COST))),
@@ -195,22 +211,24 @@ def rounded(value: float) -> str:
 
 
 def leaders(results: Results, load: str, column: Column) -> list[str]:
-    """The best broker, and those that it does not beat in every round, or only by less than the
-    smaller of their spreads."""
+    """The best broker and the next ones, up to the first that it beats: in every round, and by more
+    than the smaller of their spreads. Leat's spread does not count in its favour."""
     values = {broker: value for broker in results.brokers(load) if broker not in (BARE, "fio")
               if (value := results.median(load, broker, column.figure)) is not None}
     if column.more_is_better is None or len(values) < 2:
         return []
     sign = 1 if column.more_is_better else -1
-    best = max(values, key=lambda broker: sign * values[broker])
+    ranking = sorted(values, key=lambda broker: -sign * values[broker])
+    best = ranking[0]
 
     def is_beaten(broker: str) -> bool:
         ours, theirs = (results.values(load, one, column.figure) for one in (best, broker))
-        spread = min(results.spread(load, one, column.figure) for one in (best, broker))
+        spread = 0 if broker == "Leat" else min(
+            results.spread(load, one, column.figure) for one in (best, broker))
         return (all(sign * ours[n] > sign * theirs[n] for n in ours)
                 and abs(values[best] - values[broker]) > max(spread, PRECISION * values[best]))
 
-    return [broker for broker in values if not is_beaten(broker)]
+    return list(itertools.takewhile(lambda broker: not is_beaten(broker), ranking))
 
 
 def cell(results: Results, load: str, broker: str, column: Column) -> str:
@@ -222,7 +240,7 @@ def cell(results: Results, load: str, broker: str, column: Column) -> str:
         text = f"**{text}**" if len(best) == 1 else f"≈ {text}"
     values = results.values(load, broker, column.figure).values()
     if column.spread and len(values) > 1:
-        text += f" ({rounded(min(values))}–{rounded(max(values))})"
+        text += f" ({rounded(min(values) * column.scale)}–{rounded(max(values) * column.scale)})"
     return text
 
 
@@ -251,8 +269,9 @@ def section(results: Results, which: Section) -> str:
 def machine(results: Results) -> str:
     about, versions = results.about["machine"], results.about["versions"]
     peers = ", ".join(f"{name} {version}" for name, version in versions.items())
-    disks = [[title, *(cell(results, load, "fio", Column("", figure, scale)) for figure, scale in (
-        ("sync_us", 1e-3), ("mb_per_second", 1), ("operations", 1)))]
+    columns = [Column("", figure, scale, spread=True)
+               for figure, scale in (("sync_us", 1e-3), ("mb_per_second", 1), ("operations", 1))]
+    disks = [[title, *(cell(results, load, "fio", column) for column in columns)]
         for load, title in (("disk", "the machine's disk"), ("volume", (
             f"the cloud volume, emulated with {volume.CLOUD.operations:,} operations and "
             f"{volume.CLOUD.bytes_per_second // 10**6} MB a second"))) if results.brokers(load)]
@@ -260,9 +279,10 @@ def machine(results: Results) -> str:
             f"{about['processors']} "
             f"processors ({about['model']}), {about['memory_gb']} GB, {about['file_system']}, "
             f"Linux {'.'.join(about['kernel'].split('.')[:2])}, which writes dirty pages back "
-            f"after {about['writeback_s']} s. Rounds: {results.rounds()}.\n" + (
+            f"after {about['writeback_s']} s here (30 s by default). "
+            f"Rounds: {results.rounds()}.\n" + (
                 "\n" + table(["by fio", "a durable write of 4 KiB, ms", "durable MB/s",
-                              "durable writes a second"], disks) if disks else ""))
+                              "durable writes a second, 32 in flight"], disks) if disks else ""))
 
 
 def script_sections(results: Results) -> str:

@@ -25,10 +25,14 @@ SCRIPTS = {
                   "more than producers, because without TLS records go from the page cache to the "
                   "socket without a copy."),
     "gateways": Script("http_mqtt.py", "HTTP and MQTT",
-                       "One broker with one shard, one partition, and values of 100 bytes. With "
-                       "`persistence true` alone, Mosquitto acknowledges from memory. Twenty "
-                       "messages in flight is the default of paho and libmosquitto."),
+                       "One broker with one shard, one partition, and values of 100 bytes. "
+                       "`native` is Leat's own protocol, and `to native` the ratio to its line. "
+                       "The first seven lines have 100 connections with one record in flight on "
+                       "each, or 20, the default of paho and libmosquitto; MQTT has QoS 1. The "
+                       "next three have 8 connections with 5,000 records in each request. "
+                       "Mosquitto queues the messages for an offline subscriber; with "
+                       "`persistence true` alone, it acknowledges from memory."),
     "mqtt": Script("mqtt_delivery.py", "MQTT subscribers",
                    "Publishers to subscribers, with persistent sessions, QoS 1 and 20 messages in "
-                   "flight."),
+                   "flight. Mosquitto has `persistence true`."),
 }

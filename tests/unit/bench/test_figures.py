@@ -71,6 +71,17 @@ class Figures(unittest.TestCase):
             for turn, value in enumerate(values)))
         self.assertEqual(pages.leaders(seen, "produce bulk 100", pages.RATE), ["Leat", "Kafka"])
 
+    def test_leat_loses_if_it_is_behind_in_every_round(self) -> None:
+        seen = results(*(rate(broker, turn, value) for broker, values in (
+            ("Kafka", (100, 120)), ("Leat", (90, 110))) for turn, value in enumerate(values)))
+        self.assertEqual(pages.leaders(seen, "produce bulk 100", pages.RATE), ["Kafka"])
+
+    def test_one_good_round_does_not_pass_a_better_broker(self) -> None:
+        seen = results(*(rate(broker, turn, value) for broker, values in (
+            ("Redis", (99, 100, 101)), ("Kafka", (59, 60, 61)), ("Leat", (10, 20, 130)))
+            for turn, value in enumerate(values)))
+        self.assertEqual(pages.leaders(seen, "produce bulk 100", pages.RATE), ["Redis"])
+
     def test_a_stall_in_one_round_shows_in_the_percentile(self) -> None:
         seen = results(*({**rate("Leat", turn, 1), "late_histogram": counts} for turn, counts in
                          enumerate(({"5": 100}, {"5": 90, "7000": 10}, {"5": 100}))))
