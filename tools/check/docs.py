@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Generates the reference pages, the man pages and the example configuration; checks all links.
+"""Generates the reference pages, the man pages and the example configuration.
+Checks all links, and the file names in backticks.
 
     docs.py [--leat TOOL] [ROOT]           write them, and the tables of proto/tables.py
     docs.py --check [--leat TOOL] [ROOT]   fail if one is out of date

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks what refers to pages: links, the manual's index, tests, and the product's messages."""
+"""Checks links, the manual's index and tests, and the files that pages and messages name."""
 import collections
 import functools
 import pathlib
@@ -14,6 +14,8 @@ CODE_SPAN = re.compile(r"`[^`\n]*`")
 LINK = re.compile(r"\]\(([^)\s:]+)\)")
 NAMED = re.compile(r"(?<![\w/.*-])(?:broker|client|deploy|docs|proto|storage|tests|tools)/"
                    r"[\w./*-]*[\w*]")
+SOURCE_NAME = re.compile(r"(?:\.\./)*\w[\w./*-]*\.(?:c|h|def|py|js|java|go|md)")
+FILE_TABLE = re.compile(r"^\| files? \| (?:holds?|job) \|\n((?:\|.*\n)+)", re.M)
 PAGE_PATH = re.compile(r"(?<![\w/.%:-])\w[\w/.-]*\.md\b(?:#[\w-]+)?")
 
 
@@ -73,15 +75,34 @@ def untested_pages(root: pathlib.Path, files: list[pathlib.Path]) -> Iterator[st
             yield f'docs/{name}: has sh blocks, but no test under tests/ names "{name}"'
 
 
-def missing_files(root: pathlib.Path) -> Iterator[str]:
-    """Paths in CONTRIBUTING.md, except placeholders with NAME and the targets of ninja."""
-    text = re.sub(r"ninja .*", "", (root / "CONTRIBUTING.md").read_text())
-    for path in sorted(set(NAMED.findall(text))):
-        if "NAME" not in path and not any(root.glob(path)):
-            yield f"CONTRIBUTING.md: {path} does not exist"
+def named_files(text: str) -> set[str]:
+    """Source files in backticks, and paths from the root, except placeholders with NAME and the
+    targets of ninja. A table of files may leave out `.c` and `.h`."""
+    text = re.sub(r"ninja .*", "", LINK.sub("]", text))
+    spans = [span.strip("`") for span in CODE_SPAN.findall(FENCED.sub("", text))]
+    names = {*NAMED.findall(text), *filter(SOURCE_NAME.fullmatch, spans)}
+    for rows in FILE_TABLE.findall(text):
+        for row in rows.splitlines():
+            names |= {f"{stem}.[ch]" for stem in re.findall(r"`([\w./]*/\w+|\w+)`",
+                                                            row.split("|")[1])}
+    return {name for name in names if "NAME" not in name}
+
+
+def missing_files(root: pathlib.Path, files: list[pathlib.Path]) -> Iterator[str]:
+    """A name is a path from the page's folder, or the end of a path in the tree. In a source
+    folder's page, a name without a folder must lie in or below that folder."""
+    paths = "".join(f"{path}\n" for path in files)
+    for page in (path for path in files if path.suffix == ".md"):
+        for name in sorted(named_files(page.read_text())):
+            is_local = "/" not in name and not page.is_relative_to(root / "docs")
+            folder = page.parent if is_local else root
+            ending = name.replace(".", r"\.").replace("*", r"[^/\n]*")
+            if not (any(page.parent.glob(name)) or any(root.glob(name))
+                    or re.search(rf"^{re.escape(str(folder))}(/.*)?/{ending}$", paths, re.M)):
+                yield f"{page.relative_to(root)}: {name} does not exist"
 
 
 def findings(root: pathlib.Path) -> list[str]:
     files = list(source_files(root, root))
     return [*broken_links(root, files), *unlisted_pages(root), *untested_pages(root, files),
-            *missing_files(root)]
+            *missing_files(root, files)]

@@ -88,6 +88,24 @@ class Links(Tree):
     def test_guide_that_names_no_file(self) -> None:
         self.assert_found("CONTRIBUTING.md", "`broker/gone.c`", "broker/gone.c")
 
+    def test_file_that_has_left_the_folder_of_its_page(self) -> None:
+        self.append("storage/README.md", "`broker/a.c`, `../broker/a.c` and `broker/*.c`")
+        self.append("docs/area/a.md", "`a.c`, and the user's `orders.csv`")
+        self.assert_found("storage/README.md", "`a.c`", "storage/README.md: a.c")
+
+    def test_end_of_a_path(self) -> None:
+        self.append("broker/io/server/b.c", "")
+        self.append("broker/README.md", "`server/b.c` and `b.c`")
+        self.assert_found("broker/README.md", "`io/b.c`", "io/b.c")
+
+    def test_pattern_that_matches_only_in_a_subfolder(self) -> None:
+        self.append("broker/core/shard/b.def", "")
+        self.assert_found("broker/README.md", "`core/*.def`", "core/*.def")
+
+    def test_table_of_files_without_suffixes(self) -> None:
+        self.append("broker/README.md", "| file | holds |\n|---|---|\n| `a` | `some_function` |")
+        self.assert_found("broker/README.md", "| `gone` | nothing |", "gone.[ch]")
+
 
 class Events(Tree):
     def setUp(self) -> None:
