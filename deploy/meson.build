@@ -13,6 +13,12 @@ foreach unit, is : {
     install_dir: 'lib/systemd/system',
   )
 endforeach
+# Ordinary users have no sbin in their PATH.
+bin = get_option('prefix') / get_option('bindir')
+sbin = get_option('prefix') / get_option('sbindir')
+if bin != sbin and not import('fs').is_samepath(bin, sbin)
+  install_symlink('leatd', install_dir: bin, pointing_to: sbin / 'leatd')
+endif
 install_data('leatd.conf.example', install_dir: get_option('datadir') / 'leat')
 install_data(
   'monitoring/alerts.yml',

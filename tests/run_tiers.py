@@ -125,7 +125,7 @@ LANES = {
         Job("asan-store-sweeps", long_asan("test_store_crash.c"), parts=2, width=CORES),
         Job("asan-sim", long_asan("sim/*"), width=CORES),
         Job("sim-fresh", long_release("sim/fresh"), parts=10, width=1),
-        Job("archives", long_release("test_archive.py")),
+        Job("release", long_release("test_release.py"), minutes=20),
         Job("debian-packages", long_release("test_debian.py")),
         Job("clean-debian", long_release("test_clean_debian.py"), parts=4),
         Job("compilers", long_release("test_compilers.py"), parts=3),

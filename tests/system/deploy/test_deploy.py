@@ -113,6 +113,12 @@ class Installation(SystemTest):
         for name, section in re.findall(r"man:(\w+)\((\d)\)", unit.read_text()):
             self.assertTrue(list(self.root.glob(f"**/man{section}/{name}.{section}")), name)
 
+    def test_leatd_is_on_an_ordinary_path_too(self):
+        self.install()
+        link, = self.root.glob("**/bin/leatd")
+        self.assertEqual([self.root / link.readlink().relative_to("/")],
+                         list(self.root.glob("**/sbin/leatd")))
+
     def test_settings_outlive_an_upgrade(self):
         before = self.root / "usr/local/etc/leatd"
         before.mkdir(parents=True)
