@@ -117,10 +117,11 @@ static bool parse_choices(const char *const *choices, const char *text, int64_t 
     return true;
 }
 
-/* "0.5", "1"; digits that are too fine for us do not count. */
+/* "0.5", "1", or "1.0E-4" as Kafka shows values below 0.001; digits that are too fine for
+ * us do not count. */
 static bool parse_ratio(const char *text, int64_t *out)
 {
-    int64_t digit = RATIO_ONE;
+    int64_t digit = RATIO_ONE, exponent = 0;
 
     if (!take_digits(&text, out) || __builtin_mul_overflow(*out, RATIO_ONE, out))
         return false;
@@ -131,6 +132,13 @@ static bool parse_ratio(const char *text, int64_t *out)
                 return false;
         }
     }
+    if (strncasecmp(text, "e-", 2) == 0) {
+        text += 2;
+        if (!take_digits(&text, &exponent))
+            return false;
+    }
+    for (; exponent > 0 && *out > 0; exponent--)
+        *out /= 10;
     return *text == '\0';
 }
 
@@ -195,6 +203,8 @@ static bool quantity_is_portable(enum unit unit, const char *text)
 
     if (text[0] == '-')
         return strspn(text + 1, "0123456789") == len - 1;
+    if (unit == UNIT_RATIO)
+        return strspn(text, "0123456789.") == len;
     if (unit == UNIT_DURATION)
         return strspn(text, "0123456789dhms") == len;
     return strchr("0123456789KMGTBkmgtb", text[len - 1]) != NULL;
@@ -206,7 +216,8 @@ const char *quantity_portable(struct arena *a, const struct quantity *q, const c
     int64_t value;
 
     if (!(q->unit == UNIT_BYTES && units_parse_bytes(text, &value)) &&
-        !(q->unit == UNIT_DURATION && units_parse_duration(text, &value)))
+        !(q->unit == UNIT_DURATION && units_parse_duration(text, &value)) &&
+        !(q->unit == UNIT_RATIO && parse_ratio(text, &value)))
         return text;
     if (quantity_is_portable(q->unit, text))
         return text;

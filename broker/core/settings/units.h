@@ -40,8 +40,8 @@ STATUS_MUST_CHECK enum status quantity_parse(const struct quantity *q, const cha
                                              int64_t *out, char why[static 160]);
 
 /* The value to write into a replicated log. Older brokers stop at spellings that they do
- * not know ("5min", "1w", "64Mi"), so these become plain numbers in the arena; any other
- * text is returned as it is. NULL if the arena is full. */
+ * not know ("5min", "1w", "64Mi", "1.0E-4"), so these become plain numbers in the arena;
+ * any other text is returned as it is. NULL if the arena is full. */
 const char *quantity_portable(struct arena *a, const struct quantity *q,
                               const char *text);
 

@@ -180,11 +180,17 @@ END_TEST
 START_TEST(new_spellings_are_written_as_plain_numbers)
 {
     static const char *const rows[][3] = {
-        {"retention.ms", "1w", "604800000"},   {"retention.ms", "5min", "300000"},
-        {"retention.ms", "+5", "5"},           {"retention.ms", "-1ms", "-1"},
-        {"retention.ms", "1h30m", "1h30m"},    {"retention.ms", "-1", "-1"},
-        {"retention.bytes", "1Mi", "1048576"}, {"retention.bytes", "-1B", "-1"},
-        {"retention.bytes", "1MiB", "1MiB"},   {"cleanup.policy", "delete", "delete"},
+        {"retention.ms", "1w", "604800000"},
+        {"retention.ms", "5min", "300000"},
+        {"retention.ms", "+5", "5"},
+        {"retention.ms", "-1ms", "-1"},
+        {"retention.ms", "1h30m", "1h30m"},
+        {"retention.ms", "-1", "-1"},
+        {"retention.bytes", "1Mi", "1048576"},
+        {"retention.bytes", "-1B", "-1"},
+        {"retention.bytes", "1MiB", "1MiB"},
+        {"cleanup.policy", "delete", "delete"},
+        {"min.cleanable.dirty.ratio", "1.0E-4", "0.0001"},
     };
 
     ck_assert_str_eq(create(&(struct wish){.name = "t"}), "OK");

@@ -53,6 +53,9 @@ START_TEST(values_are_checked)
         {"min.cleanable.dirty.ratio", "1.000001", false},
         {"min.cleanable.dirty.ratio", "-0.1", false},
         {"min.cleanable.dirty.ratio", "half", false},
+        {"min.cleanable.dirty.ratio", "1E-", false},
+        {"min.cleanable.dirty.ratio", "11e-1", false},
+        {"min.cleanable.dirty.ratio", "1E-9223372036854775807", true},
         {"message.timestamp.type", "LogAppendTime", true},
         {"message.timestamp.type", "logappendtime", true},
         {"message.timestamp.type", "Later", false},
@@ -94,6 +97,7 @@ START_TEST(lists_and_ratios_read_back)
         {TOPIC_KEY_MIN_CLEANABLE_DIRTY_RATIO, "0.50", "0.5", RATIO_ONE / 2},
         {TOPIC_KEY_MIN_CLEANABLE_DIRTY_RATIO, "1", "1.0", RATIO_ONE},
         {TOPIC_KEY_MIN_CLEANABLE_DIRTY_RATIO, "0.33333333", "0.333333", 333333},
+        {TOPIC_KEY_MIN_CLEANABLE_DIRTY_RATIO, "1.234567E-4", "0.000123", 123},
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
