@@ -116,6 +116,8 @@ spec:
           # and the PodDisruptionBudget wait for that before they stop the next broker.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
+            # Until DNS caches expire, the other brokers may still use this pod's old address.
+            initialDelaySeconds: 30
             periodSeconds: 2
             failureThreshold: 2
           # Succeeds while the broker recovers, and fails only if a shard is stuck.

@@ -146,6 +146,7 @@ foreach name : sanitized ? [] : [
   'deploy/test_clean_debian',
   'deploy/test_compilers',
   'deploy/test_debian',
+  'deploy/test_helm',
   'deploy/test_release',
   'upgrade/test_backup_releases',
   'upgrade/test_releases',
