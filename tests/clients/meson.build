@@ -71,4 +71,15 @@ if not sanitized
     suite: 'long',
     timeout: 900,
   )
+  foreach name : ['test_from_kafka_and_back', 'test_standby_site']
+    test(
+      'tests/clients/test_migration.py',
+      python,
+      args: [files('test_migration.py'), 'Migration.' + name],
+      env: system_env,
+      depends: [leatd, leat_tool],
+      suite: 'rare',
+      timeout: 1500,
+    )
+  endforeach
 endif
