@@ -112,7 +112,7 @@ struct slice bulk_keep(struct log *log, uint64_t position, struct bytes batch)
     log->loose_bytes += len;
     s->loose_bytes += len;
     s->kept_bytes += len;
-    s->bytes_appended += len;
+    s->space_owed += len;
     return slice_of(&b->buf, at, len);
 }
 

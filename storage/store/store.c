@@ -110,7 +110,7 @@ journal_seq store_journal(struct store *s, const struct journal_frame *frame,
     s->last_seq = journal_append(s->journal, frame, hot);
     if (frame->kind == JOURNAL_APPEND)
         s->last_records = s->last_seq;
-    s->bytes_appended += frame->payload.len;
+    s->space_owed += frame->payload.len;
     return s->last_seq;
 }
 
@@ -427,10 +427,7 @@ fail_memory:
  * once a second only, and in a second much can come. */
 uint64_t store_space_left(const struct store *s)
 {
-    uint64_t taken =
-        s->bytes_appended > s->free_written ? s->bytes_appended - s->free_written : 0;
-
-    return s->free_bytes > taken ? s->free_bytes - taken : 0;
+    return s->free_bytes > s->space_owed ? s->free_bytes - s->space_owed : 0;
 }
 
 enum status store_admit(const struct store *s)
@@ -523,6 +520,7 @@ void store_turn_end(struct store *s)
 static void on_space(struct disk_op *op)
 {
     struct store *s = container_of(op, struct store, space_op);
+    const struct log *log;
 
     store_done(s);
     s->space_asked = false;
@@ -530,7 +528,9 @@ static void on_space(struct disk_op *op)
         return;
     s->free_bytes = op->length;
     s->disk_bytes = op->offset;
-    s->free_written = s->stats.segment_bytes_written;
+    s->space_owed = 0;
+    TAILQ_FOREACH (log, &s->dirty, dirty_link)
+        s->space_owed += log->bytes_appended - log->bytes_flushed;
 }
 
 static void ask_space(struct store *s)

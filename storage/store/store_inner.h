@@ -182,10 +182,9 @@ struct store {
     disk_file root; /* the data directory, for syncing names in it */
     struct disk_op space_op;
     bool space_asked;
-    uint64_t free_bytes;     /* when the disk was last asked */
-    uint64_t disk_bytes;     /* free or not */
-    uint64_t free_written;   /* bytes that segments had been given by then */
-    uint64_t bytes_appended; /* since the store was opened: segments must take them */
+    uint64_t free_bytes; /* when the disk was last asked */
+    uint64_t disk_bytes; /* free or not */
+    uint64_t space_owed; /* bytes that were not in segments then, or have come since */
     struct store_stats stats;
     uint64_t promise_flushed; /* oldest that is not in segment files */
 };

@@ -155,6 +155,24 @@ START_TEST(a_steady_stream_returns_to_the_journal_after_a_burst)
 }
 END_TEST
 
+START_TEST(what_is_in_segments_takes_no_further_space)
+{
+    struct scene s;
+
+    begin(&s, 1);
+    for (int round = 0; round < 10; round++) {
+        for (int i = 0; i < 1000; i++)
+            scene_append(&s, 0, 1, 10);
+        scene_settle(&s);
+    }
+    pass_time(&s, 12);
+    ck_assert_uint_eq(store_space_left(s.store), s.store->free_bytes);
+    scene_append(&s, 0, 1, RECORD);
+    ck_assert_uint_le(store_space_left(s.store), s.store->free_bytes - RECORD);
+    scene_end(&s);
+}
+END_TEST
+
 static uint64_t journal_writes(const struct scene *s)
 {
     struct store_stats stats;
@@ -493,6 +511,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, so_is_one_large_batch_at_a_time);
     tcase_add_test(tc, a_burst_after_a_pause_waits_for_the_disk_alone);
     tcase_add_test(tc, single_records_go_through_the_journal);
+    tcase_add_test(tc, what_is_in_segments_takes_no_further_space);
     tcase_add_test(tc, a_steady_stream_returns_to_the_journal_after_a_burst);
     tcase_add_test(tc, an_acknowledged_burst_needs_no_note);
     tcase_add_test(tc, a_note_speaks_for_its_own_log_only);
