@@ -252,6 +252,9 @@ void consumer_arrived(struct fetcher *f);
 void consumer_finish(leat_consumer *c);
 /* Records of this share were returned, and are not done. */
 bool consumer_works_on(const leat_consumer *c, const struct share *s);
+/* Of any partition. No callback may run then: one that commits what was returned would
+ * commit records that are not processed. */
+bool consumer_is_in_batch(const leat_consumer *c);
 void consumer_idle_timer(struct engine_timer *t);
 /* Something waits for the program from now on; what did is taken. */
 void consumer_waits(leat_consumer *c);

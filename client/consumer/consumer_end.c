@@ -45,14 +45,14 @@ bool consumer_arrived_notice(struct notice *n, int max, int *ran)
     struct share *s;
 
     engine_lock(e);
-    s = TAILQ_FIRST(&c->ends);
+    s = consumer_is_in_batch(c) ? NULL : TAILQ_FIRST(&c->ends);
     if (s != NULL) {
         TAILQ_REMOVE(&c->ends, s, end_link);
         s->has_queued_end = false;
         if (c->on_end != NULL && !c->closing && !c->is_parting && share_has_new_end(c, s))
             share_tell_end(c, s);
     }
-    if (!TAILQ_EMPTY(&c->ends))
+    if (s != NULL && !TAILQ_EMPTY(&c->ends))
         notice_post(e, n);
     ++*ran;
     engine_unlock(e);

@@ -16,6 +16,11 @@ static bool out_is_done(const leat_consumer *c)
     return !c->out || c->out->progress.done == c->out->progress.at.offset;
 }
 
+bool consumer_is_in_batch(const leat_consumer *c)
+{
+    return !out_is_done(c);
+}
+
 bool consumer_works_on(const leat_consumer *c, const struct share *s)
 {
     return c->out == s && !out_is_done(c);
@@ -29,6 +34,8 @@ static void consumer_note_done(leat_consumer *c)
     c->defers_rebalance = false;
     if (c->out)
         share_note_end(c, c->out);
+    if (!TAILQ_EMPTY(&c->ends))
+        notice_post(consumer_engine(c), &c->arrived);
 }
 
 static void rest(leat_consumer *c)

@@ -198,15 +198,16 @@ static bool step(leat_consumer *c)
     }
     if (c->step == REBALANCE_COMMITTING || c->membership.state != MEMBER_IN)
         return false;
-    if (c->step == REBALANCE_COMMITTED)
-        return give_up(c);
     /* A producer's or a commit's wait may dispatch in the middle of a batch. */
     c->defers_rebalance =
-        c->out && consumer_works_on(c, c->out) &&
-        !assignment_contains(&c->membership.target, c->out->source.topic->name,
-                             c->out->source.partition);
+        consumer_is_in_batch(c) &&
+        (c->on_rebalance ||
+         !assignment_contains(&c->membership.target, c->out->source.topic->name,
+                              c->out->source.partition));
     if (c->defers_rebalance)
         return false;
+    if (c->step == REBALANCE_COMMITTED)
+        return give_up(c);
     if (mark_leaving(c)) {
         commit_leaving(c);
         return c->step == REBALANCE_COMMITTED;

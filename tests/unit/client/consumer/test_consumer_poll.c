@@ -70,8 +70,11 @@ static bool has_revoked(void *events)
     return ((struct told *)events)->revoked > 0;
 }
 
+/* Partition 1 is revoked. A callback that commits would cover a batch of the other, too.
+ */
 START_TEST(a_partition_is_kept_until_its_batch_is_done)
 {
+    const int32_t partition = _i / 2;
     leat_consumer *c = open_with(NULL);
     leat_stats stats = {.size = sizeof stats};
     struct told events = {0};
@@ -79,7 +82,7 @@ START_TEST(a_partition_is_kept_until_its_batch_is_done)
     uint64_t wanted;
 
     topic_of("orders", 2);
-    append("orders", 1, 10);
+    append("orders", partition, 10);
     leat_consumer_on_rebalance(c, note_rebalance, &events);
     subscribe(c, "orders");
     batch = poll_batch(c);
@@ -88,13 +91,14 @@ START_TEST(a_partition_is_kept_until_its_batch_is_done)
     wanted = stats.heartbeats + 20;
     dispatch_until(has_heartbeats, &wanted);
     ck_assert_int_eq(events.revoked, 0);
-    if (_i == 0)
+    if (_i % 2 == 0)
         ck_assert_int_eq(leat_consumer_ack(c, leat_batch_at(batch, 9)), LEAT_OK);
     else
         ck_assert_int_eq(leat_consumer_commit_returned(c, WAIT_MS, &error), LEAT_OK);
     leat_batch_free(batch);
     dispatch_until(has_revoked, &events);
-    ck_assert_int_eq(committed("orders", 1), 10);
+    if (partition == 1)
+        ck_assert_int_eq(committed("orders", 1), 10);
     ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
 }
 END_TEST
@@ -180,6 +184,35 @@ START_TEST(each_end_is_told_once_after_its_records)
 }
 END_TEST
 
+static bool has_two_ends(void *events)
+{
+    return ((struct told *)events)->ends == 2;
+}
+
+START_TEST(no_end_is_told_during_a_batch_of_another_partition)
+{
+    leat_consumer *c = open_with(CONF("fetch.max.wait.ms", "5"));
+    leat_stats stats = {.size = sizeof stats};
+    struct told events = {0};
+    leat_batch *batch;
+    uint64_t wanted;
+
+    topic_of("orders", 2);
+    append("orders", 1, 10);
+    subscribe(c, "orders");
+    batch = poll_batch(c);
+    leat_consumer_on_end(c, note_end, &events);
+    ck_assert_int_eq(leat_client_stats(client, &stats), LEAT_OK);
+    wanted = stats.heartbeats + 20;
+    dispatch_until(has_heartbeats, &wanted);
+    ck_assert_int_eq(events.ends, 0);
+    ck_assert_int_eq(leat_consumer_ack(c, leat_batch_at(batch, 9)), LEAT_OK);
+    leat_batch_free(batch);
+    dispatch_until(has_two_ends, &events);
+    ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
+}
+END_TEST
+
 static const struct {
     const char *pattern, *match, *other;
 } classes[] = {
@@ -208,11 +241,12 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_setup, scene_teardown);
     tcase_add_loop_test(tc, max_poll_records_splits_and_joins_batches, 0, 2);
-    tcase_add_loop_test(tc, a_partition_is_kept_until_its_batch_is_done, 0, 2);
+    tcase_add_loop_test(tc, a_partition_is_kept_until_its_batch_is_done, 0, 4);
     tcase_add_loop_test(tc, a_new_subscription_or_assignment_revokes_first, 0, 2);
     tcase_add_test(tc, records_of_a_lost_partition_are_not_confirmed);
     tcase_add_loop_test(tc, reset_error_waits_for_a_seek, 0, 2);
     tcase_add_test(tc, each_end_is_told_once_after_its_records);
+    tcase_add_test(tc, no_end_is_told_during_a_batch_of_another_partition);
     tcase_add_loop_test(tc, patterns_know_perl_classes, 0,
                         sizeof classes / sizeof *classes);
 }
