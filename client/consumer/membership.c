@@ -88,6 +88,7 @@ static void join(struct membership *m)
     request.session_timeout_ms = (int32_t)conf_number(m->conf, CONF_SESSION_TIMEOUT);
     /* Whoever still works on a batch may finish it before the others go on. */
     request.rebalance_timeout_ms = (int32_t)conf_number(m->conf, CONF_MAX_POLL_INTERVAL);
+    request.renews = m->state == MEMBER_IN;
     m->call.once = false;
     m->renew = false;
     m->joins = true;

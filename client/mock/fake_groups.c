@@ -303,8 +303,10 @@ static bool on_join(struct fake_request *r, void *arg)
     remove_silent(x);
     m = find_member(x, q->member_id);
     former = m == NULL ? find_instance(x, q->instance_id) : NULL;
-    if (former != NULL && !former->away &&
-        now_ms() < former->heard_ms + (int64_t)MISSED_BEATS * g->heartbeat_ms) {
+    if (m == NULL && q->renews) {
+        fake_refuse(r, STATUS_UNKNOWN_MEMBER, "");
+    } else if (former != NULL && !former->away &&
+               now_ms() < former->heard_ms + (int64_t)MISSED_BEATS * g->heartbeat_ms) {
         fake_refuse(r, STATUS_UNRELEASED_INSTANCE, "");
     } else {
         if (m == NULL)

@@ -127,6 +127,10 @@ static bool is_in_use(const struct operation *op, const struct member *self)
 static bool join_admit_member(struct operation *op, const struct group *g,
                               const struct member *self)
 {
+    if (wishes(op)->renews && operation_member(op) == NULL) {
+        operation_refuse(op, STATUS_UNKNOWN_MEMBER, NULL);
+        return false;
+    }
     if (is_taken(op, g) && !wishes(op)->consumer_protocol) {
         operation_refuse(op, STATUS_INCONSISTENT_GROUP_PROTOCOL,
                          "group '%.100s' has members that are Kafka clients; stop them "

@@ -625,6 +625,36 @@ START_TEST(a_pattern_means_every_topic_that_matches)
 }
 END_TEST
 
+static bool sends_second_join(void *unused)
+{
+    return fake_broker_seen(broker, RPC_GROUP_JOIN) >= 2;
+}
+
+START_TEST(a_session_that_ends_while_the_topics_change_is_reported)
+{
+    leat_conf *conf = conf_of(CONF("metadata.max.age.ms", "100"));
+    leat_client *shared = client;
+    struct story story = {0};
+    leat_consumer *c;
+
+    client = leat_client_open(conf, &error);
+    leat_conf_free(conf);
+    topic_of("orders-eu", 1);
+    c = open_with(CONF("metadata.max.age.ms", "100"));
+    leat_consumer_on_rebalance(c, on_rebalance, &story);
+    subscribe(c, "^orders-.*");
+    read_from(c, "orders-eu");
+    fake_broker_hold(broker, RPC_GROUP_JOIN, true);
+    topic_of("orders-us", 1);
+    dispatch_until(sends_second_join, NULL);
+    fake_groups_expel(groups);
+    fake_broker_hold(broker, RPC_GROUP_JOIN, false);
+    dispatch_until(was_lost, &story);
+    ck_assert_int_eq(leat_client_close(client, WAIT_MS), LEAT_OK);
+    client = shared;
+}
+END_TEST
+
 /* ---- the broker goes away ---- */
 
 START_TEST(reading_goes_on_from_the_position_after_a_restart)
@@ -706,6 +736,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, the_group_is_told_how_long_work_may_take);
     tcase_add_test(tc, a_member_with_a_name_is_only_away);
     tcase_add_test(tc, a_pattern_means_every_topic_that_matches);
+    tcase_add_test(tc, a_session_that_ends_while_the_topics_change_is_reported);
     tcase_add_test(tc, a_restart_under_a_name_moves_nothing);
     tcase_add_test(tc, a_callback_may_commit_what_is_given_up);
     tcase_add_test(tc, reading_goes_on_from_the_position_after_a_restart);

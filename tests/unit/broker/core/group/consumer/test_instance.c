@@ -5,6 +5,8 @@
 #include "tests/unit/broker/core/group/scene.h"
 #include "tests/support/suite.h"
 
+#include <string.h>
+
 static struct scene s;
 
 static void begin(void)
@@ -68,6 +70,29 @@ START_TEST(instance_is_in_the_group_once)
         ck_assert_str_eq(scene_join(&s, &twin, "g", "orders"), "UNRELEASED_INSTANCE");
         ck_assert_str_eq(scene_beat(&s, &a), "orders 0 1 2 3");
     }
+}
+END_TEST
+
+START_TEST(only_a_member_can_renew_its_join)
+{
+    struct worker a = {.name = "a", .instance = _i == 0 ? NULL : "one"};
+    Leat__GroupJoinRequest q = LEAT__GROUP_JOIN_REQUEST__INIT;
+    struct call *renewal;
+
+    scene_join(&s, &a, "g", "orders");
+    q.group = (char *)a.group;
+    q.member_id = a.id;
+    q.instance_id = (char *)(_i == 0 ? "" : a.instance);
+    q.topics = (char **)&a.topic;
+    q.n_topics = 1;
+    q.renews = true;
+    renewal = scene_send(&s, RPC_GROUP_JOIN, &q);
+    scene_durable(&s);
+    ck_assert_ptr_nonnull(strstr(renewal->text, "orders 0 1 2 3"));
+    scene_pass_ms(&s, 120000);
+    renewal = scene_send(&s, RPC_GROUP_JOIN, &q);
+    scene_durable(&s);
+    ck_assert_str_eq(renewal->text, "UNKNOWN_MEMBER");
 }
 END_TEST
 
@@ -241,6 +266,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, begin, end);
     tcase_add_test(tc, instance_comes_back_unnoticed);
     tcase_add_test(tc, instance_is_in_the_group_once);
+    tcase_add_loop_test(tc, only_a_member_can_renew_its_join, 0, 2);
     tcase_add_test(tc, slow_disk_makes_nobody_gone);
     tcase_add_test(tc, instance_that_crashed_is_back_before_its_session_ends);
     tcase_add_test(tc, instance_that_stays_away_loses_its_place);
