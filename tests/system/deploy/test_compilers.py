@@ -14,11 +14,10 @@ import os
 import pathlib
 import platform
 import shlex
-import shutil
-import subprocess
 import unittest
 
-from leat_root import HOME, Root
+from leat_conda import conda_prefix
+from leat_root import Root
 from leat_system import main
 
 BUILD = "build/warnings"
@@ -76,19 +75,12 @@ class Compilers(unittest.TestCase):
 
     def from_conda_forge(self, major: int) -> None:
         name, cpu = f"gcc-{major}", platform.machine()
-        prefix = HOME / name
-        program = prefix / f"bin/{cpu}-conda-linux-gnu-gcc"
-        if not program.exists():
-            if not shutil.which("micromamba"):
-                self.skipTest(f"NOT RUN: {name} needs micromamba")
-            shutil.rmtree(prefix, ignore_errors=True)
-            package = f"gcc_impl_linux-{'64' if cpu == 'x86_64' else cpu}={major}"
-            if subprocess.run(["micromamba", "create", "-qy", "-p", prefix, "--override-channels",
-                               "-c", "conda-forge", package], check=False, timeout=3600).returncode:
-                self.skipTest(f"NOT RUN: {name} cannot be installed from conda-forge")
+        gcc = f"{cpu}-conda-linux-gnu-gcc"
+        package = f"gcc_impl_linux-{'64' if cpu == 'x86_64' else cpu}={major}"
+        prefix = conda_prefix(name, gcc, package)
         # Debian's headers instead of those that come with the compiler.
         headers = ["--sysroot=/", f"-idirafter/usr/include/{cpu}-linux-gnu"]
-        self.compiles(name, [str(program), *headers], bind=prefix)
+        self.compiles(name, [f"{prefix}/bin/{gcc}", *headers], bind=prefix)
 
 
 class Debian12(Compilers):
