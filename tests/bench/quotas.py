@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What clients with default settings get under quotas: quotas.py [--without-kafka] [--rounds N]
 
-Prints the table of docs/secure/quotas.md. Each row has a client id, a quota and a topic of its own.
+Prints a table. Each row has a client id, a quota and a topic of its own.
 All rows run at the same time, against Leat and against Apache Kafka, which is fetched from Maven
 Central. Needs the Python package confluent-kafka; a round takes about a minute and a half.
 Programs come from the newest build, or from that of LEAT_TEST_BUILD.

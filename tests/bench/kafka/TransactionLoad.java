@@ -36,7 +36,7 @@ public class TransactionLoad {
             } else {
                 producer.beginTransaction();
                 count += sendFor(producer, topic, transactionMs);
-                producer.flush(); // docs/develop/kafka-clients.md
+                producer.flush();
                 producer.commitTransaction();
             }
         } while (System.nanoTime() - began < seconds * 1e9);
