@@ -106,6 +106,7 @@ LANES = {
         Job("fault-reports", long_release("test_fault_reports.py")),
         Job("access", long_release("clients/access/*")),
         Job("frameworks", Selection("release", "rare", "clients/test_*"), width=2),
+        Job("migration", long_release("test_migration.py"), width=1),
         Job("helm", long_release("test_helm.py"), width=1),
         Job("real-size", long_release("test_real_size*"), parts=2, width=1),
         Job("overload", long_release("test_overload.py"), parts=5, width=1),

@@ -78,7 +78,7 @@ if not sanitized
       args: [files('test_migration.py'), 'Migration.' + name],
       env: system_env,
       depends: [leatd, leat_tool],
-      suite: 'rare',
+      suite: 'long',
       timeout: 1500,
     )
   endforeach
