@@ -294,7 +294,8 @@ const struct command commands[] = {
      "the current directory, or else printed on stderr; --file restores them. The undo\n"
      "file holds no leader epochs. A file with an invalid row changes nothing. An "
      "offset\n"
-     "that is out of range is set to the partition's start or end, whichever is nearer.",
+     "that is out of range is set to the partition's start or end, whichever is nearer.\n"
+     "In a file, the offset 'none' removes the committed one.",
      "  leat group reset billing --to @2026-11-22T08:00:00Z -n\n"
      "  leat group reset billing --file billing-20261123T061200Z.tsv",
      FLAGS({0, "to", "earliest|latest|OFFSET|@TIME", "the new offset", false},
@@ -489,7 +490,11 @@ const struct command commands[] = {
      "The first broker named is the preferred leader. --rate throttles how much each "
      "new\n"
      "broker copies per second; to change it, repeat the command with a new rate. The\n"
-     "rate must exceed what producers write, or the move never finishes.",
+     "rate must exceed what producers write, or the move never finishes.\n"
+     "\n"
+     "--to names all replicas; the others are deleted. If that leaves fewer than "
+     "before,\n"
+     "the command asks on a terminal, and otherwise prints a warning and goes on.",
      "  leat partition move orders/3 --to 2,3,4 --rate 50MiB",
      FLAGS(
          {0, "to", "ID,ID,...", "brokers that will hold the replicas", false},

@@ -23,7 +23,7 @@ const struct flag global_flags[] = {
     {'P', "profile", "NAME", "settings from this profile (LEAT_PROFILE)", false},
     {'X', "set", "KEY=VALUE", "a setting of the client library", true},
     {'o', "output", "text|json|tsv", "output format (LEAT_OUTPUT)", false},
-    {'q', "quiet", NULL, "print only results and errors", false},
+    {'q', "quiet", NULL, "print only results, errors and warnings about the data", false},
     {0, "timeout", "DURATION", "how long to wait for brokers, default 10s", false},
     {'y', "yes", NULL, "do not ask for confirmation", false},
     {'n', "dry-run", NULL, "show what would be done, and change nothing", false},

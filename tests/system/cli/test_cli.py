@@ -14,6 +14,7 @@ import subprocess
 import sys
 
 from leat_system import SystemTest, built, clean_environment, main, program, until
+from terminal_question import question
 from upgrade.test_releases import crc32c
 
 
@@ -124,6 +125,14 @@ class Topics(Cli):
         self.assertEqual(self.leat("consume", "t", "-e", "-f", "%o "), "2 3 ")
         self.leat("consume", "missing", "-e", code=5)
 
+    def test_no_value_of_p_is_ignored_in_silence(self):
+        self.fill("t", 1)
+        for command in ("consume", "t", "-e"), ("topic", "trim", "t", "--before", "0", "-y"):
+            self.leat(*command, "-p", "0", "-p", "1,2", code=2)
+            self.leat(*command, "-p", "7", code=5)
+            done = self.b.leat(*command, "-p", "0", "-p", "7", "-q", check=True)
+            self.assertIn("-p 7 is ignored", done.stderr)
+
     def test_every_codec_comes_back(self):
         self.leat("topic", "create", "t", "-p", "1")
         lines = [f"{codec} {n}\n" for codec in ("none", "gzip", "snappy", "lz4", "zstd")
@@ -144,6 +153,63 @@ class Topics(Cli):
                               env=clean_environment(LEAT_BROKERS=self.b.address), timeout=60)
         self.assertEqual(sorted(done.stdout.splitlines()),
                          sorted(path.read_bytes().splitlines()))
+
+
+class SlowReader(Cli):
+    """The topic changes while `leat consume -e` waits for its output to be read."""
+    KEYS = 400
+
+    def write(self):
+        self.leat("produce", "t", "-K", ":", "-q", "-X", "batch.bytes=16K", input="".join(
+            f"{n}:{'x' * 5000}\n" for n in range(self.KEYS)))
+
+    def begin(self):
+        self.leat("topic", "create", "t", "-p", "1", "-c", "segment.bytes=64K")
+        self.write()
+        self.reader = subprocess.Popen(
+            [program("leat"), "consume", "t", "-e", "-q", "-f", "%o %k %v\\n", "-b", self.b.address,
+             "-X", "fetch.buffer.bytes=64K", "-X", "fetch.max.bytes=32K"], text=True,
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=clean_environment())
+        self.enterContext(self.reader)
+        self.addCleanup(self.reader.kill)
+        self.reader.stdout.readline()
+
+    def replace_all(self, rounds):
+        """Writes every key again, and waits until compaction has removed most old values."""
+        self.write()
+        self.leat("produce", "t", "-k", "0", "-q", input=("x" * 40000 + "\n") * 2)
+        self.leat("topic", "set", "t", "cleanup.policy=compact",
+                  f"min.cleanable.dirty.ratio=0.0{rounds}")
+        start = self.KEYS * rounds - self.KEYS // 4
+        until(lambda: int(self.leat("consume", "t", "-c", "1", "-f", "%o")) >= start, 120,
+              "a compaction")
+
+    def test_a_key_is_printed_although_compaction_removes_its_old_value(self):
+        self.begin()
+        self.replace_all(1)
+        keys = {int(line.split()[1]) for line in self.reader.stdout}
+        self.assertEqual(keys, set(range(self.KEYS)))
+        self.assertEqual((self.reader.stderr.read(), self.reader.wait()), ("", 0))
+
+    def test_a_reader_that_compaction_always_overtakes_ends_with_a_warning(self):
+        self.begin()
+        for rounds in range(1, 10):
+            self.replace_all(rounds)
+            if not any(int(line.split()[0]) > (self.KEYS + 2) * rounds
+                       for line in self.reader.stdout):
+                break
+        self.assertIn("may lack keys", self.reader.communicate(timeout=60)[1])
+
+    def test_the_end_stays_if_no_record_was_compacted(self):
+        self.begin()
+        self.write()
+        self.leat("topic", "set", "t", "cleanup.policy=compact", "min.compaction.lag.ms=1d")
+        self.assertEqual(len(self.reader.stdout.readlines()), self.KEYS - 1)
+
+    def test_deleted_records_are_reported_in_spite_of_quiet(self):
+        self.begin()
+        self.leat("topic", "trim", "t", "--before", str(self.KEYS - 1), "-y")
+        self.assertIn("before the start of the log", self.reader.communicate(timeout=60)[1])
 
 
 class Groups(Cli):
@@ -202,6 +268,33 @@ class Groups(Cli):
         self.assertEqual(len(self.leat("consume", "t", "-g", "g", "-e").split()), 4)
         self.leat("group", "delete", "g", "-y")
         self.leat("group", "describe", "g", code=5)
+
+    def test_the_setting_group_id_commits_nothing(self):
+        self.fill("t", 10)
+        done = self.b.leat("consume", "t", "-e", "-q", "-X", "group.id=g", check=True)
+        self.assertEqual(self.items("group", "list"), [])
+        self.assertIn("group.id is ignored", done.stderr)
+
+    def test_a_reset_counts_and_undoes_partitions_without_a_commit(self):
+        self.fill("t", 100, partitions=2)
+        self.leat("topic", "trim", "t", "--before", "5", "-y")
+        self.leat("group", "reset", "g", "-t", "t:0", "--to", "15", "-y")
+        next(pathlib.Path(self.directory).glob("g-*.tsv")).unlink()
+        reset = ("group", "reset", "g", "-t", "t", "--to", "latest")
+        self.assertIn("0 records to read again, 80 to skip", self.b.leat(*reset).stderr)
+        self.leat(*reset, "-y")
+        undo = ("group", "reset", "g", "-f", str(*pathlib.Path(self.directory).glob("g-*.tsv")))
+        self.assertIn("80 records to read again, 0 to skip", self.b.leat(*undo).stderr)
+        self.assertEqual([row["after"] for row in self.items(*undo, "-y")], [15, None])
+        self.assertEqual(len(self.leat("consume", "t", "-g", "g", "-e", "-n").split()), 80)
+
+    def test_records_that_arrive_during_the_question_of_a_reset_are_not_skipped(self):
+        self.fill("t", 10)
+        with question(self, "group", "reset", "g", "-t", "t", "--to", "latest", "-b",
+                      self.b.address) as answer:
+            self.leat("produce", "t", "-q", input="late\n")
+            self.assertEqual(answer("y"), 0)
+        self.assertEqual(self.leat("consume", "t", "-g", "g", "-e", "-n"), "late\n")
 
     def test_a_reset_needs_no_writable_directory(self):
         self.fill("t", 10)
@@ -353,7 +446,11 @@ class Operators(Cli):
         leat("profile", "create", "here", f"bootstrap.servers={self.b.address}")
         leat("topic", "list", "-P", "here")
         leat("profile", "use", "here")
+        leat("profile", "create", "here", f"bootstrap.servers={self.b.address}", "group.id=g")
         self.assertIn(self.b.address, leat("profile", "show"))
+        self.fill("t", 1)
+        leat("consume", "t", "-e")
+        self.assertEqual(self.items("group", "list"), [])
         leat("cluster", "status")
         leat("profile", "use", "nowhere", code=5)
         leat("profile", "delete", "here")
@@ -476,6 +573,13 @@ class Rules(Cli):
         self.assertEqual(self.permissions(), ["deny"])
         self.assertIn("removed 1 deny ACL", self.b.leat("acl", "remove", *rule, "-q").stderr)
         self.assertEqual(self.permissions(), [])
+
+    def test_an_empty_word_removes_nothing(self):
+        self.leat("acl", "add", "bob", "read", "t", "group:g")
+        for words in (("read", ""), ("", "t"), ("read", "group:"), ("--consumer", ""), ("-g", ""),
+                      ("read", "t", "--host", "")):
+            self.leat("acl", "remove", "bob", *words, "-y", code=2)
+        self.assertEqual(self.permissions(), ["allow", "allow"])
 
     def test_a_principal_is_never_changed_silently(self):
         self.leat("acl", "add", "Group:ops", "read", "t", "--deny", code=2)

@@ -8,6 +8,7 @@ import time
 
 from leat_cluster import ClusterTest, Node
 from leat_system import clean_environment, main, program, until
+from terminal_question import question
 
 DONE, REFUSED, USAGE, NOT_FOUND, UNMET = 0, 1, 2, 5, 6
 
@@ -82,6 +83,14 @@ class Moving(Operator):
         self.leat("partition", "move", "t/0", "--to", str(home), says="moving")
         until(lambda: self.replicas("t/0") == [home], 30, "it is back")
         self.assertEqual(self.leat("consume", "t", "-e").split(), lines.split())
+
+    def test_a_move_to_fewer_replicas_asks_on_a_terminal_and_warns_a_script(self):
+        self.begin()
+        self.c.create("t", partitions=1, replication=3)
+        move = ("partition", "move", "t/0", "--to", "1,2")
+        with question(self, *move, "-b", self.c.node(1).address) as answer:
+            self.assertEqual((answer("n"), len(self.replicas("t/0"))), (USAGE, 3))
+        self.leat(*move, "-q", says="replicas of t/0 from 3 to 2")
 
 
 class Looking(Operator):
@@ -214,6 +223,25 @@ class Trouble(Operator):
         self.assertEqual(len(lines), len(set(lines)), "only what has changed is told again")
         for flag in ("--leaderless", "--under-replicated", "--under-min-isr"):
             self.assertEqual(self.names(flag), [])
+
+    def test_a_partition_without_a_leader_is_not_passed_over(self):
+        self.begin()
+        self.c.create("t", partitions=3, replication=1, **{"min.insync.replicas": "1"})
+        victim = self.c.node(self.c.leaders("t")[1])
+        self.c.ask("produce", "t", "-p", "1", input="old\n")
+        victim.stop()
+        until(lambda: self.names("--leaderless") == ["t/1"], 60, "t/1 has no leader")
+        self.leat("topic", "delete", "t", "-n", says="besides those of partitions without a leader")
+        self.leat("consume", "t", "-g", "g", "-n", "-q", "--idle", "2s",
+                  says="may have more records")
+
+        # The question comes after the lookup of the time has failed.
+        running = next(node for node in self.c.nodes if node is not victim)
+        with question(self, "topic", "trim", "t", "--before", "@now", "--timeout", "5s", "-b",
+                      running.address) as answer:
+            victim.start()
+            until(lambda: self.names("--leaderless") == [], 60, "t/1 has a leader")
+            self.assertEqual(answer("y"), 3)
 
     def test_leaderships_go_home_when_asked(self):
         self.begin()

@@ -108,6 +108,23 @@ class Formats(SystemTest):
                                     cwd=self.directory, check=True)
             self.assertEqual([row["after"] for row in json.loads(done.stdout)["items"]], [offset])
 
+    def test_the_decimal_mark_leaves_the_strings_of_a_schema_alone(self):
+        avro = {"type": "record", "name": "r", "fields": [
+            {"name": "code", "type": ["null", "string"]}, {"name": "price", "type": "double"}]}
+        typed = {"type": "object",
+                 "properties": {"code": {"type": "string"}, "price": {"type": "number"}}}
+        untyped = {"type": "object", "properties": {"code": {"type": "string"}}}
+        for n, (schema, price) in enumerate(((avro, 1.5), (typed, 1.5), (untyped, "1.5"))):
+            path = pathlib.Path(self.directory, "schema.json")
+            path.write_text(json.dumps(schema))
+            self.create(f"s{n}")
+            said = self.produce(f"s{n}", b"code;price\n1.5;1,5\n1.200;1,5\n", "-i", "csv", "-q",
+                                "--decimal-mark", ",", "--schema", str(path))
+            out = self.server.leat("consume", f"s{n}", "-e", "--schema", str(path), check=True)
+            self.assertEqual([json.loads(line) for line in out.stdout.splitlines()],
+                             [{"code": code, "price": price} for code in ("1.5", "1.200")])
+            self.assertEqual(said, "")
+
     def test_flags_add_to_records_in_json(self):
         self.create("two", "-p", "2")
         own, added = {"name": "own", "value": "1"}, {"name": "added", "value": "2"}

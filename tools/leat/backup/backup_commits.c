@@ -3,6 +3,8 @@
  * Corrects the commits with which a restored group would skip records. */
 #include "tools/leat/backup/backup.h"
 
+#include "tools/leat/output/screen.h"
+
 #include <inttypes.h>
 
 static enum status commit_check_response(struct backup_call *call)
@@ -27,17 +29,17 @@ static void commit_lower(struct backup *b, const struct backup_call *call)
         return;
     /* The epoch alone proves no loss: some clients keep committing an old one. */
     if (c->source_epoch >= t->partitions[c->partition].unclean_epoch) {
-        say(b->invocation->output,
+        print_error(
             "warning: group %s: offset %" PRId64 " of %s/%" PRId32 " is past the end of "
             "its leader epoch. If the partition has lost records, reset the restored "
             "group to %" PRId64,
             call->spec.group, c->offset, call->spec.topic, c->partition, intact);
         return;
     }
-    say(b->invocation->output,
-        "group %s: offset %" PRId64 " of %s/%" PRId32 " may come after records that were "
-        "lost in an unclean election; %" PRId64 " is backed up instead",
-        call->spec.group, c->offset, call->spec.topic, c->partition, intact);
+    print_error("group %s: offset %" PRId64 " of %s/%" PRId32
+                " may come after records that were "
+                "lost in an unclean election; %" PRId64 " is backed up instead",
+                call->spec.group, c->offset, call->spec.topic, c->partition, intact);
     c->offset = intact;
 }
 

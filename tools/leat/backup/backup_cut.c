@@ -193,7 +193,7 @@ static void cut_warn_incomplete(struct backup *b, const char *obstacle)
         for (int32_t n = 0; n < t->topic.partition_count; n++)
             count += t->partitions[n].has_open_transaction;
         if (count > 0)
-            say(b->invocation->output,
+            print_error(
                 "warning: %s: the backup of %zu %s ends before an open transaction; see "
                 "'leat explain topic'",
                 t->topic.name, count, plural(count, "partition", "partitions"));

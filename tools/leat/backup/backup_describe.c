@@ -97,7 +97,7 @@ static void backup_warn_below_minimum(const struct output *o, const Leat__TopicI
         count +=
             (int64_t)info->partitions[i]->n_in_sync < info->partitions[i]->min_in_sync;
     if (count > 0)
-        say(o,
+        print_error(
             "%s: %zu %s fewer replicas in sync than min.insync.replicas; the backup "
             "lacks what was written there with acks=1 or acks=0 since then",
             info->name, count, plural(count, "partition has", "partitions have"));
@@ -136,7 +136,7 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
     settings = calls_ask_settings(&b->calls, info->name, -1);
     if (backup_call_shows_deleted_topic(&b->calls, settings)) {
         backup_call_free(settings);
-        say(o, "%s is left out: it was deleted during the backup", info->name);
+        print_error("%s is left out: it was deleted during the backup", info->name);
         return EXIT_DONE;
     }
     if (settings->status)
@@ -146,7 +146,7 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
         if (b->invocation->argument_count > 0)
             return fail(o, EXIT_REFUSED, "'leat restore' has not completed %s",
                         info->name);
-        say(o, "%s is left out: 'leat restore' has not completed it", info->name);
+        print_error("%s is left out: 'leat restore' has not completed it", info->name);
         return EXIT_DONE;
     }
     backup_warn_below_minimum(o, info);
@@ -382,9 +382,10 @@ static void backup_on_topic_deleted(struct calls *c, const char *name)
         return;
     t->is_deleted = true;
     t->was_copied = b->is_catching_up;
-    say(b->invocation->output, "%s was deleted during the backup%s", name,
-        t->was_copied ? "; its records are kept, but may lack the newest transactions"
-                      : ", and will not be restored");
+    print_error("%s was deleted during the backup%s", name,
+                t->was_copied
+                    ? "; its records are kept, but may lack the newest transactions"
+                    : ", and will not be restored");
 }
 
 void backup_begin_catching_up(struct backup *b)

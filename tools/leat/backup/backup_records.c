@@ -7,6 +7,7 @@
 #include "proto/reader/partition_reader.h"
 #include "proto/reader/read_position.h"
 #include "storage/segment/damage.h"
+#include "tools/leat/backup/compaction_gap.h"
 #include "tools/leat/output/screen.h"
 
 #include <fcntl.h>
@@ -29,8 +30,7 @@ struct partition_copy {
     int64_t end;       /* that it must reach */
     int64_t watermark; /* that it reaches unless a transaction is open */
     int64_t asked_ms;  /* monotonic; of the request under way */
-    /* Records were missing. Compaction may have removed them because of records beyond
-     * `end`, which the backup must include then: the next response tells how far. */
+    /* Records were missing (compaction_gap.h): the next response tells the new end. */
     bool needs_new_end;
 };
 
@@ -171,11 +171,11 @@ static void copy_skip_deleted(struct backup *b, struct partition_copy *c, int64_
     const bool keeps = b->is_catching_up && c->topic->tombstone_retention_ms == INT64_MAX;
 
     progress_end(&b->progress);
-    say(b->invocation->output,
-        "%s/%d: offsets %" PRId64 " to %" PRId64 " were deleted during the backup; the "
-        "partition will be restored %s offset %" PRId64,
-        c->topic->topic.name, c->number, c->at.offset, start - 1,
-        keeps ? "with a gap before" : "from", start);
+    print_error("%s/%d: offsets %" PRId64 " to %" PRId64
+                " were deleted during the backup; the "
+                "partition will be restored %s offset %" PRId64,
+                c->topic->topic.name, c->number, c->at.offset, start - 1,
+                keeps ? "with a gap before" : "from", start);
     if (keeps)
         p->skipped_end = start;
     else
@@ -256,12 +256,8 @@ static struct copy_extent copy_advance(struct partition_copy *c,
     struct read_batch b;
 
     while (c->at.offset < c->end && !partition_reader_next(&reader, &b)) {
-        const bool is_lost =
-            damage_is_fill(&b.header) && (b.header.attributes & DAMAGE_FILL_MARK);
-
         e.len += b.data.len;
-        e.has_gaps |=
-            b.follows_gap || (b.header.count <= b.header.last_offset_delta && !is_lost);
+        e.has_gaps |= compaction_gap_at(&b);
         read_position_advance(&c->at, reader.offset, b.header.leader_epoch);
     }
     partition_reader_release(&reader);

@@ -58,7 +58,7 @@ bool restore_read(struct restore *r, struct backup_frame *f, int *code)
         *code = fail(o, EXIT_NOT_FOUND, "topic %s was deleted during the backup", name);
         return false;
     }
-    say(o, "%s is left out: it was deleted during the backup", name);
+    print_error("%s is left out: it was deleted during the backup", name);
     return true;
 }
 

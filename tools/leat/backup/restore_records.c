@@ -8,6 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/record/batch.h"
+#include "tools/leat/output/screen.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -248,10 +249,9 @@ static void restore_commit(struct restore *r, const struct backup_frame *f)
             (ProtobufCBinaryData){c->metadata.len, (uint8_t *)c->metadata.data};
         list[i] = &rows[i];
         if (c->offset > end)
-            say(r->invocation->output,
-                "group %s: offset %" PRId64 " is beyond the end of %s/%" PRId32
-                "; %" PRId64 " is committed instead",
-                f->group, c->offset, target->name, c->partition, end);
+            print_error("group %s: offset %" PRId64 " is beyond the end of %s/%" PRId32
+                        "; %" PRId64 " is committed instead",
+                        f->group, c->offset, target->name, c->partition, end);
     }
     t.name = target->name;
     t.topic_id = (ProtobufCBinaryData){UUID_BYTES, target->id.id};

@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "tools/leat/cli/session.h"
+#include "tools/leat/output/screen.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -106,9 +107,8 @@ static int restore_plan_topic(struct restore *r, struct target_topic *t, size_t 
         return calls_fail(&r->calls, call, "create %s", t->name);
     backup_call_free(call);
     if (t->replication != t->source->replication)
-        say(r->invocation->output,
-            "%s: replication factor %" PRId32 " instead of %" PRId32, t->name,
-            t->replication, t->source->replication);
+        print_error("%s: replication factor %" PRId32 " instead of %" PRId32, t->name,
+                    t->replication, t->source->replication);
     return EXIT_DONE;
 }
 

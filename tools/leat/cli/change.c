@@ -50,6 +50,11 @@ static bool change_ask(const char *question)
            (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0);
 }
 
+bool change_can_ask(void)
+{
+    return isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+}
+
 int change_confirm(const struct invocation *i, bool *go, const char *plan, ...)
 {
     char text[PLAN_BYTES], cluster[SESSION_CLUSTER_BYTES];
@@ -70,7 +75,7 @@ int change_confirm(const struct invocation *i, bool *go, const char *plan, ...)
                  session_cluster(i->session, cluster), text);
     else
         snprintf(question, sizeof question, "%s", text);
-    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+    if (!change_can_ask())
         return fail(i->output, EXIT_USAGE, "%s: not a terminal: pass -y to confirm",
                     question);
     *go = change_ask(question);

@@ -18,6 +18,8 @@ bool change_is_dry_run(const struct invocation *i);
 /* For a change without a question. True after printing the plan of a dry run. */
 bool change_stops_at_plan(const struct invocation *i, const char *plan, ...)
     __attribute__((format(printf, 2, 3)));
+/* Whether there is a terminal for a question. */
+bool change_can_ask(void);
 /* For a destructive change: `*go` is set after -y, or a yes on the terminal. Otherwise it
  * returns EXIT_DONE for a dry run, and EXIT_USAGE with a message. */
 int change_confirm(const struct invocation *i, bool *go, const char *plan, ...)

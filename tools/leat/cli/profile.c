@@ -239,7 +239,7 @@ struct rewrite {
     const char *drop;    /* a section that is left out */
     const char *use;     /* the new current profile */
     const char *must_be; /* a section that has to be there */
-    struct writer more;  /* what comes behind the rest */
+    struct writer more;  /* the new form of `drop`, behind the rest */
     bool is_dry_run;     /* everything is checked, and nothing written */
 };
 
@@ -269,7 +269,7 @@ static int change(const struct output *o, const struct rewrite *r, const char *p
         write_bytes(to, file->above.data, file->above.len);
         if (current && r->use != NULL)
             write_format(to, "current = %s\n", r->use);
-        else if (!current || !is(file->value, r->drop))
+        else if (!current || !is(file->value, r->drop) || r->more.len > 0)
             write_bytes(to, file->row.data, file->row.len);
     }
     if (kind == CONF_WRONG)

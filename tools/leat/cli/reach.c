@@ -147,8 +147,8 @@ void reach_hear(int level, const char *message, void *reach)
     pthread_mutex_lock(&r->lock);
     snprintf(r->cause, sizeof r->cause, "%s", message);
     /* Failed connections are reported by the watcher; skipped records never are. */
-    if ((!r->watching || strstr(message, "auto.offset.reset") != NULL) &&
-        (level == ERROR || !r->output->quiet))
+    if (strstr(message, "auto.offset.reset") != NULL ||
+        (!r->watching && (level == ERROR || !r->output->quiet)))
         print_error("libleat: %s", message);
     pthread_mutex_unlock(&r->lock);
 }

@@ -193,10 +193,11 @@ static void complete_login(struct session *s)
     explicit_bzero(password, sizeof password);
 }
 
-/* Those of the tool; the others are the library's. */
+/* Those of the tool; the others are the library's. With group.id, every consumer of the
+ * tool would commit for that group. */
 static bool session_owns_setting(const char *key)
 {
-    static const char *const keys[] = {"timeout", "schema.registry.url",
+    static const char *const keys[] = {"timeout", "group.id", "schema.registry.url",
                                        "schema.registry.basic.auth.user.info",
                                        "schema.registry.ssl.ca.location"};
 

@@ -26,6 +26,7 @@ void csv_table_release(struct csv_table *t)
     writer_release(&t->value);
     writer_release(&t->number);
     free((void *)t->cells);
+    free(t->is_text);
     json_decref(t->object);
     csv_reader_release(&t->reader);
 }
@@ -74,6 +75,15 @@ static enum input_result csv_table_refuse_column(struct csv_table *t, const char
                         t->wanted.names != NULL ? "" : HEADER_HINT);
 }
 
+static size_t csv_table_column_of(const struct csv_table *t, const json_t *cell)
+{
+    size_t column = 0;
+
+    while (t->cells[column] != cell)
+        column++;
+    return column;
+}
+
 static enum input_result csv_table_find_column(struct csv_table *t, const char *name,
                                                size_t *column, struct input_error *error)
 {
@@ -91,8 +101,7 @@ static enum input_result csv_table_find_column(struct csv_table *t, const char *
     }
     if (matches != 1)
         return csv_table_refuse_column(t, name, error);
-    for (*column = 0; t->cells[*column] != cell;)
-        ++*column;
+    *column = csv_table_column_of(t, cell);
     return INPUT_OK;
 }
 
@@ -201,7 +210,8 @@ static struct bytes csv_table_rewrite(struct csv_table *t, size_t column)
     const char mark = t->wanted.decimal_mark;
 
     t->number.len = 0;
-    if (t->wanted.key != NULL && column == t->key_column)
+    if ((t->wanted.key != NULL && column == t->key_column) ||
+        (t->is_text != NULL && column < t->columns && t->is_text[column]))
         return field;
     if (mark != 0) {
         if (table_number_normalize(&t->number, text, mark) && !t->number.failed)
@@ -294,6 +304,40 @@ static int csv_table_append_json(const char *text, size_t len, void *arg)
     return value->failed ? -1 : 0;
 }
 
+/* Into t->value. */
+static bool csv_table_dump(struct csv_table *t)
+{
+    t->value.len = 0;
+    return json_dump_callback(t->object, csv_table_append_json, &t->value,
+                              JSON_COMPACT) == 0;
+}
+
+/* Tests each column with the cells of the first row, which it then fills again. */
+static enum input_result csv_table_find_text_columns(struct csv_table *t,
+                                                     struct input_error *error)
+{
+    const struct csv_text_test *test = &t->wanted.is_text;
+
+    t->is_text = must_zalloc(t->columns + 1);
+    for (void *at = json_object_iter(t->object); at != NULL;
+         at = json_object_iter_next(t->object, at)) {
+        json_t *cell = json_object_iter_value(at), *kept = json_copy(cell);
+        const bool is_dumped = kept != NULL && json_string_set(cell, "text") == 0 &&
+                               csv_table_dump(t) &&
+                               json_string_setn_nocheck(cell, json_string_value(kept),
+                                                        json_string_length(kept)) == 0;
+
+        json_decref(kept);
+        if (!is_dumped)
+            return input_no_memory();
+        t->is_text[csv_table_column_of(t, cell)] =
+            test->function(test->ctx, json_object_iter_key(at),
+                           (struct bytes){t->value.data, t->value.len});
+    }
+    t->findings &= ~(unsigned)CSV_OTHER_DECIMAL_MARK;
+    return csv_table_fill_cells(t, error);
+}
+
 enum input_result csv_table_next(struct csv_table *t, struct csv_row *row,
                                  struct input_error *error)
 {
@@ -307,14 +351,15 @@ enum input_result csv_table_next(struct csv_table *t, struct csv_row *row,
         got = csv_table_check_single_column(t, error);
     if (got == INPUT_OK)
         got = csv_table_fill_cells(t, error);
+    if (got == INPUT_OK && is_first && t->wanted.decimal_mark != 0 &&
+        t->wanted.is_text.function != NULL)
+        got = csv_table_find_text_columns(t, error);
     if (got != INPUT_OK)
         return got;
     csv_table_look_for_header(t);
     if (t->columns > 1 && csv_table_row_repeats_names(t))
         t->findings |= CSV_REPEATED_HEADER;
-    t->value.len = 0;
-    if (json_dump_callback(t->object, csv_table_append_json, &t->value, JSON_COMPACT) !=
-        0)
+    if (!csv_table_dump(t))
         return input_no_memory();
     *row = (struct csv_row){.line = t->reader.line,
                             .key = csv_table_field(t, t->wanted.key, t->key_column),

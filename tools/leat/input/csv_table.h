@@ -20,12 +20,20 @@ enum csv_finding {
     CSV_REPEATED_HEADER = 32,    /* a row ends with its last column's name */
 };
 
+/* Tells the columns that a schema declares as text. `row` is a record's value in which
+ * the member `name` is a word. `function` may be NULL. */
+struct csv_text_test {
+    bool (*function)(void *ctx, const char *name, struct bytes row);
+    void *ctx;
+};
+
 /* The texts are borrowed, and may be NULL. */
 struct csv_columns {
     const char *names; /* separated by commas: the file has no header row */
     /* A column's name; in any letter case, if only one column has it. */
     const char *key, *time;
     char decimal_mark; /* not 0: numbers are rewritten as table_number.h says */
+    struct csv_text_test is_text; /* such columns are not rewritten */
 };
 
 struct csv_table {
@@ -39,6 +47,7 @@ struct csv_table {
     bool is_first_row_words;
     json_t *object;
     json_t **cells; /* each column's string in `object`; NULL without a name */
+    bool *is_text;  /* of each column; NULL: of none */
     struct writer value, number;
 };
 

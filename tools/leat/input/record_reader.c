@@ -3,7 +3,6 @@
 
 #include "proto/base/memory.h"
 #include "proto/json/json_text.h"
-#include "tools/leat/input/csv_table.h"
 #include "tools/leat/input/field_time.h"
 #include "tools/leat/input/json_line.h"
 #include "tools/leat/input/json_record.h"
@@ -92,7 +91,8 @@ struct record_reader *record_reader_new(FILE *from, struct record_reader_options
     if (options.format == RECORD_FORMAT_CSV)
         csv_table_init(&r->table, from, options.csv,
                        (struct csv_columns){options.columns, options.key_field,
-                                            options.time_field, options.decimal_mark});
+                                            options.time_field, options.decimal_mark,
+                                            options.is_text});
     else
         text_reader_init(&r->text, from, JSON_LINE_BYTES_MAX, false);
     return r;

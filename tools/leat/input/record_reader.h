@@ -5,7 +5,7 @@
 #pragma once
 
 #include "leat/leat.h"
-#include "tools/leat/input/csv_reader.h"
+#include "tools/leat/input/csv_table.h"
 
 enum record_format {
     RECORD_FORMAT_JSON = 1, /* the output of `leat consume -o json` */
@@ -20,6 +20,7 @@ struct record_reader_options {
     const char *time_field, *time_format; /* likewise; field_time.h */
     const char *columns;                  /* CSV; may be NULL */
     char decimal_mark;                    /* CSV; may be 0 */
+    struct csv_text_test is_text;         /* CSV */
 };
 
 struct record_reader;

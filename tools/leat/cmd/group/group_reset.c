@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat group reset: plan, ask, save what it undoes, carry out. */
+#include "proto/base/memory.h"
 #include "tools/leat/cli/change.h"
 #include "tools/leat/cmd/group/offsets_file.h"
 #include "tools/leat/output/output.h"
@@ -11,12 +12,15 @@
 #include "tools/leat/cli/when.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct reset {
     enum leat_reset to;
     int64_t value;
     struct offset_rows rows;
+    const leat_reply
+        *shown; /* not NULL: `rows` are those of this plan that did not fail */
 };
 
 static int read_target(struct invocation *i, struct reset *r)
@@ -69,39 +73,54 @@ static int ask_broker(struct invocation *i, const struct reset *r, bool plan,
     return EXIT_DONE;
 }
 
-/* Print the plan (or what was done); EXIT_REFUSED if a row failed. */
-static int print_rows(struct invocation *i, const leat_reply *reply, bool only_failed)
+static void reset_print_offset(struct table *t, int64_t offset)
+{
+    if (offset < 0)
+        table_absent(t);
+    else
+        table_number(t, offset);
+}
+
+/* `reply` may be NULL. True if a row failed. */
+static bool reset_add_rows(struct table *t, const leat_reply *reply, bool only_failed)
+{
+    const leat_group_offset_row *row;
+    bool has_failed = false;
+
+    for (size_t at = 0;
+         reply != NULL && (row = leat_reply_group_offset(reply, at)) != NULL; at++) {
+        if (only_failed && row->code == LEAT_OK)
+            continue;
+        table_text(t, row->topic);
+        table_number(t, row->partition);
+        reset_print_offset(t, row->before);
+        reset_print_offset(t, row->code == LEAT_OK ? row->offset : -1);
+        if (row->code == LEAT_OK)
+            table_absent(t);
+        else
+            table_text(t, row->code == LEAT_E_OFFSET_OUT_OF_RANGE && row->before < 0
+                              ? "no committed offset to shift from"
+                              : leat_code_text(row->code));
+        has_failed |= row->code != LEAT_OK;
+    }
+    return has_failed;
+}
+
+/* Prints the rows of `all`, then those of `failures` that failed; either may be NULL.
+ * EXIT_REFUSED if a row failed. */
+static int print_rows(struct invocation *i, const leat_reply *all,
+                      const leat_reply *failures)
 {
     static const struct column columns[] = {
         {"topic", COLUMN_TEXT},   {"partition", COLUMN_NUMBER}, {"before", COLUMN_NUMBER},
         {"after", COLUMN_NUMBER}, {"error", COLUMN_TEXT},
     };
     struct table *t = table_new(i->output, columns, 5);
-    const leat_group_offset_row *row;
-    int code = EXIT_DONE;
+    bool has_failed = reset_add_rows(t, all, false);
 
-    for (size_t at = 0; (row = leat_reply_group_offset(reply, at)) != NULL; at++) {
-        if (only_failed && row->code == LEAT_OK)
-            continue;
-        table_text(t, row->topic);
-        table_number(t, row->partition);
-        if (row->before < 0)
-            table_absent(t);
-        else
-            table_number(t, row->before);
-        if (row->code == LEAT_OK) {
-            table_number(t, row->offset);
-            table_absent(t);
-        } else {
-            table_absent(t);
-            table_text(t, row->code == LEAT_E_OFFSET_OUT_OF_RANGE && row->before < 0
-                              ? "no committed offset to shift from"
-                              : leat_code_text(row->code));
-            code = EXIT_REFUSED;
-        }
-    }
+    has_failed |= reset_add_rows(t, failures, true);
     table_print(t, "nothing to move: the group has committed nothing there");
-    return code;
+    return has_failed ? EXIT_REFUSED : EXIT_DONE;
 }
 
 /* A file is applied whole or not at all. With flags, a wrong name changes nothing either,
@@ -116,7 +135,8 @@ static int reset_check_plan(struct invocation *i, const struct reset *r,
             (r->to != LEAT_EXPLICIT &&
              (row->code != LEAT_E_UNKNOWN_TOPIC_OR_PARTITION || r->rows.count == 0)))
             continue;
-        print_rows(i, plan, !change_is_dry_run(i));
+        print_rows(i, change_is_dry_run(i) ? plan : NULL,
+                   change_is_dry_run(i) ? NULL : plan);
         if (!change_is_dry_run(i))
             print_error("leat: topic %s: %s; nothing was done", row->topic,
                         leat_code_text(row->code));
@@ -160,7 +180,7 @@ static int carry_out(struct invocation *i, const struct reset *r, const leat_rep
 
     if (code != EXIT_DONE)
         return code;
-    code = print_rows(i, reply, false);
+    code = print_rows(i, reply, r->shown);
     leat_reply_free(reply);
     if (saved)
         say(i->output,
@@ -169,47 +189,115 @@ static int carry_out(struct invocation *i, const struct reset *r, const leat_rep
     return code;
 }
 
-static int64_t moved_back(const leat_reply *plan, int64_t *forward)
+static bool reset_plans_are_equal(const leat_reply *left, const leat_reply *right)
+{
+    bool is_equal = leat_reply_len(left) == leat_reply_len(right);
+
+    for (size_t at = 0; is_equal && at < leat_reply_len(left); at++) {
+        const leat_group_offset_row *a = leat_reply_group_offset(left, at);
+        const leat_group_offset_row *b = leat_reply_group_offset(right, at);
+
+        is_equal = a->code == b->code && a->offset == b->offset &&
+                   a->partition == b->partition && strcmp(a->topic, b->topic) == 0;
+    }
+    return is_equal;
+}
+
+/* Makes the reset commit the offsets of `shown`. */
+static int reset_fix_offsets(struct invocation *i, struct reset *r,
+                             const leat_reply *shown)
 {
     const leat_group_offset_row *row;
-    int64_t back = 0;
+    int code = EXIT_DONE;
 
-    *forward = 0;
-    for (size_t at = 0; (row = leat_reply_group_offset(plan, at)) != NULL; at++) {
-        if (row->code != LEAT_OK || row->before < 0)
+    offset_rows_release(&r->rows);
+    *r = (struct reset){.to = LEAT_EXPLICIT, .shown = shown};
+    for (size_t at = 0;
+         code == EXIT_DONE && (row = leat_reply_group_offset(shown, at)) != NULL; at++)
+        if (row->code == LEAT_OK)
+            code = offset_rows_add(i->output, &r->rows, row->topic, strlen(row->topic),
+                                   row->partition, row->offset);
+    return code;
+}
+
+/* Records that arrive while the question is open are not part of the plan. Explicit
+ * offsets are committed without leader epochs, so they are used only if needed. */
+static int reset_apply_shown(struct invocation *i, struct reset *r,
+                             const leat_reply *shown)
+{
+    leat_reply *now;
+    int code;
+
+    if (!reset_plan_changes_something(shown))
+        return print_rows(i, shown, NULL);
+    code = ask_broker(i, r, true, &now);
+    if (code != EXIT_DONE)
+        return code;
+    if (!reset_plans_are_equal(shown, now))
+        code = reset_fix_offsets(i, r, shown);
+    if (code == EXIT_DONE)
+        code = carry_out(i, r, now);
+    leat_reply_free(now);
+    return code;
+}
+
+/* A group without a committed offset counts as being at the partition's start, or at 0 if
+ * that cannot be looked up. */
+static void reset_count_moves(struct invocation *i, const leat_reply *plan,
+                              uint64_t *back, uint64_t *forward)
+{
+    leat_offset *starts = must_zalloc((leat_reply_len(plan) + 1) * sizeof *starts);
+    const leat_group_offset_row *row;
+    size_t count = 0;
+
+    for (size_t at = 0; (row = leat_reply_group_offset(plan, at)) != NULL; at++)
+        if (row->code == LEAT_OK && (row->before < 0 || row->offset < 0))
+            starts[count++] =
+                (leat_offset){.topic = row->topic, .partition = row->partition};
+    if (count > 0 &&
+        leat_offsets_list(session_client(i->session), LEAT_OFFSET_EARLIEST, starts, count,
+                          session_timeout_ms(i->session), NULL) != LEAT_OK)
+        memset(starts, 0, count * sizeof *starts);
+    for (size_t at = 0, n = 0; (row = leat_reply_group_offset(plan, at)) != NULL; at++) {
+        if (row->code != LEAT_OK)
             continue;
-        if (row->offset < row->before)
-            back += row->before - row->offset;
-        else
-            *forward += row->offset - row->before;
+        const int64_t from = row->before >= 0 ? row->before : starts[n].offset;
+        const int64_t to = row->offset >= 0 ? row->offset : starts[n].offset;
+
+        n += row->before < 0 || row->offset < 0;
+        *(to < from ? back : forward) += (uint64_t)llabs(to - from);
     }
-    return back;
+    free(starts);
+}
+
+static int reset_confirm(struct invocation *i, struct reset *r, const leat_reply *plan)
+{
+    char back_text[32], forward_text[32];
+    uint64_t back = 0, forward = 0;
+    bool go;
+    int code;
+
+    reset_count_moves(i, plan, &back, &forward);
+    code = change_confirm(
+        i, &go, "move %zu %s of group %s: %s %s to read again, %s to skip",
+        leat_reply_len(plan), plural(leat_reply_len(plan), "partition", "partitions"),
+        i->arguments[0], count_text(back, back_text), plural(back, "record", "records"),
+        count_text(forward, forward_text));
+    return go ? reset_apply_shown(i, r, plan) : code;
 }
 
 int run_group_reset(struct invocation *i)
 {
     struct reset r = {0};
     leat_reply *plan = NULL;
-    char back[32], skipped[32];
-    bool go = false;
     int code = read_target(i, &r);
 
     if (code == EXIT_DONE)
         code = reset_make_plan(i, &r, &plan);
-    if (code == EXIT_DONE && change_is_dry_run(i)) {
-        code = print_rows(i, plan, false);
-    } else if (code == EXIT_DONE) {
-        int64_t forward, records = moved_back(plan, &forward);
-
-        code = change_confirm(
-            i, &go, "move %zu %s of group %s: %s %s to read again, %s to skip",
-            leat_reply_len(plan), plural(leat_reply_len(plan), "partition", "partitions"),
-            i->arguments[0], count_text((uint64_t)records, back),
-            plural((uint64_t)records, "record", "records"),
-            count_text((uint64_t)forward, skipped));
-        if (go)
-            code = carry_out(i, &r, plan);
-    }
+    if (code == EXIT_DONE && change_is_dry_run(i))
+        code = print_rows(i, plan, NULL);
+    else if (code == EXIT_DONE)
+        code = flag_given(i, "yes") ? carry_out(i, &r, plan) : reset_confirm(i, &r, plan);
     if (plan != NULL)
         leat_reply_free(plan);
     offset_rows_release(&r.rows);

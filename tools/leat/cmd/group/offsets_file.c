@@ -15,6 +15,9 @@
 
 enum { CLAMPS_SHOWN = 5 };
 
+/* In place of an offset. Not -1, which other tools use for the end of a partition. */
+#define NO_OFFSET "none"
+
 int offset_rows_add(const struct output *o, struct offset_rows *rows, const char *topic,
                     size_t topic_len, int32_t partition, int64_t offset)
 {
@@ -162,10 +165,12 @@ static bool offsets_file_parse_row(struct offsets_reader *r, int64_t *partition,
                             : r->count < NEEDED || r->has_split_number ||
                                   (r->count > NEEDED && !isblank(r->csv.delimiter)))
         return false;
+    *offset = -1;
     return r->cells[r->columns[TOPIC]].len > 0 &&
            offsets_file_parse_number(r->cells[r->columns[PARTITION]], INT32_MAX,
                                      partition) &&
-           offsets_file_parse_number(r->cells[r->columns[OFFSET]], INT64_MAX, offset);
+           (bytes_equal(r->cells[r->columns[OFFSET]], bytes_of(NO_OFFSET)) ||
+            offsets_file_parse_number(r->cells[r->columns[OFFSET]], INT64_MAX, offset));
 }
 
 /* The first delimiter in a line that does not begin with one. */
@@ -291,6 +296,8 @@ static int offsets_file_clamp_to(struct invocation *i, struct offset_rows *rows,
         leat_offset *row = &rows->at[n];
         const leat_offset *limit = &limits[n];
 
+        if (row->offset < 0)
+            continue;
         if (limit->code != LEAT_OK) {
             code = fail(i->output, exit_code_of_partition(limit->code),
                         "%s/%d: %s; nothing was done", row->topic, row->partition,
@@ -355,6 +362,8 @@ static void offsets_file_write_rows(FILE *to, const leat_reply *plan)
         if (row->before >= 0)
             fprintf(to, "%s\t%d\t%lld\n", row->topic, row->partition,
                     (long long)row->before);
+        else if (row->code == LEAT_OK)
+            fprintf(to, "%s\t%d\t" NO_OFFSET "\n", row->topic, row->partition);
 }
 
 bool offsets_file_save(const char *group, const leat_reply *plan, char path[static 320])

@@ -21,7 +21,8 @@ int offset_rows_add(const struct output *o, struct offset_rows *rows, const char
 int offset_rows_add_topic_flags(const struct invocation *i, struct offset_rows *rows);
 void offset_rows_release(struct offset_rows *rows);
 
-/* Fails on a malformed line, an empty file, or two offsets for one partition. */
+/* The offset "none" becomes -1, which removes a commit. Fails on a malformed line, an
+ * empty file, or two offsets for one partition. */
 int offsets_file_read(const struct output *o, const char *path, struct offset_rows *rows);
 
 /* Moves offsets outside their partition's log to its nearer end, as --to does, with a

@@ -5,6 +5,7 @@
 
 #include "tools/leat/cli/change.h"
 #include "tools/leat/output/output.h"
+#include "tools/leat/output/screen.h"
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/units.h"
@@ -163,11 +164,48 @@ static int move(struct invocation *i, const leat_move *moves, size_t count,
     return code;
 }
 
+/* Once a move in progress is done. 0 if it is not known; the move then reports why. */
+static size_t partition_count_replicas(struct invocation *i, const leat_move *m)
+{
+    const leat_partition_row *row;
+    leat_reply *reply;
+    size_t count = 0;
+
+    if (leat_topics_describe(session_client(i->session), &m->topic, 1, true, false,
+                             &reply, session_timeout_ms(i->session), NULL) != LEAT_OK)
+        return 0;
+    for (size_t at = 0; (row = leat_reply_partition(reply, at)) != NULL; at++)
+        if (row->code == LEAT_OK && row->partition == m->partition)
+            count = row->replica_count - row->removing_count;
+    leat_reply_free(reply);
+    return count;
+}
+
+#define FEWER_REPLICAS "reduce the replicas of %s from %zu to %zu"
+
+/* Scripts move partitions without -y, so they only get a warning. */
+static int partition_confirm_move(struct invocation *i, const leat_move *m)
+{
+    const size_t before = partition_count_replicas(i, m);
+    bool go;
+
+    if (m->replica_count >= before)
+        return EXIT_DONE;
+    if (change_can_ask() && !change_is_dry_run(i))
+        return change_confirm(i, &go, FEWER_REPLICAS, i->arguments[0], before,
+                              m->replica_count);
+    print_error(
+        "leat: warning: --to names all replicas, so this move will " FEWER_REPLICAS,
+        i->arguments[0], before, m->replica_count);
+    return EXIT_DONE;
+}
+
 int run_partition_move(struct invocation *i)
 {
     int32_t replicas[REPLICAS_MAX];
     char topic[PARTITION_TOPIC_BYTES];
     leat_move m = {.topic = topic, .replicas = replicas};
+    int code;
 
     if (!parse_partition(i, i->arguments[0], topic, &m.partition) ||
         !parse_replicas(i, replicas, &m.replica_count))
@@ -176,7 +214,9 @@ int run_partition_move(struct invocation *i)
         (!parse_bytes(flag_text(i, "rate", ""), &m.rate) || m.rate < 1))
         return fail(i->output, EXIT_USAGE,
                     "--rate needs bytes per second, as in --rate 50MiB");
-    return move(i, &m, 1, "moving", "moving");
+    code =
+        session_client(i->session) != NULL ? partition_confirm_move(i, &m) : EXIT_REFUSED;
+    return code == EXIT_DONE ? move(i, &m, 1, "moving", "moving") : code;
 }
 
 int partition_cancel_all(struct invocation *i)

@@ -10,7 +10,7 @@
 #include "tools/leat/cmd/run.h"
 #include "tools/leat/output/screen.h"
 #include "tools/leat/cli/session.h"
-#include "tools/leat/cmd/records/start.h"
+#include "tools/leat/cmd/records/read_end.h"
 #include "tools/leat/cli/units.h"
 
 #include <stdio.h>
@@ -75,6 +75,8 @@ static int read_flags(struct reading *r)
     r->idle_ms = -1;
     if (idle != NULL && !parse_duration(idle, &r->idle_ms))
         return fail(r->i->output, EXIT_USAGE, "--idle '%s': " DURATION_FORM, idle);
+    if (idle != NULL && r->idle_ms < 1000) /* a leader without records answers in time */
+        session_prefer(r->i->session, "fetch.max.wait.ms", "10");
     if (!flag_number(r->i, "count", -1, 1, INT64_MAX, &r->left))
         return EXIT_USAGE;
     if (r->grouped && flag_given(r->i, "partition"))
@@ -104,6 +106,11 @@ static int open_consumer(struct reading *r)
         session_set_differs(r->i->session, "auto.offset.reset", "earliest"))
         say(r->i->output, "leat: without -g, auto.offset.reset does not choose where to "
                           "begin: use -O");
+    if (!r->grouped && session_set_differs(r->i->session, "group.id", ""))
+        print_error("leat: -X group.id is ignored: only -g commits offsets");
+    else if (!r->grouped && session_setting(r->i->session, "group.id") != NULL)
+        say(r->i->output,
+            "leat: the profile's group.id is ignored: only -g commits offsets");
     if (code == EXIT_DONE && r->grouped &&
         (session_override(r->i->session, conf, "group.id", group, &error) != LEAT_OK ||
          (sets_reset && session_override(r->i->session, conf, "auto.offset.reset", reset,
@@ -190,7 +197,7 @@ static bool at_end(struct reading *r, const leat_offset **silent)
 
     *silent = NULL;
     if (!r->grouped)
-        return start_is_reached(&r->start, r->consumer);
+        return read_end_is_reached(r->i, &r->start, r->consumer);
     count = consume_read_assignment(r);
     assigned = r->assigned;
     for (size_t n = 0; n < count; n++) {
@@ -215,7 +222,7 @@ static bool print_batch(struct reading *r, leat_batch *batch)
     for (size_t n = 0; n < len && r->left != 0 && !session_interrupted(); n++) {
         const leat_record *record = leat_batch_at(batch, n);
 
-        if (!r->grouped && start_is_past(&r->start, record) && r->exit_at_end)
+        if (!r->grouped && r->exit_at_end && !read_end_admit(r->i, &r->start, record))
             continue;
         result = record_printer_print(&r->printer, batch, n);
         if (result == PRINT_FAILED)
@@ -238,9 +245,10 @@ static void note_trouble(struct reading *r, const leat_error *error)
     enum { AGAIN_MS = 60000 };
     int64_t now = monotonic_ms();
 
-    if (r->trouble.said_ms == 0 || r->trouble.error.code != error->code ||
-        error->code == LEAT_E_OFFSET_OUT_OF_RANGE || /* each loss comes only once */
-        now - r->trouble.said_ms >= AGAIN_MS) {
+    if (error->code == LEAT_E_OFFSET_OUT_OF_RANGE) { /* each loss comes only once */
+        print_error("leat: %s: %s; trying again", error->where, error->text);
+    } else if (r->trouble.said_ms == 0 || r->trouble.error.code != error->code ||
+               now - r->trouble.said_ms >= AGAIN_MS) {
         say(r->i->output, "leat: %s: %s; trying again", error->where, error->text);
         r->trouble.said_ms = now;
     }
@@ -275,6 +283,30 @@ static int consume_fail_waiting(struct reading *r, const leat_offset *at)
                 topic, at->partition);
 }
 
+/* That no record arrives does not mean that there is none. */
+static void consume_warn_of_unread(struct reading *r)
+{
+    const size_t count = consume_read_assignment(r);
+    const leat_offset *example = NULL;
+    size_t unread = 0;
+    int64_t lag;
+
+    for (size_t n = 0; n < count; n++) {
+        const leat_offset *p = &r->assigned[n];
+
+        if (leat_consumer_lag(r->consumer, p->topic, p->partition, &lag) != LEAT_OK ||
+            lag > 0) {
+            example = p;
+            unread++;
+        }
+    }
+    if (example != NULL)
+        print_error("leat: %s/%d%s may have more records: the leader did not answer "
+                    "within --idle",
+                    example->topic, example->partition,
+                    unread > 1 ? " and other partitions" : "");
+}
+
 /* Whoever wants no more than what is there is not kept waiting for brokers for ever, and
  * never told that there was nothing. */
 static bool is_over(struct reading *r, int *code)
@@ -294,8 +326,11 @@ static bool is_over(struct reading *r, int *code)
         *code = consume_fail_waiting(r, silent);
         return true;
     }
-    if (!is_in_trouble(r))
+    if (!is_in_trouble(r)) {
+        if (idle)
+            consume_warn_of_unread(r);
         return idle;
+    }
     if (!ends || now - r->trouble.since_ms < patience_ms)
         return false;
     *code = fail_error(r->i->output, &r->trouble.error);
@@ -324,7 +359,7 @@ static int read_on(struct reading *r)
             /* The time that the reader of our output took is not the brokers'. */
             r->last_ms = r->heard_ms = monotonic_ms();
         }
-        if (screen_is_gone() || is_over(r, &code))
+        if (r->left == 0 || screen_is_gone() || is_over(r, &code))
             return code;
     }
     return session_interrupted() ? EXIT_INTERRUPTED : EXIT_DONE;

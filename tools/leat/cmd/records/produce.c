@@ -460,6 +460,8 @@ int run_produce(struct invocation *i)
     if (code != EXIT_DONE)
         return code;
     code = record_encoder_open(&p.encoder, i);
+    if (p.encoder.parts[false].schema != NULL)
+        p.input.is_text = (struct csv_text_test){record_encoder_is_text, &p.encoder};
     session_on_interrupt(NULL);
     progress_start(&p.progress, i->output, "published");
     if (flag_given(i, "whole")) /* room for the largest */

@@ -139,3 +139,18 @@ bool record_encoder_encode(struct record_encoder *e, leat_record *record,
         (void)snprintf(why, SCHEMA_WHY + 16, "the %s: %s", failed, reason);
     return failed == NULL;
 }
+
+/* A JSON Schema also accepts text in members of which it says nothing. */
+bool record_encoder_is_text(void *encoder, const char *name, struct bytes row)
+{
+    struct part_encoder *e = &((struct record_encoder *)encoder)->parts[false];
+    char why[SCHEMA_WHY];
+    leat_bytes encoded;
+
+    if (e->schema->format == SCHEMA_JSON &&
+        json_text_field(json_text_field(e->schema->properties, bytes_of(name)),
+                        bytes_of("type"))
+                .len == 0)
+        return false;
+    return encoder_encode_part(e, row, &encoded, why);
+}

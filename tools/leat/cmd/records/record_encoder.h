@@ -27,3 +27,5 @@ void record_encoder_close(struct record_encoder *e);
  * taken as a string. False with a sentence. */
 bool record_encoder_encode(struct record_encoder *e, leat_record *record,
                            char why[static SCHEMA_WHY + 16]);
+/* A csv_text_test (input/csv_table.h) for an encoder whose values have a schema. */
+bool record_encoder_is_text(void *encoder, const char *name, struct bytes row);

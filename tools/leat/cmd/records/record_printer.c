@@ -153,7 +153,7 @@ static enum outcome printer_find_outcome(struct record_printer *p,
                                 leat_batch_at(batch, leat_batch_len(batch) - 1)->offset);
     if (p->warns_of_uncommitted && outcome != OUTCOME_COMMITTED &&
         !p->has_warned[outcome])
-        say(p->i->output, "leat: the output has %s" COMMITTED_HINT, warnings[outcome]);
+        print_error("leat: the output has %s" COMMITTED_HINT, warnings[outcome]);
     p->has_warned[outcome] = true;
     return outcome;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/leat/cmd/records/start.h"
 
+#include "tools/leat/cli/partition_flag.h"
 #include "tools/leat/cli/units.h"
 #include "tools/leat/cli/when.h"
 
@@ -8,39 +9,27 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool wanted(const struct invocation *i, int32_t partition)
-{
-    const char *text;
-    int64_t number;
-
-    for (unsigned n = 0; (text = flag_nth(i, "partition", n)) != NULL; n++)
-        if (parse_number(text, 0, INT32_MAX, &number) && number == partition)
-            return true;
-    return flag_nth(i, "partition", 0) == NULL;
-}
-
 static int gather(struct invocation *i, struct start *s)
 {
     size_t rows = leat_reply_len(s->partitions);
     const leat_partition_row *row;
+    const int code = partition_flag_check(i, s->partitions);
 
+    if (code != EXIT_DONE)
+        return code;
     s->from = calloc(rows + 1, sizeof *s->from);
     s->ends = calloc(rows + 1, sizeof *s->ends);
-    if (s->from == NULL || s->ends == NULL)
+    s->progress = calloc(rows + 1, sizeof *s->progress);
+    if (s->from == NULL || s->ends == NULL || s->progress == NULL)
         return fail(i->output, EXIT_REFUSED, "out of memory");
     for (size_t at = 0; (row = leat_reply_partition(s->partitions, at)) != NULL; at++) {
-        if (row->code != LEAT_OK)
-            return fail(i->output, exit_code_of(row->code), "topic %s: %s", row->topic,
-                        leat_code_text(row->code));
-        if (!wanted(i, row->partition))
+        if (!partition_flag_selects(i, row->partition))
             continue;
         s->from[s->count] =
             (leat_offset){.topic = row->topic, .partition = row->partition};
         s->ends[s->count] = s->from[s->count];
         s->count++;
     }
-    if (s->count == 0)
-        return fail(i->output, EXIT_NOT_FOUND, "there is no such partition");
     return EXIT_DONE;
 }
 
@@ -100,20 +89,10 @@ int start_at_committed(struct invocation *i, struct start *s)
     return code;
 }
 
-int start_resolve(struct invocation *i, bool read_committed, struct start *s)
+static int start_resolve_offset(struct invocation *i, struct start *s, const char *where)
 {
-    const char *where = flag_text(i, "offset", "earliest");
     int64_t when;
-    int code;
 
-    *s = (struct start){.flags = read_committed ? LEAT_OFFSETS_COMMITTED : 0};
-    code = start_list_partitions(i, s);
-    if (code == EXIT_DONE)
-        code = look_up(i, LEAT_OFFSET_LATEST,
-                       s->flags | (where[0] == '-' ? LEAT_OFFSETS_AFTER_LAST_RECORD : 0),
-                       s->ends, s->count);
-    if (code != EXIT_DONE)
-        return code;
     if (strcmp(where, "earliest") == 0)
         return look_up(i, LEAT_OFFSET_EARLIEST, s->flags, s->from, s->count);
     if (strcmp(where, "latest") == 0)
@@ -125,37 +104,33 @@ int start_resolve(struct invocation *i, bool read_committed, struct start *s)
     return look_up(i, when, s->flags, s->from, s->count);
 }
 
+int start_resolve(struct invocation *i, bool read_committed, struct start *s)
+{
+    const char *where = flag_text(i, "offset", "earliest");
+    int code;
+
+    *s = (struct start){.flags = read_committed ? LEAT_OFFSETS_COMMITTED : 0};
+    code = start_list_partitions(i, s);
+    if (code == EXIT_DONE)
+        code = look_up(i, LEAT_OFFSET_LATEST,
+                       s->flags | (where[0] == '-' ? LEAT_OFFSETS_AFTER_LAST_RECORD : 0),
+                       s->ends, s->count);
+    if (code == EXIT_DONE)
+        code = start_resolve_offset(i, s, where);
+    for (size_t n = 0; n < s->count; n++)
+        s->progress[n] =
+            (struct start_progress){.next = s->from[n].offset, .first_missing = -1};
+    return code;
+}
+
 void start_release(struct start *s)
 {
     free(s->from);
     free(s->ends);
+    free(s->progress);
     if (s->partitions != NULL)
         leat_reply_free(s->partitions);
     *s = (struct start){0};
-}
-
-bool start_is_reached(const struct start *s, leat_consumer *consumer)
-{
-    int64_t position;
-
-    for (size_t n = 0; n < s->count; n++) {
-        if (s->from[n].offset >= s->ends[n].offset)
-            continue;
-        if (leat_consumer_position(consumer, s->from[n].topic, s->from[n].partition,
-                                   &position) != LEAT_OK ||
-            position < s->ends[n].offset)
-            return false;
-    }
-    return true;
-}
-
-bool start_is_past(const struct start *s, const leat_record *record)
-{
-    for (size_t n = 0; n < s->count; n++)
-        if (s->ends[n].partition == record->partition &&
-            strcmp(s->ends[n].topic, record->topic) == 0)
-            return record->offset >= s->ends[n].offset;
-    return false;
 }
 
 const char *start_as_reset(const struct invocation *i)

@@ -6,9 +6,17 @@
 
 #include "tools/leat/cli/session.h"
 
+/* For read_end.h. */
+struct start_progress {
+    int64_t next;          /* the offset after those that were seen */
+    int64_t first_missing; /* without a record, since the end was looked up; -1: none */
+    unsigned end_moves;
+};
+
 struct start {
     leat_offset *from; /* one row per partition, `offset` resolved */
     leat_offset *ends;
+    struct start_progress *progress;
     size_t count;
     unsigned flags;         /* of leat_offsets_list_with */
     leat_reply *partitions; /* the topic names live here */
@@ -20,11 +28,6 @@ int start_resolve(struct invocation *i, bool read_committed, struct start *s);
 /* The same partitions, each from the group's offset. `ends` are not looked up. */
 int start_at_committed(struct invocation *i, struct start *s);
 void start_release(struct start *s);
-
-/* Every partition was read to where it ended. */
-bool start_is_reached(const struct start *s, leat_consumer *consumer);
-/* The record was written after the start. */
-bool start_is_past(const struct start *s, const leat_record *record);
 
 /* -O as auto.offset.reset has it, for groups: "earliest", "latest", "@ms"; NULL (with a
  * message) if it is none of these. The text is static or the argument. */

@@ -143,6 +143,18 @@ static bool add_spoken(struct invocation *i, struct rules *r, const leat_acl *li
     return true;
 }
 
+/* In a filter an empty text matches everything, and it often is an unset variable. */
+static bool acl_has_empty_part(const struct invocation *i, const struct rules *r)
+{
+    bool is_empty = flag_text(i, "host", "*")[0] == '\0';
+
+    for (unsigned n = 0; n < i->argument_count; n++)
+        is_empty |= i->arguments[n][0] == '\0';
+    for (size_t n = 0; n < r->count; n++)
+        is_empty |= r->list[n].name != NULL && r->list[n].name[0] == '\0';
+    return is_empty;
+}
+
 /* NULL with a message printed if that says nothing. */
 static struct rules *read_rules(struct invocation *i, const char *permission)
 {
@@ -165,6 +177,8 @@ static struct rules *read_rules(struct invocation *i, const char *permission)
     else if (!add_spoken(i, r, &like) || !add_role(i, r, &like, "producer", produce) ||
              !add_role(i, r, &like, "consumer", consume) || !add_groups(i, r, &like))
         fail(i->output, EXIT_USAGE, "more than %d ACLs at a time", RULES_MAX / 2);
+    else if (acl_has_empty_part(i, r))
+        fail(i->output, EXIT_USAGE, "a user, an operation, a name or a host is empty");
     else
         return r;
     release(r);

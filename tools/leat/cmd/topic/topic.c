@@ -8,6 +8,7 @@
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cmd/topic/settings.h"
 #include "tools/leat/cli/units.h"
+#include "tools/leat/output/screen.h"
 
 #include <fnmatch.h>
 #include <stdio.h>
@@ -90,7 +91,7 @@ int run_topic_list(struct invocation *i)
                        ? "no topic matches"
                        : "no topics (create one: leat topic create NAME)");
     if (silent > 0)
-        say(i->output,
+        print_error(
             "the records of %d %s are not counted, as the leader does not respond (leat "
             "cluster status)",
             silent, plural((uint64_t)silent, "partition", "partitions"));
@@ -331,16 +332,18 @@ int run_topic_delete(struct invocation *i)
         at = sum_topic(reply, at, &sum);
         all.records += sum.records;
         all.bytes += sum.bytes;
+        all.silent += sum.silent;
     }
     leat_reply_free(reply);
     if (missing == i->argument_count && change_is_dry_run(i) &&
         !flag_given(i, "if-exists"))
         return fail(i->output, EXIT_NOT_FOUND, "there is no topic %s%s", i->arguments[0],
                     missing > 1 ? ", nor any of the others" : "");
-    code = change_confirm(i, &go, "delete %s with %s %s, %s", change_names(i, names),
-                          count_text((uint64_t)all.records, records),
-                          plural((uint64_t)all.records, "record", "records"),
-                          bytes_text(all.bytes, bytes));
+    code = change_confirm(
+        i, &go, "delete %s with %s %s, %s%s", change_names(i, names),
+        count_text((uint64_t)all.records, records),
+        plural((uint64_t)all.records, "record", "records"), bytes_text(all.bytes, bytes),
+        all.silent > 0 ? ", besides those of partitions without a leader" : "");
     client = go ? session_client(i->session) : NULL;
     for (unsigned n = 0; client != NULL && n < i->argument_count; n++) {
         int64_t began_ms = monotonic_ms();

@@ -3,6 +3,7 @@
  * leat topic trim. */
 #include "proto/base/memory.h"
 #include "tools/leat/cli/change.h"
+#include "tools/leat/cli/partition_flag.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/units.h"
 #include "tools/leat/cli/when.h"
@@ -21,19 +22,6 @@ struct trim {
     size_t count;
     char before[64]; /* for the plan */
 };
-
-static bool trim_has_partition(const struct invocation *i, int32_t partition)
-{
-    char text[16];
-
-    if (flag_nth(i, "partition", 0) == NULL)
-        return true;
-    snprintf(text, sizeof text, "%d", partition);
-    for (unsigned n = 0; flag_nth(i, "partition", n) != NULL; n++)
-        if (strcmp(flag_nth(i, "partition", n), text) == 0)
-            return true;
-    return false;
-}
 
 static int trim_resolve_time(struct trim *t, const char *text)
 {
@@ -140,18 +128,33 @@ static int trim_select_partitions(struct trim *t, const leat_reply *reply)
     t->logs = (const leat_partition_row **)must_zalloc((leat_reply_len(reply) + 1) *
                                                        sizeof(void *));
     for (size_t at = 0; (row = leat_reply_partition(reply, at)) != NULL; at++) {
-        if (row->code != LEAT_OK)
-            return fail(t->i->output, exit_code_of(row->code), "topic %s: %s", row->topic,
-                        leat_code_text(row->code));
-        if (!trim_has_partition(t->i, row->partition))
+        if (!partition_flag_selects(t->i, row->partition))
             continue;
         t->logs[t->count] = row;
         t->rows[t->count++] =
             (leat_offset){.topic = row->topic, .partition = row->partition};
     }
-    return t->count > 0 ? EXIT_DONE
-                        : fail(t->i->output, EXIT_NOT_FOUND, "%s has no such partition",
-                               t->i->arguments[0]);
+    return partition_flag_check(t->i, reply);
+}
+
+/* A partition in which the time was not found is trimmed before offset 0, which deletes
+ * nothing, and keeps the error of that lookup. */
+static int trim_apply(struct trim *t)
+{
+    leat_offset *results = must_alloc(t->count * sizeof *results);
+    leat_error error;
+    int code;
+
+    memcpy(results, t->rows, t->count * sizeof *results);
+    code = leat_topic_trim(t->client, results, t->count,
+                           session_timeout_ms(t->i->session), &error);
+    for (size_t n = 0; n < t->count; n++)
+        if (t->rows[n].code != LEAT_OK)
+            results[n].code = t->rows[n].code;
+    code = code == LEAT_OK ? trim_print_result(t->i, results, t->count)
+                           : fail_error(t->i->output, &error);
+    free(results);
+    return code;
 }
 
 int run_topic_trim(struct invocation *i)
@@ -177,9 +180,7 @@ int run_topic_trim(struct invocation *i)
     if (code == EXIT_DONE)
         code = trim_confirm(&t, &go);
     if (go)
-        code = leat_topic_trim(t.client, t.rows, t.count, timeout_ms, &error) == LEAT_OK
-                   ? trim_print_result(i, t.rows, t.count)
-                   : fail_error(i->output, &error);
+        code = trim_apply(&t);
     free((void *)t.logs);
     free(t.rows);
     leat_reply_free(reply);
