@@ -444,7 +444,8 @@ const struct command commands[] = {
      run_cluster_certificate, true, CHANGES_FILES},
     {"broker", "list", "", 0, 0, "list the brokers of the cluster",
      "HOMELESS counts replicas of a draining broker that no other broker can take,\n"
-     "FAULTY those whose logs are damaged or cannot be opened.",
+     "FAULTY those whose logs are damaged or cannot be opened. They are UNMOVABLE and\n"
+     "OFFLINE in 'leat cluster status'.",
      NULL, NULL, run_broker_list, false, CHANGES_NOTHING},
     {"broker", "describe", "ID", 1, 1, "show the state of one broker", NULL, NULL, NULL,
      run_broker_describe, false, CHANGES_NOTHING},
@@ -507,11 +508,11 @@ const struct command commands[] = {
      NULL, FLAGS({0, "all", NULL, "cancel all moves", false}), run_partition_cancel,
      false, CHANGES_CLUSTER},
     {"partition", "elect", "[TOPIC/P]", 0, 1, "elect the preferred leaders",
-     "With --unclean a partition without a leader gets any replica that is up as its\n"
-     "leader: records that only other replicas have are lost.",
+     "With --unclean a partition without a leader gets the running replica with the\n"
+     "longest log as its leader: records that only other replicas have are lost.",
      NULL,
      FLAGS({0, "preferred", NULL, "the first replica, if it is in sync (default)", false},
-           {0, "unclean", NULL, "any replica that is up", false}),
+           {0, "unclean", NULL, "the running replica with the longest log", false}),
      run_partition_elect, false, CHANGES_CLUSTER},
     {"config", "list", "[GLOB]", 0, 1, "list the broker's settings", NULL, NULL,
      FLAGS({0, "changed", NULL, "only those that differ from their default", false}),
