@@ -490,6 +490,21 @@ static int32_t choose_eligible(const struct draft *d, const struct elect_rules *
     return *wait ? -1 : id;
 }
 
+/* `id` is about to lead, and serves what it knows to be committed at once. A replica that
+ * lacks some of that is not eligible any more. */
+static void draft_drop_incomplete(struct draft *d, int32_t id,
+                                  const struct elect_rules *r)
+{
+    const struct replica_tail *leader = rules_find_tail(r, id);
+
+    for (size_t i = 0; leader != NULL && i < r->tail_count; i++) {
+        const struct replica_tail *tail = &r->tails[i];
+
+        if (tail->end < leader->committed && tail_replaces(leader, tail, &d->p, r))
+            set_remove(d->p.eligible, &d->p.eligible_count, tail->node_id);
+    }
+}
+
 /* The log of `id` is the partition's history from now on. */
 static void draft_accept_loss(struct draft *d, int32_t id, const struct elect_rules *r)
 {
@@ -520,6 +535,7 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
         id = choose_eligible(d, r, &wait);
         if (id >= 0) {
             MARK("elected one that was not in sync but eligible");
+            draft_drop_incomplete(d, id, r);
             set_in_sync(d, &id, 1, r);
         }
     }

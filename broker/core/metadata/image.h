@@ -52,7 +52,8 @@ struct image_partition {
     /* Without a leader: who has committed records that the last one lacked; 0: nobody. */
     int32_t conflict_holder;
     /* The replica that last left the in-sync set without becoming eligible, and the
-     * offset of that record; 0 and -1 if none did since the last join or snapshot. */
+     * offset of that record; 0 and -1 if none did since the last join, unclean election
+     * or snapshot. */
     int32_t last_left;
     int64_t last_left_at;
     int64_t created_at; /* offset of its first record; -1: it came with a snapshot */

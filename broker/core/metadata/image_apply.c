@@ -114,11 +114,14 @@ static struct image_partition *partition_slot(struct image *image, struct topic 
 static void partition_note_departure(struct image_partition *p, int64_t offset,
                                      const Leat__Metadata__Partition *r)
 {
-    if (r->n_in_sync > p->in_sync_count) {
+    /* A replica that an unclean election removes has not followed the new leader. */
+    const bool is_unclean = r->recovering && r->leader >= 0;
+
+    if (r->n_in_sync > p->in_sync_count || is_unclean) {
         p->last_left = 0;
         p->last_left_at = -1;
     }
-    for (size_t i = 0; i < p->in_sync_count; i++)
+    for (size_t i = 0; i < p->in_sync_count && !is_unclean; i++)
         if (!image_has(r->in_sync, r->n_in_sync, p->in_sync[i]) &&
             !image_has(r->eligible, r->n_eligible, p->in_sync[i])) {
             p->last_left = optional_id_encode(p->in_sync[i]);

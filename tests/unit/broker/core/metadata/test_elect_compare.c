@@ -382,6 +382,34 @@ START_TEST(the_eligible_replica_yields_only_to_proof_that_it_is_old)
 }
 END_TEST
 
+/* Broker 2 continues the log of broker 1, with or without being eligible itself. */
+START_TEST(a_replica_that_lacks_the_new_leaders_commits_is_not_eligible)
+{
+    const struct tail_pair pair = {2, 10, 2, 20, .committed = 10 + _i % 2};
+    struct elect_rules r = rules_for_pair(&pair, 1 + (size_t)_i / 2);
+
+    r.min_in_sync = 2;
+    draft_elect(&record, &r);
+    ck_assert_int_eq(record.p.leader, 2);
+    ck_assert_int_eq(image_has(record.p.eligible, record.p.eligible_count, 1),
+                     pair.committed == 10);
+}
+END_TEST
+
+/* The leader may be the old copy, which the follower then reports as a conflict. */
+START_TEST(a_shorter_log_of_a_later_epoch_stays_eligible)
+{
+    const struct tail_pair pair = {3, 10, 2, 20, .committed = 20};
+    struct elect_rules r = rules_for_pair(&pair, 2);
+
+    r.min_in_sync = 2;
+    r.gone = 1;
+    draft_elect(&record, &r);
+    ck_assert_int_eq(record.p.leader, 2);
+    ck_assert(image_has(record.p.eligible, record.p.eligible_count, 1));
+}
+END_TEST
+
 static const struct tail_pair furthest[] = {
     {2, 10, 2, 10, .leader = 1},  {2, 10, 2, 11, .leader = 2},
     {2, 10, 3, 5, .leader = 2},   {3, 5, 2, 10, .leader = 1},
@@ -453,6 +481,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_leader_that_lacks_committed_records_is_replaced_only_on_request);
     tcase_add_loop_test(tc, the_eligible_replica_yields_only_to_proof_that_it_is_old, 0,
                         sizeof continuations / sizeof *continuations);
+    tcase_add_loop_test(tc, a_replica_that_lacks_the_new_leaders_commits_is_not_eligible,
+                        0, 4);
+    tcase_add_test(tc, a_shorter_log_of_a_later_epoch_stays_eligible);
     tcase_add_loop_test(tc, logs_rank_by_epoch_if_both_have_one_and_then_by_end, 0,
                         2 * (sizeof furthest / sizeof *furthest));
     tcase_add_loop_test(tc, a_longer_log_is_awaited_unless_its_broker_is_gone_or_faulty,

@@ -6,6 +6,7 @@
 #include "broker/core/settings/levels.h"
 
 #include "proto/rpc/metadata.pb-c.h"
+#include "proto/rpc/optional_id.h"
 #include "tests/support/suite.h"
 
 #include <stdio.h>
@@ -286,6 +287,36 @@ START_TEST(level_only_rises)
 }
 END_TEST
 
+static const struct image_partition *lead_alone(int32_t leader, int32_t epoch,
+                                                bool is_unclean)
+{
+    Leat__Metadata__Record r = LEAT__METADATA__RECORD__INIT;
+    Leat__Metadata__Partition p = LEAT__METADATA__PARTITION__INIT;
+    int32_t replicas[] = {1, 2, 3};
+
+    p.topic_id = (ProtobufCBinaryData){UUID_BYTES, id_a};
+    p.replicas = replicas;
+    p.n_replicas = 3;
+    p.in_sync = &leader;
+    p.n_in_sync = 1;
+    p.leader = leader;
+    p.leader_epoch = epoch;
+    p.recovering = is_unclean;
+    r.kind_case = LEAT__METADATA__RECORD__KIND_PARTITION;
+    r.partition = &p;
+    ck_assert(!apply(&r));
+    return &image_topic(&image, bytes_of("a"))->partitions[0];
+}
+
+START_TEST(nobody_was_recently_in_sync_after_an_unclean_election)
+{
+    ck_assert(!add_topic(id_a, "a"));
+    ck_assert(!add_partition(id_a, 0, 1));
+    ck_assert_int_eq(optional_id_decode(lead_alone(1, 1, false)->last_left), 2);
+    ck_assert_int_eq(optional_id_decode(lead_alone(3, 2, true)->last_left), -1);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -294,4 +325,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, record_that_cannot_follow_is_damage);
     tcase_add_test(tc, snapshot_makes_the_same_image);
     tcase_add_test(tc, level_only_rises);
+    tcase_add_test(tc, nobody_was_recently_in_sync_after_an_unclean_election);
 }
