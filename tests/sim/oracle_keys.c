@@ -12,6 +12,7 @@
 #include "proto/record/iterate.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 enum { LIMIT = 1 << 20 };
 
@@ -76,12 +77,17 @@ void keys_note(struct entry *e, struct bytes batch)
     e->content = c;
 }
 
-void keys_committed(struct sim_partition *p, const struct entry *e)
+static void keys_apply(struct key_state newest[static SIM_KEYS], const struct entry *e)
 {
     for (int32_t i = 0; e->content != NULL && i < e->content->count; i++)
-        if (p->newest[e->content->records[i].key].next <= e->base + i)
-            p->newest[e->content->records[i].key] =
+        if (newest[e->content->records[i].key].next <= e->base + i)
+            newest[e->content->records[i].key] =
                 (struct key_state){e->base + i + 1, e->content->records[i].value};
+}
+
+void keys_committed(struct sim_partition *p, const struct entry *e)
+{
+    keys_apply(p->newest, e);
 }
 
 /* Compare one committed batch, from `from` on, with what is left of it: `*r` is the next
@@ -157,9 +163,19 @@ void keys_read(struct replica *r, struct bytes batch)
 void keys_finish(struct oracle *o, const struct sim_partition *p, int32_t broker)
 {
     const struct replica *r = &p->replicas[sim_number(broker)];
+    struct key_state newest[SIM_KEYS];
 
+    /* keys_read has not counted the batches that were read before their commit marker. */
+    memcpy(newest, r->newest, sizeof newest);
+    for (size_t i = 0; i < r->log.count; i++) {
+        const struct entry *e = &r->log.entries[i];
+
+        if (e->kind == ENTRY_TRANSACTIONAL &&
+            history_outcome(&p->committed, e->base) == ENTRY_COMMIT)
+            keys_apply(newest, e);
+    }
     for (int k = 0; k < SIM_KEYS; k++) {
-        const struct key_state *want = &p->newest[k], *has = &r->newest[k];
+        const struct key_state *want = &p->newest[k], *has = &newest[k];
 
         if (want->next <= r->start || (want->value == 0 && has->value == 0))
             continue;

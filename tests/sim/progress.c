@@ -18,6 +18,7 @@ enum {
     /* A run waits for the next checkpoint and for the next journal file. */
     COMPACTION_SECONDS = 30,
     INDEX_ENTRIES_UNSAVED = 16,
+    INDEX_INTERVAL_DEFAULT = 65536,
 };
 
 /* A log that is due for compaction. */
@@ -179,14 +180,30 @@ bool progress_awaits_compaction(const struct progress *p)
 
 /* ---- starts ---- */
 
+/* Of the segment's topic. Only the topics t<n> are created with the drawn interval. */
+static uint64_t progress_index_interval(const struct progress *p, const char *path)
+{
+    const char *dir = path + strlen(PATH_LOGS "/");
+    char name[PATH_BYTES];
+    struct log_id id;
+    struct uuid topic;
+
+    snprintf(name, sizeof name, "%.*s", (int)strcspn(dir, "/"), dir);
+    CHECK(path_parse_log(name, &id));
+    memcpy(topic.id, id.topic, sizeof topic.id);
+    return p->swarm->index_bytes > 0 && oracle_topic_number(p->oracle, topic) >= 0
+               ? (uint64_t)p->swarm->index_bytes
+               : INDEX_INTERVAL_DEFAULT;
+}
+
 /* How much of a segment with `bytes` its index file may leave uncovered: entries are
  * saved some at a time, and lie further apart once the index has been thinned. */
-static uint64_t progress_unindexed_max(const struct swarm *s, uint64_t bytes)
+static uint64_t progress_unindexed_max(const struct swarm *s, uint64_t interval,
+                                       uint64_t bytes)
 {
     const uint64_t batch = (uint64_t)swarm_batch_bytes(s);
     const uint64_t thinned =
         4 * bytes / thresholds_get("storage/segment/index.c", "INDEX_ENTRIES_MAX");
-    const uint64_t interval = s->index_bytes > 0 ? (uint64_t)s->index_bytes : 65536;
 
     return thresholds_get("storage/store/log_load.c", "UNINDEXED_MAX") + 2 * batch +
            INDEX_ENTRIES_UNSAVED * (thinned > interval ? thinned : interval);
@@ -219,8 +236,12 @@ static void progress_on_read(void *ctx, const char *path, unsigned flags,
         snprintf(bp->scanned, sizeof bp->scanned, "%s", path);
         bp->scanned_from = op->offset;
     }
-    most = progress_unindexed_max(bp->progress->swarm, end) + 2 * (uint64_t)DISK_ALIGN;
-    if (end - bp->scanned_from > most && b->is_starting)
+    if (!b->is_starting)
+        return;
+    most = progress_unindexed_max(bp->progress->swarm,
+                                  progress_index_interval(bp->progress, path), end) +
+           2 * (uint64_t)DISK_ALIGN;
+    if (end - bp->scanned_from > most)
         oracle_violation(bp->progress->oracle, "S25",
                          "broker %d reads bytes %" PRIu64 " to %" PRIu64
                          " of %s after two orderly stops; %" PRIu64 " are the most",
