@@ -99,7 +99,7 @@ static void progress_judge_wait(const struct broker_progress *bp, const struct d
     const moment waited = p->world->now - d->since;
     /* A run waits for a checkpoint, which an idle store with many logs puts off. */
     const moment idle =
-        5 * (p->swarm->crowd / thresholds_get("storage/store/cycle.c", "CYCLE_LOGS"));
+        5 * ((moment)now->logs / thresholds_get("storage/store/cycle.c", "CYCLE_LOGS"));
     const moment most =
         (COMPACTION_SECONDS + idle + (moment)(3 * read / rate + runs)) * SECOND +
         (moment)(8 * reads + 100 * runs) * op;
