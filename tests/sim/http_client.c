@@ -309,8 +309,10 @@ bool http_client_is_done(struct http_client *h, char why[static 200])
             oracle_record_awaited(h->client.town->oracle, http_view(h, i));
 
         if (offset >= 0)
-            return snprintf(why, 200, "L4 the HTTP reader lacks %" PRId64 " of t%d/%d",
-                            offset, h->topic, (int)i) < 0;
+            return snprintf(why, 200,
+                            "L4 the HTTP reader is at %" PRId64 " and lacks %" PRId64
+                            " of t%d/%d",
+                            http_view(h, i)->next, offset, h->topic, (int)i) < 0;
     }
     return true;
 }
