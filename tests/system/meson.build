@@ -96,6 +96,7 @@ foreach name, how : {
   'gateway/test_memory': [[sanitized ? 'long' : 'plain'], 1],
   'gateway/test_metrics': [['system', 'threads'], 1],
   'gateway/test_mqtt': [['system'], 1],
+  'gateway/test_mqtt_memory': [['plain'], 1],
   'gateway/test_mqtt_sessions': [['system', 'threads'], 1],
   'gateway/test_stats': [['system', 'threads'], 1],
   'manual/test_operate': [['cluster'], 1],

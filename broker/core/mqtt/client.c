@@ -360,6 +360,7 @@ void mqtt_client_tick(struct mqtt_client *c, bool has_new_metadata)
         mqtt_client_close(c, (struct mqtt_error){MQTT_KEEP_ALIVE_TIMEOUT,
                                                  "no packet within the MQTT keep-alive"});
     mqtt_subscriber_tick(c, has_new_metadata);
+    mqtt_claim_tick(c);
     mqtt_outbox_tick(c);
     mqtt_session_tick(c);
     mqtt_inbox_continue(c);

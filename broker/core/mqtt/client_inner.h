@@ -86,6 +86,7 @@ struct mqtt_queued {
 struct mqtt_outbox {
     struct mqtt_queued *queue; /* a ring; they have no packet id yet */
     size_t first, count, capacity, bytes;
+    size_t ready_bytes;         /* of open ones that wait to be sent */
     size_t retained;            /* in the queue, for new subscriptions */
     struct mqtt_exchange *open; /* in the order in which they began */
     size_t open_count, open_capacity;
@@ -96,6 +97,13 @@ struct mqtt_outbox {
 bool mqtt_outbox_accepts(const struct mqtt_client *c);
 /* Enough for a scan to be worth it. */
 bool mqtt_outbox_has_room(const struct mqtt_client *c);
+/* For a message that has to be read again. The queue and the window do not count, since
+ * both may wait for that message. */
+bool mqtt_outbox_accepts_missing(const struct mqtt_client *c);
+/* No message waits in it, and the socket takes more. */
+bool mqtt_outbox_is_drained(const struct mqtt_client *c);
+/* Too large for the queue that each client may have while memory is short. */
+bool mqtt_outbox_is_large(const struct mqtt_delivery *d);
 /* Takes a reference, and copies the identifiers. */
 void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item);
 /* The lowest offset from `from` on that an earlier connection has sent, and that has to
@@ -277,6 +285,7 @@ struct mqtt_client {
     struct mqtt_inbox inbox;
     struct mqtt_outbox outbox;
     struct mqtt_subscriber subscriber;
+    struct mqtt_claim claim;
 };
 
 extern const struct mqtt_error mqtt_taken_over, mqtt_session_lost;

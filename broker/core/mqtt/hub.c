@@ -11,9 +11,18 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+THRESHOLD(LOAD_CEILING, 200, 25); /* percent; from there on claims wait */
+
+enum {
+    GRANT_POLL_MS = 10,
+    GRANT_UNUSED_MS = MQTT_ASK_MS,
+    OVERDRAWN_MS = 1000, /* how long a slow client delays the next claim */
+};
 
 /* ---- messages ---- */
 
@@ -39,10 +48,132 @@ void mqtt_delivery_unref(struct mqtt_delivery *d)
     free(d);
 }
 
+/* ---- memory ---- */
+
+static size_t hub_load_with(const struct mqtt_shard *s, size_t bytes)
+{
+    return (s->node->shared_bytes + s->queue_bytes + bytes) /
+           (memory_budget_plan(s->node->o.memory)->cache / 50 + 1);
+}
+
 size_t mqtt_hub_load(const struct mqtt_shard *s)
 {
-    return (s->node->shared_bytes + s->queue_bytes) /
-           (memory_budget_plan(s->node->o.memory)->cache / 50 + 1);
+    return hub_load_with(s, 0);
+}
+
+static bool hub_is_below_ceiling(const struct mqtt_shard *s)
+{
+    return hub_load_with(s, s->reserved_bytes) < LOAD_CEILING;
+}
+
+/* Clients that do not read can keep the load above the ceiling. The others then take one
+ * claim at a time. */
+static bool hub_may_overdraw(const struct mqtt_shard *s)
+{
+    const struct mqtt_client *c = s->overdrawn;
+
+    return c == NULL || s->node->now.mono_ms - c->claim.granted_ms >= OVERDRAWN_MS ||
+           (c->claim.state != MQTT_CLAIM_GRANTED && c->claim.page_bytes == 0 &&
+            mqtt_outbox_is_drained(c));
+}
+
+/* Nothing reports that a socket has freed a message, so the load is polled. */
+static void hub_on_grant(struct node *n, struct timer *timer)
+{
+    struct mqtt_shard *s = container_of(timer, struct mqtt_shard, grant);
+    struct mqtt_client *c;
+
+    while ((c = TAILQ_FIRST(&s->claims)) != NULL) {
+        if (!hub_is_below_ceiling(s)) {
+            if (!hub_may_overdraw(s)) {
+                timer_set(n, timer, n->now.mono_ms + GRANT_POLL_MS);
+                return;
+            }
+            s->overdrawn = c;
+        }
+        TAILQ_REMOVE(&s->claims, c, claim.link);
+        c->claim.state = MQTT_CLAIM_GRANTED;
+        c->claim.granted_ms = n->now.mono_ms;
+        s->reserved_bytes += c->claim.bytes;
+        mqtt_outbox_send(c);
+    }
+}
+
+static void hub_schedule_grants(struct mqtt_shard *s)
+{
+    s->grant.fire = hub_on_grant;
+    if (!TAILQ_EMPTY(&s->claims))
+        timer_set(s->node, &s->grant, s->node->now.mono_ms);
+}
+
+/* Whether the client may take so many bytes now; claim_end follows if it does. Otherwise
+ * it waits behind the earlier claims. */
+static bool claim_ask(struct mqtt_client *c, size_t bytes)
+{
+    struct mqtt_shard *s = c->shard;
+
+    if (c->claim.state == MQTT_CLAIM_GRANTED ||
+        (TAILQ_EMPTY(&s->claims) && hub_is_below_ceiling(s)))
+        return true;
+    if (c->claim.state == MQTT_CLAIM_NONE) {
+        c->claim.state = MQTT_CLAIM_WAITING;
+        c->claim.bytes = bytes;
+        TAILQ_INSERT_TAIL(&s->claims, c, claim.link);
+        hub_schedule_grants(s);
+    }
+    return false;
+}
+
+static void claim_end(struct mqtt_client *c)
+{
+    if (c->claim.state == MQTT_CLAIM_WAITING)
+        TAILQ_REMOVE(&c->shard->claims, c, claim.link);
+    else if (c->claim.state == MQTT_CLAIM_GRANTED)
+        c->shard->reserved_bytes -= c->claim.bytes;
+    c->claim.state = MQTT_CLAIM_NONE;
+}
+
+/* A message that another client holds takes no further memory. */
+static bool claim_delivery(struct mqtt_client *c, const struct mqtt_delivery *d)
+{
+    if (!mqtt_outbox_is_large(d))
+        return true;
+    if (d->refs == 1 && !claim_ask(c, d->bytes.len))
+        return false;
+    claim_end(c);
+    return true;
+}
+
+bool mqtt_claim_page(struct mqtt_client *c, size_t bytes)
+{
+    if (!claim_ask(c, bytes))
+        return false;
+    claim_end(c);
+    c->shard->reserved_bytes += bytes - c->claim.page_bytes;
+    c->claim.page_bytes = bytes;
+    return true;
+}
+
+void mqtt_claim_end_page(struct mqtt_client *c)
+{
+    c->shard->reserved_bytes -= c->claim.page_bytes;
+    c->claim.page_bytes = 0;
+    hub_schedule_grants(c->shard);
+}
+
+void mqtt_claim_tick(struct mqtt_client *c)
+{
+    if (c->claim.state == MQTT_CLAIM_GRANTED &&
+        c->node->now.mono_ms - c->claim.granted_ms >= GRANT_UNUSED_MS)
+        claim_end(c);
+}
+
+void mqtt_claim_release(struct mqtt_client *c)
+{
+    claim_end(c);
+    mqtt_claim_end_page(c);
+    if (c->shard->overdrawn == c)
+        c->shard->overdrawn = NULL;
 }
 
 /* ---- cursors ---- */
@@ -88,7 +219,8 @@ static bool cursor_wants_scan(const struct mqtt_interest *in, int32_t partition,
     const struct mqtt_cursor *cursor = &in->cursors[partition];
 
     return cursor->state == CURSOR_BEHIND && !in->is_denied &&
-           (has_room || cursor->next < cursor->sent_below);
+           (has_room || (cursor->next < cursor->sent_below &&
+                         mqtt_outbox_accepts_missing(in->client)));
 }
 
 static void topic_wake(struct mqtt_topic *t)
@@ -199,6 +331,16 @@ void mqtt_interest_resume(struct mqtt_interest *in)
         topic_wake(in->topic);
 }
 
+void mqtt_hub_seek_missing(struct mqtt_client *c)
+{
+    struct mqtt_interest *in;
+
+    if (c->outbox.missing > 0 && mqtt_outbox_accepts_missing(c))
+        SLIST_FOREACH (in, &c->subscriber.interests, of_client)
+            if (in->behind_count > 0)
+                topic_wake(in->topic);
+}
+
 /* ---- records ---- */
 
 struct hub_match {
@@ -244,11 +386,18 @@ static void hub_note_served(struct mqtt_client *c)
     c->subscriber.is_served = true;
 }
 
+static void cursor_stay_behind(struct mqtt_interest *in, const struct mqtt_delivery *d)
+{
+    MARK("an MQTT subscriber falls behind");
+    in->cursors[d->partition].next = d->offset;
+    cursor_set_state(in, d->partition, CURSOR_BEHIND);
+}
+
 /* Messages of QoS 0 are not kept for clients that are offline. */
 static void hub_offer(struct mqtt_client *c, struct mqtt_delivery *d, int64_t timestamp)
 {
     const struct mqtt_match *match = &c->subscriber.match;
-    struct mqtt_cursor *cursor = &match->interest->cursors[d->partition];
+    const struct mqtt_cursor *cursor = &match->interest->cursors[d->partition];
     const struct mqtt_message *m = &d->content.message;
     struct bytes identifiers = {c->subscriber.identifiers.data,
                                 c->subscriber.identifiers.len};
@@ -258,13 +407,10 @@ static void hub_offer(struct mqtt_client *c, struct mqtt_delivery *d, int64_t ti
     hub_note_served(c);
     if (item.qos == 0 && cursor->is_backlog && timestamp < c->session.connected_ms)
         return;
-    if (mqtt_subscriber_is_held(c) || !mqtt_outbox_accepts(c)) {
-        MARK("an MQTT subscriber falls behind");
-        cursor->next = d->offset;
-        cursor_set_state(match->interest, d->partition, CURSOR_BEHIND);
-    } else {
+    if (mqtt_subscriber_is_held(c) || !mqtt_outbox_accepts(c) || !claim_delivery(c, d))
+        cursor_stay_behind(match->interest, d);
+    else
         mqtt_outbox_add(c, item);
-    }
 }
 
 static struct mqtt_delivery *hub_delivery_of(struct mqtt_topic *t, int32_t partition,
@@ -286,7 +432,7 @@ static void hub_take_record(struct hub_match *m, const struct record *r)
 {
     struct mqtt_shard *s = m->topic->shard;
     struct mqtt_delivery *d;
-    struct mqtt_client *c;
+    struct mqtt_client *c, *granted;
 
     if (m->topic->is_restored && restore_has_marked(m->batch))
         return;
@@ -299,8 +445,15 @@ static void hub_take_record(struct hub_match *m, const struct record *r)
             bytes_of(m->topic->name)))
         return;
     d = hub_delivery_of(m->topic, m->partition, r);
+    /* First a client whose claim is granted, so that the others share its copy. */
+    SLIST_FOREACH (granted, &s->matched, subscriber.match.link)
+        if (granted->claim.state == MQTT_CLAIM_GRANTED) {
+            hub_offer(granted, d, r->timestamp);
+            break;
+        }
     SLIST_FOREACH (c, &s->matched, subscriber.match.link)
-        hub_offer(c, d, r->timestamp);
+        if (c != granted)
+            hub_offer(c, d, r->timestamp);
     mqtt_delivery_unref(d);
 }
 
@@ -399,6 +552,19 @@ static bool scan_may_resend(const struct mqtt_interest *in, struct bytes name)
     return false;
 }
 
+/* False if the client needs that message again, and has no room for it now. */
+static bool scan_reload(struct mqtt_interest *in, struct mqtt_delivery *d)
+{
+    struct mqtt_client *c = in->client;
+
+    if (mqtt_outbox_next_missing(c, in->topic, d->partition, d->offset) != d->offset)
+        return true;
+    if (!mqtt_outbox_accepts_missing(c) || !claim_delivery(c, d))
+        return false;
+    mqtt_outbox_reload(c, d);
+    return true;
+}
+
 static void scan_on_record(struct mqtt_tail *tail, int32_t partition,
                            const struct batch *b, const struct record *r)
 {
@@ -410,10 +576,13 @@ static void scan_on_record(struct mqtt_tail *tail, int32_t partition,
         struct mqtt_interest *in = container_of(first, struct mqtt_interest, missing);
 
         d = d != NULL ? d : hub_delivery_of(t, partition, r);
-        if (scan_may_resend(in, r->key))
-            mqtt_outbox_reload(in->client, d);
         hub_note_served(in->client);
-        scan_await_missing(in, partition, r->offset + 1);
+        if (!scan_may_resend(in, r->key) || scan_reload(in, d)) {
+            scan_await_missing(in, partition, r->offset + 1);
+        } else {
+            heap_remove(&t->missing, &in->missing);
+            cursor_stay_behind(in, d);
+        }
     }
     mqtt_delivery_unref(d);
     hub_take_record(&(struct hub_match){t, CURSOR_SCANNED, partition, r->offset, b}, r);
@@ -458,7 +627,8 @@ static void scan_on_fetched(struct mqtt_tail *tail)
 }
 
 /* In turn from the lowest cursor, which gathers the others on its way, and from the one
- * that has waited longest, so that a large backlog delays no small one. */
+ * that has waited longest, so that a large backlog delays no small one. A client
+ * that waits for memory begins no scan, but takes part in those of others. */
 static void topic_on_schedule(struct node *n, struct timer *timer)
 {
     struct mqtt_topic *t = container_of(timer, struct mqtt_topic, schedule);
@@ -467,6 +637,8 @@ static void topic_on_schedule(struct node *n, struct timer *timer)
     TAILQ_FOREACH (in, &t->behind, behind) {
         const bool has_room = mqtt_subscriber_wants_records(in->client);
 
+        if (in->client->claim.state == MQTT_CLAIM_WAITING)
+            continue;
         for (int32_t i = 0;
              (has_room || in->client->outbox.missing > 0) && i < t->scan.count; i++) {
             const struct mqtt_tail_partition *p = &t->scan.partitions[i];

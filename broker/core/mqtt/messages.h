@@ -7,6 +7,7 @@
 #include "broker/core/mqtt/packet.h"
 
 enum { MQTT_RETAINED_MESSAGE_MAX = 1024 * 1024 }; /* payload and properties */
+extern uint32_t RETAINED_PAGE_BYTES; /* no further message is added to an answer */
 
 struct mqtt_submission {
     struct mqtt_message message;

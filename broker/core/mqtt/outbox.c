@@ -17,8 +17,8 @@
 
 THRESHOLD(OUTBOX_MESSAGES, 8192, 4);
 THRESHOLD(OUTBOX_BYTES, 1024 * 1024, 1024);
-THRESHOLD(OPEN_RETAINED_BYTES, 64 * 1024, 64); /* which are kept until acknowledged */
-THRESHOLD(SAVED_RETAINED_BYTES, 512, 24); /* of a larger one a session saves the name */
+THRESHOLD(OPEN_RETAINED_BYTES, 64 * 1024, 64); /* sent and not acknowledged */
+THRESHOLD(SAVED_RETAINED_BYTES, 512, 24);      /* of a larger one only the name is kept */
 
 enum {
     EXCHANGES_MAX = 64,
@@ -44,6 +44,7 @@ struct mqtt_exchange {
     int32_t partition;
     int64_t offset;
     uint64_t save;
+    uint32_t retained_bytes; /* of a retained message that was sent */
     uint16_t packet_id;
     uint8_t phase;
     bool is_duplicate;
@@ -78,10 +79,57 @@ static size_t outbox_window(const struct mqtt_outbox *o)
                                             : EXCHANGES_MAX;
 }
 
+/* Limits what a resumed session has to read again from the coordinator. */
+static bool outbox_has_many_retained(const struct mqtt_outbox *o)
+{
+    size_t bytes = 0;
+
+    for (const struct mqtt_exchange *x = o->open;
+         x != NULL && x < o->open + o->open_count; x++)
+        if (x->topic == NULL && x->item.delivery != NULL)
+            bytes += x->phase == EXCHANGE_SENT ? x->retained_bytes
+                                               : x->item.delivery->bytes.len;
+    return bytes >= OPEN_RETAINED_BYTES;
+}
+
 static bool outbox_is_blocked(const struct mqtt_client *c)
 {
-    return c->is_closed || c->outbox.open_count >= outbox_window(&c->outbox) ||
+    const struct mqtt_outbox *o = &c->outbox;
+
+    return c->is_closed || o->open_count >= outbox_window(o) ||
+           ((o->retained > 0 || c->subscriber.due_count > 0) &&
+            outbox_has_many_retained(o)) ||
            !c->host->has_room(c->ctx);
+}
+
+static size_t outbox_short_bytes(void)
+{
+    return OUTBOX_BYTES / 64;
+}
+
+static size_t outbox_unsent_bytes(const struct mqtt_outbox *o)
+{
+    return o->bytes + o->ready_bytes;
+}
+
+bool mqtt_outbox_is_large(const struct mqtt_delivery *d)
+{
+    return d->bytes.len > outbox_short_bytes();
+}
+
+bool mqtt_outbox_is_drained(const struct mqtt_client *c)
+{
+    return c->is_closed ||
+           (outbox_unsent_bytes(&c->outbox) == 0 && c->host->has_room(c->ctx));
+}
+
+bool mqtt_outbox_accepts_missing(const struct mqtt_client *c)
+{
+    if (c->is_closed)
+        return false;
+    if (mqtt_hub_load(c->shard) >= 100)
+        return c->outbox.ready_bytes < outbox_short_bytes() && c->host->has_room(c->ctx);
+    return c->outbox.ready_bytes < OUTBOX_BYTES;
 }
 
 bool mqtt_outbox_accepts(const struct mqtt_client *c)
@@ -89,17 +137,17 @@ bool mqtt_outbox_accepts(const struct mqtt_client *c)
     const struct mqtt_outbox *o = &c->outbox;
 
     if (mqtt_hub_load(c->shard) >= 100)
-        return o->count < SHORT_MESSAGES && o->bytes < OUTBOX_BYTES / 64 &&
-               !outbox_is_blocked(c);
-    return o->count < OUTBOX_MESSAGES && o->bytes < OUTBOX_BYTES;
+        return o->count < SHORT_MESSAGES &&
+               outbox_unsent_bytes(o) < outbox_short_bytes() && !outbox_is_blocked(c);
+    return o->count < OUTBOX_MESSAGES && outbox_unsent_bytes(o) < OUTBOX_BYTES;
 }
 
 bool mqtt_outbox_has_room(const struct mqtt_client *c)
 {
     const struct mqtt_outbox *o = &c->outbox;
 
-    return o->count <= OUTBOX_MESSAGES / 4 && o->bytes <= OUTBOX_BYTES / 4 &&
-           mqtt_outbox_accepts(c) &&
+    return o->count <= OUTBOX_MESSAGES / 4 &&
+           outbox_unsent_bytes(o) <= OUTBOX_BYTES / 4 && mqtt_outbox_accepts(c) &&
            (mqtt_hub_load(c->shard) < 50 || !outbox_is_blocked(c));
 }
 
@@ -179,20 +227,51 @@ static struct mqtt_exchange *outbox_open(struct mqtt_outbox *o, struct mqtt_exch
         o->open = must_realloc(o->open, o->open_capacity * sizeof *o->open);
     }
     o->missing += x.phase == EXCHANGE_MISSING;
+    if (x.phase == EXCHANGE_READY)
+        o->ready_bytes += x.item.delivery->bytes.len;
     o->open[o->open_count] = x;
     return &o->open[o->open_count++];
+}
+
+/* What an exchange keeps of a retained message that it has sent. */
+static struct mqtt_delivery *outbox_keep_retained(struct mqtt_client *c,
+                                                  struct mqtt_delivery *d)
+{
+    struct mqtt_content content = d->content;
+
+    if (d->bytes.len <= SAVED_RETAINED_BYTES) {
+        d->refs++;
+        return d;
+    }
+    content.message.payload.len = content.message.properties.len = 0;
+    return mqtt_delivery_new(c->node, &content);
 }
 
 static void outbox_set_phase(struct mqtt_client *c, struct mqtt_exchange *x,
                              enum exchange_phase phase)
 {
+    struct mqtt_delivery *d = x->item.delivery;
+
     c->outbox.missing -= x->phase == EXCHANGE_MISSING;
-    if (x->topic != NULL || phase != EXCHANGE_SENT) {
-        mqtt_delivery_unref(x->item.delivery);
-        x->item.delivery = NULL;
+    if (x->phase == EXCHANGE_READY)
+        c->outbox.ready_bytes -= d->bytes.len;
+    x->item.delivery = NULL;
+    if (x->topic == NULL && phase == EXCHANGE_SENT) {
+        x->retained_bytes = (uint32_t)d->bytes.len;
+        x->item.delivery = outbox_keep_retained(c, d);
     }
+    mqtt_delivery_unref(d);
     x->phase = (uint8_t)phase;
     x->save = phase == EXCHANGE_RECEIVED ? mqtt_session_save(c) : 0;
+}
+
+/* Takes the reference over. */
+static void outbox_set_ready(struct mqtt_client *c, struct mqtt_exchange *x,
+                             struct mqtt_delivery *d)
+{
+    outbox_set_phase(c, x, EXCHANGE_READY);
+    x->item.delivery = d;
+    c->outbox.ready_bytes += d->bytes.len;
 }
 
 static void outbox_close(struct mqtt_client *c, struct mqtt_exchange *x)
@@ -244,9 +323,8 @@ void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_delivery *d)
         if (!outbox_misses(x, d->topic, d->partition) || x->offset != d->offset)
             continue;
         MARK("an MQTT message is sent again");
-        outbox_set_phase(c, x, EXCHANGE_READY);
-        x->item.delivery = d;
         d->refs++;
+        outbox_set_ready(c, x, d);
     }
 }
 
@@ -278,8 +356,7 @@ void mqtt_outbox_reload_retained(struct mqtt_client *c, const Leat__MqttMessage 
         return;
     }
     content = mqtt_content_from_wire(m);
-    outbox_set_phase(c, x, EXCHANGE_READY);
-    x->item.delivery = mqtt_delivery_new(c->node, &content);
+    outbox_set_ready(c, x, mqtt_delivery_new(c->node, &content));
 }
 
 bool mqtt_outbox_needs(const struct mqtt_client *c, const struct mqtt_topic *t)
@@ -432,12 +509,8 @@ static struct mqtt_exchange *outbox_begin_exchange(struct mqtt_client *c,
 /* For the first message of the queue. */
 static bool outbox_may_begin(const struct mqtt_outbox *o)
 {
-    size_t retained_bytes = 0;
-
-    for (size_t i = 0; o->retained > 0 && i < o->open_count; i++)
-        if (o->open[i].topic == NULL && o->open[i].item.delivery != NULL)
-            retained_bytes += o->open[i].item.delivery->bytes.len;
-    return o->open_count < outbox_window(o) && retained_bytes < OPEN_RETAINED_BYTES;
+    return o->open_count < outbox_window(o) &&
+           (o->retained == 0 || !outbox_has_many_retained(o));
 }
 
 void mqtt_outbox_send(struct mqtt_client *c)
@@ -464,6 +537,7 @@ void mqtt_outbox_send(struct mqtt_client *c)
             outbox_publish_exchange(c, x);
         }
     }
+    mqtt_hub_seek_missing(c);
     mqtt_subscriber_continue(c);
 }
 
@@ -471,8 +545,8 @@ void mqtt_outbox_send(struct mqtt_client *c)
 void mqtt_outbox_tick(struct mqtt_client *c)
 {
     struct mqtt_outbox *o = &c->outbox;
-    const bool gives_back = o->count > 0 && o->retained == 0 &&
-                            mqtt_hub_load(c->shard) >= 100 && outbox_is_blocked(c);
+    const bool gives_back =
+        o->count > 0 && mqtt_hub_load(c->shard) >= 100 && outbox_is_blocked(c);
 
     while (gives_back && o->count > 0) {
         const struct mqtt_queued item = outbox_pop(c);
@@ -481,6 +555,8 @@ void mqtt_outbox_tick(struct mqtt_client *c)
 
         if (in != NULL)
             mqtt_interest_rewind(in, d->partition, d->offset);
+        if (d->topic == NULL) /* the rest of the page is read again */
+            c->subscriber.has_page = false;
         outbox_release_item(item);
     }
     if (o->count == 0 && o->capacity > 0)

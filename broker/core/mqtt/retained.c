@@ -21,7 +21,7 @@
 
 THRESHOLD(RETAINED_WRITE_BYTES, 512 * 1024,
           128); /* no further change is added to a record */
-THRESHOLD(RETAINED_PAGE_BYTES, 128 * 1024, 128); /* or message to an answer */
+SHARED_THRESHOLD(RETAINED_PAGE_BYTES, 128 * 1024, 128);
 THRESHOLD(RETAINED_PAGE_LOOKS, 8192, 2);
 
 enum {

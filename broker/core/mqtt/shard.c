@@ -42,6 +42,7 @@ struct mqtt_shard *mqtt_shard_of(struct node *n)
                                        .tick.fire = mqtt_on_tick,
                                        .refresh.fire = mqtt_on_refresh};
         STAILQ_INIT(&n->mqtt->served);
+        TAILQ_INIT(&n->mqtt->claims);
     }
     return n->mqtt;
 }
@@ -96,6 +97,7 @@ void mqtt_release(struct node *n)
     mqtt_hub_release(s);
     timer_stop(n, &s->tick);
     timer_stop(n, &s->refresh);
+    timer_stop(n, &s->grant);
     map_release(&s->clients);
     writer_release(&s->output);
     writer_release(&s->properties);

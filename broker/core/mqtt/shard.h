@@ -24,6 +24,10 @@ struct mqtt_shard {
     SLIST_HEAD(, mqtt_client) matched; /* by the present one */
     STAILQ_HEAD(, mqtt_client) served; /* by the present fetch */
     size_t queue_bytes;                /* of all outboxes, without their messages */
+    TAILQ_HEAD(, mqtt_client) claims;  /* that wait for memory, oldest first */
+    size_t reserved_bytes;             /* for granted claims and pages in flight */
+    struct mqtt_client *overdrawn;     /* was granted its claim above the ceiling */
+    struct timer grant;
 
     struct writer output, properties; /* scratch */
     struct timer tick, refresh;

@@ -6,6 +6,7 @@
 #include "broker/core/mqtt/client_inner.h"
 
 #include "broker/core/gateway/offset_lookup.h"
+#include "broker/core/mqtt/messages.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/permit.h"
@@ -315,6 +316,7 @@ void mqtt_subscriber_begin(struct mqtt_client *c, uint16_t packet_id)
     struct mqtt_interest *in;
 
     mqtt_job_cancel(s->job);
+    mqtt_claim_end_page(c);
     timer_stop(c->node, &s->retry);
     subscriber_drop_interests(c);
     SLIST_FOREACH (in, &s->interests, of_client)
@@ -366,6 +368,11 @@ static void subscriber_ask(struct mqtt_client *c, Leat__MqttRetainedRequest *q,
     mqtt_ask(c->node, &(struct mqtt_question){mqtt_coordinator_of(c->node, q->topic),
                                               RPC_MQTT_RETAINED, &q->base, then, c,
                                               &c->subscriber.job});
+}
+
+static bool subscriber_claim_page(struct mqtt_client *c)
+{
+    return mqtt_claim_page(c, (size_t)RETAINED_PAGE_BYTES + MQTT_RETAINED_MESSAGE_MAX);
 }
 
 static void subscriber_add_starts(struct mqtt_client *c, struct mqtt_interest *in,
@@ -464,6 +471,7 @@ static void subscriber_on_reloaded(void *owner, const struct request *r)
     const Leat__MqttRetainedResponse *a = (const void *)r->answer;
     struct mqtt_client *c = owner;
 
+    mqtt_claim_end_page(c);
     if (r->status) {
         subscriber_retry(c, ROUTE_RETRY_MS);
         return;
@@ -497,6 +505,10 @@ static bool subscriber_finish_request(struct mqtt_client *c)
     const struct bytes name = mqtt_outbox_missing_retained(c);
 
     writer_release(&s->reloaded);
+    if (name.len > 0 && !subscriber_claim_page(c)) {
+        s->deadline_ms = c->node->now.mono_ms + MQTT_PATIENCE_MS;
+        return false;
+    }
     if (name.len > 0) {
         write_bytes(&s->reloaded, name.data, name.len);
         CHECK(!s->reloaded.failed);
@@ -540,6 +552,7 @@ static void subscriber_on_page(void *owner, const struct request *r)
     const struct mqtt_interest *in = mqtt_interest_find(c, s->paged_topic);
     const uint8_t qos = s->paged->options & MQTT_OPTION_QOS;
 
+    mqtt_claim_end_page(c);
     if (r->status) {
         subscriber_retry(c, ROUTE_RETRY_MS);
         return;
@@ -616,7 +629,7 @@ static bool subscriber_finish_pages(struct mqtt_client *c)
         q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
         q.filter = mqtt_binary(s->paged->filter);
         q.after = (ProtobufCBinaryData){s->after.len, s->after.data};
-        if (mqtt_outbox_has_room(c))
+        if (mqtt_outbox_has_room(c) && subscriber_claim_page(c))
             subscriber_ask(c, &q, s->paged_topic, subscriber_on_page);
         return false;
     }
@@ -661,6 +674,7 @@ void mqtt_subscriber_stop(struct mqtt_client *c)
     struct mqtt_subscriber *s = &c->subscriber;
 
     mqtt_job_cancel(s->job);
+    mqtt_claim_release(c);
     timer_stop(c->node, &s->retry);
     s->is_subscribing = false;
 }

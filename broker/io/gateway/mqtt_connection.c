@@ -32,7 +32,7 @@ struct mqtt_state {
     size_t queued_bytes;
     size_t held_bytes; /* a part of calls_cost */
     int64_t ping_ms;   /* when an unasked PINGRESP was last sent */
-    int64_t resume_ms; /* of deliveries, by the quota */
+    int64_t resume_ms; /* of deliveries, by the quota; 0: no debt is known */
     uint16_t keep_alive_s;
     bool wants_room;
 };
@@ -47,6 +47,13 @@ static struct mqtt_state *mqtt_state_of(const struct connection *c)
 static bool mqtt_may_send(const struct connection *c)
 {
     return c->state <= CONNECTION_CLOSING && !c->mute;
+}
+
+static void mqtt_charge_delivery(struct connection *c, size_t bytes)
+{
+    const int64_t debt_ms = quotas_charge_afterwards(c, QUOTA_FETCH, bytes);
+
+    mqtt_state_of(c)->resume_ms = debt_ms > 0 ? c->set->now.mono_ms + debt_ms : 0;
 }
 
 static void mqtt_host_send(void *ctx, struct bytes head, const struct slice *payload)
@@ -64,20 +71,22 @@ static void mqtt_host_send(void *ctx, struct bytes head, const struct slice *pay
         output_bytes(&c->out, payload->data, payload->len);
     }
     if (payload != NULL && c->set->has_quotas)
-        mqtt_state_of(c)->resume_ms =
-            c->set->now.mono_ms +
-            quotas_charge_afterwards(c, QUOTA_FETCH, head.len + payload->len);
+        mqtt_charge_delivery(c, head.len + payload->len);
     connection_touch(c);
 }
 
+/* The account's debt may come from other connections. A message waits for it only once,
+ * or a busy connection could keep the others of its account waiting. */
 static bool mqtt_host_has_room(void *ctx)
 {
-    const struct connection *c = ctx;
+    struct connection *c = ctx;
     struct mqtt_state *state = mqtt_state_of(c);
-    const bool has_room = c->state == CONNECTION_OPEN && !c->mute &&
-                          c->out.bytes < OUTPUT_BYTES &&
-                          c->set->now.mono_ms >= state->resume_ms;
+    bool has_room =
+        c->state == CONNECTION_OPEN && !c->mute && c->out.bytes < OUTPUT_BYTES;
 
+    if (has_room && c->set->has_quotas && state->resume_ms == 0)
+        mqtt_charge_delivery(c, 0);
+    has_room = has_room && c->set->now.mono_ms >= state->resume_ms;
     state->wants_room |= !has_room;
     return has_room;
 }

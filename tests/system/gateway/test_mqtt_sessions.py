@@ -464,6 +464,24 @@ class Limits(MqttTest):
         self.device("clean")
 
 
+class Quotas(MqttTest):
+    def test_a_new_connection_waits_for_the_debt_of_the_one_before(self):
+        self.publish(("a", b"x" * 500_000), retain=True)
+        self.node.leat("quota", "set", "--user", "*", "consumer_byte_rate=100", check=True)
+
+        def is_served():
+            before = self.metric("delivered_total")
+            device = self.device("d")
+            device.subscribe("a")
+            time.sleep(0.5)
+            return self.metric("delivered_total") > before
+
+        first = self.device("d")
+        first.subscribe("a")
+        first.message()
+        until(lambda: not is_served(), seconds=20)
+
+
 class Permissions(SystemTest):
     def test_a_device_is_confined_to_its_topics_and_its_session(self):
         node = self.broker(args=[

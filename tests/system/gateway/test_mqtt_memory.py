@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Each case delivers more than memory.limit to MQTT subscribers. All of it arrives, in order."""
+import concurrent.futures
+import time
+
+from test_mqtt_sessions import MqttTest
+
+from leat_gateway import PUBACK, SUBACK, field, packet
+from leat_system import main, until
+
+
+class Memory(MqttTest):
+    settings = ("--shards", "1", "--memory.limit", "64MiB")
+
+    def setUp(self):
+        super().setUp()
+        self.api.create("mqtt", 1)
+
+    @staticmethod
+    def large(number):
+        return b"%09d" % number * 100_000
+
+    def assert_receive(self, devices, numbers_of):
+        def receive(n):
+            return all(devices[n].message().payload == self.large(number)
+                       for number in numbers_of(n))
+
+        with concurrent.futures.ThreadPoolExecutor(len(devices)) as pool:
+            self.assertTrue(all(pool.map(receive, range(len(devices)))))
+        self.assertLess(self.node._stat("VmHWM:"), 56 << 10)  # well within memory.limit
+
+    def leave_backlogs(self, count):
+        for n in range(count):
+            device = self.device(f"d{n}", keep=True)
+            device.subscribe(f"to/{n}", qos=1)
+            device.leave()
+        self.publish(*((f"to/{n}", self.large(n)) for n in range(count)))
+
+    def test_many_subscribe_to_a_retained_message_at_once(self):
+        self.publish(("a", self.large(0)), retain=True)
+        devices = [self.device() for _ in range(150)]
+        for device in devices:
+            device.socket.sendall(packet(0x82, b"\0\1\0" + field("a") + b"\0"))
+        for device in devices:
+            self.assertEqual(device.receive()[0], SUBACK)
+        self.assert_receive(devices, lambda n: [0])
+
+    def test_retained_messages_are_acknowledged_late(self):
+        self.publish(("a/0", self.large(0)), ("a/1", self.large(1)), retain=True)
+        devices = [self.device() for _ in range(80)]
+        ids = []
+        for device in devices:
+            device.subscribe("a/+", qos=1)
+            ids.append(device.message(False).packet_id)
+        for device, packet_id in zip(devices, ids, strict=True):
+            device.acknowledge(PUBACK, packet_id)
+        self.assert_receive(devices, lambda n: [1])
+
+    def test_sessions_return_with_unacknowledged_messages(self):
+        devices = [self.device(f"d{n}", keep=True) for n in range(4)]
+        for n, device in enumerate(devices):
+            device.subscribe(f"to/{n}", qos=1)
+            for number in range(40):
+                self.publish((f"to/{n}", self.large(number)))
+                device.message(False)
+            device.leave()
+        devices = [self.device(f"d{n}", keep=True) for n in range(4)]
+        self.publish(*((f"to/{n}", self.large(40)) for n in range(4)))
+        for device in devices:  # the others do not read meanwhile
+            self.assert_receive([device], lambda n: range(41))
+
+    def test_devices_return_to_their_backlogs(self):
+        self.leave_backlogs(100)
+        devices = [self.device(f"d{n}", keep=True) for n in range(100)]
+        time.sleep(4)  # in which they do not read
+        self.assert_receive(devices, lambda n: [n])
+
+    def test_devices_that_do_not_read_stop_no_other(self):
+        self.leave_backlogs(14)
+        for n in range(14):
+            self.device(f"d{n}", keep=True)
+        until(lambda: self.metric("delivered_total") == 14)
+        device = self.device()
+        device.subscribe("a", qos=1)
+        self.publish(*(("a", self.large(number)) for number in range(80)))
+        self.assert_receive([device], lambda n: range(80))
+
+
+if __name__ == "__main__":
+    main()
