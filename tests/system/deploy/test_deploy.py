@@ -115,7 +115,7 @@ class Installation(SystemTest):
 
     def test_leatd_is_on_an_ordinary_path_too(self):
         self.install()
-        link, = self.root.glob("**/bin/leatd")
+        link, = self.root.glob("**/bin/leatd*")  # an exact name must lead to a file
         self.assertEqual([self.root / link.readlink().relative_to("/")],
                          list(self.root.glob("**/sbin/leatd")))
 
