@@ -35,6 +35,7 @@ foreach name, how : {
   'broker/test_churn': [['system', 'threads'], 1],
   'broker/test_fatal': [['system', 'plain'], 1],
   'broker/test_files': [['system', 'threads'], 1],
+  'broker/test_hosts': [['system'], 1],
   'broker/test_kill': [['system', 'plain', 'threads'], 4],
   'broker/test_load': [['system', 'plain', 'threads'], 1],
   'broker/test_moves': [['system', 'plain', 'threads'], 1],

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/net/resolver.h"
 
+#include "broker/io/sys/file_version.h"
 #include "proto/base/memory.h"
 
 #include <event2/dns.h>
@@ -12,11 +13,15 @@
 
 enum { PASSES_MAX = 8 };
 
+static const char *const system_files[] = {"/etc/hosts", "/etc/resolv.conf"};
+enum { SYSTEM_FILES = sizeof system_files / sizeof *system_files };
+
 struct resolver {
     struct event_base *base;
     struct evdns_base *dns; /* made for the first name */
     unsigned pending;       /* lookups that libevent will come back about */
-    bool stale;             /* something was not found: read the system's files again */
+    bool stale;             /* the system's files are to be read again */
+    struct file_version versions[SYSTEM_FILES];
 };
 
 struct lookup {
@@ -112,6 +117,13 @@ static struct evdns_base *read_system(struct event_base *base)
 /* Without /etc/resolv.conf it has a nameserver on this host, and still /etc/hosts. */
 static struct evdns_base *dns_of(struct resolver *r)
 {
+    for (size_t i = 0; i < SYSTEM_FILES; i++) {
+        const struct file_version now =
+            file_version_of(system_files[i], (struct file_version){0});
+
+        r->stale |= !file_version_equal(&now, &r->versions[i]);
+        r->versions[i] = now;
+    }
     if (r->dns != NULL && r->stale && r->pending == 0) {
         evdns_base_free(r->dns, 0);
         r->dns = NULL;

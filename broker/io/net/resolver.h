@@ -2,7 +2,8 @@
  *
  * From the names of other brokers to their addresses, without a thread ever waiting: what
  * is an address already is found at once, everything else by libevent's DNS, which also
- * looks into /etc/hosts. One per loop. */
+ * looks into /etc/hosts. That file and /etc/resolv.conf are read again when they change.
+ * One per loop. */
 #pragma once
 
 #include <event2/event.h>

@@ -1,20 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/sys/reload.h"
 
+#include "broker/io/sys/file_version.h"
 #include "proto/base/memory.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-
-/* What a file that was written anew has otherwise. */
-struct look {
-    ino_t inode;
-    off_t size;
-    struct timespec written;
-};
 
 struct watched {
     char *path; /* "": reload_watch_requests */
@@ -23,7 +16,7 @@ struct watched {
     bool is_output;      /* its removal is a change */
     bool has_settled;    /* the last two looks agree */
     void *ctx;
-    struct look read, seen; /* when it was read, and lately */
+    struct file_version read, seen; /* when it was read, and lately */
 };
 
 struct reload {
@@ -33,20 +26,9 @@ struct reload {
 };
 
 /* An input that is not there just now has not changed. */
-static struct look look_at(const struct watched *w)
+static struct file_version look_at(const struct watched *w)
 {
-    struct stat st;
-
-    if (stat(w->path, &st) != 0)
-        return w->is_output ? (struct look){0} : w->read;
-    return (struct look){st.st_ino, st.st_size, st.st_mtim};
-}
-
-static bool is_same(const struct look *a, const struct look *b)
-{
-    return a->inode == b->inode && a->size == b->size &&
-           a->written.tv_sec == b->written.tv_sec &&
-           a->written.tv_nsec == b->written.tv_nsec;
+    return file_version_of(w->path, w->is_output ? (struct file_version){0} : w->read);
 }
 
 static bool reload_is_same_reader(const struct watched *a, const struct watched *b)
@@ -83,16 +65,16 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 
     for (size_t i = 0; i < r->count; i++) {
         struct watched *w = &r->list[i];
-        const struct look now = look_at(w);
+        const struct file_version now = look_at(w);
 
-        w->has_settled = is_same(&now, &w->seen);
+        w->has_settled = file_version_equal(&now, &w->seen);
         w->seen = now;
     }
     for (size_t i = 0; i < r->count; i++) {
         const struct watched *w = &r->list[i];
 
-        if (w->has_settled &&
-            (!is_same(&w->seen, &w->read) || (w->is_output && w->seen.inode == 0)))
+        if (w->has_settled && (!file_version_equal(&w->seen, &w->read) ||
+                               (w->is_output && w->seen.inode == 0)))
             read_again(r, w, w->again);
     }
     for (size_t i = 0; i < r->count; i++) {
