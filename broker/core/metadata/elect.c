@@ -350,7 +350,8 @@ static bool tail_goes_further(const struct replica_tail *a, const struct replica
 }
 
 /* The active replica whose log goes furthest; after a conflict, furthest in the holder's
- * history. -1 if none is active, or while one of several has yet to report. */
+ * history. -1 if none is active, while one of several has yet to report, or while the
+ * only one may be down. */
 static int32_t draft_choose_unclean(struct draft *d, const struct elect_rules *r)
 {
     const struct image_partition *p = &d->p;
@@ -381,7 +382,8 @@ static int32_t draft_choose_unclean(struct draft *d, const struct elect_rules *r
             id = tail->node_id;
         }
     }
-    d->awaits_tails = lacks_report && active > 1;
+    d->awaits_tails =
+        lacks_report && (active > 1 || image_has(r->overdue, r->overdue_count, id));
     return d->awaits_tails ? -1 : id;
 }
 

@@ -181,6 +181,23 @@ START_TEST(an_unclean_election_takes_the_log_that_goes_furthest)
 }
 END_TEST
 
+START_TEST(an_unclean_election_waits_for_its_only_candidate_to_be_heard)
+{
+    struct elect_rules r;
+
+    begin(1);
+    minimum = 1;
+    set_record(0, 1, -1);
+    brokers[0].state = brokers[2].state = BROKER_FENCED;
+    r = rules();
+    r.unclean = true;
+    r.overdue[r.overdue_count++] = r.unheard[r.unheard_count++] = 2;
+    ck_assert_int_eq(elect_with(&r), -1);
+    r.overdue_count = r.unheard_count = 0;
+    ck_assert_int_eq(elect_with(&r), 2);
+}
+END_TEST
+
 START_TEST(a_full_leader_hands_over_only_to_a_replica_with_room)
 {
     struct elect_rules r;
@@ -467,6 +484,7 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_log_that_continues_two_old_copies_leads);
+    tcase_add_test(tc, an_unclean_election_waits_for_its_only_candidate_to_be_heard);
     tcase_add_test(tc, a_trimmed_log_leads_instead_of_a_copy_from_before_the_trim);
     tcase_add_test(tc, a_longer_log_leads_instead_of_an_emptied_copy);
     tcase_add_test(tc,
