@@ -62,6 +62,7 @@ leat_tool = executable(
   'cmd/group/mqtt.c',
   'cmd/group/transaction.c',
   'cmd/log/log.c',
+  'cmd/log/log_journal.c',
   'cmd/log/log_reader.c',
   'cmd/log/log_salvage.c',
   'cmd/log/log_walk.c',

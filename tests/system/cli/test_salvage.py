@@ -63,9 +63,27 @@ class Salvage(SystemTest):
         lines = self.leat("log", "dump", "--records", path, code=code).splitlines()
         return [json.loads(line) for line in lines if line.startswith('    {"offset"')]
 
-    def log_folder(self):
-        return next(path for path in self.node.data.glob("logs/*-1")
+    def log_folder(self, node=None):
+        return next(path for path in (node or self.node).data.glob("logs/*-1")
                     if not path.name.startswith("0" * 16))
+
+    def test_records_that_only_the_journal_has_are_not_passed_over(self):
+        old = self.broker("old")
+        old.leat("topic", "create", "t", "-p", "2", check=True)
+        old.leat("produce", "t", "-p", "1", input="a\nb\n", check=True)
+        old.restart()
+        old.leat("produce", "t", "-p", "1", input="c\n", check=True)
+        old.kill()
+        self.folder = self.log_folder(old)
+        self.assertEqual(self.salvage("--to", "1", "-n"), {"produced": 2, "dry_run": True})
+        self.assertEqual(self.salvage(code=REFUSED), {"produced": 2})
+        self.assertIn("--from 2", self.said)
+        for words in ("dump", self.folder), ("dump", old.data), ("verify", self.folder):
+            self.leat("log", *words)
+            self.assertIn("only in its journal", self.said)
+        old.start().stop()
+        self.salvage("--from", "2")
+        self.assertEqual(self.values(), ["a", "b", "c"])
 
     def test_records_keep_all_their_bytes(self):
         self.segment(0, batch(0, [(b"\xff\0", b"\xfe\n", [(b"\xfd", None), (b"", b"")] * 100),

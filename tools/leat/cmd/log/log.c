@@ -10,6 +10,7 @@
 #include "storage/segment/paths.h"
 #include "storage/machine/snapshot.h"
 #include "tools/leat/output/json_bytes.h"
+#include "tools/leat/cmd/log/log_journal.h"
 #include "tools/leat/cmd/log/log_reader.h"
 #include "tools/leat/output/output.h"
 #include "tools/leat/cmd/run.h"
@@ -385,6 +386,8 @@ static int scan_journal(struct scan *s, const char *parent, const char *name)
     st = journal_replay(disk, name, count_frame, &frames, &result, why);
     disk_close(disk);
     s->unclean |= frames > 0;
+    if (s->dump)
+        return EXIT_DONE;
     if (st) {
         scan_report(s, "%s/%s: %s", parent, name, why[0] ? why : status_text(st));
         s->damaged++;
@@ -450,7 +453,7 @@ static int scan_entry(struct scan *s, const char *dir, const struct dirent *entr
         (size_t)snprintf(path, sizeof path, "%s/%s", dir, name) >= sizeof path)
         return EXIT_DONE;
     if (strncmp(name, "journal-", 8) == 0)
-        return s->dump ? EXIT_DONE : scan_journal(s, dir, name);
+        return scan_journal(s, dir, name);
     if (strcmp(name, QUARANTINE) == 0 && scan_is_data_dir(dir))
         return scan_mention_quarantine(s, path);
     /* `logs` may be a link to another disk. */
@@ -490,8 +493,10 @@ static int scan_all(struct scan *s)
 {
     int code = EXIT_DONE;
 
-    for (unsigned n = 0; n < s->i->argument_count && code == EXIT_DONE; n++)
+    for (unsigned n = 0; n < s->i->argument_count && code == EXIT_DONE; n++) {
         code = scan_path(s, s->i->arguments[n]);
+        s->unclean |= log_journal_end(s->i->arguments[n]) > s->previous.next_offset;
+    }
     log_lookahead_close(&s->lookahead);
     return code;
 }
@@ -499,10 +504,15 @@ static int scan_all(struct scan *s)
 int run_log_dump(struct invocation *i)
 {
     struct scan s = {.i = i, .dump = true, .records = flag_given(i, "records")};
+    int code;
 
     if (!flag_number(i, "count", -1, 1, INT64_MAX, &s.left))
         return EXIT_USAGE;
-    return scan_all(&s) == EXIT_DONE && s.damaged == 0 ? EXIT_DONE : EXIT_REFUSED;
+    code = scan_all(&s);
+    if (s.unclean && s.left != 0 && !ferror(stdout))
+        print_error("the broker is running or did not stop cleanly, so records that are "
+                    "only in its journal were not printed");
+    return code == EXIT_DONE && s.damaged == 0 ? EXIT_DONE : EXIT_REFUSED;
 }
 
 int run_log_verify(struct invocation *i)

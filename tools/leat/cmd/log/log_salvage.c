@@ -9,6 +9,7 @@
 #include "tools/leat/cli/change.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cli/units.h"
+#include "tools/leat/cmd/log/log_journal.h"
 #include "tools/leat/cmd/log/log_reader.h"
 #include "tools/leat/cmd/placement/partition.h"
 #include "tools/leat/cmd/run.h"
@@ -26,6 +27,7 @@ struct salvage {
     char topic[PARTITION_TOPIC_BYTES];
     int32_t partition;
     int64_t from, to;   /* both included */
+    int64_t end;        /* of the files */
     int64_t expired_ms; /* the topic's retention deletes records from before this time */
     uint64_t expired;
     leat_client *client;
@@ -214,6 +216,8 @@ static int salvage_step(struct salvage *s, const struct log_step *step)
     if (step->fault != NULL && step->expected <= s->to &&
         (step->resumes < 0 || step->resumes > s->from))
         salvage_report_damage(s, step, step->fault);
+    if (step->has_batch)
+        s->end = batch_next_offset(b);
     if (!step->has_batch || b->base_offset > s->to || batch_next_offset(b) <= s->from)
         return EXIT_DONE;
     if (damage_is_fill(b))
@@ -267,6 +271,7 @@ static int salvage_run(struct salvage *s, const char *dir)
     const struct output text = {.format =
                                     OUTPUT_TEXT}; /* the report is the JSON object */
     const bool is_dry_run = change_is_dry_run(s->invocation);
+    const int64_t journal_end = log_journal_end(dir);
     int code = is_dry_run ? EXIT_DONE : salvage_open_producer(s);
 
     if (code != EXIT_DONE)
@@ -291,6 +296,12 @@ static int salvage_run(struct salvage *s, const char *dir)
     if (s->reader.error != 0)
         return fail(&text, EXIT_REFUSED, "%s: %s", s->reader.path,
                     strerror(s->reader.error));
+    s->end = s->end > s->from ? s->end : s->from;
+    if (code == EXIT_DONE && s->end < journal_end && s->end <= s->to)
+        return fail(&text, EXIT_REFUSED,
+                    "the newest records are only in the broker's journal; start the "
+                    "broker and stop it cleanly, then salvage them with --from %" PRId64,
+                    s->end);
     return code;
 }
 
