@@ -206,6 +206,23 @@ class SlowReader(Cli):
         self.leat("topic", "set", "t", "cleanup.policy=compact", "min.compaction.lag.ms=1d")
         self.assertEqual(len(self.reader.stdout.readlines()), self.KEYS - 1)
 
+    def recreate(self, count):
+        """Returns what the reader says."""
+        self.begin()
+        self.leat("topic", "delete", "t", "-y")
+        self.leat("topic", "create", "t", "-p", "1")
+        self.leat("produce", "t", "-q", input="new\n" * count)
+        said = self.reader.communicate(timeout=60)[1]
+        self.assertEqual(self.reader.returncode, 1, said)
+        self.assertIn("topic t was deleted and created again", said)
+        return said
+
+    def test_a_topic_that_is_replaced_by_a_longer_one_fails_the_read(self):
+        self.assertNotIn("has lost records", self.recreate(self.KEYS + 1))
+
+    def test_the_read_ends_although_its_end_is_gone(self):
+        self.assertIn(f"ends at offset 3 instead of {self.KEYS}", self.recreate(3))
+
     def test_deleted_records_are_reported_in_spite_of_quiet(self):
         self.begin()
         self.leat("topic", "trim", "t", "--before", str(self.KEYS - 1), "-y")

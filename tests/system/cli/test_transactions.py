@@ -114,6 +114,12 @@ class Interleaved(SystemTest):
             self.assertEqual(self.consume(*words), ["plain", "first", "second"])
         self.leat("consume", "t", "--isolation", "serializable", code=USAGE)
 
+    def test_consume_says_that_it_stops_at_an_open_transaction(self):
+        words = "consume", "t", "-e", "--isolation", "committed"
+        self.assertEqual(self.node.leat(*words).stderr, "")
+        self.block()
+        self.assertIn("in t/0, -e stops at an open transaction", self.node.leat(*words).stderr)
+
     def test_pages_and_streams_wait_for_the_commit(self):
         api = Api(self, self.node)
         self.block()

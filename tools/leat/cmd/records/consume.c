@@ -85,6 +85,11 @@ static int read_flags(struct reading *r)
         if (r->i->arguments[n][0] == '^')
             return fail(r->i->output, EXIT_USAGE,
                         "--dry-run takes no pattern: name the topics");
+    for (unsigned n = 0; !r->is_member && n < r->i->argument_count; n++)
+        for (unsigned k = 0; k < n; k++)
+            if (strcmp(r->i->arguments[k], r->i->arguments[n]) == 0)
+                return fail(r->i->output, EXIT_REFUSED, "topic %s is named twice",
+                            r->i->arguments[n]);
     return consume_open_printer(r);
 }
 
@@ -167,6 +172,8 @@ static int begin(struct reading *r)
     }
     code = r->grouped ? start_at_committed(r->i, &r->start)
                       : start_resolve(r->i, r->read_committed, &r->start);
+    if (code == EXIT_DONE && !r->grouped && r->exit_at_end)
+        read_end_note_transactions(r->i, &r->start);
     if (code == EXIT_DONE && leat_consumer_assign(r->consumer, r->start.from,
                                                   r->start.count, &error) != LEAT_OK)
         code = fail_error(r->i->output, &error);
@@ -318,8 +325,11 @@ static bool is_over(struct reading *r, int *code)
     bool ends = r->exit_at_end || r->idle_ms >= 0;
     const leat_offset *silent = NULL;
 
-    if (r->exit_at_end && at_end(r, &silent))
+    if (r->exit_at_end && at_end(r, &silent)) {
+        if (!r->grouped)
+            *code = read_end_check_topics(r->i, &r->start);
         return true;
+    }
     if (silent == NULL)
         r->heard_ms = now;
     if (now - r->heard_ms >= patience_ms) {

@@ -2,9 +2,11 @@
 #include "tools/leat/cmd/records/read_end.h"
 
 #include "tools/leat/backup/compaction_gap.h"
+#include "tools/leat/cli/partition_flag.h"
 #include "tools/leat/cmd/records/partition_fetch.h"
 #include "tools/leat/output/screen.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 /* A reader that is slower than compaction would find gaps forever. */
@@ -57,28 +59,36 @@ static bool read_end_finds_gap(struct invocation *i, const leat_offset *end, int
     return g.is_found;
 }
 
+/* The present end of the partition; -1 if the leader does not respond. */
+static int64_t read_end_look_up(struct invocation *i, const struct start *s, size_t n)
+{
+    leat_offset now = s->ends[n];
+    const int code =
+        leat_offsets_list_with(session_client(i->session), LEAT_OFFSET_LATEST, s->flags,
+                               &now, 1, session_timeout_ms(i->session), NULL);
+
+    return code == LEAT_OK && now.code == LEAT_OK ? now.offset : -1;
+}
+
 /* For a partition that was read to its end, and in which offsets had no record. */
 static void read_end_renew(struct invocation *i, struct start *s, size_t n)
 {
-    leat_offset *end = &s->ends[n], now = *end;
-    bool is_known;
+    leat_offset *end = &s->ends[n];
+    int64_t now;
 
     if (!read_end_may_be_compacted(i, end->topic))
         return;
-    is_known = leat_offsets_list_with(session_client(i->session), LEAT_OFFSET_LATEST,
-                                      s->flags, &now, 1, session_timeout_ms(i->session),
-                                      NULL) == LEAT_OK &&
-               now.code == LEAT_OK;
-    if ((is_known && now.offset <= end->offset) ||
+    now = read_end_look_up(i, s, n);
+    if ((now >= 0 && now <= end->offset) ||
         !read_end_finds_gap(i, end, s->progress[n].first_missing))
         return;
-    if (is_known && s->progress[n].end_moves++ < END_MOVES_MAX)
-        end->offset = now.offset;
+    if (now >= 0 && s->progress[n].end_moves++ < END_MOVES_MAX)
+        end->offset = now;
     else
         print_error("leat: %s/%d: the output may lack keys, as compaction has removed "
                     "records and %s; 'leat backup' makes a complete copy",
                     end->topic, end->partition,
-                    is_known ? "keeps ahead of this reader"
+                    now >= 0 ? "keeps ahead of this reader"
                              : "the leader does not respond");
 }
 
@@ -97,6 +107,40 @@ static void read_end_skip_to(struct invocation *i, struct start *s, size_t n,
     }
 }
 
+/* An unclean election can shorten a partition, so that its former end is never reached.
+ */
+static void read_end_follow_truncation(struct invocation *i, struct start *s, size_t n)
+{
+    leat_offset *end = &s->ends[n];
+    const int64_t now = read_end_look_up(i, s, n);
+
+    if (now < 0 || now >= end->offset)
+        return;
+    print_error("leat: %s/%d has lost records during the read: it ends at offset %" PRId64
+                " instead of %" PRId64,
+                end->topic, end->partition, now, end->offset);
+    end->offset = now;
+}
+
+void read_end_note_transactions(struct invocation *i, const struct start *s)
+{
+    const leat_partition_row *row, *example = NULL;
+    size_t count = 0;
+
+    for (size_t at = 0; (row = leat_reply_partition(s->partitions, at)) != NULL; at++) {
+        if (row->stable_offset >= 0 && row->stable_offset < row->high_watermark &&
+            partition_flag_selects(i, row->partition)) {
+            example = row;
+            count++;
+        }
+    }
+    if (example != NULL)
+        say(i->output,
+            "leat: in %s/%d%s, -e stops at an open transaction, before the newest "
+            "records",
+            example->topic, example->partition, count > 1 ? " and other partitions" : "");
+}
+
 bool read_end_admit(struct invocation *i, struct start *s, const leat_record *record)
 {
     for (size_t n = 0; n < s->count; n++) {
@@ -112,7 +156,7 @@ bool read_end_admit(struct invocation *i, struct start *s, const leat_record *re
 
 bool read_end_is_reached(struct invocation *i, struct start *s, leat_consumer *consumer)
 {
-    int64_t position;
+    int64_t position, lag;
 
     for (size_t n = 0; n < s->count; n++) {
         if (s->from[n].offset >= s->ends[n].offset)
@@ -121,8 +165,45 @@ bool read_end_is_reached(struct invocation *i, struct start *s, leat_consumer *c
                                    &position) != LEAT_OK)
             return false;
         read_end_skip_to(i, s, n, position);
+        if (position < s->ends[n].offset &&
+            leat_consumer_lag(consumer, s->from[n].topic, s->from[n].partition, &lag) ==
+                LEAT_OK &&
+            lag == 0)
+            read_end_follow_truncation(i, s, n);
         if (position < s->ends[n].offset)
             return false;
     }
     return true;
+}
+
+static bool read_end_is_replaced(const leat_partition_row *was, const leat_reply *now)
+{
+    const leat_partition_row *row;
+
+    for (size_t at = 0; (row = leat_reply_partition(now, at)) != NULL; at++)
+        if (row->partition == 0 && strcmp(row->topic, was->topic) == 0)
+            return strcmp(row->topic_id, was->topic_id) != 0;
+    return false;
+}
+
+int read_end_check_topics(struct invocation *i, const struct start *s)
+{
+    const leat_partition_row *row;
+    int code = EXIT_DONE;
+    leat_reply *now;
+
+    if (leat_topics_describe(session_client(i->session), i->arguments, i->argument_count,
+                             true, false, &now, session_timeout_ms(i->session),
+                             NULL) != LEAT_OK)
+        return EXIT_DONE;
+    for (size_t at = 0;
+         code == EXIT_DONE && (row = leat_reply_partition(s->partitions, at)) != NULL;
+         at++)
+        if (row->partition == 0 && read_end_is_replaced(row, now))
+            code = fail(i->output, EXIT_REFUSED,
+                        "topic %s was deleted and created again during the read; the "
+                        "output may have records of both",
+                        row->topic);
+    leat_reply_free(now);
+    return code;
 }

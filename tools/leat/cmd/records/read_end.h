@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Where `leat consume -e` stops without a group: at the ends that the partitions had when
- * it began, or later in a compacted topic (backup/compaction_gap.h). Both functions may
+ * it began, or later in a compacted topic (backup/compaction_gap.h). The functions may
  * ask the brokers, and move an end. */
 #pragma once
 
 #include "tools/leat/cmd/records/start.h"
 
+/* Says where an open transaction keeps the end below the high watermark. */
+void read_end_note_transactions(struct invocation *i, const struct start *s);
 /* Takes every record that arrives, in order. False: it is beyond the end. */
 bool read_end_admit(struct invocation *i, struct start *s, const leat_record *record);
 /* Whether every partition was read to its end. */
 bool read_end_is_reached(struct invocation *i, struct start *s, leat_consumer *consumer);
+/* After that: fails if a topic was created again meanwhile. An exit code. */
+int read_end_check_topics(struct invocation *i, const struct start *s);

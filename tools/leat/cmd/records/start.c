@@ -72,8 +72,8 @@ static int start_list_partitions(struct invocation *i, struct start *s)
     leat_error error;
 
     if (leat_topics_describe(session_client(i->session), i->arguments, i->argument_count,
-                             true, false, &s->partitions, session_timeout_ms(i->session),
-                             &error) != LEAT_OK)
+                             true, s->flags & LEAT_OFFSETS_COMMITTED, &s->partitions,
+                             session_timeout_ms(i->session), &error) != LEAT_OK)
         return fail_error(i->output, &error);
     return gather(i, s);
 }
