@@ -3,6 +3,7 @@
 """What an operator does to a cluster with leat, on real brokers: look, move, elect, drain,
 remove; with a broker killed in between, and with everything that can be typed wrong."""
 import json
+import os
 import subprocess
 import time
 
@@ -232,6 +233,14 @@ class Trouble(Operator):
         victim.stop()
         until(lambda: self.names("--leaderless") == ["t/1"], 60, "t/1 has no leader")
         self.leat("topic", "delete", "t", "-n", says="besides those of partitions without a leader")
+        reader, writer = os.pipe()
+        os.close(reader)
+        self.addCleanup(os.close, writer)
+        for words, code in (("cluster status --exit-when healthy", UNMET), ("group lag", DONE)):
+            watch = subprocess.run(
+                [program("leat"), *words.split(), "--watch"], stdout=writer, timeout=60,
+                env=clean_environment(LEAT_BROKERS=",".join(n.listen for n in self.c.nodes)))
+            self.assertEqual(watch.returncode, code, f"{words} into a closed pipe")
         self.leat("consume", "t", "-g", "g", "-n", "-q", "--idle", "2s",
                   says="may have more records")
 

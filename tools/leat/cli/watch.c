@@ -59,7 +59,8 @@ static int catch (struct invocation *i, watch_look *look, bool *over, char **tex
     return code;
 }
 
-int watch(struct invocation *i, watch_look *look)
+/* `closed_code`: the result if stdout is closed before it is over. */
+static int watch_loop(struct invocation *i, watch_look *look, int closed_code)
 {
     const struct timespec pause = {.tv_sec = 1};
     bool over = false, paint = screen_is(STDOUT_FILENO);
@@ -84,7 +85,7 @@ int watch(struct invocation *i, watch_look *look)
         free(before);
         before = text;
         if (fflush(stdout) != 0 || screen_is_gone()) {
-            code = EXIT_DONE;
+            code = over ? code : closed_code;
             break;
         }
         if (!over)
@@ -92,4 +93,14 @@ int watch(struct invocation *i, watch_look *look)
     }
     free(before);
     return session_interrupted() && !over ? EXIT_INTERRUPTED : code;
+}
+
+int watch(struct invocation *i, watch_look *look)
+{
+    return watch_loop(i, look, EXIT_DONE);
+}
+
+int watch_until_over(struct invocation *i, watch_look *look)
+{
+    return watch_loop(i, look, EXIT_UNMET);
 }

@@ -12,3 +12,6 @@ typedef int watch_look(struct invocation *i, bool *over);
 
 /* Look once; with --watch every second, until it is over or somebody interrupts. */
 int watch(struct invocation *i, watch_look *look);
+/* The same for a command that waits for a condition: EXIT_UNMET if stdout is closed
+ * before that holds. */
+int watch_until_over(struct invocation *i, watch_look *look);

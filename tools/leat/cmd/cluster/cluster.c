@@ -123,7 +123,8 @@ int run_cluster_status(struct invocation *i)
         return fail(i->output, EXIT_USAGE, "--exit-when supports only healthy");
     if (flag_given(i, "exit-when") && !flag_given(i, "watch"))
         return fail(i->output, EXIT_USAGE, "--exit-when needs --watch");
-    return watch(i, look_at_status);
+    return flag_given(i, "exit-when") ? watch_until_over(i, look_at_status)
+                                      : watch(i, look_at_status);
 }
 
 /* ---- waiting for it ------------------------------------------------------------------

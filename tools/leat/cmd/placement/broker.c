@@ -282,7 +282,8 @@ int run_broker_drain(struct invocation *i)
     code = alter(i, node, LEAT_DRAIN);
     if (code != EXIT_DONE)
         return code;
-    return change_is_dry_run(i) ? look_at_drain(i, &over) : watch(i, look_at_drain);
+    return change_is_dry_run(i) ? look_at_drain(i, &over)
+                                : watch_until_over(i, look_at_drain);
 }
 
 int run_broker_undrain(struct invocation *i)
@@ -356,6 +357,6 @@ int run_broker_remove(struct invocation *i)
     if (!go)
         return code;
     return flag_given(i, "watch") && !change_is_dry_run(i)
-               ? watch(i, look_at_removal)
+               ? watch_until_over(i, look_at_removal)
                : alter_and_tell(i, node, LEAT_REMOVE, "removed");
 }

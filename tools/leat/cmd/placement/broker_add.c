@@ -310,5 +310,5 @@ int run_broker_add(struct invocation *i)
     if (code == EXIT_DONE && !is_dry && !are_running)
         code = addition_write(i, &a);
     leat_reply_free(a.brokers);
-    return code != EXIT_DONE || is_dry ? code : watch(i, addition_look);
+    return code != EXIT_DONE || is_dry ? code : watch_until_over(i, addition_look);
 }

@@ -317,7 +317,7 @@ static int move_plan_look(struct invocation *i, bool *over)
 
 int move_plan_watch(struct invocation *i)
 {
-    return watch(i, move_plan_look);
+    return watch_until_over(i, move_plan_look);
 }
 
 static int move_plan_compare_rows(const void *a, const void *b)

@@ -133,5 +133,5 @@ static int look(struct invocation *i, bool *over)
 
 int run_partition_moves(struct invocation *i)
 {
-    return watch(i, look);
+    return watch_until_over(i, look);
 }
