@@ -38,7 +38,7 @@ NOT_COPIED = {"flush.messages": "1000", "message.timestamp.before.max.ms": "1728
 ONLY_IN_LEAT = {"message.downconversion.enable": "false"}
 ACLS = (
     "--allow-principal User:app --operation Read --operation Write --topic orders --topic prices "
-    "--topic payments",
+    "--topic payments --topic cluster",
     "--allow-principal User:app --operation All --group app- --transactional-id app- "
     "--resource-pattern-type prefixed",
     "--deny-principal User:CN=old,O=shop --deny-host 10.1.2.3 --allow-principal User:* "
@@ -188,7 +188,7 @@ class Migration(SystemTest):
         listed = {(resource.splitlines()[0], acl)
                   for resource in site.tool("acls", "--list").split("Current ACLs for")[1:]
                   for acl in re.findall(r"\(principal=(?!User:mirror).*", resource)}
-        self.assertEqual(len(listed), 12, listed)
+        self.assertEqual(len(listed), 14, listed)
         return listed
 
     def start_mirror(self, source, target):
@@ -337,6 +337,8 @@ class Migration(SystemTest):
 
         east.cluster.start()
         east.cluster.ask("cluster", "wait", "--count", "3", "--healthy", "--timeout", "50s")
+        poll(lambda: not json.loads(east.cluster.ask("transaction", "list", "-o", "json"))["items"],
+             "the end of open transactions")
         self.page.open("A standby site")
         self.page.next()
         saved = (pathlib.Path(self.directory) / "not-mirrored.json").read_text()
