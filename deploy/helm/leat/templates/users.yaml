@@ -29,15 +29,19 @@ spec:
         - name: users
           command: [/shell/sh, -ec]
           args:
-            # The schema admits no ' or $ in these values.
+            # The schema admits no ' or $ in these values. Rules that deny come before those that allow.
             - |
               leat cluster wait --count {{ .Values.voters }} --timeout 5m
               {{- range $i, $user := .Values.auth.users }}
-              if leat user list '{{ .name }}' >/dev/null 2>&1; then verb=password; else verb=add; fi
-              leat user $verb '{{ .name }}' --password-file /passwords/{{ $i }}
-              {{- range .acls }}
+              {{- range $deny := list true false }}
+              {{- range $user.acls }}
+              {{- if eq $deny (.deny | default false) }}
               leat acl add {{ if .deny }}--deny {{ end }}{{ with .host }}--host '{{ . }}' {{ end }}-- '{{ $user.name }}' {{ join "," .operations }} '{{ join "' '" .resources }}'
               {{- end }}
+              {{- end }}
+              {{- end }}
+              if leat user list '{{ .name }}' >/dev/null 2>&1; then verb=password; else verb=add; fi
+              leat user $verb '{{ .name }}' --password-file /passwords/{{ $i }}
               {{- end }}
           env: {{- include "leat.profileEnv" . | nindent 12 }}
           {{- include "leat.toolResources" . | nindent 10 }}
