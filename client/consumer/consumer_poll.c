@@ -11,19 +11,14 @@ enum { TURN_EVERY_MS = 50, SKIPPED_CHUNKS_MAX = 64 };
 
 /* ---- what the program works on ---- */
 
-static bool out_is_done(const leat_consumer *c)
-{
-    return !c->out || c->out->progress.done == c->out->progress.at.offset;
-}
-
 bool consumer_is_in_batch(const leat_consumer *c)
 {
-    return !out_is_done(c);
+    return c->out && c->out->progress.done != c->out->progress.at.offset;
 }
 
 bool consumer_works_on(const leat_consumer *c, const struct share *s)
 {
-    return c->out == s && !out_is_done(c);
+    return c->out == s && consumer_is_in_batch(c);
 }
 
 /* What had to wait for the program's records may go on. */
@@ -108,7 +103,7 @@ void consumer_idle_timer(struct engine_timer *t)
         timer_set_at(consumer_engine(c), t, since_ms + interval_ms);
         return;
     }
-    c->has_lost_returned |= !out_is_done(c);
+    c->has_lost_returned |= consumer_is_in_batch(c);
     rest(c);
     c->waits_since_ms = 0;
     consumer_report(c, STATUS_UNKNOWN_MEMBER,
@@ -379,7 +374,7 @@ int leat_consumer_ack(leat_consumer *c, const leat_record *record)
         code = LEAT_E_NOT_ASSIGNED;
     } else {
         progress_ack(&s->progress, record->offset);
-        if (out_is_done(c)) {
+        if (!consumer_is_in_batch(c)) {
             c->out_since_ms = 0;
             consumer_note_done(c);
         }

@@ -89,7 +89,7 @@ static void backup_take_settings(struct backup *b, struct source_topic *t,
 
 /* Below the minimum the high watermark stands still, while acks=1 is still acknowledged.
  */
-static void backup_warn_below_minimum(const struct output *o, const Leat__TopicInfo *info)
+static void backup_warn_below_minimum(const Leat__TopicInfo *info)
 {
     size_t count = 0;
 
@@ -149,7 +149,7 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
         print_error("%s is left out: 'leat restore' has not completed it", info->name);
         return EXIT_DONE;
     }
-    backup_warn_below_minimum(o, info);
+    backup_warn_below_minimum(info);
     backup_take_settings(b, t, (const void *)settings->response);
     backup_call_free(settings);
     replication = info->partitions[0]->n_replicas;
