@@ -31,6 +31,7 @@ client_sources = files(
   'consumer/fetcher_answer.c',
   'consumer/fetcher_request.c',
   'consumer/membership.c',
+  'consumer/past_reads.c',
   'consumer/patterns.c',
   'consumer/progress.c',
   'consumer/record_reader.c',

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/consumer/consumer.h"
 
+#include "client/consumer/past_reads.h"
 #include "proto/base/check.h"
 #include "proto/base/name.h"
 
@@ -146,6 +147,32 @@ struct share *consumer_add(leat_consumer *c, const char *topic, int32_t partitio
     return s;
 }
 
+void share_end_read(leat_consumer *c, struct share *s)
+{
+    const int64_t position = s->progress.at.offset;
+
+    if (s->returned_end > 0)
+        past_reads_put(&c->past_reads, s->key,
+                       (struct past_read){s->topic_id, position > s->returned_end
+                                                           ? position
+                                                           : s->returned_end});
+    s->returned_end = 0;
+}
+
+/* Up to the present position an offset skips nothing, whatever topic it comes from. */
+struct uuid consumer_topic_of_offset(const leat_consumer *c, const leat_offset *o)
+{
+    const struct share *s = consumer_share(c, o->topic, o->partition);
+    uint8_t key[SHARE_KEY_MAX];
+    const struct past_read *past =
+        past_reads_get(&c->past_reads, share_key(o->topic, o->partition, key));
+
+    if (past && o->offset > 0 && o->offset <= past->end &&
+        (!s || o->offset > s->progress.at.offset))
+        return past->topic_id;
+    return s ? s->topic_id : (struct uuid){0};
+}
+
 void consumer_remove(leat_consumer *c, struct share *s)
 {
     c->has_lost_returned |= consumer_works_on(c, s);
@@ -158,6 +185,7 @@ void consumer_remove(leat_consumer *c, struct share *s)
     if (s->has_queued_end)
         TAILQ_REMOVE(&c->ends, s, end_link);
     c->dropped_unsent |= s->unsent_end > 0;
+    share_end_read(c, s);
     share_settle_sent(s);
     map_remove(&c->shares, s->key);
     topic_hold(s->source.topic);
@@ -225,6 +253,7 @@ static void parts_init(leat_consumer *c)
     c->attachment.close = close_attached;
     c->attachment.bury = bury;
     map_init(&c->shares);
+    map_init(&c->past_reads);
     map_init(&c->known);
     SLIST_INIT(&c->former);
     TAILQ_INIT(&c->losses);
@@ -447,6 +476,7 @@ static void consumer_free(leat_consumer *c)
     engine_unlock(e);
     fetcher_release(&c->fetcher);
     map_release(&c->shares);
+    past_reads_release(&c->past_reads);
     consumer_forget_topics(c);
     leat_conf_free(c->conf);
     free(c);

@@ -51,7 +51,8 @@ struct share {
     struct transaction_outcome *sent_outcome;
     /* After the last record that was returned; 0 once a transaction has that offset. */
     int64_t unsent_end;
-    bool leaving; /* to be given up; nothing is read any more */
+    int64_t returned_end; /* after the last record that was returned; 0: none */
+    bool leaving;         /* to be given up; nothing is read any more */
     /* What the program has read of these is lost, and it does not know yet; `lost_to` 0:
      * nothing. */
     int64_t lost_from, lost_to;
@@ -116,6 +117,7 @@ struct leat_consumer {
     struct map shares; /* in the order in which they came */
     /* Those that went since the program's last call: it may still hold their names. */
     SLIST_HEAD(, share) former;
+    struct map past_reads; /* past_reads.h */
 
     /* Who is inside. */
     unsigned depth;
@@ -209,6 +211,10 @@ struct share *consumer_share(const leat_consumer *c, const char *topic,
 struct share *consumer_add(leat_consumer *c, const char *topic, int32_t partition);
 void consumer_remove(leat_consumer *c, struct share *s);
 void consumer_remove_all(leat_consumer *c);
+/* Before the share is removed, or follows a new topic of the same name. */
+void share_end_read(leat_consumer *c, struct share *s);
+/* The id of the topic that an offset from the program belongs to; zero: not known. */
+struct uuid consumer_topic_of_offset(const leat_consumer *c, const leat_offset *o);
 void consumer_forget_topics(leat_consumer *c);
 
 /* Something the program should hear of, by the next poll. Repetitions are dropped. */

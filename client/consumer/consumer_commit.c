@@ -53,6 +53,8 @@ static enum status given_copy(struct commit *commit, const leat_offset *offsets,
         if (offset_copy(commit, consumer_share(commit->consumer, o->topic, o->partition),
                         o->topic, o->partition, o->offset, o->metadata))
             return STATUS_NO_MEMORY;
+        commit->topic_ids[commit->count - 1] =
+            consumer_topic_of_offset(commit->consumer, o);
     }
     return STATUS_OK;
 }

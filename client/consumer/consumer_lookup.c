@@ -117,6 +117,7 @@ void share_follow_topic(leat_consumer *c, struct share *s)
     /* What a leaving share has done is committed to the topic that it was done in. */
     if (s->leaving || uuid_equal(s->topic_id, s->source.topic->id))
         return;
+    share_end_read(c, s);
     s->topic_id = s->source.topic->id;
     if (!known || s->stage == SHARE_ARRIVED)
         return;

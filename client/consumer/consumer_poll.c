@@ -323,7 +323,8 @@ int leat_consumer_poll(leat_consumer *c, leat_batch **batch, int timeout_ms,
     n = next_records(c, timeout_ms, error);
     if (n > 0) {
         hand_out(c, current_share(c), c->current->next, c->current->epoch);
-        c->out->unsent_end = c->current->records[c->current->count - 1].offset + 1;
+        c->out->unsent_end = c->out->returned_end =
+            c->current->records[c->current->count - 1].offset + 1;
         *batch = c->current;
         c->current = NULL;
         n = (int)leat_batch_len(*batch);
@@ -350,7 +351,7 @@ int leat_consumer_next(leat_consumer *c, const leat_record **record, int timeout
         *record = leat_batch_at(c->current, 0);
         c->client->records.read++;
         c->current->first++;
-        s->unsent_end = (*record)->offset + 1;
+        s->unsent_end = s->returned_end = (*record)->offset + 1;
         hand_out(c, s,
                  leat_batch_len(c->current) > 0 ? (*record)->offset + 1
                                                 : c->current->next,
@@ -374,6 +375,8 @@ int leat_consumer_ack(leat_consumer *c, const leat_record *record)
         code = LEAT_E_NOT_ASSIGNED;
     } else {
         progress_ack(&s->progress, record->offset);
+        if (s->progress.done == s->returned_end) /* only markers can follow */
+            progress_finish(&s->progress);
         if (!consumer_is_in_batch(c)) {
             c->out_since_ms = 0;
             consumer_note_done(c);

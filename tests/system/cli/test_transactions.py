@@ -105,6 +105,7 @@ class Interleaved(SystemTest):
         everything = ["plain", "aborted", "first", "second", "aborted"]
         self.assertEqual(self.consume(), everything)
         self.assertEqual(self.consume("-g", "all"), everything)
+        self.assertEqual(self.items("group", "describe", "all")[0]["lag"], 0)
         self.node.restart()
         self.assertEqual(self.consume("-O", "-1"), ["aborted"])
         self.block()

@@ -16,7 +16,7 @@ enum { WAIT_MS = 20000 };
 extern struct fake_broker *broker;
 extern struct fake_groups *groups;
 extern leat_client *client;
-extern leat_error error;
+extern leat_error error __asm__("scene_error"); /* the C library has an `error` */
 
 void scene_setup(void);
 void scene_teardown(void);

@@ -270,6 +270,42 @@ START_TEST(a_topic_made_again_is_another_one)
 }
 END_TEST
 
+static bool has_begun_again(void *arg)
+{
+    int64_t position;
+
+    return leat_consumer_position(arg, "orders", 0, &position) == LEAT_OK &&
+           position == 0;
+}
+
+/* The consumer follows the new topic, is assigned to it again, or has no partition. */
+START_TEST(an_offset_of_a_deleted_topic_is_not_committed_to_the_new_one)
+{
+    leat_consumer *c =
+        open_with(CONF("enable.auto.commit", "false", "retry.backoff.ms", "10"));
+    const leat_offset own = {.topic = "orders", .partition = 0, .offset = 10};
+
+    topic_of("orders", 1);
+    append("orders", 0, 10);
+    assign(c, "orders", 0, 0);
+    leat_batch_free(poll_batch(c));
+    fake_broker_remake(broker, "orders");
+    append("orders", 0, 20);
+    dispatch_until(has_begun_again, c);
+    if (_i > 0)
+        ck_assert_int_eq(leat_consumer_assign(c, NULL, 0, &error), LEAT_OK);
+    if (_i == 1)
+        assign(c, "orders", 0, 0);
+    ck_assert_int_eq(leat_consumer_commit(c, &own, 1, WAIT_MS, &error),
+                     LEAT_E_UNKNOWN_TOPIC_OR_PARTITION);
+    ck_assert_int_eq(committed("orders", 0), -1);
+    assign(c, "orders", 0, 10);
+    ck_assert_int_eq(leat_consumer_commit(c, &own, 1, WAIT_MS, &error), LEAT_OK);
+    ck_assert_int_eq(committed("orders", 0), 10);
+    ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
+}
+END_TEST
+
 /* ---- rebalance ---- */
 
 struct story {
@@ -728,6 +764,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_hasty_commit_spoils_no_other);
     tcase_add_test(tc, an_automatic_commit_never_goes_back);
     tcase_add_test(tc, a_topic_made_again_is_another_one);
+    tcase_add_loop_test(tc, an_offset_of_a_deleted_topic_is_not_committed_to_the_new_one,
+                        0, 3);
     tcase_add_test(tc, a_partition_is_committed_before_it_is_given_up);
     tcase_add_test(tc, a_lost_partition_is_not_committed);
     tcase_add_test(tc, the_program_may_seek_when_it_is_assigned);

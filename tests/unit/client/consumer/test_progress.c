@@ -4,6 +4,7 @@
  * committed. */
 #include "client/consumer/progress.h"
 #include "proto/base/prng.h"
+#include "client/consumer/past_reads.h"
 #include "tests/support/suite.h"
 
 #include <stdlib.h>
@@ -257,8 +258,31 @@ START_TEST(no_order_of_elections_makes_a_reader_skip)
 }
 END_TEST
 
+START_TEST(past_reads_keep_the_newest)
+{
+    struct map reads;
+    int32_t n;
+    const struct bytes key = {(const uint8_t *)&n, sizeof n};
+
+    map_init(&reads);
+    for (n = 0; n < PAST_READS_MAX; n++)
+        past_reads_put(&reads, key, (struct past_read){.end = n});
+    n = 0;
+    past_reads_put(&reads, key, (struct past_read){.end = 7});
+    n = PAST_READS_MAX;
+    past_reads_put(&reads, key, (struct past_read){.end = n});
+    ck_assert_uint_eq(reads.count, PAST_READS_MAX);
+    n = 0;
+    ck_assert_int_eq(past_reads_get(&reads, key)->end, 7);
+    n = 1;
+    ck_assert_ptr_null(past_reads_get(&reads, key));
+    past_reads_release(&reads);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, past_reads_keep_the_newest);
     tcase_add_test(tc, a_commit_of_lost_records_keeps_their_epoch);
     tcase_add_test(tc, a_start_position_is_committed_again_with_its_epoch);
     tcase_add_test(tc, no_order_of_elections_makes_a_reader_skip);
