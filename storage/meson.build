@@ -70,6 +70,7 @@ storage_lib = static_library(
   'store/log_read.c',
   'store/log_transactions.c',
   'store/log_verify_trim.c',
+  'store/preallocation.c',
   'store/prefetch.c',
   'store/producer_budget.c',
   'store/quarantine.c',

@@ -34,6 +34,7 @@ enum {
     STOPPING_SWEEP_MS = 20,
     MAIL_PER_TURN = 256,
     BROKERS_RESERVE = 256, /* connections */
+    SPARE_CHECK_MS = 60000,
     STARVED_OVER_MS = 60000,
     LAST_PASSES = 8,
     LARGE_KEPT = 16 * 1024 * 1024, /* bytes */
@@ -581,8 +582,9 @@ static void let_time_pass(struct shard *s)
             logins_update_problems(s->logins, s->node);
             controllers_watch_update_problem(s->controllers_watch, s->node);
         }
-        if (s->index == 0 && !s->spared && !s->stopping)
-            s->spared = spare_keep(s->data);
+        if (s->index == 0 && s->now.mono_ms >= s->spare_due_ms && !s->stopping &&
+            spare_keep(s->data))
+            s->spare_due_ms = s->now.mono_ms + SPARE_CHECK_MS;
         s->sweep_ms = s->now.mono_ms + (s->stopping ? STOPPING_SWEEP_MS : SWEEP_MS);
     }
 }

@@ -122,8 +122,8 @@ struct shard {
     int64_t ending_mqtt_ms;
     struct instant now;
     int64_t sweep_ms;
-    bool spared;        /* shard 0: nothing is to be done for spare.h */
-    int64_t starved_ms; /* when descriptors last ran short; 0: they do not */
+    int64_t spare_due_ms; /* shard 0: when it looks for that file again (spare.h) */
+    int64_t starved_ms;   /* when descriptors last ran short; 0: they do not */
     struct commit_hold hold;
     int64_t held_until_us; /* 0: the commit is not held back */
     struct effort effort;

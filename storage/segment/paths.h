@@ -17,7 +17,8 @@
 
 enum { PATH_BYTES = 112 };
 
-#define PATH_LOGS "logs"
+#define PATH_LOGS  "logs"
+#define PATH_SPARE "spare" /* has no content, and is removed to make room */
 
 /* "logs/<id>". */
 void path_log(char out[static PATH_BYTES], const struct log_id *id);

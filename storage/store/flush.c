@@ -25,8 +25,6 @@ THRESHOLD(FLUSH_BYTES, 1024 * 1024, 2 * DISK_ALIGN);
 THRESHOLD(SMALL_BYTES, 64 * 1024, 2 * DISK_ALIGN);
 THRESHOLD(BULK_PIECE, 2 * 1024 * 1024, 2 * DISK_ALIGN);
 THRESHOLD(PIECES_MAX, 8, 1);
-THRESHOLD(RESERVE_MIN, 64 * 1024, DISK_ALIGN);
-THRESHOLD(RESERVE_MAX, 64 * 1024 * 1024, DISK_ALIGN);
 
 static void begin_piece(struct flush *f);
 
@@ -605,18 +603,11 @@ static void on_reserved(struct disk_op *op)
     write_piece(f);
 }
 
-/* Files grow in steps as large as themselves, so that small logs stay small and large
- * ones have few extents. */
 static void reserve(struct flush *f, uint64_t end)
 {
     uint64_t from = f->segment->reserved & ~(uint64_t)(DISK_ALIGN - 1);
-    uint64_t step = end;
+    uint64_t step = preallocation_take_step(f->store, end);
 
-    if (step < RESERVE_MIN)
-        step = RESERVE_MIN;
-    if (step > RESERVE_MAX)
-        step = RESERVE_MAX;
-    step = disk_padded(step);
     if (from + step < end)
         step = end - from;
     flush_submit(f, (struct disk_op){.kind = DISK_ALLOCATE,

@@ -21,3 +21,6 @@ void flush_name_changed(struct flush *f);
  * be found first. */
 void flush_find_cut(struct flush *f);
 void flush_begin_cut(struct flush *f);
+
+/* preallocation.c: by how many bytes a segment file grows that has to reach `end`. */
+uint64_t preallocation_take_step(struct store *s, uint64_t end);

@@ -123,6 +123,19 @@ bool reaper_holds(const struct store *s, const struct log_id *id)
 /* ---- renaming -----------------------------------------------------------------------
  */
 
+/* The new name can need another block of the directory. */
+static void reaper_make_room(struct store *s)
+{
+    s->no_space = s->reaper.lacks_space = true;
+    if (TAILQ_EMPTY(&s->reaper.queue)) {
+        struct removal *v = removal_new(0);
+
+        snprintf(v->path, sizeof v->path, "%s", PATH_SPARE);
+        TAILQ_INSERT_TAIL(&s->reaper.queue, v, link);
+    }
+    reaper_run(s);
+}
+
 static void on_renamed(struct disk_op *op)
 {
     struct store *s = container_of(op, struct store, reaper.rename_op);
@@ -132,6 +145,10 @@ static void on_renamed(struct disk_op *op)
 
     store_done(s);
     r->renaming = false;
+    if (op->status == STATUS_NO_SPACE) {
+        reaper_make_room(s);
+        return;
+    }
     TAILQ_REMOVE(&r->renames, v, link);
     if (op->status == STATUS_OK) {
         s->logs_dir_unsynced = true;
@@ -154,8 +171,9 @@ static void rename_next(struct store *s)
     struct removal *v = TAILQ_FIRST(&r->renames);
 
     /* A job may still be writing into the directory. */
-    if (v == NULL || r->renaming || v->after > s->durable || v->log->flush != NULL ||
-        v->log->compacting || v->log->is_repairing || v->log->index_writes > 0)
+    if (v == NULL || r->renaming || r->lacks_space || v->after > s->durable ||
+        v->log->flush != NULL || v->log->compacting || v->log->is_repairing ||
+        v->log->index_writes > 0)
         return;
     /* The removal of one of its segments must not reach the next log of this name. */
     if (r->removing && TAILQ_FIRST(&r->queue)->log == v->log)

@@ -528,7 +528,7 @@ static void on_space(struct disk_op *op)
         return;
     s->free_bytes = op->length;
     s->disk_bytes = op->offset;
-    s->space_owed = 0;
+    s->space_owed = s->preallocated = 0;
     TAILQ_FOREACH (log, &s->dirty, dirty_link)
         s->space_owed += log->bytes_appended - log->bytes_flushed;
 }
@@ -578,7 +578,8 @@ void store_tick(struct store *s, struct instant now)
     else
         watch_clock(s, now);
     s->now = now;
-    s->no_space = false;
+    s->no_space = s->reaper.lacks_space = false;
+    reaper_run(s);
     flush_resume(s);
     ask_space(s);
     journal_trim(s->journal);

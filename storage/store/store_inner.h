@@ -38,6 +38,7 @@ struct reaper {
     struct removal_list renames; /* deleted logs, in order */
     struct removal_list queue;   /* files and directories to be removed */
     bool renaming;
+    bool lacks_space; /* for a new name; it tries again at the next tick */
     bool removing;
     uint64_t serial;
     struct disk_op rename_op;
@@ -182,9 +183,10 @@ struct store {
     disk_file root; /* the data directory, for syncing names in it */
     struct disk_op space_op;
     bool space_asked;
-    uint64_t free_bytes; /* when the disk was last asked */
-    uint64_t disk_bytes; /* free or not */
-    uint64_t space_owed; /* bytes that were not in segments then, or have come since */
+    uint64_t free_bytes;   /* when the disk was last asked */
+    uint64_t disk_bytes;   /* free or not */
+    uint64_t space_owed;   /* bytes that were not in segments then, or have come since */
+    uint64_t preallocated; /* bytes by which segment files have grown ahead since */
     struct store_stats stats;
     uint64_t promise_flushed; /* oldest that is not in segment files */
 };

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/datadir/spare.h"
 
+#include "storage/segment/paths.h"
+
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/magic.h>
@@ -15,8 +17,6 @@
  * time, and a disk should have many times as much free before it is taken. */
 enum { FULL = 8 << 20, SPARE = 32 << 20, TIMES = 16 };
 
-static const char name[] = "spare";
-
 static uint64_t free_bytes(const char *data)
 {
     struct statvfs st;
@@ -26,7 +26,7 @@ static uint64_t free_bytes(const char *data)
 
 static bool path_of(const char *data, char out[static PATH_MAX])
 {
-    return snprintf(out, PATH_MAX, "%s/%s", data, name) < PATH_MAX;
+    return snprintf(out, PATH_MAX, "%s/%s", data, PATH_SPARE) < PATH_MAX;
 }
 
 bool spare_use(const char *data)
@@ -36,7 +36,7 @@ bool spare_use(const char *data)
     return path_of(data, path) && free_bytes(data) < FULL && unlink(path) == 0;
 }
 
-/* Where the file system cannot reserve room there is none, and nobody should try again.
+/* Where the file system cannot reserve room there is none.
  */
 bool spare_keep(const char *data)
 {

@@ -55,6 +55,7 @@ foreach name : [
   'store/test_cycle_edges',
   'store/test_damaged_offsets',
   'store/test_expiry',
+  'store/test_full_disk',
   'store/test_horizon',
   'store/test_large_files',
   'store/test_log',
