@@ -305,7 +305,7 @@ void controller_leader_changed(struct controller *c, struct instant now)
     c->active = active;
     forget_sessions(c);
     c->seen = c->gauged = -1;
-    c->min_in_sync_followed = -1;
+    c->min_in_sync_followed.value = -1;
     c->look_ms = now.mono_ms;
     c->balance_ms = active
                         ? now.mono_ms + config_number(c->o.config, CONFIG_LEADER_BALANCE)

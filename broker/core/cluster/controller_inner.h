@@ -7,6 +7,7 @@
 
 #include "broker/core/cluster/controller.h"
 #include "broker/core/cluster/log_faults.h"
+#include "broker/core/metadata/min_in_sync.h"
 #include "broker/core/metadata/elect.h"
 
 /* A broker as the controller hears it. Soft. */
@@ -49,8 +50,8 @@ struct controller {
     int64_t look_ms;    /* when the gauges may be looked at next */
     int64_t gauged;     /* the image that they show */
     int64_t seen;       /* the image at which there was nothing to do */
-    /* The cluster-wide min.insync.replicas that all topics follow; -1: not checked. */
-    int32_t min_in_sync_followed;
+    /* The default min.insync.replicas that all topics follow; value -1: not checked. */
+    struct min_in_sync min_in_sync_followed;
     struct task *busy; /* our own task under way; one at a time */
     unsigned tasks;    /* all of them */
     struct prng random;

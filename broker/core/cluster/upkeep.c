@@ -127,36 +127,41 @@ static enum status decide_groups_minimum(struct task *t, struct change *change)
 /* ---- the cluster-wide min.insync.replicas --------------------------------------------
  */
 
+static struct min_in_sync controller_default_minimum(const struct controller *c)
+{
+    return min_in_sync_default(min_in_sync_of_cluster(c->o.image),
+                               (int32_t)topic_value(NULL, &c->o.config->topic_defaults,
+                                                    TOPIC_KEY_MIN_INSYNC_REPLICAS));
+}
+
 /* New topics get the setting when they are created, so all topics are looked at only
  * after it has changed. */
 static bool cluster_minimum_is_due(struct controller *c)
 {
-    const int32_t cluster = min_in_sync_of_cluster(c->o.image);
+    const struct min_in_sync to = controller_default_minimum(c);
     const struct topic *topic;
 
-    if (cluster == c->min_in_sync_followed)
+    if (to.value == c->min_in_sync_followed.value &&
+        to.origin == c->min_in_sync_followed.origin)
         return false;
-    c->min_in_sync_followed = -1;
+    c->min_in_sync_followed.value = -1;
     for (size_t i = 0; (topic = map_next(&c->o.image->by_name, &i));)
-        if (min_in_sync_is_outdated(topic, cluster))
+        if (min_in_sync_is_outdated(topic, to))
             return true;
-    c->min_in_sync_followed = cluster;
+    c->min_in_sync_followed = to;
     return false;
 }
 
 static enum status decide_cluster_minimum(struct task *t, struct change *change)
 {
     const struct controller *c = t->controller;
-    const int32_t cluster = min_in_sync_of_cluster(c->o.image);
-    const struct min_in_sync to = min_in_sync_default(
-        cluster, (int32_t)topic_value(NULL, &c->o.config->topic_defaults,
-                                      TOPIC_KEY_MIN_INSYNC_REPLICAS));
+    const struct min_in_sync to = controller_default_minimum(c);
     const struct topic *topic;
     size_t records = 0;
 
     for (size_t i = 0;
          records < RECORDS_AT_A_TIME && (topic = map_next(&c->o.image->by_name, &i));)
-        if (min_in_sync_is_outdated(topic, cluster))
+        if (min_in_sync_is_outdated(topic, to))
             records += min_in_sync_change(change, topic, to);
     return STATUS_OK;
 }

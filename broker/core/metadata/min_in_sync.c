@@ -36,13 +36,16 @@ struct min_in_sync min_in_sync_default(int32_t cluster, int32_t broker)
     return (struct min_in_sync){broker > 1 ? broker : 0, MIN_IN_SYNC_FROM_BROKER};
 }
 
-bool min_in_sync_is_outdated(const struct topic *topic, int32_t cluster)
+bool min_in_sync_is_outdated(const struct topic *topic, struct min_in_sync to)
 {
     const struct min_in_sync now = min_in_sync_of_topic(topic);
 
     if (topic_is_internal(topic) || now.origin == MIN_IN_SYNC_FROM_TOPIC)
         return false;
-    return now.origin == MIN_IN_SYNC_FROM_CLUSTER ? now.value != cluster : cluster > 0;
+    if (now.origin != to.origin)
+        return true;
+    return to.origin == MIN_IN_SYNC_FROM_CLUSTER ? now.value != to.value
+                                                 : now.value < to.value;
 }
 
 size_t min_in_sync_change(struct change *c, const struct topic *topic,

@@ -5,7 +5,7 @@
  * Leader and controller must use the same minimum, or the eligible replicas are wrong.
  * Every release therefore reads it from the topic alone, where unset means 1. A default
  * is copied into the topic, together with its origin, and the controller copies it again
- * when the cluster-wide setting changes. Older releases ignore the origin; where it is
+ * when the default changes. Older releases ignore the origin; where it is
  * lost, the value counts as the topic's own and stays as it is. */
 #pragma once
 
@@ -25,10 +25,10 @@ struct min_in_sync min_in_sync_of_topic(const struct topic *topic);
  * `broker` the default in the controller's configuration. */
 struct min_in_sync min_in_sync_default(int32_t cluster, int32_t broker);
 
-/* Whether the topic has to get min_in_sync_default. A default that came from a broker's
- * configuration yields only to the cluster-wide setting: brokers may be configured
- * differently, and a change of controller must not change what topics promise. */
-bool min_in_sync_is_outdated(const struct topic *topic, int32_t cluster);
+/* Whether the topic has to get `to`, from min_in_sync_default. The default of a broker's
+ * configuration only raises a topic's value: brokers may be configured differently, and a
+ * change of controller must not weaken what topics promise. */
+bool min_in_sync_is_outdated(const struct topic *topic, struct min_in_sync to);
 
 /* Adds the records that give an existing topic this minimum. If the value changes, each
  * partition gets a new epoch, so that proposals made under the old minimum are refused.

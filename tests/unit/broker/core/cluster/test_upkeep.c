@@ -338,6 +338,19 @@ START_TEST(topics_without_their_own_minimum_follow_the_clusters)
 }
 END_TEST
 
+START_TEST(a_brokers_default_raises_the_minimum_of_existing_topics)
+{
+    scene_begin(4, NULL);
+    create_without_minimum("t");
+    set_broker_minimum("3");
+    create_without_minimum("second");
+    ck_assert_int_eq(minimum_of("t"), 3);
+    set_broker_minimum("2");
+    create_without_minimum("third");
+    ck_assert_int_eq(minimum_of("t"), 3);
+}
+END_TEST
+
 START_TEST(replicas_stay_eligible_only_while_commits_stay_stopped)
 {
     scene_begin(4, NULL);
@@ -366,7 +379,8 @@ START_TEST(a_snapshot_keeps_the_origin_of_a_minimum)
     create_without_minimum("t");
     image_init(&copy);
     image_snapshot(scene_image(), apply_to_copy, &copy);
-    ck_assert(min_in_sync_is_outdated(image_topic(&copy, bytes_of("t")), 3));
+    ck_assert(min_in_sync_is_outdated(image_topic(&copy, bytes_of("t")),
+                                      min_in_sync_default(3, 1)));
     image_release(&copy);
 }
 END_TEST
@@ -441,6 +455,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, moves_end_whichever_brokers_are_lost_and_drained, 0, 100);
     tcase_add_loop_test(tc, drains_never_lower_the_replication_factor, 0, 100);
     tcase_add_test(tc, topics_without_their_own_minimum_follow_the_clusters);
+    tcase_add_test(tc, a_brokers_default_raises_the_minimum_of_existing_topics);
     tcase_add_test(tc, replicas_stay_eligible_only_while_commits_stay_stopped);
     tcase_add_test(tc, a_snapshot_keeps_the_origin_of_a_minimum);
     tcase_add_test(tc, commits_need_one_of_two_replicas_and_two_of_three);
