@@ -185,6 +185,7 @@ broker_core_sources = files(
   'mqtt/settle.c',
   'mqtt/shard.c',
   'mqtt/subscriber.c',
+  'mqtt/subscriber_memory.c',
   'mqtt/table.c',
   'mqtt/tail.c',
   'mqtt/trie.c',

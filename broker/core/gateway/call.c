@@ -95,8 +95,10 @@ static void gateway_run_completed(struct gateway_call *c)
     }
     CHECK(c->is_finished || c->steps > 0);
     c->is_running = false;
-    if (c->is_finished && c->steps == 0)
+    if (c->is_finished && c->steps == 0) {
+        memory_budget_set_reader(c->node->o.memory, &c->reader_bytes, 0);
         c->done(c);
+    }
 }
 
 void gateway_wake(struct gateway_step *s)

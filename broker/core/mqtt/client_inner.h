@@ -160,6 +160,7 @@ struct mqtt_match {
 struct mqtt_subscriber {
     struct map subscriptions; /* by filter */
     size_t filter_bytes, filter_levels, start_count, due_count;
+    size_t counted_bytes, new_levels; /* subscriber_memory.c */
     SLIST_HEAD(, mqtt_interest) interests;
 
     /* A SUBSCRIBE, an UNSUBSCRIBE or the resumed session, waits for offsets and then for
@@ -228,6 +229,14 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
                                         bool is_resumed);
 /* Holds the cursors until all interests have their offsets. */
 void mqtt_subscriber_begin(struct mqtt_client *c, uint16_t packet_id);
+
+/* ---- subscriber_memory.c ---- */
+
+/* False: memory.limit has no room for another filter, or for the cursors of a topic. */
+bool mqtt_subscriber_reserve_filter(struct mqtt_client *c, struct bytes filter);
+bool mqtt_subscriber_reserve_topic(struct mqtt_client *c, const struct mqtt_topic *t);
+/* After its filters were put into the trie, or removed. */
+void mqtt_subscriber_count_memory(struct mqtt_client *c);
 
 /* ---- progress.c: what is saved of a session ---- */
 

@@ -20,6 +20,7 @@ struct mqtt_shard {
     /* hub.c */
     struct map topics; /* by name; they stay */
     struct mqtt_trie subscriptions;
+    size_t trie_bytes;                 /* as counted in the memory budget */
     uint64_t matches;                  /* records that were matched */
     SLIST_HEAD(, mqtt_client) matched; /* by the present one */
     STAILQ_HEAD(, mqtt_client) served; /* by the present fetch */

@@ -233,6 +233,9 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
             return (struct mqtt_error){
                 MQTT_QUOTA_EXCEEDED,
                 "the filters of a session may span 10,000 partitions"};
+        if (mqtt_interest_find(c, t) == NULL && !is_resumed &&
+            !mqtt_subscriber_reserve_topic(c, t))
+            return (struct mqtt_error){MQTT_QUOTA_EXCEEDED, MEMORY_REFUSAL};
         in = mqtt_subscriber_interest(c, t);
         if (!in->is_denied && !subscriber_may_read(c, name))
             return subscriber_deny(c, name); /* and the next tick closes the connection */
@@ -245,8 +248,7 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
     return has_topic ? e : subscriber_deny(c, denied);
 }
 
-static struct mqtt_error subscriber_check_room(const struct mqtt_client *c,
-                                               struct bytes filter)
+static struct mqtt_error subscriber_check_room(struct mqtt_client *c, struct bytes filter)
 {
     const struct mqtt_subscriber *s = &c->subscriber;
 
@@ -256,7 +258,7 @@ static struct mqtt_error subscriber_check_room(const struct mqtt_client *c,
         return (struct mqtt_error){
             MQTT_QUOTA_EXCEEDED,
             "a session may have 4,096 filters, with 256 KiB and 20,000 levels together"};
-    if (!memory_budget_admits_client(c->node->o.memory))
+    if (!mqtt_subscriber_reserve_filter(c, filter))
         return (struct mqtt_error){MQTT_QUOTA_EXCEEDED, MEMORY_REFUSAL};
     return (struct mqtt_error){0};
 }
@@ -493,6 +495,7 @@ static void subscriber_activate(struct mqtt_client *c)
             mqtt_trie_add(&c->shard->subscriptions, sub->filter, &sub->entry);
         sub->is_new = false;
     }
+    mqtt_subscriber_count_memory(c);
     s->is_located = true;
     s->save = s->packet_id != 0 ? mqtt_session_save(c) : 0;
 }
@@ -756,6 +759,8 @@ void mqtt_subscriber_release(struct mqtt_client *c)
     for (size_t i = 0; (sub = map_next(&s->subscriptions, &i)) != NULL;)
         subscription_free(sub);
     subscriber_drop_interests(c);
+    mqtt_subscriber_count_memory(c);
+    memory_budget_set_reader(c->node->o.memory, &s->counted_bytes, 0);
     map_release(&s->subscriptions);
     writer_release(&s->identifiers);
     writer_release(&s->page_end);

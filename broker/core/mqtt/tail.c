@@ -43,7 +43,7 @@ static void tail_take_batch(struct tail_fetch *f, int32_t partition,
                             const struct read_batch *b)
 {
     struct mqtt_tail *t = f->job.owner;
-    const uint64_t most = memory_budget_plan(t->node->o.memory)->body_max;
+    const uint64_t most = memory_budget_plan(t->node->o.memory)->batch_max;
     struct iterate it;
     struct record record;
     enum status status = iterate_begin(
@@ -62,7 +62,10 @@ static void tail_take_batch(struct tail_fetch *f, int32_t partition,
     metric_add(t->node->o.metrics, METRIC_MQTT_SKIPPED, (uint64_t)b->header.count);
     node_log(t->node, LOG_LEVEL_WARN, "mqtt.skipped",
              "subscribers do not get the batch at offset %" PRId64 " of %s/%d: %s",
-             b->header.base_offset, t->topic, partition, status_text(status));
+             b->header.base_offset, t->topic, partition,
+             status == STATUS_MESSAGE_TOO_LARGE
+                 ? "the batch decompresses to more than 64 MiB, or 1/16 of memory.limit"
+                 : status_text(status));
 }
 
 static enum status tail_take_batches(struct tail_fetch *f,

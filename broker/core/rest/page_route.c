@@ -10,6 +10,7 @@ enum {
     LIMIT_DEFAULT = 100,
     LIMIT_MAX = 10000,
     WAIT_MAX_MS = 30000,
+    FETCH_WAIT_MIN_MS = 20,
     MEMORY_WAIT_MS = 60000, /* beyond the deadline */
     ROUNDS_MAX = 8,         /* once there are records */
 };
@@ -102,10 +103,23 @@ static void page_fail(struct reading *r, const struct rest_error *e)
         rest_fail(r->call, e);
 }
 
+/* Fetches cannot be cancelled, and keep the call after its response. So none waits longer
+ * than the page has waited already. */
+static int64_t page_fetch_wait_ms(const struct page *page)
+{
+    const struct gateway_call *g = &page->reading.call->gateway;
+    const int64_t left_ms = page->wait_until_ms - g->node->now.mono_ms;
+    const int64_t waited_ms = g->node->now.mono_ms - g->carrier->arrived.mono_ms;
+    const int64_t most_ms = waited_ms > FETCH_WAIT_MIN_MS ? waited_ms : FETCH_WAIT_MIN_MS;
+
+    if (!page->is_waiting || left_ms <= 0)
+        return 0;
+    return left_ms < most_ms ? left_ms : most_ms;
+}
+
 static void page_resume(struct reading *r)
 {
     struct page *page = page_of(r);
-    const int64_t left_ms = page->wait_until_ms - r->call->gateway.node->now.mono_ms;
 
     if (page_has_records(page)) {
         page_respond(r);
@@ -123,7 +137,7 @@ static void page_resume(struct reading *r)
     page->has_first = true;
     page->error = STATUS_OK;
     page->advances = r->advances;
-    reading_fetch(r, page->is_waiting && left_ms > 0 ? left_ms : 0, false);
+    reading_fetch(r, page_fetch_wait_ms(page), false);
 }
 
 /* While a page waits for another fetch, its output is not charged to its connection. */
@@ -176,19 +190,22 @@ static void page_fetched(struct reading *r, enum status status)
         if (route_may_retry(r->call->gateway.carrier, page->error, page->deadline_ms))
             reading_resume_later(r);
         else
-            rest_fail_status(r->call, page->error,
-                             page->error == STATUS_THROTTLED
-                                 ? "the quota consumer_byte_rate is exceeded"
-                                 : NULL);
+            rest_fail_status(
+                r->call, page->error,
+                page->error == STATUS_THROTTLED
+                    ? "the quota consumer_byte_rate is exceeded, or memory is short"
+                    : NULL);
     } else if (r->advances != page->advances) {
         /* It has rewound, or passed deleted or aborted records. */
         page->is_unfinished = now_ms >= page->deadline_ms;
         (page->is_unfinished ? page_respond : page_resume)(r);
     } else if (now_ms < page->wait_until_ms && !r->call->gateway.node->stopping) {
-        const bool was_waiting = page->is_waiting;
+        /* A leader with too many waiting fetches answers at once. */
+        const bool was_early =
+            page->is_waiting && r->fetch_took_ms < FETCH_WAIT_MIN_MS / 2;
 
         page->is_waiting = true;
-        (was_waiting ? reading_resume_later : page_resume)(r);
+        (was_early ? reading_resume_later : page_resume)(r);
     } else {
         page_respond(r);
     }

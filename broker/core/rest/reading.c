@@ -520,6 +520,7 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
     enum status status = s->request.status;
 
     r->fetches--;
+    r->fetch_took_ms = g->node->now.mono_ms - s->request.arrived.mono_ms;
     r->decoded_bytes = 0;
     r->has_dropped &= r->partitions[r->dropped].fetch != s;
     if (topic != NULL)

@@ -74,7 +74,8 @@ struct reading {
     bool is_paused;  /* set by the mode: what is fetched now is dropped */
     bool is_blocked; /* it waits for memory or quota; `resume` follows */
     size_t fetches;
-    uint64_t advances; /* counts the times that a position has moved */
+    int64_t fetch_took_ms; /* the one that has ended last, unless it was shared */
+    uint64_t advances;     /* counts the times that a position has moved */
 
     /* private */
     bool is_delayed;
@@ -90,6 +91,9 @@ struct reading {
 /* reading_start.c: finds the positions that the request asks for. `r` is zero but for
  * `call`, `mode` and `records_left`. Ends in mode->resume, or the call fails. */
 void reading_start(struct reading *r);
+/* Before it reads `count` partitions. False: memory.limit has no room for their state,
+ * and the call has failed. */
+bool reading_admit_partitions(struct reading *r, size_t count);
 
 /* Fetches the idle partitions; with `only_with_more`, those known to have more. Does
  * nothing if the reading is blocked, and may block it. */

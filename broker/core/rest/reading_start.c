@@ -8,6 +8,8 @@
 
 #include <string.h>
 
+enum { PARTITION_BYTES = 600 }; /* its position, its lookup and its part of a fetch */
+
 struct start {
     struct reading *reading;
     int64_t partition;    /* -1: all */
@@ -167,6 +169,19 @@ static void start_at_cursor(struct start *start)
     start_look_up(start);
 }
 
+bool reading_admit_partitions(struct reading *r, size_t count)
+{
+    struct gateway_call *g = &r->call->gateway;
+
+    if (memory_budget_grow_reader(g->node->o.memory, &g->reader_bytes,
+                                  count * PARTITION_BYTES))
+        return true;
+    r->mode->fail(r, &(struct rest_error){
+                         503, "THROTTLED", MEMORY_REFUSAL,
+                         "try again later, at another broker, or with 'partition'"});
+    return false;
+}
+
 static void start_on_topic(struct gateway_call *g, struct gateway_step *s)
 {
     struct rest_call *c = rest_of(g);
@@ -191,6 +206,8 @@ static void start_on_topic(struct gateway_call *g, struct gateway_step *s)
                           CURSOR_PARTITIONS_MAX);
         return;
     }
+    if (!reading_admit_partitions(r, r->count))
+        return;
     CHECK(r->count > 0 && topic->topic_id.len == UUID_BYTES);
     memcpy(r->topic_id.id, topic->topic_id.data, UUID_BYTES);
     r->partitions = gateway_alloc(g, r->count * sizeof *r->partitions);

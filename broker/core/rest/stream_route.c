@@ -114,6 +114,8 @@ static void stream_add_partitions(struct reading *r)
         stream_fail(r, &e);
         return;
     }
+    if (!reading_admit_partitions(r, count))
+        return;
     grown = gateway_alloc(g, count * sizeof *grown);
     r->partitions = memcpy(grown, r->partitions, r->count * sizeof *grown);
     for (; r->count < count; r->count++)

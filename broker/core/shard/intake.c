@@ -436,13 +436,14 @@ static struct claim *find_late(const struct intake *i, int64_t now_ms)
 
 static struct claim *intake_expire_fetch(struct intake *i, int64_t now_ms)
 {
+    const bool fills_small =
+        i->reserve > 0 && (i->small > i->limit / 2 || i->small > room_for_small(i) / 2);
     struct claim *c;
 
-    if (i->reserve == 0 ||
-        (i->small <= i->limit / 2 && i->small <= room_for_small(i) / 2))
+    if (!fills_small && !i->is_exhausted)
         return NULL;
     TAILQ_FOREACH (c, &i->waiting, link) {
-        if (now_ms - c->since_ms < CLAIM_FETCH_MS)
+        if (now_ms - c->since_ms < (fills_small ? CLAIM_FETCH_MS : CLAIM_LONG_MS))
             break;
         if (c->is_fetch) {
             intake_drop(i, c);

@@ -34,7 +34,8 @@
  * have `reserve`, and known readers their half. Fetches that wait for memory in such
  * numbers that they keep small requests out are given 0 bytes after a while.
  * - While the process is out of memory only other brokers are served, and a few small
- * requests, which may free memory.
+ * requests, which may free memory. Fetches are given 0 bytes after a while, as their
+ * readers may be what holds it.
  * - Other brokers, and those who still say who they are, never wait: what fills the
  * memory may be waiting for them.
  *

@@ -187,6 +187,22 @@ bool memory_budget_admits_client(const struct memory_budget *b)
             memory_unpromised(b) > b->plan.limit / 8);
 }
 
+bool memory_budget_grow_reader(struct memory_budget *b, size_t *counted, size_t bytes)
+{
+    if (b != NULL && bytes > *counted && bytes > MEMORY_SMALL_READER &&
+        atomic_load(&b->readers) + bytes - *counted > b->plan.limit / 5)
+        return false;
+    memory_budget_set_reader(b, counted, bytes);
+    return true;
+}
+
+void memory_budget_set_reader(struct memory_budget *b, size_t *counted, size_t bytes)
+{
+    if (b != NULL && bytes != *counted)
+        atomic_fetch_add(&b->readers, (uint64_t)bytes - *counted);
+    *counted = bytes;
+}
+
 bool memory_budget_admits_handshake(const struct memory_budget *b)
 {
     return memory_budget_admits_client(b) ||

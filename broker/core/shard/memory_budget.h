@@ -14,6 +14,7 @@
 
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 enum memory_part {
@@ -55,12 +56,15 @@ struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t ho
 
 enum { MEMORY_ROW = 16 }; /* a shard's parts, padded to cache lines of its own */
 
+enum { MEMORY_SMALL_READER = 8 * 1024 };
+
 struct memory_budget {
     struct memory_plan plan;
     unsigned shards;
     _Atomic uint64_t (*reported)[MEMORY_ROW]; /* by shard */
     _Atomic uint64_t parts[MEMORY_PARTS];     /* as of the last update, */
     _Atomic uint64_t used;                    /* and what of them is really in memory */
+    _Atomic uint64_t readers;                 /* memory_budget_grow_reader */
     _Atomic int64_t
         overdraft_wanted_ms; /* when a shard last found a request waiting for it */
     atomic_bool overdraft;   /* a shard has it */
@@ -102,6 +106,13 @@ bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
 bool memory_budget_admits_mqtt(const struct memory_budget *b, uint64_t bytes,
                                bool is_stored);
 bool memory_budget_admits_client(const struct memory_budget *b);
+/* What an HTTP reader keeps for its partitions, or an MQTT client for its filters, is
+ * counted before it is allocated, since many may come between two updates. `*counted`
+ * begins at 0 and must end there. These set it to `bytes`; the first does not if it rises
+ * and all readers together would have more than a fifth of the limit. A small reader is
+ * never refused: it counts as a client. */
+bool memory_budget_grow_reader(struct memory_budget *b, size_t *counted, size_t bytes);
+void memory_budget_set_reader(struct memory_budget *b, size_t *counted, size_t bytes);
 /* Sockets that wait for their handshakes cannot keep all handshakes out. */
 bool memory_budget_admits_handshake(const struct memory_budget *b);
 /* The process is about to reach the limit; `with_sockets`, together with their buffers.

@@ -101,6 +101,22 @@ class Protocols(SystemTest):
         self.assertEqual(self.read_until_end("kcat", "-u", "-b", cluster.addresses, "-o",
                                              "beginning", "-G", "kafka", TOPIC), stored)
 
+    def test_answered_long_polls_leave_no_fetches_at_idle_leaders(self):
+        self.cluster.create("t", partitions=3)
+        api, cursor = Api(self, self.cluster.node(1)), ""
+
+        def waiting():
+            return sum(node.metrics()["leat_fetches_parked"] for node in self.cluster.nodes)
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            before = waiting()
+            for _ in range(100):
+                page = pool.submit(api.ok, "GET",
+                                   f"/v1/topics/t/records?wait_ms=30000&cursor={cursor}")
+                self.cluster.ask("produce", "t", "-p", "0", input="x\n")
+                cursor = page.result()["cursor"]
+        until(lambda: waiting() < before + 30, 10)  # replicas' fetches wait, too
+
     def test_a_restarted_broker_offers_transactions_without_a_quorum(self):
         node = self.cluster.node(1)
         self.cluster.ask("cluster", "upgrade", "-y")  # in case a voter joined late

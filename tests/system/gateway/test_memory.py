@@ -104,6 +104,31 @@ class Memory(SystemTest):
 
 
 @unittest.skipIf(sanitized(), "a sanitizer's memory exceeds the limit")
+class WideReaders(SystemTest):
+    def test_they_are_refused_before_they_fill_the_memory(self):
+        node = self.broker(args=["--shards", "1", "--memory.limit", "64MiB"])
+        api = Api(self, node)
+        api.create("t", 500)
+
+        def stream(query=""):
+            peer = connect(self, api.address)
+            peer.sendall(f"GET /v1/topics/t/events?{query} HTTP/1.1\r\nHost: localhost\r\n\r\n"
+                         .encode())
+            return peer
+
+        peers = [stream(f"key=k{n}") for n in range(300)]
+        statuses = [peer.recv(12)[9:] for peer in peers]
+        self.assertEqual(statuses.count(b"200"), (64 << 20) // 5 // (500 * 600))
+        self.assertEqual(set(statuses), {b"200", b"503"})
+        self.assertEqual(stream("partition=7").recv(12)[9:], b"200")
+        api.ok("POST", RECORDS, "x" * 200_000)
+        self.assertLess(node._stat("VmHWM:"), 64 << 10)
+        for peer in peers:
+            peer.close()
+        until(lambda: stream().recv(12)[9:] == b"200")
+
+
+@unittest.skipIf(sanitized(), "a sanitizer's memory exceeds the limit")
 class Subscribers(SystemTest):
     def test_mqtt_clients_that_take_nothing_hold_little_memory_and_miss_nothing(self):
         node = self.broker(args=[*SUBSCRIPTIONS, "--memory.limit", "256M", "--shards", "1"])

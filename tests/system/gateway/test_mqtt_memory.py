@@ -70,6 +70,20 @@ class Memory(MqttTest):
         for device in devices:  # the others do not read meanwhile
             self.assert_receive([device], lambda n: range(41))
 
+    def test_filters_are_refused_before_they_fill_the_memory(self):
+        def subscribe(device, n):
+            return device.subscribe(*(f"site/{n}/device/{k}/set" for k in range(2000)))
+
+        devices = [self.device() for _ in range(100)]
+        codes = [code for n, device in enumerate(devices) for code in subscribe(device, n)]
+        self.assertEqual(set(codes), {0, 0x97})
+        self.assertIn(codes.count(0), range(20_000, 30_000))
+        self.assertLess(self.node._stat("VmHWM:"), 56 << 10)
+        self.assertEqual(self.device().subscribe("a"), [0])
+        for device in devices:
+            device.leave()
+        until(lambda: set(subscribe(self.device(), 0)) == {0})
+
     def test_devices_return_to_their_backlogs(self):
         self.leave_backlogs(100)
         devices = [self.device(f"d{n}", keep=True) for n in range(100)]

@@ -206,6 +206,33 @@ START_TEST(slow_and_new_readers_leave_room_for_known_ones_and_producers)
 }
 END_TEST
 
+START_TEST(readers_have_a_fifth_unless_they_are_small)
+{
+    size_t wide = 0, other = 0;
+
+    ck_assert(!memory_budget_grow_reader(&budget, &wide, 128 * MIB / 5 + 1));
+    ck_assert_uint_eq(wide, 0);
+    ck_assert(memory_budget_grow_reader(&budget, &wide, 128 * MIB / 5));
+    ck_assert(memory_budget_grow_reader(&budget, &other, MEMORY_SMALL_READER));
+    ck_assert(!memory_budget_grow_reader(&budget, &other, MEMORY_SMALL_READER + 1));
+    ck_assert(memory_budget_grow_reader(&budget, &wide, wide - 1));
+    memory_budget_set_reader(&budget, &wide, 0);
+    ck_assert(memory_budget_grow_reader(&budget, &other, 128 * MIB / 5));
+}
+END_TEST
+
+START_TEST(fetches_do_not_wait_for_long_while_memory_is_exhausted)
+{
+    struct client reader = {0};
+
+    intake_set_limit(&shards[0], 8 * MIB, true);
+    ck_assert(!fetches(&shards[0], &reader, MIB));
+    ck_assert_ptr_null(intake_next(&shards[0], CLAIM_LONG_MS - 1));
+    ck_assert_ptr_eq(intake_next(&shards[0], CLAIM_LONG_MS), &reader.claim);
+    ck_assert_uint_eq(reader.claim.bytes, 0);
+}
+END_TEST
+
 START_TEST(fetches_that_keep_small_requests_out_get_nothing)
 {
     struct client waiting[48] = {0}, reader = {0};
@@ -256,5 +283,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, full_sockets_pause_fetches_and_no_senders);
     tcase_add_test(tc, slow_and_new_readers_leave_room_for_known_ones_and_producers);
     tcase_add_test(tc, fetches_that_keep_small_requests_out_get_nothing);
+    tcase_add_test(tc, readers_have_a_fifth_unless_they_are_small);
+    tcase_add_test(tc, fetches_do_not_wait_for_long_while_memory_is_exhausted);
     tcase_add_test(tc, stopped_senders_pass_a_lowered_limit_slowly);
 }
