@@ -243,9 +243,12 @@ static void sleep_well(struct sim_broker *b)
     }
     if (simdisk_pending(b->disk) > 0 && !world_is_set(&b->disk_ready)) {
         const moment in = sim_broker_disk_delay(b);
+        /* A volume's queue can be seconds long, and the fault must not outlast its end.
+         */
+        const moment more = in * (b->disk_slow > 0 ? b->disk_slow - 1 : 0);
 
         world_set(b->world, &b->disk_ready,
-                  b->world->now + in * (b->disk_slow > 0 ? b->disk_slow : 1));
+                  b->world->now + in + (more < 2 * SECOND ? more : 2 * SECOND));
     }
     if (disk_is_short(simdisk_disk(b->disk)) && !world_is_set(&b->disk_ready))
         world_set(b->world, &b->disk_ready, b->world->now + 10 * MILLISECOND);
