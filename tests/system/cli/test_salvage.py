@@ -7,7 +7,7 @@ import struct
 
 from leat_backup import crc32c
 from leat_pages import Page
-from leat_system import SystemTest, main
+from leat_system import SystemTest, main, until
 from leat_transactions import BATCH_REST, BATCH_START, Client, TransactionalProducer, sized, varint
 
 REFUSED, NOT_FOUND = 1, 5
@@ -76,14 +76,31 @@ class Salvage(SystemTest):
         old.kill()
         self.folder = self.log_folder(old)
         self.assertEqual(self.salvage("--to", "1", "-n"), {"produced": 2, "dry_run": True})
-        self.assertEqual(self.salvage(code=REFUSED), {"produced": 2})
-        self.assertIn("--from 2", self.said)
+        self.leat("log", "salvage", self.folder, "t/1", code=REFUSED)
+        self.assertIn("only in the broker's journal", self.said)
         for words in ("dump", self.folder), ("dump", old.data), ("verify", self.folder):
             self.leat("log", *words)
             self.assertIn("only in its journal", self.said)
         old.start().stop()
-        self.salvage("--from", "2")
+        self.salvage()
         self.assertEqual(self.values(), ["a", "b", "c"])
+
+    def test_a_marker_that_only_the_journal_has_is_not_passed_over(self):
+        old = self.broker("old")
+        old.leat("topic", "create", "t", "-p", "1", check=True)
+        with Client(old.address) as client:
+            producer = TransactionalProducer(client, "p")
+            producer.send("t", "a")
+        old.restart()
+        with Client(old.address) as producer.client:
+            producer.commit()
+        until(lambda: old.leat("consume", "t", "-e", "--isolation", "committed").stdout == "a\n")
+        old.kill()
+        self.folder = next(path for path in old.data.glob("logs/*-0")
+                           if not path.name.startswith("0" * 16))
+        self.leat("log", "salvage", self.folder, "t/1", "--to", "0", code=REFUSED)
+        old.start().stop()
+        self.assertEqual(self.salvage("--to", "0"), {"produced": 1})
 
     def test_records_keep_all_their_bytes(self):
         self.segment(0, batch(0, [(b"\xff\0", b"\xfe\n", [(b"\xfd", None), (b"", b"")] * 100),

@@ -27,7 +27,6 @@ struct salvage {
     char topic[PARTITION_TOPIC_BYTES];
     int32_t partition;
     int64_t from, to;   /* both included */
-    int64_t end;        /* of the files */
     int64_t expired_ms; /* the topic's retention deletes records from before this time */
     uint64_t expired;
     leat_client *client;
@@ -216,8 +215,6 @@ static int salvage_step(struct salvage *s, const struct log_step *step)
     if (step->fault != NULL && step->expected <= s->to &&
         (step->resumes < 0 || step->resumes > s->from))
         salvage_report_damage(s, step, step->fault);
-    if (step->has_batch)
-        s->end = batch_next_offset(b);
     if (!step->has_batch || b->base_offset > s->to || batch_next_offset(b) <= s->from)
         return EXIT_DONE;
     if (damage_is_fill(b))
@@ -271,7 +268,6 @@ static int salvage_run(struct salvage *s, const char *dir)
     const struct output text = {.format =
                                     OUTPUT_TEXT}; /* the report is the JSON object */
     const bool is_dry_run = change_is_dry_run(s->invocation);
-    const int64_t journal_end = log_journal_end(dir);
     int code = is_dry_run ? EXIT_DONE : salvage_open_producer(s);
 
     if (code != EXIT_DONE)
@@ -296,13 +292,38 @@ static int salvage_run(struct salvage *s, const char *dir)
     if (s->reader.error != 0)
         return fail(&text, EXIT_REFUSED, "%s: %s", s->reader.path,
                     strerror(s->reader.error));
-    s->end = s->end > s->from ? s->end : s->from;
-    if (code == EXIT_DONE && s->end < journal_end && s->end <= s->to)
-        return fail(&text, EXIT_REFUSED,
-                    "the newest records are only in the broker's journal; start the "
-                    "broker and stop it cleanly, then salvage them with --from %" PRId64,
-                    s->end);
     return code;
+}
+
+/* Whether the journal has records of the range that the files lack, or may have the
+ * marker of one of its transactions. */
+static bool salvage_needs_journal(const struct salvage *s, const char *dir)
+{
+    const int64_t journal_end = log_journal_end(dir);
+    struct log_lookahead lookahead;
+    struct log_reader reader;
+    struct log_step step;
+    bool has_open = false;
+    int64_t end = 0;
+    int error;
+
+    if (journal_end <= s->from)
+        return false;
+    error = log_reader_open(&reader, dir, 0);
+    log_lookahead_open(&lookahead, dir, 0);
+    while (error == 0 && log_reader_next(&reader, &step)) {
+        const struct batch *b = &step.batch;
+
+        if (!step.has_batch)
+            continue;
+        end = batch_next_offset(b);
+        if (b->base_offset <= s->to && end > s->from && b->count > 0 &&
+            batch_role_of(b) != BATCH_SKIPPED)
+            has_open |= log_lookahead_outcome(&lookahead, &step) == OUTCOME_OPEN;
+    }
+    log_lookahead_close(&lookahead);
+    log_reader_close(&reader);
+    return end < journal_end && (end <= s->to || has_open);
 }
 
 int run_log_salvage(struct invocation *i)
@@ -319,6 +340,12 @@ int run_log_salvage(struct invocation *i)
     code = salvage_check_target(&s);
     if (code != EXIT_DONE)
         return code;
+    if (salvage_needs_journal(&s, dir))
+        return fail(i->output, EXIT_REFUSED,
+                    "%s lacks records that are only in the broker's journal; start the "
+                    "broker, stop it cleanly, and run this command again. If it cannot "
+                    "start, salvage a copy of the folder",
+                    dir);
     error = log_reader_open(&s.reader, dir, 0);
     if (error != 0)
         code = fail(i->output, error == ENOENT ? EXIT_NOT_FOUND : EXIT_REFUSED, "%s: %s",
