@@ -241,6 +241,17 @@ class Groups(Cli):
         self.assertEqual(self.leat("consume", "t", "-g", "g", "-e"), "")
         self.assertEqual(self.items("group", "lag", "--over", "0"), [])
 
+    def test_a_topic_that_does_not_exist_fails_the_read_of_the_others(self):
+        self.fill("t", 3)
+        done = self.b.leat("consume", "t", "nope", "-g", "g", "-e", "-q")
+        self.assertEqual((done.returncode, done.stdout.split()), (5, ["v0", "v1", "v2"]))
+        self.assertIn("topic nope does not exist", done.stderr)
+
+    def test_the_wait_for_a_partition_ends(self):
+        done = self.b.leat("consume", "^none", "-g", "g", "-e", "--timeout", "2s", timeout=180)
+        self.assertEqual(done.returncode, 3)
+        self.assertIn("no topic matches", done.stderr)
+
     def test_a_dry_run_prints_the_waiting_records_and_commits_nothing(self):
         self.fill("t", 100, partitions=3)
         self.leat("consume", "t", "-g", "g", "-c", "30")

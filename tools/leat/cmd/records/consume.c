@@ -38,6 +38,8 @@ struct reading {
     struct start start;    /* without a group: the partitions and where they end */
     leat_offset *assigned; /* with a group: room for its assignment */
     size_t assigned_max;
+    int64_t assigned_ms; /* when it last had a partition */
+    bool has_said_unassigned;
 };
 
 /* For the signal handler. */
@@ -172,8 +174,6 @@ static int begin(struct reading *r)
     }
     code = r->grouped ? start_at_committed(r->i, &r->start)
                       : start_resolve(r->i, r->read_committed, &r->start);
-    if (code == EXIT_DONE && !r->grouped && r->exit_at_end)
-        read_end_note_transactions(r->i, &r->start);
     if (code == EXIT_DONE && leat_consumer_assign(r->consumer, r->start.from,
                                                   r->start.count, &error) != LEAT_OK)
         code = fail_error(r->i->output, &error);
@@ -314,6 +314,48 @@ static void consume_warn_of_unread(struct reading *r)
                     unread > 1 ? " and other partitions" : "");
 }
 
+/* A group assigns the topics that exist, and says nothing about the others. */
+static int consume_check_subscription(struct reading *r)
+{
+    int code = EXIT_DONE;
+
+    for (unsigned n = 0; code == EXIT_DONE && n < r->i->argument_count; n++) {
+        const leat_partition_row *row;
+        leat_reply *reply;
+
+        if (r->i->arguments[n][0] == '^' ||
+            leat_topics_describe(session_client(r->i->session), &r->i->arguments[n], 1,
+                                 true, false, &reply, session_timeout_ms(r->i->session),
+                                 NULL) != LEAT_OK)
+            continue;
+        row = leat_reply_partition(reply, 0);
+        if (row != NULL && row->partition < 0 &&
+            row->code == LEAT_E_UNKNOWN_TOPIC_OR_PARTITION)
+            code =
+                fail(r->i->output, EXIT_NOT_FOUND, "topic %s does not exist", row->topic);
+        leat_reply_free(reply);
+    }
+    return code;
+}
+
+/* Other members may hand their partitions on when they end, so only --timeout limits this
+ * wait. It begins once the session of a member that has crashed must have expired. */
+static bool consume_gives_up_unassigned(struct reading *r, int64_t now)
+{
+    enum { NOTICE_MS = 5000, SESSION_MAX_MS = 60000 };
+
+    if (consume_read_assignment(r) > 0)
+        r->assigned_ms = now;
+    if (now - r->assigned_ms >= NOTICE_MS && !r->has_said_unassigned) {
+        say(r->i->output, "leat: waiting for a partition: other members of the group "
+                          "have them all, or no topic matches");
+        r->has_said_unassigned = true;
+    }
+    return flag_given(r->i, "timeout") &&
+           now - r->assigned_ms >=
+               SESSION_MAX_MS + (int64_t)session_timeout_ms(r->i->session);
+}
+
 /* Whoever wants no more than what is there is not kept waiting for brokers for ever, and
  * never told that there was nothing. */
 static bool is_over(struct reading *r, int *code)
@@ -326,8 +368,12 @@ static bool is_over(struct reading *r, int *code)
     const leat_offset *silent = NULL;
 
     if (r->exit_at_end && at_end(r, &silent)) {
-        if (!r->grouped)
-            *code = read_end_check_topics(r->i, &r->start);
+        *code = r->grouped ? consume_check_subscription(r)
+                           : read_end_check_topics(r->i, &r->start);
+        return true;
+    }
+    if (r->exit_at_end && r->is_member && consume_gives_up_unassigned(r, now)) {
+        *code = fail(r->i->output, EXIT_UNREACHABLE, "timed out waiting for a partition");
         return true;
     }
     if (silent == NULL)
@@ -354,7 +400,7 @@ static int read_on(struct reading *r)
     leat_batch *batch;
     leat_error error;
 
-    r->last_ms = r->heard_ms = monotonic_ms();
+    r->last_ms = r->heard_ms = r->assigned_ms = monotonic_ms();
     while (r->left != 0 && !session_interrupted()) {
         int n = leat_consumer_poll(r->consumer, &batch, POLL_MS, &error);
 

@@ -2,7 +2,6 @@
 #include "tools/leat/cmd/records/read_end.h"
 
 #include "tools/leat/backup/compaction_gap.h"
-#include "tools/leat/cli/partition_flag.h"
 #include "tools/leat/cmd/records/partition_fetch.h"
 #include "tools/leat/output/screen.h"
 
@@ -120,25 +119,6 @@ static void read_end_follow_truncation(struct invocation *i, struct start *s, si
                 " instead of %" PRId64,
                 end->topic, end->partition, now, end->offset);
     end->offset = now;
-}
-
-void read_end_note_transactions(struct invocation *i, const struct start *s)
-{
-    const leat_partition_row *row, *example = NULL;
-    size_t count = 0;
-
-    for (size_t at = 0; (row = leat_reply_partition(s->partitions, at)) != NULL; at++) {
-        if (row->stable_offset >= 0 && row->stable_offset < row->high_watermark &&
-            partition_flag_selects(i, row->partition)) {
-            example = row;
-            count++;
-        }
-    }
-    if (example != NULL)
-        say(i->output,
-            "leat: in %s/%d%s, -e stops at an open transaction, before the newest "
-            "records",
-            example->topic, example->partition, count > 1 ? " and other partitions" : "");
 }
 
 bool read_end_admit(struct invocation *i, struct start *s, const leat_record *record)

@@ -7,8 +7,6 @@
 
 #include "tools/leat/cmd/records/start.h"
 
-/* Says where an open transaction keeps the end below the high watermark. */
-void read_end_note_transactions(struct invocation *i, const struct start *s);
 /* Takes every record that arrives, in order. False: it is beyond the end. */
 bool read_end_admit(struct invocation *i, struct start *s, const leat_record *record);
 /* Whether every partition was read to its end. */

@@ -60,7 +60,9 @@ static int resolve_number(struct invocation *i, struct start *s, const char *whe
     code = look_up(i, LEAT_OFFSET_EARLIEST, s->flags, s->from, s->count);
     for (size_t p = 0; code == EXIT_DONE && p < s->count; p++) {
         int64_t first = s->from[p].offset, last = s->ends[p].offset;
-        int64_t at = where[0] == '+' ? first + n : where[0] == '-' ? last + n : n;
+        int64_t at = where[0] == '+'   ? (n < last - first ? first + n : last)
+                     : where[0] == '-' ? last + n
+                                       : n;
 
         s->from[p].offset = at < first ? first : at > last ? last : at;
     }
@@ -72,8 +74,8 @@ static int start_list_partitions(struct invocation *i, struct start *s)
     leat_error error;
 
     if (leat_topics_describe(session_client(i->session), i->arguments, i->argument_count,
-                             true, s->flags & LEAT_OFFSETS_COMMITTED, &s->partitions,
-                             session_timeout_ms(i->session), &error) != LEAT_OK)
+                             true, false, &s->partitions, session_timeout_ms(i->session),
+                             &error) != LEAT_OK)
         return fail_error(i->output, &error);
     return gather(i, s);
 }
@@ -104,6 +106,33 @@ static int start_resolve_offset(struct invocation *i, struct start *s, const cha
     return look_up(i, when, s->flags, s->from, s->count);
 }
 
+/* Says where an open transaction keeps the end below the high watermark, which is looked
+ * up first, into `from`. */
+static int start_resolve_ends(struct invocation *i, struct start *s, unsigned flags)
+{
+    const bool compares =
+        s->flags & LEAT_OFFSETS_COMMITTED && flag_given(i, "exit") && flags == 0;
+    int code =
+        compares ? look_up(i, LEAT_OFFSET_LATEST, 0, s->from, s->count) : EXIT_DONE;
+    const leat_offset *example = NULL;
+    size_t count = 0;
+
+    if (code == EXIT_DONE)
+        code = look_up(i, LEAT_OFFSET_LATEST, s->flags | flags, s->ends, s->count);
+    for (size_t n = 0; code == EXIT_DONE && compares && n < s->count; n++) {
+        if (s->ends[n].offset < s->from[n].offset) {
+            example = &s->ends[n];
+            count++;
+        }
+    }
+    if (example != NULL)
+        say(i->output,
+            "leat: in %s/%d%s, -e stops at an open transaction, before the newest "
+            "records",
+            example->topic, example->partition, count > 1 ? " and other partitions" : "");
+    return code;
+}
+
 int start_resolve(struct invocation *i, bool read_committed, struct start *s)
 {
     const char *where = flag_text(i, "offset", "earliest");
@@ -112,9 +141,8 @@ int start_resolve(struct invocation *i, bool read_committed, struct start *s)
     *s = (struct start){.flags = read_committed ? LEAT_OFFSETS_COMMITTED : 0};
     code = start_list_partitions(i, s);
     if (code == EXIT_DONE)
-        code = look_up(i, LEAT_OFFSET_LATEST,
-                       s->flags | (where[0] == '-' ? LEAT_OFFSETS_AFTER_LAST_RECORD : 0),
-                       s->ends, s->count);
+        code = start_resolve_ends(i, s,
+                                  where[0] == '-' ? LEAT_OFFSETS_AFTER_LAST_RECORD : 0);
     if (code == EXIT_DONE)
         code = start_resolve_offset(i, s, where);
     for (size_t n = 0; n < s->count; n++)
