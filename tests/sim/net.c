@@ -603,6 +603,7 @@ static struct call *first_free(struct net *n)
 
 void net_lose_nothing(struct net *n)
 {
+    n->o.rate = 0; /* on a thin link, a reader that catches up would delay votes */
     n->o.loss_ppm = 0;
 }
 

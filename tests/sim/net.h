@@ -109,7 +109,7 @@ void net_make_odd(struct net *n, int from, enum rpc_api api, moment longer, bool
  * second. In half of the cases the asker hears of a broken connection at once, so a
  * request may arrive after its retry. */
 void net_disturb(struct net *n, int from, enum rpc_api api, int64_t one_in, moment until);
-void net_lose_nothing(struct net *n); /* from now on */
+void net_lose_nothing(struct net *n); /* from now on; no link is thin either */
 void net_release(struct net *n);      /* somebody may hear again */
 bool net_is_cut(const struct net *n, int from, int to);
 
