@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/replication/isr_link.h"
 
+#include "broker/core/metadata/image.h"
 #include "broker/core/records/leader.h"
 #include "broker/core/records/partition.h"
 #include "broker/core/records/records.h"
@@ -172,6 +173,16 @@ struct gathering {
     size_t count;
 };
 
+/* A proposal that ends a move can raise the partition's minimum, which the leader learns
+ * only from the metadata. Under the old one it could shrink the set and commit alone. */
+static bool isr_link_awaits_move_end(const struct node *n, const struct partition *p)
+{
+    const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
+
+    return topic != NULL && topic->partitions[p->number].adding_count > 0 &&
+           !leader_matches_record(p->leader, &topic->partitions[p->number]);
+}
+
 /* False if there is nothing to propose. */
 static bool add(struct gathering *g, struct partition *p)
 {
@@ -180,7 +191,8 @@ static bool add(struct gathering *g, struct partition *p)
     struct leader_proposal *x = arena_zalloc(&g->arena, sizeof *x);
 
     CHECK(a != NULL && x != NULL);
-    if (!leader_propose(p->leader, n->image, log_end(p->log), p->high_watermark,
+    if (isr_link_awaits_move_end(n, p) ||
+        !leader_propose(p->leader, n->image, log_end(p->log), p->high_watermark,
                         config_number(n->o.config, CONFIG_REPLICA_LAG_MAX), n->now, x))
         return false;
     leat__alter_partition__init(a);

@@ -125,6 +125,40 @@ START_TEST(what_a_move_brings_is_not_waited_for)
 }
 END_TEST
 
+static enum status withhold_metadata(int32_t caller, int32_t callee, ProtobufCMessage *m)
+{
+    if (caller == 2 && m->descriptor == &leat__quorum_fetch_request__descriptor)
+        ((Leat__QuorumFetchRequest *)(void *)m)->high_watermark = INT32_MAX;
+    if (caller == 2 && m->descriptor == &leat__quorum_fetch_response__descriptor)
+        ((Leat__QuorumFetchResponse *)(void *)m)->high_watermark = 0;
+    return STATUS_OK;
+}
+
+START_TEST(a_leader_shrinks_the_set_only_once_it_knows_that_a_move_has_ended)
+{
+    fleet_create(f, "u", (const int32_t[]){2}, 1, "1");
+    fleet_cut(f, 2, 3);
+    fleet_move(f, "u", (const int32_t[]){2, 3}, 2);
+    fleet_pass_ms(f, 200);
+    fleet_filter_calls(f, withhold_metadata);
+    fleet_heal(f);
+    fleet_pass_ms(f, 5000);
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "u"), "in-sync 2,3"));
+    fleet_cut(f, 2, 3);
+    ask_produce(
+        fleet_wire(f, 2),
+        &(struct ask_produce){.topic = "u",
+                              .acks = 1,
+                              .batches = &(struct ask_batch){.records = 1, .bytes = 8},
+                              .count = 1});
+    fleet_pass_ms(f, 15000);
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "u"), "in-sync 2,3"));
+    fleet_filter_calls(f, NULL);
+    fleet_pass_ms(f, 10000);
+    ck_assert_ptr_null(strstr(fleet_tell(f, "u"), "in-sync 2,3"));
+}
+END_TEST
+
 static void send_idempotently(int32_t node_id, int32_t timeout_ms)
 {
     const struct ask_batch batch = {.records = 3, .bytes = 8, .producer = 7};
@@ -306,6 +340,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, each_broker_counts_what_is_missing);
     tcase_add_test(tc, a_follower_counts_what_it_does_not_have_yet);
     tcase_add_test(tc, what_a_move_brings_is_not_waited_for);
+    tcase_add_test(tc, a_leader_shrinks_the_set_only_once_it_knows_that_a_move_has_ended);
     tcase_add_test(tc, a_diverged_log_that_ends_at_the_leaders_start_is_replaced);
     tcase_add_test(tc, it_is_replaced_while_the_leaders_metadata_still_has_it_in_sync);
     tcase_add_test(tc, an_eligible_replica_keeps_its_log_while_the_leaders_metadata_lags);
