@@ -341,6 +341,12 @@ void controller_request(struct controller *c, struct request *r, struct instant 
 /* ---- time ----------------------------------------------------------------------------
  */
 
+static bool controller_has_news(const struct controller *c)
+{
+    return c->seen != c->o.image->applied ||
+           c->seen_minimum != controller_configured_minimum(c);
+}
+
 void controller_tick(struct controller *c, struct instant now)
 {
     CHECK(c->active && !c->stopped); /* otherwise it has no deadline */
@@ -353,8 +359,9 @@ void controller_tick(struct controller *c, struct instant now)
     if (c->busy != NULL || controller_fence_expired(c) || controller_end_doubts(c))
         return;
     /* What it begins changes the image, which is looked at again then. */
-    if (c->seen != c->o.image->applied) {
+    if (controller_has_news(c)) {
         c->seen = c->o.image->applied;
+        c->seen_minimum = controller_configured_minimum(c);
         if (controller_upkeep(c))
             return;
     }
@@ -374,7 +381,7 @@ int64_t controller_deadline(const struct controller *c)
     first = look_ms < c->balance_ms ? look_ms : c->balance_ms;
     if (c->busy != NULL)
         return look_ms;
-    if (c->seen != c->o.image->applied)
+    if (controller_has_news(c))
         return c->now.mono_ms;
     expiry = controller_next_expiry(c);
     doubt = controller_next_doubt(c);

@@ -46,10 +46,11 @@ struct controller {
     struct instant now;
     struct session *sessions; /* by node id */
     size_t session_count;
-    int64_t balance_ms; /* when leaders go home next */
-    int64_t look_ms;    /* when the gauges may be looked at next */
-    int64_t gauged;     /* the image that they show */
-    int64_t seen;       /* the image at which there was nothing to do */
+    int64_t balance_ms;   /* when leaders go home next */
+    int64_t look_ms;      /* when the gauges may be looked at next */
+    int64_t gauged;       /* the image that they show */
+    int64_t seen;         /* the image at which there was nothing to do */
+    int64_t seen_minimum; /* min.insync.replicas of the configuration, then */
     /* The default min.insync.replicas that all topics follow; value -1: not checked. */
     struct min_in_sync min_in_sync_followed;
     struct task *busy; /* our own task under way; one at a time */
@@ -143,6 +144,8 @@ void handle_alter_broker(struct controller *c, struct request *r);
 
 /* upkeep.c: what the controller does by itself; true if it began something. */
 bool controller_upkeep(struct controller *c);
+/* min.insync.replicas of this broker's configuration. */
+int32_t controller_configured_minimum(const struct controller *c);
 bool controller_balance(struct controller *c);
 
 /* upgrade.c */

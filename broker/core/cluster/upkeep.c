@@ -9,6 +9,7 @@
 #include "broker/core/metadata/drain.h"
 #include "broker/core/metadata/min_in_sync.h"
 #include "broker/core/metadata/placement.h"
+#include "broker/core/settings/levels.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -127,11 +128,28 @@ static enum status decide_groups_minimum(struct task *t, struct change *change)
 /* ---- the cluster-wide min.insync.replicas --------------------------------------------
  */
 
+int32_t controller_configured_minimum(const struct controller *c)
+{
+    return (int32_t)topic_value(NULL, &c->o.config->topic_defaults,
+                                TOPIC_KEY_MIN_INSYNC_REPLICAS);
+}
+
 static struct min_in_sync controller_default_minimum(const struct controller *c)
 {
     return min_in_sync_default(min_in_sync_of_cluster(c->o.image),
-                               (int32_t)topic_value(NULL, &c->o.config->topic_defaults,
-                                                    TOPIC_KEY_MIN_INSYNC_REPLICAS));
+                               controller_configured_minimum(c));
+}
+
+/* A broker's own configuration may be a mistake, and comes into force at a failover. So
+ * it stops no writes, and waits until the replicas are in sync. */
+static bool minimum_may_change(const struct controller *c, const struct topic *topic,
+                               struct min_in_sync to)
+{
+    if (to.origin != MIN_IN_SYNC_FROM_BROKER ||
+        min_in_sync_of_topic(topic).origin != MIN_IN_SYNC_FROM_BROKER)
+        return true;
+    return c->o.image->level >= LEVEL_OF_BROKER_MINIMUM &&
+           min_in_sync_is_met(topic, to.value);
 }
 
 /* New topics get the setting when they are created, so all topics are looked at only
@@ -140,15 +158,21 @@ static bool cluster_minimum_is_due(struct controller *c)
 {
     const struct min_in_sync to = controller_default_minimum(c);
     const struct topic *topic;
+    bool is_followed = true;
 
     if (to.value == c->min_in_sync_followed.value &&
         to.origin == c->min_in_sync_followed.origin)
         return false;
     c->min_in_sync_followed.value = -1;
-    for (size_t i = 0; (topic = map_next(&c->o.image->by_name, &i));)
-        if (min_in_sync_is_outdated(topic, to))
+    for (size_t i = 0; (topic = map_next(&c->o.image->by_name, &i));) {
+        if (!min_in_sync_is_outdated(topic, to))
+            continue;
+        if (minimum_may_change(c, topic, to))
             return true;
-    c->min_in_sync_followed = to;
+        is_followed = false;
+    }
+    if (is_followed)
+        c->min_in_sync_followed = to;
     return false;
 }
 
@@ -161,7 +185,7 @@ static enum status decide_cluster_minimum(struct task *t, struct change *change)
 
     for (size_t i = 0;
          records < RECORDS_AT_A_TIME && (topic = map_next(&c->o.image->by_name, &i));)
-        if (min_in_sync_is_outdated(topic, to))
+        if (min_in_sync_is_outdated(topic, to) && minimum_may_change(c, topic, to))
             records += min_in_sync_change(change, topic, to);
     return STATUS_OK;
 }

@@ -4,7 +4,6 @@
  * at the end, when all of them are known. */
 #include "broker/core/metadata/change_inner.h"
 
-#include "broker/core/metadata/election_invariant.h"
 #include "broker/core/metadata/min_in_sync.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
@@ -208,25 +207,6 @@ static enum status check_lags(struct change *c, const struct settings *s)
                          "min.compaction.lag.ms is above max.compaction.lag.ms");
 }
 
-/* With another minimum, who is eligible means something else: so nobody may be, and every
- * partition gets a new epoch, so that no leader proposes by what was before. */
-static enum status renew_partitions(struct change *c, const struct topic *topic)
-{
-    for (int32_t i = 0; i < topic->partition_count; i++) {
-        struct image_partition p = topic->partitions[i];
-
-        if (p.eligible_count > 0)
-            return change_refuse(c, STATUS_NOT_ENOUGH_REPLICAS,
-                                 "%.64s/%d has out-of-sync replicas that are eligible as "
-                                 "leader; change min.insync.replicas when they are back",
-                                 topic->name, i);
-        p.partition_epoch++;
-        DEBUG_INVARIANT(election_invariant, &topic->partitions[i], &p);
-        change_partition(c, topic->id, i, &p);
-    }
-    return STATUS_OK;
-}
-
 /* It would be above the number of replicas: then acks=all could never be. One that the
  * topic has already, or has from all topics' default, is no wish for this topic, and no
  * more than its replicas count (partition_min_in_sync). */
@@ -264,7 +244,9 @@ static enum status follow_in_sync(struct change *c, const struct settings *s,
         return STATUS_OK;
     if (is_set(s->topic, key))
         before = s->topic->config.value[key];
-    return wanted == before ? STATUS_OK : renew_partitions(c, s->topic);
+    if (wanted != before)
+        min_in_sync_renew_partitions(c, s->topic, (size_t)wanted);
+    return STATUS_OK;
 }
 
 enum status settings_finish(struct change *c, const struct settings *s,

@@ -48,16 +48,20 @@ bool min_in_sync_is_outdated(const struct topic *topic, struct min_in_sync to)
                                                  : now.value < to.value;
 }
 
-size_t min_in_sync_change(struct change *c, const struct topic *topic,
-                          struct min_in_sync to)
+bool min_in_sync_is_met(const struct topic *topic, int32_t minimum)
 {
-    const int32_t before = min_in_sync_of_topic(topic).value;
-    const size_t minimum = to.value > 1 ? (size_t)to.value : 1;
+    for (int32_t n = 0; n < topic->partition_count; n++) {
+        const struct image_partition *p = &topic->partitions[n];
 
-    CHECK(to.value >= 0);
-    change_min_in_sync(c, topic->id, to.value, to.origin);
-    if (minimum == (before > 1 ? (size_t)before : 1))
-        return 1;
+        if (p->in_sync_count < p->replica_count && (int32_t)p->in_sync_count < minimum)
+            return false;
+    }
+    return true;
+}
+
+void min_in_sync_renew_partitions(struct change *c, const struct topic *topic,
+                                  size_t minimum)
+{
     for (int32_t n = 0; n < topic->partition_count; n++) {
         struct image_partition p = topic->partitions[n];
 
@@ -69,5 +73,18 @@ size_t min_in_sync_change(struct change *c, const struct topic *topic,
         DEBUG_INVARIANT(election_invariant, &topic->partitions[n], &p);
         change_partition(c, topic->id, n, &p);
     }
+}
+
+size_t min_in_sync_change(struct change *c, const struct topic *topic,
+                          struct min_in_sync to)
+{
+    const int32_t before = min_in_sync_of_topic(topic).value;
+    const size_t minimum = to.value > 1 ? (size_t)to.value : 1;
+
+    CHECK(to.value >= 0);
+    change_min_in_sync(c, topic->id, to.value, to.origin);
+    if (minimum == (before > 1 ? (size_t)before : 1))
+        return 1;
+    min_in_sync_renew_partitions(c, topic, minimum);
     return 1 + (size_t)topic->partition_count;
 }

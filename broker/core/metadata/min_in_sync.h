@@ -30,8 +30,13 @@ struct min_in_sync min_in_sync_default(int32_t cluster, int32_t broker);
  * change of controller must not weaken what topics promise. */
 bool min_in_sync_is_outdated(const struct topic *topic, struct min_in_sync to);
 
-/* Adds the records that give an existing topic this minimum. If the value changes, each
- * partition gets a new epoch, so that proposals made under the old minimum are refused.
- * Returns the number of records. */
+/* Whether every partition would take acks=all under this minimum. */
+bool min_in_sync_is_met(const struct topic *topic, int32_t minimum);
+
+/* For a topic whose minimum changes: each partition gets a new epoch, so that proposals
+ * made under the old minimum are refused. */
+void min_in_sync_renew_partitions(struct change *c, const struct topic *topic,
+                                  size_t minimum);
+/* Adds the records that give an existing topic this minimum, and returns their number. */
 size_t min_in_sync_change(struct change *c, const struct topic *topic,
                           struct min_in_sync to);

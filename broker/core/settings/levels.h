@@ -51,6 +51,9 @@ enum { LEVEL_OF_PENDING_ORDER = 4 };
 enum { LEVEL_OF_UNCLEAN_END = 4, LEVEL_OF_FORMER_DIRECTORIES = 4 };
 /* Older brokers know neither the records nor the requests of MQTT sessions. */
 enum { LEVEL_OF_MQTT_SESSIONS = 4 };
+/* min.insync.replicas in the controller's configuration raises that of existing topics.
+ */
+enum { LEVEL_OF_BROKER_MINIMUM = 4 };
 
 /* How a refusal ends: "... is possible once" */
 #define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' has been run"

@@ -342,12 +342,17 @@ START_TEST(a_brokers_default_raises_the_minimum_of_existing_topics)
 {
     scene_begin(4, NULL);
     create_without_minimum("t");
-    set_broker_minimum("3");
-    create_without_minimum("second");
-    ck_assert_int_eq(minimum_of("t"), 3);
+    scene_run();
     set_broker_minimum("2");
-    create_without_minimum("third");
-    ck_assert_int_eq(minimum_of("t"), 3);
+    scene_run();
+    ck_assert_int_eq(minimum_of("t"), 2);
+    set_broker_minimum("1");
+    scene_run();
+    ck_assert_int_eq(minimum_of("t"), 2);
+    scene_fence(4);
+    set_broker_minimum("3"); /* would stop writes */
+    scene_run();
+    ck_assert_int_eq(minimum_of("t"), 2);
 }
 END_TEST
 
@@ -361,6 +366,27 @@ START_TEST(replicas_stay_eligible_only_while_commits_stay_stopped)
     set_cluster_minimum("2");
     ck_assert_uint_eq(first_partition("t")->eligible_count, 2);
     set_cluster_minimum("1");
+    ck_assert_uint_eq(first_partition("t")->eligible_count, 0);
+}
+END_TEST
+
+START_TEST(a_topics_minimum_can_be_lowered_during_an_outage)
+{
+    Leat__ConfigEntry entry = LEAT__CONFIG_ENTRY__INIT, *entries = &entry;
+    Leat__AlterTopicRequest q = LEAT__ALTER_TOPIC_REQUEST__INIT;
+
+    scene_begin(4, NULL);
+    scene_create("t", 1, IDS(2, 3, 4));
+    scene_fence(3);
+    scene_fence(4);
+    ck_assert_uint_eq(first_partition("t")->eligible_count, 1);
+    entry.key = "min.insync.replicas";
+    entry.value = "1";
+    q.name = "t";
+    q.set = &entries;
+    q.n_set = 1;
+    scene_ask(0, RPC_ALTER_TOPIC, &q);
+    ck_assert_int_eq(minimum_of("t"), 1);
     ck_assert_uint_eq(first_partition("t")->eligible_count, 0);
 }
 END_TEST
@@ -455,6 +481,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, moves_end_whichever_brokers_are_lost_and_drained, 0, 100);
     tcase_add_loop_test(tc, drains_never_lower_the_replication_factor, 0, 100);
     tcase_add_test(tc, topics_without_their_own_minimum_follow_the_clusters);
+    tcase_add_test(tc, a_topics_minimum_can_be_lowered_during_an_outage);
     tcase_add_test(tc, a_brokers_default_raises_the_minimum_of_existing_topics);
     tcase_add_test(tc, replicas_stay_eligible_only_while_commits_stay_stopped);
     tcase_add_test(tc, a_snapshot_keeps_the_origin_of_a_minimum);

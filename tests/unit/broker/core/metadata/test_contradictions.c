@@ -307,7 +307,9 @@ START_TEST(a_partition_created_while_no_broker_is_up_has_only_eligible_replicas)
     entry.value = "3";
     wish.set = entries;
     wish.n_set = 1;
-    ck_assert_int_eq(alter(wish), STATUS_NOT_ENOUGH_REPLICAS);
+    ck_assert_int_eq(alter(wish), STATUS_OK);
+    commit();
+    ck_assert_uint_eq(p->eligible_count, 3);
 }
 END_TEST
 
