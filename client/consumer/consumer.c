@@ -69,6 +69,14 @@ void consumer_exit(leat_consumer *c)
 
 /* ---- what the next poll reports ---- */
 
+void consumer_clear_fatal(leat_error *error)
+{
+    if (error && error->fatal) {
+        error->retriable = true;
+        error->fatal = false;
+    }
+}
+
 void consumer_report(leat_consumer *c, enum status status, const char *text,
                      const char *where, const char *what)
 {
@@ -78,10 +86,7 @@ void consumer_report(leat_consumer *c, enum status status, const char *text,
         (c->reported_code == (int)status && now_ms < c->reported_ms + REPORT_AGAIN_MS))
         return;
     error_set(&c->error, (int)status, text, "%s%s%s", where, *what ? " " : "", what);
-    /* A membership may be over; the consumer goes on with another one. */
-    if (c->error.fatal)
-        c->error.retriable = true;
-    c->error.fatal = false;
+    consumer_clear_fatal(&c->error);
     c->failed = true;
     c->reported_code = (int)status;
     c->reported_ms = now_ms;
@@ -159,7 +164,7 @@ void share_end_read(leat_consumer *c, struct share *s)
     s->returned_end = 0;
 }
 
-/* Up to the present position an offset skips nothing, whatever topic it comes from. */
+/* An offset that the present read has reached is taken to be its own. */
 struct uuid consumer_topic_of_offset(const leat_consumer *c, const leat_offset *o)
 {
     const struct share *s = consumer_share(c, o->topic, o->partition);
@@ -168,7 +173,7 @@ struct uuid consumer_topic_of_offset(const leat_consumer *c, const leat_offset *
         past_reads_get(&c->past_reads, share_key(o->topic, o->partition, key));
 
     if (past && o->offset > 0 && o->offset <= past->end &&
-        (!s || o->offset > s->progress.at.offset))
+        (!s || (o->offset > s->progress.at.offset && o->offset > s->returned_end)))
         return past->topic_id;
     return s ? s->topic_id : (struct uuid){0};
 }

@@ -217,6 +217,8 @@ void share_end_read(leat_consumer *c, struct share *s);
 struct uuid consumer_topic_of_offset(const leat_consumer *c, const leat_offset *o);
 void consumer_forget_topics(leat_consumer *c);
 
+/* A membership may be over, but the consumer goes on with another one. NULL is fine. */
+void consumer_clear_fatal(leat_error *error);
 /* Something the program should hear of, by the next poll. Repetitions are dropped. */
 void consumer_report(leat_consumer *c, enum status status, const char *text,
                      const char *where, const char *what);

@@ -519,9 +519,13 @@ int commit_await(struct commit *commit, int64_t deadline_ms, leat_error *error)
     if (!commit->finished)
         return error_set(error, LEAT_E_TIMED_OUT, commit_cause(commit), "commit %s",
                          group);
-    if (commit->code)
-        return error_set(error, commit->code, commit->text, "commit %s", group);
-    return error_clear(error);
+    if (!commit->code)
+        return error_clear(error);
+    error_set(error, commit->code, commit->text, "commit %s", group);
+    if (commit->code == STATUS_UNKNOWN_MEMBER ||
+        commit->code == STATUS_FENCED_MEMBER_EPOCH)
+        consumer_clear_fatal(error);
+    return commit->code;
 }
 
 int commit_ask(leat_consumer *c, const leat_offset *offsets, size_t count,

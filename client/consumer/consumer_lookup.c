@@ -117,6 +117,10 @@ void share_follow_topic(leat_consumer *c, struct share *s)
     /* What a leaving share has done is committed to the topic that it was done in. */
     if (s->leaving || uuid_equal(s->topic_id, s->source.topic->id))
         return;
+    if (s->returned_end > 0)
+        share_report(c, s, STATUS_UNKNOWN_TOPIC_OR_PARTITION,
+                     "the topic was deleted and created again; offsets of earlier "
+                     "records are not valid in it");
     share_end_read(c, s);
     s->topic_id = s->source.topic->id;
     if (!known || s->stage == SHARE_ARRIVED)

@@ -299,6 +299,12 @@ START_TEST(an_offset_of_a_deleted_topic_is_not_committed_to_the_new_one)
     ck_assert_int_eq(leat_consumer_commit(c, &own, 1, WAIT_MS, &error),
                      LEAT_E_UNKNOWN_TOPIC_OR_PARTITION);
     ck_assert_int_eq(committed("orders", 0), -1);
+    if (_i == 0) {
+        leat_batch *batch;
+
+        ck_assert_int_eq(leat_consumer_poll(c, &batch, WAIT_MS, &error), -1);
+        ck_assert_int_eq(error.code, LEAT_E_UNKNOWN_TOPIC_OR_PARTITION);
+    }
     assign(c, "orders", 0, 10);
     ck_assert_int_eq(leat_consumer_commit(c, &own, 1, WAIT_MS, &error), LEAT_OK);
     ck_assert_int_eq(committed("orders", 0), 10);
