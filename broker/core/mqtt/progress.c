@@ -241,6 +241,7 @@ void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p)
         progress_load_starts(
             map_get(&c->subscriber.subscriptions, mqtt_bytes(p->filters[i]->filter)), p,
             p->filters[i]);
+    mqtt_subscriber_count_memory(c);
     mqtt_inbox_load(c, p);
     mqtt_outbox_load(c, p);
     mqtt_subscriber_begin(c, 0);

@@ -113,6 +113,10 @@ static void session_on_connected(void *owner, const struct request *r)
                     c->node->image->applied &&
                 session_waited_ms(c) < METADATA_MS)) {
         session_retry(c);
+    } else if (a->is_present && !mqtt_subscriber_reserve_session(
+                                    c, (const Leat__MqttProgress *)progress)) {
+        session_refuse(c, MQTT_UNAVAILABLE,
+                       "the session's filters cannot be loaded: " MEMORY_REFUSAL);
     } else {
         session_accept(c, a, (const Leat__MqttProgress *)progress);
     }

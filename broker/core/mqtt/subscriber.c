@@ -85,7 +85,8 @@ static void subscription_free(struct mqtt_subscription *sub)
 
 void mqtt_subscription_add_start(struct mqtt_subscription *sub, struct mqtt_start start)
 {
-    if (sub->client->subscriber.start_count >= STARTS_MAX)
+    if (sub->client->subscriber.start_count >= STARTS_MAX ||
+        !mqtt_subscriber_reserve_start(sub->client))
         return;
     sub->client->subscriber.start_count++;
     sub->starts = must_realloc(sub->starts, (sub->start_count + 1) * sizeof *sub->starts);
@@ -698,6 +699,8 @@ static void subscriber_prune(struct mqtt_client *c, struct mqtt_subscription *su
             sub->starts[kept++] = *start;
     }
     c->subscriber.start_count -= sub->start_count - kept;
+    if (kept < sub->start_count && !c->subscriber.is_subscribing)
+        mqtt_subscriber_count_memory(c);
     sub->start_count = kept;
     if (kept == 0) {
         free(sub->starts);

@@ -3,15 +3,17 @@
  * Counts subscriptions, their cursors and the shard's trie in the memory budget. */
 #include "broker/core/mqtt/client_inner.h"
 
+#include "broker/core/mqtt/messages.h"
+
 /* With their entries in a map, and the allocator's overhead. */
 enum { SUBSCRIPTION_BYTES = 160, TRIE_NODE_BYTES = 144 };
+enum { START_BYTES = 128 }; /* with its copies in a save of the session */
 
 /* A filter that is not in the trie yet may need a node for each of its levels. */
 static size_t subscriber_bytes(const struct mqtt_subscriber *s)
 {
     size_t bytes = s->subscriptions.count * SUBSCRIPTION_BYTES + 2 * s->filter_bytes +
-                   s->new_levels * TRIE_NODE_BYTES +
-                   s->start_count * sizeof(struct mqtt_start);
+                   s->new_levels * TRIE_NODE_BYTES + s->start_count * START_BYTES;
     const struct mqtt_interest *in;
 
     SLIST_FOREACH (in, &s->interests, of_client)
@@ -19,17 +21,22 @@ static size_t subscriber_bytes(const struct mqtt_subscriber *s)
     return bytes;
 }
 
+/* What a new filter adds to subscriber_bytes. */
+static size_t subscriber_filter_bytes(struct bytes filter)
+{
+    return SUBSCRIPTION_BYTES + 2 * filter.len +
+           mqtt_trie_levels(filter) * TRIE_NODE_BYTES;
+}
+
 bool mqtt_subscriber_reserve_filter(struct mqtt_client *c, struct bytes filter)
 {
     struct mqtt_subscriber *s = &c->subscriber;
-    const size_t levels = mqtt_trie_levels(filter);
 
     if (!memory_budget_admits_client(c->node->o.memory) ||
         !memory_budget_grow_reader(c->node->o.memory, &s->counted_bytes,
-                                   subscriber_bytes(s) + SUBSCRIPTION_BYTES +
-                                       2 * filter.len + levels * TRIE_NODE_BYTES))
+                                   subscriber_bytes(s) + subscriber_filter_bytes(filter)))
         return false;
-    s->new_levels += levels;
+    s->new_levels += mqtt_trie_levels(filter);
     return true;
 }
 
@@ -39,6 +46,24 @@ bool mqtt_subscriber_reserve_topic(struct mqtt_client *c, const struct mqtt_topi
                                      subscriber_bytes(&c->subscriber) +
                                          (size_t)t->live.count *
                                              sizeof(struct mqtt_cursor));
+}
+
+bool mqtt_subscriber_reserve_start(struct mqtt_client *c)
+{
+    return memory_budget_grow_reader(c->node->o.memory, &c->subscriber.counted_bytes,
+                                     subscriber_bytes(&c->subscriber) + START_BYTES);
+}
+
+bool mqtt_subscriber_reserve_session(struct mqtt_client *c, const Leat__MqttProgress *p)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < p->n_filters; i++)
+        bytes += subscriber_filter_bytes(mqtt_bytes(p->filters[i]->filter));
+    for (size_t i = 0; i < p->n_positions; i++)
+        bytes += p->positions[i]->n_offsets * sizeof(struct mqtt_cursor);
+    return memory_budget_grow_reader(c->node->o.memory, &c->subscriber.counted_bytes,
+                                     bytes);
 }
 
 void mqtt_subscriber_count_memory(struct mqtt_client *c)

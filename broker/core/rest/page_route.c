@@ -204,6 +204,8 @@ static void page_fetched(struct reading *r, enum status status)
         const bool was_early =
             page->is_waiting && r->fetch_took_ms < FETCH_WAIT_MIN_MS / 2;
 
+        if (!page->is_waiting && !reading_admit_wait(r))
+            return;
         page->is_waiting = true;
         (was_early ? reading_resume_later : page_resume)(r);
     } else {

@@ -91,6 +91,9 @@ struct reading {
 /* reading_start.c: finds the positions that the request asks for. `r` is zero but for
  * `call`, `mode` and `records_left`. Ends in mode->resume, or the call fails. */
 void reading_start(struct reading *r);
+/* Before it begins to wait for records. False: memory.limit has no room for another
+ * client, and the call has failed. */
+bool reading_admit_wait(struct reading *r);
 /* Before it reads `count` partitions. False: memory.limit has no room for their state,
  * and the call has failed. */
 bool reading_admit_partitions(struct reading *r, size_t count);

@@ -169,6 +169,15 @@ static void start_at_cursor(struct start *start)
     start_look_up(start);
 }
 
+bool reading_admit_wait(struct reading *r)
+{
+    if (memory_budget_admits_client(r->call->gateway.node->o.memory))
+        return true;
+    rest_fail(r->call, &(struct rest_error){503, "THROTTLED", MEMORY_REFUSAL,
+                                            "try again later, or at another broker"});
+    return false;
+}
+
 bool reading_admit_partitions(struct reading *r, size_t count)
 {
     struct gateway_call *g = &r->call->gateway;

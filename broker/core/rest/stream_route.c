@@ -268,14 +268,10 @@ void rest_stream_records(struct rest_call *c)
                                              stream_fail, stream_on_job_returned};
     struct stream *stream = gateway_alloc(&c->gateway, sizeof *stream);
 
-    if (!memory_budget_admits_client(c->gateway.node->o.memory)) {
-        rest_fail(c, &(struct rest_error){503, "THROTTLED", MEMORY_REFUSAL,
-                                          "try again later, or at another broker"});
-        return;
-    }
     stream->reading =
         (struct reading){.call = c, .mode = &mode, .records_left = INT64_MAX};
-    if (!reading_read_filters(&stream->reading, true))
+    if (!reading_admit_wait(&stream->reading) ||
+        !reading_read_filters(&stream->reading, true))
         return;
     stream->reading.shares_fetches = c->job == NULL;
     /* The first fetch is never shared, so a crowd's would take whole turns of the shard.

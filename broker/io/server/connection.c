@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 enum { SPARE_CALLS = 256, GROWTH = 4 };
+enum { IDLE_CALLS_MAX = 16, IDLE_CALL_BYTES_MAX = 16 * 1024 }; /* connection_allow */
 
 static const char anonymous[] = "User:ANONYMOUS";
 
@@ -636,6 +637,13 @@ bool connection_allow(struct connections *s, struct allowance *a)
     if (most > 0)
         return connection_claim_answer(call, most);
     intake_drop(&s->intake, &call->claim);
+    /* A read that waits for records can stay for long, and must leave the room for small
+     * requests. It counts as a part of its connection. */
+    if (a->most == 0 && call->cost <= IDLE_CALL_BYTES_MAX &&
+        call->connection->calls <= IDLE_CALLS_MAX) {
+        connection_keep_stream(call->connection, call);
+        connection_account(call->connection);
+    }
     return a->most == 0;
 }
 

@@ -104,8 +104,20 @@ class Memory(SystemTest):
 
 
 @unittest.skipIf(sanitized(), "a sanitizer's memory exceeds the limit")
-class WideReaders(SystemTest):
-    def test_they_are_refused_before_they_fill_the_memory(self):
+class Readers(SystemTest):
+    def test_idle_long_polls_stop_no_producer(self):
+        node = self.broker(args=["--shards", "1", "--memory.requests", "4M"])
+        api = Api(self, node)
+        api.create("t")
+        api.create("idle")
+        peers = [connect(self, api.address) for _ in range(900)]
+        for peer in peers:
+            peer.sendall(b"GET /v1/topics/idle/records?wait_ms=10000&contains=" + b"x" * 1000
+                         + b" HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        until(lambda: node.metrics()["leat_fetches_parked"] >= len(peers), 25)
+        api.ok("POST", RECORDS, "x")
+
+    def test_wide_ones_are_refused_before_they_fill_the_memory(self):
         node = self.broker(args=["--shards", "1", "--memory.limit", "64MiB"])
         api = Api(self, node)
         api.create("t", 500)

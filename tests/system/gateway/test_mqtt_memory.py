@@ -7,6 +7,7 @@ import time
 from test_mqtt_sessions import MqttTest
 
 from leat_gateway import PUBACK, SUBACK, field, packet
+from leat_mqtt import Device
 from leat_system import main, until
 
 
@@ -83,6 +84,33 @@ class Memory(MqttTest):
         for device in devices:
             device.leave()
         until(lambda: set(subscribe(self.device(), 0)) == {0})
+
+    def test_stored_sessions_are_refused_before_they_fill_the_memory_and_are_kept(self):
+        for n in range(40):
+            device = self.device(f"d{n}", keep=True)
+            codes = device.subscribe(*(f"site/{n}/device/{k}/set" for k in range(1000)), qos=1)
+            self.assertEqual(set(codes), {1})
+            device.leave()
+        devices = [Device(self, self.node) for _ in range(40)]
+        codes = [device.try_open(f"d{n}", keep=True) for n, device in enumerate(devices)]
+        self.assertEqual([codes[0], codes[-1]], [0, 0x88])
+        self.publish(("site/39/device/7/set", b"kept"))
+        for device in devices[:5]:
+            device.leave()
+        until(lambda: (devices.append(Device(self, self.node))
+                       or devices[-1].try_open("d39", keep=True) == 0))
+        self.assertEqual(devices[-1].message().payload, b"kept")
+
+    def test_further_filters_on_a_wide_topic(self):
+        self.api.ok("PATCH", "/v1/topics/mqtt", {"partitions": 200})
+        devices = [self.device(f"d{n}", keep=True) for n in range(200)]
+        for n, device in enumerate(devices):
+            device.subscribe(f"{n}")
+        for n, device in enumerate(devices):
+            device.socket.sendall(packet(0x82, b"\0\1\0" + b"".join(
+                field(f"{n}/{k}") + b"\0" for k in range(50))))
+        self.assertEqual({device.receive()[0] for device in devices}, {SUBACK})
+        self.assertLess(self.node._stat("VmHWM:"), 56 << 10)
 
     def test_devices_return_to_their_backlogs(self):
         self.leave_backlogs(100)
