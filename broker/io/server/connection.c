@@ -19,7 +19,6 @@
 #include <unistd.h>
 
 enum { SPARE_CALLS = 256, GROWTH = 4 };
-enum { IDLE_CALLS_MAX = 16, IDLE_CALL_BYTES_MAX = 16 * 1024 }; /* connection_allow */
 
 static const char anonymous[] = "User:ANONYMOUS";
 
@@ -620,6 +619,21 @@ bool connection_claim_answer(struct call *call, size_t most)
     return true;
 }
 
+/* A read that waits for records can stay for long, and must leave the room for small
+ * requests. It counts as a part of its connection. One byte remains, as a seat that holds
+ * nothing has no answer to come (intake_hold). */
+static void connection_note_idle_read(struct call *call)
+{
+    enum { CALLS_MAX = 16, COST_MAX = 16 * 1024 };
+    struct connection *c = call->connection;
+
+    if (call->cost <= 1 || call->cost > COST_MAX || c->calls > CALLS_MAX)
+        return;
+    c->calls_cost -= call->cost - 1;
+    call->cost = 1;
+    connection_account(c);
+}
+
 bool connection_allow(struct connections *s, struct allowance *a)
 {
     struct call *call = container_of(a->request, struct call, request);
@@ -637,13 +651,8 @@ bool connection_allow(struct connections *s, struct allowance *a)
     if (most > 0)
         return connection_claim_answer(call, most);
     intake_drop(&s->intake, &call->claim);
-    /* A read that waits for records can stay for long, and must leave the room for small
-     * requests. It counts as a part of its connection. */
-    if (a->most == 0 && call->cost <= IDLE_CALL_BYTES_MAX &&
-        call->connection->calls <= IDLE_CALLS_MAX) {
-        connection_keep_stream(call->connection, call);
-        connection_account(call->connection);
-    }
+    if (a->most == 0)
+        connection_note_idle_read(call);
     return a->most == 0;
 }
 
