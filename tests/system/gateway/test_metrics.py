@@ -60,8 +60,11 @@ class Metrics(ClusterTest):
             'leat_topic_fetched_bytes_total{topic="t"}': size,
             'leat_topic_size_bytes{topic="t"}': size,
             "leat_group_lag_records" + group: 2, "leat_group_lag_seconds" + group: age_s})
+        commit(api, ODD_GROUP, "t", {1: 1})  # the first is repeated while the coordinator loads
+        commits = 'leat_request_duration_seconds_count{api="offset_commit"}'
+        self.assertEqual(next_sample(broker)[commits] - page[commits], 1)
+        self.assertEqual(page['leat_request_duration_seconds_count{api="produce"}'], 1)
         for kind in "produce", "offset_commit":
-            self.assertEqual(page[f'leat_request_duration_seconds_count{{api="{kind}"}}'], 1)
             self.assertGreater(page[f'leat_request_duration_seconds_sum{{api="{kind}"}}'], 0)
         self.assertGreater(page["leat_journal_write_duration_seconds_count"], 0)
         self.assertEqual(page["leat_replication_duration_seconds_count"], 0)
