@@ -89,6 +89,22 @@ START_TEST(restarted_process_is_let_in_each_time)
 }
 END_TEST
 
+START_TEST(mqtt_sessions_are_refused_before_the_upgrade)
+{
+    Leat__MqttConnectRequest q = LEAT__MQTT_CONNECT_REQUEST__INIT;
+    const char *said;
+
+    fake_wire_node(w, 0)->image->level = LEVEL_OF_MQTT_SESSIONS - 1;
+    q.client_id = (char *)"device";
+    fake_wire_ask(w, 0, RPC_MQTT_CONNECT, &q.base, (struct bytes){0});
+    fake_wire_run(w);
+    said = fake_wire_said(w);
+    ck_assert_msg(strstr(said, "UNSUPPORTED_VERSION, MQTT sessions are possible once") !=
+                      NULL,
+                  "%s", said);
+}
+END_TEST
+
 /* The first release does not start with a setting in the data directory that it does not
  * know. */
 START_TEST(broker_keeps_no_new_setting_before_the_upgrade)
@@ -205,6 +221,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, older_release_is_told_why_it_is_not_let_in);
     tcase_add_test(tc, second_process_on_a_copy_is_kept_out);
     tcase_add_test(tc, restarted_process_is_let_in_each_time);
+    tcase_add_test(tc, mqtt_sessions_are_refused_before_the_upgrade);
     tcase_add_test(tc, broker_keeps_no_new_setting_before_the_upgrade);
     tcase_add_test(tc, settings_for_all_are_known_to_all);
     tcase_add_test(tc, settings_for_all_are_spelled_for_all);
