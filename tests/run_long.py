@@ -15,7 +15,7 @@ import sys
 import time
 
 from run_process import GRACE_S, ROOT, execute, locked, log_tail, report
-from run_tiers import LANES, Job, lane_jobs
+from run_tiers import LANES, LAST_LANE, Job, lane_jobs
 
 HOME = ROOT / "build/long"
 SOURCE = HOME / "source"
@@ -92,8 +92,9 @@ def run_job(job: Job, commit: str, niceness: int) -> Attempt:
     return attempt
 
 
-def run_lane(lane: str, due: list[Job], commit: str, budget_s: float) -> None:
-    """Jobs whose last pass is oldest go first. One that is not expected to fit is left out."""
+def run_lane(lane: str, due: list[Job], commit: str, budget_s: float) -> float:
+    """Jobs whose last pass is oldest go first. One that is not expected to fit is left out.
+    Returns what remains of the budget."""
     passes = {job: last_pass(job) for job in lane_jobs(lane) if job in due}
     for job, last in sorted(passes.items(), key=lambda row: row[1].ended if row[1] else 0):
         expected_s = last.seconds if last else job.minutes * 60
@@ -101,6 +102,7 @@ def run_lane(lane: str, due: list[Job], commit: str, budget_s: float) -> None:
             budget_s -= run_job(job, commit, 10 if lane == "compute" else 0).seconds
         else:
             report(f"{job.name}: left out; it is expected to take {expected_s / 60:.1f} min")
+    return budget_s
 
 
 def run_jobs(jobs: list[Job], commit: str, budget_s: float, repeats: bool) -> None:
@@ -111,8 +113,9 @@ def run_jobs(jobs: list[Job], commit: str, budget_s: float, repeats: bool) -> No
         check_out_commit(commit)
         first_seed(commit)
         due = [job for job in jobs if repeats or not read_attempts(job, commit)]
-        for lane in [pool.submit(run_lane, lane, due, commit, budget_s) for lane in LANES]:
-            lane.result()
+        lanes = [pool.submit(run_lane, lane, due, commit, budget_s)
+                 for lane in LANES if lane != LAST_LANE]
+        run_lane(LAST_LANE, due, commit, min(lane.result() for lane in lanes))
 
 
 def report_status(jobs: list[Job], commit: str) -> int:

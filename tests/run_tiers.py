@@ -90,7 +90,8 @@ def long_asan(only: str) -> Selection:
     return Selection("asan", "long search", only)
 
 
-# The lanes run side by side, each one job at a time.
+# The lanes run side by side, each one job at a time. This one starts when the others have ended.
+LAST_LANE = "alone"
 LANES = {
     # One job that needs little CPU time.
     "hour": [Job("hour", long_release("test_hour.py"), minutes=61)],
@@ -109,7 +110,6 @@ LANES = {
         Job("migration", long_release("test_migration.py"), width=1),
         Job("helm", long_release("test_helm.py"), width=1),
         Job("real-size", long_release("test_real_size*"), parts=2, width=1),
-        Job("overload", long_release("test_overload.py"), parts=5, width=1),
         Job("asan-system", long_asan("system/* odd/*")),
     ],
     # Computation and builds, at a low priority.
@@ -132,6 +132,8 @@ LANES = {
         Job("clean-debian", long_release("test_clean_debian.py"), parts=4),
         Job("compilers", long_release("test_compilers.py"), parts=3),
     ],
+    # Compares rates, which other work on the machine would change.
+    LAST_LANE: [Job("overload", long_release("test_overload.py"), parts=5, width=1)],
 }
 
 

@@ -14,8 +14,9 @@ from run_results import count_cases
 HERE = pathlib.Path(__file__).resolve().parent
 TIERS = """
 CI = QUICK
-LANES = {"compute": [Job("a", long_release("a"), minutes=1), Job("b", long_release("b"))]}
-JOBS = {job.name: job for job in lane_jobs("compute")}
+LANES = {LAST_LANE: [Job("b", long_release("b"))],
+         "compute": [Job("a", long_release("a"), minutes=1)]}
+JOBS = {job.name: job for lane in ("compute", LAST_LANE) for job in lane_jobs(lane)}
 """
 
 
@@ -128,7 +129,7 @@ class Runner(unittest.TestCase):
         first = self.commit()
         self.write_script("a", "false")  # not committed yet, so not tested
         self.expect("long --for 9m", 1,
-                    f"b: left out(?s:.*)\na +passed +{first}.*\nb +not run +never")
+                    f"a: passed.*\nb: left out(?s:.*)\na +passed +{first}.*\nb +not run +never")
         self.expect("long --for 10m", 1, "\nb +FAILED +never", DIE="1")
         self.expect("long", 1, "1 passed, 1 failed, 0 not run")
         self.assertEqual(len(seeds.read_text().split()), 1)
