@@ -320,6 +320,13 @@ static enum verdict cold_check_offset(const struct cold *c, struct bytes data,
                                                                          : VERDICT_MORE;
 }
 
+/* The batch is asked for, and the answer has no room for it. Its header tells. */
+static bool cold_exceeds_limit(const struct cold *c, const struct batch *b, size_t given)
+{
+    return batch_next_offset(b) > c->after && (given > 0 || !c->read->first_whole) &&
+           given + b->size > c->read->max_bytes;
+}
+
 /* The batch at the head of `data`: MORE if it may be passed, and then given if it ends
  * behind what was asked for. `given` bytes are in the answer already. */
 static enum verdict judge(const struct cold *c, struct bytes data, size_t given,
@@ -328,6 +335,7 @@ static enum verdict judge(const struct cold *c, struct bytes data, size_t given,
     const struct log_read *r = c->read;
     int64_t size = damage_batch_size_in_log(&r->log->id, data);
     enum verdict verdict;
+    bool follows;
 
     *need = size > 0 ? (size_t)size : DISK_ALIGN;
     if (c->next >= r->upto || c->next >= c->segment->next)
@@ -336,9 +344,11 @@ static enum verdict judge(const struct cold *c, struct bytes data, size_t given,
         return VERDICT_LARGER;
     if (size <= 0 || c->position + *need > c->limit)
         return VERDICT_CORRUPT;
+    follows =
+        batch_parse_header(data, b) == STATUS_OK && log_batch_follows(c->log, c->next, b);
     if (*need > data.len)
-        return VERDICT_LARGER;
-    if (batch_parse(data, b) != STATUS_OK || !log_batch_follows(c->log, c->next, b))
+        return follows && cold_exceeds_limit(c, b, given) ? VERDICT_DONE : VERDICT_LARGER;
+    if (!follows)
         return VERDICT_CORRUPT;
     verdict = cold_check_offset(c, data, b);
     if (verdict != VERDICT_MORE)
@@ -347,7 +357,7 @@ static enum verdict judge(const struct cold *c, struct bytes data, size_t given,
         return VERDICT_DONE;
     if (batch_next_offset(b) <= c->after)
         return VERDICT_MORE;
-    if ((given > 0 || !r->first_whole) && given + b->size > r->max_bytes)
+    if (cold_exceeds_limit(c, b, given))
         return VERDICT_DONE;
     return is_whole(c, b, data, given) ? VERDICT_MORE : VERDICT_DAMAGED;
 }

@@ -471,8 +471,34 @@ START_TEST(a_gap_grows_and_is_cut_with_its_file)
 }
 END_TEST
 
+/* From its first offset, or from within. */
+START_TEST(a_batch_above_the_limit_is_not_read_from_the_disk)
+{
+    const int64_t from = BATCHES + _i;
+    uint64_t before;
+
+    use_small_pieces();
+    begin(false, RECORD_BYTES);
+    scene_append(&scene, LOG, 4, 10 * (size_t)RECORD_BYTES);
+    scene_restart(&scene);
+    stored = scene.logs[LOG].log;
+    before = simdisk_counts(scene.sim)->transferred_bytes;
+    cold = (struct log_read){
+        .from = from, .upto = log_end(stored), .max_bytes = 1000, .done = on_read};
+    log_read_cold(stored, &cold);
+    while (cold.done != NULL)
+        disk_poll(scene.disk, true);
+    ck_assert_int_eq(cold.status, STATUS_OK);
+    ck_assert_uint_eq(cold.bytes, 0);
+    ck_assert_uint_lt(simdisk_counts(scene.sim)->transferred_bytes - before,
+                      10 * (size_t)RECORD_BYTES);
+    scene_end(&scene);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(tc, a_batch_above_the_limit_is_not_read_from_the_disk, 0, 2);
     tcase_add_loop_test(tc, small_pieces_give_the_same_batches, 0, 10);
     tcase_add_loop_test(tc, a_read_whose_segment_is_trimmed_reports_no_damage, 0, 2);
     tcase_add_test(tc, a_read_whose_segment_is_compacted_goes_on_in_the_new_file);
