@@ -235,7 +235,7 @@ static bool turn(struct fake_wire *w, bool with_disk)
         }
         node_tick(s->node, w->now);
         node_turn_end(s->node, w->now);
-        moved |= !TAILQ_EMPTY(&s->node->slices);
+        moved |= slices_are_pending(&s->node->slices);
     }
     return moved || w->answered != answered;
 }

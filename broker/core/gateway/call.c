@@ -211,6 +211,16 @@ struct gateway_step *gateway_yield(struct gateway_call *c, gateway_then *then)
     return s;
 }
 
+struct gateway_step *gateway_yield_low_priority(struct gateway_call *c,
+                                                gateway_then *then)
+{
+    struct gateway_step *s = gateway_step_new(c, then);
+
+    s->work.run = gateway_on_slice;
+    work_start_low_priority(c->node, &s->work);
+    return s;
+}
+
 static void gateway_on_reserved(struct allowance *a)
 {
     gateway_wake(container_of(a, struct gateway_step, allowance));

@@ -121,6 +121,9 @@ struct gateway_step *gateway_delay(struct gateway_call *c, int64_t ms,
                                    gateway_then *then);
 /* Let other connections go first; `then` does one slice of long work (slices.h). */
 struct gateway_step *gateway_yield(struct gateway_call *c, gateway_then *then);
+/* The same, by work_start_low_priority. */
+struct gateway_step *gateway_yield_low_priority(struct gateway_call *c,
+                                                gateway_then *then);
 /* Waits until memory.requests has room for `bytes`, which the call then keeps. */
 struct gateway_step *gateway_reserve(struct gateway_call *c, size_t bytes,
                                      gateway_then *then);

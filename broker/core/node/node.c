@@ -225,7 +225,7 @@ static struct node *node_new(const struct node_options *o, struct instant now)
         node_on_conflict_changed, n};
     n->view.controller = -1;
     n->view.broker_epoch = -1;
-    TAILQ_INIT(&n->slices);
+    slices_init(&n->slices);
     TAILQ_INIT(&in->early);
     n->records = records_new();
     prng_init(&n->random, o->seed);
@@ -433,7 +433,7 @@ int64_t node_deadline(const struct node *n)
         deadline = groups_ms;
     if (n->quorum != NULL && node_cluster_deadline(n) < deadline)
         deadline = node_cluster_deadline(n);
-    if (n->errands != NULL || !TAILQ_EMPTY(&n->slices) || records_are_ready(n))
+    if (n->errands != NULL || slices_are_pending(&n->slices) || records_are_ready(n))
         return n->now.mono_ms;
     return deadline;
 }

@@ -18,7 +18,7 @@ struct records {
     bool crowded;       /* somebody had to wait for it since the last look */
     uint64_t producing; /* requests that wait for the disk */
     TAILQ_HEAD(, produce_group) looked_into;
-    struct slices looks_waiting; /* of these, while others go on: */
+    struct work_queue looks_waiting; /* of these, while others go on: */
     unsigned looks;              /* so many */
     struct build build;          /* for batches of plain records */
     uint64_t sticky;             /* rotates the partition of keyless records */

@@ -276,5 +276,5 @@ void rest_stream_records(struct rest_call *c)
     stream->reading.shares_fetches = c->job == NULL;
     /* The first fetch is never shared, so a crowd's would take whole turns of the shard.
      */
-    gateway_yield(&c->gateway, stream_on_turn)->ctx = stream;
+    gateway_yield_low_priority(&c->gateway, stream_on_turn)->ctx = stream;
 }

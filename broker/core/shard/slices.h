@@ -21,10 +21,20 @@ struct work {
     TAILQ_ENTRY(work) link;
 };
 
-TAILQ_HEAD(slices, work);
+TAILQ_HEAD(work_queue, work);
+
+struct slices {
+    struct work_queue normal, low_priority;
+};
+
+void slices_init(struct slices *s);
+bool slices_are_pending(const struct slices *s);
 
 /* It runs at the end of this turn, or of those to come. Not while it is queued. */
 void work_start(struct node *n, struct work *w);
+/* The same in a second queue, which gets one slice per turn. For work that many clients
+ * begin at once, and that must not delay the other work by the length of that queue. */
+void work_start_low_priority(struct node *n, struct work *w);
 
 /* Small work need not queue: so many bytes may be worked on at once, perhaps none any
  * more in this turn; then say how many it were. */

@@ -152,7 +152,7 @@ void scene_pass_ms(int64_t ms)
         timer_stop(n, t);
         t->fire(n, t);
     }
-    while (n->errands != NULL || !TAILQ_EMPTY(&n->slices)) {
+    while (n->errands != NULL || slices_are_pending(&n->slices)) {
         node_run_errands(n);
         slices_turn(n);
     }
@@ -316,7 +316,7 @@ void scene_open(int32_t partitions)
     n->image = &scene.image;
     n->errands_last = &n->errands;
     n->records = records_new();
-    TAILQ_INIT(&n->slices);
+    slices_init(&n->slices);
     prng_init(&n->random, 1);
     CHECK(!store_open(&n->store, n->o.disk,
                       &(struct store_options){.on_durable = scene_on_durable}));

@@ -149,9 +149,43 @@ START_TEST(a_stop_ends_long_work)
 }
 END_TEST
 
+static unsigned long_slices;
+
+static bool take_whole_turn(struct node *n, struct work *work, int64_t *bytes)
+{
+    long_slices++;
+    *bytes = INT32_MIN;
+    return false;
+}
+
+START_TEST(each_turn_serves_both_queues)
+{
+    static struct node node;
+    struct work low[10], normal[2];
+
+    slices_init(&node.slices);
+    for (size_t i = 0; i < 10; i++) {
+        low[i].run = take_whole_turn;
+        work_start_low_priority(&node, &low[i]);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        normal[i].run = take_whole_turn;
+        work_start(&node, &normal[i]);
+    }
+    slices_turn(&node);
+    slices_turn(&node);
+    ck_assert(TAILQ_EMPTY(&node.slices.normal));
+    ck_assert_uint_eq(long_slices, 4);
+    ck_assert(slices_are_pending(&node.slices));
+    slices_finish(&node);
+    ck_assert_uint_eq(long_slices, 12);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
+    tcase_add_test(tc, each_turn_serves_both_queues);
     tcase_add_test(tc, others_are_answered_while_a_time_is_looked_up);
     tcase_add_test(tc, one_question_unfolds_only_so_much);
     tcase_add_test(tc, others_are_answered_while_keys_are_looked_for);
