@@ -95,9 +95,8 @@ class Volumes(DiskTest):
         def is_compacted():
             produce(400)
             return int(cluster.ask("consume", "t", "-c", "1", "-O", "earliest", "-f", "%o")) >= 60
-        for _ in range(6):
+        for _ in range(6):  # with each batch, a follower hears that those before it are committed
             produce(10)
-        time.sleep(1)  # the follower hears what is committed
         cluster.node(1).stop()
         time.sleep(12)  # the producer ids expire, so compaction drops their empty batches
         until(is_compacted, 60, "compaction")
