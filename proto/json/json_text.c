@@ -101,6 +101,10 @@ bool json_text_next(struct bytes *rest, struct bytes *value)
     const uint8_t *at, *end;
 
     json_text_skip_separators(rest);
+    if (rest->len == 0) { /* its data may be NULL */
+        *value = *rest;
+        return false;
+    }
     at = rest->data;
     end = at + rest->len;
     for (size_t depth = 0; at < end && (depth > 0 || !json_text_is_separator(*at));
