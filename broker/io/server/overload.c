@@ -103,15 +103,18 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
         s->had_memory_ms = now_ms;
 }
 
-/* Output waits here, or only in the kernel. */
-static bool overload_is_stalled(const struct connection *c)
+/* Output waits here, or only in the kernel. A long turn or a pause of the broker is not
+ * the client's delay: time counts up to the previous search, and a socket with room has
+ * been read. */
+static bool overload_is_stalled(const struct connection *c, int64_t searched_ms)
 {
-    const int64_t unread_ms = c->stall_ms > 0
-                                  ? c->set->now.mono_ms - c->stall_ms
-                                  : (int64_t)c->unread_rounds * OVERLOAD_SHED_MS;
+    const int64_t limit_ms =
+        c->set->is_exhausted ? OVERLOAD_STALL_MS : OVERLOAD_SLOW_READER_MS;
+    struct pollfd room = {.fd = c->fd, .events = POLLOUT};
 
-    return unread_ms >=
-           (c->set->is_exhausted ? OVERLOAD_STALL_MS : OVERLOAD_SLOW_READER_MS);
+    if (c->stall_ms == 0)
+        return (int64_t)c->unread_rounds * OVERLOAD_SHED_MS >= limit_ms;
+    return searched_ms - c->stall_ms >= limit_ms && poll(&room, 1, 0) == 0;
 }
 
 /* After an orderly close the kernel would keep the output for minutes. */
@@ -150,6 +153,7 @@ static size_t overload_count_surplus(const struct connections *s)
 
 void overload_shed(struct connections *s)
 {
+    const int64_t searched_ms = s->shed_ms;
     struct connection *c, *previous;
     size_t surplus;
 
@@ -166,7 +170,7 @@ void overload_shed(struct connections *s)
         previous = TAILQ_PREV(c, connection_list, all_link);
         if (c->peer >= 0 || c->state == CONNECTION_GONE)
             continue;
-        if (overload_is_stalled(c)) {
+        if (overload_is_stalled(c, searched_ms)) {
             overload_reset(c,
                            "the client does not read its responses, and memory is short");
         } else if (surplus > 0 && overload_may_shed_input(c)) {

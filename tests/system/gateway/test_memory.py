@@ -2,8 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """HTTP requests that together need many times memory.requests all end, and stay near it."""
 import concurrent.futures
+import http.client
 import itertools
 import json
+import select
+import signal
 import threading
 import time
 import unittest
@@ -83,6 +86,18 @@ class Memory(SystemTest):
         self.assertTrue(all(self.all_at_once(16, lambda api: api.values("t") == [value])))
         if not sanitized():
             self.assertLess(self.node._stat("VmHWM:"), 150 << 10)
+
+    def test_a_pause_of_the_broker_does_not_count_against_its_readers(self):
+        self.node.leat("produce", "t", "-z", "zstd", input="\1" * 3_000_000, check=True)
+        peers = [connect(self, self.api.address) for _ in range(3)]
+        for peer in peers:
+            peer.sendall(f"GET {RECORDS} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+        first = select.select(peers, [], [], 60)[0][0]
+        self.node.signal(signal.SIGSTOP)
+        threading.Timer(5, self.node.signal, [signal.SIGCONT]).start()
+        response = http.client.HTTPResponse(first)
+        response.begin()
+        self.assertEqual(len(json.load(response)["records"]), 1)
 
     def test_json_is_checked_without_a_tree(self):
         before_kib = self.node._stat("VmHWM:")
