@@ -95,6 +95,7 @@ foreach name, how : {
   'gateway/test_http_operate': [['system'], 1],
   'gateway/test_http_records': [['system'], 1],
   'gateway/test_memory': [[sanitized ? 'long' : 'plain'], 1],
+  'gateway/test_memory_limit': [['plain'], 1],
   'gateway/test_metrics': [['system', 'threads'], 1],
   'gateway/test_mqtt': [['system'], 1],
   'gateway/test_mqtt_memory': [['plain'], 1],
