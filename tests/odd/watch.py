@@ -75,14 +75,16 @@ class Neighbour:
     def answer(self, peer: socket.socket) -> None:
         self.exactly(peer, struct.unpack(">I", self.exactly(peer, 4))[0])
 
+    def connect(self) -> socket.socket:
+        peer = socket.create_connection(self.address, timeout=60)
+        peer.sendall(native.hello())
+        self.exactly(peer, len(native.PREFACE))
+        self.answer(peer)
+        return peer
+
     def run(self) -> None:
         try:
-            peers = [socket.create_connection(self.address, timeout=60)
-                     for _ in range(self.count)]
-            for peer in peers:
-                peer.sendall(native.hello())
-                self.exactly(peer, len(native.PREFACE))
-                self.answer(peer)
+            peers = [self.connect() for _ in range(self.count)]
             while True:
                 for peer in peers:
                     self.ask(peer)
@@ -117,6 +119,7 @@ class Watched:
         host, port = self.broker.address.rsplit(":", 1)
         self.address = host, int(port)
         self.neighbour = Neighbour(self.address, self.broker.process.pid, 2 * shards)
+        self.operator = self.neighbour.connect()  # now: a scene may lower connections.max
         self.most_mb = 0
 
     def __enter__(self) -> Watched:
@@ -125,6 +128,7 @@ class Watched:
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
                  trace: TracebackType | None) -> None:
         self.neighbour.stop()
+        self.operator.close()
         if self.broker.running():
             self.broker.kill()
         shutil.rmtree(self.directory, ignore_errors=True)
@@ -154,7 +158,12 @@ class Watched:
     def tidy(self) -> None:
         """Settings that scenes have changed are as before."""
         try:
-            self.set_back()
+            try:
+                self.set_back()
+            except OSError:  # a scene may have lowered connections.max.idle.ms
+                self.operator.close()
+                self.operator = self.neighbour.connect()
+                self.set_back()
         except OSError as e:
             time.sleep(0.2)  # a process that ends takes a moment
             self.check(thorough=True)
@@ -164,14 +173,11 @@ class Watched:
         ways: dict[str, Message] = {"AlterConfig": {"replace": True},
                                     "AlterClusterConfig": {"replace": True},
                                     "AlterBroker": {"node_id": 1, "action": 1}}
-        with socket.create_connection(self.address, timeout=60) as peer:
-            peer.sendall(native.hello())
-            for number, (name, message) in enumerate(ways.items(), 1):
-                api = next(a for a in native.APIS if a.name == name)
-                peer.sendall(native.frame(api, number, message, {}))
-            self.neighbour.exactly(peer, len(native.PREFACE))
-            for _ in range(len(ways) + 1):
-                self.neighbour.answer(peer)
+        for number, (name, message) in enumerate(ways.items(), 1):
+            api = next(a for a in native.APIS if a.name == name)
+            self.operator.sendall(native.frame(api, number, message, {}))
+        for _ in ways:
+            self.neighbour.answer(self.operator)
 
     def end(self) -> None:
         self.neighbour.stop()
