@@ -6,8 +6,8 @@ enum { OPERATION_BYTES = 256 * 1024, BURST_US = 100000 };
 /* When `cost_us` more is within the limit. */
 static double volume_pay(double *paid_us, double cost_us, double now_us)
 {
-    if (*paid_us < now_us - BURST_US)
-        *paid_us = now_us - BURST_US;
+    if (*paid_us < now_us - (double)BURST_US)
+        *paid_us = now_us - (double)BURST_US;
     *paid_us += cost_us;
     return *paid_us;
 }
