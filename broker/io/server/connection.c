@@ -700,7 +700,7 @@ const char *connection_overdue(const struct connection *c, int64_t now_ms,
     if (c->state >= CONNECTION_CLOSING)
         return now_ms >= c->closing_ms ? "the client did not close the connection in time"
                                        : NULL;
-    if (c->stall_ms > 0 && now_ms - c->stall_ms >= CONNECTION_STALL_MS)
+    if (overload_output_is_blocked_since(c, now_ms - CONNECTION_STALL_MS))
         return "the client does not read its responses";
     if (c->state < CONNECTION_OPEN && c->queued_ms == 0 &&
         now_ms - c->opened_ms >= CONNECTION_GREETING_MS)

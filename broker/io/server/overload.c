@@ -103,18 +103,23 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
         s->had_memory_ms = now_ms;
 }
 
-/* Output waits here, or only in the kernel. A long turn or a pause of the broker is not
- * the client's delay: time counts up to the previous search, and a socket with room has
- * been read. */
+bool overload_output_is_blocked_since(const struct connection *c, int64_t since_ms)
+{
+    struct pollfd room = {.fd = c->fd, .events = POLLOUT};
+
+    return c->stall_ms > 0 && c->stall_ms <= since_ms && poll(&room, 1, 0) == 0;
+}
+
+/* Output waits here, or only in the kernel. A long turn of the broker is not the client's
+ * delay, so time counts up to the previous search. */
 static bool overload_is_stalled(const struct connection *c, int64_t searched_ms)
 {
     const int64_t limit_ms =
         c->set->is_exhausted ? OVERLOAD_STALL_MS : OVERLOAD_SLOW_READER_MS;
-    struct pollfd room = {.fd = c->fd, .events = POLLOUT};
 
     if (c->stall_ms == 0)
         return (int64_t)c->unread_rounds * OVERLOAD_SHED_MS >= limit_ms;
-    return searched_ms - c->stall_ms >= limit_ms && poll(&room, 1, 0) == 0;
+    return overload_output_is_blocked_since(c, searched_ms - limit_ms);
 }
 
 /* After an orderly close the kernel would keep the output for minutes. */

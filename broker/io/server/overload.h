@@ -33,6 +33,9 @@ void overload_admit(struct connection *c);
 
 /* Whether output waits for room in the client's window. */
 bool overload_has_unread_output(const struct connection *c);
+/* Whether output has waited here since `since_ms` or longer, and the socket is still
+ * full. One with room has been read, for example while the broker was paused. */
+bool overload_output_is_blocked_since(const struct connection *c, int64_t since_ms);
 /* Whether the client has closed the connection, read or not. */
 bool overload_has_closed(const struct connection *c);
 /* Its handshake or login has waited for its turn since `queued_ms`, which is not counted
