@@ -486,9 +486,7 @@ START_TEST(a_batch_above_the_limit_is_not_read_from_the_disk)
     cold = (struct log_read){
         .from = from, .upto = log_end(stored), .max_bytes = 1000, .done = on_read};
     log_read_cold(stored, &cold);
-    while (cold.done != NULL)
-        disk_poll(scene.disk, true);
-    ck_assert_int_eq(cold.status, STATUS_OK);
+    ck_assert_int_eq(finish_read(), STATUS_OK);
     ck_assert_uint_eq(cold.bytes, 0);
     ck_assert_uint_lt(simdisk_counts(scene.sim)->transferred_bytes - before,
                       10 * (size_t)RECORD_BYTES);
