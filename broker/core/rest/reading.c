@@ -6,6 +6,7 @@
 #include "broker/core/rest/reading_share.h"
 #include "broker/core/rest/record_json.h"
 #include "broker/core/settings/levels.h"
+#include "proto/base/amount.h"
 #include "proto/base/json_string.h"
 #include "proto/base/mark.h"
 #include "proto/reader/partition_reader.h"
@@ -19,6 +20,7 @@ enum {
     OUTPUT_BYTES_MAX = 2 * READING_BYTES,      /* no further record is added */
     LARGE_RECORD_BYTES = 256 * 1024,           /* its output needs a reservation */
     RECORD_FRAMING_BYTES = 7,                  /* at least, in a batch */
+    CLAIM_BYTES_MIN = READING_BYTES / 16,
     RELAY_MARGIN_MS = 3000,
     HEADER_OUTPUT_BYTES = 32, /* {"name":"","value":null} */
     EPOCH_WAIT_MS = 3000,     /* for metadata with a position's leader epoch */
@@ -120,15 +122,16 @@ static bool reading_ask(struct reading *r)
     return false;
 }
 
-/* Asks the connection for room for `most` bytes, and for the client's quota.
+/* Asks the connection for room for `least` to `most` bytes, and for the client's quota.
  * False: the reading is blocked. */
-static bool reading_allow(struct reading *r, size_t most, struct delivery delivery)
+static bool reading_allow(struct reading *r, size_t least, size_t most,
+                          struct delivery delivery)
 {
     struct gateway_call *g = &r->call->gateway;
 
     CHECK(!r->is_blocked);
     r->allowance = (struct allowance){.request = g->carrier,
-                                      .least = delivery.most > 0 ? most : most / 16,
+                                      .least = least,
                                       .delivery = delivery,
                                       .most = most,
                                       .bytes = most,
@@ -141,7 +144,7 @@ static void reading_release(struct reading *r)
 {
     CHECK(!r->is_blocked);
     if (r->reserved_bytes == 0)
-        reading_allow(r, 0, (struct delivery){0});
+        reading_allow(r, 0, 0, (struct delivery){0});
 }
 
 static size_t reading_record_bytes(const struct record *record)
@@ -516,7 +519,7 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
     const bool is_taken =
         !r->is_paused && !r->is_blocked && !reading_awaits_job(r) &&
         (payload.len == 0 ||
-         reading_allow(r, payload.len, reading_estimate(r, topic, payload)));
+         reading_allow(r, payload.len, payload.len, reading_estimate(r, topic, payload)));
     enum status status = s->request.status;
 
     r->fetches--;
@@ -728,6 +731,19 @@ static size_t reading_count_shares(const struct reading *r, size_t active)
     return active < most ? active : most;
 }
 
+/* A fetch brings its first batch whole. A stream that may be behind waits for that much
+ * memory before it reads, or a crowd of them would read large batches only to drop them.
+ * Pages and live streams start with a small claim, which seldom waits. */
+static size_t reading_claim_min(const struct reading *r, bool is_immediate)
+{
+    if (!r->is_stream || !is_immediate)
+        return CLAIM_BYTES_MIN;
+    if (r->batch_bytes == 0)
+        return r->starts_at_end ? CLAIM_BYTES_MIN : READING_BYTES;
+    return r->batch_bytes < READING_BYTES ? amount_max(r->batch_bytes, CLAIM_BYTES_MIN)
+                                          : READING_BYTES;
+}
+
 void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
 {
     const bool has_waited = r->allowance_wait != NULL;
@@ -750,7 +766,8 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     if (due == 0)
         return;
     r->allowance_wait = NULL;
-    if (!reading_allow(r, READING_BYTES, (struct delivery){0}))
+    if (!reading_allow(r, reading_claim_min(r, is_immediate), READING_BYTES,
+                       (struct delivery){0}))
         return;
     r->budget = r->allowance.bytes < READING_BYTES ? r->allowance.bytes : READING_BYTES;
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */

@@ -62,6 +62,7 @@ struct reading {
     bool embeds_json;        /* format=json */
     bool read_committed;
     struct record_filter filter;
+    bool is_stream;      /* set by the mode */
     bool shares_fetches; /* set by the mode, whose `fetched` then flushes the call */
     int64_t records_left;
     /* Set by the mode: which leaders are asked. The first is that of partitions[first].
@@ -79,6 +80,7 @@ struct reading {
 
     /* private */
     bool is_delayed;
+    bool starts_at_end;     /* of all its partitions */
     bool cursor_had_epochs; /* so the cluster has that level, even if this broker lags */
     size_t budget, share_count, share_bytes, decoded_bytes;
     size_t batch_bytes;    /* of the latest batch that was read */

@@ -44,6 +44,8 @@ static void start_on_offsets(struct offset_lookup *l)
         }
         row++;
     }
+    r->starts_at_end = l->count == r->count && start->timestamp_ms == LOOKUP_LATEST &&
+                       start->offset == 0;
     r->mode->resume(r);
 }
 

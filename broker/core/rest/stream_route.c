@@ -268,8 +268,8 @@ void rest_stream_records(struct rest_call *c)
                                              stream_fail, stream_on_job_returned};
     struct stream *stream = gateway_alloc(&c->gateway, sizeof *stream);
 
-    stream->reading =
-        (struct reading){.call = c, .mode = &mode, .records_left = INT64_MAX};
+    stream->reading = (struct reading){
+        .call = c, .mode = &mode, .is_stream = true, .records_left = INT64_MAX};
     if (!reading_admit_wait(&stream->reading) ||
         !reading_read_filters(&stream->reading, true))
         return;

@@ -5,6 +5,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/node/node.h"
 #include "broker/core/rest/rest.h"
+#include "broker/core/shard/intake.h"
 #include "proto/base/check.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/cluster/calls.h"
@@ -222,6 +223,49 @@ START_TEST(a_stream_is_refused_without_memory)
 }
 END_TEST
 
+static struct allowance *waiting_claim;
+
+static bool allow_small_claims(struct wire *w, struct allowance *a)
+{
+    if (a->least > SEAT_SMALL)
+        waiting_claim = a;
+    return a->least <= SEAT_SMALL;
+}
+
+static void reopen_with_short_memory(const char *query)
+{
+    viewers[0].backlog = SIZE_MAX;
+    pass_ms(4000);
+    writer_release(&viewers[0].events);
+    waiting_claim = NULL;
+    node_of(0)->o.wire->allow = allow_small_claims;
+    view(0, query);
+    pass_ms(100);
+}
+
+START_TEST(a_stream_that_may_be_behind_reads_only_with_memory_for_a_batch)
+{
+    static const char *const queries[] = {"offset=earliest", "offset=0", "offset=-1"};
+
+    reopen_with_short_memory(queries[_i]);
+    ck_assert_ptr_nonnull(waiting_claim);
+    ck_assert_uint_eq(viewers[0].events.len, 0);
+    node_of(0)->o.wire->allow = NULL;
+    waiting_claim->ready(waiting_claim);
+    pass_ms(100);
+    expect_records(1);
+}
+END_TEST
+
+START_TEST(a_live_stream_of_small_batches_does_not_wait_for_memory)
+{
+    reopen_with_short_memory("");
+    produce();
+    ck_assert_ptr_null(waiting_claim);
+    ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), 1);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -231,4 +275,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, an_error_of_the_shared_fetch_ends_no_stream);
     tcase_add_test(tc, a_leader_reads_for_few_streams_at_a_time);
     tcase_add_test(tc, a_stream_is_refused_without_memory);
+    tcase_add_loop_test(
+        tc, a_stream_that_may_be_behind_reads_only_with_memory_for_a_batch, 0, 3);
+    tcase_add_test(tc, a_live_stream_of_small_batches_does_not_wait_for_memory);
 }
