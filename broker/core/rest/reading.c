@@ -770,6 +770,8 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
                        (struct delivery){0}))
         return;
     r->budget = r->allowance.bytes < READING_BYTES ? r->allowance.bytes : READING_BYTES;
+    if (r->is_stream && r->batch_bytes == 0 && r->budget > CLAIM_BYTES_MIN)
+        r->budget = CLAIM_BYTES_MIN; /* a client that never reads holds little */
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */
     if (!has_waited && !is_immediate)
         reading_release(r);
