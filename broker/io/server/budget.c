@@ -21,6 +21,7 @@ enum {
     STACK_BYTES = 1024 * 1024,
     PROGRAM_BYTES = 32 * 1024 * 1024, /* of the address space: code and libraries */
     TRIM_MS = 1000,
+    TRIM_EXHAUSTED_MS = 100,
 };
 
 /* ---- the limit ---- */
@@ -199,7 +200,9 @@ int64_t budget_sample(struct budget *b, int64_t now_ms)
         return atomic_load(&b->sampled_ms);
     /* The C library keeps free pages, which count against the limit like any others. */
     if (memory_budget_part(&b->memory, MEMORY_OTHER) > b->memory.plan.limit / 16 &&
-        budget_is_due(&b->trimmed_ms, now_ms, TRIM_MS))
+        budget_is_due(&b->trimmed_ms, now_ms,
+                      memory_budget_is_exhausted(&b->memory, true) ? TRIM_EXHAUSTED_MS
+                                                                   : TRIM_MS))
         malloc_trim(0);
     memory_budget_update(
         &b->memory,

@@ -70,6 +70,14 @@ static void overload_measure_sockets(struct connections *s, int64_t now_ms)
     memory_budget_report(s->memory, s->o.shard, MEMORY_SOCKETS, bytes);
 }
 
+/* If the excess is only in the socket buffers, the disk first gets time to free the
+ * memory of earlier requests. Then reading goes on, as only that empties the buffers. */
+static bool overload_stops_requests(const struct connections *s, int64_t now_ms)
+{
+    return memory_budget_is_exhausted(s->memory, false) ||
+           (s->is_exhausted && now_ms - s->had_memory_ms < OVERLOAD_DRAIN_MS);
+}
+
 void overload_follow_budget(struct connections *s, int64_t now_ms)
 {
     int64_t sampled_ms;
@@ -86,21 +94,21 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
     if (sampled_ms == s->sampled_ms)
         return;
     s->sampled_ms = sampled_ms;
+    s->is_exhausted = memory_budget_is_exhausted(s->memory, true);
+    if (!s->is_exhausted)
+        s->had_memory_ms = now_ms;
     /* A large request that waits for room gets it from the others. */
     intake_set_limit(&s->intake,
                      now_ms - atomic_load(&s->memory->overdraft_wanted_ms) <
                              OVERLOAD_STALL_MS
                          ? s->memory->plan.requests_min
                          : memory_budget_for_requests(s->memory),
-                     memory_budget_is_exhausted(s->memory, false));
+                     overload_stops_requests(s, now_ms));
     s->intake.overdraft_max = memory_budget_for_large_request(s->memory);
-    /* Reading empties the socket buffers, and fetches fill them. */
-    s->is_exhausted = memory_budget_is_exhausted(s->memory, true);
+    /* Fetches fill the socket buffers. */
     intake_pause_fetches(&s->intake,
                          s->is_exhausted && s->socket_unsent > s->memory->plan.limit / 8 /
                                                                    s->memory->shards);
-    if (!s->is_exhausted)
-        s->had_memory_ms = now_ms;
 }
 
 bool overload_output_is_blocked_since(const struct connection *c, int64_t since_ms)

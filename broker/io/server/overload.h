@@ -13,6 +13,8 @@ enum {
     /* Its TCP window opens in large steps, so a slow reader gets longer, unless the
        budget is exhausted. */
     OVERLOAD_SLOW_READER_MS = 4000,
+    /* Requests wait this long for the disk when socket buffers exhaust the budget. */
+    OVERLOAD_DRAIN_MS = 250,
     OVERLOAD_SHED_MS = 100, /* between two searches for such clients */
     /* A client that has closed only its sending side may still want a prompt answer. */
     OVERLOAD_HALF_CLOSED_MS = 1000,

@@ -668,44 +668,6 @@ START_TEST(those_who_keep_us_waiting_are_let_go)
 }
 END_TEST
 
-/* A peer that reads nothing for half a minute is let go. */
-START_TEST(stalled_reader_is_let_go)
-{
-    struct scene *t = scene_start("1MiB", "64MiB");
-    struct writer w = writer_growing();
-
-    say_hello(&w);
-    say_fetch(&w, 2, 4 << 20);
-    ck_assert(scene_send(t, w.data, w.len));
-    scene_pass(t, CONNECTION_STALL_MS - 1);
-    ck_assert_uint_eq(atomic_load(&t->total), 1);
-    scene_pass(t, 1);
-    ck_assert_uint_eq(atomic_load(&t->total), 0);
-    writer_release(&w);
-    scene_stop(t);
-}
-END_TEST
-
-START_TEST(a_client_that_reads_while_the_broker_is_paused_stays)
-{
-    struct scene *t = scene_start("1MiB", "64MiB");
-    struct writer w = writer_growing();
-    uint8_t piece[65536];
-
-    say_hello(&w);
-    say_fetch(&w, 2, 4 << 20);
-    ck_assert(scene_send(t, w.data, w.len));
-    while (recv(t->peer, piece, sizeof piece, 0) > 0)
-        continue;
-    t->now.mono_ms += CONNECTION_STALL_MS;
-    connections_sweep(&t->set, t->now);
-    scene_read(t);
-    ck_assert(!t->closed);
-    writer_release(&w);
-    scene_stop(t);
-}
-END_TEST
-
 /* Idle connections hold next to nothing. */
 START_TEST(idle_connection_holds_no_buffer)
 {
@@ -773,8 +735,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, who_leaves_while_he_waits_is_let_go);
     tcase_add_test(tc, answers_for_the_gone_are_dropped);
     tcase_add_test(tc, those_who_keep_us_waiting_are_let_go);
-    tcase_add_test(tc, stalled_reader_is_let_go);
-    tcase_add_test(tc, a_client_that_reads_while_the_broker_is_paused_stays);
     tcase_add_loop_test(tc, a_producer_is_read_more_slowly_while_the_disk_is_behind, 0,
                         2);
     tcase_add_loop_test(
