@@ -731,15 +731,15 @@ static size_t reading_count_shares(const struct reading *r, size_t active)
     return active < most ? active : most;
 }
 
-/* A fetch brings its first batch whole. A stream that may be behind waits for that much
+/* A fetch brings its first batch whole. A stream that is behind waits for that much
  * memory before it reads, or a crowd of them would read large batches only to drop them.
- * Pages and live streams start with a small claim, which seldom waits. */
+ * Pages, live streams and resumed ones start with a small claim, which seldom waits. */
 static size_t reading_claim_min(const struct reading *r, bool is_immediate)
 {
     if (!r->is_stream || !is_immediate)
         return CLAIM_BYTES_MIN;
     if (r->batch_bytes == 0)
-        return r->starts_at_end ? CLAIM_BYTES_MIN : READING_BYTES;
+        return r->starts_in_past ? READING_BYTES : CLAIM_BYTES_MIN;
     return r->batch_bytes < READING_BYTES ? amount_max(r->batch_bytes, CLAIM_BYTES_MIN)
                                           : READING_BYTES;
 }

@@ -80,7 +80,7 @@ struct reading {
 
     /* private */
     bool is_delayed;
-    bool starts_at_end;     /* of all its partitions */
+    bool starts_in_past;    /* at an offset or a time that the request names */
     bool cursor_had_epochs; /* so the cluster has that level, even if this broker lags */
     size_t budget, share_count, share_bytes, decoded_bytes;
     size_t batch_bytes;    /* of the latest batch that was read */

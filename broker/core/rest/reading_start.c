@@ -44,8 +44,6 @@ static void start_on_offsets(struct offset_lookup *l)
         }
         row++;
     }
-    r->starts_at_end = l->count == r->count && start->timestamp_ms == LOOKUP_LATEST &&
-                       start->offset == 0;
     r->mode->resume(r);
 }
 
@@ -226,6 +224,9 @@ static void start_on_topic(struct gateway_call *g, struct gateway_step *s)
         r->partitions[i] = (struct reading_partition){
             .partition = r->has_all_partitions ? (int32_t)i : (int32_t)start->partition,
             .at.offset = -1};
+    r->starts_in_past = start->cursor.len == 0 && group.data == NULL &&
+                        (start->is_absolute || start->offset != 0 ||
+                         start->timestamp_ms != LOOKUP_LATEST);
     if (start->cursor.len > 0)
         start_at_cursor(start);
     else if (group.data != NULL)

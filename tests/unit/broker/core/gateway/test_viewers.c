@@ -11,6 +11,7 @@
 #include "tests/unit/broker/core/cluster/calls.h"
 #include "tests/unit/broker/core/replication/fleet.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { VIEWERS = 8, SHARDS = 2 };
@@ -243,7 +244,7 @@ static void reopen_with_short_memory(const char *query)
     pass_ms(100);
 }
 
-START_TEST(a_stream_that_may_be_behind_reads_only_with_memory_for_a_batch)
+START_TEST(a_stream_in_the_past_reads_only_with_memory_for_a_batch)
 {
     static const char *const queries[] = {"offset=earliest", "offset=0", "offset=-1"};
 
@@ -257,12 +258,20 @@ START_TEST(a_stream_that_may_be_behind_reads_only_with_memory_for_a_batch)
 }
 END_TEST
 
-START_TEST(a_live_stream_of_small_batches_does_not_wait_for_memory)
+START_TEST(a_live_or_resumed_stream_of_small_batches_does_not_wait_for_memory)
 {
-    reopen_with_short_memory("");
+    char query[256] = "";
+
+    write_u8(&viewers[0].events, 0);
+    if (_i == 1) {
+        const char *id = strstr((const char *)viewers[0].events.data, "id: ") + 4;
+
+        snprintf(query, sizeof query, "cursor=%.*s", (int)strcspn(id, "\n"), id);
+    }
+    reopen_with_short_memory(query);
     produce();
     ck_assert_ptr_null(waiting_claim);
-    ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), 1);
+    ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), 1 + (size_t)_i);
 }
 END_TEST
 
@@ -275,7 +284,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, an_error_of_the_shared_fetch_ends_no_stream);
     tcase_add_test(tc, a_leader_reads_for_few_streams_at_a_time);
     tcase_add_test(tc, a_stream_is_refused_without_memory);
+    tcase_add_loop_test(tc, a_stream_in_the_past_reads_only_with_memory_for_a_batch, 0,
+                        3);
     tcase_add_loop_test(
-        tc, a_stream_that_may_be_behind_reads_only_with_memory_for_a_batch, 0, 3);
-    tcase_add_test(tc, a_live_stream_of_small_batches_does_not_wait_for_memory);
+        tc, a_live_or_resumed_stream_of_small_batches_does_not_wait_for_memory, 0, 2);
 }
