@@ -21,7 +21,7 @@ enum {
     STACK_BYTES = 1024 * 1024,
     PROGRAM_BYTES = 32 * 1024 * 1024, /* of the address space: code and libraries */
     TRIM_MS = 1000,
-    TRIM_EXHAUSTED_MS = 100,
+    TRIM_BYTES_PER_MS = 1024 * 1024, /* of the limit, while it is exhausted */
 };
 
 /* ---- the limit ---- */
@@ -194,15 +194,21 @@ static bool budget_is_due(_Atomic int64_t *last_ms, int64_t now_ms, int64_t inte
            atomic_compare_exchange_strong(last_ms, &last, now_ms);
 }
 
+/* A trim takes longer for a larger heap. */
+static int64_t budget_trim_interval_ms(const struct budget *b)
+{
+    const int64_t ms = (int64_t)(b->memory.plan.limit / TRIM_BYTES_PER_MS);
+
+    return ms < TRIM_MS && memory_budget_is_exhausted(&b->memory, true) ? ms : TRIM_MS;
+}
+
 int64_t budget_sample(struct budget *b, int64_t now_ms)
 {
     if (!budget_is_due(&b->begun_ms, now_ms, BUDGET_SAMPLE_MS))
         return atomic_load(&b->sampled_ms);
     /* The C library keeps free pages, which count against the limit like any others. */
     if (memory_budget_part(&b->memory, MEMORY_OTHER) > b->memory.plan.limit / 16 &&
-        budget_is_due(&b->trimmed_ms, now_ms,
-                      memory_budget_is_exhausted(&b->memory, true) ? TRIM_EXHAUSTED_MS
-                                                                   : TRIM_MS))
+        budget_is_due(&b->trimmed_ms, now_ms, budget_trim_interval_ms(b)))
         malloc_trim(0);
     memory_budget_update(
         &b->memory,

@@ -146,7 +146,7 @@ static bool overload_may_shed_input(const struct connection *c)
     if (c->peer >= 0 || c->claim.state == CLAIM_GIVEN || c->calls > 0 ||
         c->in_end == c->in_begin)
         return false;
-    return c->set->intake.is_exhausted ||
+    return memory_budget_is_exhausted(c->set->memory, false) ||
            (c->has_socket_input && c->protocol != NULL && !c->protocol->is_one_way &&
             !c->sends_one_way && c->was_acknowledged && !overload_has_closed(c));
 }
