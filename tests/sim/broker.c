@@ -213,6 +213,17 @@ static moment sim_broker_disk_delay(struct sim_broker *b)
                     now_us);
 }
 
+/* A start takes no virtual time, so its operations would queue behind it, at a volume's
+ * rate and with small thresholds for a minute. A few seconds' worth are kept. */
+static void sim_broker_limit_start_charge(struct sim_broker *b)
+{
+    enum { TRANSFERS_MAX = 5000 };
+    const uint64_t transfers = simdisk_counts(b->disk)->transfers;
+
+    if (transfers - b->charged.transfers > TRANSFERS_MAX)
+        b->charged.transfers = transfers - TRANSFERS_MAX;
+}
+
 static void sim_shard_end_turn(struct sim_shard *s, struct instant now)
 {
     const int64_t now_us = (int64_t)sim_broker_volume_now_us(s->owner);
@@ -518,6 +529,7 @@ void sim_broker_start(struct sim_broker *b)
     if (!st)
         st = open_nodes(b, recovery.doubtful, why);
     b->is_starting = false;
+    sim_broker_limit_start_charge(b);
     note(b->world, b->number + 1, "started", b->lives, (int64_t)st, 0);
     if (st) {
         bool excused = simdisk_is_dead(b->disk) || b->failed || b->capacity != 0 ||
