@@ -33,7 +33,7 @@
  * - The limit can fall below what waiting requests hold already. Then producers still
  * have `reserve`, and known readers their half. Fetches that wait for memory in such
  * numbers that they keep small requests out are given 0 bytes after a while.
- * - While the process is out of memory only other brokers are served, and a few small
+ * - While memory is exhausted only other brokers are served, and a few small
  * requests, which may free memory. Fetches are given 0 bytes after a while, as their
  * readers may be what holds it.
  * - Other brokers, and those who still say who they are, never wait: what fills the
@@ -126,7 +126,7 @@ struct intake {
 };
 
 void intake_init(struct intake *i, size_t limit, size_t frame_max);
-/* What is given stays. `is_exhausted`: the process is out of memory. */
+/* What is given stays. `is_exhausted`: clients must wait for lack of memory. */
 void intake_set_limit(struct intake *i, size_t limit, bool is_exhausted);
 /* While it is set, clients' fetches wait. */
 void intake_pause_fetches(struct intake *i, bool pauses);

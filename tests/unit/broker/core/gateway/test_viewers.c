@@ -19,6 +19,7 @@ enum { VIEWERS = 8, SHARDS = 2 };
 static struct fleet *f;
 static struct memory_budget budget;
 static unsigned fetches;
+static uint32_t fetch_max_bytes[2]; /* of the first fetches */
 static enum status relay_status;
 
 static struct viewer {
@@ -43,9 +44,17 @@ static struct node *node_of(size_t viewer)
 
 static enum status count_fetches(int32_t caller, int32_t callee, ProtobufCMessage *m)
 {
+    const Leat__RelayRequest *relay = (const void *)m;
+
     if (m->descriptor != &leat__relay_request__descriptor)
         return STATUS_OK;
-    fetches += ((const Leat__RelayRequest *)(const void *)m)->api == RPC_FETCH;
+    if (relay->api == RPC_FETCH && fetches++ < 2) {
+        Leat__FetchRequest *fetch =
+            leat__fetch_request__unpack(NULL, relay->header.len, relay->header.data);
+
+        fetch_max_bytes[fetches - 1] = fetch->max_bytes;
+        leat__fetch_request__free_unpacked(fetch, NULL);
+    }
     return relay_status;
 }
 
@@ -233,6 +242,12 @@ static bool allow_small_claims(struct wire *w, struct allowance *a)
     return a->least <= SEAT_SMALL;
 }
 
+/* A claim before a fetch has no estimate of the output. */
+static bool allow_large_outputs(struct wire *w, struct allowance *a)
+{
+    return a->delivery.most > 0 || allow_small_claims(w, a);
+}
+
 static void reopen_with_short_memory(const char *query)
 {
     viewers[0].backlog = SIZE_MAX;
@@ -246,7 +261,8 @@ static void reopen_with_short_memory(const char *query)
 
 START_TEST(a_stream_in_the_past_reads_only_with_memory_for_a_batch)
 {
-    static const char *const queries[] = {"offset=earliest", "offset=0", "offset=-1"};
+    static const char *const queries[] = {"offset=earliest", "offset=0", "offset=-1",
+                                          "timestamp_ms=0"};
 
     reopen_with_short_memory(queries[_i]);
     ck_assert_ptr_nonnull(waiting_claim);
@@ -255,6 +271,48 @@ START_TEST(a_stream_in_the_past_reads_only_with_memory_for_a_batch)
     waiting_claim->ready(waiting_claim);
     pass_ms(100);
     expect_records(1);
+}
+END_TEST
+
+START_TEST(only_the_first_fetch_of_a_stream_is_small)
+{
+    viewers[0].backlog = SIZE_MAX;
+    pass_ms(4000);
+    writer_release(&viewers[0].events);
+    for (size_t i = 1; i < VIEWERS; i++)
+        viewers[i].backlog = 1 << 20;
+    produce();
+    produce();
+    fetches = 0;
+    view(0, "offset=earliest");
+    pass_ms(100);
+    ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), 3);
+    ck_assert_uint_eq(fetch_max_bytes[0], 64 << 10);
+    ck_assert_uint_eq(fetch_max_bytes[1], 1 << 20);
+}
+END_TEST
+
+START_TEST(a_stream_that_falls_behind_claims_the_size_of_its_last_batch)
+{
+    enum { RECORDS = 8000 }; /* about 150 KB */
+
+    for (size_t i = 0; i < VIEWERS; i++)
+        viewers[i].backlog = i == 0 ? 1 << 20 : SIZE_MAX;
+    for (size_t i = 0; i < 20; i++) {
+        fleet_produce(f, 2, "t", RECORDS);
+        pass_ms(20);
+    }
+    waiting_claim = NULL;
+    node_of(0)->o.wire->allow = allow_large_outputs;
+    viewers[0].backlog = 0;
+    pass_ms(300);
+    ck_assert_ptr_nonnull(waiting_claim);
+    ck_assert_uint_gt(waiting_claim->least, 10 * (size_t)RECORDS);
+    ck_assert_uint_lt(waiting_claim->least, 30 * (size_t)RECORDS);
+    node_of(0)->o.wire->allow = NULL;
+    waiting_claim->ready(waiting_claim);
+    pass_ms(100);
+    ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), 1 + 20 * (size_t)RECORDS);
 }
 END_TEST
 
@@ -285,7 +343,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_leader_reads_for_few_streams_at_a_time);
     tcase_add_test(tc, a_stream_is_refused_without_memory);
     tcase_add_loop_test(tc, a_stream_in_the_past_reads_only_with_memory_for_a_batch, 0,
-                        3);
+                        4);
+    tcase_add_test(tc, only_the_first_fetch_of_a_stream_is_small);
+    tcase_add_test(tc, a_stream_that_falls_behind_claims_the_size_of_its_last_batch);
     tcase_add_loop_test(
         tc, a_live_or_resumed_stream_of_small_batches_does_not_wait_for_memory, 0, 2);
 }

@@ -5,7 +5,10 @@
 #include "tests/support/suite.h"
 #include "tests/unit/broker/io/scene.h"
 
+#include <stdio.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 START_TEST(a_client_that_reads_nothing_is_closed)
 {
@@ -64,8 +67,33 @@ START_TEST(full_socket_buffers_stop_requests_for_a_limited_time)
 }
 END_TEST
 
+START_TEST(an_exhausted_budget_trims_a_small_heap_more_often)
+{
+    static const struct {
+        uint64_t limit_mib, used_mib;
+        int64_t interval_ms;
+    } cases[] = {{128, 112, 1000}, {128, 113, 128}, {512, 500, 512}, {4096, 4000, 1000}};
+    const int64_t start_ms = 5000, due_ms = start_ms + cases[_i].interval_ms;
+    const atomic_uint sockets = 0;
+    struct budget budget = {.sockets = &sockets, .statm_fd = memfd_create("statm", 0)};
+
+    dprintf(budget.statm_fd, "0 %ld 0",
+            (long)(cases[_i].used_mib << 20) / sysconf(_SC_PAGESIZE));
+    memory_budget_init(&budget.memory, memory_plan_make(cases[_i].limit_mib << 20, 1, 0),
+                       1);
+    budget_sample(&budget, start_ms - BUDGET_SAMPLE_MS);
+    budget_sample(&budget, start_ms);
+    budget_sample(&budget, due_ms - BUDGET_SAMPLE_MS);
+    ck_assert_int_eq(atomic_load(&budget.trimmed_ms), start_ms);
+    budget_sample(&budget, due_ms);
+    ck_assert_int_eq(atomic_load(&budget.trimmed_ms), due_ms);
+    budget_close(&budget);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(tc, an_exhausted_budget_trims_a_small_heap_more_often, 0, 4);
     tcase_add_test(tc, a_client_that_reads_nothing_is_closed);
     tcase_add_test(tc, a_client_that_reads_while_the_broker_is_paused_stays);
     tcase_add_test(tc, full_socket_buffers_stop_requests_for_a_limited_time);
