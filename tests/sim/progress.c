@@ -150,7 +150,7 @@ static void progress_look_at_broker(struct broker_progress *bp)
         const struct topic *t =
             image_topic(node_image(n), (struct bytes){(const uint8_t *)"t0", 2});
 
-        if (!node_is_heard(n)) /* its settings may be stale, so it must not compact */
+        if (n->now.mono_ms >= n->view.settings_until_ms) /* it must not compact */
             continue;
         for (int32_t i = 0; t != NULL && i < t->partition_count; i++) {
             const struct partition *local = t->partitions[i].local;
