@@ -86,6 +86,9 @@ static void judge_shard(const struct rest *t, const struct sim_broker *b, unsign
     if (metric_get(b->shards[shard].metrics, METRIC_PRODUCES_WAITING) > 0)
         oracle_violation(t->oracle, "S18", "broker %d has waiting produces at rest",
                          b->number + 1);
+    if (n->now.mono_ms >= n->view.settings_until_ms)
+        oracle_violation(t->oracle, "L6", "broker %d has stale settings at rest",
+                         b->number + 1);
 }
 
 static void judge_holdings(const struct rest *t)

@@ -5,6 +5,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 
@@ -555,5 +556,5 @@ int64_t member_link_heard_until(const struct member_link *m)
 
 int64_t member_link_settings_until(const struct member_link *m)
 {
-    return member_link_lease_end(m, m->settings_offset);
+    return PLANT(71) ? INT64_MIN : member_link_lease_end(m, m->settings_offset);
 }
