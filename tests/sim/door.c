@@ -87,6 +87,7 @@ bool door_allow(struct door *d, struct allowance *a, int64_t now_ms)
     if (!intake_claim(&d->intake, &v->claim, a->least, a->most, now_ms))
         return false;
     a->bytes = v->claim.bytes;
+    a->share = v->claim.bytes_max;
     return true;
 }
 

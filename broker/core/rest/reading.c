@@ -135,6 +135,7 @@ static bool reading_allow(struct reading *r, size_t least, size_t most,
                                       .delivery = delivery,
                                       .most = most,
                                       .bytes = most,
+                                      .share = most,
                                       .ready = reading_on_allowance_ready};
     return reading_ask(r);
 }
@@ -744,6 +745,17 @@ static size_t reading_claim_min(const struct reading *r, bool is_immediate)
                                           : READING_BYTES;
 }
 
+/* A batch is held only until its records are written, but output until the client reads
+ * it. So a stream writes only its share, or a few slow clients would hold all memory. */
+static size_t reading_budget(const struct reading *r)
+{
+    const size_t most = r->is_stream && r->allowance.share < READING_BYTES
+                            ? amount_max(r->allowance.share, CLAIM_BYTES_MIN)
+                            : READING_BYTES;
+
+    return r->allowance.bytes < most ? r->allowance.bytes : most;
+}
+
 void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
 {
     const bool has_waited = r->allowance_wait != NULL;
@@ -769,9 +781,7 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     if (!reading_allow(r, reading_claim_min(r, is_immediate), READING_BYTES,
                        (struct delivery){0}))
         return;
-    r->budget = r->allowance.bytes < READING_BYTES ? r->allowance.bytes : READING_BYTES;
-    if (r->is_stream && r->batch_bytes == 0 && r->budget > CLAIM_BYTES_MIN)
-        r->budget = CLAIM_BYTES_MIN; /* a client that never reads holds little */
+    r->budget = reading_budget(r);
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */
     if (!has_waited && !is_immediate)
         reading_release(r);

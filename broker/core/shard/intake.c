@@ -283,7 +283,8 @@ static void give(struct intake *i, struct claim *c, int64_t now_ms)
 
     if (c->seat->part == PART_FIRST)
         book_part(i, c->seat, PART_NONE);
-    c->bytes = amount_max(c->bytes, share < c->bytes_max ? share : c->bytes_max);
+    c->bytes_max = share < c->bytes_max ? share : c->bytes_max;
+    c->bytes = amount_max(c->bytes, c->bytes_max);
     c->state = CLAIM_GIVEN;
     c->since_ms = now_ms;
     book(i, c->seat, c->seat->holds, c->seat->expects + c->bytes);

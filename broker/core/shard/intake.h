@@ -88,7 +88,7 @@ struct claim {
     bool is_behind : 1; /* a fetch whose peer has not read earlier answers yet */
     enum claim_state state;
     size_t bytes;     /* still to come; while it waits: how many at least */
-    size_t bytes_max; /* while it waits: how many it can use */
+    size_t bytes_max; /* how many it can use; once given, no more than its share */
     int64_t since_ms; /* it waits; or its peer has sent nothing worth mentioning */
     TAILQ_ENTRY(claim) link;
 };

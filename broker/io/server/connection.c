@@ -606,7 +606,7 @@ bool connection_claim_answer(struct call *call, size_t most)
     const size_t least = a->least < most ? a->least : most;
 
     if (!seat->first && most / GROWTH > seat->finished)
-        most = GROWTH * seat->finished > least ? GROWTH * seat->finished : least;
+        most = GROWTH * seat->finished;
     if (call->claim.state == CLAIM_NONE) {
         call->claim.is_fetch = !a->is_unmetered && !seat->first;
         call->claim.is_behind = call->claim.is_fetch &&
@@ -616,6 +616,7 @@ bool connection_claim_answer(struct call *call, size_t most)
     if (!intake_claim(&s->intake, &call->claim, least, most, s->now.mono_ms))
         return false;
     a->bytes = call->claim.bytes;
+    a->share = call->claim.bytes_max;
     return true;
 }
 

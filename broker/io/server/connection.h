@@ -104,7 +104,7 @@ struct connections {
     bool is_exhausted;       /* the budget, with the socket buffers */
     int64_t measured_ms;     /* when their socket buffers were last measured */
     size_t surplus_accepted; /* connections beyond the budget, ever */
-    int64_t had_memory_ms;   /* when the budget last was not exhausted */
+    int64_t exhausted_ms;    /* while `is_exhausted`: when that was first seen */
     struct intake intake;
     struct seat strays; /* chunks of which little is needed, and of that nobody's */
     int64_t short_ms;   /* when somebody last waited long for memory; 0: nobody */

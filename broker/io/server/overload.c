@@ -75,7 +75,7 @@ static void overload_measure_sockets(struct connections *s, int64_t now_ms)
 static bool overload_stops_requests(const struct connections *s, int64_t now_ms)
 {
     return memory_budget_is_exhausted(s->memory, false) ||
-           (s->is_exhausted && now_ms - s->had_memory_ms < OVERLOAD_DRAIN_MS);
+           (s->is_exhausted && now_ms - s->exhausted_ms < OVERLOAD_DRAIN_MS);
 }
 
 void overload_follow_budget(struct connections *s, int64_t now_ms)
@@ -94,9 +94,9 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
     if (sampled_ms == s->sampled_ms)
         return;
     s->sampled_ms = sampled_ms;
-    s->is_exhausted = memory_budget_is_exhausted(s->memory, true);
     if (!s->is_exhausted)
-        s->had_memory_ms = now_ms;
+        s->exhausted_ms = now_ms;
+    s->is_exhausted = memory_budget_is_exhausted(s->memory, true);
     /* A large request that waits for room gets it from the others. */
     intake_set_limit(&s->intake,
                      now_ms - atomic_load(&s->memory->overdraft_wanted_ms) <
@@ -157,7 +157,7 @@ static size_t overload_count_surplus(const struct connections *s)
     const struct connection *c;
     size_t waiting = 0;
 
-    if (s->now.mono_ms - s->had_memory_ms < OVERLOAD_STALL_MS || !s->is_exhausted)
+    if (s->now.mono_ms - s->exhausted_ms < OVERLOAD_STALL_MS || !s->is_exhausted)
         return 0;
     TAILQ_FOREACH (c, &s->all, all_link)
         waiting += overload_may_shed_input(c);
@@ -224,7 +224,7 @@ bool overload_has_unread_output(const struct connection *c)
 {
     int unsent = 0;
 
-    return c->out.bytes > 0 || (ioctl(c->fd, SIOCOUTQNSD, &unsent) == 0 && unsent > 0);
+    return c->stall_ms > 0 || (ioctl(c->fd, SIOCOUTQNSD, &unsent) == 0 && unsent > 0);
 }
 
 bool overload_has_closed(const struct connection *c)

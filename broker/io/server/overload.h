@@ -33,7 +33,8 @@ void overload_shed(struct connections *s);
  * is refused, or to find that it is a broker; only the newest of those are. */
 void overload_admit(struct connection *c);
 
-/* Whether output waits for room in the client's window. */
+/* Whether output waits for room in the client's window. Output of this turn, which has
+ * not been offered to the socket yet, does not count. */
 bool overload_has_unread_output(const struct connection *c);
 /* Whether output has waited here since `since_ms` or longer, and the socket is still
  * full. One with room has been read, for example while the broker was paused. */

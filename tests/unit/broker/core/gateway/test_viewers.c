@@ -274,7 +274,13 @@ START_TEST(a_stream_in_the_past_reads_only_with_memory_for_a_batch)
 }
 END_TEST
 
-START_TEST(only_the_first_fetch_of_a_stream_is_small)
+static bool allow_growing_share(struct wire *w, struct allowance *a)
+{
+    a->share = fetches == 0 ? 0 : 256 << 10;
+    return true;
+}
+
+START_TEST(a_stream_reads_only_its_share)
 {
     viewers[0].backlog = SIZE_MAX;
     pass_ms(4000);
@@ -284,11 +290,12 @@ START_TEST(only_the_first_fetch_of_a_stream_is_small)
     produce();
     produce();
     fetches = 0;
+    node_of(0)->o.wire->allow = allow_growing_share;
     view(0, "offset=earliest");
     pass_ms(100);
     ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), 3);
     ck_assert_uint_eq(fetch_max_bytes[0], 64 << 10);
-    ck_assert_uint_eq(fetch_max_bytes[1], 1 << 20);
+    ck_assert_uint_eq(fetch_max_bytes[1], 256 << 10);
 }
 END_TEST
 
@@ -344,7 +351,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_stream_is_refused_without_memory);
     tcase_add_loop_test(tc, a_stream_in_the_past_reads_only_with_memory_for_a_batch, 0,
                         4);
-    tcase_add_test(tc, only_the_first_fetch_of_a_stream_is_small);
+    tcase_add_test(tc, a_stream_reads_only_its_share);
     tcase_add_test(tc, a_stream_that_falls_behind_claims_the_size_of_its_last_batch);
     tcase_add_loop_test(
         tc, a_live_or_resumed_stream_of_small_batches_does_not_wait_for_memory, 0, 2);

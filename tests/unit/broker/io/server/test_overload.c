@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Clients that do not read, and socket buffers that exhaust the memory budget. */
+#include "broker/io/server/connection_inner.h"
 #include "broker/io/server/overload.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/io/scene.h"
@@ -47,6 +48,63 @@ START_TEST(a_client_that_reads_while_the_broker_is_paused_stays)
 }
 END_TEST
 
+/* Claims 1 MiB for a fetch while other readers hold `others` bytes, and gives it back.
+ * The result has 0 bytes if the claim had to wait. */
+static struct allowance claim_fetch(struct connection *c, size_t others)
+{
+    struct allowance allowance = {.least = 1 << 20};
+    struct call call = {.connection = c, .allowance = &allowance, .claim.seat = &c->seat};
+    struct seat readers = {0};
+
+    intake_hold_output(&c->set->intake, &readers, others);
+    connection_claim_answer(&call, allowance.least);
+    intake_drop(&c->set->intake, &call.claim);
+    intake_hold_output(&c->set->intake, &readers, 0);
+    return allowance;
+}
+
+static struct connection *greet(struct scene *t)
+{
+    struct writer w = writer_growing();
+
+    say_hello(&w);
+    say_metadata(&w, 2);
+    ck_assert(scene_send(t, w.data, w.len));
+    writer_release(&w);
+    return TAILQ_FIRST(&t->set.all);
+}
+
+START_TEST(a_reader_is_behind_only_once_its_socket_is_full)
+{
+    static uint8_t output[4 << 20];
+    struct scene *t = scene_start("1MiB", "64MiB");
+    struct connection *c = greet(t);
+    const size_t quarter = t->set.intake.limit / 4;
+
+    output_bytes(&c->out, output, sizeof output);
+    ck_assert_uint_eq(claim_fetch(c, quarter).bytes, 1 << 20);
+    connection_touch(c);
+    scene_settle(t);
+    ck_assert_uint_eq(claim_fetch(c, quarter - c->seat.output).bytes, 0);
+    scene_stop(t);
+}
+END_TEST
+
+START_TEST(a_large_claim_does_not_raise_a_readers_share)
+{
+    struct scene *t = scene_start("1MiB", "64MiB");
+    struct connection *c = greet(t);
+    struct allowance crowded;
+
+    intake_finished(&c->seat, 64 << 10);
+    ck_assert_uint_eq(claim_fetch(c, 0).share, 256 << 10);
+    crowded = claim_fetch(c, t->set.intake.limit / 4 + 1);
+    ck_assert_uint_eq(crowded.bytes, 1 << 20);
+    ck_assert_uint_eq(crowded.share, 0);
+    scene_stop(t);
+}
+END_TEST
+
 START_TEST(full_socket_buffers_stop_requests_for_a_limited_time)
 {
     struct scene *t = scene_start("1MiB", "16MiB");
@@ -58,6 +116,7 @@ START_TEST(full_socket_buffers_stop_requests_for_a_limited_time)
     scene_pass(t, BUDGET_SAMPLE_MS);
     ck_assert(!t->set.intake.is_exhausted);
     memory_budget_report(&budget.memory, 1, MEMORY_SOCKETS, 113 << 20);
+    scene_pass(t, OVERLOAD_STALL_MS); /* a long turn does not shorten that time */
     scene_pass(t, OVERLOAD_DRAIN_MS - BUDGET_SAMPLE_MS);
     ck_assert(t->set.intake.is_exhausted);
     scene_pass(t, BUDGET_SAMPLE_MS);
@@ -96,5 +155,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, an_exhausted_budget_trims_a_small_heap_more_often, 0, 4);
     tcase_add_test(tc, a_client_that_reads_nothing_is_closed);
     tcase_add_test(tc, a_client_that_reads_while_the_broker_is_paused_stays);
+    tcase_add_test(tc, a_reader_is_behind_only_once_its_socket_is_full);
+    tcase_add_test(tc, a_large_claim_does_not_raise_a_readers_share);
     tcase_add_test(tc, full_socket_buffers_stop_requests_for_a_limited_time);
 }
