@@ -459,11 +459,25 @@ static void reading_note_errors(struct reading *r, const Leat__FetchTopicResult 
     }
 }
 
+/* With large batches an answer has records of few partitions. These get the whole budget,
+ * or each batch would be read again for every few records. */
+static void reading_divide_budget(struct reading *r, const Leat__FetchTopicResult *topic)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < topic->n_partitions; i++)
+        count += topic->partitions[i]->batch_bytes > 0;
+    if (count > 0)
+        r->share_bytes = r->budget / count + 1;
+}
+
 /* False: the call has failed. `*status` becomes the error of a partition, if one has. */
 static bool reading_take_answer(struct reading *r, const struct gateway_step *s,
                                 const Leat__FetchTopicResult *topic, struct bytes payload,
                                 enum status *status)
 {
+    if (r->is_stream)
+        reading_divide_budget(r, topic);
     for (size_t i = 0; !r->is_blocked && i < topic->n_partitions; i++) {
         const Leat__FetchResult *result = topic->partitions[i];
         struct reading_partition *p = reading_find(r, result->partition);

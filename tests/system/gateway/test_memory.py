@@ -105,6 +105,18 @@ class Memory(SystemTest):
         if not sanitized():
             self.assertLess(self.node._stat("VmHWM:") - before_kib, 20 << 10)
 
+    def test_a_new_stream_writes_64_kib_also_if_most_partitions_bring_nothing(self):
+        self.api.create("wide", 16)
+        self.api.ok("POST", "/v1/topics/wide/records?lines=true&partition=0",
+                    "\n".join(["x" * 1000] * 500))
+        peer = connect(self, self.api.address)
+        peer.sendall(b"GET /v1/topics/wide/events?offset=0 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        with peer.makefile("rb") as response:
+            while response.readline().strip():
+                pass
+            first_chunk_bytes = int(response.readline(), 16)
+        self.assertAlmostEqual(first_chunk_bytes, 64 << 10, delta=2 << 10)
+
     def test_streams_that_have_caught_up_keep_no_output(self):
         values = ["x" * 100_000] * 9
         self.api.ok("POST", f"{RECORDS}?lines=true", "\n".join(values))
