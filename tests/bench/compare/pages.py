@@ -187,7 +187,8 @@ SECTIONS = [
              "librdkafka consumes": "librdkafka consumer", "Java produces": "Java producer",
              "Java consumes": "Java consumer"},
             (RATE, COST, MEMORY, COMPILER)),
-    Section("startup", "Startup", "Time until the port is open, and memory at that point.",
+    Section("startup", "Startup",
+            "With no data: time until the port is open, and memory at that point.",
             {"start": "start"}, (Column("start, ms", "start_ms", 1, False), MEMORY)),
 ]
 
