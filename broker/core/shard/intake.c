@@ -322,6 +322,13 @@ bool intake_has_many_readers(const struct intake *i)
     return i->fetched > i->limit / 8;
 }
 
+void intake_caught_up(struct intake *i, struct claim *c)
+{
+    CHECK(c->state == CLAIM_WAITS && c->is_behind);
+    c->is_behind = false;
+    i->freed = true;
+}
+
 bool intake_has_plenty(const struct intake *i)
 {
     return taken(i) <= i->limit / 2;

@@ -152,6 +152,8 @@ bool intake_claim(struct intake *i, struct claim *c, size_t least, size_t most,
 bool intake_may_answer(const struct intake *i, const struct seat *s);
 /* So much is fetched that `is_behind` matters. */
 bool intake_has_many_readers(const struct intake *i);
+/* The peer of a waiting fetch that `is_behind` has read its earlier answers. */
+void intake_caught_up(struct intake *i, struct claim *c);
 /* Somebody may read some more than was claimed, which saves him a turn. */
 bool intake_has_plenty(const struct intake *i);
 /* So many of its bytes are still to come; the others are in what the seat holds. */

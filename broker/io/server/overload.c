@@ -164,6 +164,20 @@ static size_t overload_count_surplus(const struct connections *s)
     return (waiting + SHED_PART - 1) / SHED_PART;
 }
 
+/* A reader whose socket has drained must not go on waiting behind all slow ones. */
+static void overload_recheck_readers(struct connections *s)
+{
+    struct claim *claim;
+
+    TAILQ_FOREACH (claim, &s->intake.waiting, link) {
+        const struct connection *c = container_of(claim->seat, struct connection, seat);
+
+        if (claim->is_behind && c->state != CONNECTION_GONE &&
+            !overload_has_unread_output(c))
+            intake_caught_up(&s->intake, claim);
+    }
+}
+
 void overload_shed(struct connections *s)
 {
     const int64_t searched_ms = s->shed_ms;
@@ -176,6 +190,7 @@ void overload_shed(struct connections *s)
     if (!intake_is_short(&s->intake) && !s->is_exhausted &&
         !memory_budget_has_full_sockets(s->memory))
         return;
+    overload_recheck_readers(s);
     surplus = overload_count_surplus(s);
     if (intake_wants_overdraft(&s->intake))
         atomic_store(&s->memory->overdraft_wanted_ms, s->now.mono_ms);

@@ -74,18 +74,34 @@ static struct connection *greet(struct scene *t)
     return TAILQ_FIRST(&t->set.all);
 }
 
-START_TEST(a_reader_is_behind_only_once_its_socket_is_full)
+static void on_allowance_ready(struct allowance *a)
+{
+    ck_assert_uint_eq(a->bytes, a->least);
+}
+
+START_TEST(a_reader_is_behind_only_while_its_socket_is_full)
 {
     static uint8_t output[4 << 20];
     struct scene *t = scene_start("1MiB", "64MiB");
     struct connection *c = greet(t);
     const size_t quarter = t->set.intake.limit / 4;
+    struct allowance allowance = {.least = 1 << 20, .ready = on_allowance_ready};
+    struct call call = {.connection = c, .allowance = &allowance, .claim.seat = &c->seat};
+    struct seat readers = {0};
 
     output_bytes(&c->out, output, sizeof output);
     ck_assert_uint_eq(claim_fetch(c, quarter).bytes, 1 << 20);
     connection_touch(c);
     scene_settle(t);
-    ck_assert_uint_eq(claim_fetch(c, quarter - c->seat.output).bytes, 0);
+    intake_hold_output(&t->set.intake, &readers, quarter);
+    ck_assert(!connection_claim_answer(&call, allowance.least));
+    scene_pass(t, OVERLOAD_SHED_MS);
+    ck_assert_int_eq(call.claim.state, CLAIM_WAITS);
+    scene_read(t);
+    scene_pass(t, OVERLOAD_SHED_MS);
+    ck_assert_int_eq(call.claim.state, CLAIM_GIVEN);
+    intake_drop(&t->set.intake, &call.claim);
+    intake_hold_output(&t->set.intake, &readers, 0);
     scene_stop(t);
 }
 END_TEST
@@ -155,7 +171,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, an_exhausted_budget_trims_a_small_heap_more_often, 0, 4);
     tcase_add_test(tc, a_client_that_reads_nothing_is_closed);
     tcase_add_test(tc, a_client_that_reads_while_the_broker_is_paused_stays);
-    tcase_add_test(tc, a_reader_is_behind_only_once_its_socket_is_full);
+    tcase_add_test(tc, a_reader_is_behind_only_while_its_socket_is_full);
     tcase_add_test(tc, a_large_claim_does_not_raise_a_readers_share);
     tcase_add_test(tc, full_socket_buffers_stop_requests_for_a_limited_time);
 }
