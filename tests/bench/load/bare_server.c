@@ -4,7 +4,7 @@
  *
  *     bare_server DIR MS RATE
  *
- * RATE requests of 1 KiB a second go over loopback to a server that only writes them
+ * RATE requests a second go over loopback to a server that only writes 1 KiB for each
  * durably and answers. Prints one line of JSON. */
 #include "storage/disk/disk_uring.h"
 #include "tests/bench/load/load.h"
