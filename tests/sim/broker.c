@@ -629,6 +629,17 @@ static void sim_broker_drain(struct sim_broker *b, struct instant now)
     }
 }
 
+/* A real broker's timers go on while it stops. That ends HTTP and MQTT calls between
+ * attempts, and within a second repeats a flush that a read error has interrupted. */
+static int sim_broker_stop_steps(const struct sim_broker *b)
+{
+    if (b->was_damaged && b->asked[RPC_PRODUCE] > 0)
+        return 1000 / ROUTE_RETRY_MS;
+    if (b->swarm->mqtt > 0)
+        return MQTT_STOP_STEPS;
+    return b->swarm->http && b->in_server > 0 ? 1 : 0;
+}
+
 static void stop_shards(struct sim_broker *b)
 {
     struct instant now = sim_broker_now(b);
@@ -641,12 +652,7 @@ static void stop_shards(struct sim_broker *b)
         door_close(&b->shards[i].door);
     }
     sim_broker_drain(b, now);
-    if (((!b->swarm->http || b->in_server == 0) && !b->swarm->mqtt) || b->failed)
-        return;
-    /* A real broker's timers go on while it stops, which ends HTTP and MQTT calls between
-     * attempts. */
-    for (int step = 0; step < (b->swarm->mqtt > 0 ? MQTT_STOP_STEPS : 1) && !b->failed;
-         step++) {
+    for (int steps = sim_broker_stop_steps(b); steps > 0 && !b->failed; steps--) {
         now.mono_ms += ROUTE_RETRY_MS;
         for (int64_t i = 0; i < b->swarm->shards; i++)
             node_tick(b->shards[i].node, now);
@@ -669,6 +675,7 @@ static void close_down(struct sim_broker *b)
     b->hooks->died(b->hooks->ctx, b);
     for (int64_t i = 0; i < b->swarm->shards; i++)
         clean &= node_close(b->shards[i].node) == STATUS_OK;
+    b->life = BROKER_DOWN;
     for (unsigned api = 0; api < METRIC_API_MAX; api++)
         if (b->asked[api] > 0) {
             snprintf(why, sizeof why, "a %s stays unanswered at the stop",
@@ -677,7 +684,6 @@ static void close_down(struct sim_broker *b)
         }
     b->orderly_stops = clean ? b->orderly_stops + 1 : 0;
     note(b->world, b->number + 1, "stopped", b->lives, clean, 0);
-    b->life = BROKER_DOWN;
     b->ambushed = false;
     simdisk_crash(b->disk, SIMDISK_PROCESS);
     forget_world(b);
