@@ -543,15 +543,24 @@ static void judge_calm(struct run *r)
                          oracle_leader_changes(r->oracle));
 }
 
-/* A segment for each batch would make thousands of files, which the simulated disk
- * searches one by one. */
+static void run_raise_threshold(const char *file, const char *name, uint32_t least)
+{
+    if (thresholds_get(file, name) < least)
+        thresholds_set(file, name, least);
+}
+
 static void run_draw_thresholds(const struct swarm *s)
 {
-    const uint32_t least = 16 * (uint32_t)swarm_records(s);
-
     thresholds_draw((uint64_t)s->thresholds);
-    if (thresholds_get("storage/store/log.c", "SEGMENT_OFFSETS_MAX") < least)
-        thresholds_set("storage/store/log.c", "SEGMENT_OFFSETS_MAX", least);
+    /* A segment for each batch would make thousands of files, which the simulated disk
+     * searches one by one. */
+    run_raise_threshold("storage/store/log.c", "SEGMENT_OFFSETS_MAX",
+                        16 * (uint32_t)swarm_records(s));
+    /* MQTT devices add producers throughout a run. Once these fill the table, a restart
+     * forgets HTTP's idempotency keys, and S11 no longer holds. */
+    if (s->http && s->mqtt > 0)
+        run_raise_threshold("storage/segment/producers.c", "PRODUCERS_KEPT",
+                            (uint32_t)s->seconds * 3 / 2);
 }
 
 bool run_once(const struct run_options *o, struct run_result *result)
