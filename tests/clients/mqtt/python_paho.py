@@ -26,7 +26,8 @@ client.connect(next(hosts), 1883, **session)
 client.subscribe(name, qos)
 rest = ""
 while True:
-    if select.select([sys.stdin], [], [], 0)[0]:
+    # Before CONNACK, paho would send a new message ahead of those that it has to repeat.
+    if client.is_connected() and select.select([sys.stdin], [], [], 0)[0]:
         if not (data := os.read(0, 4096)):
             break
         *lines, rest = (rest + data.decode()).split("\n")
