@@ -295,6 +295,7 @@ broker_core_sources = files(
   'rest/publish_routes.c',
   'rest/reading.c',
   'rest/reading_job.c',
+  'rest/reading_output.c',
   'rest/reading_share.c', 'rest/reading_start.c',
   'rest/record_filter.c',
   'rest/record_job.c',
