@@ -119,6 +119,40 @@ START_TEST(appends_wait_for_the_segments_at_batch_bytes)
 }
 END_TEST
 
+/* This budget allows one flush job, and the first log always has more to write. */
+START_TEST(a_busy_log_delays_another_logs_producer_by_one_write)
+{
+    struct log *busy, *other;
+    int writes = 0;
+
+    begin(true);
+    scene.anonymous = true;
+    scene.store->options.batch_bytes = 5L * MIB;
+    busy = scene_log(&scene, BULK);
+    other = scene_log(&scene, SMALL);
+    for (int i = 0; i < 2; i++) {
+        scene_append(&scene, SMALL, 1, BATCH);
+        append_and_write();
+    }
+    scene_append(&scene, BULK, 1, BATCH);
+    scene_append(&scene, SMALL, 1, BATCH);
+    ck_assert(busy->loose_bytes > 0 && other->loose_bytes > 0);
+    while (other->durable < log_end(other)) {
+        const int64_t before = busy->durable;
+
+        store_turn_end(scene.store);
+        scene_append(&scene, BULK, 1, BATCH);
+        disk_poll(scene.disk, true);
+        writes += busy->durable > before;
+    }
+    ck_assert_int_eq(writes, 1);
+    scene_settle(&scene);
+    scene_verify(&scene, BULK);
+    scene_verify(&scene, SMALL);
+    scene_end(&scene);
+}
+END_TEST
+
 /* A larger write would delay the journal's writes for longer. */
 START_TEST(a_log_is_written_once_it_has_128_kib)
 {
@@ -174,4 +208,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, bytes_that_wait_to_become_durable_are_a_backlog, 0, 2);
     tcase_add_test(tc, segments_that_lag_behind_the_journal_are_a_backlog);
     tcase_add_loop_test(tc, appends_wait_for_the_segments_at_batch_bytes, 0, 2);
+    tcase_add_test(tc, a_busy_log_delays_another_logs_producer_by_one_write);
 }
