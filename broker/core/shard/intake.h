@@ -28,8 +28,8 @@
  * - Of the requests above `large_request`, a broker has one at a time: the shard holds
  * the overdraft until that seat is small again.
  * - Fetched records take at most half of the limit. New readers get none above 3/8, and
- * those that are behind none above a quarter, so slow and stalled readers leave room for
- * the others. Grants are small before that.
+ * those with unread output none above a quarter, so stalled readers leave room for the
+ * others. Grants are small before that.
  * - The limit can fall below what waiting requests hold already. Then producers still
  * have `reserve`, and known readers their half. Fetches that wait for memory in such
  * numbers that they keep small requests out are given 0 bytes after a while.
