@@ -460,15 +460,15 @@ static void keep_tail(const struct flush *f)
 }
 
 /* The job goes on, or makes room for others. A cycle waits until the job has left its
- * log, and a busy log always has more to write. Producers wait for loose batches, so
- * while another log has some, a turn is one piece. */
+ * log, and a busy log always has more to write. Producers wait for loose batches, so a
+ * turn is one piece if the next log has some. */
 static void flush_after_piece(struct flush *f)
 {
-    const bool is_turn_over =
-        ++f->pieces >= PIECES_MAX || f->store->loose_bytes > f->log->loose_bytes;
+    const struct log *next = TAILQ_FIRST(&f->store->queue);
 
+    f->pieces++;
     if (f->log->in_cycle || bulk_patience_us(f->store) > 0 ||
-        (is_turn_over && !TAILQ_EMPTY(&f->store->queue)))
+        (next != NULL && (f->pieces >= PIECES_MAX || next->loose_bytes > 0)))
         flush_finish(f);
     else
         flush_next_step(f);

@@ -119,9 +119,11 @@ START_TEST(appends_wait_for_the_segments_at_batch_bytes)
 }
 END_TEST
 
-/* This budget allows one flush job, and the first log always has more to write. */
-START_TEST(a_busy_log_delays_another_logs_producer_by_one_write)
+/* This budget allows one flush job, and the first log always has more to write. In case 1
+ * the next in the queue is a log whose batches are durable in the journal. */
+START_TEST(a_busy_log_ends_its_turn_early_only_for_a_waiting_producer)
 {
+    enum { JOURNALLED = 2 };
     struct log *busy, *other;
     int writes = 0;
 
@@ -131,10 +133,13 @@ START_TEST(a_busy_log_delays_another_logs_producer_by_one_write)
     busy = scene_log(&scene, BULK);
     other = scene_log(&scene, SMALL);
     for (int i = 0; i < 2; i++) {
+        scene_append(&scene, JOURNALLED, 1, 100);
         scene_append(&scene, SMALL, 1, BATCH);
         append_and_write();
     }
     scene_append(&scene, BULK, 1, BATCH);
+    if (_i == 1)
+        flush_queue(scene_log(&scene, JOURNALLED));
     scene_append(&scene, SMALL, 1, BATCH);
     ck_assert(busy->loose_bytes > 0 && other->loose_bytes > 0);
     while (other->durable < log_end(other)) {
@@ -145,7 +150,7 @@ START_TEST(a_busy_log_delays_another_logs_producer_by_one_write)
         disk_poll(scene.disk, true);
         writes += busy->durable > before;
     }
-    ck_assert_int_eq(writes, 1);
+    ck_assert_int_eq(writes, _i == 1 ? 8 : 1);
     scene_settle(&scene);
     scene_verify(&scene, BULK);
     scene_verify(&scene, SMALL);
@@ -208,5 +213,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, bytes_that_wait_to_become_durable_are_a_backlog, 0, 2);
     tcase_add_test(tc, segments_that_lag_behind_the_journal_are_a_backlog);
     tcase_add_loop_test(tc, appends_wait_for_the_segments_at_batch_bytes, 0, 2);
-    tcase_add_test(tc, a_busy_log_delays_another_logs_producer_by_one_write);
+    tcase_add_loop_test(tc, a_busy_log_ends_its_turn_early_only_for_a_waiting_producer, 0,
+                        2);
 }
