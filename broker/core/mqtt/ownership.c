@@ -215,7 +215,7 @@ static void session_go_offline(struct operation *op, Leat__MqttSession next,
 }
 
 /* Its owner has not said that it has ended, and may still write. */
-static void session_lose_owner(struct operation *op, const struct mqtt_session *s,
+static void session_lose_owner(struct operation *op, struct mqtt_session *s,
                                bool is_takeover, operation_step *then)
 {
     Leat__MqttSession next = *s->state;
@@ -223,6 +223,7 @@ static void session_lose_owner(struct operation *op, const struct mqtt_session *
     MARK("an MQTT session loses its owner");
     session_tell_owner(op->replica->mqtt, next.owner,
                        is_takeover ? CLOSE_TAKEN_OVER : CLOSE_SESSION_LOST);
+    s->heard_ms = op->replica->now.mono_ms;
     next.is_unsettled = true;
     session_go_offline(op, next, session_grace_ms(op->replica->mqtt->node, &next), then);
 }
@@ -430,7 +431,7 @@ void mqtt_start_connect(struct operation *op)
 {
     const Leat__MqttConnectRequest *q = REQUEST_AS(Leat__MqttConnectRequest, op->request);
     struct mqtt_coordinator *mc = op->replica->mqtt;
-    const struct mqtt_session *s = session_of(op);
+    struct mqtt_session *s = session_of(op);
     Leat__MqttSession old =
         s != NULL ? *s->state : (Leat__MqttSession)LEAT__MQTT_SESSION__INIT;
     const bool awaits_will = connect_awaits_will(op, q, &old);

@@ -69,7 +69,7 @@ static void settle_send_seal(struct gateway_call *c)
                                     : NULL;
 
     if (topic == NULL) {
-        settle_end(j, node_stamp_time(c->node).wall_ms - state->since_ms < MQTT_ASK_MS
+        settle_end(j, c->node->now.mono_ms - j->session->heard_ms < MQTT_ASK_MS
                           ? SETTLED_NOTHING
                           : SETTLED_NOT_STORED);
         return;
