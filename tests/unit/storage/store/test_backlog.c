@@ -142,9 +142,10 @@ START_TEST(a_busy_log_ends_its_turn_early_only_for_a_waiting_producer)
         flush_queue(scene_log(&scene, JOURNALLED));
     scene_append(&scene, SMALL, 1, BATCH);
     ck_assert(busy->loose_bytes > 0 && other->loose_bytes > 0);
-    while (other->durable < log_end(other)) {
+    for (int turns = 0; other->durable < log_end(other); turns++) {
         const int64_t before = busy->durable;
 
+        ck_assert_int_lt(turns, 200);
         store_turn_end(scene.store);
         scene_append(&scene, BULK, 1, BATCH);
         disk_poll(scene.disk, true);
