@@ -556,9 +556,9 @@ static void run_draw_thresholds(const struct swarm *s)
      * searches one by one. */
     run_raise_threshold("storage/store/log.c", "SEGMENT_OFFSETS_MAX",
                         16 * (uint32_t)swarm_records(s));
-    /* MQTT devices add producers throughout a run. Once these fill the table, a restart
+    /* Clients add producers throughout a run. Once these fill the table, a restart
      * forgets HTTP's idempotency keys, and S11 no longer holds. */
-    if (s->http && s->mqtt > 0)
+    if (s->http)
         run_raise_threshold("storage/segment/producers.c", "PRODUCERS_KEPT",
                             (uint32_t)s->seconds * 3 / 2);
 }
