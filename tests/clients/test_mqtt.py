@@ -76,7 +76,7 @@ class Clients(FailoverTest):
     def test_a_two_way_bridge_loses_nothing_when_a_broker_is_killed(self):
         hosts = self.start_cluster()
         leat = hosts[1], 1883
-        edge = start_mosquitto(self, "connection leat", "topic # both 2",
+        edge = start_mosquitto(self, "max_inflight_messages 0", "connection leat", "topic # both 2",
                                "addresses " + " ".join(f"{host}:1883" for host in hosts))
         subprocess.run(["mosquitto_pub", "-h", hosts[1], "-q", "1", "-r", "-t", "ready", "-m", "1"],
                        check=True, timeout=60)
