@@ -40,7 +40,8 @@ class Release:
                 raise unittest.SkipTest(f"NOT RUN: release {self.commit} cannot be had: "
                                         + history.stderr.decode().strip())
             subprocess.run(["tar", "x"], cwd=source, input=history.stdout, check=True)
-            commands.insert(0, ["meson", "setup", "build", "-Dtests=disabled", "-Dbuildtype=plain"])
+            commands[:0] = [[ROOT / "deploy/packages", "old"],
+                            ["meson", "setup", "build", "-Dtests=disabled", "-Dbuildtype=plain"]]
         for command in commands:
             done = subprocess.run(command, cwd=source, capture_output=True, text=True)
             assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
