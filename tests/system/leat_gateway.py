@@ -154,10 +154,12 @@ class Mqtt:
         return varint(len(data)) + data if self.version == 5 else b""
 
     def connect_packet(self, client_id="device", user=None, password=None, will=None,
-                       keep_alive=0, properties=b"", flags=0x02):
+                       keep_alive=0, properties=b"", flags=0x02, will_delay_s=0):
         rest = field(client_id)
         if will:
-            flags, rest = flags | 0x04, rest + self.properties() + field(will[0]) + field(will[1])
+            delay = b"\x18" + struct.pack(">I", will_delay_s) if will_delay_s else b""
+            flags |= 0x04
+            rest += self.properties(delay) + field(will[0]) + field(will[1])
         for bit, text in ((0x80, user), (0x40, password)):
             if text is not None:
                 flags, rest = flags | bit, rest + field(text)

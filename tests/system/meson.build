@@ -98,6 +98,7 @@ foreach name, how : {
   'gateway/test_memory_limit': [['plain'], 1],
   'gateway/test_metrics': [['system', 'threads'], 1],
   'gateway/test_mqtt': [['system'], 1],
+  'gateway/test_mqtt_clock': [['plain'], 1],
   'gateway/test_mqtt_memory': [['plain'], 1],
   'gateway/test_mqtt_sessions': [['system', 'threads'], 1],
   'gateway/test_stats': [['system', 'threads'], 1],

@@ -36,6 +36,27 @@ void mqtt_append(struct operation *op, const Leat__MqttRecord *r, operation_step
     writer_release(&packed);
 }
 
+/* Only the wall clock tells how long a session was offline before this coordinator
+ * started. That time counts as soon as the clock is confirmed. */
+static void mqtt_restore_ages(struct mqtt_coordinator *mc)
+{
+    const struct instant now = mc->replica->now;
+    struct mqtt_session *s;
+
+    if (mc->has_ages || !mc->is_clock_trusted(mc->replica->owner))
+        return;
+    mc->has_ages = true;
+    for (size_t i = 0; (s = map_next(&mc->table->sessions, &i)) != NULL;) {
+        const int64_t offline_ms = now.mono_ms - (now.wall_ms - s->state->since_ms);
+
+        if (s->state->owner == NULL && s->offline_ms == mc->started_ms &&
+            offline_ms < s->offline_ms) {
+            s->offline_ms = offline_ms;
+            mqtt_schedule(mc, s);
+        }
+    }
+}
+
 /* ---- requests ---- */
 
 #define FIELD(Type, field) (REQUEST_AS(Leat__Mqtt##Type##Request, r)->field)
@@ -78,6 +99,7 @@ void mqtt_coordinator_request(struct mqtt_coordinator *mc, struct request *r)
 {
     const enum rpc_api api = (enum rpc_api)r->row->api;
 
+    mqtt_restore_ages(mc);
     if (api == RPC_MQTT_SESSIONS)
         mqtt_list_sessions(mc, r);
     else if (api == RPC_MQTT_RETAINED)
@@ -117,6 +139,7 @@ static void mqtt_coordinator_tick(struct mqtt_coordinator *mc)
     struct mqtt_session *s;
 
     mc->tick_ms = now_ms + TICK_MS;
+    mqtt_restore_ages(mc);
     for (size_t i = 0; mc->checked_metadata != mc->node->image->applied &&
                        (s = map_next(&mc->table->sessions, &i)) != NULL;)
         if (s->state->owner != NULL && mqtt_owner_is_gone(mc, s->state->owner))
@@ -169,8 +192,10 @@ void mqtt_coordinator_start(struct mqtt_coordinator *mc)
     struct mqtt_session *s;
 
     mc->checked_metadata = -1;
+    mc->started_ms = mc->replica->now.mono_ms;
+    mc->has_ages = false;
     for (size_t i = 0; (s = map_next(&mc->table->sessions, &i)) != NULL;) {
-        s->heard_ms = mc->replica->now.mono_ms;
+        s->heard_ms = s->offline_ms = mc->started_ms;
         s->settled = SETTLED_NOTHING;
         mqtt_schedule(mc, s);
     }

@@ -33,6 +33,8 @@ struct mqtt_coordinator {
     size_t spare_count;
     struct timer timer;
     int64_t tick_ms, measured_ms, checked_metadata;
+    int64_t started_ms; /* mono */
+    bool has_ages;      /* of the sessions that went offline before that */
     struct mqtt_job *measuring;
     uint64_t backlog;
     uint64_t shown[5]; /* its part of the gauges */

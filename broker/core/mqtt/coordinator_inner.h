@@ -30,7 +30,7 @@ void mqtt_schedule(struct mqtt_coordinator *mc, struct mqtt_session *s);
 bool mqtt_owner_is_gone(const struct mqtt_coordinator *mc, const Leat__MqttOwner *owner);
 /* It is kept only for its will or its producer epoch. */
 bool mqtt_session_is_over(const struct mqtt_coordinator *mc,
-                          const Leat__MqttSession *state);
+                          const struct mqtt_session *s);
 
 /* settle.c: each starts the session's job. When that ends, the session is due, and has a
  * result in `settled` unless the job is to be repeated. */

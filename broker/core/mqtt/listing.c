@@ -30,27 +30,27 @@ struct listing {
     struct offset_lookup lookup;
 };
 
-static bool listing_wants(const struct listing *l, const Leat__MqttSession *state)
+static bool listing_wants(const struct listing *l, const struct mqtt_session *s)
 {
     const Leat__MqttSessionsRequest *q =
         l->request != NULL ? REQUEST_AS(Leat__MqttSessionsRequest, l->request) : NULL;
 
-    if (mqtt_session_is_over(l->job.owner, state))
+    if (mqtt_session_is_over(l->job.owner, s))
         return false;
     return q == NULL ||
-           (q->client_id[0] != '\0' ? strcmp(state->client_id, q->client_id) == 0
-                                    : strcmp(state->client_id, q->after) > 0);
+           (q->client_id[0] != '\0' ? strcmp(s->state->client_id, q->client_id) == 0
+                                    : strcmp(s->state->client_id, q->after) > 0);
 }
 
 /* NULL if the session is not listed. */
 static const Leat__MqttProgress *listing_progress(const struct listing *l,
-                                                  const Leat__MqttSession *state,
+                                                  const struct mqtt_session *s,
                                                   struct arena *arena)
 {
     ProtobufCMessage *m;
 
-    if (!listing_wants(l, state) || rpc_unpack(&leat__mqtt_progress__descriptor,
-                                               mqtt_bytes(state->progress), arena, &m))
+    if (!listing_wants(l, s) || rpc_unpack(&leat__mqtt_progress__descriptor,
+                                           mqtt_bytes(s->state->progress), arena, &m))
         return NULL;
     return (const Leat__MqttProgress *)m;
 }
@@ -110,15 +110,15 @@ static bool listing_fill(const struct listing *l, const Leat__MqttSession *state
 
 static int listing_compare(const void *a, const void *b)
 {
-    return strcmp((*(const Leat__MqttSession *const *)a)->client_id,
-                  (*(const Leat__MqttSession *const *)b)->client_id);
+    return strcmp((*(const struct mqtt_session *const *)a)->state->client_id,
+                  (*(const struct mqtt_session *const *)b)->state->client_id);
 }
 
 static Leat__MqttSessionsResponse *listing_make_answer(const struct listing *l,
                                                        const struct map *sessions)
 {
     struct request *r = l->request;
-    const Leat__MqttSession **sorted = (const Leat__MqttSession **)request_alloc(
+    const struct mqtt_session **sorted = (const struct mqtt_session **)request_alloc(
         r, sessions->count * sizeof(void *) + 1);
     Leat__MqttSessionsResponse *a =
         ANSWER_NEW(Leat__MqttSessionsResponse, leat__mqtt_sessions_response, r);
@@ -130,8 +130,8 @@ static Leat__MqttSessionsResponse *listing_make_answer(const struct listing *l,
              r, sessions->count * sizeof(void *) + 1)) == NULL)
         return NULL;
     for (size_t i = 0; (s = map_next(sessions, &i)) != NULL;)
-        if (listing_wants(l, s->state))
-            sorted[count++] = s->state;
+        if (listing_wants(l, s))
+            sorted[count++] = s;
     qsort((void *)sorted, count, sizeof(void *), listing_compare);
     for (size_t i = 0;
          a != NULL && i < count && !(a->has_more = bytes >= SESSION_PAGE_BYTES); i++) {
@@ -141,7 +141,7 @@ static Leat__MqttSessionsResponse *listing_make_answer(const struct listing *l,
             p != NULL ? ANSWER_NEW(Leat__MqttSessionInfo, leat__mqtt_session_info, r)
                       : NULL;
 
-        if (info != NULL && listing_fill(l, sorted[i], p, info)) {
+        if (info != NULL && listing_fill(l, sorted[i]->state, p, info)) {
             a->sessions[a->n_sessions++] = info;
             bytes += rpc_packed_size(&info->base);
         } else if (p != NULL) {
@@ -160,7 +160,7 @@ static void listing_measure(const struct listing *l, struct mqtt_coordinator *mc
     for (size_t i = 0;
          l->topics.count > 0 && (s = map_next(&mc->table->sessions, &i)) != NULL;) {
         struct arena scratch = {0};
-        const Leat__MqttProgress *p = listing_progress(l, s->state, &scratch);
+        const Leat__MqttProgress *p = listing_progress(l, s, &scratch);
         const int64_t backlog = p != NULL ? listing_backlog(l, s->state, p) : 0;
 
         mc->backlog += backlog > 0 ? (uint64_t)backlog : 0;
@@ -221,7 +221,7 @@ static void listing_begin(struct gateway_call *c)
                                        .then = listing_on_looked_up};
     for (size_t i = 0; (s = map_next(&mc->table->sessions, &i)) != NULL;) {
         struct arena scratch = {0};
-        const Leat__MqttProgress *p = listing_progress(l, s->state, &scratch);
+        const Leat__MqttProgress *p = listing_progress(l, s, &scratch);
 
         for (size_t k = 0; p != NULL && k < p->n_positions; k++)
             listing_add_topic(l, p->positions[k]->topic);

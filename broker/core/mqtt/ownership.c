@@ -14,7 +14,6 @@ enum {
     TAKEOVER_MS = 2000,        /* for a connection to store what it has, and to end */
     WILL_WAIT_MS = 5000,       /* of a new connection; then the will is dropped */
     FENCE_MS = 10 * 60 * 1000, /* an unsettled session keeps its producer epoch */
-    SUSPECT_CLOCK_MS = 60000,
     EVICTION_LOOKS = 64,
     PROGRESS_SMALL_BYTES = 4096,
 };
@@ -41,18 +40,30 @@ bool mqtt_owner_is_gone(const struct mqtt_coordinator *mc, const Leat__MqttOwner
            (b->epoch == owner->broker_epoch && b->state == BROKER_FENCED);
 }
 
-static int64_t session_expires_ms(const Leat__MqttSession *state)
+/* What is left of a time that began when the session went offline. */
+static int64_t session_left_ms(const struct mqtt_coordinator *mc,
+                               const struct mqtt_session *s, int64_t ms)
 {
-    return state->expiry_s > 0 ? state->since_ms + state->expiry_s * INT64_C(1000) : 0;
+    const int64_t left_ms = s->offline_ms + ms - mc->replica->now.mono_ms;
+
+    return ms > 0 && left_ms > 0 ? left_ms : 0;
 }
 
-bool mqtt_session_is_over(const struct mqtt_coordinator *mc,
-                          const Leat__MqttSession *state)
+static int64_t session_expiry_left_ms(const struct mqtt_coordinator *mc,
+                                      const struct mqtt_session *s)
 {
-    return state->owner == NULL &&
-           (state->expiry_s == 0 ||
-            (mc->replica->now.wall_ms >= session_expires_ms(state) &&
-             mc->is_clock_trusted(mc->replica->owner)));
+    return session_left_ms(mc, s, s->state->expiry_s * INT64_C(1000));
+}
+
+static int64_t session_fence_left_ms(const struct mqtt_coordinator *mc,
+                                     const struct mqtt_session *s)
+{
+    return session_left_ms(mc, s, s->state->is_unsettled ? FENCE_MS : 0);
+}
+
+bool mqtt_session_is_over(const struct mqtt_coordinator *mc, const struct mqtt_session *s)
+{
+    return s->state->owner == NULL && session_expiry_left_ms(mc, s) == 0;
 }
 
 /* When a whole cluster is stopped, the last brokers cannot save that their connections
@@ -70,37 +81,36 @@ static int64_t session_grace_ms(const struct node *n, const Leat__MqttSession *s
 }
 
 /* The time in which the cluster was stopped is no part of the grace time. */
-static int64_t session_will_due_ms(const struct coordinator_replica *replica,
-                                   const Leat__MqttSession *state)
+static int64_t session_will_left_ms(const struct mqtt_coordinator *mc,
+                                    const struct mqtt_session *s)
 {
+    const Leat__MqttSession *state = s->state;
+    const int64_t left_ms = session_left_ms(mc, s, state->will_due_ms - state->since_ms);
     const int64_t grace_ms = state->is_will_deferred && state->will_due_ms > 0
-                                 ? session_grace_ms(replica->mqtt->node, state)
+                                 ? session_grace_ms(mc->node, state)
                                  : 0;
 
-    return grace_ms > 0 && state->will_due_ms < replica->now.wall_ms + grace_ms
-               ? replica->now.wall_ms + grace_ms
-               : state->will_due_ms;
+    return left_ms > grace_ms ? left_ms : grace_ms;
 }
 
-/* Of an offline session's next step; wall time. */
-static int64_t session_due_ms(const struct coordinator_replica *replica,
-                              const Leat__MqttSession *state)
+/* Until an offline session's next step; 0 if that is due. */
+static int64_t session_wait_ms(const struct mqtt_coordinator *mc,
+                               const struct mqtt_session *s)
 {
-    const int64_t fenced_ms = state->is_unsettled ? state->since_ms + FENCE_MS : 0;
+    const int64_t fence_ms = session_fence_left_ms(mc, s);
+    const int64_t expiry_ms = session_expiry_left_ms(mc, s);
 
-    if (state->has_intents || state->will != NULL)
-        return state->has_intents ? 0 : session_will_due_ms(replica, state);
-    return session_expires_ms(state) > fenced_ms ? session_expires_ms(state) : fenced_ms;
+    if (s->state->has_intents || s->state->will != NULL)
+        return s->state->has_intents ? 0 : session_will_left_ms(mc, s);
+    return expiry_ms > fence_ms ? expiry_ms : fence_ms;
 }
 
 void mqtt_schedule(struct mqtt_coordinator *mc, struct mqtt_session *s)
 {
-    const struct instant now = mc->replica->now;
-    const int64_t left_ms = session_due_ms(mc->replica, s->state) - now.wall_ms;
-
     CHECK(heap_set(&mc->table->due, &s->due,
-                   s->state->owner != NULL ? s->heard_ms + MQTT_LEASE_MS
-                                           : now.mono_ms + (left_ms > 0 ? left_ms : 0)));
+                   s->state->owner != NULL
+                       ? s->heard_ms + MQTT_LEASE_MS
+                       : mc->replica->now.mono_ms + session_wait_ms(mc, s)));
     mqtt_coordinator_arm(mc);
 }
 
@@ -143,8 +153,9 @@ static void session_store(struct operation *op, Leat__MqttSession *next,
 
     if (s != NULL)
         mqtt_job_cancel(s->job);
-    if (next == NULL || (next->owner == NULL && session_due_ms(op->replica, next) == 0 &&
-                         next->will == NULL && !next->has_intents)) {
+    if (next == NULL ||
+        (next->owner == NULL && next->expiry_s == 0 && !next->is_unsettled &&
+         next->will == NULL && !next->has_intents)) {
         r.kind_case = LEAT__MQTT_RECORD__KIND_REMOVE_SESSION;
         r.remove_session = answer_constant(mqtt_client_id_of(op));
     } else {
@@ -195,6 +206,7 @@ static void session_tell_owner(struct mqtt_coordinator *mc, Leat__MqttOwner *own
 static void session_go_offline(struct operation *op, Leat__MqttSession next,
                                int64_t grace_ms, operation_step *then)
 {
+    struct mqtt_session *s = session_of(op);
     const int64_t now_ms = op->replica->now.wall_ms;
     const int64_t delay_ms =
         next.will != NULL
@@ -202,6 +214,7 @@ static void session_go_offline(struct operation *op, Leat__MqttSession next,
                                                                   : next.expiry_s)
             : 0;
 
+    s->heard_ms = s->offline_ms = op->replica->now.mono_ms;
     next.owner = NULL;
     next.since_ms = now_ms;
     next.is_will_deferred = grace_ms > 0;
@@ -215,7 +228,7 @@ static void session_go_offline(struct operation *op, Leat__MqttSession next,
 }
 
 /* Its owner has not said that it has ended, and may still write. */
-static void session_lose_owner(struct operation *op, struct mqtt_session *s,
+static void session_lose_owner(struct operation *op, const struct mqtt_session *s,
                                bool is_takeover, operation_step *then)
 {
     Leat__MqttSession next = *s->state;
@@ -223,7 +236,6 @@ static void session_lose_owner(struct operation *op, struct mqtt_session *s,
     MARK("an MQTT session loses its owner");
     session_tell_owner(op->replica->mqtt, next.owner,
                        is_takeover ? CLOSE_TAKEN_OVER : CLOSE_SESSION_LOST);
-    s->heard_ms = op->replica->now.mono_ms;
     next.is_unsettled = true;
     session_go_offline(op, next, session_grace_ms(op->replica->mqtt->node, &next), then);
 }
@@ -283,16 +295,12 @@ void mqtt_start_due(struct operation *op)
     } else if (s->state->owner != NULL && (mqtt_owner_is_gone(mc, s->state->owner) ||
                                            now.mono_ms >= s->heard_ms + MQTT_LEASE_MS)) {
         session_lose_owner(op, s, false, session_on_stored);
-    } else if (s->state->owner != NULL ||
-               session_due_ms(op->replica, s->state) > now.wall_ms) {
+    } else if (s->state->owner != NULL || session_wait_ms(mc, s) > 0) {
         session_on_stored(op);
     } else if (s->state->has_intents || s->state->will != NULL) {
         session_settle(op, s);
-    } else if (mqtt_session_is_over(mc, s->state)) {
-        session_store(op, NULL, session_on_stored);
     } else {
-        CHECK(heap_set(&mc->table->due, &s->due, now.mono_ms + SUSPECT_CLOCK_MS));
-        operation_finish(op);
+        session_store(op, NULL, session_on_stored);
     }
 }
 
@@ -332,11 +340,18 @@ static void connect_on_prepared(struct operation *op)
     mqtt_start_connect(op);
 }
 
+static bool session_is_settled(const struct mqtt_coordinator *mc,
+                               const struct mqtt_session *s)
+{
+    return s->state->owner == NULL && s->state->will == NULL && !s->state->has_intents &&
+           session_fence_left_ms(mc, s) == 0;
+}
+
 static void session_start_eviction(struct operation *op)
 {
     const struct mqtt_session *s = session_of(op);
 
-    if (s != NULL && s->state->owner == NULL && s->state->will == NULL)
+    if (s != NULL && session_is_settled(op->replica->mqtt, s))
         session_store(op, NULL, session_on_stored);
     else
         operation_finish(op);
@@ -358,8 +373,7 @@ static bool connect_admit_session(struct operation *op)
          looks < EVICTION_LOOKS && (s = map_next(&mc->table->sessions, &i)) != NULL;) {
         const Leat__MqttProgress *p;
 
-        if (s->state->owner != NULL || s->state->will != NULL || s->state->has_intents ||
-            s->state->expiry_s == 0)
+        if (!session_is_settled(mc, s) || s->state->expiry_s == 0)
             continue;
         looks++;
         p = session_progress(op, s->state->progress);
@@ -388,8 +402,9 @@ static struct mqtt_producer connect_choose_producer(struct mqtt_coordinator *mc,
 }
 
 static void connect_store(struct operation *op, const Leat__MqttConnectRequest *q,
-                          const Leat__MqttSession *old)
+                          const struct mqtt_session *s)
 {
+    const Leat__MqttSession *old = s != NULL ? s->state : NULL;
     struct mqtt_coordinator *mc = op->replica->mqtt;
     Leat__MqttSession next = LEAT__MQTT_SESSION__INIT;
     struct mqtt_producer producer;
@@ -408,9 +423,8 @@ static void connect_store(struct operation *op, const Leat__MqttConnectRequest *
     producer = connect_choose_producer(mc, old);
     next.producer_id = producer.id;
     next.producer_epoch = producer.epoch;
-    next.is_unsettled =
-        old != NULL && old->is_unsettled && next.since_ms < old->since_ms + FENCE_MS;
-    next.was_present = old != NULL && !q->clean_start && !mqtt_session_is_over(mc, old);
+    next.is_unsettled = s != NULL && session_fence_left_ms(mc, s) > 0;
+    next.was_present = old != NULL && !q->clean_start && !mqtt_session_is_over(mc, s);
     if (next.was_present)
         next.progress = old->progress;
     session_store(op, &next, connect_on_stored);
@@ -418,13 +432,11 @@ static void connect_store(struct operation *op, const Leat__MqttConnectRequest *
 
 /* A will whose delay has not passed is dropped if the session goes on, and is due if it
  * ends. */
-static bool connect_awaits_will(const struct operation *op,
-                                const Leat__MqttConnectRequest *q,
-                                const Leat__MqttSession *old)
+static bool connect_awaits_will(const Leat__MqttConnectRequest *q,
+                                const Leat__MqttSession *old, bool is_due)
 {
     return old->will != NULL && q->waited_ms < WILL_WAIT_MS &&
-           (session_will_due_ms(op->replica, old) <= op->replica->now.wall_ms ||
-            (q->clean_start && !old->is_will_deferred));
+           (is_due || (q->clean_start && !old->is_will_deferred));
 }
 
 void mqtt_start_connect(struct operation *op)
@@ -434,13 +446,13 @@ void mqtt_start_connect(struct operation *op)
     struct mqtt_session *s = session_of(op);
     Leat__MqttSession old =
         s != NULL ? *s->state : (Leat__MqttSession)LEAT__MQTT_SESSION__INIT;
-    const bool awaits_will = connect_awaits_will(op, q, &old);
+    const bool is_will_due = s != NULL && session_will_left_ms(mc, s) == 0;
+    const bool awaits_will = connect_awaits_will(q, &old, is_will_due);
     const bool is_settling =
         old.owner == NULL &&
-        (awaits_will ? session_will_due_ms(op->replica, &old) <= op->replica->now.wall_ms
-                     : old.has_intents && !q->clean_start);
+        (awaits_will ? is_will_due : old.has_intents && !q->clean_start);
 
-    if (s != NULL && (old.will != NULL || !mqtt_session_is_over(mc, &old)) &&
+    if (s != NULL && (old.will != NULL || !mqtt_session_is_over(mc, s)) &&
         strcmp(old.client->principal, q->client->principal) != 0) {
         operation_refuse(op, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
     } else if (owners_are_equal(old.owner, q->owner)) {
@@ -457,7 +469,7 @@ void mqtt_start_connect(struct operation *op)
         old.will_due_ms = 0;
         session_store(op, &old, connect_on_prepared);
     } else {
-        connect_store(op, q, s != NULL ? &old : NULL);
+        connect_store(op, q, s);
     }
 }
 
@@ -515,7 +527,7 @@ void mqtt_start_delete(struct operation *op)
     const struct mqtt_session *s = session_of(op);
     Leat__MqttSession next;
 
-    if (s == NULL || mqtt_session_is_over(op->replica->mqtt, s->state)) {
+    if (s == NULL || mqtt_session_is_over(op->replica->mqtt, s)) {
         operation_refuse(op, STATUS_RESOURCE_NOT_FOUND,
                          "there is no MQTT session with this client id");
         return;

@@ -15,6 +15,7 @@ struct mqtt_session {
     /* The leader's (coordinator.c). */
     struct heap_node due;
     int64_t heard_ms;     /* mono: the last request of its owner, or the loss of it */
+    int64_t offline_ms;   /* mono: `since_ms` of an offline session */
     struct mqtt_job *job; /* that settles an intent or publishes the will */
     enum mqtt_settled {
         SETTLED_NOTHING,

@@ -7,7 +7,6 @@ never does."""
 import concurrent.futures
 import json
 import os
-import pathlib
 import signal
 import subprocess
 import time
@@ -16,6 +15,7 @@ import unittest
 from leat_certificates import Authority
 from leat_cluster import Cluster, ClusterTest, free_port
 from leat_disk import disks_for
+from leat_preload import preload_fault
 from leat_system import clean_environment, program, until
 
 TABLE = []
@@ -40,24 +40,9 @@ class FaultReports(ClusterTest):
 
     def begin_with_preload(self, variable):
         """Returns the file whose existence causes the fault on broker 3."""
-        library, switch = self.path("fault_preload.so"), self.path("fault")
-        subprocess.run(
-            [
-                "cc",
-                "-D_GNU_SOURCE",
-                "-shared",
-                "-fPIC",
-                "-o",
-                library,
-                pathlib.Path(__file__).with_name("fault_preload.c"),
-            ],
-            check=True,
-        )
-        self.begin(["--disk.io", "posix"], {"LD_PRELOAD": str(library), variable: str(switch)})
+        env, switch = preload_fault(self.directory, variable)
+        self.begin(["--disk.io", "posix"], env)
         return switch
-
-    def path(self, name):
-        return pathlib.Path(self.directory) / name
 
     def background(self, *words):
         process = subprocess.Popen(

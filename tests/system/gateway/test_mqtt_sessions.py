@@ -7,7 +7,7 @@ import struct
 import time
 
 from leat_backup import batch
-from leat_gateway import CONNACK, ENVELOPES, MQTT, PUBACK, Api, field, packet
+from leat_gateway import ENVELOPES, MQTT, PUBACK, Api, field, packet
 from leat_login import PASSWORD, USER, login, secured
 from leat_mqtt import (NO_LOCAL, NO_RETAINED, PUBCOMP, PUBREC, PUBREL, RETAIN_AS_PUBLISHED,
                        RETAINED_IF_NEW, SUBSCRIPTIONS, Device, expiry, receive_maximum)
@@ -64,12 +64,7 @@ class Sessions(MqttTest):
 
     def test_a_delayed_will_is_dropped_if_the_session_goes_on_and_is_due_if_it_ends(self):
         def connect(payload, delay_s):
-            device = Device(self, self.node)
-            device.socket.sendall(packet(0x10, field("MQTT") + b"\5\4\0\0\5" + expiry(3600)
-                                         + field("d") + b"\5\x18" + struct.pack(">I", delay_s)
-                                         + field("w") + field(payload)))
-            self.assertEqual(device.receive()[0], CONNACK)
-            return device
+            return self.device("d", keep=True, will=("w", payload), will_delay_s=delay_s)
 
         watcher = self.device()
         watcher.subscribe("w")
@@ -452,6 +447,14 @@ class Limits(MqttTest):
         for n in range(100):
             until(lambda n=n: (device := Device(self, self.node)).try_open(f"d{n}", keep=True) == 0
                   and not device.leave())
+
+    def test_a_session_that_fences_a_lost_connection_makes_no_room(self):
+        for n in range(200):
+            Device(self, self.node).try_open(f"d{n}", keep=True)
+        self.node.kill()
+        self.node.start()
+        until(lambda: self.metric("sessions_offline") == 16)
+        self.assertEqual(Device(self, self.node).try_open("new", keep=True), 0x97)
 
     def test_sessions(self):
         _, body = Device(self, self.node).exchange(
