@@ -47,7 +47,9 @@ static void mqtt_restore_ages(struct mqtt_coordinator *mc)
         return;
     mc->has_ages = true;
     for (size_t i = 0; (s = map_next(&mc->table->sessions, &i)) != NULL;) {
-        const int64_t offline_ms = now.mono_ms - (now.wall_ms - s->state->since_ms);
+        const int64_t since_ms =
+            clock_steps_apply(&mc->node->clock.steps, s->state->since_ms, 0);
+        const int64_t offline_ms = now.mono_ms - (now.wall_ms - since_ms);
 
         if (s->state->owner == NULL && s->offline_ms == mc->started_ms &&
             offline_ms < s->offline_ms) {
@@ -197,6 +199,7 @@ void mqtt_coordinator_start(struct mqtt_coordinator *mc)
     for (size_t i = 0; (s = map_next(&mc->table->sessions, &i)) != NULL;) {
         s->heard_ms = s->offline_ms = mc->started_ms;
         s->settled = SETTLED_NOTHING;
+        s->is_evicting = false;
         mqtt_schedule(mc, s);
     }
     mqtt_retained_start(mc);

@@ -340,21 +340,21 @@ static void connect_on_prepared(struct operation *op)
     mqtt_start_connect(op);
 }
 
-static bool session_is_settled(const struct mqtt_coordinator *mc,
-                               const struct mqtt_session *s)
-{
-    return s->state->owner == NULL && s->state->will == NULL && !s->state->has_intents &&
-           session_fence_left_ms(mc, s) == 0;
-}
-
+/* A session that still fences a connection ends, but keeps its producer epoch. */
 static void session_start_eviction(struct operation *op)
 {
     const struct mqtt_session *s = session_of(op);
+    Leat__MqttSession next;
 
-    if (s != NULL && session_is_settled(op->replica->mqtt, s))
-        session_store(op, NULL, session_on_stored);
-    else
+    if (s == NULL || !s->is_evicting) {
         operation_finish(op);
+        return;
+    }
+    next = *s->state;
+    next.expiry_s = 0;
+    next.progress = (ProtobufCBinaryData){0};
+    session_store(op, session_fence_left_ms(op->replica->mqtt, s) > 0 ? &next : NULL,
+                  session_on_stored);
 }
 
 /* At the limit, a session that is offline and holds nothing makes room. */
@@ -364,7 +364,7 @@ static bool connect_admit_session(struct operation *op)
     const size_t most =
         (size_t)config_number(mc->node->o.config, CONFIG_MQTT_SESSIONS_MAX) /
         INTERNAL_PARTITIONS;
-    const struct mqtt_session *s;
+    struct mqtt_session *s;
 
     if (mc->table->persistent_count < most &&
         memory_budget_admits_mqtt(mc->node->o.memory, 0, false))
@@ -373,11 +373,13 @@ static bool connect_admit_session(struct operation *op)
          looks < EVICTION_LOOKS && (s = map_next(&mc->table->sessions, &i)) != NULL;) {
         const Leat__MqttProgress *p;
 
-        if (!session_is_settled(mc, s) || s->state->expiry_s == 0)
+        if (s->state->owner != NULL || s->state->will != NULL || s->state->has_intents ||
+            s->state->expiry_s == 0 || s->is_evicting)
             continue;
         looks++;
         p = session_progress(op, s->state->progress);
         if (p->n_filters + p->n_received + p->n_outgoing == 0) {
+            s->is_evicting = true;
             mqtt_enqueue(mc, s->state->client_id, NULL, session_start_eviction);
             return true;
         }

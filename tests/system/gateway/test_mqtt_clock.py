@@ -26,13 +26,23 @@ class ClockJumps(SystemTest):
                                      will_delay_s=will_delay_s).drop()
         self.wait_for_offline_sessions(1)
 
-    def test_a_jump_forward_neither_ends_a_session_nor_makes_its_will_due(self):
-        self.drop_device(600)
-        self.jump_forward()
+    def check_device_resumes(self):
         device = Device(self, self.node).open("d", keep=True)
         self.assertTrue(device.present)
         self.assertEqual(device.publish("w", b"back"), 0)
         self.assertEqual(Api(self, self.node).values("mqtt"), ["back"])
+
+    def test_a_jump_forward_neither_ends_a_session_nor_makes_its_will_due(self):
+        self.drop_device(600)
+        self.jump_forward()
+        self.check_device_resumes()
+
+    def test_a_jump_forward_does_not_count_after_a_restart(self):
+        self.drop_device(600)
+        self.jump_forward()
+        self.node.restart()
+        self.wait_for_offline_sessions(1)
+        self.check_device_resumes()
 
     def test_a_restart_with_an_earlier_clock_does_not_postpone_a_will_by_the_difference(self):
         self.jump_forward()

@@ -448,13 +448,17 @@ class Limits(MqttTest):
             until(lambda n=n: (device := Device(self, self.node)).try_open(f"d{n}", keep=True) == 0
                   and not device.leave())
 
-    def test_a_session_that_fences_a_lost_connection_makes_no_room(self):
+    def test_an_evicted_session_makes_room_for_one_and_still_fences_its_lost_connection(self):
         for n in range(200):
             Device(self, self.node).try_open(f"d{n}", keep=True)
         self.node.kill()
         self.node.start()
         until(lambda: self.metric("sessions_offline") == 16)
-        self.assertEqual(Device(self, self.node).try_open("new", keep=True), 0x97)
+        burst = [Device(self, self.node) for _ in range(200)]
+        for n, device in enumerate(burst):
+            device.socket.sendall(device.connect_packet(f"new{n}", properties=expiry(60)))
+        self.assertEqual([device.receive()[1][1] for device in burst].count(0), 16)
+        until(lambda: self.metric("sessions") == 32)
 
     def test_sessions(self):
         _, body = Device(self, self.node).exchange(
