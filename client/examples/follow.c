@@ -8,7 +8,7 @@
  * killed at any time and goes on from there: no line is lost, the last ones may come
  * twice. When the log is renamed and begun anew, also while nothing runs here, the rest
  * of the old file comes first: it is found by its number, among the files whose names
- * begin alike. */
+ * begin alike. After several such rotations, the files in between are not read. */
 #include <leat/leat.h>
 
 #include <glob.h>
@@ -157,6 +157,7 @@ static void follow(struct follower *f)
         if (current != 0 && current != f->inode) {
             fclose(f->log);
             open_log(f, f->path, 0);
+            save(f, 0); /* or a restart after the next rotation would skip this file */
         } else if (st.st_size < ftell(f->log)) {
             rewind(f->log); /* emptied in place */
         } else {
@@ -185,5 +186,6 @@ int main(int argc, char **argv)
         return 1;
     }
     go_on(&f);
+    save(&f, ftell(f.log));
     follow(&f);
 }
