@@ -60,19 +60,20 @@ class Snapshots(Top):
         with subprocess.Popen([program("leat"), "top", "-d", "100ms", "--watch", "-o", "json"],
                               env=self.env, stdout=subprocess.PIPE, text=True) as top:
             try:
-                def after_more_records() -> Items | None:
+                def shows_more_records() -> bool:
+                    """A batch adds bytes when it is written and records when it is committed,
+                    and the lag is another request, so a snapshot may show only one of them."""
                     assert top.stdout is not None
                     self.ask("produce", "orders", input=("y" * 1000 + "\n") * 500)
                     seen = items(top.stdout.readline())
-                    return seen if seen["topic", "orders"]["records_per_s"] > 0 else None
+                    orders = seen["topic", "orders"]
+                    self.assertEqual(seen["topic", "audit"]["records_per_s"], 0)
+                    return bool(orders["bytes_per_s"] > orders["records_per_s"] * 100 > 0
+                                and seen["group", "billing"]["lag_per_s"] > 0)
 
-                seen = until(after_more_records, PATIENCE_S, "a rate")
+                until(shows_more_records, PATIENCE_S, "rates of records, bytes and lag")
             finally:
                 top.terminate()
-        self.assertGreater(seen["topic", "orders"]["bytes_per_s"],
-                           seen["topic", "orders"]["records_per_s"] * 100)
-        self.assertEqual(seen["topic", "audit"]["records_per_s"], 0)
-        self.assertGreater(seen["group", "billing"]["lag_per_s"], 0)
 
     def test_a_user_sees_what_the_acls_allow(self) -> None:
         secured = Secured(self).start()
