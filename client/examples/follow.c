@@ -160,6 +160,7 @@ static void follow(struct follower *f)
             save(f, 0); /* or a restart after the next rotation would skip this file */
         } else if (st.st_size < ftell(f->log)) {
             rewind(f->log); /* emptied in place */
+            save(f, 0);
         } else {
             leat_client_wait(f->client, PAUSE_MS);
         }

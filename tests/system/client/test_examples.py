@@ -107,6 +107,8 @@ class Follow(Example):
             with open(self.log, "a") as log:
                 log.write(" 500\n")
             self.expect(501)
+            self.log.write_text("")
+            until(lambda: state.read_text().endswith(" 0\n"))
         self.assertLess(len(self.lines()), 501 + 200)  # it does not begin anew
 
 
