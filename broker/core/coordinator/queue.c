@@ -75,6 +75,10 @@ struct operation *operation_new(struct coordinator_replica *replica)
 
 static void operation_free(struct operation *op)
 {
+    if (op->counter != NULL) {
+        CHECK(*op->counter > 0);
+        --*op->counter;
+    }
     TAILQ_REMOVE(&op->replica->operations, op, all);
     arena_release(&op->arena);
     free(op);

@@ -41,6 +41,7 @@ struct operation {
     struct arena arena; /* what must outlive the request */
     char *member_id;    /* in `arena`; whom the operation is about, or NULL */
     void *work;         /* in `arena` */
+    size_t *counter;    /* if set, it is decremented when the operation ends in any way */
     TAILQ_ENTRY(operation) link; /* line.waiting */
     TAILQ_ENTRY(operation) all;  /* replica.operations */
 };

@@ -11,13 +11,29 @@
 
 enum { TICK_MS = 1000, MEASURE_MS = 15000 };
 
-void mqtt_enqueue(struct mqtt_coordinator *mc, const char *client_id, struct request *r,
-                  operation_step *start)
+static struct writer mqtt_queue_key(const char *client_id)
 {
     struct writer key = writer_growing();
 
     write_format(&key, LINE_PREFIX "%s%c", client_id, 0);
     CHECK(!key.failed);
+    return key;
+}
+
+bool mqtt_has_operation(const struct mqtt_coordinator *mc, const char *client_id)
+{
+    struct writer key = mqtt_queue_key(client_id);
+    const bool found = map_get(&mc->replica->lines, bytes_of((char *)key.data)) != NULL;
+
+    writer_release(&key);
+    return found;
+}
+
+void mqtt_enqueue(struct mqtt_coordinator *mc, const char *client_id, struct request *r,
+                  operation_step *start)
+{
+    struct writer key = mqtt_queue_key(client_id);
+
     operation_enqueue(mc->replica, (const char *)key.data, r, true, NULL, start);
     writer_release(&key);
 }
@@ -199,7 +215,6 @@ void mqtt_coordinator_start(struct mqtt_coordinator *mc)
     for (size_t i = 0; (s = map_next(&mc->table->sessions, &i)) != NULL;) {
         s->heard_ms = s->offline_ms = mc->started_ms;
         s->settled = SETTLED_NOTHING;
-        s->is_evicting = false;
         mqtt_schedule(mc, s);
     }
     mqtt_retained_start(mc);

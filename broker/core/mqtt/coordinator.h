@@ -31,6 +31,8 @@ struct mqtt_coordinator {
         int32_t epoch;
     } spare[MQTT_SPARE_PRODUCERS];
     size_t spare_count;
+    size_t admitted_count;  /* new persistent sessions that are being stored */
+    size_t eviction_cursor; /* in the table's sessions */
     struct timer timer;
     int64_t tick_ms, measured_ms, checked_metadata;
     int64_t started_ms; /* mono */

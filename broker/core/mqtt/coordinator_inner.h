@@ -15,6 +15,8 @@ void mqtt_coordinator_wake(struct mqtt_coordinator *mc);
 /* Its timer runs while it has any state. */
 void mqtt_coordinator_arm(struct mqtt_coordinator *mc);
 void mqtt_append(struct operation *op, const Leat__MqttRecord *r, operation_step *then);
+/* If not, the next one that is enqueued starts at once. */
+bool mqtt_has_operation(const struct mqtt_coordinator *mc, const char *client_id);
 void mqtt_enqueue(struct mqtt_coordinator *mc, const char *client_id, struct request *r,
                   operation_step *start);
 const char *mqtt_client_id_of(const struct operation *op);

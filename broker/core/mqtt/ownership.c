@@ -346,15 +346,23 @@ static void session_start_eviction(struct operation *op)
     const struct mqtt_session *s = session_of(op);
     Leat__MqttSession next;
 
-    if (s == NULL || !s->is_evicting) {
-        operation_finish(op);
-        return;
-    }
+    CHECK(s != NULL && s->state->owner == NULL);
     next = *s->state;
     next.expiry_s = 0;
     next.progress = (ProtobufCBinaryData){0};
     session_store(op, session_fence_left_ms(op->replica->mqtt, s) > 0 ? &next : NULL,
                   session_on_stored);
+}
+
+/* Each search continues where the last one ended, so that all sessions get a turn. */
+static const struct mqtt_session *session_next_candidate(struct mqtt_coordinator *mc)
+{
+    const struct mqtt_session *s;
+
+    CHECK(mc->table->sessions.count > 0);
+    while ((s = map_next(&mc->table->sessions, &mc->eviction_cursor)) == NULL)
+        mc->eviction_cursor = 0;
+    return s;
 }
 
 /* At the limit, a session that is offline and holds nothing makes room. */
@@ -364,22 +372,21 @@ static bool connect_admit_session(struct operation *op)
     const size_t most =
         (size_t)config_number(mc->node->o.config, CONFIG_MQTT_SESSIONS_MAX) /
         INTERNAL_PARTITIONS;
-    struct mqtt_session *s;
 
-    if (mc->table->persistent_count < most &&
+    if (mc->table->persistent_count + mc->admitted_count < most &&
         memory_budget_admits_mqtt(mc->node->o.memory, 0, false))
         return true;
-    for (size_t i = 0, looks = 0;
-         looks < EVICTION_LOOKS && (s = map_next(&mc->table->sessions, &i)) != NULL;) {
+    for (size_t left = mc->table->sessions.count, looks = 0;
+         left > 0 && looks < EVICTION_LOOKS; left--) {
+        const struct mqtt_session *s = session_next_candidate(mc);
         const Leat__MqttProgress *p;
 
         if (s->state->owner != NULL || s->state->will != NULL || s->state->has_intents ||
-            s->state->expiry_s == 0 || s->is_evicting)
+            s->state->expiry_s == 0 || mqtt_has_operation(mc, s->state->client_id))
             continue;
         looks++;
         p = session_progress(op, s->state->progress);
         if (p->n_filters + p->n_received + p->n_outgoing == 0) {
-            s->is_evicting = true;
             mqtt_enqueue(mc, s->state->client_id, NULL, session_start_eviction);
             return true;
         }
@@ -411,10 +418,13 @@ static void connect_store(struct operation *op, const Leat__MqttConnectRequest *
     Leat__MqttSession next = LEAT__MQTT_SESSION__INIT;
     struct mqtt_producer producer;
 
-    if (q->expiry_s > 0 && (old == NULL || old->expiry_s == 0) &&
-        !connect_admit_session(op)) {
-        operation_refuse(op, STATUS_TOO_MANY, NULL);
-        return;
+    if (q->expiry_s > 0 && (old == NULL || old->expiry_s == 0)) {
+        if (!connect_admit_session(op)) {
+            operation_refuse(op, STATUS_TOO_MANY, NULL);
+            return;
+        }
+        mc->admitted_count++;
+        op->counter = &mc->admitted_count;
     }
     next.client_id = q->client_id;
     next.client = q->client;

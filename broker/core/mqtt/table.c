@@ -50,7 +50,6 @@ static void table_put_session(struct mqtt_table *t, Leat__MqttSession *state)
     s->state = state;
     s->bytes = SESSION_BYTES + rpc_packed_size(&state->base) - state->progress.len;
     s->settled = SETTLED_NOTHING;
-    s->is_evicting = false;
     table_count_session(t, s, 1);
     CHECK(map_put(&t->sessions, bytes_of(state->client_id), s));
 }

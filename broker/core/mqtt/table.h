@@ -16,7 +16,6 @@ struct mqtt_session {
     struct heap_node due;
     int64_t heard_ms;     /* mono: the last request of its owner, or the loss of it */
     int64_t offline_ms;   /* mono: `since_ms` of an offline session */
-    bool is_evicting;     /* it was chosen to make room; a new state cancels that */
     struct mqtt_job *job; /* that settles an intent or publishes the will */
     enum mqtt_settled {
         SETTLED_NOTHING,

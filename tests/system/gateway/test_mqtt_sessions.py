@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """MQTT sessions, subscriptions and retained messages, packet by packet, on one broker."""
+import concurrent.futures
 import json
 import pathlib
 import struct
@@ -448,16 +449,29 @@ class Limits(MqttTest):
             until(lambda n=n: (device := Device(self, self.node)).try_open(f"d{n}", keep=True) == 0
                   and not device.leave())
 
+    def connect_burst(self, first=()):
+        """Those of `first` and 200 new devices that are accepted, by name."""
+        names = [*first, *(f"new{len(first)}-{n}" for n in range(200))]
+        burst = {name: Device(self, self.node) for name in names}
+        for name, device in burst.items():
+            device.socket.sendall(device.connect_packet(name, properties=expiry(60)))
+        return {name: device for name, device in burst.items() if device.receive()[1][1] == 0}
+
+    def test_sessions_that_are_being_stored_or_resumed_count_against_the_limit(self):
+        accepted = self.connect_burst()
+        self.assertEqual(len(accepted), 16)
+        for device in accepted.values():
+            device.leave()
+        until(lambda: self.metric("sessions_offline") == 16)
+        self.assertEqual(len(self.connect_burst(accepted)), 16)
+
     def test_an_evicted_session_makes_room_for_one_and_still_fences_its_lost_connection(self):
         for n in range(200):
             Device(self, self.node).try_open(f"d{n}", keep=True)
         self.node.kill()
         self.node.start()
         until(lambda: self.metric("sessions_offline") == 16)
-        burst = [Device(self, self.node) for _ in range(200)]
-        for n, device in enumerate(burst):
-            device.socket.sendall(device.connect_packet(f"new{n}", properties=expiry(60)))
-        self.assertEqual([device.receive()[1][1] for device in burst].count(0), 16)
+        self.assertEqual(len(self.connect_burst()), 16)
         until(lambda: self.metric("sessions") == 32)
 
     def test_sessions(self):
@@ -469,6 +483,25 @@ class Limits(MqttTest):
         self.assertEqual(set(codes), {0, 0x97})
         self.assertLessEqual(codes.count(0), 15)
         self.device("clean")
+
+
+class ManySessions(MqttTest):
+    settings = ("--mqtt.sessions.max", "1600")
+
+    def visit(self, name, *filters):
+        device = Device(self, self.node)
+        with device.socket:
+            if device.try_open(name, keep=True) != 0:
+                return False
+            if filters:
+                device.subscribe(*filters)
+            device.leave()
+        return True
+
+    def test_an_empty_session_is_evicted_behind_more_than_64_with_filters(self):
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            self.assertTrue(all(pool.map(lambda n: self.visit(f"subscriber{n}", "x"), range(1100))))
+            list(pool.map(lambda n: until(lambda: self.visit(f"publisher{n}")), range(600)))
 
 
 class Quotas(MqttTest):
