@@ -8,7 +8,8 @@
  * killed at any time and goes on from there: no line is lost, the last ones may come
  * twice. When the log is renamed and begun anew, also while nothing runs here, the rest
  * of the old file comes first: it is found by its number, among the files whose names
- * begin alike. After several such rotations, the files in between are not read. */
+ * begin alike. After several such rotations, the files in between are not read.
+ * Rotate by renaming: a truncation is noticed only while the file is shorter. */
 #include <leat/leat.h>
 
 #include <glob.h>

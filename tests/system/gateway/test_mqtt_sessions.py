@@ -490,7 +490,7 @@ class ManySessions(MqttTest):
 
     def visit(self, name, *filters):
         device = Device(self, self.node)
-        with device.socket:
+        with device.socket, device.input:
             if device.try_open(name, keep=True) != 0:
                 return False
             if filters:
