@@ -209,6 +209,16 @@ static void listing_add_topic(struct listing *l, const char *name)
             .topic = name, .partition = i, .timestamp_ms = LOOKUP_LATEST};
 }
 
+/* A list has 16 pages or more. If each waited for a missing leader, it would time out. */
+static int64_t listing_deadline_ms(const struct listing *l)
+{
+    const bool is_page =
+        l->request != NULL &&
+        REQUEST_AS(Leat__MqttSessionsRequest, l->request)->client_id[0] == '\0';
+
+    return l->job.call.node->now.mono_ms + (is_page ? 0 : LOOKUP_MS);
+}
+
 static void listing_begin(struct gateway_call *c)
 {
     struct listing *l = container_of(c, struct listing, job.call);
@@ -217,7 +227,7 @@ static void listing_begin(struct gateway_call *c)
 
     l->lookup = (struct offset_lookup){.call = c,
                                        .read_committed = true,
-                                       .deadline_ms = c->node->now.mono_ms + LOOKUP_MS,
+                                       .deadline_ms = listing_deadline_ms(l),
                                        .then = listing_on_looked_up};
     for (size_t i = 0; (s = map_next(&mc->table->sessions, &i)) != NULL;) {
         struct arena scratch = {0};

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """MQTT sessions while brokers are paused, killed and upgraded."""
+import json
 import pathlib
 import subprocess
 import threading
@@ -72,6 +73,21 @@ class Failures(SystemTest):
         self.assertEqual(self.connect(other, "watcher", keep=True).payloads(1), [b"gone"])
         self.cluster.ask("produce", "mqtt", "-k", "command", input="1\n2\n")
         self.assertEqual(self.connect(other, "d", keep=True).payloads(2), [b"1", b"2"])
+
+    def test_sessions_are_listed_while_a_subscribed_partition_has_no_leader(self):
+        self.cluster.create("mqtt", 1, replication=1, **{"min.insync.replicas": "1"})
+        leader = self.cluster.node(self.cluster.leaders("mqtt")[0])
+        for n in range(40):
+            device = self.connect(leader, f"d{n}", keep=True)
+            device.subscribe("a", qos=1)
+            device.leave()
+        leader.kill()
+
+        def listed_backlogs():
+            done = self.cluster.leat("mqtt", "list", "-o", "json")
+            return done.returncode or [row["backlog"] for row in json.loads(done.stdout)["items"]]
+
+        until(lambda: listed_backlogs() == [None] * 40)
 
     def test_a_stop_of_the_whole_cluster_publishes_no_will(self):
         self.cluster.create("mqtt", 1)
