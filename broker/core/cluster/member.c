@@ -36,9 +36,10 @@ struct member_link {
     int64_t heard_ms;  /* when the newest answered call was sent; INT64_MIN: never */
     int64_t must_know; /* metadata: up to there it may have been fenced unheard */
     int64_t settings_offset; /* metadata: up to there settings had changed at heard_ms */
-    int64_t due_ms;          /* of the next call */
-    int64_t retry_ms;        /* the next pause after a failure */
-    struct instant sent;     /* of the call under way */
+    int64_t controller_applied; /* metadata: the controller's at heard_ms */
+    int64_t due_ms;             /* of the next call */
+    int64_t retry_ms;           /* the next pause after a failure */
+    struct instant sent;        /* of the call under way */
     bool calling;
     bool has_more_doubts; /* than the last heartbeat could tell */
     bool has_more_tails;  /* likewise; the next heartbeat continues after `last_tail` */
@@ -113,6 +114,7 @@ static void heard(struct member_link *m, int64_t applied, int64_t settings_offse
         m->must_know = applied;
     if (at_ms > m->heard_ms) {
         m->heard_ms = at_ms;
+        m->controller_applied = applied;
         m->settings_offset = settings_offset > 0 ? settings_offset : applied;
     }
     m->retry_ms = RETRY_LEAST_MS;
@@ -552,6 +554,11 @@ static int64_t member_link_lease_end(const struct member_link *m, int64_t must_k
 int64_t member_link_heard_until(const struct member_link *m)
 {
     return member_link_lease_end(m, m->must_know);
+}
+
+int64_t member_link_controller_applied(const struct member_link *m)
+{
+    return m->controller_applied;
 }
 
 int64_t member_link_settings_until(const struct member_link *m)

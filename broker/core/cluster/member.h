@@ -89,10 +89,12 @@ int64_t member_link_epoch(const struct member_link *m);
 bool member_link_is_active(const struct member_link *m);
 /* The only broker and the only voter: it sends no heartbeats. */
 bool member_link_is_alone(const struct member_link *m);
-/* Expiry of this broker's leadership lease (mono_ms). Before it no other broker can be
- * elected for our partitions. INT64_MIN: expired. Compare with the current time at each
+/* Expiry of this broker's leadership lease (mono_ms). Before it the controller does not
+ * fence this broker as silent. INT64_MIN: expired. Compare with the current time at each
  * use: the process may have been suspended. */
 int64_t member_link_heard_until(const struct member_link *m);
 /* Likewise, until when the settings in this broker's metadata count as current. That does
  * not need the other metadata, which a full disk may keep it from storing. */
 int64_t member_link_settings_until(const struct member_link *m);
+/* How much metadata the controller had applied when it last renewed the lease. */
+int64_t member_link_controller_applied(const struct member_link *m);

@@ -69,7 +69,8 @@ static void settle_send_seal(struct gateway_call *c)
                                     : NULL;
 
     if (topic == NULL) {
-        settle_end(j, c->node->now.mono_ms - j->session->heard_ms < MQTT_ASK_MS
+        settle_end(j, c->node->now.mono_ms - j->session->heard_ms < MQTT_ASK_MS ||
+                              !node_has_current_metadata(c->node)
                           ? SETTLED_NOTHING
                           : SETTLED_NOT_STORED);
         return;

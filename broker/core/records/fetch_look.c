@@ -268,7 +268,8 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
     if (f->read_committed)
         part->upto -= part->unstable;
     /* A new leader may have that offset, and the consumer would reset its position. */
-    if (part->offset > log_end(p->log) && !node_is_heard(n) && !fetch_is_for_repair(f)) {
+    if ((part->offset > log_end(p->log) || part->last_epoch > p->leader_epoch) &&
+        !node_has_current_metadata(n) && !fetch_is_for_repair(f)) {
         part->status = STATUS_NOT_LEADER;
         return;
     }

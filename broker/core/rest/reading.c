@@ -303,7 +303,7 @@ static enum status reading_take_result(struct reading *r, struct reading_partiti
         if (status == STATUS_UNKNOWN_LEADER_EPOCH ||
             status == STATUS_FENCED_LEADER_EPOCH) {
             status = STATUS_NOT_LEADER;
-            p->epoch_retries += node_is_heard(r->call->gateway.node);
+            p->epoch_retries += node_has_current_metadata(r->call->gateway.node);
         }
         break;
     case READ_DIVERGED: reading_rewind(r, p, result); break;

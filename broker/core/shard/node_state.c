@@ -37,6 +37,11 @@ bool node_is_heard(const struct node *n)
     return n->now.mono_ms < n->view.heard_until_ms;
 }
 
+bool node_has_current_metadata(const struct node *n)
+{
+    return node_is_heard(n) && n->image->applied >= n->view.controller_applied;
+}
+
 bool node_is_isolated(const struct node *n)
 {
     return n->view.lacks_contact &&

@@ -62,6 +62,7 @@ struct node {
         int64_t registered_ms;     /* mono: when it first had one; 0: not yet */
         int64_t heard_until_ms;    /* mono; see member_link_heard_until */
         int64_t settings_until_ms; /* mono; see member_link_settings_until */
+        int64_t controller_applied;
         bool knows; /* the metadata was complete since the start, and can advance */
         bool lacks_contact; /* no controller has answered its metadata fetches for a
                                session */
@@ -112,6 +113,9 @@ int32_t node_controller(const struct node *n, struct endpoint *at);
 int64_t node_broker_epoch(const struct node *n);
 /* The controller has heard this broker lately: what only a leader may say may be said. */
 bool node_is_heard(const struct node *n);
+/* It is heard, and this shard has all metadata that the controller had then. The lease
+ * alone does not show that: leaderships are also moved away from brokers that are up. */
+bool node_has_current_metadata(const struct node *n);
 /* It reaches no controller, and its lease expired longer ago than an election takes. The
  * other brokers may have a controller and new leaders. */
 bool node_is_isolated(const struct node *n);

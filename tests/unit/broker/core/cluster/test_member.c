@@ -332,6 +332,7 @@ START_TEST(after_a_silence_it_learns_before_it_is_heard)
     wait_for_call();
     a.applied_offset = 40; /* it was not silent since */
     answer(STATUS_OK, &a.base);
+    ck_assert_int_eq(member_link_controller_applied(member), 40);
     ck_assert(is_heard());
 }
 END_TEST

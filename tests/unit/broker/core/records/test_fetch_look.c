@@ -220,6 +220,20 @@ START_TEST(a_leader_without_a_lease_calls_no_offset_too_high)
 }
 END_TEST
 
+START_TEST(a_leader_with_stale_metadata_calls_no_offset_too_high)
+{
+    scene.node.view.controller_applied = scene.node.image->applied + 1;
+    ck_assert_int_eq(look_as_consumer(13, 0), STATUS_NOT_LEADER);
+    ck_assert_int_eq(look_as_consumer(13, 6), STATUS_NOT_LEADER);
+    ck_assert_int_eq(look_as_consumer(12, 0), STATUS_OK);
+    ck_assert_int_eq(look_as_consumer(12, 99), STATUS_NOT_LEADER);
+    scene.node.view.controller_applied--;
+    ck_assert_int_eq(look_as_consumer(12, 99), STATUS_OK);
+    ck_assert(part.diverges);
+    ck_assert_int_eq(look_as_consumer(13, 0), STATUS_OFFSET_OUT_OF_RANGE);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, scene_close);
@@ -233,6 +247,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_replica_needs_an_assignment_and_the_current_leader);
     tcase_add_test(tc, a_waiting_fetch_is_evidence_only_once);
     tcase_add_test(tc, a_leader_without_a_lease_calls_no_offset_too_high);
+    tcase_add_test(tc, a_leader_with_stale_metadata_calls_no_offset_too_high);
     tcase_add_test(tc,
                    a_consumer_outside_the_log_is_told_a_divergence_if_it_names_an_epoch);
     tcase_add_test(tc, a_follower_serves_consumers_with_a_rack_while_it_is_in_sync);
