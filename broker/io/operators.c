@@ -101,6 +101,12 @@ static bool is_healthy(void *ctx, char why[static 160])
     return true;
 }
 
+/* A shard that is stuck does not update its readiness. */
+static bool operators_probe_ready(void *ctx, char why[static 160])
+{
+    return broker_is_ready(ctx, why) && is_healthy(ctx, why);
+}
+
 static struct tls *operators_start_tls(void *ctx)
 {
     struct broker *b = ctx;
@@ -161,7 +167,7 @@ bool operators_open(struct broker *b)
     b->pages =
         (struct http_pages){.metrics = operators_write_metrics_page,
                             .healthy = is_healthy,
-                            .ready = broker_is_ready,
+                            .ready = operators_probe_ready,
                             .encrypted_only = wanted == ENCRYPTION_REQUIRED,
                             .has_console = options.hand_over != NULL &&
                                            config_number(b->config, CONFIG_HTTP_CONSOLE),

@@ -56,6 +56,14 @@ class Stall(ClusterTest):
         until(lambda: cluster.in_sync("orders"), 60, "the broker is back")
         until(lambda: not is_told(), 20, "the problem is over")
 
+    def test_a_broker_is_not_ready_while_its_first_shard_hangs(self):
+        node = self.broker()
+        until(lambda: node.http("/readyz")[0] == 200)
+        with stopped(node.process.pid, "shard-0"):
+            until(lambda: node.http("/healthz")[0] == 503)
+            self.assertEqual(node.http("/readyz")[0], 503)
+        until(lambda: node.http("/readyz")[0] == 200)
+
 
 if __name__ == "__main__":
     main()
