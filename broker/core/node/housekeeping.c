@@ -220,6 +220,7 @@ static void fire(struct node *n, struct timer *t)
     store_scrub(n->store, scrub_rate(n));
     store_set_clock(n->store, node_clock_is_suspect(n), &n->clock.steps);
     store_set_settings_state(n->store, housekeeping_settings_state(n));
+    inner(n)->pressure.was_full = store_admit(n->store) == STATUS_DISK_FULL;
     store_tick(n->store, n->now);
     if (inner(n)->offline > 0)
         node_retry_partitions(n);

@@ -77,6 +77,7 @@ struct inner {
     int64_t recovered_ms; /* shard 0: when a damaged checkpoint was told of */
     struct {
         struct spell full, unwritable, slow, crowded, short_of, memory_full;
+        bool was_full; /* before the store's last tick, which retries failed writes */
         struct journal_stats journal; /* a second ago */
         uint64_t written, synced;     /* completed writes and syncs, a second ago */
         unsigned stalled_seconds;     /* appends waited, and none of these completed */
@@ -98,7 +99,7 @@ struct inner {
     bool log_may_enforce_acls; /* at the start (security_checks.h) */
     bool awaits_vote; /* the voter of this id was seen to have another directory */
     struct timer pulse;
-    bool *hung_disks;                /* per shard, like the next: node_disk_hangs */
+    struct shard_disk *shard_disks;  /* per shard, like the next */
     unsigned *missed_beats;          /* per shard; NULL: there is one only */
     struct log_faults *shard_faults; /* per shard: logs that do not open */
     bool doubtful;                   /* until all replicas here have caught up */
@@ -161,6 +162,8 @@ void node_start_pulse(struct node *n);
 bool node_is_stalled(void *node);
 /* Some shard's disk hangs, and another broker could take over. */
 bool node_yields_for_hung_disk(const struct node *n);
+/* With a quota or without inodes, only the shards that write find the disk full. */
+bool node_has_full_shard(const struct node *n);
 
 /* ready.c, shard 0: now and then, and when the cluster has taken it in. */
 void node_look_behind(struct node *n);

@@ -261,7 +261,7 @@ static void node_free(struct node *n)
         n->free_fetch_sessions(n->fetch_sessions);
     writer_release(&inner(n)->news);
     free(inner(n)->missed_beats);
-    free(inner(n)->hung_disks);
+    free(inner(n)->shard_disks);
     map_release(&n->shared_fetches);
     heap_release(&n->timers);
     image_release(n->image);

@@ -71,7 +71,8 @@ static void pressure_watch_hang(struct node *n, const struct store_stats *now)
     const bool has_synced = now->segment_syncs != inner(n)->pressure.synced;
     const bool is_stalled =
         written == inner(n)->pressure.written && (!has_synced || now->journal.writing) &&
-        store_awaits_disk(n->store) && store_admit(n->store) != STATUS_DISK_FULL;
+        store_awaits_disk(n->store) && store_admit(n->store) != STATUS_DISK_FULL &&
+        !inner(n)->pressure.was_full;
 
     if (!is_stalled && node_disk_hangs(n))
         node_follow_groups(n);
@@ -91,7 +92,7 @@ static void pressure_watch_hang(struct node *n, const struct store_stats *now)
 
 static void watch_space(struct node *n, const struct store_stats *now)
 {
-    const bool full = store_admit(n->store) == STATUS_DISK_FULL;
+    const bool full = store_admit(n->store) == STATUS_DISK_FULL || node_has_full_shard(n);
 
     lasts_for(&inner(n)->pressure.full, full, 1, FULL_SECONDS);
     lasts_for(&inner(n)->pressure.unwritable, full, FULL_SECONDS, FULL_SECONDS);

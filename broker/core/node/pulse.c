@@ -19,10 +19,14 @@
 
 enum { BEATS_PER_SESSION = 4 };
 
+struct shard_disk {
+    bool hangs, is_full;
+};
+
 struct pulse {
     struct errand errand;
     unsigned shard;
-    bool disk_hangs;
+    struct shard_disk disk;
 };
 
 bool node_shard_hangs(const struct node *n, unsigned shard)
@@ -39,7 +43,8 @@ static const char *name_of(unsigned shard, char name[static 24])
 
 static void feel(struct node *n, struct errand *e)
 {
-    container_of(e, struct pulse, errand)->disk_hangs = node_disk_hangs(n);
+    container_of(e, struct pulse, errand)->disk =
+        (struct shard_disk){node_disk_hangs(n), inner(n)->pressure.was_full};
     errand_return(n, e);
 }
 
@@ -49,7 +54,7 @@ static void felt(struct node *n, struct errand *e)
     char name[24];
 
     inner(n)->missed_beats[p->shard] = 0;
-    inner(n)->hung_disks[p->shard] = p->disk_hangs;
+    inner(n)->shard_disks[p->shard] = p->disk;
     problem_end(n, PROBLEM_SHARD_STALLED, name_of(p->shard, name));
     free(p);
 }
@@ -85,7 +90,7 @@ void node_start_pulse(struct node *n)
     if (n->o.shards == 1 || n->o.shard != 0)
         return;
     inner(n)->missed_beats = must_zalloc(n->o.shards * sizeof *inner(n)->missed_beats);
-    inner(n)->hung_disks = must_zalloc(n->o.shards * sizeof *inner(n)->hung_disks);
+    inner(n)->shard_disks = must_zalloc(n->o.shards * sizeof *inner(n)->shard_disks);
     inner(n)->pulse.fire = beat;
     wait_for_beat(n, &inner(n)->pulse); /* the others are not open yet */
 }
@@ -103,9 +108,20 @@ bool node_yields_for_hung_disk(const struct node *n)
 {
     bool hangs = node_disk_hangs(n);
 
-    for (unsigned shard = 1; inner(n)->hung_disks != NULL && shard < n->o.shards; shard++)
-        hangs |= inner(n)->hung_disks[shard];
+    for (unsigned shard = 1; inner(n)->shard_disks != NULL && shard < n->o.shards;
+         shard++)
+        hangs |= inner(n)->shard_disks[shard].hangs;
     return hangs && node_others_are_active(n) && !PLANT(31);
+}
+
+bool node_has_full_shard(const struct node *n)
+{
+    bool is_full = inner(n)->pressure.was_full;
+
+    for (unsigned shard = 1; inner(n)->shard_disks != NULL && shard < n->o.shards;
+         shard++)
+        is_full |= inner(n)->shard_disks[shard].is_full;
+    return is_full;
 }
 
 bool node_is_stalled(void *node)

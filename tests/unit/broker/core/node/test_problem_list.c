@@ -263,6 +263,9 @@ START_TEST(a_disk_hangs_unless_writes_complete)
     ck_assert(node_disk_hangs(n));
     report_disk(&s, 1, written[0]);
     ck_assert(!node_disk_hangs(n));
+    inner(n)->pressure.was_full = true;
+    report_disk(&s, 10, begun);
+    ck_assert(!node_disk_hangs(n));
     simdisk_release(sim_media_disk(fake_wire_media(w)));
 }
 END_TEST
