@@ -9,6 +9,7 @@
 EXT4_IOC_SHUTDOWN without flushing the log is as near to a power loss as a running machine
 comes: kill -9 alone never loses what the page cache holds.
 """
+import errno
 import fcntl
 import os
 import pathlib
@@ -89,6 +90,20 @@ def disks_for(test, size, megabytes=2048):
         test.addCleanup(disks[-1].close)
     test.addCleanup(kill_all, test)
     return disks
+
+
+def fill_disk(directory):
+    """Returns a new file that takes the free space, to the last block."""
+    path, size = directory / "foreign", 0
+    with open(path, "wb") as f:
+        for step in (16 << 20, 1 << 20, 4096):
+            try:
+                while True:
+                    os.posix_fallocate(f.fileno(), size, step)
+                    size += step
+            except OSError as error:
+                assert error.errno == errno.ENOSPC, error
+    return path
 
 
 def kill_all(test):

@@ -66,6 +66,7 @@ foreach name, how : {
   'cluster/test_disks': [['cluster'], 2],
   'cluster/test_deletion': [['cluster'], 2],
   'cluster/test_empty_disk': [['cluster'], 1],
+  'cluster/test_full_disk': [['cluster'], 1],
   'cluster/test_grow': [['cluster'], 1],
   'cluster/test_health': [['cluster'], 1],
   'cluster/test_last_copy': [['cluster'], 1],

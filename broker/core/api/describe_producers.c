@@ -42,7 +42,7 @@ static void look(const struct node *n, const struct partition *p, size_t room,
     enum status st = partition_ready(p);
     size_t count;
 
-    row->result->error = st || node_is_heard(n) ? st : STATUS_NOT_LEADER;
+    row->result->error = st || node_has_partition_lease(n, p) ? st : STATUS_NOT_LEADER;
     if (any_replica && p->role == ROLE_FOLLOWER)
         row->result->error = STATUS_OK;
     if (row->result->error)

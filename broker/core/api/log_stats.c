@@ -42,7 +42,7 @@ static void log_stats_fill_row(struct log_stats *s, size_t row, struct node *n,
     Leat__LogStatsResponse *a = &s->answer;
 
     a->sizes[row] = (int64_t)log_bytes(p->log);
-    if (partition_ready(p) || !node_is_heard(n) || partition_settled(p))
+    if (partition_ready(p) || !node_has_partition_lease(n, p) || partition_settled(p))
         return;
     a->start_offsets[row] = log_start(p->log);
     a->end_offsets[row] = p->high_watermark;

@@ -18,6 +18,7 @@ enum {
     RETRY_LEAST_MS = 50,
     RETRY_MOST_MS = 1000,
     ANSWER_BYTES = 4096,
+    METADATA_STALL_MS = 5000,
 };
 THRESHOLD(HEARTBEAT_FAULTS_MAX, 4096, 1); /* and as many doubts */
 THRESHOLD(HEARTBEAT_TAILS_MAX, 16384, 1);
@@ -40,6 +41,10 @@ struct member_link {
     int64_t due_ms;             /* of the next call */
     int64_t retry_ms;           /* the next pause after a failure */
     struct instant sent;        /* of the call under way */
+    struct {
+        int64_t applied, ms;   /* when it was last seen to advance, or to be current */
+        int64_t resume_offset; /* a stall ends there */
+    } metadata;
     bool calling;
     bool has_more_doubts; /* than the last heartbeat could tell */
     bool has_more_tails;  /* likewise; the next heartbeat continues after `last_tail` */
@@ -101,6 +106,22 @@ static void try_later(struct member_link *m)
         m->retry_ms *= 2;
 }
 
+/* Time without a controller does not count. */
+static void member_link_watch_metadata(struct member_link *m, int64_t controller_applied)
+{
+    const int64_t applied = m->o.image->applied;
+
+    if (applied != m->metadata.applied || applied >= m->controller_applied ||
+        m->heard_ms <= m->sent.mono_ms - m->o.session_ms) {
+        m->metadata.applied = applied;
+        m->metadata.ms = m->sent.mono_ms;
+    }
+    /* A restored controller may have less than its predecessor. */
+    if (m->sent.mono_ms - m->metadata.ms >= METADATA_STALL_MS ||
+        controller_applied < m->metadata.resume_offset)
+        m->metadata.resume_offset = controller_applied;
+}
+
 /* After a silence others may lead what this broker led, and its metadata does not tell
  * yet: what the controller knew when it answered comes first. */
 static void heard(struct member_link *m, int64_t applied, int64_t settings_offset,
@@ -113,6 +134,7 @@ static void heard(struct member_link *m, int64_t applied, int64_t settings_offse
         at_ms - m->heard_ms >= m->o.session_ms * UNBROKEN_PERCENT / 100)
         m->must_know = applied;
     if (at_ms > m->heard_ms) {
+        member_link_watch_metadata(m, applied);
         m->heard_ms = at_ms;
         m->controller_applied = applied;
         m->settings_offset = settings_offset > 0 ? settings_offset : applied;
@@ -383,7 +405,7 @@ static void send_heartbeat(struct member_link *m)
     m->stalled = m->o.is_stalled(m->o.ctx);
     q.want_stop = m->leaving;
     q.want_fence = m->stalled;
-    q.is_full = m->o.is_full(m->o.ctx);
+    q.is_full = m->o.is_full(m->o.ctx) || member_link_has_stalled_metadata(m);
     if (m->stalled) /* others will lead: it is as if nobody had heard it for long */
         m->heard_ms = m->now.mono_ms - m->o.session_ms;
     arena_init(&arena, 0);
@@ -559,6 +581,11 @@ int64_t member_link_heard_until(const struct member_link *m)
 int64_t member_link_controller_applied(const struct member_link *m)
 {
     return m->controller_applied;
+}
+
+bool member_link_has_stalled_metadata(const struct member_link *m)
+{
+    return m->o.image->applied < m->metadata.resume_offset;
 }
 
 int64_t member_link_settings_until(const struct member_link *m)

@@ -98,3 +98,6 @@ int64_t member_link_heard_until(const struct member_link *m);
 int64_t member_link_settings_until(const struct member_link *m);
 /* How much metadata the controller had applied when it last renewed the lease. */
 int64_t member_link_controller_applied(const struct member_link *m);
+/* The metadata was behind the controller's for 5 s without advancing, as on a disk with
+ * no room for it, and has not caught up since. Heartbeats and the lease go on. */
+bool member_link_has_stalled_metadata(const struct member_link *m);

@@ -21,6 +21,8 @@ const struct mqtt_error mqtt_taken_over = {
 const struct mqtt_error mqtt_session_lost = {
     MQTT_ADMINISTRATIVE, "the MQTT session was deleted or ended by its coordinator, or "
                          "another connection has it"};
+const struct mqtt_error mqtt_cannot_route = {
+    MQTT_SHUTTING_DOWN, "this broker's metadata is out of date; use another broker"};
 
 /* ---- output ---- */
 
@@ -359,6 +361,8 @@ void mqtt_client_tick(struct mqtt_client *c, bool has_new_metadata)
         c->host->is_silent(c->ctx))
         mqtt_client_close(c, (struct mqtt_error){MQTT_KEEP_ALIVE_TIMEOUT,
                                                  "no packet within the MQTT keep-alive"});
+    if (c->state == CLIENT_OPEN && node_cannot_route(c->node))
+        mqtt_client_close(c, mqtt_cannot_route);
     mqtt_subscriber_tick(c, has_new_metadata);
     mqtt_claim_tick(c);
     mqtt_outbox_tick(c);

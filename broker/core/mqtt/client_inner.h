@@ -300,7 +300,7 @@ struct mqtt_client {
     struct mqtt_claim claim;
 };
 
-extern const struct mqtt_error mqtt_taken_over, mqtt_session_lost;
+extern const struct mqtt_error mqtt_taken_over, mqtt_session_lost, mqtt_cannot_route;
 
 /* The shard's scratch memory, empty; mqtt_client_send sends it, and `payload` or NULL. */
 struct writer *mqtt_client_output(struct mqtt_client *c);

@@ -111,7 +111,8 @@ static void session_on_connected(void *owner, const struct request *r)
                           &arena, &progress) ||
                (((Leat__MqttProgress *)progress)->metadata_offset >
                     c->node->image->applied &&
-                session_waited_ms(c) < METADATA_MS)) {
+                (session_waited_ms(c) < METADATA_MS ||
+                 !node_has_current_metadata(c->node)))) {
         session_retry(c);
     } else if (a->is_present && !mqtt_subscriber_reserve_session(
                                     c, (const Leat__MqttProgress *)progress)) {
@@ -175,6 +176,8 @@ static void session_try_connect(struct mqtt_client *c)
 
     if (c->shard->is_draining) {
         session_refuse(c, MQTT_UNAVAILABLE, "the broker is stopping");
+    } else if (node_cannot_route(n)) {
+        mqtt_client_fail(c, mqtt_cannot_route);
     } else if (c->will != NULL && !mqtt_client_may(c, true, c->will->message.topic)) {
         session_refuse(c, MQTT_NOT_AUTHORIZED,
                        "mqtt.acl does not allow the topic of the will");

@@ -28,6 +28,7 @@ static bool views_differ(const struct cluster_view *a, const struct cluster_view
     return a->controller != b->controller || a->broker_epoch != b->broker_epoch ||
            a->heard_until_ms != b->heard_until_ms ||
            a->controller_applied != b->controller_applied ||
+           a->has_stalled_metadata != b->has_stalled_metadata ||
            a->settings_until_ms != b->settings_until_ms || a->knows != b->knows ||
            a->lacks_contact != b->lacks_contact || a->is_stuck != b->is_stuck ||
            a->controller_at.port != b->controller_at.port ||
@@ -60,6 +61,7 @@ static void look(struct node *n)
     view.heard_until_ms = member_link_heard_until(inner(n)->member);
     view.settings_until_ms = member_link_settings_until(inner(n)->member);
     view.controller_applied = member_link_controller_applied(inner(n)->member);
+    view.has_stalled_metadata = member_link_has_stalled_metadata(inner(n)->member);
     view.lacks_contact = !quorum_has_contact(
         n->quorum, n->now, config_number(n->o.config, CONFIG_BROKER_SESSION));
     /* Metadata that cannot advance would keep clients from finding the new leaders. */

@@ -96,7 +96,7 @@ static bool health_has_controller(const struct health *h)
     struct endpoint at;
 
     return quorum_leader(n->quorum, &at) >= 0 &&
-           (node_is_heard(n) ||
+           (node_has_lease(n) ||
             quorum_has_contact(n->quorum, n->now, health_session_ms(h)));
 }
 

@@ -38,7 +38,12 @@ bool node_is_ready(const struct node *n, char why[static 160])
                  "fenced until this broker's metadata is up to date: if this lasts, "
                  "check the network to the controller, broker %d",
                  v->controller);
-    else if (!node_is_heard(n))
+    else if (v->has_stalled_metadata)
+        snprintf(why, 160,
+                 "this broker's metadata does not advance: check its disk's free space, "
+                 "and the network to the controller, broker %d",
+                 v->controller);
+    else if (!node_has_lease(n))
         snprintf(why, 160,
                  "the controller, broker %d, does not answer: check it and the network "
                  "to it; see peer.lost in the log",

@@ -297,7 +297,8 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
         !fetch_is_for_repair(f))
         part->status = partition_settled(p);
     /* The consumer would wait here while a new leader has more. */
-    if (part->offset >= part->upto && node_is_isolated(n) && !fetch_is_for_repair(f))
+    if (part->offset >= part->upto && node_is_isolated(n) &&
+        !node_has_partition_lease(n, p) && !fetch_is_for_repair(f))
         part->status = STATUS_NOT_LEADER;
     part->is_unsettled = part->status != STATUS_OK;
     part->preferred_replica = nearer(n, f, part, p);

@@ -347,7 +347,7 @@ static enum status may_tell(const struct node *n, const struct offset_question *
         st = partition_check_epoch(p, q->known_epoch);
     if (st || (q->of_epoch == 0 && q->timestamp_ms == OFFSET_QUERY_EARLIEST))
         return st;
-    return node_is_heard(n) ? partition_settled(p) : STATUS_NOT_LEADER;
+    return node_has_partition_lease(n, p) ? partition_settled(p) : STATUS_NOT_LEADER;
 }
 
 /* Of an epoch from the future nothing is known. */

@@ -208,7 +208,7 @@ static enum status append(struct node *n, struct produce_group *g,
 
     if (p == NULL)
         return node_absent(n, part->topic_id, part->partition);
-    if (!node_is_heard(n)) {
+    if (!node_has_partition_lease(n, p)) {
         MARK("a leader that is not heard refuses produce");
         return STATUS_NOT_LEADER;
     }
@@ -275,7 +275,8 @@ static enum status part_refusal(struct node *n, const struct produce_part *part,
         return refused;
     if (p == NULL)
         return node_absent(n, part->topic_id, part->partition);
-    return p->role == ROLE_LEADER && node_is_heard(n) ? refused : STATUS_NOT_LEADER;
+    return p->role == ROLE_LEADER && node_has_partition_lease(n, p) ? refused
+                                                                    : STATUS_NOT_LEADER;
 }
 
 bool produce_append(struct node *n, struct produce_group *g, enum status refused)

@@ -31,6 +31,9 @@ struct partition *node_partition(const struct node *n, struct uuid topic_id,
 struct partition *node_next_partition(const struct node *n, const struct topic **last,
                                       struct uuid topic_id, int32_t number);
 enum status node_absent(const struct node *n, struct uuid topic_id, int32_t number);
+/* As node_is_heard. But no other broker takes over from a partition's only replica, so
+ * that one is served with stalled metadata too. */
+bool node_has_partition_lease(const struct node *n, const struct partition *p);
 
 /* Requests that this room answers, inside the call or later. */
 void handle_produce(struct node *n, struct request *r);

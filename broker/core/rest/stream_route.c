@@ -88,7 +88,8 @@ static bool stream_flush(struct stream *stream)
     if (!c->out.failed) /* the front end must still see a failure */
         writer_release(&c->out);
     stream->reading.is_paused = backlog > BACKLOG_BYTES_MAX;
-    if (backlog == SIZE_MAX || c->gateway.node->stopping) {
+    if (backlog == SIZE_MAX || c->gateway.node->stopping ||
+        node_cannot_route(c->gateway.node)) {
         gateway_finish(&c->gateway);
         return false;
     }

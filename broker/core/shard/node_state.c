@@ -32,9 +32,14 @@ int64_t node_broker_epoch(const struct node *n)
     return n->view.broker_epoch;
 }
 
-bool node_is_heard(const struct node *n)
+bool node_has_lease(const struct node *n)
 {
     return n->now.mono_ms < n->view.heard_until_ms;
+}
+
+bool node_is_heard(const struct node *n)
+{
+    return node_has_lease(n) && !n->view.has_stalled_metadata;
 }
 
 bool node_has_current_metadata(const struct node *n)
@@ -44,8 +49,14 @@ bool node_has_current_metadata(const struct node *n)
 
 bool node_is_isolated(const struct node *n)
 {
-    return n->view.lacks_contact &&
-           n->view.heard_until_ms < n->now.mono_ms - ISOLATED_AFTER_MS;
+    return n->view.has_stalled_metadata ||
+           (n->view.lacks_contact &&
+            n->view.heard_until_ms < n->now.mono_ms - ISOLATED_AFTER_MS);
+}
+
+bool node_cannot_route(const struct node *n)
+{
+    return n->view.has_stalled_metadata || n->view.is_stuck;
 }
 
 bool node_is_known(const struct node *n)

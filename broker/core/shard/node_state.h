@@ -63,6 +63,7 @@ struct node {
         int64_t heard_until_ms;    /* mono; see member_link_heard_until */
         int64_t settings_until_ms; /* mono; see member_link_settings_until */
         int64_t controller_applied;
+        bool has_stalled_metadata; /* see member_link_has_stalled_metadata */
         bool knows; /* the metadata was complete since the start, and can advance */
         bool lacks_contact; /* no controller has answered its metadata fetches for a
                                session */
@@ -111,14 +112,19 @@ struct node {
 int32_t node_controller(const struct node *n, struct endpoint *at);
 /* Of this broker's registration, -1 before the first. */
 int64_t node_broker_epoch(const struct node *n);
-/* The controller has heard this broker lately: what only a leader may say may be said. */
+/* The controller has answered a heartbeat lately: see member_link_heard_until. */
+bool node_has_lease(const struct node *n);
+/* It has a lease, and its metadata has not stalled: it may answer as a leader. */
 bool node_is_heard(const struct node *n);
 /* It is heard, and this shard has all metadata that the controller had then. The lease
  * alone does not show that: leaderships are also moved away from brokers that are up. */
 bool node_has_current_metadata(const struct node *n);
-/* It reaches no controller, and its lease expired longer ago than an election takes. The
- * other brokers may have a controller and new leaders. */
+/* It reaches no controller, and its lease expired longer ago than an election takes. Or
+ * its metadata has stalled. The other brokers may have a controller and new leaders. */
 bool node_is_isolated(const struct node *n);
+/* Its metadata cannot advance, unlike the other brokers'. Gateways route by it, so their
+ * clients must reconnect elsewhere. */
+bool node_cannot_route(const struct node *n);
 /* This shard's metadata includes the registration of this process, and so everything that
  * was committed before the start. */
 bool node_is_known(const struct node *n);

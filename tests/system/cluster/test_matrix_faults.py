@@ -3,12 +3,11 @@
 """Rows R6 and R9 of the reliability plan: networks that are slow and break, disks that are
 full. `leat verify` says whether every promise held; here it is also seen that what waited is not
 left behind."""
-import errno
 import os
 import time
 
 from leat_cluster import CHANCE, ClusterTest, node_metric
-from leat_disk import disks_for
+from leat_disk import disks_for, fill_disk
 from leat_proxy import Fronts, Weather
 from leat_system import main, until
 
@@ -98,19 +97,6 @@ class Full(ClusterTest):
         self.disks = disks_for(self, 3, megabytes)
         return self.cluster(3, self.SMALL)
 
-    def fill(self, node):
-        """A foreign file takes what is left, to the last block."""
-        path, size = node.data / "foreign", 0
-        with open(path, "wb") as f:
-            for step in (16 << 20, 1 << 20, 4096):
-                try:
-                    while True:
-                        os.posix_fallocate(f.fileno(), size, step)
-                        size += step
-                except OSError as error:
-                    self.assertEqual(error.errno, errno.ENOSPC)
-        return path
-
     def produce(self, cluster, topic, *more):
         return cluster.leat("produce", topic, *more, "--timeout", "3s", "-X",
                             "delivery.timeout.ms=2000", input="x\n")
@@ -174,21 +160,21 @@ class Full(ClusterTest):
         leader = cluster.leaders("load")[0]
         follower = next(n for n in cluster.nodes if n.id != leader)
 
-        foreign = self.fill(follower)
+        foreign = fill_disk(follower.data)
         self.grows(cluster, "load", "records while a follower's disk is full")
         self.goes_on(cluster, "load")
         foreign.unlink()
         until(lambda: cluster.in_sync("load"), 30, "the follower is in sync again")
 
         leader = cluster.leaders("load")[0]
-        foreign = self.fill(cluster.node(leader))
+        foreign = fill_disk(cluster.node(leader).data)
         until(lambda: self.refuses(cluster, "probe", *self.led_by(cluster, "probe", leader)), 20,
               "a full leader")
         self.goes_on(cluster, "load")
         foreign.unlink()
         self.grows(cluster, "load", "records when the leader has room again")
 
-        all_foreign = [self.fill(node) for node in cluster.nodes]
+        all_foreign = [fill_disk(node.data) for node in cluster.nodes]
         until(lambda: self.refuses(cluster, "probe"), 20, "full disks")
         self.goes_on(cluster, "load")
         for foreign in all_foreign:

@@ -18,7 +18,7 @@ static struct peer_call *asked; /* the call under way */
 static struct instant now;
 static int32_t controller;
 static int changes;
-static bool only_voter, stalled, told_stalled;
+static bool only_voter, stalled, told_full, told_stalled;
 static int32_t faults;                   /* logs that do not open */
 static size_t told_faults, told_damaged; /* by the call under way */
 
@@ -54,6 +54,7 @@ static void on_call(void *ctx, struct peer_call *c)
     q = (const void *)c->header;
     told_faults = q->n_faults;
     told_stalled = q->want_fence;
+    told_full = q->is_full;
     told_tails = q->n_tails;
     told_first_tail = q->n_tails > 0 ? q->tails[0]->partition : -1;
     told_all_tails = q->has_all_tails;
@@ -337,6 +338,42 @@ START_TEST(after_a_silence_it_learns_before_it_is_heard)
 }
 END_TEST
 
+static bool has_stalled_after(int64_t ms, int64_t controller_applied)
+{
+    Leat__BrokerHeartbeatResponse a = LEAT__BROKER_HEARTBEAT_RESPONSE__INIT;
+
+    a.applied_offset = controller_applied;
+    for (const int64_t end_ms = now.mono_ms + ms; now.mono_ms < end_ms;) {
+        wait_for_call();
+        answer(STATUS_OK, &a.base);
+    }
+    return member_link_has_stalled_metadata(member);
+}
+
+START_TEST(metadata_stalls_after_five_seconds_behind_without_progress)
+{
+    register_now();
+    image.applied = 20;
+    ck_assert(!has_stalled_after(10000, 20));
+    ck_assert(!has_stalled_after(5000, 30));
+    image.applied = 21;
+    ck_assert(!has_stalled_after(5000, 30));
+    ck_assert(has_stalled_after(HEARTBEAT_MS, 30));
+    ck_assert(is_heard() && !told_full);
+    image.applied = 29;
+    ck_assert(has_stalled_after(HEARTBEAT_MS, 40));
+    ck_assert(told_full && !told_stalled);
+    image.applied = 30;
+    ck_assert(!member_link_has_stalled_metadata(member));
+    ck_assert(has_stalled_after(6000, 40));
+    image.applied = 31;
+    ck_assert(!has_stalled_after(HEARTBEAT_MS, 31)); /* a restored controller */
+    ck_assert(!has_stalled_after(HEARTBEAT_MS, 32));
+    now.mono_ms += 10000; /* without a controller */
+    ck_assert(!has_stalled_after(HEARTBEAT_MS, 32));
+}
+END_TEST
+
 /* With a shard that hangs it has others lead, and learns who does before it leads again.
  */
 START_TEST(stalled_it_asks_to_be_fenced)
@@ -555,6 +592,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_doubtful_controller_proves_little);
     tcase_add_test(tc, tails_that_fit_no_heartbeat_are_sent_in_pages);
     tcase_add_test(tc, after_a_silence_it_learns_before_it_is_heard);
+    tcase_add_test(tc, metadata_stalls_after_five_seconds_behind_without_progress);
     tcase_add_test(tc, stalled_it_asks_to_be_fenced);
     tcase_add_test(tc, a_late_answer_counts_from_when_it_was_asked);
     tcase_add_test(tc, a_forgotten_registration_is_made_anew);

@@ -569,6 +569,19 @@ START_TEST(an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver)
 }
 END_TEST
 
+START_TEST(with_stalled_metadata_only_a_failed_fetch_closes_the_connection)
+{
+    scene_end();
+    w = fake_wire_new(1);
+    k = kafka_client_new(w);
+    ask_create(w, "t", 1);
+    fake_wire_run(w);
+    fake_wire_node(w, 0)->view.has_stalled_metadata = true;
+    fetch(11, &(struct ask){.offset = _i, .max_bytes = 1000}, 1, 0, 1000);
+    ck_assert_int_eq(was_sent_away(), _i);
+}
+END_TEST
+
 /* It has no lease and no contact yet; the node's next turn brings both. */
 START_TEST(a_starting_broker_names_the_coordinator_once_it_has_joined)
 {
@@ -591,6 +604,8 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, begin, scene_end);
     tcase_add_loop_test(
         tc, an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver, 0, 2);
+    tcase_add_loop_test(
+        tc, with_stalled_metadata_only_a_failed_fetch_closes_the_connection, 0, 2);
     tcase_add_test(tc, a_starting_broker_names_the_coordinator_once_it_has_joined);
     tcase_add_test(tc, batches_lie_between_the_names_of_their_partitions);
     tcase_add_test(tc, a_broker_that_stops_sends_producers_away);

@@ -544,8 +544,10 @@ START_TEST(a_broker_with_a_hung_disk_refuses_a_patient_request_at_once)
     send_patient_request(&c);
     ASSERT_CONTAINS(call_text(&c), "NOT_READY");
     call_release(&c);
+    ck_assert(node_cannot_route(fake_wire_node(fleet_wire(f, 2), 0)));
     simdisk_release(disk);
     fleet_pass_in_steps(f, 5000, 10);
+    ck_assert(!node_cannot_route(fake_wire_node(fleet_wire(f, 2), 0)));
     send_patient_request(&c);
     ASSERT_CONTAINS(call_text(&c), "controller_id=1");
     call_release(&c);

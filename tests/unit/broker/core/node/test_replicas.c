@@ -183,7 +183,7 @@ START_TEST(a_broker_whose_metadata_lags_expires_only_by_current_settings)
     pass(10000);
     fleet_freeze(f, 3, false);
     pass(40000);
-    ck_assert_int_eq(node_is_heard(third()), _i);
+    ck_assert_int_eq(node_has_lease(third()), _i);
     ck_assert_int_eq(log_start(p->log), _i ? 0 : 4);
 }
 END_TEST
