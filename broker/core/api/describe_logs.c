@@ -114,10 +114,12 @@ static void visit(struct node *n, struct tour *tour)
 /* ---- other brokers -------------------------------------------------------------------
  */
 
+/* A replaced leader answers too, until it has learned of its successor. */
 static void merge_topic(Leat__LogTopic *to, const Leat__LogTopic *from)
 {
     for (size_t i = 0; i < from->n_partitions && i < to->n_partitions; i++)
-        if (!from->partitions[i]->error)
+        if (!from->partitions[i]->error &&
+            from->partitions[i]->leader_epoch >= to->partitions[i]->leader_epoch)
             *to->partitions[i] = *from->partitions[i];
 }
 

@@ -79,6 +79,12 @@ class FullDisk(ClusterTest):
 
         until(lags_after_changes)
 
+    def check_backup_leaves_no_topic_out(self):
+        self.ask(self.healthy, "topic", "create", "unknown", "-p", "12", "-r", "1")
+        done = self.all.leat("backup", "-f", self.full.directory / "backup")
+        self.assertIn("unknown still exists", done.stderr)
+        self.assertNotEqual(done.returncode, 0)
+
     def test_readers_leave_a_leader_that_cannot_store_its_replacement(self):
         consumed, device = self.start_consumer(), until(self.connect)
         events = Api(self, self.full).follow("mqtt", "offset=latest")
@@ -101,6 +107,8 @@ class FullDisk(ClusterTest):
         self.assertEqual(device.reason(), SHUTTING_DOWN)
         self.assertEqual(Device(self, self.full).try_open(), UNAVAILABLE)
         until(lambda: events.block() is None)
+        until(lambda: self.describe("mqtt")["end"] == 2)
+        self.check_backup_leaves_no_topic_out()
 
         filler.unlink()
         self.wait_healthy()

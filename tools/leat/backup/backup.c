@@ -92,6 +92,8 @@ static int backup_write_all(struct backup *b)
     if (code == EXIT_DONE)
         code = backup_check_losses(b);
     if (code == EXIT_DONE)
+        code = backup_confirm_deletions(b);
+    if (code == EXIT_DONE)
         code = backup_end_partitions(b);
     if (code != EXIT_DONE)
         return code;
@@ -199,6 +201,7 @@ int run_backup(struct invocation *i)
     calls_cancel(&b.calls);
     security_release(&b.security);
     map_release(&b.by_name);
+    map_release(&b.deleted_ids);
     arena_release(&b.arena);
     return code;
 }

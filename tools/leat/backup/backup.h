@@ -52,6 +52,7 @@ struct backup {
     struct source_topic *topics;
     size_t topic_count;
     struct map by_name;
+    struct map deleted_ids; /* of the topics that a broker did not know */
     struct source_commits *commits, **commits_tail;
     size_t group_count;
     struct backup_writer writer;
@@ -71,6 +72,8 @@ int backup_describe(struct backup *b);
 int backup_read_commits(struct backup *b);
 /* After a cut: fails if a topic has grown, and warns of new topics. */
 int backup_check_new_partitions(struct backup *b);
+/* Fails if a topic that was taken for deleted exists: a broker's metadata was behind. */
+int backup_confirm_deletions(struct backup *b);
 /* Fails if records were left out that a replica may still have, unless the user accepts
  * that. */
 int backup_check_losses(struct backup *b);

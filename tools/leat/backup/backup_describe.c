@@ -33,6 +33,16 @@ static char *backup_copy_text(struct backup *b, struct bytes text)
     return copy;
 }
 
+static void backup_note_deletion(struct backup *b, struct uuid topic_id)
+{
+    struct uuid *id = backup_alloc(b, sizeof *id);
+    const struct bytes key = {id->id, UUID_BYTES};
+
+    *id = topic_id;
+    if (map_get(&b->deleted_ids, key) == NULL)
+        CHECK(map_put(&b->deleted_ids, key, id));
+}
+
 static bool backup_keeps_inherited(const char *key)
 {
     for (size_t i = 0; i < sizeof inherited_keys / sizeof inherited_keys[0]; i++)
@@ -136,6 +146,7 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
     settings = calls_ask_settings(&b->calls, info->name, -1);
     if (backup_call_shows_deleted_topic(&b->calls, settings)) {
         backup_call_free(settings);
+        backup_note_deletion(b, t->id);
         print_error("%s is left out: it was deleted during the backup", info->name);
         return EXIT_DONE;
     }
@@ -220,6 +231,32 @@ int backup_check_new_partitions(struct backup *b)
                      "%s got more partitions during the backup, which could hold parts "
                      "of its transactions; run it again",
                      info->name);
+    }
+    backup_call_free(call);
+    return code;
+}
+
+int backup_confirm_deletions(struct backup *b)
+{
+    const Leat__MetadataResponse *a;
+    struct backup_call *call;
+    int code = EXIT_DONE;
+
+    if (b->deleted_ids.count == 0)
+        return EXIT_DONE;
+    call = backup_ask_topics(b);
+    if (call->status)
+        return calls_fail(&b->calls, call, "list topics");
+    a = (const void *)call->response;
+    for (size_t at = 0; at < a->n_topics && code == EXIT_DONE; at++) {
+        const Leat__TopicInfo *info = a->topics[at];
+        const struct bytes id = {info->topic_id.data, info->topic_id.len};
+
+        if (!info->error && map_get(&b->deleted_ids, id) != NULL)
+            code = fail(b->invocation->output, EXIT_REFUSED,
+                        "%s still exists, but a broker does not know it: see "
+                        "'leat cluster problems', and run the backup again",
+                        info->name);
     }
     backup_call_free(call);
     return code;
@@ -381,6 +418,7 @@ static void backup_on_topic_deleted(struct calls *c, const char *name)
     if (t->is_deleted)
         return;
     t->is_deleted = true;
+    backup_note_deletion(b, t->id);
     t->was_copied = b->is_catching_up;
     print_error("%s was deleted during the backup%s", name,
                 t->was_copied
