@@ -139,7 +139,8 @@ void handle_group(struct node *n, struct request *r)
             "MQTT sessions are possible once " LEVEL_WAY);
     else if (partition == COORDINATOR_SEVERAL)
         group_gather(n, r);
-    else if (partition == COORDINATOR_NONE || (may_forward && node_is_isolated(n)))
+    else if (partition == COORDINATOR_NONE ||
+             (may_forward && node_is_isolated(n) && !node_has_lease(n)))
         request_refuse(r, STATUS_NOT_COORDINATOR, NULL);
     else if (may_forward && leader != NULL && leader->node_id != n->o.node_id)
         group_forward_start(n, r, partition, leader->node_id);

@@ -14,7 +14,7 @@ from leat_mqtt import SUBSCRIPTIONS, Device
 from leat_system import main, until
 
 SMALL = ["--shards", "2", "--journal.file.bytes", "4M", "--journal.files", "3",
-         "--memory.hot", "8M", "--disk.reserve", "64M"]
+         "--memory.hot", "8M", "--disk.reserve", "64M", "--broker.session.timeout.ms", "20000"]
 UNAVAILABLE, SHUTTING_DOWN = 0x88, 0x8B
 
 
@@ -67,7 +67,7 @@ class FullDisk(ClusterTest):
     def read_to_end(self, topic):
         return self.ask(self.full, "consume", topic, "-O", "earliest", "-e").split()
 
-    def exhaust_journal(self):
+    def exhaust_journal(self, lag):
         """With metadata, which a full broker still accepts."""
         api, values = Api(self, self.healthy), itertools.count(10**9)
 
@@ -75,14 +75,14 @@ class FullDisk(ClusterTest):
             for value in itertools.islice(values, 200):
                 api.ok("PATCH", "/v1/topics/single", {"config": {"retention.ms": value}})
             rows = self.all.json("cluster", "quorum", "-b", self.healthy.address)["items"]
-            return rows[self.full.id - 1]["lag"] > 1000
+            return rows[self.full.id - 1]["lag"] > lag
 
-        until(lags_after_changes)
+        until(lags_after_changes, 300)
 
     def check_backup_leaves_no_topic_out(self):
         self.ask(self.healthy, "topic", "create", "unknown", "-p", "12", "-r", "1")
         done = self.all.leat("backup", "-f", self.full.directory / "backup")
-        self.assertIn("unknown still exists", done.stderr)
+        self.assertIn("unknown was not deleted", done.stderr)
         self.assertNotEqual(done.returncode, 0)
 
     def test_readers_leave_a_leader_that_cannot_store_its_replacement(self):
@@ -95,7 +95,7 @@ class FullDisk(ClusterTest):
             os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - (48 << 20))
         until(lambda: self.follower.id not in self.all.leaders("__groups").values())
         filler = fill_disk(self.full.data)
-        self.exhaust_journal()
+        self.exhaust_journal(1000)
         blocker.unlink()
         self.wait_for_handover()
         self.ask(self.full, "produce", "mqtt", input="new\n")
@@ -115,13 +115,26 @@ class FullDisk(ClusterTest):
         self.assertTrue(until(self.connect).present)
         self.assertEqual(Api(self, self.full).values("mqtt"), ["old", "new"])
 
+    def test_a_backup_does_not_trust_a_list_of_topics_that_has_just_become_stale(self):
+        fill_disk(self.full.data)
+        self.wait_for_handover()
+        self.exhaust_journal(50)
+        self.ask(self.healthy, "topic", "create", "unknown")
+        done = self.all.leat("backup", "-f", self.full.directory / "backup", "--no-groups",
+                             "-b", self.full.address, "--timeout", "2s")
+        self.assertTrue(done.returncode != 0 or "3 topics" in done.stdout + done.stderr, done)
+
     def test_a_leader_without_inodes_hands_over(self):
         with contextlib.suppress(OSError):
             for number in itertools.count():
                 (self.full.data / f"foreign{number}").touch()
         records = os.urandom(4 << 20).hex("\n", 4096)
-        self.all.leat("produce", "single", "-X", "delivery.timeout.ms=2000", input=records)
-        until(lambda: self.full.events("disk_full"), 60, "the report")
+
+        def is_reported_after_records():
+            self.all.leat("produce", "single", "-X", "delivery.timeout.ms=2000", input=records)
+            return self.full.events("disk_full")
+
+        until(is_reported_after_records)
         self.wait_for_handover()
         for path in self.full.data.glob("foreign*"):
             path.unlink()

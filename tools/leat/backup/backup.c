@@ -189,6 +189,7 @@ int run_backup(struct invocation *i)
         return EXIT_USAGE;
     arena_init(&b.arena, 0);
     map_init(&b.by_name);
+    map_init(&b.deleted_ids);
     b.header.has_security = flag_given(i, "security");
     if (b.header.has_security)
         code = security_fetch(&b.security, &b.calls);

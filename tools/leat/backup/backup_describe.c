@@ -183,6 +183,8 @@ static int backup_add_topic(struct backup *b, const Leat__TopicInfo *info)
     return EXIT_DONE;
 }
 
+enum { CONTROLLER_WAIT_MS = 5000 };
+
 /* A broker that is cut off from the controller does not know the newest topics. */
 static enum status backup_check_controller(struct backup_call *call)
 {
@@ -194,18 +196,36 @@ static enum status backup_check_controller(struct backup_call *call)
     return STATUS_NOT_CONTROLLER;
 }
 
+/* The controller's list, because another broker's metadata may be behind. */
 static struct backup_call *backup_ask_topics(struct backup *b)
 {
     const struct invocation *i = b->invocation;
     Leat__MetadataRequest q = LEAT__METADATA_REQUEST__INIT;
+    struct backup_call_spec spec = {
+        .api = RPC_METADATA, .message = &q.base, .check = backup_check_controller};
+    struct backup_call *first, *current;
 
     q.topics = (char **)i->arguments;
     q.n_topics = i->argument_count;
     q.all_topics = i->argument_count == 0;
-    return calls_ask(&b->calls,
-                     &(struct backup_call_spec){.api = RPC_METADATA,
-                                                .message = &q.base,
-                                                .check = backup_check_controller});
+    first = calls_ask(&b->calls, &spec);
+    if (first->status)
+        return first;
+    spec.node = ((const Leat__MetadataResponse *)first->response)->controller_id;
+    if (spec.node == first->node)
+        return first;
+    spec.target = LEAT_RAW_NODE;
+    spec.timeout_ms = CONTROLLER_WAIT_MS;
+    current = calls_ask(&b->calls, &spec);
+    if (current->status == STATUS_OK || current->status == STATUS_CLOSED) {
+        backup_call_free(first);
+        return current;
+    }
+    print_error("leat: warning: the controller, broker %d, does not answer; the backup "
+                "may lack the newest topics and partitions",
+                spec.node);
+    backup_call_free(current);
+    return first;
 }
 
 int backup_check_new_partitions(struct backup *b)
@@ -253,10 +273,11 @@ int backup_confirm_deletions(struct backup *b)
         const struct bytes id = {info->topic_id.data, info->topic_id.len};
 
         if (!info->error && map_get(&b->deleted_ids, id) != NULL)
-            code = fail(b->invocation->output, EXIT_REFUSED,
-                        "%s still exists, but a broker does not know it: see "
-                        "'leat cluster problems', and run the backup again",
-                        info->name);
+            code =
+                fail(b->invocation->output, EXIT_REFUSED,
+                     "%s was not deleted after all, but a broker does not know it: see "
+                     "'leat cluster problems', and run the backup again",
+                     info->name);
     }
     backup_call_free(call);
     return code;
