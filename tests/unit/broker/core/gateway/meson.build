@@ -20,4 +20,9 @@ unit_tests += {
     'test_json.c',
     kwargs: fake_storage + {'link_with': [fake_node]},
   ),
+  'broker/core/gateway/test_publish_plan.c': executable(
+    'test_publish_plan',
+    'test_publish_plan.c',
+    kwargs: fake_storage + {'link_with': [fake_node]},
+  ),
 }

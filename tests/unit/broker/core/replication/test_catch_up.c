@@ -134,13 +134,40 @@ static enum status withhold_metadata(int32_t caller, int32_t callee, ProtobufCMe
     return STATUS_OK;
 }
 
+/* Broker 2 does not learn that it is behind, so it keeps its leaderships. */
+static enum status hide_metadata(int32_t caller, int32_t callee, ProtobufCMessage *m)
+{
+    if (caller == 2 && m->descriptor == &leat__broker_heartbeat_response__descriptor)
+        ((Leat__BrokerHeartbeatResponse *)(void *)m)->applied_offset = 0;
+    return withhold_metadata(caller, callee, m);
+}
+
+START_TEST(a_leader_whose_metadata_stalls_hands_over_and_is_not_ready)
+{
+    const struct node *n = fake_wire_node(fleet_wire(f, 2), 0);
+
+    fleet_filter_calls(f, withhold_metadata);
+    ask_create(fleet_wire(f, 1), "u", 1);
+    fleet_pass_ms(f, 3000);
+    ck_assert(node_is_ready(n, why));
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader 2"));
+    fleet_pass_ms(f, 4000);
+    ck_assert(!node_is_ready(n, why));
+    ck_assert_ptr_nonnull(strstr(why, "metadata does not advance"));
+    ck_assert_ptr_nonnull(strstr(fleet_tell(f, "t"), "leader 3"));
+    fleet_filter_calls(f, NULL);
+    fleet_pass_ms(f, 2000);
+    ck_assert(node_is_ready(n, why));
+}
+END_TEST
+
 START_TEST(a_leader_shrinks_the_set_only_once_it_knows_that_a_move_has_ended)
 {
     fleet_create(f, "u", (const int32_t[]){2}, 1, "1");
     fleet_cut(f, 2, 3);
     fleet_move(f, "u", (const int32_t[]){2, 3}, 2);
     fleet_pass_ms(f, 200);
-    fleet_filter_calls(f, withhold_metadata);
+    fleet_filter_calls(f, hide_metadata);
     fleet_heal(f);
     fleet_pass_ms(f, 5000);
     ck_assert_ptr_nonnull(strstr(fleet_tell(f, "u"), "in-sync 2,3"));
@@ -339,6 +366,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, once_caught_up_it_stays_so);
     tcase_add_test(tc, each_broker_counts_what_is_missing);
     tcase_add_test(tc, a_follower_counts_what_it_does_not_have_yet);
+    tcase_add_test(tc, a_leader_whose_metadata_stalls_hands_over_and_is_not_ready);
     tcase_add_test(tc, what_a_move_brings_is_not_waited_for);
     tcase_add_test(tc, a_leader_shrinks_the_set_only_once_it_knows_that_a_move_has_ended);
     tcase_add_test(tc, a_diverged_log_that_ends_at_the_leaders_start_is_replaced);
