@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`leat top`: its figures, its snapshots, and its screen in a real terminal."""
 import json
+import math
 import os
 import pathlib
 import re
@@ -12,6 +13,7 @@ from typing import Any
 from leat_cluster import ClusterTest
 from leat_secure import Secured
 from leat_system import SystemTest, clean_environment, main, program, until
+from leat_proxy import Fronts, Weather
 from tmux_terminal import PATIENCE_S, Terminal
 
 Items = dict[tuple[str, str | None], dict[str, Any]]
@@ -122,6 +124,37 @@ class DeadLeader(ClusterTest):
             return True
 
         until(is_counted, PATIENCE_S, "the record of a live leader")
+
+
+class Outage(Weather):
+    """Resets every connection once `remaining` requests and responses have passed."""
+    remaining = math.inf
+
+    def fate(self) -> str | None:
+        self.remaining -= 1
+        return "resets" if self.remaining < 0 else None
+
+
+class InterruptedReading(ClusterTest):
+    def test_the_figures_stay_whichever_request_fails_first(self) -> None:
+        outage = Outage()
+        fronts = Fronts(outage)
+        self.addCleanup(fronts.close)
+        cluster = self.cluster(1, front=fronts.front)
+        cluster.create("orders", partitions=1, replication=1, **{"min.insync.replicas": "1"})
+        cluster.ask("produce", "orders", input="x\n" * 7)
+        cluster.ask("group", "reset", "billing", "--to", "0", "-t", "orders", "-y",
+                    cwd=self.directory)
+        env = clean_environment(LEAT_BROKERS=cluster.nodes[0].public)
+        terminal = Terminal(self, ["bash", "--norc"], env)
+        for requests in range(30, 36):  # a reading has 6
+            outage.remaining = 2 * requests
+            Screen.run_top(terminal)
+            until(lambda: outage.remaining < 0, PATIENCE_S, "the outage")
+            terminal.wait_for(r"^no update for(.*\n)+orders .* 7 (.*\n)+billing .* 7 ",
+                              absent="does not answer")
+            terminal.press("q")
+            terminal.wait_for(r"^bash.*[$#]\s*\Z")
 
 
 class Screen(Top):

@@ -22,34 +22,66 @@ struct top_feed {
 
     pthread_mutex_t lock; /* for the rest, which only the thread changes */
     struct overview *overview;
+    struct overview *fallback; /* the one before it, if that was more complete */
     leat_error error;
-    int64_t read_ms;
+    int64_t read_ms, fallback_ms;
     int64_t attempt_ms; /* when it began; 0: there is none */
 };
+
+static bool top_feed_lacks_more(const struct overview *o, const struct overview *before)
+{
+    for (size_t n = 0; n < PART_COUNT; n++)
+        if (o->parts[n].error.code != before->parts[n].error.code)
+            return before->parts[n].error.code == LEAT_OK;
+    return o->silent_partitions > before->silent_partitions ||
+           o->unread_groups > before->unread_groups;
+}
+
+/* Takes `fresh`. An outage that begins during a reading leaves that one incomplete and
+ * the next one empty; the screen then returns to the reading before them. */
+static void top_feed_store(struct top_feed *f, struct overview *fresh, int64_t now_ms)
+{
+    struct overview *fallback = f->fallback;
+
+    f->fallback = NULL;
+    f->error = overview_is_empty(fresh) ? fresh->health_error : (leat_error){0};
+    if (f->error.code != LEAT_OK) {
+        overview_free(fresh);
+        if (fallback != NULL) {
+            overview_free(f->overview);
+            f->overview = fallback;
+            f->read_ms = f->fallback_ms;
+        }
+        return;
+    }
+    overview_free(fallback);
+    if (f->overview != NULL && top_feed_lacks_more(fresh, f->overview)) {
+        f->fallback = f->overview;
+        f->fallback_ms = f->read_ms;
+    } else {
+        overview_free(f->overview);
+    }
+    f->overview = fresh;
+    f->read_ms = now_ms;
+}
 
 /* Returns how long to pause. */
 static int64_t top_feed_read(struct top_feed *f)
 {
     const int64_t began_ms = monotonic_ms();
-    struct overview *fresh, *unused;
+    struct overview *fresh;
     int64_t took_ms;
 
     pthread_mutex_lock(&f->lock);
     f->attempt_ms = began_ms;
     pthread_mutex_unlock(&f->lock);
-    unused = fresh = overview_read(f->client, f->overview, f->timeout_ms);
+    fresh = overview_read(f->client, f->overview, f->timeout_ms);
     took_ms = monotonic_ms() - began_ms;
 
     pthread_mutex_lock(&f->lock);
     f->attempt_ms = 0;
-    f->error = overview_is_empty(fresh) ? fresh->health_error : (leat_error){0};
-    if (f->error.code == LEAT_OK) {
-        unused = f->overview;
-        f->overview = fresh;
-        f->read_ms = began_ms + took_ms;
-    }
+    top_feed_store(f, fresh, began_ms + took_ms);
     pthread_mutex_unlock(&f->lock);
-    overview_free(unused);
     eventfd_write(f->news_fd, 1);
     if (f->error.code == LEAT_E_SASL_AUTHENTICATION_FAILED)
         return REFUSED_LOGIN_PAUSE_MS;
@@ -72,6 +104,7 @@ static void top_feed_free(struct top_feed *f)
     if (f->client != NULL)
         leat_client_close(f->client, 0);
     overview_free(f->overview);
+    overview_free(f->fallback);
     close(f->stop_fd);
     close(f->news_fd);
     pthread_mutex_destroy(&f->lock);

@@ -10,7 +10,7 @@
 struct top_feed;
 
 struct top_feed_state {
-    const struct overview *overview; /* the newest that is not empty; NULL: none yet */
+    const struct overview *overview; /* the one to show, never empty; NULL: none yet */
     const char *failure;             /* of the last attempt; NULL if it succeeded */
     int64_t age_ms;                  /* of the overview, or of the feed without one */
     int64_t busy_ms;                 /* how long the current attempt has taken */
