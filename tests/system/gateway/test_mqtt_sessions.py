@@ -404,6 +404,9 @@ class Retained(MqttTest):
         first = [device.message(False) for _ in range(3)]
         device.leave()
         self.publish(("b", b"new"), retain=True)
+        watcher = self.device()
+        watcher.subscribe("b")  # PUBACK does not wait for the replacement; SUBSCRIBE does
+        self.assertEqual(watcher.payloads(1), [b"new"])
         device = self.device("d", keep=True)
         again = [device.message() for _ in range(3)]
         self.assertEqual([(m.payload, m.duplicate) for m in again],
