@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/base/arena.h"
 
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 
 #include <stdarg.h>
@@ -9,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { CHUNK_BYTES = 4096 - 64, ALIGN = 16, LARGE = 32 * 1024 };
+enum { CHUNK_BYTES = 4096 - 64, SMALL_CHUNK_BYTES = 512, ALIGN = 16, LARGE = 32 * 1024 };
 
 struct arena_chunk {
     struct arena_chunk *next;
@@ -32,6 +33,11 @@ void arena_take_large_from(void *(*alloc)(size_t size), void (*release)(void *p)
 void arena_init(struct arena *a, size_t limit)
 {
     *a = (struct arena){.limit = limit};
+}
+
+void arena_init_small(struct arena *a, size_t limit)
+{
+    *a = (struct arena){.limit = limit, .starts_small = true};
 }
 
 void arena_lift(struct arena *a)
@@ -69,7 +75,9 @@ void arena_join(struct arena *to, struct arena *from)
 static struct arena_chunk *add_chunk(struct arena *a, size_t size)
 {
     size_t left = a->limit > 0 ? a->limit - a->used : SIZE_MAX;
-    size_t capacity = size > CHUNK_BYTES ? size : CHUNK_BYTES;
+    size_t capacity = amount_max(size, a->starts_small && a->used < CHUNK_BYTES / 2
+                                           ? SMALL_CHUNK_BYTES + a->used
+                                           : CHUNK_BYTES);
     struct arena_chunk *c;
 
     if (size > left)

@@ -15,9 +15,13 @@ struct arena {
     size_t used;                /* bytes taken by all chunks */
     size_t limit;               /* bytes; 0 for none */
     bool dry;                   /* the machine, not the limit, refused a piece */
+    bool starts_small;
 };
 
 void arena_init(struct arena *a, size_t limit);
+/* The first chunks are smaller than the usual 4 KB. For arenas that mostly stay small and
+ * can exist by the thousand. */
+void arena_init_small(struct arena *a, size_t limit);
 void arena_release(struct arena *a);
 void arena_lift(struct arena *a); /* no limit from now on */
 /* What was taken from `from` lives as long as `to` from now on; `from` is empty. */

@@ -68,7 +68,7 @@ struct operation *operation_new(struct coordinator_replica *replica)
     op->replica = replica;
     op->c = replica->owner;
     op->since_ms = replica->now.mono_ms;
-    arena_init(&op->arena, 0);
+    arena_init_small(&op->arena, 0);
     TAILQ_INSERT_TAIL(&replica->operations, op, all);
     return op;
 }

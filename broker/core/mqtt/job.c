@@ -40,6 +40,7 @@ void *mqtt_job_new(struct node *n, size_t size, void *owner, struct mqtt_job **s
                                     .client_id = "self",
                                     .host = "127.0.0.1:0",
                                     .peer = -1};
+    arena_init_small(&job->carrier.arena, 0);
     job->call = (struct gateway_call){.carrier = &job->carrier,
                                       .may_create_topics = true,
                                       .respond = mqtt_job_on_finished,

@@ -91,7 +91,7 @@ static void call_self(struct node *n, struct peer_call *c)
     s->packed = writer_growing();
     rpc_pack(c->header, &s->packed);
     CHECK(!writer_status(&s->packed));
-    arena_init(&r->arena, ARENA_BYTES + ARENA_FACTOR * s->packed.len);
+    arena_init_small(&r->arena, ARENA_BYTES + ARENA_FACTOR * s->packed.len);
     r->row = rpc_api_row((uint16_t)c->api);
     CHECK(!rpc_unpack(r->row->request, (struct bytes){s->packed.data, s->packed.len},
                       &r->arena, &m));

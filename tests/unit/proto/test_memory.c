@@ -41,6 +41,27 @@ START_TEST(large_piece_leaves_the_small_ones_together)
 }
 END_TEST
 
+START_TEST(small_chunks_grow_to_the_usual_size)
+{
+    static const size_t chunks[] = {512, 1024, 2048, 4032, 4032};
+    struct arena a;
+    size_t total = 0;
+
+    arena_init_small(&a, 0);
+    for (size_t i = 0; i < sizeof chunks / sizeof chunks[0]; i++) {
+        total += chunks[i];
+        for (size_t filled = 0; filled < chunks[i]; filled += 16) {
+            ck_assert_ptr_nonnull(arena_zalloc(&a, 16));
+            ck_assert_uint_eq(a.used, total);
+        }
+    }
+    arena_release(&a);
+    ck_assert_ptr_nonnull(arena_zalloc(&a, 513));
+    ck_assert_uint_eq(a.used, 528);
+    arena_release(&a);
+}
+END_TEST
+
 /* What is joined goes on where the other one stopped, and nothing is lost. */
 START_TEST(arenas_can_be_joined)
 {
@@ -144,6 +165,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_test(tc, pieces_are_aligned_and_apart);
     tcase_add_test(tc, large_piece_leaves_the_small_ones_together);
+    tcase_add_test(tc, small_chunks_grow_to_the_usual_size);
     tcase_add_test(tc, arenas_can_be_joined);
     tcase_add_test(tc, limit_is_a_wall);
     tcase_add_test(tc, text_ends_with_a_nul);
