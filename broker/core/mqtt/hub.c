@@ -35,7 +35,7 @@ struct mqtt_delivery *mqtt_delivery_new(struct node *n,
     d->refs = 1;
     d->content = *content;
     write_reserve(&all, mqtt_message_bytes(&content->message));
-    d->bytes = shared_bytes_take(&all, &n->shared_bytes);
+    d->bytes = shared_bytes_take(&all, &n->delivery_bytes);
     mqtt_message_move(&d->content.message, d->bytes.buf->data);
     return d;
 }
@@ -52,7 +52,7 @@ void mqtt_delivery_unref(struct mqtt_delivery *d)
 
 static size_t hub_load_with(const struct mqtt_shard *s, size_t bytes)
 {
-    return (s->node->shared_bytes + s->queue_bytes + bytes) /
+    return (s->node->shared_bytes + s->node->delivery_bytes + s->queue_bytes + bytes) /
            (memory_budget_plan(s->node->o.memory)->cache / 50 + 1);
 }
 
@@ -72,7 +72,10 @@ static bool hub_may_overdraw(const struct mqtt_shard *s)
 {
     const struct mqtt_client *c = s->overdrawn;
 
-    return c == NULL || s->node->now.mono_ms - c->claim.granted_ms >= OVERDRAWN_MS ||
+    return c == NULL ||
+           (s->node->now.mono_ms - c->claim.granted_ms >= OVERDRAWN_MS &&
+            !memory_budget_has_full_deliveries(s->node->o.memory,
+                                               s->node->delivery_bytes)) ||
            (c->claim.state != MQTT_CLAIM_GRANTED && c->claim.page_bytes == 0 &&
             mqtt_outbox_is_drained(c));
 }

@@ -18,6 +18,15 @@ const char *memory_part_name(enum memory_part part)
     return names[part];
 }
 
+/* With its first request, a connection that waits for its refusal takes about 10 KB. */
+static uint64_t memory_surplus_connections(uint64_t limit, unsigned shards)
+{
+    enum { MOST = 128 };
+    const uint64_t each = (amount_max(limit >> 20, MOST) + shards - 1) / shards;
+
+    return each < MOST ? each : MOST;
+}
+
 struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t hot)
 {
     const uint64_t buffer = JOURNAL_BUFFER, pool = limit / 8 * 5, share = pool / shards;
@@ -37,6 +46,7 @@ struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t ho
                             .cache = share / 16};
 
     p.batches = amount_max(share / 4, 3 * (hot > 0 ? hot : p.hot) + buffer);
+    p.surplus_connections = memory_surplus_connections(limit, shards);
     return p;
 }
 
@@ -66,7 +76,8 @@ const struct memory_plan *memory_budget_plan(const struct memory_budget *b)
                                                  .restored_batch_max = INT64_MAX,
                                                  .socket = INT64_MAX,
                                                  .large_request = INT64_MAX,
-                                                 .cache = INT64_MAX};
+                                                 .cache = INT64_MAX,
+                                                 .surplus_connections = INT64_MAX};
 
     return b != NULL ? &b->plan : &unlimited;
 }
@@ -220,6 +231,11 @@ bool memory_budget_is_exhausted(const struct memory_budget *b, bool with_sockets
 bool memory_budget_has_full_sockets(const struct memory_budget *b)
 {
     return b != NULL && memory_budget_part(b, MEMORY_SOCKETS) > b->plan.limit / 4;
+}
+
+bool memory_budget_has_full_deliveries(const struct memory_budget *b, uint64_t bytes)
+{
+    return b != NULL && bytes * b->shards > b->plan.limit / 4;
 }
 
 bool memory_budget_has_spare(const struct memory_budget *b)

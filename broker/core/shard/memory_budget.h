@@ -49,6 +49,7 @@ struct memory_plan {
     uint64_t large_request; /* a larger one needs the overdraft (intake.h) */
     uint64_t producers;
     uint64_t cache; /* each of: free buffers, fetch sessions, unfinished handshakes */
+    uint64_t surplus_connections; /* a count, at least 1: see overload_admit */
 };
 
 /* Pure. `hot`: memory.hot if it is configured, else 0. */
@@ -120,6 +121,8 @@ bool memory_budget_admits_handshake(const struct memory_budget *b);
 bool memory_budget_is_exhausted(const struct memory_budget *b, bool with_sockets);
 /* Socket buffers take so much that clients that do not read have to be closed. */
 bool memory_budget_has_full_sockets(const struct memory_budget *b);
+/* The same for the `bytes` of one shard's messages for MQTT subscribers. */
+bool memory_budget_has_full_deliveries(const struct memory_budget *b, uint64_t bytes);
 /* The part `other` is small, so optional work may hold memory that is not reported. */
 bool memory_budget_has_spare(const struct memory_budget *b);
 /* The largest request for which there is room now, with its copy. */

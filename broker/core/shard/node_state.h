@@ -90,7 +90,8 @@ struct node {
 
     struct mqtt_shard *mqtt;   /* mqtt/shard.h; NULL until it is needed */
     struct map shared_fetches; /* gateway/shared_fetch.h */
-    size_t shared_bytes;       /* gateway/shared_bytes.h */
+    size_t shared_bytes;       /* node_shared_bytes */
+    size_t delivery_bytes;     /* node_delivery_bytes */
 
     /* Shard 0 only. */
     struct quorum *quorum;

@@ -4,6 +4,7 @@
 #include "broker/io/server/connection_inner.h"
 #include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
+#include "proto/base/amount.h"
 
 #include <asm/socket.h>
 #include <linux/sock_diag.h>
@@ -13,8 +14,7 @@
 #include <sys/socket.h>
 
 enum {
-    SHED_PART = 8,      /* of the clients whose input waits, at a time */
-    SURPLUS_KEPT = 128, /* connections beyond the budget; up to twice as many */
+    SHED_PART = 8, /* of the clients whose input waits, at a time */
     UNREAD_ROUNDS_MAX = 63,
     SOCKET_SMALL = 16 * 1024, /* a connection that has sent less is not measured */
 };
@@ -78,6 +78,19 @@ static bool overload_stops_requests(const struct connections *s, int64_t now_ms)
            (s->is_exhausted && now_ms - s->exhausted_ms < OVERLOAD_DRAIN_MS);
 }
 
+/* MQTT deliveries lower the limit, but are not in the intake: a subscriber can hold them
+ * for any time, and requests must not wait for that. */
+static size_t overload_requests_limit(const struct connections *s, int64_t now_ms)
+{
+    const uint64_t least = s->memory->plan.requests_min;
+
+    /* A large request that waits for room gets it from the others. */
+    if (now_ms - atomic_load(&s->memory->overdraft_wanted_ms) < OVERLOAD_STALL_MS)
+        return least;
+    return amount_max(least, amount_minus(memory_budget_for_requests(s->memory),
+                                          node_delivery_bytes(s->o.node)));
+}
+
 void overload_follow_budget(struct connections *s, int64_t now_ms)
 {
     int64_t sampled_ms;
@@ -85,7 +98,8 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
     overload_count_strays(s);
     if (s->memory == NULL)
         return;
-    memory_budget_report(s->memory, s->o.shard, MEMORY_REQUESTS, intake_used(&s->intake));
+    memory_budget_report(s->memory, s->o.shard, MEMORY_REQUESTS,
+                         intake_used(&s->intake) + node_delivery_bytes(s->o.node));
     memory_budget_report(s->memory, s->o.shard, MEMORY_CONNECTIONS,
                          metric_get(s->o.metrics, METRIC_CONNECTIONS) *
                              sizeof(struct connection));
@@ -97,12 +111,7 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
     if (!s->is_exhausted)
         s->exhausted_ms = now_ms;
     s->is_exhausted = memory_budget_is_exhausted(s->memory, true);
-    /* A large request that waits for room gets it from the others. */
-    intake_set_limit(&s->intake,
-                     now_ms - atomic_load(&s->memory->overdraft_wanted_ms) <
-                             OVERLOAD_STALL_MS
-                         ? s->memory->plan.requests_min
-                         : memory_budget_for_requests(s->memory),
+    intake_set_limit(&s->intake, overload_requests_limit(s, now_ms),
                      overload_stops_requests(s, now_ms));
     s->intake.overdraft_max = memory_budget_for_large_request(s->memory);
     /* Fetches fill the socket buffers. */
@@ -188,7 +197,8 @@ void overload_shed(struct connections *s)
         return;
     s->shed_ms = s->now.mono_ms;
     if (!intake_is_short(&s->intake) && !s->is_exhausted &&
-        !memory_budget_has_full_sockets(s->memory))
+        !memory_budget_has_full_sockets(s->memory) &&
+        !memory_budget_has_full_deliveries(s->memory, node_delivery_bytes(s->o.node)))
         return;
     overload_recheck_readers(s);
     surplus = overload_count_surplus(s);
@@ -211,16 +221,17 @@ void overload_shed(struct connections *s)
 void overload_admit(struct connection *c)
 {
     struct connections *s = c->set;
+    const uint64_t most = memory_budget_plan(s->memory)->surplus_connections;
     struct connection *previous;
     size_t kept = 0;
 
     c->is_beyond_budget = !memory_budget_admits_client(s->memory);
-    if (!c->is_beyond_budget || ++s->surplus_accepted % SURPLUS_KEPT != 0)
+    if (!c->is_beyond_budget || ++s->surplus_accepted % most != 0)
         return;
     for (; c != NULL; c = previous) {
         previous = TAILQ_PREV(c, connection_list, all_link);
         if (c->is_beyond_budget && c->peer < 0 && c->state != CONNECTION_GONE &&
-            ++kept > SURPLUS_KEPT)
+            ++kept > most)
             connection_abort(c, MEMORY_REFUSAL);
     }
 }

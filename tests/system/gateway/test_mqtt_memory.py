@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Each case delivers more than memory.limit to MQTT subscribers. All of it arrives, in order."""
+"""MQTT stays within memory.limit: when subscribers get more than that, all of it in order, and when
+many clients disconnect."""
 import concurrent.futures
+import signal
+import socket
 import time
 
 from test_mqtt_sessions import MqttTest
 
 from leat_gateway import PUBACK, SUBACK, field, packet
-from leat_mqtt import Device
+from leat_mqtt import Device, receive_maximum
 from leat_system import main, until
 
 
@@ -127,6 +130,50 @@ class Memory(MqttTest):
         device.subscribe("a", qos=1)
         self.publish(*(("a", self.large(number)) for number in range(80)))
         self.assert_receive([device], lambda n: range(80))
+
+
+class FullQueues(MqttTest):
+    settings = (*Memory.settings, "--memory.requests", "2MiB")
+
+    def test_subscribers_that_do_not_acknowledge_stop_no_other_client(self):
+        self.api.create("mqtt", 1)
+        self.api.create("other", 1)
+        for n in range(12):
+            device = self.device(f"d{n}", properties=receive_maximum(1))
+            device.subscribe(f"to/{n}", qos=1)
+            self.publish((f"to/{n}", b"unacknowledged"), (f"to/{n}", bytes(200_000)))
+        until(lambda: self.node.metrics()['leat_memory_bytes{part="requests"}'] > 2_400_000)
+        lines = ("x" * 900_000 + "\n") * 3
+        self.node.leat("produce", "other", input=lines, check=True)
+        self.assertEqual(self.node.leat("consume", "other", "-O", "earliest", "-c", "3").stdout, lines)
+
+
+class LargeMessages(MqttTest):
+    settings = ("--shards", "4", "--memory.limit", "128MiB", "--mqtt.packet.bytes.max", "8MiB")
+
+    def test_subscribers_that_do_not_read_leave_memory_free(self):
+        self.api.create("mqtt", 1, config={"max.message.bytes": "8000000"})
+        devices = [self.device(f"d{n}") for n in range(40)]
+        for n, device in enumerate(devices):
+            device.subscribe(f"to/{n}", qos=1)
+        self.publish(*((f"to/{n}", bytes(5_000_000)) for n in range(len(devices))))
+        until(lambda: self.metric("sessions") < 30)
+        self.assertLess(self.node._stat("VmHWM:"), 120 << 10)
+
+
+class Disconnects(MqttTest):
+    settings = ("--shards", "2", "--memory.limit", "64MiB")
+
+    def test_many_at_once_take_little_memory(self):
+        devices = [self.device(f"d{n}") for n in range(900)]
+        until(lambda: self.metric("sessions") == len(devices))
+        before_kib = self.node._stat("VmHWM:")
+        self.node.signal(signal.SIGSTOP)
+        for device in devices:
+            device.socket.shutdown(socket.SHUT_WR)
+        self.node.signal(signal.SIGCONT)
+        until(lambda: self.metric("sessions") == 0)
+        self.assertLess(self.node._stat("VmHWM:") - before_kib, 6 << 10)
 
 
 if __name__ == "__main__":

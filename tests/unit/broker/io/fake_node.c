@@ -43,6 +43,11 @@ const struct image *node_image(const struct node *n)
     return &((const struct fake_node *)(const void *)n)->image;
 }
 
+size_t node_delivery_bytes(const struct node *n)
+{
+    return ((const struct fake_node *)(const void *)n)->delivery_bytes;
+}
+
 size_t node_shared_bytes(const struct node *n)
 {
     return 0;

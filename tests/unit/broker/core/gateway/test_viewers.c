@@ -145,7 +145,8 @@ static void end(void)
     for (size_t i = 0; i < VIEWERS; i++) {
         ck_assert(viewers[i].is_done);
         writer_release(&viewers[i].events);
-        ck_assert_uint_eq(node_shared_bytes(node_of(i)), 0);
+        ck_assert_uint_eq(node_shared_bytes(node_of(i)) + node_delivery_bytes(node_of(i)),
+                          0);
     }
     fleet_free(f);
     memory_budget_release(&budget);

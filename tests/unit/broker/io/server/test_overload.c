@@ -4,6 +4,7 @@
 #include "broker/io/server/connection_inner.h"
 #include "broker/io/server/overload.h"
 #include "tests/support/suite.h"
+#include "tests/unit/broker/io/fake_node.h"
 #include "tests/unit/broker/io/scene.h"
 
 #include <stdio.h>
@@ -121,14 +122,21 @@ START_TEST(a_large_claim_does_not_raise_a_readers_share)
 }
 END_TEST
 
+static void attach_budget(struct scene *t, struct budget *b, uint64_t limit,
+                          unsigned shards)
+{
+    *b = (struct budget){.sockets = &t->total, .statm_fd = -1};
+    memory_budget_init(&b->memory, memory_plan_make(limit, shards, 0), shards);
+    t->set.o.budget = b;
+    t->set.memory = &b->memory;
+}
+
 START_TEST(full_socket_buffers_stop_requests_for_a_limited_time)
 {
     struct scene *t = scene_start("1MiB", "16MiB");
-    struct budget budget = {.sockets = &t->total, .statm_fd = -1};
+    struct budget budget;
 
-    memory_budget_init(&budget.memory, memory_plan_make(128 << 20, 2, 0), 2);
-    t->set.o.budget = &budget;
-    t->set.memory = &budget.memory;
+    attach_budget(t, &budget, 128 << 20, 2);
     scene_pass(t, BUDGET_SAMPLE_MS);
     ck_assert(!t->set.intake.is_exhausted);
     memory_budget_report(&budget.memory, 1, MEMORY_SOCKETS, 113 << 20);
@@ -166,8 +174,85 @@ START_TEST(an_exhausted_budget_trims_a_small_heap_more_often)
 }
 END_TEST
 
+START_TEST(a_small_budget_keeps_fewer_connections_for_their_refusal)
+{
+    static const struct {
+        uint64_t limit_mib;
+        unsigned shards, kept;
+    } cases[] = {{32, 1, 128}, {128, 4, 32}, {256, 4, 64}, {1024, 4, 128}};
+    const unsigned kept = cases[_i].kept, shards = cases[_i].shards;
+    const uint64_t limit = cases[_i].limit_mib << 20;
+    struct scene *t = scene_start("1MiB", "16MiB");
+    struct budget budget;
+    int peers[256];
+
+    attach_budget(t, &budget, limit, shards);
+    memory_budget_report(&budget.memory, 0, MEMORY_TLS, limit / 2);
+    scene_pass(t, BUDGET_SAMPLE_MS);
+    for (unsigned i = 0; i < 2 * kept; i++) {
+        ck_assert_uint_eq(atomic_load(&t->total), 1 + i);
+        peers[i] = scene_connect(t);
+        scene_settle(t);
+    }
+    ck_assert_uint_eq(atomic_load(&t->total), 1 + kept);
+    for (unsigned i = 0; i < 2 * kept; i++)
+        close(peers[i]);
+    scene_stop(t);
+    budget_close(&budget);
+}
+END_TEST
+
+START_TEST(mqtt_deliveries_leave_requests_and_fetches_their_minimum)
+{
+    struct scene *t = scene_start("1MiB", "16MiB");
+    struct budget budget;
+    struct seat seat = {0};
+    struct claim fetch = {.seat = &seat, .is_fetch = true};
+
+    attach_budget(t, &budget, 128 << 20, 2);
+    fake_node(t->node)->delivery_bytes = 1 << 20;
+    scene_pass(t, OVERLOAD_STALL_MS);
+    ck_assert_uint_eq(t->set.intake.limit, 9 << 20);
+    fake_node(t->node)->delivery_bytes = 12 << 20;
+    scene_pass(t, BUDGET_SAMPLE_MS);
+    ck_assert_uint_eq(t->set.intake.limit, budget.memory.plan.requests_min);
+    ck_assert_uint_eq(memory_budget_part(&budget.memory, MEMORY_REQUESTS), 12 << 20);
+    ck_assert(intake_claim(&t->set.intake, &fetch, 3 << 20, 3 << 20, t->now.mono_ms));
+    intake_drop(&t->set.intake, &fetch);
+    scene_stop(t);
+    budget_close(&budget);
+}
+END_TEST
+
+START_TEST(mqtt_deliveries_above_a_quarter_close_clients_that_do_not_read)
+{
+    struct scene *t = scene_start("1MiB", "16MiB");
+    struct writer w = writer_growing();
+    struct budget budget;
+
+    attach_budget(t, &budget, 128 << 20, 2);
+    fake_node(t->node)->delivery_bytes = 16 << 20;
+    say_hello(&w);
+    say_fetch(&w, 2, 1 << 19);
+    ck_assert(scene_send(t, w.data, w.len));
+    scene_pass(t, OVERLOAD_SLOW_READER_MS);
+    scene_pass(t, OVERLOAD_SLOW_READER_MS);
+    ck_assert_uint_eq(atomic_load(&t->total), 1);
+    fake_node(t->node)->delivery_bytes++;
+    scene_pass(t, OVERLOAD_SHED_MS);
+    ck_assert_uint_eq(atomic_load(&t->total), 0);
+    writer_release(&w);
+    scene_stop(t);
+    budget_close(&budget);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, mqtt_deliveries_above_a_quarter_close_clients_that_do_not_read);
+    tcase_add_test(tc, mqtt_deliveries_leave_requests_and_fetches_their_minimum);
+    tcase_add_loop_test(tc, a_small_budget_keeps_fewer_connections_for_their_refusal, 0,
+                        4);
     tcase_add_loop_test(tc, an_exhausted_budget_trims_a_small_heap_more_often, 0, 4);
     tcase_add_test(tc, a_client_that_reads_nothing_is_closed);
     tcase_add_test(tc, a_client_that_reads_while_the_broker_is_paused_stays);
