@@ -68,14 +68,14 @@ static bool hub_is_below_ceiling(const struct mqtt_shard *s)
 
 /* Clients that do not read can keep the load above the ceiling. The others then take one
  * claim at a time. */
-static bool hub_may_overdraw(const struct mqtt_shard *s)
+static bool hub_may_overdraw(const struct mqtt_shard *s, size_t bytes)
 {
     const struct mqtt_client *c = s->overdrawn;
+    const struct node *n = s->node;
 
     return c == NULL ||
-           (s->node->now.mono_ms - c->claim.granted_ms >= OVERDRAWN_MS &&
-            !memory_budget_has_full_deliveries(s->node->o.memory,
-                                               s->node->delivery_bytes)) ||
+           (n->now.mono_ms - c->claim.granted_ms >= OVERDRAWN_MS &&
+            memory_budget_admits_delivery(n->o.memory, n->delivery_bytes, bytes)) ||
            (c->claim.state != MQTT_CLAIM_GRANTED && c->claim.page_bytes == 0 &&
             mqtt_outbox_is_drained(c));
 }
@@ -88,7 +88,7 @@ static void hub_on_grant(struct node *n, struct timer *timer)
 
     while ((c = TAILQ_FIRST(&s->claims)) != NULL) {
         if (!hub_is_below_ceiling(s)) {
-            if (!hub_may_overdraw(s)) {
+            if (!hub_may_overdraw(s, c->claim.bytes)) {
                 timer_set(n, timer, n->now.mono_ms + GRANT_POLL_MS);
                 return;
             }

@@ -128,7 +128,9 @@ bool mqtt_outbox_accepts_missing(const struct mqtt_client *c)
     if (c->is_closed)
         return false;
     if (mqtt_hub_load(c->shard) >= 100)
-        return c->outbox.ready_bytes < outbox_short_bytes() && c->host->has_room(c->ctx);
+        return c->outbox.ready_bytes < outbox_short_bytes() &&
+               c->outbox.open_count - c->outbox.missing < outbox_window(&c->outbox) &&
+               c->host->has_room(c->ctx);
     return c->outbox.ready_bytes < OUTBOX_BYTES;
 }
 

@@ -238,6 +238,14 @@ bool memory_budget_has_full_deliveries(const struct memory_budget *b, uint64_t b
     return b != NULL && bytes * b->shards > b->plan.limit / 4;
 }
 
+/* All shards may ask between two updates, and reading a message takes two more copies. */
+bool memory_budget_admits_delivery(const struct memory_budget *b, uint64_t held,
+                                   uint64_t bytes)
+{
+    return !memory_budget_has_full_deliveries(b, held) ||
+           3 * bytes * b->shards <= memory_unpromised(b);
+}
+
 bool memory_budget_has_spare(const struct memory_budget *b)
 {
     return b == NULL || memory_budget_part(b, MEMORY_OTHER) <= b->plan.limit / 16;

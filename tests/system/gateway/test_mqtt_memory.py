@@ -145,7 +145,8 @@ class FullQueues(MqttTest):
         until(lambda: self.node.metrics()['leat_memory_bytes{part="requests"}'] > 2_400_000)
         lines = ("x" * 900_000 + "\n") * 3
         self.node.leat("produce", "other", input=lines, check=True)
-        self.assertEqual(self.node.leat("consume", "other", "-O", "earliest", "-c", "3").stdout, lines)
+        consumed = self.node.leat("consume", "other", "-O", "earliest", "-c", "3")
+        self.assertEqual(consumed.stdout, lines)
 
 
 class LargeMessages(MqttTest):
@@ -159,6 +160,25 @@ class LargeMessages(MqttTest):
         self.publish(*((f"to/{n}", bytes(5_000_000)) for n in range(len(devices))))
         until(lambda: self.metric("sessions") < 30)
         self.assertLess(self.node._stat("VmHWM:"), 120 << 10)
+
+    def test_sessions_that_resume_with_a_full_window_stop_no_other_subscriber(self):
+        self.api.create("mqtt", 1, config={"max.message.bytes": "8000000"})
+        large = bytes(3_000_000)
+        for n in range(32):
+            device = self.device(f"d{n}", keep=True)
+            device.subscribe(f"to/{n}", qos=1)
+            self.publish((f"to/{n}", b"small"), (f"to/{n}", large))
+            self.assertEqual([device.message(False).payload for _ in range(2)], [b"small", large])
+            device.leave()
+        resumed = [self.device(f"d{n}", keep=True, properties=receive_maximum(1))
+                   for n in range(32)]
+        for device in resumed:
+            self.assertEqual(device.message(False).payload, b"small")
+        healthy = self.device()
+        healthy.subscribe("other", qos=1)
+        self.publish(("other", large))
+        self.assertEqual(healthy.message().payload, large)
+        self.assertLess(self.node.metrics()['leat_memory_bytes{part="requests"}'], 48 << 20)
 
 
 class Disconnects(MqttTest):

@@ -75,6 +75,15 @@ START_TEST(socket_buffers_count_beside_the_process)
 }
 END_TEST
 
+START_TEST(deliveries_above_a_quarter_need_free_memory)
+{
+    report(MEMORY_REQUESTS, 98);
+    ck_assert(memory_budget_admits_delivery(&budget, 16 * MIB, MIB + 1));
+    ck_assert(memory_budget_admits_delivery(&budget, 16 * MIB + 1, MIB));
+    ck_assert(!memory_budget_admits_delivery(&budget, 16 * MIB + 1, MIB + 1));
+}
+END_TEST
+
 START_TEST(sockets_do_not_keep_all_handshakes_out)
 {
     report(MEMORY_CONNECTIONS, 39);
@@ -275,6 +284,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, what_no_part_reports_is_other);
     tcase_add_test(tc, requests_get_what_the_other_parts_leave);
     tcase_add_test(tc, socket_buffers_count_beside_the_process);
+    tcase_add_test(tc, deliveries_above_a_quarter_need_free_memory);
     tcase_add_test(tc, sockets_do_not_keep_all_handshakes_out);
     tcase_add_test(tc, requests_keep_out_only_a_crowd);
     tcase_add_test(tc, stored_state_never_locks_the_operator_out);
