@@ -94,12 +94,13 @@ struct mqtt_outbox {
     uint16_t last_id, receive_max;
 };
 
-bool mqtt_outbox_accepts(const struct mqtt_client *c);
+/* `load`: mqtt_hub_load, without the message in question. */
+bool mqtt_outbox_accepts(const struct mqtt_client *c, size_t load);
 /* Enough for a scan to be worth it. */
 bool mqtt_outbox_has_room(const struct mqtt_client *c);
-/* For a message that has to be read again. The queue and the window do not count, since
- * both may wait for that message. */
-bool mqtt_outbox_accepts_missing(const struct mqtt_client *c);
+/* For a message that has to be read again. The queue and other such messages do not
+ * count, since they may wait for that message. */
+bool mqtt_outbox_accepts_missing(const struct mqtt_client *c, size_t load);
 /* No message waits in it, and the socket takes more. */
 bool mqtt_outbox_is_drained(const struct mqtt_client *c);
 /* Too large for the queue that each client may have while memory is short. */

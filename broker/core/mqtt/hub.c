@@ -50,20 +50,27 @@ void mqtt_delivery_unref(struct mqtt_delivery *d)
 
 /* ---- memory ---- */
 
-static size_t hub_load_with(const struct mqtt_shard *s, size_t bytes)
+static size_t hub_load_with(const struct mqtt_shard *s, size_t delivery_bytes)
 {
-    return (s->node->shared_bytes + s->node->delivery_bytes + s->queue_bytes + bytes) /
+    return (s->node->shared_bytes + s->queue_bytes + delivery_bytes) /
            (memory_budget_plan(s->node->o.memory)->cache / 50 + 1);
 }
 
 size_t mqtt_hub_load(const struct mqtt_shard *s)
 {
-    return hub_load_with(s, 0);
+    return hub_load_with(s, s->node->delivery_bytes);
+}
+
+/* What remains if `d` is refused. If a message could cause its own refusal, it would be
+ * read again without end. */
+static size_t hub_load_without(const struct mqtt_shard *s, const struct mqtt_delivery *d)
+{
+    return hub_load_with(s, s->node->delivery_bytes - (d->refs == 1 ? d->bytes.len : 0));
 }
 
 static bool hub_is_below_ceiling(const struct mqtt_shard *s)
 {
-    return hub_load_with(s, s->reserved_bytes) < LOAD_CEILING;
+    return hub_load_with(s, s->node->delivery_bytes + s->reserved_bytes) < LOAD_CEILING;
 }
 
 /* Clients that do not read can keep the load above the ceiling. The others then take one
@@ -222,8 +229,9 @@ static bool cursor_wants_scan(const struct mqtt_interest *in, int32_t partition,
     const struct mqtt_cursor *cursor = &in->cursors[partition];
 
     return cursor->state == CURSOR_BEHIND && !in->is_denied &&
-           (has_room || (cursor->next < cursor->sent_below &&
-                         mqtt_outbox_accepts_missing(in->client)));
+           (has_room ||
+            (cursor->next < cursor->sent_below &&
+             mqtt_outbox_accepts_missing(in->client, mqtt_hub_load(in->client->shard))));
 }
 
 static void topic_wake(struct mqtt_topic *t)
@@ -338,7 +346,7 @@ void mqtt_hub_seek_missing(struct mqtt_client *c)
 {
     struct mqtt_interest *in;
 
-    if (c->outbox.missing > 0 && mqtt_outbox_accepts_missing(c))
+    if (c->outbox.missing > 0 && mqtt_outbox_accepts_missing(c, mqtt_hub_load(c->shard)))
         SLIST_FOREACH (in, &c->subscriber.interests, of_client)
             if (in->behind_count > 0)
                 topic_wake(in->topic);
@@ -410,7 +418,8 @@ static void hub_offer(struct mqtt_client *c, struct mqtt_delivery *d, int64_t ti
     hub_note_served(c);
     if (item.qos == 0 && cursor->is_backlog && timestamp < c->session.connected_ms)
         return;
-    if (mqtt_subscriber_is_held(c) || !mqtt_outbox_accepts(c) || !claim_delivery(c, d))
+    if (mqtt_subscriber_is_held(c) ||
+        !mqtt_outbox_accepts(c, hub_load_without(c->shard, d)) || !claim_delivery(c, d))
         cursor_stay_behind(match->interest, d);
     else
         mqtt_outbox_add(c, item);
@@ -562,7 +571,8 @@ static bool scan_reload(struct mqtt_interest *in, struct mqtt_delivery *d)
 
     if (mqtt_outbox_next_missing(c, in->topic, d->partition, d->offset) != d->offset)
         return true;
-    if (!mqtt_outbox_accepts_missing(c) || !claim_delivery(c, d))
+    if (!mqtt_outbox_accepts_missing(c, hub_load_without(c->shard, d)) ||
+        !claim_delivery(c, d))
         return false;
     mqtt_outbox_reload(c, d);
     return true;

@@ -123,22 +123,22 @@ bool mqtt_outbox_is_drained(const struct mqtt_client *c)
            (outbox_unsent_bytes(&c->outbox) == 0 && c->host->has_room(c->ctx));
 }
 
-bool mqtt_outbox_accepts_missing(const struct mqtt_client *c)
+bool mqtt_outbox_accepts_missing(const struct mqtt_client *c, size_t load)
 {
     if (c->is_closed)
         return false;
-    if (mqtt_hub_load(c->shard) >= 100)
+    if (load >= 100)
         return c->outbox.ready_bytes < outbox_short_bytes() &&
                c->outbox.open_count - c->outbox.missing < outbox_window(&c->outbox) &&
                c->host->has_room(c->ctx);
     return c->outbox.ready_bytes < OUTBOX_BYTES;
 }
 
-bool mqtt_outbox_accepts(const struct mqtt_client *c)
+bool mqtt_outbox_accepts(const struct mqtt_client *c, size_t load)
 {
     const struct mqtt_outbox *o = &c->outbox;
 
-    if (mqtt_hub_load(c->shard) >= 100)
+    if (load >= 100)
         return o->count < SHORT_MESSAGES &&
                outbox_unsent_bytes(o) < outbox_short_bytes() && !outbox_is_blocked(c);
     return o->count < OUTBOX_MESSAGES && outbox_unsent_bytes(o) < OUTBOX_BYTES;
@@ -147,10 +147,11 @@ bool mqtt_outbox_accepts(const struct mqtt_client *c)
 bool mqtt_outbox_has_room(const struct mqtt_client *c)
 {
     const struct mqtt_outbox *o = &c->outbox;
+    const size_t load = mqtt_hub_load(c->shard);
 
     return o->count <= OUTBOX_MESSAGES / 4 &&
-           outbox_unsent_bytes(o) <= OUTBOX_BYTES / 4 && mqtt_outbox_accepts(c) &&
-           (mqtt_hub_load(c->shard) < 50 || !outbox_is_blocked(c));
+           outbox_unsent_bytes(o) <= OUTBOX_BYTES / 4 && mqtt_outbox_accepts(c, load) &&
+           (load < 50 || !outbox_is_blocked(c));
 }
 
 static struct bytes *outbox_copy_identifiers(struct bytes from)

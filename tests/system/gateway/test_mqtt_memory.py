@@ -152,8 +152,15 @@ class FullQueues(MqttTest):
 class LargeMessages(MqttTest):
     settings = ("--shards", "4", "--memory.limit", "128MiB", "--mqtt.packet.bytes.max", "8MiB")
 
-    def test_subscribers_that_do_not_read_leave_memory_free(self):
+    def setUp(self):
+        super().setUp()
         self.api.create("mqtt", 1, config={"max.message.bytes": "8000000"})
+
+    def await_no_fetches(self):
+        until(lambda: len({self.node.metrics()["leat_fetched_bytes_total"]
+                           for _ in range(20)}) == 1)
+
+    def test_subscribers_that_do_not_read_leave_memory_free(self):
         devices = [self.device(f"d{n}") for n in range(40)]
         for n, device in enumerate(devices):
             device.subscribe(f"to/{n}", qos=1)
@@ -162,7 +169,6 @@ class LargeMessages(MqttTest):
         self.assertLess(self.node._stat("VmHWM:"), 120 << 10)
 
     def test_sessions_that_resume_with_a_full_window_stop_no_other_subscriber(self):
-        self.api.create("mqtt", 1, config={"max.message.bytes": "8000000"})
         large = bytes(3_000_000)
         for n in range(32):
             device = self.device(f"d{n}", keep=True)
@@ -179,6 +185,14 @@ class LargeMessages(MqttTest):
         self.publish(("other", large))
         self.assertEqual(healthy.message().payload, large)
         self.assertLess(self.node.metrics()['leat_memory_bytes{part="requests"}'], 48 << 20)
+        self.await_no_fetches()
+
+    def test_a_message_that_waits_for_the_window_is_not_read_without_pause(self):
+        device = self.device(properties=receive_maximum(1))
+        device.subscribe("to", qos=1)
+        self.publish(("to", b"small"), ("to", bytes(3_000_000)))
+        self.assertEqual(device.message(False).payload, b"small")
+        self.await_no_fetches()
 
 
 class Disconnects(MqttTest):
