@@ -21,7 +21,8 @@ THRESHOLD(LOAD_CEILING, 200, 25); /* percent; from there on claims wait */
 enum {
     GRANT_POLL_MS = 10,
     GRANT_UNUSED_MS = MQTT_ASK_MS,
-    OVERDRAWN_MS = 1000, /* how long a slow client delays the next claim */
+    OVERDRAWN_MS = 1000,       /* how long a slow client delays the next claim */
+    OVERDRAWN_FULL_MS = 10000, /* by then, clients that do not read are closed */
 };
 
 /* ---- messages ---- */
@@ -79,10 +80,12 @@ static bool hub_may_overdraw(const struct mqtt_shard *s, size_t bytes)
 {
     const struct mqtt_client *c = s->overdrawn;
     const struct node *n = s->node;
+    const int64_t wait_ms =
+        memory_budget_admits_delivery(n->o.memory, n->delivery_bytes, bytes)
+            ? OVERDRAWN_MS
+            : OVERDRAWN_FULL_MS;
 
-    return c == NULL ||
-           (n->now.mono_ms - c->claim.granted_ms >= OVERDRAWN_MS &&
-            memory_budget_admits_delivery(n->o.memory, n->delivery_bytes, bytes)) ||
+    return c == NULL || n->now.mono_ms - c->claim.granted_ms >= wait_ms ||
            (c->claim.state != MQTT_CLAIM_GRANTED && c->claim.page_bytes == 0 &&
             mqtt_outbox_is_drained(c));
 }

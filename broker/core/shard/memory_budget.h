@@ -123,7 +123,7 @@ bool memory_budget_is_exhausted(const struct memory_budget *b, bool with_sockets
 bool memory_budget_has_full_sockets(const struct memory_budget *b);
 /* The same for the `bytes` of one shard's messages for MQTT subscribers. */
 bool memory_budget_has_full_deliveries(const struct memory_budget *b, uint64_t bytes);
-/* Whether a shard that has `held` bytes of them may load a message of `bytes`. */
+/* Whether a shard that has `held` bytes of them has room for `bytes` more. */
 bool memory_budget_admits_delivery(const struct memory_budget *b, uint64_t held,
                                    uint64_t bytes);
 /* The part `other` is small, so optional work may hold memory that is not reported. */
