@@ -84,6 +84,15 @@ START_TEST(deliveries_above_a_quarter_need_free_memory)
 }
 END_TEST
 
+START_TEST(surplus_connections_grow_with_the_limit_to_128_per_shard)
+{
+    ck_assert_uint_eq(memory_plan_make(64 * MIB, 4, 0).surplus_connections, 32);
+    ck_assert_uint_eq(memory_plan_make(129 * MIB, 4, 0).surplus_connections, 33);
+    ck_assert_uint_eq(memory_plan_make(508 * MIB, 4, 0).surplus_connections, 127);
+    ck_assert_uint_eq(memory_plan_make(516 * MIB, 4, 0).surplus_connections, 128);
+}
+END_TEST
+
 START_TEST(sockets_do_not_keep_all_handshakes_out)
 {
     report(MEMORY_CONNECTIONS, 39);
@@ -285,6 +294,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, requests_get_what_the_other_parts_leave);
     tcase_add_test(tc, socket_buffers_count_beside_the_process);
     tcase_add_test(tc, deliveries_above_a_quarter_need_free_memory);
+    tcase_add_test(tc, surplus_connections_grow_with_the_limit_to_128_per_shard);
     tcase_add_test(tc, sockets_do_not_keep_all_handshakes_out);
     tcase_add_test(tc, requests_keep_out_only_a_crowd);
     tcase_add_test(tc, stored_state_never_locks_the_operator_out);
