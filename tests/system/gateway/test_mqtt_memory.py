@@ -178,14 +178,17 @@ class LargeMessages(MqttTest):
             device.leave()
         resumed = [self.device(f"d{n}", keep=True, properties=receive_maximum(1))
                    for n in range(32)]
-        for device in resumed:
-            self.assertEqual(device.message(False).payload, b"small")
+        resent = [device.message(False) for device in resumed]
+        self.assertEqual({message.payload for message in resent}, {b"small"})
         healthy = self.device()
         healthy.subscribe("other", qos=1)
         self.publish(("other", large))
         self.assertEqual(healthy.message().payload, large)
         self.assertLess(self.node.metrics()['leat_memory_bytes{part="requests"}'], 48 << 20)
         self.await_no_fetches()
+        for device, message in zip(resumed, resent, strict=True):
+            device.acknowledge(PUBACK, message.packet_id)
+            self.assertEqual(device.message().payload, large)
 
     def test_a_message_that_waits_for_the_window_is_not_read_without_pause(self):
         device = self.device(properties=receive_maximum(1))
