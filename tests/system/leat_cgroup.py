@@ -6,7 +6,7 @@ import pathlib
 import tempfile
 import unittest
 
-from leat_system import Broker
+from leat_system import PRODUCTION_ALLOCATOR, Broker
 
 
 def create_group(test, controller):
@@ -32,9 +32,7 @@ def whole_disk(path):
 
 class ConfinedBroker(Broker):
     def __init__(self, test, memory_bytes, args):
-        # The allocator as in production. tests/run makes glibc fill every allocation, at a cost in
-        # CPU time that would count against the broker's throughput.
-        super().__init__(test.directory, args=args, env={"MALLOC_PERTURB_": "0"})
+        super().__init__(test.directory, args=args, env=PRODUCTION_ALLOCATOR)
         self.memory, self.disk = create_group(test, "memory"), create_group(test, "blkio")
         (self.memory / "memory.limit_in_bytes").write_text(str(memory_bytes))
         (self.memory / "memory.swappiness").write_text("0")

@@ -38,6 +38,9 @@ SANITIZED = sanitized()
 # Somebody's wish, or what meson.build has for the suite; else brokers choose themselves.
 SHARDS = os.environ.get("LEAT_SHARDS") or os.environ.get("LEAT_TEST_SHARDS")
 SHARDS = {"LEAT_SHARDS": SHARDS} if SHARDS else {}
+# tests/run makes glibc fill every allocation. That costs CPU time, and makes the unused ends of
+# buffers resident. This environment turns it off, for tests that measure near a limit.
+PRODUCTION_ALLOCATOR = {"MALLOC_PERTURB_": "0"}
 
 
 def clean_environment(**extra):

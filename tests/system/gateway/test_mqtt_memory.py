@@ -11,7 +11,7 @@ from test_mqtt_sessions import MqttTest
 
 from leat_gateway import PUBACK, SUBACK, field, packet
 from leat_mqtt import Device, receive_maximum
-from leat_system import main, until
+from leat_system import PRODUCTION_ALLOCATOR, main, until
 
 
 class Memory(MqttTest):
@@ -149,16 +149,16 @@ class FullQueues(MqttTest):
         self.assertEqual(consumed.stdout, lines)
 
 
-class LargeMessages(MqttTest):
+class LargeMessageTest(MqttTest):
     settings = ("--shards", "4", "--memory.limit", "128MiB", "--mqtt.packet.bytes.max", "8MiB")
 
     def setUp(self):
         super().setUp()
         self.api.create("mqtt", 1, config={"max.message.bytes": "8000000"})
 
-    def await_no_fetches(self):
-        until(lambda: len({self.node.metrics()["leat_fetched_bytes_total"]
-                           for _ in range(20)}) == 1)
+
+class UnreadMessages(LargeMessageTest):
+    env = PRODUCTION_ALLOCATOR
 
     def test_subscribers_that_do_not_read_leave_memory_free(self):
         devices = [self.device(f"d{n}") for n in range(40)]
@@ -167,6 +167,12 @@ class LargeMessages(MqttTest):
         self.publish(*((f"to/{n}", bytes(5_000_000)) for n in range(len(devices))))
         until(lambda: self.metric("sessions") < 30)
         self.assertLess(self.node._stat("VmHWM:"), 120 << 10)
+
+
+class LargeMessages(LargeMessageTest):
+    def await_no_fetches(self):
+        until(lambda: len({self.node.metrics()["leat_fetched_bytes_total"]
+                           for _ in range(20)}) == 1)
 
     def test_sessions_that_resume_with_a_full_window_stop_no_other_subscriber(self):
         large = bytes(3_000_000)

@@ -20,11 +20,12 @@ CLOSED = (None, b"")
 
 class MqttTest(SystemTest):
     settings = ()
+    env = None
 
     def setUp(self):
         super().setUp()
         self.node = self.broker(args=[*SUBSCRIPTIONS, "--mqtt.rules", "commands/#=commands",
-                                      *self.settings])
+                                      *self.settings], env=self.env)
 
     @property
     def api(self):
