@@ -166,7 +166,7 @@ class UnreadMessages(LargeMessageTest):
             device.subscribe(f"to/{n}", qos=1)
         self.publish(*((f"to/{n}", bytes(5_000_000)) for n in range(len(devices))))
         until(lambda: self.metric("sessions") < 30)
-        self.assertLess(self.node._stat("VmHWM:"), 120 << 10)
+        self.assertLess(self.node._stat("VmHWM:"), 116 << 10)
 
 
 class LargeMessages(LargeMessageTest):
@@ -174,9 +174,24 @@ class LargeMessages(LargeMessageTest):
         until(lambda: len({self.node.metrics()["leat_fetched_bytes_total"]
                            for _ in range(20)}) == 1)
 
+    @staticmethod
+    def large(number):
+        return b"%03d" % number * 1_000_000
+
+    def test_sessions_that_are_closed_for_not_reading_lose_nothing(self):
+        devices = [self.device(f"d{n}", keep=True) for n in range(16)]
+        for n, device in enumerate(devices):
+            device.subscribe(f"to/{n}", qos=1)
+        self.publish(*((f"to/{n}", self.large(n)) for n in range(len(devices))))
+        self.assertIn("does not read", self.node.event("connection.refused")["message"])
+        for device in devices:
+            device.drop()
+        for n in range(len(devices)):
+            self.assertEqual(self.device(f"d{n}", keep=True).message().payload, self.large(n))
+
     def test_sessions_that_resume_with_a_full_window_stop_no_other_subscriber(self):
-        large = bytes(3_000_000)
         for n in range(32):
+            large = self.large(n)
             device = self.device(f"d{n}", keep=True)
             device.subscribe(f"to/{n}", qos=1)
             self.publish((f"to/{n}", b"small"), (f"to/{n}", large))
@@ -188,13 +203,13 @@ class LargeMessages(LargeMessageTest):
         self.assertEqual({message.payload for message in resent}, {b"small"})
         healthy = self.device()
         healthy.subscribe("other", qos=1)
-        self.publish(("other", large))
-        self.assertEqual(healthy.message().payload, large)
+        self.publish(("other", self.large(32)))
+        self.assertEqual(healthy.message().payload, self.large(32))
         self.assertLess(self.node.metrics()['leat_memory_bytes{part="requests"}'], 48 << 20)
         self.await_no_fetches()
-        for device, message in zip(resumed, resent, strict=True):
-            device.acknowledge(PUBACK, message.packet_id)
-            self.assertEqual(device.message().payload, large)
+        for n, device in enumerate(resumed):
+            device.acknowledge(PUBACK, resent[n].packet_id)
+            self.assertEqual(device.message().payload, self.large(n))
 
     def test_a_message_that_waits_for_the_window_is_not_read_without_pause(self):
         device = self.device(properties=receive_maximum(1))
