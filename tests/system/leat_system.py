@@ -38,8 +38,8 @@ SANITIZED = sanitized()
 # Somebody's wish, or what meson.build has for the suite; else brokers choose themselves.
 SHARDS = os.environ.get("LEAT_SHARDS") or os.environ.get("LEAT_TEST_SHARDS")
 SHARDS = {"LEAT_SHARDS": SHARDS} if SHARDS else {}
-# tests/run makes glibc fill every allocation. That costs CPU time, and makes the unused ends of
-# buffers resident. This environment turns it off, for tests that measure near a limit.
+# tests/run makes glibc fill every allocation, to expose a use after free. That costs CPU time, and
+# makes the unused ends of buffers resident, so tests that measure near a limit turn it off.
 PRODUCTION_ALLOCATOR = {"MALLOC_PERTURB_": "0"}
 
 

@@ -182,12 +182,15 @@ class LargeMessages(LargeMessageTest):
         devices = [self.device(f"d{n}", keep=True) for n in range(16)]
         for n, device in enumerate(devices):
             device.subscribe(f"to/{n}", qos=1)
-        self.publish(*((f"to/{n}", self.large(n)) for n in range(len(devices))))
-        self.assertIn("does not read", self.node.event("connection.refused")["message"])
+        self.publish(*((f"to/{n}", payload) for n in range(len(devices))
+                       for payload in (self.large(n), b"queued")))
+        self.assertIn("memory is short", self.node.event("connection.refused")["message"])
         for device in devices:
             device.drop()
         for n in range(len(devices)):
-            self.assertEqual(self.device(f"d{n}", keep=True).message().payload, self.large(n))
+            device = self.device(f"d{n}", keep=True)
+            self.assertEqual(device.message().payload, self.large(n))
+            self.assertEqual(device.message().payload, b"queued")
 
     def test_sessions_that_resume_with_a_full_window_stop_no_other_subscriber(self):
         for n in range(32):
