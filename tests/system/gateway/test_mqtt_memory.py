@@ -189,8 +189,7 @@ class LargeMessages(LargeMessageTest):
             device.drop()
         for n in range(len(devices)):
             device = self.device(f"d{n}", keep=True)
-            self.assertEqual(device.message().payload, self.large(n))
-            self.assertEqual(device.message().payload, b"queued")
+            self.assertEqual(device.payloads(2), [self.large(n), b"queued"])
 
     def test_sessions_that_resume_with_a_full_window_stop_no_other_subscriber(self):
         for n in range(32):
