@@ -63,6 +63,7 @@ broker_io_lib = static_library(
   'server/session.c',
   'server/session_kafka.c',
   'server/session_native.c',
+  'server/socket_budget.c',
   'server/turns.c',
   'shard.c',
   'shard_recover.c',

@@ -10,6 +10,11 @@ static inline uint64_t amount_max(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
+static inline uint64_t amount_min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
 /* 0 if `b` is the larger. */
 static inline uint64_t amount_minus(uint64_t a, uint64_t b)
 {

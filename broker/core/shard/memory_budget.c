@@ -233,7 +233,7 @@ bool memory_budget_has_full_sockets(const struct memory_budget *b)
     return b != NULL && memory_budget_part(b, MEMORY_SOCKETS) > b->plan.limit / 4;
 }
 
-bool memory_budget_has_full_deliveries(const struct memory_budget *b, uint64_t bytes)
+bool memory_budget_has_full_output(const struct memory_budget *b, uint64_t bytes)
 {
     return b != NULL && bytes * b->shards > b->plan.limit / 4;
 }
@@ -242,7 +242,7 @@ bool memory_budget_has_full_deliveries(const struct memory_budget *b, uint64_t b
 bool memory_budget_admits_delivery(const struct memory_budget *b, uint64_t held,
                                    uint64_t bytes)
 {
-    return !memory_budget_has_full_deliveries(b, held) ||
+    return !memory_budget_has_full_output(b, held) ||
            3 * bytes * b->shards <= memory_unpromised(b);
 }
 

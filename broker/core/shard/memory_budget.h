@@ -121,9 +121,10 @@ bool memory_budget_admits_handshake(const struct memory_budget *b);
 bool memory_budget_is_exhausted(const struct memory_budget *b, bool with_sockets);
 /* Socket buffers take so much that clients that do not read have to be closed. */
 bool memory_budget_has_full_sockets(const struct memory_budget *b);
-/* The same for the `bytes` of one shard's messages for MQTT subscribers. */
-bool memory_budget_has_full_deliveries(const struct memory_budget *b, uint64_t bytes);
-/* Whether a shard that has `held` bytes of them has room for `bytes` more. */
+/* Whether `bytes` are above one shard's part of a quarter of the limit. That is the bound
+ * for its sockets' output, and separately for its messages for MQTT subscribers. */
+bool memory_budget_has_full_output(const struct memory_budget *b, uint64_t bytes);
+/* Whether a shard that has `held` bytes of such messages has room for `bytes` more. */
 bool memory_budget_admits_delivery(const struct memory_budget *b, uint64_t held,
                                    uint64_t bytes);
 /* The part `other` is small, so optional work may hold memory that is not reported. */

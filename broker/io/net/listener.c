@@ -6,6 +6,7 @@
 #include "broker/core/shard/metrics.h"
 #include "broker/io/sys/log_sink.h"
 #include "broker/io/sys/process.h"
+#include "proto/base/amount.h"
 #include "proto/base/memory.h"
 
 #include <arpa/inet.h>
@@ -143,16 +144,21 @@ int64_t listener_clients_max(const struct config *c, bool brokers)
     return most < left ? most : left;
 }
 
+/* Below two segments, a corked one would keep the socket unwritable for 200 ms. */
+int listener_low_water_mark(const struct memory_budget *memory)
+{
+    const uint64_t bytes = memory_budget_plan(memory)->socket;
+
+    return bytes > SOCKET_LIMIT_MAX ? 0 : 2 * (int)amount_max(bytes, SEGMENT_BYTES);
+}
+
 /* Version 2 of control groups counts the sockets' buffers against the memory limit. What
  * is on its way to the client is not limited, so distant consumers stay fast. */
 static void listener_limit_buffers(const struct listener *l, int fd)
 {
-    const uint64_t bytes = memory_budget_plan(l->o.memory)->socket;
-    const int received = (int)(bytes > SEGMENT_BYTES ? bytes : SEGMENT_BYTES);
-    /* Below two segments, a corked one would keep the socket unwritable for 200 ms. */
-    const int unsent = 2 * received;
+    const int unsent = listener_low_water_mark(l->o.memory), received = unsent / 2;
 
-    if (bytes > SOCKET_LIMIT_MAX)
+    if (unsent == 0)
         return;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &received, sizeof received);

@@ -51,3 +51,6 @@ struct listener_options {
  * NULL if the port is taken after all. */
 struct listener *listener_new(const struct listener_options *o);
 void listener_free(struct listener *l); /* NULL is fine */
+
+/* TCP_NOTSENT_LOWAT of accepted sockets; 0: the system's default. */
+int listener_low_water_mark(const struct memory_budget *memory);

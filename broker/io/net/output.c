@@ -3,6 +3,7 @@
 
 #include "broker/core/gateway/shared_bytes.h"
 #include "broker/io/net/secure.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "storage/disk/disk_loan.h"
@@ -151,14 +152,14 @@ static bool would_block(void)
 
 /* -1 also when the loan has failed. The answer has begun, so its reader can only ask
  * again, and is then told what is wrong. */
-static ssize_t send_file(const struct slice *s, int fd, size_t *offered)
+static ssize_t send_file(const struct slice *s, int fd, size_t most, size_t *offered)
 {
-    *offered = s->len < FILE_PIECE ? s->len : FILE_PIECE;
+    *offered = amount_min(s->len, amount_min(most, FILE_PIECE));
     return disk_loan_send(container_of(s->buf, struct disk_loan, buf), fd, *offered);
 }
 
 /* One system call: -1 when the peer is gone, else what it took. */
-static ssize_t write_some(struct output *o, int fd, size_t *offered)
+static ssize_t write_some(struct output *o, int fd, size_t most, size_t *offered)
 {
     struct iovec iov[IOV];
     struct msghdr message = {.msg_iov = iov};
@@ -166,17 +167,18 @@ static ssize_t write_some(struct output *o, int fd, size_t *offered)
     ssize_t n;
 
     if (disk_is_lent(&o->slices[o->first]))
-        return send_file(&o->slices[o->first], fd, offered);
+        return send_file(&o->slices[o->first], fd, most, offered);
     *offered = 0;
-    while (message.msg_iovlen < IOV && message.msg_iovlen < o->count) {
+    while (message.msg_iovlen < IOV && message.msg_iovlen < o->count && *offered < most) {
         const struct slice *s = &o->slices[o->first + message.msg_iovlen];
+        const size_t len = amount_min(s->len, most - *offered);
 
         if (disk_is_lent(s)) {
             flags |= MSG_MORE;
             break;
         }
-        iov[message.msg_iovlen++] = (struct iovec){(void *)(uintptr_t)s->data, s->len};
-        *offered += s->len;
+        iov[message.msg_iovlen++] = (struct iovec){(void *)(uintptr_t)s->data, len};
+        *offered += len;
     }
     do {
         n = sendmsg(fd, &message, flags);
@@ -190,14 +192,14 @@ static ssize_t write_some(struct output *o, int fd, size_t *offered)
 /* Plaintext on its way: nobody needs any between two calls. */
 static _Thread_local uint8_t gathered[TLS_OUTPUT];
 
-/* Up to `gathered` bytes from the front, so that small slices share a record. False when
+/* Up to `most` bytes from the front, so that small slices share a record. False when
  * a file has lost some. */
-static bool gather(const struct output *o, size_t *len)
+static bool gather(const struct output *o, size_t most, size_t *len)
 {
     *len = 0;
-    for (size_t i = 0; i < o->count && *len < sizeof gathered; i++) {
+    for (size_t i = 0; i < o->count && *len < most; i++) {
         const struct slice *s = &o->slices[o->first + i];
-        const size_t room = sizeof gathered - *len;
+        const size_t room = most - *len;
         ssize_t n = (ssize_t)(s->len < room ? s->len : room);
 
         if (disk_is_lent(s))
@@ -215,16 +217,16 @@ static bool gather(const struct output *o, size_t *len)
 }
 
 /* What is to be encrypted next: where it lies, if that is enough for whole records. */
-static bool next_piece(const struct output *o, struct bytes *piece)
+static bool next_piece(const struct output *o, size_t most, struct bytes *piece)
 {
     const struct slice *first = &o->slices[o->first];
 
-    if (!disk_is_lent(first) && first->len >= TLS_OUTPUT) {
-        *piece = (struct bytes){first->data, TLS_OUTPUT};
+    if (!disk_is_lent(first) && first->len >= most) {
+        *piece = (struct bytes){first->data, most};
         return true;
     }
     piece->data = gathered;
-    return gather(o, &piece->len);
+    return gather(o, most, &piece->len);
 }
 
 void output_note(struct output *o)
@@ -236,12 +238,12 @@ void output_note(struct output *o)
 }
 
 /* Encrypt some more, when all before it was sent. False when the connection is over. */
-static bool seal(struct output *o)
+static bool seal(struct output *o, size_t most)
 {
     struct bytes piece;
     size_t taken;
 
-    if (!next_piece(o, &piece) ||
+    if (!next_piece(o, amount_min(most, sizeof gathered), &piece) ||
         tls_write(o->secure->tls, piece.data, piece.len, &taken))
         return false;
     consume(o, taken);
@@ -268,10 +270,12 @@ static bool send_sealed(struct output *o, int fd, size_t *written)
 }
 
 /* Until the socket takes no more, or there is nothing to send for now. */
-static bool write_sealed(struct output *o, int fd, size_t *written)
+static bool write_sealed(struct output *o, int fd, size_t most, size_t *written)
 {
     while (o->bytes > 0) {
-        if (o->secure->sealed == 0 && !seal(o))
+        if (*written >= most)
+            return true;
+        if (o->secure->sealed == 0 && !seal(o, most - *written))
             return false;
         if (o->secure->sealed == 0)
             return true;
@@ -305,18 +309,23 @@ void output_end(struct output *o, int fd)
 
 bool output_write(struct output *o, int fd, size_t *written)
 {
+    return output_write_up_to(o, fd, SIZE_MAX, written);
+}
+
+bool output_write_up_to(struct output *o, int fd, size_t most, size_t *written)
+{
     *written = 0;
     if (o->secure != NULL)
-        return write_sealed(o, fd, written);
+        return write_sealed(o, fd, most, written);
     while (o->bytes > 0) {
         size_t offered;
-        ssize_t n = write_some(o, fd, &offered);
+        ssize_t n = write_some(o, fd, most - *written, &offered);
 
         if (n < 0)
             return false;
         consume(o, (size_t)n);
         *written += (size_t)n;
-        if ((size_t)n < offered)
+        if ((size_t)n < offered || (*written == most && o->bytes > 0))
             return true;
     }
     let_go(o);

@@ -39,6 +39,10 @@ void output_slice(struct output *o, struct slice *s);
 
 /* Write as much as the socket takes. False when the peer is gone; `*written` counts. */
 STATUS_MUST_CHECK bool output_write(struct output *o, int fd, size_t *written);
+/* The same, but at most `most` bytes, besides TLS framing and what is encrypted already.
+ */
+STATUS_MUST_CHECK bool output_write_up_to(struct output *o, int fd, size_t most,
+                                          size_t *written);
 
 /* From now on it is encrypted; nothing waits yet. */
 void output_encrypt(struct output *o, struct secure *secure);

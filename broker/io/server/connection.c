@@ -9,6 +9,7 @@
 #include "broker/io/sys/log_sink.h"
 #include "broker/io/server/overload.h"
 #include "broker/io/server/session.h"
+#include "broker/io/server/socket_budget.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -418,13 +419,20 @@ static void connection_end_output(struct connection *c)
     connection_make_runnable(c);
 }
 
+void connection_note_progress(struct connection *c, size_t bytes)
+{
+    if (c->stall_ms > 0)
+        c->stall_ms =
+            intake_pace(c->stall_ms, bytes, CONNECTION_TAKEN_PER_MS, c->set->now.mono_ms);
+}
+
 static void send_output(struct connection *c)
 {
     size_t written;
 
     if (c->out.bytes == 0 || c->writing || is_greeted_elsewhere(c))
         return;
-    if (!output_write(&c->out, c->fd, &written)) {
+    if (!socket_budget_write(c, &written)) {
         connection_end_output(c);
         return;
     }
@@ -432,7 +440,6 @@ static void send_output(struct connection *c)
     if (written > 0)
         c->traffic_ms = c->set->now.mono_ms;
     c->sent += written;
-    c->socket_unsent += (uint32_t)written;
     if (c->out.bytes == 0) {
         intake_finished(&c->seat, c->sent);
         intake_taken(&c->set->intake, &c->seat);
@@ -442,10 +449,9 @@ static void send_output(struct connection *c)
             c->protocol->sent(c);
         return;
     }
-    c->stall_ms = c->stall_ms == 0
-                      ? c->set->now.mono_ms
-                      : intake_pace(c->stall_ms, written, CONNECTION_TAKEN_PER_MS,
-                                    c->set->now.mono_ms);
+    if (c->stall_ms == 0)
+        c->stall_ms = c->set->now.mono_ms;
+    connection_note_progress(c, written);
     c->writing = true;
     event_add(&c->write, NULL);
 }

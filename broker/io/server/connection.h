@@ -100,7 +100,7 @@ struct connections {
     struct memory_budget *memory;     /* of o.budget, or NULL */
     int64_t sampled_ms;      /* of the budget's sample that the intake's limits follow */
     int64_t shed_ms;         /* when connections were last closed for their memory */
-    size_t socket_unsent;    /* bytes of all, as last measured */
+    size_t socket_unsent;    /* of all clients, as last measured, and written since */
     bool is_exhausted;       /* the budget, with the socket buffers */
     int64_t measured_ms;     /* when their socket buffers were last measured */
     size_t surplus_accepted; /* connections beyond the budget, ever */
@@ -175,6 +175,7 @@ struct connection {
     bool is_beyond_budget : 1;  /* only a broker is admitted */
     bool has_queued_hello : 1;  /* in connections.hellos */
     bool has_socket_input : 1;  /* much, when it was last measured */
+    bool has_lowered_mark : 1;  /* TCP_NOTSENT_LOWAT, until the next write */
     bool sends_one_way : 1;     /* a request of it had no answer */
     bool was_acknowledged : 1;  /* a request with records had an answer */
     bool was_seen_closed : 1;   /* by a sweep */

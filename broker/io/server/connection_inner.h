@@ -27,6 +27,8 @@ void connection_resume(struct connection *c);
 void connection_make_runnable(struct connection *c);
 /* Bring the books up to date after anything changed. */
 void connection_account(struct connection *c);
+/* So many bytes have entered or left its socket, which shortens a stall. */
+void connection_note_progress(struct connection *c, size_t bytes);
 /* Send, and draw the conclusions: may close it and, with nothing at the node, free it. */
 void connection_settle(struct connection *c);
 void connection_drop(struct connection *c);

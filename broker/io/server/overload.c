@@ -4,20 +4,14 @@
 #include "broker/io/server/connection_inner.h"
 #include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
+#include "broker/io/server/socket_budget.h"
 #include "proto/base/amount.h"
 
-#include <asm/socket.h>
-#include <linux/sock_diag.h>
-#include <linux/sockios.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
-enum {
-    SHED_PART = 8, /* of the clients whose input waits, at a time */
-    UNREAD_ROUNDS_MAX = 63,
-    SOCKET_SMALL = 16 * 1024, /* a connection that has sent less is not measured */
-};
+enum { SHED_PART = 8 }; /* of the clients whose input waits, at a time */
 
 /* A small request that waits at the node keeps the whole chunk alive in which it came. */
 static void overload_count_strays(struct connections *s)
@@ -29,45 +23,6 @@ static void overload_count_strays(struct connections *s)
 
     intake_hold(&s->intake, &s->strays, (real > known ? real - known : 0) + shared);
     intake_hold_output(&s->intake, &s->strays, shared);
-}
-
-static size_t overload_measure_socket(struct connection *c, int64_t rounds)
-{
-    uint32_t info[SK_MEMINFO_VARS] = {0};
-    socklen_t size = sizeof info;
-    uint32_t unsent;
-
-    (void)getsockopt(c->fd, SOL_SOCKET, SO_MEMINFO, info, &size);
-    unsent = info[SK_MEMINFO_WMEM_QUEUED];
-    rounds += c->unread_rounds;
-    c->unread_rounds =
-        unsent <= SOCKET_SMALL || unsent < c->socket_unsent
-            ? 0
-            : (rounds < UNREAD_ROUNDS_MAX ? (unsigned)rounds : UNREAD_ROUNDS_MAX) &
-                  UNREAD_ROUNDS_MAX;
-    c->socket_unsent = unsent;
-    c->set->socket_unsent += c->peer < 0 ? unsent : 0;
-    c->has_socket_input = info[SK_MEMINFO_RMEM_ALLOC] > SOCKET_SMALL;
-    return (size_t)unsent + info[SK_MEMINFO_RMEM_ALLOC] + info[SK_MEMINFO_FWD_ALLOC];
-}
-
-/* The kernel holds input only for connections that are paused or wait for their turn. */
-static void overload_measure_sockets(struct connections *s, int64_t now_ms)
-{
-    const int64_t rounds = (now_ms - s->measured_ms) / OVERLOAD_SHED_MS;
-    struct connection *c;
-    size_t bytes = 0;
-
-    if (rounds == 0)
-        return;
-    s->measured_ms = now_ms;
-    s->socket_unsent = 0;
-    TAILQ_FOREACH (c, &s->all, all_link)
-        if (c->state != CONNECTION_GONE &&
-            (c->is_paused || c->queue != NULL || c->has_socket_input ||
-             c->socket_unsent > SOCKET_SMALL))
-            bytes += overload_measure_socket(c, c->unread_rounds > 0 ? rounds : 1);
-    memory_budget_report(s->memory, s->o.shard, MEMORY_SOCKETS, bytes);
 }
 
 /* If the excess is only in the socket buffers, the disk first gets time to free the
@@ -103,7 +58,7 @@ void overload_follow_budget(struct connections *s, int64_t now_ms)
     memory_budget_report(s->memory, s->o.shard, MEMORY_CONNECTIONS,
                          metric_get(s->o.metrics, METRIC_CONNECTIONS) *
                              sizeof(struct connection));
-    overload_measure_sockets(s, now_ms);
+    socket_budget_measure(s, now_ms);
     sampled_ms = budget_sample(s->o.budget, now_ms);
     if (sampled_ms == s->sampled_ms)
         return;
@@ -198,7 +153,7 @@ void overload_shed(struct connections *s)
     s->shed_ms = s->now.mono_ms;
     if (!intake_is_short(&s->intake) && !s->is_exhausted &&
         !memory_budget_has_full_sockets(s->memory) &&
-        !memory_budget_has_full_deliveries(s->memory, node_delivery_bytes(s->o.node)))
+        !memory_budget_has_full_output(s->memory, node_delivery_bytes(s->o.node)))
         return;
     overload_recheck_readers(s);
     surplus = overload_count_surplus(s);
@@ -246,11 +201,21 @@ bool overload_blocks_large_requests(const struct connection *c)
                OVERLOAD_STALL_MS;
 }
 
+bool overload_admits_output(struct connection *c)
+{
+    const struct connections *s = c->set;
+
+    if (s->memory == NULL || c->out.bytes == 0 ||
+        (c->stall_ms == 0 && c->out.bytes < socket_budget_share(s)))
+        return true;
+    connection_account(c);
+    return (s->intake.fetched + node_delivery_bytes(s->o.node)) * s->memory->shards <=
+           s->memory->plan.limit / 32;
+}
+
 bool overload_has_unread_output(const struct connection *c)
 {
-    int unsent = 0;
-
-    return c->stall_ms > 0 || (ioctl(c->fd, SIOCOUTQNSD, &unsent) == 0 && unsent > 0);
+    return c->stall_ms > 0 || socket_budget_waiting_bytes(c) > 0;
 }
 
 bool overload_has_closed(const struct connection *c)

@@ -35,6 +35,10 @@ void overload_shed(struct connections *s);
  * `surplus_connections`, and up to twice as many. */
 void overload_admit(struct connection *c);
 
+/* Whether a message that no request has claimed memory for may be added to its output.
+ * While the shard has much output, only up to the connection's share, and not behind a
+ * full socket. Always true if the output is empty. */
+bool overload_admits_output(struct connection *c);
 /* Whether output waits for room in the client's window. Output of this turn, which has
  * not been offered to the socket yet, does not count. */
 bool overload_has_unread_output(const struct connection *c);

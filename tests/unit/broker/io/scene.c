@@ -15,12 +15,19 @@
 
 int scene_connect(struct scene *t)
 {
-    static struct door front;
-    int pair[2], small = 16 * 1024, before = t->peer;
+    int pair[2], small = 16 * 1024;
 
     ck_assert_int_eq(
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair), 0);
     setsockopt(pair[0], SOL_SOCKET, SO_SNDBUF, &small, sizeof small);
+    return scene_connect_pair(t, pair);
+}
+
+int scene_connect_pair(struct scene *t, const int pair[2])
+{
+    static struct door front;
+    const int before = t->peer;
+
     t->peer = pair[1];
     t->got.len = 0;
     t->closed = false;

@@ -34,6 +34,8 @@ void scene_want_login(struct scene *t, const char *settings);
 /* Somebody else calls. Returns the socket of the peer before, the caller's from now on.
  */
 int scene_connect(struct scene *t);
+/* The same with the caller's sockets: the broker's end, then the peer's. */
+int scene_connect_pair(struct scene *t, const int pair[2]);
 void scene_stop(struct scene *t);
 
 /* Turns until there is nothing to do but wait. */

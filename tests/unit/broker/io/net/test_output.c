@@ -56,6 +56,7 @@ static void put_file(struct output *o, int file, size_t from, size_t len)
 
 START_TEST(all_leaves_in_order)
 {
+    static const size_t limits[] = {SIZE_MAX, 510, 4096, 100000};
     static uint8_t piece[300000];
     const int file = file_of(FILE_BYTES);
     struct output o;
@@ -74,7 +75,8 @@ START_TEST(all_leaves_in_order)
     while (taken < FILE_BYTES) {
         ssize_t n;
 
-        ck_assert(output_write(&o, ends[0], &written));
+        ck_assert(output_write_up_to(&o, ends[0], limits[_i], &written));
+        ck_assert_uint_le(written, limits[_i]);
         sent += written;
         ck_assert_uint_eq(o.bytes, FILE_BYTES - sent);
         n = read(ends[1], piece, sizeof piece);
@@ -116,6 +118,6 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
-    tcase_add_test(tc, all_leaves_in_order);
+    tcase_add_loop_test(tc, all_leaves_in_order, 0, 4);
     tcase_add_test(tc, a_file_that_was_cut_ends_the_connection);
 }

@@ -3,10 +3,14 @@
  * Clients that do not read, and socket buffers that exhaust the memory budget. */
 #include "broker/io/server/connection_inner.h"
 #include "broker/io/server/overload.h"
+#include "broker/io/server/socket_budget.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/io/fake_node.h"
 #include "tests/unit/broker/io/scene.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -247,8 +251,143 @@ START_TEST(mqtt_deliveries_above_a_quarter_close_clients_that_do_not_read)
 }
 END_TEST
 
+/* Replaces the scene's client by one over TCP, with Ethernet's segments and a small
+ * window. */
+static struct connection *greet_over_tcp(struct scene *t)
+{
+    struct sockaddr_in at = {.sin_family = AF_INET,
+                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    const int listener = socket(AF_INET, SOCK_STREAM, 0);
+    const int one = 1, segment = 1400, window = 8192, buffer = 2 << 20;
+    int pair[2] = {-1, socket(AF_INET, SOCK_STREAM, 0)};
+    socklen_t size = sizeof at;
+    struct connection *c;
+
+    ck_assert(!bind(listener, (struct sockaddr *)&at, size) && !listen(listener, 1) &&
+              !getsockname(listener, (struct sockaddr *)&at, &size));
+    ck_assert(!setsockopt(pair[1], IPPROTO_TCP, TCP_MAXSEG, &segment, sizeof segment) &&
+              !setsockopt(pair[1], SOL_SOCKET, SO_RCVBUF, &window, sizeof window) &&
+              !connect(pair[1], (struct sockaddr *)&at, size));
+    pair[0] = accept4(listener, NULL, NULL, SOCK_NONBLOCK);
+    ck_assert(!setsockopt(pair[0], IPPROTO_TCP, TCP_NODELAY, &one, sizeof one) &&
+              !setsockopt(pair[0], SOL_SOCKET, SO_SNDBUF, &buffer, sizeof buffer));
+    close(listener);
+    close(scene_connect_pair(t, pair));
+    c = greet(t);
+    while (c->state != CONNECTION_OPEN)
+        scene_settle(t);
+    return c;
+}
+
+static void send_burst(struct scene *t, struct connection *c)
+{
+    static uint8_t burst[8 << 20];
+
+    output_bytes(&c->out, burst, sizeof burst);
+    connection_touch(c);
+    scene_settle(t);
+}
+
+START_TEST(a_slow_reader_behind_a_large_socket_buffer_stays)
+{
+    static const struct {
+        size_t bytes_per_s;
+        unsigned connections;
+    } cases[] = {{4000, 1}, {1000, 0}};
+    struct scene *t = scene_start("1MiB", "64MiB");
+    struct budget budget;
+    uint8_t piece[4000];
+
+    attach_budget(t, &budget, UINT64_C(4) << 30, 1);
+    send_burst(t, greet_over_tcp(t));
+    for (int ms = 0; ms < 4 * CONNECTION_STALL_MS; ms += 1000) {
+        ck_assert_int_gt(recv(t->peer, piece, cases[_i].bytes_per_s, MSG_WAITALL), 0);
+        scene_pass(t, 1000);
+        if (atomic_load(&t->total) == 0)
+            break;
+    }
+    ck_assert_uint_eq(atomic_load(&t->total), cases[_i].connections);
+    scene_stop(t);
+    budget_close(&budget);
+}
+END_TEST
+
+START_TEST(socket_buffers_above_a_quarter_throttle_writes_to_clients)
+{
+    static const struct {
+        size_t unsent;
+        unsigned connections;
+        int32_t peer;
+        size_t share; /* 0: not throttled */
+    } cases[] = {{16 << 20, 256, -1, 0},
+                 {(16 << 20) + 1, 256, -1, 32768},
+                 {(16 << 20) + 1, 8192, -1, SOCKET_SHARE_MIN},
+                 {(16 << 20) + 1, 256, 1, 0}};
+    struct scene *t = scene_start("1MiB", "64MiB");
+    struct connection *c = greet_over_tcp(t);
+    struct budget budget;
+    uint8_t piece[65536];
+
+    attach_budget(t, &budget, 128 << 20, 2);
+    scene_pass(t, OVERLOAD_SHED_MS);
+    t->set.socket_unsent = cases[_i].unsent;
+    atomic_store(&t->total, cases[_i].connections);
+    c->peer = cases[_i].peer;
+    send_burst(t, c);
+    if (cases[_i].share > 0) {
+        const size_t before = socket_budget_waiting_bytes(c);
+        const bool is_writable = poll(&(struct pollfd){c->fd, POLLOUT, 0}, 1, 0) > 0;
+
+        ck_assert_uint_le(before, cases[_i].share);
+        ck_assert(!is_writable || socket_budget_waiting_bytes(c) < cases[_i].share / 2);
+    } else {
+        ck_assert_uint_gt(socket_budget_waiting_bytes(c), 128 << 10);
+    }
+    while (c->out.bytes > (7 << 20) + (1 << 19)) {
+        ck_assert_int_ne(recv(t->peer, piece, sizeof piece, MSG_DONTWAIT), 0);
+        scene_settle(t);
+    }
+    t->set.socket_unsent = 0;
+    while (socket_budget_waiting_bytes(c) <= 128 << 10) { /* the throttle ends */
+        ck_assert_uint_gt(c->out.bytes, 0);
+        ck_assert_int_ne(recv(t->peer, piece, sizeof piece, MSG_DONTWAIT), 0);
+        scene_settle(t);
+    }
+    atomic_store(&t->total, 1);
+    scene_stop(t);
+    budget_close(&budget);
+}
+END_TEST
+
+START_TEST(much_output_limits_each_connection_to_its_share)
+{
+    static const uint8_t share[32768];
+    struct scene *t = scene_start("1MiB", "64MiB");
+    struct connection *c = greet(t);
+    struct budget budget;
+
+    attach_budget(t, &budget, 128 << 20, 2);
+    atomic_store(&t->total, 256);
+    fake_node(t->node)->delivery_bytes = 64 << 20;
+    output_bytes(&c->out, share, sizeof share - 1);
+    ck_assert(overload_admits_output(c));
+    output_bytes(&c->out, share, 1);
+    fake_node(t->node)->delivery_bytes = (2 << 20) - sizeof share;
+    ck_assert(overload_admits_output(c));
+    fake_node(t->node)->delivery_bytes++;
+    ck_assert(!overload_admits_output(c));
+    atomic_store(&t->total, 1);
+    scene_stop(t);
+    budget_close(&budget);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, much_output_limits_each_connection_to_its_share);
+    tcase_add_loop_test(tc, a_slow_reader_behind_a_large_socket_buffer_stays, 0, 2);
+    tcase_add_loop_test(tc, socket_buffers_above_a_quarter_throttle_writes_to_clients, 0,
+                        4);
     tcase_add_test(tc, mqtt_deliveries_above_a_quarter_close_clients_that_do_not_read);
     tcase_add_test(tc, mqtt_deliveries_leave_requests_and_fetches_their_minimum);
     tcase_add_loop_test(tc, a_small_budget_keeps_fewer_connections_for_their_refusal, 0,

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/io/server/socket_budget.h"
+
+#include "broker/io/net/listener.h"
+#include "broker/io/server/connection_inner.h"
+#include "broker/io/server/overload.h"
+#include "proto/base/amount.h"
+
+#include <asm/socket.h>
+#include <linux/sock_diag.h>
+#include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+
+enum {
+    UNREAD_ROUNDS_MAX = 63,
+    SOCKET_SMALL = 16 * 1024, /* a client is not closed for less than this in a buffer */
+};
+
+size_t socket_budget_share(const struct connections *s)
+{
+    if (s->memory == NULL)
+        return SIZE_MAX;
+    return amount_max(s->memory->plan.limit / 16 / amount_max(atomic_load(s->o.total), 1),
+                      SOCKET_SHARE_MIN);
+}
+
+/* ---- measuring ---- */
+
+/* A large buffer becomes writable only once a third of it is free, so the progress of a
+ * slow reader shows here first. */
+static size_t socket_measure(struct connection *c, int64_t rounds)
+{
+    uint32_t info[SK_MEMINFO_VARS] = {0};
+    socklen_t size = sizeof info;
+    uint32_t unsent;
+
+    (void)getsockopt(c->fd, SOL_SOCKET, SO_MEMINFO, info, &size);
+    unsent = info[SK_MEMINFO_WMEM_QUEUED];
+    connection_note_progress(c, amount_minus(c->socket_unsent, unsent));
+    c->unread_rounds =
+        unsent <= SOCKET_SMALL || unsent < c->socket_unsent
+            ? 0
+            : amount_min((uint64_t)rounds + c->unread_rounds, UNREAD_ROUNDS_MAX) &
+                  UNREAD_ROUNDS_MAX;
+    c->socket_unsent = unsent;
+    c->set->socket_unsent += c->peer < 0 ? unsent : 0;
+    c->has_socket_input = info[SK_MEMINFO_RMEM_ALLOC] > SOCKET_SMALL;
+    return (size_t)unsent + info[SK_MEMINFO_RMEM_ALLOC] + info[SK_MEMINFO_FWD_ALLOC];
+}
+
+/* The kernel holds input only for connections that are paused or wait for their turn. */
+void socket_budget_measure(struct connections *s, int64_t now_ms)
+{
+    const int64_t rounds = (now_ms - s->measured_ms) / OVERLOAD_SHED_MS;
+    struct connection *c;
+    size_t bytes = 0, negligible;
+
+    if (rounds == 0)
+        return;
+    negligible = amount_min(SOCKET_SMALL, socket_budget_share(s) / 2);
+    s->measured_ms = now_ms;
+    s->socket_unsent = 0;
+    TAILQ_FOREACH (c, &s->all, all_link)
+        if (c->state != CONNECTION_GONE &&
+            (c->is_paused || c->queue != NULL || c->has_socket_input ||
+             c->socket_unsent > negligible))
+            bytes += socket_measure(c, c->unread_rounds > 0 ? rounds : 1);
+    memory_budget_report(s->memory, s->o.shard, MEMORY_SOCKETS, bytes);
+}
+
+size_t socket_budget_waiting_bytes(const struct connection *c)
+{
+    int bytes = 0;
+
+    return ioctl(c->fd, SIOCOUTQNSD, &bytes) == 0 ? (size_t)bytes : 0;
+}
+
+/* ---- writing ---- */
+
+/* The socket is measured again, or a fast reader would be throttled for bytes that have
+ * long left it. */
+static bool socket_needs_throttle(struct connection *c)
+{
+    struct connections *s = c->set;
+
+    if (c->peer >= 0 || !memory_budget_has_full_output(s->memory, s->socket_unsent) ||
+        c->socket_unsent + c->out.bytes <= socket_budget_share(s))
+        return false;
+    if (c->socket_unsent > SOCKET_SMALL) {
+        s->socket_unsent = amount_minus(s->socket_unsent, c->socket_unsent);
+        socket_measure(c, 0);
+    }
+    return memory_budget_has_full_output(s->memory, s->socket_unsent);
+}
+
+/* The socket is not writable while so many bytes wait in it. */
+static void socket_set_low_water_mark(const struct connection *c, int bytes)
+{
+    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+}
+
+/* The mark alone is no bound, since the kernel fills a segment of up to 64 KiB first. */
+static bool socket_write_throttled(struct connection *c, size_t *written)
+{
+    const size_t share = socket_budget_share(c->set);
+    size_t waiting, piece;
+
+    *written = 0;
+    while ((waiting = socket_budget_waiting_bytes(c)) < share / 2) {
+        if (!output_write_up_to(&c->out, c->fd, share - waiting, &piece))
+            return false;
+        *written += piece;
+        if (c->out.bytes == 0 || piece < share - waiting)
+            return true;
+    }
+    socket_set_low_water_mark(c, (int)(share / 2));
+    c->has_lowered_mark = true;
+    return true;
+}
+
+bool socket_budget_write(struct connection *c, size_t *written)
+{
+    if (c->has_lowered_mark)
+        socket_set_low_water_mark(c, listener_low_water_mark(c->set->memory));
+    c->has_lowered_mark = false;
+    if (!(socket_needs_throttle(c) ? socket_write_throttled(c, written)
+                                   : output_write(&c->out, c->fd, written)))
+        return false;
+    c->socket_unsent += (uint32_t)*written;
+    c->set->socket_unsent += c->peer < 0 ? *written : 0;
+    return true;
+}
