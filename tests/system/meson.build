@@ -101,6 +101,7 @@ foreach name, how : {
   'gateway/test_mqtt': [['system'], 1],
   'gateway/test_mqtt_clock': [['plain'], 1],
   'gateway/test_mqtt_memory': [['plain'], 1],
+  'gateway/test_mqtt_slow_readers': [['plain'], 1],
   'gateway/test_mqtt_sessions': [['system', 'threads'], 1],
   'gateway/test_stats': [['system', 'threads'], 1],
   'manual/test_operate': [['cluster'], 1],

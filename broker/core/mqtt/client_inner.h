@@ -3,6 +3,7 @@
  * What the files of a client share. */
 #pragma once
 
+#include "broker/core/mqtt/claim.h"
 #include "broker/core/mqtt/client.h"
 #include "broker/core/mqtt/hub.h"
 #include "broker/core/mqtt/rules.h"
@@ -103,8 +104,8 @@ bool mqtt_outbox_has_room(const struct mqtt_client *c);
 bool mqtt_outbox_accepts_missing(const struct mqtt_client *c, size_t load);
 /* No message waits in it, and the socket takes more. */
 bool mqtt_outbox_is_drained(const struct mqtt_client *c);
-/* Too large for the queue that each client may have while memory is short. */
-bool mqtt_outbox_is_large(const struct mqtt_delivery *d);
+/* The size of the queue that each client may have while memory is short. */
+size_t mqtt_outbox_short_bytes(void);
 /* Takes a reference, and copies the identifiers. */
 void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item);
 /* The lowest offset from `from` on that an earlier connection has sent, and that has to
@@ -183,6 +184,7 @@ struct mqtt_subscriber {
     const struct mqtt_topic *paged_topic;
     struct writer after, page_end; /* the last name that has left; the page's `next` */
     bool has_page;
+    bool needs_full_page; /* the next message did not fit into a small one */
 
     struct mqtt_job *job;
     struct timer retry;

@@ -11,19 +11,9 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
-#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-THRESHOLD(LOAD_CEILING, 200, 25); /* percent; from there on claims wait */
-
-enum {
-    GRANT_POLL_MS = 10,
-    GRANT_UNUSED_MS = MQTT_ASK_MS,
-    OVERDRAWN_MS = 1000,       /* how long a slow client delays the next claim */
-    OVERDRAWN_FULL_MS = 10000, /* by then, clients that do not read are closed */
-};
 
 /* ---- messages ---- */
 
@@ -51,7 +41,7 @@ void mqtt_delivery_unref(struct mqtt_delivery *d)
 
 /* ---- memory ---- */
 
-static size_t hub_load_with(const struct mqtt_shard *s, size_t delivery_bytes)
+size_t mqtt_hub_load_with(const struct mqtt_shard *s, size_t delivery_bytes)
 {
     return (s->node->shared_bytes + s->queue_bytes + delivery_bytes) /
            (memory_budget_plan(s->node->o.memory)->cache / 50 + 1);
@@ -59,134 +49,15 @@ static size_t hub_load_with(const struct mqtt_shard *s, size_t delivery_bytes)
 
 size_t mqtt_hub_load(const struct mqtt_shard *s)
 {
-    return hub_load_with(s, s->node->delivery_bytes);
+    return mqtt_hub_load_with(s, s->node->delivery_bytes);
 }
 
 /* What remains if `d` is refused. If a message could cause its own refusal, it would be
  * read again without end. */
 static size_t hub_load_without(const struct mqtt_shard *s, const struct mqtt_delivery *d)
 {
-    return hub_load_with(s, s->node->delivery_bytes - (d->refs == 1 ? d->bytes.len : 0));
-}
-
-static bool hub_is_below_ceiling(const struct mqtt_shard *s)
-{
-    return hub_load_with(s, s->node->delivery_bytes + s->reserved_bytes) < LOAD_CEILING;
-}
-
-/* Clients that do not read can keep the load above the ceiling. The others then take one
- * claim at a time. */
-static bool hub_may_overdraw(const struct mqtt_shard *s, size_t bytes)
-{
-    const struct mqtt_client *c = s->overdrawn;
-    const struct node *n = s->node;
-    const int64_t wait_ms =
-        memory_budget_admits_delivery(n->o.memory, n->delivery_bytes, bytes)
-            ? OVERDRAWN_MS
-            : OVERDRAWN_FULL_MS;
-
-    return c == NULL || n->now.mono_ms - c->claim.granted_ms >= wait_ms ||
-           (c->claim.state != MQTT_CLAIM_GRANTED && c->claim.page_bytes == 0 &&
-            mqtt_outbox_is_drained(c));
-}
-
-/* Nothing reports that a socket has freed a message, so the load is polled. */
-static void hub_on_grant(struct node *n, struct timer *timer)
-{
-    struct mqtt_shard *s = container_of(timer, struct mqtt_shard, grant);
-    struct mqtt_client *c;
-
-    while ((c = TAILQ_FIRST(&s->claims)) != NULL) {
-        if (!hub_is_below_ceiling(s)) {
-            if (!hub_may_overdraw(s, c->claim.bytes)) {
-                timer_set(n, timer, n->now.mono_ms + GRANT_POLL_MS);
-                return;
-            }
-            s->overdrawn = c;
-        }
-        TAILQ_REMOVE(&s->claims, c, claim.link);
-        c->claim.state = MQTT_CLAIM_GRANTED;
-        c->claim.granted_ms = n->now.mono_ms;
-        s->reserved_bytes += c->claim.bytes;
-        mqtt_outbox_send(c);
-    }
-}
-
-static void hub_schedule_grants(struct mqtt_shard *s)
-{
-    s->grant.fire = hub_on_grant;
-    if (!TAILQ_EMPTY(&s->claims))
-        timer_set(s->node, &s->grant, s->node->now.mono_ms);
-}
-
-/* Whether the client may take so many bytes now; claim_end follows if it does. Otherwise
- * it waits behind the earlier claims. */
-static bool claim_ask(struct mqtt_client *c, size_t bytes)
-{
-    struct mqtt_shard *s = c->shard;
-
-    if (c->claim.state == MQTT_CLAIM_GRANTED ||
-        (TAILQ_EMPTY(&s->claims) && hub_is_below_ceiling(s)))
-        return true;
-    if (c->claim.state == MQTT_CLAIM_NONE) {
-        c->claim.state = MQTT_CLAIM_WAITING;
-        c->claim.bytes = bytes;
-        TAILQ_INSERT_TAIL(&s->claims, c, claim.link);
-        hub_schedule_grants(s);
-    }
-    return false;
-}
-
-static void claim_end(struct mqtt_client *c)
-{
-    if (c->claim.state == MQTT_CLAIM_WAITING)
-        TAILQ_REMOVE(&c->shard->claims, c, claim.link);
-    else if (c->claim.state == MQTT_CLAIM_GRANTED)
-        c->shard->reserved_bytes -= c->claim.bytes;
-    c->claim.state = MQTT_CLAIM_NONE;
-}
-
-/* A message that another client holds takes no further memory. */
-static bool claim_delivery(struct mqtt_client *c, const struct mqtt_delivery *d)
-{
-    if (!mqtt_outbox_is_large(d))
-        return true;
-    if (d->refs == 1 && !claim_ask(c, d->bytes.len))
-        return false;
-    claim_end(c);
-    return true;
-}
-
-bool mqtt_claim_page(struct mqtt_client *c, size_t bytes)
-{
-    if (!claim_ask(c, bytes))
-        return false;
-    claim_end(c);
-    c->shard->reserved_bytes += bytes - c->claim.page_bytes;
-    c->claim.page_bytes = bytes;
-    return true;
-}
-
-void mqtt_claim_end_page(struct mqtt_client *c)
-{
-    c->shard->reserved_bytes -= c->claim.page_bytes;
-    c->claim.page_bytes = 0;
-    hub_schedule_grants(c->shard);
-}
-
-void mqtt_claim_tick(struct mqtt_client *c)
-{
-    if (c->claim.state == MQTT_CLAIM_GRANTED &&
-        c->node->now.mono_ms - c->claim.granted_ms >= GRANT_UNUSED_MS)
-        claim_end(c);
-}
-
-void mqtt_claim_release(struct mqtt_client *c)
-{
-    claim_end(c);
-    mqtt_claim_end_page(c);
-    if (c->shard->overdrawn == c)
-        c->shard->overdrawn = NULL;
+    return mqtt_hub_load_with(s, s->node->delivery_bytes -
+                                     (d->refs == 1 ? d->bytes.len : 0));
 }
 
 /* ---- cursors ---- */
@@ -422,7 +293,8 @@ static void hub_offer(struct mqtt_client *c, struct mqtt_delivery *d, int64_t ti
     if (item.qos == 0 && cursor->is_backlog && timestamp < c->session.connected_ms)
         return;
     if (mqtt_subscriber_is_held(c) ||
-        !mqtt_outbox_accepts(c, hub_load_without(c->shard, d)) || !claim_delivery(c, d))
+        !mqtt_outbox_accepts(c, hub_load_without(c->shard, d)) ||
+        !mqtt_claim_delivery(c, d))
         cursor_stay_behind(match->interest, d);
     else
         mqtt_outbox_add(c, item);
@@ -575,7 +447,7 @@ static bool scan_reload(struct mqtt_interest *in, struct mqtt_delivery *d)
     if (mqtt_outbox_next_missing(c, in->topic, d->partition, d->offset) != d->offset)
         return true;
     if (!mqtt_outbox_accepts_missing(c, hub_load_without(c->shard, d)) ||
-        !claim_delivery(c, d))
+        !mqtt_claim_delivery(c, d))
         return false;
     mqtt_outbox_reload(c, d);
     return true;

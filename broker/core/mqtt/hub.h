@@ -68,17 +68,6 @@ struct mqtt_delivery {
     int64_t offset;
 };
 
-enum mqtt_claim_state { MQTT_CLAIM_NONE, MQTT_CLAIM_WAITING, MQTT_CLAIM_GRANTED };
-
-/* A client's request for the memory of a large message or a page of retained ones. */
-struct mqtt_claim {
-    enum mqtt_claim_state state;
-    size_t bytes;
-    size_t page_bytes;  /* reserved for the page that is in flight */
-    int64_t granted_ms; /* mono */
-    TAILQ_ENTRY(mqtt_client) link;
-};
-
 /* Copies the content; it has one reference. */
 struct mqtt_delivery *mqtt_delivery_new(struct node *n,
                                         const struct mqtt_content *content);
@@ -91,14 +80,8 @@ void mqtt_hub_release(struct mqtt_shard *s);
 /* The memory of messages, in percent of what they may take before clients get only those
  * that they can send at once. */
 size_t mqtt_hub_load(const struct mqtt_shard *s);
-
-/* Whether the client may ask for a page of at most `bytes`, which are then reserved until
- * mqtt_claim_end_page. After false, mqtt_outbox_send is called when it may. */
-bool mqtt_claim_page(struct mqtt_client *c, size_t bytes);
-void mqtt_claim_end_page(struct mqtt_client *c);
-/* Cancels a grant that has not been used for some seconds. */
-void mqtt_claim_tick(struct mqtt_client *c);
-void mqtt_claim_release(struct mqtt_client *c);
+/* The same if the shard had so many bytes of deliveries. */
+size_t mqtt_hub_load_with(const struct mqtt_shard *s, size_t delivery_bytes);
 
 /* NULL if the client has none in that topic. */
 struct mqtt_interest *mqtt_interest_find(const struct mqtt_client *c,

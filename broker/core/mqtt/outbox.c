@@ -102,7 +102,7 @@ static bool outbox_is_blocked(const struct mqtt_client *c)
            !c->host->has_room(c->ctx);
 }
 
-static size_t outbox_short_bytes(void)
+size_t mqtt_outbox_short_bytes(void)
 {
     return OUTBOX_BYTES / 64;
 }
@@ -110,11 +110,6 @@ static size_t outbox_short_bytes(void)
 static size_t outbox_unsent_bytes(const struct mqtt_outbox *o)
 {
     return o->bytes + o->ready_bytes;
-}
-
-bool mqtt_outbox_is_large(const struct mqtt_delivery *d)
-{
-    return d->bytes.len > outbox_short_bytes();
 }
 
 bool mqtt_outbox_is_drained(const struct mqtt_client *c)
@@ -128,7 +123,7 @@ bool mqtt_outbox_accepts_missing(const struct mqtt_client *c, size_t load)
     if (c->is_closed)
         return false;
     if (load >= 100)
-        return c->outbox.ready_bytes < outbox_short_bytes() &&
+        return c->outbox.ready_bytes < mqtt_outbox_short_bytes() &&
                c->outbox.open_count - c->outbox.missing < outbox_window(&c->outbox) &&
                c->host->has_room(c->ctx);
     return c->outbox.ready_bytes < OUTBOX_BYTES;
@@ -140,7 +135,8 @@ bool mqtt_outbox_accepts(const struct mqtt_client *c, size_t load)
 
     if (load >= 100)
         return o->count < SHORT_MESSAGES &&
-               outbox_unsent_bytes(o) < outbox_short_bytes() && !outbox_is_blocked(c);
+               outbox_unsent_bytes(o) < mqtt_outbox_short_bytes() &&
+               !outbox_is_blocked(c);
     return o->count < OUTBOX_MESSAGES && outbox_unsent_bytes(o) < OUTBOX_BYTES;
 }
 

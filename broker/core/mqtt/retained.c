@@ -320,12 +320,20 @@ static bool retained_fill_page(struct request *r, const struct mqtt_retained_top
     for (size_t looks = 0; a->messages != NULL && retained_has_prefix(t, at, prefix);
          at++) {
         const struct mqtt_retained *m = t->messages[at];
+        const bool matches = mqtt_filter_covers(filter, m->content.message.topic);
+        const size_t size = mqtt_message_bytes(&m->content.message);
+        const bool is_too_large =
+            matches && q->bytes_max > 0 && bytes + size > q->bytes_max;
 
-        if (bytes >= RETAINED_PAGE_BYTES || looks++ == RETAINED_PAGE_LOOKS)
+        a->needs_full_page = is_too_large && a->n_messages == 0;
+        if (a->needs_full_page)
+            return true;
+        if (is_too_large || bytes >= RETAINED_PAGE_BYTES ||
+            looks++ == RETAINED_PAGE_LOOKS)
             return answer_bytes(r, t->messages[at - 1]->content.message.topic, &a->next);
-        if (!mqtt_filter_covers(filter, m->content.message.topic))
+        if (!matches)
             continue;
-        bytes += mqtt_retained_cost(mqtt_message_bytes(&m->content.message));
+        bytes += mqtt_retained_cost(size);
         a->messages[a->n_messages] = request_alloc(r, sizeof **a->messages);
         if (a->messages[a->n_messages] == NULL ||
             !retained_copy(r, m, a->messages[a->n_messages++]))

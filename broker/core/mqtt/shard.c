@@ -43,6 +43,7 @@ struct mqtt_shard *mqtt_shard_of(struct node *n)
                                        .refresh.fire = mqtt_on_refresh};
         STAILQ_INIT(&n->mqtt->served);
         TAILQ_INIT(&n->mqtt->claims);
+        TAILQ_INIT(&n->mqtt->small_claims);
     }
     return n->mqtt;
 }

@@ -9,6 +9,8 @@
 
 struct mqtt_client;
 
+TAILQ_HEAD(mqtt_claim_queue, mqtt_client);
+
 struct mqtt_shard {
     struct node *node;
     LIST_HEAD(, mqtt_job) jobs;
@@ -25,9 +27,15 @@ struct mqtt_shard {
     SLIST_HEAD(, mqtt_client) matched; /* by the present one */
     STAILQ_HEAD(, mqtt_client) served; /* by the present fetch */
     size_t queue_bytes;                /* of all outboxes, without their messages */
-    TAILQ_HEAD(, mqtt_client) claims;  /* that wait for memory, oldest first */
-    size_t reserved_bytes;             /* for granted claims and pages in flight */
-    struct mqtt_client *overdrawn;     /* was granted its claim above the ceiling */
+
+    /* claim.c */
+    struct mqtt_claim_queue claims;       /* that wait for memory, oldest first */
+    struct mqtt_claim_queue small_claims; /* those of them that accept a small page */
+    size_t reserved_bytes;                /* for granted claims and pages in flight */
+    size_t small_pages;                   /* in flight */
+    struct mqtt_client *overdrawn;        /* was granted its claim above the ceiling */
+    bool grants_newest;                   /* above the ceiling, */
+    int64_t order_ms;                     /* since then; mono */
     struct timer grant;
 
     struct writer output, properties; /* scratch */

@@ -6,11 +6,11 @@
 #include "broker/core/mqtt/client_inner.h"
 
 #include "broker/core/gateway/offset_lookup.h"
-#include "broker/core/mqtt/messages.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 
 #include <stdlib.h>
@@ -46,8 +46,10 @@ static void subscription_owe_retained(struct mqtt_subscription *sub, bool owes)
 
     s->due_count += (size_t)owes - sub->owes_retained;
     sub->owes_retained = owes;
-    if (s->paged == sub)
+    if (s->paged == sub) {
         s->paged = NULL;
+        s->needs_full_page = false;
+    }
 }
 
 void mqtt_subscription_write_identifier(const struct mqtt_subscription *sub,
@@ -373,9 +375,22 @@ static void subscriber_ask(struct mqtt_client *c, Leat__MqttRetainedRequest *q,
                                               &c->subscriber.job});
 }
 
-static bool subscriber_claim_page(struct mqtt_client *c)
+/* False if the page has to be requested again, which is then scheduled. */
+static bool subscriber_end_page(struct mqtt_client *c, const struct request *r)
 {
-    return mqtt_claim_page(c, (size_t)RETAINED_PAGE_BYTES + MQTT_RETAINED_MESSAGE_MAX);
+    const Leat__MqttRetainedResponse *a = (const void *)r->answer;
+
+    mqtt_claim_end_page(c);
+    if (r->status) {
+        subscriber_retry(c, ROUTE_RETRY_MS);
+        return false;
+    }
+    c->subscriber.needs_full_page = a->needs_full_page;
+    if (a->needs_full_page) {
+        MARK("a retained message does not fit into a small page");
+        subscriber_retry(c, 0);
+    }
+    return !a->needs_full_page;
 }
 
 static void subscriber_add_starts(struct mqtt_client *c, struct mqtt_interest *in,
@@ -474,11 +489,8 @@ static void subscriber_on_reloaded(void *owner, const struct request *r)
     const Leat__MqttRetainedResponse *a = (const void *)r->answer;
     struct mqtt_client *c = owner;
 
-    mqtt_claim_end_page(c);
-    if (r->status) {
-        subscriber_retry(c, ROUTE_RETRY_MS);
+    if (!subscriber_end_page(c, r))
         return;
-    }
     if (bytes_equal(
             mqtt_outbox_missing_retained(c),
             (struct bytes){c->subscriber.reloaded.data, c->subscriber.reloaded.len}))
@@ -509,7 +521,7 @@ static bool subscriber_finish_request(struct mqtt_client *c)
     const struct bytes name = mqtt_outbox_missing_retained(c);
 
     writer_release(&s->reloaded);
-    if (name.len > 0 && !subscriber_claim_page(c)) {
+    if (name.len > 0 && !mqtt_claim_page(c, s->needs_full_page, &q.bytes_max)) {
         s->deadline_ms = c->node->now.mono_ms + MQTT_PATIENCE_MS;
         return false;
     }
@@ -556,11 +568,8 @@ static void subscriber_on_page(void *owner, const struct request *r)
     const struct mqtt_interest *in = mqtt_interest_find(c, s->paged_topic);
     const uint8_t qos = s->paged->options & MQTT_OPTION_QOS;
 
-    mqtt_claim_end_page(c);
-    if (r->status) {
-        subscriber_retry(c, ROUTE_RETRY_MS);
+    if (!subscriber_end_page(c, r))
         return;
-    }
     s->identifiers.len = s->page_end.len = 0;
     mqtt_subscription_write_identifier(s->paged, &s->identifiers);
     for (size_t i = 0; i < a->n_messages; i++) {
@@ -633,7 +642,8 @@ static bool subscriber_finish_pages(struct mqtt_client *c)
         q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
         q.filter = mqtt_binary(s->paged->filter);
         q.after = (ProtobufCBinaryData){s->after.len, s->after.data};
-        if (mqtt_outbox_has_room(c) && subscriber_claim_page(c))
+        if (mqtt_outbox_has_room(c) &&
+            mqtt_claim_page(c, s->needs_full_page, &q.bytes_max))
             subscriber_ask(c, &q, s->paged_topic, subscriber_on_page);
         return false;
     }

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/mqtt/claim.h"
+
+#include "broker/core/mqtt/client_inner.h"
+#include "broker/core/mqtt/messages.h"
+#include "proto/base/check.h"
+#include "proto/base/threshold.h"
+
+THRESHOLD(LOAD_CEILING, 200, 25); /* percent; from there on claims wait */
+THRESHOLD(SMALL_PAGES_MAX, 8, 1); /* in flight */
+
+enum {
+    GRANT_POLL_MS = 10,
+    GRANT_UNUSED_MS = MQTT_ASK_MS,
+    OVERDRAWN_MS = 1000,       /* how long a slow client delays the next claim */
+    OVERDRAWN_FULL_MS = 10000, /* by then, clients that do not read are closed */
+};
+
+/* ---- grants ---- */
+
+static bool claims_are_below_ceiling(const struct mqtt_shard *s)
+{
+    return mqtt_hub_load_with(s, s->node->delivery_bytes + s->reserved_bytes) <
+           LOAD_CEILING;
+}
+
+static bool claims_fit_budget(const struct mqtt_shard *s, size_t bytes)
+{
+    return memory_budget_admits_delivery(s->node->o.memory, s->node->delivery_bytes,
+                                         bytes);
+}
+
+static bool claims_admit_small_page(const struct mqtt_shard *s)
+{
+    return s->small_pages < SMALL_PAGES_MAX &&
+           claims_fit_budget(s, mqtt_outbox_short_bytes());
+}
+
+/* Clients that do not read can keep the load above the ceiling. The others then take one
+ * claim at a time. */
+static bool claims_may_overdraw(const struct mqtt_shard *s, size_t bytes)
+{
+    const struct mqtt_client *c = s->overdrawn;
+    const int64_t wait_ms =
+        claims_fit_budget(s, bytes) ? OVERDRAWN_MS : OVERDRAWN_FULL_MS;
+
+    return c == NULL || s->node->now.mono_ms - c->claim.granted_ms >= wait_ms ||
+           (c->claim.state != MQTT_CLAIM_GRANTED && c->claim.page_bytes == 0 &&
+            mqtt_outbox_is_drained(c));
+}
+
+/* Picks the claim that is granted above the ceiling, or NULL. Oldest and newest first
+ * alternate, so that a client does not wait for each slow one before it. */
+static struct mqtt_client *claims_overdraw(struct mqtt_shard *s)
+{
+    const int64_t now_ms = s->node->now.mono_ms;
+    const bool is_reversed = now_ms - s->order_ms >= OVERDRAWN_MS;
+    const bool is_newest = s->grants_newest != is_reversed;
+    struct mqtt_client *c =
+        is_newest ? TAILQ_LAST(&s->claims, mqtt_claim_queue) : TAILQ_FIRST(&s->claims);
+
+    if (!claims_may_overdraw(s, c->claim.bytes))
+        return NULL;
+    if (is_reversed)
+        s->order_ms = now_ms;
+    s->grants_newest = is_newest;
+    s->overdrawn = c;
+    return c;
+}
+
+static void claim_leave_small_queue(struct mqtt_client *c)
+{
+    if (c->claim.waits_for_small_page)
+        TAILQ_REMOVE(&c->shard->small_claims, c, claim.small_link);
+    c->claim.waits_for_small_page = false;
+}
+
+static void claim_end(struct mqtt_client *c)
+{
+    claim_leave_small_queue(c);
+    if (c->claim.state == MQTT_CLAIM_WAITING)
+        TAILQ_REMOVE(&c->shard->claims, c, claim.link);
+    else if (c->claim.state == MQTT_CLAIM_GRANTED)
+        c->shard->reserved_bytes -= c->claim.bytes;
+    c->claim.state = MQTT_CLAIM_NONE;
+}
+
+/* Nothing reports that a socket has freed a message, so the load is polled. */
+static void claims_on_timer(struct node *n, struct timer *timer)
+{
+    struct mqtt_shard *s = container_of(timer, struct mqtt_shard, grant);
+    struct mqtt_client *c;
+
+    while ((c = TAILQ_FIRST(&s->claims)) != NULL &&
+           (claims_are_below_ceiling(s) || (c = claims_overdraw(s)) != NULL)) {
+        claim_end(c);
+        c->claim.state = MQTT_CLAIM_GRANTED;
+        c->claim.granted_ms = n->now.mono_ms;
+        s->reserved_bytes += c->claim.bytes;
+        mqtt_outbox_send(c);
+    }
+    while ((c = TAILQ_FIRST(&s->small_claims)) != NULL && claims_admit_small_page(s)) {
+        mqtt_outbox_send(c);
+        if (c == TAILQ_FIRST(&s->small_claims))
+            claim_leave_small_queue(c);
+    }
+    if (!TAILQ_EMPTY(&s->claims))
+        timer_set(n, timer, n->now.mono_ms + GRANT_POLL_MS);
+}
+
+static void claims_schedule(struct mqtt_shard *s)
+{
+    s->grant.fire = claims_on_timer;
+    if (!TAILQ_EMPTY(&s->claims))
+        timer_set(s->node, &s->grant, s->node->now.mono_ms);
+}
+
+/* ---- a client's claim ---- */
+
+/* Whether the client may take so many bytes now; claim_end follows if it does. Otherwise
+ * it waits. */
+static bool claim_ask(struct mqtt_client *c, size_t bytes)
+{
+    struct mqtt_shard *s = c->shard;
+
+    if (c->claim.state == MQTT_CLAIM_GRANTED ||
+        (TAILQ_EMPTY(&s->claims) && claims_are_below_ceiling(s)))
+        return true;
+    if (c->claim.state == MQTT_CLAIM_NONE) {
+        c->claim.state = MQTT_CLAIM_WAITING;
+        c->claim.bytes = bytes;
+        TAILQ_INSERT_TAIL(&s->claims, c, claim.link);
+        claims_schedule(s);
+    }
+    return false;
+}
+
+/* The same for a small page instead of the full one that it waits for. */
+static bool claim_ask_small_page(struct mqtt_client *c)
+{
+    struct mqtt_shard *s = c->shard;
+
+    CHECK(c->claim.state == MQTT_CLAIM_WAITING);
+    if (!c->claim.waits_for_small_page)
+        TAILQ_INSERT_TAIL(&s->small_claims, c, claim.small_link);
+    c->claim.waits_for_small_page = true;
+    return c == TAILQ_FIRST(&s->small_claims) && claims_admit_small_page(s);
+}
+
+/* A message that another client holds takes no further memory. */
+bool mqtt_claim_delivery(struct mqtt_client *c, const struct mqtt_delivery *d)
+{
+    if (d->bytes.len <= mqtt_outbox_short_bytes())
+        return true;
+    if (d->refs == 1 && !claim_ask(c, d->bytes.len))
+        return false;
+    claim_end(c);
+    return true;
+}
+
+bool mqtt_claim_page(struct mqtt_client *c, bool needs_full_page, uint32_t *bytes_max)
+{
+    const size_t full_bytes = (size_t)RETAINED_PAGE_BYTES + MQTT_RETAINED_MESSAGE_MAX;
+    const bool is_full = claim_ask(c, full_bytes);
+
+    if (!is_full && (needs_full_page || !claim_ask_small_page(c)))
+        return false;
+    claim_end(c);
+    mqtt_claim_end_page(c); /* of a request that was cancelled */
+    *bytes_max = is_full ? 0 : (uint32_t)mqtt_outbox_short_bytes();
+    c->claim.page_bytes = is_full ? full_bytes : *bytes_max;
+    c->shard->reserved_bytes += c->claim.page_bytes;
+    c->shard->small_pages += !is_full;
+    return true;
+}
+
+void mqtt_claim_end_page(struct mqtt_client *c)
+{
+    c->shard->small_pages -= c->claim.page_bytes == mqtt_outbox_short_bytes();
+    c->shard->reserved_bytes -= c->claim.page_bytes;
+    c->claim.page_bytes = 0;
+    claims_schedule(c->shard);
+}
+
+void mqtt_claim_tick(struct mqtt_client *c)
+{
+    if (c->claim.state == MQTT_CLAIM_GRANTED &&
+        c->node->now.mono_ms - c->claim.granted_ms >= GRANT_UNUSED_MS)
+        claim_end(c);
+}
+
+void mqtt_claim_release(struct mqtt_client *c)
+{
+    claim_end(c);
+    mqtt_claim_end_page(c);
+    if (c->shard->overdrawn == c)
+        c->shard->overdrawn = NULL;
+}

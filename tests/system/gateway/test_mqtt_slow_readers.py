@@ -1,0 +1,76 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""MQTT subscribers that do not read neither fill the memory nor hold up other subscribers."""
+from test_mqtt_sessions import MqttTest
+
+from leat_system import PRODUCTION_ALLOCATOR, main, until
+
+MIB = 1 << 20
+LARGE = b"".join(b"%09d" % number for number in range(100_000))
+
+
+class SlowReaderTest(MqttTest):
+    settings = ("--shards", "1", "--memory.limit", "128MiB")
+    env = PRODUCTION_ALLOCATOR
+
+    def setUp(self):
+        super().setUp()
+        self.api.create("mqtt", 1)
+
+    def subscribers(self, count, *filters):
+        devices = [self.device() for _ in range(count)]
+        for device in devices:
+            device.subscribe(*filters)
+        return devices
+
+
+class Broadcast(SlowReaderTest):
+    settings = ("--shards", "2", "--memory.limit", "64MiB")
+
+    def assert_bounded(self, payloads):
+        def is_closing_clients():
+            metrics = self.node.metrics()
+            self.assertLess(metrics['leat_memory_bytes{part="sockets"}'], 28 * MIB)
+            return metrics["leat_mqtt_sessions"] < 900
+
+        self.subscribers(900, "all")
+        reader, = self.subscribers(1, "all")
+        self.produce("mqtt", [{"key": "all", "value": payload.decode()} for payload in payloads])
+        self.assertEqual(reader.payloads(len(payloads)), payloads)
+        until(is_closing_clients)
+        self.assertLess(self.node._stat("VmHWM:"), 40 << 10)
+
+    def test_one_large_message(self):
+        self.assert_bounded([LARGE])
+
+    def test_many_small_messages(self):
+        self.assert_bounded([LARGE[at:at + 900] for at in range(0, len(LARGE), 900)])
+
+
+class NewSubscription(SlowReaderTest):
+    """The order of deliveries shows who has waited for whom."""
+
+    def setUp(self):
+        super().setUp()
+        self.small = [b"%04d" % number * 250 for number in range(50)]
+        self.publish(("a/large", LARGE),
+                     *((f"a/{n:02}", payload) for n, payload in enumerate(self.small)), retain=True)
+        self.subscribers(400, "a/large")
+
+    def tearDown(self):
+        self.assertLess(self.metric("delivered_total"), 300)
+        super().tearDown()
+
+    def test_with_small_retained_messages_or_none(self):
+        device, = self.subscribers(1, "live", *(f"a/{n:02}" for n in range(50)))
+        self.subscribers(400, "a/large")
+        self.publish(("live", b"new"))
+        self.assertCountEqual(device.payloads(51), [*self.small, b"new"])
+
+    def test_with_a_large_retained_message_behind_small_ones(self):
+        device, = self.subscribers(1, "a/#")
+        self.assertEqual(device.payloads(51), [*self.small, LARGE])
+
+
+if __name__ == "__main__":
+    main()
