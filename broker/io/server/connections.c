@@ -248,10 +248,19 @@ void connections_flush_brokers(struct connections *s)
         flush_first(s);
 }
 
+/* An MQTT subscriber's output is refilled as it is sent, so further passes are limited.
+ */
 void connections_flush(struct connections *s)
 {
-    while (!TAILQ_EMPTY(&s->dirty))
+    const uint64_t end = metric_get(s->o.metrics, METRIC_BYTES_OUT) + TURN_BYTES;
+    const struct connection *last = TAILQ_LAST(&s->dirty, connection_list);
+    bool is_first_pass = true;
+
+    while (!TAILQ_EMPTY(&s->dirty) &&
+           (is_first_pass || metric_get(s->o.metrics, METRIC_BYTES_OUT) < end)) {
+        is_first_pass = is_first_pass && TAILQ_FIRST(&s->dirty) != last;
         flush_first(s);
+    }
 }
 
 bool connections_are_runnable(const struct connections *s)

@@ -24,10 +24,10 @@ enum {
  * start of each turn, and inside a long one. */
 void overload_follow_budget(struct connections *s, int64_t now_ms);
 
-/* While requests wait for memory, or socket buffers or MQTT deliveries take too much:
- * closes the clients that hold answers and read nothing. While the process is out of
- * memory, also the newest of those whose input waits. Waiting readers that have caught up
- * are no longer behind. */
+/* While requests wait for memory, output keeps new clients out, or socket buffers or MQTT
+ * deliveries take too much: closes the clients that hold answers and read nothing. While
+ * the process is out of memory, also the newest of those whose input waits. Waiting
+ * readers that have caught up are no longer behind. */
 void overload_shed(struct connections *s);
 
 /* A connection has been accepted. Beyond the budget it is kept to tell its client why it

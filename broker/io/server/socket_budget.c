@@ -9,14 +9,14 @@
 #include <asm/socket.h>
 #include <linux/sock_diag.h>
 #include <linux/sockios.h>
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
 enum {
     UNREAD_ROUNDS_MAX = 63,
-    SOCKET_SMALL = 16 * 1024, /* a client is not closed for less than this in a buffer */
+    SOCKET_SMALL = 16 * 1024,
 };
 
 size_t socket_budget_share(const struct connections *s)
@@ -28,6 +28,12 @@ size_t socket_budget_share(const struct connections *s)
 }
 
 /* ---- measuring ---- */
+
+/* So little output is not measured, and no client is closed for it. */
+static size_t socket_negligible_bytes(const struct connections *s)
+{
+    return amount_min(SOCKET_SMALL, socket_budget_share(s) / 2);
+}
 
 /* A large buffer becomes writable only once a third of it is free, so the progress of a
  * slow reader shows here first. */
@@ -41,7 +47,7 @@ static size_t socket_measure(struct connection *c, int64_t rounds)
     unsent = info[SK_MEMINFO_WMEM_QUEUED];
     connection_note_progress(c, amount_minus(c->socket_unsent, unsent));
     c->unread_rounds =
-        unsent <= SOCKET_SMALL || unsent < c->socket_unsent
+        unsent <= socket_negligible_bytes(c->set) || unsent < c->socket_unsent
             ? 0
             : amount_min((uint64_t)rounds + c->unread_rounds, UNREAD_ROUNDS_MAX) &
                   UNREAD_ROUNDS_MAX;
@@ -60,7 +66,7 @@ void socket_budget_measure(struct connections *s, int64_t now_ms)
 
     if (rounds == 0)
         return;
-    negligible = amount_min(SOCKET_SMALL, socket_budget_share(s) / 2);
+    negligible = socket_negligible_bytes(s);
     s->measured_ms = now_ms;
     s->socket_unsent = 0;
     TAILQ_FOREACH (c, &s->all, all_link)
@@ -102,6 +108,23 @@ static void socket_set_low_water_mark(const struct connection *c, int bytes)
     (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
 }
 
+/* What TCP would transmit at once. After an idle time the congestion window is not known,
+ * as the kernel reduces it only at the next write. */
+static size_t socket_open_window(const struct connection *c)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof info;
+    int queued = 0;
+
+    if (getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
+        info.tcpi_last_data_sent >= info.tcpi_rto / 1000 ||
+        ioctl(c->fd, SIOCOUTQ, &queued) != 0)
+        return 0;
+    return amount_minus(
+        amount_min(info.tcpi_snd_wnd, (uint64_t)info.tcpi_snd_cwnd * info.tcpi_snd_mss),
+        (uint64_t)queued);
+}
+
 /* The mark alone is no bound, since the kernel fills a segment of up to 64 KiB first. */
 static bool socket_write_throttled(struct connection *c, size_t *written)
 {
@@ -110,10 +133,12 @@ static bool socket_write_throttled(struct connection *c, size_t *written)
 
     *written = 0;
     while ((waiting = socket_budget_waiting_bytes(c)) < share / 2) {
-        if (!output_write_up_to(&c->out, c->fd, share - waiting, &piece))
+        const size_t room = amount_max(share - waiting, socket_open_window(c));
+
+        if (!output_write_up_to(&c->out, c->fd, room, &piece))
             return false;
         *written += piece;
-        if (c->out.bytes == 0 || piece < share - waiting)
+        if (c->out.bytes == 0 || piece < room)
             return true;
     }
     socket_set_low_water_mark(c, (int)(share / 2));

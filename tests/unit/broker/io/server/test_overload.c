@@ -382,8 +382,68 @@ START_TEST(much_output_limits_each_connection_to_its_share)
 }
 END_TEST
 
+START_TEST(output_that_keeps_new_clients_out_closes_those_that_do_not_read)
+{
+    struct scene *t = scene_start("1MiB", "64MiB");
+    struct connection *c = greet(t);
+    struct seat readers = {0};
+    struct budget budget;
+
+    attach_budget(t, &budget, 512 << 20, 2);
+    send_burst(t, c);
+    memory_budget_report(&budget.memory, 0, MEMORY_TLS,
+                         _i ? budget.memory.plan.state_max : 0);
+    intake_hold_output(&t->set.intake, &readers, (16 << 20) - c->out.bytes);
+    scene_pass(t, OVERLOAD_SLOW_READER_MS);
+    scene_pass(t, OVERLOAD_SLOW_READER_MS);
+    ck_assert_uint_eq(atomic_load(&t->total), 1);
+    intake_hold_output(&t->set.intake, &readers, readers.output + 1);
+    scene_pass(t, OVERLOAD_SHED_MS);
+    ck_assert_uint_eq(atomic_load(&t->total), !_i);
+    intake_hold_output(&t->set.intake, &readers, 0);
+    scene_stop(t);
+    budget_close(&budget);
+}
+END_TEST
+
+static int refilled_peer;
+static unsigned refills;
+
+static void read_and_refill(struct connection *c)
+{
+    uint8_t piece[8192] = {0};
+
+    ck_assert_int_gt(recv(refilled_peer, piece, sizeof piece, 0), 0);
+    ck_assert_uint_le(++refills, 1024);
+    output_bytes(&c->out, piece, sizeof piece);
+    connection_touch(c);
+}
+
+START_TEST(output_that_is_refilled_ends_the_turn_after_8_mib)
+{
+    struct scene *t = scene_start("1MiB", "64MiB");
+    struct connection *c = greet(t);
+    struct protocol refilling = *c->protocol;
+
+    refilling.sent = read_and_refill;
+    c->protocol = &refilling;
+    c->protocol_state = t;
+    refilled_peer = t->peer;
+    read_and_refill(c);
+    refills = 0;
+    connections_flush(&t->set);
+    ck_assert_uint_eq(refills, 1024);
+    ck_assert(connections_are_runnable(&t->set));
+    c->protocol_state = NULL;
+    scene_stop(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, output_that_is_refilled_ends_the_turn_after_8_mib);
+    tcase_add_loop_test(
+        tc, output_that_keeps_new_clients_out_closes_those_that_do_not_read, 0, 2);
     tcase_add_test(tc, much_output_limits_each_connection_to_its_share);
     tcase_add_loop_test(tc, a_slow_reader_behind_a_large_socket_buffer_stays, 0, 2);
     tcase_add_loop_test(tc, socket_buffers_above_a_quarter_throttle_writes_to_clients, 0,
