@@ -3,6 +3,7 @@
 
 #include "broker/core/mqtt/client_inner.h"
 #include "broker/core/mqtt/messages.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/threshold.h"
 
@@ -24,46 +25,37 @@ static bool claims_are_below_ceiling(const struct mqtt_shard *s)
            LOAD_CEILING;
 }
 
-static bool claims_fit_budget(const struct mqtt_shard *s, size_t bytes)
-{
-    return memory_budget_admits_delivery(s->node->o.memory, s->node->delivery_bytes,
-                                         bytes);
-}
-
-static bool claims_admit_small_page(const struct mqtt_shard *s)
-{
-    return s->small_pages < SMALL_PAGES_MAX &&
-           claims_fit_budget(s, mqtt_outbox_short_bytes());
-}
-
 /* Clients that do not read can keep the load above the ceiling. The others then take one
  * claim at a time. */
 static bool claims_may_overdraw(const struct mqtt_shard *s, size_t bytes)
 {
     const struct mqtt_client *c = s->overdrawn;
     const int64_t wait_ms =
-        claims_fit_budget(s, bytes) ? OVERDRAWN_MS : OVERDRAWN_FULL_MS;
+        memory_budget_admits_delivery(s->node->o.memory, s->node->delivery_bytes, bytes)
+            ? OVERDRAWN_MS
+            : OVERDRAWN_FULL_MS;
 
     return c == NULL || s->node->now.mono_ms - c->claim.granted_ms >= wait_ms ||
            (c->claim.state != MQTT_CLAIM_GRANTED && c->claim.page_bytes == 0 &&
             mqtt_outbox_is_drained(c));
 }
 
-/* Picks the claim that is granted above the ceiling, or NULL. Oldest and newest first
+/* Picks the claim that is granted above the ceiling, or NULL. Oldest and smallest first
  * alternate, so that a client does not wait for each slow one before it. */
 static struct mqtt_client *claims_overdraw(struct mqtt_shard *s)
 {
     const int64_t now_ms = s->node->now.mono_ms;
     const bool is_reversed = now_ms - s->order_ms >= OVERDRAWN_MS;
-    const bool is_newest = s->grants_newest != is_reversed;
-    struct mqtt_client *c =
-        is_newest ? TAILQ_LAST(&s->claims, mqtt_claim_queue) : TAILQ_FIRST(&s->claims);
+    const bool is_smallest = s->grants_smallest != is_reversed;
+    struct mqtt_client *c = is_smallest ? container_of(heap_first(&s->claims_by_size),
+                                                       struct mqtt_client, claim.by_size)
+                                        : TAILQ_FIRST(&s->claims);
 
     if (!claims_may_overdraw(s, c->claim.bytes))
         return NULL;
     if (is_reversed)
         s->order_ms = now_ms;
-    s->grants_newest = is_newest;
+    s->grants_smallest = is_smallest;
     s->overdrawn = c;
     return c;
 }
@@ -78,6 +70,7 @@ static void claim_leave_small_queue(struct mqtt_client *c)
 static void claim_end(struct mqtt_client *c)
 {
     claim_leave_small_queue(c);
+    heap_remove(&c->shard->claims_by_size, &c->claim.by_size);
     if (c->claim.state == MQTT_CLAIM_WAITING)
         TAILQ_REMOVE(&c->shard->claims, c, claim.link);
     else if (c->claim.state == MQTT_CLAIM_GRANTED)
@@ -99,7 +92,8 @@ static void claims_on_timer(struct node *n, struct timer *timer)
         s->reserved_bytes += c->claim.bytes;
         mqtt_outbox_send(c);
     }
-    while ((c = TAILQ_FIRST(&s->small_claims)) != NULL && claims_admit_small_page(s)) {
+    while ((c = TAILQ_FIRST(&s->small_claims)) != NULL &&
+           s->small_pages < SMALL_PAGES_MAX) {
         mqtt_outbox_send(c);
         if (c == TAILQ_FIRST(&s->small_claims))
             claim_leave_small_queue(c);
@@ -117,6 +111,12 @@ static void claims_schedule(struct mqtt_shard *s)
 
 /* ---- a client's claim ---- */
 
+/* Sizes within a power of two count as equal, and among those the newest comes first. */
+static int64_t claim_rank(size_t bytes, uint32_t number)
+{
+    return ((int64_t)(64 - __builtin_clzll(bytes)) << 32) - number;
+}
+
 /* Whether the client may take so many bytes now; claim_end follows if it does. Otherwise
  * it waits. */
 static bool claim_ask(struct mqtt_client *c, size_t bytes)
@@ -130,6 +130,8 @@ static bool claim_ask(struct mqtt_client *c, size_t bytes)
         c->claim.state = MQTT_CLAIM_WAITING;
         c->claim.bytes = bytes;
         TAILQ_INSERT_TAIL(&s->claims, c, claim.link);
+        CHECK(heap_set(&s->claims_by_size, &c->claim.by_size,
+                       claim_rank(bytes, s->claim_count++)));
         claims_schedule(s);
     }
     return false;
@@ -144,7 +146,7 @@ static bool claim_ask_small_page(struct mqtt_client *c)
     if (!c->claim.waits_for_small_page)
         TAILQ_INSERT_TAIL(&s->small_claims, c, claim.small_link);
     c->claim.waits_for_small_page = true;
-    return c == TAILQ_FIRST(&s->small_claims) && claims_admit_small_page(s);
+    return c == TAILQ_FIRST(&s->small_claims) && s->small_pages < SMALL_PAGES_MAX;
 }
 
 /* A message that another client holds takes no further memory. */
@@ -158,25 +160,36 @@ bool mqtt_claim_delivery(struct mqtt_client *c, const struct mqtt_delivery *d)
     return true;
 }
 
-bool mqtt_claim_page(struct mqtt_client *c, bool needs_full_page, uint32_t *bytes_max)
+/* A page of one byte has no message, but tells whether there is one, and its size. The
+ * margin above `needed_bytes` is for a message that is replaced during the wait. */
+bool mqtt_claim_page(struct mqtt_client *c, size_t needed_bytes, uint32_t *bytes_max)
 {
     const size_t full_bytes = (size_t)RETAINED_PAGE_BYTES + MQTT_RETAINED_MESSAGE_MAX;
-    const bool is_full = claim_ask(c, full_bytes);
+    size_t bytes = needed_bytes > 0
+                       ? amount_min(RETAINED_PAGE_BYTES + 2 * needed_bytes, full_bytes)
+                       : full_bytes;
+    const bool is_small = !claim_ask(c, bytes);
 
-    if (!is_full && (needs_full_page || !claim_ask_small_page(c)))
+    if (is_small && (needed_bytes > 0 || !claim_ask_small_page(c)))
         return false;
+    if (is_small)
+        bytes = memory_budget_has_free_quarter(c->node->o.memory)
+                    ? mqtt_outbox_short_bytes()
+                    : 1;
     claim_end(c);
     mqtt_claim_end_page(c); /* of a request that was cancelled */
-    *bytes_max = is_full ? 0 : (uint32_t)mqtt_outbox_short_bytes();
-    c->claim.page_bytes = is_full ? full_bytes : *bytes_max;
-    c->shard->reserved_bytes += c->claim.page_bytes;
-    c->shard->small_pages += !is_full;
+    *bytes_max = bytes < full_bytes ? (uint32_t)bytes : 0;
+    c->claim.page_bytes = bytes;
+    c->claim.has_small_page = is_small;
+    c->shard->reserved_bytes += bytes;
+    c->shard->small_pages += is_small;
     return true;
 }
 
 void mqtt_claim_end_page(struct mqtt_client *c)
 {
-    c->shard->small_pages -= c->claim.page_bytes == mqtt_outbox_short_bytes();
+    c->shard->small_pages -= c->claim.has_small_page;
+    c->claim.has_small_page = false;
     c->shard->reserved_bytes -= c->claim.page_bytes;
     c->claim.page_bytes = 0;
     claims_schedule(c->shard);

@@ -184,7 +184,7 @@ struct mqtt_subscriber {
     const struct mqtt_topic *paged_topic;
     struct writer after, page_end; /* the last name that has left; the page's `next` */
     bool has_page;
-    bool needs_full_page; /* the next message did not fit into a small one */
+    uint32_t needed_bytes; /* of the next message, which did not fit; or 0 */
 
     struct mqtt_job *job;
     struct timer retry;

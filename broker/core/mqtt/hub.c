@@ -17,26 +17,28 @@
 
 /* ---- messages ---- */
 
+/* The struct is in the counted buffer, as it can be larger than the message. */
 struct mqtt_delivery *mqtt_delivery_new(struct node *n,
                                         const struct mqtt_content *content)
 {
-    struct mqtt_delivery *d = must_zalloc(sizeof *d);
+    const size_t len = mqtt_message_bytes(&content->message);
     struct writer all = writer_growing();
+    struct mqtt_delivery *d;
+    struct buf *buf;
 
-    d->refs = 1;
-    d->content = *content;
-    write_reserve(&all, mqtt_message_bytes(&content->message));
-    d->bytes = shared_bytes_take(&all, &n->delivery_bytes);
-    mqtt_message_move(&d->content.message, d->bytes.buf->data);
+    write_reserve(&all, sizeof *d + len);
+    buf = shared_bytes_take(&all, &n->delivery_bytes).buf;
+    d = (void *)buf->data;
+    *d = (struct mqtt_delivery){
+        .refs = 1, .bytes = {buf, buf->data + sizeof *d, len}, .content = *content};
+    mqtt_message_move(&d->content.message, buf->data + sizeof *d);
     return d;
 }
 
 void mqtt_delivery_unref(struct mqtt_delivery *d)
 {
-    if (d == NULL || --d->refs > 0)
-        return;
-    slice_release(&d->bytes);
-    free(d);
+    if (d != NULL && --d->refs == 0)
+        buf_unref(d->bytes.buf);
 }
 
 /* ---- memory ---- */
@@ -57,7 +59,7 @@ size_t mqtt_hub_load(const struct mqtt_shard *s)
 static size_t hub_load_without(const struct mqtt_shard *s, const struct mqtt_delivery *d)
 {
     return mqtt_hub_load_with(s, s->node->delivery_bytes -
-                                     (d->refs == 1 ? d->bytes.len : 0));
+                                     (d->refs == 1 ? d->bytes.buf->capacity : 0));
 }
 
 /* ---- cursors ---- */
@@ -619,4 +621,5 @@ void mqtt_hub_release(struct mqtt_shard *s)
         free(t);
     }
     map_release(&s->topics);
+    heap_release(&s->claims_by_size);
 }

@@ -325,9 +325,10 @@ static bool retained_fill_page(struct request *r, const struct mqtt_retained_top
         const bool is_too_large =
             matches && q->bytes_max > 0 && bytes + size > q->bytes_max;
 
-        a->needs_full_page = is_too_large && a->n_messages == 0;
-        if (a->needs_full_page)
+        if (is_too_large && a->n_messages == 0) {
+            a->needed_bytes = (uint32_t)size;
             return true;
+        }
         if (is_too_large || bytes >= RETAINED_PAGE_BYTES ||
             looks++ == RETAINED_PAGE_LOOKS)
             return answer_bytes(r, t->messages[at - 1]->content.message.topic, &a->next);

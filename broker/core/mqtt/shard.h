@@ -9,8 +9,6 @@
 
 struct mqtt_client;
 
-TAILQ_HEAD(mqtt_claim_queue, mqtt_client);
-
 struct mqtt_shard {
     struct node *node;
     LIST_HEAD(, mqtt_job) jobs;
@@ -29,13 +27,15 @@ struct mqtt_shard {
     size_t queue_bytes;                /* of all outboxes, without their messages */
 
     /* claim.c */
-    struct mqtt_claim_queue claims;       /* that wait for memory, oldest first */
-    struct mqtt_claim_queue small_claims; /* those of them that accept a small page */
-    size_t reserved_bytes;                /* for granted claims and pages in flight */
-    size_t small_pages;                   /* in flight */
-    struct mqtt_client *overdrawn;        /* was granted its claim above the ceiling */
-    bool grants_newest;                   /* above the ceiling, */
-    int64_t order_ms;                     /* since then; mono */
+    TAILQ_HEAD(, mqtt_client) claims;       /* that wait for memory, oldest first */
+    struct heap claims_by_size;             /* the same, smallest first */
+    uint32_t claim_count;                   /* ever; may wrap */
+    TAILQ_HEAD(, mqtt_client) small_claims; /* those of them that accept a small page */
+    size_t reserved_bytes;                  /* for granted claims and pages in flight */
+    size_t small_pages;                     /* in flight */
+    struct mqtt_client *overdrawn;          /* was granted its claim above the ceiling */
+    bool grants_smallest;                   /* above the ceiling, */
+    int64_t order_ms;                       /* since then; mono */
     struct timer grant;
 
     struct writer output, properties; /* scratch */

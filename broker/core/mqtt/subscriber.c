@@ -48,7 +48,7 @@ static void subscription_owe_retained(struct mqtt_subscription *sub, bool owes)
     sub->owes_retained = owes;
     if (s->paged == sub) {
         s->paged = NULL;
-        s->needs_full_page = false;
+        s->needed_bytes = 0;
     }
 }
 
@@ -375,7 +375,7 @@ static void subscriber_ask(struct mqtt_client *c, Leat__MqttRetainedRequest *q,
                                               &c->subscriber.job});
 }
 
-/* False if the page has to be requested again, which is then scheduled. */
+/* False if the answer has no page, which is then requested again. */
 static bool subscriber_end_page(struct mqtt_client *c, const struct request *r)
 {
     const Leat__MqttRetainedResponse *a = (const void *)r->answer;
@@ -385,12 +385,12 @@ static bool subscriber_end_page(struct mqtt_client *c, const struct request *r)
         subscriber_retry(c, ROUTE_RETRY_MS);
         return false;
     }
-    c->subscriber.needs_full_page = a->needs_full_page;
-    if (a->needs_full_page) {
+    c->subscriber.needed_bytes = a->needed_bytes;
+    if (a->needed_bytes > 0) {
         MARK("a retained message does not fit into a small page");
-        subscriber_retry(c, 0);
+        mqtt_subscriber_continue(c);
     }
-    return !a->needs_full_page;
+    return a->needed_bytes == 0;
 }
 
 static void subscriber_add_starts(struct mqtt_client *c, struct mqtt_interest *in,
@@ -521,7 +521,7 @@ static bool subscriber_finish_request(struct mqtt_client *c)
     const struct bytes name = mqtt_outbox_missing_retained(c);
 
     writer_release(&s->reloaded);
-    if (name.len > 0 && !mqtt_claim_page(c, s->needs_full_page, &q.bytes_max)) {
+    if (name.len > 0 && !mqtt_claim_page(c, s->needed_bytes, &q.bytes_max)) {
         s->deadline_ms = c->node->now.mono_ms + MQTT_PATIENCE_MS;
         return false;
     }
@@ -642,8 +642,7 @@ static bool subscriber_finish_pages(struct mqtt_client *c)
         q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
         q.filter = mqtt_binary(s->paged->filter);
         q.after = (ProtobufCBinaryData){s->after.len, s->after.data};
-        if (mqtt_outbox_has_room(c) &&
-            mqtt_claim_page(c, s->needs_full_page, &q.bytes_max))
+        if (mqtt_outbox_has_room(c) && mqtt_claim_page(c, s->needed_bytes, &q.bytes_max))
             subscriber_ask(c, &q, s->paged_topic, subscriber_on_page);
         return false;
     }

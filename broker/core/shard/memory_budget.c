@@ -251,9 +251,12 @@ bool memory_budget_has_spare(const struct memory_budget *b)
     return b == NULL || memory_budget_part(b, MEMORY_OTHER) <= b->plan.limit / 16;
 }
 
+bool memory_budget_has_free_quarter(const struct memory_budget *b)
+{
+    return b == NULL || memory_unpromised(b) >= b->plan.limit / 4;
+}
+
 uint64_t memory_budget_for_large_request(const struct memory_budget *b)
 {
-    return b == NULL || memory_unpromised(b) >= b->plan.limit / 4
-               ? INT64_MAX
-               : memory_unpromised(b) / 2;
+    return memory_budget_has_free_quarter(b) ? INT64_MAX : memory_unpromised(b) / 2;
 }

@@ -129,6 +129,8 @@ bool memory_budget_admits_delivery(const struct memory_budget *b, uint64_t held,
                                    uint64_t bytes);
 /* The part `other` is small, so optional work may hold memory that is not reported. */
 bool memory_budget_has_spare(const struct memory_budget *b);
+/* A quarter of the limit is left for new clients and large requests. */
+bool memory_budget_has_free_quarter(const struct memory_budget *b);
 /* The largest request for which there is room now, with its copy. */
 uint64_t memory_budget_for_large_request(const struct memory_budget *b);
 

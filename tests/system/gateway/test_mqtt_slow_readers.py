@@ -1,9 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """MQTT subscribers that do not read neither fill the memory nor hold up other subscribers."""
+import concurrent.futures
+import ssl
+
 from test_mqtt_sessions import MqttTest
 
-from leat_system import PRODUCTION_ALLOCATOR, main, until
+from leat_certificates import Authority
+from leat_mqtt import SUBSCRIPTIONS, Device
+from leat_system import PRODUCTION_ALLOCATOR, SystemTest, main, until
 
 MIB = 1 << 20
 LARGE = b"".join(b"%09d" % number for number in range(100_000))
@@ -36,8 +41,10 @@ class Broadcast(SlowReaderTest):
         self.subscribers(900, "all")
         reader, = self.subscribers(1, "all")
         self.produce("mqtt", [{"key": "all", "value": payload.decode()} for payload in payloads])
-        self.assertEqual(reader.payloads(len(payloads)), payloads)
-        until(is_closing_clients)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            received = pool.submit(reader.payloads, len(payloads))
+            until(is_closing_clients)
+            self.assertEqual(received.result(), payloads)
         self.assertLess(self.node._stat("VmHWM:"), 40 << 10)
 
     def test_one_large_message(self):
@@ -45,6 +52,21 @@ class Broadcast(SlowReaderTest):
 
     def test_many_small_messages(self):
         self.assert_bounded([LARGE[at:at + 900] for at in range(0, len(LARGE), 900)])
+
+
+class EncryptedBroadcast(SystemTest):
+    def test_throttled_output_arrives_whole(self):
+        authority = Authority(self.directory)
+        context = ssl.create_default_context(cafile=authority.chain)
+        node = self.broker(env=PRODUCTION_ALLOCATOR, args=[
+            *SUBSCRIPTIONS, *SlowReaderTest.settings, *authority.broker_args("required")])
+        publisher, *devices = (Device(self, node, 5, context).open("") for _ in range(700))
+        for device in devices:
+            device.subscribe("all")
+        for payload in LARGE, b"small", LARGE[5:]:
+            self.assertEqual(publisher.publish("all", payload), 0)
+            self.assertEqual(devices[0].payloads(1) + devices[-1].payloads(1), [payload] * 2)
+        self.assertLess(node._stat("VmHWM:"), 68 << 10)
 
 
 class NewSubscription(SlowReaderTest):
@@ -70,6 +92,21 @@ class NewSubscription(SlowReaderTest):
     def test_with_a_large_retained_message_behind_small_ones(self):
         device, = self.subscribers(1, "a/#")
         self.assertEqual(device.payloads(51), [*self.small, LARGE])
+
+    def test_with_medium_retained_messages_amid_the_others(self):
+        names = [f"b/{n}" for n in range(10)]
+        self.publish(*((name, LARGE[:20_000]) for name in names), retain=True)
+        device, = self.subscribers(1, *names)
+        self.subscribers(400, "a/large")
+        self.assertEqual(device.payloads(10), [LARGE[:20_000]] * 10)
+
+    def test_a_resumed_session_gets_its_unacknowledged_retained_messages(self):
+        self.publish(("b/0", self.small[0]), ("b/1", LARGE[:20_000]), retain=True)
+        device = self.device("kept", keep=True)
+        device.subscribe("b/+", qos=1)
+        sent = [device.message(False).payload for _ in range(2)]
+        device.leave()
+        self.assertEqual(self.device("kept", keep=True).payloads(2), sent)
 
 
 if __name__ == "__main__":
