@@ -191,11 +191,22 @@ static uint64_t memory_unpromised(const struct memory_budget *b)
 
 /* Some are always admitted, or data that was stored under a higher limit would lock the
  * operator out. Requests give their memory back only after a while. */
-bool memory_budget_admits_client(const struct memory_budget *b)
+static bool memory_admits_client_after(const struct memory_budget *b, uint64_t freed)
 {
     return b == NULL || memory_of_clients(b) < b->plan.state_max / 4 ||
            (memory_of_clients(b) + memory_of_stored_state(b) < b->plan.state_max &&
-            memory_unpromised(b) > b->plan.limit / 8);
+            memory_unpromised(b) + freed > b->plan.limit / 8);
+}
+
+bool memory_budget_admits_client(const struct memory_budget *b)
+{
+    return memory_admits_client_after(b, 0);
+}
+
+bool memory_budget_output_blocks_clients(const struct memory_budget *b, uint64_t bytes)
+{
+    return !memory_budget_admits_client(b) && bytes * b->shards > b->plan.limit / 16 &&
+           memory_admits_client_after(b, bytes * b->shards);
 }
 
 bool memory_budget_grow_reader(struct memory_budget *b, size_t *counted, size_t bytes)

@@ -107,6 +107,9 @@ bool memory_budget_admits_groups(const struct memory_budget *b, uint64_t bytes,
 bool memory_budget_admits_mqtt(const struct memory_budget *b, uint64_t bytes,
                                bool is_stored);
 bool memory_budget_admits_client(const struct memory_budget *b);
+/* Whether one shard's `bytes` of output are above its part of a 16th of the limit, and
+ * are why new clients are refused. */
+bool memory_budget_output_blocks_clients(const struct memory_budget *b, uint64_t bytes);
 /* What an HTTP reader keeps for its partitions, or an MQTT client for its filters, is
  * counted before it is allocated, since many may come between two updates. `*counted`
  * begins at 0 and must end there. These set it to `bytes`; the first does not if it rises

@@ -142,13 +142,6 @@ static void overload_recheck_readers(struct connections *s)
     }
 }
 
-static bool overload_output_keeps_clients_out(const struct connections *s)
-{
-    return !memory_budget_admits_client(s->memory) &&
-           (s->socket_unsent + s->intake.fetched) * s->memory->shards >
-               s->memory->plan.limit / 16;
-}
-
 void overload_shed(struct connections *s)
 {
     const int64_t searched_ms = s->shed_ms;
@@ -160,7 +153,8 @@ void overload_shed(struct connections *s)
     s->shed_ms = s->now.mono_ms;
     if (!intake_is_short(&s->intake) && !s->is_exhausted &&
         !memory_budget_has_full_sockets(s->memory) &&
-        !overload_output_keeps_clients_out(s) &&
+        !memory_budget_output_blocks_clients(s->memory,
+                                             s->socket_unsent + s->intake.fetched) &&
         !memory_budget_has_full_output(s->memory, node_delivery_bytes(s->o.node)))
         return;
     overload_recheck_readers(s);

@@ -11,6 +11,7 @@
 #include <linux/sockios.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
@@ -141,6 +142,9 @@ static bool socket_write_throttled(struct connection *c, size_t *written)
         if (c->out.bytes == 0 || piece < room)
             return true;
     }
+    /* A socket that was reset keeps its count of waiting bytes. */
+    if (*written == 0 && poll(&(struct pollfd){.fd = c->fd}, 1, 0) > 0)
+        return false;
     socket_set_low_water_mark(c, (int)(share / 2));
     c->has_lowered_mark = true;
     return true;

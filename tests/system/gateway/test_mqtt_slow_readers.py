@@ -2,16 +2,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """MQTT subscribers that do not read neither fill the memory nor hold up other subscribers."""
 import concurrent.futures
+import pathlib
 import ssl
 
 from test_mqtt_sessions import MqttTest
 
 from leat_certificates import Authority
+from leat_gateway import address_of
 from leat_mqtt import SUBSCRIPTIONS, Device
 from leat_system import PRODUCTION_ALLOCATOR, SystemTest, main, until
 
 MIB = 1 << 20
 LARGE = b"".join(b"%09d" % number for number in range(100_000))
+
+
+def send_queues(port):
+    """Bytes in each socket with this local port. The kernel can list a socket twice."""
+    rows = (line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines())
+    return {row[2]: int(row[4].split(":")[0], 16) for row in rows
+            if row[1].endswith(f":{port:04X}")}.values()
 
 
 class SlowReaderTest(MqttTest):
@@ -33,17 +42,18 @@ class Broadcast(SlowReaderTest):
     settings = ("--shards", "2", "--memory.limit", "64MiB")
 
     def assert_bounded(self, payloads):
-        def is_closing_clients():
-            metrics = self.node.metrics()
-            self.assertLess(metrics['leat_memory_bytes{part="sockets"}'], 28 * MIB)
-            return metrics["leat_mqtt_sessions"] < 900
+        def are_sockets_full():
+            queues = send_queues(address_of(self.node, "mqtt")[1])
+            self.assertLess(sum(queues), 28 * MIB)
+            return received.done() and (sum(map(bool, queues)) >= 900
+                                        or self.node.events("connection.refused"))
 
         self.subscribers(900, "all")
         reader, = self.subscribers(1, "all")
         self.produce("mqtt", [{"key": "all", "value": payload.decode()} for payload in payloads])
         with concurrent.futures.ThreadPoolExecutor() as pool:
             received = pool.submit(reader.payloads, len(payloads))
-            until(is_closing_clients)
+            until(are_sockets_full)
             self.assertEqual(received.result(), payloads)
         self.assertLess(self.node._stat("VmHWM:"), 40 << 10)
 
@@ -60,7 +70,9 @@ class EncryptedBroadcast(SystemTest):
         context = ssl.create_default_context(cafile=authority.chain)
         node = self.broker(env=PRODUCTION_ALLOCATOR, args=[
             *SUBSCRIPTIONS, *SlowReaderTest.settings, *authority.broker_args("required")])
-        publisher, *devices = (Device(self, node, 5, context).open("") for _ in range(700))
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            publisher, *devices = pool.map(lambda _: Device(self, node, 5, context).open(""),
+                                           range(700))
         for device in devices:
             device.subscribe("all")
         for payload in LARGE, b"small", LARGE[5:]:

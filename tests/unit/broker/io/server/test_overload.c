@@ -359,6 +359,27 @@ START_TEST(socket_buffers_above_a_quarter_throttle_writes_to_clients)
 }
 END_TEST
 
+START_TEST(a_throttled_connection_that_is_reset_is_closed)
+{
+    struct scene *t = scene_start("1MiB", "64MiB");
+    struct connection *c = greet_over_tcp(t);
+    struct budget budget;
+
+    attach_budget(t, &budget, 1 << 20, 1);
+    t->set.measured_ms = t->now.mono_ms;
+    t->set.socket_unsent = 1 << 20;
+    send_burst(t, c);
+    ck_assert(c->has_lowered_mark && c->is_paused);
+    close(t->peer);
+    t->peer = -1;
+    ck_assert_int_eq(poll(&(struct pollfd){.fd = c->fd}, 1, -1), 1);
+    scene_settle(t);
+    ck_assert_uint_eq(atomic_load(&t->total), 0);
+    scene_stop(t);
+    budget_close(&budget);
+}
+END_TEST
+
 START_TEST(much_output_limits_each_connection_to_its_share)
 {
     static const uint8_t share[32768];
@@ -384,6 +405,10 @@ END_TEST
 
 START_TEST(output_that_keeps_new_clients_out_closes_those_that_do_not_read)
 {
+    static const struct {
+        uint64_t clients_mib, compaction_mib;
+        unsigned connections;
+    } cases[] = {{100, 0, 1}, {100, 260, 0}, {160, 0, 1}};
     struct scene *t = scene_start("1MiB", "64MiB");
     struct connection *c = greet(t);
     struct seat readers = {0};
@@ -391,15 +416,16 @@ START_TEST(output_that_keeps_new_clients_out_closes_those_that_do_not_read)
 
     attach_budget(t, &budget, 512 << 20, 2);
     send_burst(t, c);
-    memory_budget_report(&budget.memory, 0, MEMORY_TLS,
-                         _i ? budget.memory.plan.state_max : 0);
+    memory_budget_report(&budget.memory, 0, MEMORY_TLS, cases[_i].clients_mib << 20);
+    memory_budget_report(&budget.memory, 0, MEMORY_COMPACTION,
+                         cases[_i].compaction_mib << 20);
     intake_hold_output(&t->set.intake, &readers, (16 << 20) - c->out.bytes);
     scene_pass(t, OVERLOAD_SLOW_READER_MS);
     scene_pass(t, OVERLOAD_SLOW_READER_MS);
     ck_assert_uint_eq(atomic_load(&t->total), 1);
     intake_hold_output(&t->set.intake, &readers, readers.output + 1);
     scene_pass(t, OVERLOAD_SHED_MS);
-    ck_assert_uint_eq(atomic_load(&t->total), !_i);
+    ck_assert_uint_eq(atomic_load(&t->total), cases[_i].connections);
     intake_hold_output(&t->set.intake, &readers, 0);
     scene_stop(t);
     budget_close(&budget);
@@ -441,9 +467,10 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_throttled_connection_that_is_reset_is_closed);
     tcase_add_test(tc, output_that_is_refilled_ends_the_turn_after_8_mib);
     tcase_add_loop_test(
-        tc, output_that_keeps_new_clients_out_closes_those_that_do_not_read, 0, 2);
+        tc, output_that_keeps_new_clients_out_closes_those_that_do_not_read, 0, 3);
     tcase_add_test(tc, much_output_limits_each_connection_to_its_share);
     tcase_add_loop_test(tc, a_slow_reader_behind_a_large_socket_buffer_stays, 0, 2);
     tcase_add_loop_test(tc, socket_buffers_above_a_quarter_throttle_writes_to_clients, 0,
