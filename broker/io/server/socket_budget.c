@@ -73,7 +73,7 @@ void socket_budget_measure(struct connections *s, int64_t now_ms)
     TAILQ_FOREACH (c, &s->all, all_link)
         if (c->state != CONNECTION_GONE &&
             (c->is_paused || c->queue != NULL || c->has_socket_input ||
-             c->socket_unsent > negligible))
+             c->unread_rounds > 0 || c->socket_unsent > negligible))
             bytes += socket_measure(c, c->unread_rounds > 0 ? rounds : 1);
     memory_budget_report(s->memory, s->o.shard, MEMORY_SOCKETS, bytes);
 }

@@ -380,6 +380,23 @@ START_TEST(a_throttled_connection_that_is_reset_is_closed)
 }
 END_TEST
 
+START_TEST(a_pause_is_forgotten_after_its_output_has_become_negligible)
+{
+    struct scene *t = scene_start("1MiB", "64MiB");
+    struct connection *c = greet(t);
+    struct budget budget;
+
+    attach_budget(t, &budget, 128 << 20, 2);
+    c->socket_unsent = SOCKET_SHARE_MIN;
+    c->unread_rounds = OVERLOAD_SLOW_READER_MS / OVERLOAD_SHED_MS;
+    fake_node(t->node)->delivery_bytes = 32 << 20;
+    scene_pass(t, OVERLOAD_SHED_MS);
+    ck_assert_uint_eq(atomic_load(&t->total), 1);
+    scene_stop(t);
+    budget_close(&budget);
+}
+END_TEST
+
 START_TEST(much_output_limits_each_connection_to_its_share)
 {
     static const uint8_t share[32768];
@@ -467,6 +484,7 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_pause_is_forgotten_after_its_output_has_become_negligible);
     tcase_add_test(tc, a_throttled_connection_that_is_reset_is_closed);
     tcase_add_test(tc, output_that_is_refilled_ends_the_turn_after_8_mib);
     tcase_add_loop_test(
