@@ -180,6 +180,7 @@ broker_core_sources = files(
   'mqtt/progress.c',
   'mqtt/record.c',
   'mqtt/retained.c',
+  'mqtt/retained_cache.c',
   'mqtt/rules.c',
   'mqtt/seal.c',
   'mqtt/session.c',

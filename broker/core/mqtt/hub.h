@@ -66,6 +66,7 @@ struct mqtt_delivery {
     uint32_t generation;
     int32_t partition;
     int64_t offset;
+    struct mqtt_delivery *next_cached; /* retained_cache.c */
 };
 
 /* Copies the content; it has one reference. */

@@ -6,6 +6,7 @@
  * repeats one. */
 #include "broker/core/mqtt/client_inner.h"
 
+#include "broker/core/mqtt/retained_cache.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
@@ -345,7 +346,6 @@ struct bytes mqtt_outbox_missing_retained(const struct mqtt_client *c)
 void mqtt_outbox_reload_retained(struct mqtt_client *c, const Leat__MqttMessage *m)
 {
     struct mqtt_exchange *x = outbox_first_named(&c->outbox);
-    struct mqtt_content content;
 
     CHECK(x != NULL);
     /* A newer one follows as a record, unless it has QoS 0. */
@@ -354,8 +354,7 @@ void mqtt_outbox_reload_retained(struct mqtt_client *c, const Leat__MqttMessage 
         outbox_give_up(c, x);
         return;
     }
-    content = mqtt_content_from_wire(m);
-    outbox_set_ready(c, x, mqtt_delivery_new(c->node, &content));
+    outbox_set_ready(c, x, mqtt_retained_cache_get(c->shard, m));
 }
 
 bool mqtt_outbox_needs(const struct mqtt_client *c, const struct mqtt_topic *t)

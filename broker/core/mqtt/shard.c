@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/mqtt/client_inner.h"
+#include "broker/core/mqtt/retained_cache.h"
 #include "proto/base/memory.h"
 
 #include <stdlib.h>
@@ -23,7 +24,8 @@ static void mqtt_on_tick(struct node *n, struct timer *t)
     }
     s->was_unheard = is_unheard;
     s->checked_metadata = n->image->applied;
-    if (s->clients.count > 0)
+    mqtt_retained_cache_trim(s);
+    if (s->clients.count > 0 || s->retained_cache != NULL)
         mqtt_shard_wake(s);
 }
 
@@ -96,6 +98,7 @@ void mqtt_release(struct node *n)
     for (size_t i = 0; (c = map_next(&s->clients, &i)) != NULL;)
         mqtt_client_free(c);
     mqtt_hub_release(s);
+    mqtt_retained_cache_release(s);
     timer_stop(n, &s->tick);
     timer_stop(n, &s->refresh);
     timer_stop(n, &s->grant);

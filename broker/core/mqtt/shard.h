@@ -38,6 +38,8 @@ struct mqtt_shard {
     int64_t order_ms;                       /* since then; mono */
     struct timer grant;
 
+    struct mqtt_delivery *retained_cache; /* newest first */
+
     struct writer output, properties; /* scratch */
     struct timer tick, refresh;
     int64_t ticked_ms, checked_metadata;

@@ -6,6 +6,7 @@
 #include "broker/core/mqtt/client_inner.h"
 
 #include "broker/core/gateway/offset_lookup.h"
+#include "broker/core/mqtt/retained_cache.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/permit.h"
@@ -574,17 +575,14 @@ static void subscriber_on_page(void *owner, const struct request *r)
     mqtt_subscription_write_identifier(s->paged, &s->identifiers);
     for (size_t i = 0; i < a->n_messages; i++) {
         const Leat__MqttMessage *m = a->messages[i];
-        const struct mqtt_content content = mqtt_content_from_wire(m);
         struct mqtt_delivery *d;
 
         if ((uint32_t)m->partition >= (uint32_t)in->topic->live.count ||
             m->offset >= in->cursors[m->partition].retained_below ||
-            !bytes_equal(subscriber_topic_of(c, content.message.topic),
+            !bytes_equal(subscriber_topic_of(c, mqtt_bytes(m->name)),
                          bytes_of(in->topic->name)))
             continue;
-        d = mqtt_delivery_new(c->node, &content);
-        d->partition = m->partition;
-        d->offset = m->offset;
+        d = mqtt_retained_cache_get(c->shard, m);
         mqtt_outbox_add(c, (struct mqtt_queued){
                                d, m->qos < qos ? (uint8_t)m->qos : qos, true,
                                &(struct bytes){s->identifiers.data, s->identifiers.len}});

@@ -81,15 +81,38 @@ class EncryptedBroadcast(SystemTest):
         self.assertLess(node._stat("VmHWM:"), 68 << 10)
 
 
+class SharedRetainedMessage(SlowReaderTest):
+    def test_paused_subscribers_hold_one_copy_and_delay_nobody(self):
+        def held_bytes():
+            return self.node.metrics()['leat_memory_bytes{part="requests"}']
+
+        self.publish(("a", LARGE), retain=True)
+        devices = self.subscribers(100, "a")
+        self.assertEqual(devices[50].payloads(1), [LARGE])
+        self.assertLess(held_bytes(), 4 * MIB)
+        self.node.leat("topic", "delete", "mqtt", "--yes", check=True)
+        self.api.create("mqtt", 1)
+        self.publish(("a", LARGE[::-1]), retain=True)  # at the same offset
+        self.assertEqual(self.subscribers(1, "a")[0].payloads(1), [LARGE[::-1]])
+        for device in devices:
+            device.drop()
+        until(lambda: held_bytes() < len(LARGE))
+
+
 class NewSubscription(SlowReaderTest):
     """The order of deliveries shows who has waited for whom."""
 
     def setUp(self):
         super().setUp()
         self.small = [b"%04d" % number * 250 for number in range(50)]
-        self.publish(("a/large", LARGE),
+        self.publish(("a/large", LARGE), *((f"p/{n}", LARGE[:500_000]) for n in range(25)),
                      *((f"a/{n:02}", payload) for n, payload in enumerate(self.small)), retain=True)
-        self.subscribers(400, "a/large")
+        self.add_paused_subscribers()
+
+    def add_paused_subscribers(self):
+        """They want more different messages than a shard shares."""
+        for n in range(400):
+            self.subscribers(1, f"p/{n % 25}")
 
     def tearDown(self):
         self.assertLess(self.metric("delivered_total"), 300)
@@ -97,7 +120,7 @@ class NewSubscription(SlowReaderTest):
 
     def test_with_small_retained_messages_or_none(self):
         device, = self.subscribers(1, "live", *(f"a/{n:02}" for n in range(50)))
-        self.subscribers(400, "a/large")
+        self.add_paused_subscribers()
         self.publish(("live", b"new"))
         self.assertCountEqual(device.payloads(51), [*self.small, b"new"])
 
@@ -109,7 +132,7 @@ class NewSubscription(SlowReaderTest):
         names = [f"b/{n}" for n in range(10)]
         self.publish(*((name, LARGE[:20_000]) for name in names), retain=True)
         device, = self.subscribers(1, *names)
-        self.subscribers(400, "a/large")
+        self.add_paused_subscribers()
         self.assertEqual(device.payloads(10), [LARGE[:20_000]] * 10)
 
     def test_a_resumed_session_gets_its_unacknowledged_retained_messages(self):
