@@ -74,6 +74,17 @@ static void check_filters(const struct mqtt_frame *frame, enum mqtt_version vers
     CHECK(all.count == 0);
 }
 
+static void write_publish(struct writer *out, const struct mqtt_peer *to,
+                          const struct mqtt_message *m)
+{
+    struct mqtt_publish_parts p;
+
+    mqtt_write_publish(&p, to, m, NULL, false, (struct bytes){0});
+    for (size_t i = 0; i < p.count; i++)
+        write_bytes(out, p.parts[i].data, p.parts[i].len);
+    CHECK(out->len == p.bytes);
+}
+
 /* What is written is read back as it was. */
 static void check_written(const struct mqtt_frame *frame, enum mqtt_version version)
 {
@@ -91,8 +102,7 @@ static void check_written(const struct mqtt_frame *frame, enum mqtt_version vers
         CHECK(ack.type == ack_again.type && ack.packet_id == ack_again.packet_id &&
               ack.error.reason == ack_again.error.reason);
     } else if (!mqtt_read_publish(frame, version, &message).reason) {
-        mqtt_write_publish_head(&out, &peer, &message, false, (struct bytes){0});
-        write_bytes(&out, message.payload.data, message.payload.len);
+        write_publish(&out, &peer, &message);
         CHECK(mqtt_read_frame((struct bytes){out.data, out.len}, &again) &&
               again.bytes == out.len);
         CHECK(!mqtt_read_publish(&again, version, &message_again).reason &&
@@ -119,7 +129,7 @@ static void check_headers(struct bytes name, struct bytes value)
                                                .headers = {headers.data, headers.len}},
                               &properties);
     content.message.packet_id = 1;
-    mqtt_write_publish_head(&out, &peer, &content.message, false, (struct bytes){0});
+    write_publish(&out, &peer, &content.message);
     CHECK(mqtt_read_frame((struct bytes){out.data, out.len}, &frame) &&
           !mqtt_read_publish(&frame, MQTT_5, &content.message).reason);
     writer_release(&headers);

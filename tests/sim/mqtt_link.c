@@ -61,21 +61,18 @@ struct link_call {
 
 /* ---- streams ---- */
 
-static void stream_add(struct mqtt_link *l, struct stream *s, struct bytes head,
-                       struct bytes rest)
+static void stream_add(struct mqtt_link *l, struct stream *s, struct bytes packet)
 {
     struct world *w = l->all->world;
     const moment latency = l->broker->swarm->latency_us * MICROSECOND;
     const moment at =
         w->now + latency / 2 + chance_range(&l->all->client->random, 0, latency);
-    struct segment *g = must_alloc(sizeof *g + head.len + rest.len);
+    struct segment *g = must_alloc(sizeof *g + packet.len);
 
     g->at = s->last = at > s->last ? at : s->last;
-    g->len = head.len + rest.len;
-    if (head.len > 0)
-        memcpy(g->data, head.data, head.len);
-    if (rest.len > 0)
-        memcpy(g->data + head.len, rest.data, rest.len);
+    g->len = packet.len;
+    if (packet.len > 0)
+        memcpy(g->data, packet.data, packet.len);
     if (STAILQ_EMPTY(&s->moving))
         world_set(w, &s->arrival, g->at);
     STAILQ_INSERT_TAIL(&s->moving, g, link);
@@ -84,7 +81,7 @@ static void stream_add(struct mqtt_link *l, struct stream *s, struct bytes head,
 
 static void stream_end(struct mqtt_link *l, struct stream *s)
 {
-    stream_add(l, s, (struct bytes){0}, (struct bytes){0});
+    stream_add(l, s, (struct bytes){0});
 }
 
 /* NULL while the network is cut. */
@@ -172,14 +169,22 @@ static void host_connected(void *ctx, bool is_accepted)
     sim_broker_wake(l->broker);
 }
 
-static void host_send(void *ctx, struct bytes head, const struct slice *payload)
+static void host_send(void *ctx, struct bytes packet)
 {
     struct mqtt_link *l = ctx;
 
     CHECK(!l->is_gone && !l->is_closed);
-    stream_add(l, &l->down, head,
-               payload != NULL ? (struct bytes){payload->data, payload->len}
-                               : (struct bytes){0});
+    stream_add(l, &l->down, packet);
+}
+
+static void host_send_publish(void *ctx, const struct mqtt_publish_parts *p)
+{
+    struct writer packet = writer_growing();
+
+    for (size_t i = 0; i < p->count; i++)
+        write_bytes(&packet, p->parts[i].data, p->parts[i].len);
+    host_send(ctx, (struct bytes){packet.data, packet.len});
+    writer_release(&packet);
 }
 
 static bool host_has_room(void *ctx)
@@ -261,6 +266,7 @@ static void host_end_call(struct request *carrier)
 static const struct mqtt_host host = {
     .connected = host_connected,
     .send = host_send,
+    .send_publish = host_send_publish,
     .has_room = host_has_room,
     .close = host_close,
     .is_silent = host_is_silent,
@@ -409,7 +415,7 @@ struct mqtt_link *mqtt_link_open(struct mqtt_links *all, int broker, int number,
 
 void mqtt_link_send(struct mqtt_link *l, struct bytes packet)
 {
-    stream_add(l, &l->up, packet, (struct bytes){0});
+    stream_add(l, &l->up, packet);
 }
 
 void mqtt_link_delay(struct mqtt_link *l, moment delay)

@@ -32,13 +32,13 @@ struct writer *mqtt_client_output(struct mqtt_client *c)
     return &c->shard->output;
 }
 
-void mqtt_client_send(struct mqtt_client *c, const struct slice *payload)
+void mqtt_client_send(struct mqtt_client *c)
 {
     struct writer *w = &c->shard->output;
 
     CHECK(!w->failed);
     if (!c->is_closed && w->len > 0)
-        c->host->send(c->ctx, (struct bytes){w->data, w->len}, payload);
+        c->host->send(c->ctx, (struct bytes){w->data, w->len});
     if (w->capacity > SCRATCH_KEPT_BYTES) {
         writer_release(w);
         *w = writer_growing();
@@ -48,7 +48,7 @@ void mqtt_client_send(struct mqtt_client *c, const struct slice *payload)
 void mqtt_client_send_ack(struct mqtt_client *c, struct mqtt_ack ack)
 {
     mqtt_write_ack(mqtt_client_output(c), &c->peer, ack);
-    mqtt_client_send(c, NULL);
+    mqtt_client_send(c);
 }
 
 /* ---- beginning ---- */
@@ -162,7 +162,7 @@ void mqtt_client_accept(struct mqtt_client *c, const Leat__MqttProgress *progres
                                 .session_expiry_s = c->session.expiry_s,
                                 .packet_bytes_max = mqtt_client_announced_bytes(c),
                                 .assigned_id = c->is_id_assigned ? c->id : NULL});
-    mqtt_client_send(c, NULL);
+    mqtt_client_send(c);
     c->host->connected(c->ctx, true);
     if (progress != NULL)
         mqtt_progress_load(c, progress);
@@ -235,7 +235,7 @@ static struct mqtt_error mqtt_client_take_packet(struct mqtt_client *c,
             mqtt_inbox_add_filters(c, packet);
     } else if (frame->type == MQTT_PINGREQ && frame->flags == 0 && frame->body.len == 0) {
         write_u16(mqtt_client_output(c), MQTT_PINGRESP << 12);
-        mqtt_client_send(c, NULL);
+        mqtt_client_send(c);
         e.reason = MQTT_SUCCESS;
     } else if (frame->type == MQTT_DISCONNECT) {
         e = mqtt_client_take_disconnect(c, frame);
@@ -284,7 +284,7 @@ static void mqtt_client_close_socket(struct mqtt_client *c, struct mqtt_error e)
         mqtt_write_disconnect(mqtt_client_output(c), &c->peer, e);
     else
         mqtt_client_output(c);
-    mqtt_client_send(c, NULL);
+    mqtt_client_send(c);
     c->is_closed = true;
     c->host->close(c->ctx, e.reason && e.reason != MQTT_SHUTTING_DOWN ? e.message : NULL);
 }

@@ -16,8 +16,10 @@ struct mqtt_client;
 struct mqtt_host {
     /* Once: CONNACK was sent, or the connection is being closed. */
     void (*connected)(void *ctx, bool is_accepted);
-    /* `head` is copied; `payload` is NULL, or is referenced. */
-    void (*send)(void *ctx, struct bytes head, const struct slice *payload);
+    /* A packet, which is copied. */
+    void (*send)(void *ctx, struct bytes packet);
+    /* Parts with a buffer may be referenced; the others are copied. */
+    void (*send_publish)(void *ctx, const struct mqtt_publish_parts *p);
     /* For messages. After false the host calls mqtt_client_on_room once there is some. */
     bool (*has_room)(void *ctx);
     /* After the output. `why` is for the log, or NULL. */

@@ -305,9 +305,9 @@ struct mqtt_client {
 
 extern const struct mqtt_error mqtt_taken_over, mqtt_session_lost, mqtt_cannot_route;
 
-/* The shard's scratch memory, empty; mqtt_client_send sends it, and `payload` or NULL. */
+/* The shard's scratch memory, empty; mqtt_client_send sends it. */
 struct writer *mqtt_client_output(struct mqtt_client *c);
-void mqtt_client_send(struct mqtt_client *c, const struct slice *payload);
+void mqtt_client_send(struct mqtt_client *c);
 void mqtt_client_send_ack(struct mqtt_client *c, struct mqtt_ack ack);
 
 /* `progress` is NULL unless the session is present. */

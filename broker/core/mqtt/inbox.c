@@ -123,7 +123,7 @@ void mqtt_inbox_on_saved(struct mqtt_client *c)
         else
             in->ids[kept++] = in->ids[i];
     in->id_count = kept;
-    mqtt_client_send(c, NULL);
+    mqtt_client_send(c);
 }
 
 void mqtt_inbox_load(struct mqtt_client *c, const Leat__MqttProgress *p)
@@ -261,7 +261,7 @@ static void inbox_respond(struct mqtt_work *w)
                            (struct mqtt_ack){m->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC,
                                              m->packet_id, e});
     }
-    mqtt_client_send(c, NULL);
+    mqtt_client_send(c);
     if (!fatal.reason && c->producer.is_unsettled)
         fatal =
             (struct mqtt_error){MQTT_BUSY, "the messages could not be stored in time"};

@@ -421,7 +421,8 @@ static bool outbox_publish(struct mqtt_client *c, struct mqtt_queued item,
     const int64_t left_ms = d->content.expires_ms > 0
                                 ? d->content.expires_ms - node_stamp_time(c->node).wall_ms
                                 : 1;
-    struct writer *more = &c->shard->properties, *out = mqtt_client_output(c);
+    struct writer *more = &c->shard->properties;
+    struct mqtt_publish_parts packet;
     struct mqtt_message m = d->content.message;
 
     if (left_ms <= 0 && !is_duplicate)
@@ -432,13 +433,14 @@ static bool outbox_publish(struct mqtt_client *c, struct mqtt_queued item,
     more->len = 0;
     if (c->peer.version == MQTT_5)
         outbox_write_properties(item, left_ms, more);
-    mqtt_write_publish_head(out, &c->peer, &m, is_duplicate,
-                            (struct bytes){more->data, more->len});
-    if (out->len + m.payload.len > c->peer.packet_bytes_max) {
+    mqtt_write_publish(&packet, &c->peer, &m, d->bytes.buf, is_duplicate,
+                       (struct bytes){more->data, more->len});
+    if (packet.bytes > c->peer.packet_bytes_max) {
         metric_add(c->node->o.metrics, METRIC_MQTT_SKIPPED, 1);
         return false;
     }
-    mqtt_client_send(c, &(struct slice){d->bytes.buf, m.payload.data, m.payload.len});
+    if (!c->is_closed)
+        c->host->send_publish(c->ctx, &packet);
     metric_add(c->node->o.metrics, METRIC_MQTT_DELIVERED, 1);
     return true;
 }

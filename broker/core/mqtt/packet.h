@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "proto/base/buf.h"
 #include "proto/record/iterate.h"
 
 enum mqtt_version { MQTT_3_1_1 = 4, MQTT_5 = 5 };
@@ -186,10 +187,19 @@ void mqtt_write_ack(struct writer *w, const struct mqtt_peer *to, struct mqtt_ac
 void mqtt_write_filters_ack(struct writer *w, const struct mqtt_peer *to,
                             enum mqtt_type asked, uint16_t packet_id, struct bytes codes,
                             const char *why);
-/* All of a PUBLISH but the payload. `more` are further properties. */
-void mqtt_write_publish_head(struct writer *w, const struct mqtt_peer *to,
-                             const struct mqtt_message *m, bool is_duplicate,
-                             struct bytes more);
+
+/* A PUBLISH in parts, so that subscribers share the name, the properties and the payload.
+ * The parts hold no references, and point into `framing`: do not copy the struct. */
+struct mqtt_publish_parts {
+    struct slice parts[6];
+    size_t count, bytes;
+    uint8_t framing[16];
+};
+
+/* `owner` holds the bytes of `m`, or is NULL. `more` are further properties. */
+void mqtt_write_publish(struct mqtt_publish_parts *p, const struct mqtt_peer *to,
+                        const struct mqtt_message *m, struct buf *owner,
+                        bool is_duplicate, struct bytes more);
 /* A property of text or binary data. */
 void mqtt_write_text_property(struct writer *w, uint8_t id, struct bytes text);
 /* Writes nothing for version 3.1.1. */

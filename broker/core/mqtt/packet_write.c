@@ -136,27 +136,42 @@ void mqtt_write_filters_ack(struct writer *w, const struct mqtt_peer *to,
                         : codes.data[i]);
 }
 
-void mqtt_write_publish_head(struct writer *w, const struct mqtt_peer *to,
-                             const struct mqtt_message *m, bool is_duplicate,
-                             struct bytes more)
+static void mqtt_add_part(struct mqtt_publish_parts *p, struct buf *owner,
+                          struct bytes part)
+{
+    if (part.len > 0)
+        p->parts[p->count++] = (struct slice){owner, part.data, part.len};
+    p->bytes += part.len;
+}
+
+void mqtt_write_publish(struct mqtt_publish_parts *p, const struct mqtt_peer *to,
+                        const struct mqtt_message *m, struct buf *owner,
+                        bool is_duplicate, struct bytes more)
 {
     const size_t list = m->properties.len + more.len;
-    size_t bytes = 2 + m->topic.len + (m->qos > 0 ? 2 : 0) + m->payload.len;
+    struct writer w = writer_fixed(p->framing, sizeof p->framing);
+    size_t middle; /* between the name and the properties; written first */
 
-    if (to->version == MQTT_5)
-        bytes += list + 1 + (list >= 1 << 7) + (list >= 1 << 14) + (list >= 1 << 21);
-    write_u8(w, (uint8_t)(MQTT_PUBLISH << 4 | is_duplicate << 3 | m->qos << 1 |
-                          m->is_retained));
-    write_uvarint(w, (uint32_t)bytes);
-    write_u16(w, (uint16_t)m->topic.len);
-    write_bytes(w, m->topic.data, m->topic.len);
     if (m->qos > 0)
-        write_u16(w, m->packet_id);
-    if (to->version != MQTT_5)
-        return;
-    write_uvarint(w, (uint32_t)list);
-    write_bytes(w, m->properties.data, m->properties.len);
-    write_bytes(w, more.data, more.len);
+        write_u16(&w, m->packet_id);
+    if (to->version == MQTT_5)
+        write_uvarint(&w, (uint32_t)list);
+    middle = w.len;
+    write_u8(&w, (uint8_t)(MQTT_PUBLISH << 4 | is_duplicate << 3 | m->qos << 1 |
+                           m->is_retained));
+    write_uvarint(&w, (uint32_t)(2 + m->topic.len + middle +
+                                 (to->version == MQTT_5 ? list : 0) + m->payload.len));
+    write_u16(&w, (uint16_t)m->topic.len);
+    CHECK(!w.failed);
+    p->count = p->bytes = 0;
+    mqtt_add_part(p, NULL, (struct bytes){w.data + middle, w.len - middle});
+    mqtt_add_part(p, owner, m->topic);
+    mqtt_add_part(p, NULL, (struct bytes){w.data, middle});
+    if (to->version == MQTT_5) {
+        mqtt_add_part(p, owner, m->properties);
+        mqtt_add_part(p, NULL, more);
+    }
+    mqtt_add_part(p, owner, m->payload);
 }
 
 void mqtt_write_disconnect(struct writer *w, const struct mqtt_peer *to,

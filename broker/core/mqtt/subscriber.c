@@ -552,7 +552,7 @@ static bool subscriber_finish_request(struct mqtt_client *c)
     if (s->packet_id != 0) {
         mqtt_write_filters_ack(mqtt_client_output(c), &c->peer, s->asked_by, s->packet_id,
                                (struct bytes){s->codes.data, s->codes.len}, s->why);
-        mqtt_client_send(c, NULL);
+        mqtt_client_send(c);
     }
     writer_release(&s->codes);
     s->is_subscribing = false;

@@ -57,22 +57,33 @@ static void mqtt_charge_delivery(struct connection *c, size_t bytes)
     mqtt_state_of(c)->resume_ms = debt_ms > 0 ? c->set->now.mono_ms + debt_ms : 0;
 }
 
-static void mqtt_host_send(void *ctx, struct bytes head, const struct slice *payload)
+static void mqtt_host_send(void *ctx, struct bytes packet)
 {
     struct connection *c = ctx;
 
     if (!mqtt_may_send(c))
         return;
-    output_bytes(&c->out, head.data, head.len);
-    if (payload != NULL && payload->len >= OUTPUT_COPY_BELOW) {
-        struct slice shared = slice_of(payload->buf, payload->data, payload->len);
+    output_bytes(&c->out, packet.data, packet.len);
+    connection_touch(c);
+}
 
-        output_slice(&c->out, &shared);
-    } else if (payload != NULL && payload->len > 0) {
-        output_bytes(&c->out, payload->data, payload->len);
+static void mqtt_host_send_publish(void *ctx, const struct mqtt_publish_parts *p)
+{
+    struct connection *c = ctx;
+
+    if (!mqtt_may_send(c))
+        return;
+    for (const struct slice *part = p->parts; part < p->parts + p->count; part++) {
+        if (part->buf != NULL && part->len >= OUTPUT_COPY_BELOW) {
+            struct slice shared = slice_of(part->buf, part->data, part->len);
+
+            output_slice(&c->out, &shared);
+        } else {
+            output_bytes(&c->out, part->data, part->len);
+        }
     }
-    if (payload != NULL && c->set->has_quotas)
-        mqtt_charge_delivery(c, head.len + payload->len);
+    if (c->set->has_quotas)
+        mqtt_charge_delivery(c, p->bytes);
     connection_touch(c);
 }
 
@@ -114,7 +125,7 @@ static void mqtt_fail(struct connection *c, struct mqtt_error e)
         out->len = 0;
         mqtt_write_refused(out, &state->peer, e);
         if (!out->failed && out->len > 0)
-            mqtt_host_send(c, (struct bytes){out->data, out->len}, NULL);
+            mqtt_host_send(c, (struct bytes){out->data, out->len});
         connection_finish(c, e.message);
     }
 }
@@ -193,6 +204,7 @@ static void mqtt_host_submit_call(struct request *carrier, size_t bytes)
 static const struct mqtt_host mqtt_host = {
     .connected = mqtt_host_connected,
     .send = mqtt_host_send,
+    .send_publish = mqtt_host_send_publish,
     .has_room = mqtt_host_has_room,
     .close = mqtt_host_close,
     .is_silent = mqtt_host_is_silent,
@@ -466,8 +478,7 @@ static void mqtt_tick(struct connection *c)
     state->ping_ms = c->set->now.mono_ms;
     /* A client that has sent all and closed would answer with a reset. */
     if (poll(&end, 1, 0) <= 0 || end.revents != POLLRDHUP)
-        mqtt_host_send(c, (struct bytes){(const uint8_t[]){MQTT_PINGRESP << 4, 0}, 2},
-                       NULL);
+        mqtt_host_send(c, (struct bytes){(const uint8_t[]){MQTT_PINGRESP << 4, 0}, 2});
 }
 
 static void mqtt_closed(struct connection *c)

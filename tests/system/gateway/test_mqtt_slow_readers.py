@@ -8,8 +8,8 @@ import ssl
 from test_mqtt_sessions import MqttTest
 
 from leat_certificates import Authority
-from leat_gateway import address_of
-from leat_mqtt import SUBSCRIPTIONS, Device
+from leat_gateway import address_of, field
+from leat_mqtt import PUBLISH, SUBSCRIPTIONS, Device
 from leat_system import PRODUCTION_ALLOCATOR, SystemTest, main, until
 
 MIB = 1 << 20
@@ -62,6 +62,15 @@ class Broadcast(SlowReaderTest):
 
     def test_many_small_messages(self):
         self.assert_bounded([LARGE[at:at + 900] for at in range(0, len(LARGE), 900)])
+
+    def test_a_long_name_and_large_properties_are_not_copied_for_each_subscriber(self):
+        name, properties = "n" * 60_000, (b"\x26" + field("key") + field("v" * 60_000)) * 12
+        devices = self.subscribers(450, "#")
+        self.publish((name, b"payload"), properties=properties, retain=True)
+        body = field(name) + devices[0].properties(properties) + b"payload"
+        self.assertEqual(devices[-1].receive(), (PUBLISH, body))
+        self.assertEqual(self.subscribers(450, "#")[-1].receive(), (PUBLISH, body))
+        self.assertLess(self.node._stat("VmHWM:"), 48 << 10)
 
 
 class EncryptedBroadcast(SystemTest):
