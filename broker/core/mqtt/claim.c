@@ -30,14 +30,14 @@ static bool claims_are_below_ceiling(const struct mqtt_shard *s)
 static bool claims_may_overdraw(const struct mqtt_shard *s, size_t bytes)
 {
     const struct mqtt_client *c = s->overdrawn;
-    const int64_t wait_ms =
-        memory_budget_admits_delivery(s->node->o.memory, s->node->delivery_bytes, bytes)
-            ? OVERDRAWN_MS
-            : OVERDRAWN_FULL_MS;
+    const bool has_room =
+        memory_budget_admits_delivery(s->node->o.memory, s->node->delivery_bytes, bytes);
+    const int64_t wait_ms = has_room ? OVERDRAWN_MS : OVERDRAWN_FULL_MS;
 
     return c == NULL || s->node->now.mono_ms - c->claim.granted_ms >= wait_ms ||
            (c->claim.state != MQTT_CLAIM_GRANTED && c->claim.page_bytes == 0 &&
-            mqtt_outbox_is_drained(c));
+            mqtt_outbox_is_drained(c) &&
+            (has_room || mqtt_outbox_open_retained_bytes(&c->outbox) == 0));
 }
 
 /* Picks the claim that is granted above the ceiling, or NULL. Oldest and smallest first

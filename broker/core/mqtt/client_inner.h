@@ -104,6 +104,8 @@ bool mqtt_outbox_has_room(const struct mqtt_client *c);
 bool mqtt_outbox_accepts_missing(const struct mqtt_client *c, size_t load);
 /* No message waits in it, and the socket takes more. */
 bool mqtt_outbox_is_drained(const struct mqtt_client *c);
+/* Of retained messages that are not acknowledged. It keeps at least their names. */
+size_t mqtt_outbox_open_retained_bytes(const struct mqtt_outbox *o);
 /* The size of the queue that each client may have while memory is short. */
 size_t mqtt_outbox_short_bytes(void);
 /* Takes a reference, and copies the identifiers. */

@@ -80,8 +80,7 @@ static size_t outbox_window(const struct mqtt_outbox *o)
                                             : EXCHANGES_MAX;
 }
 
-/* Limits what a resumed session has to read again from the coordinator. */
-static bool outbox_has_many_retained(const struct mqtt_outbox *o)
+size_t mqtt_outbox_open_retained_bytes(const struct mqtt_outbox *o)
 {
     size_t bytes = 0;
 
@@ -90,7 +89,13 @@ static bool outbox_has_many_retained(const struct mqtt_outbox *o)
         if (x->topic == NULL && x->item.delivery != NULL)
             bytes += x->phase == EXCHANGE_SENT ? x->retained_bytes
                                                : x->item.delivery->bytes.len;
-    return bytes >= OPEN_RETAINED_BYTES;
+    return bytes;
+}
+
+/* Limits what a resumed session has to read again from the coordinator. */
+static bool outbox_has_many_retained(const struct mqtt_outbox *o)
+{
+    return mqtt_outbox_open_retained_bytes(o) >= OPEN_RETAINED_BYTES;
 }
 
 static bool outbox_is_blocked(const struct mqtt_client *c)

@@ -17,10 +17,11 @@ LARGE = b"".join(b"%09d" % number for number in range(100_000))
 
 
 def send_queues(port):
-    """Bytes in each socket with this local port. The kernel can list a socket twice."""
+    """Bytes in each socket of this local port that waits for its client's window (timer 4). What is
+    in transit depends on the machine's speed. The kernel can list a socket twice."""
     rows = (line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines())
     return {row[2]: int(row[4].split(":")[0], 16) for row in rows
-            if row[1].endswith(f":{port:04X}")}.values()
+            if row[1].endswith(f":{port:04X}") and row[5].startswith("04")}.values()
 
 
 class SlowReaderTest(MqttTest):
@@ -45,7 +46,7 @@ class Broadcast(SlowReaderTest):
         def are_sockets_full():
             queues = send_queues(address_of(self.node, "mqtt")[1])
             self.assertLess(sum(queues), 28 * MIB)
-            return received.done() and (sum(map(bool, queues)) >= 900
+            return received.done() and (len(queues) >= 900
                                         or self.node.events("connection.refused"))
 
         self.subscribers(900, "all")
@@ -71,6 +72,13 @@ class Broadcast(SlowReaderTest):
         self.assertEqual(devices[-1].receive(), (PUBLISH, body))
         self.assertEqual(self.subscribers(450, "#")[-1].receive(), (PUBLISH, body))
         self.assertLess(self.node._stat("VmHWM:"), 48 << 10)
+
+    def test_long_names_of_unacknowledged_retained_messages(self):
+        self.publish(*((letter * 65_000, b"payload") for letter in "ab"), retain=True)
+        for device in [self.device() for _ in range(700)]:
+            device.subscribe("#", qos=1)
+        until(lambda: len({self.metric("delivered_total") for _ in range(50)}) == 1)
+        self.assertLess(self.node._stat("VmHWM:"), 64 << 10)
 
 
 class EncryptedBroadcast(SystemTest):
