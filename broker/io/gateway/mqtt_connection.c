@@ -70,11 +70,15 @@ static void mqtt_host_send(void *ctx, struct bytes packet)
 static void mqtt_host_send_publish(void *ctx, const struct mqtt_publish_parts *p)
 {
     struct connection *c = ctx;
+    uint8_t *copy;
 
     if (!mqtt_may_send(c))
         return;
+    copy = p->bytes < OUTPUT_COPY_BELOW ? output_reserve(&c->out, p->bytes) : NULL;
     for (const struct slice *part = p->parts; part < p->parts + p->count; part++) {
-        if (part->buf != NULL && part->len >= OUTPUT_COPY_BELOW) {
+        if (copy != NULL) {
+            copy = mempcpy(copy, part->data, part->len);
+        } else if (part->buf != NULL && part->len >= OUTPUT_COPY_BELOW) {
             struct slice shared = slice_of(part->buf, part->data, part->len);
 
             output_slice(&c->out, &shared);

@@ -208,7 +208,8 @@ bool overload_admits_output(struct connection *c)
     const struct connections *s = c->set;
 
     if (s->memory == NULL || c->out.bytes == 0 ||
-        (c->stall_ms == 0 && c->out.bytes < socket_budget_share(s)))
+        (c->stall_ms == 0 &&
+         (c->out.bytes < SOCKET_SHARE_MIN || c->out.bytes < socket_budget_share(s))))
         return true;
     connection_account(c);
     return (s->intake.fetched + node_delivery_bytes(s->o.node)) * s->memory->shards <=
