@@ -75,10 +75,15 @@ class Broadcast(SlowReaderTest):
 
     def test_long_names_of_unacknowledged_retained_messages(self):
         self.publish(*((letter * 65_000, b"payload") for letter in "ab"), retain=True)
-        for device in [self.device() for _ in range(700)]:
+        reader, *devices = [self.device() for _ in range(700)]
+        for device in devices:
             device.subscribe("#", qos=1)
         until(lambda: len({self.metric("delivered_total") for _ in range(50)}) == 1)
         self.assertLess(self.node._stat("VmHWM:"), 64 << 10)
+        for device in devices:
+            device.drop()
+        until(lambda: reader.subscribe("#", qos=1) == [1])
+        self.assertEqual(reader.payloads(2), [b"payload"] * 2)
 
 
 class EncryptedBroadcast(SystemTest):
