@@ -137,7 +137,8 @@ struct connection {
     struct connections *set;
     const struct door *door; /* by which it came */
     int fd;
-    enum connection_state state;
+    enum connection_state state : 8;
+    bool has_lowered_mark : 1; /* TCP_NOTSENT_LOWAT, until the next write */
     const struct protocol *protocol;
     void *protocol_state; /* the protocol's own, or NULL */
     struct event read, write;
@@ -175,7 +176,6 @@ struct connection {
     bool is_beyond_budget : 1;  /* only a broker is admitted */
     bool has_queued_hello : 1;  /* in connections.hellos */
     bool has_socket_input : 1;  /* much, when it was last measured */
-    bool has_lowered_mark : 1;  /* TCP_NOTSENT_LOWAT, until the next write */
     bool sends_one_way : 1;     /* a request of it had no answer */
     bool was_acknowledged : 1;  /* a request with records had an answer */
     bool was_seen_closed : 1;   /* by a sweep */
