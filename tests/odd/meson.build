@@ -1,5 +1,6 @@
 # Against sanitized brokers: what a request breaks shows at once.
 if sanitized
+  test('tests/odd/test_watch.py', python, args: files('test_watch.py'), suite: 'system')
   foreach suite, how : {
     'system': ['--seconds', '15'],
     'long': ['--minutes', '10', '--fresh'],

@@ -36,13 +36,18 @@ class Failure(Exception):
     pass
 
 
-def queued_s(pid: int) -> float:
-    """For how long the machine has let the hungriest thread wait for a processor."""
-    waited = [0.0]
+def run_delays(pid: int) -> dict[int, float]:
+    """The seconds that each thread has waited for a processor since it started."""
+    delays = {}
     for stat in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat"):
         with contextlib.suppress(OSError, IndexError):  # the thread has ended
-            waited.append(int(stat.read_text().split()[1]) / 1e9)
-    return max(waited)
+            delays[int(stat.parent.name)] = int(stat.read_text().split()[1]) / 1e9
+    return delays
+
+
+def longest_run_delay(before: dict[int, float], after: dict[int, float]) -> float:
+    """Of any thread between two samples. Threads wait concurrently, so a sum would hide stalls."""
+    return max((total - before.get(thread, 0) for thread, total in after.items()), default=0)
 
 
 class Neighbour:
@@ -93,13 +98,13 @@ class Neighbour:
             self.trouble.value = f"a small question: {e}".encode()[:199]
 
     def ask(self, peer: socket.socket) -> None:
-        queued = queued_s(self.pid) + queued_s(os.getpid())
+        before = {pid: run_delays(pid) for pid in (self.pid, os.getpid())}
         began = time.monotonic()
         peer.sendall(self.question)
         self.answer(peer)
         waited = time.monotonic() - began
         if waited > WAIT_S / 2:
-            waited -= queued_s(self.pid) + queued_s(os.getpid()) - queued
+            waited -= sum(longest_run_delay(before[pid], run_delays(pid)) for pid in before)
         self.longest.value = max(self.longest.value, waited)
         if waited > WAIT_S:
             self.trouble.value = f"a small question waits too long: {waited:.1f} s".encode()
