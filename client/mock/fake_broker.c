@@ -56,7 +56,8 @@ struct fake_broker {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     pthread_t thread;
-    int listen_fd;
+    int port_fd;   /* only bound, so that no other socket is assigned the port */
+    int listen_fd; /* -1 while down */
     int wake_fd;
     atomic_bool stopping;
     atomic_int rate;
@@ -484,7 +485,7 @@ static void *thread_main(void *arg)
 
 /* ---- life ---- */
 
-static int open_listener(uint16_t *port)
+static int bind_loopback(uint16_t *port)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(*port)};
     socklen_t size = sizeof at;
@@ -495,9 +496,16 @@ static int open_listener(uint16_t *port)
     at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     CHECK(bind(fd, (struct sockaddr *)&at, sizeof at) == 0);
-    CHECK(listen(fd, 64) == 0);
     CHECK(getsockname(fd, (struct sockaddr *)&at, &size) == 0);
     *port = ntohs(at.sin_port);
+    return fd;
+}
+
+static int open_listener(uint16_t port)
+{
+    int fd = bind_loopback(&port);
+
+    CHECK(listen(fd, 64) == 0);
     return fd;
 }
 
@@ -512,7 +520,8 @@ struct fake_broker *fake_broker_start(void)
     for (int i = 0; i < CONNECTIONS_MAX; i++)
         b->peers[i].fd = -1;
     b->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    b->listen_fd = open_listener(&b->topics.port);
+    b->port_fd = bind_loopback(&b->topics.port);
+    b->listen_fd = open_listener(b->topics.port);
     snprintf(b->servers, sizeof b->servers, "127.0.0.1:%u", b->topics.port);
     CHECK(pthread_create(&b->thread, NULL, thread_main, b) == 0);
     return b;
@@ -546,6 +555,7 @@ void fake_broker_stop(struct fake_broker *b)
     }
     if (b->listen_fd >= 0)
         close(b->listen_fd);
+    close(b->port_fd);
     close(b->wake_fd);
     fake_topics_release(&b->topics);
     pthread_cond_destroy(&b->changed);
@@ -579,8 +589,10 @@ static void leave(struct fake_broker *b)
 void fake_broker_down(struct fake_broker *b)
 {
     enter(b);
-    shutdown(b->listen_fd, SHUT_RDWR); /* our thread may still be in poll with it */
-    close(b->listen_fd);
+    if (b->listen_fd >= 0) {
+        shutdown(b->listen_fd, SHUT_RDWR); /* our thread may still be in poll with it */
+        close(b->listen_fd);
+    }
     b->listen_fd = -1;
     close_connections(b);
     leave(b);
@@ -589,7 +601,8 @@ void fake_broker_down(struct fake_broker *b)
 void fake_broker_up(struct fake_broker *b)
 {
     enter(b);
-    b->listen_fd = open_listener(&b->topics.port);
+    if (b->listen_fd < 0)
+        b->listen_fd = open_listener(b->topics.port);
     leave(b);
 }
 

@@ -25,7 +25,8 @@ void fake_broker_frame_max(struct fake_broker *b, uint32_t bytes);
 /* Answers come at this rate, in bytes per second; 0: at once. */
 void fake_broker_rate(struct fake_broker *b, int rate);
 
-/* Close the port and all connections; listen again on the same port. */
+/* Close the listener and all connections; listen again. The port stays reserved in
+ * between. Either call may be repeated. */
 void fake_broker_down(struct fake_broker *b);
 void fake_broker_up(struct fake_broker *b);
 

@@ -6,8 +6,11 @@
 
 #include "tests/support/suite.h"
 
+#include <arpa/inet.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { LONG_MS = 20000 };
 
@@ -200,10 +203,43 @@ START_TEST(the_mock_answers_whoever_asks)
 }
 END_TEST
 
+START_TEST(the_port_stays_reserved_while_the_mock_is_down)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET};
+    const int fd = socket(AF_INET, SOCK_STREAM, 0);
+
+    mock = leat_mock_open();
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    address.sin_port =
+        htons((uint16_t)strtol(strchr(leat_mock_servers(mock), ':') + 1, NULL, 10));
+    leat_mock_down(mock, true);
+    ck_assert(bind(fd, (struct sockaddr *)&address, sizeof address) &&
+              errno == EADDRINUSE);
+    ck_assert(connect(fd, (struct sockaddr *)&address, sizeof address) &&
+              errno == ECONNREFUSED);
+    leat_mock_close(mock);
+    close(fd);
+}
+END_TEST
+
+START_TEST(down_and_up_may_be_repeated)
+{
+    begin();
+    leat_mock_down(mock, true);
+    leat_mock_down(mock, true);
+    leat_mock_down(mock, false);
+    leat_mock_down(mock, false);
+    ck_assert_int_eq(publish("one"), LEAT_OK);
+    end();
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, what_was_sent_can_be_read);
     tcase_add_test(tc, a_group_works_with_what_was_put_in);
     tcase_add_test(tc, topics_can_be_made_by_the_program);
     tcase_add_test(tc, the_mock_answers_whoever_asks);
+    tcase_add_test(tc, the_port_stays_reserved_while_the_mock_is_down);
+    tcase_add_test(tc, down_and_up_may_be_repeated);
 }
