@@ -240,11 +240,14 @@ START_TEST(a_dead_broker_ends_the_wait)
 {
     leat_reply *reply;
     leat_offset row = {.topic = "orders"};
+    int code = LEAT_E_TIMED_OUT;
 
     begin(_i);
     fake_broker_down(broker);
-    ck_assert_int_eq(leat_cluster_describe(client, &reply, 80, &error),
-                     LEAT_E_UNREACHABLE);
+    /* The timeout may expire before the first connection is refused. */
+    for (int ms = 80; code == LEAT_E_TIMED_OUT && ms < LONG_MS; ms *= 4)
+        code = leat_cluster_describe(client, &reply, ms, &error);
+    ck_assert_int_eq(code, LEAT_E_UNREACHABLE);
     ck_assert(error.retriable);
     ck_assert_int_ne(leat_offsets_list(client, LEAT_OFFSET_LATEST, &row, 1, 80, &error),
                      LEAT_OK);

@@ -76,10 +76,14 @@ START_TEST(an_assignment_begins_where_it_says)
             ck_assert_msg(offset >= begins[i].first && offset <= begins[i].first + 1,
                           "row %zu began at %d", i, (int)offset);
         } else {
+            const int64_t deadline_ms = engine_deadline(WAIT_MS);
             const leat_record *r;
 
-            ck_assert_int_eq(leat_consumer_next(c, &r, 100, &error), 0);
-            ck_assert_int_eq(leat_consumer_position(c, "orders", 0, &position), LEAT_OK);
+            do {
+                ck_assert_int_lt(engine_now_ms(), deadline_ms);
+                ck_assert_int_eq(leat_consumer_next(c, &r, 100, &error), 0);
+            } while (leat_consumer_position(c, "orders", 0, &position) != LEAT_OK ||
+                     position == begins[i].offset);
             ck_assert_int_eq(position, 20);
         }
         ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
@@ -95,8 +99,11 @@ START_TEST(lag_and_position_follow_what_was_handed_out)
 
     topic_of("orders", 1);
     append("orders", 0, 10);
+    fake_broker_hold(broker, RPC_FETCH, true);
     assign(c, "orders", 0, 0);
+    fake_broker_await(broker, RPC_FETCH, 1);
     ck_assert_int_eq(leat_consumer_lag(c, "orders", 0, &n), LEAT_E_AGAIN);
+    fake_broker_hold(broker, RPC_FETCH, false);
     ck_assert_int_eq(next_offset(c), 0);
     ck_assert_int_eq(next_offset(c), 1);
     ck_assert_int_eq(leat_consumer_position(c, "orders", 0, &n), LEAT_OK);

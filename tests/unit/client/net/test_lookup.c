@@ -97,7 +97,12 @@ START_TEST(a_name_leads_to_its_broker)
     fake_broker_topic(broker, "orders", 1);
     snprintf(servers, sizeof servers, "slow:%u", fake_broker_port(broker));
     client = client_of(servers);
-    ck_assert_int_eq(list(client, 50), LEAT_E_TIMED_OUT);
+    /* The timeout may expire before the I/O thread has run. */
+    for (int ms = 50; ms < LONG_MS; ms *= 4) {
+        ck_assert_int_eq(list(client, ms), LEAT_E_TIMED_OUT);
+        if (strcmp(error.text, leat_code_text(LEAT_E_TIMED_OUT)) != 0)
+            break;
+    }
     ck_assert_ptr_nonnull(strstr(error.text, "no answer yet from slow"));
     atomic_store(&found, true);
     ck_assert_int_eq(list(client, LONG_MS), LEAT_OK);

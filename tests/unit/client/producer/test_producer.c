@@ -370,6 +370,7 @@ static void await_disconnection(void)
 START_TEST(the_delivery_timeout_ends_waiting)
 {
     static const char *const soon[] = {"delivery.timeout.ms", "100ms", NULL};
+    int attempts = 0;
 
     begin(_i, on_delivery, soon);
     fake_broker_leaderless(broker, true);
@@ -378,15 +379,18 @@ START_TEST(the_delivery_timeout_ends_waiting)
     ck_assert_int_eq(seen.code[0], LEAT_E_TIMED_OUT);
     fake_broker_leaderless(broker, false);
     fake_broker_hold(broker, RPC_PRODUCE, true);
-    must_send("one", 0, 1, NULL);
-    ck_assert_uint_eq(leat_producer_flush(producer, LONG_MS), 0);
+    do { /* the record may expire before it is sent */
+        ck_assert_int_eq(fake_broker_seen(broker, RPC_PRODUCE), 0);
+        must_send("one", 0, 1, NULL);
+        ck_assert_uint_eq(leat_producer_flush(producer, LONG_MS), 0);
+    } while (++attempts < 100 && seen.code[1] == LEAT_E_TIMED_OUT);
     ck_assert_int_eq(seen.code[1], LEAT_E_MAYBE_PERSISTED);
     fake_broker_down(broker);
     await_disconnection();
     must_send("one", 0, 2, NULL);
     ck_assert_uint_eq(leat_producer_flush(producer, LONG_MS), 0);
     ck_assert_int_eq(seen.code[2], LEAT_E_TIMED_OUT);
-    ck_assert_int_eq(seen.total, 3);
+    ck_assert_int_eq(seen.total, 2 + attempts);
     end();
 }
 END_TEST
@@ -494,6 +498,7 @@ START_TEST(send_sync_waits_for_the_outcome)
     leat_record r = {.size = sizeof r, .topic = "one", .value = {"v", 1}};
     int32_t partition = -1;
     int64_t offset = -1;
+    int code = LEAT_E_TIMED_OUT;
     int64_t began;
 
     begin(_i, on_delivery, NULL);
@@ -509,14 +514,17 @@ START_TEST(send_sync_waits_for_the_outcome)
                      LEAT_E_UNKNOWN_TOPIC_OR_PARTITION);
     fake_broker_hold(broker, RPC_PRODUCE, true);
     r.topic = "one";
-    ck_assert_int_eq(leat_producer_send_sync(producer, &r, NULL, NULL, 50, &error),
-                     LEAT_E_MAYBE_PERSISTED);
+    /* The timeout may expire before the record is sent. */
+    for (int ms = 50; code == LEAT_E_TIMED_OUT && ms < LONG_MS; ms *= 4)
+        code = leat_producer_send_sync(producer, &r, NULL, NULL, ms, &error);
+    ck_assert_int_eq(code, LEAT_E_MAYBE_PERSISTED);
     ck_assert(!error.retriable);
     ck_assert_uint_eq(leat_producer_pending(producer), 1);
     fake_broker_hold(broker, RPC_PRODUCE, false);
     began = engine_now_ms();
     ck_assert_uint_eq(leat_producer_flush(producer, LONG_MS), 0);
     ck_assert_int_lt(engine_now_ms() - began, LONG_MS / 2);
+    ck_assert_int_eq(fake_broker_end(broker, "one", 0), 4);
     ck_assert_int_eq(seen.total, 0);
     end();
 }
@@ -528,6 +536,7 @@ START_TEST(what_nobody_has_seen_is_taken_back)
 {
     leat_record r = {.size = sizeof r, .topic = "one", .value = {"7", 1}};
     leat_stats stats = {.size = sizeof stats};
+    uint64_t failed = 1;
     int got[10];
 
     begin(_i, on_delivery, NULL);
@@ -540,9 +549,15 @@ START_TEST(what_nobody_has_seen_is_taken_back)
     ck_assert_int_eq(leat_producer_send_sync(producer, &r, NULL, NULL, LONG_MS, &error),
                      LEAT_OK);
     fake_broker_down(broker);
-    ck_assert_int_eq(leat_client_wait(client, 50), 0); /* it notices */
-    ck_assert_int_eq(leat_producer_send_sync(producer, &r, NULL, NULL, 50, &error),
-                     LEAT_E_TIMED_OUT);
+    await_disconnection();
+    /* The timeout may expire before the first connection is refused. */
+    for (int ms = 50; ms < LONG_MS; ms *= 4) {
+        ck_assert_int_eq(leat_producer_send_sync(producer, &r, NULL, NULL, ms, &error),
+                         LEAT_E_TIMED_OUT);
+        failed++;
+        if (strcmp(error.text, leat_code_text(LEAT_E_TIMED_OUT)) != 0)
+            break;
+    }
     ck_assert_msg(strstr(error.text, "127.0.0.1") != NULL, "%s", error.text);
     fake_broker_up(broker);
     ck_assert_int_eq(leat_producer_send_sync(producer, &r, NULL, NULL, LONG_MS, &error),
@@ -550,7 +565,8 @@ START_TEST(what_nobody_has_seen_is_taken_back)
     ck_assert_int_eq(stored("one", 0, got, 10), 2);
     ck_assert_int_eq(seen.total, 0);
     ck_assert_int_eq(leat_client_stats(client, &stats), LEAT_OK);
-    ck_assert(stats.queued == 4 && stats.delivered == 2 && stats.failed == 2);
+    ck_assert(stats.queued == 2 + failed && stats.delivered == 2 &&
+              stats.failed == failed);
     end();
 }
 END_TEST
@@ -596,10 +612,12 @@ START_TEST(what_waits_can_be_purged)
         leat_client_wait(client, 5);
     for (int i = 2; i < 30; i++)
         must_send(i % 2 ? "one" : "orders", 0, i, NULL);
+    fake_broker_hold(broker, RPC_METADATA, true);
     must_send("nothing", 0, 30, NULL);
     ck_assert_uint_eq(leat_producer_purge(producer, "one"), 14);
     ck_assert_uint_eq(leat_producer_purge(producer, "one"), 0);
     ck_assert_uint_ge(leat_producer_purge(producer, NULL), 1);
+    fake_broker_hold(broker, RPC_METADATA, false);
     fake_broker_hold(broker, RPC_PRODUCE, false);
     must_send("one", 0, 31, NULL);
     ck_assert_uint_eq(leat_producer_flush(producer, LONG_MS), 0);

@@ -209,14 +209,17 @@ END_TEST
 /* With nobody there a call ends at its deadline and says what it met. */
 START_TEST(a_dead_cluster_ends_the_call_at_its_deadline)
 {
-    struct trial t;
-    int64_t began;
+    struct trial t = {.status = STATUS_TIMED_OUT};
 
     begin(_i, "30s");
     fake_broker_down(broker);
-    began = engine_now_ms();
-    trial_run(&t, "orders", 0, 150);
-    ck_assert_int_ge(engine_now_ms() - began, 150);
+    /* The timeout may expire before the first connection is refused. */
+    for (int ms = 150; t.status == STATUS_TIMED_OUT && ms < LONG_MS; ms *= 4) {
+        const int64_t began = engine_now_ms();
+
+        trial_run(&t, "orders", 0, ms);
+        ck_assert_int_ge(engine_now_ms() - began, ms);
+    }
     ck_assert_int_eq(t.status, STATUS_UNREACHABLE);
     ck_assert_ptr_nonnull(strstr(t.text, "connect 127.0.0.1"));
     fake_broker_up(broker);
@@ -230,14 +233,20 @@ END_TEST
  * new connection. */
 START_TEST(a_silent_broker_is_disconnected)
 {
+    static const char *const timeouts[] = {"100ms", "1s", "10s", NULL};
+    const char *const *timeout = timeouts;
     struct trial t;
+    int requests;
 
-    begin(_i, "100ms");
-    fake_broker_fail(broker, RPC_LIST_OFFSETS, 0, 1, FAKE_SILENCE, 0);
-    trial_run(&t, "orders", 0, LONG_MS);
-    ck_assert_int_eq(t.status, STATUS_OK);
-    ck_assert_int_eq(fake_broker_seen(broker, RPC_LIST_OFFSETS), 2);
-    end();
+    do { /* on a slow machine the second request times out too */
+        begin(_i, *timeout);
+        fake_broker_fail(broker, RPC_LIST_OFFSETS, 0, 1, FAKE_SILENCE, 0);
+        trial_run(&t, "orders", 0, LONG_MS);
+        ck_assert_int_eq(t.status, STATUS_OK);
+        requests = fake_broker_seen(broker, RPC_LIST_OFFSETS);
+        end();
+    } while (requests > 2 && *++timeout != NULL);
+    ck_assert_int_eq(requests, 2);
 }
 END_TEST
 
@@ -249,8 +258,13 @@ START_TEST(late_answers_are_dropped)
     begin(_i, "30s");
     trial_run(&t, "orders", 0, LONG_MS);
     fake_broker_hold(broker, RPC_LIST_OFFSETS, true);
-    trial_run(&t, "orders", 0, 50);
-    ck_assert_int_eq(t.status, STATUS_TIMED_OUT);
+    /* The timeout may expire before the request is sent. */
+    t.sent = false;
+    for (int ms = 50; !t.sent && ms < LONG_MS; ms *= 4) {
+        ck_assert_int_eq(fake_broker_seen(broker, RPC_LIST_OFFSETS), 1);
+        trial_run(&t, "orders", 0, ms);
+        ck_assert_int_eq(t.status, STATUS_TIMED_OUT);
+    }
     ck_assert(t.sent);
     fake_broker_hold(broker, RPC_LIST_OFFSETS, false);
     trial_run(&t, "orders", 0, LONG_MS);
