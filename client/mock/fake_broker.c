@@ -207,6 +207,7 @@ static void close_peer(struct fake_broker *b, struct peer *p)
     TAILQ_FOREACH (k, &b->parked, link)
         if (k->request.fd == p->fd)
             k->request.fd = -1;
+    shutdown(p->fd, SHUT_RDWR); /* a forked child may hold a copy */
     close(p->fd);
     p->fd = -1;
     writer_release(&p->in);

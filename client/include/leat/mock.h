@@ -80,7 +80,8 @@ enum leat_mock_trouble {
 LEAT_API void leat_mock_fail(leat_mock *mock, enum leat_mock_request request, int skip,
                              int count, enum leat_mock_trouble trouble, int code);
 
-/* While it is down all connections are closed, and nobody listens. */
+/* While it is down all connections are closed, and nobody listens. The kernel assigns its
+ * port to no other socket. A repeated call has no effect. */
 LEAT_API void leat_mock_down(leat_mock *mock, bool down);
 
 /* The sessions of all members of all groups are over. */

@@ -8,8 +8,11 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 enum { LONG_MS = 20000 };
@@ -203,15 +206,48 @@ START_TEST(the_mock_answers_whoever_asks)
 }
 END_TEST
 
-START_TEST(the_port_stays_reserved_while_the_mock_is_down)
+static struct sockaddr_in mock_address(void)
 {
     struct sockaddr_in address = {.sin_family = AF_INET};
-    const int fd = socket(AF_INET, SOCK_STREAM, 0);
 
-    mock = leat_mock_open();
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     address.sin_port =
         htons((uint16_t)strtol(strchr(leat_mock_servers(mock), ':') + 1, NULL, 10));
+    return address;
+}
+
+START_TEST(down_closes_connections_that_a_forked_child_has_inherited)
+{
+    struct pollfd peer = {.fd = socket(AF_INET, SOCK_STREAM, 0), .events = POLLIN};
+    struct sockaddr_in address;
+    pid_t child;
+    int ready;
+
+    begin();
+    address = mock_address();
+    ck_assert(!connect(peer.fd, (struct sockaddr *)&address, sizeof address));
+    ck_assert_int_eq(publish("one"), LEAT_OK); /* so `peer` has been accepted */
+    child = fork();
+    if (child == 0)
+        _exit(pause());
+    ck_assert_int_gt(child, 0);
+    leat_mock_down(mock, true);
+    ready = poll(&peer, 1, LONG_MS);
+    kill(child, SIGKILL);
+    waitpid(child, NULL, 0);
+    ck_assert_int_eq(ready, 1);
+    close(peer.fd);
+    end();
+}
+END_TEST
+
+START_TEST(the_port_stays_reserved_while_the_mock_is_down)
+{
+    const int fd = socket(AF_INET, SOCK_STREAM, 0);
+    struct sockaddr_in address;
+
+    mock = leat_mock_open();
+    address = mock_address();
     leat_mock_down(mock, true);
     ck_assert(bind(fd, (struct sockaddr *)&address, sizeof address) &&
               errno == EADDRINUSE);
@@ -241,5 +277,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, topics_can_be_made_by_the_program);
     tcase_add_test(tc, the_mock_answers_whoever_asks);
     tcase_add_test(tc, the_port_stays_reserved_while_the_mock_is_down);
+    tcase_add_test(tc, down_closes_connections_that_a_forked_child_has_inherited);
     tcase_add_test(tc, down_and_up_may_be_repeated);
 }
