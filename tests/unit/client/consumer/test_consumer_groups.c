@@ -472,9 +472,9 @@ static leat_consumer *join_with_short_poll_interval(struct story *story, int rec
             ck_assert_int_lt(engine_now_ms(), deadline_ms);
             n = leat_consumer_next(c, &r, 5, &error);
         } while (n == 0 && (records > 0 || story->assigned == 0));
+        ck_assert(n <= 0 || r->offset == 0);
         if (engine_now_ms() < expiry_ms) {
             ck_assert_int_eq(n, records > 0);
-            ck_assert(n == 0 || r->offset == 0);
             return c;
         }
         leat_consumer_close(c, WAIT_MS);

@@ -96,12 +96,14 @@ START_TEST(a_name_leads_to_its_broker)
 
     fake_broker_topic(broker, "orders", 1);
     snprintf(servers, sizeof servers, "slow:%u", fake_broker_port(broker));
-    client = client_of(servers);
     /* The timeout may expire before the I/O thread has run. */
-    for (int ms = 50; ms < LONG_MS; ms *= 4) {
+    for (int ms = 50;; ms *= 4) {
+        client = client_of(servers);
         ck_assert_int_eq(list(client, ms), LEAT_E_TIMED_OUT);
-        if (strcmp(error.text, leat_code_text(LEAT_E_TIMED_OUT)) != 0)
+        if (strcmp(error.text, leat_code_text(LEAT_E_TIMED_OUT)) != 0 || ms > SOON_MS)
             break;
+        leat_client_close(client, 0);
+        let_go();
     }
     ck_assert_ptr_nonnull(strstr(error.text, "no answer yet from slow"));
     atomic_store(&found, true);

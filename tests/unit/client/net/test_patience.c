@@ -173,8 +173,12 @@ static bool run_calls(const struct trouble *t, bool threaded, int ms, bool is_la
         if (t->reads && !calls[i].stores)
             continue;
         ck_assert_msg(code != LEAT_OK, "call %zu went well", i);
-        has_causes = has_causes && strstr(error.text, t->cause) != NULL;
-        ck_assert_msg(has_causes || !is_last, "call %zu: %s", i, error.text);
+        if (strstr(error.text, t->cause) != NULL)
+            continue;
+        ck_assert_msg(!is_last &&
+                          (code == LEAT_E_TIMED_OUT || code == LEAT_E_MAYBE_PERSISTED),
+                      "call %zu: %s", i, error.text);
+        has_causes = false;
     }
     began_ms = engine_now_ms();
     while (leat_consumer_poll(reader, &batch, TIME_MS, &error) > 0)

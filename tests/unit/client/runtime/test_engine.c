@@ -209,16 +209,19 @@ END_TEST
 /* With nobody there a call ends at its deadline and says what it met. */
 START_TEST(a_dead_cluster_ends_the_call_at_its_deadline)
 {
-    struct trial t = {.status = STATUS_TIMED_OUT};
+    struct trial t;
+    int64_t began;
 
-    begin(_i, "30s");
-    fake_broker_down(broker);
     /* The timeout may expire before the first connection is refused. */
-    for (int ms = 150; t.status == STATUS_TIMED_OUT && ms < LONG_MS; ms *= 4) {
-        const int64_t began = engine_now_ms();
-
+    for (int ms = 150;; ms *= 4) {
+        begin(_i, "30s");
+        fake_broker_down(broker);
+        began = engine_now_ms();
         trial_run(&t, "orders", 0, ms);
         ck_assert_int_ge(engine_now_ms() - began, ms);
+        if (t.status != STATUS_TIMED_OUT || 4 * ms > LONG_MS)
+            break;
+        end();
     }
     ck_assert_int_eq(t.status, STATUS_UNREACHABLE);
     ck_assert_ptr_nonnull(strstr(t.text, "connect 127.0.0.1"));
