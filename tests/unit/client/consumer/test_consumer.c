@@ -310,7 +310,7 @@ START_TEST(kept_batches_hold_up_fetching)
     for (int i = 0; i < 100; i++)
         append("orders", 0, 20);
     assign(c, "orders", 0, 0);
-    while ((got = leat_consumer_poll(c, &batch, 200, &error)) > 0) {
+    while ((got = leat_consumer_poll(c, &batch, n ? 200 : WAIT_MS, &error)) > 0) {
         ck_assert_int_lt(n, 100);
         kept[n++] = batch;
     }
