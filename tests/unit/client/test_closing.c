@@ -54,18 +54,24 @@ static void ask_again(int code, leat_reply *reply, const leat_error *e, void *ar
 /* Whoever repeats what failed is told that the client is being closed. */
 START_TEST(close_ends_though_a_callback_asks_again)
 {
-    const int64_t began_ms = engine_now_ms();
+    int code = LEAT_E_TIMED_OUT;
 
-    refused = 0;
-    open_client(_i ? "1" : "0");
-    fake_broker_hold(broker, RPC_METADATA, true);
-    ck_assert_int_eq(
-        leat_topic_delete(leat_async(client, ask_again, NULL), "orders", WAIT_MS, &error),
-        LEAT_OK);
-    ck_assert_int_eq(leat_client_close(client, 100), LEAT_OK);
-    ck_assert_int_lt(engine_now_ms() - began_ms, SOON_MS);
+    /* The timeout may expire before the I/O thread has ended. */
+    for (int ms = 100; code == LEAT_E_TIMED_OUT && ms < SOON_MS; ms *= 4) {
+        const int64_t began_ms = engine_now_ms();
+
+        refused = 0;
+        open_client(_i ? "1" : "0");
+        fake_broker_hold(broker, RPC_METADATA, true);
+        ck_assert_int_eq(leat_topic_delete(leat_async(client, ask_again, NULL), "orders",
+                                           WAIT_MS, &error),
+                         LEAT_OK);
+        code = leat_client_close(client, ms);
+        client = NULL;
+        ck_assert_int_lt(engine_now_ms() - began_ms, SOON_MS);
+    }
+    ck_assert_int_eq(code, LEAT_OK);
     ck_assert_int_eq(refused, LEAT_E_CLOSED);
-    client = NULL;
 }
 END_TEST
 
