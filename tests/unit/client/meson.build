@@ -39,6 +39,7 @@ foreach name, more : {
   'consumer/test_consumer': [consumer_scene],
   'consumer/test_consumer_groups': [consumer_scene],
   'consumer/test_consumer_memory': [consumer_scene],
+  'consumer/test_consumer_offsets': [consumer_scene],
   'consumer/test_consumer_poll': [consumer_scene],
   'consumer/test_consumer_stall': [consumer_scene],
   'consumer/test_consumer_start': [consumer_scene],

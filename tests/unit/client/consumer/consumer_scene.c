@@ -130,6 +130,11 @@ void dispatch_until(bool (*done)(void *arg), void *arg)
     }
 }
 
+bool has_run(void *arg)
+{
+    return *(int *)arg > 0;
+}
+
 int64_t committed(const char *topic, int32_t partition)
 {
     return fake_broker_committed(broker, "billing", topic, partition);

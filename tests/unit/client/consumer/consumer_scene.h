@@ -39,3 +39,5 @@ int64_t committed(const char *topic, int32_t partition);
 
 /* Let things happen until `done`, without reading records. */
 void dispatch_until(bool (*done)(void *arg), void *arg);
+/* A `done` for an int that a callback sets. */
+bool has_run(void *arg);
