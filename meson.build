@@ -1,6 +1,6 @@
 project(
   'leat', 'c',
-  version: '0.18.0',
+  version: '0.19.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=gnu17', 'buildtype=release', 'warning_level=2', 'b_lto=false',

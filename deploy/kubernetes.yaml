@@ -83,7 +83,7 @@ spec:
             matchLabels: {app: leat}
       containers:
         - name: leatd
-          image: leat:0.18.0
+          image: leat:0.19.0
           command: [leatd]
           args:
             - --data=/data/leat

@@ -21,7 +21,7 @@ import org.testcontainers.junit.jupiter.Testcontainers;
 @Testcontainers
 class OrdersTest {
     @Container
-    static final GenericContainer<?> leat = new GenericContainer<>("leat:0.18.0")
+    static final GenericContainer<?> leat = new GenericContainer<>("leat:0.19.0")
             .withExposedPorts(9092)
             .waitingFor(Wait.forLogMessage(".*broker.ready.*\\n", 1));
 

@@ -8,7 +8,7 @@ import { GenericContainer, Wait } from "testcontainers";
 let leat, kafka;
 
 before(async () => {
-  leat = await new GenericContainer("leat:0.18.0")
+  leat = await new GenericContainer("leat:0.19.0")
     .withExposedPorts(9092)
     .withWaitStrategy(Wait.forLogMessage("broker.ready"))
     .start();

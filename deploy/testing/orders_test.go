@@ -14,7 +14,7 @@ import (
 )
 
 func startLeat(ctx context.Context, t *testing.T) string {
-	leat, err := testcontainers.Run(ctx, "leat:0.18.0", testcontainers.WithExposedPorts("9092/tcp"))
+	leat, err := testcontainers.Run(ctx, "leat:0.19.0", testcontainers.WithExposedPorts("9092/tcp"))
 	testcontainers.CleanupContainer(t, leat)
 	if err != nil {
 		t.Fatal(err)

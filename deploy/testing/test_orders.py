@@ -7,7 +7,7 @@ from testcontainers.core.container import DockerContainer
 
 @pytest.fixture(scope="session")
 def brokers():
-    with DockerContainer("leat:0.18.0").with_exposed_ports(9092) as leat:
+    with DockerContainer("leat:0.19.0").with_exposed_ports(9092) as leat:
         address = f"{leat.get_container_host_ip()}:{leat.get_exposed_port(9092)}"
         # Waits for the broker, tells it where clients connect, and lets groups start at once.
         code, said = leat.exec(["leat", "config", "set", f"advertise={address}",

@@ -119,7 +119,7 @@ typedef struct leat_error {
 
 LEAT_API const char *leat_code_name(int code); /* "NOT_LEADER" */
 LEAT_API const char *leat_code_text(int code); /* a sentence */
-LEAT_API const char *leat_version(void);       /* "0.18.0" */
+LEAT_API const char *leat_version(void);       /* "0.19.0" */
 
 /* ---- data ----------------------------------------------------------------------------
  */
