@@ -1,8 +1,8 @@
 # `meson test` alone is what anybody can repeat. `tests/run long` adds two suites: `long` has real
-# brokers, `search` only computes.
+# brokers, `search` only computes. `extra` has full matrices and further seeds, which run only by name.
 add_test_setup(
   'same',
-  exclude_suites: ['long', 'search', 'lint', 'lint_all', 'coverage', 'plants'],
+  exclude_suites: ['long', 'search', 'extra', 'lint', 'lint_all', 'coverage', 'plants'],
   is_default: true,
   env: {'UBSAN_OPTIONS': 'halt_on_error=1:print_stacktrace=1'}, # else it only talks
 )

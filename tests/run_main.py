@@ -22,7 +22,7 @@ import run_long
 from run_process import CORES, ROOT, report, stop_on_signals
 from run_queue import Run, prepare_tests, report_total
 from run_results import Counts
-from run_tiers import CI, JOBS, QUICK, SUITES, Job, Selection, unassigned_tests
+from run_tiers import CI, JOBS, LANES, QUICK, SUITES, Job, Selection, unassigned_tests
 from run_trees import StepFailed, Test, configure_tree
 
 IS_CI = os.environ.get("CI") == "true"
@@ -31,6 +31,7 @@ IS_CI = os.environ.get("CI") == "true"
 TEST_VARIABLES = re.compile(r"(LEAT|CK|SWEEP)_.*|SEEDS?|[AL]SAN_OPTIONS")
 KEPT_IN_JOBS = ("LEAT_TEST_FIRST_SEED", "LEAT_TEST_PORTS")
 KEPT_IN_SUITES = (*KEPT_IN_JOBS, "LEAT_SHARDS", "LEAT_FUZZ_SECONDS")
+ONLY_IN_JOBS = {"long", "search", "extra"}
 
 
 class UsageError(Exception):
@@ -75,7 +76,8 @@ def run_files(tree: str, words: list[str]) -> int:
                  if test.file in (str(file), f"tests/unit/{file.parent}/test_{file.stem}.c")]
         if not found:
             raise UsageError(f"{file} is no test, and has no unit test")
-        tests += [test for test in found if not test.suites & {"long", "search"}] or found
+        tests += [test for test in found if not test.suites & ONLY_IN_JOBS] or [
+            test for test in found if "extra" not in test.suites]
     return run_tests(list(dict.fromkeys(tests)), [tree], IS_CI)
 
 
@@ -99,7 +101,8 @@ def duration(text: str) -> float:
 def run_command(words: list[str], budget_s: float | None, only_status: bool) -> int:
     match words:
         case ["long", *names]:
-            jobs, commit = named_jobs(names or list(JOBS)), run_long.head_commit()
+            jobs = named_jobs(names) or [job for job in JOBS.values() if not job.is_extra]
+            commit = run_long.head_commit()
             if not only_status:
                 run_long.run_jobs(jobs, commit, float("inf") if budget_s is None else budget_s,
                                   repeats=bool(names))
@@ -113,7 +116,10 @@ def run_command(words: list[str], budget_s: float | None, only_status: bool) -> 
         case ["job", name] if name in JOBS:
             job = JOBS[name]
             tests, trees = select_tests([job.selection], KEPT_IN_JOBS)
-            return run_tests(tests[job.part::job.parts], trees, is_strict=True, width=job.width)
+            tests = tests[job.part::job.parts]
+            files = {file for test in tests for file in test.source_files}
+            (ROOT / run_long.tests_list(job)).write_text("\n".join(sorted(files)))
+            return run_tests(tests, trees, is_strict=True, width=job.width)
         case ["job", *_]:
             raise UsageError("name one of these jobs: " + " ".join(JOBS))
         case _ if all(word in SUITES for word in words):
@@ -127,7 +133,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         prog="tests/run", usage=argparse.SUPPRESS, description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
-        epilog="suites:\n" + "".join(f"  {name:10}{row[0]}\n" for name, row in SUITES.items()))
+        epilog="suites:\n" + "".join(f"  {name:10}{row[0]}\n" for name, row in SUITES.items())
+        + "\njobs that run only by name:\n"
+        + "".join(f"  {job.name}\n" for jobs in LANES.values() for job in jobs if job.is_extra))
     parser.add_argument("words", nargs="*", help=argparse.SUPPRESS)
     parser.add_argument("--for", dest="budget_s", type=duration, help=argparse.SUPPRESS)
     parser.add_argument("--status", action="store_true", help=argparse.SUPPRESS)

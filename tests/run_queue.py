@@ -15,7 +15,8 @@ from run_trees import LOGS, Test, build_tree, install_packages, log_path, run_st
 
 STARTED = time.monotonic()
 # The suites with real brokers. They wait much of the time, and they have deadlines.
-BROKER_SUITES = {"quick", "system", "plain", "threads", "cluster", "clients", "rare", "long"}
+BROKER_SUITES = {"quick", "system", "plain", "threads", "cluster", "clients", "rare", "long",
+                 "extra"}
 ENV = {
     "MALLOC_PERTURB_": "165",
     "TSAN_OPTIONS": "halt_on_error=1",

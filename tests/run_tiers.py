@@ -81,6 +81,11 @@ class Job:
     minutes: int = 10  # on two cores; used for the time budget until the job has been measured
     part: int = 0
 
+    @property
+    def is_extra(self) -> bool:
+        """It repeats another job with more cases or seeds, and runs only when it is named."""
+        return self.selection.suites == "extra"
+
 
 def long_release(only: str) -> Selection:
     return Selection("release", "long search", only)
@@ -90,8 +95,11 @@ def long_asan(only: str) -> Selection:
     return Selection("asan", "long search", only)
 
 
-# The lanes run side by side, each one job at a time. This one starts when the others have ended.
-LAST_LANE = "alone"
+def extra_release(only: str) -> Selection:
+    return Selection("release", "extra", only)
+
+
+# The lanes run side by side, each one job at a time.
 LANES = {
     # One job that needs little CPU time.
     "hour": [Job("hour", long_release("test_hour.py"), minutes=61)],
@@ -111,6 +119,8 @@ LANES = {
         Job("helm", long_release("test_helm.py"), width=1),
         Job("real-size", long_release("test_real_size*"), parts=2, width=1),
         Job("asan-system", long_asan("system/* odd/*")),
+        Job("overload", long_release("test_overload.py"), width=1),
+        Job("all-overload", extra_release("test_overload.py"), width=1),
     ],
     # Computation and builds, at a low priority.
     "compute": [
@@ -132,8 +142,6 @@ LANES = {
         Job("clean-debian", long_release("test_clean_debian.py"), parts=4),
         Job("compilers", long_release("test_compilers.py"), parts=3),
     ],
-    # Compares rates, which other work on the machine would change.
-    LAST_LANE: [Job("overload", long_release("test_overload.py"), parts=5, width=1)],
 }
 
 

@@ -49,6 +49,12 @@ class Test:
     def name(self) -> str:
         return f"{self.tree}: {self.file}" + (f" #{self.number}" if self.number > 1 else "")
 
+    @property
+    def source_files(self) -> set[str]:
+        """Its file, and the scripts of its command."""
+        scripts = (tree_folder(self.tree) / word for word in self.command if word.endswith(".py"))
+        return {self.file, *(os.path.relpath(script.resolve(), ROOT) for script in scripts)}
+
 
 def tree_folder(tree: str) -> pathlib.Path:
     return ROOT / "build" / tree
@@ -123,7 +129,7 @@ def needed_targets(tree: str, tests: Iterable[Test]) -> list[str]:
     return [os.path.relpath(file, folder)
             for target in meson_info(tree, "targets") for file in target["filename"]
             if target["id"] in ids or (suites & {"lint", "lint_all"} and file.endswith(".h"))
-            or (tree == "release" and suites & {"plain", "long"}
+            or (tree == "release" and suites & {"plain", "long", "extra"}
                 and (target["installed"] or target["name"] == "leat-static"))]
 
 

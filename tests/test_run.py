@@ -14,9 +14,9 @@ from run_results import count_cases
 HERE = pathlib.Path(__file__).resolve().parent
 TIERS = """
 CI = QUICK
-LANES = {LAST_LANE: [Job("b", long_release("b"))],
-         "compute": [Job("a", long_release("a"), minutes=1)]}
-JOBS = {job.name: job for lane in ("compute", LAST_LANE) for job in lane_jobs(lane)}
+LANES = {"compute": [Job("a", long_release("a test_a.py"), minutes=1),
+                     Job("b", long_release("b")), Job("more", extra_release("*"))]}
+JOBS = {job.name: job for lane in LANES for job in lane_jobs(lane)}
 """
 
 
@@ -63,7 +63,7 @@ class Runner(unittest.TestCase):
 
     def write_script(self, name: str, text: str) -> None:
         path = self.root / name
-        path.parent.mkdir(exist_ok=True)
+        path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(f"#!/bin/sh\n{text}\n")
         path.chmod(0o755)
 
@@ -139,6 +139,35 @@ class Runner(unittest.TestCase):
         self.expect("long --status", 1, f"\na +not run +{first}")
         self.expect("long", 1, f"all of it: build/long/{second}/a.1.release-a.txt(?s:.*)"
                                f"\na +FAILED +{first}.*\nb +passed +{second}")
+
+    def test_a_result_holds_until_an_input_changes(self) -> None:
+        self.add_test("tests/system/test_a.py", "search", "")
+        (self.root / "tests/system/test_a.py").write_text(
+            "#!/usr/bin/env python3\nimport test_imported\nprint('Ran 1 test in 0s')")
+        self.append("tests/system/test_imported.py", "PAGE = 'operate/named.md'")
+        self.add_test("tests/sim/b", "search", "")
+        self.add_test("further", "extra", "false")
+        first = self.commit()
+        self.expect("long", 0, "jobs: 2 passed, 0 failed, 0 not run")
+        self.expect("long more", 1, "\nmore +FAILED")
+        for files, a, b in [
+            ("docs/other.md storage/README.md tests/system/test_other.py tests/unit/test_c.c",
+             "passed", "passed"),
+            ("docs/operate/named.md", "not run", "passed"),
+            ("tests/system/test_imported.py", "not run", "passed"),
+            ("tests/system/leat_system.py", "not run", "passed"),
+            ("tools/leat/main.c", "not run", "passed"),
+            ("tests/sim/oracle.c", "passed", "not run"),
+            ("storage/log.c", "not run", "not run"),
+        ]:
+            with self.subTest(files):
+                subprocess.run(["git", "reset", "-q", "--hard", first], cwd=self.root, check=True,
+                               env={"PATH": os.environ["PATH"]})
+                for file in files.split():
+                    self.write_script(file, "")
+                self.commit()
+                self.expect("long --status", int("not run" in (a, b)),
+                            f"\na +{a} +{first}.*\nb +{b} +{first}")
 
 
 if __name__ == "__main__":
