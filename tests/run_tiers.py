@@ -140,7 +140,8 @@ LANES = {
         Job("release", long_release("test_release.py"), minutes=20),
         Job("debian-packages", long_release("test_debian.py")),
         Job("clean-debian", long_release("test_clean_debian.py"), parts=4),
-        Job("compilers", long_release("test_compilers.py"), parts=3),
+        Job("compilers", long_release("test_compilers.py"), parts=2),
+        Job("all-compilers", extra_release("test_compilers.py"), parts=2),
     ],
 }
 

@@ -150,7 +150,6 @@ foreach name : sanitized ? [] : [
   'cluster/test_real_size',
   'cluster/test_real_size_transactions',
   'deploy/test_clean_debian',
-  'deploy/test_compilers',
   'deploy/test_debian',
   'deploy/test_helm',
   'deploy/test_release',
@@ -161,7 +160,6 @@ foreach name : sanitized ? [] : [
   parts = {
     'broker/test_overload': 5,
     'deploy/test_clean_debian': 4,
-    'deploy/test_compilers': 3,
   }.get(name, 1)
   foreach part : range(1, parts + 1)
     test(
@@ -174,4 +172,22 @@ foreach name : sanitized ? [] : [
       timeout: 0,
     )
   endforeach
+endforeach
+
+# The oldest and the newest gcc and clang; `extra` has all.
+foreach row : sanitized ? [] : [
+  ['long', 'Debian12.test_gcc_12 Debian12.test_clang_14'],
+  ['long', 'Debian13.test_gcc_15 Debian13.test_clang_19'],
+  ['extra', 'Debian12'],
+  ['extra', 'Debian13'],
+]
+  test(
+    'tests/system/deploy/test_compilers.py',
+    python,
+    args: [files('deploy/test_compilers.py'), row[1].split()],
+    env: system_env,
+    depends: leatd,
+    suite: row[0],
+    timeout: 0,
+  )
 endforeach

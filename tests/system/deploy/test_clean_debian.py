@@ -6,10 +6,10 @@ what they need.
 One system runs, in this order:
 - the README's commands that build, start a broker, and write and read a record;
 - deploy/archive/build, which packs that build, and the commands of the archive's README;
-- tests/run, and one program of each of its other builds: asan, tsan and fuzz;
+- one test in each of the builds asan, tsan and fuzz;
 - with the README's build, the system tests that depend most on the versions of OpenSSL and Python,
   and deploy/cluster-demo;
-- the linters, on Debian 13 only, where they are newer than those that the rules were written for.
+- tests/run and the linters, on Debian 13 only: the other tiers run them on Debian 12.
 The packages for Kafka's clients, the benchmarks and the other long tests are resolved, not
 installed. A second system runs deploy/debian/build, and installs and uses the packages."""
 import pathlib
@@ -68,7 +68,8 @@ class CleanDebian:
         self.assertIn("hello\n", told)
 
     def run_tests(self, root: Root) -> None:
-        for words in ("", f"asan {UNIT_TEST}", f"tsan {UNIT_TEST}", "fuzz tests/fuzz/fuzz_frame.c"):
+        for words in (*([""] if self.version > 12 else []), f"asan {UNIT_TEST}",
+                      f"tsan {UNIT_TEST}", "fuzz tests/fuzz/fuzz_frame.c"):
             with self.subTest(f"tests/run {words}"):
                 told = root.run(f"LEAT_FUZZ_SECONDS=1 tests/run {words}")
                 self.assertRegex(told, r"\n[1-9]\d* passed, 0 failed")
