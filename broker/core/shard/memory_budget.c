@@ -267,7 +267,14 @@ bool memory_budget_has_free_quarter(const struct memory_budget *b)
     return b == NULL || memory_unpromised(b) >= b->plan.limit / 4;
 }
 
+/* With a free quarter, the copy may also use the eighth that is kept for it, and a
+ * request_max that a setting has raised applies even if it does not fit. */
 uint64_t memory_budget_for_large_request(const struct memory_budget *b)
 {
-    return memory_budget_has_free_quarter(b) ? INT64_MAX : memory_unpromised(b) / 2;
+    if (b == NULL)
+        return INT64_MAX;
+    if (!memory_budget_has_free_quarter(b))
+        return memory_unpromised(b) / 2;
+    return amount_max((memory_unpromised(b) + b->plan.limit / 8) / 2,
+                      b->plan.request_max);
 }

@@ -242,7 +242,7 @@ static void metrics_page_write_memory(const struct memory_budget *b, struct writ
     number(w, "leat_memory_limit_bytes", KIND_GAUGE, "memory that the broker may use",
            b->plan.limit);
     number(w, "leat_memory_request_max_bytes", KIND_GAUGE,
-           "largest request that the memory limit allows", b->plan.request_max);
+           "largest native request that the memory limit allows", b->plan.request_max);
 }
 
 void metrics_page(const struct metrics_view *view, struct writer *w)

@@ -12,6 +12,7 @@
 #include "broker/io/sys/clock.h"
 #include "broker/io/server/recognise.h"
 #include "broker/io/server/session.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 
 #include <stdlib.h>
@@ -138,12 +139,29 @@ bool connection_may_be_broker(const struct connection *c)
     return c->set->o.secret->len > 0 && c->door->protocol == NULL;
 }
 
+/* libleat learns its limit from HELLO. Kafka's clients cannot, and repeat a refused
+ * request for ever. So theirs only has to fit, with its copy, beside the store's share
+ * and the memory that waiting does not free. */
+static uint64_t connection_request_memory_max(const struct connection *c)
+{
+    const struct memory_budget *b = c->set->memory;
+    uint64_t taken;
+
+    if (b == NULL || c->protocol != &kafka_protocol)
+        return memory_budget_plan(b)->request_max;
+    taken = b->plan.batches * b->shards;
+    for (enum memory_part part = 0; part < MEMORY_PARTS; part++)
+        if (part != MEMORY_REQUESTS && part != MEMORY_RECORDS)
+            taken += memory_budget_part(b, part);
+    return amount_max(b->plan.request_max, amount_minus(b->plan.limit, taken) / 2);
+}
+
 size_t connection_request_bytes_max(const struct connection *c, const char **limit)
 {
-    const uint64_t by_memory = memory_budget_plan(c->set->memory)->request_max;
+    const uint64_t by_memory = connection_request_memory_max(c);
     const bool is_by_memory = c->peer < 0 && by_memory < c->set->frame_max;
 
-    *limit = is_by_memory ? "an eighth of memory.limit" : "frame.bytes.max";
+    *limit = is_by_memory ? "what memory.limit allows" : "frame.bytes.max";
     return is_by_memory ? by_memory : c->set->frame_max;
 }
 

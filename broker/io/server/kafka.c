@@ -270,7 +270,8 @@ static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
         connection_finish(c, "a request is shorter than a request header");
         return 0;
     }
-    if (!kafka_admits_size(c, bytes - LENGTH))
+    /* Only once for each request, because the limit changes with the memory in use. */
+    if (c->in_whole != bytes && !kafka_admits_size(c, bytes - LENGTH))
         return 0;
     if (in.len < bytes) {
         *whole = bytes;

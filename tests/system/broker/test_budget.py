@@ -43,12 +43,17 @@ class Budget(SystemTest):
         for path, body in (f"{RECORDS}?lines=true", b"x\n" * 90000), ("/v1/topics", b" " * 60000):
             self.assertIn("memory.limit",
                           str(self.api.fails(413, "BODY_TOO_LARGE", "POST", path, body)))
-        for protocol in leat_swarm.Native, leat_swarm.Kafka:
-            for size, is_stored in (3_900_000, True), (4_300_000, False):
+        for protocol, too_large in (leat_swarm.Native, 4_300_000), (leat_swarm.Kafka, 14 * MIB):
+            for size, is_stored in (3_900_000, True), (too_large, False):
                 with Swarm(protocol(self.node), 1, leat_swarm.produce, size, 1) as swarm:
                     counts = swarm.counts
                     until(lambda counts=counts: counts.stored + counts.refused + counts.closed)
                     self.assertEqual(counts.stored > 0, is_stored)
+
+    def test_kafka_producers_send_backlogs_of_a_third_of_the_limit(self):
+        self.start("64MiB")
+        with Swarm(leat_swarm.Kafka(self.node), 2, leat_swarm.produce, 21 * MIB, 1) as swarm:
+            until(lambda: swarm.counts.stored >= 3)
 
     def test_libleat_learns_the_request_limit(self):
         self.start("32MiB")

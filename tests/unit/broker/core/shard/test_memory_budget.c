@@ -287,6 +287,15 @@ START_TEST(stopped_senders_pass_a_lowered_limit_slowly)
 }
 END_TEST
 
+START_TEST(a_large_request_waits_until_it_fits)
+{
+    report(MEMORY_REQUESTS, 60);
+    ck_assert_uint_eq(memory_budget_for_large_request(&budget), 30 * MIB);
+    budget.plan.request_max = 100 * MIB;
+    ck_assert_uint_eq(memory_budget_for_large_request(&budget), 100 * MIB);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -305,5 +314,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, fetches_that_keep_small_requests_out_get_nothing);
     tcase_add_test(tc, readers_have_a_fifth_unless_they_are_small);
     tcase_add_test(tc, fetches_do_not_wait_for_long_while_memory_is_exhausted);
+    tcase_add_test(tc, a_large_request_waits_until_it_fits);
     tcase_add_test(tc, stopped_senders_pass_a_lowered_limit_slowly);
 }
