@@ -534,18 +534,13 @@ int64_t coordinator_deadline(const struct coordinator *c)
 /* Typical sizes. What longer names and metadata take counts as MEMORY_OTHER. */
 uint64_t coordinator_memory_bytes(const struct coordinator *c)
 {
-    enum {
-        GROUP_BYTES = 1024,
-        MEMBER_BYTES = 1024,
-        OFFSET_BYTES = 192,
-        TRANSACTION_BYTES = 384
-    };
+    enum { GROUP_BYTES = 1024, MEMBER_BYTES = 1024, OFFSET_BYTES = 192 };
     const struct groups *gs = &c->groups;
 
     return gs->by_name.count * GROUP_BYTES + gs->member_count * MEMBER_BYTES +
            gs->classic_bytes + (gs->offset_count + gs->pending_count) * OFFSET_BYTES +
-           gs->transactions.by_id.count * TRANSACTION_BYTES + gs->mqtt.session_bytes +
-           gs->mqtt.retained_bytes;
+           gs->transactions.by_id.count * TRANSACTION_MEMORY_BYTES +
+           gs->mqtt.session_bytes + gs->mqtt.retained_bytes;
 }
 
 void coordinator_stats(const struct coordinator *c, struct coordinator_stats *out)

@@ -208,16 +208,40 @@ static size_t transaction_remove_idle(struct transaction_coordinator *tc,
     return count;
 }
 
-void transaction_coordinator_expire(struct transaction_coordinator *tc)
+/* Whether `count` ids in every coordinator leave as much memory for other state as they
+ * take. A few always fit: removing them would free little, and fail their producers. */
+static bool transaction_ids_fit(const struct transaction_coordinator *tc, size_t count)
 {
-    transaction_remove_idle(tc, CONFIG_TRANSACTION_ID_EXPIRATION,
-                            TRANSACTIONAL_IDS_MAX / 16);
+    const struct memory_budget *b = tc->node->o.memory;
+    const uint64_t bytes = (uint64_t)count * NODE_COORDINATORS * TRANSACTION_MEMORY_BYTES;
+
+    return bytes <= memory_budget_plan(b)->state_max / 16 ||
+           memory_budget_admits_state(b, bytes);
 }
 
-bool transaction_admit_id(struct transaction_coordinator *tc)
+void transaction_coordinator_expire(struct transaction_coordinator *tc)
 {
-    return tc->table->by_id.count < TRANSACTIONAL_IDS_MAX ||
-           transaction_remove_idle(tc, CONFIG_TRANSACTION_TIMEOUT_MAX, 1) > 0;
+    const size_t max = TRANSACTIONAL_IDS_MAX / 16, count = tc->table->by_id.count;
+    const size_t expired =
+        transaction_remove_idle(tc, CONFIG_TRANSACTION_ID_EXPIRATION, max);
+    size_t surplus = expired;
+
+    while (surplus < max && !transaction_ids_fit(tc, count - surplus))
+        surplus++;
+    transaction_remove_idle(tc, CONFIG_TRANSACTION_TIMEOUT_MAX, surplus - expired);
+}
+
+enum status transaction_admit_id(struct transaction_coordinator *tc)
+{
+    const size_t count = tc->table->by_id.count;
+    const bool is_full = count >= TRANSACTIONAL_IDS_MAX;
+
+    if ((is_full || !transaction_ids_fit(tc, count + 1)) &&
+        transaction_remove_idle(tc, CONFIG_TRANSACTION_TIMEOUT_MAX, 1) > 0)
+        return STATUS_OK;
+    if (!memory_budget_admits_groups(tc->node->o.memory, 0, true))
+        return STATUS_COORDINATOR_LOADING;
+    return is_full ? STATUS_POLICY_VIOLATION : STATUS_OK;
 }
 
 /* ---- monitoring ---- */

@@ -10,6 +10,8 @@
 
 struct image;
 
+enum { TRANSACTION_MEMORY_BYTES = 384 }; /* of one id, estimated */
+
 struct transaction_coordinator {
     /* Set by the owner, which also sets the replica's `transactions`. */
     struct node *node;
@@ -31,7 +33,8 @@ void transaction_coordinator_start(struct transaction_coordinator *tc);
 /* These three only while it serves. The deadline is monotonic; INT64_MAX: none. */
 int64_t transaction_coordinator_deadline(const struct transaction_coordinator *tc);
 void transaction_coordinator_tick(struct transaction_coordinator *tc);
-/* Now and then, if the wall clock is trusted: removes expired ids. */
+/* Now and then, if the wall clock is trusted: removes expired ids, and idle ones if
+ * memory is short. */
 void transaction_coordinator_expire(struct transaction_coordinator *tc);
 
 /* Once a second: updates the gauges. True if transactions are too old; `detail` then

@@ -57,18 +57,20 @@ void transaction_start_init(struct operation *op)
         config_number(tc->node->o.config, CONFIG_TRANSACTION_TIMEOUT_MAX);
     const struct producer_epoch sender = {q->producer_id, q->producer_epoch};
     struct transaction_state s = transaction_state_of(op);
+    enum status admission;
 
     if (q->timeout_ms <= 0 || q->timeout_ms > max_ms) {
         operation_refuse(op, STATUS_INVALID_TRANSACTION_TIMEOUT,
                          "transaction.timeout.ms must be 1 to %" PRId64
                          " (the broker's transaction.max.timeout.ms)",
                          max_ms);
-    } else if (s.producer.id == 0 &&
-               !memory_budget_admits_groups(tc->node->o.memory, 0, true)) {
-        operation_refuse(op, STATUS_COORDINATOR_LOADING,
-                         "no new transactional id: " MEMORY_REFUSAL);
-    } else if (s.producer.id == 0 && !transaction_admit_id(tc)) {
-        operation_refuse(op, STATUS_POLICY_VIOLATION,
+        return;
+    }
+    admission = s.producer.id == 0 ? transaction_admit_id(tc) : STATUS_OK;
+    if (admission == STATUS_COORDINATOR_LOADING) {
+        operation_refuse(op, admission, "no new transactional id: " MEMORY_REFUSAL);
+    } else if (admission != STATUS_OK) {
+        operation_refuse(op, admission,
                          "too many transactional ids are in use; reuse them");
     } else {
         const enum status st =

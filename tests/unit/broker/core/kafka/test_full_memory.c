@@ -80,6 +80,56 @@ START_TEST(new_state_is_refused_until_there_is_memory_again)
 }
 END_TEST
 
+static int init_numbered_id(int number)
+{
+    struct txn_producer p = {group_in_partition(0, number), -1, -1, 0};
+
+    return txn_init(&p, 4);
+}
+
+/* Of one coordinator, which keeps 106 however short memory is. */
+static void create_ids(int count)
+{
+    ask_set(wire, "transaction.max.timeout.ms", "60s");
+    fake_wire_run(wire);
+    for (int number = 0; number < count; number++)
+        ck_assert_int_eq(init_numbered_id(number), 0);
+}
+
+static size_t count_ids(void)
+{
+    const struct kafka_list_transactions_response *a = consumers_ask(
+        KAFKA_LIST_TRANSACTIONS, 0, &(struct kafka_list_transactions_request){0});
+
+    return a->n_transactions;
+}
+
+START_TEST(a_new_transactional_id_replaces_an_idle_one_when_memory_is_full)
+{
+    create_ids(120);
+    fill(25, 0);
+    consumers_pass_ms(TXN_TIMEOUT_MS / 2);
+    ck_assert_int_eq(init_numbered_id(120), COORDINATOR_LOAD_IN_PROGRESS);
+    fill(1, 0);
+    consumers_pass_ms(TXN_TIMEOUT_MS);
+    ck_assert_uint_eq(count_ids(), 120);
+    fill(25, 0);
+    ck_assert_int_eq(init_numbered_id(120), 0);
+    ck_assert_uint_eq(count_ids(), 120);
+}
+END_TEST
+
+/* With 7 MiB nothing is refused yet. */
+START_TEST(stored_idle_ids_are_removed_when_memory_is_short)
+{
+    create_ids(120);
+    consumers_restart_broker();
+    fill(_i ? 25 : 7, 0);
+    consumers_pass_ms(2 * (int64_t)TXN_TIMEOUT_MS);
+    ck_assert_uint_eq(count_ids(), 106);
+}
+END_TEST
+
 START_TEST(a_snappy_batch_may_decompress_to_a_sixteenth)
 {
     const struct ask_batch batch = {
@@ -114,6 +164,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, the_problem_names_what_is_refused, 0,
                         sizeof stages / sizeof *stages);
     tcase_add_test(tc, new_state_is_refused_until_there_is_memory_again);
+    tcase_add_test(tc, a_new_transactional_id_replaces_an_idle_one_when_memory_is_full);
+    tcase_add_loop_test(tc, stored_idle_ids_are_removed_when_memory_is_short, 0, 2);
     tcase_add_loop_test(tc, a_snappy_batch_may_decompress_to_a_sixteenth, 0, 2);
     tcase_add_test(tc, relayed_fetches_that_wait_for_memory_end_with_the_node);
 }
