@@ -176,6 +176,15 @@ int64_t partition_trimmed_end(const struct partition *p,
     return end < record->start ? end : record->start;
 }
 
+static void partition_schedule_trim(struct partition *p,
+                                    const struct image_partition *record)
+{
+    const int64_t end = partition_trimmed_end(p, record);
+
+    if (end > log_start(p->log))
+        p->start_due = end;
+}
+
 void partition_conflicts(struct partition *p)
 {
     CHECK(p->role == ROLE_FOLLOWER && p->leader_epoch > 0);
@@ -228,9 +237,12 @@ static void begin_to_lead(struct partition *p, const struct partition_news *news
     p->leader = leader_new(news->node_id, news->record, p->epoch_start, now);
     p->role = ROLE_LEADER;
     partition_set_conflict(p, 0);
+    if (p->machine != NULL)
+        return;
+    /* A follower may have copied trimmed records, such as the beginning of a batch. */
+    partition_schedule_trim(p, news->record);
     /* After a restart, readers and retention need not wait for the followers. */
-    if (p->machine == NULL)
-        partition_raise(p, log_committed(p->log));
+    partition_raise(p, log_committed(p->log));
 }
 
 /* What a leader told counts in its epoch only. */

@@ -359,6 +359,23 @@ START_TEST(an_emptied_log_of_a_lost_history_is_replaced)
 }
 END_TEST
 
+START_TEST(a_trim_within_a_batch_holds_after_a_move)
+{
+    fleet_create(f, "u", (const int32_t[]){2}, 1, "1");
+    fleet_produce(f, 2, "u", 6);
+    fleet_pass_ms(f, 100);
+    ask_trim(fleet_wire(f, 2), "u", 0, 4);
+    fleet_pass_ms(f, 100);
+    ck_assert_str_eq(fleet_log(f, 2, "u"), "4..6/6");
+    fleet_move(f, "u", (const int32_t[]){3}, 1);
+    for (int ms = 0; ms < 5000 && strstr(fleet_tell(f, "u"), "leader 3") == NULL; ms++)
+        fleet_pass_ms(f, 1);
+    fleet_pass_ms(f, 10);
+    ck_assert_int_eq(fleet_partition(f, 3, "u")->role, ROLE_LEADER);
+    ck_assert_str_eq(fleet_log(f, 3, "u"), "4..6/6");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -372,5 +389,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_diverged_log_that_ends_at_the_leaders_start_is_replaced);
     tcase_add_test(tc, it_is_replaced_while_the_leaders_metadata_still_has_it_in_sync);
     tcase_add_test(tc, an_eligible_replica_keeps_its_log_while_the_leaders_metadata_lags);
+    tcase_add_test(tc, a_trim_within_a_batch_holds_after_a_move);
     tcase_add_test(tc, an_emptied_log_of_a_lost_history_is_replaced);
 }
