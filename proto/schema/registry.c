@@ -160,7 +160,8 @@ static int32_t registry_number(struct bytes value)
 }
 
 static bool registry_fetch_by_id(struct registry_lookup *l, const struct schema_id *id,
-                                 struct bytes subject, struct writer *out)
+                                 struct bytes subject, bool is_serialized,
+                                 struct writer *out)
 {
     struct writer path = writer_growing();
 
@@ -169,9 +170,10 @@ static bool registry_fetch_by_id(struct registry_lookup *l, const struct schema_
         write_decimal(&path, id->number);
     else
         uuid_write_dashed(&path, id->guid.id);
-    write_text(&path, "?format=serialized");
+    if (is_serialized)
+        write_text(&path, "?format=serialized");
     if (id->number > 0 && subject.len > 0) {
-        write_text(&path, "&subject=");
+        write_text(&path, is_serialized ? "&subject=" : "?subject=");
         registry_write_escaped(&path, subject);
     }
     return registry_fetch(l, &path, out);
@@ -222,7 +224,10 @@ static bool registry_add_reference(struct registry_lookup *l, struct bytes refer
                                  REGISTRY_REFERENCES_MAX, REFERENCE_DEPTH_MAX);
     } else {
         write_bytes(&l->loaded, path.data, path.len);
-        write_text(&path, "format=serialized");
+        if (l->entry->schema->format == SCHEMA_PROTOBUF)
+            write_text(&path, "format=serialized");
+        else
+            path.len--; /* the question mark */
         is_added = registry_fetch(l, &path, &object);
         /* Karapace serializes a schema only when it is asked for by its id. */
         if (is_added && l->entry->schema->format == SCHEMA_PROTOBUF &&
@@ -231,7 +236,7 @@ static bool registry_add_reference(struct registry_lookup *l, struct bytes refer
                 l,
                 &(struct schema_id){.number =
                                         registry_number(registry_member(&object, "id"))},
-                subject, &object);
+                subject, true, &object);
         is_added = is_added && registry_add_document(l, &object, depth + 1);
     }
     writer_release(&object);
@@ -290,7 +295,10 @@ static struct registry_entry *registry_load(struct registry *r,
 
     *l.entry =
         (struct registry_entry){.id = *id, .retry_ms = r->now_ms + REGISTRY_RETRY_MS};
-    if (registry_fetch_by_id(&l, id, subject, &object)) {
+    /* Many of Confluent's releases fail if another type is requested as serialized. */
+    if (registry_fetch_by_id(&l, id, subject, false, &object) &&
+        (registry_format_of(&object) != SCHEMA_PROTOBUF ||
+         registry_fetch_by_id(&l, id, subject, true, &object))) {
         l.entry->schema = schema_new(registry_format_of(&object));
         if (!registry_add_document(&l, &object, 0)) {
             schema_free(l.entry->schema);

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A schema registry for tests, with the routes that serializers and Leat call.
 
-It answers as Karapace's source does: Protobuf is serialized only when it is asked for by id."""
+It answers as Karapace's source does: Protobuf is serialized only when it is asked for by id.
+Like Confluent's registry 7.8.1, it fails if Avro or JSON Schema is asked for in that format."""
 import base64
 import http.server
 import json
@@ -42,6 +43,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             status, answer = 401, {"error_code": 40101, "message": "Unauthorized"}
         elif (found := registry.answer(parts, "format=serialized" in url.query, body)) is None:
             status, answer = 404, {"error_code": 40403, "message": "Not found"}
+        elif "format=" in url.query and found.get("schemaType") != "PROTOBUF":
+            status, answer = 500, {"error_code": 500, "message": "Internal Server Error"}
         else:
             status, answer = 200, found
         text = json.dumps(answer).encode()

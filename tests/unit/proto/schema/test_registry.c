@@ -27,6 +27,23 @@ static void answer(void *ctx, const char *path, struct registry_response *out)
                      level + 1, n + 1);
     write_text(&body, "]}");
     *out = (struct registry_response){status, "down", {body.data, body.len}};
+    if (strstr(path, "format=") != NULL)
+        out->status = 500; /* as Confluent's registry 7.8.1 does for Avro */
+}
+
+/* Schema 1 imports another. Each has one empty message. */
+static void answer_protobuf(void *ctx, const char *path, struct registry_response *out)
+{
+    const bool is_root = strstr(path, "/ids/1") != NULL;
+    const char *descriptor = is_root ? "IgMKAUE=" : "IgMKAUI=";
+
+    write_format(ctx, "%s ", path);
+    body.len = 0;
+    write_format(&body,
+                 "{\"schemaType\":\"PROTOBUF\",\"schema\":\"%s\",\"references\":[%s]}",
+                 strstr(path, "format=serialized") != NULL ? descriptor : "message A {}",
+                 is_root ? "{\"subject\":\"b\",\"version\":1}" : "");
+    *out = (struct registry_response){200, "", {body.data, body.len}};
 }
 
 static struct registry *open_registry(void)
@@ -110,9 +127,27 @@ START_TEST(references_are_loaded_once_and_limited)
 }
 END_TEST
 
+START_TEST(protobuf_is_requested_again_as_a_descriptor)
+{
+    struct writer paths = writer_growing();
+    struct registry *r = registry_new(answer_protobuf, &paths);
+
+    body = writer_growing();
+    ck_assert_int_eq(find(r, 1, false), REGISTRY_FOUND);
+    write_u8(&paths, 0);
+    ck_assert_str_eq((const char *)paths.data,
+                     "/schemas/ids/1?subject=t-value "
+                     "/schemas/ids/1?format=serialized&subject=t-value "
+                     "/subjects/b/versions/1?format=serialized ");
+    writer_release(&paths);
+    close_registry(r);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, the_cache_is_limited_in_entries_and_in_bytes);
     tcase_add_test(tc, failures_are_remembered_briefly);
+    tcase_add_test(tc, protobuf_is_requested_again_as_a_descriptor);
     tcase_add_test(tc, references_are_loaded_once_and_limited);
 }
