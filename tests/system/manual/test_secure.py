@@ -12,7 +12,7 @@ import subprocess
 
 from leat_cluster import free_port, spread
 from leat_pages import Page
-from leat_secure import Node
+from leat_secure import Node, Secured
 from leat_system import ROOT, SystemTest, clean_environment, main, program, until
 from security.test_token_keys import SigningKey, key_set
 
@@ -164,6 +164,27 @@ class OneBroker(Pages):
         self.assertIn(f"localhost:{port}", self.leat("-P", "secure", *external))
         Page(self, "secure/listeners.md", BROKER=self.b.address, EXTERNAL=f"127.0.0.1:{port}").run()
         self.assertIn(f"EXTERNAL://127.0.0.1:{port}", self.leat("-P", "secure", *external))
+
+
+class Migration(Pages):
+    """The first step of operate/migrate.md. tests/clients/test_migration.py runs the whole page."""
+
+    def prepare(self, allows_everyone):
+        cluster = Secured(self, args=(f"--allow.everyone.if.no.acl.found={allows_everyone}",))
+        cluster.start().ask("topic", "create", "orders")
+        (self.here / "mirror.password").write_text("pencil\n")
+        page = Page(self, "operate/migrate.md", CLUSTER="secure",
+                    XDG_CONFIG_HOME=cluster.env["XDG_CONFIG_HOME"])
+        del page.blocks[1:]
+        page.run()
+        return [user for user in ("app", "mirror")
+                if cluster.leat("acl", "check", user, "read", "orders").returncode == DONE]
+
+    def test_the_mirror_gets_access(self):
+        self.assertEqual(self.prepare("false"), ["mirror"])
+
+    def test_applications_without_acls_keep_their_access(self):
+        self.assertEqual(self.prepare("true"), ["app", "mirror"])
 
 
 if __name__ == "__main__":
