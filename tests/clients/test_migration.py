@@ -244,14 +244,15 @@ class Migration(SystemTest):
 
     def switch(self, source, target):
         """The mirror is paused, so that it is behind when the producer stops."""
+        self.page.open("Switch")
+        self.page.next()  # the trial, while the producer runs
         self.wait_until_read("lagging", self.wait_for_records())
         self.stop_consumers("lagging")
         self.wait_for_records()
         self.mirror.process.send_signal(signal.SIGSTOP)
         self.wait_for_records()
         self.producer.stop()
-        self.page.open("Switch")
-        self.assertRegex(self.page.next(), r"(?m)^orders 1 \d+$")
+        self.assertRegex(self.page.again(), r"(?m)^orders 1 \d+$")
         self.mirror.process.send_signal(signal.SIGCONT)
         poll(lambda: not self.page.again(), "a mirror that has caught up")
 
