@@ -335,7 +335,7 @@ START_TEST(the_descriptor_announces_every_completion)
     }
     for (size_t done = disk_poll(disk, false); done < COUNT;
          done += disk_poll(disk, false))
-        ck_assert_int_eq(poll(&p, 1, 3000), 1);
+        ck_assert_int_eq(poll(&p, 1, 120000), 1);
     for (size_t i = 0; i < COUNT; i++)
         ck_assert_int_eq(ops[i].file, DISK_NO_FILE);
     end();

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PARTITIONS = 4, MEMBERS_MAX = 64, GROUPS = 2, SESSION_MS = 3000 };
+enum { PARTITIONS = 4, MEMBERS = 6, MEMBERS_MAX = 64, GROUPS = 2, SESSION_MS = 3000 };
 
 /* Groups, as simple as they can be: who came first has all partitions, until it leaves or
  * falls silent. */
@@ -22,6 +22,7 @@ struct toy {
     pthread_mutex_t lock;
     bool generous; /* everybody has all */
     int32_t epoch;
+    int64_t leaves;
     struct toy_group {
         char name[128];
         struct toy_member {
@@ -149,6 +150,7 @@ static bool on_leave(struct fake_request *r, void *arg)
     m = member_of(group_of(q->group), q->member_id);
     if (m != NULL)
         m->id[0] = '\0';
+    toy.leaves++;
     fake_answer(r, &a.base, (struct bytes){0});
     pthread_mutex_unlock(&toy.lock);
     return true;
@@ -249,7 +251,8 @@ struct run {
     char text[16384]; /* what it printed */
 };
 
-static void start(struct run *r, const char *duration, const char *more)
+/* It writes until `bytes` are acknowledged, so holding produce requests prolongs it. */
+static void start(struct run *r, const char *bytes, const char *more)
 {
     char session[64];
     int ends[2];
@@ -264,7 +267,7 @@ static void start(struct run *r, const char *duration, const char *more)
         close(ends[1]);
         execl(LEAT, LEAT, "verify", "-b", fake_broker_servers(broker), "--topic", "t",
               "-o", "tsv", "--rate", "500", "--every", "2s", "--slow", "500ms", "-X",
-              session, "-d", duration, more, (char *)NULL);
+              session, "--bytes", bytes, more, (char *)NULL);
         _exit(127);
     }
     close(ends[1]);
@@ -295,11 +298,36 @@ static long count(const struct run *r, const char *name)
     return strtol(row + strlen(wanted), NULL, 10);
 }
 
-static void wait_for_records(int64_t more)
+static int64_t first_partition_end(void)
 {
-    int64_t end = fake_broker_end(broker, "t", 0) + more, deadline = now_ms() + 20000;
+    return fake_broker_end(broker, "t", 0);
+}
 
-    while (fake_broker_end(broker, "t", 0) < end) {
+static int64_t toy_leaves(void)
+{
+    int64_t leaves;
+
+    pthread_mutex_lock(&toy.lock);
+    leaves = toy.leaves;
+    pthread_mutex_unlock(&toy.lock);
+    return leaves;
+}
+
+static int64_t toy_joins(void)
+{
+    int64_t joins;
+
+    pthread_mutex_lock(&toy.lock);
+    joins = toy.epoch;
+    pthread_mutex_unlock(&toy.lock);
+    return joins;
+}
+
+static void wait_for_count(int64_t (*counter)(void), int64_t least)
+{
+    const int64_t deadline = now_ms() + 120000;
+
+    while (counter() < least) {
         ck_assert_int_lt(now_ms(), deadline);
         nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
     }
@@ -309,7 +337,11 @@ START_TEST(promises_hold_whatever_happens_to_members)
 {
     static struct run r;
 
-    start(&r, "6s", "-q");
+    start(&r, "250K", "-q");
+    wait_for_count(first_partition_end, 300);
+    fake_broker_hold(broker, RPC_PRODUCE, true);
+    wait_for_count(toy_leaves, 1);
+    fake_broker_hold(broker, RPC_PRODUCE, false);
     finish(&r);
     ck_assert_msg(r.code == 0, "%s", r.text);
     ck_assert_int_gt(count(&r, "acknowledged"), 1000);
@@ -323,10 +355,9 @@ START_TEST(lost_records_are_found)
 {
     static struct run r;
 
-    start(&r, "2s", "--calm");
-    wait_for_records(10);
     fake_broker_hold(broker, RPC_FETCH, true);
-    wait_for_records(10);
+    start(&r, "40K", "--calm");
+    wait_for_count(first_partition_end, 20);
     fake_broker_trim(broker, "t", 0, fake_broker_end(broker, "t", 0));
     fake_broker_hold(broker, RPC_FETCH, false);
     finish(&r);
@@ -341,7 +372,10 @@ START_TEST(partitions_in_two_hands_are_found)
     static struct run r;
 
     toy.generous = true;
-    start(&r, "1s", "--calm");
+    fake_broker_hold(broker, RPC_PRODUCE, true);
+    start(&r, "40K", "--calm");
+    wait_for_count(toy_joins, MEMBERS);
+    fake_broker_hold(broker, RPC_PRODUCE, false);
     finish(&r);
     ck_assert_int_eq(r.code, 1);
     ck_assert_int_gt(count(&r, "two_hands"), 0);
@@ -353,8 +387,8 @@ START_TEST(an_interrupted_run_says_what_it_knows)
 {
     static struct run r;
 
-    start(&r, "1h", "--calm");
-    wait_for_records(50);
+    start(&r, "1G", "--calm");
+    wait_for_count(first_partition_end, 50);
     kill(r.pid, SIGINT);
     finish(&r);
     ck_assert_int_eq(r.code, 130);

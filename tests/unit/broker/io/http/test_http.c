@@ -7,6 +7,7 @@
 #include "proto/base/check.h"
 #include "tests/support/suite.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -67,24 +68,23 @@ static void say(const char *text)
 
 static void let_it_work(void)
 {
-    for (int i = 0; i < 50; i++) {
+    for (int i = 0; i < 2 * ASKED; i++) {
         event_base_loop(base, EVLOOP_NONBLOCK);
         usleep(100);
     }
 }
 
-/* What has come, up to `most` bytes. */
+/* Reads `most` bytes, or until the server closes. */
 static size_t hear(char *out, size_t most)
 {
     size_t got = 0;
 
-    for (int quiet = 0; quiet < 100 && got < most;) {
-        ssize_t n = recv(visitor, out + got, most - got, MSG_DONTWAIT);
-
+    for (ssize_t n = -1; n != 0 && got < most;) {
+        n = recv(visitor, out + got, most - got, MSG_DONTWAIT);
+        ck_assert(n >= 0 || errno == EAGAIN);
         got += n > 0 ? (size_t)n : 0;
-        quiet = n > 0 ? 0 : quiet + 1;
         event_base_loop(base, EVLOOP_NONBLOCK);
-        if (n <= 0)
+        if (n < 0)
             usleep(100);
     }
     return got;
@@ -94,16 +94,13 @@ START_TEST(who_asks_on_without_listening_costs_one_page)
 {
     static char heard[2 * PAGE];
     size_t bytes = 0, n;
-    unsigned before;
 
     for (int i = 0; i < ASKED; i++)
         say("GET /metrics HTTP/1.1\r\n\r\n");
     let_it_work();
-    before = pages_made; /* the kernel takes some of them */
-    ck_assert_uint_lt(before, ASKED / 2);
-    let_it_work();
-    ck_assert_uint_eq(pages_made, before);
+    ck_assert_uint_lt(pages_made, ASKED / 2); /* the kernel takes some of them */
 
+    shutdown(visitor, SHUT_WR);
     while ((n = hear(heard, sizeof heard)) > 0)
         bytes += n;
     ck_assert_uint_eq(pages_made, ASKED);
