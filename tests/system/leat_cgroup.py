@@ -6,7 +6,7 @@ import pathlib
 import tempfile
 import unittest
 
-from leat_system import PRODUCTION_ALLOCATOR, Broker
+from leat_system import PRODUCTION_ALLOCATOR
 
 
 def create_group(test, controller):
@@ -30,24 +30,24 @@ def whole_disk(path):
     return (disk / "dev").read_text().strip()
 
 
-class ConfinedBroker(Broker):
-    def __init__(self, test, memory_bytes, args):
-        super().__init__(test.directory, args=args, env=PRODUCTION_ALLOCATOR)
+class ControlGroups:
+    """The groups of one broker, which joins them when it starts."""
+
+    def __init__(self, test, broker, memory_bytes):
+        self.broker = broker
         self.memory, self.disk = create_group(test, "memory"), create_group(test, "blkio")
         (self.memory / "memory.limit_in_bytes").write_text(str(memory_bytes))
         (self.memory / "memory.swappiness").write_text("0")
         # Sockets are counted only once they have a limit.
         (self.memory / "memory.kmem.tcp.limit_in_bytes").write_text(str(1 << 40))
-        test.brokers.append(self)
-        test.addCleanup(lambda: self.running() and self.kill())
-
-    def command(self, *more):
-        return ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && echo $$ >"$1/cgroup.procs" && shift && '
-                'exec "$@"', self.memory, self.disk, *super().command(*more)]
+        broker.env = {**broker.env, **PRODUCTION_ALLOCATOR}
+        broker.wrapper = ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && echo $$ >"$1/cgroup.procs" && '
+                          'shift && exec "$@"', self.memory, self.disk]
+        test.addCleanup(lambda: broker.running() and broker.kill())
 
     def limit_writes(self, bytes_per_second):
         (self.disk / "blkio.throttle.write_bps_device").write_text(
-            f"{whole_disk(self.data)} {bytes_per_second}")
+            f"{whole_disk(self.broker.data)} {bytes_per_second}")
 
     def used_bytes(self):
         """Anonymous memory, and the kernel's structures."""

@@ -104,6 +104,11 @@ class Protocol:
     def greet(self, link):
         yield from ()
 
+    def open_reader(self, offset):
+        link = yield from self.open()
+        yield from link.send(self.read_request(offset))
+        return link
+
 
 class Native(Protocol):
     def greet(self, link):
@@ -191,15 +196,21 @@ class Mqtt(Protocol):
     def is_stored(self, link):
         return (yield from link.take(4))[0] == 0x40
 
-    def read_request(self, offset):
-        """The listener sends only acknowledgements."""
-        return b"\xc0\0" * 2000
+    def open_reader(self, offset):
+        """Subscribes to all producers, with QoS 0 or 1."""
+        link, qos = (yield from self.open()), bytes([offset % 2])
+        yield from link.send(packet(0x82, b"\0\1" + field("device/#") + qos))
+        if (yield from link.take(5)) != packet(0x90, b"\0\1" + qos):
+            raise ConnectionRefusedError
+        return link
 
 
 # ---- what a client does: each is (protocol, counts, its number, ...) ----
 
 class Counts(ctypes.Structure):
     _fields_ = [("stored", ctypes.c_long), ("refused", ctypes.c_long), ("closed", ctypes.c_long),
+                ("asked", ctypes.c_long),  # readers that have sent their request, or subscribed
+                ("is_paused", ctypes.c_bool),  # set by the test: `produce` sends nothing
                 ("sent_at", ctypes.c_double), ("latency", ctypes.c_double)]
 
 
@@ -223,6 +234,8 @@ def count_answer(protocol, counts, link):
 def produce(protocol, counts, number, size, in_flight):
     link = yield from protocol.open()
     for sent in itertools.count(1):
+        while counts.is_paused:
+            yield 0.05
         yield from link.send(write_request(protocol, size, number))
         if sent >= in_flight:
             yield from count_answer(protocol, counts, link)
@@ -256,9 +269,10 @@ def produce_in_turn(protocol, counts, _, clients):
 
 
 def never_read(protocol, counts, number, offsets):
-    link = yield from protocol.open()
-    yield from link.send(protocol.read_request(number % offsets))
-    yield 3600
+    link = yield from protocol.open_reader(number % offsets)
+    counts.asked += 1
+    with link.socket:
+        yield 3600
 
 
 class Swarm:

@@ -104,6 +104,7 @@ class Broker:
         self.args = list(args)
         self.env = env or {}
         self.leatd = None     # another release's program
+        self.wrapper = []     # a command that executes the broker's
         self.process = None
         self.listen = f"127.0.0.1:{free_port()}"
         self.address = None   # "127.0.0.1:41234" once it was ready
@@ -121,8 +122,8 @@ class Broker:
         began = time.monotonic()
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                self.command("--ready-fd", str(write_fd), *more), pass_fds=[write_fd],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                [*self.wrapper, *self.command("--ready-fd", str(write_fd), *more)],
+                pass_fds=[write_fd], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 env=clean_environment(**SHARDS, **self.env))
         os.close(write_fd)
         self.ready_fd = read_fd

@@ -158,7 +158,6 @@ foreach name : sanitized ? [] : [
   'upgrade/test_transaction_releases',
 ]
   parts = {
-    'broker/test_overload': 5,
     'deploy/test_clean_debian': 4,
   }.get(name, 1)
   foreach part : range(1, parts + 1)
@@ -191,3 +190,15 @@ foreach row : sanitized ? [] : [
     timeout: 0,
   )
 endforeach
+
+if not sanitized
+  test(
+    'tests/system/broker/test_overload.py',
+    python,
+    args: files('broker/test_overload.py'),
+    env: system_env + {'LEAT_TEST_MATRIX': '1'},
+    depends: [leatd, leat_tool],
+    suite: 'extra',
+    timeout: 0,
+  )
+endif

@@ -1,30 +1,40 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Overload under a memory limit that the kernel enforces, on a throttled disk. There is a test for
-each limit, number of shards, protocol and transport; each prints a row for each load.
+"""Overload under a memory limit that the kernel enforces, on a throttled disk: brokers stay within
+the limit, and recover. Eight producers keep the disk busy throughout; a probe sends small records.
 
-Eight producers keep the disk busy throughout. Their rate alone is the peak, and useful throughput
-is what the broker appends and acknowledges for all producers. A probe sends small records."""
+LEAT_TEST_MATRIX=1 runs all combinations of limit, shards, protocol and transport.
+tests/bench/overload.py measures throughput and recovery time in the same scenes."""
 import contextlib
 import itertools
+import os
 import ssl
-import statistics
 import time
 
 import leat_swarm
 from leat_certificates import Authority
-from leat_cgroup import ConfinedBroker
-from leat_gateway import MQTT
+from leat_cgroup import ControlGroups
+from leat_cluster import Cluster
+from leat_mqtt import SUBSCRIPTIONS
 from leat_swarm import PARTITIONS, TOPIC, Swarm, never_read, probe, produce, produce_once
 from leat_system import SystemTest, main, until
 
 MIB = 1 << 20
 DISK_BYTES_PER_S = 40 * MIB
-LOAD_S = 5
+LOAD_BYTES = 5 * DISK_BYTES_PER_S  # acknowledged under each load
+HANG_S = 200  # without progress
+STEADY_PRODUCERS, STEADY_BYTES, STEADY_IN_FLIGHT = 8, 500_000, 2
 CONNECTIONS = 10_000
 CROWD = 2000
-PROTOCOLS = "native", "kafka", "http", "mqtt"
 STORED_OFFSETS = 8  # of each partition, before the readers come
+MQTT = [*SUBSCRIPTIONS, "--mqtt.rules", f"#={TOPIC}"]
+
+LIMITS_MIB, SHARDS, TRANSPORTS = (128, 256, 1024), (1, 4), ("plain", "tls")
+PROTOCOLS = "native", "kafka", "http", "mqtt"
+MATRIX = list(itertools.product(LIMITS_MIB, SHARDS, PROTOCOLS, TRANSPORTS))
+# Any two values of different columns occur together in some case.
+PAIRWISE = [(limit, SHARDS[(i + j) % 2], protocol, TRANSPORTS[(i // 2 + j // 2) % 2])
+            for i, limit in enumerate(LIMITS_MIB) for j, protocol in enumerate(PROTOCOLS)]
 
 
 def client_context():
@@ -34,131 +44,177 @@ def client_context():
     return context
 
 
+def finished_clients(counts):
+    """Of a swarm whose clients send one request each."""
+    return counts.stored + counts.refused + counts.asked + counts.closed
+
+
 class Crowd(SystemTest):
-    def test_clients_at_once_take_no_longer_than_in_turn(self):
-        node = self.broker(args=[*Authority(self.directory).broker_args("optional"), *MQTT,
-                                 "--mqtt.rules", f"#={TOPIC}"])
+    def serve(self, *swarm_args):
+        with Swarm(*swarm_args, together=CROWD) as swarm:
+            until(lambda: finished_clients(swarm.counts) == CROWD, HANG_S)
+            self.assertEqual(swarm.counts.stored, CROWD)
+
+    def check(self, protocol):
+        self.serve(protocol, CROWD, produce_once)
+
+    def test_clients_that_connect_at_once_are_all_served(self):
+        node = self.broker(args=[*Authority(self.directory).broker_args("optional"), *MQTT])
         node.leat("topic", "create", TOPIC, "-p", str(PARTITIONS), check=True)
-
-        def seconds(*args):
-            began = time.monotonic()
-            with Swarm(*args, together=CROWD) as swarm:
-                counts = swarm.counts
-                until(lambda: counts.stored + counts.refused + counts.closed == CROWD)
-                self.assertEqual(counts.stored, CROWD)
-                return time.monotonic() - began
-
         for name in PROTOCOLS:
             protocol = getattr(leat_swarm, name.title())(node, client_context())
             with Swarm(protocol, 1, probe) as established:
-                in_turn = seconds(protocol, 1, leat_swarm.produce_in_turn, CROWD)
-                at_once = seconds(protocol, CROWD, produce_once)
-            print(f"\ncrowd {name}: {in_turn:.1f} s in turn, {at_once:.1f} s at once", flush=True)
-            self.assertLess(at_once, 1.5 * in_turn)
+                until(lambda: established.counts.stored)
+                self.check(protocol)
             self.assertEqual((established.counts.refused, established.counts.closed), (0, 0))
 
 
-class Overload(SystemTest):
-    used = sockets = 0
+class OverloadScene(SystemTest):
+    used = sockets = 0  # the most bytes of any broker since the load began
 
-    def start(self, limit_mib, shards, protocol, transport):
+    @classmethod
+    def add_cases(cls, cases):
+        for case in cases:
+            setattr(cls, "test_{}_{}_{}_{}".format(*case), lambda self, c=case: self.check(*c))
+
+    def start(self, limit_mib, shards, protocol, transport, brokers=1):
+        """All clients connect to the first broker."""
         tls, context = [], None
         if transport == "tls":
             tls, context = Authority(self.directory).broker_args("optional"), client_context()
         self.limit = limit_mib * MIB
-        self.node = ConfinedBroker(self, self.limit, [
-            "--shards", str(shards), "--connections.max", str(2 * CONNECTIONS), *MQTT,
-            "--mqtt.rules", f"#={TOPIC}", *tls]).start()
-        self.node.leat("topic", "create", TOPIC, "-p", str(PARTITIONS), check=True)
+        self.cluster = Cluster(self.directory, brokers, args=[
+            "--shards", str(shards), "--connections.max", str(2 * CONNECTIONS), *MQTT, *tls])
+        self.brokers.extend(self.cluster.nodes)
+        self.groups = [ControlGroups(self, node, self.limit) for node in self.brokers]
+        self.node = self.cluster.start().node(1)
+        self.cluster.create(TOPIC, PARTITIONS, brokers, **{
+            "min.insync.replicas": brokers // 2 + 1, "segment.bytes": "1GiB"})
         self.protocol = getattr(leat_swarm, protocol.title())(self.node, context)
-        self.steady = self.enterContext(Swarm(self.protocol, 8, produce, 500_000, 2))
-        until(lambda: self.steady.counts.stored > 100 * STORED_OFFSETS)  # the journals have grown
-        self.node.limit_writes(DISK_BYTES_PER_S)
+        self.steady = self.enterContext(
+            Swarm(self.protocol, STEADY_PRODUCERS, produce, STEADY_BYTES, STEADY_IN_FLIGHT))
+        self.watch_count(lambda: self.steady.counts.stored, 100 * STORED_OFFSETS, "grown journals")
+        for groups in self.groups:
+            groups.limit_writes(DISK_BYTES_PER_S)
         self.probe = self.enterContext(Swarm(self.protocol, 1, probe))
 
     def loads(self):
         most = self.node.metrics()["leat_memory_request_max_bytes"]
         largest = {leat_swarm.Http: min(8 * MIB, most // 4),
                    leat_swarm.Mqtt: MIB}.get(type(self.protocol), min(100 * MIB, most))
-        # Five requests of each are 20 s of the disk's time.
-        loads = {"producers": [(200, produce, 900_000, 5)],
-                 "connections": [(CONNECTIONS, produce_once)],
-                 "readers": [(1000, never_read, STORED_OFFSETS)],
-                 "largest": [(16, produce, int(largest) - 20_000, 1)]}
+        # Five requests of each producer are 20 s of the disk's time. In "all", the connections
+        # come last, since the broker refuses new clients after them.
+        loads = {"readers": [(1000, never_read, STORED_OFFSETS)],
+                 "producers": [(200, produce, 900_000, 5)],
+                 "largest": [(16, produce, int(largest) - 20_000, 1)],
+                 "connections": [(CONNECTIONS, produce_once)]}
         return {**loads, "all": [swarm for swarms in loads.values() for swarm in swarms]}
 
-    def appended_bytes(self):
+    def metric(self, name):
         def attempt():
             with contextlib.suppress(OSError):  # a full accept queue drops connections
-                return self.node.metrics()["leat_produced_bytes_total"]
+                return self.node.metrics()
 
-        return until(attempt)
+        return until(attempt)[name]
 
-    def watch(self, is_over):
-        """Samples the memory and the probe's latency."""
-        while not is_over():
-            self.assertTrue(self.node.running(), f"exit status {self.node.process.returncode}")
-            sockets = self.node.socket_bytes()
-            self.used = max(self.used, self.node.used_bytes() + sockets)
+    def sample(self):
+        for groups in self.groups:
+            self.assertIsNone(groups.broker.process.poll(), "a broker has exited")
+            sockets = groups.socket_bytes()
+            self.used = max(self.used, groups.used_bytes() + sockets)
             self.sockets = max(self.sockets, sockets)
-            self.latencies[self.probe.counts.sent_at] = self.probe.counts.latency
+
+    def watch(self, condition, what):
+        """Samples until the condition holds."""
+        deadline = time.monotonic() + HANG_S
+        while not condition():
+            self.assertLess(time.monotonic(), deadline, f"still waiting for {what}")
+            self.sample()
             time.sleep(0.01)
 
-    def measure(self, load):
-        """Useful bytes per second, and the clients of `produce_once` that were served."""
-        self.used, self.sockets, self.latencies = 0, 0, {}
+    def watch_count(self, count, goal, what):
+        while (before := count()) < goal:
+            self.watch(lambda: count() > before, what)
+
+    def serves_new_client(self, *behaviour):
+        with Swarm(self.protocol, 1, *behaviour) as swarm:
+            self.watch(lambda: finished_clients(swarm.counts), "an answer to a new client")
+            return swarm.counts.stored + swarm.counts.asked > 0
+
+    def prepare_subscriptions(self):
+        """SUBSCRIBE fails while the coordinator of retained messages is far from the topic's end,
+        and that may read more slowly than the producers write. So they pause."""
+        self.steady.counts.is_paused = True
+        self.watch(lambda: self.serves_new_client(never_read, 1), "a first subscription")
+
+    def resume_producers(self):
+        self.steady.counts.is_paused = False
+
+    @contextlib.contextmanager
+    def loaded(self, load):
+        """The block begins once the load has done its work, and its clients stay until the end.
+        Yields the behaviour and the counts of each swarm."""
+        def await_clients(counts, clients):
+            self.watch_count(lambda: finished_clients(counts), clients,
+                             "clients that were neither served nor refused")
+
+        def acknowledged_bytes():
+            return sum(counts.stored * size for counts, size in producers)
+
+        self.used = self.sockets = 0
+        swarms, producers = [], [(self.steady.counts, STEADY_BYTES)]
         with contextlib.ExitStack() as stack:
-            began, before = time.monotonic(), self.appended_bytes()
-            swarms = {args[1]: stack.enter_context(Swarm(self.protocol, *args)).counts
-                      for args in load if args[1] is not produce}
-            producers = [stack.enter_context(Swarm(self.protocol, *args)).counts
-                         for args in load if args[1] is produce]
-            crowd = swarms.get(produce_once)
-            self.watch(lambda: time.monotonic() > began + LOAD_S and (
-                crowd is None or crowd.stored + crowd.refused + crowd.closed == CONNECTIONS
-                or time.monotonic() > began + 120))
-            appended = self.appended_bytes() - before
-            seconds = time.monotonic() - began
-            self.assertLess(seconds, 120, "some clients were neither served nor refused")
-            stored = sum(counts.stored for counts in producers) + 1
-            useful = stored / (stored + sum(counts.refused for counts in producers))
-            return useful * appended / seconds, crowd.stored if crowd else ""
+            for clients, behaviour, *args in load:
+                if behaviour is never_read and isinstance(self.protocol, leat_swarm.Mqtt):
+                    self.prepare_subscriptions()
+                counts = stack.enter_context(Swarm(self.protocol, clients, behaviour, *args)).counts
+                swarms.append((behaviour, counts))
+                if behaviour is produce:
+                    producers.append((counts, args[0]))
+                else:
+                    await_clients(counts, clients)
+                if self.steady.counts.is_paused:
+                    self.resume_producers()
+            self.watch_count(acknowledged_bytes, acknowledged_bytes() + LOAD_BYTES,
+                             "acknowledgements under load")
+            yield swarms
 
-    def recover(self, normal_s):
-        """Seconds until the probe sends the first of five records in a row with normal latency."""
-        began, self.latencies = time.monotonic(), {}
+    def await_recovery(self):
+        self.watch(lambda: self.metric("leat_produces_waiting")
+                   <= STEADY_PRODUCERS * STEADY_IN_FLIGHT + 1, "the end of the backlog")
+        self.watch(lambda: self.serves_new_client(produce, STEADY_BYTES, 1), "a new producer")
+        for counts in self.steady.counts, self.probe.counts:
+            self.watch_count(lambda: counts.stored, counts.stored + 5, "established producers")
+        self.watch(lambda: self.cluster.in_sync(TOPIC, len(self.brokers)), "replicas in sync")
 
-        def first_normal():
-            newest = sorted(self.latencies.items())[-5:]
-            return len(newest) == 5 and newest[0][0] > began and all(
-                latency <= normal_s for _, latency in newest) and newest[0][0]
-
-        self.watch(lambda: first_normal() or time.monotonic() > began + 30)
-        return (first_normal() or time.monotonic()) - began
-
-    def check(self, *case):
-        self.start(*case)
-        self.recover(60)  # what was written before the throttle does not count
-        peak, _ = self.measure([])
-        normal_s = 2 * statistics.quantiles(self.latencies.values(), n=10, method="inclusive")[-1]
-        print(f"\npeak {peak / MIB:.0f} MiB/s, normal latency up to {normal_s:.2f} s")
+    def check(self, *case, brokers=1):
+        self.start(*case, brokers)
+        output = ("leat_mqtt_delivered_total" if isinstance(self.protocol, leat_swarm.Mqtt)
+                  else "leat_fetched_bytes_total")
         for name, load in self.loads().items():
-            rate, served = self.measure(load)
-            recovery_s = self.recover(normal_s)
-            print("row", *case, name, f"memory={self.used / MIB:.0f}",
-                  f"sockets={self.sockets / MIB:.0f}", f"throughput={rate / peak:.2f}",
-                  f"recovery={recovery_s:.1f}", f"served={served}", flush=True)
+            before = self.metric(output)
+            with self.loaded(load) as swarms:
+                if readers := sum(counts.asked for _, counts in swarms):
+                    self.watch(lambda: self.metric(output) > before, "deliveries to the readers")
+            self.await_recovery()
+            print(f"{name}: memory={self.used / MIB:.0f} sockets={self.sockets / MIB:.0f}",
+                  f"readers={readers} {output}={self.metric(output) - before:.0f}", flush=True)
             with self.subTest(name):
                 self.assertLess(self.used, self.limit)
-                self.assertGreater(rate / peak, 0.8)
-                self.assertLess(recovery_s, 5)
+                self.assertEqual(readers > 0, name in ("readers", "all"))
         for counts in self.steady.counts, self.probe.counts:
-            self.assertEqual((counts.refused, counts.closed), (0, 0))
+            self.assertEqual(counts.closed, 0)
+            if brokers == 1:  # overloaded followers may leave the in-sync replicas
+                self.assertEqual(counts.refused, 0)
 
 
-for row in itertools.product((128, 256, 1024), (1, 4), PROTOCOLS, ("plain", "tls")):
-    setattr(Overload, "test_{}_{}_{}_{}".format(*row), lambda self, row=row: self.check(*row))
+class Overload(OverloadScene):
+    def test_three_brokers(self):
+        """HTTP is relayed to the leaders, so each broker leads and follows under load."""
+        self.check(256, 1, "http", "plain", brokers=3)
 
+
+Overload.add_cases(MATRIX if os.environ.get("LEAT_TEST_MATRIX") else PAIRWISE)
 
 if __name__ == "__main__":
     main()
