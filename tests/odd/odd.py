@@ -7,8 +7,8 @@
 
 Scenes follow each other (draw.py): some connections ask in both protocols, read their answers
 now, late or never, and go away. A failure is: the process ends, a sanitizer speaks, an answer
-does not come in its time, somebody who asks small questions beside it waits for more than half
-a second, memory grows beyond bounds. Then the scenes are played again, on a new broker, with
+does not come in its time, somebody who asks small questions beside it gets no answer,
+memory grows beyond bounds. Then the scenes are played again, on a new broker, with
 fewer and fewer requests, and the shortest list that still fails is written into a file that
 --replay plays.
 

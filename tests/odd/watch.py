@@ -19,7 +19,8 @@ import native
 from leat_system import Broker
 from shape import Message
 
-WAIT_S = 0.5
+WAIT_S = 20.0  # a hang; tests/bench/odd_latency.py sets a limit on latency instead
+NOTABLE_WAIT_S = 0.25
 RSS_MB = 1500  # sanitizers keep what was freed for a while, 64 MB here
 BAD_WORDS = re.compile(r"ERROR: \w+Sanitizer|.*runtime error: |.*broken invariant: |"
                        r"leat: stopped by ")
@@ -103,7 +104,7 @@ class Neighbour:
         peer.sendall(self.question)
         self.answer(peer)
         waited = time.monotonic() - began
-        if waited > WAIT_S / 2:
+        if waited > NOTABLE_WAIT_S:
             waited -= sum(longest_run_delay(before[pid], run_delays(pid)) for pid in before)
         self.longest.value = max(self.longest.value, waited)
         if waited > WAIT_S:
