@@ -69,7 +69,7 @@ def seek(brokers, topic, where):
 
 def soon(word, wanted, ask):
     """Brokers hear of a change one after the other, and any of them may be asked."""
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + 50
     while True:
         try:
             said = ask()

@@ -22,7 +22,7 @@ sys.path.append(str(ROOT / "tests/clients"))
 from programs import pip
 
 PIN = "playwright==1.66.1"
-PATIENCE_MS = 60_000
+PATIENCE_MS = 240_000
 WIDE, NARROW = {"width": 1280, "height": 800}, {"width": 390, "height": 800}
 
 PYTHON, _ = pip(PIN)(None)

@@ -253,7 +253,7 @@ class Cluster:
 
 def node_metric(node, name):
     try:
-        with urllib.request.urlopen(f"http://{node.http_listen}/metrics", timeout=1) as page:
+        with urllib.request.urlopen(f"http://{node.http_listen}/metrics", timeout=10) as page:
             text = page.read().decode()
     except OSError:
         return None

@@ -101,7 +101,7 @@ public class Client {
 
     /** Brokers hear of a change one after the other, and any of them may be asked. */
     static void soon(String word, Object wanted, Callable<Object> ask) throws Exception {
-        for (long deadline = System.nanoTime() + 10_000_000_000L;; Thread.sleep(10)) {
+        for (long deadline = System.nanoTime() + 50_000_000_000L;; Thread.sleep(10)) {
             Object said;
             try {
                 said = ask.call();

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Peers that do not keep the rules: the broker keeps its memory, and keeps serving."""
+import collections
 import random
 import select
 import socket
@@ -45,7 +46,8 @@ class BadFrames(SystemTest):
                 self.assertTrue(peer.is_closed())
         self.assertGreater(self.b.metrics()["leat_connections_refused_total"], 100)
         # A flood of the same event does not flood the log.
-        self.assertLess(len(self.b.events("connection.refused")), 150)
+        by_second = collections.Counter(e["time"][:19] for e in self.b.events("connection.refused"))
+        self.assertLessEqual(max(by_second.values()), 20)  # twice SINK_BURST
 
     def test_garbage_in_good_frames(self):
         chance = random.Random(8)

@@ -115,7 +115,7 @@ class Churn(ClusterTest):
         self.brokers.extend(cluster.nodes)
         cluster.start()
         cluster.create("steady", 1, 1, **{"min.insync.replicas": "1"})
-        first = cluster.node(until(lambda: max(cluster.leaders("__groups").get(0, 0), 0), 20))
+        first = cluster.node(until(lambda: max(cluster.leaders("__groups").get(0, 0), 0)))
         other = next(n for n in cluster.nodes if n not in (first, cluster.controller()))
         self.made, self.rounds, self.errors, self.threads = 0, {}, [], []
         self.end = time.monotonic() + SECONDS

@@ -57,7 +57,7 @@ class Killed(SystemTest):
     def test_nor_without_io_uring(self):
         self.torture(self.broker(args=["--disk.io", "posix"]))
 
-    def test_two_gigabytes_come_back_within_a_second(self):
+    def test_a_start_with_two_gigabytes_replays_only_the_journals(self):
         count = (32 if SANITIZED else 2048) << 20 >> 13
         broker = self.broker()
         self.ask(broker, "topic", "create", "big", "-p", "4")

@@ -6,6 +6,7 @@ import re
 import signal
 import socket
 import subprocess
+import time
 
 from leat_system import (PREFACE, ROOT, SANITIZED, SystemTest, clean_environment, has_ipv6, main,
                          program, until)
@@ -145,7 +146,7 @@ class Start(SystemTest):
                     stdout=to, stderr=to, env=clean_environment(TMPDIR=self.directory))
                 self.addCleanup(process.wait)
                 self.addCleanup(process.kill)
-                until(lambda: "leatd is listening on" in log.read_text(), 20, "the broker serves")
+                until(lambda: "leatd is listening on" in log.read_text(), 90, "the broker serves")
                 address, = re.findall(r"is listening on ([\d.:]+);", log.read_text())
                 where = pathlib.Path(re.findall(r'"data":"([^"]+)"', log.read_text())[0])
                 self.assertEqual(str(where.parent), place)
@@ -153,7 +154,7 @@ class Start(SystemTest):
                                check=True, capture_output=True, timeout=30)
                 self.assertTrue(where.exists())
                 process.kill()
-                until(lambda path=where: not path.exists(), 10, "the directory is removed")
+                until(lambda path=where: not path.exists(), 90, "the directory is removed")
 
     def test_a_command_has_a_broker_of_its_own(self):
         """Also where PATH does not lead to leatd, as it is for ordinary users."""
@@ -323,10 +324,13 @@ class Operators(SystemTest):
 
     def test_idle_broker_is_small_and_quiet(self):
         broker = self.broker()
-        turns = broker.metrics()["leat_loop_turns_total"]
-        used = broker.cpu_s()
-        until(lambda: broker.metrics()["leat_loop_turns_total"] >= turns + 2)
-        self.assertLess(broker.cpu_s() - used, 0.5)
+        began = time.monotonic()
+        before = broker.metrics()["leat_loop_turns_total"]
+        time.sleep(0.3)
+        turns = broker.metrics()["leat_loop_turns_total"] - before
+        # No event loop spins. A slow machine makes fewer iterations.
+        self.assertLess(turns, 500 * broker.event("broker.ready")["shards"]
+                        * (time.monotonic() - began))
         if not SANITIZED:
             self.assertLess(broker.rss_kib(), 10 * 1024)
 

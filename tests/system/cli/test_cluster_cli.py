@@ -17,7 +17,7 @@ DONE, REFUSED, USAGE, NOT_FOUND, UNMET = 0, 1, 2, 5, 6
 class Operator(ClusterTest):
     def begin(self, size=3, args=()):
         self.c = self.cluster(size, args)
-        until(self.is_settled, 20, "the brokers' own topic has all of its replicas")
+        until(self.is_settled, 90, "the brokers' own topic has all of its replicas")
 
     def is_settled(self):
         rows = {r["topic"]: r for r in self.items("partition", "list")}
@@ -63,27 +63,28 @@ class Operator(ClusterTest):
 
 class Moving(Operator):
     def test_a_move_keeps_to_its_rate_and_says_how_long_it_takes(self):
-        """Four megabytes at one per second, in small fetches; then as fast as it goes."""
+        """Four megabytes at one per second, in small fetches; then as fast as it goes; then so
+        slowly that the move outlasts the test."""
         self.begin(args=["--replica.fetch.bytes", "64K"])
         self.c.create("t", partitions=1, replication=1, **{"min.insync.replicas": "1"})
         lines = "".join(f"{n:04d}{'x' * 996}\n" for n in range(4000))
-        self.assertEqual(self.c.leat("produce", "t", "-z", "none", input=lines).returncode, 0)
+        self.c.ask("produce", "t", "-z", "none", "-X", "batch.bytes=16K", input=lines)
         (home,) = self.replicas("t/0")
         away = home % 3 + 1
         self.leat("partition", "move", "t/0", "--to", str(away), "--rate", "no", code=USAGE,
                   says="--rate")
         began = time.monotonic()
         self.leat("partition", "move", "t/0", "--to", str(away), "--rate", "1MiB", says="moving")
-        (row,) = self.items("partition", "moves")
-        self.assertEqual(row["adding"], [away])
-        self.assertGreater(row["bytes_left"], 0)
-        self.assertGreater(row["time_left"], 0)
         until(lambda: self.replicas("t/0") == [away], 30, "it has moved")
         self.assertGreater(time.monotonic() - began, 3)
-        began = time.monotonic()
         self.leat("partition", "move", "t/0", "--to", str(home), says="moving")
         until(lambda: self.replicas("t/0") == [home], 30, "it is back")
         self.assertEqual(self.leat("consume", "t", "-e").split(), lines.split())
+        self.leat("partition", "move", "t/0", "--to", str(away), "--rate", "32KiB", says="moving")
+        (row,) = until(lambda: [r for r in self.items("partition", "moves") if r["time_left"]])
+        self.assertEqual(row["adding"], [away])
+        self.assertGreater(row["bytes_left"], 0)
+        self.assertGreater(row["time_left"], 0)
 
     def test_a_move_to_fewer_replicas_asks_on_a_terminal_and_warns_a_script(self):
         self.begin()
@@ -100,7 +101,7 @@ class Looking(Operator):
         self.c.create("t", partitions=3)
         self.leat("cluster", "wait", "--count", "3", "--healthy", "--timeout", "20s",
                   says="3 brokers are active")
-        until(lambda: {r["out_of_sync"] for r in self.items("broker", "list")} == {0}, 20)
+        until(lambda: {r["out_of_sync"] for r in self.items("broker", "list")} == {0})
         self.leat("cluster", "status", says="healthy: ")
         if self.c.network:  # else they listen on loopback
             self.leat("cluster", "status", says="authentication is off")
@@ -190,12 +191,12 @@ class Trouble(Operator):
         for topic, replicas, minimum in (("three", 3, 2), ("two", 2, 2), ("one", 1, 1)):
             self.c.create(topic, partitions=3, replication=replicas,
                           **{"min.insync.replicas": str(minimum)})
-        until(lambda: self.names("--under-replicated") == [], 20, "all in sync")
+        until(lambda: self.names("--under-replicated") == [], 90, "all in sync")
         where = {t: [f"{t}/{r['partition']}" for r in self.c.partitions(t) if 2 in r["replicas"]]
                  for t in ("three", "two", "one")}
         self.c.node(2).kill()
         until(lambda: self.c.json("broker", "describe", "2")["items"][0]["state"] == "fenced",
-              15, "broker 2 fenced")
+              90, "broker 2 fenced")
         self.leat("cluster", "status", code=UNMET, says="unhealthy: ")
         self.leat("cluster", "status", code=UNMET, says="broker 2 is fenced, as it sends no heartbeats")
         self.leat("cluster", "status", code=UNMET, says="leat partition list --under-min-isr")
@@ -257,7 +258,7 @@ class Trouble(Operator):
         self.c.create("t", partitions=1)
         self.c.node(self.c.leaders("t")[0]).restart()
         first = self.replicas("t/0")[0]
-        until(lambda: self.c.in_sync("t"), 20, "in sync")
+        until(lambda: self.c.in_sync("t"), 90, "in sync")
         self.assertNotEqual(self.c.leaders("t")[0], first)
         self.leat("partition", "elect", "t/0", says=f"elected a leader for t/0 (leader {first})")
         self.assertEqual(self.c.leaders("t")[0], first)

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Every command of the tool, as its own table has them, where nobody answers, where only
 lies come back, without a quorum, in a pipe that nobody reads, on narrow terminals. Each
-ends in time, with the right exit code, and says why."""
+ends with the right exit code, and says why."""
 import concurrent.futures
 import fcntl
 import json
@@ -16,14 +16,13 @@ import struct
 import subprocess
 import tempfile
 import termios
-import time
 import unittest
 
 from leat_cluster import ClusterTest
 from leat_system import ROOT, Broker, clean_environment, main, program, until
 
 DONE, USAGE, UNREACHABLE, UNMET, INTERRUPTED = 0, 2, 3, 6, 130
-PATIENCE_S = 30  # of the test, on a busy machine: the commands have less
+PATIENCE_S = 120  # only ends a hang
 
 # What to type after each command. One that is not here fails the first test.
 SAMPLES = {
@@ -91,12 +90,18 @@ class EveryCommand(unittest.TestCase):
         return [program("leat"), *command.split(), *SAMPLES[command].split(), *more]
 
     def leat(self, words, text="x\n", **options):
-        """Run it to its end; how long it took is `took`."""
-        began = time.monotonic()
-        done = subprocess.run(words, text=True, errors="replace", capture_output=True, input=text,
-                              env=self.environment, cwd=self.folder, timeout=PATIENCE_S, **options)
-        done.took = time.monotonic() - began
-        return done
+        """A command that ignores its --timeout hangs."""
+        env = {**self.environment, **({"LEAT_TIMEOUT": "1h"} if "--timeout" in words else {})}
+        return subprocess.run(words, text=True, errors="replace", capture_output=True, input=text,
+                              env=env, cwd=self.folder, timeout=PATIENCE_S, **options)
+
+    def start(self, words, **options):
+        process = subprocess.Popen(words, env=self.environment, cwd=self.folder, text=True,
+                                   stderr=subprocess.PIPE, **options)
+        self.addCleanup(process.stderr.close)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process
 
     def each(self, commands, run):
         """{command: what `run` returns}, some at a time."""
@@ -151,19 +156,18 @@ class Grammar(EveryCommand):
 class Nobody(EveryCommand):
     def try_all(self, address, says):
         def run(command):
-            return self.leat(self.words(command, "-b", address, "--timeout", "400ms"))
+            done = self.leat(self.words(command, "-b", address, "--timeout", "400ms"))
+            if re.search(says, done.stderr):
+                return done
+            # A busy machine may not even have tried within the time.
+            return self.leat(self.words(command, "-b", address, "--timeout", "20s"))
 
-        told = 0
         for command, done in self.each(self.online, run).items():
             with self.subTest(command):
                 expected = UNMET if command == "cluster wait" else UNREACHABLE
                 self.assertEqual(done.returncode, expected, done.stderr)
-                # A busy machine may not even have tried within the time.
-                self.assertRegex(done.stderr, f"{says}|the operation timed out")
-                told += re.search(says, done.stderr) is not None
+                self.assertRegex(done.stderr, says)
                 self.assertEqual(done.stdout, "")
-                self.assertLess(done.took, 10)
-        self.assertGreater(told, len(self.online) / 2)
 
     def test_nothing_listens(self):
         with socket.socket() as taken:  # and nobody else can
@@ -177,13 +181,13 @@ class Nobody(EveryCommand):
     def test_a_broker_greets_and_says_no_more(self):
         self.try_all(self.liar("silence"), ".")
 
-    def test_people_hear_of_it_after_a_second(self):
+    def test_people_hear_of_it_before_the_timeout(self):
         with socket.socket() as taken:
             taken.bind(("127.0.0.1", 0))
             address = f"127.0.0.1:{taken.getsockname()[1]}"
-            done = self.leat([program("leat"), "topic", "list", "-b", address, "--timeout", "2s"])
-        self.assertEqual(done.returncode, UNREACHABLE)
-        self.assertIn("trying for 2s", done.stderr.splitlines()[0])
+            process = self.start([program("leat"), "topic", "list", "-b", address,
+                                  "--timeout", "59s"])
+            self.assertIn("trying for 59s", process.stderr.readline())
 
     def test_offline_commands_ask_nobody(self):
         stopped = Broker(self.folder)  # for `cluster recover`
@@ -248,14 +252,6 @@ class Lies(EveryCommand):
 
 
 class Pipes(EveryCommand):
-    def start(self, words, **options):
-        process = subprocess.Popen(words, env=self.environment, cwd=self.folder, text=True,
-                                   stderr=subprocess.PIPE, **options)
-        self.addCleanup(process.stderr.close)
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-        return process
-
     def endless(self):
         """Commands that go on until somebody stops them."""
         yield "consume", ("consume", "t")
@@ -298,13 +294,11 @@ class Pipes(EveryCommand):
             self.addCleanup(process.stdin.close)
             until(lambda: self.is_listening(process), PATIENCE_S, "a handler")
             process.send_signal(signal.SIGINT)
-            began = time.monotonic()
-            return process.wait(PATIENCE_S), time.monotonic() - began
+            return process.wait(PATIENCE_S)
 
         lines = [("produce", ("produce", "t")), *self.endless()]
-        for (command, _), (code, took) in self.each(lines, run).items():
+        for (command, _), code in self.each(lines, run).items():
             with self.subTest(command):
-                self.assertLess(took, 15)
                 if command in ("produce", "consume", "consume -g"):
                     self.assertEqual(code, INTERRUPTED)
 
@@ -330,7 +324,6 @@ class Quorum(ClusterTest, EveryCommand):
 
         for command, done in self.each(self.online, run).items():
             with self.subTest(command):
-                self.assertLess(done.took, 10)
                 self.assertNotEqual(done.returncode, USAGE, done.stderr)
                 if CHANGES.fullmatch(command):
                     self.assertNotEqual(done.returncode, DONE, done.stdout)

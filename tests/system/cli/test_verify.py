@@ -40,7 +40,7 @@ class Verify(SystemTest):
 
     def test_promises_hold_while_members_are_in_trouble(self):
         broker = self.broker()
-        counts = self.end(self.run_it(broker, "-d", "12s", "--every", "4s", "--slow", "3s",
+        counts = self.end(self.run_it(broker, "--bytes", "2M", "--every", "4s", "--slow", "3s",
                                       "-X", "session.timeout.ms=4s"), 0)
         self.assertGreater(counts["acknowledged"], 10000)
         for trouble in ("members_killed", "members_stopped", "members_slow", "members_left"):
@@ -109,7 +109,8 @@ class Verify(SystemTest):
     def test_keys_that_a_compacted_topic_has_lost_are_missed(self):
         broker = self.broker()
         broker.leat("topic", "create", "t", "-p", "1", "-c", "cleanup.policy=compact,delete")
-        process = self.run_it(broker, "--compact", "-d", "3s", "--topic", "t", "--largest", "1K")
+        process = self.run_it(broker, "--compact", "--bytes", "500K", "--topic", "t",
+                              "--largest", "1K")
         until(lambda: broker.leat("topic", "trim", "t", "--before", "latest", "-y")
               and process.poll() is not None, 120, "its end")
         self.assertGreater(self.end(process, 1)["lost"], 0)
@@ -117,7 +118,7 @@ class Verify(SystemTest):
     def test_ctrl_c_ends_it_and_all_that_it_has_started(self):
         broker = self.broker()
         process = self.run_it(broker, "-d", "1h")
-        until(lambda: len(self.children(process)) > 5, 20, "producers and members")
+        until(lambda: len(self.children(process)) > 5, 90, "producers and members")
         children = self.children(process)
         process.send_signal(signal.SIGINT)
         self.end(process, 130)

@@ -41,7 +41,7 @@ class Example(SystemTest):
 
 @unittest.skipUnless((FOLDER / "example_count").exists(), "NOT RUN: libsqlite3-dev is not here")
 class Count(Example):
-    RECORDS = 200_000
+    RECORDS = 200_000  # at a time
 
     def total(self):
         """The sum of all counts; 0 before there are tables."""
@@ -56,16 +56,17 @@ class Count(Example):
         seed = random.randrange(1 << 32)
         print(f"seed {seed}")
         chance = random.Random(seed)
-        keys = [f"key{chance.randrange(100)}" for _ in range(self.RECORDS)]
         self.leat("topic", "create", "t", "-p", "12")
-        self.leat("produce", "t", "-K", ":", input="".join(f"{key}:x\n" for key in keys))
-        kills = 0
-        while (before := self.total()) < self.RECORDS:
+        keys, kills = [], 0
+        while (before := self.total()) < len(keys) or kills <= 3:
+            if before >= len(keys):
+                more = [f"key{chance.randrange(100)}" for _ in range(self.RECORDS)]
+                self.leat("produce", "t", "-K", ":", input="".join(f"{key}:x\n" for key in more))
+                keys += more
             with self.running("count", "t", self.database):
                 until(lambda: self.total() > before, 60, "another record being counted")
                 time.sleep(chance.random() * 0.02)  # somewhere in a transaction
             kills += 1
-        self.assertGreater(kills, 3)
         with contextlib.closing(sqlite3.connect(self.database)) as db:
             counted = {key.decode(): n for key, n in db.execute("SELECT * FROM counts")}
         self.assertEqual(counted, collections.Counter(keys))

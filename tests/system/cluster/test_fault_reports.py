@@ -172,7 +172,7 @@ class FaultReports(ClusterTest):
         self.measure(("disk full", "disk_full", "", "the disk is full"))
         filler.unlink()
         began = time.monotonic()
-        until(lambda: "disk is" not in self.c.leat("cluster", "status").stdout, 20)
+        until(lambda: "disk is" not in self.c.leat("cluster", "status").stdout)
         TABLE.append(
             f"| space freed: the problem ends | | {time.monotonic() - began:.1f} s | | | |"
         )

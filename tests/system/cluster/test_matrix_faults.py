@@ -123,17 +123,24 @@ class Full(ClusterTest):
         until(lambda: any(node_metric(node, "leat_controller_active") == 1
                           and node_metric(node, "leat_brokers_active") == 3
                           for node in cluster.nodes), what="three active brokers")
-        self.assertEqual(len(cluster.ask("consume", topic, "-O", "earliest", "-c", "100").splitlines()), 100)
+        read = cluster.ask("consume", topic, "-O", "earliest", "-c", "100", "--timeout", "50s")
+        self.assertEqual(len(read.splitlines()), 100)
 
     def end_of(self, cluster, topic):
         return sum(row["end"] or 0 for row in cluster.partitions(topic))
 
     def grows(self, cluster, topic, what):
-        end = self.end_of(cluster, topic)
-        until(lambda: self.end_of(cluster, topic) > end + 100, 30, what)
+        def has_grown():
+            if self.client.poll() is not None:  # on a slow machine the faults outlast one load
+                self.client.verdict()
+                self.client = self.verify(cluster, topic, SECONDS, self.MODEST)
+            return self.end_of(cluster, topic) > end + 100
 
-    def finish(self, cluster, client):
-        client.verdict()
+        end = self.end_of(cluster, topic)
+        until(has_grown, what=what)
+
+    def finish(self, cluster):
+        self.client.verdict()
         until(lambda: cluster.in_sync("load"), 60, "every replica in sync again")
 
     def test_full_of_records(self):
@@ -141,21 +148,20 @@ class Full(ClusterTest):
         cluster = self.small_cluster(256)
         cluster.create("load", PARTITIONS)
         cluster.create("ballast", 3)
-        client = self.verify(cluster, "load", SECONDS, self.MODEST)
+        self.client = self.verify(cluster, "load", SECONDS, self.MODEST)
         self.grows(cluster, "load", "records before the disks are full")
         until(lambda: self.refuses_more(cluster, "ballast"), 180, "full disks")
         self.goes_on(cluster, "load")
         cluster.ask("topic", "set", "ballast", "retention.bytes=1M")
         until(lambda: self.produce(cluster, "ballast").returncode == 0, 30, "room again")
-        self.finish(cluster, client)
+        self.finish(cluster)
 
     def test_full_of_something_foreign(self):
         """On a follower, on the leader, on all three; each time until it is removed."""
         cluster = self.small_cluster(400)
         cluster.create("probe", PARTITIONS)
         cluster.create("load", 1)
-        # The load must outlast all three faults, also on a busy machine.
-        client = self.verify(cluster, "load", SECONDS + 38, self.MODEST)
+        self.client = self.verify(cluster, "load", SECONDS + 38, self.MODEST)
         self.grows(cluster, "load", "records before the disks are full")
         leader = cluster.leaders("load")[0]
         follower = next(n for n in cluster.nodes if n.id != leader)
@@ -168,19 +174,19 @@ class Full(ClusterTest):
 
         leader = cluster.leaders("load")[0]
         foreign = fill_disk(cluster.node(leader).data)
-        until(lambda: self.refuses(cluster, "probe", *self.led_by(cluster, "probe", leader)), 20,
+        until(lambda: self.refuses(cluster, "probe", *self.led_by(cluster, "probe", leader)), 90,
               "a full leader")
         self.goes_on(cluster, "load")
         foreign.unlink()
         self.grows(cluster, "load", "records when the leader has room again")
 
         all_foreign = [fill_disk(node.data) for node in cluster.nodes]
-        until(lambda: self.refuses(cluster, "probe"), 20, "full disks")
+        until(lambda: self.refuses(cluster, "probe"), 90, "full disks")
         self.goes_on(cluster, "load")
         for foreign in all_foreign:
             foreign.unlink()
         self.grows(cluster, "load", "records when all have room again")
-        self.finish(cluster, client)
+        self.finish(cluster)
 
 
 if __name__ == "__main__":

@@ -42,7 +42,7 @@ class Problems(ClusterTest):
         self.assertEqual(
             cluster.leat("cluster", "wait", "--healthy", "--timeout", "1s").returncode, UNMET
         )
-        until(lambda: ("voter_down", f"broker {first.id}") in problems(cluster), 20)
+        until(lambda: ("voter_down", f"broker {first.id}") in problems(cluster))
         self.assertEqual(cluster.leat("cluster", "check").returncode, UNMET)
         self.assertIn(f"'leat broker drain {first.id}'", cluster.ask("cluster", "status"))
         self.assertIn(f"broker {first.id} is fenced", survivor.event("broker_down")["message"])
@@ -53,7 +53,7 @@ class Problems(ClusterTest):
         )
 
         second.kill()
-        until(lambda: ("broker_unreachable", f"broker {second.id}") in problems(cluster), 20)
+        until(lambda: ("broker_unreachable", f"broker {second.id}") in problems(cluster))
         self.assertEqual(
             problems(cluster)["no_controller", "metadata quorum"]["severity"], "unavailable"
         )
@@ -70,7 +70,7 @@ class Problems(ClusterTest):
         for node in cluster.nodes:
             if node is not controller:
                 cluster.ask("cluster", "quorum", "--remove", str(node.id))
-        until(lambda: ("voter_single", "metadata quorum") in problems(cluster), 20)
+        until(lambda: ("voter_single", "metadata quorum") in problems(cluster))
         self.assertIn("only one voter", cluster.ask("cluster", "wait", "--healthy"))
         status = cluster.ask("cluster", "status", "--watch", "--exit-when", "healthy")
         self.assertIn("degraded: ", status)
@@ -91,7 +91,6 @@ class Problems(ClusterTest):
                 f"broker {node.id}: the data directory is from a broker that ran standalone"
                 in cluster.leat("cluster", "status", "-b", addresses).stdout
             ),
-            20,
         )
 
     def test_a_broker_without_a_controller_does_not_speak_for_the_others(self):
@@ -103,7 +102,7 @@ class Problems(ClusterTest):
         isolated = apart.nodes[0]
         isolated.launch()
         alone = ("cluster", "status", "-b", isolated.public)
-        until(lambda: cluster.leat(*alone).returncode == UNMET, 20)
+        until(lambda: cluster.leat(*alone).returncode == UNMET)
         addresses = f"{isolated.public},{cluster.addresses}"
         status = cluster.ask("cluster", "status", "-b", addresses)
         self.assertIn("no contact with the controller", status)
@@ -129,7 +128,7 @@ class Problems(ClusterTest):
         broker.leat("consume", "t", "-g", "g", "-O", "earliest", "-c", "3", check=True)
         (row,) = json.loads(broker.leat("group", "lag", "-o", "json").stdout)["items"]
         self.assertEqual((row["partitions"], row["records"]), (4, 37))
-        until(lambda: ("group_lagging", "group g") in problems(broker), 20)
+        until(lambda: ("group_lagging", "group g") in problems(broker))
         self.assertEqual(broker.leat("cluster", "check").returncode, WARNING)
         self.assertEqual(broker.leat("cluster", "wait", "--healthy").returncode, 0)
 
@@ -139,11 +138,11 @@ class Problems(ClusterTest):
         cluster.start().ask("cluster", "wait", "--count", "4", "--timeout", "30s")
         cluster.ask("topic", "create", "t", "-p", "1", "-r", "1")
         cluster.ask("partition", "move", "t/0", "--to", "4", "-y")
-        until(lambda: cluster.partitions("t")[0]["replicas"] == [4], 20)
+        until(lambda: cluster.partitions("t")[0]["replicas"] == [4])
         cluster.ask("produce", "t", input="x\n" * 10)
         cluster.ask("consume", "t", "-g", "g", "-O", "earliest", "-c", "3")
         cluster.node(4).stop()
-        until(lambda: cluster.partitions("t")[0]["leader"] < 0, 20)
+        until(lambda: cluster.partitions("t")[0]["leader"] < 0)
         done = cluster.leat("group", "lag", "--over", "5", "-o", "json", "--timeout", "3s")
         (row,) = json.loads(done.stdout)["items"]
         self.assertIsNone(row["records"])

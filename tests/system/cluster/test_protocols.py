@@ -115,7 +115,8 @@ class Protocols(SystemTest):
                                    f"/v1/topics/t/records?wait_ms=30000&cursor={cursor}")
                 self.cluster.ask("produce", "t", "-p", "0", input="x\n")
                 cursor = page.result()["cursor"]
-        until(lambda: waiting() < before + 30, 10)  # replicas' fetches wait, too
+        # Abandoned fetches would stay for 30 s, the longest wait_ms. Replicas' fetches wait, too.
+        until(lambda: waiting() < before + 30, 20)
 
     def test_a_restarted_broker_offers_transactions_without_a_quorum(self):
         node = self.cluster.node(1)

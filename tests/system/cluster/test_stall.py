@@ -49,12 +49,14 @@ class Stall(ClusterTest):
 
         until(leads, 60, "each broker leads something")
         with stopped(node.process.pid, "shard-2"):
-            until(lambda: not leads(), 20, "others lead")
-            until(is_told, 20, "everybody is told")
+            until(lambda: not leads(), 90, "others lead")
+            until(is_told, 90, "everybody is told")
             for _ in range(2 * SHARDS):
-                cluster.ask("cluster", "problems", "-b", node.public, timeout=5)
+                cluster.ask("cluster", "problems", "-b", node.public, "--timeout", "1h",
+                            "-X", "request.timeout.ms=1h",
+                            "-X", "socket.connection.setup.timeout.ms=1h")
         until(lambda: cluster.in_sync("orders"), 60, "the broker is back")
-        until(lambda: not is_told(), 20, "the problem is over")
+        until(lambda: not is_told(), 90, "the problem is over")
 
     def test_a_broker_is_not_ready_while_its_first_shard_hangs(self):
         node = self.broker()

@@ -19,9 +19,9 @@ class Readers(SystemTest):
         api.create("idle")
         peers = [connect(self, api.address) for _ in range(900)]
         for peer in peers:
-            peer.sendall(b"GET /v1/topics/idle/records?wait_ms=10000&contains=" + b"x" * 1000
+            peer.sendall(b"GET /v1/topics/idle/records?wait_ms=30000&contains=" + b"x" * 1000
                          + b" HTTP/1.1\r\nHost: localhost\r\n\r\n")
-        until(lambda: node.metrics()["leat_fetches_parked"] >= len(peers), 25)
+        until(lambda: node.metrics()["leat_fetches_parked"] >= len(peers))
         api.ok("POST", RECORDS, "x")
 
     def test_wide_ones_are_refused_before_they_fill_the_memory(self):

@@ -523,7 +523,7 @@ class Quotas(MqttTest):
         first = self.device("d")
         first.subscribe("a")
         first.message()
-        until(lambda: not is_served(), seconds=20)
+        until(lambda: not is_served())
 
 
 class Permissions(SystemTest):

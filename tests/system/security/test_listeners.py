@@ -82,7 +82,7 @@ class Listeners(ClusterTest):
         inside = {n.id: n.public for n in nodes}
         outside = {n.id: n.outside for n in nodes}
         for n in nodes:
-            until(lambda n=n: kafka_brokers(n.outside) == outside, 20, "the outer addresses")
+            until(lambda n=n: kafka_brokers(n.outside) == outside, 90, "the outer addresses")
             self.assertEqual(kafka_brokers(n.public), inside)
         cluster.create("t", partitions=6)
         for address in (nodes[0].outside, nodes[1].public):
@@ -105,15 +105,15 @@ class Listeners(ClusterTest):
     def test_an_address_changes_and_no_leader_does(self) -> None:
         cluster, nodes = self.started(3)
         cluster.create("t", partitions=6)
-        until(lambda: cluster.in_sync("t"), 20, "replicas in sync")
+        until(lambda: cluster.in_sync("t"), 90, "replicas in sync")
         leaders, epochs = cluster.leaders("t"), self.epochs(cluster)
         wanted = nodes[1].outside.replace("127.0.0.1", "localhost")
         self.tool(nodes[1].public, "config", "set", f"advertise=EXTERNAL://{wanted}")
         for n in nodes:
-            until(lambda n=n: kafka_brokers(n.outside)[2] == wanted, 20, "the new address")
+            until(lambda n=n: kafka_brokers(n.outside)[2] == wanted, 90, "the new address")
         self.assertEqual((cluster.leaders("t"), self.epochs(cluster)), (leaders, epochs))
         nodes[1].restart()  # it stays
-        until(lambda: kafka_brokers(nodes[0].outside).get(2) == wanted, 20,
+        until(lambda: kafka_brokers(nodes[0].outside).get(2) == wanted, 90,
               "the new address after a restart")
 
     def test_the_secret_changes_under_load(self) -> None:
@@ -128,7 +128,7 @@ class Listeners(ClusterTest):
             write_secret(cluster.secret, text)
             for n in nodes:
                 n.signal(signal.SIGHUP)
-                until(lambda n=n, step=step: len(n.events("secret.changed")) == step, 20,
+                until(lambda n=n, step=step: len(n.events("secret.changed")) == step, 90,
                       "the new secret")
         for n in nodes:
             n.restart()

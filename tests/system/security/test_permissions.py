@@ -94,10 +94,13 @@ class Permissions(SystemTest):
         self.cluster.ask("acl", "add", "alice", "--producer", "orders")
         self.cluster.ask("quota", "set", "--user", "alice", "producer_byte_rate=10000")
         text = "".join(f"{random.randbytes(500).hex()}\n" for _ in range(120))
-        self.alice("produce", "orders", input=text)  # 100 kB are saved up
-        throttled = sum(node.metrics()["leat_connections_throttled_total"]
-                        for node in self.cluster.nodes)
-        self.assertGreaterEqual(throttled, 1)
+
+        def is_throttled():
+            self.alice("produce", "orders", input=text)  # 100 kB are saved up
+            return any(node.metrics()["leat_connections_throttled_total"]
+                       for node in self.cluster.nodes)
+
+        until(is_throttled)
 
 
 if __name__ == "__main__":
