@@ -165,9 +165,9 @@ def tell(scenes: list[Scene], why: str) -> None:
 def search(seed: int, seconds: float, shards: int) -> bool:
     """Play from this seed on until the time is over or something fails."""
     draw, scenes, asked = Draw(seed), list[Scene](), 0
-    end = time.monotonic() + seconds
     with Watched(shards) as broker:
         player = Player(broker)
+        end = time.monotonic() + seconds
         try:
             while time.monotonic() < end:
                 scenes.append(draw.scene())
