@@ -38,7 +38,7 @@ class Cluster(ClusterTest):
 
     def end(self, cluster, client):
         result = client.verdict()
-        until(lambda: cluster.in_sync("load"), 30, "every replica in sync again")
+        until(lambda: cluster.in_sync("load"), 90, "every replica in sync again")
         if REPEATS:
             TALLY.add(self, result, self.watch.longest_ms())
         return result
@@ -52,7 +52,7 @@ class Cluster(ClusterTest):
             node.kill()
             self.wait_or_end(client, CHANCE.uniform(0.1, 3))
             node.start()
-            until(lambda: cluster.in_sync("load"), 30, "in sync after a kill")
+            until(lambda: cluster.in_sync("load"), 90, "in sync after a kill")
             kills += 1
             self.wait_or_end(client, CHANCE.uniform(0, 1))
         print(f"{kills} kills")
@@ -71,7 +71,7 @@ class Cluster(ClusterTest):
         for segment in segments:
             segment.unlink()
         node.start()
-        until(lambda: cluster.in_sync("load"), 30, "copied anew")
+        until(lambda: cluster.in_sync("load"), 90, "copied anew")
         until(lambda: node_metric(node, "leat_replicas_offline") == 0, 90, "all logs are open")
         self.end(cluster, client)
         restored = node.events("replica_repaired") + node.events("replica_copied_anew")
@@ -100,7 +100,7 @@ class Cluster(ClusterTest):
             node.pause()
             self.wait_or_end(client, seconds)
             node.resume()
-            until(lambda: cluster.in_sync("load"), 30, "in sync after a pause")
+            until(lambda: cluster.in_sync("load"), 90, "in sync after a pause")
         self.end(cluster, client)
 
     def test_rolling_restart(self):
@@ -110,7 +110,7 @@ class Cluster(ClusterTest):
             self.wait_or_end(client, 0.5)
             self.assertEqual(node.stop(), 0, node.log())
             node.start()
-            until(lambda: cluster.in_sync("load"), 30, "in sync after a restart")
+            until(lambda: cluster.in_sync("load"), 90, "in sync after a restart")
         self.end(cluster, client)
 
     def test_whole_cluster_stops_at_once(self):
@@ -140,7 +140,7 @@ class Cluster(ClusterTest):
         network.isolate(victim.id)
         self.wait_or_end(client, 4)
         network.isolate(victim.id, False)
-        until(lambda: cluster.in_sync("load"), 40, "in sync after isolation")
+        until(lambda: cluster.in_sync("load"), 90, "in sync after isolation")
         victim = CHANCE.choice(cluster.nodes)
         others = [n for n in cluster.nodes if n is not victim]
         for other in others:

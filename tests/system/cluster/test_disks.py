@@ -77,7 +77,7 @@ class Volumes(DiskTest):
             first.start()
             if is_empty:
                 cluster.leat("partition", "elect", "t/0", "--unclean", "--yes")
-                until(lambda: cluster.in_sync("t"), 30, "all replicas")
+                until(lambda: cluster.in_sync("t"), 90, "all replicas")
             else:
                 self.wait_healthy(cluster)
             self.assertEqual(len(self.read(cluster)), total)

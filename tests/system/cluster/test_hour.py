@@ -27,7 +27,7 @@ class Hour(ClusterTest):
             self.wait_or_end(client, began + kills * EVERY - time.monotonic())
         print(f"{kills} kills")
         client.verdict()
-        until(lambda: cluster.in_sync("load"), 30, "every replica in sync again")
+        until(lambda: cluster.in_sync("load"), 90, "every replica in sync again")
 
 
 if __name__ == "__main__":

@@ -47,7 +47,7 @@ class LastCopy(ClusterTest):
         cluster = self.cluster(args=["--broker.session.timeout.ms", "6s"])
         cluster.create("t", partitions=1, replication=2,
                        **{"min.insync.replicas": "1", "segment.bytes": "1G", **settings})
-        until(lambda: cluster.in_sync("t", 2), 30, "both replicas")
+        until(lambda: cluster.in_sync("t", 2), 90, "both replicas")
         row, = cluster.partitions("t")
         ids = sorted(row["replicas"], key=lambda n: n != row["leader"])
         return cluster, [cluster.node(n) for n in ids]

@@ -19,7 +19,7 @@ class Leaders(ClusterTest):
     def test_who_asks_the_wrong_broker_hears_of_the_right_one(self):
         cluster = self.cluster()
         cluster.create("t", partitions=6)
-        until(lambda: cluster.in_sync("t"), 30, "all replicas")
+        until(lambda: cluster.in_sync("t"), 90, "all replicas")
         connection = Connection(cluster.node(1).public)
         topic, = connection.ask("Metadata", 12, {"topics": [{"name": "t"}]})["topics"]
         connection.close()

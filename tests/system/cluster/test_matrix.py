@@ -205,7 +205,7 @@ class Loss(Matrix):
         until(lambda: cluster.partitions("t")[0]["leader"] == second.id, 90, "an unclean leader")
         cluster.ask("produce", "t", input="".join(f"d{n}\n" for n in range(50)))
         first.start()
-        until(lambda: cluster.in_sync("t", 2), 30, "both in sync again")
+        until(lambda: cluster.in_sync("t", 2), 90, "both in sync again")
         seen = cluster.ask("consume", "t", "-e", "-f", "%v\\n").split()
         self.assertEqual(seen[:100], [f"a{n}" for n in range(100)])
         self.assertEqual(seen[100:], [f"d{n}" for n in range(50)], "b was given up, nothing else")

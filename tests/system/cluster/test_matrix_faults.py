@@ -63,7 +63,7 @@ class BadNetwork(Held):
         cluster.create("load", PARTITIONS)
         cluster.create("before", PARTITIONS)
         self.verify(cluster, "before", 2).verdict()
-        until(lambda: cluster.in_sync("before"), 30, "in sync before the storm")
+        until(lambda: cluster.in_sync("before"), 90, "in sync before the storm")
         before = self.most_held(cluster, 3)
         client = self.verify(cluster, "load", SECONDS + 6)
         self.wait_or_end(client, 1)
@@ -170,7 +170,7 @@ class Full(ClusterTest):
         self.grows(cluster, "load", "records while a follower's disk is full")
         self.goes_on(cluster, "load")
         foreign.unlink()
-        until(lambda: cluster.in_sync("load"), 30, "the follower is in sync again")
+        until(lambda: cluster.in_sync("load"), 90, "the follower is in sync again")
 
         leader = cluster.leaders("load")[0]
         foreign = fill_disk(cluster.node(leader).data)

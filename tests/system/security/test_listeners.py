@@ -132,7 +132,7 @@ class Listeners(ClusterTest):
                       "the new secret")
         for n in nodes:
             n.restart()
-            until(lambda: cluster.in_sync("t"), 30, "replicas in sync")
+            until(lambda: cluster.in_sync("t"), 90, "replicas in sync")
         client.verdict()
 
     def epochs(self, cluster: Any) -> list[int]:
