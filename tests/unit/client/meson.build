@@ -3,6 +3,19 @@ client_whole_dep = declare_dependency(
   dependencies: [proto_dep, auth_dep, tls_dep, fake_broker_dep, threads],
 )
 
+virtual_clock_wraps = []
+foreach name : [
+  'clock_gettime', 'close', 'epoll_wait', 'poll', 'pthread_cond_broadcast',
+  'pthread_cond_timedwait', 'pthread_cond_wait', 'pthread_create', 'pthread_join',
+  'pthread_mutex_lock', 'pthread_mutex_unlock', 'timerfd_create', 'timerfd_settime', 'usleep',
+]
+  virtual_clock_wraps += '-Wl,--wrap=' + name
+endforeach
+virtual_clock_dep = declare_dependency(
+  link_whole: static_library('virtualclock', 'virtual_clock.c', 'loopback.c', include_directories: root),
+  link_args: virtual_clock_wraps,
+)
+
 secured_scene = static_library(
   'securedscene',
   'net/login_door.c',
@@ -48,6 +61,7 @@ foreach name, more : {
   'net/test_lookup': [],
   'consumer/test_many_partitions': [consumer_scene],
   'test_memory': [],
+  'test_mock': [],
   'test_names': [],
   'net/test_patience': [],
   'producer/test_linger': [],
@@ -57,6 +71,7 @@ foreach name, more : {
   'consumer/test_isolation': [consumer_scene],
   'producer/test_producer_transactions': [consumer_scene],
   'test_storm': [],
+  'test_virtual_clock': [],
 }
   unit_tests += {
     'client/' + name + '.c': executable(
@@ -66,6 +81,7 @@ foreach name, more : {
       link_with: more,
       dependencies: [
         client_whole_dep,
+        virtual_clock_dep,
         name == 'test_memory' ? secured_dep : [],
         name.endswith('memory') or name.endswith('producer_transactions') ? fail_alloc_dep : [],
         check,
@@ -83,16 +99,7 @@ unit_tests += {
   'client/net/test_security.c': executable(
     'test_client_security',
     'net/test_security.c',
-    dependencies: [client_whole_dep, secured_dep, check],
-  ),
-}
-
-unit_tests += {
-  'client/test_mock.c': executable(
-    'test_mock',
-    'test_mock.c',
-    link_with: leat_mock,
-    dependencies: [leat_dep, check],
+    dependencies: [client_whole_dep, virtual_clock_dep, secured_dep, check],
   ),
 }
 

@@ -5,11 +5,11 @@
 #include "client/handle/client.h"
 #include "tests/unit/client/consumer/consumer_scene.h"
 #include "tests/support/suite.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 enum { SOON_MS = 5000 };
 
@@ -26,7 +26,7 @@ static void await_stage(int at)
 
     while (atomic_load(&stage) < at) {
         ck_assert_int_lt(engine_now_ms(), deadline_ms);
-        usleep(1000);
+        virtual_clock_advance(1);
     }
 }
 
@@ -54,24 +54,18 @@ static void ask_again(int code, leat_reply *reply, const leat_error *e, void *ar
 /* Whoever repeats what failed is told that the client is being closed. */
 START_TEST(close_ends_though_a_callback_asks_again)
 {
-    int code = LEAT_E_TIMED_OUT;
+    const int64_t began_ms = engine_now_ms();
 
-    /* The timeout may expire before the I/O thread has ended. */
-    for (int ms = 100; code == LEAT_E_TIMED_OUT && ms < SOON_MS; ms *= 4) {
-        const int64_t began_ms = engine_now_ms();
-
-        refused = 0;
-        open_client(_i ? "1" : "0");
-        fake_broker_hold(broker, RPC_METADATA, true);
-        ck_assert_int_eq(leat_topic_delete(leat_async(client, ask_again, NULL), "orders",
-                                           WAIT_MS, &error),
-                         LEAT_OK);
-        code = leat_client_close(client, ms);
-        client = NULL;
-        ck_assert_int_lt(engine_now_ms() - began_ms, SOON_MS);
-    }
-    ck_assert_int_eq(code, LEAT_OK);
+    refused = 0;
+    open_client(_i ? "1" : "0");
+    fake_broker_hold(broker, RPC_METADATA, true);
+    ck_assert_int_eq(
+        leat_topic_delete(leat_async(client, ask_again, NULL), "orders", WAIT_MS, &error),
+        LEAT_OK);
+    ck_assert_int_eq(leat_client_close(client, 100), LEAT_OK);
+    ck_assert_int_lt(engine_now_ms() - began_ms, SOON_MS);
     ck_assert_int_eq(refused, LEAT_E_CLOSED);
+    client = NULL;
 }
 END_TEST
 
@@ -224,8 +218,9 @@ START_TEST(close_ends_the_waiting_of_others)
     ck_assert_int_eq(pthread_create(&other[0], NULL, wait_long, NULL), 0);
     ck_assert_int_eq(pthread_create(&other[1], NULL, flush_long, NULL), 0);
     fake_broker_await(broker, RPC_PRODUCE, 1);
+    virtual_clock_settle();
     began_ms = engine_now_ms();
-    leat_client_close(client, 100); /* on a busy machine they take their time to go */
+    leat_client_close(client, 100);
     pthread_join(other[0], NULL);
     pthread_join(other[1], NULL);
     ck_assert_int_lt(engine_now_ms() - began_ms, SOON_MS);
@@ -315,7 +310,7 @@ static void linger(void)
     if (n > atomic_load(&most))
         atomic_store(&most, n);
     reach(1);
-    usleep(50 * 1000);
+    virtual_clock_advance(50);
     atomic_fetch_sub(&inside, 1);
 }
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * libleat-mock as other people use it: their program, the two libraries, and nothing else
- * of ours. */
+ * libleat-mock as other people use it: through the public headers alone. */
 #include <leat/mock.h>
 
 #include "tests/support/suite.h"

@@ -5,10 +5,10 @@
  * long before the request's time is over. */
 #include "tests/unit/client/consumer/consumer_scene.h"
 #include "tests/support/suite.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 enum { FIRST = 1, SECOND = 2, SOON_MS = 10000, REQUEST_MS = 60000, MANY = 3000 };
 
@@ -270,7 +270,7 @@ END_TEST
 
 static bool take_long(struct fake_request *r, void *arg)
 {
-    usleep(2500 * 1000);
+    virtual_clock_advance(2500);
     return false;
 }
 

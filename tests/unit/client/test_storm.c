@@ -7,13 +7,13 @@
 #include "client/mock/fake_groups.h"
 #include "tests/unit/client/lies.h"
 #include "tests/support/suite.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { THREADS = 4, CLOSE_MS = 300, PATIENCE_MS = 3000, ROUNDS = 12, LIFE_MS = 150 };
 
@@ -119,6 +119,8 @@ static void *work(void *arg)
             break;
         default: publish(h); break;
         }
+        if (chance(h, 3)) /* work takes no time on the virtual clock */
+            virtual_clock_advance(2);
     }
     /* One call more: the client is closed while most are inside of it. */
     atomic_store(&h->last, true);
@@ -135,7 +137,7 @@ static void await_last_call(struct hand *h)
         engine_lock(&storm.client->engine);
         inside = atomic_load(&h->last) && h->consumer->depth > 0;
         engine_unlock(&storm.client->engine);
-        usleep(100);
+        virtual_clock_advance(1);
     }
 }
 
@@ -237,7 +239,7 @@ static void live(int seed, struct liar *liar)
         fake_broker_spoil(storm.broker, lie, liar);
     for (began_ms = engine_now_ms(); engine_now_ms() < began_ms + LIFE_MS;) {
         be_difficult(&random);
-        usleep(5000);
+        virtual_clock_advance(5);
     }
     atomic_store(&storm.over, true);
     for (int i = 0; i < THREADS; i++)

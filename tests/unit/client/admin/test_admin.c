@@ -240,18 +240,11 @@ START_TEST(a_dead_broker_ends_the_wait)
 {
     leat_reply *reply;
     leat_offset row = {.topic = "orders"};
-    int code;
 
-    /* The timeout may expire before the first connection is refused. */
-    for (int ms = 80;; ms *= 4) {
-        begin(_i);
-        fake_broker_down(broker);
-        code = leat_cluster_describe(client, &reply, ms, &error);
-        if (code != LEAT_E_TIMED_OUT || ms > LONG_MS)
-            break;
-        end();
-    }
-    ck_assert_int_eq(code, LEAT_E_UNREACHABLE);
+    begin(_i);
+    fake_broker_down(broker);
+    ck_assert_int_eq(leat_cluster_describe(client, &reply, 80, &error),
+                     LEAT_E_UNREACHABLE);
     ck_assert(error.retriable);
     ck_assert_int_ne(leat_offsets_list(client, LEAT_OFFSET_LATEST, &row, 1, 80, &error),
                      LEAT_OK);

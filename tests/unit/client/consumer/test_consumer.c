@@ -3,6 +3,7 @@
  * The consumer against a scripted broker: what is read, in which order, by whom. */
 #include "tests/unit/client/consumer/consumer_scene.h"
 #include "tests/support/suite.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <poll.h>
 #include <pthread.h>
@@ -10,8 +11,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/time.h>
-#include <unistd.h>
 
 /* ---- reading ---- */
 
@@ -76,14 +75,10 @@ START_TEST(an_assignment_begins_where_it_says)
             ck_assert_msg(offset >= begins[i].first && offset <= begins[i].first + 1,
                           "row %zu began at %d", i, (int)offset);
         } else {
-            const int64_t deadline_ms = engine_deadline(WAIT_MS);
             const leat_record *r;
 
-            do {
-                ck_assert_int_lt(engine_now_ms(), deadline_ms);
-                ck_assert_int_eq(leat_consumer_next(c, &r, 100, &error), 0);
-            } while (leat_consumer_position(c, "orders", 0, &position) != LEAT_OK ||
-                     position == begins[i].offset);
+            ck_assert_int_eq(leat_consumer_next(c, &r, 100, &error), 0);
+            ck_assert_int_eq(leat_consumer_position(c, "orders", 0, &position), LEAT_OK);
             ck_assert_int_eq(position, 20);
         }
         ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
@@ -242,9 +237,16 @@ static void on_alarm(int sig)
     leat_consumer_wakeup(woken);
 }
 
+static void *raise_alarm_when_idle(void *unused)
+{
+    virtual_clock_settle();
+    ck_assert_int_eq(raise(SIGALRM), 0);
+    return NULL;
+}
+
 START_TEST(a_signal_handler_may_wake_a_poll)
 {
-    const struct itimerval soon = {.it_value = {.tv_usec = 20000}};
+    pthread_t thread;
     leat_consumer *c = open_with(NULL);
     const int64_t begin_ms = engine_now_ms();
     leat_batch *batch;
@@ -253,12 +255,13 @@ START_TEST(a_signal_handler_may_wake_a_poll)
     assign(c, "orders", 0, 0);
     woken = c;
     signal(SIGALRM, on_alarm);
-    setitimer(ITIMER_REAL, &soon, NULL);
+    ck_assert_int_eq(pthread_create(&thread, NULL, raise_alarm_when_idle, NULL), 0);
     ck_assert_int_eq(leat_consumer_poll(c, &batch, WAIT_MS, &error), 0);
-    ck_assert_int_lt(engine_now_ms() - begin_ms, WAIT_MS / 2);
+    pthread_join(thread, NULL);
     /* Before the poll it counts as well. */
     leat_consumer_wakeup(c);
     ck_assert_int_eq(leat_consumer_poll(c, &batch, WAIT_MS, &error), 0);
+    ck_assert_int_eq(engine_now_ms(), begin_ms);
     signal(SIGALRM, SIG_DFL);
     ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
 }
@@ -282,8 +285,8 @@ START_TEST(a_second_thread_is_turned_away)
     topic_of("orders", 1);
     assign(c, "orders", 0, 0);
     ck_assert_int_eq(pthread_create(&thread, NULL, poll_elsewhere, c), 0);
-    while (leat_consumer_position(c, "orders", 0, &n) != LEAT_E_BAD_STATE)
-        leat_client_wait(client, 1);
+    virtual_clock_settle();
+    ck_assert_int_eq(leat_consumer_position(c, "orders", 0, &n), LEAT_E_BAD_STATE);
     leat_consumer_wakeup(c);
     pthread_join(thread, NULL);
     ck_assert_int_eq(leat_consumer_position(c, "orders", 0, &n), LEAT_OK);
@@ -310,7 +313,7 @@ START_TEST(kept_batches_hold_up_fetching)
     for (int i = 0; i < 100; i++)
         append("orders", 0, 20);
     assign(c, "orders", 0, 0);
-    while ((got = leat_consumer_poll(c, &batch, n ? 200 : WAIT_MS, &error)) > 0) {
+    while ((got = leat_consumer_poll(c, &batch, 200, &error)) > 0) {
         ck_assert_int_lt(n, 100);
         kept[n++] = batch;
     }
@@ -564,7 +567,7 @@ static void stay_inside(leat_consumer *consumer, enum leat_rebalance what,
 
     atomic_fetch_add(&r->calls, 1);
     while (!atomic_load(&r->go_on))
-        usleep(1000);
+        virtual_clock_advance(1);
 }
 
 static leat_client *another_client(const char *threads, struct guest *r)
@@ -591,6 +594,7 @@ START_TEST(closing_the_client_ends_a_poll)
     subscribe(r.consumer, "orders");
     ck_assert_int_eq(pthread_create(&thread, NULL, read_one, &r), 0);
     fake_groups_await(groups, 1);
+    virtual_clock_settle();
     ck_assert_int_eq(leat_client_close(own, 5000), LEAT_OK);
     ck_assert_int_lt(engine_now_ms() - began_ms, 5000);
     pthread_join(thread, NULL);
@@ -613,7 +617,7 @@ START_TEST(closing_the_client_leaves_a_callback_behind)
     subscribe(r.consumer, "orders");
     ck_assert_int_eq(pthread_create(&thread, NULL, read_one, &r), 0);
     while (atomic_load(&r.calls) == 0)
-        usleep(1000);
+        virtual_clock_advance(1);
     began_ms = engine_now_ms();
     ck_assert_int_eq(leat_client_close(own, 50), LEAT_E_TIMED_OUT);
     ck_assert_int_lt(engine_now_ms() - began_ms, 5000);

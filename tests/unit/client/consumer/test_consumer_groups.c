@@ -4,11 +4,11 @@
  * goes away. */
 #include "tests/unit/client/consumer/consumer_scene.h"
 #include "tests/support/suite.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* ---- rebalance ---- */
 
@@ -142,52 +142,18 @@ START_TEST(the_program_may_seek_when_it_is_assigned)
 }
 END_TEST
 
-/* A member with a short max.poll.interval.ms that has its partition, and has read the
- * first of `records` if there are any. If the interval expires before that, the scene
- * restarts with a longer one. */
-static leat_consumer *join_with_short_poll_interval(struct story *story, int records,
-                                                    unsigned *interval_ms)
-{
-    for (*interval_ms = 100;; *interval_ms *= 4) {
-        const int64_t deadline_ms = engine_deadline(WAIT_MS);
-        const int64_t expiry_ms = engine_now_ms() + *interval_ms;
-        const leat_record *r;
-        leat_consumer *c;
-        char interval[16];
-        int n;
-
-        ck_assert_uint_lt(*interval_ms, WAIT_MS);
-        snprintf(interval, sizeof interval, "%u", *interval_ms);
-        c = open_with(
-            CONF("max.poll.interval.ms", interval, "auto.commit.interval.ms", "1h"));
-        *story = (struct story){0};
-        topic_of("orders", 1);
-        if (records > 0)
-            append("orders", 0, records);
-        leat_consumer_on_rebalance(c, on_rebalance, story);
-        subscribe(c, "orders");
-        do {
-            ck_assert_int_lt(engine_now_ms(), deadline_ms);
-            n = leat_consumer_next(c, &r, 5, &error);
-        } while (n == 0 && (records > 0 || story->assigned == 0));
-        ck_assert(n <= 0 || r->offset == 0);
-        if (engine_now_ms() < expiry_ms) {
-            ck_assert_int_eq(n, records > 0);
-            return c;
-        }
-        leat_consumer_close(c, WAIT_MS);
-        scene_teardown();
-        scene_setup();
-    }
-}
-
 /* It holds records and does not come back for more. */
 START_TEST(who_does_not_poll_leaves_the_group)
 {
-    struct story story;
-    unsigned interval_ms;
-    leat_consumer *c = join_with_short_poll_interval(&story, 10, &interval_ms);
+    struct story story = {0};
+    leat_consumer *c =
+        open_with(CONF("max.poll.interval.ms", "100", "auto.commit.interval.ms", "1h"));
 
+    topic_of("orders", 1);
+    append("orders", 0, 10);
+    leat_consumer_on_rebalance(c, on_rebalance, &story);
+    subscribe(c, "orders");
+    ck_assert_int_eq(next_offset(c), 0);
     fake_broker_await(broker, RPC_GROUP_LEAVE, 1);
     dispatch_until(was_lost, &story);
     ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
@@ -197,11 +163,16 @@ END_TEST
 /* Its last poll brought nothing. What came since then waits for somebody who works. */
 START_TEST(who_hangs_after_an_empty_poll_leaves_as_well)
 {
-    struct story story;
-    unsigned interval_ms;
-    leat_consumer *c = join_with_short_poll_interval(&story, 0, &interval_ms);
+    struct story story = {0};
+    leat_consumer *c = open_with(CONF("max.poll.interval.ms", "100"));
+    leat_batch *batch;
 
-    usleep(3 * interval_ms * 1000); /* nobody misses it: there is nothing to do */
+    topic_of("orders", 1);
+    leat_consumer_on_rebalance(c, on_rebalance, &story);
+    subscribe(c, "orders");
+    while (story.assigned == 0)
+        ck_assert_int_eq(leat_consumer_poll(c, &batch, 5, &error), 0);
+    virtual_clock_advance(300); /* nobody misses it: there is nothing to do */
     ck_assert_int_eq(fake_broker_seen(broker, RPC_GROUP_LEAVE), 0);
     append("orders", 0, 10);
     fake_broker_await(broker, RPC_GROUP_LEAVE, 1);

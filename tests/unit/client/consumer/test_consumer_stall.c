@@ -11,17 +11,14 @@
 
 #define IMPATIENT "request.timeout.ms", "200", "fetch.max.wait.ms", "10"
 
-/* Other errors may come first on a slow machine. */
 static void expect_error(leat_consumer *c, int code, const char *text)
 {
-    const int64_t deadline_ms = engine_now_ms() + WAIT_MS;
     const leat_record *r;
 
-    do {
-        ck_assert_msg(engine_now_ms() < deadline_ms, "%s: %s", error.where, error.text);
-        ck_assert_int_eq(leat_consumer_next(c, &r, WAIT_MS, &error), -1);
-        ck_assert(!error.fatal);
-    } while (error.code != code || strstr(error.text, text) == NULL);
+    ck_assert_int_eq(leat_consumer_next(c, &r, WAIT_MS, &error), -1);
+    ck_assert(!error.fatal);
+    ck_assert_msg(error.code == code && strstr(error.text, text) != NULL, "%s: %s",
+                  error.where, error.text);
 }
 
 /* A request that fails for ever, and the code that the program gets. */
@@ -114,13 +111,11 @@ START_TEST(a_buffer_full_of_kept_batches_is_reported)
     topic_of("orders", 1);
     append("orders", 0, 200);
     assign(c, "orders", 0, 0);
-    while (leat_consumer_poll(c, &kept, WAIT_MS, &error) < 0)
-        ck_assert(error.retriable);
+    kept = poll_batch(c);
     expect_error(c, LEAT_E_QUEUE_FULL, "leat_batch_free");
     leat_batch_free(kept);
     append("orders", 0, 1);
-    while (leat_consumer_poll(c, &kept, WAIT_MS, &error) < 0)
-        ck_assert(error.retriable);
+    kept = poll_batch(c);
     ck_assert_int_eq(leat_batch_at(kept, 0)->offset, 200);
     leat_batch_free(kept);
 }

@@ -207,6 +207,8 @@ START_TEST(fetched_records_outlast_their_deletion_and_the_gap_is_logged)
     append("orders", 0, 10);
     fake_broker_trim(broker, "orders", 0, 15);
     fake_broker_await(broker, RPC_FETCH, fake_broker_seen(broker, RPC_FETCH) + 2);
+    /* The script refuses every offset, so resets would repeat and stop the clock. */
+    fake_broker_hold(broker, RPC_LIST_OFFSETS, true);
     for (int64_t i = 1; i < 10; i++)
         ck_assert_int_eq(next_offset(c), i);
     dispatch_until(has_warned, NULL);

@@ -5,13 +5,13 @@
 #include "client/handle/client.h"
 #include "client/mock/fake_broker.h"
 #include "tests/support/suite.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <netdb.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { LONG_MS = 20000, SOON_MS = 8000 };
 
@@ -32,7 +32,7 @@ int __wrap_getaddrinfo(const char *host, const char *service,
         return EAI_NONAME;
     atomic_fetch_add(&asked, 1);
     while (!atomic_load(&found))
-        usleep(1000);
+        virtual_clock_advance(1);
     atomic_fetch_sub(&asked, 1);
     return __real_getaddrinfo("127.0.0.1", service, hints, out);
 }
@@ -61,9 +61,8 @@ static int list(leat_client *client, int timeout_ms)
 static void let_go(void)
 {
     atomic_store(&found, true);
-    while (atomic_load(&asked) > 0)
-        usleep(1000);
-    usleep(50 * 1000); /* their threads end */
+    virtual_clock_advance(1); /* their threads end */
+    ck_assert_int_eq(atomic_load(&asked), 0);
     atomic_store(&found, false);
 }
 
@@ -96,15 +95,8 @@ START_TEST(a_name_leads_to_its_broker)
 
     fake_broker_topic(broker, "orders", 1);
     snprintf(servers, sizeof servers, "slow:%u", fake_broker_port(broker));
-    /* The timeout may expire before the I/O thread has run. */
-    for (int ms = 50;; ms *= 4) {
-        client = client_of(servers);
-        ck_assert_int_eq(list(client, ms), LEAT_E_TIMED_OUT);
-        if (strcmp(error.text, leat_code_text(LEAT_E_TIMED_OUT)) != 0 || ms > SOON_MS)
-            break;
-        leat_client_close(client, 0);
-        let_go();
-    }
+    client = client_of(servers);
+    ck_assert_int_eq(list(client, 50), LEAT_E_TIMED_OUT);
     ck_assert_ptr_nonnull(strstr(error.text, "no answer yet from slow"));
     atomic_store(&found, true);
     ck_assert_int_eq(list(client, LONG_MS), LEAT_OK);

@@ -22,49 +22,51 @@ static leat_error error;
 
 /* ---- the calls; each returns a code, and fills `error` if it is one ---- */
 
-static int call_send_sync(int ms)
+static int call_send_sync(void)
 {
     const leat_record r = {.size = sizeof r, .topic = "orders"};
 
-    return leat_producer_send_sync(producer, &r, NULL, NULL, ms, &error);
+    return leat_producer_send_sync(producer, &r, NULL, NULL, TIME_MS, &error);
 }
 
-static int call_offsets(int ms)
+static int call_offsets(void)
 {
     leat_offset o = {.topic = "orders"};
 
-    return leat_offsets_list(client, LEAT_OFFSET_LATEST, &o, 1, ms, &error) ?: o.code;
+    return leat_offsets_list(client, LEAT_OFFSET_LATEST, &o, 1, TIME_MS, &error)
+               ?: o.code;
 }
 
-static int call_create(int ms)
+static int call_create(void)
 {
-    return leat_topic_create(client, "new", 1, 1, NULL, 0, false, ms, &error);
+    return leat_topic_create(client, "new", 1, 1, NULL, 0, false, TIME_MS, &error);
 }
 
-static int call_describe(int ms)
+static int call_describe(void)
 {
     leat_reply *reply = NULL;
-    int code = leat_topics_describe(client, NULL, 0, false, true, &reply, ms, &error);
+    int code =
+        leat_topics_describe(client, NULL, 0, false, true, &reply, TIME_MS, &error);
 
     if (!code)
         leat_reply_free(reply);
     return code;
 }
 
-static int call_group(int ms)
+static int call_group(void)
 {
-    return leat_group_delete(client, "billing", ms, &error);
+    return leat_group_delete(client, "billing", TIME_MS, &error);
 }
 
-static int call_commit(int ms)
+static int call_commit(void)
 {
     const leat_offset o = {.topic = "orders", .offset = 1};
 
-    return leat_consumer_commit(reader, &o, 1, ms, &error);
+    return leat_consumer_commit(reader, &o, 1, TIME_MS, &error);
 }
 
 static const struct {
-    int (*run)(int ms);
+    int (*run)(void);
     bool stores; /* a full disk keeps it */
 } calls[] = {
     {call_send_sync, true}, {call_offsets, false}, {call_create, true},
@@ -151,15 +153,13 @@ static int64_t since(int64_t began_ms)
     return engine_now_ms() - began_ms;
 }
 
-/* Makes each call with a timeout of `ms`. False if one did not report the cause, which
- * fails the test if `is_last`. */
-static bool run_calls(const struct trouble *t, bool threaded, int ms, bool is_last)
+START_TEST(calls_end_by_their_time_and_say_why)
 {
-    bool has_causes = true;
+    const struct trouble *t = &troubles[_i / 2];
     leat_batch *batch;
     int64_t began_ms;
 
-    begin(threaded);
+    begin(_i % 2);
     t->begin();
     for (began_ms = engine_now_ms(); since(began_ms) < 300;)
         leat_client_wait(client, 10); /* it is noticed */
@@ -167,18 +167,14 @@ static bool run_calls(const struct trouble *t, bool threaded, int ms, bool is_la
         int code;
 
         began_ms = engine_now_ms();
-        code = calls[i].run(ms);
-        ck_assert_msg(since(began_ms) < ms - TIME_MS + LATE_MS, "call %zu took %lld ms",
-                      i, (long long)since(began_ms));
+        code = calls[i].run();
+        ck_assert_msg(since(began_ms) < LATE_MS, "call %zu took %lld ms", i,
+                      (long long)since(began_ms));
         if (t->reads && !calls[i].stores)
             continue;
         ck_assert_msg(code != LEAT_OK, "call %zu went well", i);
-        if (strstr(error.text, t->cause) != NULL)
-            continue;
-        ck_assert_msg(!is_last &&
-                          (code == LEAT_E_TIMED_OUT || code == LEAT_E_MAYBE_PERSISTED),
-                      "call %zu: %s", i, error.text);
-        has_causes = false;
+        ck_assert_msg(strstr(error.text, t->cause) != NULL, "call %zu: %s", i,
+                      error.text);
     }
     began_ms = engine_now_ms();
     while (leat_consumer_poll(reader, &batch, TIME_MS, &error) > 0)
@@ -190,16 +186,6 @@ static bool run_calls(const struct trouble *t, bool threaded, int ms, bool is_la
     ck_assert_int_lt(since(began_ms), LATE_MS);
     fake_broker_stop(broker);
     fake_groups_free(groups);
-    return has_causes;
-}
-
-/* A call that expires while its request is in flight may have no cause to report. */
-START_TEST(calls_end_by_their_time_and_say_why)
-{
-    int ms = TIME_MS;
-
-    while (!run_calls(&troubles[_i / 2], _i % 2, ms, ms > LATE_MS))
-        ms *= 4;
 }
 END_TEST
 

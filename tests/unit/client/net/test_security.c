@@ -7,6 +7,7 @@
 #include "tests/support/token_maker.h"
 #include "tests/unit/client/net/login_door.h"
 #include "tests/unit/client/net/tls_front.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -374,6 +375,13 @@ START_TEST(records_fail_without_permission)
 }
 END_TEST
 
+/* Time passes only here, so each renewal begins with a request in flight. */
+static bool delay_request(struct fake_request *r, void *arg)
+{
+    virtual_clock_advance(3);
+    return false;
+}
+
 /* Work goes on while logins are renewed, on the same connections. */
 START_TEST(logins_are_renewed)
 {
@@ -384,6 +392,7 @@ START_TEST(logins_are_renewed)
     log_in_as("alice", "secret");
     connect_client();
     producer = leat_producer_open(client, NULL, NULL, NULL, &error);
+    fake_broker_handle(broker, RPC_PRODUCE, delay_request, NULL);
     while (fake_broker_seen(broker, RPC_LOGIN) < 16) {
         const leat_record r = {
             .size = sizeof r, .topic = "orders", .value = {&stats, sizeof stats}};

@@ -4,6 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/tls/tls.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
@@ -55,6 +56,12 @@ static bool send_all(int fd, const void *data, size_t len)
     return true;
 }
 
+/* The virtual clock advances during poll, but not during a blocking recv or accept. */
+static bool await_readable(int fd)
+{
+    return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, -1) > 0;
+}
+
 static bool flush(const struct pipe_pair *p)
 {
     const struct bytes out = tls_output(p->tls);
@@ -96,7 +103,7 @@ static void close_gently(int fd)
     char rest[4096];
 
     shutdown(fd, SHUT_WR);
-    while (recv(fd, rest, sizeof rest, 0) > 0)
+    while (await_readable(fd) && recv(fd, rest, sizeof rest, 0) > 0)
         ;
     close(fd);
 }
@@ -124,7 +131,8 @@ static void *accept_all(void *arg)
     struct tls_front *f = arg;
     int fd;
 
-    while ((fd = accept4(f->fd, NULL, NULL, SOCK_CLOEXEC)) >= 0) {
+    while (await_readable(f->fd) &&
+           (fd = accept4(f->fd, NULL, NULL, SOCK_CLOEXEC)) >= 0) {
         struct pipe_pair *p = must_zalloc(sizeof *p);
         const struct sockaddr_in to = loopback(f->to);
         const int on = 1;
@@ -174,7 +182,7 @@ void tls_front_stop(struct tls_front *f)
     shutdown(f->fd, SHUT_RDWR);
     pthread_join(f->thread, NULL);
     while (atomic_load(&f->open) > 0)
-        usleep(1000);
+        virtual_clock_advance(1);
     close(f->fd);
     tls_context_unref(f->context);
     free(f);

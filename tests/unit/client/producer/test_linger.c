@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Records leave, and a flush returns, as soon as they may. Every reading of the clock
- * takes a millisecond here, as if the thread were preempted there. */
+ * advances it by a millisecond here, as if the thread were preempted there. */
 #include "client/mock/fake_broker.h"
 #include "leat/leat.h"
 #include "tests/support/suite.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <unistd.h>
 
 enum { LINGER_MS_MAX = 80, PATIENCE_MS = 20000 };
 
@@ -19,7 +19,7 @@ int64_t __wrap_engine_now_ms(void);
 
 int64_t __wrap_engine_now_ms(void)
 {
-    usleep(1000);
+    virtual_clock_advance(1);
     return __real_engine_now_ms();
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
@@ -97,7 +97,7 @@ END_TEST
 static void deliver_slowly(const leat_delivery *d, void *arg)
 {
     atomic_store(&is_delivering, true);
-    usleep(2500 * 1000);
+    virtual_clock_advance(2500);
 }
 
 static void *dispatch_once(void *arg)
@@ -115,7 +115,7 @@ START_TEST(a_flush_ends_when_another_thread_has_run_the_last_callback)
     send_record();
     ck_assert_int_eq(pthread_create(&other, NULL, dispatch_once, NULL), 0);
     while (!atomic_load(&is_delivering) && __real_engine_now_ms() < deadline_ms)
-        usleep(1000);
+        virtual_clock_advance(1);
     ck_assert_uint_eq(leat_producer_flush(producer, PATIENCE_MS), 0);
     ck_assert_int_lt(__real_engine_now_ms(), deadline_ms);
     pthread_join(other, NULL);

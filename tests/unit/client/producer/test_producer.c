@@ -6,13 +6,13 @@
 #include "proto/base/murmur2.h"
 #include "proto/record/iterate.h"
 #include "tests/support/suite.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { LONG_MS = 20000, RECORDS_MAX = 20000 };
 
@@ -370,7 +370,6 @@ static void await_disconnection(void)
 START_TEST(the_delivery_timeout_ends_waiting)
 {
     static const char *const soon[] = {"delivery.timeout.ms", "100ms", NULL};
-    int attempts = 0;
 
     begin(_i, on_delivery, soon);
     fake_broker_leaderless(broker, true);
@@ -379,18 +378,15 @@ START_TEST(the_delivery_timeout_ends_waiting)
     ck_assert_int_eq(seen.code[0], LEAT_E_TIMED_OUT);
     fake_broker_leaderless(broker, false);
     fake_broker_hold(broker, RPC_PRODUCE, true);
-    do { /* the record may expire before it is sent */
-        ck_assert_int_eq(fake_broker_seen(broker, RPC_PRODUCE), 0);
-        must_send("one", 0, 1, NULL);
-        ck_assert_uint_eq(leat_producer_flush(producer, LONG_MS), 0);
-    } while (++attempts < 100 && seen.code[1] == LEAT_E_TIMED_OUT);
+    must_send("one", 0, 1, NULL);
+    ck_assert_uint_eq(leat_producer_flush(producer, LONG_MS), 0);
     ck_assert_int_eq(seen.code[1], LEAT_E_MAYBE_PERSISTED);
     fake_broker_down(broker);
     await_disconnection();
     must_send("one", 0, 2, NULL);
     ck_assert_uint_eq(leat_producer_flush(producer, LONG_MS), 0);
     ck_assert_int_eq(seen.code[2], LEAT_E_TIMED_OUT);
-    ck_assert_int_eq(seen.total, 2 + attempts);
+    ck_assert_int_eq(seen.total, 3);
     end();
 }
 END_TEST
@@ -498,7 +494,6 @@ START_TEST(send_sync_waits_for_the_outcome)
     leat_record r = {.size = sizeof r, .topic = "one", .value = {"v", 1}};
     int32_t partition = -1;
     int64_t offset = -1;
-    int code = LEAT_E_TIMED_OUT;
     int64_t began;
 
     begin(_i, on_delivery, NULL);
@@ -514,10 +509,8 @@ START_TEST(send_sync_waits_for_the_outcome)
                      LEAT_E_UNKNOWN_TOPIC_OR_PARTITION);
     fake_broker_hold(broker, RPC_PRODUCE, true);
     r.topic = "one";
-    /* The timeout may expire before the record is sent. */
-    for (int ms = 50; code == LEAT_E_TIMED_OUT && ms < LONG_MS; ms *= 4)
-        code = leat_producer_send_sync(producer, &r, NULL, NULL, ms, &error);
-    ck_assert_int_eq(code, LEAT_E_MAYBE_PERSISTED);
+    ck_assert_int_eq(leat_producer_send_sync(producer, &r, NULL, NULL, 50, &error),
+                     LEAT_E_MAYBE_PERSISTED);
     ck_assert(!error.retriable);
     ck_assert_uint_eq(leat_producer_pending(producer), 1);
     fake_broker_hold(broker, RPC_PRODUCE, false);
@@ -536,7 +529,6 @@ START_TEST(what_nobody_has_seen_is_taken_back)
 {
     leat_record r = {.size = sizeof r, .topic = "one", .value = {"7", 1}};
     leat_stats stats = {.size = sizeof stats};
-    uint64_t failed = 1;
     int got[10];
 
     begin(_i, on_delivery, NULL);
@@ -550,14 +542,8 @@ START_TEST(what_nobody_has_seen_is_taken_back)
                      LEAT_OK);
     fake_broker_down(broker);
     await_disconnection();
-    /* The timeout may expire before the first connection is refused. */
-    for (int ms = 50; ms < LONG_MS; ms *= 4) {
-        ck_assert_int_eq(leat_producer_send_sync(producer, &r, NULL, NULL, ms, &error),
-                         LEAT_E_TIMED_OUT);
-        failed++;
-        if (strcmp(error.text, leat_code_text(LEAT_E_TIMED_OUT)) != 0)
-            break;
-    }
+    ck_assert_int_eq(leat_producer_send_sync(producer, &r, NULL, NULL, 50, &error),
+                     LEAT_E_TIMED_OUT);
     ck_assert_msg(strstr(error.text, "127.0.0.1") != NULL, "%s", error.text);
     fake_broker_up(broker);
     ck_assert_int_eq(leat_producer_send_sync(producer, &r, NULL, NULL, LONG_MS, &error),
@@ -565,8 +551,7 @@ START_TEST(what_nobody_has_seen_is_taken_back)
     ck_assert_int_eq(stored("one", 0, got, 10), 2);
     ck_assert_int_eq(seen.total, 0);
     ck_assert_int_eq(leat_client_stats(client, &stats), LEAT_OK);
-    ck_assert(stats.queued == 2 + failed && stats.delivered == 2 &&
-              stats.failed == failed);
+    ck_assert(stats.queued == 4 && stats.delivered == 2 && stats.failed == 2);
     end();
 }
 END_TEST
@@ -656,7 +641,7 @@ static void stay_inside(const leat_delivery *d, void *arg)
 {
     atomic_store(&stage, 1);
     while (atomic_load(&stage) != 2)
-        usleep(1000);
+        virtual_clock_advance(1);
 }
 
 static void *wait_long(void *arg)
@@ -684,7 +669,7 @@ START_TEST(close_does_not_wait_for_a_callback)
         must_send(i % 2 ? "one" : "orders", 0, i, NULL);
     ck_assert_int_eq(pthread_create(&other, NULL, _i & 2 ? flush_long : wait_long, NULL),
                      0);
-    for (began = engine_now_ms(); atomic_load(&stage) != 1; usleep(1000))
+    for (began = engine_now_ms(); atomic_load(&stage) != 1; virtual_clock_advance(1))
         ck_assert_msg(engine_now_ms() - began < 2 * LONG_MS, "no delivery was reported");
     began = engine_now_ms();
     ck_assert_int_eq(leat_client_close(client, 50), LEAT_E_TIMED_OUT);
@@ -710,8 +695,8 @@ START_TEST(acks_none_and_lz4)
     all_told_once(500);
     ck_assert_int_eq(seen.offset[7], -1);
     fake_broker_await(broker, RPC_PRODUCE, 1);
-    while (fake_broker_end(broker, "one", 0) < 500)
-        ;
+    virtual_clock_settle();
+    ck_assert_int_eq(fake_broker_end(broker, "one", 0), 500);
     ck_assert_int_eq(stored("one", 0, got, 500), 500);
     end();
 }

@@ -360,7 +360,7 @@ START_TEST(closing_ends_the_commit_of_another_thread)
     leat_producer_close(p, 0);
     pthread_join(thread, NULL);
     EXPECT(code, LEAT_E_CLOSED);
-    /* On a slow machine the thread outlasts the close, which the client then reports. */
+    /* The thread may outlast that close, which the client then reports. */
     leat_client_close(client, WAIT_MS);
     client = NULL;
 }

@@ -5,6 +5,7 @@
 #include "client/handle/client.h"
 #include "client/mock/fake_broker.h"
 #include "tests/support/suite.h"
+#include "tests/unit/client/virtual_clock.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -212,17 +213,11 @@ START_TEST(a_dead_cluster_ends_the_call_at_its_deadline)
     struct trial t;
     int64_t began;
 
-    /* The timeout may expire before the first connection is refused. */
-    for (int ms = 150;; ms *= 4) {
-        begin(_i, "30s");
-        fake_broker_down(broker);
-        began = engine_now_ms();
-        trial_run(&t, "orders", 0, ms);
-        ck_assert_int_ge(engine_now_ms() - began, ms);
-        if (t.status != STATUS_TIMED_OUT || 4 * ms > LONG_MS)
-            break;
-        end();
-    }
+    begin(_i, "30s");
+    fake_broker_down(broker);
+    began = engine_now_ms();
+    trial_run(&t, "orders", 0, 150);
+    ck_assert_int_eq(engine_now_ms() - began, 150);
     ck_assert_int_eq(t.status, STATUS_UNREACHABLE);
     ck_assert_ptr_nonnull(strstr(t.text, "connect 127.0.0.1"));
     fake_broker_up(broker);
@@ -236,20 +231,14 @@ END_TEST
  * new connection. */
 START_TEST(a_silent_broker_is_disconnected)
 {
-    static const char *const timeouts[] = {"100ms", "1s", "10s", NULL};
-    const char *const *timeout = timeouts;
     struct trial t;
-    int requests;
 
-    do { /* on a slow machine the second request times out too */
-        begin(_i, *timeout);
-        fake_broker_fail(broker, RPC_LIST_OFFSETS, 0, 1, FAKE_SILENCE, 0);
-        trial_run(&t, "orders", 0, LONG_MS);
-        ck_assert_int_eq(t.status, STATUS_OK);
-        requests = fake_broker_seen(broker, RPC_LIST_OFFSETS);
-        end();
-    } while (requests > 2 && *++timeout != NULL);
-    ck_assert_int_eq(requests, 2);
+    begin(_i, "100ms");
+    fake_broker_fail(broker, RPC_LIST_OFFSETS, 0, 1, FAKE_SILENCE, 0);
+    trial_run(&t, "orders", 0, LONG_MS);
+    ck_assert_int_eq(t.status, STATUS_OK);
+    ck_assert_int_eq(fake_broker_seen(broker, RPC_LIST_OFFSETS), 2);
+    end();
 }
 END_TEST
 
@@ -261,13 +250,8 @@ START_TEST(late_answers_are_dropped)
     begin(_i, "30s");
     trial_run(&t, "orders", 0, LONG_MS);
     fake_broker_hold(broker, RPC_LIST_OFFSETS, true);
-    /* The timeout may expire before the request is sent. */
-    t.sent = false;
-    for (int ms = 50; !t.sent && ms < LONG_MS; ms *= 4) {
-        ck_assert_int_eq(fake_broker_seen(broker, RPC_LIST_OFFSETS), 1);
-        trial_run(&t, "orders", 0, ms);
-        ck_assert_int_eq(t.status, STATUS_TIMED_OUT);
-    }
+    trial_run(&t, "orders", 0, 50);
+    ck_assert_int_eq(t.status, STATUS_TIMED_OUT);
     ck_assert(t.sent);
     fake_broker_hold(broker, RPC_LIST_OFFSETS, false);
     trial_run(&t, "orders", 0, LONG_MS);
@@ -454,6 +438,12 @@ static bool has_heard(void *arg)
     return h->count[LEAT_CONNECTED] > 1 && h->count[LEAT_DISCONNECTED] > 0;
 }
 
+static bool delay_by_3_ms(struct fake_request *r, void *arg)
+{
+    virtual_clock_advance(3);
+    return false;
+}
+
 /* Connections come, go and come again: the program hears of it, and can count. */
 START_TEST(connections_are_told_of_and_counted)
 {
@@ -464,6 +454,7 @@ START_TEST(connections_are_told_of_and_counted)
     struct trial t;
 
     begin(_i, "30s");
+    fake_broker_handle(broker, RPC_LIST_OFFSETS, delay_by_3_ms, NULL);
     leat_client_on_event(client, hear, &heard);
     trial_run(&t, "orders", 0, LONG_MS);
     fake_broker_down(broker);
@@ -555,7 +546,7 @@ static bool wait_for_the_end(struct notice *n, int max, int *ran)
         engine_lock(e);
         stopping = e->stopping;
         engine_unlock(e);
-        usleep(1000);
+        virtual_clock_advance(1);
     }
     return true;
 }
@@ -582,7 +573,7 @@ START_TEST(who_waits_sees_the_end)
     began = engine_now_ms();
     ck_assert_int_eq(pthread_create(&other, NULL, wait_long, client), 0);
     while (!atomic_load(&inside))
-        usleep(1000);
+        virtual_clock_advance(1);
     ck_assert_int_eq(leat_client_close(client, 5000), LEAT_OK);
     pthread_join(other, NULL);
     ck_assert_int_lt(engine_now_ms() - began, 5000);
