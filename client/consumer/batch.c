@@ -172,15 +172,14 @@ void chunk_free(struct chunk *c)
 
 /* ---- batch ---- */
 
-static struct leat_batch *leat_batch_new(struct haul *haul, const char *topic,
-                                         int32_t partition)
+static struct leat_batch *leat_batch_new(const char *topic, int32_t partition)
 {
     const size_t len = strlen(topic) + 1;
     struct leat_batch *b = malloc(sizeof *b + len);
 
     if (!b)
         return NULL;
-    *b = (struct leat_batch){.haul = haul_ref(haul), .partition = partition};
+    *b = (struct leat_batch){.partition = partition};
     arena_init(&b->headers, 0);
     memcpy(b->topic, topic, len);
     return b;
@@ -190,13 +189,12 @@ void leat_batch_free(leat_batch *batch)
 {
     if (!batch)
         return;
-    for (size_t i = 0; i < batch->window_count; i++)
-        haul_unref(batch->windows[i]);
-    free(batch->windows);
+    for (size_t i = 0; i < batch->haul_count; i++)
+        haul_unref(batch->hauls[i]);
+    free(batch->hauls);
     arena_release(&batch->headers);
     free(batch->records);
     free(batch->is_transactional);
-    haul_unref(batch->haul);
     free(batch);
 }
 
@@ -272,20 +270,24 @@ static enum status records_reserve(struct leat_batch *b, const struct iterate *i
     return STATUS_OK;
 }
 
+static enum status batch_keep_haul(struct leat_batch *b, struct haul *haul)
+{
+    struct haul **grown = realloc(b->hauls, (b->haul_count + 1) * sizeof(struct haul *));
+
+    if (!grown)
+        return STATUS_NO_MEMORY;
+    b->hauls = grown;
+    b->hauls[b->haul_count++] = haul_ref(haul);
+    return STATUS_OK;
+}
+
 /* `window` may be NULL, or the one that was kept last. */
 static enum status batch_keep_window(struct leat_batch *b, struct haul *window)
 {
-    struct haul **grown;
-
-    if (!window || (b->window_count > 0 && b->windows[b->window_count - 1] == window))
+    if (!window || b->hauls[b->haul_count - 1] == window)
         return STATUS_OK;
-    grown = realloc(b->windows, (b->window_count + 1) * sizeof(struct haul *));
-    if (!grown)
-        return STATUS_NO_MEMORY;
-    b->windows = grown;
-    b->windows[b->window_count++] = haul_ref(window);
     b->decoded_bytes += window->bytes;
-    return STATUS_OK;
+    return batch_keep_haul(b, window);
 }
 
 /* A window that is kept already is used up, unless headers take as much again. */
@@ -370,16 +372,11 @@ static enum status chunk_decode_first(struct chunk *c, const struct batch *heade
     return st;
 }
 
-enum status chunk_decode(struct chunk *c, int64_t from, size_t records_max,
-                         const char *topic, int32_t partition, struct leat_batch **out)
+static enum status chunk_decode_into(struct chunk *c, int64_t from, struct leat_batch *b)
 {
-    struct leat_batch *b = leat_batch_new(c->haul, topic, partition);
-    enum status st = STATUS_OK;
+    enum status st = batch_keep_haul(b, c->haul);
 
-    if (!b)
-        return STATUS_NO_MEMORY;
-    b->count_max = records_max;
-    while (c->data.len > 0 && b->count < records_max) {
+    while (!st && c->data.len > 0 && b->count < b->count_max) {
         struct batch header;
 
         st = batch_parse(c->data, &header);
@@ -392,11 +389,32 @@ enum status chunk_decode(struct chunk *c, int64_t from, size_t records_max,
         st = chunk_decode_first(c, &header, from, b);
         if (st)
             break;
-        b->next = batch_next_offset(&header);
+        if (batch_next_offset(&header) > from)
+            b->next = batch_next_offset(&header);
+        b->fetched_bytes += header.size;
         c->data.data += header.size;
         c->data.len -= header.size;
         c->batches_read++;
     }
+    return st;
+}
+
+void chunk_decode_more(struct chunk *c, struct leat_batch *b)
+{
+    CHECK(b->count > 0);
+    (void)chunk_decode_into(c, b->next, b); /* the next chunk_decode reports an error */
+}
+
+enum status chunk_decode(struct chunk *c, int64_t from, size_t records_max,
+                         const char *topic, int32_t partition, struct leat_batch **out)
+{
+    struct leat_batch *b = leat_batch_new(topic, partition);
+    enum status st;
+
+    if (!b)
+        return STATUS_NO_MEMORY;
+    b->count_max = records_max;
+    st = chunk_decode_into(c, from, b);
     if (b->count > 0) {
         *out = b;
         return STATUS_OK;

@@ -3,7 +3,7 @@
  * From the bytes of a fetch answer to the records that the program reads. A *haul* is
  * what one answer brought, in the buffer that it was received into. A *chunk* is one
  * partition's share of it: whole record batches, taken off the front. A *leat_batch* is
- * what the program gets: records that point into the haul, or into memory of their own
+ * what the program gets: records that point into hauls, or into memory of their own
  * where a batch had been compressed. All of them count against one *budget*, until the
  * last one is given back; batches may outlive the consumer, so the budget may as well. */
 #pragma once
@@ -89,7 +89,6 @@ enum {
 };
 
 struct leat_batch {
-    struct haul *haul;
     leat_record *records;
     size_t first; /* records before it were handed out one by one */
     size_t count;
@@ -98,8 +97,10 @@ struct leat_batch {
     int32_t epoch;          /* the leader epoch of all of them */
     bool *is_transactional; /* for `count_max` records; NULL while none is */
     struct arena headers;   /* arrays of leat_header */
-    struct haul **windows;  /* the decompressed bytes that records point into */
-    size_t window_count;
+    struct haul *
+        *hauls; /* the answers and decompressed windows that records point into */
+    size_t haul_count;
+    size_t fetched_bytes; /* of the record batches that were read to their end */
     size_t decoded_bytes; /* of windows and headers */
     int32_t partition;
     char topic[]; /* its own copy: it may outlive everything else */
@@ -113,3 +114,6 @@ struct leat_batch {
 STATUS_MUST_CHECK enum status chunk_decode(struct chunk *c, int64_t from,
                                            size_t records_max, const char *topic,
                                            int32_t partition, struct leat_batch **out);
+/* The same for the next chunk of the partition, into the batch that the previous one has
+ * left room in. What does not fit or cannot be read stays in the chunk. */
+void chunk_decode_more(struct chunk *c, struct leat_batch *b);

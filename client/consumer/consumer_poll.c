@@ -170,7 +170,8 @@ static bool decoded(leat_consumer *c, const struct topic *topic, int32_t partiti
     return batch != NULL;
 }
 
-/* The next batch, or NULL if it came to nothing. Lets go of the lock meanwhile. */
+/* The next batch, from as many chunks of one partition as fit; NULL if they have no
+ * record to return. Releases the lock meanwhile. */
 static struct leat_batch *decode_next(leat_consumer *c, uint32_t *epoch)
 {
     struct source *source = fetcher_next(&c->fetcher);
@@ -178,18 +179,26 @@ static struct leat_batch *decode_next(leat_consumer *c, uint32_t *epoch)
     struct topic *topic = source->topic;
     const int32_t partition = source->partition;
     const int64_t from = s->progress.at.offset;
-    struct chunk *chunk = source_take(&c->fetcher, source);
+    const size_t records_max = (size_t)conf_number(c->conf, CONF_MAX_POLL_RECORDS);
     struct leat_batch *batch = NULL;
-    enum status st;
-    bool valid;
+    bool valid, is_used_up;
 
     *epoch = source->epoch;
     topic_hold(topic);
-    engine_unlock(consumer_engine(c));
-    st = chunk_decode(chunk, from, (size_t)conf_number(c->conf, CONF_MAX_POLL_RECORDS),
-                      topic->name, partition, &batch);
-    engine_lock(consumer_engine(c));
-    valid = decoded(c, topic, partition, *epoch, chunk, st, batch);
+    do {
+        struct chunk *chunk = source_take(&c->fetcher, source);
+        enum status st = STATUS_OK;
+
+        engine_unlock(consumer_engine(c));
+        if (batch)
+            chunk_decode_more(chunk, batch);
+        else
+            st = chunk_decode(chunk, from, records_max, topic->name, partition, &batch);
+        engine_lock(consumer_engine(c));
+        is_used_up = chunk->data.len == 0;
+        valid = decoded(c, topic, partition, *epoch, chunk, st, batch);
+    } while (valid && is_used_up &&
+             source_next_chunk_fits(&c->fetcher, source, batch->fetched_bytes));
     topic_release(topic);
     if (!valid && batch) {
         engine_unlock(consumer_engine(c));

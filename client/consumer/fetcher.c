@@ -524,6 +524,14 @@ struct source *fetcher_next(struct fetcher *f)
     return TAILQ_FIRST(&f->ready);
 }
 
+bool source_next_chunk_fits(const struct fetcher *f, const struct source *s, size_t bytes)
+{
+    const struct chunk *c = STAILQ_FIRST(&s->chunks);
+
+    return c != NULL && bytes + c->data.len <=
+                            (size_t)conf_number(f->conf, CONF_PARTITION_FETCH_BYTES);
+}
+
 struct chunk *source_take(struct fetcher *f, struct source *s)
 {
     struct chunk *c = STAILQ_FIRST(&s->chunks);

@@ -107,6 +107,9 @@ void fetcher_seek(struct fetcher *f, struct source *s, int64_t offset, int32_t e
 /* The source whose turn it is to be read, or NULL. */
 struct source *fetcher_next(struct fetcher *f);
 
+/* Whether it has a chunk that fits into partition.fetch.bytes beside `bytes`. */
+bool source_next_chunk_fits(const struct fetcher *f, const struct source *s,
+                            size_t bytes);
 /* Take its first chunk; it is the caller's, who may work on it without the lock, and then
  * gives back what is left of it. Between the two nothing else may be taken from this
  * source. If its epoch changed meanwhile, drop the chunk instead. */

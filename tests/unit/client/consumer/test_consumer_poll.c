@@ -4,7 +4,9 @@
 #include "client/consumer/patterns.h"
 #include "tests/support/suite.h"
 #include "tests/unit/client/consumer/consumer_scene.h"
+#include "tests/unit/client/virtual_clock.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 struct told {
@@ -54,6 +56,98 @@ START_TEST(max_poll_records_splits_and_joins_batches)
         ck_assert_int_eq(leat_consumer_commit_returned(c, WAIT_MS, &error), LEAT_OK);
         ck_assert_int_eq(committed("orders", 0), done);
     }
+}
+END_TEST
+
+/* Each record arrives in a fetch response of its own. */
+static void append_singly(int32_t partition, int count, enum codec codec)
+{
+    for (int i = 0; i < count; i++) {
+        append_as("orders", partition, 1, codec);
+        virtual_clock_settle();
+    }
+}
+
+/* Subscribed to an empty topic, with its fetch waiting at the broker. */
+static leat_consumer *open_at_end(int32_t partitions, const char *const *settings)
+{
+    leat_consumer *c = open_with(settings);
+    leat_batch *batch;
+
+    topic_of("orders", partitions);
+    subscribe(c, "orders");
+    ck_assert_int_eq(leat_consumer_poll(c, &batch, 200, &error), 0);
+    return c;
+}
+
+START_TEST(a_poll_joins_buffered_responses_up_to_max_poll_records)
+{
+    leat_consumer *c = open_at_end(1, CONF("max.poll.records", "30"));
+    leat_batch *batch;
+
+    append_singly(0, 50, _i == 0 ? CODEC_NONE : CODEC_LZ4);
+    ck_assert_int_gt(fake_broker_seen(broker, RPC_FETCH), 50);
+    batch = poll_batch(c);
+    ck_assert_uint_eq(leat_batch_len(batch), 30);
+    ck_assert_uint_eq(poll_count(c), 20);
+    ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
+    ck_assert_int_eq(committed("orders", 0), 30);
+    for (size_t i = 0; i < 30; i++) {
+        char value[8];
+        const int len = snprintf(value, sizeof value, "v%zu", i);
+
+        ck_assert_int_eq(leat_batch_at(batch, i)->offset, (int64_t)i);
+        ck_assert_mem_eq(leat_batch_at(batch, i)->value.data, value, (size_t)len);
+    }
+    leat_batch_free(batch);
+}
+END_TEST
+
+START_TEST(responses_of_two_leader_epochs_are_not_joined)
+{
+    leat_consumer *c = open_at_end(1, NULL);
+
+    append_singly(0, 3, CODEC_NONE);
+    fake_broker_lose(broker, "orders", 0, 3);
+    append_singly(0, 2, CODEC_NONE);
+    virtual_clock_advance(200);
+    ck_assert_uint_eq(poll_count(c), 3);
+    ck_assert_uint_eq(poll_count(c), 2);
+}
+END_TEST
+
+START_TEST(joined_responses_stay_within_partition_fetch_bytes)
+{
+    leat_consumer *c = open_at_end(1, CONF("partition.fetch.bytes", "1K"));
+
+    for (int i = 0; i < 3; i++) {
+        append("orders", 0, 30); /* about 390 bytes */
+        virtual_clock_settle();
+    }
+    ck_assert_uint_eq(poll_count(c), 60);
+    ck_assert_uint_eq(poll_count(c), 30);
+}
+END_TEST
+
+/* Four records arrive during each batch, as at 400 a second with 10 ms per batch. */
+START_TEST(a_poll_and_commit_loop_stays_within_one_poll_per_partition)
+{
+    const int32_t partitions = _i == 0 ? 1 : 100;
+    leat_consumer *c = open_at_end(partitions, NULL);
+    int written = 0, returned = 0;
+
+    for (int polls = 0; polls < 200; polls++) {
+        for (int i = 0; i < 4; i++)
+            append_singly(written++ % partitions, 1, CODEC_NONE);
+        returned += (int)poll_count(c);
+        ck_assert_int_eq(leat_consumer_commit_returned(c, WAIT_MS, &error), LEAT_OK);
+        ck_assert_int_le(written - returned, 4 * (partitions - 1));
+    }
+    for (int polls = 0; returned < written; polls++) {
+        ck_assert_int_lt(polls, partitions);
+        returned += (int)poll_count(c);
+    }
+    ck_assert_int_eq(returned, written);
 }
 END_TEST
 
@@ -241,6 +335,11 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, scene_setup, scene_teardown);
     tcase_add_loop_test(tc, max_poll_records_splits_and_joins_batches, 0, 2);
+    tcase_add_loop_test(tc, a_poll_joins_buffered_responses_up_to_max_poll_records, 0, 2);
+    tcase_add_test(tc, responses_of_two_leader_epochs_are_not_joined);
+    tcase_add_test(tc, joined_responses_stay_within_partition_fetch_bytes);
+    tcase_add_loop_test(tc, a_poll_and_commit_loop_stays_within_one_poll_per_partition, 0,
+                        2);
     tcase_add_loop_test(tc, a_partition_is_kept_until_its_batch_is_done, 0, 4);
     tcase_add_loop_test(tc, a_new_subscription_or_assignment_revokes_first, 0, 2);
     tcase_add_test(tc, records_of_a_lost_partition_are_not_confirmed);
