@@ -647,6 +647,13 @@ void fake_broker_frame_max(struct fake_broker *b, uint32_t bytes)
     leave(b);
 }
 
+void fake_broker_node_id(struct fake_broker *b, int32_t node_id)
+{
+    enter(b);
+    b->topics.hello_node_id = node_id;
+    leave(b);
+}
+
 void fake_broker_rate(struct fake_broker *b, int rate)
 {
     atomic_store(&b->rate, rate);

@@ -22,6 +22,8 @@ uint16_t fake_broker_port(const struct fake_broker *b);
 
 /* What HELLO tells of the largest frame; 64 MiB at first. */
 void fake_broker_frame_max(struct fake_broker *b, uint32_t bytes);
+/* The node id in HELLO responses; 1 at first. METADATA is not affected. */
+void fake_broker_node_id(struct fake_broker *b, int32_t node_id);
 /* Answers come at this rate, in bytes per second; 0: at once. */
 void fake_broker_rate(struct fake_broker *b, int rate);
 

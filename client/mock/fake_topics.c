@@ -230,7 +230,7 @@ static void answer_hello(const struct fake_topics *t, struct fake_request *r)
     };
 
     m.cluster_id = (ProtobufCBinaryData){sizeof id, id};
-    m.node_id = NODE_ID;
+    m.node_id = t->hello_node_id != 0 ? t->hello_node_id : NODE_ID;
     m.software_version = (char *)"fake";
     m.frame_bytes_max = t->frame_bytes_max ? t->frame_bytes_max : 64 << 20;
     m.batch_bytes_max = 1 << 20;

@@ -59,6 +59,7 @@ struct fake_topics {
     SLIST_HEAD(, fake_commit) commits;
     uint16_t port;
     bool leaderless;
+    int32_t hello_node_id; /* 0: the one in METADATA */
     uint32_t frame_bytes_max;
     int64_t producers; /* ids that were given out */
     void (*made)(const char *name, int32_t partitions, void *arg);

@@ -147,7 +147,7 @@ static struct connection *pick_controller(struct call *call)
 {
     struct connection *c = cluster_node(call->cluster, call->cluster->controller_id);
 
-    return c != NULL ? c : cluster_any(call->cluster);
+    return c != NULL && !connection_is_misdirected(c) ? c : cluster_any(call->cluster);
 }
 
 /* Before it is known any broker is as good: it answers, or says that it is another. */

@@ -332,6 +332,12 @@ void connection_welcome(struct connection *c, int64_t lifetime_ms)
     task_queue(c->engine, &c->task);
 }
 
+bool connection_is_misdirected(const struct connection *c)
+{
+    return c->expected_node_id >= 0 && c->node_id >= 0 &&
+           c->node_id != c->expected_node_id;
+}
+
 static void on_hello(void *owner, const struct answer *answer)
 {
     struct connection *c = owner;
@@ -345,6 +351,13 @@ static void on_hello(void *owner, const struct answer *answer)
         return;
     }
     c->node_id = hello->node_id;
+    if (connection_is_misdirected(c)) {
+        connection_lose(c, STATUS_UNREACHABLE,
+                        "%s:%u is broker %d, not broker %d: check DNS and the brokers' "
+                        "setting 'advertise'",
+                        c->host, c->port, c->node_id, c->expected_node_id);
+        return;
+    }
     c->frame_bytes_max = hello->frame_bytes_max;
     c->batch_bytes_max = hello->batch_bytes_max;
     snprintf(c->version, sizeof c->version, "%s", hello->software_version);
@@ -569,6 +582,7 @@ enum status connection_init(struct connection *c, struct engine *e,
         .conf = conf,
         .port = port,
         .node_id = -1,
+        .expected_node_id = -1,
         .fetch_piece = PACE_PIECE_FIRST,
         .send_piece = PACE_PIECE_FIRST,
         .socket = {.fd = -1, .ready = on_ready},

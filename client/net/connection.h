@@ -75,7 +75,8 @@ struct connection {
     const struct leat_conf *conf;
     char host[CONNECTION_HOST_MAX];
     uint16_t port;
-    int32_t node_id; /* as the broker said in HELLO; -1 before */
+    int32_t node_id;          /* as the broker said in HELLO; -1 before */
+    int32_t expected_node_id; /* a HELLO from another broker is a loss; -1: any */
     enum connection_state state;
     struct engine_socket socket;
     struct engine_timer timer; /* end of the pause, or of the time to connect */
@@ -116,6 +117,8 @@ STATUS_MUST_CHECK enum status connection_init(struct connection *c, struct engin
 /* Requests that are still here are done with CLOSED first. */
 void connection_release(struct connection *c);
 
+/* The last HELLO came from another broker than the expected one. */
+bool connection_is_misdirected(const struct connection *c);
 /* Send later to this address; drops the old connection. */
 void connection_move(struct connection *c, const char *host, uint16_t port);
 

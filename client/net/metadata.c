@@ -82,6 +82,7 @@ static enum status apply_broker(struct cluster *c, const Leat__BrokerInfo *b)
         free(n);
         return st;
     }
+    n->connection.expected_node_id = n->id;
     n->connection.events = &c->events;
     n->connection.security = c->security;
     if (!map_put(&c->nodes, (struct bytes){(const uint8_t *)&n->id, sizeof n->id}, n)) {

@@ -9,6 +9,7 @@
 
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { FIRST = 1, SECOND = 2, SOON_MS = 10000, REQUEST_MS = 60000, MANY = 3000 };
 
@@ -62,6 +63,7 @@ static void begin(void)
     atomic_store(&leader, FIRST);
     scene_setup();
     other = fake_broker_start();
+    fake_broker_node_id(other, SECOND);
     topic_of("orders", 1);
     fake_broker_topic(other, "orders", 1);
     append_to(broker, 5);
@@ -180,6 +182,35 @@ START_TEST(stale_metadata_of_a_broker_without_a_controller_are_not_relied_on)
 }
 END_TEST
 
+START_TEST(nothing_is_fetched_while_the_leaders_address_leads_to_another_broker)
+{
+    leat_consumer *c = open_with(CONF("request.timeout.ms", "1s"));
+    const leat_record *r;
+
+    atomic_store(&leader, SECOND);
+    fake_broker_node_id(other, 3);
+    assign(c, "orders", 0, 0);
+    ck_assert_int_eq(leat_consumer_next(c, &r, WAIT_MS, &error), -1);
+    ck_assert(error.retriable);
+    ck_assert_msg(strstr(error.text, "is broker 3, not broker 2") != NULL, "%s",
+                  error.text);
+    ck_assert_int_eq(fake_broker_seen(other, RPC_FETCH), 0);
+    fake_broker_node_id(other, SECOND);
+    ck_assert_int_eq(next_offset(c), 0);
+}
+END_TEST
+
+START_TEST(a_change_succeeds_while_the_controllers_address_leads_to_another_broker)
+{
+    atomic_store(&leader, SECOND);
+    fake_broker_node_id(other, 3);
+    fake_broker_handle(broker, RPC_DELETE_TOPIC, answer_deletion, NULL);
+    assign(open_with(NULL), "orders", 0, 0);
+    virtual_clock_advance(100); /* the client learns the controller's id */
+    ck_assert_int_eq(leat_topic_delete(client, "orders", WAIT_MS, &error), LEAT_OK);
+}
+END_TEST
+
 /* Who has read what is there, and then has much to read at `rate`. */
 static leat_consumer *read_at(int rate)
 {
@@ -293,6 +324,10 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, stale_metadata_of_a_broker_without_a_controller_are_not_relied_on);
     tcase_add_test(tc, a_change_goes_to_a_broker_that_has_a_controller);
     tcase_add_test(tc, topics_are_described_by_a_broker_that_has_a_controller);
+    tcase_add_test(tc,
+                   nothing_is_fetched_while_the_leaders_address_leads_to_another_broker);
+    tcase_add_test(
+        tc, a_change_succeeds_while_the_controllers_address_leads_to_another_broker);
     tcase_add_test(tc, questions_go_on_at_the_new_coordinator);
     tcase_add_test(tc, what_any_broker_knows_another_one_tells);
     tcase_add_test(tc, slow_metadata_come_at_last);

@@ -148,6 +148,8 @@ START_TEST(an_idle_leader_does_not_starve_another)
     append("orders", 1, 1);
     fake_broker_spoil(broker, add_second_node, NULL);
     ck_assert_int_eq(leat_consumer_assign(c, both, 2, &error), LEAT_OK);
+    fake_broker_await(broker, RPC_FETCH, 1);
+    fake_broker_node_id(broker, 2); /* for the connection to the second node */
     ck_assert_int_eq(next_offset(c), 0);
 }
 END_TEST
