@@ -90,6 +90,9 @@ struct mqtt_client *mqtt_client_new(struct node *n, const struct mqtt_client_opt
         .host = o->host,
         .ctx = o->ctx,
         .peer = {connect->version, connect->wants_reasons, connect->packet_bytes_max},
+        .implied_options = connect->is_bridge
+                               ? MQTT_OPTION_NO_LOCAL | MQTT_OPTION_RETAIN_AS_PUBLISHED
+                               : 0,
         .keep_alive_s = connect->keep_alive_s,
         .address = must_text(o->address),
         .is_id_assigned = connect->client_id.len == 0,

@@ -286,6 +286,7 @@ struct mqtt_client {
     bool is_closed;          /* or closing: nothing is sent */
     struct mqtt_error error; /* that it is told when it is closed */
     struct mqtt_peer peer;
+    uint8_t implied_options; /* of every filter that it subscribes to */
     uint16_t keep_alive_s;
     int64_t heard_ms;
 

@@ -103,6 +103,7 @@ struct mqtt_connect {
     struct bytes client_id;
     struct bytes user, password; /* data NULL: none */
     bool has_will, clean_start;
+    bool is_bridge; /* another broker, by Mosquitto's extension of version 3.1.1 */
     uint32_t session_expiry_s; /* UINT32_MAX: never */
     uint32_t will_delay_s;
     uint16_t receive_max;      /* 0 in version 3.1.1 */

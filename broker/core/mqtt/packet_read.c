@@ -286,6 +286,7 @@ static struct mqtt_error mqtt_apply_properties(const struct properties *p,
 
 struct mqtt_error mqtt_read_connect(const struct mqtt_frame *f, struct mqtt_connect *out)
 {
+    enum { LEVEL_BRIDGE = 0x80 | MQTT_3_1_1 };
     struct reader r = reader_of(f->body.data, f->body.len);
     const struct bytes protocol = mqtt_read_binary(&r);
     const uint8_t level = read_u8(&r), flags = read_u8(&r);
@@ -296,13 +297,14 @@ struct mqtt_error mqtt_read_connect(const struct mqtt_frame *f, struct mqtt_conn
                                  .keep_alive_s = read_u16(&r),
                                  .has_will = flags & CONNECT_WILL,
                                  .clean_start = flags & CONNECT_CLEAN,
+                                 .is_bridge = level == LEVEL_BRIDGE,
                                  .wants_reasons = true,
                                  .packet_bytes_max = UINT32_MAX};
     if (r.failed || f->flags != 0 ||
         (!bytes_equal(protocol, bytes_of("MQTT")) &&
          !bytes_equal(protocol, bytes_of("MQIsdp"))))
         return malformed;
-    if (level != out->version || protocol.len != 4)
+    if ((level != out->version && !out->is_bridge) || protocol.len != 4)
         return (struct mqtt_error){MQTT_UNSUPPORTED_VERSION,
                                    "only MQTT 3.1.1 and 5 are supported"};
     mqtt_read_properties(&r, out->version, IN_CONNECT, &properties);

@@ -300,7 +300,7 @@ static uint8_t subscriber_add(struct mqtt_client *c, struct bytes filter, uint8_
     }
     sub = sub != NULL ? sub : mqtt_subscription_new(c, filter);
     sub->is_new = is_new;
-    mqtt_subscription_set(sub, options, identifier,
+    mqtt_subscription_set(sub, options | c->implied_options, identifier,
                           !(options & MQTT_OPTION_NO_RETAINED) &&
                               (is_new || !(options & MQTT_OPTION_RETAINED_IF_NEW)));
     return options & MQTT_OPTION_QOS;

@@ -238,6 +238,7 @@ struct device *cluster_open(struct connect_options o)
         .keep_alive_s = o.keep_alive_s,
         .client_id = bytes_of(o.id),
         .clean_start = o.clean_start,
+        .is_bridge = o.is_bridge,
         .session_expiry_s = o.expiry_s,
         .receive_max = o.receive_max > 0 || o.is_3_1_1 ? o.receive_max : UINT16_MAX,
         .packet_bytes_max = o.packet_bytes_max > 0 ? o.packet_bytes_max : UINT32_MAX,

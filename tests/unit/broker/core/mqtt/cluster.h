@@ -54,7 +54,7 @@ const char *text_of_length(size_t len);
 struct connect_options {
     const char *id, *principal;
     int32_t broker;
-    bool is_3_1_1, clean_start;
+    bool is_3_1_1, is_bridge, clean_start;
     uint32_t expiry_s, packet_bytes_max;
     uint16_t keep_alive_s, receive_max;
     const char *will; /* its payload; its topic is "will" */

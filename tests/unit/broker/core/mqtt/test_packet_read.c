@@ -55,6 +55,17 @@ START_TEST(connect_gives_its_fields_and_the_defaults_of_its_version)
 }
 END_TEST
 
+START_TEST(the_high_bit_of_level_4_marks_a_bridge)
+{
+    struct mqtt_connect c;
+
+    ck_assert(!mqtt_read_connect(FRAME(0x10, "\0\4MQTT\x84\0\0\0\0\1i"), &c).reason);
+    ck_assert(c.is_bridge && c.version == MQTT_3_1_1);
+    ck_assert(!mqtt_read_connect(FRAME(0x10, V4 "\0\0\0\0\1i"), &c).reason);
+    ck_assert(!c.is_bridge);
+}
+END_TEST
+
 static struct mqtt_error read_any_packet(const struct mqtt_frame *f,
                                          enum mqtt_version version)
 {
@@ -161,6 +172,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_frame_has_its_size_before_its_body);
     tcase_add_test(tc, connect_gives_its_fields_and_the_defaults_of_its_version);
+    tcase_add_test(tc, the_high_bit_of_level_4_marks_a_bridge);
     tcase_add_test(tc, an_invalid_connect_has_its_reason);
     tcase_add_test(tc, an_invalid_publish_has_its_reason);
     tcase_add_loop_test(tc, a_message_may_have_250_properties, 0, 2);

@@ -34,6 +34,18 @@ START_TEST(no_local_and_retain_as_published_apply_to_their_subscription)
 }
 END_TEST
 
+START_TEST(a_bridge_gets_the_retain_flag_and_not_its_own_messages)
+{
+    struct device *bridge =
+        cluster_subscribe(CONNECT("b", .is_3_1_1 = true, .is_bridge = true), "t", 0);
+
+    PUBLISH(bridge, "t", "own");
+    STORE("t", "closed", .retain = true);
+    STORE("t", "", .retain = true);
+    EXPECT(bridge, "PUBLISH retain t=closed; PUBLISH retain t=");
+}
+END_TEST
+
 START_TEST(retain_handling_decides_whether_a_subscription_gets_retained_messages)
 {
     struct device *d = CONNECT("a");
@@ -346,6 +358,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, cluster_setup, cluster_teardown);
     tcase_add_test(tc, overlapping_filters_give_one_message_with_the_highest_qos);
     tcase_add_test(tc, no_local_and_retain_as_published_apply_to_their_subscription);
+    tcase_add_test(tc, a_bridge_gets_the_retain_flag_and_not_its_own_messages);
     tcase_add_test(tc,
                    retain_handling_decides_whether_a_subscription_gets_retained_messages);
     tcase_add_test(tc, each_refused_filter_has_its_reason_code);
