@@ -164,6 +164,7 @@ broker_core_sources = files(
   'metadata/reassign.c',
   'metadata/terms.c',
   'metadata/watermark.c',
+  'mqtt/admissions.c',
   'mqtt/claim.c',
   'mqtt/client.c',
   'mqtt/coordinator.c',

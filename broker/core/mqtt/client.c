@@ -302,6 +302,7 @@ void mqtt_client_fail(struct mqtt_client *c, struct mqtt_error e)
         c->host->connected(c->ctx, false);
     } else if (c->state == CLIENT_OPEN) {
         c->state = CLIENT_ENDING;
+        c->ended_ms = c->node->now.mono_ms;
         c->error = e;
         mqtt_inbox_advance(c);
     }

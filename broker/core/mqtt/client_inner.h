@@ -289,6 +289,7 @@ struct mqtt_client {
     uint8_t implied_options; /* of every filter that it subscribes to */
     uint16_t keep_alive_s;
     int64_t heard_ms;
+    int64_t ended_ms; /* mono: when it left CLIENT_OPEN */
 
     char *id, *address;
     bool is_id_assigned;

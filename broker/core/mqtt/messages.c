@@ -4,6 +4,13 @@
 #include "broker/core/mqtt/job.h"
 #include "broker/core/mqtt/record.h"
 #include "proto/base/check.h"
+#include "proto/base/crc32c.h"
+
+#include <string.h>
+
+enum {
+    PENDING_UPDATE_WAIT_MS = 2000
+}; /* of a will, for a message that would outdate it */
 
 /* The messages for one topic. */
 struct topic_publish {
@@ -93,11 +100,13 @@ static void mqtt_on_admit_delay(struct gateway_call *c, struct gateway_step *s)
 static void mqtt_on_admitted(struct gateway_call *c, struct gateway_step *s)
 {
     const Leat__MqttRetainedResponse *a = GATEWAY_ANSWER(Leat__MqttRetainedResponse, s);
+    const int64_t wait_ms =
+        s->request.status ? PUBLISH_TIMEOUT_MS : PENDING_UPDATE_WAIT_MS;
     struct topic_publish *t = s->ctx;
 
-    if (s->request.status &&
+    if ((s->request.status || a->has_pending_update) &&
         route_may_retry(c->carrier, STATUS_TIMED_OUT,
-                        c->carrier->arrived.mono_ms + PUBLISH_TIMEOUT_MS)) {
+                        c->carrier->arrived.mono_ms + wait_ms)) {
         gateway_delay(c, ROUTE_RETRY_MS, mqtt_on_admit_delay)->ctx = t;
         return;
     }
@@ -107,6 +116,8 @@ static void mqtt_on_admitted(struct gateway_call *c, struct gateway_step *s)
         if (s->request.status) {
             item->status = STATUS_COORDINATOR_NOT_AVAILABLE;
             item->why = "the coordinator of the retained messages is not available";
+        } else if (a->is_will_outdated) {
+            item->status = MQTT_WILL_OUTDATED;
         } else if (mqtt_needs_room(item) && at < a->n_refused &&
                    a->refused[at] == asked++) {
             item->status = STATUS_TOO_MANY;
@@ -135,13 +146,23 @@ static void mqtt_admit_topic(struct topic_publish *t)
             item->why = "a retained message may have at most 1 MiB";
         }
         retained += mqtt_needs_room(item);
+        if (item->message.is_will && item->message.is_retained) {
+            CHECK(t->count == 1);
+            q.will_name = mqtt_binary(item->message.topic);
+            q.will_age_ms = c->node->now.mono_ms - t->store->alive_ms;
+        }
     }
-    if (retained == 0) {
+    if (retained == 0 && q.will_name.len == 0) {
         mqtt_publish_topic(t);
         return;
     }
     q.topic = answer_constant(t->publish.topic);
     q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__ADMIT;
+    if (t->store->producer != NULL) {
+        q.client_hash = t->store->client_hash;
+        q.producer_id = t->store->producer->id;
+        q.producer_epoch = t->store->producer->epoch;
+    }
     q.names = gateway_alloc(c, retained * sizeof *q.names);
     q.sizes = gateway_alloc(c, retained * sizeof *q.sizes);
     for (size_t i = 0; i < t->count; i++) {
@@ -187,6 +208,7 @@ void mqtt_store_start(struct mqtt_store *s)
 {
     struct topic_publish *t;
 
+    s->client_hash = crc32c(0, s->client_id, strlen(s->client_id));
     s->planning = s->running = 1; /* so that nothing ends inside the loop */
     for (size_t i = 0; i < s->count; i++)
         if (s->items[i].topic.len > 0)

@@ -9,11 +9,14 @@
 enum { MQTT_RETAINED_MESSAGE_MAX = 1024 * 1024 }; /* payload and properties */
 extern uint32_t RETAINED_PAGE_BYTES; /* no further message is added to an answer */
 
+/* Another client has replaced the retained message since the will's `alive_ms`. */
+#define MQTT_WILL_OUTDATED STATUS_FENCED_INSTANCE
+
 struct mqtt_submission {
     struct mqtt_message message;
     struct bytes topic; /* where it is stored; empty: nowhere, and the result stays */
 
-    enum status status; /* OK: it is durable */
+    enum status status; /* OK: it is durable. MQTT_WILL_OUTDATED: it is dropped */
     const char *why;
     /* From `planned` on, or NULL. */
     const struct publish *publish;
@@ -27,7 +30,9 @@ struct mqtt_store {
     struct mqtt_submission *items;
     size_t count;
     struct publish_producer *producer; /* or NULL */
-    bool is_delivered;                 /* there may be subscribers */
+    const char *client_id;             /* needed only inside mqtt_store_start */
+    int64_t alive_ms;  /* mono: when a will's connection was last known to be open */
+    bool is_delivered; /* there may be subscribers */
     /* Or NULL. Runs when all batches are known, which then wait for mqtt_store_resume. */
     void (*planned)(struct mqtt_store *s);
     void (*then)(struct mqtt_store *s); /* once, perhaps inside mqtt_store_start */
@@ -35,6 +40,7 @@ struct mqtt_store {
     /* private */
     SLIST_HEAD(, topic_publish) topics;
     size_t planning, running;
+    uint32_t client_hash;
 };
 
 void mqtt_store_start(struct mqtt_store *s);

@@ -227,6 +227,21 @@ static void session_go_offline(struct operation *op, Leat__MqttSession next,
     session_store(op, &next, then);
 }
 
+/* The time since the owner's last request. If that went to an earlier coordinator, it was
+ * after the CONNECT, and within the lease. */
+static uint32_t session_unheard_ms(const struct mqtt_coordinator *mc,
+                                   const struct mqtt_session *s)
+{
+    const struct instant now = mc->replica->now;
+    const int64_t unheard_ms = now.mono_ms - s->heard_ms;
+    const int64_t earlier_ms = now.wall_ms - s->state->since_ms - unheard_ms;
+
+    if (s->heard_ms != mc->started_ms || earlier_ms < 0)
+        return (uint32_t)unheard_ms;
+    return (uint32_t)(unheard_ms +
+                      (earlier_ms < MQTT_LEASE_MS ? earlier_ms : MQTT_LEASE_MS));
+}
+
 /* Its owner has not said that it has ended, and may still write. */
 static void session_lose_owner(struct operation *op, const struct mqtt_session *s,
                                bool is_takeover, operation_step *then)
@@ -237,6 +252,7 @@ static void session_lose_owner(struct operation *op, const struct mqtt_session *
     session_tell_owner(op->replica->mqtt, next.owner,
                        is_takeover ? CLOSE_TAKEN_OVER : CLOSE_SESSION_LOST);
     next.is_unsettled = true;
+    next.ended_ago_ms = session_unheard_ms(op->replica->mqtt, s);
     session_go_offline(op, next, session_grace_ms(op->replica->mqtt->node, &next), then);
 }
 
@@ -519,6 +535,8 @@ void mqtt_start_update(struct operation *op)
         next.will = q->keeps_will ? next.will : NULL;
         next.expiry_s = q->expiry_s;
         next.is_unsettled |= q->is_unsettled;
+        next.ended_ago_ms =
+            q->ended_ago_ms + (uint32_t)(s->heard_ms - op->request->arrived.mono_ms);
         session_go_offline(op, next, q->will_grace_ms, session_on_stored);
     } else if (q->number > next.number && !update_has_room(op, s, q)) {
         operation_refuse(op, STATUS_TOO_MANY, NULL);

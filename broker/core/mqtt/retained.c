@@ -6,6 +6,7 @@
 #include "broker/core/mqtt/coordinator_inner.h"
 
 #include "broker/core/gateway/offset_lookup.h"
+#include "broker/core/mqtt/admissions.h"
 #include "broker/core/mqtt/filter.h"
 #include "broker/core/mqtt/messages.h"
 #include "broker/core/mqtt/tail.h"
@@ -38,6 +39,7 @@ struct follower {
     char *name;
     struct mqtt_tail tail;
     bool is_started; /* the tail has its positions */
+    struct mqtt_admissions admissions;
 
     struct mqtt_retained **changes; /* that are not in the log yet */
     size_t count, capacity, bytes;
@@ -67,14 +69,15 @@ static size_t follower_bytes_max(const struct follower *f)
 /* ---- changes ---- */
 
 static void follower_add_change(struct follower *f, const struct mqtt_content *content,
-                                int32_t partition, int64_t offset)
+                                int32_t partition, int64_t offset,
+                                struct mqtt_origin origin)
 {
     if (f->count == f->capacity) {
         f->capacity = f->capacity > 0 ? 2 * f->capacity : 16;
         f->changes = (struct mqtt_retained **)must_realloc((void *)f->changes,
                                                            f->capacity * sizeof(void *));
     }
-    f->changes[f->count++] = mqtt_retained_new(content, partition, offset);
+    f->changes[f->count++] = mqtt_retained_new(content, partition, offset, origin);
     f->bytes += mqtt_retained_cost(mqtt_message_bytes(&content->message));
 }
 
@@ -123,7 +126,8 @@ static void follower_on_record(struct mqtt_tail *tail, int32_t partition,
     }
     if (content.message.payload.len == 0)
         content.message.properties.len = 0;
-    follower_add_change(f, &content, partition, r->offset);
+    follower_add_change(f, &content, partition, r->offset,
+                        mqtt_admissions_origin(&f->admissions, b));
     writer_release(&properties);
 }
 
@@ -365,6 +369,19 @@ static bool retained_fill_refused(struct request *r, const struct follower *f,
     return a->refused != NULL;
 }
 
+static bool retained_fill_admission(struct request *r, struct follower *f,
+                                    Leat__MqttRetainedResponse *a)
+{
+    const Leat__MqttRetainedRequest *q = REQUEST_AS(Leat__MqttRetainedRequest, r);
+
+    if (q->will_name.len > 0)
+        mqtt_admissions_check_will(follower_state(f), q, node_stamp_time(f->mc->node), a);
+    else
+        mqtt_admissions_add(&f->admissions, follower_state(f), q,
+                            node_stamp_time(f->mc->node));
+    return retained_fill_refused(r, f, a);
+}
+
 /* The messages before it are applied. */
 static int64_t follower_applied(const struct follower *f, size_t partition)
 {
@@ -400,7 +417,7 @@ static void follower_answer(struct follower *f, struct request *r)
     if (a != NULL && (kind == LEAT__MQTT_RETAINED_REQUEST__KIND__READ
                           ? retained_fill_page(r, follower_state(f), a)
                       : kind == LEAT__MQTT_RETAINED_REQUEST__KIND__ADMIT
-                          ? retained_fill_refused(r, f, a)
+                          ? retained_fill_admission(r, f, a)
                           : retained_fill_position(r, f, a)))
         request_answer(r, &a->base);
     else
@@ -507,7 +524,7 @@ static void follower_sweep(struct follower *f)
         if (m->content.expires_ms > 0 && m->content.expires_ms <= replica->now.wall_ms)
             follower_add_change(
                 f, &(struct mqtt_content){.message.topic = m->content.message.topic},
-                m->partition, m->offset);
+                m->partition, m->offset, m->origin);
     }
     for (size_t i = 0; i < (size_t)f->tail.count; i++)
         f->must_write |=
@@ -521,6 +538,7 @@ void mqtt_retained_tick(struct mqtt_coordinator *mc)
 
     for (size_t i = 0; (f = map_next(&mc->followers, &i)) != NULL;) {
         follower_refresh(f);
+        mqtt_admissions_expire(&f->admissions, now_ms);
         follower_refuse(&f->batch, STATUS_REQUEST_TIMED_OUT, now_ms - WAIT_MS);
         follower_refuse(&f->waiting, STATUS_REQUEST_TIMED_OUT, now_ms - WAIT_MS);
         if (now_ms - f->swept_ms >= SWEEP_MS && follower_is_current(f) && f->count == 0 &&
@@ -542,6 +560,7 @@ void mqtt_retained_stop(struct mqtt_coordinator *mc)
         follower_refuse(&f->waiting, STATUS_NOT_COORDINATOR, INT64_MAX);
         follower_drop_changes(f, f->count);
         mqtt_tail_release(&f->tail);
+        mqtt_admissions_release(&f->admissions);
         free((void *)f->changes);
         free(f->ends);
         free(f->name);

@@ -103,6 +103,10 @@ static void settle_on_will_stored(struct mqtt_store *store)
     struct node *n = store->call->node;
     const enum status st = j->will.status;
 
+    if (st == MQTT_WILL_OUTDATED) {
+        settle_end(j, SETTLED_NOT_STORED);
+        return;
+    }
     if (status_is_retriable(st) && st != STATUS_UNKNOWN_TOPIC_OR_PARTITION) {
         settle_end(j, SETTLED_NOTHING);
         return;
@@ -137,12 +141,15 @@ static void settle_store_will(struct gateway_call *c)
         .epoch = (int16_t)(state->producer_epoch + EPOCH_OF_WILL)};
     j->cleanup.run = settle_release_producer;
     c->cleanup = &j->cleanup;
-    j->store = (struct mqtt_store){.call = c,
-                                   .items = &j->will,
-                                   .count = 1,
-                                   .producer = &j->producer,
-                                   .is_delivered = state->will->is_delivered,
-                                   .then = settle_on_will_stored};
+    j->store =
+        (struct mqtt_store){.call = c,
+                            .items = &j->will,
+                            .count = 1,
+                            .producer = &j->producer,
+                            .client_id = state->client_id,
+                            .alive_ms = j->session->offline_ms - state->ended_ago_ms,
+                            .is_delivered = state->will->is_delivered,
+                            .then = settle_on_will_stored};
     mqtt_store_start(&j->store);
 }
 

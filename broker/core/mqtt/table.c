@@ -9,6 +9,9 @@
 #include <string.h>
 
 enum { SESSION_BYTES = 640 }; /* unpacked, beyond its packed size */
+/* Of a message, beyond its content. Fixed, so that every release admits the same
+ * messages. */
+enum { RETAINED_BYTES = 88 };
 
 /* ---- sessions ---- */
 
@@ -72,19 +75,21 @@ static enum status table_swap_progress(struct mqtt_table *t,
 /* ---- retained messages ---- */
 
 struct mqtt_retained *mqtt_retained_new(const struct mqtt_content *content,
-                                        int32_t partition, int64_t offset)
+                                        int32_t partition, int64_t offset,
+                                        struct mqtt_origin origin)
 {
     struct mqtt_retained *m =
         must_alloc(sizeof *m + mqtt_message_bytes(&content->message));
 
-    *m = (struct mqtt_retained){*content, partition, offset};
+    *m = (struct mqtt_retained){
+        .content = *content, .partition = partition, .offset = offset, .origin = origin};
     mqtt_message_move(&m->content.message, m->bytes);
     return m;
 }
 
 size_t mqtt_retained_cost(size_t message_bytes)
 {
-    return sizeof(struct mqtt_retained) + message_bytes;
+    return RETAINED_BYTES + message_bytes;
 }
 
 void mqtt_retained_to_wire(const struct mqtt_retained *m, Leat__MqttMessage *out)
@@ -92,6 +97,8 @@ void mqtt_retained_to_wire(const struct mqtt_retained *m, Leat__MqttMessage *out
     mqtt_content_to_wire(&m->content, out);
     out->partition = m->partition;
     out->offset = m->offset;
+    out->admitted_ms = m->origin.admitted_ms;
+    out->client_hash = m->origin.client_hash;
 }
 
 size_t mqtt_retained_seek(const struct mqtt_retained_topic *t, struct bytes name)
@@ -106,15 +113,20 @@ size_t mqtt_retained_seek(const struct mqtt_retained_topic *t, struct bytes name
     return low;
 }
 
-size_t mqtt_retained_cost_of(const struct mqtt_retained_topic *t, struct bytes name)
+struct mqtt_retained *mqtt_retained_find(const struct mqtt_retained_topic *t,
+                                         struct bytes name)
 {
     const size_t at = t != NULL ? mqtt_retained_seek(t, name) : 0;
-    const struct mqtt_message *m =
-        t != NULL && at < t->count ? &t->messages[at]->content.message : NULL;
+    struct mqtt_retained *m = t != NULL && at < t->count ? t->messages[at] : NULL;
 
-    return m != NULL && bytes_equal(m->topic, name)
-               ? mqtt_retained_cost(mqtt_message_bytes(m))
-               : 0;
+    return m != NULL && bytes_equal(m->content.message.topic, name) ? m : NULL;
+}
+
+size_t mqtt_retained_cost_of(const struct mqtt_retained_topic *t, struct bytes name)
+{
+    const struct mqtt_retained *m = mqtt_retained_find(t, name);
+
+    return m != NULL ? mqtt_retained_cost(mqtt_message_bytes(&m->content.message)) : 0;
 }
 
 static void table_put_retained(struct mqtt_retained_topic *t, const Leat__MqttMessage *m)
@@ -140,7 +152,9 @@ static void table_put_retained(struct mqtt_retained_topic *t, const Leat__MqttMe
     if (before == 0)
         memmove((void *)(t->messages + at + 1), (void *)(t->messages + at),
                 (t->count++ - at) * sizeof(void *));
-    t->messages[at] = mqtt_retained_new(&content, m->partition, m->offset);
+    t->messages[at] =
+        mqtt_retained_new(&content, m->partition, m->offset,
+                          (struct mqtt_origin){m->admitted_ms, m->client_hash});
     t->bytes += mqtt_retained_cost(mqtt_message_bytes(&content.message));
 }
 

@@ -24,10 +24,19 @@ struct mqtt_session {
     } settled; /* by it */
 };
 
+/* Who published a retained message, and when. Zero: unknown, a will, or no MQTT client.
+ */
+struct mqtt_origin {
+    int64_t admitted_ms; /* wall, of the coordinator */
+    uint32_t client_hash;
+};
+
 struct mqtt_retained {
     struct mqtt_content content; /* an empty payload removes the message */
     int32_t partition;
+    uint32_t pending_client_hash; /* the leader's: who was last admitted to replace it */
     int64_t offset;
+    struct mqtt_origin origin;
     uint8_t bytes[];
 };
 
@@ -60,11 +69,15 @@ void mqtt_record_pack(const Leat__MqttRecord *r, struct writer *out);
 
 /* A copy, for free(). */
 struct mqtt_retained *mqtt_retained_new(const struct mqtt_content *content,
-                                        int32_t partition, int64_t offset);
+                                        int32_t partition, int64_t offset,
+                                        struct mqtt_origin origin);
 /* What a message with so many bytes counts against the limit. */
 size_t mqtt_retained_cost(size_t message_bytes);
 void mqtt_retained_to_wire(const struct mqtt_retained *m, Leat__MqttMessage *out);
 /* The place of the first message whose name is not less. */
 size_t mqtt_retained_seek(const struct mqtt_retained_topic *t, struct bytes name);
+/* NULL if there is none. `t` may be NULL. */
+struct mqtt_retained *mqtt_retained_find(const struct mqtt_retained_topic *t,
+                                         struct bytes name);
 /* 0 if there is none. `t` may be NULL. */
 size_t mqtt_retained_cost_of(const struct mqtt_retained_topic *t, struct bytes name);

@@ -247,6 +247,7 @@ struct device *cluster_open(struct connect_options o)
         .will_delay_s = o.will_delay_s,
         .will = {.topic = bytes_of("will"),
                  .payload = bytes_of(o.will != NULL ? o.will : ""),
+                 .is_retained = o.will_retain,
                  .is_will = true}};
 
     ck_assert_uint_lt(device_count, DEVICES_MAX);

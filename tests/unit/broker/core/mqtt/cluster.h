@@ -59,6 +59,7 @@ struct connect_options {
     uint16_t keep_alive_s, receive_max;
     const char *will; /* its payload; its topic is "will" */
     uint32_t will_delay_s;
+    bool will_retain;
 };
 
 /* The device lives until the teardown. */

@@ -17,6 +17,7 @@ mqtt_cluster = static_library(
   kwargs: pure,
 )
 foreach name, wraps : {
+  'admissions': [],
   'claim': [],
   'client': '-Wl,--wrap=node_cannot_route',
   'hub': '-Wl,--wrap=gateway_payload,--wrap=restore_has_marked',
