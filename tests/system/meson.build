@@ -154,6 +154,7 @@ foreach name : sanitized ? [] : [
   'deploy/test_helm',
   'deploy/test_release',
   'upgrade/test_backup_releases',
+  'upgrade/test_mqtt_releases',
   'upgrade/test_releases',
   'upgrade/test_transaction_releases',
 ]

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The programs of earlier releases, built from history, once, into build/first and so on.
-LEAT_TEST_FIRST, _SECOND and _THIRD name builds that are there already. Where the history does
+LEAT_TEST_FIRST, _SECOND and so on name builds that are there already. Where the history does
 not reach back, the tests that need them are skipped with a message."""
 import dataclasses
 import fcntl
@@ -10,6 +10,8 @@ import subprocess
 import unittest
 
 from leat_build import PLACES, ROOT
+
+NEWEST_LEVEL = 4  # of this tree
 
 
 @dataclasses.dataclass(frozen=True)
@@ -50,3 +52,4 @@ class Release:
 FIRST = Release("first", "e85954f", 1)  # 0.1.0
 SECOND = Release("second", "797deb3", 2)  # 0.8.0
 THIRD = Release("third", "b74b57b", 3)  # 0.17.0
+FOURTH = Release("fourth", "4694910", 4)  # 0.18.0

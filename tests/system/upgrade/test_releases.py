@@ -15,7 +15,7 @@ from leat_cluster import Cluster, ClusterTest, spread
 from leat_gateway import Api
 from leat_secure import Secured
 from leat_system import SystemTest, until
-from releases import FIRST, SECOND, THIRD
+from releases import FIRST, FOURTH, NEWEST_LEVEL, SECOND, THIRD
 from upgrade.test_upgrade import identity, make_level1
 
 
@@ -50,8 +50,16 @@ class MixedWithThird(test_upgrade.Mixed):
     release = THIRD
 
 
+class MixedWithFourth(test_upgrade.Mixed):
+    release = FOURTH
+
+
 class RecoverSecond(test_recover.Releases):
     release = SECOND
+
+
+class RecoverFourth(test_recover.Releases):
+    release = FOURTH
 
 
 class MigrationWithSecond(test_group_migration.Migration):
@@ -187,7 +195,10 @@ class FirstRelease(SystemTest):
         self.assertEqual(journal_versions(broker), {1} if self.release.level < 3 else {2})
         self.switch(broker, old)
         self.assertEqual(make_level1.answers(broker), told)
+        if self.release.level < NEWEST_LEVEL:
+            self.check_level_is_raised(broker, old, told)
 
+    def check_level_is_raised(self, broker, old, told):
         self.switch(broker, None)
         self.assertIn("level 4: ", self.leat(broker, "cluster", "upgrade", "-y"))
         until(lambda: "version = 4\n" in identity(broker), what="format 4")
@@ -246,6 +257,10 @@ class SecondRelease(FirstRelease):
 class ThirdRelease(FirstRelease):
     release = THIRD
     test_directory_that_a_record_has_closed_opens = None  # its journals have a salt
+
+
+class FourthRelease(ThirdRelease):
+    release = FOURTH
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The first release and this one: its data directory is opened by this one, both run in one
 cluster, brokers go there and back under load, and after the upgrade the old one is kept out.
-test_releases.py does the same with 0.8.0."""
+test_releases.py does the same with the later releases."""
 import json
 import pathlib
 import subprocess
@@ -11,7 +11,7 @@ import sys
 import leat_system
 from leat_cluster import ClusterTest
 from leat_system import SystemTest, until
-from releases import FIRST
+from releases import FIRST, NEWEST_LEVEL
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "data"))
 import make_level1  # noqa: E402
@@ -188,7 +188,8 @@ class Mixed(ClusterTest):
         self.write_all(three)
         for node in self.all.nodes:
             self.assertIn(f"version = {self.release.level}\n", identity(node))
-        self.assertIn("broker 3 (version", self.refusal("cluster", "upgrade", "-y"))
+        if self.release.level < NEWEST_LEVEL:
+            self.assertIn("broker 3 (version", self.refusal("cluster", "upgrade", "-y"))
         self.change(two, first)
         self.change(one, first)
         for node in self.all.nodes:
@@ -198,7 +199,10 @@ class Mixed(ClusterTest):
         self.all.ask("cluster", "upgrade", "-y")
         for node in self.all.nodes:
             until(lambda: "version = 4\n" in identity(node), what="format 4")
-        self.old_one_stays_out(three, first)
+        if self.release.level < NEWEST_LEVEL:
+            self.old_one_stays_out(three, first)
+        else:
+            self.change(three, first)
 
     def old_one_stays_out(self, node, first):
         """With its directory it does not start, with an empty one it is not let in."""
