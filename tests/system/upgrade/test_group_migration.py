@@ -48,9 +48,9 @@ class Migration(ClusterTest):
         first, self.produced = self.produced, self.produced + BATCH
         self.all.ask("produce", "t", "-K", ":",
                      input="".join(f"{n}:{n}\n" for n in range(first, self.produced)))
-        until(lambda: set(groups) <= set(self.listed()), 60, "the groups")
+        until(lambda: set(groups) <= set(self.listed()), what="the groups")
         for group in groups:
-            until(lambda: self.committed(group) == self.produced, 60, f"the commits of {group}")
+            until(lambda: self.committed(group) == self.produced, what=f"the commits of {group}")
 
     def members(self):
         return {group: [(row["member"], row["epoch"]) for row in

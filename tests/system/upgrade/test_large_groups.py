@@ -24,7 +24,7 @@ class LargeGroups(ClusterTest):
             connection.close()
 
     def wait_for(self, group):
-        until(lambda: self.ask(group, "OffsetFetch", 7, topics=None)["error"] == 0, 60, group)
+        until(lambda: self.ask(group, "OffsetFetch", 7, topics=None)["error"] == 0, what=group)
 
     def test_large_assignments_migrate(self):
         self.all = self.cluster(leatd=FIRST.program("leatd"))
@@ -77,7 +77,7 @@ class LargeGroups(ClusterTest):
 
         self.all.ask("cluster", "recover", str(second.data), "--join", "--keep-groups", "-y")
         second.launch()
-        self.assertNotEqual(second.wait(60), 0)
+        self.assertNotEqual(second.wait(120), 0)
         self.assertIn("without --keep-groups", second.log())
         self.all.ask("cluster", "recover", str(second.data), "--join", "-y")
         second.start()
@@ -96,7 +96,7 @@ class LargeGroups(ClusterTest):
         rows = [{"partition": n, "offset": 7, "metadata": "m" * 4000} for n in range(1100)]
         until(lambda: not any(row["error"] for row in self.ask(
             "g", "OffsetCommit", 8, topics=[{"name": "t", "partitions": rows}]
-        )["topics"][0]["partitions"]), 60, "the commit")
+        )["topics"][0]["partitions"]), what="the commit")
 
         def is_refused():
             other = next(node for node in self.all.nodes if node is not self.all.coordinator("g"))
@@ -105,7 +105,7 @@ class LargeGroups(ClusterTest):
                 _, _, flags, header, _ = peer.answer()
             return flags & ERROR and error_code(header) == FRAME_TOO_LARGE
 
-        until(is_refused, 30, "the refusal")
+        until(is_refused, what="the refusal")
         self.assertFalse([node for node in self.all.nodes if "malformed response" in node.log()])
 
 

@@ -78,7 +78,7 @@ class CursorsWithThird(ClusterTest):
             node.stop()
             node.leatd = leatd
             node.start()
-            until(lambda: cluster.in_sync("t"), 60)
+            until(lambda: cluster.in_sync("t"))
             spread(cluster.ask)
             return Api(self, node).ok("GET", f"{records}?limit=1")["cursor"]
 

@@ -151,7 +151,7 @@ class Mixed(ClusterTest):
         self.assertEqual(node.stop(), 0, node.log())
         node.leatd = leatd
         node.start()
-        until(lambda: self.all.in_sync("load"), 30, "every replica in sync again")
+        until(lambda: self.all.in_sync("load"), what="every replica in sync again")
 
     def write_all(self, old):
         """Answers may be what they like. What counts is that the old broker goes on."""
@@ -214,7 +214,7 @@ class Mixed(ClusterTest):
         node.wipe()
         node.launch()
         refused = until(lambda: [e for n in self.all.nodes[:2] for e in n.events("broker_refused")],
-                        20, "a word about the old broker")
+                        what="a word about the old broker")
         self.assertIn("broker 3", refused[0]["message"])
         self.assertEqual(len(refused), 1)
         self.assertTrue(node.running(), node.log())
