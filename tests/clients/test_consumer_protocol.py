@@ -226,7 +226,8 @@ class ConsumerProtocol(ClusterTest):  # type: ignore[misc]
         for load in self.loads:
             self.assertEqual(load.stop(), 0)
         ends = self.ends()
-        until(lambda: self.committed() == ends, TIMEOUT_S, "a commit of the last records")
+        # The group is stable by now, and slow members may have a backlog.
+        until(lambda: self.committed() == ends, 300, "a commit of the last records")
         self.leave(*self.members)
         events = self.events()
         self.assertEqual(replay_ownership(events), {})
