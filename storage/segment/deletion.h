@@ -31,7 +31,8 @@ enum deletion_event {
     DELETION_QUARANTINE_EVICTED, /* `path` is removed: the disk is nearly full */
 };
 
-/* Valid during the callback only. The last two events have nothing but `path`. */
+/* Valid during the callback only. The last two events have only `path`, and `reason` if
+ * that is DELETION_SURPLUS. */
 struct deletion_report {
     enum deletion_event event;
     struct log_id id;

@@ -121,6 +121,7 @@ struct log {
     uint64_t synced_by;  /* if not dirty: all of it is synced once `syncs_done` is this */
     struct log_quarantined quarantined;
     enum deletion_reason quarantine_reason; /* set: its deletion goes to the quarantine */
+    bool is_surplus; /* it waits for its deletion: quarantine_surplus_log */
     bool has_dir;
     bool dir_unsynced; /* names in its directory came or went */
     bool dirty;        /* in the store's list */

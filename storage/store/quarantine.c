@@ -100,7 +100,7 @@ static void job_free(struct quarantine_job *job)
 }
 
 /* A directory that could not be moved stays where it is until the next start, unless its
- * space is needed. */
+ * space is needed or it is surplus. */
 static void job_finish(struct quarantine_job *job)
 {
     struct store *s = job->store;
@@ -113,7 +113,8 @@ static void job_finish(struct quarantine_job *job)
                                                         .path = job->folder,
                                                         .status = job->status,
                                                         .is_partial = job->is_partial});
-    if (job->steps == directory_steps && job->status == STATUS_NO_SPACE) {
+    if (job->steps == directory_steps && job->status != STATUS_OK &&
+        (job->status == STATUS_NO_SPACE || job->reason == DELETION_SURPLUS)) {
         reaper_add_directory(s, job->source);
         reaper_run(s);
     }
@@ -471,19 +472,67 @@ void quarantine_log_files(struct log *log, enum deletion_reason reason)
     log->quarantine_reason = reason;
 }
 
+static bool quarantine_awaits_checkpoint(const struct log *log)
+{
+    return (log->dirty || log->synced_by > log->store->syncs_done) &&
+           log->tail_failures == 0;
+}
+
 bool quarantine_log(struct log *log, enum deletion_reason reason)
 {
     struct store *s = log->store;
 
     if (log->start == log->end)
         return true;
-    if ((log->dirty || log->synced_by > s->syncs_done) && log->tail_failures == 0 &&
-        store_admit(s) != STATUS_DISK_FULL) {
+    if (quarantine_awaits_checkpoint(log) && store_admit(s) != STATUS_DISK_FULL) {
         s->wants_cycle = true;
         return false;
     }
     quarantine_log_files(log, reason);
     return true;
+}
+
+static bool quarantine_keeps_surplus(const struct log *log)
+{
+    return log->start < log->end && quarantine_has_surplus_room(log->store) && !PLANT(38);
+}
+
+void quarantine_delete_surplus(struct log *log)
+{
+    CHECK(log->is_surplus && log->store->quarantine.surplus_logs > 0);
+    log->store->quarantine.surplus_logs--;
+    if (quarantine_keeps_surplus(log))
+        quarantine_log_files(log, DELETION_SURPLUS);
+    store_log_delete(log->store, log);
+}
+
+/* The checkpoint comes at its usual time: a drain must not cause one per partition. */
+static void quarantine_advance_surplus(struct log *log)
+{
+    if (quarantine_keeps_surplus(log) && quarantine_awaits_checkpoint(log))
+        log->store->has_new_commits = true;
+    else
+        quarantine_delete_surplus(log);
+}
+
+void quarantine_surplus_log(struct log *log)
+{
+    CHECK(!log->is_surplus && log->owner == NULL);
+    log->is_surplus = true;
+    log->store->quarantine.surplus_logs++;
+    /* Its settings are no longer kept current. */
+    log->config.retention_ms = log->config.retention_bytes = -1;
+    log->config.compacts = false;
+    quarantine_advance_surplus(log);
+}
+
+void quarantine_delete_due_surplus(struct store *s)
+{
+    struct log *log;
+
+    for (size_t i = 0; s->quarantine.surplus_logs > 0 && (log = map_next(&s->logs, &i));)
+        if (log->is_surplus)
+            quarantine_advance_surplus(log);
 }
 
 void quarantine_directory(struct store *s, const char *path, struct log_id id,
@@ -506,6 +555,7 @@ void quarantine_file(struct store *s, const char *path, struct log_id id,
 
 void quarantine_tick(struct store *s)
 {
+    quarantine_delete_due_surplus(s);
     quarantine_run(s);
     if (s->options.shard == 0)
         quarantine_expire(s);

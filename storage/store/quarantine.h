@@ -37,6 +37,13 @@ bool quarantine_log(struct log *log, enum deletion_reason reason);
 /* The same without a wait: records that are not in segment files yet are not kept. */
 void quarantine_log_files(struct log *log, enum deletion_reason reason);
 
+/* As store_log_delete, for a log whose records other brokers have, unless their disks
+ * have just been lost. The caller must not use the log again. It goes to the quarantine
+ * after the next checkpoint, or when its id is opened again; a crash before that leaves
+ * it in place. Such a copy (DELETION_SURPLUS) is kept for an hour at most, and only while
+ * a third of the disk is free beyond the reserve. */
+void quarantine_surplus_log(struct log *log);
+
 /* As store_log_discard, but the files go to the quarantine. */
 void quarantine_unopened_log(struct store *s, struct log_id id,
                              enum deletion_reason reason);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Removes quarantine folders whose time is over, and the oldest ones while the
- * disk is nearly full. Names that the broker has not made are left alone. */
+ * disk is nearly full. Surplus copies go long before that. Names that the broker has not
+ * made are left alone. */
 #include "storage/store/quarantine_inner.h"
 
 #include "proto/base/check.h"
@@ -15,6 +16,7 @@
 enum {
     LIST_EVERY_MS = 60 * 1000,
     LIST_WHEN_FULL_MS = 1500, /* the free space is asked for once in between */
+    SURPLUS_KEPT_MS = 3600 * 1000,
 };
 
 /* Producers are refused below the reserve, so folders go well before that; on a small
@@ -27,22 +29,48 @@ static bool quarantine_needs_space(const struct store *s)
            (left / 4 < reserve && left - reserve < s->disk_bytes / 16);
 }
 
+/* Far from the levels at which the broker, or the usual monitoring of a disk, warns. */
+bool quarantine_has_surplus_room(const struct store *s)
+{
+    return !s->no_space && !s->quarantine.was_full &&
+           store_space_left(s) >= s->options.reserve_bytes + s->disk_bytes / 3;
+}
+
+static bool quarantine_is_surplus(const char *name)
+{
+    const char *reason = deletion_row(DELETION_SURPLUS)->name;
+
+    return strncmp(name + strspn(name, "0123456789-"), reason, strlen(reason)) == 0;
+}
+
 static void quarantine_remove(struct store *s, const char *name,
                               enum deletion_event event)
 {
+    const enum deletion_reason reason =
+        quarantine_is_surplus(name) ? DELETION_SURPLUS : DELETION_NONE;
     char path[QUARANTINE_PATH];
 
     snprintf(path, sizeof path, QUARANTINE_DIR "/%s", name);
-    store_report_deletion(s, &(struct deletion_report){.event = event, .path = path});
+    store_report_deletion(
+        s, &(struct deletion_report){.event = event, .reason = reason, .path = path});
     reaper_add_directory(s, path);
 }
 
 /* As for retention, the time that a step of the wall clock skipped does not count. */
-static bool quarantine_has_expired(const struct store *s, int64_t made_ms)
+static bool quarantine_is_older(const struct store *s, int64_t made_ms, int64_t age_ms)
 {
     const int64_t since_ms = clock_steps_apply(&s->clock_steps, made_ms, 0);
 
-    return !s->is_clock_suspect && s->now.wall_ms - since_ms >= s->options.quarantine_ms;
+    return !s->is_clock_suspect && s->now.wall_ms - since_ms >= age_ms;
+}
+
+static bool quarantine_has_expired(const struct store *s, const char *name,
+                                   int64_t made_ms)
+{
+    return quarantine_is_older(s, made_ms, s->options.quarantine_ms) ||
+           (quarantine_is_surplus(name) &&
+            (quarantine_is_older(s, made_ms, SURPLUS_KEPT_MS) ||
+             !quarantine_has_surplus_room(s)));
 }
 
 struct quarantine_folder {
@@ -85,7 +113,7 @@ static void quarantine_sweep(struct store *s, const char *names)
     for (const char *name = names; *name != '\0'; name += strlen(name) + 1) {
         if (!path_parse_quarantine(name, &folders[count].made_ms))
             continue;
-        if (quarantine_has_expired(s, folders[count].made_ms))
+        if (quarantine_has_expired(s, name, folders[count].made_ms))
             quarantine_remove(s, name, DELETION_QUARANTINE_EXPIRED);
         else
             folders[count++].name = name;
@@ -113,7 +141,8 @@ void quarantine_expire(struct store *s)
 {
     struct quarantine *q = &s->quarantine;
     const bool needs_space = quarantine_needs_space(s);
-    const int64_t pause_ms = needs_space ? LIST_WHEN_FULL_MS : LIST_EVERY_MS;
+    const int64_t pause_ms =
+        quarantine_has_surplus_room(s) ? LIST_EVERY_MS : LIST_WHEN_FULL_MS;
 
     if (!needs_space)
         q->evicted = 0;

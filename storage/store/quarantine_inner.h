@@ -15,6 +15,9 @@ struct quarantine {
     bool is_running;
     uint64_t serial;
 
+    size_t surplus_logs; /* open logs that wait for a checkpoint */
+    bool was_full;       /* a write found no space or inode before the last tick */
+
     bool is_listing;
     size_t evicted;    /* in the last round; 0 once there is room */
     int64_t listed_ms; /* monotonic */
@@ -24,6 +27,12 @@ struct quarantine {
 /* Takes the directory of a deleted log (path_quarantined). `path` is copied. */
 void quarantine_directory(struct store *s, const char *path, struct log_id id,
                           enum deletion_reason reason);
+
+bool quarantine_has_surplus_room(const struct store *s);
+/* Deletes a log that was given to quarantine_surplus_log, without a further wait. */
+void quarantine_delete_surplus(struct log *log);
+/* The same for all whose wait is over. */
+void quarantine_delete_due_surplus(struct store *s);
 
 /* Once a second. */
 void quarantine_tick(struct store *s);

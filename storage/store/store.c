@@ -578,6 +578,7 @@ void store_tick(struct store *s, struct instant now)
     else
         watch_clock(s, now);
     s->now = now;
+    s->quarantine.was_full = s->no_space;
     s->no_space = s->reaper.lacks_space = false;
     reaper_run(s);
     flush_resume(s);
@@ -667,6 +668,10 @@ enum status store_close(struct store *s)
 
     memcpy(journal_dir, s->journal_dir, sizeof journal_dir);
     settle(s);
+    if (!s->failed && s->quarantine.surplus_logs > 0) {
+        quarantine_delete_due_surplus(s);
+        settle(s);
+    }
     st = s->failed ? STATUS_STORAGE_FAILED : s->no_space ? STATUS_NO_SPACE : STATUS_OK;
     s->failed = true; /* nothing new begins */
     while (s->under_way > 0 || s->files.under_way > 0)

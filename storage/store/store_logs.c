@@ -34,7 +34,9 @@ enum status store_log_open(struct store *s, struct log_id id,
     struct log *log = map_get(&s->logs, log_id_key(&id));
     enum status st;
 
-    if (log != NULL) {
+    if (log != NULL && log->is_surplus) {
+        quarantine_delete_surplus(log);
+    } else if (log != NULL) {
         *out = log;
         return STATUS_OK;
     }

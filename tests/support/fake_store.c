@@ -6,6 +6,7 @@
 #include "proto/base/memory.h"
 #include "tests/support/fake_store_inner.h"
 #include "storage/recovery/store_recover.h"
+#include "storage/store/quarantine.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -271,6 +272,11 @@ void store_log_delete(struct store *s, struct log *log)
     if (log->dirty)
         TAILQ_REMOVE(&s->dirty, log, dirty_link);
     free_log(s->disk->media, log);
+}
+
+void quarantine_surplus_log(struct log *log)
+{
+    store_log_delete(log->store, log);
 }
 
 void store_log_discard(struct store *s, struct log_id id)

@@ -26,6 +26,9 @@ static void deletion_name_log(const struct topic *topic, const struct log_id *id
 void node_log_deletion(struct node *n, const struct topic *topic,
                        const struct deletion_report *d)
 {
+    /* Every move leaves a surplus copy, so it is neither counted nor warned of. */
+    const bool is_surplus = d->reason == DELETION_SURPLUS;
+    const char *period = is_surplus ? "an hour at most" : "quarantine.retention.ms";
     char place[PROBLEM_PLACE], line[DELETION_LINE];
     enum log_level level = LOG_LEVEL_INFO;
     const char *event = "quarantine_removed";
@@ -42,6 +45,8 @@ void node_log_deletion(struct node *n, const struct topic *topic,
         break;
     case DELETION_QUARANTINED:
         if (d->status != STATUS_OK) {
+            if (is_surplus)
+                return;
             event = "quarantine_failed";
             level = LOG_LEVEL_WARN;
             snprintf(line, sizeof line,
@@ -53,16 +58,17 @@ void node_log_deletion(struct node *n, const struct topic *topic,
         event = "records_quarantined";
         if (d->reason == DELETION_DIVERGED) /* they may have been acknowledged */
             level = LOG_LEVEL_WARN;
-        metric_add(n->o.metrics, METRIC_QUARANTINED, 1);
+        metric_add(n->o.metrics, METRIC_QUARANTINED, !is_surplus);
         snprintf(line, sizeof line,
-                 "%s: the deleted records%s are kept in %s for quarantine.retention.ms; "
+                 "%s: the deleted records%s are kept in %s for %s; "
                  "'leat log dump' reads them",
                  place, d->is_partial ? ", except some that could not be read," : "",
-                 d->path);
+                 d->path, period);
         break;
     case DELETION_QUARANTINE_EXPIRED:
-        snprintf(line, sizeof line, "%s is removed: quarantine.retention.ms has passed",
-                 d->path);
+        snprintf(line, sizeof line, "%s is removed: %s", d->path,
+                 is_surplus ? "a surplus copy is kept briefly, and only in spare space"
+                            : "quarantine.retention.ms has passed");
         break;
     case DELETION_QUARANTINE_EVICTED:
         level = LOG_LEVEL_WARN;

@@ -183,7 +183,12 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
                                                     .reason = reason,
                                                     .from = log_start(log),
                                                     .next = log_end(log)});
-    if (is_kept && reason == DELETION_REPLICA_MOVED && log_start(log) < log_end(log))
+    /* A move can end on reports that its targets sent just before they were lost. */
+    if (reason == DELETION_REPLICA_MOVED && !is_kept) {
+        quarantine_surplus_log(log);
+        return;
+    }
+    if (reason == DELETION_REPLICA_MOVED && log_start(log) < log_end(log))
         quarantine_log_files(log, reason);
     store_log_delete(n->store, log);
 }

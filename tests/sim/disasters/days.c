@@ -238,6 +238,8 @@ static void day_of_lost_volumes(struct scene *s)
         operator_change_something(s);
         day_pass_ms(s, 1, 3000);
     }
+    if (d.count >= 3 && !stops_all) /* all targets of a move are lost as it ends */
+        operator_finish_move(s, d.brokers[0]);
     s->is_survivable = damage_is_survivable(s, &d, stops_all);
     s->spares_records = d.count == 1 && s->min_in_sync == 2;
     if (stops_all && chance_one_in(&s->random, 3)) {

@@ -28,22 +28,6 @@ static const struct survey *ledger_survey(const struct scene *s)
     return &survey;
 }
 
-/* A move can end on reports that its targets sent just before all of them were lost. */
-static bool ledger_has_lost_move_targets(struct scene *s, int lane)
-{
-    const struct sim_broker *controller = operator_find_controller(s);
-    const struct image_partition *p =
-        controller != NULL && lane < PARTITIONS
-            ? lane_partition(node_image(controller->shards[0].node), lane)
-            : NULL;
-
-    for (size_t i = 0; p != NULL && i < p->replica_count; i++)
-        if (!s->is_damaged[sim_number(p->replicas[i])] &&
-            !image_has(p->removing, p->removing_count, p->replicas[i]))
-            return false;
-    return p != NULL && p->removing_count > 0;
-}
-
 void ledger_note_damage(struct scene *s)
 {
     const struct survey *survey = ledger_survey(s);
@@ -51,16 +35,19 @@ void ledger_note_damage(struct scene *s)
     for (size_t i = 0; i < s->entry_count; i++) {
         struct entry *e = &s->entries[i];
 
-        if (!(survey->anywhere[i] & IN_LOG) || ledger_has_lost_move_targets(s, e->lane))
+        if (!(survey->anywhere[i] & IN_LOG))
             e->acked = 0;
         e->is_protected = false;
         e->copies = 0;
+        e->holders = 0;
         for (int b = 0; e->acked > 0 && b < scene_brokers(s); b++) {
             moment known = e->acked > s->up_since[b] ? e->acked : s->up_since[b];
 
             if (e->lane != METADATA_LANE && s->lanes[e->lane].assigned[b] > known)
                 known = s->lanes[e->lane].assigned[b];
             e->copies += (survey->on_disk[b][i] & IN_LOG) != 0;
+            if (survey->on_disk[b][i] & IN_LOG && !s->is_damaged[b])
+                e->holders |= 1U << b;
             e->is_protected |= survey->on_disk[b][i] & IN_LOG &&
                                s->frozen_at[b] - known >= PROTECTION_DELAY;
         }
@@ -77,6 +64,21 @@ static bool ledger_allows_quarantine(const struct scene *s, const struct entry *
     return s->has_consented || (!e->is_protected && !is_promised);
 }
 
+/* A move can end just as all three of its targets are lost. Then every intact broker that
+ * had the entry must have kept it as a moved replica. */
+static bool ledger_is_kept_after_move(const struct scene *s, const struct survey *survey,
+                                      size_t entry)
+{
+    int damaged = 0;
+
+    for (int b = 0; b < scene_brokers(s); b++) {
+        if (s->entries[entry].holders >> b & 1 && !(survey->on_disk[b][entry] & IN_MOVED))
+            return false;
+        damaged += s->is_damaged[b];
+    }
+    return damaged >= 3 && s->entries[entry].holders != 0;
+}
+
 static _Noreturn void ledger_fail(struct scene *s, const char *id, size_t entry,
                                   const char *what)
 {
@@ -88,9 +90,10 @@ static _Noreturn void ledger_fail(struct scene *s, const char *id, size_t entry,
 static void ledger_check_survey(struct scene *s, const struct survey *survey)
 {
     for (size_t i = 0; i < s->entry_count; i++) {
-        if (s->entries[i].acked == 0 || survey->anywhere[i] & IN_LOG)
+        if (s->entries[i].acked == 0 || survey->anywhere[i] & IN_LOG ||
+            ledger_is_kept_after_move(s, survey, i))
             continue;
-        if (survey->anywhere[i] == 0)
+        if (!(survey->anywhere[i] & IN_QUARANTINE))
             ledger_fail(s, "D1", i, "is on no disk any more");
         if (!ledger_allows_quarantine(s, &s->entries[i]))
             ledger_fail(s, "D1", i, "went to the quarantine without a command");
@@ -160,6 +163,7 @@ void ledger_check_served(struct scene *s)
             continue;
         }
         if (!(survey->anywhere[i] & IN_QUARANTINE) && !s->has_consented &&
+            !ledger_is_kept_after_move(s, survey, i) &&
             ledger_is_on_replica(s, image, survey, i))
             ledger_fail(s, "D2", i, "is intact, but a healthy cluster's leader lacks it");
         e->acked = 0;

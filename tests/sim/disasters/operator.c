@@ -7,6 +7,7 @@
 #include "proto/base/check.h"
 #include "proto/rpc/optional_id.h"
 #include "broker/core/balance/balance_plan.h"
+#include "storage/store/store_inner.h"
 
 static const struct quorum *operator_quorum(const struct sim_broker *b)
 {
@@ -52,6 +53,10 @@ static bool operator_sees_health(struct scene *s)
         if (b->life != BROKER_UP || !b->shards[0].node->view.knows ||
             !image_is_active(image, sim_id(i)))
             return false;
+        /* The ledger would take the log of a moved replica for a current one. */
+        for (int64_t shard = 0; shard < s->cluster.swarm.shards; shard++)
+            if (node_store(b->shards[shard].node)->quarantine.surplus_logs > 0)
+                return false;
     }
     for (int lane = 0; lane < LANES; lane++) {
         const struct image_partition *p = lane_partition(image, lane);
@@ -152,7 +157,8 @@ static void operator_alter_broker(struct scene *s, int32_t node_id,
     operator_ask(s, RPC_ALTER_BROKER, &q.base);
 }
 
-static void operator_move(struct scene *s, int first)
+/* Returns the partition. */
+static int operator_move(struct scene *s, int first)
 {
     Leat__MovePartitionsRequest q = LEAT__MOVE_PARTITIONS_REQUEST__INIT;
     Leat__PartitionMove m = LEAT__PARTITION_MOVE__INIT, *moves[] = {&m};
@@ -167,6 +173,20 @@ static void operator_move(struct scene *s, int first)
     q.moves = moves;
     q.n_moves = 1;
     operator_ask(s, RPC_MOVE_PARTITIONS, &q.base);
+    return m.partition;
+}
+
+void operator_finish_move(struct scene *s, int first)
+{
+    const int lane = operator_move(s, first);
+    const moment end = s->cluster.world.now + 10 * SECOND;
+    const struct sim_broker *controller;
+
+    while (s->cluster.world.now < end &&
+           (controller = operator_find_controller(s)) != NULL &&
+           lane_partition(node_image(controller->shards[0].node), lane)->removing_count >
+               0)
+        sim_cluster_pass(&s->cluster, 1);
 }
 
 /* As `leat cluster balance`: the plan is made from the replicas that the partitions have

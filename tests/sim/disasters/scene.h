@@ -35,7 +35,11 @@ struct simdisk *volume_clone(const struct simdisk *from, uint64_t seed);
 /* The broker is down. The copy becomes its disk. */
 void volume_restore(struct sim_broker *b, struct volume_copy *copy);
 
-enum presence { IN_LOG = 1, IN_QUARANTINE = 2 };
+enum presence {
+    IN_LOG = 1,
+    IN_QUARANTINE = 2, /* other than as a surplus copy */
+    IN_MOVED = 4,      /* in the quarantine after a move, also as a surplus copy */
+};
 
 /* Sets the `enum presence` bits of each entry, by what a recovery of the disk finds. */
 void volume_find_markers(const struct simdisk *disk, uint8_t found[static ENTRIES_MAX]);
@@ -49,6 +53,7 @@ struct entry {
     int64_t offset;    /* of a record */
     bool is_trimmed;   /* an operator may have trimmed it */
     int copies;        /* logs that had it right after the last damage */
+    unsigned holders;  /* a bit for each undamaged broker among them */
     bool is_protected; /* a surviving disk had time to record that it is committed */
 };
 
@@ -122,6 +127,9 @@ void operator_mark_metadata(struct scene *s);
 /* Begins a drain, a move, a balance or another change, and does not wait for its
  * end. */
 void operator_change_something(struct scene *s);
+/* Moves a partition to brokers `first` to `first + 2`, and returns in the instant in
+ * which the controller ends the move, or after 10 s. */
+void operator_finish_move(struct scene *s, int first);
 /* Does what the manual says for a cluster that has stopped, and ends any drain. */
 void operator_repair(struct scene *s);
 void operator_undrain(struct scene *s);

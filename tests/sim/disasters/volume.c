@@ -84,6 +84,15 @@ void volume_restore(struct sim_broker *b, struct volume_copy *copy)
     note(b->world, b->number + 1, "restored", copy->taken / MILLISECOND, 0, 0);
 }
 
+static uint8_t volume_quarantine_presence(const char *path)
+{
+    if (strstr(path, deletion_row(DELETION_SURPLUS)->name) != NULL)
+        return IN_MOVED;
+    return strstr(path, deletion_row(DELETION_REPLICA_MOVED)->name) != NULL
+               ? IN_MOVED | IN_QUARANTINE
+               : IN_QUARANTINE;
+}
+
 static void volume_search_file(void *ctx, const char *path, const uint8_t *data,
                                uint64_t length)
 {
@@ -93,6 +102,7 @@ static void volume_search_file(void *ctx, const char *path, const uint8_t *data,
     const bool is_set_aside =
         strncmp(path, QUARANTINE_DIR "/", sizeof QUARANTINE_DIR) == 0 ||
         (is_in_logs && strstr(path, "-deleted/") != NULL);
+    const uint8_t presence = is_set_aside ? volume_quarantine_presence(path) : IN_LOG;
     uint8_t *found = ctx;
 
     if (data == NULL || (!is_in_logs && !is_set_aside))
@@ -104,8 +114,7 @@ static void volume_search_file(void *ctx, const char *path, const uint8_t *data,
         char digits[LEDGER_MARKER_BYTES] = "";
 
         memcpy(digits, at + prefix_bytes, LEDGER_MARKER_BYTES - prefix_bytes);
-        found[strtoul(digits, NULL, 16) % ENTRIES_MAX] |=
-            is_set_aside ? IN_QUARANTINE : IN_LOG;
+        found[strtoul(digits, NULL, 16) % ENTRIES_MAX] |= presence;
     }
 }
 

@@ -493,8 +493,109 @@ START_TEST(failed_reads_at_different_places_do_not_add_up)
 }
 END_TEST
 
+static void give_up_as_surplus(struct log *log)
+{
+    log_set_owner(log, NULL);
+    quarantine_surplus_log(log);
+    s->logs[0].log = NULL;
+    s->logs[0].exists = false;
+}
+
+/* With `_i`, the store closes before its next checkpoint. */
+START_TEST(a_surplus_log_is_kept_whole_for_an_hour)
+{
+    give_up_as_surplus(begin(1));
+    if (_i)
+        scene_restart(s);
+    scene_pass_seconds(s, 8);
+    ck_assert_int_eq(last.reason, DELETION_SURPLUS);
+    pass_seconds(3500);
+    ck_assert_uint_eq(count_kept(s->logs[0].batches, 0), BATCHES);
+    pass_seconds(100);
+    ck_assert_uint_eq(count_folders(), 0);
+    ck_assert_int_eq(last.reason, DELETION_SURPLUS);
+    scene_end(s);
+}
+END_TEST
+
+/* A fifth of the disk is free: before the move, before the checkpoint, or afterwards. */
+START_TEST(a_surplus_log_takes_only_spare_space)
+{
+    struct log *log = begin(1);
+    char path[NAME];
+
+    if (_i > 0)
+        give_up_as_surplus(log);
+    scene_pass_seconds(s, _i == 2 ? 8 : 0);
+    simdisk_set_capacity(s->sim, simdisk_used(s->sim) / 4 * 5);
+    scene_pass_seconds(s, 3);
+    if (_i == 0)
+        give_up_as_surplus(log);
+    scene_drain(s);
+    ck_assert_uint_eq(events[DELETION_QUARANTINED], _i == 2);
+    ck_assert_uint_eq(events[DELETION_QUARANTINE_EVICTED], 0);
+    ck_assert_uint_eq(count_folders() + list_names(PATH_LOGS, path), 0);
+    scene_end(s);
+}
+END_TEST
+
+START_TEST(a_surplus_log_does_not_displace_an_older_folder)
+{
+    char older[NAME], left[NAME];
+
+    copy_tail(begin(1), 100);
+    memcpy(older, last_path, NAME);
+    give_up_as_surplus(s->logs[0].log);
+    s->options.reserve_bytes = 20000;
+    scene_restart(s);
+    scene_pass_seconds(s, 8);
+    ck_assert_uint_eq(count_folders(), 2);
+    simdisk_set_capacity(s->sim, simdisk_used(s->sim) + 10000);
+    scene_pass_seconds(s, 10);
+    ck_assert_uint_eq(list_names(QUARANTINE_DIR, left), 1);
+    ck_assert_str_eq(left, older);
+    scene_end(s);
+}
+END_TEST
+
+/* Without inodes the checkpoint fails, although bytes are free. With `_i`, only the
+ * quarantine fails. */
+START_TEST(a_surplus_log_that_cannot_be_kept_is_deleted)
+{
+    char path[NAME];
+
+    give_up_as_surplus(begin(1));
+    simdisk_fail(s->sim, _i ? DISK_MAKE_DIR : DISK_RENAME, 1,
+                 _i ? STATUS_IO : STATUS_NO_SPACE);
+    scene_pass_seconds(s, 15);
+    ck_assert_uint_eq(events[DELETION_QUARANTINED], _i > 0);
+    ck_assert_uint_eq(count_folders() + list_names(PATH_LOGS, path), 0);
+    scene_end(s);
+}
+END_TEST
+
+START_TEST(a_replica_that_returns_does_not_continue_its_surplus_log)
+{
+    struct log *log, *same;
+
+    give_up_as_surplus(begin(1));
+    ck_assert(!store_log_open(s->store, scene_id(0), &s->config, true, &log));
+    ck_assert_int_eq(log_end(log), 0);
+    scene_pass_seconds(s, 8);
+    ck_assert(!store_log_open(s->store, scene_id(0), &s->config, false, &same));
+    ck_assert_ptr_eq(same, log);
+    ck_assert_uint_ge(count_kept(s->logs[0].batches, 0), BATCHES * 2 / 3);
+    scene_end(s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(tc, a_surplus_log_is_kept_whole_for_an_hour, 0, 2);
+    tcase_add_loop_test(tc, a_surplus_log_takes_only_spare_space, 0, 3);
+    tcase_add_test(tc, a_surplus_log_does_not_displace_an_older_folder);
+    tcase_add_loop_test(tc, a_surplus_log_that_cannot_be_kept_is_deleted, 0, 2);
+    tcase_add_test(tc, a_replica_that_returns_does_not_continue_its_surplus_log);
     tcase_add_loop_test(tc, a_tail_is_durable_before_it_may_be_truncated, 1, 9);
     tcase_add_test(tc, a_tail_that_has_changed_is_copied_again);
     tcase_add_test(tc, damage_in_a_tail_costs_only_the_batches_near_it);

@@ -489,6 +489,22 @@ START_TEST(a_diverged_tail_is_a_warning_only_if_it_is_quarantined)
 }
 END_TEST
 
+START_TEST(a_surplus_copy_causes_no_warning)
+{
+    struct deletion_report d = {.event = DELETION_QUARANTINE_EXPIRED,
+                                .reason = DELETION_SURPLUS,
+                                .path = "quarantine/a"};
+
+    begin_alone(log_to_last_line);
+    node_on_deletion(fake_wire_node(w, 0), &d);
+    d.event = DELETION_QUARANTINED;
+    d.status = STATUS_NO_SPACE;
+    node_on_deletion(fake_wire_node(w, 0), &d);
+    ck_assert_str_eq(last_line.event, "quarantine_removed");
+    ck_assert_int_eq(last_line.level, LOG_LEVEL_INFO);
+}
+END_TEST
+
 static enum status report_metadata_conflict(int32_t caller, int32_t callee,
                                             ProtobufCMessage *m)
 {
@@ -576,6 +592,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc,
                    forgetting_producers_warns_of_duplicates_only_if_they_may_still_retry);
     tcase_add_test(tc, removals_from_the_data_directory_are_logged_with_their_paths);
+    tcase_add_test(tc, a_surplus_copy_causes_no_warning);
     tcase_add_loop_test(tc, a_diverged_tail_is_a_warning_only_if_it_is_quarantined, 0, 3);
     tcase_add_test(tc, a_start_fails_if_the_ends_of_the_logs_cannot_be_read);
     tcase_add_test(tc, a_node_has_a_backlog_when_its_store_has);

@@ -5,6 +5,7 @@
 #include "broker/core/node/inner.h"
 #include "storage/segment/damage.h"
 #include "storage/store/log_inner.h"
+#include "broker/core/shard/metrics.h"
 #include "tests/support/sim_media.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/cluster/calls.h"
@@ -203,9 +204,11 @@ START_TEST(a_moved_replica_keeps_what_it_has_refused_to_delete)
     fleet_move(f, "t", (const int32_t[]){2}, 1);
     pass(3000);
     ck_assert_ptr_null(fleet_partition(f, 3, "t"));
-    ck_assert_int_eq(strstr(fake_wire_logged(fleet_wire(f, 3)), "records_quarantined") !=
-                         NULL,
-                     _i > 0);
+    pass(5000);
+    ck_assert_ptr_nonnull(
+        strstr(fake_wire_logged(fleet_wire(f, 3)), "records_quarantined"));
+    /* A surplus copy is not counted. */
+    ck_assert_uint_eq(metric_get(third()->o.metrics, METRIC_QUARANTINED), _i > 0);
 }
 END_TEST
 
