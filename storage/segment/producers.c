@@ -3,6 +3,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/map.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "storage/segment/damage.h"
@@ -472,7 +473,7 @@ void producers_write(struct writer *w, const struct producers *t, int64_t upto)
         const struct producer single =
             producer_of_single_use(single_use_at(&t->single_use, n));
 
-        if (single.sent[0].next > upto || find(t, single.id) != NULL)
+        if (single.sent[0].next > upto || find(t, single.id) != NULL || PLANT(39))
             continue;
         write_producer(w, &single);
         count++;

@@ -199,5 +199,5 @@ bool sequences_follow(struct sequences *s, const struct entry *e)
         s->of = must_realloc(s->of, s->capacity * sizeof *s->of);
     }
     s->of[s->count++] = (struct sequence){e->producer, e->producer_epoch, next, 0};
-    return e->sequence == 0 || s->has_lost;
+    return e->sequence == 0;
 }

@@ -76,7 +76,6 @@ struct sequences {
             lost_end; /* an unclean election has lost the sequences from `next` to here */
     } * of;
     size_t count, capacity;
-    bool has_lost; /* then a producer may have begun before what is left */
 };
 
 /* Whether a committed batch may follow what its producer committed before. */

@@ -42,6 +42,7 @@ leat_sim = executable(
   'oracle_keys.c',
   'oracle_losses.c',
   'oracle_mqtt.c',
+  'oracle_producers.c',
   'oracle_ranges.c',
   'oracle_records.c',
   'oracle_transactions.c',

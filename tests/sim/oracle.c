@@ -290,6 +290,8 @@ static void add_batch(struct oracle *o, struct sim_partition *p, struct sim_brok
                          "%s: two different batches at offset %" PRId64
                          ", epoch %d; one is on broker %d",
                          oracle_name(p), e.base, (int)e.epoch, b->number + 1);
+    if (before == NULL)
+        oracle_note_producer(p, &e);
     if (before == NULL && e.kind == ENTRY_TRANSACTIONAL)
         oracle_check_fencing(o, p, &r->log);
     if (before == NULL && r->role == ROLE_LEADER && e.epoch == r->epoch)
@@ -435,11 +437,7 @@ static void compare(struct oracle *o, struct sim_partition *p, struct sim_broker
                                  " to %" PRId64,
                                  oracle_name(p), end, e->base);
             oracle_add_committed(o, p, e);
-            if (!sequences_follow(&p->sequences, e))
-                oracle_violation(o, "S11",
-                                 "%s: producer %" PRId64 " sequence %d at offset %" PRId64
-                                 " is a duplicate or leaves a gap",
-                                 oracle_name(p), e->producer, (int)e->sequence, e->base);
+            oracle_check_sequence(o, p, e);
         }
         r->compared = e->next;
     }
@@ -489,6 +487,8 @@ static void watch(struct oracle *o, struct sim_partition *p, struct sim_broker *
                          ", but only what is before %" PRId64 " was to go",
                          oracle_name(p), b->number + 1, log_start(log),
                          o->trimmed[p->topic][p->id.partition]);
+    if (r->life != b->lives || log_start(log) != r->start)
+        oracle_note_evictions(p, log);
     r->life = b->lives;
     r->role = role;
     r->epoch = epoch;

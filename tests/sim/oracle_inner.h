@@ -62,6 +62,8 @@ struct sim_partition {
     struct history committed;
     struct seen seen;
     struct sequences sequences;
+    struct producer_arrival *arrivals; /* on any replica, oldest first */
+    size_t arrival_count;
     struct replica replicas[BROKERS_MAX];
     struct appender {
         int broker; /* number + 1; 0: nobody yet */
@@ -75,6 +77,7 @@ struct sim_partition {
     bool recovering;
     struct loss losses[LOSSES_MAX];
     size_t loss_count;
+    int64_t transactions_at_loss; /* begun before the last of them */
 };
 
 struct promise {
@@ -148,6 +151,17 @@ bool is_excused(const struct replica *r);
 
 struct sim_partition *oracle_partition(struct oracle *o, struct uuid topic,
                                        int32_t number);
+
+/* ---- oracle_producers.c ---- */
+
+/* No replica had this batch before. */
+void oracle_note_producer(struct sim_partition *p, const struct entry *e);
+/* A replica may have loaded its table of producers, from its disk or its leader. */
+void oracle_note_evictions(struct sim_partition *p, const struct log *log);
+/* `e` has just been committed. */
+void oracle_check_sequence(struct oracle *o, struct sim_partition *p,
+                           const struct entry *e);
+
 /* ---- compacted topics, oracle_keys.c ---- */
 
 /* Whether `read` may stand where `committed` does. A read that passes many removed

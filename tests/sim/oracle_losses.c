@@ -31,7 +31,7 @@ static void count_sequences_again(struct sim_partition *p)
 {
     const struct sequences before = p->sequences;
 
-    p->sequences = (struct sequences){.has_lost = true};
+    p->sequences = (struct sequences){0};
     for (size_t i = 0; i < p->committed.count; i++)
         sequences_follow(&p->sequences, &p->committed.entries[i]);
     for (size_t i = 0; i < p->sequences.count; i++)
@@ -63,6 +63,7 @@ void oracle_lose(struct oracle *o, struct sim_partition *p, int32_t leader, int3
     note(o->world, 0, "unclean election", leader, from, history_end(&p->committed));
     o->unclean_elections++;
     p->losses[p->loss_count++] = (struct loss){from, epoch};
+    p->transactions_at_loss = o->transaction_count;
     history_cut(&p->committed, from);
     count_sequences_again(p);
     forget_promises(o, p, from);

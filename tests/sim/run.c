@@ -556,11 +556,6 @@ static void run_draw_thresholds(const struct swarm *s)
      * searches one by one. */
     run_raise_threshold("storage/store/log.c", "SEGMENT_OFFSETS_MAX",
                         16 * (uint32_t)swarm_records(s));
-    /* Clients add producers throughout a run. Once these fill the table, a restart
-     * forgets HTTP's idempotency keys, and S11 no longer holds. */
-    if (s->http)
-        run_raise_threshold("storage/segment/producers.c", "PRODUCERS_KEPT",
-                            (uint32_t)s->seconds * 3 / 2);
 }
 
 bool run_once(const struct run_options *o, struct run_result *result)
