@@ -29,6 +29,14 @@ bool oracle_is_reading(const struct sim_partition *p)
     return false;
 }
 
+/* While the oracle reads, it may lack a batch beyond its committed history, or one that
+ * an unclean election has replaced. */
+static bool oracle_may_lack(const struct sim_partition *p, const struct entry *e)
+{
+    return oracle_is_reading(p) && (history_at(&p->committed, e->next - 1) == NULL ||
+                                    may_be_lost(p, e->base, e->epoch));
+}
+
 /* The watermark that we have seen may be older than the one that was promised on: one
  * poll of the disk can move it and then take the partition away. What makes a record safe
  * can be seen all the same: it is on the disks of all that are in sync. */
@@ -56,8 +64,8 @@ void oracle_acked(struct oracle *o, struct uuid topic, int32_t partition, int64_
     o->acked += (uint64_t)sent->count;
     if (!all || p->removed || was_perhaps_lost(p, base, sent->crc))
         return;
-    if ((e == NULL || e->base != base || e->crc != sent->crc) && !oracle_is_reading(p) &&
-        !(e == NULL && oracle_entry_is_safe(p, &wanted)))
+    if ((e == NULL || e->base != base || e->crc != sent->crc) &&
+        !oracle_may_lack(p, &wanted) && !(e == NULL && oracle_entry_is_safe(p, &wanted)))
         oracle_violation(o,
                          batch_is_transactional(sent)          ? "T7"
                          : e != NULL && sent->producer_id >= 0 ? "S12"
@@ -111,8 +119,9 @@ void oracle_consumed(struct oracle *o, struct uuid topic, int32_t partition, int
         }
         got = entry_of(&b);
         e = history_at(&p->committed, got.base);
-        if ((e == NULL || !oracle_entry_matches(p, e, &got)) && !oracle_is_reading(p) &&
-            !p->removed && !(e == NULL && oracle_entry_is_safe(p, &got)) &&
+        if ((e == NULL || !oracle_entry_matches(p, e, &got)) &&
+            !oracle_may_lack(p, &got) && !p->removed &&
+            !(e == NULL && oracle_entry_is_safe(p, &got)) &&
             !may_be_lost(p, got.base, got.epoch))
             oracle_violation(o, "S9",
                              "%s: a consumer got a batch at %" PRId64

@@ -173,6 +173,20 @@ static bool oracle_marker_may_be_lost(const struct sim_partition *p, int32_t lea
     return may_be_lost(p, INT64_MAX, leader_epoch);
 }
 
+/* The marker ends records of a transaction that began before an unclean election. */
+static bool oracle_marker_spans_loss(const struct oracle *o,
+                                     const struct sim_partition *p,
+                                     const struct entry *marker)
+{
+    const struct entry *e = marker;
+
+    while ((e = history_previous_of_producer(&p->committed, e)) != NULL &&
+           e->kind == ENTRY_TRANSACTIONAL)
+        if (oracle_transaction_of_batch(o, p, e)->serial <= p->transactions_at_loss)
+            return true;
+    return false;
+}
+
 /* Records that have lost their marker are aborted, or in version 1 join the next
  * transaction. In version 1, so may a late retry of a batch that was lost. */
 void oracle_marker_committed(struct oracle *o, struct sim_partition *p,
@@ -187,7 +201,8 @@ void oracle_marker_committed(struct oracle *o, struct sim_partition *p,
         const struct sim_transaction *t = oracle_transaction_of_batch(o, p, e);
         const bool may_differ =
             (seen == OUTCOME_ABORT && oracle_marker_may_be_lost(p, e->epoch)) ||
-            (t->is_version_1 && p->loss_count > 0);
+            (t->is_version_1 && p->loss_count > 0 &&
+             oracle_marker_spans_loss(o, p, marker));
 
         if (!p->removed && !may_differ)
             oracle_expect_outcome(o, t, seen, oracle_name(p));

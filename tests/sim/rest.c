@@ -109,22 +109,39 @@ static void judge_holdings(const struct rest *t)
 }
 
 /* Kinds that are true of a cluster at rest, or are kept for a while after their cause. */
-static const bool may_outlast_faults[PROBLEM_KINDS] = {
-    [PROBLEM_VOTER_MISSING] = true,   [PROBLEM_VOTERS_FEW] = true,
-    [PROBLEM_DRAIN_BLOCKED] = true,   [PROBLEM_LOG_DAMAGED] = true,
-    [PROBLEM_RECORDS_MISSING] = true, [PROBLEM_CHECKPOINT_DAMAGED] = true,
-    [PROBLEM_CLOCK_DISAGREES] = true, [PROBLEM_GROUP_LAGGING] = true,
-    [PROBLEM_GROUP_UNSTABLE] = true,  [PROBLEM_DISK_SLOW] = true,
-    [PROBLEM_JOURNAL_FULL] = true,    [PROBLEM_FILES_SHORT] = true,
-    [PROBLEM_VOTER_SINGLE] = true,    [PROBLEM_SETTINGS_DIFFER] = true,
-};
+static bool rest_allows_problem(const struct rest *t, size_t kind)
+{
+    const struct swarm *s = t->swarm;
+    bool has_damage = false;
+
+    for (int64_t i = 0; i < s->brokers; i++)
+        has_damage |= t->brokers[i].was_damaged;
+    const bool allowed[PROBLEM_KINDS] = {
+        [PROBLEM_VOTER_MISSING] = true,
+        [PROBLEM_VOTERS_FEW] = true,
+        [PROBLEM_VOTER_SINGLE] = true,
+        [PROBLEM_DRAIN_BLOCKED] = s->admins > 0,
+        [PROBLEM_LOG_DAMAGED] = has_damage,
+        [PROBLEM_RECORDS_MISSING] = has_damage,
+        [PROBLEM_CHECKPOINT_DAMAGED] = has_damage,
+        [PROBLEM_CLOCK_DISAGREES] = s->clock + s->leap + s->drift_ppm > 0,
+        [PROBLEM_GROUP_LAGGING] = true,
+        [PROBLEM_GROUP_UNSTABLE] = s->members > 0,
+        [PROBLEM_DISK_SLOW] = true,
+        [PROBLEM_JOURNAL_FULL] = true,
+        [PROBLEM_FILES_SHORT] = s->files > 0,
+        [PROBLEM_SETTINGS_DIFFER] = true,
+    };
+
+    return allowed[kind];
+}
 
 static void rest_judge_problems(const struct rest *t)
 {
     for (int64_t i = 0; i < t->swarm->brokers; i++)
         for (int64_t shard = 0; shard < t->swarm->shards; shard++)
             for (size_t kind = 0; kind < PROBLEM_KINDS; kind++)
-                if (!may_outlast_faults[kind] &&
+                if (!rest_allows_problem(t, kind) &&
                     t->brokers[i].shards[shard].metrics->problems[kind] > 0)
                     oracle_violation(t->oracle, "L7", "broker %d reports %s at rest",
                                      (int)i + 1, problem_rows[kind].name);
