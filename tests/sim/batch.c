@@ -87,7 +87,7 @@ bool batch_prepare(const struct batch_options *b, uint64_t number, struct run_op
             return false;
     faults_draw(&o->faults, &o->swarm, o->seed);
     if (b->sweep > 0 && number > 0) {
-        o->swarm.crash_op = (int64_t)(1 + (number - 1) / WAYS_TO_DIE * b->sweep);
+        o->swarm.crash_op = (int64_t)(1 + (number - 1) * b->sweep / WAYS_TO_DIE);
         o->swarm.crash_how = (int64_t)((number - 1) % WAYS_TO_DIE);
     }
     say_again(b, o);
@@ -109,7 +109,8 @@ static void tell_marks(struct told *t)
 #ifdef LEAT_PLANTS
     struct mark *const *row = __start_leat_marks;
 
-    for (; row < __stop_leat_marks && t->mark_count < MARKS_MAX; row++) {
+    for (; row < __stop_leat_marks; row++) {
+        CHECK(t->mark_count < MARKS_MAX);
         snprintf(t->marks[t->mark_count].name, MARK_NAME, "%s", (*row)->name);
         t->marks[t->mark_count++].hits = (*row)->hits;
         (*row)->hits = 0;
@@ -283,10 +284,10 @@ static uint64_t sweep_steps(const struct batch_options *b)
     CHECK(read(j.pipe, &t, sizeof t) == sizeof t);
     close(j.pipe);
     waitpid(j.pid, NULL, 0);
-    printf("sweep: %" PRIu64 " disk operations of broker 1, every %" PRIu64
-           "th, %d ways each\n",
-           t.result.disk_ops, b->sweep, WAYS_TO_DIE);
-    return (t.result.disk_ops + b->sweep - 1) / b->sweep * WAYS_TO_DIE;
+    printf("sweep: %" PRIu64
+           " disk operations of broker 1, each of %d ways at every %" PRIu64 "th\n",
+           t.result.disk_ops, WAYS_TO_DIE, b->sweep);
+    return (t.result.disk_ops * WAYS_TO_DIE + b->sweep - 1) / b->sweep;
 }
 
 /* The next process' share of the `left` seeds: smaller ones in the end, so that all are

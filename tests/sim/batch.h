@@ -6,7 +6,7 @@
  * A sweep runs one seed again and again: its first broker dies at its first disk
  * operation, at the next one, and so on to the last, each time before, within and after
  * it, by itself and with the power. Every other time it dies once more while it comes
- * back. */
+ * back. With a stride, these six ways are spread over its operations. */
 #pragma once
 
 #include "tests/sim/run.h"

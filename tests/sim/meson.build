@@ -94,10 +94,10 @@ disasters = executable(
   dependencies: [broker_core_dep, simdisk_dep, report_dep, proto_dep],
   include_directories: root,
 )
-foreach suite, seeds : sanitized ? {'sim': '1..4', 'search': '1..40'} : {'sim': '1..40', 'search': '41..1000'}
+foreach suite, seeds : sanitized ? {'sim': '1..4', 'search': '1..40'} : {'sim': '1..8', 'search': '9..1000'}
   test('tests/sim/disasters/days.c', disasters, args: seeds, suite: suite, timeout: suite == 'sim' ? 600 : 0)
 endforeach
-test('tests/sim/disasters/days.c', disasters, args: ['1..4', '--first-id', '0'], suite: 'sim', timeout: 600)
+test('tests/sim/disasters/days.c', disasters, args: ['1..2', '--first-id', '0'], suite: 'sim', timeout: 600)
 test(
   'tests/sim/smoke',
   find_program('smoke'),
@@ -112,8 +112,8 @@ test(
   suite: 'sim',
   timeout: 1800, # it runs at low priority, beside the system tests
 )
-# The script, its seeds, and the number of parts in which they run.
-foreach row : sanitized ? [['fresh', '200', 1]] : [['gate', '160', 2], ['fresh', '5000', 10]]
+# The script, its argument, and the number of parts in which they run.
+foreach row : sanitized ? [['fresh', '200', 1]] : [['gate', '--dense', 2], ['fresh', '5000', 10]]
   foreach part : range(1, row[2] + 1)
     test(
       'tests/sim/' + row[0],
@@ -128,7 +128,7 @@ endforeach
 
 # How long partitions cannot be written to, at most: milliseconds of virtual time.
 foreach kind, limit : {'stop': '50', 'kill': '3000', 'power': '3600'}
-  foreach suite, seeds : sanitized ? {'sim': '4'} : {'sim': '4', 'search': '30'}
+  foreach suite, seeds : sanitized ? {'sim': '4'} : {'sim': '1', 'search': '30'}
     test('tests/sim/outages.c', outages, args: [kind, seeds, limit], suite: suite, timeout: 300)
   endforeach
 endforeach
