@@ -25,7 +25,7 @@ foreach name, wraps : {
   'outbox': [],
   'ownership': [],
   'requests': '-Wl,--wrap=arena_lift',
-  'retained': [],
+  'retained': '-Wl,--wrap=mqtt_record_pack',
   'subscriber': [],
 }
   unit_tests += {

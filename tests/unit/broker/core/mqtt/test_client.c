@@ -228,7 +228,10 @@ START_TEST(a_request_to_a_silent_coordinator_ends_when_that_is_fenced)
     ck_assert_ptr_nonnull(d->client);
     cluster_pass_ms(MQTT_ASK_MS - 2000);
     ck_assert_ptr_null(d->client);
+    EXPECT(d = OPEN("b"), "");
     fleet_freeze(fleet, LEADER, false);
+    cluster_pass_ms(3000);
+    EXPECT(d, "CONNACK");
 }
 END_TEST
 
@@ -281,6 +284,30 @@ START_TEST(the_memory_of_a_very_large_answer_is_not_kept)
 }
 END_TEST
 
+START_TEST(a_stop_frees_a_client_that_still_repeats_its_last_save)
+{
+    struct device *d = cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 0);
+    const struct memory_budget *budget = cluster_node(GATEWAY)->o.memory;
+
+    LOSE(mqtt_update_request);
+    cluster_drop(d);
+    ck_assert_uint_gt(budget->readers, 0);
+    fleet_stop(fleet, GATEWAY);
+    ck_assert_uint_eq(budget->readers, 0);
+    fleet_start(fleet, GATEWAY);
+}
+END_TEST
+
+START_TEST(an_unchanged_session_is_not_saved_again)
+{
+    cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 0);
+    cluster_pass_ms(SAVE_MS);
+    ck_assert_uint_gt(fleet_calls(fleet, RPC_MQTT_UPDATE), 0);
+    cluster_pass_ms(2 * SAVE_MS);
+    ck_assert_uint_eq(fleet_calls(fleet, RPC_MQTT_UPDATE), 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, cluster_setup, cluster_teardown);
@@ -304,4 +331,6 @@ void add_tests(TCase *tc)
     tcase_add_test(
         tc, connect_waits_three_seconds_for_coordinators_and_then_keeps_no_session);
     tcase_add_test(tc, the_memory_of_a_very_large_answer_is_not_kept);
+    tcase_add_test(tc, a_stop_frees_a_client_that_still_repeats_its_last_save);
+    tcase_add_test(tc, an_unchanged_session_is_not_saved_again);
 }

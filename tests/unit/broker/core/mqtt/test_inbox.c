@@ -217,6 +217,27 @@ START_TEST(an_intent_for_a_deleted_topic_counts_as_not_stored_after_a_wait)
 }
 END_TEST
 
+START_TEST(each_partition_of_a_call_has_its_own_intent)
+{
+    struct device *d = CONNECT("a", .expiry_s = HOUR_S);
+    const struct writer *packed = &d->client->inbox.intents;
+    Leat__MqttProgress *p;
+
+    ask_alter(fleet_wire(fleet, COORDINATOR), "mqtt", 2, "retention.ms", "-1");
+    cluster_settle();
+    LOSE(mqtt_update_request);
+    for (size_t i = 1; i <= 8; i++)
+        PUBLISH(d, text_of_length(i), "x", .qos = 2);
+    EXPECT(d, "");
+    p = leat__mqtt_progress__unpack(NULL, packed->len, packed->data);
+    ck_assert_uint_eq(p->n_intents, 2);
+    ck_assert_int_eq(p->intents[0]->partition + p->intents[1]->partition, 1);
+    for (size_t i = 0; i < 2; i++)
+        ck_assert_uint_eq(p->intents[i]->n_packet_ids, p->intents[i]->count);
+    leat__mqtt_progress__free_unpacked(p, NULL);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, cluster_setup, cluster_teardown);
@@ -237,4 +258,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, qos_2_with_an_unknown_outcome_is_stored_once_after_a_takeover,
                         0, 2);
     tcase_add_test(tc, an_intent_for_a_deleted_topic_counts_as_not_stored_after_a_wait);
+    tcase_add_test(tc, each_partition_of_a_call_has_its_own_intent);
 }

@@ -285,6 +285,19 @@ START_TEST(a_session_that_expires_during_its_eviction_is_removed_once)
 }
 END_TEST
 
+START_TEST(a_new_coordinator_with_a_wrong_clock_expires_no_session)
+{
+    cluster_drop(CONNECT("a", .expiry_s = HOUR_S));
+    fleet_stop(fleet, LEADER);
+    fleet_set_clock(fleet, LEADER, 48 * HOUR_S * 1000);
+    fleet_start(fleet, LEADER);
+    cluster_pass_ms(4000);
+    cluster_move_coordinator(LEADER);
+    cluster_pass_ms(SAVE_MS);
+    EXPECT(OPEN("a"), "CONNACK present");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, cluster_setup, cluster_teardown);
@@ -310,4 +323,5 @@ void add_tests(TCase *tc)
                         0, 2);
     tcase_add_test(tc, a_session_does_not_expire_while_its_resumption_is_being_stored);
     tcase_add_test(tc, a_session_that_expires_during_its_eviction_is_removed_once);
+    tcase_add_test(tc, a_new_coordinator_with_a_wrong_clock_expires_no_session);
 }

@@ -173,6 +173,35 @@ START_TEST(a_request_for_offsets_fails_without_the_leader_and_can_be_repeated)
 }
 END_TEST
 
+static size_t written_records, written_positions;
+
+void __real_mqtt_record_pack(const Leat__MqttRecord *r, struct writer *out);
+void __wrap_mqtt_record_pack(const Leat__MqttRecord *r, struct writer *out);
+
+void __wrap_mqtt_record_pack(const Leat__MqttRecord *r, struct writer *out)
+{
+    if (r->kind_case == LEAT__MQTT_RECORD__KIND_RETAINED) {
+        written_records++;
+        written_positions += r->retained->position->n_offsets > 0;
+    }
+    __real_mqtt_record_pack(r, out);
+}
+
+/* Otherwise a new coordinator would skip the changes that were not written yet. */
+START_TEST(a_fetch_that_takes_several_records_saves_its_position_once)
+{
+    struct device *d = CONNECT("a");
+
+    STORE("t", "x", .retain = true);
+    written_records = written_positions = 0;
+    for (int i = 0; i < 3; i++)
+        PUBLISH(d, "t", text_of_length(200), .retain = true);
+    cluster_pass_ms(1000);
+    ck_assert_uint_eq(written_records, 3);
+    ck_assert_uint_eq(written_positions, 1);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, retained_setup, cluster_teardown);
@@ -191,4 +220,5 @@ void add_tests(TCase *tc)
         tc, retained_messages_outlive_their_records_and_coordinator_but_not_their_topic);
     tcase_add_test(tc,
                    a_request_for_offsets_fails_without_the_leader_and_can_be_repeated);
+    tcase_add_test(tc, a_fetch_that_takes_several_records_saves_its_position_once);
 }
