@@ -7,7 +7,7 @@ from gcov_data import Line
 
 REQUIRED = ("storage/", *(f"broker/core/{folder}/" for folder in (
     "records", "replication", "quorum", "cluster", "node", "metadata", "transaction",
-    "group", "coordinator", "recovery", "gateway")))
+    "group", "coordinator", "recovery", "gateway", "mqtt")))
 UNREACHABLE = re.compile(r'CHECK\((false|!"[^"]*")\);( */\*.*\*/)?')
 
 
