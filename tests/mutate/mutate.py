@@ -34,7 +34,6 @@ from runner import Inconclusive, Trial
 from scratch import HERE, ROOT, Scratch
 
 SWEEP_SEEDS = range(1, 5)
-SIMULATOR_SEEDS = range(1, 13)
 # CPU seconds that a stage may spend on one mutant. The file's own unit test comes on top.
 STAGE_CPU_S = {"unit": 6.0, "sweep": 3.0, "simulator": 3.0}
 OWN_FOLDER_WEIGHT = 10  # tests of the mutant's folder rank as if they were so much cheaper
@@ -197,14 +196,13 @@ def draw_sample(scratch: Scratch, options: argparse.Namespace) -> list[Mutant]:
     return chosen
 
 
-def measure_trials(scratch: Scratch, programs: dict[str, str], folder: pathlib.Path,
+def measure_trials(scratch: Scratch, programs: dict[str, str], seeds: range, folder: pathlib.Path,
                    pool: concurrent.futures.Executor) -> tuple[list[Trial], str]:
     """Also returns a key that changes with any test program."""
     trials = [trial for program, source in programs.items()
               for trial in list_trials(program, (ROOT / source).read_text(), folder)]
-    trials += [Trial("simulator", [scratch.simulator, "--seed", str(seed)], {})
-               for seed in SIMULATOR_SEEDS]
-    digests = {program: file_digest(program) for program in [*programs, scratch.simulator]}
+    trials += [Trial("simulator", [scratch.simulator, "--seed", str(seed)], {}) for seed in seeds]
+    digests = {program: file_digest(program) for program in {t.command[0] for t in trials}}
     measured = pool.map(
         lambda t: stored(folder, f"{digests[t.command[0]]} {t}", lambda: measure(t, folder)),
         trials)
@@ -219,7 +217,8 @@ def run_sample(options: argparse.Namespace, folder: pathlib.Path,
     subject = subjects.SUBJECTS[options.subject]
     scratch = Scratch(folder, subjects.read_sources(ROOT, subject), options.jobs)
     chosen = draw_sample(scratch, options)
-    trials, key = measure_trials(scratch, scratch.build_tests(chosen, subject.tests), folder, pool)
+    trials, key = measure_trials(scratch, scratch.build_tests(chosen, subject),
+                                 subject.simulator_seeds, folder, pool)
     key += f" {options.effort} {sorted(map(file_digest, HERE.glob('*.py')))}"
     numbers = part_numbers(len(chosen), options.part, options.parts)
 

@@ -8,7 +8,7 @@ import sys
 
 import mutants
 from mutants import Mutant
-from subjects import EXCLUDED_TESTS
+from subjects import EXCLUDED_TESTS, Subject
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -81,8 +81,8 @@ class Scratch:
                 chosen += own
         return sorted(chosen, key=lambda m: (m.file, m.start))
 
-    def build_tests(self, chosen: list[Mutant], folders: tuple[str, ...]) -> dict[str, str]:
-        """Builds the simulator and these unit tests. Returns each test program's source file."""
+    def build_tests(self, chosen: list[Mutant], subject: Subject) -> dict[str, str]:
+        """Builds the subject's tests. Returns the source file of each unit test's program."""
         for file, text in self.sources.items():
             self.write(file, mutants.instrument(
                 text, {n: m for n, m in enumerate(chosen) if m.file == file}).encode())
@@ -91,7 +91,7 @@ class Scratch:
         programs = {
             test["cmd"][0]: test["name"]
             for test in json.loads((self.build / "meson-info/intro-tests.json").read_text())
-            if test["name"].startswith(folders) and test["name"].endswith(".c")
+            if test["name"].startswith(subject.tests) and test["name"].endswith(".c")
             and test["name"] not in EXCLUDED_TESTS}
-        self.make([self.simulator, *programs])
+        self.make([self.simulator, *programs] if subject.simulator_seeds else [*programs])
         return programs

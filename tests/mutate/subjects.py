@@ -11,6 +11,7 @@ class Subject:
     tests: tuple[str, ...]  # folders of unit tests
     count: int  # mutants in a sample
     killed_min_percent: int  # of the whole sample
+    simulator_seeds: range = range(1, 13)
 
 
 SUBJECTS = {
@@ -20,6 +21,8 @@ SUBJECTS = {
         tuple(f"tests/unit/broker/core/{folder}/" for folder in (
             "cluster", "kafka", "metadata", "node", "records", "replication", "shard", "stats",
             "transaction")), 300, 85),
+    "mqtt": Subject(("broker/core/mqtt",), ("tests/unit/broker/core/mqtt/",), 100, 85,
+                    simulator_seeds=range(0)),
 }
 EXCLUDED_TESTS = {"tests/unit/storage/store/test_large_files.c"}  # needs 1 GiB of memory
 
