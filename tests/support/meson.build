@@ -1,6 +1,6 @@
 # What several test programs share. `check` brings their main function. What they test is
 # optimized as ever; they themselves compile in half the time without.
-quicker = get_option('optimization') == '3' ? ['-O1'] : []
+quicker = get_option('optimization') == '3' ? ['-O0', '-U_FORTIFY_SOURCE'] : []
 check = declare_dependency(
   compile_args: sanitized ? ['-O0', '-g1'] : quicker,
   link_with: static_library(

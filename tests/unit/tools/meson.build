@@ -25,14 +25,15 @@ foreach name, parts : {
   'verify/test_verify_round': ['verify/verify_round', 'verify/verify_tally'],
   'verify/test_verify_stamp': ['verify/verify_stamp'],
 }
-  sources = [name + '.c']
+  objects = []
   foreach part : parts
-    sources += '../../../tools/leat' / part + '.c'
+    objects += leat_tool.extract_objects(part + '.c')
   endforeach
   unit_tests += {
     'tools/' + name + '.c': executable(
       name.split('/')[-1],
-      sources,
+      name + '.c',
+      objects: objects,
       include_directories: root,
       dependencies: [leat_dep, check] + (name in ['cli/test_command', 'cli/test_shell_words', 'cmd/test_log_walk', 'cli/test_units'] ? [proto_dep] : [])
         + (name.startswith('backup/') ? [proto_dep] : [])

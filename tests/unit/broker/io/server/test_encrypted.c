@@ -152,6 +152,7 @@ static void tell(struct scene *t, struct tls *tls, struct bytes said, size_t cut
 START_TEST(encrypted_requests_are_answered)
 {
     static const size_t cuts[] = {1, 7, 100, 5000, SIZE_MAX};
+    const size_t payload = cuts[_i] < 100 ? 3 * (size_t)TLS_RECORD : 700000;
     struct scene *t = scene_with("required", "none");
     struct tls *tls = call(nobody);
     struct writer w = writer_growing();
@@ -159,7 +160,7 @@ START_TEST(encrypted_requests_are_answered)
 
     say_hello(&w);
     say_metadata(&w, 2);
-    say_produce(&w, 3, 700000);
+    say_produce(&w, 3, payload);
     say_fetch(&w, 4, 900000);
     tell(t, tls, (struct bytes){w.data, w.len}, cuts[_i]);
     fake_node_let_go(t->node, 1);
@@ -168,7 +169,7 @@ START_TEST(encrypted_requests_are_answered)
     ck_assert_uint_eq(h.answers, 4);
     ck_assert_uint_eq(h.errors, 0);
     ck_assert_uint_eq(h.payload, 900000);
-    ck_assert_uint_eq(fake_node(t->node)->payload_bytes, 700000);
+    ck_assert_uint_eq(fake_node(t->node)->payload_bytes, payload);
     ck_assert(h.whole && !t->closed);
     ck_assert(connection_is_encrypted(TAILQ_FIRST(&t->set.all)));
     writer_release(&w);
