@@ -20,7 +20,7 @@ import sys
 
 import run_long
 from run_process import CORES, ROOT, report, stop_on_signals
-from run_queue import Run, prepare_tests, report_total
+from run_queue import Run, report_total
 from run_results import Counts
 from run_tiers import CI, JOBS, LANES, QUICK, SUITES, Job, Selection, unassigned_tests
 from run_trees import StepFailed, Test, configure_tree
@@ -39,8 +39,7 @@ class UsageError(Exception):
 
 
 def run_tests(tests: list[Test], trees: list[str], is_strict: bool, width: int = 2 * CORES) -> int:
-    prepare_tests(tests, trees)
-    run = Run(tests, is_strict)
+    run = Run(tests, trees, is_strict)
     run.run_all(width)
     total = run.summarize()
     total.passed += "clang" in trees  # its build is the test

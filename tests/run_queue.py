@@ -9,14 +9,17 @@ import tempfile
 import threading
 import time
 
-from run_process import CORES, ROOT, execute, log_tail, report
+from run_process import CORES, execute, log_tail, report
 from run_results import Counts, count_cases
-from run_trees import LOGS, Test, build_tree, install_packages, log_path, run_step, tree_folder
+from run_trees import LOGS, Test, build_tree, install_packages, log_path, tree_folder
 
 STARTED = time.monotonic()
 # The suites with real brokers. They wait much of the time, and they have deadlines.
 BROKER_SUITES = {"quick", "system", "plain", "threads", "cluster", "clients", "rare", "long",
                  "extra"}
+# These have no deadlines, and use the CPU time that the others leave.
+BACKGROUND_SUITES = {"sim", "lint"}
+LOW_PRIORITY = 5
 ENV = {
     "MALLOC_PERTURB_": "165",
     "TSAN_OPTIONS": "halt_on_error=1",
@@ -26,27 +29,19 @@ ENV = {
 TIMEOUT_FACTOR_BROKERS, TIMEOUT_FACTOR, TIMEOUT_DEFAULT_S = 3, 10, 4 * 3600
 
 
-def prepare_tests(tests: list[Test], trees: list[str]) -> None:
-    """Install and build. Raises StepFailed."""
+def install_needed_packages(tests: list[Test]) -> None:
     suites = {suite for test in tests if not test.suites & {"quick", "unit"}
               for suite in test.suites}
     if suites & BROKER_SUITES:
         install_packages("clients")
     if suites & {"lint", "lint_all"}:
         install_packages("lint")
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        # The downloads overlap with the builds. A few tests install their own clients.
-        downloads = [pool.submit(run_step, "install clients", ROOT / "tests/clients/programs.py",
-                                 "--install")] if "clients" in suites and len(tests) > 10 else []
-        for tree in trees:
-            build_tree(tree, [test for test in tests if test.tree == tree])
-        for download in downloads:
-            download.result()
 
 
 class Run:
-    def __init__(self, tests: list[Test], is_strict: bool) -> None:
-        self.tests, self.is_strict = tests, is_strict
+    def __init__(self, tests: list[Test], trees: list[str], is_strict: bool) -> None:
+        self.tests, self.trees, self.is_strict = tests, trees, is_strict
+        self.builds: dict[str, concurrent.futures.Future[None]] = {}
         self.counts: dict[Test, Counts] = {}
         self.cpu_seconds: dict[Test, float] = {}
         self.lock = threading.Lock()
@@ -77,20 +72,33 @@ class Run:
                     if not queue:
                         break
                     test = queue.popleft()
-                self.run_test(test, 5 if "sim" in test.suites else 0)
+                self.builds[test.tree].result()
+                self.run_test(test, LOW_PRIORITY if test.suites & BACKGROUND_SUITES else 0)
 
-    def run_all(self, width: int) -> None:
-        """Long tests start first, so that the short unit tests fill the end. Simulations have no
-        deadlines: they run beside the others, at a lower priority."""
-        ordered = sorted(self.tests, key=lambda t: (not t.suites & BROKER_SUITES, -t.priority))
-        simulations = collections.deque(test for test in ordered if "sim" in test.suites)
-        others = collections.deque(test for test in ordered if "sim" not in test.suites)
+    def run_queues(self, width: int) -> None:
+        """Within a tree, long tests start first, so that the short unit tests fill the end."""
+        ordered = sorted(self.tests, key=lambda t: (not t.suites & BROKER_SUITES,
+                                                    self.trees.index(t.tree), -t.priority))
+        background = collections.deque(t for t in ordered if t.suites & BACKGROUND_SUITES)
+        others = collections.deque(t for t in ordered if not t.suites & BACKGROUND_SUITES)
         with concurrent.futures.ThreadPoolExecutor(width + CORES) as pool:
-            workers = [pool.submit(self.drain_queues, others, simulations) for _ in range(width)]
-            workers += [pool.submit(self.drain_queues, simulations)
+            workers = [pool.submit(self.drain_queues, others, background) for _ in range(width)]
+            workers += [pool.submit(self.drain_queues, background)
                         for _ in range((CORES + 1) // 2)]
             for worker in workers:
                 worker.result()
+
+    def run_all(self, width: int) -> None:
+        """The trees are built in turn, beside the installations and the tests of earlier trees.
+        Raises StepFailed."""
+        with concurrent.futures.ThreadPoolExecutor(1) as builder:
+            for tree in self.trees:
+                self.builds[tree] = builder.submit(
+                    build_tree, tree, [test for test in self.tests if test.tree == tree])
+            install_needed_packages(self.tests)
+            self.run_queues(width)
+            for build in self.builds.values():
+                build.result()
 
     def summarize(self) -> Counts:
         costs = sorted((f"{seconds:7.1f} {test.name}\n" for test, seconds

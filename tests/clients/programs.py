@@ -4,8 +4,7 @@
 
 Nothing is taken from anywhere but Debian, PyPI, npm, Go's module proxy and Maven Central, in
 the versions that stand here, into build/clients. What a machine cannot install is `Missing`,
-with the reason. `programs.py` prints them, their programs and what tests those, `programs.py --install`
-fetches all.
+with the reason. `programs.py` prints them, their programs and what tests those.
 """
 import dataclasses
 import fcntl
@@ -275,12 +274,6 @@ if __name__ == "__main__":
     programs += [(name, *program, "test_access.py") for name, program in ACCESS.items()]
     programs += [(name, *program, "test_consumer_protocol.py") for name, program in MEMBERS.items()]
     programs += [(name, *program, "test_transactions.py") for name, program in TRANSACTIONS.items()]
-    for name, program, install, test in programs:
+    for name, program, _, test in programs:
         is_rare = name in RARE or program in RARE_PROGRAMS
-        if "--install" not in sys.argv:
-            print(name, program, test, "rare" if is_rare else "clients")
-        elif not is_rare:
-            try:
-                install(HERE / program)
-            except Missing as reason:
-                print(f"{name}: {reason}")
+        print(name, program, test, "rare" if is_rare else "clients")
