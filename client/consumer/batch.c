@@ -402,6 +402,8 @@ static enum status chunk_decode_into(struct chunk *c, int64_t from, struct leat_
 void chunk_decode_more(struct chunk *c, struct leat_batch *b)
 {
     CHECK(b->count > 0);
+    if (b->count_max > BATCH_JOINED_RECORDS_MAX)
+        b->count_max = BATCH_JOINED_RECORDS_MAX;
     (void)chunk_decode_into(c, b->next, b); /* the next chunk_decode reports an error */
 }
 

@@ -86,6 +86,8 @@ enum {
     BATCH_RECORDS_WANTED = 1000, /* small record batches are joined up to this */
     BATCH_DECODED_WANTED =
         512 * 1024, /* all are split at so many decompressed and header bytes */
+    /* Of several chunks. As in Kafka, so that the work fits into a poll interval. */
+    BATCH_JOINED_RECORDS_MAX = 500,
 };
 
 struct leat_batch {
@@ -97,8 +99,7 @@ struct leat_batch {
     int32_t epoch;          /* the leader epoch of all of them */
     bool *is_transactional; /* for `count_max` records; NULL while none is */
     struct arena headers;   /* arrays of leat_header */
-    struct haul *
-        *hauls; /* the answers and decompressed windows that records point into */
+    struct haul **hauls;    /* the answers and windows that records point into */
     size_t haul_count;
     size_t fetched_bytes; /* of the record batches that were read to their end */
     size_t decoded_bytes; /* of windows and headers */

@@ -180,6 +180,8 @@ static struct leat_batch *decode_next(leat_consumer *c, uint32_t *epoch)
     const int32_t partition = source->partition;
     const int64_t from = s->progress.at.offset;
     const size_t records_max = (size_t)conf_number(c->conf, CONF_MAX_POLL_RECORDS);
+    /* A half-read record batch extends its partition's turn, which must end. */
+    const bool may_join = STAILQ_FIRST(&source->chunks)->reader == NULL;
     struct leat_batch *batch = NULL;
     bool valid, is_used_up;
 
@@ -197,7 +199,7 @@ static struct leat_batch *decode_next(leat_consumer *c, uint32_t *epoch)
         engine_lock(consumer_engine(c));
         is_used_up = chunk->data.len == 0;
         valid = decoded(c, topic, partition, *epoch, chunk, st, batch);
-    } while (valid && is_used_up &&
+    } while (valid && may_join && is_used_up &&
              source_next_chunk_fits(&c->fetcher, source, batch->fetched_bytes));
     topic_release(topic);
     if (!valid && batch) {

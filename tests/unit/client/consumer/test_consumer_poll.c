@@ -103,6 +103,34 @@ START_TEST(a_poll_joins_buffered_responses_up_to_max_poll_records)
 }
 END_TEST
 
+START_TEST(responses_are_joined_up_to_500_records)
+{
+    leat_consumer *c = open_at_end(1, NULL);
+
+    for (int i = 0; i < 17; i++) {
+        append("orders", 0, 30);
+        virtual_clock_settle();
+    }
+    ck_assert_uint_eq(poll_count(c), 500);
+    ck_assert_uint_eq(poll_count(c), 10);
+}
+END_TEST
+
+START_TEST(a_backlog_does_not_starve_another_partition)
+{
+    leat_consumer *c = open_at_end(2, CONF("max.poll.records", "10"));
+
+    for (int i = 0; i < 9; i++) {
+        append("orders", 0, 7);
+        virtual_clock_settle();
+    }
+    append_singly(1, 1, CODEC_NONE);
+    ck_assert_uint_eq(poll_count(c), 10);
+    ck_assert_uint_eq(poll_count(c), 4);
+    ck_assert_uint_eq(poll_count(c), 1);
+}
+END_TEST
+
 START_TEST(responses_of_two_leader_epochs_are_not_joined)
 {
     leat_consumer *c = open_at_end(1, NULL);
@@ -336,6 +364,8 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, scene_setup, scene_teardown);
     tcase_add_loop_test(tc, max_poll_records_splits_and_joins_batches, 0, 2);
     tcase_add_loop_test(tc, a_poll_joins_buffered_responses_up_to_max_poll_records, 0, 2);
+    tcase_add_test(tc, responses_are_joined_up_to_500_records);
+    tcase_add_test(tc, a_backlog_does_not_starve_another_partition);
     tcase_add_test(tc, responses_of_two_leader_epochs_are_not_joined);
     tcase_add_test(tc, joined_responses_stay_within_partition_fetch_bytes);
     tcase_add_loop_test(tc, a_poll_and_commit_loop_stays_within_one_poll_per_partition, 0,
