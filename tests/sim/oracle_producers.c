@@ -16,6 +16,7 @@ struct producer_arrival {
     int64_t id, base, next;
     int32_t leader_epoch;
     bool is_evicted;
+    int64_t duplicate_next; /* of the one duplicate that its eviction excuses; 0: none */
 };
 
 void oracle_note_producer(struct sim_partition *p, const struct entry *e)
@@ -62,11 +63,12 @@ void oracle_check_sequence(struct oracle *o, struct sim_partition *p,
     const bool is_first = p->sequences.count > known;
 
     for (size_t i = 0; i < p->arrival_count; i++) {
-        const struct producer_arrival *a = &p->arrivals[i];
+        struct producer_arrival *a = &p->arrivals[i];
 
         if (a->id != e->producer)
             continue;
-        if (a->is_evicted) {
+        if (a->is_evicted && (a->duplicate_next == 0 || a->duplicate_next == e->next)) {
+            a->duplicate_next = e->next;
             MARK("a request with an evicted key is stored again");
             return;
         }
