@@ -15,9 +15,9 @@ from collections.abc import Collection
 
 from run_process import ROOT
 
-ALWAYS = "meson* tests/run* tests/meson.build tests/skips.txt deploy/packages"
+ALWAYS = "meson* tests/run* tests/meson.build tests/skips.txt deploy/packages tools/*meson.build"
 CORE = "proto/* storage/* broker/meson.build broker/core/* tests/support/* tests/sim/*"
-PRODUCT = "proto/* storage/* broker/* client/* tools/meson.build tools/leat/*"
+PRODUCT = "proto/* storage/* broker/* client/* tools/leat/*"
 SYSTEM = "tests/system/* tests/clients/* tests/odd/*"
 # The first row that matches a test applies.
 SOURCES = {
@@ -37,6 +37,7 @@ OTHER_TESTS = {
     "*/test_clean_debian.py tests/lint": "*",
 }
 PAGES = "*.md docs/*"
+SHIPPED_PAGES = {"proto/PROTOCOL.md", "deploy/archive/README.md"}
 TESTS = "tests/test_* tests/*/test_* tests/fuzz/fuzz_*"
 
 
@@ -95,6 +96,8 @@ def input_files(commit: str, tests: Collection[str]) -> set[str]:
     for row, patterns in OTHER_TESTS.items():
         if matching(tests, row):
             inputs |= matching(code, patterns)
+    if matching(tests, "tests/system/deploy/*"):
+        inputs |= files & SHIPPED_PAGES
     return inputs
 
 
