@@ -24,13 +24,15 @@ void mqtt_admissions_add(struct mqtt_admissions *all, struct mqtt_retained_topic
                          const Leat__MqttRetainedRequest *q, struct instant now)
 {
     const struct admission latest = {{q->producer_id, q->producer_epoch},
-                                     {now.wall_ms, q->client_hash},
+                                     {now.wall_ms, {q->client_hash, q->will_hash}},
                                      now.mono_ms + PUBLISH_TIMEOUT_MS};
     struct admission *known = map_get(&all->by_producer, admission_key(latest.producer));
 
+    if (q->will_hash == 0)
+        return;
     if (known != NULL) {
         *known = latest;
-    } else if (q->client_hash != 0 && all->by_producer.count < ADMISSIONS_MAX) {
+    } else if (all->by_producer.count < ADMISSIONS_MAX) {
         known = must_alloc(sizeof *known);
         *known = latest;
         CHECK(map_put(&all->by_producer, admission_key(known->producer), known));
@@ -39,7 +41,7 @@ void mqtt_admissions_add(struct mqtt_admissions *all, struct mqtt_retained_topic
         struct mqtt_retained *m = mqtt_retained_find(t, mqtt_bytes(q->names[i]));
 
         if (m != NULL)
-            m->pending_client_hash = q->client_hash;
+            m->pending = latest.origin.publisher;
     }
 }
 
@@ -68,10 +70,11 @@ struct mqtt_origin mqtt_admissions_origin(const struct mqtt_admissions *all,
     return a != NULL ? a->origin : (struct mqtt_origin){0};
 }
 
-static bool admission_is_of_other_client(uint32_t client_hash,
-                                         const Leat__MqttRetainedRequest *q)
+static bool admission_is_same_will_of_other_id(struct mqtt_publisher p,
+                                               const Leat__MqttRetainedRequest *q)
 {
-    return client_hash != 0 && client_hash != q->client_hash;
+    return p.will_hash != 0 && p.will_hash == q->will_hash &&
+           p.client_hash != q->client_hash;
 }
 
 /* A time in the future is from a wrong clock, and proves nothing. */
@@ -83,9 +86,9 @@ void mqtt_admissions_check_will(const struct mqtt_retained_topic *t,
 
     if (m == NULL)
         return;
-    a->is_will_outdated = admission_is_of_other_client(m->origin.client_hash, q) &&
+    a->is_will_outdated = admission_is_same_will_of_other_id(m->origin.publisher, q) &&
                           m->origin.admitted_ms <= now.wall_ms &&
                           now.wall_ms - m->origin.admitted_ms < q->will_age_ms;
     a->has_pending_update =
-        !a->is_will_outdated && admission_is_of_other_client(m->pending_client_hash, q);
+        !a->is_will_outdated && admission_is_same_will_of_other_id(m->pending, q);
 }

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps a late will from replacing a newer retained message. A record does not name its
- * client, and its timestamp is from another broker's clock. So the coordinator notes the
- * client and the time when it admits a message, and finds them again by the record's
- * producer. A message of unknown origin outdates no will. */
+ * Keeps a late will from replacing what the same device has since retained under another
+ * client id. A record does not name its client, and its timestamp is from another
+ * broker's clock. So the coordinator notes the client and the time when it admits a
+ * message, and finds them again by the record's producer. A message of unknown origin
+ * outdates no will. */
 #pragma once
 
 #include "broker/core/mqtt/table.h"
 
-/* The connections that have recently published retained messages to one topic. Zero is
- * empty. */
+/* The connections with a will that have recently published retained messages to one
+ * topic. Zero is empty. */
 struct mqtt_admissions {
     struct map by_producer;
 };

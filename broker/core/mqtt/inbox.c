@@ -524,7 +524,7 @@ static void inbox_submit(struct mqtt_client *c)
     w->store = (struct mqtt_store){
         .call = &w->call,
         .items = items,
-        .client_id = c->id,
+        .publisher = c->publisher,
         .producer = c->session.is_local || PLANT(65) ? NULL : &c->producer,
         .is_delivered = !c->session.is_local &&
                         config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS),

@@ -4,9 +4,6 @@
 #include "broker/core/mqtt/job.h"
 #include "broker/core/mqtt/record.h"
 #include "proto/base/check.h"
-#include "proto/base/crc32c.h"
-
-#include <string.h>
 
 enum {
     PENDING_UPDATE_WAIT_MS = 2000
@@ -159,7 +156,8 @@ static void mqtt_admit_topic(struct topic_publish *t)
     q.topic = answer_constant(t->publish.topic);
     q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__ADMIT;
     if (t->store->producer != NULL) {
-        q.client_hash = t->store->client_hash;
+        q.client_hash = t->store->publisher.client_hash;
+        q.will_hash = t->store->publisher.will_hash;
         q.producer_id = t->store->producer->id;
         q.producer_epoch = t->store->producer->epoch;
     }
@@ -208,7 +206,6 @@ void mqtt_store_start(struct mqtt_store *s)
 {
     struct topic_publish *t;
 
-    s->client_hash = crc32c(0, s->client_id, strlen(s->client_id));
     s->planning = s->running = 1; /* so that nothing ends inside the loop */
     for (size_t i = 0; i < s->count; i++)
         if (s->items[i].topic.len > 0)

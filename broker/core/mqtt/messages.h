@@ -4,12 +4,12 @@
 #pragma once
 
 #include "broker/core/gateway/publish.h"
-#include "broker/core/mqtt/packet.h"
+#include "broker/core/mqtt/record.h"
 
 enum { MQTT_RETAINED_MESSAGE_MAX = 1024 * 1024 }; /* payload and properties */
 extern uint32_t RETAINED_PAGE_BYTES; /* no further message is added to an answer */
 
-/* Another client has replaced the retained message since the will's `alive_ms`. */
+/* Another client with the same will has replaced the message since `alive_ms`. */
 #define MQTT_WILL_OUTDATED STATUS_FENCED_INSTANCE
 
 struct mqtt_submission {
@@ -30,7 +30,7 @@ struct mqtt_store {
     struct mqtt_submission *items;
     size_t count;
     struct publish_producer *producer; /* or NULL */
-    const char *client_id;             /* needed only inside mqtt_store_start */
+    struct mqtt_publisher publisher;
     int64_t alive_ms;  /* mono: when a will's connection was last known to be open */
     bool is_delivered; /* there may be subscribers */
     /* Or NULL. Runs when all batches are known, which then wait for mqtt_store_resume. */
@@ -40,7 +40,6 @@ struct mqtt_store {
     /* private */
     SLIST_HEAD(, topic_publish) topics;
     size_t planning, running;
-    uint32_t client_hash;
 };
 
 void mqtt_store_start(struct mqtt_store *s);

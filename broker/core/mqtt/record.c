@@ -3,6 +3,7 @@
 
 #include "broker/core/mqtt/filter.h"
 #include "proto/base/check.h"
+#include "proto/base/crc32c.h"
 
 #include <string.h>
 
@@ -245,4 +246,15 @@ void mqtt_content_to_wire(const struct mqtt_content *content, Leat__MqttMessage 
     out->qos = content->message.qos;
     out->is_retained = content->message.is_retained;
     out->expires_ms = content->expires_ms;
+}
+
+struct mqtt_publisher mqtt_publisher_of(const char *client_id,
+                                        const struct mqtt_message *will)
+{
+    const uint32_t topic_hash =
+        crc32c((uint32_t)will->topic.len, will->topic.data, will->topic.len);
+
+    return (struct mqtt_publisher){
+        crc32c(0, client_id, strlen(client_id)),
+        crc32c(topic_hash, will->payload.data, will->payload.len)};
 }

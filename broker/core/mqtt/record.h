@@ -44,3 +44,13 @@ static inline ProtobufCBinaryData mqtt_binary(struct bytes bytes)
 {
     return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
 }
+
+/* Identifies a client that has a will; zero for any other. Clients with the same will
+ * count as one device. */
+struct mqtt_publisher {
+    uint32_t client_hash; /* of its id */
+    uint32_t will_hash;   /* of the topic and the payload */
+};
+
+struct mqtt_publisher mqtt_publisher_of(const char *client_id,
+                                        const struct mqtt_message *will);

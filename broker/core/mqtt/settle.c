@@ -104,6 +104,10 @@ static void settle_on_will_stored(struct mqtt_store *store)
     const enum status st = j->will.status;
 
     if (st == MQTT_WILL_OUTDATED) {
+        node_log(n, LOG_LEVEL_WARN, "mqtt.refused",
+                 "the will of the client %.256s at %s is not stored: another client "
+                 "with the same will has retained a newer message",
+                 j->session->state->client_id, j->session->state->client->host);
         settle_end(j, SETTLED_NOT_STORED);
         return;
     }
@@ -146,7 +150,7 @@ static void settle_store_will(struct gateway_call *c)
                             .items = &j->will,
                             .count = 1,
                             .producer = &j->producer,
-                            .client_id = state->client_id,
+                            .publisher = mqtt_publisher_of(state->client_id, m),
                             .alive_ms = j->session->offline_ms - state->ended_ago_ms,
                             .is_delivered = state->will->is_delivered,
                             .then = settle_on_will_stored};

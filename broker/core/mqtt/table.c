@@ -98,7 +98,8 @@ void mqtt_retained_to_wire(const struct mqtt_retained *m, Leat__MqttMessage *out
     out->partition = m->partition;
     out->offset = m->offset;
     out->admitted_ms = m->origin.admitted_ms;
-    out->client_hash = m->origin.client_hash;
+    out->client_hash = m->origin.publisher.client_hash;
+    out->will_hash = m->origin.publisher.will_hash;
 }
 
 size_t mqtt_retained_seek(const struct mqtt_retained_topic *t, struct bytes name)
@@ -152,9 +153,9 @@ static void table_put_retained(struct mqtt_retained_topic *t, const Leat__MqttMe
     if (before == 0)
         memmove((void *)(t->messages + at + 1), (void *)(t->messages + at),
                 (t->count++ - at) * sizeof(void *));
-    t->messages[at] =
-        mqtt_retained_new(&content, m->partition, m->offset,
-                          (struct mqtt_origin){m->admitted_ms, m->client_hash});
+    t->messages[at] = mqtt_retained_new(
+        &content, m->partition, m->offset,
+        (struct mqtt_origin){m->admitted_ms, {m->client_hash, m->will_hash}});
     t->bytes += mqtt_retained_cost(mqtt_message_bytes(&content.message));
 }
 

@@ -24,17 +24,16 @@ struct mqtt_session {
     } settled; /* by it */
 };
 
-/* Who published a retained message, and when. Zero: unknown, a will, or no MQTT client.
- */
+/* Who published a retained message, and when. Zero unless that client has a will. */
 struct mqtt_origin {
     int64_t admitted_ms; /* wall, of the coordinator */
-    uint32_t client_hash;
+    struct mqtt_publisher publisher;
 };
 
 struct mqtt_retained {
     struct mqtt_content content; /* an empty payload removes the message */
     int32_t partition;
-    uint32_t pending_client_hash; /* the leader's: who was last admitted to replace it */
+    struct mqtt_publisher pending; /* the leader's: who was last admitted to replace it */
     int64_t offset;
     struct mqtt_origin origin;
     uint8_t bytes[];

@@ -245,7 +245,7 @@ struct device *cluster_open(struct connect_options o)
         .wants_reasons = true,
         .has_will = o.will != NULL,
         .will_delay_s = o.will_delay_s,
-        .will = {.topic = bytes_of("will"),
+        .will = {.topic = bytes_of(o.will_topic != NULL ? o.will_topic : "will"),
                  .payload = bytes_of(o.will != NULL ? o.will : ""),
                  .is_retained = o.will_retain,
                  .is_will = true}};

@@ -57,7 +57,8 @@ struct connect_options {
     bool is_3_1_1, is_bridge, clean_start;
     uint32_t expiry_s, packet_bytes_max;
     uint16_t keep_alive_s, receive_max;
-    const char *will; /* its payload; its topic is "will" */
+    const char *will;       /* its payload */
+    const char *will_topic; /* NULL: "will" */
     uint32_t will_delay_s;
     bool will_retain;
 };

@@ -60,8 +60,35 @@ START_TEST(a_device_that_returns_with_a_new_id_stays_online_until_it_dies)
     drain_gateway();
     second = connect_online("second", LEADER);
     expect_state("will=online", 2);
+    ASSERT_CONTAINS(fake_wire_logged(fleet_wire(fleet, COORDINATOR)),
+                    "mqtt.refused: the will of the client first at ");
     cluster_drop(second);
     expect_state("will=offline", 3);
+}
+END_TEST
+
+/* Without a will, or with the same payload for another topic. */
+START_TEST(a_will_replaces_an_old_message_that_a_bridge_has_resent)
+{
+    connect_online("first", GATEWAY);
+    drain_gateway();
+    publish_online(CONNECT("bridge", .broker = LEADER, .will = _i ? "offline" : NULL,
+                           .will_topic = "edge", .will_retain = _i));
+    expect_state("will=offline", 3);
+}
+END_TEST
+
+START_TEST(a_will_is_stored_on_a_topic_that_devices_share)
+{
+    connect_online("first", GATEWAY);
+    if (_i == 0)
+        drain_gateway();
+    else
+        fleet_freeze(fleet, GATEWAY, true);
+    publish_online(CONNECT("second", .broker = LEADER, .will = "second offline",
+                           .will_retain = true));
+    expect_state("will=offline", 3);
+    fleet_freeze(fleet, GATEWAY, false);
 }
 END_TEST
 
@@ -134,7 +161,7 @@ START_TEST(a_delayed_empty_will_clears_no_newer_message)
 {
     cluster_drop(CONNECT("first", .expiry_s = HOUR_S, .will = "", .will_retain = true,
                          .will_delay_s = 2));
-    connect_online("second", LEADER);
+    publish_online(CONNECT("second", .broker = LEADER, .will = "", .will_retain = true));
     expect_state("will=online", 1);
 }
 END_TEST
@@ -183,6 +210,9 @@ void add_tests(TCase *tc)
         tc, a_will_replaces_what_another_client_retained_while_it_was_connected, 0, 6);
     tcase_add_loop_test(tc, a_will_replaces_the_message_of_its_own_client_id_by_any_clock,
                         0, 6);
+    tcase_add_loop_test(tc, a_will_replaces_an_old_message_that_a_bridge_has_resent, 0,
+                        2);
+    tcase_add_loop_test(tc, a_will_is_stored_on_a_topic_that_devices_share, 0, 2);
     tcase_add_loop_test(tc, a_new_coordinator_knows_which_message_is_newer, 0, 2);
     tcase_add_loop_test(tc, the_will_from_a_failed_broker_replaces_only_older_messages, 0,
                         4);
