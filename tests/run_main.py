@@ -2,7 +2,7 @@
 """Install what is missing, build Leat under build/, and run its tests.
 
   tests/run                 unit tests, simulator seeds and a real cluster
-  tests/run ci              then: linters, sanitizers, all clients, the browser
+  tests/run ci              then: linters, sanitizers, clients, the browser
   tests/run long            all the rest, as jobs with stored results; continues where it stopped
       [JOB...]              run these, also if they have a result
       [--for 30m]           start only jobs that are expected to end in that time (s, m or h)

@@ -25,20 +25,29 @@ class Selection:
                 and matches(self.only) and not matches(self.without))
 
 
-# Unit tests that are too expensive for the first tier; `ci` has them.
-SLOW = "test_store_crash.c test_compaction_sizes.c test_recovery.c"
+# Too expensive for the first tier; `ci` has them.
+SLOW = """tidy.py test_run.py test_store_crash.c test_journal_crash.c test_damaged_offsets.c
+    test_compaction_sizes.c test_recovery.c test_raft.c node/test_health.c test_survival.c
+    replication/test_snapshots.c replication/test_faults.c test_healing.c client/test_memory.c"""
 # Tests with real brokers that are too expensive for `ci`; `long` has them.
-SLOW_SYSTEM = "test_syscalls.py test_access_stays.py test_secure_rolling.py test_absent_replica.py"
+SLOW_SYSTEM = """test_syscalls.py test_secure_rolling.py test_absent_replica.py
+    test_backup_consistency.py test_mqtt_memory.py test_mqtt_slow_readers.py test_image.py
+    console/test_records.py console/test_explore.py"""
+SLOW_CLIENTS = """*.go *.js Member.java Access.java python_kafka.py test_access_stays.py
+    clients/test_login.py test_schemas.py test_habits.py"""
 # The same under AddressSanitizer.
-SLOW_ASAN = "security/test_tls.py cli/test_verify.py sim/smoke"
+SLOW_ASAN = "security/test_tls.py cli/test_verify.py"
+# Unit tests that `ci` runs under AddressSanitizer; `long` runs the others.
+CI_ASAN_UNIT = "fuzz/*"
 
 QUICK = [Selection("release", "check unit quick", without=SLOW)]
 CI = [
-    Selection("release", "unit", only=SLOW),
+    Selection("release", "check unit", only=SLOW),
     Selection("release", "sim", without="unit/*"),
-    Selection("release", "lint plain cluster clients", without=SLOW_SYSTEM),
-    Selection("release", "rare", without="clients/test_*"),
-    Selection("asan", "unit system", without=SLOW_ASAN),
+    Selection("release", "lint plain cluster", without=SLOW_SYSTEM),
+    Selection("release", "clients", without=SLOW_CLIENTS),
+    Selection("asan", "system", without=SLOW_ASAN),
+    Selection("asan", "unit", only=CI_ASAN_UNIT),
 ]
 
 SUITES = {
@@ -56,7 +65,7 @@ SUITES = {
                 Selection("release", "clients")),
     "rare": ("the other Kafka clients; Streams, Connect, Flink and Testcontainers",
              Selection("release", "rare")),
-    "sim": ("clusters on virtual time: regressions, crash sweeps, 40 seeds",
+    "sim": ("clusters on virtual time: saved cases, crash sweeps, a few seeds",
             Selection("release", "sim")),
     "asan": ("unit and system under AddressSanitizer and UBSan; odd requests",
              Selection("asan", "unit system")),
@@ -107,41 +116,49 @@ LANES = {
     "brokers": [
         Job("history", long_release("test_history.py"), width=1),
         Job("system", Selection("release", "system")),
-        Job("slow-system", Selection("release", "cluster clients", SLOW_SYSTEM)),
-        Job("slow-asan", Selection("asan", "unit system", SLOW_ASAN)),
+        Job("slow-system", Selection("release", "plain cluster", SLOW_SYSTEM)),
+        Job("slow-clients", Selection("release", "clients", SLOW_CLIENTS)),
+        Job("rare-clients", Selection("release", "rare", without="clients/test_*")),
+        Job("slow-asan", Selection("asan", "system", SLOW_ASAN)),
         Job("tsan", SUITES["tsan"][1], width=CORES + 1),
         Job("upgrades", long_release("upgrade/*"), width=2),
         Job("libleat", long_release("system/client/*"), width=2),
         Job("fault-reports", long_release("test_fault_reports.py")),
         Job("access", long_release("clients/access/*")),
         Job("frameworks", Selection("release", "rare", "clients/test_*"), width=2),
-        Job("migration", long_release("test_migration.py"), width=1),
+        Job("migration", long_release("test_migration.py"), width=1, minutes=16),
         Job("helm", long_release("test_helm.py"), width=1),
         Job("real-size", long_release("test_real_size*"), parts=2, width=1),
         Job("asan-system", long_asan("system/* odd/*")),
+        Job("release", long_release("test_release.py"), minutes=20),
+        Job("debian-packages", long_release("test_debian.py")),
         Job("overload", long_release("test_overload.py"), width=1),
-        Job("all-overload", extra_release("test_overload.py"), width=1),
+        Job("all-overload", extra_release("test_overload.py"), width=1, minutes=46),
     ],
     # Computation and builds, at a low priority.
     "compute": [
-        Job("coverage", SUITES["coverage"][1]),
+        Job("coverage", SUITES["coverage"][1], minutes=16),
         Job("plants", SUITES["plants"][1], parts=2, width=1),
-        Job("asan-unit", Selection("asan", "search", "unit/*", "test_store_crash.c"), width=CORES),
+        Job("asan-unit", Selection("asan", "unit", without=CI_ASAN_UNIT), width=CORES),
+        Job("asan-slow-unit", Selection("asan", "search", "unit/*", "test_store_crash.c"),
+            width=CORES),
         Job("sim-gate", long_release("sim/gate"), parts=2, width=1),
         Job("sim-disasters", long_release("days.c outages.c"), width=CORES),
         Job("lint", SUITES["lint"][1]),
         Job("clang", SUITES["clang"][1]),
         Job("fuzz", SUITES["fuzz"][1], width=CORES),
-        Job("mutants", long_release("mutate.py"), parts=3, width=1),
+        Job("mutants", long_release("mutate.py"), parts=4, width=1),
         Job("store-sweeps", long_release("unit/*"), width=CORES),
-        Job("asan-store-sweeps", long_asan("test_store_crash.c"), parts=2, width=CORES),
+        Job("asan-store-sweeps", long_asan("test_store_crash.c"), width=CORES),
         Job("asan-sim", long_asan("sim/*"), width=CORES),
-        Job("sim-fresh", long_release("sim/fresh"), parts=10, width=1),
-        Job("release", long_release("test_release.py"), minutes=20),
-        Job("debian-packages", long_release("test_debian.py")),
+        Job("sim-fresh", long_release("sim/fresh"), parts=4, width=1, minutes=15),
         Job("clean-debian", long_release("test_clean_debian.py"), parts=4),
-        Job("compilers", long_release("test_compilers.py"), parts=2),
-        Job("all-compilers", extra_release("test_compilers.py"), parts=2),
+        Job("compilers", long_release("test_compilers.py"), minutes=24),
+        Job("all-compilers", extra_release("test_compilers.py"), parts=2, minutes=60),
+        Job("more-fresh", extra_release("sim/fresh"), parts=6, width=1, minutes=15),
+        Job("more-disasters", extra_release("days.c"), minutes=20),
+        Job("more-store-sweeps", extra_release("unit/*")),
+        Job("more-asan-store-sweeps", Selection("asan", "extra"), width=CORES),
     ],
 }
 
@@ -154,7 +171,7 @@ def lane_jobs(lane: str) -> list[Job]:
 JOBS = {job.name: job for lane in LANES for job in lane_jobs(lane)}
 
 # The suites that matter in a tree. In the release tree, all do.
-REQUIRED = [Selection("asan", "unit system long search"), SUITES["tsan"][1], SUITES["fuzz"][1],
+REQUIRED = [Selection("asan", "unit system long search extra"), SUITES["tsan"][1], SUITES["fuzz"][1],
             SUITES["plants"][1]]
 
 

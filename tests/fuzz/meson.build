@@ -1,4 +1,4 @@
-# Every target twice: replayed from its seeds as a unit test, with any compiler, and, with
+# Every target twice: replayed from its seeds as a unit test, in sanitized builds, and, with
 # -Dfuzz=true and clang, under libFuzzer, where the whole tree is instrumented.
 fuzz_targets = {
   'answers': [client_whole_dep],
@@ -67,7 +67,9 @@ foreach name, needs : fuzz_targets
     dependencies: needs,
     include_directories: root,
   )
-  test('tests/fuzz/fuzz_' + name + '.c', replay, suite: 'unit', timeout: 240)
+  if sanitized
+    test('tests/fuzz/fuzz_' + name + '.c', replay, suite: 'unit', timeout: 240)
+  endif
   if get_option('fuzz')
     test(
       'tests/fuzz/fuzz_' + name + '.c',

@@ -94,7 +94,7 @@ disasters = executable(
   dependencies: [broker_core_dep, simdisk_dep, report_dep, proto_dep],
   include_directories: root,
 )
-foreach suite, seeds : sanitized ? {'sim': '1..4', 'search': '1..40'} : {'sim': '1..8', 'search': '9..1000'}
+foreach suite, seeds : sanitized ? {'sim': '1..4', 'search': '1..40'} : {'sim': '1..8', 'search': '9..300', 'extra': '301..1000'}
   test('tests/sim/disasters/days.c', disasters, args: seeds, suite: suite, timeout: suite == 'sim' ? 600 : 0)
 endforeach
 test('tests/sim/disasters/days.c', disasters, args: ['1..2', '--first-id', '0'], suite: 'sim', timeout: 600)
@@ -104,6 +104,7 @@ test(
   args: leat_sim,
   suite: 'unit',
   timeout: 200,
+  priority: 10,
 )
 test(
   'tests/sim/gate',
@@ -112,7 +113,7 @@ test(
   suite: 'sim',
   timeout: 1800, # it runs at low priority, beside the system tests
 )
-# The script, its argument, and the number of parts in which they run.
+# The script, its argument, and the number of parts in which they run. `long` has the first four.
 foreach row : sanitized ? [['fresh', '200', 1]] : [['gate', '--dense', 2], ['fresh', '5000', 10]]
   foreach part : range(1, row[2] + 1)
     test(
@@ -120,7 +121,7 @@ foreach row : sanitized ? [['fresh', '200', 1]] : [['gate', '--dense', 2], ['fre
       files(row[0]),
       args: [leat_sim, row[1]],
       env: {'LEAT_TEST_PART': '@0@/@1@'.format(part, row[2])},
-      suite: 'search',
+      suite: part <= 4 ? 'search' : 'extra',
       timeout: 0,
     )
   endforeach

@@ -174,9 +174,8 @@ foreach name : sanitized ? [] : [
   endforeach
 endforeach
 
-# The oldest and the newest gcc and clang; `extra` has all.
+# The newest gcc and clang. The oldest, Debian 12's, build the other tests; `extra` has all.
 foreach row : sanitized ? [] : [
-  ['long', 'Debian12.test_gcc_12 Debian12.test_clang_14'],
   ['long', 'Debian13.test_gcc_15 Debian13.test_clang_19'],
   ['extra', 'Debian12'],
   ['extra', 'Debian13'],

@@ -110,17 +110,17 @@ foreach name : [
         },
       )
     endforeach
-    searched = {'13': '156', '157': '300'}
+    searched = [['search', '13', '84'], ['search', '85', '156'], ['extra', '157', '300']]
     if sanitized
-      searched = {'4': '12', '13': '21', '22': '30', '31': '40'}
+      searched = [['search', '4', '12'], ['search', '13', '21'], ['extra', '22', '40']]
     endif
-    foreach first, last : searched
+    foreach row : searched
       test(
         'tests/unit/storage/store/test_store_crash.c',
         program,
-        suite: 'search',
+        suite: row[0],
         timeout: 0,
-        env: {'SWEEP_SEED': first, 'SWEEP_SEEDS': last},
+        env: {'SWEEP_SEED': row[1], 'SWEEP_SEEDS': row[2]},
       )
     endforeach
   endif
